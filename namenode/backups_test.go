@@ -21,7 +21,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/renewal"
 )
 
-func (n *nameNode) backup(query string) (backup.Header, *http.Response) {
+func (n *nameNode) backup(query string) (backup.Header, []byte, *http.Response) {
 	n.t.Helper()
 	response, data := n.raw(http.MethodGet, "/cluster/backup"+query, nil)
 	if response.StatusCode != http.StatusOK {
@@ -31,21 +31,20 @@ func (n *nameNode) backup(query string) (backup.Header, *http.Response) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	return header, response
+	return header, data, response
 }
 
 // TestBackupOfFollower holds what it was asked to hold at least.
 func TestBackupOfFollower(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		follower := others(nodes, leader)[0]
 		leader.must(http.MethodPost, "/mkdir", `{"path":"/a"}`, nil)
-		newest, response := leader.backup("?leader=true")
+		newest, _, response := leader.backup("?leader=true")
 		if newest.NodeID != leader.ID() || len(newest.Members) != 3 || newest.Term == 0 || !strings.Contains(response.Header.Get("Content-Disposition"), ".dfsbackup") {
 			t.Fatalf("%+v, %v", newest, response.Header)
 		}
-		header, _ := follower.backup("?at_least=" + response.Header.Get(protocol.HeaderAppliedIndex))
+		header, _, _ := follower.backup("?at_least=" + response.Header.Get(protocol.HeaderAppliedIndex))
 		if header.NodeID != follower.ID() || header.Index < newest.Index || header.ClusterID != newest.ClusterID {
 			t.Fatalf("%+v after %+v", header, newest)
 		}
@@ -118,16 +117,10 @@ func TestSlowReaderHoldsUpNothing(t *testing.T) {
 	})
 }
 
-// keeping starts a NameNode that keeps backups, and returns their directory.
-func keeping(t *testing.T, change func(*namenode.Config)) (*nameNode, string) {
-	t.Helper()
-	config := testConfig(t, "nn1")
-	config.BackupDir, config.BackupInterval, config.BackupKeep = filepath.Join(t.TempDir(), "backups"), 500*time.Millisecond, 3
-	if change != nil {
-		change(&config)
-	}
-	n := lead(t, config)
-	return n, config.BackupDir
+// keepBackups has a NameNode keep three backups, in a directory that does not exist yet.
+func keepBackups(config *namenode.Config) {
+	config.BackupDir = config.MetaDir + "-backups"
+	config.BackupInterval, config.BackupKeep = 500*time.Millisecond, 3
 }
 
 func backupsIn(t *testing.T, dir string) (names []string) {
@@ -149,7 +142,7 @@ func backupsIn(t *testing.T, dir string) (names []string) {
 func TestKeptBackups(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		strangers := []string{"dfs-00000000-nn1-1.dfsbackup", "dfs-mine.dfsbackup", "notes.txt"}
-		n, dir := keeping(t, func(c *namenode.Config) {
+		n := single(t, keepBackups, func(c *namenode.Config) {
 			if err := os.MkdirAll(c.BackupDir, 0o700); err != nil {
 				t.Fatal(err)
 			}
@@ -159,6 +152,7 @@ func TestKeptBackups(t *testing.T) {
 				}
 			}
 		})
+		dir := n.config.BackupDir
 		own := func() []string {
 			return slices.DeleteFunc(backupsIn(t, dir), func(name string) bool { return slices.Contains(strangers, name) })
 		}
@@ -201,11 +195,8 @@ func TestKeptBackups(t *testing.T) {
 // TestBackupsOfOneThatIsCutOff are not younger than what they hold.
 func TestBackupsOfOneThatIsCutOff(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, func(c *namenode.Config) {
-			c.BackupDir, c.BackupInterval, c.BackupKeep = filepath.Join(t.TempDir(), "backups"), 500*time.Millisecond, 3
-		})
-		leader := waitLeader(t, nodes)
-		rest := slices.DeleteFunc(slices.Clone(nodes), func(n *nameNode) bool { return n == leader })
+		nodes, leader := group(t, keepBackups)
+		rest := others(nodes, leader)
 		age := func() float64 {
 			seconds, err := strconv.ParseFloat(rest[0].metric("dfs_namenode_backup_age_seconds"), 64)
 			if err != nil {
@@ -231,10 +222,8 @@ func TestBackupsOfOneThatIsCutOff(t *testing.T) {
 // TestBackupsThatFail are counted, and tried again.
 func TestBackupsThatFail(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		var blocked string
-		n, dir := keeping(t, func(c *namenode.Config) {
-			blocked = filepath.Dir(c.BackupDir)
-			if err := os.WriteFile(filepath.Join(blocked, "backups"), nil, 0o600); err != nil { // no directory
+		n := single(t, keepBackups, func(c *namenode.Config) {
+			if err := os.WriteFile(c.BackupDir, nil, 0o600); err != nil { // no directory
 				t.Fatal(err)
 			}
 		})
@@ -243,10 +232,10 @@ func TestBackupsThatFail(t *testing.T) {
 			return failures != "" && failures != "0"
 		})
 		n.must(http.MethodPost, "/mkdir", `{"path":"/meanwhile"}`, nil)
-		if err := os.Remove(filepath.Join(blocked, "backups")); err != nil {
+		if err := os.Remove(n.config.BackupDir); err != nil {
 			t.Fatal(err)
 		}
-		virtual.Eventually(t, "there is a backup", func() bool { return len(backupsIn(t, dir)) > 0 })
+		virtual.Eventually(t, "there is a backup", func() bool { return len(backupsIn(t, n.config.BackupDir)) > 0 })
 	})
 }
 
@@ -262,13 +251,6 @@ func TestBackupDirIsRefused(t *testing.T) {
 			t.Errorf("%q: %v", dir, err)
 		}
 	}
-}
-
-func (n *nameNode) clusterID() dfs.ClusterID {
-	n.t.Helper()
-	var cluster protocol.LeaderReply
-	n.must(http.MethodGet, "/leader", nil, &cluster)
-	return cluster.ClusterID
 }
 
 // TestOldCopyLeads: a NameNode that leads alone learns from a DataNode that there
@@ -295,28 +277,23 @@ func TestOldCopyLeads(t *testing.T) {
 			dn.believes = test.says
 			switch dn.believes.ClusterID {
 			case "": // that of the NameNode
-				dn.believes.ClusterID = n.clusterID()
+				dn.believes.ClusterID = n.membership().ClusterID
 			case "-": // none yet
 				dn.believes.ClusterID = ""
 			}
 			_, failure := dn.beat(n, test.change)
-			ended := false
-			select {
-			case <-n.Failed():
-				ended = true
-				if err := n.Wait(); !strings.Contains(err.Error(), "dfs namenode recover -id nn1 -meta-dir") {
-					t.Errorf("%s: it ends with %v", what, err)
-				} else if strings.Contains(err.Error(), " -after 1'") != (dn.believes.Generation == 1) {
+			ended := n.HasFailed()
+			if ended {
+				err := n.mustFail("dfs namenode recover -id nn1 -meta-dir")
+				if strings.Contains(err.Error(), " -after 1'") != (dn.believes.Generation == 1) {
 					t.Errorf("%s: its advice is %v", what, err)
 				}
-			default:
 			}
 			if ended != test.ends || failure.Code != test.refused {
 				t.Errorf("%s: it ends: %t, and answers %+v", what, ended, failure)
 			}
 		}
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
+		_, leader := group(t)
 		dn, other := newDataNode(t, "dn1"), newDataNode(t, "dn2")
 		if _, failure := other.beat(leader, func(h *protocol.HeartbeatRequest) { h.Generation = 1 }); failure.Code != dfs.Unavailable {
 			t.Errorf("in another's name: %+v", failure)
@@ -324,34 +301,23 @@ func TestOldCopyLeads(t *testing.T) {
 		if _, failure := dn.beat(leader, func(h *protocol.HeartbeatRequest) { h.Term = 1 << 40 }); failure.Code != "" {
 			t.Errorf("one of several: %+v", failure)
 		}
-		select {
-		case <-leader.Failed():
+		if leader.HasFailed() {
 			t.Error("one of several ends")
-		default:
 		}
 		time.Sleep(time.Second) // it was asked for its term, and is dialled once a second at most
-		dn.believes = protocol.IdentityReply{ClusterID: leader.clusterID(), Generation: 1}
+		dn.believes = protocol.IdentityReply{ClusterID: leader.membership().ClusterID, Generation: 1}
 		if _, failure := dn.beat(leader, func(h *protocol.HeartbeatRequest) { h.Generation = 1 }); failure.Code != dfs.Conflict {
 			t.Fatalf("one of several of an earlier generation: %+v", failure)
 		}
-		select {
-		case <-leader.Failed():
+		if leader.HasFailed() {
 			t.Fatal("one DataNode of two ends a group")
-		default:
 		}
 		other.believes = dn.believes
 		virtual.Eventually(t, "it fails", func() bool {
 			other.beat(leader, func(h *protocol.HeartbeatRequest) { h.Generation = 1 }) // not asked at each
-			select {
-			case <-leader.Failed():
-				return true
-			default:
-				return false
-			}
+			return leader.HasFailed()
 		})
-		if err := leader.Wait(); !strings.Contains(err.Error(), "restored or recovered since") {
-			t.Errorf("one of several of an earlier generation: %v", err)
-		}
+		leader.mustFail("restored or recovered since")
 	})
 }
 

@@ -15,20 +15,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
-// raisedOne is a NameNode alone, at the highest level.
-func raisedOne(t *testing.T, changes ...func(*namenode.Config)) *nameNode {
-	t.Helper()
-	n := single(t, changes...)
-	if err := n.RaiseLevel(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	return n
-}
-
 // A request ID is for one request: method, route, query and body are what was asked.
 func TestRequestIDWithAnotherRequest(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		n := raisedOne(t)
+		n := single(t)
 		register(t, n, "dn1", "dn2")
 		var begun protocol.Allocation
 		n.must(http.MethodPost, "/files", protocol.CreateRequest{Path: "/other", NumChunks: 1}, &begun)
@@ -87,15 +77,21 @@ func stable(t *testing.T, answer []byte) string {
 // also when the first was lost.
 func TestCommitWithAnotherBody(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		n := raisedOne(t)
+		n := single(t)
 		nodes := register(t, n, "dn1", "dn2")
 		allocation, commit := n.store(nodes, "/f", "one", "two")
 		target := "/uploads/" + allocation.UploadID.String() + "/commit"
-		var first, again protocol.CommitReply
+		var first protocol.CommitReply
 		n.must(http.MethodPost, target, commit, &first, protocol.HeaderRequestID, "c")
-		n.must(http.MethodPost, target, commit, &again, protocol.HeaderRequestID, "c", protocol.HeaderRequestAge, "7")
-		if first != again || first.Path != "/f" || first.Size != 6 {
-			t.Errorf("%+v, and again %+v", first, again)
+		for _, age := range [][]string{{protocol.HeaderRequestAge, "7"}, nil} {
+			var again protocol.CommitReply
+			n.must(http.MethodPost, target, commit, &again, append(age, protocol.HeaderRequestID, "c")...)
+			if first != again || first.Path != "/f" || first.Size != 6 {
+				t.Errorf("%+v, and again with %q %+v", first, age, again)
+			}
+		}
+		if status, failure := n.call(http.MethodPost, target, commit, nil, protocol.HeaderRequestID, "another"); status != http.StatusNotFound || failure.Code != dfs.NotFound {
+			t.Errorf("another commit of the same upload: %d %+v", status, failure)
 		}
 		commit.Chunks = commit.Chunks[:1]
 		if status, failure := n.call(http.MethodPost, target, commit, nil, protocol.HeaderRequestID, "c"); status != http.StatusBadRequest {
@@ -109,7 +105,7 @@ func TestCommitWithAnotherBody(t *testing.T) {
 // retry may come alone, and the next leader knows what was asked of the one before.
 func TestDigestIsOfTheRequestAlone(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		n := raisedOne(t)
+		n := single(t)
 		body := protocol.MkdirRequest{Path: "/a"}
 		call := leader.Call{Body: body, RequestID: "one"}
 		if err := callerOf(t, []*nameNode{n}).Do(t.Context(), protocol.Mkdir, call); err != nil {
@@ -139,7 +135,7 @@ func TestRequestIDAtTheFirstLevel(t *testing.T) {
 func TestMemoryOfTheNamespace(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		const limit = 256 << 10
-		n := raisedOne(t, func(config *namenode.Config) { config.StateBytes = limit })
+		n := single(t, func(config *namenode.Config) { config.StateBytes = limit })
 		made := 0
 		var failure protocol.ErrorBody
 		for status := 0; status != http.StatusInsufficientStorage && made < 5000; made++ {
@@ -170,10 +166,10 @@ func TestMemoryOfTheNamespace(t *testing.T) {
 // What was asked for in vain is refused before a log entry is spent on it.
 func TestOverLimitTakesNoEntry(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		n := raisedOne(t)
+		n := single(t)
 		register(t, n, "dn1", "dn2")
 		var begun protocol.Allocation
-		n.must(http.MethodPost, "/files", protocol.CreateRequest{Path: "/f", NumChunks: 4096, ChunkSize: size(dfs.MinChunkSize)}, &begun)
+		n.must(http.MethodPost, "/files", protocol.CreateRequest{Path: "/f", NumChunks: 4096, ChunkSize: new(int64(dfs.MinChunkSize))}, &begun)
 		if begun.ExpiresIn != 60 {
 			t.Errorf("an upload of which nothing is stored lives %d seconds", begun.ExpiresIn)
 		}
@@ -190,17 +186,15 @@ func TestOverLimitTakesNoEntry(t *testing.T) {
 	})
 }
 
-func size(bytes int64) *int64 { return &bytes }
-
 // Uploads that are begun and send nothing keep nobody else from the room there is.
 func TestBegunUploadsKeepNoRoom(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		n := raisedOne(t)
+		n := single(t)
 		for _, node := range register(t, n, "dn1", "dn2", "dn3") {
 			node.beat(n, func(request *protocol.HeartbeatRequest) { request.Free = 8 << 30 })
 		}
 		for i := range 100 { // 25 GiB would be kept on each
-			n.must(http.MethodPost, "/files", protocol.CreateRequest{Path: fmt.Sprintf("/%d", i), NumChunks: 4, ChunkSize: size(dfs.MaxChunkSize)}, nil)
+			n.must(http.MethodPost, "/files", protocol.CreateRequest{Path: fmt.Sprintf("/%d", i), NumChunks: 4, ChunkSize: new(int64(dfs.MaxChunkSize))}, nil)
 		}
 		var next protocol.Allocation
 		n.must(http.MethodPost, "/files", protocol.CreateRequest{Path: "/next", NumChunks: 2}, &next)

@@ -37,11 +37,20 @@ func (f *fleet) obey() (copies, trims int) {
 	return copies, trims
 }
 
+// obeyUntil obeys until a node is in a state.
+func (f *fleet) obeyUntil(id dfs.NodeID, state string) {
+	f.n.t.Helper()
+	virtual.Eventually(f.n.t, string(id)+" is "+state, func() bool {
+		f.obey()
+		return f.n.node(id).State == state
+	})
+}
+
 // waitRepaired obeys until a silent node is down and its chunks have been copied. It
 // waits for the two in turn, since fsck also says healthy while the node is only suspect.
 func (f *fleet) waitRepaired(lost dfs.NodeID) {
 	f.n.t.Helper()
-	virtual.Eventually(f.n.t, string(lost)+" is down", func() bool { f.obey(); return f.n.node(lost).State == protocol.StateDown })
+	f.obeyUntil(lost, protocol.StateDown)
 	virtual.Eventually(f.n.t, "its chunks are repaired", func() bool {
 		f.obey()
 		report := f.n.fsck()
@@ -141,13 +150,10 @@ func TestDrain(t *testing.T) {
 			t.Errorf("after a restart: %+v", node)
 		}
 		// What appears on it is taken away again.
-		f.report("dn2", func(h *protocol.HeartbeatRequest) { h.Added = []dfs.ChunkID{1} })
+		f.hold("dn2", 1)
 		virtual.Eventually(t, "it is draining again, and then drained", func() bool { return f.n.node("dn2").State == protocol.StateDraining })
 		f.nodes["dn2"].hold(1, "some data")
-		virtual.Eventually(t, "it is drained again", func() bool {
-			f.obey()
-			return f.n.node("dn2").State == protocol.StateDrained
-		})
+		f.obeyUntil("dn2", protocol.StateDrained)
 		if node := f.n.undrain("dn2"); node.State != protocol.StateUp || node.Service != protocol.InService {
 			t.Errorf("%+v", node)
 		}
@@ -191,7 +197,7 @@ func TestDrainWithoutTarget(t *testing.T) {
 			t.Fatalf("%+v", report)
 		}
 		f.nodes["dn4"] = newDataNode(t, "dn4")
-		virtual.Eventually(t, "dn1 is empty", func() bool { f.obey(); return f.n.node("dn1").State == protocol.StateDrained })
+		f.obeyUntil("dn1", protocol.StateDrained)
 	})
 }
 
@@ -209,7 +215,7 @@ func TestDrainOfLostNode(t *testing.T) {
 			t.Fatalf("%+v", node)
 		}
 		f.mute[lost] = false
-		virtual.Eventually(t, "it is empty", func() bool { f.obey(); return f.n.node(lost).State == protocol.StateDrained })
+		f.obeyUntil(lost, protocol.StateDrained)
 	})
 }
 

@@ -86,6 +86,9 @@ func (n *NameNode) ServeBackups() (end func()) {
 // CallersForBackups returns how many callers want a backup.
 func (n *NameNode) CallersForBackups() int { return len(n.backups.waiting) }
 
+// HasFailed tells whether the process must end.
+func (n *NameNode) HasFailed() bool { return n.hasFailed() }
+
 // Incarnation says which process the NameNode is.
 func (n *NameNode) Incarnation() cluster.Incarnation { return n.incarnation }
 

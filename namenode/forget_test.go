@@ -41,9 +41,7 @@ func (n *nameNode) forget(id dfs.NodeID, lose int64, headers ...string) protocol
 
 func (n *nameNode) knows(id dfs.NodeID) bool {
 	n.t.Helper()
-	var answer protocol.NodesReply
-	n.must(http.MethodGet, "/nodes", nil, &answer)
-	return slices.ContainsFunc(answer.Nodes, func(info protocol.NodeInfo) bool { return info.ID == id })
+	return slices.ContainsFunc(n.nodes(), func(info protocol.NodeInfo) bool { return info.ID == id })
 }
 
 // metric returns the value of one with its labels, as it is printed.
@@ -65,7 +63,6 @@ func datanodes(state string) string { return fmt.Sprintf("dfs_namenode_datanodes
 func TestForgetAndReturn(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		f := newFleet(single(t), "dn1", "dn2", "dn3", "dn4")
-		f.raise()
 		chunk, on := f.upload("/f")
 		lost := on[0]
 		number := f.n.NumberOf(lost)
@@ -113,7 +110,6 @@ func TestForgetAndReturn(t *testing.T) {
 		d.heartbeat.Incarnation++
 		d.heartbeat.Seq = 0
 		f.mute[lost] = false
-		d.heartbeat.Added = nil
 		reply, failure := d.beat(f.n)
 		if failure.Code != "" || !reply.WantInventory {
 			t.Fatalf("%+v, %+v", failure, reply)
@@ -144,7 +140,6 @@ func TestForgetAndReturn(t *testing.T) {
 func TestForgetWhatIsNeeded(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		f := newFleet(single(t), "dn1", "dn2", "dn3")
-		f.raise()
 		for i := range 2 {
 			path := fmt.Sprintf("/f%d", i)
 			chunk, on := f.upload(path)
@@ -206,9 +201,8 @@ func TestForgetNeedsItsLevel(t *testing.T) {
 func TestForgottenByItself(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		f := newFleet(single(t, func(config *namenode.Config) { config.ForgetAfter = namenode.Never }), "dn1", "dn2", "dn3", "dn4", "dn5")
-		f.raise()
 		f.n.drain("dn5")
-		virtual.Eventually(t, "dn5 is drained", func() bool { f.obey(); return f.n.node("dn5").State == protocol.StateDrained })
+		f.obeyUntil("dn5", protocol.StateDrained)
 		_, on := f.upload("/f")
 		f.mute["dn5"], f.mute[on[0]] = true, true
 		alarmed := false
@@ -237,7 +231,7 @@ func TestNextLossIsRepaired(t *testing.T) {
 		f.mute[on[0]] = true
 		virtual.Eventually(t, "the first is healed", func() bool { f.obey(); return f.n.node(on[0]).Healed && f.n.fsck().Healthy })
 		f.mute[on[1]] = true
-		virtual.Eventually(t, "the second is down", func() bool { f.obey(); return f.n.node(on[1]).State == protocol.StateDown })
+		f.obeyUntil(on[1], protocol.StateDown)
 		if report := f.n.fsck(); strings.Contains(fmt.Sprint(report.Problems), "partition") {
 			t.Errorf("%+v", report.Problems)
 		}
@@ -248,10 +242,8 @@ func TestNextLossIsRepaired(t *testing.T) {
 		if report := f.n.fsck(); !report.Healthy {
 			t.Errorf("%+v", report)
 		}
-		if failure := func() protocol.ErrorBody {
-			_, failure := f.n.call(http.MethodPost, "/replication", protocol.ReplicationRequest{Path: "/f", Replication: 4}, nil)
-			return failure
-		}(); failure.Code != dfs.Invalid || !strings.Contains(failure.Message, "3 DataNodes are registered that are not gone") {
+		_, failure := f.n.call(http.MethodPost, "/replication", protocol.ReplicationRequest{Path: "/f", Replication: 4}, nil)
+		if failure.Code != dfs.Invalid || !strings.Contains(failure.Message, "3 DataNodes are registered that are not gone") {
 			t.Errorf("%+v", failure)
 		}
 		f.mute[on[0]] = false

@@ -15,26 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
-	"github.com/dfs-go/dfs-go/namenode"
 )
-
-func others(nodes []*nameNode, not *nameNode) (rest []*nameNode) {
-	for _, n := range nodes {
-		if n != not && n.NameNode != nil {
-			rest = append(rest, n)
-		}
-	}
-	return rest
-}
-
-func waitLeader(t *testing.T, nodes []*nameNode) (leader *nameNode) {
-	t.Helper()
-	virtual.Eventually(t, "someone leads", func() bool {
-		leader = leaderOf(nodes)
-		return leader != nil
-	})
-	return leader
-}
 
 // waitAnnounced waits until the state knows the meta-dir of a member.
 func (n *nameNode) waitAnnounced(id dfs.NodeID) {
@@ -44,13 +25,11 @@ func (n *nameNode) waitAnnounced(id dfs.NodeID) {
 
 func TestFollowersRedirect(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		leader.must(http.MethodPost, "/mkdir", `{"path":"/a"}`, nil)
 		for _, follower := range others(nodes, leader) {
 			virtual.Eventually(t, "the follower knows the leader", func() bool {
-				var reply protocol.LeaderReply
-				follower.must(http.MethodGet, "/leader", nil, &reply)
+				reply := follower.membership()
 				return reply.Leader != nil && reply.Leader.ID == leader.ID()
 			})
 			response, _ := follower.raw(http.MethodPost, "/mkdir", []byte(`{"path":"/b"}`))
@@ -72,11 +51,9 @@ func TestFollowersRedirect(t *testing.T) {
 
 func TestExactlyOnceAcrossLeaders(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		leader.must(http.MethodPost, "/mkdir", `{"path":"/a"}`, nil, protocol.HeaderRequestID, "one")
-		var members protocol.LeaderReply
-		leader.must(http.MethodGet, "/leader", nil, &members)
+		members := leader.membership()
 		if members.ClusterID == "" || len(members.Members) != 3 || members.Leader.ID != leader.ID() {
 			t.Fatalf("%+v", members)
 		}
@@ -91,11 +68,8 @@ func TestExactlyOnceAcrossLeaders(t *testing.T) {
 
 func TestTransfer(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
-		heir := others(nodes, leader)[0]
-		leader.must(http.MethodPost, "/cluster/transfer", protocol.MemberRequest{ID: heir.ID()}, nil)
-		virtual.Eventually(t, "the heir leads", func() bool { return leaderOf(nodes) == heir })
+		nodes, leader := group(t)
+		heir := leader.handOver(nodes)
 		if status, _ := heir.call(http.MethodPost, "/cluster/transfer", `{"id":"nn9"}`, nil); status < 400 {
 			t.Fatalf("transfer to a stranger: %d", status)
 		}
@@ -106,8 +80,7 @@ func TestTransfer(t *testing.T) {
 // time, which says so and ends.
 func TestJoinAndRemove(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		leader.must(http.MethodPost, "/mkdir", `{"path":"/a"}`, nil)
 
 		config := testConfig(t, "nn4")
@@ -127,10 +100,8 @@ func TestJoinAndRemove(t *testing.T) {
 		leader.must(http.MethodPost, "/cluster/join", join, nil) // again: nothing more happens
 		all := append(nodes, joiner)
 		roles := func(at *nameNode) map[dfs.NodeID]string {
-			var reply protocol.LeaderReply
-			at.must(http.MethodGet, "/leader", nil, &reply)
 			found := make(map[dfs.NodeID]string)
-			for _, m := range reply.Members {
+			for _, m := range at.membership().Members {
 				found[m.ID] = m.Role
 				if m.URL == "" {
 					found[m.ID] += " without URL"
@@ -162,14 +133,7 @@ func TestJoinAndRemove(t *testing.T) {
 		if _, still := roles(next)[leader.ID()]; still {
 			t.Fatalf("members: %v", roles(next))
 		}
-		select {
-		case <-leader.Failed():
-			if err := leader.Wait(); !strings.Contains(err.Error(), "was removed from the Raft group") {
-				t.Fatalf("the removed NameNode ends with %v", err)
-			}
-		case <-time.After(virtual.Timeout):
-			t.Fatal("the removed NameNode does not notice")
-		}
+		leader.mustFail("was removed from the Raft group")
 		next.must(http.MethodGet, "/stat?path=/a", nil, nil)
 	})
 }
@@ -178,26 +142,18 @@ func TestJoinAndRemove(t *testing.T) {
 // entries, and must not take part again under its old name.
 func TestLostMetaDir(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		configs := make(map[dfs.NodeID]namenode.Config)
-		nodes := group(t, keep(configs))
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		leader.must(http.MethodPost, "/mkdir", `{"path":"/a"}`, nil)
 		victim := others(nodes, leader)[0]
 		virtual.Eventually(t, "the follower has been announced", func() bool {
 			response, _ := victim.raw(http.MethodGet, "/files?path=/nothing&consistency=stale", nil)
 			return response.Header.Get(protocol.HeaderClusterID) != "" && leader.Instance(victim.ID()) != ""
 		})
-		config := configs[victim.ID()]
+		config := victim.config
 		victim.stop()
 		config.MetaDir = t.TempDir()
-		empty := open(t, config)
-		select {
-		case <-empty.Failed():
-			if err := empty.Wait(); dfs.CodeOf(err) != dfs.Conflict || !strings.Contains(err.Error(), "dfs admin remove") {
-				t.Fatalf("the empty member ends with %v", err)
-			}
-		case <-time.After(virtual.Timeout):
-			t.Fatal("a member that lost its meta-dir was taken in again")
+		if err := open(t, config).mustFail("dfs admin remove"); dfs.CodeOf(err) != dfs.Conflict {
+			t.Fatalf("the empty member ends with %v", err)
 		}
 	})
 }

@@ -34,8 +34,9 @@ func neverStands(config *namenode.Config) {
 // nameNode is a NameNode under test and a way to talk to it.
 type nameNode struct {
 	*namenode.NameNode
-	t    *testing.T
-	http *http.Client // follows no redirects
+	t      *testing.T
+	config namenode.Config // to start it again
+	http   *http.Client    // follows no redirects
 }
 
 // testConfig has the shipped defaults, and addresses that stay the same after a restart.
@@ -60,7 +61,7 @@ func open(t *testing.T, config namenode.Config) *nameNode {
 	if err != nil {
 		t.Fatalf("start NameNode %s: %v", config.ID, err)
 	}
-	node := &nameNode{n, t, &http.Client{
+	node := &nameNode{n, t, config, &http.Client{
 		Timeout:       virtual.Timeout,
 		Transport:     port.Transport(t),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -97,8 +98,8 @@ func lead(t *testing.T, config namenode.Config) *nameNode {
 	return waitLeader(t, []*nameNode{open(t, config)})
 }
 
-// group starts three NameNodes with the same list of peers.
-func group(t *testing.T, change func(*namenode.Config)) []*nameNode {
+// group starts three NameNodes with the same list of peers, and waits until one leads.
+func group(t *testing.T, changes ...func(*namenode.Config)) (nodes []*nameNode, leader *nameNode) {
 	t.Helper()
 	var peers []cluster.Peer
 	configs := make([]namenode.Config, 3)
@@ -106,16 +107,58 @@ func group(t *testing.T, change func(*namenode.Config)) []*nameNode {
 		configs[i] = testConfig(t, dfs.NodeID([]string{"nn1", "nn2", "nn3"}[i]))
 		peers = append(peers, cluster.Peer{ID: configs[i].ID, URL: "http://" + configs[i].Addr, RaftAddr: configs[i].RaftAddr})
 	}
-	var nodes []*nameNode
 	for i := range configs {
 		configs[i].Peers = peers
-		if change != nil {
+		for _, change := range changes {
 			change(&configs[i])
 		}
 		nodes = append(nodes, open(t, configs[i]))
 	}
-	virtual.Eventually(t, "one of three leads", func() bool { return leaderOf(nodes) != nil })
-	return nodes
+	return nodes, waitLeader(t, nodes)
+}
+
+func others(nodes []*nameNode, not *nameNode) (rest []*nameNode) {
+	for _, n := range nodes {
+		if n != not && n.NameNode != nil {
+			rest = append(rest, n)
+		}
+	}
+	return rest
+}
+
+func waitLeader(t *testing.T, nodes []*nameNode) (leader *nameNode) {
+	t.Helper()
+	virtual.Eventually(t, "someone leads", func() bool {
+		leader = leaderOf(nodes)
+		return leader != nil
+	})
+	return leader
+}
+
+// handOver has the leader pass its role to another member, and returns that one when it leads.
+func (n *nameNode) handOver(nodes []*nameNode) (heir *nameNode) {
+	n.t.Helper()
+	heir = others(nodes, n)[0]
+	n.must(http.MethodPost, "/cluster/transfer", protocol.MemberRequest{ID: heir.ID()}, nil)
+	virtual.Eventually(n.t, "the heir leads", func() bool { return leaderOf(nodes) == heir })
+	return heir
+}
+
+// mustFail waits until the NameNode ends with an error that says all of the texts, and returns it.
+func (n *nameNode) mustFail(says ...string) error {
+	n.t.Helper()
+	select {
+	case <-n.Failed():
+	case <-time.After(virtual.Timeout):
+		n.t.Fatalf("%s goes on; it should end with %q", n.ID(), says)
+	}
+	err := n.Wait()
+	for _, text := range says {
+		if !strings.Contains(err.Error(), text) {
+			n.t.Fatalf("%s ends with %v, not with %q", n.ID(), err, text)
+		}
+	}
+	return err
 }
 
 // leaderOf returns the NameNode that answers as the leader, or nil.
@@ -192,6 +235,31 @@ func (n *nameNode) must(method, path string, body, out any, headers ...string) {
 	if status, failure := n.call(method, path, body, out, headers...); status >= 300 {
 		n.t.Fatalf("%s %s: %d %s: %s", method, path, status, failure.Code, failure.Message)
 	}
+}
+
+// membership returns what the NameNode says of its group.
+func (n *nameNode) membership() (reply protocol.LeaderReply) {
+	n.t.Helper()
+	n.must(http.MethodGet, "/leader", nil, &reply)
+	return reply
+}
+
+func (n *nameNode) nodes() []protocol.NodeInfo {
+	n.t.Helper()
+	var reply protocol.NodesReply
+	n.must(http.MethodGet, "/nodes", nil, &reply)
+	return reply.Nodes
+}
+
+func (n *nameNode) file(path string) (file protocol.File) {
+	n.t.Helper()
+	n.must(http.MethodGet, "/files?path="+path, nil, &file)
+	return file
+}
+
+func (n *nameNode) firstChunk(path string) dfs.ChunkID {
+	n.t.Helper()
+	return n.file(path).Chunks[0].ID
 }
 
 // fakeDataNode answers for the chunks it is given, and sends heartbeats by hand.
@@ -306,13 +374,17 @@ func (n *nameNode) store(nodes map[dfs.NodeID]*fakeDataNode, path string, parts 
 	n.must(http.MethodPost, "/files", protocol.CreateRequest{Path: path, NumChunks: int64(len(parts))}, &allocation)
 	commit := protocol.CommitRequest{Chunks: []protocol.CommittedChunk{}}
 	for i, data := range parts {
-		chunk := allocation.Chunks[i]
-		stored := protocol.CommittedChunk{ID: chunk.ID, Size: int64(len(data)), CRC32C: dfs.ChecksumOf([]byte(data))}
-		for _, target := range chunk.Targets {
-			nodes[target.ID].hold(chunk.ID, data)
-			stored.Nodes = append(stored.Nodes, target.ID)
-		}
-		commit.Chunks = append(commit.Chunks, stored)
+		commit.Chunks = append(commit.Chunks, storeChunk(nodes, allocation.Chunks[i], data))
 	}
 	return allocation, commit
+}
+
+// storeChunk has the targets of a chunk hold data, and says so.
+func storeChunk(nodes map[dfs.NodeID]*fakeDataNode, chunk protocol.AllocatedChunk, data string) protocol.CommittedChunk {
+	stored := protocol.CommittedChunk{ID: chunk.ID, Size: int64(len(data)), CRC32C: dfs.ChecksumOf([]byte(data))}
+	for _, target := range chunk.Targets {
+		nodes[target.ID].hold(chunk.ID, data)
+		stored.Nodes = append(stored.Nodes, target.ID)
+	}
+	return stored
 }

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -35,13 +34,7 @@ func TestMetaDirVanishes(t *testing.T) {
 				if err := harm(config.MetaDir); err != nil {
 					t.Fatal(err)
 				}
-				select {
-				case <-n.Failed():
-				case <-time.After(virtual.Timeout):
-					t.Fatal("it goes on")
-				}
-				err := n.Wait()
-				if err == nil || !strings.Contains(err.Error(), config.MetaDir) || !strings.Contains(err.Error(), "would be lost") || strings.Contains(err.Error(), "empty") {
+				if err := n.mustFail(config.MetaDir, "would be lost"); strings.Contains(err.Error(), "empty") {
 					t.Errorf("it ends with %v", err)
 				}
 				if response, body := n.raw(http.MethodGet, "/ready", nil); response.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(body), "would be lost") {

@@ -22,8 +22,7 @@ func TestNamespaceCalls(t *testing.T) {
 		n.must(http.MethodPost, "/mkdir", `{"path":"/a/b","parents":true}`, nil)
 		n.upload(nodes, "a/b/f", "first", "second")
 
-		var file protocol.File
-		n.must(http.MethodGet, "/files?path=/a/b/f", nil, &file)
+		file := n.file("/a/b/f")
 		if file.Size != 11 || len(file.Chunks) != 2 || file.Replication != 3 || file.Chunks[1].CRC32C != dfs.ChecksumOf([]byte("second")) {
 			t.Fatalf("the file is not what was stored: %+v", file)
 		}
@@ -191,8 +190,7 @@ func TestBadInput(t *testing.T) {
 				t.Errorf("%s: got %d %s %q", test.name, status, failure.Code, failure.Message)
 			}
 		}
-		var file protocol.File
-		n.must(http.MethodGet, "/files?path=/file", nil, &file)
+		file := n.file("/file")
 		if file.Size != int64(len("content")) {
 			t.Fatalf("the file has changed: %+v", file)
 		}
@@ -218,9 +216,7 @@ func TestBadCommits(t *testing.T) {
 		}{
 			{"never stored", func(c *protocol.CommitRequest) {
 				for _, d := range nodes {
-					d.mu.Lock()
-					delete(d.held, c.Chunks[0].ID)
-					d.mu.Unlock()
+					d.drop(c.Chunks[0].ID)
 				}
 			}, 400, dfs.Invalid, "does not hold"},
 			{"of another upload", func(c *protocol.CommitRequest) { c.Chunks[0].ID = other.Chunks[0].ID }, 400, dfs.Invalid, "not one of upload"},
@@ -253,24 +249,6 @@ func TestBadCommits(t *testing.T) {
 	})
 }
 
-func TestCommitTwice(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		n := single(t)
-		nodes := register(t, n, "dn1", "dn2", "dn3")
-		allocation, commit := n.store(nodes, "/f", "data")
-		route := "/uploads/" + allocation.UploadID.String() + "/commit"
-		var first, again protocol.CommitReply
-		n.must(http.MethodPost, route, commit, &first, protocol.HeaderRequestID, "r1")
-		n.must(http.MethodPost, route, commit, &again, protocol.HeaderRequestID, "r1")
-		if first != again || first.Path != "/f" || first.Size != 4 {
-			t.Fatalf("the first answer was %+v, the second %+v", first, again)
-		}
-		if status, failure := n.call(http.MethodPost, route, commit, nil, protocol.HeaderRequestID, "r2"); status != 404 || failure.Code != dfs.NotFound {
-			t.Fatalf("another commit of the same upload: %d %+v", status, failure)
-		}
-	})
-}
-
 func TestUnreachableDataNodeAtCommit(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		n := single(t)
@@ -279,8 +257,7 @@ func TestUnreachableDataNodeAtCommit(t *testing.T) {
 		route := "/uploads/" + allocation.UploadID.String() + "/commit"
 		nodes["dn1"].server.Close()
 		n.must(http.MethodPost, route, commit, nil)
-		var file protocol.File
-		n.must(http.MethodGet, "/files?path=/f", nil, &file)
+		file := n.file("/f")
 		if len(file.Chunks[0].Locations) != 2 {
 			t.Fatalf("two replicas were confirmed, the file has %+v", file.Chunks[0].Locations)
 		}
@@ -350,8 +327,7 @@ func TestUploadsExpire(t *testing.T) {
 			if touch(kept) != 201 {
 				t.Fatal("an upload that shows signs of life was given up")
 			}
-			_, metrics := n.raw(http.MethodGet, "/metrics", nil)
-			return strings.Contains(string(metrics), "\ndfs_namenode_uploads 1\n")
+			return n.metric("dfs_namenode_uploads") == "1"
 		})
 		if status, _ := n.call(http.MethodPost, "/uploads/"+abandoned.UploadID.String()+"/commit", `{"chunks":[]}`, nil); status != 404 {
 			t.Errorf("commit of an upload that has expired: %d", status)
@@ -424,8 +400,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 
 		n = lead(t, config)
 		for _, path := range []string{"/before", "/after"} {
-			var file protocol.File
-			n.must(http.MethodGet, "/files?path="+path, nil, &file)
+			file := n.file(path)
 			if file.Size != 3 || len(file.Chunks[0].Locations) != 3 {
 				t.Fatalf("%s after a restart: %+v", path, file)
 			}

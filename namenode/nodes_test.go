@@ -15,23 +15,20 @@ import (
 
 func (n *nameNode) node(id dfs.NodeID) protocol.NodeInfo {
 	n.t.Helper()
-	var reply protocol.NodesReply
-	n.must(http.MethodGet, "/nodes", nil, &reply)
-	for _, node := range reply.Nodes {
+	nodes := n.nodes()
+	for _, node := range nodes {
 		if node.ID == id {
 			return node
 		}
 	}
-	n.t.Fatalf("GET /nodes does not show %s: %+v", id, reply)
+	n.t.Fatalf("GET /nodes does not show %s: %+v", id, nodes)
 	return protocol.NodeInfo{}
 }
 
 func (n *nameNode) locations(path string) string {
 	n.t.Helper()
-	var file protocol.File
-	n.must(http.MethodGet, "/files?path="+path, nil, &file)
 	var found [4]bool
-	for _, l := range file.Chunks[0].Locations {
+	for _, l := range n.file(path).Chunks[0].Locations {
 		found[l.ID[2]-'0'] = true
 	}
 	return fmt.Sprint(found[1:])
@@ -69,13 +66,6 @@ func TestHeartbeatLongForm(t *testing.T) {
 			t.Fatalf("after dn1 reported the chunk as corrupt: %s", got)
 		}
 	})
-}
-
-func (n *nameNode) firstChunk(path string) dfs.ChunkID {
-	n.t.Helper()
-	var file protocol.File
-	n.must(http.MethodGet, "/files?path="+path, nil, &file)
-	return file.Chunks[0].ID
 }
 
 func TestInventoryPages(t *testing.T) {
@@ -231,9 +221,8 @@ func TestSilentDataNodes(t *testing.T) {
 				}
 			}
 		}
-		var file protocol.File
-		n.must(http.MethodGet, "/files?path=/f", nil, &file)
-		if l := file.Chunks[0].Locations; len(l) == 3 && l[2].ID != "dn3" {
+		file := n.file("/f")
+		if l := file.Chunks[0].Locations; len(l) != 3 || l[2].ID != "dn3" {
 			t.Fatalf("a suspect node is not the last to read from: %+v", l)
 		}
 		virtual.Eventually(t, "dn3 is down", silent(protocol.StateDown))

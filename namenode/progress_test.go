@@ -17,8 +17,7 @@ import (
 func withStall(t *testing.T, choose func(leader *nameNode, followers []*nameNode) *nameNode) (stalled *nameNode, rest []*nameNode) {
 	t.Helper()
 	stalls := map[dfs.NodeID]*iolock.Mutex{"nn1": {}, "nn2": {}, "nn3": {}}
-	nodes := group(t, func(c *namenode.Config) { c.StallWith(stalls[c.ID]) })
-	leader := waitLeader(t, nodes)
+	nodes, leader := group(t, func(c *namenode.Config) { c.StallWith(stalls[c.ID]) })
 	stalled = choose(leader, others(nodes, leader))
 	stalls[stalled.ID()].Lock()
 	t.Cleanup(stalls[stalled.ID()].Unlock)
@@ -37,10 +36,8 @@ func TestLeaderThatStandsStillHandsOver(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		stalled, rest := withStall(t, func(leader *nameNode, _ []*nameNode) *nameNode { return leader })
 		waitLeader(t, rest).must(http.MethodPost, "/mkdir", `{"path":"/next"}`, nil)
-		select {
-		case <-stalled.Failed():
+		if stalled.HasFailed() {
 			t.Errorf("it has left the group instead of handing over: %v", stalled.Wait())
-		default:
 		}
 	})
 }
@@ -65,13 +62,10 @@ func TestStandstillEndsTheProcess(t *testing.T) {
 			t.Error("/health tells of a standstill at once")
 		}
 		virtual.Eventually(t, "/health tells of the standstill", sick)
-		select {
-		case <-follower.Failed():
+		if follower.HasFailed() {
 			t.Error("probes are told only when it ends")
-		default:
 		}
-		mustFail(t, follower, "applying the Raft log has made no progress")
-		mustFail(t, follower, "start it again")
+		follower.mustFail("applying the Raft log has made no progress", "start it again")
 		if !sick() {
 			t.Error("/health tells of no standstill after that")
 		}

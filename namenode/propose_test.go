@@ -77,7 +77,7 @@ func cutApart(t *testing.T) {
 func TestExactlyOnceWhileLeadersChange(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		const workers, changes, least = 24, 3, 40
-		nodes := group(t, nil)
+		nodes, _ := group(t)
 		caller := callerOf(t, nodes)
 		ctx, cancel := context.WithTimeout(t.Context(), virtual.Timeout)
 		defer cancel()
@@ -143,12 +143,11 @@ func TestCommitsThatShareQuestions(t *testing.T) {
 // call a commit wrong for them, which would be the end of the upload.
 func TestLonelyLeaderDeniesNothing(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		lonely := waitLeader(t, group(t, nil))
+		_, lonely := group(t)
 		allocation, commit := lonely.store(register(t, lonely, "dn1", "dn2", "dn3"), "/f", "data")
 		commit.Chunks[0].ID++
 		cutApart(t)
-		var state protocol.LeaderReply
-		if lonely.must(http.MethodGet, "/leader", nil, &state); state.Leader == nil || state.Leader.ID != lonely.ID() {
+		if state := lonely.membership(); state.Leader == nil || state.Leader.ID != lonely.ID() {
 			t.Fatal("the leader knows that it is alone: this test shows nothing")
 		}
 		_, failure := lonely.call(http.MethodPost, "/uploads/"+allocation.UploadID.String()+"/commit", commit, nil)

@@ -36,13 +36,8 @@ func (n *nameNode) reserve(request protocol.CreateRequest) (allocation protocol.
 
 // send stores data as the chunk that was handed out and says so.
 func send(nodes map[dfs.NodeID]*fakeDataNode, allocation protocol.Allocation, data string) *protocol.PutRequest {
-	chunk := allocation.Chunks[0]
-	stored := &protocol.CommittedChunk{ID: chunk.ID, Size: int64(len(data)), CRC32C: dfs.ChecksumOf([]byte(data))}
-	for _, target := range chunk.Targets {
-		nodes[target.ID].hold(chunk.ID, data)
-		stored.Nodes = append(stored.Nodes, target.ID)
-	}
-	return &protocol.PutRequest{Path: allocation.Path, Pool: allocation.Pool, Base: allocation.Base, Chunk: stored}
+	stored := storeChunk(nodes, allocation.Chunks[0], data)
+	return &protocol.PutRequest{Path: allocation.Path, Pool: allocation.Pool, Base: allocation.Base, Chunk: &stored}
 }
 
 // applied returns how far the log is applied.
@@ -83,8 +78,7 @@ func TestSmallFileTakesOneEntry(t *testing.T) {
 		if after := n.applied(); after != before+2 {
 			t.Errorf("two small files took %d entries", after-before)
 		}
-		var file protocol.File
-		n.must(http.MethodGet, "/files?path=/d/f", nil, &file)
+		file := n.file("/d/f")
 		if file.Size != 9 || len(file.Chunks) != 1 || len(file.Chunks[0].Locations) != 3 || file.Chunks[0].ID != allocation.Chunks[0].ID {
 			t.Errorf("%+v", file)
 		}
@@ -92,7 +86,7 @@ func TestSmallFileTakesOneEntry(t *testing.T) {
 			t.Errorf("inode %d stands there, and the base is %d", file.Inode, over.Base)
 		}
 		n.must(http.MethodPut, "/files", protocol.PutRequest{Path: "/d/f", Overwrite: true}, nil)
-		if n.must(http.MethodGet, "/files?path=/d/f", nil, &file); file.Size != 0 || len(file.Chunks) != 0 {
+		if file := n.file("/d/f"); file.Size != 0 || len(file.Chunks) != 0 {
 			t.Errorf("an empty file in its place: %+v", file)
 		}
 	})
@@ -267,8 +261,7 @@ func TestUnreachableDataNodeAtPut(t *testing.T) {
 		first, second := send(nodes, n.reserve(protocol.CreateRequest{Path: "/f"}), "data"), send(nodes, n.reserve(protocol.CreateRequest{Path: "/g"}), "data")
 		nodes["dn1"].server.Close()
 		n.must(http.MethodPut, "/files", first, nil)
-		var file protocol.File
-		if n.must(http.MethodGet, "/files?path=/f", nil, &file); len(file.Chunks[0].Locations) != 2 {
+		if file := n.file("/f"); len(file.Chunks[0].Locations) != 2 {
 			t.Errorf("two replicas were confirmed, the file has %+v", file.Chunks[0].Locations)
 		}
 		nodes["dn2"].server.Close()
@@ -284,8 +277,7 @@ func TestUnreachableDataNodeAtPut(t *testing.T) {
 func TestCrowdAtTheStock(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		const callers, each = 100, 10
-		nodes := group(t, nil)
-		first := waitLeader(t, nodes)
+		nodes, first := group(t)
 		register(t, first, "dn1", "dn2", "dn3")
 		caller := callerOf(t, nodes)
 		first.reserve(protocol.CreateRequest{Path: "/warm"})
@@ -331,14 +323,11 @@ func TestCrowdAtTheStock(t *testing.T) {
 // and that one hands out others.
 func TestPutWithTheNextLeader(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		first := waitLeader(t, nodes)
+		nodes, first := group(t)
 		dataNodes := register(t, first, "dn1", "dn2")
 		old := first.reserve(protocol.CreateRequest{Path: "/f"})
 		put := send(dataNodes, old, "data")
-		heir := others(nodes, first)[0]
-		first.must(http.MethodPost, "/cluster/transfer", protocol.MemberRequest{ID: heir.ID()}, nil)
-		virtual.Eventually(t, "the heir leads", func() bool { return leaderOf(nodes) == heir })
+		heir := first.handOver(nodes)
 		for _, d := range dataNodes {
 			d.beat(heir)
 		}
@@ -363,8 +352,7 @@ func TestPutWithTheNextLeader(t *testing.T) {
 // file exists, say, which another leader may have deleted.
 func TestLonelyLeaderRefusesNoFile(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		first := waitLeader(t, nodes)
+		nodes, first := group(t)
 		dataNodes := register(t, first, "dn1", "dn2")
 		first.upload(dataNodes, "/f", "data")
 		put := send(dataNodes, first.reserve(protocol.CreateRequest{Path: "/g"}), "data")
@@ -415,13 +403,13 @@ func TestDrainWaitsForSmallFiles(t *testing.T) {
 		target := put.Chunk.Nodes[0]
 		f.n.drain(target)
 		f.n.drain(free[0])
-		virtual.Eventually(t, "the node without a chunk to come is drained", func() bool { f.obey(); return f.n.node(free[0]).State == protocol.StateDrained })
+		f.obeyUntil(free[0], protocol.StateDrained)
 		if node := f.n.node(target); node.State != protocol.StateDraining {
 			t.Fatalf("a small file is to put a chunk on it: %+v", node)
 		}
 		f.nodes[target].drop(put.Chunk.ID)
 		put.Chunk.Nodes = put.Chunk.Nodes[1:] // it went elsewhere
 		f.n.must(http.MethodPut, "/files", put, nil)
-		virtual.Eventually(t, "the other is drained, too", func() bool { f.obey(); return f.n.node(target).State == protocol.StateDrained })
+		f.obeyUntil(target, protocol.StateDrained)
 	})
 }

@@ -54,13 +54,6 @@ func (f transport) RoundTrip(r *http.Request) (*http.Response, error) { return f
 
 func deadURL(t *testing.T) string { return "http://" + port.Addr(t) }
 
-func (n *nameNode) nodes() []protocol.NodeInfo {
-	n.t.Helper()
-	var reply protocol.NodesReply
-	n.must(http.MethodGet, "/nodes", nil, &reply)
-	return reply.Nodes
-}
-
 func TestIdentity(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		n := single(t)
@@ -81,7 +74,7 @@ func TestIdentity(t *testing.T) {
 		if reached.Reached || reached.Problem != protocol.ReachAnother {
 			t.Errorf("another process: %+v", reached)
 		}
-		question.Nonce, question.URL, question.RaftAddr = 0, "", deadURL(t)[len("http://"):]
+		question.Nonce, question.URL, question.RaftAddr = 0, "", port.Addr(t)
 		n.must(http.MethodPost, "/reach", question, &reached)
 		if reached.Reached || reached.Problem != protocol.ReachNobody {
 			t.Errorf("a Raft address where nobody is: %+v", reached)
@@ -202,8 +195,7 @@ func TestLeaderThatIsCutOffJudgesNobody(t *testing.T) {
 func TestWitnesses(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		var lines cuts
-		nodes := group(t, lines.wire)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t, lines.wire)
 		followers := others(nodes, leader)
 		for _, f := range followers {
 			leader.waitAnnounced(f.ID())
@@ -354,8 +346,7 @@ func TestLoopbackIsRefused(t *testing.T) {
 // an operator gave stays.
 func TestJoinIsDialledBack(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		config := testConfig(t, "nn4")
 		config.Join = []string{deadURL(t), leader.URL()}
 		joiner := open(t, config)
@@ -391,9 +382,7 @@ func TestJoinIsDialledBack(t *testing.T) {
 
 func (n *nameNode) member(id dfs.NodeID) protocol.Member {
 	n.t.Helper()
-	var reply protocol.LeaderReply
-	n.must(http.MethodGet, "/leader", nil, &reply)
-	for _, m := range reply.Members {
+	for _, m := range n.membership().Members {
 		if m.ID == id {
 			return m
 		}
@@ -405,9 +394,7 @@ func (n *nameNode) member(id dfs.NodeID) protocol.Member {
 // and a guess never replaces what is right.
 func TestAnnouncedURLIsDialledBack(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		configs := make(map[dfs.NodeID]namenode.Config)
-		nodes := group(t, keep(configs))
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		member := others(nodes, leader)[0]
 		leader.waitAnnounced(member.ID())
 		right := member.URL()
@@ -438,8 +425,7 @@ func TestAnnouncedURLIsDialledBack(t *testing.T) {
 func TestLeaderThatNobodyReaches(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		var lines cuts
-		nodes := group(t, lines.wire)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t, lines.wire)
 		followers := others(nodes, leader)
 		for _, f := range followers {
 			lines.set(f.ID(), leader.URL())
@@ -459,8 +445,7 @@ func TestLeaderThatNobodyReaches(t *testing.T) {
 // to where they answer, and nowhere else.
 func TestReaddress(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		member := others(nodes, leader)[0]
 		leader.waitAnnounced(member.ID())
 		known := register(t, leader, "dn1", "dn2")
@@ -481,7 +466,7 @@ func TestReaddress(t *testing.T) {
 			"no URL":            {protocol.ReaddressRequest{ID: "dn1", URL: "x"}, dfs.Invalid, "address"},
 			"no member":         {protocol.ReaddressRequest{ID: "nn9", RaftAddr: member.RaftAddr(), URL: member.URL()}, dfs.NotFound, "not a NameNode"},
 			"of another member": {protocol.ReaddressRequest{ID: member.ID(), RaftAddr: leader.RaftAddr(), URL: leader.URL()}, dfs.Unreachable, "another daemon (" + string(leader.ID()) + ")"},
-			"its Raft is not":   {protocol.ReaddressRequest{ID: member.ID(), RaftAddr: deadURL(t)[len("http://"):], URL: member.URL()}, dfs.Unreachable, "nothing responds"},
+			"its Raft is not":   {protocol.ReaddressRequest{ID: member.ID(), RaftAddr: port.Addr(t), URL: member.URL()}, dfs.Unreachable, "nothing responds"},
 		} {
 			_, failure := leader.call(http.MethodPost, "/cluster/readdress", c.request, nil)
 			if failure.Code != c.code || !strings.Contains(failure.Message, c.says) {
@@ -516,9 +501,7 @@ func TestReaddress(t *testing.T) {
 // and does not count.
 func TestPeersThatContradict(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		configs := make(map[dfs.NodeID]namenode.Config)
-		nodes := group(t, keep(configs))
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		member := others(nodes, leader)[0]
 		for _, n := range nodes {
 			leader.waitAnnounced(n.ID())
@@ -526,7 +509,7 @@ func TestPeersThatContradict(t *testing.T) {
 				t.Errorf("%s: %q", n.ID(), differences)
 			}
 		}
-		config := configs[member.ID()]
+		config := member.config
 		peers := slices.Clone(config.Peers)
 		var gone dfs.NodeID
 		for i := range peers {

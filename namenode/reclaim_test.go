@@ -184,8 +184,7 @@ func TestWhoIsNotTold(t *testing.T) {
 // and followers order nothing.
 func TestNewLeaderWaitsForTheGrace(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, reclaimAfterGrace)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t, reclaimAfterGrace)
 		f := newFleet(leader, "dn1", "dn2")
 		chunk, _ := f.upload("/f")
 		leader.must(http.MethodDelete, "/files?path=/f", nil, nil)
@@ -194,10 +193,8 @@ func TestNewLeaderWaitsForTheGrace(t *testing.T) {
 			f.deletes(told)
 			return len(told) > 0
 		})
-		heir := others(nodes, leader)[0]
 		began := time.Now()
-		leader.must(http.MethodPost, "/cluster/transfer", protocol.MemberRequest{ID: heir.ID()}, nil)
-		virtual.Eventually(t, "the heir leads", func() bool { return leaderOf(nodes) == heir })
+		heir := leader.handOver(nodes)
 		if reply, failure := f.nodes["dn1"].beat(leader); failure.Code == "" || len(reply.Orders) != 0 {
 			t.Errorf("a NameNode that leads no more answers %+v", reply)
 		}
@@ -212,8 +209,7 @@ func TestNewLeaderWaitsForTheGrace(t *testing.T) {
 // A leader that cannot make sure that it leads orders nothing.
 func TestLonelyLeaderOrdersNothing(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, reclaimAtOnce)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t, reclaimAtOnce)
 		f := newFleet(leader, "dn1", "dn2")
 		f.upload("/f")
 		leader.must(http.MethodDelete, "/files?path=/f", nil, nil)

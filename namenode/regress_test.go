@@ -19,11 +19,6 @@ import (
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
-// keep remembers the configurations of a group, to start members again.
-func keep(configs map[dfs.NodeID]namenode.Config) func(*namenode.Config) {
-	return func(c *namenode.Config) { configs[c.ID] = *c }
-}
-
 // again starts a stopped member from the same meta-dir, at a Raft address that may be new.
 func again(t *testing.T, config namenode.Config, raftAddr string) *nameNode {
 	t.Helper()
@@ -34,18 +29,6 @@ func again(t *testing.T, config namenode.Config, raftAddr string) *nameNode {
 		}
 	}
 	return open(t, config)
-}
-
-func mustFail(t *testing.T, n *nameNode, says string) {
-	t.Helper()
-	select {
-	case <-n.Failed():
-		if err := n.Wait(); !strings.Contains(err.Error(), says) {
-			t.Fatalf("the NameNode ends with %v, not with %q", err, says)
-		}
-	case <-time.After(virtual.Timeout):
-		t.Fatalf("the NameNode goes on; it should end with %q", says)
-	}
 }
 
 // TestRequestIDOfAnotherKindOfCall: one ID for a whole upload must not make the
@@ -115,7 +98,7 @@ func TestRaftDirectoryGone(t *testing.T) {
 		if err := os.RemoveAll(filepath.Join(config.MetaDir, "raft")); err != nil {
 			t.Fatal(err)
 		}
-		mustFail(t, open(t, config), "its Raft log is gone")
+		open(t, config).mustFail("its Raft log is gone")
 	})
 }
 
@@ -132,8 +115,7 @@ func TestNoVoteBeforeAdmission(t *testing.T) {
 		deadline := time.Now().Add(3 * time.Second)
 		for i := 0; time.Now().Before(deadline); i++ {
 			n.must(http.MethodPost, "/mkdir", protocol.MkdirRequest{Path: "/d" + strconv.Itoa(i)}, nil)
-			var reply protocol.LeaderReply
-			n.must(http.MethodGet, "/leader", nil, &reply)
+			reply := n.membership()
 			if len(reply.Members) != 2 || reply.Members[1].Role != protocol.RoleNonvoter {
 				t.Fatalf("%+v", reply.Members)
 			}
@@ -146,25 +128,14 @@ func TestNoVoteBeforeAdmission(t *testing.T) {
 // at another address; the member has to say where it is.
 func TestMovedRaftAddress(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		configs := make(map[dfs.NodeID]namenode.Config)
-		nodes := group(t, keep(configs))
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		member := others(nodes, leader)[0]
 		id := member.ID()
 		leader.waitAnnounced(id)
 		member.stop()
 		moved := port.Addr(t)
-		again(t, configs[id], moved)
-		virtual.Eventually(t, "the leader knows the new address", func() bool {
-			var reply protocol.LeaderReply
-			leader.must(http.MethodGet, "/leader", nil, &reply)
-			for _, m := range reply.Members {
-				if m.ID == id && m.RaftAddr == moved {
-					return true
-				}
-			}
-			return false
-		})
+		again(t, member.config, moved)
+		virtual.Eventually(t, "the leader knows the new address", func() bool { return leader.member(id).RaftAddr == moved })
 	})
 }
 
@@ -172,15 +143,13 @@ func TestMovedRaftAddress(t *testing.T) {
 // learns of it when it starts again, and its meta-dir cannot be used to rejoin.
 func TestRestartedAfterRemoval(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		configs := make(map[dfs.NodeID]namenode.Config)
-		nodes := group(t, keep(configs))
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		member := others(nodes, leader)[0]
 		id, raftAddr := member.ID(), member.RaftAddr()
 		leader.waitAnnounced(id)
 		member.stop()
 		leader.must(http.MethodPost, "/cluster/remove", protocol.MemberRequest{ID: id}, nil)
-		mustFail(t, again(t, configs[id], raftAddr), "was removed from the Raft group")
+		again(t, member.config, raftAddr).mustFail("was removed from the Raft group")
 	})
 }
 

@@ -1,16 +1,13 @@
 package namenode_test
 
 import (
-	"encoding/json"
 	"net/http"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
-	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
 // TestWaitingToRejoin: a NameNode that was removed and waits with an empty
@@ -18,12 +15,14 @@ import (
 // it: the meta-dir of before was.
 func TestWaitingToRejoin(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		configs := make(map[dfs.NodeID]namenode.Config)
-		nodes := group(t, keep(configs))
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		member := others(nodes, leader)[0]
 		leader.waitAnnounced(member.ID())
-		request := protocol.AnnounceRequest{ID: member.ID(), URL: member.URL(), RaftAddr: member.RaftAddr(), Instance: instanceIn(t, configs[member.ID()].MetaDir)}
+		identity, err := metadir.ReadIdentity(member.MetaDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		request := protocol.AnnounceRequest{ID: member.ID(), URL: member.URL(), RaftAddr: member.RaftAddr(), Instance: identity.Instance}
 		member.stop()
 		leader.must(http.MethodPost, "/cluster/remove", protocol.MemberRequest{ID: request.ID}, nil)
 		_, failure := leader.call(http.MethodPost, "/cluster/announce", request, nil)
@@ -36,18 +35,4 @@ func TestWaitingToRejoin(t *testing.T) {
 			t.Errorf("a new meta-dir: %+v", failure)
 		}
 	})
-}
-
-// instanceIn reads whose meta-dir it is.
-func instanceIn(t *testing.T, metaDir string) string {
-	t.Helper()
-	data, err := os.ReadFile(filepath.Join(metaDir, "identity.json"))
-	var identity struct{ Instance string }
-	if err == nil {
-		err = json.Unmarshal(data, &identity)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return identity.Instance
 }

@@ -83,11 +83,10 @@ func (f *fleet) report(id dfs.NodeID, change func(*protocol.HeartbeatRequest)) {
 func (f *fleet) upload(path string) (chunk dfs.ChunkID, on []dfs.NodeID) {
 	f.n.t.Helper()
 	f.n.upload(f.nodes, path, "some data")
-	var file protocol.File
-	f.n.must(http.MethodGet, "/files?path="+path, nil, &file)
+	file := f.n.file(path)
 	chunk = file.Chunks[0].ID
 	for _, l := range file.Chunks[0].Locations {
-		f.report(l.ID, func(h *protocol.HeartbeatRequest) { h.Added = []dfs.ChunkID{chunk} })
+		f.hold(l.ID, chunk)
 		on = append(on, l.ID)
 	}
 	return chunk, on
@@ -141,16 +140,13 @@ func TestLostDataNodeIsRepaired(t *testing.T) {
 			len(p.Live) != 2 || !slices.Equal(p.Lost, []dfs.NodeID{lost}) || !slices.Equal(p.Files, []string{"/f"}) {
 			t.Errorf("%+v", p)
 		}
-		if _, metrics := f.n.raw(http.MethodGet, "/metrics", nil); !strings.Contains(string(metrics), "dfs_namenode_copies_under_way 1\n") ||
-			!strings.Contains(string(metrics), "dfs_namenode_chunks_under_replicated 1\n") {
-			t.Error("the metrics do not show the repair")
-		}
+		f.wantMetrics("copies_under_way 1", "chunks_under_replicated 1")
 		for range 10 {
 			if again := f.beat(); len(again) != 0 {
 				t.Fatalf("ordered again: %+v", again)
 			}
 		}
-		f.report(free, func(h *protocol.HeartbeatRequest) { h.Added = []dfs.ChunkID{chunk} })
+		f.hold(free, chunk)
 		if report := f.n.fsck(); !report.Healthy || report.Repairing != 0 || len(report.Problems) != 0 {
 			t.Fatalf("after it was copied: %+v", report)
 		}
@@ -181,7 +177,7 @@ func TestDamagedReplicaIsRepaired(t *testing.T) {
 			if id != on[0] && slices.Contains(on, id) || len(orders) != 1 {
 				t.Fatalf("an order to %s: %+v", id, orders)
 			}
-			f.report(id, func(h *protocol.HeartbeatRequest) { h.Added = []dfs.ChunkID{chunk} })
+			f.hold(id, chunk)
 		}
 		if report := f.n.fsck(); !report.Healthy || report.Corrupt != 0 {
 			t.Fatalf("%+v", report)
@@ -295,8 +291,7 @@ func TestMassLossHoldsRepair(t *testing.T) {
 
 func TestFsckThroughFollowers(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		fakes := register(t, leader, "dn1", "dn2", "dn3")
 		leader.upload(fakes, "/f", "data")
 		for _, follower := range others(nodes, leader) {

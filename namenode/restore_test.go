@@ -24,36 +24,33 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/renewal"
 )
 
-// backedUp is a NameNode that was stopped, its configuration, and a backup of it.
+// backedUp is the configuration of a NameNode, and a backup of it.
 type backedUp struct {
 	config namenode.Config
 	file   string // a backup
 	header backup.Header
 }
 
+// saveBackup writes a backup of the leader to a file.
+func (n *nameNode) saveBackup() *backedUp {
+	n.t.Helper()
+	header, data, _ := n.backup("?leader=true")
+	file := filepath.Join(n.t.TempDir(), "x.dfsbackup")
+	if err := os.WriteFile(file, data, 0o600); err != nil {
+		n.t.Fatal(err)
+	}
+	return &backedUp{config: n.config, file: file, header: header}
+}
+
 // backUp runs a NameNode, which has a directory /kept in the backup and a
 // directory /later after it, and stops it.
 func backUp(t *testing.T) *backedUp {
 	t.Helper()
-	config := testConfig(t, "nn1")
-	n := lead(t, config)
+	n := single(t)
 	n.must(http.MethodPost, "/mkdir", `{"path":"/kept"}`, nil)
-	b := &backedUp{file: filepath.Join(t.TempDir(), "x.dfsbackup")}
-	response, data := n.raw(http.MethodGet, "/cluster/backup?leader=true", nil)
-	if response.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s", response.Status, data)
-	}
-	var err error
-	if b.header, err = backup.Verify(bytes.NewReader(data)); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(b.file, data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	var snapshot protocol.SnapshotReply
-	n.must(http.MethodPost, "/cluster/snapshot", protocol.SnapshotRequest{}, &snapshot)
+	b := n.saveBackup()
+	n.must(http.MethodPost, "/cluster/snapshot", protocol.SnapshotRequest{}, &protocol.SnapshotReply{})
 	n.must(http.MethodPost, "/mkdir", `{"path":"/later"}`, nil)
-	b.config = config
 	n.stop()
 	return b
 }
@@ -87,8 +84,7 @@ func (n *nameNode) checkHistory(renewed renewal.Renewed, names ...string) {
 	if got := n.names(); !slices.Equal(got, names) {
 		n.t.Fatalf("it has %v; want %v", got, names)
 	}
-	var group protocol.LeaderReply
-	n.must(http.MethodGet, "/leader", nil, &group)
+	group := n.membership()
 	if group.Generation != renewed.Generation || group.Generation == 0 || group.ClusterID != renewed.ClusterID || group.Term <= renewed.Term || group.AppliedIndex+1 < renewed.Index {
 		n.t.Fatalf("%+v after %+v", group, renewed)
 	}
@@ -422,8 +418,7 @@ func TestRecoverRefuses(t *testing.T) {
 // TestRecoverRefusesWhileOthersLive: one of three is stopped, and the others do.
 func TestRecoverRefusesWhileOthersLive(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		leader.must(http.MethodPost, "/mkdir", `{"path":"/a"}`, nil)
 		victim := others(nodes, leader)[0]
 		config := renewal.RecoverConfig{ID: victim.ID(), MetaDir: victim.MetaDir()}

@@ -3,9 +3,7 @@ package namenode_test
 import (
 	"net/http"
 	"os"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -17,16 +15,15 @@ import (
 
 // startedAgain stops a member, copies its meta-dir and starts the member again,
 // and returns it and how to start the copy.
-func startedAgain(t *testing.T, original *nameNode, configs map[dfs.NodeID]namenode.Config) (back *nameNode, copied namenode.Config) {
+func startedAgain(t *testing.T, original *nameNode) (back *nameNode, copied namenode.Config) {
 	t.Helper()
-	config := configs[original.ID()]
 	original.stop()
-	copied = config
+	copied = original.config
 	copied.MetaDir = t.TempDir()
-	if err := os.CopyFS(copied.MetaDir, os.DirFS(config.MetaDir)); err != nil {
+	if err := os.CopyFS(copied.MetaDir, os.DirFS(original.config.MetaDir)); err != nil {
 		t.Fatal(err)
 	}
-	back = open(t, config)
+	back = open(t, original.config)
 	virtual.Eventually(t, "the original to be back", func() bool {
 		response, _ := back.raw(http.MethodGet, "/ready", nil)
 		return response.StatusCode == http.StatusOK
@@ -53,30 +50,18 @@ func elsewhere(t *testing.T, config *namenode.Config) {
 // while the member runs.
 func TestCopiedNameNodeEnds(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		configs := make(map[dfs.NodeID]namenode.Config)
-		nodes := group(t, keep(configs))
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		original := others(nodes, leader)[0]
 		leader.waitAnnounced(original.ID())
-		back, copied := startedAgain(t, original, configs)
+		back, copied := startedAgain(t, original)
 		elsewhere(t, &copied)
-		clone := open(t, copied)
-		select {
-		case <-clone.Failed():
-			if err := clone.Wait(); dfs.CodeOf(err) != dfs.Conflict || !strings.Contains(err.Error(), "stop one of the two") {
-				t.Errorf("the copy ends with %v", err)
-			}
-		case <-time.After(virtual.Timeout):
-			t.Fatal("the copy goes on")
+		if err := open(t, copied).mustFail("stop one of the two"); dfs.CodeOf(err) != dfs.Conflict {
+			t.Errorf("the copy ends with %v", err)
 		}
-		select {
-		case <-back.Failed():
+		if back.HasFailed() {
 			t.Errorf("the original ended: %v", back.Wait())
-		default:
 		}
-		var answer protocol.LeaderReply
-		waitLeader(t, append(others(nodes, original), back)).must(http.MethodGet, "/leader", nil, &answer)
-		for _, m := range answer.Members {
+		for _, m := range waitLeader(t, append(others(nodes, original), back)).membership().Members {
 			if m.ID == back.ID() && (m.URL != back.URL() || m.RaftAddr != back.RaftAddr()) {
 				t.Errorf("the group looks for %s at %s and %s", m.ID, m.URL, m.RaftAddr)
 			}
@@ -88,12 +73,10 @@ func TestCopiedNameNodeEnds(t *testing.T) {
 // let in, and it is the copy that ends.
 func TestCopyCannotBeLetIn(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		configs := make(map[dfs.NodeID]namenode.Config)
-		nodes := group(t, keep(configs))
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		original := others(nodes, leader)[0]
 		leader.waitAnnounced(original.ID())
-		back, copied := startedAgain(t, original, configs)
+		back, copied := startedAgain(t, original)
 		virtual.Eventually(t, "the group to know the original as it is now", func() bool { return leader.Seat(back.ID()) == back.Incarnation() })
 		for range 2 { // so that the copy has a higher count
 			elsewhere(t, &copied)
@@ -114,13 +97,12 @@ func TestCopyCannotBeLetIn(t *testing.T) {
 // know what they have decided since.
 func TestDeposedLeaderEndsNobody(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, nil)
-		leader := waitLeader(t, nodes)
+		nodes, leader := group(t)
 		rest := others(nodes, leader)
 		member := rest[0]
 		virtual.Eventually(t, "the group to know the member as it is", func() bool { return leader.Seat(member.ID()) == member.Incarnation() })
 		request := protocol.AnnounceRequest{
-			ID: member.ID(), Instance: leader.Instance(member.ID()), URL: member.URL(), RaftAddr: deadURL(t)[len("http://"):],
+			ID: member.ID(), Instance: leader.Instance(member.ID()), URL: member.URL(), RaftAddr: port.Addr(t),
 			Incarnation: member.Incarnation().Count, Nonce: 7,
 		}
 		if _, failure := leader.call(http.MethodPost, "/cluster/announce", request, nil); failure.Code != dfs.Conflict {

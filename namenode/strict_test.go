@@ -58,33 +58,24 @@ func TestReportsMayGrow(t *testing.T) {
 func TestStrictHeaders(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		n := single(t)
-		for name, values := range map[string][]string{
-			protocol.HeaderRequestID:  {"a", "b"},
-			protocol.HeaderClusterID:  {"", "a"},
-			protocol.HeaderRequestAge: {"1e9", "-1", "+1", "0x1", "1.5", "99999999999", "١"},
-		} {
-			lists := [][]string{values}
-			if name == protocol.HeaderRequestAge {
-				lists = nil
-				for _, value := range values {
-					lists = append(lists, []string{value})
-				}
+		headers := []http.Header{{protocol.HeaderRequestID: {"a", "b"}}, {protocol.HeaderClusterID: {"", "a"}}}
+		for _, age := range []string{"1e9", "-1", "+1", "0x1", "1.5", "99999999999", "١"} {
+			headers = append(headers, http.Header{protocol.HeaderRequestAge: {age}})
+		}
+		for _, header := range headers {
+			request, err := http.NewRequest(http.MethodPost, n.URL()+"/mkdir", strings.NewReader(`{"path":"/made"}`))
+			if err != nil {
+				t.Fatal(err)
 			}
-			for _, list := range lists {
-				request, err := http.NewRequest(http.MethodPost, n.URL()+"/mkdir", strings.NewReader(`{"path":"/made"}`))
-				if err != nil {
-					t.Fatal(err)
-				}
-				request.Header[name] = list
-				response, err := n.http.Do(request)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if err := protocol.ReadError(response); response.StatusCode != 400 || dfs.CodeOf(err) != dfs.Invalid {
-					t.Errorf("%s: %q: %s, %v", name, list, response.Status, err)
-				}
-				response.Body.Close()
+			request.Header = header
+			response, err := n.http.Do(request)
+			if err != nil {
+				t.Fatal(err)
 			}
+			if err := protocol.ReadError(response); response.StatusCode != 400 || dfs.CodeOf(err) != dfs.Invalid {
+				t.Errorf("%q: %s, %v", header, response.Status, err)
+			}
+			response.Body.Close()
 		}
 		if status, _ := n.call(http.MethodGet, "/stat?path=/made", nil, nil); status != 404 {
 			t.Errorf("the directory was made all the same: %d", status)

@@ -2,8 +2,6 @@ package namenode_test
 
 import (
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -23,11 +21,7 @@ func TestRestoreWaitsForDataNodes(t *testing.T) {
 		n := lead(t, config)
 		f := newFleet(n, "dn1", "dn2", "dn3")
 		f.upload("/f")
-		_, data := n.raw(http.MethodGet, "/cluster/backup?leader=true", nil)
-		file := filepath.Join(t.TempDir(), "x.dfsbackup")
-		if err := os.WriteFile(file, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		file := n.saveBackup().file
 		n.stop()
 		config.MetaDir = t.TempDir()
 		if _, err := renewal.Restore(port.Context(t), renewal.RestoreConfig{ID: "nn1", MetaDir: config.MetaDir, File: file}); err != nil {
@@ -67,8 +61,7 @@ func TestRestoreWaitsForDataNodes(t *testing.T) {
 		check("with the next leader", 0, "dn3")
 
 		empty := &f.nodes["dn3"].heartbeat
-		var chunk protocol.File
-		n.must(http.MethodGet, "/files?path=/f", nil, &chunk)
+		chunk := n.firstChunk("/f")
 		empty.Instance, empty.ChunkCount, empty.Digest = dfs.RandomHex(), 0, 0
 		f.report("dn3", func(*protocol.HeartbeatRequest) {})
 		check("the third is back, empty", 0, "dn3")
@@ -76,7 +69,7 @@ func TestRestoreWaitsForDataNodes(t *testing.T) {
 			h.Inventory = &protocol.InventoryPage{Through: ^uint64(0), Last: true}
 		})
 		check("it has sent its inventory", 1)
-		f.report("dn3", func(h *protocol.HeartbeatRequest) { h.Inventory, h.Added = nil, []dfs.ChunkID{chunk.Chunks[0].ID} })
+		f.report("dn3", func(h *protocol.HeartbeatRequest) { h.Inventory, h.Added = nil, []dfs.ChunkID{chunk} })
 		check("it has a copy", 0)
 	})
 }

@@ -35,14 +35,12 @@ type front struct {
 	target  string
 	earlier atomic.Bool
 	carried sync.WaitGroup
-
-	mu   sync.Mutex
-	open []net.Conn // guarded by mu; nil when closed
 }
 
 func newFront(t *testing.T, target string) *front {
 	t.Helper()
-	f := &front{Listener: port.Listen(t), host: memnet.For(t).Host("nn3"), target: target, open: []net.Conn{}}
+	f := &front{Listener: port.Listen(t), host: memnet.For(t).Host("nn3"), target: target}
+	ctx, cancel := context.WithCancel(context.Background()) // it outlasts the NameNodes
 	f.earlier.Store(true)
 	f.carried.Go(func() {
 		for {
@@ -50,47 +48,30 @@ func newFront(t *testing.T, target string) *front {
 			if err != nil {
 				return
 			}
-			if f.track(conn) {
-				f.carried.Go(func() { f.carry(conn) })
-			}
+			f.carried.Go(func() { f.carry(ctx, conn) })
 		}
 	})
 	t.Cleanup(func() {
 		_ = f.Close()
-		f.mu.Lock()
-		open := f.open
-		f.open = nil
-		f.mu.Unlock()
-		for _, conn := range open {
-			_ = conn.Close()
-		}
+		cancel()
 		f.carried.Wait()
 	})
 	return f
 }
 
-func (f *front) track(conn net.Conn) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.open == nil {
-		_ = conn.Close()
-		return false
-	}
-	f.open = append(f.open, conn)
-	return true
-}
-
-func (f *front) carry(conn net.Conn) {
+func (f *front) carry(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	var greeting [5]byte // ends with the version
 	if _, err := io.ReadFull(conn, greeting[:]); err != nil || f.earlier.Load() && greeting[4] > 1 {
 		return
 	}
-	behind, err := f.host.DialContext(context.Background(), "tcp", f.target)
-	if err != nil || !f.track(behind) {
+	behind, err := f.host.DialContext(ctx, "tcp", f.target)
+	if err != nil {
 		return
 	}
 	defer behind.Close()
+	context.AfterFunc(ctx, func() { _ = behind.Close() })
 	if _, err := behind.Write(greeting[:]); err != nil {
 		return
 	}
@@ -106,7 +87,7 @@ func (f *front) carry(conn net.Conn) {
 func fronted(t *testing.T, change func(*namenode.Config)) ([]*nameNode, *front) {
 	t.Helper()
 	var f *front
-	nodes := group(t, func(config *namenode.Config) {
+	nodes, _ := group(t, func(config *namenode.Config) {
 		if f == nil {
 			f = newFront(t, config.Peers[2].RaftAddr)
 		}
@@ -126,7 +107,7 @@ func TestNewGroupIsAtTheHighestLevel(t *testing.T) {
 		if status := alone.upgrade(); status.Level != fsm.MaxLevel || status.Next != fsm.MaxLevel || status.Obstacle != "" || status.FinalizeIn != -1 {
 			t.Errorf("a group of one, as soon as it leads: %+v", status)
 		}
-		nodes := group(t, nil)
+		nodes, _ := group(t)
 		virtual.Eventually(t, "a group of three is at the highest level", func() bool {
 			leader := leaderOf(nodes)
 			return leader != nil && leader.upgrade().Level == fsm.MaxLevel
@@ -223,11 +204,10 @@ func TestGroupOfBeforeIsNotRaisedAtOnce(t *testing.T) {
 // any version.
 func TestSilentMemberKeepsTheLevel(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes := group(t, func(config *namenode.Config) {
+		nodes, leader := group(t, func(config *namenode.Config) {
 			config.FinalizeAfter = namenode.ByHand
 			config.SetFoundingTime(-1)
 		})
-		leader := waitLeader(t, nodes)
 		silent := others(nodes, leader)[0]
 		id := silent.ID()
 		silent.stop()
@@ -251,10 +231,7 @@ func TestOutgrown(t *testing.T) {
 		}
 		ends := func() {
 			t.Helper()
-			<-n.Failed()
-			if err := n.Wait(); err == nil || !strings.Contains(err.Error(), "needs version 99.9") || !strings.Contains(err.Error(), "this is version "+dfs.Version) {
-				t.Errorf("it ended with %v", err)
-			}
+			n.mustFail("needs version 99.9", "this is version "+dfs.Version)
 			if code, failure := n.call(http.MethodGet, "/stat?path=/", nil, nil); code < 300 {
 				t.Errorf("a halted NameNode answered a read: %d %+v", code, failure)
 			}
