@@ -100,20 +100,11 @@ func TestRoundTrip(t *testing.T) {
 // TestContents: the archive can be looked into with tar and jq.
 func TestContents(t *testing.T) {
 	data, _ := written(t, stateWith(t, 1))
-	archive := tar.NewReader(bytes.NewReader(data))
 	var names []string
-	for {
-		entry, err := archive.Next()
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		names = append(names, entry.Name)
-		content, err := io.ReadAll(archive)
-		if err != nil || !json.Valid(content) {
-			t.Fatalf("%s: %v, %s", entry.Name, err, content)
+	for _, p := range partsOf(t, data) {
+		names = append(names, p.name)
+		if !json.Valid(p.content) {
+			t.Fatalf("%s: %s", p.name, p.content)
 		}
 	}
 	if want := []string{"backup.json", "files.json", "nodes.json", "end.json"}; !slices.Equal(names, want) {
@@ -150,22 +141,22 @@ func TestEveryTruncationIsSeen(t *testing.T) {
 	data, _ := written(t, stateWith(t, 1))
 	for size := range data {
 		for what, read := range readers() {
-			if err := read(data[:size]); dfs.CodeOf(err) != dfs.Corrupt {
+			if err := read(bytes.NewReader(data[:size])); dfs.CodeOf(err) != dfs.Corrupt {
 				t.Fatalf("%s: the first %d of %d bytes: %v", what, size, len(data), err)
 			}
 		}
 	}
 	for what, read := range readers() {
-		if err := read(append(bytes.Clone(data), 0)); dfs.CodeOf(err) != dfs.Corrupt {
+		if err := read(bytes.NewReader(append(bytes.Clone(data), 0))); dfs.CodeOf(err) != dfs.Corrupt {
 			t.Fatalf("%s: a byte behind the end: %v", what, err)
 		}
 	}
 }
 
-func readers() map[string]func([]byte) error {
-	return map[string]func([]byte) error{
-		"read":   func(data []byte) error { _, _, err := backup.Read(bytes.NewReader(data)); return err },
-		"verify": func(data []byte) error { _, err := backup.Verify(bytes.NewReader(data)); return err },
+func readers() map[string]func(io.Reader) error {
+	return map[string]func(io.Reader) error{
+		"read":   func(r io.Reader) error { _, _, err := backup.Read(r); return err },
+		"verify": func(r io.Reader) error { _, err := backup.Verify(r); return err },
 	}
 }
 

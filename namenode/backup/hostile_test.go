@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/namenode/backup"
 )
 
 // endless is zeros without end, of which it counts those that were read.
@@ -26,10 +25,7 @@ func (e *endless) Read(p []byte) (int, error) {
 func TestEndlessBackup(t *testing.T) {
 	data, _ := written(t, stateWith(t, 3))
 	for what, before := range map[string][]byte{"a backup": data, "half of one": data[:len(data)/2], "nothing": nil} {
-		for name, read := range map[string]func(io.Reader) error{
-			"read":   func(r io.Reader) error { _, _, err := backup.Read(r); return err },
-			"verify": func(r io.Reader) error { _, err := backup.Verify(r); return err },
-		} {
+		for name, read := range readers() {
 			behind := new(endless)
 			err := read(io.MultiReader(bytes.NewReader(before), behind))
 			if dfs.CodeOf(err) != dfs.Corrupt || behind.read > 4<<20 {
@@ -58,7 +54,7 @@ func TestEntriesWithHoles(t *testing.T) {
 		}
 		copy(head[sumAt:], fmt.Sprintf("%06o\x00 ", sum))
 		for name, read := range readers() {
-			if err := read(data); dfs.CodeOf(err) != dfs.Corrupt || kind == '7' && !strings.Contains(err.Error(), "is a sparse file") {
+			if err := read(bytes.NewReader(data)); dfs.CodeOf(err) != dfs.Corrupt || kind == '7' && !strings.Contains(err.Error(), "is a sparse file") {
 				t.Errorf("%s with kind %q: %v", name, kind, err)
 			}
 		}

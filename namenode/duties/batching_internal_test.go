@@ -34,7 +34,7 @@ func TestSmallChunksTakeFewHeartbeats(t *testing.T) {
 		if told := len(target.told()); told != count {
 			t.Errorf("%d orders for %d chunks", told, count)
 		}
-		l.apply(&fsm.Delete{Path: mustPath(t, "/d"), Recursive: true})
+		l.apply(&fsm.Delete{Path: pathOf("/d"), Recursive: true})
 		l.until("all is deleted", 10*time.Second, func() bool { return l.node(target.id).Chunks == 0 })
 	})
 }
@@ -62,7 +62,7 @@ func TestRaisedReplicationStopsTrims(t *testing.T) {
 		l.put("/raised", nodes...)
 		lowered := l.put("/lowered", nodes...)
 		set := func(path string, replication int) {
-			l.apply(&fsm.SetReplication{Path: mustPath(t, path), Replication: replication})
+			l.apply(&fsm.SetReplication{Path: pathOf(path), Replication: replication})
 			l.Repair.ReplicationChanged()
 		}
 		set("/raised", 1)

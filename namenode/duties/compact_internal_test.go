@@ -26,7 +26,7 @@ func TestCompactionYieldsToAPlainCopy(t *testing.T) {
 			}
 			return protocol.ChunkInfo{}, nil
 		})
-		node, path := l.start("dn1")[0], mustPath(t, "/f")
+		node, path := l.start("dn1")[0], pathOf("/f")
 		l.put("/f", node)
 		pool := l.apply(&fsm.ReserveChunks{Count: 1})
 		node.hold(pool.First)

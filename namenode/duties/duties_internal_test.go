@@ -99,7 +99,7 @@ func TestDeletedChunks(t *testing.T) {
 		nodes := l.start("dn1", "dn2")
 		chunk := l.put("/f", nodes...)
 		time.Sleep(5 * time.Second)
-		l.apply(&fsm.Delete{Path: mustPath(t, "/f")})
+		l.apply(&fsm.Delete{Path: pathOf("/f")})
 		time.Sleep(l.config.ReclaimGrace - 2*time.Second)
 		if !nodes[0].holds(chunk) || !nodes[1].holds(chunk) {
 			t.Error("it was deleted before the grace was over")
@@ -201,7 +201,7 @@ func TestAbandonedUpload(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.apply(&fsm.BeginUpload{Path: mustPath(t, "/a"), Replication: 1, ChunkSize: 1 << 20, Targets: targets})
+		l.apply(&fsm.BeginUpload{Path: pathOf("/a"), Replication: 1, ChunkSize: 1 << 20, Targets: targets})
 		open := func() (count int) {
 			l.fakeGroup.Read(func(s *fsm.State) { _, _, count = s.Counts() })
 			return count

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
@@ -18,7 +17,7 @@ func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
 		duty.settings().TrashExpiry = keep
 		duty.timely = func() bool { return confirmed }
 		remove := func() {
-			dir := must(dfs.ParsePath("/d"))
+			dir := pathOf("/d")
 			g.apply(&fsm.Mkdir{Path: dir})
 			g.apply(&fsm.Delete{Path: dir, Terms: &fsm.DeleteTerms{Trash: true}})
 		}

@@ -35,7 +35,7 @@ func TestWhatEndsTheHoldOnGarbage(t *testing.T) {
 				nodes := l.start("dn1", "dn2")
 				chunk := l.put("/f", nodes...)
 				time.Sleep(5 * time.Second)
-				l.apply(&fsm.Delete{Path: mustPath(t, "/f")})
+				l.apply(&fsm.Delete{Path: pathOf("/f")})
 				time.Sleep(3 * l.config.ReclaimGrace)
 				held := l.HeldBack.Bytes()
 				if held == 0 || !nodes[0].holds(chunk) || !nodes[1].holds(chunk) {
@@ -53,7 +53,7 @@ func TestWhatEndsTheHoldOnGarbage(t *testing.T) {
 
 func TestNothingIsHeldBackWhenMemoryIsShort(t *testing.T) {
 	g := newFakeGroup(t)
-	g.apply(&fsm.Mkdir{Path: mustPath(t, "/d")})
+	g.apply(&fsm.Mkdir{Path: pathOf("/d")})
 	state := g.Freeze()
 	for limit, holds := range map[int64]bool{0: true, 2 * state.Weight(): true, state.Weight(): false} {
 		held := newHeldBack(g.group(), &Options{Config: DefaultConfig(), StateBytes: limit})

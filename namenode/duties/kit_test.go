@@ -15,6 +15,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func pathOf(text string) dfs.Path { return must(dfs.ParsePath(text)) }
+
 // fakeGroup applies what is proposed at once: a group of one, without Raft, disk or
 // network.
 type fakeGroup struct {
@@ -307,6 +316,6 @@ func (l *leader) put(path string, nodes ...*dataNode) dfs.ChunkID {
 		n.hold(chunk.ID)
 		chunk.Nodes = append(chunk.Nodes, l.node(n.id).Num)
 	}
-	l.apply(&fsm.PutFile{Path: mustPath(l.t, path), Replication: len(nodes), ChunkSize: dfs.MinChunkSize, Pool: pool.Upload, Chunk: chunk})
+	l.apply(&fsm.PutFile{Path: pathOf(path), Replication: len(nodes), ChunkSize: dfs.MinChunkSize, Pool: pool.Upload, Chunk: chunk})
 	return chunk.ID
 }

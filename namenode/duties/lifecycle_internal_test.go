@@ -14,29 +14,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func TestLifecycle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
-		at := func(text string) dfs.Path { return must(dfs.ParsePath(text)) }
 		put := func(text string) {
-			g.apply(&fsm.PutFile{Path: at(text), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: &dfs.Terms{Implicit: true}})
+			g.apply(&fsm.PutFile{Path: pathOf(text), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: &dfs.Terms{Implicit: true}})
 		}
 		upload := func(id, key string) {
 			attributes := must(dfs.NewAttributes(map[string]string{dfs.AttrUploadKey: key}))
-			g.apply(&fsm.Mkdir{Path: at("/b/.multipart/" + id), Parents: true, Terms: &fsm.MkdirTerms{Attributes: attributes}})
+			g.apply(&fsm.Mkdir{Path: pathOf("/b/.multipart/" + id), Parents: true, Terms: &fsm.MkdirTerms{Attributes: attributes}})
 			put("/b/.multipart/" + id + "/00001")
 		}
-		g.apply(&fsm.Mkdir{Path: at("/b")})
-		rules := must(json.Marshal(dfs.Lifecycle{Inode: must(g.Freeze().Stat(at("/b"))).Inode, Rules: []dfs.LifecycleRule{
+		g.apply(&fsm.Mkdir{Path: pathOf("/b")})
+		rules := must(json.Marshal(dfs.Lifecycle{Inode: must(g.Freeze().Stat(pathOf("/b"))).Inode, Rules: []dfs.LifecycleRule{
 			{Prefix: "tmp/", Days: 2}, {Prefix: "off", Days: 1, Disabled: true}, {Prefix: "up", UploadDays: 2}, {Prefix: ".", Days: 1},
 		}}))
 		set := must(dfs.NewAttributes(map[string]string{dfs.AttrLifecycle: string(rules)}))
@@ -49,7 +41,7 @@ func TestLifecycle(t *testing.T) {
 		upload("old", "up/1")
 		upload("other", "tmp/1")
 		for _, dir := range []string{"/b", "/backup"} { // as a copy would have it
-			g.apply(&fsm.SetAttributes{Target: fsm.Target{Path: at(dir)}, Set: set})
+			g.apply(&fsm.SetAttributes{Target: fsm.Target{Path: pathOf(dir)}, Set: set})
 		}
 		time.Sleep(day + time.Hour)
 		put("/b/tmp/again")
@@ -58,7 +50,7 @@ func TestLifecycle(t *testing.T) {
 		check := func(there bool, names ...string) {
 			t.Helper()
 			for _, name := range names {
-				if _, err := g.Freeze().Stat(at(name)); (err == nil) != there {
+				if _, err := g.Freeze().Stat(pathOf(name)); (err == nil) != there {
 					t.Errorf("%s: %v; want it there: %t", name, err, there)
 				}
 			}
@@ -80,7 +72,7 @@ func TestLifecycle(t *testing.T) {
 func TestLifecycleOfVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
-		g, bucket := newFakeGroup(t), must(dfs.ParsePath("/b"))
+		g, bucket := newFakeGroup(t), pathOf("/b")
 		g.apply(&fsm.RaiseLevel{Level: fsm.ObjectsLevel, Needs: "x"})
 		g.apply(&fsm.Mkdir{Path: bucket})
 		g.apply(&fsm.SetBucket{Path: bucket, BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled, ObjectLock: true}})
@@ -138,9 +130,8 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 		const day = 24 * time.Hour
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
-		at := func(text string) dfs.Path { return must(dfs.ParsePath(text)) }
 		set := func(path, name, value string) {
-			g.apply(&fsm.SetAttributes{Target: fsm.Target{Path: at(path)}, Set: must(dfs.NewAttributes(map[string]string{name: value}))})
+			g.apply(&fsm.SetAttributes{Target: fsm.Target{Path: pathOf(path)}, Set: must(dfs.NewAttributes(map[string]string{name: value}))})
 		}
 		var log strings.Builder
 		duty := &lifecycle{group: g.group(), day: day}
@@ -148,30 +139,30 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 		after := func(d time.Duration) (left []string) {
 			time.Sleep(d)
 			duty.round()
-			_, _ = g.Freeze().ListObjects(at("/b"), fsm.ObjectQuery{}, func(o fsm.Object) bool { // missing at first
+			_, _ = g.Freeze().ListObjects(pathOf("/b"), fsm.ObjectQuery{}, func(o fsm.Object) bool { // missing at first
 				left = append(left, o.Name)
 				return true
 			})
 			return left
 		}
 		for _, name := range strings.Fields("/f /g /h /dir/deep/f /a/old /a/tagged /a/restored /a/d/f") {
-			g.apply(&fsm.PutFile{Path: at(name), Replication: 1, ChunkSize: dfs.DefaultChunkSize})
+			g.apply(&fsm.PutFile{Path: pathOf(name), Replication: 1, ChunkSize: dfs.DefaultChunkSize})
 		}
-		g.apply(&fsm.Delete{Path: at("/a/restored"), Terms: &fsm.DeleteTerms{Trash: true}})
+		g.apply(&fsm.Delete{Path: pathOf("/a/restored"), Terms: &fsm.DeleteTerms{Trash: true}})
 		after(3 * day)
 
-		g.apply(&fsm.Rename{From: at("/a"), To: at("/b")}) // no key changes
-		set("/b", dfs.AttrLifecycle, string(must(json.Marshal(dfs.NewLifecycle(must(g.Freeze().Stat(at("/b"))).Inode, []dfs.LifecycleRule{{ID: "two-days", Days: 2}})))))
+		g.apply(&fsm.Rename{From: pathOf("/a"), To: pathOf("/b")}) // no key changes
+		set("/b", dfs.AttrLifecycle, string(must(json.Marshal(dfs.NewLifecycle(must(g.Freeze().Stat(pathOf("/b"))).Inode, []dfs.LifecycleRule{{ID: "two-days", Days: 2}})))))
 		for _, name := range []string{"/b/tagged", "/g", "/h"} {
 			set(name, dfs.AttrTags, "a=b")
 		}
-		g.apply(&fsm.Copy{From: at("/f"), To: at("/b/copied")})
-		g.apply(&fsm.Rename{From: at("/g"), To: at("/b/moved")})
-		g.apply(&fsm.Link{Source: fsm.Target{Path: at("/h")}, To: at("/b/linked")})
-		g.apply(&fsm.Rename{From: at("/dir"), To: at("/b/dir")})
-		g.apply(&fsm.Rename{From: at("/b/d"), To: at("/b/e")})
+		g.apply(&fsm.Copy{From: pathOf("/f"), To: pathOf("/b/copied")})
+		g.apply(&fsm.Rename{From: pathOf("/g"), To: pathOf("/b/moved")})
+		g.apply(&fsm.Link{Source: fsm.Target{Path: pathOf("/h")}, To: pathOf("/b/linked")})
+		g.apply(&fsm.Rename{From: pathOf("/dir"), To: pathOf("/b/dir")})
+		g.apply(&fsm.Rename{From: pathOf("/b/d"), To: pathOf("/b/e")})
 		g.Freeze().TrashAfter("", func(item *fsm.Trashed) bool {
-			g.apply(&fsm.Restore{ID: item.ID, To: at("/b/restored")})
+			g.apply(&fsm.Restore{ID: item.ID, To: pathOf("/b/restored")})
 			return false
 		})
 		if left, want := after(day), "copied dir/deep/f e/f linked moved restored"; strings.Join(left, " ") != want {

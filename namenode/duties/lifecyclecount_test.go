@@ -10,7 +10,7 @@ import (
 )
 
 func TestLifecycleKeepsANumberOfVersionsWithoutDays(t *testing.T) {
-	g, bucket := newFakeGroup(t), must(dfs.ParsePath("/b"))
+	g, bucket := newFakeGroup(t), pathOf("/b")
 	g.apply(&fsm.RaiseLevel{Level: fsm.ObjectsLevel, Needs: "x"})
 	g.apply(&fsm.Mkdir{Path: bucket})
 	g.apply(&fsm.SetBucket{Path: bucket, BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})

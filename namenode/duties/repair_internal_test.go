@@ -198,7 +198,7 @@ func TestDrainWaitsForUploads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lead(t, nil)
 		l.start("dn1", "dn2")
-		upload := l.apply(&fsm.BeginUpload{Path: mustPath(t, "/open"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{l.node("dn1").Num}}})
+		upload := l.apply(&fsm.BeginUpload{Path: pathOf("/open"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{l.node("dn1").Num}}})
 		for _, id := range []dfs.NodeID{"dn1", "dn2"} {
 			if _, err := l.Services.Change(t.Context(), id, func(fsm.Service) fsm.Service { return fsm.Draining }, fsm.Asked{}); err != nil {
 				t.Fatal(err)
@@ -219,7 +219,7 @@ func TestExpiredUploadIsReclaimed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := lead(t, func(c *Config) { c.ReclaimGrace, c.UploadExpiry = AtOnce, 5*time.Minute })
 		node := l.start("dn1")[0]
-		upload := l.apply(&fsm.BeginUpload{Path: mustPath(t, "/f"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}}})
+		upload := l.apply(&fsm.BeginUpload{Path: pathOf("/f"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}}})
 		node.hold(upload.First)
 		time.Sleep(l.config.UploadExpiry - time.Second)
 		if !node.holds(upload.First) {

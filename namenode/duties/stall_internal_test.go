@@ -29,16 +29,16 @@ func TestStallCountsAgainstNobody(t *testing.T) {
 			f.apply(&fsm.TakeLease{Seconds: 10})
 			return (&leases{group: d.group}).round, func() bool { return len(f.proposed) > 0 }
 		}},
-		"an upload": {firstByte, func(t *testing.T, f *fakeGroup, d *Duties) (func(), func() bool) {
+		"an upload": {firstByte, func(_ *testing.T, f *fakeGroup, d *Duties) (func(), func() bool) {
 			f.register("dn1")
 			f.apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: 1, Incarnation: 1, Seq: 1}}})
-			f.apply(&fsm.BeginUpload{Path: mustPath(t, "/f"), ChunkSize: dfs.MinChunkSize, Replication: 1, Targets: [][]fsm.NodeNum{{1}}})
+			f.apply(&fsm.BeginUpload{Path: pathOf("/f"), ChunkSize: dfs.MinChunkSize, Replication: 1, Targets: [][]fsm.NodeNum{{1}}})
 			return func() { d.uploads.expire(time.Hour, d.Stock.has) }, func() bool { return len(f.proposed) > 0 }
 		}},
 		"a recalled delegation": {revokeAfter, func(t *testing.T, f *fakeGroup, d *Duties) (func(), func() bool) {
-			f.apply(&fsm.Mkdir{Path: mustPath(t, "/a")})
+			f.apply(&fsm.Mkdir{Path: pathOf("/a")})
 			holder := access.Caller{Session: dfs.Session{Token: f.apply(&fsm.TakeLease{Seconds: 1}).ID}}
-			if _, err := f.Propose(t.Context(), &fsm.Delegate{Dir: mustPath(t, "/a")}, fsm.Asked{By: holder}); err != nil {
+			if _, err := f.Propose(t.Context(), &fsm.Delegate{Dir: pathOf("/a")}, fsm.Asked{By: holder}); err != nil {
 				t.Fatal(err)
 			}
 			if err := d.Delegations.beginRecall(func(fsm.Delegation) bool { return true }); err != nil {
@@ -102,11 +102,9 @@ func TestWaitingHeartbeatIsNoSilence(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(d.config.SuspectAfter - time.Second)
-		f.mu.Lock()
-		if len(f.proposed) != 1 {
-			t.Errorf("the wait for the log was counted as silence: %d proposals", len(f.proposed))
+		if proposals := f.entries(); proposals != 1 {
+			t.Errorf("the wait for the log was counted as silence: %d proposals", proposals)
 		}
-		f.mu.Unlock()
 		time.Sleep(3 * time.Second)
 		if f.node("dn1").Liveness != fsm.Suspect {
 			t.Error("the silence after it is not counted")

@@ -90,12 +90,8 @@ func TestStockPassesOverWhatIsTaken(t *testing.T) {
 	r := newStockRig(t)
 	reserved := r.reserve(5)
 	r.apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: 1, Incarnation: 1, Seq: 1, Count: 2, Added: []dfs.ChunkID{reserved.First, reserved.First + 4}}}})
-	path, err := dfs.ParsePath("/f")
-	if err != nil {
-		t.Fatal(err)
-	}
 	r.apply(&fsm.PutFile{
-		Path: path, Replication: 2, ChunkSize: dfs.MinChunkSize, Pool: reserved.Upload,
+		Path: pathOf("/f"), Replication: 2, ChunkSize: dfs.MinChunkSize, Pool: reserved.Upload,
 		Chunk: fsm.StoredChunk{ID: reserved.First + 2, Size: 1, Nodes: []fsm.NodeNum{1, 2}},
 	})
 	for _, want := range []dfs.ChunkID{reserved.First + 1, reserved.First + 3} {
@@ -135,12 +131,8 @@ func TestStockInFlight(t *testing.T) {
 	want("handed out", 3000, 3000)
 	r.apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: 1, Incarnation: 1, Seq: 1, Count: 2, Added: ids[:2]}}})
 	want("one node reported two", 1000, 3000)
-	path, err := dfs.ParsePath("/f")
-	if err != nil {
-		t.Fatal(err)
-	}
 	r.apply(&fsm.PutFile{
-		Path: path, Replication: 2, ChunkSize: dfs.MinChunkSize, Pool: pool,
+		Path: pathOf("/f"), Replication: 2, ChunkSize: dfs.MinChunkSize, Pool: pool,
 		Chunk: fsm.StoredChunk{ID: ids[2], Size: 1, Nodes: []fsm.NodeNum{1, 2}},
 	})
 	want("one became a file", 0, 2000)

@@ -116,7 +116,7 @@ func TestExpiredUploads(t *testing.T) {
 	now := time.UnixMilli(1_900_000_000_000)
 	for i, c := range []fsm.Command{
 		&fsm.RegisterNode{ID: "dn1", URL: "http://dn1:1", Instance: "i"},
-		&fsm.BeginUpload{Path: mustPath(t, "/a"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}}},
+		&fsm.BeginUpload{Path: pathOf("/a"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}}},
 		&fsm.ReserveChunks{Count: 7},
 		&fsm.ReserveChunks{Count: 5},
 	} {
@@ -147,13 +147,4 @@ func TestExpiredUploads(t *testing.T) {
 	if got := look(30*time.Minute + poolAge + 1); len(got) != 3 {
 		t.Errorf("a pool goes on: %v", got)
 	}
-}
-
-func mustPath(t *testing.T, text string) dfs.Path {
-	t.Helper()
-	p, err := dfs.ParsePath(text)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return p
 }

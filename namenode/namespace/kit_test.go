@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/solo"
 )
 
@@ -24,14 +25,27 @@ type served struct {
 func serve(t *testing.T) *served {
 	t.Helper()
 	s := &served{Leader: solo.New(t), held: make(map[dfs.NodeID]Holding)}
-	namespace := New(Config{
-		State: s.State, Duties: s.Leads, Holds: s.holds,
-		UploadLife: s.Config.UploadLife, Surveys: s.Surveys, Logger: hclog.NewNullLogger(),
-	})
-	t.Cleanup(namespace.Close)
-	s.Serve(namespace.Endpoints())
+	s.serveWith(t, func(*calls.Call) {})
 	s.Register("dn1", "dn2", "dn3")
 	return s
+}
+
+// serveWith has change see all further requests first.
+func (s *served) serveWith(t *testing.T, change func(*calls.Call)) {
+	t.Helper()
+	namespace := New(Config{State: s.State, Duties: s.Leads, Holds: s.holds, UploadLife: s.Config.UploadLife, Surveys: s.Surveys, Logger: hclog.NewNullLogger()})
+	t.Cleanup(namespace.Close)
+	endpoints := namespace.Endpoints()
+	for i, endpoint := range endpoints {
+		if endpoint.Serve == nil {
+			continue
+		}
+		endpoints[i].Serve = func(c *calls.Call) (calls.Reply, error) {
+			change(c)
+			return endpoint.Serve(c)
+		}
+	}
+	s.Serve(endpoints)
 }
 
 // holds plays all DataNodes.

@@ -6,8 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
@@ -58,24 +56,6 @@ func (s *served) serveBelow(t *testing.T, root string) {
 		t.Fatal(err)
 	}
 	s.serveWith(t, func(c *calls.Call) { c.Root = path })
-}
-
-// serveWith has change see all further requests first.
-func (s *served) serveWith(t *testing.T, change func(*calls.Call)) {
-	t.Helper()
-	namespace := New(Config{State: s.State, Duties: s.Leads, Holds: s.holds, UploadLife: s.Config.UploadLife, Surveys: s.Surveys, Logger: hclog.NewNullLogger()})
-	t.Cleanup(namespace.Close)
-	endpoints := namespace.Endpoints()
-	for i, endpoint := range endpoints {
-		if endpoint.Serve == nil {
-			continue
-		}
-		endpoints[i].Serve = func(c *calls.Call) (calls.Reply, error) {
-			change(c)
-			return endpoint.Serve(c)
-		}
-	}
-	s.Serve(endpoints)
 }
 
 func TestNoInodeLeadsOutOfTheRootOfAKey(t *testing.T) {

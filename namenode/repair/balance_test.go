@@ -128,7 +128,6 @@ func TestMovesInHandCount(t *testing.T) {
 	w.fillUp(300, 1, dice(1), 1, 2)
 	s, needed := newSim(t, w, 1), w.needed()
 	s.delay = 10 * time.Minute
-	s.backlog = Backlog{}
 	for range 500 {
 		s.step()
 	}

@@ -103,7 +103,6 @@ func TestFewestReplicasFirst(t *testing.T) {
 		w.file(3, 1, 2, 5)
 	}
 	single := w.file(3, 3, 5)
-	w.chunk(single).Replicas = []fsm.NodeNum{3, 5}
 	plan := w.plan(Limits{PerTarget: 10, PerSource: 10, InCluster: 3}, 1)
 	if len(plan) != 3 || plan[0].Chunk.ID != single {
 		t.Fatalf("%+v", plan)

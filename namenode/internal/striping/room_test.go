@@ -211,10 +211,7 @@ func TestStripesThatCannotFinishDissolvingAreTakenBack(t *testing.T) {
 
 // A chunk that a replicated directory shares with a coded one keeps only the coded one waiting.
 func TestAReplicatedCopyWaitsForNoCode(t *testing.T) {
-	w := newWorld(t, 1)
-	for range 4 {
-		w.addNode("")
-	}
+	w := plainWorld(t, 4)
 	w.setPolicy("/d", "encode-after=0s redundancy=2+1")
 	w.setPolicy("/copies", "redundancy=3")
 	w.write("/copies/f", 2*chunkSize)
