@@ -5,7 +5,6 @@ import (
 	"encoding/xml"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +20,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
-	"github.com/dfs-go/dfs-go/namenode"
 )
 
 const (
@@ -71,12 +69,10 @@ func TestNobodyGetsPastTheGrants(t *testing.T) {
 			t.Errorf("the neighbour's buckets: %s", a)
 		}
 
-		operator := admin.New(b.Operator)
-		_, err = operator.Grant(t.Context(), admin.Anonymous, "read:/s3/box")
-		check(t, err)
+		b.publish("/s3/box")
 		strangers[1].holds("/box/secret", secret)
 		strangers[1].want("403 AccessDenied", "PUT", "/box/secret", nil)
-		_, err = operator.RemoveKey(t.Context(), "reader", false)
+		_, err = admin.New(b.Operator).RemoveKey(t.Context(), "reader", false)
 		check(t, err)
 		if a := reader.Do(t.Context(), "GET", "/box/secret", nil); a.Status != http.StatusForbidden {
 			t.Errorf("a key that was removed: %s", a)
@@ -106,8 +102,7 @@ func TestPresignedURLsExpire(t *testing.T) {
 	inBothModes(t, func(t *testing.T, b *bed) {
 		b.want("200", "PUT", "/box/k", nil)
 		for age, want := range map[time.Duration]string{0: "200", 2 * time.Minute: "403 AccessDenied"} {
-			target, err := b.Presign(t.Context(), "GET", "/box/k", time.Now().Add(-age))
-			check(t, err)
+			target := b.presign("GET", "/box/k", time.Now().Add(-age))
 			newCaller(t, b.URL, "", "").want(want, "GET", target, nil)
 		}
 	})
@@ -177,16 +172,14 @@ func TestLifecycleDocuments(t *testing.T) {
 		}
 		b.want("204", "DELETE", "/box?lifecycle", nil)
 		b.want("404 NoSuchLifecycleConfiguration", "GET", "/box?lifecycle", nil)
-		b.want("501 NotImplemented", "PUT", "/box/k", nil, "X-Amz-Server-Side-Encryption", "AES256")
 	})
 }
 
 func TestRequestIDReachesBothAuditLogs(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		atGateway, atNameNode := filepath.Join(t.TempDir(), "gateway"), filepath.Join(t.TempDir(), "namenode")
-		b := newBed(t, inproc.Config{Change: func(c *namenode.Config) { c.AuditFile = atNameNode }}, func(c *gateway.Config) { c.AuditFile = atGateway })
+		b, logs := newAuditedBed(t)
 		id := b.want("200", "PUT", "/box/traced", []byte("x")).Header.Get("X-Amz-Request-Id")
-		for _, name := range []string{atGateway, atNameNode} {
+		for _, name := range logs {
 			virtual.Eventually(t, name+" has the request "+id, func() bool {
 				log, _ := os.ReadFile(name)
 				if bytes.Contains(log, []byte(b.S3.Key)) {

@@ -1,9 +1,7 @@
 package s3
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -12,25 +10,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
-// pausedBody gives its first bytes at once, and the rest when resume is closed.
-type pausedBody struct {
-	first, rest io.Reader
-	resume      <-chan struct{}
-}
-
-func (b *pausedBody) Read(p []byte) (int, error) {
-	if n, _ := b.first.Read(p); n > 0 {
-		return n, nil
-	}
-	<-b.resume
-	return b.rest.Read(p)
-}
-
 // putWithPause stores an object whose body pauses after so many bytes.
 func (c *caller) putWithPause(target string, content []byte, after int, resume <-chan struct{}) {
 	r, err := c.Request(c.t.Context(), "PUT", target, content)
 	if err == nil {
-		r.Body = io.NopCloser(&pausedBody{bytes.NewReader(content[:after]), bytes.NewReader(content[after:]), resume})
+		r.Body = pausing(content, after, func() { <-resume })
 		err = c.Send(r, nil).OK()
 	}
 	if err != nil {

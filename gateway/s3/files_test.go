@@ -4,19 +4,16 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
-	"github.com/dfs-go/dfs-go/namenode"
 )
 
 func TestAFolderWithVersionsIsOnlyADirectory(t *testing.T) {
@@ -106,14 +103,13 @@ func TestAPolicyBoundsRetention(t *testing.T) {
 
 func TestAuditLogsNameObjectsAndVersions(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		atGateway, atNameNode := filepath.Join(t.TempDir(), "gateway"), filepath.Join(t.TempDir(), "namenode")
-		b := newBed(t, inproc.Config{Change: func(c *namenode.Config) { c.AuditFile = atNameNode }}, func(c *gateway.Config) { c.AuditFile = atGateway })
+		b, logs := newAuditedBed(t)
 		check(t, b.Operator.Bucket("/s3/box").SetVersioning(t.Context(), true))
 		version := b.want("200", "PUT", "/box/a", []byte("x")).Header.Get(versionHeader)
 		b.holds("/box/a", []byte("x"))
 		list := []byte("<Delete><Object><Key>a</Key><VersionId>" + version + "</VersionId></Object><Object><Key>b</Key></Object></Delete>")
 		marker := b.want("200", "POST", "/box?delete", list, "X-Amz-Checksum-Crc32", sum("crc32", list)).Field("DeleteMarkerVersionId")
-		for _, name := range []string{atGateway, atNameNode} {
+		for _, name := range logs {
 			virtual.Eventually(t, name+" names the put, the get and both deletes", func() bool {
 				log, err := os.ReadFile(name)
 				check(t, err)

@@ -13,18 +13,17 @@ import (
 
 func TestMalformedChunks(t *testing.T) {
 	inBothModes(t, func(t *testing.T, b *bed) {
-		const signed, trailed = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
 		junk := ";chunk-signature=" + strings.Repeat("0", 64) + "\r\n"
 		for _, test := range []struct{ name, payload, body string }{
-			{"a negative size", signed, "-1" + junk + "x"},
-			{"a chunk that no other follows", signed, "1" + junk + "x"},
-			{"half a last chunk", signed, "1" + junk + "x\r\n0;chunk-sig"},
-			{"no trailer", trailed, "1\r\nx\r\n0\r\n"},
-			{"a trailer without an end", trailed, "1\r\nx\r\n0\r\n" + strings.Repeat("x", 64<<10)},
-			{"a size without an end", trailed, strings.Repeat("0", 64<<10)},
+			{"a negative size", signedChunks, "-1" + junk + "x"},
+			{"a chunk that no other follows", signedChunks, "1" + junk + "x"},
+			{"half a last chunk", signedChunks, "1" + junk + "x\r\n0;chunk-sig"},
+			{"no trailer", unsignedChunks, "1\r\nx\r\n0\r\n"},
+			{"a trailer without an end", unsignedChunks, "1\r\nx\r\n0\r\n" + strings.Repeat("x", 64<<10)},
+			{"a size without an end", unsignedChunks, strings.Repeat("0", 64<<10)},
 		} {
 			headers := []string{"X-Amz-Content-Sha256", test.payload, "X-Amz-Decoded-Content-Length", "1"}
-			if test.payload == trailed {
+			if test.payload == unsignedChunks {
 				headers = append(headers, "X-Amz-Trailer", "x-amz-checksum-crc32")
 			}
 			if a := b.Do(t.Context(), "PUT", "/box/k", []byte(test.body), headers...); a.Status != http.StatusBadRequest && a.Outcome() != "403 SignatureDoesNotMatch" {

@@ -78,8 +78,7 @@ func TestExpirationNamesTheEarliestRule(t *testing.T) {
 		expires(b.want("200", "PUT", "/box/b", nil), "")
 		expires(b.want("200", "PUT", "/box/a", nil), late)
 		expires(b.want("200", "PUT", "/box/a", nil, "X-Amz-Copy-Source", "/box/b"), late)
-		upload := b.begin("/box/a")
-		expires(b.want("200", "POST", upload, gateways.Completion(b.part(upload, 1, []byte("x")))), late)
+		expires(b.multipart("/box/a", []byte("x")), late)
 		b.want("200", "PUT", "/box/a", nil, "X-Amz-Tagging", "t=1")
 		head := b.want("200", "HEAD", "/box/a", nil)
 		modified, err := http.ParseTime(head.Header.Get("Last-Modified"))
@@ -113,9 +112,7 @@ func TestEventsHaveMetadataAndCanBeSkipped(t *testing.T) {
 		b.want("200", "HEAD", "/box/k", nil)
 		var blocking admin.WebhookEvent
 		virtual.Eventually(t, "the blocking event shows", func() bool {
-			all, err := operator.Webhooks(ctx)
-			check(t, err)
-			blocking = all[0].Blocking
+			blocking = b.webhook().Blocking
 			return blocking.Key == "poison"
 		})
 		if err := operator.SkipEvent(ctx, "hook", blocking.Sequence+1); client.CodeOf(err) != client.ErrConflict {

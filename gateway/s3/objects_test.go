@@ -3,7 +3,6 @@ package s3
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"crypto/md5"
 	"crypto/sha1"
 	"crypto/sha256"
@@ -59,8 +58,7 @@ func TestShortBodyIsNotPublished(t *testing.T) {
 		b.want("200", "PUT", "/box/k", old)
 		upload := b.begin("/box/k")
 		etag := b.part(upload, 1, old)
-		presigned, err := b.Presign(t.Context(), "PUT", "/box/k", time.Now())
-		check(t, err)
+		presigned := b.presign("PUT", "/box/k", time.Now())
 		stranger := newCaller(t, b.URL, "", "")
 		for _, size := range []int{100, 64 << 10, 4<<20 + 50} { // what arrives of the last is one whole chunk
 			for target, c := range map[string]*caller{"/box/k": b.caller, upload + "&partNumber=1": b.caller, presigned: stranger} {
@@ -177,8 +175,7 @@ func TestFileBesideDirectory(t *testing.T) {
 				content = []byte("first")
 				b.want("200", "PUT", second, nil, "X-Amz-Copy-Source", first)
 			case 3:
-				upload := b.begin(second)
-				b.want("200", "POST", upload, gateways.Completion(b.part(upload, 1, content)))
+				b.multipart(second, content)
 			default:
 				b.want("200", "PUT", second, content)
 			}
@@ -318,9 +315,11 @@ func TestConditionsAreJudgedAtTheCommit(t *testing.T) {
 			content := random(24 << 20) // more than sockets hold, so the gateway has begun to read
 			r, err := b.Request(t.Context(), "PUT", target, content, condition...)
 			check(t, err)
-			r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(content[1:]), readerFunc(func([]byte) (int, error) {
-				return 0, cmp.Or(b.Do(t.Context(), "PUT", target, []byte("between")).Err, io.EOF)
-			}), bytes.NewReader(content[:1])))
+			r.Body = pausing(content, len(content)-1, func() {
+				if err := b.Do(t.Context(), "PUT", target, []byte("between")).OK(); err != nil {
+					t.Error(err)
+				}
+			})
 			if a := b.Send(r, io.Discard); a.Status != http.StatusPreconditionFailed {
 				t.Errorf("%s: %s", target, a)
 			}
@@ -328,10 +327,6 @@ func TestConditionsAreJudgedAtTheCommit(t *testing.T) {
 		}
 	})
 }
-
-type readerFunc func([]byte) (int, error)
-
-func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 func TestFilesOfOtherFaces(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {

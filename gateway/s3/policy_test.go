@@ -2,7 +2,6 @@ package s3
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -20,7 +19,6 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/webdav"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
@@ -91,8 +89,7 @@ func TestABucketIsPublishedAndTakenBack(t *testing.T) {
 		b.want("200", "PUT", "/box/ignored?acl", nil, "X-Amz-Acl", "private")
 		b.want("400 AccessControlListNotSupported", "PUT", "/box/ignored?acl", nil, "X-Amz-Acl", "public-read")
 		b.want("200", "PUT", "/box?ownershipControls", []byte("<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule></OwnershipControls>"))
-		upload := b.begin("/box/public", "X-Amz-Acl", "public-read")
-		b.want("200", "POST", upload, gateways.Completion(b.part(upload, 1, []byte("x"))))
+		b.multipart("/box/public", []byte("x"), "X-Amz-Acl", "public-read")
 		b.want("200", "PUT", "/box/copy", nil, "X-Amz-Copy-Source", "/box/public")
 		nobody.holds("/box/public", []byte("x"))
 		for _, target := range []string{"/box/ignored", "/box/copy", "/box", "/box/public?acl", "/box/public?tagging"} {
@@ -141,8 +138,7 @@ func TestImportedCredentials(t *testing.T) {
 		if a := app.want("200", "GET", "/", nil); a.Field("Name") != "app" || bytes.Contains(a.Body, []byte("box")) {
 			t.Errorf("its buckets: %s", a)
 		}
-		upload := app.begin("/app/dir/large")
-		app.want("200", "POST", upload, gateways.Completion(app.part(upload, 1, content)))
+		app.multipart("/app/dir/large", content)
 		app.begin("/app/abandoned")
 		app.want("204", "PUT", "/app?tagging", []byte(someTags))
 		reader.want("403 AccessDenied", "PUT", "/app/dir/large", nil)
@@ -256,15 +252,10 @@ func TestEventsOutliveALeaderAndAReceiver(t *testing.T) {
 				want = append(want, fmt.Sprintf("a+%d.jpg", len(want)))
 			}
 		}
-		webhook := func(ctx context.Context) admin.Webhook {
-			all, err := operator.Webhooks(ctx)
-			check(t, err)
-			return all[0]
-		}
 		put()
 		down.Store(true)
 		put()
-		virtual.Eventually(t, "the failure shows", func() bool { return strings.Contains(webhook(ctx).Problem, "307") })
+		virtual.Eventually(t, "the failure shows", func() bool { return strings.Contains(b.webhook().Problem, "307") })
 		status, err := operator.Status(ctx)
 		if check(t, err); !slices.ContainsFunc(status.Webhooks, func(w health.Webhook) bool { return w.Queued >= 3 }) {
 			t.Errorf("the status has %+v", status.Webhooks)
@@ -277,7 +268,7 @@ func TestEventsOutliveALeaderAndAReceiver(t *testing.T) {
 		check(t, <-stopped)
 		put()
 		down.Store(false)
-		virtual.Eventually(t, "all is delivered", func() bool { return webhook(ctx).Queued == 0 })
+		virtual.Eventually(t, "all is delivered", func() bool { return b.webhook().Queued == 0 })
 		mu.Lock()
 		defer mu.Unlock()
 		if !slices.Equal(keys, want) || redirected.Load() {
@@ -297,8 +288,7 @@ func TestTagsOfAnUploadAreHeldToThePolicy(t *testing.T) {
 		b.want("403 AccessDenied", "POST", "/box/k?uploads", nil, tagged("class=public")...)
 		b.want("403 AccessDenied", "PUT", "/box/k", nil, "X-Amz-Copy-Source", "/box/old", "X-Amz-Acl", "private")
 		b.want("200", "PUT", "/box/k", nil)
-		upload := b.begin("/box/k", tagged("class=plain")...)
-		b.want("200", "POST", upload, gateways.Completion(b.part(upload, 1, []byte("x"))))
+		b.multipart("/box/k", []byte("x"), tagged("class=plain")...)
 	})
 }
 

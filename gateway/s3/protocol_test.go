@@ -190,9 +190,7 @@ func TestBucketInTheHost(t *testing.T) {
 			r, err := newCaller(t, "http://"+host, b.Name, b.S3.Key).Request(t.Context(), "GET", target, nil)
 			check(t, err)
 			r.URL.Host = strings.TrimPrefix(url, "http://")
-			var body bytes.Buffer
-			a := b.Send(r, &body)
-			a.Body = body.Bytes()
+			a := b.Fetch(r)
 			if page, err := a.Listing(); err != nil || !slices.Equal(page.Keys, []string{"a/b"}) {
 				t.Errorf("%s: %s", host, a)
 			}

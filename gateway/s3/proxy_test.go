@@ -33,8 +33,7 @@ func TestForwardedHeadersCountOnlyFromATrustedProxy(t *testing.T) {
 			bob := newCaller(t, test.signedFor, "bob", key)
 			signed, err := bob.Request(t.Context(), "GET", "/box/k", nil)
 			check(t, err)
-			link, err := bob.Presign(t.Context(), "GET", "/box/k", time.Now())
-			check(t, err)
+			link := bob.presign("GET", "/box/k", time.Now())
 			presigned, err := newCaller(t, test.signedFor, "", "").Request(t.Context(), "GET", link, nil)
 			check(t, err)
 			for _, r := range []*http.Request{signed, presigned} {

@@ -178,7 +178,6 @@ func refuseWebhooks(b *bed) {
 		}
 		panic(http.ErrAbortHandler)
 	}))
-	b.t.Cleanup(receiver.Close)
 	for _, c := range []struct{ name, token string }{{"a:b", ""}, {"hook", "a\r\nHost: b"}, {"hook", strings.Repeat("t", 4<<10+1)}} {
 		if _, err := operator.AddWebhook(ctx, c.name, receiver.URL, c.token); dfs.CodeOf(err) != dfs.Invalid {
 			b.t.Errorf("webhook %q with the token %.20q: %v", c.name, c.token, err)
@@ -195,14 +194,12 @@ func refuseWebhooks(b *bed) {
 	b.want("200", "PUT", "/box/announced", nil)
 	var hook admin.Webhook
 	virtual.Eventually(b.t, "the failure shows", func() bool {
-		all, err := operator.Webhooks(ctx)
-		check(b.t, err)
-		hook = all[0]
+		hook = b.webhook()
 		return hook.Problem != ""
 	})
 	if got := <-authorizations; got != "Splunk token" || hook.Queued != 1 || strings.Contains(hook.Problem, "confidential") {
 		b.t.Errorf("it was sent with %q, and is now %+v", got, hook)
 	}
 	b.want("200", "PUT", "/box?notification", []byte("<NotificationConfiguration></NotificationConfiguration>"))
-	check(b.t, operator.RemoveWebhook(ctx, "hook")) // else it is retried at a port that another test may get
+	check(b.t, operator.RemoveWebhook(ctx, "hook"))
 }

@@ -24,8 +24,7 @@ func (c *caller) works() {
 	c.want("404 NoSuchLifecycleConfiguration", "GET", "/box?lifecycle", nil)
 	body, headers := trailed(content, len(content), "crc32", sum("crc32", content))
 	c.want("200", "PUT", "/box/k", body, headers...)
-	target, err := c.Presign(c.t.Context(), "GET", "/box/k", time.Now())
-	check(c.t, err)
+	target := c.presign("GET", "/box/k", time.Now())
 	newCaller(c.t, c.URL, "", "").holds(target, content)
 	if a := c.postForm("box", "posted", content); a.Status != http.StatusNoContent {
 		c.t.Fatalf("a POST form: %s", a)
@@ -111,8 +110,7 @@ func TestPublicBucketPublishesOnlyItsObjects(t *testing.T) {
 		check(t, b.Operator.TakeSnapshot(ctx, "/s3/box", "monday"))
 		b.want("204", "DELETE", "/box/draft", nil)
 		check(t, b.Operator.Symlink(ctx, "/s3/own", "/s3/box/link", client.SymlinkOptions{}))
-		_, err := admin.New(b.Operator).Grant(ctx, admin.Anonymous, "read:/s3/box")
-		check(t, err)
+		b.publish("/s3/box")
 		neighbour := b.user("neighbour", "write:/s3/own")
 		for _, c := range []*caller{newCaller(t, b.URL, "", ""), neighbour} {
 			c.want("200", "GET", "/box", nil)

@@ -28,9 +28,7 @@ func TestSessionPolicyMustAllowImpliedActions(t *testing.T) {
 		version := root.want("200", "PUT", "/logs/source", []byte("x")).Header.Get("X-Amz-Version-Id")
 		plain := root.narrow("PutObject", "GetObject")
 		plain.want("200", "PUT", "/logs/k", nil, "X-Amz-Acl", "private")
-		upload := plain.want("200", "POST", "/logs/k?uploads", nil).Field("UploadId")
-		etag := plain.want("200", "PUT", "/logs/k?partNumber=1&uploadId="+upload, []byte("x")).Header.Get("ETag")
-		plain.want("200", "POST", "/logs/k?uploadId="+upload, []byte("<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>"+etag+"</ETag></Part></CompleteMultipartUpload>"))
+		plain.multipart("/logs/k", []byte("x"))
 
 		for _, test := range []struct {
 			action        string
@@ -38,7 +36,7 @@ func TestSessionPolicyMustAllowImpliedActions(t *testing.T) {
 		}{
 			{"PutObjectAcl", []string{"X-Amz-Acl", "public-read"}, []string{"acl", "public-read"}},
 			{"PutObjectAcl", []string{"X-Amz-Grant-Read", "id=alice"}, nil},
-			{"PutObjectTagging", []string{"X-Amz-Tagging", "a=b"}, []string{"tagging", "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"}},
+			{"PutObjectTagging", []string{"X-Amz-Tagging", "a=b"}, []string{"tagging", someTags}},
 			{"PutObjectLegalHold", []string{holdHeader, "ON"}, []string{"x-amz-object-lock-legal-hold", "ON"}},
 			{"PutObjectRetention", []string{modeHeader, "GOVERNANCE", untilHeader, "2099-01-01T00:00:00Z"}, nil},
 		} {

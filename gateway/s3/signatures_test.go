@@ -28,7 +28,6 @@ const (
 	defaultRegion       = "us-east-1"
 	stampLayout         = "20060102T150405Z"
 	emptyHash           = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-	unsignedPayload     = "UNSIGNED-PAYLOAD"
 	unsignedChunks      = "STREAMING-UNSIGNED-PAYLOAD-TRAILER"
 	signedChunks        = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"
 	signedChunksTrailer = "STREAMING-AWS4-HMAC-SHA256-PAYLOAD-TRAILER"
@@ -42,15 +41,6 @@ func sign(key []byte, text string) []byte {
 
 func (c *caller) credentials() aws.Credentials {
 	return aws.Credentials{AccessKeyID: c.Name, SecretAccessKey: c.Key}
-}
-
-// presign has the SDK sign a URL with a query.
-func (c *caller) presign(method, target string, at time.Time) string {
-	r, err := http.NewRequest(method, c.URL+target+"&X-Amz-Expires=60", nil)
-	check(c.t, err)
-	signed, _, err := v4.NewSigner().PresignHTTP(c.t.Context(), c.credentials(), r, unsignedPayload, "s3", defaultRegion, at)
-	check(c.t, err)
-	return strings.TrimPrefix(signed, c.URL)
 }
 
 func (c *caller) signV2(text string) string {
@@ -164,10 +154,7 @@ func (c *caller) putChunks(target string, chunks [][]byte, change func(pieces []
 	pieces[len(chunks)] = strings.TrimSuffix(pieces[len(chunks)], "\r\n")
 	body := strings.Join(change(append(pieces, trailer+"\r\n", fmt.Sprintf("x-amz-trailer-signature:%x\r\n\r\n", last))), "")
 	r.Body, r.GetBody, r.ContentLength = io.NopCloser(strings.NewReader(body)), nil, int64(len(body))
-	var got bytes.Buffer
-	a := c.Send(r, &got)
-	a.Body = got.Bytes()
-	return a
+	return c.Fetch(r)
 }
 
 func (c *caller) signingKey(scope string) []byte {

@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -109,8 +108,7 @@ func TestAssumeRole(t *testing.T) {
 func (c *caller) refused(outcome string) {
 	c.t.Helper()
 	c.want(outcome, "GET", "/box/k", nil)
-	target, err := c.Presign(c.t.Context(), "GET", "/box/k", time.Now())
-	check(c.t, err)
+	target := c.presign("GET", "/box/k", time.Now())
 	newCaller(c.t, c.URL, "", "").want(outcome, "GET", target, nil)
 	if a := c.postForm("box", "posted", nil); a.Outcome() != outcome {
 		c.t.Fatalf("a POST form: %s; want %s", a, outcome)
@@ -170,11 +168,10 @@ func TestSignaturesOfSTS(t *testing.T) {
 			t.Errorf("a body that was changed: %s", a)
 		}
 
-		const emptyHash = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 		presign := func(method, query string) string {
 			r, err := nobody.Request(t.Context(), method, "/?X-Amz-Expires=600&"+query, nil)
 			check(t, err)
-			link, _, err := v4.NewSigner().PresignHTTP(t.Context(), aws.Credentials{AccessKeyID: b.Name, SecretAccessKey: b.S3.Key}, r, emptyHash, "sts", "us-east-1", time.Now())
+			link, _, err := v4.NewSigner().PresignHTTP(t.Context(), b.credentials(), r, emptyHash, "sts", "us-east-1", time.Now())
 			check(t, err)
 			return strings.TrimPrefix(link, b.URL)
 		}
@@ -236,14 +233,6 @@ func TestCredentialsEndDespiteCaches(t *testing.T) {
 	})
 }
 
-// stall is an empty body that ends at a certain time.
-type stall time.Time
-
-func (s stall) Read([]byte) (int, error) {
-	time.Sleep(time.Until(time.Time(s)))
-	return 0, io.EOF
-}
-
 func TestExpiry(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		b := newBed(t, inproc.Config{})
@@ -251,7 +240,7 @@ func TestExpiry(t *testing.T) {
 		c, expires := b.shortLived(2 * time.Second)
 		r, err := c.Request(t.Context(), "PUT", "/box/k", content)
 		check(t, err)
-		r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(content[:100<<10]), stall(expires), bytes.NewReader(content[100<<10:])))
+		r.Body = pausing(content, 100<<10, func() { time.Sleep(time.Until(expires)) })
 		if a := c.Fetch(r); a.Outcome() != "503 ExpiredToken" {
 			t.Errorf("a request during which the credential expires: %s", a)
 		}
@@ -374,7 +363,7 @@ func TestAccessLogNamesThePerson(t *testing.T) {
 		token, refused := provider.Token(idp.Claims{"sub": "job-1"}), provider.Token(idp.Claims{"sub": "stranger"})
 		nobody.wantSTS("403 AccessDenied", webIdentity, "WebIdentityToken", refused)
 		job := nobody.assume(webIdentity, "WebIdentityToken", token, "RoleArn", "arn:aws:iam:::role/any", "RoleSessionName", "run-7")
-		b.want("200", "PUT", "/box?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
+		b.want("200", "PUT", "/box?versioning", []byte(enabled))
 		version := job.want("200", "PUT", "/box/a", nil).Header.Get("X-Amz-Version-Id")
 		list := []byte("<Delete><Object><Key>a</Key><VersionId>" + version + "</VersionId></Object><Object><Key>b</Key></Object></Delete>")
 		marker := job.want("200", "POST", "/box?delete", list, "Content-MD5", sum("md5", list)).Field("DeleteMarkerVersionId")

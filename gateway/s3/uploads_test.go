@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -71,8 +70,7 @@ func TestHiddenUploadsDoNotLookLikeNone(t *testing.T) {
 		registry.narrow("ListBucketMultipartUploads").listsUploads("prefix=registry/", all)
 
 		// A public prefix does not publish what is unfinished.
-		_, err := admin.New(b.Operator).Grant(t.Context(), admin.Anonymous, "read:/s3/box/hr")
-		check(t, err)
+		b.publish("/s3/box/hr")
 		registry.listsUploads("", all)
 	})
 }

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -90,8 +89,7 @@ func TestVersionsThroughS3(t *testing.T) {
 			t.Errorf("%q", got)
 		}
 
-		_, err = admin.New(b.Operator).Grant(t.Context(), admin.Anonymous, "read:/s3/box")
-		check(t, err)
+		b.publish("/s3/box")
 		stranger := newCaller(t, b.URL, "", "")
 		stranger.holds("/box/copy", large)
 		stranger.want("403 AccessDenied", "GET", old, nil)
@@ -141,8 +139,7 @@ func TestObjectLockThroughS3(t *testing.T) {
 		owner.want("200", "PUT", "/vault", nil, "X-Amz-Bucket-Object-Lock-Enabled", "true")
 		owner.want("409 InvalidBucketState", "PUT", "/vault?versioning", []byte(strings.Replace(enabled, "Enabled", "Suspended", 1)))
 
-		upload := b.begin("/vault/kept", lock("COMPLIANCE")...)
-		kept := "/vault/kept?versionId=" + b.want("200", "POST", upload, gateways.Completion(b.part(upload, 1, []byte("kept")))).Header.Get(versionHeader)
+		kept := "/vault/kept?versionId=" + b.multipart("/vault/kept", []byte("kept"), lock("COMPLIANCE")...).Header.Get(versionHeader)
 		owner.want("403 AccessDenied", "DELETE", kept, nil, bypass, "true")
 		owner.want("403 AccessDenied", "PUT", kept+"&retention", []byte("<Retention/>"), bypass, "true")
 		if a := b.want("200", "GET", kept+"&retention", nil); a.Field("Mode") != "COMPLIANCE" || a.Field("RetainUntilDate") != until {

@@ -100,11 +100,7 @@ func (s *site) put(c *sftp.Client, path string, content []byte) {
 // holds asks the cluster itself.
 func (s *site) holds(path string, content []byte) {
 	s.t.Helper()
-	var got bytes.Buffer
-	s.must(second(s.Operator.Download(s.t.Context(), path, &got, client.DownloadOptions{})))
-	if !bytes.Equal(got.Bytes(), content) {
-		s.t.Fatalf("%s has %d bytes, %.20q; want %d, %.20q", path, got.Len(), got.Bytes(), len(content), content)
-	}
+	inproc.Expect(s.t, s.Operator, path, content)
 }
 
 func (s *site) lacks(path string) {
@@ -114,11 +110,7 @@ func (s *site) lacks(path string) {
 
 func (s *site) idle() bool { return s.server.handles.Taken()+s.server.sessions.Taken() == 0 }
 
-func random(size int) []byte {
-	data := make([]byte, size)
-	rand.NewChaCha8([32]byte{byte(size)}).Read(data)
-	return data
-}
+func random(size int) []byte { return inproc.Content(size, uint64(size)) }
 
 func TestTransfers(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
@@ -400,13 +392,7 @@ func TestLongListing(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := newSite(t, inproc.Config{}, "")
 		const count = 1234
-		for _, err := range s.Operator.UploadMany(t.Context(), func(yield func(client.UploadItem) bool) {
-			open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("")), nil }
-			for i := 0; i < count && yield(client.UploadItem{Path: fmt.Sprint("/many/", i), Open: open}); i++ {
-			}
-		}) {
-			s.must(err)
-		}
+		s.Fill("/many", count)
 		c, _ := s.connect("alice", s.key)
 		if listed, err := c.ReadDir("/many"); err != nil || len(listed) != count {
 			t.Fatal(len(listed), err)

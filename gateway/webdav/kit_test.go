@@ -1,13 +1,12 @@
 package webdav
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
@@ -28,9 +27,9 @@ func newSite(t *testing.T) site {
 }
 
 // another starts one more gateway.
-func (s site) another(config Config) site {
+func (s site) another(config Config, change ...func(*gateway.Config)) site {
 	s.t.Helper()
-	gate := s.Gate()
+	gate := s.Gate(change...)
 	face, err := New(gate, config)
 	s.must(err)
 	s.url = s.Serve(gate, "webdav", face)
@@ -85,11 +84,7 @@ func (s site) want(status int, method, path, body string, headers ...string) rep
 // holds asks the cluster itself.
 func (s site) holds(path, content string) {
 	s.t.Helper()
-	var got bytes.Buffer
-	_, err := s.Operator.Download(s.t.Context(), path, &got, client.DownloadOptions{})
-	if s.must(err); got.String() != content {
-		s.t.Fatalf("%s has %d bytes, %.40q; want %d, %.40q", path, got.Len(), got.String(), len(content), content)
-	}
+	inproc.Expect(s.t, s.Operator, path, []byte(content))
 }
 
 func (s site) contains(text string, parts ...string) {

@@ -193,10 +193,8 @@ func TestPasswordsNeedTLS(t *testing.T) {
 		both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
 		file := filepath.Join(t.TempDir(), "both.pem")
 		s.must(os.WriteFile(file, both, 0o600))
-		gate := s.Gate(func(c *gateway.Config) { c.CertFile, c.KeyFile = file, file })
-		face, err := New(gate, Config{})
-		s.must(err)
-		address := strings.TrimPrefix(s.Serve(gate, "webdav", face), "http://")
+		secure := s.another(Config{}, func(c *gateway.Config) { c.CertFile, c.KeyFile = file, file })
+		address := strings.TrimPrefix(secure.url, "http://")
 
 		roots := x509.NewCertPool()
 		roots.AppendCertsFromPEM(both)
@@ -355,9 +353,7 @@ func TestNoQuorum(t *testing.T) {
 		s := site{Bed: gateways.New(t, inproc.Config{Open: true}), t: t, http: port.Transport(t)}.another(Config{})
 		virtual.Eventually(t, "a cluster without keys is served", func() bool { return s.send("PUT", "/file", nil).status < 300 })
 		s.want(403, "GET", "/file", "", "X-Forwarded-For", "192.0.2.1")
-		group, err := admin.New(s.Operator).Leader(t.Context())
-		s.must(err)
-		s.must(s.Stop(dfs.NodeID(group.NodeID)))
+		s.must(s.Stop("nn1"))
 		s.contains(s.want(503, "PUT", "/file", "x").Get("Retry-After"), "1")
 	})
 }
@@ -467,21 +463,11 @@ func TestBrowsersRunNothing(t *testing.T) {
 	})
 }
 
-func (s site) fill(dir string, count int) {
-	open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("")), nil }
-	for _, err := range s.Operator.UploadMany(s.t.Context(), func(yield func(client.UploadItem) bool) {
-		for i := 0; i < count && yield(client.UploadItem{Path: fmt.Sprint(dir, "/", i), Open: open}); i++ {
-		}
-	}) {
-		s.must(err)
-	}
-}
-
 func TestLongListing(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := newSite(t)
 		const count = 2500
-		s.fill("/many", count)
+		s.Fill("/many", count)
 		var listing struct {
 			Hrefs []string `xml:"response>href"`
 		}

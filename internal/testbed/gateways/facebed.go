@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -50,9 +52,7 @@ func New(t testing.TB, config inproc.Config) *Bed {
 		b.must(cluster.Close())
 		leaks.Files(cluster.MetaDir("nn*"))
 	})
-	b.Operator, err = client.New(b.operatorConfig())
-	b.must(err)
-	t.Cleanup(b.Operator.Close)
+	b.Operator = inproc.NewClient(t, b.operatorConfig())
 	return b
 }
 
@@ -76,6 +76,22 @@ func (b *Bed) Key(name string, grants ...string) string {
 	b.must(err)
 	b.leaks.Mark(change.Key)
 	return change.Key
+}
+
+// Fill stores empty files in a directory. Their names are the numbers below count.
+func (b *Bed) Fill(dir string, count int) {
+	b.t.Helper()
+	open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("")), nil }
+	items := func(yield func(client.UploadItem) bool) {
+		for i := range count {
+			if !yield(client.UploadItem{Path: fmt.Sprint(dir, "/", i), Open: open}) {
+				return
+			}
+		}
+	}
+	for _, err := range b.Operator.UploadMany(b.t.Context(), items) {
+		b.must(err)
+	}
 }
 
 // Rotate replaces the secret of a cluster of one NameNode, in the steps of the manual. After each

@@ -82,9 +82,10 @@ func (s *S3) Request(ctx context.Context, method, target string, body []byte, he
 	return r, err
 }
 
-// Presign returns a target that needs no key for a minute from the given time on.
-func (s *S3) Presign(ctx context.Context, method, path string, at time.Time) (string, error) {
-	r, err := http.NewRequestWithContext(ctx, method, s.URL+path+"?X-Amz-Expires=60", nil)
+// Presign returns a target that needs no key for a minute from the given time on. The given target may have a query.
+func (s *S3) Presign(ctx context.Context, method, target string, at time.Time) (string, error) {
+	path, query, _ := strings.Cut(target, "?")
+	r, err := http.NewRequestWithContext(ctx, method, s.URL+path+"?X-Amz-Expires=60&"+query, nil)
 	if err != nil {
 		return "", err
 	}
