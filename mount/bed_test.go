@@ -103,9 +103,7 @@ func (b bed) mountUntil(ctx context.Context, root string, change ...func(*setup)
 	for _, f := range change {
 		f(&s)
 	}
-	c, err := client.New(s.client)
-	must(b.t, err)
-	b.t.Cleanup(c.Close)
+	c := inproc.NewClient(b.t, s.client)
 	ctx, end := context.WithCancel(ctx)
 	ready, ended := make(chan struct{}), make(chan struct{})
 	go func() {

@@ -24,6 +24,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/mount"
 )
@@ -372,9 +373,7 @@ func replayAfterARevocation(b bed, root string) {
 	b.lists(other, "d", "key")
 	b.shows(other+"/d/one", "one")
 	b.shows(other+"/d/two", "two")
-	if mode := b.stat(other+"/key").Mode & 0o777; mode != 0o600 {
-		b.t.Errorf("the key has the mode %o", mode)
-	}
+	b.hasMode(other+"/key", 0o600)
 }
 
 // timesStay compares what the holder has shown before its queue was stored with what the cluster has then.
@@ -512,8 +511,7 @@ func (c *cable) carries(b bed) func(*setup) {
 }
 
 func (c *cable) serve(t *testing.T, target string) (address string) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
+	listener := port.Listen(t)
 	t.Cleanup(func() { _ = listener.Close() })
 	pass := func(to, from net.Conn) {
 		defer to.Close()

@@ -134,8 +134,7 @@ func extendedAttributes(b bed, root string) {
 	b.refused("another class", unix.Setxattr(name, "system.a", nil, 0), syscall.ENOTSUP)
 	other, buffer := b.mount(root)+"/f", make([]byte, 100)
 	for i, value := range values {
-		n, err := unix.Getxattr(other, fmt.Sprint("user.", i), buffer)
-		b.same("an attribute", buffer[:max(n, 0)], err, value)
+		b.hasXattr(other, fmt.Sprint("user.", i), []byte(value))
 	}
 	n, err := unix.Listxattr(other, buffer)
 	b.same("the list", buffer[:max(n, 0)], err, "user.0\x00user.1\x00user.2\x00user.3\x00")

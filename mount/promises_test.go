@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/mount"
 )
@@ -255,7 +255,7 @@ func eachSaveIsAVersion(p pair) {
 // Events arrive in order, so one for an unfinished file would come before the one for the whole file.
 func eachSaveIsOneEvent(p pair) {
 	sizes := make(chan int, 16)
-	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+	receiver := port.Serve(p.t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var event struct {
 			Records []struct {
 				S3 struct{ Object struct{ Size int } }
@@ -268,7 +268,6 @@ func eachSaveIsOneEvent(p pair) {
 			sizes <- record.S3.Object.Size
 		}
 	}))
-	p.t.Cleanup(receiver.Close)
 	const rule = `[{"id":"r","kind":"Queue","arn":"arn:dfs:sqs::hook:webhook","events":["s3:ObjectCreated:*"]}]`
 	operator := admin.New(p.Operator)
 	_, err := operator.AddWebhook(p.t.Context(), "hook", receiver.URL, "")

@@ -6,7 +6,6 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
@@ -21,6 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -48,9 +48,9 @@ func (w countingWriter) Write(p []byte) (int, error) {
 func (b bed) tapped(root string) (string, *tap) {
 	target, err := url.Parse(b.URLs()[0])
 	must(b.t, err)
-	proxy, transport, t := httputil.NewSingleHostReverseProxy(target), new(http.Transport), new(tap)
-	proxy.Transport = transport
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	proxy, t := httputil.NewSingleHostReverseProxy(target), new(tap)
+	proxy.Transport = port.Transport(b.t)
+	server := port.Serve(b.t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != protocol.Invalidations.Pattern {
 			t.mu.Lock()
 			t.paths = append(t.paths, r.URL.Path)
@@ -63,8 +63,6 @@ func (b bed) tapped(root string) (string, *tap) {
 		r.Header["X-Forwarded-For"] = nil // an open cluster refuses what was forwarded
 		proxy.ServeHTTP(countingWriter{w, t}, r)
 	}))
-	b.t.Cleanup(transport.CloseIdleConnections)
-	b.t.Cleanup(server.Close)
 	return b.mount(root, func(s *setup) { s.client.Network = detour{from: target.Host, to: server.Listener.Addr().String()} }), t
 }
 

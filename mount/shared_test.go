@@ -300,8 +300,7 @@ func twoMountsAgainstAModel(b bed, root string) {
 				must(b.t, unix.Fallocate(fd, unix.FALLOC_FL_ZERO_RANGE, int64(at), int64(len(data))))
 				lay(at, make([]byte, len(data)))
 			case 3:
-				log := b.open(f.Name(), os.O_WRONLY|os.O_APPEND)
-				must(b.t, write(log, string(data)), log.Close())
+				must(b.t, appendFile(f.Name(), string(data)))
 				lay(len(model), data)
 			case 4:
 				b.holds(f, string(model))

@@ -66,8 +66,7 @@ func closeToOpen(b bed, root string) {
 		b.t.Error("the inode has changed with the content")
 	}
 	for _, name := range []string{one, two, one} {
-		f := b.open(name, os.O_WRONLY|os.O_APPEND)
-		must(b.t, write(f, "+"), f.Close())
+		must(b.t, appendFile(name, "+"))
 	}
 	b.shows(two, "in place+++")
 	must(b.t, writeFile(one+".new", "replaced"), os.Rename(one+".new", one))

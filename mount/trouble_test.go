@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/mount"
 )
@@ -145,17 +146,6 @@ func leaving(b bed, root string) {
 	b.stored(root+"/f", "before and after")
 }
 
-func (b bed) leader() (id dfs.NodeID) {
-	virtual.Eventually(b.t, "somebody leads", func() bool {
-		group, err := admin.New(b.Operator).Leader(b.t.Context())
-		if err == nil && group.Leader != nil {
-			id = dfs.NodeID(group.Leader.ID)
-		}
-		return id != ""
-	})
-	return id
-}
-
 // TestFailover is seaweedfs/seaweedfs#7243: a mount corrupted a file when the leader changed.
 func TestFailover(t *testing.T) {
 	b := newBed(t, 3)
@@ -163,7 +153,7 @@ func TestFailover(t *testing.T) {
 	b.put("/old", old)
 	unlinked, f := b.open(dir+"/old", os.O_RDONLY), b.open(dir+"/new", os.O_CREATE|os.O_WRONLY)
 	must(t, os.Remove(unlinked.Name()))
-	leader, stopped := b.leader(), make(chan error, 1)
+	leader, stopped := inproc.LeaderID(t, b.Operator), make(chan error, 1)
 	for i := range 24 {
 		if i == 6 {
 			go func() { stopped <- b.Stop(leader) }()
