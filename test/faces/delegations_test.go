@@ -112,9 +112,7 @@ func TestDelegationsKeepHistoriesLinearizable(t *testing.T) {
 	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 2})
 	mounts := []*mount{site.mount("--delegations"), site.mount("--writeback")}
 	s3 := site.gateway("gateway").caller()
-	if answer := s3.Do(t.Context(), http.MethodPut, "/bucket", nil); answer.Status != http.StatusOK {
-		t.Fatalf("%+v", answer)
-	}
+	wantS3(t, s3, "200", "PUT", "/bucket", "")
 	var history gateways.History
 	var values, answered atomic.Int64
 	// The bucket is /s3/bucket for all but S3.

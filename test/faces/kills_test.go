@@ -51,6 +51,20 @@ type storm struct {
 	outcomes map[string][2]int // by way: failed, acknowledged
 }
 
+// newStorm makes the bucket, and writes each object once.
+func newStorm(t *testing.T, c *gateways.S3) *storm {
+	s := &storm{t: t, outcomes: make(map[string][2]int)}
+	c.Do(t.Context(), "PUT", "/box", nil)
+	for i := range objects {
+		name, number, began := fmt.Sprint("k", i), s.writes.Add(1), time.Now()
+		if !putter(c)(t.Context(), name, content(number)) {
+			t.Fatal("the first writes fail")
+		}
+		s.history.Wrote(name, fmt.Sprint(number), began, true)
+	}
+	return s
+}
+
 // way writes an object, and tells whether that was acknowledged.
 type way func(ctx context.Context, name string, data []byte) bool
 
@@ -237,15 +251,7 @@ func TestKills(t *testing.T) {
 	fork := func() *rand.Rand { return rand.New(rand.NewPCG(random.Uint64(), 0)) }
 	first, second, m := site.gateway("first"), site.gateway("second"), site.mount()
 	one, two := first.caller(), second.caller()
-	s := &storm{t: t, outcomes: make(map[string][2]int)}
-	one.Do(t.Context(), "PUT", "/box", nil)
-	for i := range objects {
-		name, number, began := fmt.Sprint("k", i), s.writes.Add(1), time.Now()
-		if !putter(one)(t.Context(), name, content(number)) {
-			t.Fatal("the first writes fail")
-		}
-		s.history.Wrote(name, fmt.Sprint(number), began, true)
-	}
+	s := newStorm(t, one)
 	stop, end := context.WithCancel(t.Context())
 	var workers sync.WaitGroup
 	defer workers.Wait()

@@ -4,11 +4,9 @@ package faces
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
@@ -20,15 +18,7 @@ func TestRotation(t *testing.T) {
 	random := faults.Random(t)
 	g, m := site.gateway("gateway"), site.mount()
 	alice := g.caller()
-	s := &storm{t: t, outcomes: make(map[string][2]int)}
-	alice.Do(t.Context(), "PUT", "/box", nil)
-	for i := range objects {
-		name, number, began := fmt.Sprint("k", i), s.writes.Add(1), time.Now()
-		if !putter(alice)(t.Context(), name, content(number)) {
-			t.Fatal("the first writes fail")
-		}
-		s.history.Wrote(name, fmt.Sprint(number), began, true)
-	}
+	s := newStorm(t, alice)
 	stop, end := context.WithCancel(t.Context())
 	var workers sync.WaitGroup
 	defer workers.Wait()

@@ -87,9 +87,7 @@ func newSite(t testing.TB, options faults.Options) *site {
 
 func (s *site) setPolicy() {
 	if *policyFlag != "" {
-		if out, err := s.Command(append([]string{"policy", "set", "/"}, strings.Split(*policyFlag, ",")...)...).CombinedOutput(); err != nil {
-			s.t.Fatalf("-policy: %v: %s", err, out)
-		}
+		s.operate(s.t, append([]string{"policy", "set", "/"}, strings.Split(*policyFlag, ",")...)...)
 	}
 }
 

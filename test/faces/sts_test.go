@@ -24,7 +24,7 @@ import (
 )
 
 // operate runs a command of the operator.
-func (s *site) operate(t *testing.T, args ...string) {
+func (s *site) operate(t testing.TB, args ...string) {
 	t.Helper()
 	if out, err := s.Command(args...).CombinedOutput(); err != nil {
 		t.Fatalf("dfs %q: %v: %s", args, err, out)

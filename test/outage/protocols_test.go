@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 )
 
 // timeout is how long the clients wait for the NameNodes.
@@ -89,10 +90,7 @@ func commandLine(s *site) *protocol {
 }
 
 func (s *site) userClient() *client.Client {
-	c, err := client.New(client.Config{NameNodes: []string{s.URL("s1")}, Credential: s.key, Timeout: timeout, Patience: timeout})
-	s.must(err)
-	s.t.Cleanup(c.Close)
-	return c
+	return inproc.NewClient(s.t, client.Config{NameNodes: []string{s.URL("s1")}, Credential: s.key, Timeout: timeout, Patience: timeout})
 }
 
 func library(s *site) *protocol {
