@@ -47,8 +47,7 @@ func inBatch[Q, A any](t *testing.T, v visitor, url string, kind *frame.Kind[Q, 
 }
 
 func TestEachItemIsJudged(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		log := filepath.Join(t.TempDir(), "audit")
 		cluster, c := inproc.Run(t, 1, 1, inproc.OnNameNodes(func(n *namenode.Config) { n.AuditFile = log }))
 		nn, dn := cluster.URLs()[0]+"/batch/", cluster.DataNode("dn1").URL()+"/batch/"
@@ -95,33 +94,32 @@ func TestEachItemIsJudged(t *testing.T) {
 	})
 }
 
+func proxyTo(t *testing.T, baseURL string) *httputil.ReverseProxy {
+	t.Helper()
+	target, err := url.Parse(baseURL)
+	must(t, err)
+	return &httputil.ReverseProxy{Transport: port.Transport(t), Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}
+}
+
 // A file whose batch was carried out and never answered is made once. When no retry gets through
 // either, the caller must not be told that nothing is stored.
 func TestLostAnswerOfABatch(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, direct := inproc.Run(t, 1, 2, open)
-		nn, err := url.Parse(cluster.URLs()[0])
-		if err != nil {
-			t.Fatal(err)
-		}
 		var lost atomic.Int32
 		ctx, giveUp := context.WithCancel(t.Context())
 		defer giveUp()
-		proxy := port.Serve(t, &httputil.ReverseProxy{
-			Transport: port.Transport(t),
-			Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(nn) },
-			ModifyResponse: func(r *http.Response) error {
-				if r.Request.URL.Path == protocol.BatchPut.Pattern {
-					if lost.Add(1) == 2 {
-						giveUp()
-					}
-					panic(http.ErrAbortHandler)
+		proxy := proxyTo(t, cluster.URLs()[0])
+		proxy.ModifyResponse = func(r *http.Response) error {
+			if r.Request.URL.Path == protocol.BatchPut.Pattern {
+				if lost.Add(1) == 2 {
+					giveUp()
 				}
-				return nil
-			},
-		})
-		c := inproc.NewClient(t, client.Config{NameNodes: []string{proxy.URL}})
+				panic(http.ErrAbortHandler)
+			}
+			return nil
+		}
+		c := inproc.NewClient(t, client.Config{NameNodes: []string{port.Serve(t, proxy).URL}})
 		for i := 0; lost.Load() == 0; i++ { // the first ones find the leader without a stock
 			inproc.Put(t, c, fmt.Sprint("/", i), inproc.Content(100, 1))
 			inproc.Expect(t, direct, fmt.Sprint("/", i), inproc.Content(100, 1))
@@ -140,8 +138,7 @@ type closingBuffer struct {
 func (b *closingBuffer) Close() error { return b.err }
 
 func TestManyFiles(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 3)
 		want, got := make(map[string][]byte), make(map[string]*closingBuffer)
 		var uploads []client.UploadItem

@@ -73,12 +73,7 @@ func benchCluster(b *testing.B) (context.Context, *client.Client) {
 			b.Error(err)
 		}
 	})
-	caller, err := client.New(client.Config{NameNodes: c.URLs(), Credential: c.Credential()})
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(caller.Close)
-	return ctx, caller
+	return ctx, inproc.NewClient(b, c.ClientConfig())
 }
 
 // measure lets callers work b.N times, and reports what that costs all sides.

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,8 +23,7 @@ import (
 )
 
 func TestEachChangeIsJudged(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		log := filepath.Join(t.TempDir(), "audit")
 		cluster, c := inproc.Run(t, 1, 1, inproc.OnNameNodes(func(n *namenode.Config) { n.AuditFile = log }))
 		nn := cluster.URLs()[0]
@@ -70,32 +67,26 @@ func TestEachChangeIsJudged(t *testing.T) {
 
 // Concurrent changes share batches, and each happens once whatever becomes of its batch.
 func TestChangesHappenOnce(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, direct := inproc.Run(t, 1, 1, open)
-		nn, err := url.Parse(cluster.URLs()[0])
-		if err != nil {
-			t.Fatal(err)
-		}
 		for _, fate := range []string{"answered", "lost", "unknown"} {
 			var batches atomic.Int32
-			proxy := port.Serve(t, &httputil.ReverseProxy{
-				Transport: port.Transport(t),
-				Rewrite: func(r *httputil.ProxyRequest) {
-					if r.SetURL(nn); r.In.URL.Path == protocol.BatchChange.Pattern && fate == "unknown" {
-						r.Out.URL.Path += "-of-a-later-version"
+			proxy := proxyTo(t, cluster.URLs()[0])
+			proxy.ModifyResponse = func(r *http.Response) error {
+				if strings.HasPrefix(r.Request.URL.Path, protocol.BatchChange.Pattern) {
+					if batches.Add(1); fate == "lost" {
+						panic(http.ErrAbortHandler)
 					}
-				},
-				ModifyResponse: func(r *http.Response) error {
-					if strings.HasPrefix(r.Request.URL.Path, protocol.BatchChange.Pattern) {
-						if batches.Add(1); fate == "lost" {
-							panic(http.ErrAbortHandler)
-						}
-					}
-					return nil
-				},
-			})
-			c := inproc.NewClient(t, client.Config{NameNodes: []string{proxy.URL}})
+				}
+				return nil
+			}
+			server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == protocol.BatchChange.Pattern && fate == "unknown" {
+					r.URL.Path += "-of-a-later-version"
+				}
+				proxy.ServeHTTP(w, r)
+			}))
+			c := inproc.NewClient(t, client.Config{NameNodes: []string{server.URL}})
 			round := 0
 			virtual.Eventually(t, "changes were sent in a batch", func() bool {
 				round++

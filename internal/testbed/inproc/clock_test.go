@@ -83,8 +83,7 @@ func (c *clockedCluster) accept() error {
 }
 
 func TestOneWrongClockMovesNoTime(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		c := runClocked(t, 3)
 		wrong := inproc.LeaderID(t, c.client)
 		c.step(year, wrong)
@@ -112,11 +111,10 @@ func TestTheStatusBlamesTheWrongClockOfTwo(t *testing.T) {
 		"the leader is ahead": {true, year}, "the leader is behind": {true, -year}, "a follower is ahead": {false, year},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			virtual.Run(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				cluster, c := inproc.Run(t, 3, 0)
 				wrong := inproc.LeaderID(t, c)
-				followers := slices.DeleteFunc([]dfs.NodeID{"nn1", "nn2", "nn3"}, func(id dfs.NodeID) bool { return id == wrong })
+				followers := followersOf(wrong)
 				if !test.leads {
 					wrong = followers[1]
 				}
@@ -165,8 +163,7 @@ func TestCredentialsGoByTheConfirmedTime(t *testing.T) {
 		"no two agree, and the leader's lags": {leader: -year, follower: year, later: 15 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			virtual.Run(t, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
 				const life = time.Minute
 				f := federate(t, 3)
 				login := func() admin.Issued {
@@ -176,7 +173,7 @@ func TestCredentialsGoByTheConfirmedTime(t *testing.T) {
 					return issued
 				}
 				leader := inproc.LeaderID(t, f.operator)
-				followers := slices.DeleteFunc([]dfs.NodeID{"nn1", "nn2", "nn3"}, func(id dfs.NodeID) bool { return id == leader })
+				followers := followersOf(leader)
 				// use asks the follower first.
 				use := func(issued admin.Issued) error {
 					config := f.cluster.ClientConfig()
@@ -208,8 +205,7 @@ func TestCredentialsGoByTheConfirmedTime(t *testing.T) {
 }
 
 func TestTheWayBackFromATimeThatIsAhead(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		c := runClocked(t, 3)
 		c.step(year, "nn1", "nn2", "nn3")
 		c.expect(year, false)
@@ -225,8 +221,7 @@ func TestTheWayBackFromATimeThatIsAhead(t *testing.T) {
 }
 
 func TestALoneNameNodeWaitsForItsOperator(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		c := runClocked(t, 1)
 		if err := c.client.Mkdir(t.Context(), "/locked"); err != nil {
 			t.Fatal(err)

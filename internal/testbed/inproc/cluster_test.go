@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,7 +18,12 @@ import (
 
 func TestMain(m *testing.M) { virtual.Main(m) }
 
-const patience = inproc.Timeout
+func must(t *testing.T, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+}
 
 func TestFilesOfManySizes(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
@@ -33,25 +37,23 @@ func TestFilesOfManySizes(t *testing.T) {
 	})
 }
 
-// slowly gives the bytes of a reader in pieces and calls half in the middle.
-type slowly struct {
-	data []byte
-	at   int
-	half func()
+// onRead is an empty source that calls a function.
+type onRead func() error
+
+func (f onRead) Read([]byte) (int, error) {
+	if err := f(); err != nil {
+		return 0, err
+	}
+	return 0, io.EOF
 }
 
-func (s *slowly) Read(p []byte) (int, error) {
-	if s.at == len(s.data) {
-		return 0, io.EOF
-	}
-	if s.half != nil && s.at >= len(s.data)/2 {
-		half := s.half
-		s.half = nil
+// pausing returns a source of data that calls half in the middle.
+func pausing(data []byte, half func()) io.Reader {
+	pause := onRead(func() error {
 		half()
-	}
-	n := copy(p, s.data[s.at:min(len(s.data), s.at+64<<10)])
-	s.at += n
-	return n, nil
+		return nil
+	})
+	return io.MultiReader(bytes.NewReader(data[:len(data)/2]), pause, bytes.NewReader(data[len(data)/2:]))
 }
 
 func TestLeaderEndsDuringUpload(t *testing.T) {
@@ -59,11 +61,11 @@ func TestLeaderEndsDuringUpload(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 3)
 		data := inproc.Content(4<<20, 1)
 		leader := inproc.LeaderID(t, c)
-		source := &slowly{data: data, half: func() {
+		source := pausing(data, func() {
 			if err := cluster.Stop(leader); err != nil {
 				t.Errorf("stop %s: %v", leader, err)
 			}
-		}}
+		})
 		_, err := c.Upload(t.Context(), "/f", source, client.UploadOptions{Size: -1, ChunkSize: 64 << 10})
 		if err != nil {
 			t.Fatalf("upload: %v", err)
@@ -86,7 +88,7 @@ func TestDataNodeEndsDuringUploadAndDownload(t *testing.T) {
 				}
 			}
 		}
-		_, err := c.Upload(t.Context(), "/f", &slowly{data: data, half: stop("dn1")}, client.UploadOptions{Size: -1, ChunkSize: 64 << 10})
+		_, err := c.Upload(t.Context(), "/f", pausing(data, stop("dn1")), client.UploadOptions{Size: -1, ChunkSize: 64 << 10})
 		if err != nil {
 			t.Fatalf("upload: %v", err)
 		}
@@ -104,20 +106,6 @@ func TestDataNodeEndsDuringUploadAndDownload(t *testing.T) {
 	})
 }
 
-// lastly does something when all has been read.
-type lastly struct {
-	io.Reader
-	end func()
-}
-
-func (l *lastly) Read(p []byte) (int, error) {
-	n, err := l.Reader.Read(p)
-	if err == io.EOF {
-		l.end()
-	}
-	return n, err
-}
-
 // TestHoldersEndBeforeTheCommit stops two of four DataNodes when nearly all
 // chunks have been sent. Those that lay on both and one other are left with one
 // replica, too few for a commit, and the source cannot be read again.
@@ -125,13 +113,8 @@ func TestHoldersEndBeforeTheCommit(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 4)
 		data := inproc.Content(2<<20, 5)
-		source := &lastly{Reader: bytes.NewReader(data), end: sync.OnceFunc(func() {
-			for _, id := range []dfs.NodeID{"dn1", "dn2"} {
-				if err := cluster.Stop(id); err != nil {
-					t.Errorf("stop %s: %v", id, err)
-				}
-			}
-		})}
+		stop := onRead(func() error { return errors.Join(cluster.Stop("dn1"), cluster.Stop("dn2")) })
+		source := io.MultiReader(bytes.NewReader(data), stop)
 		result, err := c.Upload(t.Context(), "/f", source, client.UploadOptions{Size: -1, ChunkSize: 64 << 10})
 		if err != nil {
 			t.Fatalf("upload: %v", err)
@@ -163,21 +146,28 @@ func (h *halfway) Write(p []byte) (int, error) {
 func TestFailedUploadLeavesNothing(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 3)
-		broken := errors.New("the disk of the sender broke")
-		source := io.MultiReader(bytes.NewReader(inproc.Content(1<<20, 3)), failing{broken})
-		_, err := c.Upload(t.Context(), "/f", source, client.UploadOptions{Size: -1, ChunkSize: 64 << 10})
-		if !errors.Is(err, broken) {
-			t.Fatalf("upload: %v", err)
+		expectUploads := func(want int64) {
+			if status, err := admin.New(c).Status(t.Context()); err != nil || status.Totals.Uploads != want {
+				t.Errorf("%d uploads are open, want %d: %v", status.Totals.Uploads, want, err)
+			}
 		}
-		if _, err := c.Stat(t.Context(), "/f"); dfs.CodeOf(err) != dfs.NotFound {
-			t.Fatalf("stat: %v", err)
+		broken := errors.New("the disk of the sender broke")
+		for _, size := range []int{1 << 20, 1<<20 + 3} { // between two chunks, and within one
+			source := io.MultiReader(bytes.NewReader(inproc.Content(size, 3)), onRead(func() error {
+				expectUploads(1)
+				return broken
+			}))
+			_, err := c.Upload(t.Context(), "/f", source, client.UploadOptions{Size: -1, ChunkSize: 64 << 10})
+			if !errors.Is(err, broken) {
+				t.Fatalf("upload: %v", err)
+			}
+			if _, err := c.Stat(t.Context(), "/f"); dfs.CodeOf(err) != dfs.NotFound {
+				t.Fatalf("stat: %v", err)
+			}
+			expectUploads(0)
 		}
 	})
 }
-
-type failing struct{ err error }
-
-func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
 // TestFirstCommitWins is the race of two writers of one path: the content that
 // was acknowledged is not replaced by an upload that began before it.
@@ -187,11 +177,11 @@ func TestFirstCommitWins(t *testing.T) {
 		inproc.Put(t, c, "/f", inproc.Content(100, 1))
 		overwrite := client.UploadOptions{Size: -1, ChunkSize: 64 << 10, Overwrite: true}
 		second := inproc.Content(1000, 2)
-		source := &slowly{data: inproc.Content(1<<20, 3), half: func() {
+		source := pausing(inproc.Content(1<<20, 3), func() {
 			if _, err := c.Upload(t.Context(), "/f", bytes.NewReader(second), overwrite); err != nil {
 				t.Errorf("the quick overwrite: %v", err)
 			}
-		}}
+		})
 		if _, err := c.Upload(t.Context(), "/f", source, overwrite); dfs.CodeOf(err) != dfs.Conflict {
 			t.Fatalf("the slow overwrite: %v, want conflict", err)
 		}
@@ -206,7 +196,7 @@ func TestOldContentStaysReadable(t *testing.T) {
 		_, c := inproc.Run(t, 1, 3)
 		old := inproc.Content(200_000, 1)
 		inproc.Put(t, c, "/f", old)
-		source := &slowly{data: inproc.Content(1<<20, 2), half: func() { inproc.Expect(t, c, "/f", old) }}
+		source := pausing(inproc.Content(1<<20, 2), func() { inproc.Expect(t, c, "/f", old) })
 		if _, err := c.Upload(t.Context(), "/f", source, client.UploadOptions{Size: -1, ChunkSize: 64 << 10, Overwrite: true}); err != nil {
 			t.Fatal(err)
 		}
@@ -261,15 +251,7 @@ func TestGrowAndShrinkUnderLoad(t *testing.T) {
 			}
 			made <- count
 		}()
-		joiner, err := cluster.StartJoiner(t.Context(), "nn4")
-		if err != nil {
-			t.Fatal(err)
-		}
-		join := addressOf(joiner)
-		if err := admin.New(c).Join(t.Context(), join); err != nil {
-			t.Fatalf("join: %v", err)
-		}
-		waitMembers(t, c, func(roles map[dfs.NodeID]string) bool { return roles["nn4"] == "voter" })
+		letIn(t, cluster, c, "nn4")
 		removed := inproc.LeaderID(t, c)
 		if err := admin.New(c).RemoveMember(t.Context(), string(removed)); err != nil {
 			t.Fatalf("remove %s: %v", removed, err)

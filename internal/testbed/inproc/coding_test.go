@@ -21,36 +21,30 @@ import (
 
 const codedChunk = 128 << 10
 
-// coded is a cluster whose directory /c has an erasure code.
+// coded is a cluster whose directory /c has a storage policy.
 type coded struct {
 	*inproc.Cluster
 	t     *testing.T
 	c     *client.Client
-	dir   string
 	files map[string][]byte
 }
 
-func runCoded(t *testing.T, dataNodes int, redundancy string) *coded {
+func runWithPolicy(t *testing.T, dataNodes int, settings map[string]string) *coded {
 	k := &coded{t: t, files: make(map[string][]byte)}
-	k.Cluster, k.c = inproc.Run(t, 1, dataNodes, func(config *inproc.Config) { k.dir = config.Dir }, inproc.OnNameNodes(func(config *namenode.Config) {
-		config.ReclaimGrace = time.Second
-	}))
-	k.must(k.c.MkdirAll(t.Context(), "/c"))
-	k.set("/c", client.PolicyChange{Set: map[string]string{client.SettingRedundancy: redundancy, client.SettingEncodeAfter: "0s"}})
+	k.Cluster, k.c = inproc.Run(t, 1, dataNodes, inproc.OnNameNodes(func(config *namenode.Config) { config.ReclaimGrace = time.Second }))
+	must(t, k.c.MkdirAll(t.Context(), "/c"))
+	k.set("/c", client.PolicyChange{Set: settings})
 	return k
 }
 
-func (k *coded) must(err error) {
-	k.t.Helper()
-	if err != nil {
-		k.t.Fatal(err)
-	}
+func runCoded(t *testing.T, dataNodes int, redundancy string) *coded {
+	return runWithPolicy(t, dataNodes, map[string]string{client.SettingRedundancy: redundancy, client.SettingEncodeAfter: "0s"})
 }
 
 func (k *coded) set(dir string, change client.PolicyChange) client.Policy {
 	k.t.Helper()
 	policy, err := k.c.SetPolicy(k.t.Context(), dir, change)
-	k.must(err)
+	must(k.t, err)
 	return policy
 }
 
@@ -58,7 +52,7 @@ func (k *coded) put(path string, size int) {
 	k.t.Helper()
 	data := inproc.Content(size, uint64(len(k.files)+size))
 	_, err := k.c.Upload(k.t.Context(), path, bytes.NewReader(data), client.UploadOptions{Size: int64(size), ChunkSize: codedChunk, Overwrite: true})
-	k.must(err)
+	must(k.t, err)
 	k.files[path] = data
 }
 
@@ -76,10 +70,8 @@ func (k *coded) settled() (policy client.Policy) {
 
 func (k *coded) waitMargin(want int) {
 	k.t.Helper()
-	virtual.Eventually(k.t, fmt.Sprint("the margin is ", want), func() bool {
-		time.Sleep(100 * time.Millisecond)
-		report, err := admin.New(k.c).Fsck(k.t.Context())
-		return err == nil && report.Margin != nil && *report.Margin == want && report.Miscounted == 0
+	waitFsck(k.t, k.c, fmt.Sprint("the margin is ", want), func(r admin.Report) bool {
+		return r.Margin != nil && *r.Margin == want && r.Miscounted == 0
 	})
 }
 
@@ -89,18 +81,18 @@ func (k *coded) readAll(c *client.Client) {
 	for path, data := range k.files {
 		inproc.Expect(k.t, c, path, data)
 		file, err := c.Open(k.t.Context(), path)
-		k.must(err)
+		must(k.t, err)
 		got := make([]byte, len(data)/2)
 		if _, err := file.ReadAt(got, int64(len(data)/3)); err != nil && err != io.EOF || !bytes.Equal(got, data[len(data)/3:][:len(got)]) {
 			k.t.Fatalf("a range of %s comes back different, %v", path, err)
 		}
-		k.must(file.Close())
+		must(k.t, file.Close())
 	}
 }
 
 // chunkFiles returns those of a DataNode, or of all with "*", and their size.
-func (k *coded) chunkFiles(id string) (paths []string, bytes int64) {
-	paths, _ = filepath.Glob(filepath.Join(k.dir, id, "chunks", "*", "*")) // the pattern is good
+func (k *coded) chunkFiles(id dfs.NodeID) (paths []string, bytes int64) {
+	paths, _ = filepath.Glob(filepath.Join(k.DataDir(id), "chunks", "*", "*")) // the pattern is good
 	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil {
 			bytes += info.Size()
@@ -110,8 +102,7 @@ func (k *coded) chunkFiles(id string) (paths []string, bytes int64) {
 }
 
 func TestCodedFilesSurviveTwoOfSix(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		k := runCoded(t, 6, "4+2")
 		k.put("/c/large", 16*codedChunk+100_000)
 		for i := range 3 {
@@ -139,8 +130,8 @@ func TestCodedFilesSurviveTwoOfSix(t *testing.T) {
 
 		// Readers with a key get other people's shards only as the bytes that they have asked for.
 		reader := inproc.ClientWith(t, k.Cluster, inproc.NewKey(t, k.c, "reader", "read:/c"))
-		k.must(k.Stop("dn1"))
-		k.must(k.Stop("dn2"))
+		must(t, k.Stop("dn1"))
+		must(t, k.Stop("dn2"))
 		k.readAll(reader) // before the leader has noticed
 		k.waitMargin(0)
 		k.readAll(reader)
@@ -148,19 +139,18 @@ func TestCodedFilesSurviveTwoOfSix(t *testing.T) {
 			t.Fatalf("a DataNode without which all can be read is not forgotten: %v", err)
 		}
 
-		k.must(k.StartDataNode(t.Context(), "dn2"))
-		k.must(k.StartDataNode(t.Context(), "dn7"))
+		must(t, k.StartDataNode(t.Context(), "dn2"))
+		must(t, k.StartDataNode(t.Context(), "dn7"))
 		k.waitMargin(2)
 		k.settled()
-		k.must(k.Stop("dn3"))
-		k.must(k.Stop("dn4"))
+		must(t, k.Stop("dn3"))
+		must(t, k.Stop("dn4"))
 		k.readAll(reader)
 	})
 }
 
 func TestCodedFilesChangeAndGiveSpaceBack(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		k, ctx := runCoded(t, 3, "2+1"), t.Context()
 		k.put("/c/a", 4*codedChunk)
 		k.put("/c/b", 100_000)
@@ -168,11 +158,11 @@ func TestCodedFilesChangeAndGiveSpaceBack(t *testing.T) {
 		k.settled()
 
 		more := inproc.Content(2*codedChunk, 9)
-		k.must(k.c.TakeSnapshot(ctx, "/c", "s"))
-		k.must(k.c.Copy(ctx, "/c/b", "/c/copy", client.Placing{}))
+		must(t, k.c.TakeSnapshot(ctx, "/c", "s"))
+		must(t, k.c.Copy(ctx, "/c/b", "/c/copy", client.Placing{}))
 		k.files["/c/copy"] = k.files["/c/b"]
 		_, err := k.c.Append(ctx, "/c/a", bytes.NewReader(more), client.UploadOptions{Size: int64(len(more))})
-		k.must(err)
+		must(t, err)
 		k.files["/c/.snapshot/s/a"], k.files["/c/a"] = k.files["/c/a"], slices.Concat(k.files["/c/a"], more)
 		k.files["/c/.snapshot/s/b"] = k.files["/c/b"]
 		k.put("/c/b", 2*codedChunk)
@@ -187,20 +177,19 @@ func TestCodedFilesChangeAndGiveSpaceBack(t *testing.T) {
 		}
 		k.readAll(k.c)
 		_, err = admin.New(k.c).ScrubPath(ctx, "/")
-		k.must(err)
+		must(t, err)
 		virtual.Eventually(t, "the damaged shards are rebuilt", func() bool {
-			quarantined, _ := filepath.Glob(filepath.Join(k.dir, "dn1", "quarantine", "*")) // the pattern is good
 			held, _ := k.chunkFiles("dn1")
-			return len(quarantined) == len(damaged) && len(held) == len(damaged)
+			return quarantined(t, k.DataDir("dn1")) == len(damaged) && len(held) == len(damaged)
 		})
 		k.settled()
-		k.must(k.Stop("dn2"))
+		must(t, k.Stop("dn2"))
 		k.readAll(k.c)
-		k.must(k.StartDataNode(ctx, "dn2"))
+		must(t, k.StartDataNode(ctx, "dn2"))
 
-		k.must(k.c.DeleteSnapshot(ctx, "/c", "s"))
+		must(t, k.c.DeleteSnapshot(ctx, "/c", "s"))
 		for _, path := range []string{"/c/a", "/c/b", "/c/copy"} {
-			k.must(k.c.Delete(ctx, path, client.DeleteOptions{Permanent: true}))
+			must(t, k.c.Delete(ctx, path, client.DeleteOptions{Permanent: true}))
 		}
 		virtual.Eventually(t, "only two replicas of the last file are left", func() bool {
 			paths, _ := k.chunkFiles("*")
@@ -211,8 +200,7 @@ func TestCodedFilesChangeAndGiveSpaceBack(t *testing.T) {
 }
 
 func TestPolicies(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		k, ctx := runCoded(t, 3, "4+2"), t.Context()
 		redundancy := func(value string, weaker bool) client.PolicyChange {
 			return client.PolicyChange{Set: map[string]string{client.SettingRedundancy: value}, AllowWeaker: weaker}

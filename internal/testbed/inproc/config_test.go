@@ -11,7 +11,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -58,11 +57,7 @@ func TestALeaderKeepsWhatAnotherNameNodePromised(t *testing.T) {
 		}
 
 		// No NameNode that runs now has heard nn1.
-		for _, id := range []dfs.NodeID{"nn1", "nn2", "nn3"} {
-			if err := cluster.Stop(id); err != nil {
-				t.Fatal(err)
-			}
-		}
+		stopNameNodes(t, cluster)
 		if err := errors.Join(cluster.Start(t.Context(), "nn2"), cluster.Start(t.Context(), "nn3")); err != nil {
 			t.Fatal(err)
 		}

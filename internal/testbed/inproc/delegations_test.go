@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"path"
@@ -53,8 +52,7 @@ func hold(ctx context.Context, t *testing.T, holder *client.Client, running *syn
 
 // TestEveryReadRecallsAWriteDelegation asks each route for something that the holder has only queued.
 func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, operator := inproc.Run(t, 1, 1)
 		key := inproc.NewKey(t, operator, "bob", "admin")
 		holder := inproc.ClientWith(t, cluster, key)
@@ -67,21 +65,11 @@ func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
 			t.Fatal(err)
 		}
 		holder.Inodes().ActAs(session.Token)
-		transport := visitor{}.transport(t)
 
 		file := func(q queueing) string { return q.top + "/held/f" }
 		get := func(route protocol.Route, query func(queueing) url.Values) func(queueing) {
 			return func(q queueing) {
-				r, _ := http.NewRequestWithContext(ctx, http.MethodGet, cluster.URLs()[0]+route.Pattern+"?"+query(q).Encode(), nil)
-				r.Header.Set("Authorization", "Bearer "+key)
-				response, err := transport.RoundTrip(r)
-				if err != nil {
-					t.Fatal(err)
-				}
-				_, err = io.Copy(io.Discard, response.Body)
-				if err := errors.Join(err, response.Body.Close()); err != nil {
-					t.Fatal(err)
-				}
+				visitor{bearer: key}.call(t, http.MethodGet, cluster.URLs()[0]+route.Pattern+"?"+query(q).Encode(), "")
 			}
 		}
 		ofFile := func(q queueing) url.Values { return url.Values{"path": {file(q)}} }

@@ -2,7 +2,6 @@ package inproc_test
 
 import (
 	"cmp"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -39,40 +38,33 @@ type denial struct {
 	marks         []string // the content, and the IDs of its chunks: a ticket comes with each
 }
 
-func (d *denial) must(errs ...error) {
-	d.t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		d.t.Fatal(err)
-	}
-}
-
 func (d *denial) store(name, content string) (chunk string) {
 	_, errUpload := d.operator.Upload(d.t.Context(), name, strings.NewReader(content), client.UploadOptions{Overwrite: true})
 	layout, err := d.operator.Layout(d.t.Context(), name)
-	d.must(errUpload, err)
+	must(d.t, errUpload, err)
 	return d.chunksOf(layout)
 }
 
 func (d *denial) plant(versioned bool) {
 	ctx, bucket := d.t.Context(), d.top+"/b"
 	upload, err := client.NewAttributes(map[string]string{dfs.AttrUploadKey: "hr/large"})
-	d.must(err, d.operator.MkdirWith(ctx, bucket+"/.multipart/u", client.MkdirOptions{Parents: true, Attributes: upload}))
-	d.must(admin.New(d.operator).SetBucketAccess(ctx, bucket, "policy", `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/hr/*"}]}`))
+	must(d.t, err, d.operator.MkdirWith(ctx, bucket+"/.multipart/u", client.MkdirOptions{Parents: true, Attributes: upload}))
+	must(d.t, admin.New(d.operator).SetBucketAccess(ctx, bucket, "policy", `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/hr/*"}]}`))
 	if versioned {
-		d.must(d.operator.Bucket(bucket).SetVersioning(ctx, true))
+		must(d.t, d.operator.Bucket(bucket).SetVersioning(ctx, true))
 	}
 	d.marks = []string{markedContent}
 	for _, name := range []string{"hr/pay", "hr/pay", "hr/old/pay", ".multipart/u/00001"} {
 		d.marks = append(d.marks, d.store(bucket+"/"+name, markedContent))
 	}
 	d.store(bucket+"/open/menu", "lunch")
-	d.must(d.operator.TakeSnapshot(ctx, d.top, "first"))
+	must(d.t, d.operator.TakeSnapshot(ctx, d.top, "first"))
 }
 
 // entries returns all below dir, with what the snapshots show.
 func (d *denial) entries(dir string) (all []client.Entry) {
 	for e, err := range d.operator.List(d.t.Context(), dir) {
-		d.must(err)
+		must(d.t, err)
 		all = append(all, e)
 		if e.IsDir() {
 			all = append(all, d.entries(e.Path)...)
@@ -109,7 +101,7 @@ func (d *denial) change(known []client.Entry) error {
 		return d.operator.CopyAll(ctx, d.top+"/.snapshot/first/b", d.top+"/b", client.Placing{})
 	}
 	for item, err := range d.bob.Trash(ctx, d.top, false) {
-		d.must(err)
+		must(d.t, err)
 		if d.IntN(2) == 0 {
 			return d.bob.Restore(ctx, item.ID, []string{item.Path, to}[d.IntN(2)])
 		}
@@ -148,7 +140,7 @@ func (d *denial) ask(e client.Entry, version string) map[string]string {
 	}
 	if file, _, err := d.bob.Bucket(d.top).Open(ctx, e.Path[len(d.top)+1:], version); err == nil {
 		answers[protocol.BatchObject.Pattern] = d.chunksOf(file.Layout())
-		d.must(file.Close())
+		must(d.t, file.Close())
 	}
 	return answers
 }
@@ -171,7 +163,7 @@ func (d *denial) search(known []client.Entry) {
 			continue
 		}
 		for o, err := range d.operator.Bucket(e.Path).List(d.t.Context(), client.ListObjectsOptions{Versions: true}) {
-			d.must(err)
+			must(d.t, err)
 			o.Path = e.Path + "/" + o.Name
 			try(o.Entry, o.VersionID)
 		}
@@ -179,8 +171,7 @@ func (d *denial) search(known []client.Entry) {
 }
 
 func TestNoRouteGivesDeniedContent(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		seed := cmp.Or(*deniedSeed, rand.Uint64())
 		t.Logf("-denied-seed %d", seed)
 		cluster, operator := inproc.Run(t, 1, 2)
@@ -189,12 +180,12 @@ func TestNoRouteGivesDeniedContent(t *testing.T) {
 		transport := visitor{}.transport(t)
 		d.get = func(target string) string {
 			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, cluster.URLs()[0]+target, nil)
-			d.must(err)
+			must(t, err)
 			r.Header.Set("Authorization", "Bearer "+key)
 			response, err := transport.RoundTrip(r)
-			d.must(err)
+			must(t, err)
 			body, err := io.ReadAll(response.Body)
-			d.must(err, response.Body.Close())
+			must(t, err, response.Body.Close())
 			return string(body)
 		}
 

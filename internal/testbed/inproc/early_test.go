@@ -7,8 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -36,14 +34,10 @@ type earlyWatch struct {
 }
 
 func watchEarly(t *testing.T, nameNode string) *earlyWatch {
-	target, err := url.Parse(nameNode)
-	if err != nil {
-		t.Fatal(err)
-	}
 	e := new(earlyWatch)
-	carrier := port.Transport(t)
+	plain := proxyTo(t, nameNode)
 	e.Server = port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		proxy := &httputil.ReverseProxy{Transport: carrier, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}
+		proxy := *plain
 		if r.Header.Get(protocol.HeaderEarly) != "" {
 			body, err := io.ReadAll(r.Body)
 			if err != nil {
@@ -104,8 +98,7 @@ func (e *earlyWatch) replay(t *testing.T, want dfs.Code, nameNode string) {
 // The commit of a small chunk reaches the leader before the chunk is durable, and counts only when
 // all its DataNodes have it. Otherwise the chunk is committed afterwards, once.
 func TestEarlyCommits(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		var stuck [3]iolock.Mutex // locked while the disk of a DataNode syncs nothing
 		cluster, direct := inproc.Run(t, 1, 3, open, inproc.OnDataNodes(func(c *datanode.Config) {
 			lock := &stuck[c.ID[len("dn")]-'1']

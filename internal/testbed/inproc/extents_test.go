@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -55,8 +54,7 @@ func fragment(t *testing.T, c *client.Client, name string) []byte {
 }
 
 func TestCompactionOvertakesAReader(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 3, inproc.OnNameNodes(func(config *namenode.Config) {
 			config.CompactIdle, config.ReclaimGrace = time.Second, duties.AtOnce
 		}))
@@ -84,8 +82,7 @@ func TestCompactionOvertakesAReader(t *testing.T) {
 }
 
 func TestOnlyTheCurrentVersionOfALogIsMerged(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		const lines = 300
 		_, c := inproc.Run(t, 1, 3, open)
 		must(t, c.Mkdir(t.Context(), "/b"), c.Bucket("/b").SetVersioning(t.Context(), true))
@@ -107,8 +104,7 @@ func TestOnlyTheCurrentVersionOfALogIsMerged(t *testing.T) {
 
 // The requests are those of release 0.5.0, which knows no extents.
 func TestEarlierClientGetsWholeChunks(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 2, open)
 		content := fragment(t, c, "/f")
 		must(t, c.TakeSnapshot(t.Context(), "/", "s"))
@@ -147,8 +143,7 @@ func TestEarlierClientGetsWholeChunks(t *testing.T) {
 }
 
 func TestAppendsAreKeptOnceWhileLeadersChange(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 3)
 		inproc.Put(t, c, "/log", nil)
 		var writers sync.WaitGroup
@@ -201,8 +196,7 @@ func TestAppendsAreKeptOnceWhileLeadersChange(t *testing.T) {
 }
 
 func TestTreesKeepHolesAndHardLinks(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		source, back := t.TempDir(), t.TempDir()
 		const size = 8 << 20
@@ -250,15 +244,13 @@ func TestTreesKeepHolesAndHardLinks(t *testing.T) {
 
 // A replica that is damaged must not find its way into the chunk that replaces it.
 func TestCompactionVerifiesItsSources(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
-		dir := t.TempDir()
-		_, c := inproc.Run(t, 1, 2, func(config *inproc.Config) { config.Dir = dir }, inproc.OnNameNodes(func(config *namenode.Config) { config.CompactIdle = time.Second }))
+	virtual.Parallel(t, func(t *testing.T) {
+		cluster, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(config *namenode.Config) { config.CompactIdle = time.Second }))
 		content := inproc.Content(128<<10, 1)
 		_, err := c.Upload(t.Context(), "/f", bytes.NewReader(content), client.UploadOptions{ChunkSize: 64 << 10})
 		must(t, err)
-		for i, node := range []string{"dn1", "dn2"} { // whichever assembles has a bad replica of its own
-			path, at := inSegment(t, filepath.Join(dir, node), content[i*64<<10:(i+1)*64<<10])
+		for i, node := range []dfs.NodeID{"dn1", "dn2"} { // whichever assembles has a bad replica of its own
+			path, at := inSegment(t, cluster.DataDir(node), content[i*64<<10:(i+1)*64<<10])
 			inproc.Flip(t, path, at+100)
 		}
 		d := editShared(t, c, "/f")
@@ -302,8 +294,7 @@ func TestWritesOutrunCompaction(t *testing.T) {
 }
 
 func TestEditsGoByTheReplicationOfTheirFile(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 3)
 		inproc.Put(t, c, "/usual", nil)
 		must(t, c.MkdirAll(t.Context(), "/d"))
@@ -331,8 +322,7 @@ func TestEditsGoByTheReplicationOfTheirFile(t *testing.T) {
 }
 
 func TestOneServerCompacts(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 1, inproc.OnNameNodes(func(config *namenode.Config) { config.Server, config.CompactIdle = true, time.Second }))
 		virtual.Eventually(t, "the cluster is one of servers", func() bool {
 			status, err := admin.New(c).Status(t.Context())

@@ -23,8 +23,7 @@ import (
 )
 
 func TestLogLevelsThatAreRefused(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 1)
 		boss := visitor{bearer: inproc.NewKey(t, c, "boss", "admin")}
 		for _, body := range []string{`{"level":"loud"}`, `{"level":"info","for_ms":-1}`, `{"level":"info","for_ms":999999999999}`, `{}`} {
@@ -62,8 +61,7 @@ func TestWhoGetsProfiles(t *testing.T) {
 }
 
 func TestScrubThatLosesADiskIsNotClean(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		second := filepath.Join(t.TempDir(), "second")
 		var slow atomic.Bool
 		_, c := inproc.Run(t, 1, 1, inproc.OnDataNodes(func(d *datanode.Config) {
@@ -95,8 +93,7 @@ func TestScrubThatLosesADiskIsNotClean(t *testing.T) {
 }
 
 func TestLocatesThatAreRefused(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 1)
 		const chunk = "0000000000000001"
 		boss, nn := visitor{bearer: inproc.NewKey(t, c, "boss", "admin")}, cluster.URLs()[0]

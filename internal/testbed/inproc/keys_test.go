@@ -37,8 +37,7 @@ func decoded[T any](t *testing.T, text string) (v T) {
 
 // SeaweedFS #9439: a grant is for components of a path, however the path is spelt.
 func TestKeyStaysInItsGrant(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 2)
 		nn, data := cluster.URLs()[0], inproc.Content(100, 1)
 		inproc.Put(t, c, "/t12/f", data)
@@ -78,8 +77,7 @@ func TestKeyStaysInItsGrant(t *testing.T) {
 // SeaweedFS #10309: the upload, the chunk from a pool and the request ID of another key are
 // refused, though both keys may write there.
 func TestWhatBelongsToAnotherKey(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		log := filepath.Join(t.TempDir(), "audit")
 		cluster, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(n *namenode.Config) { n.AuditFile = log }))
 		nn := cluster.URLs()[0]
@@ -122,8 +120,7 @@ func TestWhatBelongsToAnotherKey(t *testing.T) {
 
 // A key that is removed with "now" loses the files that it has open. Others read on.
 func TestRevocationInFlight(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 2)
 		inproc.Put(t, c, "/f", inproc.Content(100, 1))
 		key := inproc.NewKey(t, c, "alice", "read:/")
@@ -154,8 +151,7 @@ func TestRevocationInFlight(t *testing.T) {
 
 // Tickets expire by themselves, and an upload that is slower than that goes on.
 func TestUploadOutlivesItsTickets(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(n *namenode.Config) { n.Epoch = 2 * time.Second }))
 		data := inproc.Content(300<<10, 1)
 		inproc.Put(t, c, "/clock", data[:1])
@@ -188,8 +184,7 @@ func TestUploadOutlivesItsTickets(t *testing.T) {
 // Wrong keys are slowed down and counted, and lock nobody out. One connection of HTTP/2
 // carries both, and a client of net/http believes the certificate by the CA alone.
 func TestFailuresAreLimited(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 0)
 		key, secret, roots := inproc.NewKey(t, c, "alice"), inproc.SecretOf(t, cluster), x509.NewCertPool()
 		der, err := secret.Endorse(secret)
@@ -229,8 +224,7 @@ func TestFailuresAreLimited(t *testing.T) {
 }
 
 func TestGrantThatCannotApplyIsReported(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 1)
 		made, err := admin.New(c).AddKey(t.Context(), admin.Key{ID: "alice", Root: "/home/alice", Grants: []string{"write:/home/alice", "read:/pub"}})
 		if err != nil || len(made.Warnings) != 1 || !strings.Contains(made.Warnings[0], "read:/pub") {

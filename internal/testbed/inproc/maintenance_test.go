@@ -17,19 +17,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
-func noError(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // chunksOnLiveNodes waits until repair has had its chance, and counts what the DataNodes hold that are up.
 func chunksOnLiveNodes(t *testing.T, c *client.Client, after time.Duration) (status health.Status, chunks map[string]int64) {
 	t.Helper()
 	time.Sleep(after)
 	status, err := admin.New(c).Status(t.Context())
-	noError(t, err)
+	must(t, err)
 	chunks = make(map[string]int64)
 	for _, n := range status.DataNodes {
 		if n.State == admin.StateUp {
@@ -56,7 +49,7 @@ func expectNoCopies(t *testing.T, c *client.Client, before map[string]int64) {
 func holdersOf(t *testing.T, c *client.Client, path string) (ids []dfs.NodeID) {
 	t.Helper()
 	file, err := c.Layout(t.Context(), path)
-	noError(t, err)
+	must(t, err)
 	for _, at := range file.Chunks[0].Locations {
 		ids = append(ids, dfs.NodeID(at.ID))
 	}
@@ -70,7 +63,7 @@ func TestMaintenanceDelaysRepairThroughAnElectionUntilItsEnd(t *testing.T) {
 		_, before := chunksOnLiveNodes(t, c, 5*time.Second)
 		away := holdersOf(t, c, "/f")[0]
 		_, err := admin.New(c).StartMaintenance(t.Context(), string(away), 80*time.Second)
-		noError(t, err, cluster.Stop(away), cluster.Stop(inproc.LeaderID(t, c)))
+		must(t, err, cluster.Stop(away), cluster.Stop(inproc.LeaderID(t, c)))
 		expectNoCopies(t, c, before)
 		waitFsck(t, c, "fsck says why it waits", func(r admin.Report) bool {
 			return len(r.Problems) > 0 && strings.Contains(r.Problems[0].Action, "maintenance of "+string(away))
@@ -86,14 +79,14 @@ func TestMaintenanceLeavesNoChunkWithoutAMargin(t *testing.T) {
 		away := holdersOf(t, c, "/f")[:2]
 		for _, id := range away {
 			_, err := admin.New(c).StartMaintenance(t.Context(), string(id), time.Hour)
-			noError(t, err, cluster.Stop(id))
+			must(t, err, cluster.Stop(id))
 		}
 		status, _ := chunksOnLiveNodes(t, c, 45*time.Second)
 		if *status.Margin != 1 || status.Chunks.Delayed != 1 || status.Chunks.Partition {
 			t.Errorf("want one copy and no more: the margin is %d, with %+v", *status.Margin, status.Chunks)
 		}
 		for _, id := range away {
-			noError(t, admin.New(c).EndMaintenance(t.Context(), string(id)), cluster.Start(t.Context(), id))
+			must(t, admin.New(c).EndMaintenance(t.Context(), string(id)), cluster.Start(t.Context(), id))
 		}
 		waitFsck(t, c, "all is well", healthy)
 	})
@@ -106,11 +99,11 @@ func TestARestartDelaysRepairOnlyOnce(t *testing.T) {
 		_, before := chunksOnLiveNodes(t, c, 5*time.Second)
 		away := holdersOf(t, c, "/f")[0]
 		request := protocol.MaintenanceRequest{ID: away, Seconds: 600, Restart: true}
-		noError(t, c.Session().(*session.Session).Call(t.Context(), protocol.SetMaintenance, leader.Call{Body: request}))
+		must(t, c.Session().(*session.Session).Call(t.Context(), protocol.SetMaintenance, leader.Call{Body: request}))
 		time.Sleep(3 * time.Second) // its last heartbeats do not end the wait
-		noError(t, cluster.Stop(away))
+		must(t, cluster.Stop(away))
 		expectNoCopies(t, c, before)
-		noError(t, cluster.Start(t.Context(), away), cluster.WaitReady(t.Context()), cluster.Crash(away))
+		must(t, cluster.Start(t.Context(), away), cluster.WaitReady(t.Context()), cluster.Crash(away))
 		waitFsck(t, c, "the crash is seen", func(r admin.Report) bool { return r.UnderReplicated > 0 })
 		waitFsck(t, c, "it is repaired at once", healthy)
 	})
@@ -131,7 +124,7 @@ func TestMaintenanceDelaysTheRepairOfStripesThatHaveAMargin(t *testing.T) {
 		}
 		leave := func(id string) {
 			_, err := admin.New(k.c).StartMaintenance(t.Context(), id, time.Hour)
-			noError(t, err, k.Stop(dfs.NodeID(id)))
+			must(t, err, k.Stop(dfs.NodeID(id)))
 		}
 		leave(holders[0])
 		expectNoCopies(t, k.c, before)
@@ -147,7 +140,7 @@ func TestMaintenanceRefusals(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		_, err := admin.New(c).Drain(t.Context(), "dn2")
-		noError(t, err)
+		must(t, err)
 		for _, test := range []struct {
 			name   string
 			period time.Duration

@@ -6,12 +6,19 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
-func addressOf(n *namenode.NameNode) admin.Address {
-	return admin.Address{ID: string(n.ID()), RaftAddr: n.RaftAddr(), URL: n.URL()}
+// letIn starts a NameNode at new addresses, and waits until it votes.
+func letIn(t *testing.T, cluster *inproc.Cluster, c *client.Client, id dfs.NodeID) *namenode.NameNode {
+	t.Helper()
+	joiner, err := cluster.StartJoiner(t.Context(), id)
+	must(t, err)
+	must(t, admin.New(c).Join(t.Context(), admin.Address{ID: string(id), RaftAddr: joiner.RaftAddr(), URL: joiner.URL()}))
+	waitMembers(t, c, func(roles map[dfs.NodeID]string) bool { return roles[id] == "voter" })
+	return joiner
 }
 
 // waitMembers waits until the leader's list of members is as wanted.

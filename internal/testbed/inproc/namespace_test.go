@@ -68,8 +68,7 @@ func mirror(ctx context.Context, c *client.Client, until string) (map[string]boo
 // Random operations give what they give in a local directory, and a watcher who sees only events
 // knows the same tree, while ten leaders end.
 func TestLikeALocalDirectory(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 3)
 		seed := cmp.Or(*twinSeed, rand.Uint64())
 		t.Logf("to repeat: -twin-seed %d", seed)
@@ -110,8 +109,7 @@ func TestLikeALocalDirectory(t *testing.T) {
 }
 
 func TestQuotasAndTrashThroughFailovers(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 3)
 		ctx := t.Context()
 		for dir, quota := range map[string]client.Quota{"/q/files": {Files: 40}, "/q/bytes": {Bytes: 40*2000 + 1999}} {
@@ -160,8 +158,7 @@ func TestQuotasAndTrashThroughFailovers(t *testing.T) {
 // A copy, a snapshot and a pin each keep their chunks while the rest is reclaimed. When they end,
 // by a call or by their time, the DataNodes become empty.
 func TestHoldersKeepChunksAndGiveThemBack(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(config *namenode.Config) { config.ReclaimGrace, config.TrashExpiry = namenode.AtOnce, time.Second }))
 		ctx, data := t.Context(), inproc.Content(100<<10, 1)
 		holds := func(chunks int64) {
@@ -213,8 +210,7 @@ func TestHoldersKeepChunksAndGiveThemBack(t *testing.T) {
 }
 
 func TestComposeSharesWholeChunks(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		const chunk = 64 << 10
 		data := inproc.Content(4*chunk, 1)
@@ -240,8 +236,7 @@ func TestComposeSharesWholeChunks(t *testing.T) {
 }
 
 func TestServerSentEvents(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 1)
 		made, err := admin.New(c).AddKey(t.Context(), admin.Key{ID: "k", Root: "/home", Grants: []string{"read:/home/in"}})
 		if err := errors.Join(err, c.Mkdir(t.Context(), "/secret"), c.MkdirAll(t.Context(), "/home/in")); err != nil {
@@ -250,18 +245,8 @@ func TestServerSentEvents(t *testing.T) {
 		v, url := visitor{bearer: made.Key}, cluster.URLs()[0]+"/events?path="
 		v.expect(t, dfs.NotFound, "GET", url+"/", "")
 		v.expect(t, dfs.TooLate, "GET", url+"/in&since=99", "")
-		request, err := http.NewRequestWithContext(t.Context(), "GET", url+"/in&since=0", nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		request.Header.Set("Authorization", "Bearer "+made.Key)
-		request.Header.Set("Last-Event-ID", "3")
-		response, err := v.transport(t).RoundTrip(request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer response.Body.Close()
-		lines := bufio.NewScanner(response.Body)
+		v.header = http.Header{"Last-Event-Id": {"3"}}
+		lines := bufio.NewScanner(v.stream(t, url+"/in&since=0").Body)
 		next := func(err error, want string) {
 			t.Helper()
 			for err == nil && lines.Scan() && !strings.HasPrefix(lines.Text(), "data: ") {
@@ -278,13 +263,12 @@ func TestServerSentEvents(t *testing.T) {
 
 func cachingClient(t testing.TB, cluster *inproc.Cluster, size int64) *client.Client {
 	config := cluster.ClientConfig()
-	config.CacheSize, config.Patience = size, time.Millisecond
+	config.CacheSize = size
 	return inproc.NewClient(t, config)
 }
 
 func TestCacheIsBoundedAndNeverStale(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 2)
 		reader, data := cachingClient(t, cluster, 300<<10), inproc.Content(200<<10, 1)
 		inproc.Put(t, c, "/a", data[1:])

@@ -86,14 +86,6 @@ func warmUp(t *testing.T, c *client.Client, prefix string) {
 	}
 }
 
-// readerFunc is a source that does something when it is reached.
-type readerFunc func()
-
-func (do readerFunc) Read([]byte) (int, error) {
-	do()
-	return 0, io.EOF
-}
-
 // Above 64 KiB, the first writer to commit wins also when the file is one chunk.
 func TestOneChunkDoesNotReplaceAnotherWritersFile(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
@@ -102,10 +94,11 @@ func TestOneChunkDoesNotReplaceAnotherWritersFile(t *testing.T) {
 		putWhole(t, c, "/replaced", mine)
 		synctest.Wait() // for the leader to reserve chunks
 		for path, want := range map[string]error{"/replaced": client.ErrConflict, "/new": client.ErrExists} {
-			meanwhile := readerFunc(func() {
+			meanwhile := onRead(func() error {
 				if _, err := c.Upload(t.Context(), path, bytes.NewReader(theirs), client.UploadOptions{Overwrite: true}); err != nil {
 					t.Error(err)
 				}
+				return nil
 			})
 			options := client.UploadOptions{Size: int64(len(mine)), Overwrite: path == "/replaced"}
 			if _, err := c.Upload(t.Context(), path, io.MultiReader(bytes.NewReader(mine), meanwhile), options); !errors.Is(err, want) {

@@ -12,7 +12,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -49,9 +48,9 @@ func certified(t *testing.T, by credential.Secret, role dfs.Role, id dfs.NodeID)
 }
 
 // nodeKey reads the private key from the disk of a DataNode.
-func nodeKey(t *testing.T, cluster *inproc.Cluster, id string) *ecdsa.PrivateKey {
+func nodeKey(t *testing.T, cluster *inproc.Cluster, id dfs.NodeID) *ecdsa.PrivateKey {
 	t.Helper()
-	found, err := identity.Read(filepath.Join(filepath.Dir(cluster.SecretFile()), id))
+	found, err := identity.Read(cluster.DataDir(id))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,6 +84,19 @@ func (v visitor) transport(t *testing.T) *http.Transport {
 	transport := &http.Transport{TLSClientConfig: v.tlsConfig(), DialContext: port.Transport(t).DialContext}
 	t.Cleanup(transport.CloseIdleConnections)
 	return transport
+}
+
+// stream returns the response to a GET, whose body is closed when the test ends.
+func (v visitor) stream(t *testing.T, url string) *http.Response {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	must(t, err)
+	maps.Copy(r.Header, v.header)
+	r.Header.Set("Authorization", "Bearer "+v.bearer)
+	response, err := v.transport(t).RoundTrip(r)
+	must(t, err)
+	t.Cleanup(func() { response.Body.Close() })
+	return response
 }
 
 // call returns the code of the refusal, "" for none, and the body. Each call comes from
@@ -167,8 +179,7 @@ func (v visitor) walk(t *testing.T, name, baseURL string, route protocol.Route, 
 // SeaweedFS CVE-2026-72920 and #9514: no route is forgotten. MinIO CVE-2026-41145: the ID of
 // a key is not enough anywhere.
 func TestWhoMayCallANameNode(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 1)
 		secret, stolen := inproc.SecretOf(t, cluster), nodeKey(t, cluster, "dn1")
 		const admins, users = "admin operator namenode ", "none read add write own metrics "
@@ -274,8 +285,7 @@ func fromAfar() http.Header { return http.Header{"X-Forwarded-For": {"192.0.2.1"
 // The same walk over a DataNode. HDFS CVE-2012-3376: tickets are checked while it drains,
 // and after a start, before it has read its disks and registered again.
 func TestWhoMayCallADataNode(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 1)
 		key := inproc.NewKey(t, c, "boss", "admin")
 		_, err := admin.New(c).Revoke(t.Context(), "boss", true) // epoch 2
@@ -342,8 +352,7 @@ func TestWhoMayCallADataNode(t *testing.T) {
 
 // etcd #9353: no web page reaches an open cluster through the browser of its operator.
 func TestOpenClusterRefusesWebPages(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, _ := inproc.Run(t, 1, 1, open)
 		for _, v := range []visitor{
 			{header: http.Header{"Origin": {"https://evil.example"}, "Content-Type": {"application/x-www-form-urlencoded"}}},

@@ -22,24 +22,23 @@ func withRedundancy(value string) client.PolicyChange {
 }
 
 func TestAnOpenFileThatIsMovedGetsItsPolicy(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		k, ctx := runCoded(t, 3, "3"), t.Context()
-		k.must(k.c.MkdirAll(ctx, "/scratch"))
+		must(t, k.c.MkdirAll(ctx, "/scratch"))
 		k.set("/scratch", withRedundancy("1"))
 		inproc.Put(t, k.c, "/scratch/f", []byte("first"))
 		open := editShared(t, k.c, "/scratch/f")
 		entry, err := k.c.Stat(ctx, "/scratch/f")
-		k.must(err)
+		must(t, err)
 		_, err = k.c.Upload(ctx, "/scratch/own", bytes.NewReader([]byte("x")), client.UploadOptions{Size: 1, Replication: new(2)})
-		k.must(err)
+		must(t, err)
 		must(t, k.c.Rename(ctx, "/scratch/f", "/c/f"), k.c.Rename(ctx, "/scratch/own", "/c/own"))
 
 		policy := k.settled()
 		if policy.Margin == nil || *policy.Margin != 1 || len(policy.Waiting) != 1 || policy.Waiting[0].Cause != "own_replication" {
 			t.Errorf("the report does not tell of the file with two replicas: %+v", policy)
 		}
-		k.must(k.c.Rename(ctx, "/c/f", "/scratch/f"))
+		must(t, k.c.Rename(ctx, "/c/f", "/scratch/f"))
 		if holders := holds(t, k.c, "/scratch/f"); len(holders) != 3 {
 			t.Errorf("the file is on %v", holders)
 		}
@@ -50,8 +49,7 @@ func TestAnOpenFileThatIsMovedGetsItsPolicy(t *testing.T) {
 }
 
 func TestCompactionCompressesAndSparesAFollowersBackup(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 3, inproc.OnNameNodes(func(config *namenode.Config) {
 			config.CompactIdle, config.ReclaimGrace = time.Second, time.Second
 		}))
@@ -61,7 +59,7 @@ func TestCompactionCompressesAndSparesAFollowersBackup(t *testing.T) {
 		var backup string
 		for i := range 20 {
 			if i == 10 { // too few chunks for compaction so far
-				backup, _ = takeBackup(t, c, followerOf(t, cluster, c))
+				backup, _ = takeBackup(t, c, followerURL(t, cluster, c))
 			}
 			_, err := c.Append(ctx, "/log", bytes.NewReader(text[i*10_000:][:10_000]), client.UploadOptions{})
 			must(t, err)
@@ -82,7 +80,7 @@ func TestCompactionCompressesAndSparesAFollowersBackup(t *testing.T) {
 		later, err := c.Layout(ctx, "/later")
 		must(t, err, c.Remove(ctx, "/later"))
 		virtual.Eventually(t, "garbage is collected", func() bool {
-			left, _ := filepath.Glob(filepath.Join(cluster.MetaDir("nn1"), "..", "dn*", "chunks", "*", later.Chunks[0].ID+"*")) // the pattern is good
+			left, _ := filepath.Glob(filepath.Join(cluster.DataDir("dn*"), "chunks", "*", later.Chunks[0].ID+"*")) // the pattern is good
 			return len(left) == 0
 		})
 		stopNameNodes(t, cluster)
@@ -102,8 +100,7 @@ func restoreFrom(t *testing.T, cluster *inproc.Cluster, backup string) {
 }
 
 func TestARestoreAdoptsNewerParity(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		k := runCoded(t, 4, "3")
 		k.put("/c/f", 8*codedChunk)
 		backup, _ := takeBackup(t, k.c, "")
@@ -116,7 +113,6 @@ func TestARestoreAdoptsNewerParity(t *testing.T) {
 		must(t, k.Stop("nn1"), k.Stop(victim))
 		restoreFrom(t, k.Cluster, backup)
 		virtual.Eventually(t, "the file can be read without "+string(victim), func() bool {
-			time.Sleep(200 * time.Millisecond)
 			file, err := k.c.Open(t.Context(), "/c/f")
 			if err != nil {
 				return false

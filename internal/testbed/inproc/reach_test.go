@@ -63,10 +63,7 @@ func TestDataNodeThatNobodyReaches(t *testing.T) {
 		shut(d)
 		d = open("")
 		defer shut(d)
-		virtual.Eventually(t, "dn3 is up, and the chunks have three replicas", func() bool {
-			report, err := admin.New(c).Fsck(t.Context())
-			return err == nil && report.Healthy && isUp(t, c, 3)
-		})
+		waitFsck(t, c, "dn3 is up, and the chunks have three replicas", func(r admin.Report) bool { return r.Healthy && isUp(t, c, 3) })
 	})
 }
 

@@ -3,7 +3,6 @@ package inproc_test
 import (
 	"bytes"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"maps"
 	"math/rand/v2"
@@ -11,14 +10,12 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
-	"github.com/dfs-go/dfs-go/namenode"
 )
 
 var (
@@ -26,16 +23,6 @@ var (
 	deduplicating = map[string]string{client.SettingDedup: "on"}
 	reducing      = map[string]string{client.SettingCompression: "zstd", client.SettingDedup: "on"}
 )
-
-// runReduced is a cluster whose directory /c has a policy without an erasure code.
-func runReduced(t *testing.T, settings map[string]string) *coded {
-	k := &coded{t: t, files: make(map[string][]byte)}
-	k.Cluster, k.c = inproc.Run(t, 1, 3, func(config *inproc.Config) { k.dir = config.Dir },
-		inproc.OnNameNodes(func(config *namenode.Config) { config.ReclaimGrace = time.Second }))
-	k.must(k.c.MkdirAll(t.Context(), "/c"))
-	k.set("/c", client.PolicyChange{Set: settings})
-	return k
-}
 
 // prose compresses to about a third, and does not repeat.
 func prose(size int, seed uint64) []byte {
@@ -51,7 +38,7 @@ func prose(size int, seed uint64) []byte {
 func (k *coded) store(c *client.Client, path string, data []byte) int64 {
 	k.t.Helper()
 	result, err := c.Upload(k.t.Context(), path, bytes.NewReader(data), client.UploadOptions{Size: int64(len(data)), ChunkSize: 2 * codedChunk, Overwrite: true})
-	k.must(err)
+	must(k.t, err)
 	if k.files[path] = data; result.Size != int64(len(data)) {
 		k.t.Fatalf("%s has %d bytes, not %d", path, result.Size, len(data))
 	}
@@ -66,9 +53,8 @@ func (k *coded) sends(c *client.Client, path string, data []byte, least, most fl
 }
 
 func TestCompression(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
-		k := runReduced(t, compressing)
+	virtual.Parallel(t, func(t *testing.T) {
+		k := runWithPolicy(t, 3, compressing)
 		for i, size := range []int{300, 20_000, dfs.BlockSize, dfs.BlockSize + 1, 1<<20 + 7} {
 			k.sends(k.c, fmt.Sprint("/c/text", i), prose(size, 1), 0.1, 0.6)
 			k.sends(k.c, fmt.Sprint("/c/noise", i), inproc.Content(size, 1), 1, 1)
@@ -76,17 +62,17 @@ func TestCompression(t *testing.T) {
 		k.sends(k.c, "/plain", prose(1<<20, 1), 1, 1)
 		more := prose(100_000, 2)
 		_, err := k.c.Append(t.Context(), "/c/text4", bytes.NewReader(more), client.UploadOptions{})
-		k.must(err)
+		must(t, err)
 		k.files["/c/text4"] = append(k.files["/c/text4"], more...)
 		k.readAll(k.c)
 
 		policy, err := k.c.Policy(t.Context(), "/c")
-		if k.must(err); policy.SavedByCompression < 700_000 || policy.SavedByDedup != 0 {
+		if must(t, err); policy.SavedByCompression < 700_000 || policy.SavedByDedup != 0 {
 			t.Errorf("%+v", policy)
 		}
 
 		// Two replicas of every chunk go bad.
-		for _, node := range []string{"dn1", "dn2"} {
+		for _, node := range []dfs.NodeID{"dn1", "dn2"} {
 			paths, _ := k.chunkFiles(node)
 			for _, path := range paths {
 				inproc.Flip(t, path, 100)
@@ -98,18 +84,17 @@ func TestCompression(t *testing.T) {
 
 // Small files are sent before the NameNode is asked, and must follow a policy all the same.
 func TestSmallFilesFollowAChangeOfPolicy(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
-		k := runReduced(t, map[string]string{client.SettingCompression: "off"})
+	virtual.Parallel(t, func(t *testing.T) {
+		k := runWithPolicy(t, 3, map[string]string{client.SettingCompression: "off"})
 		for round, setting := range []string{"off", "zstd", "off"} {
 			k.set("/c", client.PolicyChange{Set: map[string]string{client.SettingCompression: setting}})
 			for i := range 30 {
 				path := fmt.Sprintf("/c/%d-%d", round, i)
 				k.files[path] = prose(4000, uint64(i))
 				_, err := k.c.Upload(t.Context(), path, bytes.NewReader(k.files[path]), client.UploadOptions{})
-				k.must(err)
+				must(t, err)
 				policy, err := k.c.Policy(t.Context(), path)
-				if k.must(err); (policy.SavedByCompression > 0) != (setting == "zstd") {
+				if must(t, err); (policy.SavedByCompression > 0) != (setting == "zstd") {
 					t.Fatalf("%s: compression %s saves %d", path, setting, policy.SavedByCompression)
 				}
 			}
@@ -119,9 +104,8 @@ func TestSmallFilesFollowAChangeOfPolicy(t *testing.T) {
 }
 
 func TestDedup(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
-		k := runReduced(t, deduplicating)
+	virtual.Parallel(t, func(t *testing.T) {
+		k := runWithPolicy(t, 3, deduplicating)
 		data := inproc.Content(4<<20, 1)
 		k.sends(k.c, "/c/first", data, 1, 1)
 		k.sends(k.c, "/c/again", data, 0, 0)
@@ -130,37 +114,29 @@ func TestDedup(t *testing.T) {
 		k.sends(k.c, "/c/small", data[:100], 1, 1)
 		k.sends(k.c, "/c/small again", data[:100], 0, 0)
 
-		k.must(k.c.MkdirAll(t.Context(), "/c/own"))
+		must(t, k.c.MkdirAll(t.Context(), "/c/own"))
 		k.set("/c/own", client.PolicyChange{Set: deduplicating})
 		k.sends(k.c, "/c/own/f", data, 1, 1)
 		k.sends(k.c, "/outside", data, 1, 1)
 
 		other := inproc.Content(1<<20, 2)
 		k.store(k.c, "/c/temporary", other)
-		k.must(k.c.Rename(t.Context(), "/c/temporary", "/c/renamed"))
+		must(t, k.c.Rename(t.Context(), "/c/temporary", "/c/renamed"))
 		delete(k.files, "/c/temporary")
 		virtual.Eventually(t, "a renamed file is found", func() bool {
-			defer func() { k.must(k.c.Remove(t.Context(), "/c/copy")); delete(k.files, "/c/copy") }()
+			defer func() { must(t, k.c.Remove(t.Context(), "/c/copy")); delete(k.files, "/c/copy") }()
 			return k.store(k.c, "/c/copy", other) == 0
 		})
-		k.must(k.c.Rename(t.Context(), "/c/renamed", "/moved out"))
+		must(t, k.c.Rename(t.Context(), "/c/renamed", "/moved out"))
 		k.sends(k.c, "/c/copy", other, 1, 1)
 		k.readAll(k.c)
 	})
 }
 
-// forged returns other bytes with the same length and CRC-32C: any message that ends in its own CRC has the same one.
-func forged(size int, seed uint64) []byte {
-	data := inproc.Content(size-4, seed)
-	sum := crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli))
-	return append(data, byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24))
-}
-
 func TestDedupTakesNoChecksumForIdentity(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
-		k := runReduced(t, deduplicating)
-		one, other := forged(8000, 1), forged(8000, 2)
+	virtual.Parallel(t, func(t *testing.T) {
+		k := runWithPolicy(t, 3, deduplicating)
+		one, other := sealed(1, 8000, 1), sealed(1, 8000, 2)
 		if dfs.ChecksumOf(one) != dfs.ChecksumOf(other) {
 			t.Fatal("the checksums differ")
 		}
@@ -171,10 +147,9 @@ func TestDedupTakesNoChecksumForIdentity(t *testing.T) {
 }
 
 func TestDedupTellsAKeyOnlyWhatItMayRead(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
-		k := runReduced(t, deduplicating)
-		k.must(k.c.MkdirAll(t.Context(), "/c/mine"))
+	virtual.Parallel(t, func(t *testing.T) {
+		k := runWithPolicy(t, 3, deduplicating)
+		must(t, k.c.MkdirAll(t.Context(), "/c/mine"))
 		secret := inproc.Content(1<<20, 1)
 		k.store(k.c, "/c/secret", secret)
 		narrow := inproc.ClientWith(t, k.Cluster, inproc.NewKey(t, k.c, "narrow", "write:/c/mine"))
@@ -182,7 +157,7 @@ func TestDedupTellsAKeyOnlyWhatItMayRead(t *testing.T) {
 		reader := inproc.ClientWith(t, k.Cluster, inproc.NewKey(t, k.c, "backup", "read:/c", "add:/c"))
 		k.sends(reader, "/c/backup", secret, 0, 0)
 		policy, err := narrow.Policy(t.Context(), "/c/mine")
-		if k.must(err); !policy.NoMatches {
+		if must(t, err); !policy.NoMatches {
 			t.Error("the key is not told that it gets no matches")
 		}
 	})
@@ -190,11 +165,10 @@ func TestDedupTellsAKeyOnlyWhatItMayRead(t *testing.T) {
 
 // Files are made of a few pieces, so that they share chunks, also with themselves.
 func TestSharedChunksSurviveAnyOrderOfDeletion(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		seed := rand.Uint64()
 		t.Log("seed", seed)
-		random, k := rand.New(rand.NewPCG(seed, 0)), runReduced(t, reducing)
+		random, k := rand.New(rand.NewPCG(seed, 0)), runWithPolicy(t, 3, reducing)
 		pieces := [][]byte{prose(400_000, 1), inproc.Content(300_000, 2), make([]byte, 600_000), prose(900, 3)}
 		content := func() (data []byte) {
 			for range 1 + random.IntN(3) {
@@ -207,25 +181,25 @@ func TestSharedChunksSurviveAnyOrderOfDeletion(t *testing.T) {
 			old, exists := k.files[path]
 			switch choice := random.IntN(6); {
 			case step == 20:
-				k.must(k.Stop("nn1"))
-				k.must(k.StartNameNode(t.Context(), "nn1"))
-				k.must(k.WaitReady(t.Context()))
+				must(t, k.Stop("nn1"))
+				must(t, k.StartNameNode(t.Context(), "nn1"))
+				must(t, k.WaitReady(t.Context()))
 			case !exists || choice < 2:
 				k.store(k.c, path, content())
 			case choice == 2:
 				more := content()
 				_, err := k.c.Append(t.Context(), path, bytes.NewReader(more), client.UploadOptions{})
-				k.must(err)
+				must(t, err)
 				k.files[path] = slices.Concat(old, more)
 			case choice == 3:
 				k.files[path] = old[:1+random.IntN(len(old))]
-				k.must(k.c.Truncate(t.Context(), path, int64(len(k.files[path]))))
+				must(t, k.c.Truncate(t.Context(), path, int64(len(k.files[path]))))
 			case choice == 4:
 				if _, err := k.c.Upload(t.Context(), "/c/failed", io.MultiReader(bytes.NewReader(old), iotest.ErrReader(io.ErrClosedPipe)), client.UploadOptions{ChunkSize: 2 * codedChunk}); err == nil {
 					t.Fatal("an upload whose source fails has succeeded")
 				}
 			default:
-				k.must(k.c.Remove(t.Context(), path))
+				must(t, k.c.Remove(t.Context(), path))
 				delete(k.files, path)
 			}
 			if step%5 == 4 {
@@ -237,7 +211,7 @@ func TestSharedChunksSurviveAnyOrderOfDeletion(t *testing.T) {
 		}
 		for _, path := range slices.Sorted(maps.Keys(k.files)) {
 			k.readAll(k.c)
-			k.must(k.c.Remove(t.Context(), path))
+			must(t, k.c.Remove(t.Context(), path))
 			delete(k.files, path)
 		}
 		virtual.Eventually(t, "all space is free", func() bool {
@@ -248,23 +222,22 @@ func TestSharedChunksSurviveAnyOrderOfDeletion(t *testing.T) {
 }
 
 func TestReducedFilesAreCoded(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		k := runCoded(t, 3, "2+1")
 		k.set("/c", client.PolicyChange{Set: reducing})
 		data := prose(12<<20, 1)
 		_, err := k.c.Upload(t.Context(), "/c/first", bytes.NewReader(data), client.UploadOptions{ChunkSize: 2 << 20})
-		k.must(err)
+		must(t, err)
 		k.files["/c/first"] = data
 		if policy := k.settled(); policy.Coded == 0 || policy.Stored > int64(len(data))*3/4 {
 			t.Fatalf("%+v", policy)
 		}
 		result, err := k.c.Upload(t.Context(), "/c/again", bytes.NewReader(data), client.UploadOptions{ChunkSize: 2 << 20})
-		if k.must(err); result.Sent != 0 {
+		if must(t, err); result.Sent != 0 {
 			t.Errorf("%d bytes of a coded file were sent again", result.Sent)
 		}
-		k.must(k.Stop("dn2"))
+		must(t, k.Stop("dn2"))
 		k.readAll(k.c)
-		k.must(k.StartDataNode(t.Context(), "dn2"))
+		must(t, k.StartDataNode(t.Context(), "dn2"))
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -41,16 +42,14 @@ func takeBackup(t *testing.T, c *client.Client, from string) (file string, heade
 	return f.Name(), header
 }
 
-func followerOf(t *testing.T, cluster *inproc.Cluster, c *client.Client) string {
+func followersOf(leader dfs.NodeID) []dfs.NodeID {
+	return slices.DeleteFunc(slices.Clone(nameNodeIDs), func(id dfs.NodeID) bool { return id == leader })
+}
+
+// followerURL returns that of the first follower.
+func followerURL(t *testing.T, cluster *inproc.Cluster, c *client.Client) string {
 	t.Helper()
-	leader := inproc.LeaderID(t, c)
-	for i, id := range nameNodeIDs {
-		if id != leader {
-			return cluster.URLs()[i]
-		}
-	}
-	t.Fatal("there is no follower")
-	return ""
+	return cluster.NameNode(followersOf(inproc.LeaderID(t, c))[0]).URL()
 }
 
 func stopNameNodes(t *testing.T, cluster *inproc.Cluster) {
@@ -106,11 +105,11 @@ func TestRestoreOfACluster(t *testing.T) {
 		})
 		<-begun
 		_, newest := takeBackup(t, c, "")
-		file, header := takeBackup(t, c, followerOf(t, cluster, c))
+		file, header := takeBackup(t, c, followerURL(t, cluster, c))
 		close(stop)
 		load.Wait()
 		for header.Index < newest.Index { // the follower was behind
-			file, header = takeBackup(t, c, followerOf(t, cluster, c))
+			file, header = takeBackup(t, c, followerURL(t, cluster, c))
 		}
 		inproc.Put(t, c, "/after", data)
 		inproc.Put(t, c, "/after-small", small)
@@ -139,14 +138,7 @@ func TestRestoreOfACluster(t *testing.T) {
 			t.Fatalf("%+v, %v", page, err)
 		}
 
-		joiner, err := cluster.StartJoiner(t.Context(), "nn2")
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := admin.New(c).Join(t.Context(), addressOf(joiner)); err != nil {
-			t.Fatalf("join: %v", err)
-		}
-		waitMembers(t, c, func(roles map[dfs.NodeID]string) bool { return roles["nn2"] == "voter" })
+		joiner := letIn(t, cluster, c, "nn2")
 		if _, after := takeBackup(t, c, joiner.URL()); after.Generation != renewed.Generation {
 			t.Fatalf("the one that joined is of generation %d", after.Generation)
 		}

@@ -16,13 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
-// startRepairing runs a cluster that scrubs all the time.
-func startRepairing(t *testing.T, nameNodes, dataNodes int) (c *inproc.Cluster, caller *client.Client, dir string) {
-	t.Helper()
-	c, caller = inproc.Run(t, nameNodes, dataNodes, func(config *inproc.Config) { dir = config.Dir },
-		inproc.OnDataNodes(func(config *datanode.Config) { config.ScrubRate, config.ScrubInterval = 1<<30, time.Second }))
-	return c, caller, dir
-}
+// scrubbing has the DataNodes scrub all the time.
+var scrubbing = inproc.OnDataNodes(func(config *datanode.Config) { config.ScrubRate, config.ScrubInterval = 1<<30, time.Second })
 
 // waitFsck asks until fsck reports what is wanted.
 func waitFsck(t *testing.T, c *client.Client, what string, wanted func(admin.Report) bool) {
@@ -55,7 +50,7 @@ func holds(t *testing.T, c *client.Client, path string) map[dfs.NodeID]int {
 // node may go.
 func TestLostDataNode(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		cluster, c, _ := startRepairing(t, 3, 4)
+		cluster, c := inproc.Run(t, 3, 4, scrubbing)
 		data := inproc.Content(2<<20+17, 7)
 		inproc.Put(t, c, "/f", data)
 		waitFsck(t, c, "all is well at first", healthy)
@@ -82,7 +77,7 @@ func TestLostDataNode(t *testing.T) {
 // chunks are copied anew.
 func TestDamagedChunk(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		_, c, dir := startRepairing(t, 1, 4)
+		cluster, c := inproc.Run(t, 1, 4, scrubbing)
 		data := inproc.Content(512<<10, 9)
 		inproc.Put(t, c, "/f", data)
 		waitFsck(t, c, "all is well at first", healthy)
@@ -91,12 +86,12 @@ func TestDamagedChunk(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i, chunk := range file.Chunks {
-			victim := string(chunk.Locations[0].ID)
-			path, at := inSegment(t, filepath.Join(dir, victim), data[i*64<<10:(i+1)*64<<10])
+			victim := dfs.NodeID(chunk.Locations[0].ID)
+			path, at := inSegment(t, cluster.DataDir(victim), data[i*64<<10:(i+1)*64<<10])
 			inproc.Flip(t, path, at+int64(i*1000))
 		}
 		waitFsck(t, c, "every damaged chunk lies in quarantine and all is well", func(r admin.Report) bool {
-			return r.Healthy && quarantined(t, dir) == len(file.Chunks)
+			return r.Healthy && quarantined(t, cluster.DataDir("dn*")) == len(file.Chunks)
 		})
 		inproc.Expect(t, c, "/f", data)
 	})
@@ -124,7 +119,7 @@ func inSegment(t *testing.T, dir string, data []byte) (path string, at int64) {
 
 func quarantined(t *testing.T, dir string) int {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(dir, "dn*", "quarantine", "*"))
+	files, err := filepath.Glob(filepath.Join(dir, "quarantine", "*"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +129,7 @@ func quarantined(t *testing.T, dir string) int {
 // TestHigherReplication asks for one replica more than there was.
 func TestHigherReplication(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		_, c, _ := startRepairing(t, 1, 4)
+		_, c := inproc.Run(t, 1, 4, scrubbing)
 		data := inproc.Content(300_000, 11)
 		inproc.Put(t, c, "/f", data)
 		if err := c.SetReplication(t.Context(), "/f", 4); err != nil {
@@ -144,9 +139,6 @@ func TestHigherReplication(t *testing.T) {
 		if chunks := holds(t, c, "/f"); fmt.Sprint(chunks) != "map[dn1:5 dn2:5 dn3:5 dn4:5]" {
 			t.Errorf("%v", chunks)
 		}
-		var got bytes.Buffer
-		if _, err := c.Download(t.Context(), "/f", &got, client.DownloadOptions{}); err != nil || !bytes.Equal(got.Bytes(), data) {
-			t.Errorf("%v, %d bytes", err, got.Len())
-		}
+		inproc.Expect(t, c, "/f", data)
 	})
 }

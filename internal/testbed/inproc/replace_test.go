@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"regexp"
 	"sync"
@@ -86,18 +84,14 @@ func TestSyncReplacesAtomically(t *testing.T) {
 func TestSyncReplacesInOlderClusters(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		t.Setenv("XDG_CACHE_HOME", t.TempDir())
-		cluster, _ := inproc.Run(t, 1, 2, func(config *inproc.Config) { config.Open = true })
-		nameNode, err := url.Parse(cluster.URLs()[0])
-		if err != nil {
-			t.Fatal(err)
-		}
+		cluster, _ := inproc.Run(t, 1, 2, open)
 		// A proxy provokes the errors of older clusters. It keeps the length, which batches record.
 		const fields = `"replace_all":true,"trash":true`
 		for name, provocation := range map[string]string{"invalid": `"replace_all":true,"other":true`, "conflict": `"if":{"version":99999999999999}`} {
 			const files = 150  // more than are in flight at once
 			var asked sync.Map // the targets of renames with the field
 			targets := regexp.MustCompile(`"to":"[^"]*"[^{}]*"trash":true`)
-			proxy := &httputil.ReverseProxy{Transport: port.Transport(t), Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(nameNode) }}
+			proxy := proxyTo(t, cluster.URLs()[0])
 			older := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				body, err := io.ReadAll(r.Body)
 				if err != nil {

@@ -39,23 +39,17 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
 				cluster, c := inproc.Run(t, 3, 3, inproc.OnNameNodes(func(n *namenode.Config) { n.ReclaimGrace = time.Second }))
-				must := func(err error) {
-					t.Helper()
-					if err != nil {
-						t.Fatal(err)
-					}
-				}
 				each := func(do func(dfs.NodeID) error, ids ...dfs.NodeID) {
 					t.Helper()
 					for _, id := range ids {
-						must(do(id))
+						must(t, do(id))
 					}
 				}
 				start := func(id dfs.NodeID) error { return cluster.Start(t.Context(), id) }
 				data, copies := inproc.Content(100<<10, 1), t.TempDir()
 				inproc.Put(t, c, "/old", data)
 				if test.justElected {
-					must(admin.New(c).Transfer(t.Context(), "nn2"))
+					must(t, admin.New(c).Transfer(t.Context(), "nn2"))
 				}
 				time.Sleep(5 * time.Second)
 				each(func(id dfs.NodeID) error {
@@ -70,14 +64,14 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 				}
 				for range test.elections {
 					next := nameNodeIDs[(slices.Index(nameNodeIDs, inproc.LeaderID(t, c))+1)%len(nameNodeIDs)]
-					must(admin.New(c).Transfer(t.Context(), string(next)))
+					must(t, admin.New(c).Transfer(t.Context(), string(next)))
 					time.Sleep(2 * time.Second)
 				}
 				inproc.Put(t, c, "/new", data)
 				if test.justSnapshot {
 					time.Sleep(200 * time.Millisecond) // until nn1 knows that it is committed
 					_, err := admin.New(c).Snapshot(t.Context(), cluster.NameNode("nn1").URL(), 0)
-					must(err)
+					must(t, err)
 				} else {
 					time.Sleep(5 * time.Second)
 				}
@@ -88,30 +82,30 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 				}
 
 				if test.justElected {
-					must(admin.New(c).Transfer(t.Context(), "nn1"))
+					must(t, admin.New(c).Transfer(t.Context(), "nn1"))
 					time.Sleep(10 * time.Millisecond)
 					cluster.Cut("nn1", "nn2")
 					cluster.Cut("nn1", "nn3")
 				}
 				if test.survivorRestarts {
-					must(cluster.Crash("nn1"))
+					must(t, cluster.Crash("nn1"))
 				}
 				each(cluster.Crash, "nn2", "nn3")
 				cluster.Heal()
 				cluster.Cut("nn1", "nn2")
 				cluster.Cut("nn1", "nn3")
 				each(func(id dfs.NodeID) error {
-					must(os.RemoveAll(cluster.MetaDir(id)))
+					must(t, os.RemoveAll(cluster.MetaDir(id)))
 					return os.CopyFS(cluster.MetaDir(id), os.DirFS(filepath.Join(copies, string(id))))
 				}, "nn2", "nn3")
 				each(start, "nn2", "nn3")
 				for i := range 50 { // their log outgrows that of nn1
-					must(c.Mkdir(t.Context(), fmt.Sprint("/d", i)))
+					must(t, c.Mkdir(t.Context(), fmt.Sprint("/d", i)))
 				}
 				time.Sleep(5 * time.Second)
 				cluster.Heal()
 				if test.survivorRestarts {
-					must(start("nn1"))
+					must(t, start("nn1"))
 				}
 				for i := range 150 { // before and after it has the proof
 					if !cluster.NameNode("nn1").DoubtsLeader() {
@@ -119,7 +113,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 					}
 					if i < 20 {
 						status, err := admin.New(c).Status(t.Context())
-						must(err)
+						must(t, err)
 						if status.State == health.Healthy || strings.Contains(fmt.Sprint(status.Advice), "No NameNode has the changes") {
 							t.Fatalf("%s: %s %q", status.State, status.Reason, status.Advice)
 						}
@@ -130,7 +124,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 					t.Helper()
 					time.Sleep(d)
 					status, err := admin.New(c).Status(t.Context())
-					must(err)
+					must(t, err)
 					if !strings.Contains(status.Reason, "only nn1 still has them") || !strings.Contains(strings.Join(status.Advice, " "), "recover -id nn1") ||
 						!strings.HasPrefix(status.MayStop(), "no ") {
 						t.Fatalf("%s %q; may stop: %s", status.Reason, status.Advice, status.MayStop())
@@ -139,15 +133,15 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 				expectFindingAfter(0)
 
 				// Neither its absence nor its restart ends that.
-				must(cluster.Stop("nn1"))
-				must(c.Remove(t.Context(), "/old")) // its chunks must stay
+				must(t, cluster.Stop("nn1"))
+				must(t, c.Remove(t.Context(), "/old")) // its chunks must stay
 				expectFindingAfter(8 * time.Second)
-				must(start("nn1"))
+				must(t, start("nn1"))
 				expectFindingAfter(3 * time.Second)
 
 				stopNameNodes(t, cluster)
 				renewed, err := renewal.Recover(network.NewContext(t.Context(), cluster.Network("nn1")), renewal.RecoverConfig{ID: "nn1", MetaDir: cluster.MetaDir("nn1")})
-				must(err)
+				must(t, err)
 				beginAlone(t, cluster, c, renewed)
 				inproc.Expect(t, c, "/old", data)
 				inproc.Expect(t, c, "/new", data)
@@ -158,19 +152,18 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 
 // The DataNodes are not rolled back, and know of elections that the NameNodes have forgotten.
 func TestDataNodesWitnessARollbackOfAllNameNodes(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 3)
 		data, copies := inproc.Content(100<<10, 1), t.TempDir()
 		inproc.Put(t, c, "/old", data)
 		time.Sleep(5 * time.Second)
 		for _, id := range nameNodeIDs {
-			noError(t, os.CopyFS(filepath.Join(copies, string(id)), os.DirFS(cluster.MetaDir(id))))
+			must(t, os.CopyFS(filepath.Join(copies, string(id)), os.DirFS(cluster.MetaDir(id))))
 		}
 		finding := func() health.Finding {
 			time.Sleep(10 * time.Second)
 			status, err := admin.New(c).Status(t.Context())
-			noError(t, err)
+			must(t, err)
 			for _, f := range status.Findings {
 				if f.Cause == health.RolledBack {
 					return f
@@ -180,20 +173,20 @@ func TestDataNodesWitnessARollbackOfAllNameNodes(t *testing.T) {
 		}
 		for range 5 {
 			next := nameNodeIDs[(slices.Index(nameNodeIDs, inproc.LeaderID(t, c))+1)%len(nameNodeIDs)]
-			noError(t, admin.New(c).Transfer(t.Context(), string(next)))
+			must(t, admin.New(c).Transfer(t.Context(), string(next)))
 			if f := finding(); f.Cause != "" {
 				t.Fatalf("after an election: %+v", f)
 			}
 		}
 		for _, id := range nameNodeIDs {
-			noError(t, cluster.Crash(id), os.RemoveAll(cluster.MetaDir(id)), os.CopyFS(cluster.MetaDir(id), os.DirFS(filepath.Join(copies, string(id)))))
+			must(t, cluster.Crash(id), os.RemoveAll(cluster.MetaDir(id)), os.CopyFS(cluster.MetaDir(id), os.DirFS(filepath.Join(copies, string(id)))))
 		}
 		cluster.Heal()
-		noError(t, cluster.Start(t.Context(), "nn1"), cluster.Start(t.Context(), "nn2"))
+		must(t, cluster.Start(t.Context(), "nn1"), cluster.Start(t.Context(), "nn2"))
 		if f := finding(); f.Subject != "nn3" || !strings.Contains(f.Reason, "dn1, dn2, dn3") || strings.Contains(fmt.Sprint(f.Advice), "namenode recover") {
 			t.Errorf("while a NameNode that may have the changes is away: %+v", f)
 		}
-		noError(t, cluster.Start(t.Context(), "nn3"))
+		must(t, cluster.Start(t.Context(), "nn3"))
 		if f := finding(); f.State != health.AtRisk || !strings.Contains(fmt.Sprint(f.Advice), "dfs namenode recover -id "+string(inproc.LeaderID(t, c))) {
 			t.Errorf("when none has them: %+v", f)
 		}

@@ -27,8 +27,7 @@ func pausesBeforeCommit(ctx context.Context, c *client.Client, path string, data
 }
 
 func pausesBetweenChunks(ctx context.Context, c *client.Client, path string, data []byte, pause func()) error {
-	source := io.MultiReader(&lastly{bytes.NewReader(data[:len(data)/2]), pause}, bytes.NewReader(data[len(data)/2:]))
-	_, err := c.Upload(ctx, path, source, client.UploadOptions{Size: int64(len(data)), ChunkSize: dfs.BlockSize})
+	_, err := c.Upload(ctx, path, pausing(data, pause), client.UploadOptions{Size: int64(len(data)), ChunkSize: dfs.BlockSize})
 	return err
 }
 
@@ -48,8 +47,7 @@ func pausesBeforeReading(ctx context.Context, c *client.Client, path string, dat
 // Tickets and claims end with the secret that made them. Whoever holds one at that moment
 // gets another, and the caller sees no error.
 func TestWorkOutlivesItsSecret(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 2)
 		key := inproc.NewKey(t, c, "alice", "write:/")
 		virtual.Eventually(t, "small files get chunks from a pool", func() bool {
@@ -81,7 +79,7 @@ func TestWorkOutlivesItsSecret(t *testing.T) {
 			})
 		}
 		paused.Wait()
-		rotate(t, cluster)
+		rotate(t, cluster, "nn1")
 		rotated()
 		ended.Wait()
 		for path, w := range works {
@@ -90,11 +88,12 @@ func TestWorkOutlivesItsSecret(t *testing.T) {
 	})
 }
 
-// rotate replaces the secret of a cluster with one NameNode, and drops the old one.
-func rotate(t *testing.T, cluster *inproc.Cluster) {
+// rotate replaces the secret of a cluster, and drops the old one.
+func rotate(t *testing.T, cluster *inproc.Cluster, nameNodes ...dfs.NodeID) {
 	t.Helper()
-	if err := errors.Join(cluster.SetSecrets(inproc.SecretOf(t, cluster), credential.NewSecret()), cluster.NameNode("nn1").ReloadSecrets()); err != nil {
-		t.Fatal(err)
+	must(t, cluster.SetSecrets(inproc.SecretOf(t, cluster), credential.NewSecret()))
+	for _, id := range nameNodes {
+		must(t, cluster.NameNode(id).ReloadSecrets())
 	}
 	operator := admin.New(inproc.ClientWith(t, cluster, cluster.Credential()))
 	if _, err := operator.UseSecret(t.Context(), "2"); err != nil {
@@ -106,8 +105,7 @@ func rotate(t *testing.T, cluster *inproc.Cluster) {
 }
 
 func TestSeparateDaemonsAreRotatedByHand(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 1)
 		_, err := admin.New(c).RotateSecret(t.Context(), admin.RotateOptions{})
 		if dfs.CodeOf(err) != dfs.Conflict || !strings.Contains(err.Error(), "separate daemons") {

@@ -1,7 +1,6 @@
 package inproc_test
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,17 +25,16 @@ func (k *coded) filesByChunk() []string {
 // storeWhole uploads data as one chunk.
 func (k *coded) storeWhole(path string, data []byte) {
 	k.t.Helper()
-	_, err := k.c.Upload(k.t.Context(), path, bytes.NewReader(data), client.UploadOptions{Size: int64(len(data))})
-	k.must(err)
+	putWhole(k.t, k.c, path, data)
 	k.files[path] = data
 }
 
 func (k *coded) scrub(path string) admin.ScrubReport {
 	k.t.Helper()
 	scrub, err := admin.New(k.c).ScrubPath(k.t.Context(), path)
-	k.must(err)
+	must(k.t, err)
 	report, err := scrub.Wait(k.t.Context(), func(admin.ScrubReport) {})
-	k.must(err)
+	must(k.t, err)
 	return report
 }
 
@@ -52,13 +50,12 @@ func (k *coded) waitRepaired(paths ...string) {
 }
 
 func TestGoodBlocksOfDamagedReplicasAreSalvaged(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		k := runCoded(t, 2, "2")
 		k.storeWhole("/c/f", inproc.Content(2<<20+777, 1))
 		replicas := k.filesByChunk()
 		inproc.Flip(t, replicas[0], 1<<20+5)
-		k.must(os.Truncate(replicas[1], 3<<19)) // its block checksums are gone too
+		must(t, os.Truncate(replicas[1], 3<<19)) // its block checksums are gone too
 		if report := k.scrub("/c/f"); report.Damaged != 2 {
 			t.Fatalf("%+v", report)
 		}
@@ -67,8 +64,7 @@ func TestGoodBlocksOfDamagedReplicasAreSalvaged(t *testing.T) {
 }
 
 func TestGoodBlocksOfDamagedShardsAreSalvaged(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		k := runCoded(t, 3, "2+1")
 		k.storeWhole("/c/a", inproc.Content(3*dfs.BlockSize+100, 1))
 		k.storeWhole("/c/b", inproc.Content(4*dfs.BlockSize-100, 2))
@@ -84,8 +80,7 @@ func TestGoodBlocksOfDamagedShardsAreSalvaged(t *testing.T) {
 }
 
 func TestAnUploadHealsADeduplicatedChunk(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		k := runCoded(t, 2, "2")
 		var healed []string
 		known := make(map[string]bool)

@@ -33,7 +33,7 @@ import (
 // restart stops three NameNodes and two DataNodes, and starts them again after between.
 func restart(t *testing.T, cluster *inproc.Cluster, between func()) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), virtual.Timeout)
 	defer cancel()
 	if err := cluster.Close(); err != nil {
 		t.Fatal(err)
@@ -69,8 +69,7 @@ func (v visitor) greet(t *testing.T, addr string, kind wire.Kind, group admin.Gr
 
 // Nomad CVE-2021-37218: no other certificate of the cluster opens the Raft port.
 func TestRaftPortIsForNameNodes(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 0)
 		secret, addr := inproc.SecretOf(t, cluster), cluster.NameNode("nn1").RaftAddr()
 		before, err := admin.New(c).Leader(t.Context())
@@ -97,8 +96,7 @@ func TestRaftPortIsForNameNodes(t *testing.T) {
 // CockroachDB #30821: the key of a DataNode speaks only for it, and only until it is locked
 // out. Another key under its ID waits for the operator.
 func TestStolenDataNode(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 2)
 		nn, operator, join := cluster.URLs()[0], admin.New(c), inproc.SecretOf(t, cluster).Join()
 		inproc.Put(t, c, "/f", inproc.Content(100, 1))
@@ -138,8 +136,7 @@ var encrypted = inproc.OnDataNodes(func(d *datanode.Config) { d.Self = "https://
 // TestChunksInTLS: a DataNode sends several records at a time, and keeps back nothing at the
 // end of a chunk or a range. There is one replica, so that no other can step in.
 func TestChunksInTLS(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 1, encrypted)
 		data := inproc.Content(4<<20+112<<10+1, 1)
 		if _, err := c.Upload(t.Context(), "/file", bytes.NewReader(data), client.UploadOptions{Replication: new(1)}); err != nil {
@@ -159,8 +156,7 @@ func TestChunksInTLS(t *testing.T) {
 // also after a restart with its line still in the file. MinIO CVE-2023-28432: no secret is in
 // a log, a metric, a directory or a backup afterwards.
 func TestRotation(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		logs := t.TempDir()
 		log, err := os.Create(filepath.Join(logs, "log"))
 		if err != nil {
@@ -233,8 +229,7 @@ func lookForSecrets(t *testing.T, roots []string, texts ...string) {
 // Nomad and RKE2 have lost data with their keyrings: here all files are read after
 // -adopt-secret. Docker Swarm #42660: the cluster starts with its clocks ten years ahead.
 func TestLostSecretTenYearsLater(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		change := func(*namenode.Config) {}
 		cluster, c := inproc.Run(t, 3, 2, inproc.OnNameNodes(func(n *namenode.Config) { change(n) }))
 		data, key := inproc.Content(300<<10, 1), inproc.NewKey(t, c, "alice", "read:/")

@@ -2,7 +2,6 @@ package inproc_test
 
 import (
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -298,14 +297,8 @@ func providerDown(f *federated) {
 func loginExpires(f *federated) {
 	issued, frank := f.staff("frank")
 	f.must(nil, f.whoami(frank)) // the connection keeps its proof
-	transport := visitor{}.transport(f.T)
-	request, err := http.NewRequestWithContext(f.Context(), http.MethodGet, f.cluster.URLs()[0]+"/events?path=/home/corp.frank", nil)
-	f.must(nil, err)
-	request.Header.Set("Authorization", "Bearer "+issued.Text)
 	f.cluster.SetClock("nn1", time.Until(issued.Expires)-2*time.Second)
-	response, err := transport.RoundTrip(request)
-	f.must(nil, err)
-	defer response.Body.Close()
+	response := visitor{bearer: issued.Text}.stream(f.T, f.cluster.URLs()[0]+"/events?path=/home/corp.frank")
 	if response.Header.Get("X-Accel-Buffering") != "no" {
 		f.Errorf("a proxy may hold back a stream with the headers %v", response.Header)
 	}
@@ -320,18 +313,11 @@ func loginExpires(f *federated) {
 }
 
 func TestLoginsSurviveFailoverAndRotation(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		f := federate(t, 3)
 		issued, _ := f.staff("alice")
-		old, next := inproc.SecretOf(t, f.cluster), credential.NewSecret()
-		f.must(nil, f.cluster.SetSecrets(old, next))
-		for _, id := range []dfs.NodeID{"nn1", "nn2", "nn3"} {
-			f.must(nil, f.cluster.NameNode(id).ReloadSecrets())
-		}
+		rotate(t, f.cluster, nameNodeIDs...)
 		f.admin = admin.New(inproc.ClientWith(t, f.cluster, f.cluster.Credential()))
-		f.must(f.admin.UseSecret(t.Context(), "2"))
-		f.must(f.admin.DropSecret(t.Context(), "1"))
 		f.must(nil, f.cluster.Stop(inproc.LeaderID(t, inproc.ClientWith(t, f.cluster, f.cluster.Credential()))))
 
 		alice := inproc.ClientWith(t, f.cluster, issued.Text)

@@ -32,8 +32,7 @@ func (f *fuse) Err() error {
 
 // A restore that is interrupted before any of its steps leaves the directory as it was.
 func TestInterruptedSnapshotRestoreRollsBack(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		ctx := t.Context()
 		put := func(content string, names ...string) (err error) {
@@ -84,8 +83,7 @@ func TestInterruptedSnapshotRestoreRollsBack(t *testing.T) {
 
 // A walk that begins above the grants can resume after any key.
 func TestWalkAboveGrants(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, operator := inproc.Run(t, 1, 2)
 		ctx := t.Context()
 		alice := inproc.ClientWith(t, cluster, inproc.NewKey(t, operator, "alice", "read:/a/b", "read:/a.x", "read:/c/d/e"))
@@ -110,8 +108,7 @@ func TestWalkAboveGrants(t *testing.T) {
 }
 
 func TestSnapshotRestoreLeavesRulesAlone(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		ctx := t.Context()
 		set := func(values map[string]string, remove ...string) error {
@@ -131,34 +128,27 @@ func TestSnapshotRestoreLeavesRulesAlone(t *testing.T) {
 }
 
 func TestFoldersOfAVersionedBucketAreRestoredCopiedAndMoved(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		ctx, bucket := t.Context(), c.Bucket("/b")
-		must := func(errs ...error) {
-			t.Helper()
-			if err := errors.Join(errs...); err != nil {
-				t.Fatal(err)
-			}
-		}
 		put := func(etag, body string, keys ...string) {
 			attributes, err := client.NewAttributes(map[string]string{dfs.AttrETag: etag})
-			must(err)
+			must(t, err)
 			options := client.UploadOptions{Overwrite: true, Implicit: true, Attributes: attributes}
 			for _, key := range keys {
 				_, err := bucket.Put(ctx, key, strings.NewReader(body), client.PutObjectOptions{UploadOptions: options})
-				must(err)
+				must(t, err)
 			}
 		}
 		objects := func(dir string) (all []string) {
 			for o, err := range c.Bucket(dir).List(ctx, client.ListObjectsOptions{}) {
-				must(err)
+				must(t, err)
 				etag, _ := o.Attributes.Get(dfs.AttrETag)
 				all = append(all, o.Key+"="+etag)
 			}
 			return all
 		}
-		must(c.MkdirAll(ctx, "/b"), c.MkdirAll(ctx, "/plain"), bucket.SetVersioning(ctx, true))
+		must(t, c.MkdirAll(ctx, "/b"), c.MkdirAll(ctx, "/plain"), bucket.SetVersioning(ctx, true))
 		put("old", "", "d/", "d/empty/", "d/full/", "d/full/a", "d/changed/", "d/filled/", "d/implicit/a", "d/x/y/")
 		want := objects("/b")
 		expect := func(after, dir string) {
@@ -167,28 +157,27 @@ func TestFoldersOfAVersionedBucketAreRestoredCopiedAndMoved(t *testing.T) {
 				t.Fatalf("after %s: got %q, want %q", after, got, want)
 			}
 		}
-		must(c.TakeSnapshot(ctx, "/b", "s"))
+		must(t, c.TakeSnapshot(ctx, "/b", "s"))
 		put("new", "", "d/changed/", "d/implicit/", "d/new/")
 		put("new", "body", "d/filled/")
 		for _, key := range []string{"d/empty/", "d/full/", "d/x/y/"} {
 			_, err := bucket.Delete(ctx, key, client.DeleteObjectOptions{})
-			must(err)
+			must(t, err)
 		}
-		must(c.RestoreSnapshot(ctx, "/b", "s"))
+		must(t, c.RestoreSnapshot(ctx, "/b", "s"))
 		expect("the restore", "/b")
 		if steps, err := c.PlanRestore(ctx, "/b", "s"); len(steps) > 0 || err != nil {
 			t.Errorf("a second restore would take the steps %+v, %v", steps, err)
 		}
-		must(c.Rename(ctx, "/b/d", "/plain/d"))
+		must(t, c.Rename(ctx, "/b/d", "/plain/d"))
 		expect("a move", "/plain")
-		must(c.CopyAll(ctx, "/plain/d", "/b/d", client.Placing{}))
+		must(t, c.CopyAll(ctx, "/plain/d", "/b/d", client.Placing{}))
 		expect("a copy", "/b")
 	})
 }
 
 func TestSnapshotRestoreRemovesAnAliasFirst(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		ctx := t.Context()
 		inproc.Put(t, c, "/b/a", nil)

@@ -17,13 +17,10 @@ import (
 // TestStatusAndEventsOutliveNameNodes: a follower tells what the leader knows, the last NameNode
 // tells that there is no quorum, and nothing that was told is lost when all are started again.
 func TestStatusAndEventsOutliveNameNodes(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 3)
 		ctx, operator := t.Context(), admin.New(c)
-		if _, err := c.Upload(ctx, "/f", strings.NewReader("content"), client.UploadOptions{Size: 7}); err != nil {
-			t.Fatal(err)
-		}
+		putWhole(t, c, "/f", []byte("content"))
 		var status health.Status
 		waitStatus := func(of *admin.Client, what string, is func() bool) {
 			t.Helper()

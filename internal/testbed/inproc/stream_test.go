@@ -32,16 +32,6 @@ func dataNodeMetric(t *testing.T, cluster *inproc.Cluster, id dfs.NodeID, name s
 	return int(value)
 }
 
-// onRead is an empty source that calls a function.
-type onRead func() error
-
-func (f onRead) Read([]byte) (int, error) {
-	if err := f(); err != nil {
-		return 0, err
-	}
-	return 0, io.EOF
-}
-
 func TestGatewaySendsAChunkWhileItArrives(t *testing.T) {
 	const size, held, received = 6 << 20, 64 << 10, "dfs_datanode_received_bytes_total"
 	broken := errors.New("the source is broken")

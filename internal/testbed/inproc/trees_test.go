@@ -88,8 +88,7 @@ func sealed(pages, size int, seed uint64) []byte {
 
 // What an earlier try has left is used only where it is the same bytes.
 func TestResumeComparesTheBytes(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		const chunk = 64 << 10
 		data, other, dir := sealed(32, chunk, 1), sealed(32, chunk, 2), t.TempDir()
@@ -153,16 +152,8 @@ func mirroring() transfer.Options {
 	return transfer.Options{Existing: transfer.Overwrite, Preserve: true, Delete: true}
 }
 
-func must(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestTreesDoNotTakeTheCRCForIdentity(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		source, back := t.TempDir(), t.TempDir()
 		for i, test := range []struct {
@@ -203,8 +194,7 @@ func TestTreesDoNotTakeTheCRCForIdentity(t *testing.T) {
 
 // The source changes between the scan and the copying.
 func TestTreesInUse(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		secrets := t.TempDir()
 		must(t, os.WriteFile(secrets+"/f", []byte("secret"), 0o600))
@@ -253,8 +243,7 @@ func TestTreesInUse(t *testing.T) {
 
 // Owners are not preserved, so the set-ID bits of a file come back only for the owner it had.
 func TestTreesKeepSetIDBitsOfTheSameOwner(t *testing.T) {
-	t.Parallel()
-	virtual.Run(t, func(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		source, back := t.TempDir(), t.TempDir()
 		const mode = 0o755 | fs.ModeSetuid
