@@ -22,6 +22,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -29,8 +30,7 @@ func stored(t *testing.T, f *fakeCluster, data []byte) {
 	t.Helper()
 	c := f.client()
 	defer c.Close()
-	_, err := c.Upload(t.Context(), "/file", bytes.NewReader(data), client.UploadOptions{})
-	succeeds(t, err)
+	store(t, c, "/file", data, client.UploadOptions{})
 }
 
 var badReplicas = map[string]func(http.ResponseWriter, *http.Request) bool{
@@ -90,11 +90,7 @@ func TestBadReplicas(t *testing.T) {
 				stored(t, f, data)
 				f.nodes[0].setBefore(bad)
 				f.nodes[1].setBefore(bad)
-				var got bytes.Buffer
-				_, err := f.client().Download(t.Context(), "/file", &got, client.DownloadOptions{})
-				if err != nil || !bytes.Equal(got.Bytes(), data) {
-					t.Fatalf("got %d bytes, %v", got.Len(), err)
-				}
+				inproc.Expect(t, f.client(), "/file", data)
 			})
 		})
 	}
@@ -113,13 +109,7 @@ func TestNodeDiesInTheMiddle(t *testing.T) {
 			}
 			return true
 		})
-		var got bytes.Buffer
-		if _, err := f.client().Download(t.Context(), "/file", &got, client.DownloadOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		if !bytes.Equal(got.Bytes(), data) {
-			t.Error("the bytes differ")
-		}
+		inproc.Expect(t, f.client(), "/file", data)
 	})
 }
 
@@ -238,13 +228,7 @@ func TestWaitsForAReplica(t *testing.T) {
 			}
 			return true
 		})
-		var got bytes.Buffer
-		if _, err := f.client().Download(t.Context(), "/file", &got, client.DownloadOptions{}); err != nil {
-			t.Fatal(err)
-		}
-		if !bytes.Equal(got.Bytes(), data) {
-			t.Error("the bytes differ")
-		}
+		inproc.Expect(t, f.client(), "/file", data)
 	})
 }
 
@@ -258,9 +242,6 @@ func TestReplacedDuringTheDownload(t *testing.T) {
 			defer f.mu.Unlock()
 			if r.Method == http.MethodGet && !first {
 				delete(f.files, "/file")
-				for _, n := range f.nodes {
-					n.setBefore(refuse(dfs.NotFound))
-				}
 			}
 			first = false
 			return true
@@ -606,16 +587,34 @@ func TestCancelWhileAPipeIsOpened(t *testing.T) {
 	}
 }
 
+func entryName(n int) string { return fmt.Sprintf("n%09d", n) }
+
 func TestListGoesThroughThePages(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		f := newFakeCluster(t, 1)
-		var names []string
-		for entry, err := range f.client().List(t.Context(), "/") {
-			succeeds(t, err)
-			names = append(names, entry.Name)
-		}
-		if got := strings.Join(names, " "); got != "0 1 2" {
-			t.Errorf("got %q", got)
+		for _, test := range []struct{ entries, perPage int }{{3, 1}, {50_000, 1000}} {
+			f := newFakeCluster(t, 1)
+			f.setBefore(func(w http.ResponseWriter, r *http.Request) bool {
+				first, _ := strconv.Atoi(r.URL.Query().Get(protocol.QueryCursor)) // none is the first page
+				var listing protocol.Listing
+				for i := range test.perPage {
+					listing.Entries = append(listing.Entries, protocol.Entry{Name: entryName(first + i)})
+				}
+				if next := first + test.perPage; next < test.entries {
+					listing.Cursor = strconv.Itoa(next)
+				}
+				protocol.WriteJSON(w, http.StatusOK, listing)
+				return false
+			})
+			count := 0
+			for entry, err := range f.client().List(t.Context(), "/") {
+				if err != nil || entry.Name != entryName(count) {
+					t.Fatalf("%+v: entry %d is %q, %v", test, count, entry.Name, err)
+				}
+				count++
+			}
+			if count != test.entries {
+				t.Errorf("%+v: %d entries", test, count)
+			}
 		}
 	})
 }
@@ -623,7 +622,7 @@ func TestListGoesThroughThePages(t *testing.T) {
 // A listing comes to its end, whatever a NameNode says.
 func TestListingsThatDoNotEnd(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		entry := func(n int) protocol.Entry { return protocol.Entry{Name: fmt.Sprintf("n%09d", n)} }
+		entry := func(n int) protocol.Entry { return protocol.Entry{Name: entryName(n)} }
 		for name, page := range map[string]func(n int) protocol.Listing{
 			"the cursor stays": func(int) protocol.Listing { return protocol.Listing{Cursor: "same"} },
 			"nothing comes":    func(n int) protocol.Listing { return protocol.Listing{Cursor: entry(n).Name} },
@@ -654,37 +653,6 @@ func TestListingsThatDoNotEnd(t *testing.T) {
 			if dfs.CodeOf(last) != dfs.Internal || asked > 100 {
 				t.Errorf("%s: got %v after %d pages", name, last, asked)
 			}
-		}
-		// One that is long does.
-		const pages = 50
-		f := newFakeCluster(t, 1)
-		f.setBefore(func(w http.ResponseWriter, r *http.Request) bool {
-			first := 0 // whoever asks again gets the same again
-			if cursor := r.URL.Query().Get(protocol.QueryCursor); cursor != "" {
-				last, err := strconv.Atoi(cursor[1:])
-				if err != nil {
-					t.Error(err)
-				}
-				first = last + 1
-			}
-			full := make([]protocol.Entry, 1000)
-			for i := range full {
-				full[i] = entry(first + i)
-			}
-			listing := protocol.Listing{Entries: full, Cursor: full[len(full)-1].Name}
-			if first == pages*1000-1000 {
-				listing.Cursor = ""
-			}
-			protocol.WriteJSON(w, http.StatusOK, listing)
-			return false
-		})
-		count := 0
-		for _, err := range f.client().List(t.Context(), "/") {
-			succeeds(t, err)
-			count++
-		}
-		if count != pages*1000 {
-			t.Errorf("%d entries", count)
 		}
 	})
 }

@@ -33,22 +33,13 @@ func succeeds(t *testing.T, err error) {
 // draftOf stores a file, and begins to edit it.
 func draftOf(t *testing.T, c *client.Client, name string, content []byte, chunkSize int64, scratch *client.Scratch) *client.Draft {
 	t.Helper()
-	_, err := c.Upload(t.Context(), name, bytes.NewReader(content), client.UploadOptions{ChunkSize: chunkSize})
-	succeeds(t, err)
+	store(t, c, name, content, client.UploadOptions{ChunkSize: chunkSize})
 	entry, err := c.Stat(t.Context(), name)
 	succeeds(t, err)
 	d, err := c.Edit(t.Context(), entry, nil, scratch)
 	succeeds(t, err)
 	t.Cleanup(d.Close)
 	return d
-}
-
-func wantStored(t *testing.T, c *client.Client, name string, want []byte) {
-	t.Helper()
-	var got bytes.Buffer
-	if _, err := c.Download(t.Context(), name, &got, client.DownloadOptions{}); err != nil || !bytes.Equal(got.Bytes(), want) {
-		t.Fatalf("%s has %d bytes that are not the %d wanted: %v", name, got.Len(), len(want), err)
-	}
 }
 
 // draftModel does to a slice what it does to a draft.
@@ -109,11 +100,11 @@ func (m *draftModel) commit() {
 	if m.shared {
 		succeeds(m.t, m.d.Merge(client.Attributes{}))
 	} else {
-		wantStored(m.t, m.c, m.name, m.committed)
+		inproc.Expect(m.t, m.c, m.name, m.committed)
 		succeeds(m.t, m.d.Commit(client.Attributes{}))
 	}
 	m.committed = slices.Clone(m.content)
-	wantStored(m.t, m.c, m.name, m.committed)
+	inproc.Expect(m.t, m.c, m.name, m.committed)
 }
 
 func (m *draftModel) step() {
@@ -209,7 +200,7 @@ func TestDraftLosesToAnotherWriter(t *testing.T) {
 					t.Errorf("the commit of %d bytes says %v", size, err)
 				}
 			}
-			wantStored(t, c, name, []byte("theirs"))
+			inproc.Expect(t, c, name, []byte("theirs"))
 		}
 	})
 }
@@ -224,7 +215,7 @@ func TestDraftsShareTheSpool(t *testing.T) {
 		if _, err := greedy.WriteAt(make([]byte, 3*page), page); !errors.Is(err, client.ErrNoSpace) || !errors.Is(greedy.Commit(client.Attributes{}), client.ErrNoSpace) {
 			t.Fatalf("more than the spool takes: %v", err)
 		}
-		wantStored(t, c, "greedy", []byte("old"))
+		inproc.Expect(t, c, "greedy", []byte("old"))
 		for range 3 { // what has failed, and what is cut off, takes no room
 			_, first := modest.WriteAt(make([]byte, page), 9*page)
 			_, err := modest.WriteAt(make([]byte, 2*page), page)

@@ -307,14 +307,7 @@ func TestAKeptLayoutSurvivesCompactionAndReplacement(t *testing.T) {
 
 func TestADraftReaderFindsAFlippedBit(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		cluster, operator := inproc.Run(t, 1, 1)
-		c, _ := metered(t, cluster)
-		store(t, c, "f", inproc.Content(3*block, 1), client.UploadOptions{Replication: new(1)})
-		layout, err := c.Layout(t.Context(), "f")
-		succeeds(t, err)
-		chunk, err := admin.New(operator).LocateChunk(t.Context(), layout.Chunks[0].ID, admin.Current)
-		succeeds(t, err)
-		inproc.Flip(t, chunk.Replicas[0].File, block+9)
+		c := withFlippedBit(t, block+9)
 		r := sharedDraft(t, c, "f", client.NewScratch(t.TempDir(), 1<<30, 1)).NewReader()
 		n, err := r.ReadAt(t.Context(), make([]byte, page), block)
 		if n > 0 || !errors.Is(err, client.ErrCorrupt) && !errors.Is(err, client.ErrUnavailable) {

@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -22,8 +21,7 @@ func TestDraftsAreCutByContent(t *testing.T) {
 		session, err := c.NewSession(ctx, time.Hour)
 		succeeds(t, err)
 		data := fmt.Appendf(inproc.Content(3*chunk, 1), "%x", inproc.Content(2*chunk, 2)) // the second half compresses
-		_, err = c.Upload(ctx, "put", bytes.NewReader(data), client.UploadOptions{ChunkSize: chunk})
-		succeeds(t, err)
+		store(t, c, "put", data, client.UploadOptions{ChunkSize: chunk})
 		put, err := c.Layout(ctx, "put")
 		succeeds(t, err)
 		for _, shared := range []bool{false, true} {

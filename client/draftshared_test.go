@@ -13,6 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -83,8 +84,7 @@ func TestSharedDraftAgainstModel(t *testing.T) {
 				t.Log(name)
 				m := &draftModel{Rand: rand.New(rand.NewPCG(seed, uint64(chunk+streams))), t: t, c: c, name: name, chunk: chunk, shared: true}
 				m.content = m.bytes(m.upTo(4 * chunk))
-				_, err := c.Upload(t.Context(), name, bytes.NewReader(m.content), client.UploadOptions{ChunkSize: int64(chunk)})
-				succeeds(t, err)
+				store(t, c, name, m.content, client.UploadOptions{ChunkSize: int64(chunk)})
 				scratch := client.NewScratch(t.TempDir(), 1<<30, streams)
 				m.d = sharedDraft(t, c, name, scratch)
 				succeeds(t, m.d.Pin(session))
@@ -111,7 +111,7 @@ func TestSharedDraftAgainstModel(t *testing.T) {
 				succeeds(t, err)
 				_, err = c.Splice(t.Context(), m.name, 0, 0, bytes.NewReader([]byte("begin")))
 				succeeds(t, err)
-				wantStored(t, c, m.name, slices.Concat([]byte("begin"), m.content, []byte("end")))
+				inproc.Expect(t, c, m.name, slices.Concat([]byte("begin"), m.content, []byte("end")))
 			}
 		}
 	})
@@ -120,14 +120,13 @@ func TestSharedDraftAgainstModel(t *testing.T) {
 func TestSharedDraftsMerge(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		c, scratch := draftCluster(t), client.NewScratch(t.TempDir(), 1<<20, 1)
-		_, err := c.Upload(t.Context(), "f", bytes.NewReader([]byte("0123456789")), client.UploadOptions{})
-		succeeds(t, err)
+		store(t, c, "f", []byte("0123456789"), client.UploadOptions{})
 		a, b := sharedDraft(t, c, "f", scratch), sharedDraft(t, c, "f", scratch)
 		do := func(_ int, err error) { t.Helper(); succeeds(t, err) }
 		merge := func(want string) {
 			t.Helper()
 			succeeds(t, errors.Join(a.Merge(client.Attributes{}), b.Merge(client.Attributes{})))
-			wantStored(t, c, "f", []byte(want))
+			inproc.Expect(t, c, "f", []byte(want))
 		}
 		do(a.WriteAt([]byte("aaa"), 1))
 		do(b.WriteAt([]byte("bbb"), 3))
@@ -154,15 +153,14 @@ func TestSharedDraftsMerge(t *testing.T) {
 		if err := a.Merge(client.Attributes{}); !errors.Is(err, client.ErrConflict) {
 			t.Errorf("a write under a session that is over: %v", err)
 		}
-		wantStored(t, c, "f", []byte("0aabbb6789AAB"))
+		inproc.Expect(t, c, "f", []byte("0aabbb6789AAB"))
 	})
 }
 
 func TestTruncateToTheSizeLastSeen(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		c, scratch := draftCluster(t), client.NewScratch(t.TempDir(), 1<<20, 1)
-		_, err := c.Upload(t.Context(), "f", bytes.NewReader(nil), client.UploadOptions{})
-		succeeds(t, err)
+		store(t, c, "f", nil, client.UploadOptions{})
 		a, b := sharedDraft(t, c, "f", scratch), sharedDraft(t, c, "f", scratch)
 		add := func(text string) {
 			_, err := b.Append([]byte(text))
@@ -172,7 +170,7 @@ func TestTruncateToTheSizeLastSeen(t *testing.T) {
 		succeeds(t, a.Truncate(0))
 		add("after")
 		succeeds(t, a.Merge(client.Attributes{}))
-		wantStored(t, c, "f", []byte("after"))
+		inproc.Expect(t, c, "f", []byte("after"))
 	})
 }
 
@@ -181,8 +179,7 @@ func TestDeletedFileIsWrittenAndLinked(t *testing.T) {
 		c := draftCluster(t)
 		session, err := c.NewSession(t.Context(), time.Hour)
 		succeeds(t, err)
-		_, err = c.Upload(t.Context(), "tmp", bytes.NewReader(nil), client.UploadOptions{})
-		succeeds(t, err)
+		store(t, c, "tmp", nil, client.UploadOptions{})
 		d := sharedDraft(t, c, "tmp", client.NewScratch(t.TempDir(), 1<<20, 1))
 		succeeds(t, errors.Join(d.Pin(session), c.Delete(t.Context(), "tmp", client.DeleteOptions{Permanent: true})))
 		const hole, size = 1 << 30, 100 << 10

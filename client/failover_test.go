@@ -24,8 +24,7 @@ func TestCallsGoOnSoonAfterTheLeaderHangs(t *testing.T) {
 		c := inproc.NewClient(t, config)
 		ctx, leader := t.Context(), string(inproc.LeaderID(t, c))
 		inproc.Put(t, c, "/log", []byte("a"))
-		_, err := c.Upload(ctx, "/warm", bytes.NewReader([]byte("a")), client.UploadOptions{})
-		succeeds(t, err)
+		store(t, c, "/warm", []byte("a"), client.UploadOptions{})
 
 		hangs := make(chan struct{})
 		beforeCommit := func() error { <-hangs; return nil }

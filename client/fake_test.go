@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -93,7 +93,7 @@ func newFakeCluster(t *testing.T, nodes int) *fakeCluster {
 	mux := http.NewServeMux()
 	for route, handler := range map[*protocol.Route]http.HandlerFunc{
 		&protocol.CreateFile: f.create, &protocol.PutFile: f.put, &protocol.AddChunks: f.addChunks, &protocol.CommitUpload: f.commit,
-		&protocol.AbortUpload: f.abort, &protocol.GetFile: f.getFile, &protocol.List: f.list, &protocol.FindHolders: f.findHolders,
+		&protocol.AbortUpload: f.abort, &protocol.GetFile: f.getFile, &protocol.FindHolders: f.findHolders,
 	} {
 		mux.HandleFunc(route.Method+" "+route.Pattern, handler)
 	}
@@ -133,11 +133,7 @@ func (f *fakeCluster) client(change ...func(*client.Config)) *client.Client {
 	for _, c := range change {
 		c(&config)
 	}
-	c, err := client.New(config)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	f.t.Cleanup(c.Close)
+	c := inproc.NewClient(f.t, config)
 	c.SetFanOut(0) // the chunks here are shorter than any real ones that go through a pipeline
 	return c
 }
@@ -337,16 +333,6 @@ func (f *fakeCluster) getFile(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	protocol.WriteJSON(w, http.StatusOK, file)
-}
-
-// list gives one entry a page.
-func (f *fakeCluster) list(w http.ResponseWriter, r *http.Request) {
-	i, _ := strconv.Atoi(r.URL.Query().Get(protocol.QueryCursor)) // none is the first page
-	page := protocol.Listing{Entries: []protocol.Entry{{Name: strconv.Itoa(i)}}}
-	if i < 2 {
-		page.Cursor = strconv.Itoa(i + 1)
-	}
-	protocol.WriteJSON(w, http.StatusOK, page)
 }
 
 func (f *fakeCluster) findHolders(w http.ResponseWriter, r *http.Request) {
@@ -621,9 +607,4 @@ func answerWith(data []byte) func(http.ResponseWriter, *http.Request) bool {
 	}
 }
 
-func randomBytes(n int) []byte {
-	source := rand.NewChaCha8([32]byte{1})
-	data := make([]byte, n)
-	_, _ = source.Read(data) // never fails
-	return data
-}
+func randomBytes(n int) []byte { return inproc.Content(n, 1) }

@@ -114,10 +114,7 @@ func TestFileIsPinned(t *testing.T) {
 			t.Errorf("after it was replaced: %v", err)
 		}
 		for _, n := range f.nodes {
-			n.setBefore(func(w http.ResponseWriter, _ *http.Request) bool {
-				protocol.WriteError(w, dfs.Errorf(dfs.NotFound, "there is no such chunk"))
-				return false
-			})
+			n.setBefore(refuse(dfs.NotFound))
 		}
 		if _, err := file.ReadAt(got, 0); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("when its chunks are gone: %v", err)

@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"strings"
@@ -53,9 +52,7 @@ func TestUploadLeavesItsMachineOnce(t *testing.T) {
 			})
 		}
 		const size = 8 * chunkSize
-		if _, err := onThird(f).Upload(t.Context(), "/file", bytes.NewReader(randomBytes(size)), client.UploadOptions{Size: size}); err != nil {
-			t.Fatal(err)
-		}
+		store(t, onThird(f), "/file", randomBytes(size), client.UploadOptions{Size: size})
 		for i, want := range []int64{size, size, 0} { // so no link has carried more than the file
 			if got := received[i].Load(); got != want {
 				t.Errorf("dn%d received %d bytes over its link, want %d", i+1, got, want)

@@ -225,7 +225,7 @@ func (n *fakeNode) lie(l liar) {
 }
 
 // Every lie is seen: one honest replica is enough, and without one nothing
-// wrong comes out.
+// wrong comes out. A range that does not match is reported like a whole chunk.
 func TestRangesOfLiars(t *testing.T) {
 	for name, l := range lies {
 		t.Run(name, func(t *testing.T) {
@@ -239,6 +239,15 @@ func TestRangesOfLiars(t *testing.T) {
 				got, err := readRange(t, c, offset, length)
 				if err != nil || !bytes.Equal(got, data[offset:offset+length]) {
 					t.Errorf("with an honest replica: %d bytes, %v", len(got), err)
+				}
+				reported := []dfs.ChunkID{1}
+				if slices.Contains([]string{"a refusal", "a redirect", "a hang-up", "a cut connection"}, name) {
+					reported = nil // nothing came that could be compared
+				}
+				for i, want := range [][]dfs.ChunkID{reported, reported, nil} {
+					if told := f.nodes[i].suspicions(); !slices.Equal(told, want) {
+						t.Errorf("%s was told of %v, want %v", f.nodes[i].id, told, want)
+					}
 				}
 				f.nodes[2].lie(l)
 				got, err = readRange(t, c, offset, length)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -22,14 +21,15 @@ func metered(t *testing.T, cluster *inproc.Cluster) (*client.Client, *memnet.Met
 	t.Helper()
 	config := cluster.ClientConfig()
 	meter := &memnet.Meter{Network: config.Network}
-	config.Network, config.Patience = meter, time.Second
+	config.Network = meter
 	return inproc.NewClient(t, config), meter
 }
 
-func store(t *testing.T, c *client.Client, name string, data []byte, options client.UploadOptions) {
+func store(t *testing.T, c *client.Client, name string, data []byte, options client.UploadOptions) client.UploadResult {
 	t.Helper()
-	_, err := c.Upload(t.Context(), name, bytes.NewReader(data), options)
+	result, err := c.Upload(t.Context(), name, bytes.NewReader(data), options)
 	succeeds(t, err)
+	return result
 }
 
 func wantAt(t *testing.T, r io.ReaderAt, content []byte, offset, length int) {
@@ -97,19 +97,25 @@ func TestAnEditedFileIsReadInOrderWithoutWaste(t *testing.T) {
 	})
 }
 
+// withFlippedBit returns the client of a cluster in which the only replica of the file f is damaged.
+func withFlippedBit(t *testing.T, at int64) *client.Client {
+	t.Helper()
+	_, c := inproc.Run(t, 1, 1)
+	store(t, c, "f", inproc.Content(3*block, 1), client.UploadOptions{Replication: new(1)})
+	layout, err := c.Layout(t.Context(), "f")
+	succeeds(t, err)
+	chunk, err := admin.New(c).LocateChunk(t.Context(), layout.Chunks[0].ID, admin.Current)
+	succeeds(t, err)
+	inproc.Flip(t, chunk.Replicas[0].File, at)
+	return c
+}
+
 func TestARangeFindsAFlippedBitInItsBlocks(t *testing.T) {
 	const offset = block + 3*page
 	for name, at := range map[string]int64{"before": block, "within": offset + 9, "after": 2*block - 1} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
-				cluster, operator := inproc.Run(t, 1, 1)
-				c, _ := metered(t, cluster)
-				store(t, c, "f", inproc.Content(3*block, 1), client.UploadOptions{Replication: new(1)})
-				layout, err := c.Layout(t.Context(), "f")
-				succeeds(t, err)
-				chunk, err := admin.New(operator).LocateChunk(t.Context(), layout.Chunks[0].ID, admin.Current)
-				succeeds(t, err)
-				inproc.Flip(t, chunk.Replicas[0].File, at)
+				c := withFlippedBit(t, at)
 				n, err := c.ReadRange(t.Context(), "f", io.Discard, offset, page)
 				if n > 0 || !errors.Is(err, client.ErrCorrupt) && !errors.Is(err, client.ErrUnavailable) {
 					t.Errorf("%d bytes were read: %v", n, err)

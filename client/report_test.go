@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net/http"
@@ -11,17 +10,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
-
-func download(t *testing.T, c *client.Client, data []byte) {
-	t.Helper()
-	var got bytes.Buffer
-	if _, err := c.Download(t.Context(), "/file", &got, client.DownloadOptions{}); err != nil || !bytes.Equal(got.Bytes(), data) {
-		t.Errorf("got %d bytes, %v", got.Len(), err)
-	}
-}
 
 // A node whose replica is not what it should be is told so, once for each chunk
 // and download, and nobody else is.
@@ -48,7 +39,7 @@ func TestBadReplicasAreReported(t *testing.T) {
 				data := randomBytes(6 * chunkSize)
 				stored(t, f, data)
 				f.nodes[0].setBefore(c.bad)
-				download(t, f.client(func(config *client.Config) { config.Parallelism = 1 }), data)
+				inproc.Expect(t, f.client(func(config *client.Config) { config.Parallelism = 1 }), "/file", data)
 				told := f.nodes[0].suspicions()
 				if c.reported != (len(told) > 0) || len(slices.Compact(slices.Clone(told))) != len(told) {
 					t.Errorf("dn1 was told of %v", told)
@@ -77,7 +68,7 @@ func TestReportedOnce(t *testing.T) {
 					return tries.Add(1) > 3 || badReplicas["corrupt"](w, r)
 				})
 			}
-			download(t, c, data)
+			inproc.Expect(t, c, "/file", data)
 			for _, n := range f.nodes {
 				if told := n.suspicions(); len(told) != downloads {
 					t.Errorf("after %d downloads %s was told of %v", downloads, n.id, told)
@@ -85,33 +76,6 @@ func TestReportedOnce(t *testing.T) {
 			}
 		}
 	})
-}
-
-// A range that does not match is reported like a whole chunk.
-func TestBadRangesAreReported(t *testing.T) {
-	for name, l := range lies {
-		t.Run(name, func(t *testing.T) {
-			virtual.Run(t, func(t *testing.T) {
-				f := newFakeCluster(t, 2)
-				data := held(t, f, 5*block+100)
-				f.nodes[0].lie(l)
-				got, err := readRange(t, f.client(), block+7, 2*block)
-				if err != nil || !bytes.Equal(got, data[block+7:3*block+7]) {
-					t.Errorf("%d bytes, %v", len(got), err)
-				}
-				want := []dfs.ChunkID{1}
-				if slices.Contains([]string{"a refusal", "a redirect", "a hang-up", "a cut connection"}, name) {
-					want = nil // nothing came that could be compared
-				}
-				if told := f.nodes[0].suspicions(); !slices.Equal(told, want) {
-					t.Errorf("dn1 was told of %v, want %v", told, want)
-				}
-				if told := f.nodes[1].suspicions(); len(told) > 0 {
-					t.Errorf("dn2 was told of %v", told)
-				}
-			})
-		})
-	}
 }
 
 // A node that does not take the report holds nobody up for long, and is no
@@ -124,7 +88,7 @@ func TestReportThatIsNotTaken(t *testing.T) {
 		f.nodes[0].setBefore(badReplicas["corrupt"])
 		f.nodes[0].deaf = true
 		c, began := f.client(), time.Now()
-		download(t, c, data)
+		inproc.Expect(t, c, "/file", data)
 		if took := time.Since(began); len(f.nodes[0].suspicions()) == 0 || took > 2*time.Second {
 			t.Errorf("the download took %s, and reported %v", took, f.nodes[0].suspicions())
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -50,10 +51,7 @@ func TestHolderDiesBeforeTheCommit(t *testing.T) {
 			Size: -1, ChunkSize: chunkSize, Progress: func(n int64) { done.Add(n) },
 		})
 		succeeds(t, err)
-		var got bytes.Buffer
-		if _, err := c.Download(t.Context(), "/file", &got, client.DownloadOptions{}); err != nil || !bytes.Equal(got.Bytes(), data) {
-			t.Errorf("read back %d bytes of %d: %v", got.Len(), len(data), err)
-		}
+		inproc.Expect(t, c, "/file", data)
 		if done.Load() != int64(len(data)) {
 			t.Errorf("progress says %d of %d bytes", done.Load(), len(data))
 		}

@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"bytes"
 	"net/http"
 	"testing"
 
@@ -33,9 +32,7 @@ func TestUnreachableDataNodesAreReported(t *testing.T) {
 		c := f.client()
 		f.nodes[0].die()
 		data := randomBytes(4 * chunkSize)
-		if _, err := c.Upload(t.Context(), "/file", bytes.NewReader(data), client.UploadOptions{}); err != nil {
-			t.Fatal(err)
-		}
+		store(t, c, "/file", data, client.UploadOptions{})
 		if id := <-told; id != "dn1" {
 			t.Errorf("told of %s", id)
 		}

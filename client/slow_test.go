@@ -43,9 +43,7 @@ func freeze(t *testing.T, n *fakeNode) (thaw func()) {
 
 func storeChunk(t *testing.T, c *client.Client, path string) client.UploadResult {
 	t.Helper()
-	result, err := c.Upload(t.Context(), path, bytes.NewReader(randomBytes(chunkSize)), client.UploadOptions{Size: chunkSize, Overwrite: true})
-	succeeds(t, err)
-	return result
+	return store(t, c, path, randomBytes(chunkSize), client.UploadOptions{Size: chunkSize, Overwrite: true})
 }
 
 func TestWritesGoAroundAFrozenDataNode(t *testing.T) {

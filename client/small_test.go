@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -89,10 +90,7 @@ func TestSmallFilesArePutAtOnce(t *testing.T) {
 			if result.Size != test.size || result.Path != "/file" || result.Replication != 3 || result.UnderReplicated != 0 || progress.Load() != test.size {
 				t.Errorf("%+v: %+v, progress says %d", test, result, progress.Load())
 			}
-			var got bytes.Buffer
-			if _, err := f.client().Download(t.Context(), path, &got, client.DownloadOptions{}); err != nil || !bytes.Equal(got.Bytes(), data) {
-				t.Errorf("%+v: %d bytes read back, %v", test, got.Len(), err)
-			}
+			inproc.Expect(t, f.client(), path, data)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package client_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -36,6 +37,15 @@ func uploadSource(t *testing.T, f *fakeCluster, local string, change func()) err
 	return err
 }
 
+func appendTo(local string, data []byte) error {
+	f, err := os.OpenFile(local, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	return errors.Join(err, f.Close())
+}
+
 // A file that changes while it is read is neither what it was nor what it is:
 // nothing of it is stored, and that is said.
 func TestSourceThatChanges(t *testing.T) {
@@ -44,17 +54,8 @@ func TestSourceThatChanges(t *testing.T) {
 		change func(local string) error
 		says   string
 	}{
-		"shrinks": {40 * chunkSize, func(local string) error { return os.Truncate(local, chunkSize) }, "it had 40960 bytes and has 1024 now"},
-		"grows": {40 * chunkSize, func(local string) error {
-			f, err := os.OpenFile(local, os.O_WRONLY|os.O_APPEND, 0)
-			if err == nil {
-				_, err = f.WriteString("more")
-			}
-			if err == nil {
-				err = f.Close()
-			}
-			return err
-		}, "and has 40964 now"},
+		"shrinks":                 {40 * chunkSize, func(local string) error { return os.Truncate(local, chunkSize) }, "it had 40960 bytes and has 1024 now"},
+		"grows":                   {40 * chunkSize, func(local string) error { return appendTo(local, []byte("more")) }, "and has 40964 now"},
 		"grows when all was read": {3 * chunkSize, func(local string) error { return os.Truncate(local, 4*chunkSize) }, "and has 4096 now"},
 		"is written to": {40 * chunkSize, func(local string) error {
 			f, err := os.OpenFile(local, os.O_WRONLY, 0)
@@ -89,8 +90,7 @@ func TestSourceThatChanges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
-				f := newFakeCluster(t, 3)
-				f.stock = true
+				f := newStockCluster(t, 3)
 				local := filepath.Join(t.TempDir(), "source")
 				succeeds(t, os.WriteFile(local, randomBytes(test.size), 0o600))
 				past := time.Now().Add(-time.Hour) // or a write within the same tick of the clock shows in nothing
@@ -130,14 +130,7 @@ func TestSourceThatKeepsGrowing(t *testing.T) {
 			source, err := f.client().OpenSource(t.Context(), local)
 			succeeds(t, err)
 			endless := readerFunc(func(p []byte) (int, error) { // what it gives is never the end
-				log, err := os.OpenFile(local, os.O_WRONLY|os.O_APPEND, 0)
-				if err == nil {
-					_, err = log.Write(randomBytes(len(p)))
-				}
-				if err == nil {
-					err = log.Close()
-				}
-				if err != nil {
+				if err := appendTo(local, randomBytes(len(p))); err != nil {
 					t.Error(err)
 				}
 				return source.Read(p)

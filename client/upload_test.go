@@ -20,6 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -35,13 +36,7 @@ func upload(t *testing.T, f *fakeCluster, c *client.Client, data []byte, options
 	for _, n := range f.nodes {
 		n.setBefore(nil)
 	}
-	var got bytes.Buffer
-	if _, err := c.Download(t.Context(), path, &got, client.DownloadOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	if !bytes.Equal(got.Bytes(), data) {
-		t.Errorf("read back %d bytes that are not the %d stored", got.Len(), len(data))
-	}
+	inproc.Expect(t, c, path, data)
 	if n := f.liveUploads(); n != 0 {
 		t.Errorf("%d uploads are left", n)
 	}
@@ -61,7 +56,6 @@ func TestSizes(t *testing.T) {
 				if done.Load() != int64(size) {
 					t.Errorf("progress says %d of %d bytes", done.Load(), size)
 				}
-				f.names.CloseClientConnections()
 			}
 		}
 	})
@@ -80,9 +74,7 @@ func TestAllReplicasAreWritten(t *testing.T) {
 					return true
 				})
 			}
-			c := f.client()
-			c.SetFanOut(fanOut)
-			upload(t, f, c, randomBytes(5*chunkSize), client.UploadOptions{Size: 5 * chunkSize})
+			upload(t, f, fanningOut(f, fanOut), randomBytes(5*chunkSize), client.UploadOptions{Size: 5 * chunkSize})
 			file, _ := f.file("/file")
 			for _, chunk := range file.Chunks {
 				if len(chunk.Locations) != 3 {
@@ -108,9 +100,7 @@ func TestFanOutFallsBackToThePipeline(t *testing.T) {
 				return true
 			})
 		}
-		c := f.client()
-		c.SetFanOut(chunkSize)
-		upload(t, f, c, randomBytes(chunkSize), client.UploadOptions{Size: chunkSize})
+		upload(t, f, fanningOut(f, chunkSize), randomBytes(chunkSize), client.UploadOptions{Size: chunkSize})
 		file, _ := f.file("/file")
 		if n := len(file.Chunks[0].Locations); n < 2 {
 			t.Errorf("the chunk lies on %d DataNodes", n)
@@ -142,9 +132,7 @@ func TestOneBadDataNode(t *testing.T) {
 						t.Skip("a lie in the middle is the DataNodes' to detect")
 					}
 					fail(f.nodes[bad])
-					c := f.client()
-					c.SetFanOut(fanOut)
-					upload(t, f, c, randomBytes(10*chunkSize), client.UploadOptions{Size: -1, ChunkSize: chunkSize})
+					upload(t, f, fanningOut(f, fanOut), randomBytes(10*chunkSize), client.UploadOptions{Size: -1, ChunkSize: chunkSize})
 				})
 			})
 		}
@@ -342,19 +330,6 @@ func assertNothingStored(t *testing.T, f *fakeCluster) {
 	}
 }
 
-func TestSourceThatFails(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		f := newFakeCluster(t, 3)
-		broken := errors.New("the disk is on fire")
-		source := io.MultiReader(bytes.NewReader(randomBytes(5*chunkSize+3)), iotest.ErrReader(broken))
-		_, err := f.client().Upload(t.Context(), "/file", source, client.UploadOptions{Size: -1, ChunkSize: chunkSize})
-		if !errors.Is(err, broken) {
-			t.Fatalf("got %v", err)
-		}
-		assertNothingStored(t, f)
-	})
-}
-
 // A Read that blocks must not keep a cancelled upload.
 func TestCancelWhileTheSourceBlocks(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
@@ -371,30 +346,6 @@ func TestCancelWhileTheSourceBlocks(t *testing.T) {
 			t.Fatalf("got %v", err)
 		}
 		assertNothingStored(t, f)
-	})
-}
-
-func TestRefusals(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		f := newFakeCluster(t, 3)
-		c := f.client()
-		upload(t, f, c, []byte("old"), client.UploadOptions{})
-		_, err := c.Upload(t.Context(), "/file", strings.NewReader("new"), client.UploadOptions{})
-		if dfs.CodeOf(err) != dfs.Exists {
-			t.Errorf("without overwrite: %v", err)
-		}
-		upload(t, f, c, []byte("new"), client.UploadOptions{Overwrite: true})
-
-		f.setBefore(func(w http.ResponseWriter, r *http.Request) bool {
-			if strings.HasSuffix(r.URL.Path, "/commit") {
-				return refuse(dfs.Conflict)(w, r)
-			}
-			return true
-		})
-		_, err = c.Upload(t.Context(), "/other", strings.NewReader("x"), client.UploadOptions{})
-		if dfs.CodeOf(err) != dfs.Conflict || f.liveUploads() != 0 {
-			t.Errorf("conflict at commit: %v, %d uploads left", err, f.liveUploads())
-		}
 	})
 }
 
@@ -583,9 +534,7 @@ func TestSmallFilesTakeLittleMemory(t *testing.T) {
 		c := f.client()
 		small := func() {
 			options := client.UploadOptions{Size: 4096, ChunkSize: dfs.MaxChunkSize, Overwrite: true}
-			if _, err := c.Upload(t.Context(), "/small", bytes.NewReader(randomBytes(4096)), options); err != nil {
-				t.Fatal(err)
-			}
+			store(t, c, "/small", randomBytes(4096), options)
 		}
 		small()
 		var before, after runtime.MemStats
