@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
@@ -51,28 +52,28 @@ func TestPutTogether(t *testing.T) {
 }
 
 func TestReadTogetherLeavesAHangingReadBehind(t *testing.T) {
-	var hang atomic.Bool
-	ends := make(chan struct{})
-	defer close(ends)
-	c := config(filepath.Join(t.TempDir(), packed))
-	c.Hook = func(op disk.Op, _ string) error {
-		if op == disk.OpRead && hang.Swap(false) {
-			<-ends
+	synctest.Test(t, func(t *testing.T) {
+		var hang atomic.Bool
+		ends := make(chan struct{})
+		defer close(ends)
+		c := config(filepath.Join(t.TempDir(), packed))
+		c.Hook = func(op disk.Op, _ string) error {
+			if op == disk.OpRead && hang.Swap(false) {
+				<-ends
+			}
+			return nil
 		}
-		return nil
-	}
-	s := open(t, c)
-	mustPut(t, s, 1, content(1, 100))
-	mustPut(t, s, 2, content(2, 101))
-	hang.Store(true)
-	data, errs := s.ReadTogether([]dfs.ChunkID{1, 2, 3}, 100)
-	if errs[0] != chunkstore.ErrAlone || errs[1] != chunkstore.ErrAlone || dfs.CodeOf(errs[2]) != dfs.NotFound {
-		t.Errorf("a read that hangs, a large chunk and a missing one: %v", errs)
-	}
-	for tries := 0; errs[0] == chunkstore.ErrAlone && tries < 100; tries++ { // a busy machine is like a slow disk
+		s := open(t, c)
+		mustPut(t, s, 1, content(1, 100))
+		mustPut(t, s, 2, content(2, 101))
+		hang.Store(true)
+		data, errs := s.ReadTogether([]dfs.ChunkID{1, 2, 3}, 100)
+		if errs[0] != chunkstore.ErrAlone || errs[1] != chunkstore.ErrAlone || dfs.CodeOf(errs[2]) != dfs.NotFound {
+			t.Errorf("a read that hangs, a large chunk and a missing one: %v", errs)
+		}
 		data, errs = s.ReadTogether([]dfs.ChunkID{1}, 100)
-	}
-	if !bytes.Equal(data[0], content(1, 100)) {
-		t.Errorf("beside the read that hangs: %v", errs)
-	}
+		if !bytes.Equal(data[0], content(1, 100)) {
+			t.Errorf("beside the read that hangs: %v", errs)
+		}
+	})
 }

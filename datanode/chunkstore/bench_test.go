@@ -78,19 +78,7 @@ func processTime() time.Duration {
 
 func benchStore(b *testing.B, dir string) *Store {
 	b.Helper()
-	s, err := Open(Config{Dirs: []string{dir}, NodeID: "dn1", Reserve: 1})
-	if err == nil {
-		err = s.WaitLoaded(b.Context())
-	}
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			b.Error(err)
-		}
-	})
-	return s
+	return openLoaded(b, Config{Dirs: []string{dir}, NodeID: "dn1", Reserve: 1})
 }
 
 // comparePuts runs rounds of the store and of the raw disk in turn.

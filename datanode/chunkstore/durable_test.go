@@ -73,12 +73,7 @@ func TestNewDirectoriesAreDurable(t *testing.T) {
 	c.Hook = f.hook
 	all := []string{filepath.Base(filepath.Dir(top)) + "/" + filepath.Base(top), filepath.Base(top) + "/a", "a/b", "b/c", "c/chunks"}
 	for at := 1; ; at += chunkstore.SweepStride() {
-		f.reset(func(n int, _ disk.Op, _ string) error {
-			if n >= at {
-				return errors.New("killed")
-			}
-			return nil
-		})
+		f.reset(dieAt(at))
 		s, err := tryOpen(c)
 		if err == nil {
 			if at <= len(all) {

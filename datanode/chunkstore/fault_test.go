@@ -48,6 +48,29 @@ func (f *faults) operations() []string {
 	return slices.Clone(f.done)
 }
 
+// failIn makes an operation fail in one directory.
+func failIn(dir string, which disk.Op, err error) func(int, disk.Op, string) error {
+	return func(_ int, op disk.Op, path string) error {
+		if op == which && strings.HasPrefix(path, dir) {
+			return err
+		}
+		return nil
+	}
+}
+
+// failOp makes an operation fail everywhere.
+func failOp(which disk.Op, err error) func(int, disk.Op, string) error { return failIn("", which, err) }
+
+// dieAt makes all operations fail from one on.
+func dieAt(at int) func(int, disk.Op, string) error {
+	return func(n int, _ disk.Op, _ string) error {
+		if n >= at {
+			return errors.New("the process is dead")
+		}
+		return nil
+	}
+}
+
 func faulty(t *testing.T) (*faults, chunkstore.Config, *chunkstore.Store) {
 	t.Helper()
 	return faultyIn(t, t.TempDir())
@@ -84,14 +107,6 @@ func notOpened(err error) error {
 }
 
 func TestOneFailingOperation(t *testing.T) {
-	failOp := func(which disk.Op, err error) func(int, disk.Op, string) error {
-		return func(_ int, op disk.Op, _ string) error {
-			if op == which {
-				return err
-			}
-			return nil
-		}
-	}
 	for name, c := range map[string]struct {
 		op       disk.Op
 		err      error
@@ -194,13 +209,7 @@ func testDeathAtEachOperation(t *testing.T, layout string, size int) {
 		root := another(t, layout)
 		f, c, s := faultyIn(t, root)
 		mustPut(t, s, 1, content(1, size))
-		dead := errors.New("the process is dead")
-		f.reset(func(n int, _ disk.Op, _ string) error {
-			if n >= at {
-				return dead
-			}
-			return nil
-		})
+		f.reset(dieAt(at))
 		acknowledged := map[dfs.ChunkID]bool{}
 		for _, id := range []dfs.ChunkID{2, 0x102} {
 			acknowledged[id] = put(s, id, content(id, size)) == nil
@@ -236,12 +245,7 @@ func TestIdentityWriteFails(t *testing.T) {
 	for _, op := range []disk.Op{disk.OpCreate, disk.OpWrite, disk.OpSyncFile, disk.OpRename} {
 		f, c, s := faulty(t)
 		before := s.Identity()
-		f.reset(func(_ int, o disk.Op, _ string) error {
-			if o == op {
-				return syscall.EIO
-			}
-			return nil
-		})
+		f.reset(failOp(op, syscall.EIO))
 		checkCode(t, s.SetClusterID(cluster), dfs.Internal)
 		if s.Identity() != before {
 			t.Errorf("%s: believed without being written", op)
@@ -259,12 +263,7 @@ func TestReadFaults(t *testing.T) {
 	f, _, s := faulty(t)
 	mustPut(t, s, 1, content(1, 100_000))
 	for _, op := range []disk.Op{disk.OpOpen, disk.OpRead} {
-		f.reset(func(_ int, o disk.Op, _ string) error {
-			if o == op {
-				return syscall.EIO
-			}
-			return nil
-		})
+		f.reset(failOp(op, syscall.EIO))
 		_, err := s.OpenChunk(1)
 		checkCode(t, err, dfs.Internal)
 		checkCode(t, s.Verify(1), dfs.Internal)

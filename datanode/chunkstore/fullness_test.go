@@ -81,7 +81,7 @@ func TestRefusalsTeach(t *testing.T) {
 			t.Run(name+map[bool]string{true: ", over by a probe", false: ", over by a chunk"}[byProbe], func(t *testing.T) {
 				poor := &scarce{}
 				s := openTrash(t, poor.hook, t.TempDir())
-				keepChunk(t, s, 1, 100_000)
+				mustPutBytes(t, s, 1, 100_000)
 				checkObstacle(t, s, "")
 				hurried(s)
 				poor.ops = c.ops
@@ -103,10 +103,10 @@ func TestRefusalsTeach(t *testing.T) {
 				if byProbe {
 					s.Probe()
 				} else {
-					keepChunk(t, s, 2, 100_000)
+					mustPutBytes(t, s, 2, 100_000)
 				}
 				checkObstacle(t, s, "")
-				keepChunk(t, s, 3, 100_000)
+				mustPutBytes(t, s, 3, 100_000)
 			})
 		}
 	}
@@ -128,8 +128,8 @@ func TestInodesAreCounted(t *testing.T) {
 		}
 		return disk.Figures{Capacity: 1 << 40, Available: 1 << 40, CountsFiles: true, Files: inodes - used}, nil
 	}
-	keepChunk(t, s, 1, 100)
-	keepChunk(t, s, 2, 100)
+	mustPutBytes(t, s, 1, 100)
+	mustPutBytes(t, s, 2, 100)
 	checkObstacle(t, s, disk.Inodes)
 	if _, err := s.Create(3, 100); dfs.CodeOf(err) != dfs.NoSpace {
 		t.Errorf("no inodes: %v", err)
@@ -138,7 +138,7 @@ func TestInodesAreCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkObstacle(t, s, "") // it lies in the trash
-	keepChunk(t, s, 3, 100)
+	mustPutBytes(t, s, 3, 100)
 	checkTrash(t, s)
 	checkObstacle(t, s, disk.Inodes)
 	inodes = 1 << 20
@@ -152,13 +152,13 @@ func TestTrashIsGivenUpForWhatIsRefused(t *testing.T) {
 	for _, op := range []disk.Op{disk.OpCreate, disk.OpAllocate} {
 		poor := &scarce{trash: true}
 		s := openTrash(t, poor.hook, t.TempDir())
-		keepChunk(t, s, 1, 1000)
+		mustPutBytes(t, s, 1, 1000)
 		if err := s.Remove(1); err != nil {
 			t.Fatal(err)
 		}
 		checkTrash(t, s, 1000)
 		poor.ops = map[disk.Op]error{op: syscall.EDQUOT}
-		keepChunk(t, s, 2, 1000)
+		mustPutBytes(t, s, 2, 1000)
 		checkTrash(t, s)
 		checkObstacle(t, s, "")
 	}
@@ -177,7 +177,7 @@ func TestRoomIsJudgedBySize(t *testing.T) {
 	if _, err := s.Create(1, dfs.DefaultChunkSize); dfs.CodeOf(err) != dfs.NoSpace {
 		t.Errorf("a large one: %v", err)
 	}
-	keepChunk(t, s, 2, 1000)
+	mustPutBytes(t, s, 2, 1000)
 	s.Probe()
 	if space, err := s.Space(); err != nil || space.Free != free {
 		t.Errorf("%+v, %v", space, err)
@@ -203,7 +203,7 @@ func TestRoomIsJudgedBySize(t *testing.T) {
 		t.Errorf("%+v, %v", space, err)
 	}
 	checkObstacle(t, s, "")
-	keepChunk(t, s, 2, 1000) // which does not show that the large one fits
+	mustPutBytes(t, s, 2, 1000) // which does not show that the large one fits
 	if space, err := s.Space(); err != nil || space.Free != chunkfile.SizeOf(1<<20)-1 {
 		t.Errorf("%+v, %v", space, err)
 	}
@@ -216,8 +216,7 @@ func TestRoomIsJudgedBySize(t *testing.T) {
 // Of several directories one that is full, or read-only, is passed over.
 func TestOneDirectoryIsScarce(t *testing.T) {
 	for _, refused := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS} {
-		top := t.TempDir()
-		dirs := []string{filepath.Join(top, "a"), filepath.Join(top, "b")}
+		dirs := twoDirs(t)
 		on := false
 		s := openTrash(t, func(op disk.Op, path string) error {
 			if on && op == disk.OpCreate && len(path) > len(dirs[0]) && path[:len(dirs[0])] == dirs[0] {
@@ -231,9 +230,7 @@ func TestOneDirectoryIsScarce(t *testing.T) {
 		if s.Volumes()[0].Obstacle == "" || s.Volumes()[1].Obstacle != "" {
 			t.Errorf("%+v", s.Volumes())
 		}
-		for id := range dfs.ChunkID(20) {
-			keepChunk(t, s, id+1, 1000)
-		}
+		putChunks(t, s, 20, 1000)
 		if got := s.Volumes()[1].Chunks; got != 20 {
 			t.Errorf("%d chunks", got)
 		}
@@ -250,7 +247,7 @@ func TestTrashOfAReadOnlyDisk(t *testing.T) {
 	poor := &scarce{}
 	s := openTrash(t, poor.hook, t.TempDir())
 	for id := range dfs.ChunkID(3) {
-		keepChunk(t, s, id+1, 1000)
+		mustPutBytes(t, s, id+1, 1000)
 		if err := s.Remove(id + 1); err != nil {
 			t.Fatal(err)
 		}
@@ -271,9 +268,7 @@ func TestTrashOfAReadOnlyDisk(t *testing.T) {
 func TestSilentForMinutes(t *testing.T) {
 	h, s := openHanging(t, disk.OpCreate)
 	defer close(h.goOn)
-	for id := range dfs.ChunkID(20) {
-		keepChunk(t, s, id+1, 1000)
-	}
+	putChunks(t, s, 20, 1000)
 	held := s.Volumes()[0].Chunks
 	s.Acknowledge(s.Report(100))
 	v := s.volumes()[1]
@@ -296,7 +291,7 @@ func TestSilentForMinutes(t *testing.T) {
 	if r := s.Report(100); int64(len(r.Removed)) != 20-held || r.Count != held {
 		t.Errorf("reported %+v", r)
 	}
-	keepChunk(t, s, 99, 1000)
+	mustPutBytes(t, s, 99, 1000)
 }
 
 // Who answers in time counts as if nothing had been.
@@ -339,8 +334,8 @@ func TestAnswers(t *testing.T) {
 func TestStartOnAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	s := openTrash(t, nil, dir)
-	keepChunk(t, s, 1, 1000)
-	keepChunk(t, s, 2, 1000)
+	mustPutBytes(t, s, 1, 1000)
+	mustPutBytes(t, s, 2, 1000)
 	if err := s.Remove(1); err != nil {
 		t.Fatal(err)
 	}
@@ -379,8 +374,7 @@ func TestProbeAsksForWhatWasRefused(t *testing.T) {
 
 // What was remembered of a disk may be out of date: the next one is tried.
 func TestAFullDiskIsPassedOver(t *testing.T) {
-	top := t.TempDir()
-	s := openTrash(t, nil, filepath.Join(top, "a"), filepath.Join(top, "b"))
+	s := openTrash(t, nil, twoDirs(t)...)
 	full := s.volumes()[0]
 	room := int64(0)
 	full.Ask = func(string) (disk.Figures, error) { return disk.Figures{Capacity: 1, Available: room}, nil }
@@ -390,7 +384,7 @@ func TestAFullDiskIsPassedOver(t *testing.T) {
 			t.Fatal(err)
 		}
 		room = 0
-		keepChunk(t, s, id+1, 10)
+		mustPutBytes(t, s, id+1, 10)
 	}
 	if got := s.Volumes()[1].Chunks; got != 20 {
 		t.Errorf("%d chunks", got)

@@ -35,9 +35,20 @@ func (h *hanging) hook(op disk.Op, path string) error {
 	return nil
 }
 
-func openHanging(t *testing.T, op disk.Op) (*hanging, *Store) {
+// release lets the disk answer again, and waits until all that hung has ended.
+func (h *hanging) release() {
+	h.on.Store(false)
+	close(h.goOn)
+	synctest.Wait()
+}
+
+func twoDirs(t *testing.T) []string {
 	top := t.TempDir()
-	dirs := []string{filepath.Join(top, "a"), filepath.Join(top, "b")}
+	return []string{filepath.Join(top, "a"), filepath.Join(top, "b")}
+}
+
+func openHanging(t *testing.T, op disk.Op) (*hanging, *Store) {
+	dirs := twoDirs(t)
 	h := &hanging{dir: dirs[1], op: op, goOn: make(chan struct{})}
 	return h, openTrash(t, h.hook, dirs...)
 }
@@ -71,15 +82,11 @@ func TestProbeHangs(t *testing.T) {
 				if err := s.Writable(); err != nil {
 					t.Error(err)
 				}
-				for id := range dfs.ChunkID(20) {
-					keepChunk(t, s, id+1, 10)
-				}
+				putChunks(t, s, 20, 10)
 				if got := s.Volumes()[0].Chunks; got != 20 {
 					t.Errorf("%d of 20 chunks went to the disk that answers", got)
 				}
-				h.on.Store(false)
-				close(h.goOn)
-				synctest.Wait()
+				h.release()
 				checkStalled(t, s, false) // it was only slow
 				s.Probe()
 				checkStalled(t, s, false)
@@ -93,7 +100,7 @@ func TestTheRestGoesOnWhileADiskHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, s := openHanging(t, disk.OpRename)
 		for id := dfs.ChunkID(1); s.Volumes()[1].Chunks == 0; id++ {
-			keepChunk(t, s, id, 10)
+			mustPutBytes(t, s, id, 10)
 		}
 		h.on.Store(true)
 		began := time.Now()
@@ -113,9 +120,7 @@ func TestTheRestGoesOnWhileADiskHangs(t *testing.T) {
 		if _, err := s.Space(); err != nil || time.Since(began) != disk.HangTimeout {
 			t.Errorf("%s, %v", time.Since(began), err)
 		}
-		h.on.Store(false)
-		close(h.goOn)
-		synctest.Wait()
+		h.release()
 		checkTerm := func(want uint64) {
 			t.Helper()
 			for _, v := range s.volumes() {
@@ -172,7 +177,7 @@ func openWhere(t *testing.T, op disk.Op) (h *hanging, s *Store, here, there dfs.
 	t.Helper()
 	h, s = openHanging(t, op)
 	for id := dfs.ChunkID(1); here == 0 || there == 0; id++ {
-		keepChunk(t, s, id, 10)
+		mustPutBytes(t, s, id, 10)
 		if e, err := s.entry(id); err == nil && s.volumes()[e.Volume] == s.volumes()[1] {
 			here = id
 		} else {
@@ -214,9 +219,7 @@ func TestChunksOnADiskThatHangs(t *testing.T) {
 				}
 				checkAnswers(t, "", 0, func() error { return s.Verify(there) })
 				checkAnswers(t, "", 0, func() error { return s.Remove(there) })
-				h.on.Store(false)
-				close(h.goOn)
-				synctest.Wait()
+				h.release()
 				checkStalled(t, s, false)
 				if op == disk.OpRename {
 					checkAnswers(t, dfs.NotFound, 0, func() error { return s.Verify(here) })
@@ -239,7 +242,7 @@ func TestLateRemovalFails(t *testing.T) {
 			}
 			return nil
 		}, t.TempDir())
-		keepChunk(t, s, 1, 10)
+		mustPutBytes(t, s, 1, 10)
 		hangs.Store(true)
 		checkAnswers(t, dfs.Unavailable, disk.HangTimeout, func() error { return s.Remove(1) })
 		close(goOn)
@@ -280,9 +283,7 @@ func TestWritersOnADiskThatHangs(t *testing.T) {
 					checkAnswers(t, want, disk.WriteTimeout, func() error { return put(dfs.ChecksumOf(data)) })
 				}
 				checkAnswers(t, dfs.Internal, 0, func() error { return put(1) })
-				h.on.Store(false)
-				close(h.goOn)
-				synctest.Wait()
+				h.release()
 				if left, err := os.ReadDir(s.volumes()[0].files.TempDir()); err != nil || len(left) > 0 {
 					t.Errorf("left behind: %v, %v", left, err)
 				}
@@ -392,14 +393,11 @@ func TestStartHangs(t *testing.T) {
 // Nor for one that hangs when a second copy is to be moved away.
 func TestSettlingDuplicatesHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		top := t.TempDir()
-		dirs := []string{filepath.Join(top, "a"), filepath.Join(top, "b")}
+		dirs := twoDirs(t)
 		shutdown(t, openPackedIn(t, nil, 0, segmentSize, dirs...))
 		for _, dir := range dirs {
 			s := openPackedIn(t, nil, 0, segmentSize, dir)
-			for id := range dfs.ChunkID(3) {
-				mustPutBytes(t, s, id+1, 100)
-			}
+			putChunks(t, s, 3, 100)
 			shutdown(t, s)
 		}
 		h := &hanging{dir: filepath.Join(dirs[1], "quarantine"), op: disk.OpCreate, goOn: make(chan struct{})}
@@ -414,9 +412,7 @@ func TestSettlingDuplicatesHangs(t *testing.T) {
 			t.Error(err)
 		}
 		checkStalled(t, s, true)
-		h.on.Store(false)
-		close(h.goOn)
-		synctest.Wait()
+		h.release()
 		checkStalled(t, s, false)
 		for id := range dfs.ChunkID(3) {
 			checkAnswers(t, "", 0, func() error { return s.Verify(id + 1) })

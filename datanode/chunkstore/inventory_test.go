@@ -153,11 +153,7 @@ func TestFooterWinsOverTheInventory(t *testing.T) {
 	withListedStore(t, func(t *testing.T, l *listedStore) {
 		const id = 3 << 8
 		l.plant(t, id, 20)
-		s, err := tryOpen(config(l.root))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer shut(t, s)
+		s := open(t, config(l.root))
 		if err := s.Verify(id); err != nil {
 			t.Fatal(err)
 		}
@@ -179,11 +175,7 @@ func TestInventoryOfARunningStore(t *testing.T) {
 			}
 			return nil
 		}
-		s, err := tryOpen(c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer shut(t, s)
+		s := open(t, c)
 		for i, want := range []int{0, 0, 3, 3, 3, 6} {
 			mustPut(t, s, dfs.ChunkID(i+1), []byte("new"))
 			synctest.Wait()
@@ -193,7 +185,7 @@ func TestInventoryOfARunningStore(t *testing.T) {
 			}
 		}
 		broken.Store(true)
-		_, err = s.Put(9, []byte("new"), dfs.ChecksumOf([]byte("new")))
+		_, err := s.Put(9, []byte("new"), dfs.ChecksumOf([]byte("new")))
 		checkCode(t, err, dfs.Internal)
 		synctest.Wait()
 		if _, err := os.Stat(l.inventory()); !os.IsNotExist(err) {

@@ -105,7 +105,6 @@ func TestNewerFormat(t *testing.T) {
 			if after, err := os.ReadFile(chunkPath(c.Dirs[0], 1)); err != nil || !bytes.Equal(after, changed) {
 				t.Errorf("the file was touched: %v", err)
 			}
-			write(t, chunkPath(c.Dirs[0], 1), before)
 			before[version] = 2 // and nothing else: it has rotted
 			write(t, chunkPath(c.Dirs[0], 1), before)
 			checkHeldNot(t, open(t, c), 1)

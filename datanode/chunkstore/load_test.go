@@ -2,7 +2,6 @@ package chunkstore_test
 
 import (
 	"os"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"testing"
@@ -12,17 +11,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func TestUseWhileLoading(t *testing.T) { fileLayouts(t, testUseWhileLoading) }
-
-func testUseWhileLoading(t *testing.T, root string) {
-	c := config(root)
-	s := open(t, c)
-	for id := dfs.ChunkID(1); id <= 5; id++ {
-		mustPut(t, s, id, content(id, 1000))
-	}
-	whole := s.Totals()
-	shut(t, s)
-	truncate(t, chunkPath(root, 5), 10)
+// openUntilFirstFile returns a store whose loading has come to a file, and opens none until
+// goOn is closed.
+func openUntilFirstFile(t *testing.T, c chunkstore.Config) (s *chunkstore.Store, goOn chan struct{}) {
+	t.Helper()
 	goOn, begun := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	c.Hook = func(op disk.Op, _ string) error {
@@ -38,6 +30,21 @@ func testUseWhileLoading(t *testing.T, root string) {
 	}
 	t.Cleanup(func() { shut(t, s) })
 	<-begun
+	return s, goOn
+}
+
+func TestUseWhileLoading(t *testing.T) { fileLayouts(t, testUseWhileLoading) }
+
+func testUseWhileLoading(t *testing.T, root string) {
+	c := config(root)
+	s := open(t, c)
+	for id := dfs.ChunkID(1); id <= 5; id++ {
+		mustPut(t, s, id, content(id, 1000))
+	}
+	whole := s.Totals()
+	shut(t, s)
+	truncate(t, chunkPath(root, 5), 10)
+	s, goOn := openUntilFirstFile(t, c)
 	select {
 	case <-s.Loaded():
 		t.Error("loaded although the disk hangs")
@@ -85,20 +92,7 @@ func TestCloseWhileLoading(t *testing.T) {
 		mustPut(t, s, id, content(id, 100))
 	}
 	shut(t, s)
-	goOn, begun := make(chan struct{}), make(chan struct{})
-	var once sync.Once
-	c.Hook = func(op disk.Op, _ string) error {
-		if op == disk.OpOpen {
-			once.Do(func() { close(begun) })
-			<-goOn
-		}
-		return nil
-	}
-	s, err := chunkstore.Open(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	<-begun
+	s, goOn := openUntilFirstFile(t, c)
 	closed := make(chan error)
 	go func() { closed <- s.Close() }()
 	close(goOn)
@@ -107,7 +101,6 @@ func TestCloseWhileLoading(t *testing.T) {
 	}
 	<-s.Loaded()
 	checkCode(t, s.Ready(), dfs.Unavailable)
-	c.Hook = nil
 	if got := open(t, c).Totals().Count; got != 50 {
 		t.Errorf("%d chunks", got)
 	}
@@ -134,9 +127,7 @@ func TestLoadFails(t *testing.T) {
 	_, err = s.Create(1, 10)
 	checkCode(t, err, dfs.Invalid)
 	shut(t, s)
-	if left := files(t, filepath.Join(c.Dirs[0], "quarantine")); len(left) > 0 {
-		t.Errorf("in quarantine: %v", left)
-	}
+	checkQuarantine(t, c.Dirs[0], 0)
 }
 
 func TestDirectoryGoesWhileLoading(t *testing.T) {
@@ -144,18 +135,7 @@ func TestDirectoryGoesWhileLoading(t *testing.T) {
 	s := open(t, c)
 	where := fill(t, s, c)
 	shut(t, s)
-	goOn := make(chan struct{})
-	c.Hook = func(op disk.Op, _ string) error {
-		if op == disk.OpOpen {
-			<-goOn
-		}
-		return nil
-	}
-	s, err := chunkstore.Open(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { shut(t, s) })
+	s, goOn := openUntilFirstFile(t, c)
 	mine := readIdentity(t, c.Dirs[1])
 	mine.Volume = mine.Instance
 	writeIdentity(t, c.Dirs[1], mine)

@@ -23,9 +23,7 @@ func removedChunks(t *testing.T, dir string, count dfs.ChunkID) (list string) {
 	t.Helper()
 	s := openPackedIn(t, nil, testKeep, segmentSize, dir)
 	var text strings.Builder
-	for id := range count + 1 {
-		mustPutBytes(t, s, id+1, 1000)
-	}
+	putChunks(t, s, count+1, 1000)
 	for id := range count {
 		if err := s.Remove(id + 1); err != nil {
 			t.Fatal(err)
@@ -86,9 +84,7 @@ func TestWantedChunkCannotBeRead(t *testing.T) {
 		}
 		return nil
 	}, testKeep, segmentSize, dir)
-	if n := s.Totals().Count; n != 3 { // two that are back, and the one that was not removed
-		t.Errorf("%d held", n)
-	}
+	checkHeld(t, s, 3) // two that are back, and the one that was not removed
 	checkBytes(t, s, 1, 1000)
 	checkBytes(t, s, 3, 1000)
 	if _, err := os.Stat(list); !disk.IsMissing(err) {

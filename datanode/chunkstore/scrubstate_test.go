@@ -12,19 +12,8 @@ import (
 
 func openInternal(t *testing.T, dir string) *Store {
 	t.Helper()
-	s, err := Open(Config{Dirs: []string{dir}, NodeID: "dn1", Reserve: 1, Unpacked: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := s.WaitLoaded(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	s := openLoaded(t, Config{Dirs: []string{dir}, NodeID: "dn1", Reserve: 1, Unpacked: true})
 	<-s.Urgent() // that it is loaded is news
-	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
-	})
 	return s
 }
 
@@ -125,29 +114,11 @@ func TestUrgent(t *testing.T) {
 	s := openInternal(t, t.TempDir())
 	check := func(want bool) {
 		t.Helper()
-		select {
-		case <-s.Urgent():
-			if !want {
-				t.Error("nothing is urgent")
-			}
-		default:
-			if want {
-				t.Error("nobody is told")
-			}
+		if got := hurried(s); got != want {
+			t.Errorf("urgent: %t, want %t", got, want)
 		}
 	}
-	for id := range dfs.ChunkID(3) {
-		w, err := s.Create(id+1, 4)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Write([]byte("data")); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Commit(dfs.ChecksumOf([]byte("data"))); err != nil {
-			t.Fatal(err)
-		}
-	}
+	putChunks(t, s, 3, 4)
 	check(false) // new chunks can wait
 	s.Hurry()
 	s.Hurry()

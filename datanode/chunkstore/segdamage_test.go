@@ -67,9 +67,7 @@ func TestDamageBeforeATornTail(t *testing.T) {
 			shutdown(t, s)
 			s = openPackedIn(t, nil, 0, segmentSize, dir)
 			checkBytes(t, s, 1, 1000)
-			if n := s.Totals().Count; n != 1 {
-				t.Errorf("%d held", n)
-			}
+			checkHeld(t, s, 1)
 		})
 	}
 }
@@ -79,9 +77,7 @@ func TestDamageBeforeATornTail(t *testing.T) {
 func TestDamagedHeaderBeforeTheSegmentIsSealed(t *testing.T) {
 	dir := t.TempDir()
 	s := openPackedIn(t, nil, testKeep, segmentSize, dir)
-	for id := range dfs.ChunkID(3) {
-		mustPutBytes(t, s, id+1, 1000)
-	}
+	putChunks(t, s, 3, 1000)
 	e, _ := s.inventory.Get(2)
 	damageFile(t, segmentFiles(t, dir, segmentSuffix)[0], int64(e.At)+10)
 	if err := s.Verify(2); dfs.CodeOf(err) != dfs.Corrupt {
@@ -141,20 +137,14 @@ func TestQuarantineFailsWhileCompacting(t *testing.T) {
 		}
 		return nil
 	}, 0, 10_000, dir)
-	for id := range dfs.ChunkID(30) {
-		mustPutBytes(t, s, id+1, 1000)
-	}
+	putChunks(t, s, 30, 1000)
 	first, _ := s.inventory.Get(1)
 	second, _ := s.inventory.Get(11)
 	if first.Segment == second.Segment {
 		t.Fatal("the chunks are in one segment")
 	}
 	damageFile(t, segmentFiles(t, dir, segmentSuffix)[0], int64(first.At)+recordHead+5)
-	for _, id := range ids(2, 3, 4, 5, 6, 7, 8, 11, 12, 13, 14, 15) {
-		if err := s.Remove(id); err != nil {
-			t.Fatal(err)
-		}
-	}
+	mustRemove(t, s, 2, 3, 4, 5, 6, 7, 8, 11, 12, 13, 14, 15)
 	for range 4 {
 		s.Compact(t.Context())
 	}
@@ -185,9 +175,7 @@ func TestDamageFoundOnAFullDisk(t *testing.T) {
 				s := openPackedIn(t, hook, 0, segmentSize, dir)
 				checkBytes(t, s, 1, 1000)
 				checkBytes(t, s, 3, 1000)
-				if n := s.Totals().Count; n != 2 {
-					t.Errorf("%d held", n)
-				}
+				checkHeld(t, s, 2)
 				shutdown(t, s)
 			}
 			full.Store(false)
@@ -211,15 +199,9 @@ func TestCompactionAfterAShortage(t *testing.T) {
 				}
 				return nil
 			}, 0, 10_000, dir)
-			for id := range dfs.ChunkID(20) {
-				mustPutBytes(t, s, id+1, 1000)
-			}
+			putChunks(t, s, 20, 1000)
 			first, _ := s.inventory.Get(1)
-			for id := range dfs.ChunkID(6) {
-				if err := s.Remove(id + 1); err != nil {
-					t.Fatal(err)
-				}
-			}
+			mustRemove(t, s, 1, 2, 3, 4, 5, 6)
 			short.Store(true)
 			s.Compact(t.Context())
 			short.Store(false)

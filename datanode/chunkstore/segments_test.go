@@ -61,22 +61,11 @@ func segmentPath(s *Store, number uint32) string {
 // openPackedIn opens a store whose segments are short.
 func openPackedIn(t *testing.T, hook disk.Hook, keep time.Duration, limit int64, dirs ...string) *Store {
 	t.Helper()
-	s, err := Open(Config{Dirs: dirs, NodeID: "dn1", Reserve: testReserve, TrashKeep: keep, Hook: hook})
-	if err == nil {
-		err = s.WaitLoaded(t.Context())
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := openLoaded(t, Config{Dirs: dirs, NodeID: "dn1", Reserve: testReserve, TrashKeep: keep, Hook: hook})
 	for _, v := range s.volumes() {
 		v.segments.Limit = limit
 		v.segments.Step = 64 << 10
 	}
-	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
-	})
 	return s
 }
 
@@ -94,6 +83,39 @@ func mustPutBytes(t *testing.T, s *Store, id dfs.ChunkID, size int) {
 	t.Helper()
 	if err := putBytes(s, id, size); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// putChunks stores the chunks from 1 to count, all of one size.
+func putChunks(t *testing.T, s *Store, count dfs.ChunkID, size int) {
+	t.Helper()
+	for id := range count {
+		mustPutBytes(t, s, id+1, size)
+	}
+}
+
+func mustRemove(t *testing.T, s *Store, ids ...dfs.ChunkID) {
+	t.Helper()
+	for _, id := range ids {
+		if err := s.Remove(id); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// checkHeld checks how many chunks a store holds.
+func checkHeld(t *testing.T, s *Store, want int64) {
+	t.Helper()
+	if got := s.Totals().Count; got != want {
+		t.Errorf("%d chunks are held, want %d", got, want)
+	}
+}
+
+// checkQuarantined checks how many files the first directory has in quarantine.
+func checkQuarantined(t *testing.T, s *Store, want int) {
+	t.Helper()
+	if kept, err := os.ReadDir(s.volumes()[0].files.QuarantineDir()); err != nil || len(kept) != want {
+		t.Errorf("in quarantine: %v, %v; want %d files", kept, err, want)
 	}
 }
 
@@ -296,9 +318,7 @@ func TestDamagedRecords(t *testing.T) {
 			t.Run(fmt.Sprint(name, ", running: ", running), func(t *testing.T) {
 				dir := t.TempDir()
 				s := openPackedIn(t, nil, testKeep, 10_000, dir)
-				for id := range dfs.ChunkID(30) {
-					mustPutBytes(t, s, id+1, size)
-				}
+				putChunks(t, s, 30, size)
 				s.Acknowledge(s.Report(100))
 				e, _ := s.inventory.Get(5)
 				path := segmentPath(s, e.Segment)
@@ -320,9 +340,7 @@ func TestDamagedRecords(t *testing.T) {
 				if r := s.Report(100); !c.nameless && !slices.Equal(r.Corrupt, ids(5)) || c.nameless && len(r.Corrupt) > 0 {
 					t.Errorf("reported %+v", r)
 				}
-				if kept, err := os.ReadDir(s.volumes()[0].files.QuarantineDir()); err != nil || len(kept) != 1 {
-					t.Errorf("in quarantine: %v, %v", kept, err)
-				}
+				checkQuarantined(t, s, 1)
 				mustPutBytes(t, s, 5, size) // a good copy comes
 				shutdown(t, s)
 				s = openPackedIn(t, nil, testKeep, 10_000, dir)
@@ -348,9 +366,7 @@ func removeIndex(t *testing.T, segment string) {
 func TestSegmentBecomesShorter(t *testing.T) {
 	dir := t.TempDir()
 	s := openPackedIn(t, nil, 0, 10_000, dir)
-	for id := range dfs.ChunkID(12) {
-		mustPutBytes(t, s, id+1, 1000)
-	}
+	putChunks(t, s, 12, 1000)
 	e, _ := s.inventory.Get(7)
 	path := segmentPath(s, e.Segment)
 	shutdown(t, s)
@@ -401,9 +417,7 @@ func TestPackedTrashAndCompaction(t *testing.T) {
 	dir := t.TempDir()
 	const size, count = 1000, 40
 	s := openPackedIn(t, nil, testKeep, 10_000, dir)
-	for id := range dfs.ChunkID(count) {
-		mustPutBytes(t, s, id+1, size)
-	}
+	putChunks(t, s, count, size)
 	full := len(segmentFiles(t, dir, segmentSuffix))
 	for id := dfs.ChunkID(1); id <= count; id++ {
 		if id%4 != 0 {
@@ -462,14 +476,8 @@ func TestPackedChunkIsBroughtBack(t *testing.T) {
 			limit = 1
 		}
 		s := openPackedIn(t, nil, testKeep, limit, dir)
-		for id := range dfs.ChunkID(5) {
-			mustPutBytes(t, s, id+1, 100)
-		}
-		for id := range dfs.ChunkID(4) {
-			if err := s.Remove(id + 1); err != nil {
-				t.Fatal(err)
-			}
-		}
+		putChunks(t, s, 5, 100)
+		mustRemove(t, s, 1, 2, 3, 4)
 		shutdown(t, s)
 		list := fmt.Sprintf("%s\nnonsense\n\n%s\n", dfs.ChunkID(2), dfs.ChunkID(3))
 		if err := os.WriteFile(filepath.Join(dir, "segments", "restore"), []byte(list), 0o600); err != nil {
@@ -477,9 +485,7 @@ func TestPackedChunkIsBroughtBack(t *testing.T) {
 		}
 		for range 2 {
 			s = openPackedIn(t, nil, testKeep, limit, dir)
-			if n := s.Totals().Count; n != 3 {
-				t.Errorf("%d held", n)
-			}
+			checkHeld(t, s, 3)
 			for _, id := range ids(2, 3, 5) {
 				checkBytes(t, s, id, 100)
 			}
@@ -503,14 +509,8 @@ func TestInterruptedCompaction(t *testing.T) {
 		}
 		return nil
 	}, 0, 10_000, dir)
-	for id := range dfs.ChunkID(20) {
-		mustPutBytes(t, s, id+1, 1000)
-	}
-	for id := range dfs.ChunkID(6) {
-		if err := s.Remove(id + 1); err != nil {
-			t.Fatal(err)
-		}
-	}
+	putChunks(t, s, 20, 1000)
+	mustRemove(t, s, 1, 2, 3, 4, 5, 6)
 	before := len(segmentFiles(t, dir, segmentSuffix))
 	fails.Store(true)
 	s.Compact(t.Context())
@@ -552,9 +552,7 @@ func TestInterruptedCompaction(t *testing.T) {
 		if r := s.Report(100); r.Count != 14 || len(r.Corrupt) > 0 {
 			t.Errorf("%+v", r)
 		}
-		if kept, err := os.ReadDir(s.volumes()[0].files.QuarantineDir()); err != nil || len(kept) > 0 {
-			t.Errorf("in quarantine: %v, %v", kept, err)
-		}
+		checkQuarantined(t, s, 0)
 	}
 	for range before {
 		s.Compact(t.Context())
@@ -583,23 +581,14 @@ func TestRemovalLastsInASegmentThatCannotBeUnlinked(t *testing.T) {
 func checkRemovalLasts(ctx context.Context, t *testing.T, hook disk.Hook) {
 	dir := t.TempDir()
 	s := openPackedIn(t, hook, 0, 10_000, dir)
-	for id := range dfs.ChunkID(20) {
-		mustPutBytes(t, s, id+1, 1000)
-	}
-	remove := func(ids ...dfs.ChunkID) {
-		for _, id := range ids {
-			if err := s.Remove(id); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	remove(1, 2, 3, 4, 5, 6)
+	putChunks(t, s, 20, 1000)
+	mustRemove(t, s, 1, 2, 3, 4, 5, 6)
 	before, _ := s.entry(7)
 	s.volumes()[0].segments.Compact(ctx)
 	if after, err := s.entry(7); err != nil || after.Place == before.Place {
 		t.Fatalf("the chunk has not moved: %v", err)
 	}
-	remove(7)
+	mustRemove(t, s, 7)
 	shutdown(t, s)
 	s = openPackedIn(t, nil, 0, 10_000, dir)
 	for id := dfs.ChunkID(1); id <= 7; id++ {
@@ -673,9 +662,7 @@ func TestChunkMovesWhileItIsOpened(t *testing.T) {
 		return nil
 	}
 	s = openPackedIn(t, hook, 0, 4_000, dir)
-	for id := range dfs.ChunkID(3) {
-		mustPutBytes(t, s, id+1, 1000)
-	}
+	putChunks(t, s, 3, 1000)
 	shutdown(t, s)
 	s = openPackedIn(t, hook, 0, 4_000, dir)
 	if err := errors.Join(s.Remove(1), s.Remove(2)); err != nil {
@@ -732,17 +719,14 @@ func checkCounts(t *testing.T, s *Store) {
 
 // One bad sector can be of many small chunks, and is still one bad sector.
 func TestOneBadSectorIsNotTheDisk(t *testing.T) {
-	top := t.TempDir()
 	var bad atomic.Bool
 	s := openPackedIn(t, func(op disk.Op, path string) error {
 		if bad.Load() && op == disk.OpRead && strings.HasSuffix(path, segmentSuffix) && strings.Contains(path, "00000001-") {
 			return syscall.EIO
 		}
 		return nil
-	}, 0, segmentSize, filepath.Join(top, "a"), filepath.Join(top, "b"))
-	for id := range dfs.ChunkID(40) {
-		mustPutBytes(t, s, id+1, 100)
-	}
+	}, 0, segmentSize, twoDirs(t)...)
+	putChunks(t, s, 40, 100)
 	bad.Store(true)
 	for id := range dfs.ChunkID(40) {
 		if err := s.Verify(id + 1); dfs.CodeOf(err) != dfs.Internal {
@@ -845,8 +829,7 @@ func TestPackedOnADiskThatHangs(t *testing.T) {
 	for _, op := range []disk.Op{disk.OpWrite, disk.OpSyncData, disk.OpRead} {
 		t.Run(string(op), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				top := t.TempDir()
-				dirs := []string{filepath.Join(top, "a"), filepath.Join(top, "b")}
+				dirs := twoDirs(t)
 				h := &hanging{dir: filepath.Join(dirs[1], "segments"), op: op, goOn: make(chan struct{})}
 				s := openPackedIn(t, h.hook, 0, segmentSize, dirs...)
 				var here, there, next dfs.ChunkID
@@ -883,9 +866,7 @@ func TestPackedOnADiskThatHangs(t *testing.T) {
 				checkStalled(t, s, true)
 				checkAnswers(t, "", 0, func() error { return s.Verify(there) })
 				checkAnswers(t, "", 0, func() error { return putBytes(s, 5000, 10) })
-				h.on.Store(false)
-				close(h.goOn)
-				synctest.Wait()
+				h.release()
 				checkStalled(t, s, false)
 				checkAnswers(t, "", 0, func() error { return s.Verify(here) })
 				if l := s.volumes()[1].Load(); l.Writers != 0 || l.Writing != 0 || !l.Writable || len(s.claims) != 0 {
@@ -969,8 +950,8 @@ func testPackedOnAFullDisk(t *testing.T, goes func(id, count dfs.ChunkID) bool) 
 func TestOldFilesAndSegments(t *testing.T) {
 	dir := t.TempDir()
 	s := openTrash(t, nil, dir)
-	keepChunk(t, s, 1, 100)
-	keepChunk(t, s, 2, 100)
+	mustPutBytes(t, s, 1, 100)
+	mustPutBytes(t, s, 2, 100)
 	shutdown(t, s)
 	s = openPackedIn(t, nil, testKeep, segmentSize, dir)
 	for _, id := range ids(1, 2) {
@@ -996,8 +977,7 @@ func TestOldFilesAndSegments(t *testing.T) {
 
 // The same chunk in two directories, in segments, is settled as with files.
 func TestPackedDuplicates(t *testing.T) {
-	top := t.TempDir()
-	dirs := []string{filepath.Join(top, "a"), filepath.Join(top, "b")}
+	dirs := twoDirs(t)
 	both := openPackedIn(t, nil, 0, segmentSize, dirs...)
 	shutdown(t, both)
 	for i, dir := range dirs {
@@ -1061,9 +1041,7 @@ func TestTornBetweenWholeRecords(t *testing.T) {
 		if _, held := s.Stat(2); held {
 			t.Error("a torn chunk is held")
 		}
-		if kept, err := os.ReadDir(s.volumes()[0].files.QuarantineDir()); err != nil || len(kept) > 0 {
-			t.Errorf("in quarantine: %v, %v", kept, err)
-		}
+		checkQuarantined(t, s, 0)
 		mustPutBytes(t, s, 4, 10) // into a segment of its own
 		shutdown(t, s)
 		removeIndex(t, path)

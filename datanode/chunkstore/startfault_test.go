@@ -88,9 +88,7 @@ func checkTidied(t *testing.T, dir string) {
 	for _, id := range ids(1, 2, 5, 6) {
 		checkBytes(t, s, id, 1000)
 	}
-	if n := s.Totals().Count; n != 4 {
-		t.Errorf("%d held", n)
-	}
+	checkHeld(t, s, 4)
 	for pattern, want := range map[string]bool{
 		"quarantine/segment-*": true, "quarantine/0000000000000004-*": true, "quarantine/0000000000000005-*": true,
 		"segments/restore": false, "tmp/*": false,

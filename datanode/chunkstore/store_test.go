@@ -196,10 +196,9 @@ func inAll(t *testing.T, root, name string) (list []string) {
 
 // chunkPath finds the file of a chunk, or says where it could be.
 func chunkPath(root string, id dfs.ChunkID) string {
-	name := id.String()
 	var path string
 	for _, dir := range config(root).Dirs {
-		path = filepath.Join(dir, "chunks", name[14:], name)
+		path = inDir(dir, id)
 		if _, err := os.Stat(path); err == nil {
 			break
 		}
@@ -431,22 +430,6 @@ func TestDamageIsFound(t *testing.T) { everyLayout(t, testDamageIsFound) }
 
 func testDamageIsFound(t *testing.T, dir string) {
 	const size = 3*dfs.BlockSize + 100
-	flip := func(offset int64) func(t *testing.T, path string) {
-		return func(t *testing.T, path string) {
-			f, err := os.OpenFile(path, os.O_RDWR, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer f.Close()
-			b := make([]byte, 1)
-			if _, err := f.ReadAt(b, offset); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := f.WriteAt([]byte{b[0] ^ 4}, offset); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
 	for name, damage := range map[string]func(t *testing.T, path string){
 		"first byte":     flip(0),
 		"last data byte": flip(size - 1),
@@ -481,6 +464,16 @@ func testDamageIsFound(t *testing.T, dir string) {
 			mustPut(t, s, 5, content(5, size)) // a good copy takes its place
 			checkHolds(t, s, 5, content(5, size))
 		})
+	}
+}
+
+// flip damages one bit of a file.
+func flip(offset int) func(t *testing.T, path string) {
+	return func(t *testing.T, path string) {
+		raw, err := os.ReadFile(path)
+		must(t, err)
+		raw[offset] ^= 4
+		write(t, path, raw)
 	}
 }
 

@@ -85,9 +85,7 @@ func TestManyRemovalsCostLittle(t *testing.T) {
 			dir := t.TempDir()
 			var ops counted
 			s := openPackedIn(t, ops.hook, testKeep, segmentSize, dir)
-			for _, id := range fromTo(1, count) {
-				mustPutBytes(t, s, id, size)
-			}
+			putChunks(t, s, count, size)
 			if when == "before" {
 				sealTail(t, s)
 			}
@@ -145,9 +143,7 @@ func TestManyRemovalsCostLittle(t *testing.T) {
 // What is not packed, not held, or busy is left to Remove or answered; nobody waits.
 func TestRemovedTogetherOrAlone(t *testing.T) {
 	s := openPackedIn(t, nil, testKeep, 5_000, t.TempDir())
-	for _, id := range fromTo(1, 20) {
-		mustPutBytes(t, s, id, 1000)
-	}
+	putChunks(t, s, 20, 1000)
 	mustPutBytes(t, s, 30, PackLimit+1)
 	release, err := s.claim(3)
 	if err != nil {
@@ -196,9 +192,7 @@ func TestRemovalsFailInTheMiddle(t *testing.T) {
 				dir := t.TempDir()
 				var ops counted
 				s := openPackedIn(t, ops.hook, testKeep, 20_000, dir) // three segments, one of them open
-				for _, id := range fromTo(1, count) {
-					mustPutBytes(t, s, id, 1000)
-				}
+				putChunks(t, s, count, 1000)
 				if got := len(segmentFiles(t, dir, indexSuffix)); got < 2 {
 					t.Fatalf("%d segments are sealed", got)
 				}
@@ -256,9 +250,7 @@ func TestManyRemovalsWithABadIndex(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			s := openPackedIn(t, nil, testKeep, segmentSize, dir)
-			for _, id := range fromTo(1, count) {
-				mustPutBytes(t, s, id, 50)
-			}
+			putChunks(t, s, count, 50)
 			sealTail(t, s)
 			if err := harm(t, segmentFiles(t, dir, indexSuffix)[0]); err != nil {
 				t.Fatal(err)
@@ -266,9 +258,7 @@ func TestManyRemovalsWithABadIndex(t *testing.T) {
 			if err := errors.Join(s.RemoveTogether(fromTo(count/2, count-1))...); err != nil {
 				t.Fatal(err)
 			}
-			if n := s.Totals().Count; n != count/2 {
-				t.Errorf("%d held", n)
-			}
+			checkHeld(t, s, count/2)
 			checkCounts(t, s)
 			shutdown(t, s)
 			s = openPackedIn(t, nil, testKeep, segmentSize, dir)
@@ -285,14 +275,11 @@ func TestManyRemovalsWithABadIndex(t *testing.T) {
 // A disk that hangs costs its time once, and the chunks of another nothing.
 func TestManyRemovalsOnADiskThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		top := t.TempDir()
-		dirs := []string{filepath.Join(top, "a"), filepath.Join(top, "b")}
+		dirs := twoDirs(t)
 		h := &hanging{dir: filepath.Join(dirs[1], "segments"), op: disk.OpWrite, goOn: make(chan struct{})}
 		s := openPackedIn(t, h.hook, testKeep, segmentSize, dirs...)
 		const count = 40
-		for _, id := range fromTo(1, count) {
-			mustPutBytes(t, s, id, 10)
-		}
+		putChunks(t, s, count, 10)
 		where := make(map[dfs.ChunkID]uint8)
 		for _, id := range fromTo(1, count) {
 			e, err := s.entry(id)
@@ -322,9 +309,7 @@ func TestManyRemovalsOnADiskThatHangs(t *testing.T) {
 			t.Errorf("%d of %d hang, %d claims, %d held", stuck, count, len(s.claims), s.Totals().Count)
 		}
 		checkStalled(t, s, true)
-		h.on.Store(false)
-		close(h.goOn)
-		synctest.Wait()
+		h.release()
 		checkStalled(t, s, false)
 		if len(s.claims) > 0 || s.Totals().Count > 0 {
 			t.Errorf("%d claims, %d held", len(s.claims), s.Totals().Count)
@@ -372,9 +357,7 @@ func TestManyRemovalsDuringCompaction(t *testing.T) {
 	over.Store(true)
 	others.Wait()
 	for range 2 {
-		if n := s.Totals().Count; n != int64(rounds*each/5+kept) {
-			t.Errorf("%d held", n)
-		}
+		checkHeld(t, s, int64(rounds*each/5+kept))
 		checkCounts(t, s)
 		for _, c := range s.List(0, 10_000) {
 			checkBytes(t, s, c.ID, 700)

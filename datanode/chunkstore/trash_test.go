@@ -26,7 +26,7 @@ func openTrash(t *testing.T, hook disk.Hook, dirs ...string) *Store {
 	return openLoaded(t, Config{Dirs: dirs, NodeID: "dn1", Reserve: testReserve, TrashKeep: testKeep, Hook: hook, Unpacked: true})
 }
 
-func openLoaded(t *testing.T, config Config) *Store {
+func openLoaded(t testing.TB, config Config) *Store {
 	t.Helper()
 	s, err := Open(config)
 	if err == nil {
@@ -41,22 +41,6 @@ func openLoaded(t *testing.T, config Config) *Store {
 		}
 	})
 	return s
-}
-
-func keepChunk(t *testing.T, s *Store, id dfs.ChunkID, size int) {
-	t.Helper()
-	data := make([]byte, size)
-	data[0] = byte(id)
-	w, err := s.Create(id, int64(size))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.Write(data); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.Commit(dfs.ChecksumOf(data)); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func checkTrash(t *testing.T, s *Store, sizes ...int64) {
@@ -80,7 +64,7 @@ func TestTrash(t *testing.T) {
 	dir := t.TempDir()
 	s := openTrash(t, nil, dir)
 	for id := range dfs.ChunkID(4) {
-		keepChunk(t, s, id+1, 100*int(id+1))
+		mustPutBytes(t, s, id+1, 100*int(id+1))
 	}
 	s.Acknowledge(s.Report(10))
 	began := time.Now()
@@ -98,7 +82,7 @@ func TestTrash(t *testing.T) {
 	checkTrash(t, s, 300, 100)
 	s.EmptyTrash(began.Add(testKeep - time.Nanosecond))
 	checkTrash(t, s, 300, 100)
-	keepChunk(t, s, 3, 300) // it comes back, and is removed again
+	mustPutBytes(t, s, 3, 300) // it comes back, and is removed again
 	if err := s.Remove(3); err != nil {
 		t.Fatal(err)
 	}
@@ -164,23 +148,17 @@ func TestTrashCountsAsFreeAndMakesRoom(t *testing.T) {
 			t.Errorf("%d bytes are free, %v; want %d chunks", space.Free, err, want)
 		}
 	}
-	for id := range dfs.ChunkID(4) {
-		keepChunk(t, s, id+1, size)
-	}
+	putChunks(t, s, 4, size)
 	free(0)
 	if _, err := s.Create(5, size); dfs.CodeOf(err) != dfs.NoSpace {
 		t.Errorf("a full disk: %v", err)
 	}
-	for _, id := range []dfs.ChunkID{2, 4, 1} {
-		if err := s.Remove(id); err != nil {
-			t.Fatal(err)
-		}
-	}
+	mustRemove(t, s, 2, 4, 1)
 	free(3)
-	keepChunk(t, s, 5, size)
+	mustPutBytes(t, s, 5, size)
 	free(2)
 	checkTrash(t, s, size, size)
-	keepChunk(t, s, 6, size)
+	mustPutBytes(t, s, 6, size)
 	free(1)
 	if want := []string{"0000000000000002", "0000000000000004"}; len(removed) != 2 || removed[0] != want[0] || removed[1] != want[1] {
 		t.Errorf("removed %v, want %v", removed, want)
@@ -196,9 +174,7 @@ func TestTrashOnADiskInTrouble(t *testing.T) {
 		}
 		return nil
 	}, t.TempDir())
-	for id := range dfs.ChunkID(3) {
-		keepChunk(t, s, id+1, 100)
-	}
+	putChunks(t, s, 3, 100)
 	which, fault = disk.OpRename, syscall.ENOSPC // no room for the name: it goes at once
 	if err := s.Remove(1); err != nil {
 		t.Error(err)
@@ -230,9 +206,7 @@ func TestDirectoriesForTheGivenUpAreMissing(t *testing.T) {
 	dir := t.TempDir()
 	s := openTrash(t, nil, dir)
 	v := s.volumes()[0]
-	for id := range dfs.ChunkID(3) {
-		keepChunk(t, s, id+1, 10)
-	}
+	putChunks(t, s, 3, 10)
 	if err := errors.Join(os.RemoveAll(v.TrashDir()), os.RemoveAll(v.files.QuarantineDir())); err != nil {
 		t.Fatal(err)
 	}
@@ -245,12 +219,7 @@ func TestDirectoriesForTheGivenUpAreMissing(t *testing.T) {
 		}
 	}
 	checkTrash(t, s, 10, 10)
-	if kept, err := os.ReadDir(v.files.QuarantineDir()); err != nil || len(kept) != 1 {
-		t.Errorf("in quarantine: %v, %v", kept, err)
-	}
-	if err := os.Remove(v.files.Path(1)); !errors.Is(err, fs.ErrNotExist) {
-		t.Error(err)
-	}
+	checkQuarantined(t, s, 1)
 }
 
 // Of two removals that find trash/ missing, one makes it. The chunk of the other goes there too.
@@ -262,7 +231,7 @@ func TestTrashIsMadeByAnotherRemoval(t *testing.T) {
 		}
 		return nil
 	}, t.TempDir())
-	keepChunk(t, s, 1, 10)
+	mustPutBytes(t, s, 1, 10)
 	races.Store(true)
 	if err := errors.Join(os.Remove(s.volumes()[0].TrashDir()), s.Remove(1)); err != nil {
 		t.Fatal(err)

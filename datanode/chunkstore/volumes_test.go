@@ -34,14 +34,14 @@ func shut(t *testing.T, s *chunkstore.Store) {
 	}
 }
 
-// fill puts chunks until each directory has at least one, and returns which
-// has which.
+// fill puts chunks until each directory has at least one and the first has four, and
+// returns which has which.
 func fill(t *testing.T, s *chunkstore.Store, c chunkstore.Config) map[string][]dfs.ChunkID {
 	t.Helper()
 	where := make(map[string][]dfs.ChunkID)
-	for id := dfs.ChunkID(1); len(where) < len(c.Dirs) || id < 12; id++ {
+	for id := dfs.ChunkID(1); len(where) < len(c.Dirs) || len(where[c.Dirs[0]]) < 4 || id < 12; id++ {
 		if id > 1000 {
-			t.Fatal("1000 chunks, and a directory has none")
+			t.Fatal("1000 chunks, and a directory has too few")
 		}
 		mustPut(t, s, id, content(id, 1000))
 		for _, dir := range c.Dirs {
@@ -360,12 +360,9 @@ func eachDeathAtStart(t *testing.T, prepare func() chunkstore.Config, check func
 		}
 		f, c := &faults{}, prepare()
 		c.Hook = f.hook
-		f.reset(func(n int, _ disk.Op, _ string) error {
-			if at > 0 && n >= at {
-				return errors.New("the process is dead")
-			}
-			return nil
-		})
+		if at > 0 {
+			f.reset(dieAt(at))
+		}
 		if s, err := tryOpen(c); err == nil {
 			shut(t, s)
 		}
@@ -382,14 +379,6 @@ func eachDeathAtStart(t *testing.T, prepare func() chunkstore.Config, check func
 func TestDuplicates(t *testing.T) {
 	const size = 100_000
 	data, other := content(1, size), content(2, size)
-	spoil := func(t *testing.T, path string) {
-		raw, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		raw[10] ^= 1
-		write(t, path, raw)
-	}
 	for name, c := range map[string]struct {
 		second         []byte
 		spoilt         []int // whose data is not what the footer says
@@ -415,7 +404,7 @@ func TestDuplicates(t *testing.T) {
 				mustPut(t, s, 1, [][]byte{data, c.second}[i])
 				shut(t, s)
 				if slices.Contains(c.spoilt, i) {
-					spoil(t, inDir(part.Dirs[0], 1))
+					flip(10)(t, inDir(part.Dirs[0], 1))
 				}
 			}
 			s := open(t, both)
@@ -425,25 +414,13 @@ func TestDuplicates(t *testing.T) {
 				checkHolds(t, s, 1, c.want)
 			}
 			for i, dir := range both.Dirs {
-				if got := len(files(t, filepath.Join(dir, "quarantine"))); got != c.quarantined[i] {
-					t.Errorf("%d files in the quarantine of directory %d", got, i)
-				}
+				checkQuarantine(t, dir, c.quarantined[i])
 			}
 			r := s.Report(10)
 			if got := len(r.Corrupt) == 1; got != c.reportedAsLost || len(r.Added)+len(r.Removed) > 0 || r.Count != s.Totals().Count {
 				t.Errorf("reported %+v", r)
 			}
 		})
-	}
-}
-
-// failIn makes an operation fail in one directory.
-func failIn(dir string, which disk.Op, err error) func(int, disk.Op, string) error {
-	return func(_ int, op disk.Op, path string) error {
-		if op == which && strings.HasPrefix(path, dir) {
-			return err
-		}
-		return nil
 	}
 }
 
@@ -588,15 +565,6 @@ func TestProbe(t *testing.T) {
 func TestUnreadableDisk(t *testing.T) {
 	f, c, s := severalFaulty(t)
 	where := fill(t, s, c)
-	for len(where[c.Dirs[0]]) < 4 {
-		id := dfs.ChunkID(s.Totals().Count + 1)
-		mustPut(t, s, id, content(id, 1000))
-		for _, dir := range c.Dirs {
-			if _, err := os.Stat(inDir(dir, id)); err == nil {
-				where[dir] = append(where[dir], id)
-			}
-		}
-	}
 	ids := where[c.Dirs[0]]
 	bad := map[string]bool{}
 	f.reset(func(_ int, op disk.Op, path string) error {
@@ -637,14 +605,6 @@ func TestUnreadableDisk(t *testing.T) {
 func TestUnreadableDiskWithFootersInMemory(t *testing.T) {
 	f, c, s := severalFaulty(t)
 	where := fill(t, s, c)
-	for id := dfs.ChunkID(s.Totals().Count + 1); len(where[c.Dirs[0]]) < 3; id++ {
-		mustPut(t, s, id, content(id, 1000))
-		for _, dir := range c.Dirs {
-			if _, err := os.Stat(inDir(dir, id)); err == nil {
-				where[dir] = append(where[dir], id)
-			}
-		}
-	}
 	reads := make(map[string]int)
 	f.reset(func(_ int, op disk.Op, path string) error {
 		if op != disk.OpRead || !strings.HasPrefix(path, c.Dirs[0]) {
@@ -669,14 +629,6 @@ func TestUnreadableDiskWithFootersInMemory(t *testing.T) {
 func TestReadEnded(t *testing.T) {
 	_, c, s := severalFaulty(t)
 	where := fill(t, s, c)
-	for id := dfs.ChunkID(s.Totals().Count + 1); len(where[c.Dirs[0]]) < 3; id++ {
-		mustPut(t, s, id, content(id, 1000))
-		for _, dir := range c.Dirs {
-			if _, err := os.Stat(inDir(dir, id)); err == nil {
-				where[dir] = append(where[dir], id)
-			}
-		}
-	}
 	ended := func(id dfs.ChunkID, err error) {
 		chunk, failure := s.OpenChunk(id)
 		if failure != nil {
@@ -718,36 +670,29 @@ func TestSteady(t *testing.T) {
 	checkCode(t, s.Steady(999), dfs.NotFound)
 }
 
-// A disk of another node may be mounted in the place of this one's.
-func TestReadingFromADiskThatWasExchanged(t *testing.T) {
-	_, c, s := severalFaulty(t)
-	where := fill(t, s, c)
-	s.Acknowledge(s.Report(1000))
-	if err := os.Rename(c.Dirs[2], c.Dirs[2]+".away"); err != nil {
-		t.Fatal(err)
-	}
-	other := config(c.Dirs[2])
-	other.NodeID = "dn2"
-	shut(t, open(t, other))
-	checkCode(t, s.Verify(where[c.Dirs[2]][0]), dfs.NotFound)
-	checkAll(t, s, where, c.Dirs[0], c.Dirs[1])
-	if r := s.Report(1000); len(r.Corrupt) > 0 || len(r.Removed) != len(where[c.Dirs[2]]) {
-		t.Errorf("reported %+v", r)
-	}
-}
-
-// When a whole disk vanishes between two probes, its chunks are not damaged.
-func TestReadingFromADiskThatVanished(t *testing.T) {
-	_, c, s := severalFaulty(t)
-	where := fill(t, s, c)
-	s.Acknowledge(s.Report(1000))
-	if err := os.RemoveAll(c.Dirs[2]); err != nil {
-		t.Fatal(err)
-	}
-	checkCode(t, s.Verify(where[c.Dirs[2]][0]), dfs.NotFound)
-	checkAll(t, s, where, c.Dirs[0], c.Dirs[1])
-	if r := s.Report(1000); len(r.Corrupt) > 0 || len(r.Removed) != len(where[c.Dirs[2]]) {
-		t.Errorf("reported %+v", r)
+// When a whole disk vanishes between two probes, or that of another node is mounted in its
+// place, its chunks are not damaged.
+func TestReadingFromADiskThatIsGone(t *testing.T) {
+	for name, happens := range map[string]func(t *testing.T, dir string){
+		"vanished": func(t *testing.T, dir string) { must(t, os.RemoveAll(dir)) },
+		"exchanged": func(t *testing.T, dir string) {
+			must(t, os.Rename(dir, dir+".away"))
+			other := config(dir)
+			other.NodeID = "dn2"
+			shut(t, open(t, other))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, c, s := severalFaulty(t)
+			where := fill(t, s, c)
+			s.Acknowledge(s.Report(1000))
+			happens(t, c.Dirs[2])
+			checkCode(t, s.Verify(where[c.Dirs[2]][0]), dfs.NotFound)
+			checkAll(t, s, where, c.Dirs[0], c.Dirs[1])
+			if r := s.Report(1000); len(r.Corrupt) > 0 || len(r.Removed) != len(where[c.Dirs[2]]) {
+				t.Errorf("reported %+v", r)
+			}
+		})
 	}
 }
 
@@ -764,12 +709,7 @@ func TestOneVolumeCannotBeRead(t *testing.T) {
 		t.Errorf("%+v", status)
 	}
 	shut(t, s)
-	f.reset(func(_ int, op disk.Op, _ string) error {
-		if op == disk.OpSyncDir {
-			return syscall.EACCES
-		}
-		return nil
-	})
+	f.reset(failOp(disk.OpSyncDir, syscall.EACCES))
 	if s, err := tryOpen(c); err == nil {
 		t.Error("opened although no directory can be read")
 		shut(t, s)

@@ -51,9 +51,7 @@ func TestZerosBehindAFullSegmentAreNoDamage(t *testing.T) {
 	dir := t.TempDir()
 	s := openPackedIn(t, nil, 0, 10<<10, dir)
 	const size, count = 3000, 5
-	for id := dfs.ChunkID(1); id <= count; id++ {
-		mustPutBytes(t, s, id, size)
-	}
+	putChunks(t, s, count, size)
 	full := segmentPath(s, 1)
 	shutdown(t, s)
 	content, err := os.ReadFile(full)
@@ -72,7 +70,5 @@ func TestZerosBehindAFullSegmentAreNoDamage(t *testing.T) {
 	for id := dfs.ChunkID(1); id <= count; id++ {
 		checkBytes(t, s, id, size)
 	}
-	if kept, err := os.ReadDir(s.volumes()[0].files.QuarantineDir()); err != nil || len(kept) > 0 {
-		t.Errorf("in quarantine: %v, %v", kept, err)
-	}
+	checkQuarantined(t, s, 0)
 }

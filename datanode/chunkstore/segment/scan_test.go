@@ -84,26 +84,26 @@ func TestScanTellsDamageFromATornTail(t *testing.T) {
 		return func(r []Record) int { return int(r[n].At) + recordHead + 50 }
 	}
 	for name, c := range map[string]struct {
-		harm                func([]byte, []Record) []byte
-		held, damaged       []dfs.ChunkID
-		gaps                int
-		heldSealed, lostToo []dfs.ChunkID // when all was durable: lostToo is damaged besides
+		harm          func([]byte, []Record) []byte
+		held, damaged []dfs.ChunkID
+		gaps          int
+		lostToo       []dfs.ChunkID // damaged besides, when all was durable
 	}{
-		"data in the middle":     {flip(data(1)), list(1, 3, 4, 5), list(2), 0, nil, nil},
-		"header in the middle":   {flip(header(1)), list(1, 3, 4, 5), nil, 1, nil, nil},
-		"first header":           {flip(header(0)), list(2, 3, 4, 5), nil, 1, nil, nil},
-		"data in the last group": {flip(data(3)), list(1, 2, 3, 5), nil, 0, nil, list(4)},
-		"last data":              {flip(data(4)), list(1, 2, 3, 4), nil, 0, nil, list(5)},
-		"cut in the data":        {func(b []byte, r []Record) []byte { return b[:r[4].At+100] }, list(1, 2, 3, 4), nil, 0, nil, list(5)},
-		"cut in a header":        {func(b []byte, r []Record) []byte { return b[:r[4].At+20] }, list(1, 2, 3, 4), nil, 0, nil, nil},
-		"last group is gone":     {func(b []byte, r []Record) []byte { return b[:r[3].At] }, list(1, 2, 3), nil, 0, nil, nil},
+		"data in the middle":     {flip(data(1)), list(1, 3, 4, 5), list(2), 0, nil},
+		"header in the middle":   {flip(header(1)), list(1, 3, 4, 5), nil, 1, nil},
+		"first header":           {flip(header(0)), list(2, 3, 4, 5), nil, 1, nil},
+		"data in the last group": {flip(data(3)), list(1, 2, 3, 5), nil, 0, list(4)},
+		"last data":              {flip(data(4)), list(1, 2, 3, 4), nil, 0, list(5)},
+		"cut in the data":        {func(b []byte, r []Record) []byte { return b[:r[4].At+100] }, list(1, 2, 3, 4), nil, 0, list(5)},
+		"cut in a header":        {func(b []byte, r []Record) []byte { return b[:r[4].At+20] }, list(1, 2, 3, 4), nil, 0, nil},
+		"last group is gone":     {func(b []byte, r []Record) []byte { return b[:r[3].At] }, list(1, 2, 3), nil, 0, nil},
 		"the sector of 3 is zero, and 4 says it was durable": {func(b []byte, r []Record) []byte {
 			clear(b[r[2].At:r[3].At])
 			return b
-		}, list(1, 2, 4, 5), nil, 0, nil, nil},
-		"preallocated zeros": {func(b []byte, _ []Record) []byte { return append(b, make([]byte, 5000)...) }, list(1, 2, 3, 4, 5), nil, 0, nil, nil},
-		"garbage behind":     {func(b []byte, _ []Record) []byte { return append(b, bytes.Repeat([]byte("DFSR"), 999)...) }, list(1, 2, 3, 4, 5), nil, 0, nil, nil},
-		"head":               {func(b []byte, _ []Record) []byte { clear(b[:headSize]); return b }, list(1, 2, 3, 4, 5), nil, 0, nil, nil},
+		}, list(1, 2, 4, 5), nil, 0, nil},
+		"preallocated zeros": {func(b []byte, _ []Record) []byte { return append(b, make([]byte, 5000)...) }, list(1, 2, 3, 4, 5), nil, 0, nil},
+		"garbage behind":     {func(b []byte, _ []Record) []byte { return append(b, bytes.Repeat([]byte("DFSR"), 999)...) }, list(1, 2, 3, 4, 5), nil, 0, nil},
+		"head":               {func(b []byte, _ []Record) []byte { clear(b[:headSize]); return b }, list(1, 2, 3, 4, 5), nil, 0, nil},
 	} {
 		content, records := build()
 		content = c.harm(content, records)
