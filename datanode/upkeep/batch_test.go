@@ -27,27 +27,17 @@ import (
 func openPacked(t *testing.T) (*chunkstore.Store, *atomic.Int64) {
 	t.Helper()
 	syncs := new(atomic.Int64)
-	st, err := chunkstore.Open(chunkstore.Config{Dirs: []string{t.TempDir()}, NodeID: "dn1", Reserve: 1, Hook: func(op disk.Op, _ string) error {
+	st := openStore(t, chunkstore.Config{Dirs: []string{t.TempDir()}, Hook: func(op disk.Op, _ string) error {
 		if op == disk.OpSyncData || op == disk.OpSyncFile || op == disk.OpSyncDir {
 			syncs.Add(1)
 		}
 		return nil
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := st.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	awaitLoaded(t, st)
 	return st, syncs
 }
 
 // work carries out orders until none is left. It runs in a bubble.
-func work(t *testing.T, o *orders, list []protocol.Order) {
-	o.take(chunkstore.Era{}, list)
+func work(t *testing.T, o *orders) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { defer close(ended); o.run(ctx) }()
@@ -125,7 +115,8 @@ func TestSmallChunksAreCopiedTogether(t *testing.T) {
 					})
 				}
 				syncs.Store(0)
-				work(t, o, list)
+				o.take(chunkstore.Era{}, list)
+				work(t, o)
 				for _, order := range list {
 					if held, _ := st.Stat(order.Chunk); held != infoOf(order) {
 						t.Fatalf("chunk %s is held as %+v", order.Chunk, held)

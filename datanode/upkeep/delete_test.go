@@ -9,7 +9,6 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 // An order to delete small chunks deletes many under one fence, with few operations on
@@ -25,37 +24,16 @@ func TestSmallChunksAreDeletedTogether(t *testing.T) {
 		}
 		return nil
 	}
-	st, err := chunkstore.Open(chunkstore.Config{Dirs: []string{t.TempDir()}, NodeID: "dn1", Reserve: 1, Hook: hook})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := st.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	awaitLoaded(t, st)
+	st := openStore(t, chunkstore.Config{Dirs: []string{t.TempDir()}, Hook: hook})
 	const count = 3*deletedTogether + 1
-	data := []byte("data")
 	var all []dfs.ChunkID
 	for id := range dfs.ChunkID(count) {
-		if _, err := st.Put(id+1, data, dfs.ChecksumOf(data)); err != nil {
-			t.Fatal(err)
-		}
+		store(t, st, id+1)
 		all = append(all, id+1)
 	}
-	file := make([]byte, chunkstore.PackLimit+1)
-	if _, err := st.Put(5000, file, dfs.ChecksumOf(file)); err != nil {
-		t.Fatal(err)
-	}
+	storeData(t, st, 5000, make([]byte, chunkstore.PackLimit+1))
 	o := testOrders(st, nil)
-	asked := 0
-	fence := func() error {
-		if asked++; asked > 2 {
-			return &voidError{orderExpired, "over"}
-		}
-		return nil
-	}
+	fence := voidAfter(2, &voidError{orderExpired, "over"})
 	opens.Store(0)
 	syncs.Store(0)
 	var void *voidError
@@ -63,7 +41,7 @@ func TestSmallChunksAreDeletedTogether(t *testing.T) {
 		t.Errorf("%v, %d chunks are left", err, st.Totals().Count)
 	}
 	checkMetric(t, o.metrics, "dfs_datanode_deleted_chunks_total 512")
-	asked = -protocol.MaxOrderChunks
+	fence = func() error { return nil }
 	if err := o.delete(t.Context(), slices.Insert(all, 3, 5000, 6000), fence); err != nil || st.Totals().Count != 0 {
 		t.Errorf("%v, %d chunks are left", err, st.Totals().Count)
 	}

@@ -26,26 +26,17 @@ func TestReplicaStaysWhenItsRemovalFails(t *testing.T) {
 	store(t, st, 1)
 	o := testOrders(st, func(*http.Request) (*http.Response, error) { return confirms(1), nil })
 	void := &voidError{orderRefused, "another leads"}
-	voidAfter := func(questions int) func() error {
-		return func() error {
-			questions--
-			if questions < 0 {
-				return void
-			}
-			return nil
-		}
-	}
 	trimWith := func(fence func() error) error {
 		return o.trimmer.trim(t.Context(), &trim{Order: trimOf(1), fence: fence})[0]
 	}
-	if err := trimWith(voidAfter(1)); !errors.Is(err, void) { // while it waits for a batch
+	if err := trimWith(voidAfter(1, void)); !errors.Is(err, void) { // while it waits for a batch
 		t.Errorf("a trim that becomes void: %v", err)
 	}
-	if err := o.verify(protocol.Order{Chunk: 1, Size: 5}, voidAfter(0)); !errors.Is(err, void) {
+	if err := o.verify(protocol.Order{Chunk: 1, Size: 5}, voidAfter(0, void)); !errors.Is(err, void) {
 		t.Errorf("a verdict that becomes void: %v", err)
 	}
 	refuses.Store(true)
-	if err := trimWith(voidAfter(10)); dfs.CodeOf(err) != dfs.Internal {
+	if err := trimWith(voidAfter(10, void)); dfs.CodeOf(err) != dfs.Internal {
 		t.Errorf("a trim that the disk refuses: %v", err)
 	}
 	refuses.Store(false)
@@ -53,7 +44,7 @@ func TestReplicaStaysWhenItsRemovalFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkMetric(t, o.metrics, "dfs_datanode_trimmed_chunks_total 0")
-	if err := trimWith(voidAfter(10)); err != nil || st.Totals().Count != 0 {
+	if err := trimWith(voidAfter(10, void)); err != nil || st.Totals().Count != 0 {
 		t.Errorf("a trim after all these: %v", err)
 	}
 }

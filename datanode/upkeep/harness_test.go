@@ -31,41 +31,51 @@ func verifyOrders(ids ...dfs.ChunkID) (list []protocol.Order) {
 // openAt opens a store that outlives nothing, so that a test may restart it.
 func openAt(t testing.TB, dir string, hook disk.Hook) *chunkstore.Store {
 	t.Helper()
-	s, err := chunkstore.Open(chunkstore.Config{Dirs: []string{dir}, NodeID: "dn1", Reserve: 1, Hook: hook, Unpacked: true})
+	return openStore(t, chunkstore.Config{Dirs: []string{dir}, Hook: hook, Unpacked: true})
+}
+
+// openStore opens a store of dn1, and waits until it can be used.
+func openStore(t testing.TB, config chunkstore.Config) *chunkstore.Store {
+	t.Helper()
+	config.NodeID, config.Reserve = "dn1", 1
+	st, err := chunkstore.Open(config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitLoaded(t, s)
 	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
+		if err := st.Close(); err != nil {
 			t.Error(err)
 		}
 	})
-	return s
-}
-
-// awaitLoaded waits until a store can be used.
-func awaitLoaded(t testing.TB, store *chunkstore.Store) {
-	t.Helper()
-	if err := store.WaitLoaded(t.Context()); err != nil {
+	if err := st.WaitLoaded(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	<-store.Urgent() // that it is loaded is news
+	<-st.Urgent() // that it is loaded is news
+	return st
 }
 
 func store(t testing.TB, s *chunkstore.Store, ids ...dfs.ChunkID) {
 	t.Helper()
 	for _, id := range ids {
-		w, err := s.Create(id, 4)
-		if err != nil {
-			t.Fatal(err)
+		storeData(t, s, id, []byte("data"))
+	}
+}
+
+func storeData(t testing.TB, s *chunkstore.Store, id dfs.ChunkID, data []byte) {
+	t.Helper()
+	if _, err := s.Put(id, data, dfs.ChecksumOf(data)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// voidAfter returns a fence that holds for so many questions, and then fails with void.
+func voidAfter(questions int, void *voidError) func() error {
+	return func() error {
+		questions--
+		if questions < 0 {
+			return void
 		}
-		if _, err := w.Write([]byte("data")); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := w.Commit(dfs.ChecksumOf([]byte("data"))); err != nil {
-			t.Fatal(err)
-		}
+		return nil
 	}
 }
 

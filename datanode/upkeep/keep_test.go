@@ -155,13 +155,7 @@ func TestLongDeleteExpiresInTheMiddle(t *testing.T) {
 		st := openAt(t, t.TempDir(), nil)
 		store(t, st, 1, 2, 3, 4)
 		o := testOrders(st, nil)
-		asked := 0
-		fence := func() error {
-			if asked++; asked > 3 { // once before what is removed together, which is nothing here
-				return &voidError{orderExpired, "over"}
-			}
-			return nil
-		}
+		fence := voidAfter(3, &voidError{orderExpired, "over"}) // once before what is removed together, which is nothing here
 		err := o.delete(t.Context(), chunks(1, 2, 3, 4), fence)
 		var void *voidError
 		if !errors.As(err, &void) || st.Totals().Count != 2 {

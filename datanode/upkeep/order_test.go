@@ -1,34 +1,30 @@
 package upkeep
 
 import (
-	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // An order is void as soon as a later leader is known: of a later term, or of a later
 // generation whatever its term is.
 func TestOrdersOfAReplacedTermAreVoid(t *testing.T) {
-	st := openAt(t, t.TempDir(), nil)
-	store(t, st, 1, 2, 3)
-	o := testOrders(st, nil)
-	for id, era := range map[dfs.ChunkID]chunkstore.Era{1: {Term: 9}, 2: {Generation: 5, Term: 1}, 3: {Generation: 5, Term: 2}} {
-		o.take(era, verifyOrders(id))
-	}
-	if err := st.RaiseTerm(5, 2); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() { defer close(ended); o.run(ctx) }()
-	virtual.Eventually(t, "the orders are carried out", func() bool { return o.copies.waiting() == 0 })
-	cancel()
-	<-ended
-	checkMetric(t, o.metrics, `dfs_datanode_orders_total{kind="verify",result="refused"} 2`)
-	checkMetric(t, o.metrics, `dfs_datanode_orders_total{kind="verify",result="done"} 1`)
+	synctest.Test(t, func(t *testing.T) {
+		st := openAt(t, t.TempDir(), nil)
+		store(t, st, 1, 2, 3)
+		o := testOrders(st, nil)
+		for id, era := range map[dfs.ChunkID]chunkstore.Era{1: {Term: 9}, 2: {Generation: 5, Term: 1}, 3: {Generation: 5, Term: 2}} {
+			o.take(era, verifyOrders(id))
+		}
+		if err := st.RaiseTerm(5, 2); err != nil {
+			t.Fatal(err)
+		}
+		work(t, o)
+		checkMetric(t, o.metrics, `dfs_datanode_orders_total{kind="verify",result="refused"} 2`)
+		checkMetric(t, o.metrics, `dfs_datanode_orders_total{kind="verify",result="done"} 1`)
+	})
 }
 
 func (l *lane[K, W]) waiting() int {

@@ -37,21 +37,6 @@ func openDisks(t *testing.T, kinds ...disk.Kind) *chunkstore.Store {
 	return openStore(t, config)
 }
 
-func openStore(t *testing.T, config chunkstore.Config) *chunkstore.Store {
-	config.NodeID, config.Reserve = "dn1", 1
-	st, err := chunkstore.Open(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := st.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	awaitLoaded(t, st)
-	return st
-}
-
 // In twelve rounds of a tenth of a second, two workers make 24 copies.
 func TestPaceOfRepair(t *testing.T) {
 	const hdd = disk.HDD
@@ -89,9 +74,7 @@ func TestPaceOfRepair(t *testing.T) {
 				u.Take(chunkstore.Era{}, list)
 				ctx, cancel := context.WithTimeout(t.Context(), 1150*time.Millisecond)
 				defer cancel()
-				var running sync.WaitGroup
-				running.Go(func() { u.orders.run(ctx) })
-				running.Wait()
+				u.orders.run(ctx)
 				if got := source.asked.Load(); got != test.copies {
 					t.Errorf("%d copies were begun, want %d", got, test.copies)
 				}
@@ -114,12 +97,12 @@ func TestPaceOfARequestedScrub(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var slow atomic.Bool
-				st := openStore(t, chunkstore.Config{Dirs: []string{t.TempDir()}, Unpacked: true, Hook: func(op disk.Op, path string) error {
+				st := openAt(t, t.TempDir(), func(op disk.Op, path string) error {
 					if slow.Load() && op == disk.OpOpen && strings.Contains(path, "/chunks/") {
 						time.Sleep(100 * time.Millisecond)
 					}
 					return nil
-				}})
+				})
 				for id := range dfs.ChunkID(20) {
 					store(t, st, id+1)
 				}

@@ -1,10 +1,10 @@
 package upkeep
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -22,7 +22,7 @@ import (
 // scrubbed is a disk that remembers which chunks were opened, and when.
 type scrubbed struct {
 	bad string // chunks that cannot be read
-	why error  // EIO if nil
+	why error  // what reading them fails with
 
 	mu    sync.Mutex // opening a store reads in parallel
 	began time.Time
@@ -39,7 +39,7 @@ func (s *scrubbed) hook(op disk.Op, path string) error {
 		s.ids = append(s.ids, filepath.Base(path)[15:])
 		s.at = append(s.at, time.Since(s.began))
 	case op == disk.OpRead && strings.Contains(s.bad, filepath.Base(path)[15:]):
-		return cmp.Or(s.why, error(syscall.EIO))
+		return s.why
 	case op == disk.OpRename && filepath.Base(path) == "scrub.json":
 		s.saves++
 	}
@@ -55,18 +55,8 @@ func (s *scrubbed) start() {
 
 func (s *scrubbed) check(t *testing.T, ids string, at ...time.Duration) {
 	t.Helper()
-	got := ""
-	for _, id := range s.ids {
-		got += id
-	}
-	if got != ids || len(s.at) != len(at) {
+	if got := strings.Join(s.ids, ""); got != ids || !slices.Equal(s.at, at) {
 		t.Errorf("read %s at %v; want %s at %v", got, s.at, ids, at)
-		return
-	}
-	for i := range at {
-		if s.at[i] != at[i] {
-			t.Errorf("read %s at %v; want %v", got, s.at, at)
-		}
 	}
 }
 
@@ -190,22 +180,26 @@ func TestScrubResumes(t *testing.T) {
 
 // Sectors that cannot be read are damage, unless it was only this time. A disk
 // that reads nothing at all may have a loose cable: it is taken out of service
-// as a whole, and no file is moved.
+// as a whole, and no file is moved. Want of descriptors or of memory is no damage,
+// however often it is met.
 func TestScrubUnreadable(t *testing.T) {
 	for name, c := range map[string]struct {
+		why    error
 		passes []string // what cannot be read in each
 		held   int64    // in the end, of 3 chunks
 		lines  []string
 	}{
-		"once":            {[]string{"2"}, 3, []string{"scrub_unreadable_total 1", "scrub_damaged_total 0"}},
-		"twice":           {[]string{"2", "2"}, 2, []string{"scrub_unreadable_total 2", "scrub_damaged_total 1"}},
-		"now and then":    {[]string{"2", "", "2", "1"}, 3, []string{"scrub_unreadable_total 3", "scrub_damaged_total 0"}},
-		"one after other": {[]string{"12", "23", "3"}, 1, []string{"scrub_unreadable_total 5", "scrub_damaged_total 2"}},
-		"all of them":     {[]string{"123", "123", "123"}, 0, []string{"scrub_unreadable_total 3", "scrub_damaged_total 0"}},
+		"once":            {syscall.EIO, []string{"2"}, 3, []string{"scrub_unreadable_total 1", "scrub_damaged_total 0"}},
+		"twice":           {syscall.EIO, []string{"2", "2"}, 2, []string{"scrub_unreadable_total 2", "scrub_damaged_total 1"}},
+		"now and then":    {syscall.EIO, []string{"2", "", "2", "1"}, 3, []string{"scrub_unreadable_total 3", "scrub_damaged_total 0"}},
+		"one after other": {syscall.EIO, []string{"12", "23", "3"}, 1, []string{"scrub_unreadable_total 5", "scrub_damaged_total 2"}},
+		"all of them":     {syscall.EIO, []string{"123", "123", "123"}, 0, []string{"scrub_unreadable_total 3", "scrub_damaged_total 0"}},
+		"no descriptors":  {syscall.EMFILE, []string{"12", "12", "12"}, 3, []string{"scrub_unreadable_total 6", "scrub_damaged_total 0"}},
+		"no memory":       {syscall.ENOMEM, []string{"12", "12", "12"}, 3, []string{"scrub_unreadable_total 6", "scrub_damaged_total 0"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk := &scrubbed{}
+				disk := &scrubbed{why: c.why}
 				st := openAt(t, t.TempDir(), disk.hook)
 				store(t, st, 1, 2, 3)
 				s := newScrubber(Config{ScrubRate: 1, ScrubInterval: time.Hour}, st, newMetrics(), hclog.NewNullLogger()).disks[0]
@@ -223,30 +217,6 @@ func TestScrubUnreadable(t *testing.T) {
 					checkMetric(t, s.metrics, "dfs_datanode_"+line)
 				}
 			})
-		})
-	}
-}
-
-// Want of descriptors or of memory is no damage, however often it is met.
-func TestScrubIsRefused(t *testing.T) {
-	for _, why := range []error{syscall.EMFILE, syscall.ENOMEM} {
-		synctest.Test(t, func(t *testing.T) {
-			disk := &scrubbed{why: why}
-			st := openAt(t, t.TempDir(), disk.hook)
-			store(t, st, 1, 2, 3)
-			disk.bad = "12"
-			s := newScrubber(Config{ScrubRate: 1, ScrubInterval: time.Hour}, st, newMetrics(), hclog.NewNullLogger()).disks[0]
-			for range 3 {
-				s.state = chunkstore.ScrubState{}
-				if !s.pass(t.Context()) {
-					t.Fatal("the pass was broken off")
-				}
-			}
-			if held := st.Totals().Count; held != 3 {
-				t.Errorf("%s: %d chunks are held", why, held)
-			}
-			checkMetric(t, s.metrics, "dfs_datanode_scrub_unreadable_total 6")
-			checkMetric(t, s.metrics, "dfs_datanode_scrub_damaged_total 0")
 		})
 	}
 }

@@ -70,22 +70,12 @@ func newTwoDisks(t *testing.T) *twoDisks {
 }
 
 func (d *twoDisks) open(t *testing.T) {
-	s, err := chunkstore.Open(chunkstore.Config{Dirs: d.dirs, NodeID: "dn1", Reserve: 1, Unpacked: true, Hook: func(op disk.Op, path string) error {
+	d.Store = openStore(t, chunkstore.Config{Dirs: d.dirs, Unpacked: true, Hook: func(op disk.Op, path string) error {
 		if op == disk.OpOpen && strings.HasPrefix(path, d.dirs[1]+string(filepath.Separator)) {
 			time.Sleep(time.Duration(d.delay.Load()))
 		}
 		return nil
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	d.Store = s
-	awaitLoaded(t, s)
-	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
-	})
 }
 
 func (d *twoDisks) scrub(t *testing.T, config Config) (s *scrubber, stop func()) {

@@ -40,16 +40,7 @@ func TestShardsGoOnlyWhenAllOthersAreConfirmed(t *testing.T) {
 	} {
 		st, order := openAt(t, t.TempDir(), nil), shardTrim(data)
 		for _, id := range c.stored {
-			w, err := st.Create(id, int64(len(data)))
-			if err == nil {
-				_, err = w.Write(data)
-			}
-			if err == nil {
-				_, err = w.Commit(dfs.ChecksumOf(data))
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			storeData(t, st, id, data)
 		}
 		o := testOrders(st, func(r *http.Request) (*http.Response, error) {
 			info := order.Stripe.Shards[1].ChunkInfo
