@@ -15,11 +15,7 @@ import (
 // amounts to the checksum of the whole.
 func TestBlockChecksums(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		c.Unpacked = false
-		d := start(t, c)
-		ready(t, n, d)
+		_, d, _ := one(t, packing)
 		for id, size := range map[dfs.ChunkID]int{1: 1, 2: dfs.BlockSize, 3: dfs.BlockSize + 1, 4: 300_000, 5: dfs.MaxChunkSize} {
 			data := content(byte(id), size)
 			put(t, d, id, data, "")
@@ -45,9 +41,7 @@ func TestBlockChecksums(t *testing.T) {
 
 func TestExactRanges(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		d := start(t, config(t, n, "dn1"))
-		ready(t, n, d)
+		_, d, _ := one(t)
 		data := content(1, 3*dfs.BlockSize)
 		put(t, d, 1, data, "")
 		ask := func(exact string) http.Header {

@@ -5,10 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,7 +20,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -59,24 +62,6 @@ func succeeds(t testing.TB, err error) {
 	}
 }
 
-// networkOf returns the network of a test in virtual time, and TCP for all else.
-func networkOf(t testing.TB) network.Network {
-	if !virtual.Active(t) {
-		return nil
-	}
-	return memnet.For(t).Host("test")
-}
-
-func newServer(t testing.TB, handler http.HandlerFunc) *httptest.Server {
-	t.Helper()
-	listener, err := network.Listen(t.Context(), networkOf(t), "127.0.0.1:0")
-	succeeds(t, err)
-	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
-	server.Start()
-	t.Cleanup(server.Close)
-	return server
-}
-
 func newNameNode(t testing.TB) *nameNode {
 	n := &nameNode{
 		cluster: clusterA, nodes: map[dfs.NodeID]string{}, last: map[dfs.NodeID]heartbeat{},
@@ -88,12 +73,12 @@ func newNameNode(t testing.TB) *nameNode {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /heartbeat", n.heartbeat)
 	mux.HandleFunc("GET /nodes", n.list)
-	n.Server = newServer(t, func(w http.ResponseWriter, r *http.Request) {
+	n.Server = port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// By these a caller knows a NameNode.
 		w.Header().Set(protocol.HeaderNodeID, "nn1")
 		w.Header().Set(protocol.HeaderAppliedIndex, "1")
 		mux.ServeHTTP(w, r)
-	})
+	}))
 	return n
 }
 
@@ -198,6 +183,20 @@ func (n *nameNode) order(t testing.TB, id dfs.NodeID, orders ...protocol.Order) 
 	time.Sleep(delivery)
 }
 
+// orderAndSlowDown puts orders into the next answer to a node, which also makes its heartbeats
+// rare. The check fails if the next regular one may have come by then.
+func (n *nameNode) orderAndSlowDown(t *testing.T, id dfs.NodeID, orders ...protocol.Order) (checkPrompt func()) {
+	const interval = time.Minute
+	began := time.Now()
+	n.set(func(n *nameNode) { n.interval, n.orders[id] = interval.Milliseconds(), orders })
+	return func() {
+		t.Helper()
+		if took := time.Since(began); took > interval/2 {
+			t.Errorf("the news took %s", took)
+		}
+	}
+}
+
 // reported waits until a node has told that it holds a chunk, or that it does
 // not.
 func (n *nameNode) reported(t testing.TB, id dfs.NodeID, chunk dfs.ChunkID, held bool) {
@@ -207,6 +206,16 @@ func (n *nameNode) reported(t testing.TB, id dfs.NodeID, chunk dfs.ChunkID, held
 		defer n.mu.Unlock()
 		return n.held[id][uint64(chunk)] == held
 	})
+}
+
+// checkCorrupt checks which chunks a node has ever reported as damaged.
+func (n *nameNode) checkCorrupt(t *testing.T, id dfs.NodeID, want ...dfs.ChunkID) {
+	t.Helper()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if got := slices.Sorted(slices.Values(n.corrupt[id])); !slices.Equal(got, want) {
+		t.Errorf("reported as damaged: %v, want %v", got, want)
+	}
 }
 
 // told says a node's address from now on, and waits until all others know it.
@@ -232,7 +241,7 @@ func (n *nameNode) told(t *testing.T, id dfs.NodeID, url string) {
 func config(t testing.TB, n *nameNode, id dfs.NodeID) datanode.Config {
 	return datanode.Config{
 		ID: id, Addr: "127.0.0.1:0", NameNodes: []string{n.URL}, DataDirs: []string{t.TempDir()}, Reserve: 1,
-		Network: networkOf(t), Unpacked: true,
+		Network: port.Network(t), Unpacked: true,
 	}
 }
 
@@ -275,13 +284,21 @@ func ready(t testing.TB, n *nameNode, nodes ...*datanode.DataNode) {
 	time.Sleep(delivery)
 }
 
-func one(t *testing.T) (*nameNode, *datanode.DataNode) {
+// one starts dn1, and waits until it is ready.
+func one(t *testing.T, changes ...func(*datanode.Config)) (*nameNode, *datanode.DataNode, datanode.Config) {
 	t.Helper()
 	n := newNameNode(t)
-	d := start(t, config(t, n, "dn1"))
+	c := config(t, n, "dn1")
+	for _, change := range changes {
+		change(&c)
+	}
+	d := start(t, c)
 	ready(t, n, d)
-	return n, d
+	return n, d, c
 }
+
+// packing has a node pack small chunks into segments.
+func packing(c *datanode.Config) { c.Unpacked = false }
 
 // three starts a pipeline's worth of nodes, which pack small chunks as all nodes
 // do that are not tested.
@@ -327,7 +344,7 @@ func do(t testing.TB, r *http.Request) answer {
 }
 
 func try(t testing.TB, r *http.Request) (answer, error) {
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: network.DialFunc(networkOf(t), new(net.Dialer))}
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: network.DialFunc(port.Network(t), new(net.Dialer))}
 	response, err := transport.RoundTrip(r)
 	if err != nil {
 		return answer{}, err
@@ -378,11 +395,15 @@ func put(t testing.TB, d *datanode.DataNode, id dfs.ChunkID, data []byte, pipeli
 	return reply
 }
 
-func content(seed byte, size int) []byte {
-	data := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{seed}).Read(data) // never fails
-	return data
+// putChunks stores the chunks from 1 to count, all with the same data.
+func putChunks(t *testing.T, d *datanode.DataNode, count dfs.ChunkID, data []byte) {
+	t.Helper()
+	for id := range count {
+		put(t, d, id+1, data, "")
+	}
 }
+
+func content(seed byte, size int) []byte { return inproc.Content(size, uint64(seed)) }
 
 func checkHolds(t *testing.T, d *datanode.DataNode, id dfs.ChunkID, data []byte) {
 	t.Helper()
@@ -396,5 +417,16 @@ func checkHoldsNot(t *testing.T, d *datanode.DataNode, id dfs.ChunkID) {
 	t.Helper()
 	if a := get(t, chunkURL(d, id), nil); a.code(t) != dfs.NotFound {
 		t.Errorf("%s: status %d", d.ID(), a.status)
+	}
+}
+
+func chunkFile(c datanode.Config, id dfs.ChunkID) string {
+	return filepath.Join(c.DataDirs[0], "chunks", id.String()[14:], id.String())
+}
+
+func checkQuarantine(t *testing.T, c datanode.Config, want int) {
+	t.Helper()
+	if kept, err := os.ReadDir(filepath.Join(c.DataDirs[0], "quarantine")); err != nil || len(kept) != want {
+		t.Errorf("in quarantine: %v, %v", kept, err)
 	}
 }

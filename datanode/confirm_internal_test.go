@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/datanode/upkeep"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -21,25 +20,12 @@ func TestNoConfirmationFromAFailedDisk(t *testing.T) {
 	top := t.TempDir()
 	bad := filepath.Join(top, "b")
 	var broken atomic.Bool
-	st, err := chunkstore.Open(chunkstore.Config{
-		Unpacked: true,
-		Dirs:     []string{filepath.Join(top, "a"), bad}, NodeID: "dn1", Reserve: 1,
-		Hook: func(op disk.Op, path string) error {
-			if broken.Load() && op == disk.OpCreate && strings.HasPrefix(path, bad) {
-				return syscall.EROFS
-			}
-			return nil
-		},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := st.Close(); err != nil {
-			t.Error(err)
+	st := openAt(t, func(op disk.Op, path string) error {
+		if broken.Load() && op == disk.OpCreate && strings.HasPrefix(path, bad) {
+			return syscall.EROFS
 		}
-	})
-	awaitLoaded(t, st)
+		return nil
+	}, filepath.Join(top, "a"), bad)
 	where := [2]dfs.ChunkID{}
 	for id := dfs.ChunkID(1); where[0] == 0 || where[1] == 0; id++ {
 		before := st.Volumes()[1].Chunks

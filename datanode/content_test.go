@@ -6,17 +6,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // A chunk that cannot be decompressed is called damaged only if its replica is.
 func TestGetDecompressed(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		c.Unpacked = false
-		d := start(t, c)
-		ready(t, n, d)
+		_, d, c := one(t, packing)
 		text := bytes.Repeat([]byte("text "), 4000)
 		for i, test := range []struct {
 			name    string
@@ -33,7 +30,7 @@ func TestGetDecompressed(t *testing.T) {
 			put(t, d, id, test.stored, "")
 			if test.damaged {
 				path, at := inSegment(t, c.DataDirs[0], test.stored)
-				damage(t, path, at+int64(len(test.stored))-1)
+				inproc.Flip(t, path, at+int64(len(test.stored))-1)
 			}
 			a := get(t, chunkURL(d, id.Decompressed()), nil)
 			if a.code(t) != test.want || test.want == "" && !bytes.Equal(a.body, text) {

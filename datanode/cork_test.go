@@ -16,11 +16,8 @@ import (
 // one connection: each answer ends where the next one begins. And who wants to be
 // told to send a body is told. It runs on real sockets, which are corked and sent files to.
 func TestAnswersOnOneConnection(t *testing.T) {
-	n := newNameNode(t)
-	d := start(t, config(t, n, "dn1"))
-	ready(t, n, d)
+	_, d, _ := one(t)
 	conn := dial(t, d)
-	defer conn.Close()
 	r := bufio.NewReader(conn)
 	answered := func(method string) (int, string) {
 		t.Helper()

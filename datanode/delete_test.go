@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
@@ -30,16 +29,11 @@ func came(t *testing.T, d *datanode.DataNode, kind, result string, count int) {
 // What is deleted is gone and told at once; what is not held is no trouble.
 func TestDeleteOrder(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n, d := one(t)
+		n, d, _ := one(t)
 		data := content(1, 1000)
-		for id := range dfs.ChunkID(4) {
-			put(t, d, id+1, data, "")
-		}
+		putChunks(t, d, 4, data)
 		n.reported(t, "dn1", 4, true)
-		n.set(func(n *nameNode) {
-			n.interval = time.Minute.Milliseconds() // longer than anything here waits
-			n.orders["dn1"] = []protocol.Order{deleteOrder(1, 99, 3, 1), deleteOrder(77)}
-		})
+		checkPrompt := n.orderAndSlowDown(t, "dn1", deleteOrder(1, 99, 3, 1), deleteOrder(77))
 		for id, held := range map[dfs.ChunkID]bool{1: false, 2: true, 3: false, 4: true} {
 			n.reported(t, "dn1", id, held)
 			if held {
@@ -48,15 +42,12 @@ func TestDeleteOrder(t *testing.T) {
 				checkHoldsNot(t, d, id)
 			}
 		}
+		checkPrompt()
 		came(t, d, "delete", "done", 2)
 		if !metric(t, d, "dfs_datanode_deleted_chunks_total 2") {
 			t.Error("not two chunks count as deleted")
 		}
-		n.set(func(n *nameNode) {
-			if len(n.corrupt["dn1"]) > 0 {
-				t.Errorf("reported as damaged: %v", n.corrupt["dn1"])
-			}
-		})
+		n.checkCorrupt(t, "dn1")
 		put(t, d, 1, data, "") // the ID is free, as after a retry that came late
 		checkHolds(t, d, 1, data)
 	})
@@ -77,9 +68,7 @@ func TestDeleteThatFails(t *testing.T) {
 		d := start(t, c)
 		ready(t, n, d)
 		data := content(1, 1000)
-		for id := range dfs.ChunkID(3) {
-			put(t, d, id+1, data, "")
-		}
+		putChunks(t, d, 3, data)
 		n.reported(t, "dn1", 3, true)
 		broken.Store(true)
 		n.order(t, "dn1", deleteOrder(1, 2, 3))
@@ -111,9 +100,7 @@ func TestDeletesAndCopiesDoNotWaitForEachOther(t *testing.T) {
 		d := start(t, c)
 		ready(t, n, d)
 		data := content(1, 1000)
-		for id := range dfs.ChunkID(3) {
-			put(t, d, id+1, data, "")
-		}
+		putChunks(t, d, 3, data)
 		armed.Store(true)
 		hangs := newSource(t, func(w http.ResponseWriter, r *http.Request) {
 			<-release

@@ -69,7 +69,7 @@ func FuzzHeartbeatReply(f *testing.F) {
 		reply.Term = before.Term + uint64(step%3) - 1 // of the past, the present or the future
 		h, s := heartbeaterOn(t, st)
 		h.standing.accept()
-		s.answer = func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) { return reply, nil }
+		s.answer = replies(reply)
 		if pause := h.beat(t.Context()); pause < 0 || pause > refusedFactor*longestInterval || h.interval < shortestInterval || h.interval > longestInterval {
 			t.Fatalf("the next heartbeat comes after %s, then every %s", pause, h.interval)
 		}

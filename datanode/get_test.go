@@ -5,18 +5,19 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 func TestRanges(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		_, d := one(t)
+		_, d, _ := one(t)
 		const size = 300_000
 		data := content(1, size)
 		put(t, d, 1, data, "")
@@ -93,10 +94,7 @@ func TestRanges(t *testing.T) {
 
 func TestGetRefuses(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t)
 		checkHoldsNot(t, d, 1)
 		for _, id := range []string{"1", "0000000000000000", "000000000000000G", "..", "%00"} {
 			if a := get(t, d.URL()+"/chunks/"+id, nil); a.status != 400 && a.status != 404 && a.status != 307 {
@@ -105,7 +103,7 @@ func TestGetRefuses(t *testing.T) {
 		}
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
-		damage(t, filepath.Join(c.DataDirs[0], "chunks", "01", "0000000000000001"), 1010)
+		inproc.Flip(t, chunkFile(c, 1), 1010)
 		if a := get(t, chunkURL(d, 1), nil); a.code(t) != dfs.Corrupt {
 			t.Errorf("%d %s", a.status, a.body)
 		}
@@ -119,15 +117,10 @@ func TestGetRefuses(t *testing.T) {
 // A reader that does not read is cut off when another needs its slot.
 func TestReadersAreBounded(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		c.Limits.Reads = 1
-		d := start(t, c)
-		ready(t, n, d)
+		_, d, _ := one(t, func(c *datanode.Config) { c.Limits.Reads = 1 })
 		data := content(1, 8<<20) // more than a connection buffers
 		put(t, d, 1, data, "")
 		conn := dial(t, d)
-		defer conn.Close()
 		if _, err := fmt.Fprintf(conn, "GET /chunks/0000000000000001 HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}

@@ -30,7 +30,7 @@ type script struct {
 	taken      []orderOf
 	heartbeats []protocol.HeartbeatRequest
 	questions  int // for the nodes
-	answer     func(n int, h protocol.HeartbeatRequest) (protocol.HeartbeatReply, error)
+	answer     responder
 	nodes      []protocol.NodeInfo
 	nodesErr   error
 }
@@ -61,32 +61,46 @@ func (s *script) Take(era chunkstore.Era, list []protocol.Order) {
 
 func (s *script) last() protocol.HeartbeatRequest { return s.heartbeats[len(s.heartbeats)-1] }
 
-func yes(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-	return protocol.HeartbeatReply{ClusterID: clusterA, Term: 3}, nil
+// responder answers the nth heartbeat.
+type responder func(n int, h protocol.HeartbeatRequest) (protocol.HeartbeatReply, error)
+
+func replies(reply protocol.HeartbeatReply) responder {
+	return func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) { return reply, nil }
 }
 
-func lost(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-	return protocol.HeartbeatReply{}, dfs.Errorf(dfs.UnknownOutcome, "no answer came")
+func fails(code dfs.Code, message string) responder {
+	return func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
+		return protocol.HeartbeatReply{}, dfs.Errorf(code, "%s", message)
+	}
 }
 
-func inventoryWanted(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-	return protocol.HeartbeatReply{ClusterID: clusterA, Term: 3, WantInventory: true}, nil
-}
+var (
+	yes             = replies(protocol.HeartbeatReply{ClusterID: clusterA, Term: 3})
+	inventoryWanted = replies(protocol.HeartbeatReply{ClusterID: clusterA, Term: 3, WantInventory: true})
+	lost            = fails(dfs.UnknownOutcome, "no answer came")
+)
 
 func newTestHeartbeater(t testing.TB) (*heartbeater, *script, *chunkstore.Store) {
 	t.Helper()
-	store, err := chunkstore.Open(chunkstore.Config{Dirs: []string{t.TempDir()}, NodeID: "dn1", Reserve: 1, Unpacked: true})
+	store := openAt(t, nil, t.TempDir())
+	h, s := heartbeaterOn(t, store)
+	return h, s, store
+}
+
+// openAt opens a store with a file for each chunk. A test may close it, and open it again.
+func openAt(t testing.TB, hook disk.Hook, dirs ...string) *chunkstore.Store {
+	t.Helper()
+	s, err := chunkstore.Open(chunkstore.Config{Dirs: dirs, NodeID: "dn1", Reserve: 1, Hook: hook, Unpacked: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	awaitLoaded(t, store)
+	awaitLoaded(t, s)
 	t.Cleanup(func() {
-		if err := store.Close(); err != nil {
+		if err := s.Close(); err != nil {
 			t.Error(err)
 		}
 	})
-	h, s := heartbeaterOn(t, store)
-	return h, s, store
+	return s
 }
 
 // awaitLoaded waits until a store can be used.
@@ -123,14 +137,7 @@ func store(t testing.TB, s *chunkstore.Store, ids ...dfs.ChunkID) {
 
 func storeData(t testing.TB, s *chunkstore.Store, id dfs.ChunkID, data []byte) {
 	t.Helper()
-	w, err := s.Create(id, int64(len(data)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.Write(data); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.Commit(dfs.ChecksumOf(data)); err != nil {
+	if _, err := s.Put(id, data, dfs.ChecksumOf(data)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -204,7 +211,7 @@ func TestInventoryPages(t *testing.T) {
 	for h.beat(t.Context()) == 0 {
 	}
 	var pages []string
-	next := func(answer func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error)) time.Duration {
+	next := func(answer responder) time.Duration {
 		s.answer = answer
 		pause := h.beat(t.Context())
 		if p := s.last().Inventory; p != nil {
@@ -246,25 +253,15 @@ func TestInventoryPages(t *testing.T) {
 
 func TestHeartbeatRefusals(t *testing.T) {
 	for name, c := range map[string]struct {
-		answer  func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error)
+		answer  responder
 		refused dfs.Code // "" when it is only a failure
 	}{
-		"cloned": {func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-			return protocol.HeartbeatReply{}, dfs.Errorf(dfs.Conflict, "dn1 is alive elsewhere")
-		}, dfs.Conflict},
-		"another cluster's endpoint": {func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-			return protocol.HeartbeatReply{}, dfs.Errorf(dfs.WrongCluster, "two clusters")
-		}, dfs.WrongCluster},
-		"another cluster's answer": {func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-			return protocol.HeartbeatReply{ClusterID: clusterB, Term: 9}, nil
-		}, dfs.WrongCluster},
-		"older term": {func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-			return protocol.HeartbeatReply{ClusterID: clusterA, Term: 2}, nil
-		}, ""},
-		"no leader": {lost, ""},
-		"no cluster ID": {func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-			return protocol.HeartbeatReply{}, nil
-		}, ""},
+		"cloned":                     {fails(dfs.Conflict, "dn1 is alive elsewhere"), dfs.Conflict},
+		"another cluster's endpoint": {fails(dfs.WrongCluster, "two clusters"), dfs.WrongCluster},
+		"another cluster's answer":   {replies(protocol.HeartbeatReply{ClusterID: clusterB, Term: 9}), dfs.WrongCluster},
+		"older term":                 {replies(protocol.HeartbeatReply{ClusterID: clusterA, Term: 2}), ""},
+		"no leader":                  {lost, ""},
+		"no cluster ID":              {replies(protocol.HeartbeatReply{}), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h, s, st := newTestHeartbeater(t)
@@ -297,12 +294,10 @@ func TestHeartbeatRefusals(t *testing.T) {
 
 // A node says that it takes chunks only while it does, and says so at once.
 func TestWritableOnlyOnceAccepted(t *testing.T) {
-	refused := func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-		return protocol.HeartbeatReply{}, dfs.Errorf(dfs.Unreachable, "set -self")
-	}
+	refused := fails(dfs.Unreachable, "set -self")
 	h, s, _ := newTestHeartbeater(t)
 	for i, step := range []struct {
-		answer   func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error)
+		answer   responder
 		writable bool
 		pause    time.Duration
 	}{
@@ -338,9 +333,7 @@ func TestHeartbeatInterval(t *testing.T) {
 		asked int64
 		want  time.Duration
 	}{{0, defaultInterval}, {-5, defaultInterval}, {500, 500 * time.Millisecond}, {0, 500 * time.Millisecond}, {1, shortestInterval}, {1 << 40, longestInterval}} {
-		s.answer = func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-			return protocol.HeartbeatReply{ClusterID: clusterA, Interval: c.asked}, nil
-		}
+		s.answer = replies(protocol.HeartbeatReply{ClusterID: clusterA, Interval: c.asked})
 		if got := h.beat(t.Context()); got != c.want {
 			t.Errorf("asked for %d ms, got %s", c.asked, got)
 		}
@@ -393,12 +386,12 @@ func TestNoHeartbeatsWhenNoDiskAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		goOn := make(chan struct{})
 		var hangs atomic.Bool
-		st := openAt(t, t.TempDir(), func(op disk.Op, _ string) error {
+		st := openAt(t, func(op disk.Op, _ string) error {
 			if hangs.Load() && op == disk.OpRead {
 				<-goOn
 			}
 			return nil
-		})
+		}, t.TempDir())
 		h, s := heartbeaterOn(t, st)
 		store(t, st, 1)
 		var sent atomic.Int64

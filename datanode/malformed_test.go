@@ -10,14 +10,13 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // TestEveryFailureHasABody: whatever is sent, what is not a success has the code
 // and the sentence of every failure. The code that does this wraps real sockets.
 func TestEveryFailureHasABody(t *testing.T) {
-	n := newNameNode(t)
-	d := start(t, config(t, n, "dn1"))
-	ready(t, n, d)
+	_, d, _ := one(t)
 	for name, c := range map[string]struct {
 		text string
 		code dfs.Code
@@ -26,7 +25,7 @@ func TestEveryFailureHasABody(t *testing.T) {
 		"no host":            {"GET /health HTTP/1.1\r\n\r\n", dfs.Invalid},
 		"HTTP/2":             {"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", dfs.NotFound},
 		"all routes":         {"OPTIONS * HTTP/1.1\r\nHost: x\r\n\r\n", dfs.NotFound},
-		"a tunnel":           {"CONNECT 127.0.0.1:22 HTTP/1.1\r\nHost: x\r\n\r\n", dfs.NotFound},
+		"a tunnel":           {"CONNECT " + port.Addr(t) + " HTTP/1.1\r\nHost: x\r\n\r\n", dfs.NotFound},
 		"options of a path":  {"OPTIONS /chunks/stat HTTP/1.1\r\nHost: x\r\n\r\n", dfs.MethodNotAllowed},
 		"method of metrics":  {"POST /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", dfs.MethodNotAllowed},
 		"method of bundles":  {"GET /bundle HTTP/1.1\r\nHost: x\r\n\r\n", dfs.MethodNotAllowed},

@@ -2,7 +2,6 @@ package datanode_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,20 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
-
-func damage(t *testing.T, path string, offset int64) {
-	t.Helper()
-	f, err := os.OpenFile(path, os.O_RDWR, 0)
-	succeeds(t, err)
-	defer f.Close()
-	b := make([]byte, 1)
-	if _, err := f.ReadAt(b, offset); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt([]byte{b[0] ^ 1}, offset); err != nil {
-		t.Fatal(err)
-	}
-}
 
 func TestNewTellsEverythingThatIsWrong(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
@@ -116,7 +101,7 @@ func TestDefaultAddress(t *testing.T) {
 
 func TestRoutes(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		_, d := one(t)
+		_, d, _ := one(t)
 		put(t, d, 1, content(1, 10), "")
 		header := func(name, value string) http.Header { return http.Header{http.CanonicalHeaderKey(name): {value}} }
 		chunk := "/chunks/0000000000000001"
@@ -187,7 +172,7 @@ func TestRoutesOfANameNode(t *testing.T) {
 
 func TestStatChunks(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		_, d := one(t)
+		_, d, _ := one(t)
 		for id := dfs.ChunkID(1); id <= 3; id++ {
 			put(t, d, id, content(byte(id), int(id)*10), "")
 		}
@@ -220,11 +205,7 @@ func TestStatChunks(t *testing.T) {
 
 func TestRestart(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		c.Rack = "r1"
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t, func(c *datanode.Config) { c.Rack = "r1" })
 		data := content(1, 200_000)
 		put(t, d, 1, data, "")
 		before := n.heard(t, "dn1", "the chunk", func(h heartbeat) bool { return h.ChunkCount == 1 })
@@ -243,11 +224,7 @@ func TestRestart(t *testing.T) {
 
 func TestInventoryOnDemand(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		c.Limits.ReportSize = 4
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, _ := one(t, func(c *datanode.Config) { c.Limits.ReportSize = 4 })
 		for id := dfs.ChunkID(1); id <= 10; id++ {
 			put(t, d, id, content(byte(id), 10), "")
 		}
@@ -283,17 +260,15 @@ func TestUploadBeforeAcceptance(t *testing.T) {
 
 func TestRefusedIdentity(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n, d := one(t)
+		n, d, _ := one(t)
 		data := content(1, 10)
 		put(t, d, 1, data, "")
 		n.set(func(n *nameNode) {
 			n.refuse["dn1"] = dfs.Errorf(dfs.Conflict, "DataNode dn1 is alive at http://marker-7731:1")
 		})
 		virtual.Eventually(t, "the refusal", func() bool { return get(t, d.URL()+"/ready", nil).status == 503 })
-		a := get(t, d.URL()+"/health", nil)
-		var reply protocol.HealthReply
-		if err := json.Unmarshal(a.body, &reply); err != nil || a.status != 503 || !strings.Contains(reply.Status, "differs from the registered one") || strings.Contains(reply.Status, "marker") {
-			t.Errorf("/health: %d %s", a.status, a.body)
+		if status, reply := health(t, d); status != 503 || !strings.Contains(reply.Status, "differs from the registered one") || strings.Contains(reply.Status, "marker") {
+			t.Errorf("/health: %d %+v", status, reply)
 		}
 		if a := do(t, putRequest(t, d, 2, data, "")); a.code(t) != dfs.Conflict || strings.Contains(string(a.body), "marker") {
 			t.Errorf("PUT: %d %s", a.status, a.body)
@@ -326,18 +301,13 @@ func TestAnotherCluster(t *testing.T) {
 
 func TestCloseLetsTransfersFinish(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		d := start(t, c)
-		ready(t, n, d)
+		_, d, c := one(t)
 		data := content(1, 200_000) // it has a temporary file when its first 128 KiB are there
 		conn := dial(t, d)
-		defer conn.Close()
 		if _, err := fmt.Fprintf(conn, "PUT /chunks/0000000000000001 HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\nX-DFS-CRC32C: %s\r\n\r\n%s", len(data), dfs.ChecksumOf(data), data[:140_000]); err != nil {
 			t.Fatal(err)
 		}
-		idle := dial(t, d) // a connection that has asked for nothing holds nothing up
-		defer idle.Close()
+		dial(t, d) // a connection that has asked for nothing holds nothing up
 		virtual.Eventually(t, "the upload to have begun", func() bool { return tempFiles(t, c.DataDirs[0]) == 1 })
 		closed := make(chan struct{})
 		go func() { defer close(closed); stop(t, d) }()
@@ -369,12 +339,8 @@ func tempFiles(t *testing.T, dir string) int {
 
 func TestCloseCutsOffWhatHangs(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		d := start(t, c)
-		ready(t, n, d)
+		_, d, c := one(t)
 		conn := dial(t, d)
-		defer conn.Close()
 		if _, err := fmt.Fprintf(conn, "PUT /chunks/0000000000000001 HTTP/1.1\r\nHost: x\r\nContent-Length: 200000\r\nX-DFS-CRC32C: 12345678\r\n\r\n%s", content(1, 140_000)); err != nil {
 			t.Fatal(err)
 		}

@@ -3,6 +3,7 @@ package datanode
 import (
 	"context"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -14,10 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-func ordered(term uint64, list ...protocol.Order) func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-	return func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-		return protocol.HeartbeatReply{ClusterID: clusterA, Term: term, Orders: list}, nil
-	}
+func ordered(term uint64, list ...protocol.Order) responder {
+	return replies(protocol.HeartbeatReply{ClusterID: clusterA, Term: term, Orders: list})
 }
 
 func verifyOrders(ids ...dfs.ChunkID) (list []protocol.Order) {
@@ -25,22 +24,6 @@ func verifyOrders(ids ...dfs.ChunkID) (list []protocol.Order) {
 		list = append(list, protocol.Order{Kind: protocol.OrderVerify, Chunk: id})
 	}
 	return list
-}
-
-// openAt opens a store that outlives nothing, so that a test may restart it.
-func openAt(t *testing.T, dir string, hook disk.Hook) *chunkstore.Store {
-	t.Helper()
-	s, err := chunkstore.Open(chunkstore.Config{Dirs: []string{dir}, NodeID: "dn1", Reserve: 1, Hook: hook, Unpacked: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	awaitLoaded(t, s)
-	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return s
 }
 
 func TestTermIsNotedBeforeItsOrders(t *testing.T) {
@@ -54,7 +37,7 @@ func TestTermIsNotedBeforeItsOrders(t *testing.T) {
 		return fault
 	}
 	dir := t.TempDir()
-	st := openAt(t, dir, hook)
+	st := openAt(t, hook, dir)
 	h, s := heartbeaterOn(t, st)
 	beat := func(term uint64, wantWrites, wantQueued int, ids ...dfs.ChunkID) {
 		t.Helper()
@@ -84,7 +67,7 @@ func TestTermIsNotedBeforeItsOrders(t *testing.T) {
 	if err := st.Close(); err != nil {
 		t.Fatal(err)
 	}
-	h, s = heartbeaterOn(t, openAt(t, dir, hook))
+	h, s = heartbeaterOn(t, openAt(t, hook, dir))
 	beat(8, 0, 0, 1)
 	if h.failures != 1 || dfs.CodeOf(h.standing.check()) != dfs.Unavailable {
 		t.Error("an answer of an earlier term is believed after a restart")
@@ -110,13 +93,11 @@ func TestADoubtedLeaderOnlyAddsReplicas(t *testing.T) {
 // again, and heartbeats tell whom the node believes.
 func TestGenerationsCountBeforeTerms(t *testing.T) {
 	dir := t.TempDir()
-	st := openAt(t, dir, nil)
+	st := openAt(t, nil, dir)
 	h, s := heartbeaterOn(t, st)
 	beat := func(generation, term uint64, believed bool, queued int, ids ...dfs.ChunkID) {
 		t.Helper()
-		s.answer = func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-			return protocol.HeartbeatReply{ClusterID: clusterA, Generation: generation, Term: term, Orders: verifyOrders(ids...)}, nil
-		}
+		s.answer = replies(protocol.HeartbeatReply{ClusterID: clusterA, Generation: generation, Term: term, Orders: verifyOrders(ids...)})
 		h.beat(t.Context())
 		if (h.failures == 0) != believed || len(s.taken) != queued {
 			t.Errorf("generation %d, term %d: %d failures, %d orders in the queue", generation, term, h.failures, len(s.taken))
@@ -144,7 +125,7 @@ func TestGenerationsCountBeforeTerms(t *testing.T) {
 	if err := st.Close(); err != nil {
 		t.Fatal(err)
 	}
-	st = openAt(t, dir, nil)
+	st = openAt(t, nil, dir)
 	h, s = heartbeaterOn(t, st)
 	beat(4, 99, false, 0, 1)
 	beat(5, 2, true, 1, 1)
@@ -152,11 +133,9 @@ func TestGenerationsCountBeforeTerms(t *testing.T) {
 
 // Urgent news go at once, but together; and not to those who do not listen.
 func TestUrgentHeartbeats(t *testing.T) {
-	refusal := func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error) {
-		return protocol.HeartbeatReply{}, dfs.Errorf(dfs.Conflict, "dn1 is alive elsewhere")
-	}
+	refusal := fails(dfs.Conflict, "dn1 is alive elsewhere")
 	for name, c := range map[string]struct {
-		answer func(int, protocol.HeartbeatRequest) (protocol.HeartbeatReply, error)
+		answer responder
 		news   []time.Duration
 		want   []time.Duration // when heartbeats are sent
 	}{
@@ -182,13 +161,8 @@ func TestUrgentHeartbeats(t *testing.T) {
 					time.AfterFunc(at, st.Hurry)
 				}
 				h.run(ctx)
-				if len(sent) != len(c.want) {
-					t.Fatalf("sent at %v; want %v", sent, c.want)
-				}
-				for i := range sent {
-					if sent[i] != c.want[i] {
-						t.Errorf("sent at %v; want %v", sent, c.want)
-					}
+				if !slices.Equal(sent, c.want) {
+					t.Errorf("sent at %v; want %v", sent, c.want)
 				}
 			})
 		})

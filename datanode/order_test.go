@@ -4,18 +4,17 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -41,7 +40,7 @@ func newSource(t *testing.T, serve http.HandlerFunc) *source {
 		s.mu.Unlock()
 		serve(w, r)
 	})
-	s.Server = newServer(t, mux.ServeHTTP)
+	s.Server = port.Serve(t, mux)
 	return s
 }
 
@@ -101,35 +100,27 @@ func TestCopyOrder(t *testing.T) {
 // heartbeat is due.
 func TestNewsAreReportedAtOnce(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t)
 		data := content(1, 100_000)
 		put(t, d, 2, data, "")
 		n.reported(t, "dn1", 2, true)
 		origin := newSource(t, sends(data, data))
-		n.set(func(n *nameNode) {
-			n.interval = time.Minute.Milliseconds() // longer than anything here waits
-			n.orders["dn1"] = []protocol.Order{copyOrder(1, data, origin.target())}
-		})
+		checkPrompt := n.orderAndSlowDown(t, "dn1", copyOrder(1, data, origin.target()))
 		n.reported(t, "dn1", 1, true)
 		checkHolds(t, d, 1, data)
 
-		damage(t, filepath.Join(c.DataDirs[0], "chunks", "02", dfs.ChunkID(2).String()), 100_000+8+8) // the footer: a reader notices
+		inproc.Flip(t, chunkFile(c, 2), 100_000+8+8) // the footer: a reader notices
 		if a := get(t, chunkURL(d, 2), nil); a.code(t) != dfs.Corrupt {
 			t.Errorf("status %d", a.status)
 		}
 		n.reported(t, "dn1", 2, false)
+		checkPrompt()
 	})
 }
 
 func TestCopyTriesTheNextSource(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t)
 		data := content(7, 200_000)
 		other := content(8, 200_000)
 		release := make(chan struct{})
@@ -190,7 +181,7 @@ func TestCopyTriesTheNextSource(t *testing.T) {
 
 func TestCopyIsRefusedWhereItWouldHarm(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n, d := one(t)
+		n, d, _ := one(t)
 		data, other := content(1, 1000), content(2, 1000)
 		put(t, d, 1, data, "")
 		origin := newSource(t, sends(other, other))
@@ -226,16 +217,11 @@ func TestCopyIsRefusedWhereItWouldHarm(t *testing.T) {
 // A chunk that was found damaged is kept apart, and a good copy takes its place.
 func TestVerifyOrder(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t)
 		data := content(1, 300_000)
-		for id := range dfs.ChunkID(2) {
-			put(t, d, id+1, data, "")
-		}
+		putChunks(t, d, 2, data)
 		n.reported(t, "dn1", 2, true)
-		damage(t, filepath.Join(c.DataDirs[0], "chunks", "01", dfs.ChunkID(1).String()), 200_000)
+		inproc.Flip(t, chunkFile(c, 1), 200_000)
 		verify := func(id dfs.ChunkID) protocol.Order { return protocol.Order{Kind: protocol.OrderVerify, Chunk: id} }
 		n.order(t, "dn1", verify(1), verify(2), verify(99))
 		n.reported(t, "dn1", 1, false)
@@ -245,17 +231,11 @@ func TestVerifyOrder(t *testing.T) {
 		})
 		checkHoldsNot(t, d, 1)
 		checkHolds(t, d, 2, data)
-		n.set(func(n *nameNode) {
-			if !slices.Equal(n.corrupt["dn1"], []dfs.ChunkID{1}) {
-				t.Errorf("reported as damaged: %v", n.corrupt["dn1"])
-			}
-		})
+		n.checkCorrupt(t, "dn1", 1)
 		n.order(t, "dn1", copyOrder(1, data, newSource(t, sends(data, data)).target()))
 		n.reported(t, "dn1", 1, true)
 		checkHolds(t, d, 1, data)
-		if kept, err := os.ReadDir(filepath.Join(c.DataDirs[0], "quarantine")); err != nil || len(kept) != 1 {
-			t.Errorf("quarantine: %v, %v", kept, err)
-		}
+		checkQuarantine(t, c, 1)
 	})
 }
 
@@ -296,11 +276,7 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 // Close does not wait for a copy that hangs.
 func TestCloseDuringCopy(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		c.Limits.Copies = 1
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t, func(c *datanode.Config) { c.Limits.Copies = 1 })
 		data := content(1, dfs.DefaultChunkSize) // a batch each
 		hangs := newSource(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 		n.order(t, "dn1", copyOrder(1, data, hangs.target()), copyOrder(2, data, hangs.target()), copyOrder(3, data, hangs.target()))
@@ -314,7 +290,7 @@ func TestCloseDuringCopy(t *testing.T) {
 
 func TestCopiesAtATime(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n, d := one(t)
+		n, d, _ := one(t)
 		data := content(1, dfs.DefaultChunkSize) // a batch each
 		var mu sync.Mutex
 		running, most := 0, 0
@@ -343,7 +319,7 @@ func TestCopiesAtATime(t *testing.T) {
 		virtual.Eventually(t, "two copies at a time", func() bool { return len(origin.questions()) == 2 })
 		n.order(t, "dn1", orders...) // all are in work or waiting
 		close(release)
-		virtual.Eventually(t, "all copies", func() bool { return metric(t, d, `dfs_datanode_orders_total{kind="copy",result="done"} 8`) })
+		came(t, d, "copy", "done", 8)
 		mu.Lock()
 		defer mu.Unlock()
 		if asked := origin.questions(); most != 2 || len(asked) != 8 {

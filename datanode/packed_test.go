@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -35,11 +36,7 @@ func inSegment(t *testing.T, dir string, data []byte) (path string, at int64) {
 // A small chunk is served, found damaged, replaced and deleted like any other.
 func TestSmallChunk(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		c.Unpacked, c.TrashKeep = false, time.Hour
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t, func(c *datanode.Config) { c.Unpacked, c.TrashKeep = false, time.Hour })
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
 		put(t, d, 2, content(2, 1000), "")
@@ -54,15 +51,13 @@ func TestSmallChunk(t *testing.T) {
 			t.Errorf("status %d", a.status)
 		}
 		path, at := inSegment(t, c.DataDirs[0], data)
-		damage(t, path, at+500)
+		inproc.Flip(t, path, at+500)
 		if a := get(t, chunkURL(d, 1), nil); a.code(t) != dfs.Corrupt {
 			t.Errorf("%d %s", a.status, a.body)
 		}
 		checkHoldsNot(t, d, 1)
 		n.heard(t, "dn1", "word of the damage", func(h heartbeat) bool { return len(h.Corrupt) == 1 || h.ChunkCount == 1 })
-		if kept, err := os.ReadDir(filepath.Join(c.DataDirs[0], "quarantine")); err != nil || len(kept) != 1 {
-			t.Errorf("in quarantine: %v, %v", kept, err)
-		}
+		checkQuarantine(t, c, 1)
 		put(t, d, 1, data, "")
 		checkHolds(t, d, 1, data)
 		n.order(t, "dn1", deleteOrder(1))

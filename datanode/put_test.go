@@ -19,9 +19,8 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -80,16 +79,12 @@ func TestPipelineGoesRoundTheDead(t *testing.T) {
 	})
 }
 
-func nobodyListens(t *testing.T) (url string) {
-	t.Helper()
-	return "http://" + memnet.For(t).Addr()
-}
+func nobodyListens(t *testing.T) (url string) { return "http://" + port.Addr(t) }
 
 // blackHole accepts connections and never says or reads anything.
 func blackHole(t *testing.T) (url string) {
 	t.Helper()
-	l, err := networkOf(t).Listen(t.Context(), "127.0.0.1:0")
-	succeeds(t, err)
+	l := port.Listen(t)
 	t.Cleanup(func() { _ = l.Close() }) // nothing was sent
 	return "http://" + l.Addr().String()
 }
@@ -141,11 +136,11 @@ func TestLyingDownstream(t *testing.T) {
 			"no JSON":  {func(string) string { return "hello" }, nodeIDs("dn1", "dn3"), map[dfs.NodeID]dfs.Code{"dn2": dfs.Unavailable}},
 			"too long": {func(string) string { return strings.Repeat(" ", 1<<20) }, nodeIDs("dn1", "dn3"), map[dfs.NodeID]dfs.Code{"dn2": dfs.Unavailable}},
 		} {
-			liar := newServer(t, func(w http.ResponseWriter, r *http.Request) {
+			liar := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				_, _ = io.Copy(io.Discard, r.Body) // whatever came
 				w.WriteHeader(http.StatusCreated)
 				_, _ = io.WriteString(w, c.answer(filepath.Base(r.URL.Path)))
-			}).URL
+			})).URL
 			n.told(t, "dn2", liar)
 			next++
 			id := next
@@ -166,12 +161,12 @@ func TestStrangersAreNotQuoted(t *testing.T) {
 		data := content(1, 1000)
 		var next dfs.ChunkID
 		answer := func(status int, body string) string {
-			return newServer(t, func(w http.ResponseWriter, r *http.Request) {
+			return port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				_, _ = io.Copy(io.Discard, r.Body) // whatever came
 				w.Header().Set("X-Marker", marker)
 				w.WriteHeader(status)
 				_, _ = io.WriteString(w, strings.ReplaceAll(body, "ID", filepath.Base(r.URL.Path)))
-			}).URL
+			})).URL
 		}
 		for name, url := range map[string]string{
 			"an error of ours":         answer(507, `{"error":{"code":"no_space","message":"`+marker+`"}}`),
@@ -207,10 +202,10 @@ func TestRedirectIsNotFollowed(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		n, nodes := three(t, nil)
 		var called atomic.Bool
-		elsewhere := newServer(t, func(w http.ResponseWriter, r *http.Request) { called.Store(true) }).URL
-		n.told(t, "dn2", newServer(t, func(w http.ResponseWriter, r *http.Request) {
+		elsewhere := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { called.Store(true) })).URL
+		n.told(t, "dn2", port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, elsewhere+r.URL.Path, http.StatusTemporaryRedirect)
-		}).URL)
+		})).URL)
 		reply := put(t, nodes[0], 1, content(1, 1000), "dn2")
 		if len(reply.Nodes) != 1 || len(reply.Failed) != 1 || called.Load() {
 			t.Errorf("%+v, followed: %v", reply, called.Load())
@@ -274,15 +269,13 @@ func raw(t *testing.T, d *datanode.DataNode, head string, body []byte) answer {
 	if _, err := conn.Write(append([]byte(head), body...)); err != nil {
 		t.Fatal(err)
 	}
-	succeeds(t, conn.(interface{ CloseWrite() error }).CloseWrite())
+	succeeds(t, conn.CloseWrite())
 	return readAnswer(t, conn)
 }
 
-func dial(t *testing.T, d *datanode.DataNode) net.Conn {
+func dial(t *testing.T, d *datanode.DataNode) port.Conn {
 	t.Helper()
-	conn, err := network.Dial(t.Context(), networkOf(t), new(net.Dialer), strings.TrimPrefix(d.URL(), "http://"))
-	succeeds(t, err)
-	return conn
+	return port.Dial(t, strings.TrimPrefix(d.URL(), "http://"))
 }
 
 func readAnswer(t *testing.T, conn net.Conn) answer {
@@ -324,9 +317,8 @@ func TestSenderGoesAway(t *testing.T) {
 
 func TestSlowBodyIsCut(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		_, d := one(t)
+		_, d, _ := one(t)
 		conn := dial(t, d)
-		defer conn.Close()
 		if _, err := fmt.Fprintf(conn, "PUT /chunks/0000000000000001 HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\nX-DFS-CRC32C: 12345678\r\n\r\nsome"); err != nil {
 			t.Fatal(err)
 		}
@@ -455,7 +447,6 @@ func TestSilentUploads(t *testing.T) {
 		for i, body := range []string{"", "x", some} {
 			for k := range 8 {
 				conn := dial(t, d)
-				t.Cleanup(func() { _ = conn.Close() }) // nothing is to be told any more
 				if _, err := fmt.Fprintf(conn, "PUT /chunks/00000000000000%d%d HTTP/1.1\r\nHost: x\r\nX-DFS-CRC32C: 12345678\r\nContent-Length: 1000000\r\n\r\n%s", i+1, k, body); err != nil {
 					t.Fatal(err)
 				}

@@ -19,7 +19,6 @@ import (
 func dialPatiently(t *testing.T, d *datanode.DataNode) net.Conn {
 	t.Helper()
 	conn := dial(t, d)
-	t.Cleanup(func() { _ = conn.Close() }) // nothing is to be told any more
 	succeeds(t, conn.SetDeadline(time.Now().Add(virtual.Timeout)))
 	return conn
 }
@@ -27,7 +26,7 @@ func dialPatiently(t *testing.T, d *datanode.DataNode) net.Conn {
 // A body that never comes keeps neither the answer back nor the connection open.
 func TestBodyThatNeverComes(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		_, d := one(t)
+		_, d, _ := one(t)
 		for head, status := range map[string]int{
 			"GET /health HTTP/1.1\r\nContent-Length: 10\r\n":                                                 200,
 			"GET /health HTTP/1.1\r\nTransfer-Encoding: chunked\r\n":                                         200,
@@ -62,7 +61,7 @@ func TestBodyThatNeverComes(t *testing.T) {
 // A caller who reads no answers is cut off.
 func TestAnswerThatIsNotRead(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		_, d := one(t)
+		_, d, _ := one(t)
 		conn := dialPatiently(t, d)
 		for {
 			_, err := io.WriteString(conn, "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -80,7 +79,7 @@ func TestAnswerThatIsNotRead(t *testing.T) {
 // take.
 func TestConnectionIsKept(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		_, d := one(t)
+		_, d, _ := one(t)
 		conn := dialPatiently(t, d)
 		reader := bufio.NewReader(conn)
 		data := content(1, 1000)

@@ -2,14 +2,12 @@ package datanode_test
 
 import (
 	"net/http"
-	"os"
-	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -21,15 +19,12 @@ func suspect(t *testing.T, d *datanode.DataNode, id dfs.ChunkID) answer {
 // What a reader suspects is read again; only what is found here counts.
 func TestSuspicions(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t)
 		data := content(1, 300_000)
 		put(t, d, 1, data, "")
 		put(t, d, 2, data, "")
 		n.reported(t, "dn1", 2, true)
-		damage(t, filepath.Join(c.DataDirs[0], "chunks", "01", dfs.ChunkID(1).String()), 200_000)
+		inproc.Flip(t, chunkFile(c, 1), 200_000)
 		for _, id := range []dfs.ChunkID{1, 2} {
 			if a := suspect(t, d, id); a.status != http.StatusAccepted {
 				t.Errorf("chunk %s: status %d %s", id, a.status, a.body)
@@ -49,20 +44,14 @@ func TestSuspicions(t *testing.T) {
 		}
 		checkHolds(t, d, 2, data)
 		n.reported(t, "dn1", 2, true)
-		n.set(func(n *nameNode) {
-			if !slices.Equal(n.corrupt["dn1"], []dfs.ChunkID{1}) {
-				t.Errorf("reported as damaged: %v", n.corrupt["dn1"])
-			}
-		})
-		if kept, err := os.ReadDir(filepath.Join(c.DataDirs[0], "quarantine")); err != nil || len(kept) != 1 {
-			t.Errorf("quarantine: %v, %v", kept, err)
-		}
+		n.checkCorrupt(t, "dn1", 1)
+		checkQuarantine(t, c, 1)
 	})
 }
 
 func TestSuspicionsThatAreRefused(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		_, d := one(t)
+		_, d, _ := one(t)
 		put(t, d, 1, content(1, 10), "")
 		if code := suspect(t, d, 2).code(t); code != dfs.NotFound {
 			t.Errorf("of a chunk that is not held: %q", code)
@@ -89,11 +78,9 @@ func TestSuspicionsThatAreRefused(t *testing.T) {
 // what it should be.
 func TestVerifyOrderAgainstTheNamespace(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n, d := one(t)
+		n, d, _ := one(t)
 		data, other := content(1, 1000), content(2, 1000)
-		for id := range dfs.ChunkID(4) {
-			put(t, d, id+1, data, "")
-		}
+		putChunks(t, d, 4, data)
 		n.reported(t, "dn1", 4, true)
 		verify := func(id dfs.ChunkID, data []byte) protocol.Order {
 			return protocol.Order{Kind: protocol.OrderVerify, Chunk: id, Size: int64(len(data)), CRC32C: dfs.ChecksumOf(data)}
@@ -106,11 +93,6 @@ func TestVerifyOrderAgainstTheNamespace(t *testing.T) {
 		came(t, d, "verify", "refused", 2)
 		checkHolds(t, d, 1, data)
 		checkHolds(t, d, 4, data)
-		n.set(func(n *nameNode) {
-			slices.Sort(n.corrupt["dn1"])
-			if !slices.Equal(n.corrupt["dn1"], []dfs.ChunkID{2, 3}) {
-				t.Errorf("reported as damaged: %v", n.corrupt["dn1"])
-			}
-		})
+		n.checkCorrupt(t, "dn1", 2, 3)
 	})
 }

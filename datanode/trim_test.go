@@ -5,15 +5,15 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -26,7 +26,7 @@ func trimOrder(id dfs.ChunkID, data []byte, keep int, keepers ...protocol.Target
 // newKeeper is a DataNode dn9 that answers as the test wants.
 func newKeeper(t *testing.T, serve http.HandlerFunc) protocol.Target {
 	t.Helper()
-	s := newServer(t, func(w http.ResponseWriter, r *http.Request) {
+	s := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var asked protocol.StatChunksRequest
 		err := protocol.DecodeJSON(r.Body, 1<<20, true, &asked)
 		if err != nil || r.URL.Path != "/chunks/stat" || !asked.Verify || len(asked.IDs) != 1 ||
@@ -35,7 +35,7 @@ func newKeeper(t *testing.T, serve http.HandlerFunc) protocol.Target {
 		}
 		w.Header().Set(protocol.HeaderNodeID, "dn9")
 		serve(w, r)
-	})
+	}))
 	return protocol.Target{ID: "dn9", URL: s.URL}
 }
 
@@ -57,16 +57,14 @@ func TestTrimOrder(t *testing.T) {
 		put(t, nodes[0], 1, data, "dn2,dn3")
 		put(t, nodes[0], 2, data, "dn2")
 		n.reported(t, "dn1", 2, true)
-		n.set(func(n *nameNode) {
-			n.interval = time.Minute.Milliseconds() // longer than anything here waits
-			n.orders["dn1"] = []protocol.Order{
-				trimOrder(1, data, 2, target(nodes[1]), target(nodes[2])),
-				trimOrder(2, data, 1, target(nodes[1]), target(nodes[2])), // one is enough
-				trimOrder(99, data, 1, target(nodes[1])),                  // not held: done
-			}
-		})
+		checkPrompt := n.orderAndSlowDown(t, "dn1",
+			trimOrder(1, data, 2, target(nodes[1]), target(nodes[2])),
+			trimOrder(2, data, 1, target(nodes[1]), target(nodes[2])), // one is enough
+			trimOrder(99, data, 1, target(nodes[1])),                  // not held: done
+		)
 		n.reported(t, "dn1", 1, false)
 		n.reported(t, "dn1", 2, false)
+		checkPrompt()
 		came(t, nodes[0], "trim", "done", 3)
 		if !metric(t, nodes[0], "dfs_datanode_trimmed_chunks_total 2") || !metric(t, nodes[2], `dfs_datanode_confirmations_total{result="confirmed"} 1`) {
 			t.Error("not counted right")
@@ -87,7 +85,7 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 		keeper := start(t, keeperConfig)
 		ready(t, n, d, keeper)
 		data, other := content(1, 200_000), content(2, 200_000)
-		rotten := filepath.Join(keeperConfig.DataDirs[0], "chunks", "02", dfs.ChunkID(2).String())
+		rotten := chunkFile(keeperConfig, 2)
 		gone := nobodyListens(t)
 		const id = 7 // of what the liars are asked for
 		for name, c := range map[string]struct {
@@ -129,7 +127,7 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 			t.Log(name)
 			switch name {
 			case "damaged":
-				damage(t, rotten, 150_000)
+				inproc.Flip(t, rotten, 150_000)
 			case "other content":
 				put(t, keeper, 4, other, "")
 			}
@@ -142,14 +140,8 @@ func TestTrimIsNotConfirmed(t *testing.T) {
 			}
 		}
 		n.reported(t, "dn2", 2, false) // the damaged one was found
-		if kept, err := os.ReadDir(filepath.Join(keeperConfig.DataDirs[0], "quarantine")); err != nil || len(kept) != 1 {
-			t.Errorf("quarantine: %v, %v", kept, err)
-		}
-		n.set(func(n *nameNode) {
-			if !slices.Equal(n.corrupt["dn2"], []dfs.ChunkID{2}) {
-				t.Errorf("reported as damaged: %v", n.corrupt["dn2"])
-			}
-		})
+		checkQuarantine(t, keeperConfig, 1)
+		n.checkCorrupt(t, "dn2", 2)
 		// An honest keeper beside such ones is enough, and one that hangs is not waited for.
 		hangs := newKeeper(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 		n.order(t, "dn1", trimOrder(5, data, 1, hangs, protocol.Target{ID: "dn3", URL: gone}, target(keeper)))
@@ -206,12 +198,7 @@ func TestTrimsOfEachOther(t *testing.T) {
 			}
 			for i := range chunks {
 				id := dfs.ChunkID(round*chunks + i + 1)
-				left := 0
-				for _, d := range nodes[:2] {
-					if get(t, chunkURL(d, id), nil).status == http.StatusOK {
-						left++
-					}
-				}
+				left := replicas(t, id, nodes[:2])
 				if left == 0 {
 					t.Fatalf("round %d: both nodes gave up chunk %s", round, id)
 				}
@@ -247,17 +234,22 @@ func TestTrimsOfThree(t *testing.T) {
 			}
 		}
 		for id := dfs.ChunkID(1); id <= chunks; id++ {
-			left := 0
-			for _, d := range nodes {
-				if get(t, chunkURL(d, id), nil).status == http.StatusOK {
-					left++
-				}
-			}
-			if left < 2 {
+			if left := replicas(t, id, nodes); left < 2 {
 				t.Errorf("chunk %s: %d replicas are left", id, left)
 			}
 		}
 	})
+}
+
+// replicas is how many of the nodes serve a chunk.
+func replicas(t *testing.T, id dfs.ChunkID, nodes []*datanode.DataNode) (count int) {
+	t.Helper()
+	for _, d := range nodes {
+		if get(t, chunkURL(d, id), nil).status == http.StatusOK {
+			count++
+		}
+	}
+	return count
 }
 
 // trimsOver is how many trims have come to any result.
@@ -308,11 +300,9 @@ func TestConfirmations(t *testing.T) {
 		}
 		ready(t, n, d)
 		data := content(1, 200_000)
-		for id := range dfs.ChunkID(4) {
-			put(t, d, id+1, data, "")
-		}
+		putChunks(t, d, 4, data)
 		n.reported(t, "dn1", 4, true)
-		damage(t, filepath.Join(c.DataDirs[0], "chunks", "03", dfs.ChunkID(3).String()), 199_999)
+		inproc.Flip(t, chunkFile(c, 3), 199_999)
 		got := confirmed(t, d, 2, 99, 3, 1)
 		if want := []protocol.ChunkInfo{infoOf(2, data), infoOf(1, data)}; !slices.Equal(got, want) {
 			t.Errorf("confirmed %v, want %v", got, want)
@@ -351,7 +341,7 @@ func TestConfirmations(t *testing.T) {
 // A leader that is replaced while the keepers are asked has given its last order.
 func TestTermEndsDuringATrim(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n, d := one(t)
+		n, d, _ := one(t)
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
 		answerNow, asked := make(chan struct{}), make(chan struct{})
@@ -372,10 +362,7 @@ func TestTermEndsDuringATrim(t *testing.T) {
 // Close does not wait for a keeper that hangs.
 func TestCloseDuringTrim(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t)
 		data := content(1, 1000)
 		put(t, d, 1, data, "")
 		asked := make(chan struct{})
@@ -385,7 +372,7 @@ func TestCloseDuringTrim(t *testing.T) {
 		})))
 		<-asked
 		stop(t, d)
-		if _, err := os.Stat(filepath.Join(c.DataDirs[0], "chunks", "01", dfs.ChunkID(1).String())); err != nil {
+		if _, err := os.Stat(chunkFile(c, 1)); err != nil {
 			t.Error(err)
 		}
 	})

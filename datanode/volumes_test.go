@@ -133,11 +133,7 @@ func TestProbeOfAnIdleDisk(t *testing.T) {
 // The node is there before it knows what it has, and nothing is taken for lost.
 func TestStartWithManyChunks(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		c.Unpacked = false // until the segments are loaded, nothing is known of small chunks
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t, packing) // until the segments are loaded, nothing is known of small chunks
 		for id := range dfs.ChunkID(5) {
 			put(t, d, id+1, content(byte(id), 100), "")
 		}
@@ -192,10 +188,7 @@ func TestStartWithManyChunks(t *testing.T) {
 // Reads, writes and the leader's verification do not wait for the chunk files to be listed.
 func TestServesWhileLoading(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		d := start(t, c)
-		ready(t, n, d)
+		n, d, c := one(t)
 		data := content(1, 100_000)
 		put(t, d, 1, data, "")
 		put(t, d, 2, data, "")
@@ -229,10 +222,7 @@ func TestServesWhileLoading(t *testing.T) {
 // What cannot be read at all ends the process, as it always did.
 func TestDirectoryThatCannotBeRead(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		c := config(t, n, "dn1")
-		d := start(t, c)
-		ready(t, n, d)
+		_, d, c := one(t)
 		put(t, d, 1, content(1, 100), "")
 		stop(t, d)
 		c.DiskHook = func(op disk.Op, path string) error {
