@@ -79,9 +79,7 @@ func TestBackup(t *testing.T) {
 		if to, err := os.Readlink(link); err != nil || to != file {
 			t.Errorf("the link was replaced: %q, %v", to, err)
 		}
-		if got := s.run("admin", "backup", pipe); got.code != 2 || !strings.Contains(got.errors, "is not a regular file") {
-			t.Errorf("to what is no file: %d, %s", got.code, got.errors)
-		}
+		s.misused("is not a regular file", "admin", "backup", pipe)
 		if info, err := os.Stat(pipe); err != nil || info.Mode().IsRegular() {
 			t.Errorf("what is no file was replaced: %v, %v", info, err)
 		}
@@ -176,9 +174,7 @@ func TestRenewalOfAServer(t *testing.T) {
 		}
 		belongTo := func(cluster string) {
 			record := `{"format": 1, "namenode_id": "nn2", "datanode_id": "dn2", "cluster_id": "` + cluster + `"}`
-			if err := os.WriteFile(filepath.Join(dir, "server.json"), []byte(record), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			writeFile(t, filepath.Join(dir, "server.json"), record)
 		}
 		expect(2, "give the server's name with -id", "restore", "-dir", dir, backups)
 		expect(0, "start this server once with --peers", "restore", "-dir", t.TempDir(), "-id", "nn1", backups)

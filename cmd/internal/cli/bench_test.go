@@ -29,9 +29,7 @@ func testBench(t *testing.T, s session) {
 	expect("mkdir,create,stat,list,rename,delete", "meta", "--count", "5", "--duration", "0", "--concurrency", "2", "--names", "20")
 	expect("rename,stat", "meta", "--operations", "rename,stat", "--count", "3", "--names", "20")
 	expect("list", "meta", "--operations", "list", "--names", "7", "--per-directory", "5", "--count", "2")
-	if r := s.run("bench", "recover", "--kill", "false", "--size", "1k"); r.code != 1 || !strings.Contains(r.errors, "nowhere to copy to") {
-		t.Errorf("recover with 3 DataNodes: %+v", r)
-	}
+	s.fails("nowhere to copy to", "bench", "recover", "--kill", "false", "--size", "1k") // with 3 DataNodes
 	if r := s.run("bench", "failover", "--kill", "echo killing {id}; exit 3", "--size", "1k"); r.code != 1 || !strings.Contains(r.errors, "killing nn") || !strings.Contains(r.errors, "exit status 3") {
 		t.Errorf("failover with a command that fails: %+v", r)
 	}
@@ -51,9 +49,6 @@ func testBench(t *testing.T, s session) {
 		"--kill must say":       "recover",
 		"--count and --size":    "recover --kill true --size 0",
 	} {
-		got := s.run(append([]string{"bench"}, strings.Fields(line)...)...)
-		if got.code != 2 || !strings.Contains(got.errors, wanted) {
-			t.Errorf("dfs bench %s: exit %d, %q", line, got.code, got.errors)
-		}
+		s.misused(wanted, append([]string{"bench"}, strings.Fields(line)...)...)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -49,10 +48,7 @@ func manyLines(size int) string {
 
 func TestCatOfImpossibleParts(t *testing.T) {
 	for _, flag := range []string{"--offset=-1", "--length=-1", "--offset=x", "--length=", "--offset=99999999999999999999", "--length=1.5"} {
-		got := run(t, cli.Main, "", "cat", flag, "/file")
 		name, _, _ := strings.Cut(flag, "=")
-		if got.code != 2 || !strings.Contains(got.errors, name) || strings.Count(got.errors, "\n") != 1 {
-			t.Errorf("%s: %+v", flag, got)
-		}
+		expectUsageError(t, name, "cat", flag, "/file")
 	}
 }

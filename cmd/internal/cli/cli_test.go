@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
@@ -46,6 +47,30 @@ func run(t *testing.T, program cli.Program, stdin string, args ...string) result
 	var out, errors bytes.Buffer
 	code := program(ctx, args, strings.NewReader(stdin), &out, &errors)
 	return result{code, out.String(), errors.String()}
+}
+
+// expectUsageError runs a line that must be refused with exit code 2, in one line that has the words.
+func expectUsageError(t *testing.T, words string, args ...string) {
+	t.Helper()
+	got := run(t, cli.Main, "", args...)
+	if got.code != 2 || got.out != "" || !strings.Contains(got.errors, words) {
+		t.Errorf("dfs %q: exit %d, %q, %q; want exit 2 and %q", args, got.code, got.out, got.errors, words)
+	}
+	if strings.Contains(got.errors, "strconv") || strings.Contains(got.errors, "parse error") {
+		t.Errorf("dfs %q: talks of its parsers: %q", args, got.errors)
+	}
+	if strings.Count(got.errors, "\n") != 1 || !strings.HasPrefix(got.errors, "dfs: ") {
+		t.Errorf("dfs %q: not one line: %q", args, got.errors)
+	}
+}
+
+func expectWords(t *testing.T, text string, all ...string) {
+	t.Helper()
+	for _, words := range all {
+		if !strings.Contains(text, words) {
+			t.Errorf("there is no %q in\n%s", words, text)
+		}
+	}
 }
 
 func TestWrongCommandLines(t *testing.T) {
@@ -96,10 +121,8 @@ func TestWrongCommandLines(t *testing.T) {
 		{"namenode restore -force", "-force"},
 		{"namenode recover -id nn1", "-id and -meta-dir"},
 		{"namenode recover -id nn1 -meta-dir d stray", "not 1"},
-		{"namenode -backup-keep 0", "-backup-keep"},
 		{"namenode -memory 1MiB", "-memory"},
 		{"namenode -memory=", "128MiB or more"},
-		{"namenode -backup-interval -1s", "-backup-interval"},
 		{"namenode -meta-dir /x -backup-dir /x/b", "backup-dir outside"},
 		{"namenode -balance=x", "-balance"},
 		{"namenode -finalize-after -2h", "-finalize-after cannot be -2h"},
@@ -133,15 +156,12 @@ func TestWrongCommandLines(t *testing.T) {
 		{"admin backup --from= x", "--from"},
 		{"upload a/x b/x /d/", "the same name, x"},
 		{"mv /a/x /b/x/ /d/", "the same name, x"},
-		{"namenode -bogus", "-bogus"},
 		{"namenode stray", "stray"},
 		{"namenode -id a/b", "node ID"},
 		{"namenode -peers nonsense", "-peers"},
 		{"namenode -log-level loud", "-log-level"},
-		{"namenode -suspect-after 1s", "suspect-after"},
 		{"datanode -bogus", "-bogus"},
 		{"datanode -reserve lots", "-reserve"},
-		{"datanode -scrub-rate fast", "-scrub-rate"},
 		{"datanode -scrub-interval 1ms", "-scrub-interval is 1ms"},
 		{"datanode -namenode nonsense", "address"},
 		{"datanode -data-dir=", "-data-dir is empty"},
@@ -162,16 +182,7 @@ func TestWrongCommandLines(t *testing.T) {
 		{"dev --http-port x", "that is not a number"},
 		{"namenode -snapshot-threshold x", "-snapshot-threshold"},
 	} {
-		got := run(t, cli.Main, "", strings.Fields(test.args)...)
-		if got.code != 2 || got.out != "" || !strings.Contains(got.errors, test.says) {
-			t.Errorf("dfs %s: exit %d, %q, %q; want exit 2 and %q", test.args, got.code, got.out, got.errors, test.says)
-		}
-		if strings.Contains(got.errors, "strconv") || strings.Contains(got.errors, "parse error") {
-			t.Errorf("dfs %s: talks of its parsers: %q", test.args, got.errors)
-		}
-		if strings.Count(got.errors, "\n") != 1 || !strings.HasPrefix(got.errors, "dfs: ") {
-			t.Errorf("dfs %s: not one line: %q", test.args, got.errors)
-		}
+		expectUsageError(t, test.says, strings.Fields(test.args)...)
 	}
 }
 
@@ -185,14 +196,11 @@ func TestEmptyArguments(t *testing.T) {
 			{"admin", "join", "", "h:1", "http://h:1"}, {"admin", "join", "nn1", "", "http://h:1"}, {"admin", "join", "nn1", "h:1", ""},
 			{"admin", "readdress", "", "http://h:1"}, {"admin", "readdress", "nn1", ""}, {"bench", "put", "--dir", ""}, {"--namenodes", "", "ls"},
 		} {
-			if got := run(t, cli.Main, "", append([]string{"--namenodes", "http://127.0.0.1:1"}, args...)...); got.code != 2 || strings.Count(got.errors, "\n") != 1 {
-				t.Errorf("dfs %q: exit %d, %q", args, got.code, got.errors)
-			}
+			expectUsageError(t, "", append([]string{"--namenodes", "http://127.0.0.1:1"}, args...)...)
 		}
 		t.Setenv("DFS_NAMENODES", "")
-		if got := run(t, cli.Main, "", "ls"); got.code != 2 || !strings.Contains(got.errors, "$DFS_NAMENODES: 0 addresses") {
-			t.Errorf("an empty variable: %+v", got)
-		}
+		expectUsageError(t, "$DFS_NAMENODES: 0 addresses", "ls")
+		expectUsageError(t, "$DFS_NAMENODES", "datanode")
 		if got := run(t, cli.Main, "", "version"); got.code != 0 {
 			t.Errorf("who asks no NameNode needs none: %+v", got)
 		}
@@ -240,10 +248,15 @@ func TestVersion(t *testing.T) {
 	if got := run(t, cli.Main, "", "version"); got.code != 0 || !strings.HasPrefix(got.out, "dfs-go ") {
 		t.Errorf("got %+v", got)
 	}
-	var v struct{ Version, Go string }
-	decode(t, run(t, cli.Main, "", "--json", "version"), &v)
-	if v.Version == "" || v.Go == "" {
-		t.Errorf("got %+v", v)
+	for _, line := range []string{"--json version", "version --json"} {
+		var v struct {
+			Version, Go string
+			MaxLevel    int `json:"max_level"`
+		}
+		decode(t, run(t, cli.Main, "", strings.Fields(line)...), &v)
+		if v.Version != dfs.Version || v.Go == "" || v.MaxLevel < 5 {
+			t.Errorf("dfs %s: %+v", line, v)
+		}
 	}
 }
 
@@ -439,27 +452,16 @@ func testNamespace(t *testing.T, s session) {
 	s.equal("g\nz/\n", "ls", "/d")
 	s.equal("/d/g\n", "ls", "/d/g")
 	s.fails("there is no", "mv", "/none", "/d/")
-	long := s.ok("ls", "-l", "/d")
-	for _, words := range []string{"file       3  19 B", "directory  -  -", " g\n", " z/\n"} {
-		if !strings.Contains(long, words) {
-			t.Errorf("ls -l does not say %q:\n%s", words, long)
-		}
-	}
-	if both := s.ok("ls", "/d", "/x"); both != "/d:\ng\nz/\n\n/x:\ny/\n" {
-		t.Errorf("got %q", both)
-	}
-	if stat := s.ok("stat", "--chunks", "/d/g"); !strings.Contains(stat, "19 bytes") || !strings.Contains(stat, "dn1") {
-		t.Errorf("got %s", stat)
-	}
+	expectWords(t, s.ok("ls", "-l", "/d"), "file       3  19 B", "directory  -  -", " g\n", " z/\n")
+	s.equal("/d:\ng\nz/\n\n/x:\ny/\n", "ls", "/d", "/x")
+	expectWords(t, s.ok("stat", "--chunks", "/d/g"), "19 bytes", "dn1")
 	s.fails("/d is not empty; -r deletes", "rm", "/d")
 	s.fails("there is no", "rm", "/none")
 	s.ok("rm", "-f", "/none")
 	s.fails("cannot be deleted", "rm", "-r", "/")
 	s.ok("rm", "-r", "/d", "/x")
 	s.fails("there is no", "stat", "/d")
-	if got := s.run("stat", "/a/../b"); got.code != 2 || !strings.Contains(got.errors, "no '.' or '..'") {
-		t.Errorf("a path that is none: %+v", got)
-	}
+	s.misused("no '.' or '..'", "stat", "/a/../b")
 }
 
 func testJSON(t *testing.T, s session) {
@@ -488,17 +490,13 @@ func testJSON(t *testing.T, s session) {
 	if path.Path != "/j/moved" {
 		t.Errorf("mv: %+v", path)
 	}
-	if got := s.ok("--json", "download", "/j/moved", "-"); got != "from standard input" {
-		t.Errorf("download to standard output: %q", got)
-	}
+	s.equal("from standard input", "--json", "download", "/j/moved", "-")
 	var nodes protocol.NodesReply
 	decode(t, s.run("--json", "nodes"), &nodes)
 	if len(nodes.Nodes) != 3 || nodes.Nodes[0].State != protocol.StateUp {
 		t.Errorf("nodes: %+v", nodes)
 	}
-	if table := s.ok("nodes"); !strings.Contains(table, "dn3") || !strings.Contains(table, "CAPACITY") {
-		t.Errorf("nodes: %s", table)
-	}
+	expectWords(t, s.ok("nodes"), "dn3", "CAPACITY")
 	var members struct {
 		protocol.LeaderReply
 		Members []struct {

@@ -12,16 +12,13 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/cmd/internal/roles"
 	"github.com/dfs-go/dfs-go/cmd/internal/roles/settings"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // writeConfig makes c.yaml in a new working directory.
 func writeConfig(t *testing.T, text string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("c.yaml", []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, "c.yaml", text)
 }
 
 func TestConfigCheckDescribesAndChangesNothing(t *testing.T) {
@@ -49,9 +46,7 @@ gateway:
   namenodes: *all
   secret-file: secret
 `)
-	if err := os.WriteFile("secret", []byte(run(t, cli.Main, "", "secret", "new").out), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	writeFile(t, "secret", run(t, cli.Main, "", "secret", "new").out)
 	t.Setenv("DFS_NAMENODE_ID", "nn2")             // counts before the file
 	t.Setenv("DFS_NAMENODES", "http://other:8000") // is a default only
 	t.Setenv("DFS_NAMENODE_PORT", "tcp://10.0.0.1:8000")
@@ -215,15 +210,5 @@ func TestLogAsJSON(t *testing.T) {
 		if got.code != 1 || last["@level"] != "error" || last["@timestamp"] == nil || !strings.Contains(got.errors, says) {
 			t.Errorf("dfs %s: %+v", args, got)
 		}
-	}
-}
-
-func TestVersionIsTheRelease(t *testing.T) {
-	var got struct {
-		Version  string
-		MaxLevel int `json:"max_level"`
-	}
-	if decode(t, run(t, cli.Main, "", "version", "--json"), &got); got.Version != dfs.Version || got.MaxLevel < 5 {
-		t.Errorf("%+v", got)
 	}
 }

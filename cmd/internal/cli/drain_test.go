@@ -40,9 +40,7 @@ func TestDrainAndUndrain(t *testing.T) {
 		s.misused("node ID", "admin", "drain", "a/b")
 		s.equal("dn3 is empty and can be shut down\n", "admin", "drain", "dn3")
 		s.equal("dn3 is empty and can be shut down\n", "admin", "drain", "dn3")
-		if table := s.ok("nodes"); !strings.Contains(table, "dn3  drained") {
-			t.Errorf("%s", table)
-		}
+		expectWords(t, s.ok("nodes"), "dn3  drained")
 		s.equal("dn3 is in service\n", "admin", "undrain", "dn3")
 		var node protocol.NodeInfo
 		decode(t, s.run("--json", "admin", "undrain", "dn3"), &node)
@@ -64,9 +62,7 @@ func TestDrainAndUndrain(t *testing.T) {
 		if report := s.ok("fsck"); !strings.Contains(report, "draining           1\n") || !strings.HasSuffix(report, "\nhealthy\n") || !strings.Contains(report, "moving off dn1") {
 			t.Errorf("%s", report)
 		}
-		if table := s.ok("nodes"); !strings.Contains(table, "dn1  draining") {
-			t.Errorf("%s", table)
-		}
+		expectWords(t, s.ok("nodes"), "dn1  draining")
 		s.ok("admin", "undrain", "dn1")
 		s.equal("dn1 is draining; `dfs nodes` shows when it is drained\n", "admin", "drain", "--force", "--no-wait", "dn1")
 		decode(t, s.run("--json", "admin", "drain", "--no-wait", "dn1"), &node)

@@ -106,21 +106,7 @@ func TestFlagsOfDaemons(t *testing.T) {
 		{"ls", []string{"--namenodes", ""}, "--namenodes is empty"},
 		{"ls", []string{"--timeout", "0"}, "--timeout must be above zero"},
 	} {
-		args := append([]string{test.program}, test.args...)
-		got := run(t, cli.Main, "", args...)
-		if got.code != 2 || got.out != "" || !strings.Contains(got.errors, test.says) || strings.Count(got.errors, "\n") != 1 {
-			t.Errorf("dfs %q: exit %d, %q, %q; want exit 2 and one line with %q", args, got.code, got.out, got.errors, test.says)
-		}
-	}
-}
-
-// TestEmptyVariable: a variable that is set to nothing names no NameNode.
-func TestEmptyVariable(t *testing.T) {
-	t.Setenv("DFS_NAMENODES", "")
-	for _, verb := range []string{"ls", "datanode"} {
-		if got := run(t, cli.Main, "", verb); got.code != 2 || !strings.Contains(got.errors, "$DFS_NAMENODES") {
-			t.Errorf("dfs %s: %+v", verb, got)
-		}
+		expectUsageError(t, test.says, append([]string{test.program}, test.args...)...)
 	}
 }
 

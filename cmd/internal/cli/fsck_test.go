@@ -27,11 +27,7 @@ func TestFsckAndSetrep(t *testing.T) {
 		if got.code != 1 || got.errors != "" || !strings.HasSuffix(got.out, "\nNOT healthy\n") {
 			t.Errorf("exit %d, %q, %s", got.code, got.errors, got.out)
 		}
-		for _, words := range []string{"under-replicated   3\n", "PROBLEM", "dn1,dn2", "/a/b/two", "waiting for another DataNode"} {
-			if !strings.Contains(got.out, words) {
-				t.Errorf("there is no %q in\n%s", words, got.out)
-			}
-		}
+		expectWords(t, got.out, "under-replicated   3\n", "PROBLEM", "dn1,dn2", "/a/b/two", "waiting for another DataNode")
 		got = s.run("--json", "fsck")
 		var report protocol.FsckReply
 		if err := json.Unmarshal([]byte(got.out), &report); err != nil || got.code != 1 || report.Healthy || report.UnderReplicated != 3 || len(report.Problems) != 3 {
@@ -53,8 +49,6 @@ func TestFsckAndSetrep(t *testing.T) {
 		if !report.Healthy || report.UnderReplicated != 0 || report.OverReplicated != 1 || report.Files != 3 {
 			t.Errorf("%+v", report)
 		}
-		if out := s.ok("fsck"); !strings.Contains(out, "over_replicated") || !strings.Contains(out, "over-replicated    1\n") {
-			t.Errorf("%s", out)
-		}
+		expectWords(t, s.ok("fsck"), "over_replicated", "over-replicated    1\n")
 	})
 }

@@ -101,11 +101,7 @@ func TestCredentialsAsSaved(t *testing.T) {
 		url := cluster.URLs()[0]
 		t.Setenv("DFS_NAMENODES", url+"\r")
 		save := func(name, content string) string {
-			name = filepath.Join(dir, name)
-			if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			return name
+			return writeFile(t, filepath.Join(dir, name), content)
 		}
 		want := func(says, stdin string, args ...string) {
 			t.Helper()
@@ -191,9 +187,7 @@ func TestConfigCheckRefusesWhatAStartDoes(t *testing.T) {
 			if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			writeFile(t, name, content)
 		}
 		role, _, _ := strings.Cut(text, ":")
 		if got := run(t, cli.Main, "", "config", "check", "c.yaml"); got.code != 2 || !strings.Contains(got.errors, says) {

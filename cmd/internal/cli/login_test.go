@@ -12,7 +12,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/leak"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -27,13 +26,12 @@ func TestCredentials(t *testing.T) {
 		url := cluster.URLs()[0]
 		expect := func(code int, says, stdin, line string) string {
 			t.Helper()
-			var out, complaints strings.Builder
-			got := cli.Main(port.Context(t), strings.Fields(line), strings.NewReader(stdin), &out, &complaints)
-			if got != code || !strings.Contains(out.String()+complaints.String(), says) || regexp.MustCompile(`-1-\w{8}`).MatchString(complaints.String()) {
-				t.Errorf("dfs %s: exit %d, %q %q; want %d, %q", line, got, &out, &complaints, code, says)
+			got := run(t, cli.Main, stdin, strings.Fields(line)...)
+			if got.code != code || !strings.Contains(got.out+got.errors, says) || regexp.MustCompile(`-1-\w{8}`).MatchString(got.errors) {
+				t.Errorf("dfs %s: %+v; want %d, %q", line, got, code, says)
 			}
-			leaks.Search("the errors of dfs "+line, []byte(complaints.String()))
-			return out.String()
+			leaks.Search("the errors of dfs "+line, []byte(got.errors))
+			return got.out
 		}
 		operator := "--namenodes " + url + " --secret-file " + cluster.SecretFile()
 		alice := expect(0, "dfs-key-1-", "", operator+" admin key new alice --grant write:/home/alice")

@@ -20,23 +20,15 @@ func TestPolicy(t *testing.T) {
 		s.misused("not a time", "policy", "set", "/a", "--encode-after", "-1h")
 		s.fails("--allow-weaker", "policy", "set", "/a", "--redundancy", "2+1")
 		s.fails("3 are in service", "policy", "set", "/a", "--redundancy", "4")
-		says := func(out string, all ...string) {
-			t.Helper()
-			for _, words := range all {
-				if !strings.Contains(out, words) {
-					t.Errorf("there is no %q in\n%s", words, out)
-				}
-			}
-		}
-		says(s.ok("policy", "set", "/a", "--redundancy", "4+2", "--encode-after", "2d"), "4+2 (from /a)", "48h0m0s", "replication 3 on 3 DataNodes", "any 2 DataNodes")
+		expectWords(t, s.ok("policy", "set", "/a", "--redundancy", "4+2", "--encode-after", "2d"), "4+2 (from /a)", "48h0m0s", "replication 3 on 3 DataNodes", "any 2 DataNodes")
 		s.ok("policy", "wait", "/a")
-		says(s.ok("policy", "set", "/a", "--redundancy", "2+1", "--allow-weaker"), "2+1 on 3 DataNodes", "1.5 times", "one bad block", "higher replication")
+		expectWords(t, s.ok("policy", "set", "/a", "--redundancy", "2+1", "--allow-weaker"), "2+1 on 3 DataNodes", "1.5 times", "one bad block", "higher replication")
 		s.fails("higher replication", "policy", "wait", "/a") // that of the original, which shares the chunk
 		var policy client.Policy
 		if decode(t, s.run("policy", "show", "--json", "/a/f"), &policy); policy.Bytes != 100_000 || policy.Replication != 2 || policy.Waiting[0].Cause != "replication" {
 			t.Errorf("%+v", policy)
 		}
-		says(s.ok("policy", "rm", "/a"), "3 (default)", "24h0m0s (default)")
-		says(s.ok("fsck"), "margin")
+		expectWords(t, s.ok("policy", "rm", "/a"), "3 (default)", "24h0m0s (default)")
+		expectWords(t, s.ok("fsck"), "margin")
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // programVariable makes the binary of this test one of the programs.
@@ -90,15 +91,15 @@ func TestSignals(t *testing.T) {
 		"no interrupt": {`trap '' INT; exec "$0" "$@"`, []syscall.Signal{syscall.SIGINT, syscall.SIGTERM}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			silent := newSilentServer(t)
-			command := process(t, "dfs", test.script, "--namenodes", silent.url, "ls")
+			url, awaitRequest := silentServer(t)
+			command := process(t, "dfs", test.script, "--namenodes", url, "ls")
 			var said bytes.Buffer
 			command.Stderr = &said
 			if err := command.Start(); err != nil {
 				t.Fatal(err)
 			}
 			for i, s := range test.send {
-				silent.await(t) // it is at work, also after an ignored signal: it asks again
+				awaitRequest() // it is at work, also after an ignored signal: it asks again
 				if err := command.Process.Signal(s); err != nil {
 					t.Fatal(i, err)
 				}
@@ -143,50 +144,23 @@ func TestTwoHangups(t *testing.T) {
 	}
 }
 
-// silentServer takes connections and never answers.
-type silentServer struct {
-	url   string
-	asked chan net.Conn
-}
-
-func newSilentServer(t *testing.T) *silentServer {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &silentServer{url: "http://" + listener.Addr().String(), asked: make(chan net.Conn)}
-	done := make(chan struct{})
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			defer conn.Close()
-			select {
-			case s.asked <- conn:
-			case <-done:
-			}
+// silentServer takes requests and never answers. Await waits until somebody asks.
+func silentServer(t *testing.T) (url string, await func()) {
+	asked := make(chan struct{})
+	server := port.Serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		select {
+		case asked <- struct{}{}:
+		case <-t.Context().Done():
 		}
-	}()
-	t.Cleanup(func() {
-		close(done)
-		_ = listener.Close()
-		<-ended
-	})
-	return s
-}
-
-// await waits until somebody asks.
-func (s *silentServer) await(t *testing.T) {
-	t.Helper()
-	select {
-	case <-s.asked:
-	case <-time.After(time.Minute):
-		t.Fatal("nobody asks")
+		<-t.Context().Done()
+	}))
+	return server.URL, func() {
+		t.Helper()
+		select {
+		case <-asked:
+		case <-time.After(time.Minute):
+			t.Fatal("nobody asks")
+		}
 	}
 }
 

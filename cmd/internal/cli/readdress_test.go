@@ -24,8 +24,6 @@ func TestReaddress(t *testing.T) {
 		s.fails("another daemon (dn2) responds there; nothing was changed", "admin", "readdress", "dn1", urls["dn2"])
 		alias := strings.Replace(urls["dn1"], "127.0.0.1", "localhost", 1)
 		s.equal("DataNode dn1 is at "+alias+" now\n", "admin", "readdress", "dn1", alias)
-		if table := s.ok("nodes"); !strings.Contains(table, alias) {
-			t.Errorf("%s", table)
-		}
+		expectWords(t, s.ok("nodes"), alias)
 	})
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/internal/testbed/idp"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode"
 )
@@ -29,17 +28,14 @@ func TestSignInCommands(t *testing.T) {
 		token := provider.Token(idp.Claims{"sub": "job"})
 		expect := func(code int, says, stdin, line string) string {
 			t.Helper()
-			var out, complaints strings.Builder
-			got := cli.Main(port.Context(t), strings.Fields(line), strings.NewReader(stdin), &out, &complaints)
-			if all := out.String() + complaints.String(); got != code || !strings.Contains(all, says) || strings.Contains(all, token) || strings.Contains(all, idp.ClientSecret) {
-				t.Fatalf("dfs %s: exit %d, %q %q; want %d, %q", line, got, &out, &complaints, code, says)
+			got := run(t, cli.Main, stdin, strings.Fields(line)...)
+			if all := got.out + got.errors; got.code != code || !strings.Contains(all, says) || strings.Contains(all, token) || strings.Contains(all, idp.ClientSecret) {
+				t.Fatalf("dfs %s: %+v; want %d, %q", line, got, code, says)
 			}
-			return out.String()
+			return got.out
 		}
 		for name, text := range map[string]string{"jwks": provider.JWKS(), "token": `"` + token + `"`} { // as Windows saves them
-			if err := os.WriteFile(name, []byte("\ufeff"+text+"\r\n"), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			writeFile(t, name, "\ufeff"+text+"\r\n")
 		}
 
 		expect(1, "no identity provider", "", "login --oidc "+url)
@@ -128,9 +124,8 @@ func dfsOn(t *testing.T, cluster *inproc.Cluster, key, line string) string {
 	if key == "" {
 		args = append(args, "--secret-file", cluster.SecretFile())
 	}
-	var out strings.Builder
-	cli.Main(port.Context(t), append(args, strings.Fields(line)...), strings.NewReader(""), &out, &out)
-	return out.String()
+	got := run(t, cli.Main, "", append(args, strings.Fields(line)...)...)
+	return got.out + got.errors
 }
 
 func TestListsShowWhatCredentialsHave(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -64,11 +65,7 @@ func TestProblemsOfNodes(t *testing.T) {
 			}))
 			return server.URL
 		}
-		c, err := client.New(client.Config{NameNodes: []string{"http://127.0.0.1:1"}, Network: port.Network(t)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
+		c := inproc.NewClient(t, client.Config{NameNodes: []string{"http://127.0.0.1:1"}})
 		well := health(http.StatusOK, protocol.StatusOK)
 		node := func(state, service, url string, writable bool) admin.Node {
 			return admin.Node{ID: "dn1", State: state, Service: service, URL: url, Writable: writable}
