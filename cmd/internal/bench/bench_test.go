@@ -63,10 +63,15 @@ func TestRun(t *testing.T) {
 	if warm.Operations != 5 || warm.Bytes != 5 {
 		t.Errorf("after the warm-up: %+v", warm)
 	}
-	timed := Run(t.Context(), "test", Plan{Concurrency: 2, Duration: 10 * time.Millisecond}, func(context.Context, int64) (int64, error) { return 0, nil })
-	if timed.Operations == 0 {
-		t.Errorf("%+v", timed)
-	}
+	virtual.Run(t, func(t *testing.T) {
+		timed := Run(t.Context(), "test", Plan{Concurrency: 2, Duration: 10 * time.Millisecond}, func(context.Context, int64) (int64, error) {
+			time.Sleep(time.Millisecond)
+			return 0, nil
+		})
+		if timed.Operations == 0 {
+			t.Errorf("%+v", timed)
+		}
+	})
 }
 
 // TestSmallFilesTakeAnEntryEach measures what `dfs bench small` and `dfs bench

@@ -66,20 +66,23 @@ func TestOutages(t *testing.T) {
 }
 
 func TestPulseGoesOnAfterErrors(t *testing.T) {
-	p := startPulse(t.Context(), 2, 0, func(_ context.Context, i int64) (int64, error) {
-		if i == 0 {
-			return 0, errors.New("first")
+	virtual.Run(t, func(t *testing.T) {
+		p := startPulse(t.Context(), 2, 0, func(_ context.Context, i int64) (int64, error) {
+			if i == 0 {
+				return 0, errors.New("first")
+			}
+			time.Sleep(time.Millisecond)
+			return 1, nil
+		})
+		p.watch()
+		p.happened()
+		if _, err := p.outage(t.Context()); err != nil {
+			t.Fatal(err)
 		}
-		return 1, nil
+		if r := p.stop("x", 2); r.Errors != 1 || r.FirstError != "first" || r.Operations == 0 || r.Bytes != r.Operations {
+			t.Errorf("%+v", r)
+		}
 	})
-	p.watch()
-	p.happened()
-	if _, err := p.outage(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if r := p.stop("x", 2); r.Errors != 1 || r.FirstError != "first" || r.Operations == 0 || r.Bytes != r.Operations {
-		t.Errorf("%+v", r)
-	}
 }
 
 func TestChoose(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cmd/internal/mounts"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
 // table is a resolver: names to addresses, and addresses to names.
@@ -34,16 +35,6 @@ func (t table) LookupAddr(_ context.Context, key string) ([]string, error) {
 	return t[key], nil
 }
 
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { listener.Close() })
-	return listener
-}
-
 func TestFindings(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	if err != nil {
@@ -52,8 +43,9 @@ func TestFindings(t *testing.T) {
 	if err := os.WriteFile(dir+"/file", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	taken := listen(t).Addr().String()
-	const closed = "127.0.0.1:1"
+	listener := port.Listen(t)
+	defer listener.Close()
+	taken, closed := listener.Addr().String(), port.Addr(t)
 	type files = map[string]string
 	mounted := func(kind, options string) string {
 		return "1 0 8:1 / / rw shared:1 - ext4 /dev/sda1 rw\n2 1 8:17 / " + dir + " rw - " + kind + " /dev/sdb1 " + options + "\n"
