@@ -1,7 +1,6 @@
 package dashboard_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/url"
 	"strings"
@@ -53,25 +52,22 @@ func TestBuckets(t *testing.T) {
 			_, err := bucket.Put(t.Context(), name, strings.NewReader(fmt.Sprint("content ", i, ".")), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}})
 			must(t, err)
 		}
-		var versions struct {
+		type page struct {
 			Rows []struct {
 				ID string `json:"version_id"`
 			}
 			Next string
 		}
-		must(t, json.Unmarshal(s.expect(200, "", "GET versions"+ofKey, nil, reader), &versions))
-		next := versions.Next
-		versions.Next = ""
-		must(t, json.Unmarshal(s.expect(200, "", "GET versions"+ofKey+"&after="+next, nil, reader), &versions))
+		next := decode[page](s, "GET versions"+ofKey, nil, reader).Next
+		versions := decode[page](s, "GET versions"+ofKey+"&after="+next, nil, reader)
 		if len(versions.Rows) != 2 || versions.Next != "" {
 			t.Fatalf("the second page: %+v", versions)
 		}
 		oldest, endpoint := "&version="+versions.Rows[1].ID, "&endpoint="+s.gateway()
 		for query, content := range map[string]string{"": "content 101.", oldest: "content 0."} {
-			var link struct{ URL string }
-			must(t, json.Unmarshal(s.expect(200, "", "POST presign"+ofKey+endpoint+"&seconds=600"+query, nil, reader), &link))
-			s.expect(200, content, "GET "+link.URL, nil)
-			s.expect(403, "SignatureDoesNotMatch", "GET "+strings.Replace(link.URL, "Expires=600", "Expires=601", 1), nil)
+			signed := decode[link](s, "POST presign"+ofKey+endpoint+"&seconds=600"+query, nil, reader)
+			s.expect(200, content, "GET "+signed.URL, nil)
+			s.expect(403, "SignatureDoesNotMatch", "GET "+strings.Replace(signed.URL, "Expires=600", "Expires=601", 1), nil)
 		}
 		s.expect(404, "", "POST presign"+ofKey+endpoint+"&seconds=600", nil, stranger)
 		s.expect(400, "seven days", "POST presign"+ofKey+endpoint+"&seconds=604801", nil, reader)

@@ -115,9 +115,19 @@ func (s *site) expect(status int, text, line string, body io.Reader, headers ...
 
 func (s *site) ticket(path, key string) string {
 	s.t.Helper()
-	var answer struct{ URL string }
-	must(s.t, json.Unmarshal(s.expect(200, "", "POST download?path="+path, nil, key), &answer))
-	return "GET " + answer.URL
+	return "GET " + decode[link](s, "POST download?path="+path, nil, key).URL
+}
+
+// breakUpload sends the start of a body and then fails, which must get no answer.
+func (s *site) breakUpload(target string, start []byte, key string) {
+	s.t.Helper()
+	body := io.MultiReader(bytes.NewReader(start), iotest.ErrReader(io.ErrClosedPipe))
+	request := httptest.NewRequest("PUT", s.url+"/ui/api/"+target, body)
+	request.RequestURI = ""
+	request.Header.Set("Authorization", strings.TrimPrefix(key, "Authorization: "))
+	if _, err := s.browser.Do(request); err == nil {
+		s.t.Error("an upload that broke off was answered")
+	}
 }
 
 const elsewhere = from + ": 192.0.2.7:1234"
@@ -247,12 +257,7 @@ func TestTransfers(t *testing.T) {
 		s.expect(200, "", "POST keys/remove?id=alice", nil, boss)
 		s.expect(401, "unauthenticated", late, nil)
 
-		broken := httptest.NewRequest("PUT", s.url+"/ui/api/content?path=/cut", io.MultiReader(bytes.NewReader(content[:1<<20]), iotest.ErrReader(io.ErrClosedPipe)))
-		broken.RequestURI = ""
-		broken.Header.Set("Authorization", strings.TrimPrefix(boss, "Authorization: "))
-		if _, err := s.browser.Do(broken); err == nil {
-			t.Error("an upload that broke off was answered")
-		}
+		s.breakUpload("content?path=/cut", content[:1<<20], boss)
 		s.expect(200, "", "PUT content?path=/cut", strings.NewReader("whole"), boss) // the name is free
 	})
 }

@@ -7,12 +7,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
-	"testing/iotest"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -91,12 +89,7 @@ func TestObjectsByKey(t *testing.T) {
 		s.expect(200, `"key":"plain/","version_id":"null","size":17,`, "GET objects"+at, nil, writer)
 		s.expect(200, `"key":"a//","version_id":"null","size":null,`, "GET objects"+at+"&prefix=a/", nil, writer)
 
-		broken := httptest.NewRequest("PUT", s.url+"/ui/api/object"+at+"&key=cut", io.MultiReader(bytes.NewReader(make([]byte, 1<<20)), iotest.ErrReader(io.ErrClosedPipe)))
-		broken.RequestURI = ""
-		broken.Header.Set("Authorization", strings.TrimPrefix(writer, "Authorization: "))
-		if _, err := s.browser.Do(broken); err == nil {
-			t.Error("an upload that broke off was answered")
-		}
+		s.breakUpload("object"+at+"&key=cut", make([]byte, 1<<20), writer)
 
 		l := decode[link](s, "PUT objects/download"+at, strings.NewReader(`{"prefixes":[""]}`), writer)
 		content := s.expect(200, "odd.zip", "GET "+l.URL, nil)

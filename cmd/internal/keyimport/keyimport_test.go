@@ -15,6 +15,15 @@ import (
 
 const secret = "s3cr3t/+Key"
 
+// expectRefusal wants an error that gives the cause, and not the secret.
+func expectRefusal(t *testing.T, input, cause string) {
+	t.Helper()
+	_, _, err := Read([]byte(input))
+	if dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), secret) {
+		t.Errorf("%.200q: %v; want %q", input, err, cause)
+	}
+}
+
 func TestPairs(t *testing.T) {
 	users, _, err := Read([]byte("\ufeff# pairs\r\napp " + secret + "\r\n\r\n  AKIA1\t" + secret + " app\r\nann@example " + secret + " ann"))
 	if got := fmt.Sprint(len(users), err); got != "2 <nil>" || users[0].Key != "app" || users[0].Credentials[1].ID != "AKIA1" || users[0].Credentials[0].Secret != secret || users[1].Key != "ann" {
@@ -24,9 +33,7 @@ func TestPairs(t *testing.T) {
 		"": "neither", secret: "line 1", "a short": "8 to 256", "\n" + secret + " swapped-columns": "line 2", "a@b " + secret: "third column",
 		"anonymous " + secret: "third column", "a " + secret + "\na " + secret: "same", "PK\x03\x04cut": "damaged",
 	} {
-		if _, _, err := Read([]byte(text)); dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), secret) {
-			t.Errorf("%q: %v; want %q", text, err, cause)
-		}
+		expectRefusal(t, text, cause)
 	}
 }
 
@@ -67,10 +74,7 @@ func TestPairsAsPeopleSaveThem(t *testing.T) {
 		"\napp \"@": "line 2: a quote is not closed", "app,@ ann": "line 1: a field has a space", "app ,@ ,ann": "line 1: a field begins with a separator",
 		"Backup machines\nID SECRET\napp @": "line 2: these are column titles", "app,,@": "line 1: a secret access key",
 	} {
-		_, _, err := Read([]byte(strings.ReplaceAll(text, "@", secret)))
-		if dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), secret) {
-			t.Errorf("%q: %v; want %q", text, err, cause)
-		}
+		expectRefusal(t, strings.ReplaceAll(text, "@", secret), cause)
 	}
 }
 
@@ -149,9 +153,7 @@ func TestMinIO(t *testing.T) {
 		t.Errorf("%+v", users[2])
 	}
 	for _, files := range []map[string]string{{"groups": "-"}, {"users": `{"a":{"secretKey":SECRET}}`}} {
-		if _, _, err := Read(archive(t, files)); dfs.CodeOf(err) != dfs.Invalid || strings.Contains(err.Error(), secret) {
-			t.Errorf("%v: %v", files, err)
-		}
+		expectRefusal(t, string(archive(t, files)), "")
 	}
 }
 

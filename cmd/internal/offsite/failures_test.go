@@ -44,12 +44,7 @@ func TestAnUnreadablePackIsNotedAndSentAgain(t *testing.T) {
 		bad := r.store.in(archive.Packs)[0]
 		r.write("b", 100)
 		r.run()
-		r.store.before = func(op, path string) error {
-			if op == "get" && path == bad {
-				return errOutage
-			}
-			return nil
-		}
+		r.store.before = failEvery("get", bad)
 		result, err := r.restore(t.TempDir(), RestoreOptions{})
 		expectError(t, err, `"a" is not restored`)
 		if found := r.verify(VerifyOptions{}); result.Files != 1 || len(found) != 2 {

@@ -396,6 +396,16 @@ func expectError(t *testing.T, err error, words string) {
 	}
 }
 
+// failEvery fails the requests of one kind whose paths have a prefix.
+func failEvery(kind, prefix string) func(op, path string) error {
+	return func(op, path string) error {
+		if op == kind && strings.HasPrefix(path, prefix) {
+			return errOutage
+		}
+		return nil
+	}
+}
+
 // failFrom fails the nth request and all after it, as when the process is killed there.
 func failFrom(n int64) (fault func(op, path string) error, reached func() bool) {
 	var count atomic.Int64

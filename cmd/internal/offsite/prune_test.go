@@ -106,12 +106,7 @@ func TestPruneThatDiesAtAnyStepLosesNothing(t *testing.T) {
 func TestPruneBesideARun(t *testing.T) {
 	r := agedRig(t)
 	r.fill(8, 40_000)
-	r.store.before = func(op, path string) error {
-		if op == "put" && path[:5] == archive.Pages {
-			return errOutage
-		}
-		return nil
-	}
+	r.store.before = failEvery("put", archive.Pages)
 	_, err := r.try()
 	expectError(t, err, "outage")
 	r.store.now = r.store.now.Add(10 * day)

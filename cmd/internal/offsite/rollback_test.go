@@ -26,12 +26,7 @@ func TestAPointAfterARollbackHasTheRightBytes(t *testing.T) {
 	for name, beforeRollback := range map[string]func(*rig){
 		"a point": func(r *rig) { r.run() },
 		"a checkpoint": func(r *rig) {
-			r.store.before = func(op, path string) error {
-				if op == "put" && strings.HasPrefix(path, archive.Points) {
-					return errOutage
-				}
-				return nil
-			}
+			r.store.before = failEvery("put", archive.Points)
 			_, err := r.try()
 			expectError(r.t, err, "an outage")
 			r.store.before = nil

@@ -16,13 +16,11 @@ import (
 )
 
 func TestShiftedClock(t *testing.T) {
-	stderr := io.Discard
-	c := loggingTo(&stderr)
-	if config, _, err := c.LoadNameNode(Source{}); err != nil || time.Since(config.Now()).Abs() > time.Hour {
+	if config, _, err := loggingTo(io.Discard).LoadNameNode(Source{}); err != nil || time.Since(config.Now()).Abs() > time.Hour {
 		t.Errorf("the clock without the variable: %v", err)
 	}
 	var log bytes.Buffer
-	stderr = &log
+	c := loggingTo(&log)
 	t.Setenv(clockVariable, "-87600h")
 	config, _, err := c.LoadNameNode(Source{})
 	if err != nil || config.Now().After(time.Now().Add(-87599*time.Hour)) {
@@ -41,8 +39,7 @@ func TestShiftedClock(t *testing.T) {
 }
 
 func TestDaemonFlagsReachTheConfiguration(t *testing.T) {
-	stderr := io.Writer(&bytes.Buffer{})
-	c := loggingTo(&stderr)
+	c := loggingTo(io.Discard)
 	n, _, err := c.LoadNameNode(Source{Args: strings.Fields(`-id=nn2 -addr=:1 -meta-dir m -raft-addr=127.0.0.1:2 -advertise=http://h:3 -heartbeat-timeout=2s
 		-election-timeout 3s -snapshot-threshold 10 -snapshot-interval 4s -trailing-logs 20 -suspect-after 5s -down-after 7s -upload-expiry 8s -reclaim-grace 9s -trim-delay 11s -forget-after 12h
 		-peers nn1=h:1@http://h:10,nn2=h:2@http://h:20`)})
@@ -87,8 +84,7 @@ func TestDaemonFlagsReachTheConfiguration(t *testing.T) {
 }
 
 func TestGivenSettingsOfTheClusterAreReported(t *testing.T) {
-	stderr := io.Discard
-	_, flags, err := loggingTo(&stderr).LoadNameNode(Source{Args: strings.Fields("-trash-expiry 24h -audit-size 1500001 -audit-file a -balance=false -forget-after 0 -addr :1")})
+	_, flags, err := loggingTo(io.Discard).LoadNameNode(Source{Args: strings.Fields("-trash-expiry 24h -audit-size 1500001 -audit-file a -balance=false -forget-after 0 -addr :1")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +95,7 @@ func TestGivenSettingsOfTheClusterAreReported(t *testing.T) {
 }
 
 func TestFlagsHaveTheDefaultsOfTheCluster(t *testing.T) {
-	_, flags, err := loggingTo(new(io.Discard)).LoadNameNode(Source{})
+	_, flags, err := loggingTo(io.Discard).LoadNameNode(Source{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +112,7 @@ func TestFlagsHaveTheDefaultsOfTheCluster(t *testing.T) {
 
 func TestASettingOfZeroIsReported(t *testing.T) {
 	args := []string{"-id", "a", "-backup-interval", "0", "-finalize-after", "0", "-forget-after", "0", "-reclaim-grace", "0"}
-	config, flags, err := loggingTo(new(io.Discard)).LoadNameNode(Source{Args: args})
+	config, flags, err := loggingTo(io.Discard).LoadNameNode(Source{Args: args})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,6 +124,6 @@ func TestASettingOfZeroIsReported(t *testing.T) {
 	}
 }
 
-func loggingTo(output *io.Writer) *Loader {
-	return &Loader{Stdout: io.Discard, Logger: func(_, _, _ string) hclog.Logger { return hclog.New(&hclog.LoggerOptions{Output: *output}) }}
+func loggingTo(output io.Writer) *Loader {
+	return &Loader{Stdout: io.Discard, Logger: func(_, _, _ string) hclog.Logger { return hclog.New(&hclog.LoggerOptions{Output: output}) }}
 }

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
-
 	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 )
@@ -69,13 +67,9 @@ func (b diskBed) load() *serverdir.Record {
 // start does to the disks what a start does, and returns why it is refused.
 func (b diskBed) start(add, drop string) error {
 	b.t.Helper()
-	record, err := b.dir.Load()
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	console := quietConsole()
+	record := b.load()
 	flags := &serverFlags{Settings: serverdir.Settings{DataDirs: b.paths(add)}, dropDirs: b.paths(drop)}
-	s := &serverSetup{console: console, flags: flags, dir: b.dir, logger: hclog.NewNullLogger(), record: record}
+	s := quietSetup(b.dir, flags, record)
 	if err := s.changeDisks(); err != nil {
 		return cmp.Or(b.dir.Undo(), err)
 	}
@@ -86,10 +80,7 @@ func (b diskBed) start(add, drop string) error {
 // expect makes sure which directories are remembered, and which of them have a store.
 func (b diskBed) expect(remembered, stores string) {
 	b.t.Helper()
-	record, err := b.dir.Load()
-	if err != nil {
-		b.t.Fatal(err)
-	}
+	record := b.load()
 	var found []string
 	for _, store := range storesOn(lookAtDisks(record.DataDirs)) {
 		found = append(found, store.Dir)

@@ -15,11 +15,12 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
 )
 
-func quietConsole() *daemon.Console {
-	return &daemon.Console{Stdout: new(io.Discard), Stderr: new(io.Discard), ClientFlags: func(set *pflag.FlagSet) roles.Connect {
+func quietSetup(dir *serverdir.Dir, flags *serverFlags, record *serverdir.Record) *serverSetup {
+	console := &daemon.Console{Stdout: new(io.Discard), Stderr: new(io.Discard), ClientFlags: func(set *pflag.FlagSet) roles.Connect {
 		set.String("timeout", "", "")
 		return nil
 	}}
+	return &serverSetup{console: console, flags: flags, dir: dir, logger: hclog.NewNullLogger(), record: record}
 }
 
 func TestBindAppliesToEveryPort(t *testing.T) {
@@ -33,7 +34,7 @@ func TestBindAppliesToEveryPort(t *testing.T) {
 		"192.0.2.1": "192.0.2.1:8000 192.0.2.1:7000 192.0.2.1:9005 192.0.2.1:9100 192.0.2.1:9101 192.0.2.9:22 192.0.2.1:9103",
 	} {
 		record := &serverdir.Record{Settings: serverdir.Settings{Host: "host1", Bind: bind}}
-		s := &serverSetup{console: quietConsole(), flags: new(serverFlags), dir: dir, logger: hclog.NewNullLogger(), record: record}
+		s := quietSetup(dir, new(serverFlags), record)
 		if err := s.makePlan(); err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +85,7 @@ func TestTheCertificateHasTheHostname(t *testing.T) {
 func TestTheGatewayKnowsOfEncryptionWithoutALeader(t *testing.T) {
 	for _, required := range []bool{false, true} {
 		record := &serverdir.Record{Settings: serverdir.Settings{Host: "host1"}, RequiresEncryption: required}
-		s := &serverSetup{console: quietConsole(), flags: new(serverFlags), dir: serverdir.Inspect(t.TempDir()), logger: hclog.NewNullLogger(), record: record}
+		s := quietSetup(serverdir.Inspect(t.TempDir()), new(serverFlags), record)
 		if err := s.makePlan(); err != nil {
 			t.Fatal(err)
 		}

@@ -117,10 +117,7 @@ func TestImport(t *testing.T) {
 }
 
 func (s *sites) importVersions() {
-	ctx, source := s.Context(), s.far.Operator.Bucket("/s3/versioned")
-	s.must(s.far.Operator.MkdirAll(ctx, "/s3/versioned"))
-	s.must(source.SetVersioning(ctx, true))
-	s.must(source.SetObjectLock(ctx, client.DefaultRetention{}))
+	ctx, source := s.Context(), s.farLockedBucket("/s3/versioned")
 	until := time.Now().Add(time.Hour).Truncate(time.Second)
 	write := func(text string, lock client.ObjectLock) {
 		for _, key := range oddKeys {

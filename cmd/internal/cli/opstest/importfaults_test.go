@@ -40,10 +40,7 @@ func TestImportFromAFailingSource(t *testing.T) {
 // failEachRequest fails one request, or all from one on as a proxy does that has lost its backend.
 func (s *sites) failEachRequest() {
 	source := s.farKey("writer", "own:/s3")
-	ctx, bucket := s.Context(), s.far.Operator.Bucket("/s3/locked")
-	s.must(s.far.Operator.MkdirAll(ctx, "/s3/locked"))
-	s.must(bucket.SetVersioning(ctx, true))
-	s.must(bucket.SetObjectLock(ctx, client.DefaultRetention{}))
+	ctx, bucket := s.Context(), s.farLockedBucket("/s3/locked")
 	upload := "uploadId=" + source.Do(ctx, "POST", "/locked/k?uploads", nil, "X-Amz-Tagging", "a=b").Field("UploadId")
 	part := source.Do(ctx, "PUT", "/locked/k?partNumber=1&"+upload, []byte("data"))
 	source.Do(ctx, "POST", "/locked/k?"+upload, gateways.Completion(part.Header.Get("ETag")))
@@ -106,25 +103,32 @@ func (s *sites) deleteDuringImport() {
 	}
 }
 
-// An import enables versioning while it copies.
-func (s *sites) interruptSuspendedImport() {
-	ctx := s.Context()
-	inproc.Put(s.T, s.far.Operator, "/s3/paused/k", []byte("data"))
-	there, here := s.far.Operator.Bucket("/s3/paused"), s.near.Bucket("/paused")
-	s.must(there.SetVersioning(ctx, true))
+// interceptListings returns a function after which one listing of versions succeeds, and the next fails.
+func (s *sites) interceptListings() (failSecond func()) {
 	var listings atomic.Int64 // that succeed before one fails
+	listings.Store(-1)
 	s.interceptSource(func(r *http.Request) int {
 		if r.URL.Query().Has("versions") && listings.Add(-1) == -1 {
 			return http.StatusGone
 		}
 		return 0
 	})
+	return func() { listings.Store(1) }
+}
+
+// An import enables versioning while it copies.
+func (s *sites) interruptSuspendedImport() {
+	ctx := s.Context()
+	inproc.Put(s.T, s.far.Operator, "/s3/paused/k", []byte("data"))
+	there, here := s.far.Operator.Bucket("/s3/paused"), s.near.Bucket("/paused")
+	s.must(there.SetVersioning(ctx, true))
+	failSecondListing := s.interceptListings()
 	for _, step := range []struct {
 		changed client.Bucket
 		enabled bool
 	}{{there, true}, {here, false}, {here, true}, {there, false}, {there, false}, {there, true}} {
 		s.must(step.changed.SetVersioning(ctx, step.enabled))
-		listings.Store(1)
+		failSecondListing()
 		s.dfs(1, "cannot be listed", "import", "s3://paused", "/paused", "--versions")
 		s.dfs(0, "", "import", "s3://paused", "/paused", "--versions")
 		config, err := here.Config(ctx)
@@ -142,14 +146,7 @@ func (s *sites) importPrefixIntoSuspended() {
 	there, here := s.far.Operator.Bucket("/s3/years"), s.near.Bucket("/year")
 	s.must(there.SetVersioning(ctx, true))
 	s.must(s.near.MkdirAll(ctx, "/year"))
-	var listings atomic.Int64 // that succeed before one fails
-	listings.Store(-1)
-	s.interceptSource(func(r *http.Request) int {
-		if r.URL.Query().Has("versions") && listings.Add(-1) == -1 {
-			return http.StatusGone
-		}
-		return 0
-	})
+	failSecondListing := s.interceptListings()
 	expect := func(dir, when, want string) {
 		s.dfs(0, "", "import", "s3://years/2030", dir, "--versions")
 		if config, err := here.Config(ctx); err != nil || config.Versioning != want {
@@ -160,7 +157,7 @@ func (s *sites) importPrefixIntoSuspended() {
 	expect("/year", "after an import", client.VersioningSuspended)
 
 	s.must(here.SetVersioning(ctx, false))
-	listings.Store(1)
+	failSecondListing()
 	s.dfs(1, "cannot be listed", "import", "s3://years/2030", "/year", "--versions")
 	expect("/year", "after an import that was interrupted and repeated", client.VersioningSuspended)
 
@@ -202,15 +199,12 @@ func (s *sites) importForeignRules() {
 			s.Errorf("%s is not among what is left behind:\n%s", words, left)
 		}
 	}
-	dir, err := s.near.Stat(s.Context(), "/ruled")
-	s.must(err)
-	text, _ := dir.Attributes.Get(dfs.AttrLifecycle)
 	want := []dfs.LifecycleRule{
 		{ID: "older", Disabled: true, Prefix: "logs/", Days: 3},
 		{ID: "tag", Tags: "a=b", Date: 4102444800},
 		{ID: "and", Prefix: "p", MinSize: 6, SizeBelow: 9, Days: 60},
 	}
-	if got := dfs.LifecycleOf(dir.Inode, text); !slices.Equal(got, want) {
+	if got := s.lifecycle("/ruled"); !slices.Equal(got, want) {
 		s.Errorf("the rules are %+v", got)
 	}
 }

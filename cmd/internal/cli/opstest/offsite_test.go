@@ -72,6 +72,15 @@ func (s *sites) farKey(name string, grants ...string) *gateways.S3 {
 	return gateways.Caller(s.T, s.farS3, name, key)
 }
 
+// farLockedBucket makes a directory of the far cluster a bucket with versions and object lock.
+func (s *sites) farLockedBucket(dir string) client.Bucket {
+	ctx, bucket := s.Context(), s.far.Operator.Bucket(dir)
+	s.must(s.far.Operator.MkdirAll(ctx, dir))
+	s.must(bucket.SetVersioning(ctx, true))
+	s.must(bucket.SetObjectLock(ctx, client.DefaultRetention{}))
+	return bucket
+}
+
 // dfs runs a command that must end with a code and say some words, and returns its output.
 func (s *sites) dfs(code int, words string, args ...string) string {
 	s.Helper()
@@ -302,10 +311,7 @@ func (s *sites) copyReduced() {
 
 // Neither a later version nor a delete marker hides an object, and a prune leaves what is locked.
 func (s *sites) lockObjects() {
-	ctx, bucket := s.Context(), s.far.Operator.Bucket("/s3/locked")
-	s.must(s.far.Operator.MkdirAll(ctx, "/s3/locked"))
-	s.must(bucket.SetVersioning(ctx, true))
-	s.must(bucket.SetObjectLock(ctx, client.DefaultRetention{}))
+	ctx, bucket := s.Context(), s.farLockedBucket("/s3/locked")
 	s.farKey("locker", "write:/s3/locked")
 	for _, lockFor := range []string{"1h", "30d", "1d"} {
 		s.dfs(0, "restore point", "offsite", "run", "/data", "s3://locked", "--lock-for", lockFor)

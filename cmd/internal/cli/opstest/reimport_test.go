@@ -98,9 +98,7 @@ func TestImportGoesOnAndSaysWhatIsMissing(t *testing.T) {
 		for _, name := range []string{"denied/k", "elsewhere/k", "locked/broken", "locked/k"} {
 			inproc.Put(t, s.far.Operator, "/s3/"+name, []byte("data"))
 		}
-		locked := s.far.Operator.Bucket("/s3/locked")
-		s.must(locked.SetVersioning(ctx, true))
-		s.must(locked.SetObjectLock(ctx, client.DefaultRetention{}))
+		locked := s.farLockedBucket("/s3/locked")
 		_, err := locked.Update(ctx, "k", client.ObjectChange{Hold: new(true)})
 		s.must(err)
 		s.interceptSource(func(r *http.Request) int {

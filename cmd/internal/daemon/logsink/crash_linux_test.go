@@ -1,6 +1,7 @@
 package logsink_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -40,24 +41,14 @@ func crash() {
 func TestCrashWaitsForNobody(t *testing.T) {
 	for _, how := range []string{"stalled", "read"} {
 		r, w := pipe(t)
-		cmd := exec.CommandContext(t.Context(), os.Args[0])
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		cmd := exec.CommandContext(ctx, os.Args[0])
 		cmd.Env = append(os.Environ(), crashVariable+"="+how)
 		cmd.Stderr = w
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		ended := make(chan error, 1)
-		go func() { ended <- cmd.Wait() }()
-		select {
-		case err := <-ended:
-			var exit *exec.ExitError
-			if !errors.As(err, &exit) || exit.ExitCode() != 2 {
-				t.Errorf("%s: it ends with %v", how, err)
-			}
-		case <-time.After(patience):
-			_ = cmd.Process.Kill() // its end is waited for
-			<-ended
-			t.Errorf("%s: it does not end", how)
+		var exit *exec.ExitError
+		if err := cmd.Run(); !errors.As(err, &exit) || exit.ExitCode() != 2 { // it is killed if it does not end
+			t.Errorf("%s: it ends with %v", how, err)
 		}
 		w.Close()
 		said, err := io.ReadAll(r)

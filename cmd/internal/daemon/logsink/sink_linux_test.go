@@ -5,11 +5,11 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"log"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -56,20 +56,8 @@ func pipe(t *testing.T) (r, w *os.File) {
 	return r, w
 }
 
-// gate is an output that takes nothing while it is closed.
-type gate struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (g *gate) Write(p []byte) (int, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.text.Write(p)
-}
-
 func TestLinesArriveInOrder(t *testing.T) {
-	var out gate
+	var out bytes.Buffer
 	s := open(t, &out, logsink.DefaultLimit)
 	var want strings.Builder
 	for i := range 5000 {
@@ -78,7 +66,7 @@ func TestLinesArriveInOrder(t *testing.T) {
 		write(t, s, line)
 	}
 	s.Close(patience)
-	if got := out.text.String(); got != want.String() {
+	if got := out.String(); got != want.String() {
 		t.Errorf("got %d bytes, want %d", len(got), want.Len())
 	}
 	if s.Dropped() != 0 {
@@ -250,14 +238,14 @@ func TestSlowReader(t *testing.T) {
 
 // TestWhatLibrariesLog goes the same way.
 func TestWhatLibrariesLog(t *testing.T) {
-	var out gate
+	var out bytes.Buffer
 	s := open(t, &out, logsink.DefaultLimit)
 	undo := s.TakeStandardLog()
-	printStandard("from a library")
+	log.Print("from a library")
 	undo()
 	s.Close(patience)
-	if !strings.HasSuffix(out.text.String(), "from a library\n") {
-		t.Errorf("got %q", out.text.String())
+	if !strings.HasSuffix(out.String(), "from a library\n") {
+		t.Errorf("got %q", out.String())
 	}
 }
 

@@ -3,7 +3,6 @@ package logsink_test
 import (
 	"bufio"
 	"fmt"
-	"log"
 	"os"
 	"strings"
 	"testing"
@@ -14,8 +13,6 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon/logsink"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
-
-func printStandard(text string) { log.Print(text) }
 
 // terminal returns both ends of a pseudo-terminal: what a person sees, and what
 // a process writes to.
