@@ -63,7 +63,7 @@ func ofLocalFiles() []Mutant {
 				Old:  "\t\t\tnotice(name + \": waiting until somebody \" + whom)",
 				New:  "\t\t\tnotice = func(string) { panic(whom) }",
 			}},
-			Scenario: "TestNamedPipes", Package: "client", Symptom: `nothing is said`,
+			Scenario: "TestNamedPipes", Package: "client", Symptom: `waited in vain until it says that it waits`,
 		},
 	}
 }

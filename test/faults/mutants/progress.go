@@ -55,7 +55,7 @@ func ofProgress() []Mutant {
 		{
 			Name:     "standstill-for-ever",
 			Edits:    []Edit{{File: "namenode/progress.go", Old: "func() { p.abandon(still) })", New: "func() {})"}},
-			Scenario: "TestStandstillEndsTheProcess", Package: "namenode", Symptom: `the NameNode goes on`,
+			Scenario: "TestStandstillEndsTheProcess", Package: "namenode", Symptom: `goes on; it should end`,
 		},
 		{
 			Name:     "standstill-is-healthy",
