@@ -26,6 +26,9 @@ func uploadSource(t *testing.T, f *fakeCluster, local string, change func()) err
 	succeeds(t, err)
 	defer source.Close()
 	var once sync.Once
+	if source.Size() <= 0 { // no DataNode may be asked
+		once.Do(change)
+	}
 	for _, node := range f.nodes {
 		node.setBefore(func(http.ResponseWriter, *http.Request) bool {
 			once.Do(change)
@@ -86,7 +89,7 @@ func TestSourceThatChanges(t *testing.T) {
 		}, "another file has its name"},
 		"is removed": {40 * chunkSize, os.Remove, "another file has its name now, or none"},
 		"is small":   {100, func(local string) error { return os.Truncate(local, 10) }, "it had 100 bytes and has 10 now"},
-		"was empty":  {0, func(local string) error { return os.WriteFile(local, []byte("new"), 0o600) }, ""},
+		"was empty":  {0, func(local string) error { return os.WriteFile(local, []byte("new"), 0o600) }, "it had 0 bytes and has 3 now"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
@@ -100,12 +103,6 @@ func TestSourceThatChanges(t *testing.T) {
 						t.Error(err)
 					}
 				})
-				if test.says == "" { // no chunk is sent of it, so nothing changes
-					if err != nil {
-						t.Error(err)
-					}
-					return
-				}
 				if dfs.CodeOf(err) != dfs.Conflict || !strings.Contains(err.Error(), test.says) || !strings.Contains(err.Error(), local) {
 					t.Errorf("got %v, want %q", err, test.says)
 				}
@@ -161,7 +158,7 @@ func TestSources(t *testing.T) {
 		succeeds(t, os.Symlink(plain, link))
 		sources := []string{plain, link, os.DevNull}
 		if runtime.GOOS == "linux" {
-			sources = append(sources, "/proc/self/status", "/proc/version", "/sys/kernel/mm/transparent_hugepage/enabled")
+			sources = append(sources, "/proc/self/limits", "/proc/version", "/sys/kernel/mm/transparent_hugepage/enabled")
 		}
 		for _, local := range sources {
 			want, err := os.ReadFile(local)
@@ -175,8 +172,8 @@ func TestSources(t *testing.T) {
 				continue
 			}
 			var got bytes.Buffer
-			if _, err := f.client().Download(t.Context(), "/file", &got, client.DownloadOptions{}); err != nil || got.Len() == 0 && len(want) > 0 {
-				t.Errorf("%s: %d bytes, %v", local, got.Len(), err)
+			if _, err := f.client().Download(t.Context(), "/file", &got, client.DownloadOptions{}); err != nil || !bytes.Equal(got.Bytes(), want) {
+				t.Errorf("%s: %d bytes instead of %d, %v", local, got.Len(), len(want), err)
 			}
 		}
 		f := newFakeCluster(t, 1)
