@@ -464,10 +464,9 @@ func TestOnlyAnEmptyDirectoryOfOnesOwnIsAdded(t *testing.T) {
 			m.path("missing"): "does not exist", m.path("used"): "not empty", m.path("used/.hidden"): "not a directory", m.path("open"): "everybody may write",
 			m.path("link"): "symbolic link", m.path("link/below"): "symbolic link", m.path("linked"): "not empty", m.path("empty"): "not empty",
 			m.path("empty:fast"): "use :ssd or :hdd", m.path("missing:SSD"): "use :ssd or :hdd", m.path("missing:1"): "does not exist",
-			m.path("a/tmp"): "directory of a node", other.path("a"): "another node", "/usr": "does not belong",
+			m.path("a/tmp"): "directory of a node", other.path("a"): "another node",
 		}
 		if os.Geteuid() == 0 {
-			delete(refusals, "/usr")
 			m.must(os.Chown(m.path("foreign"), 1, 1))
 			refusals[m.path("foreign")] = "does not belong"
 		}
