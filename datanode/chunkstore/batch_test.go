@@ -67,11 +67,11 @@ func TestReadTogetherLeavesAHangingReadBehind(t *testing.T) {
 		mustPut(t, s, 1, content(1, 100))
 		mustPut(t, s, 2, content(2, 101))
 		hang.Store(true)
-		data, errs := s.ReadTogether([]dfs.ChunkID{1, 2, 3}, 100)
+		_, errs := s.ReadTogether([]dfs.ChunkID{1, 2, 3}, 100)
 		if errs[0] != chunkstore.ErrAlone || errs[1] != chunkstore.ErrAlone || dfs.CodeOf(errs[2]) != dfs.NotFound {
 			t.Errorf("a read that hangs, a large chunk and a missing one: %v", errs)
 		}
-		data, errs = s.ReadTogether([]dfs.ChunkID{1}, 100)
+		data, errs := s.ReadTogether([]dfs.ChunkID{1}, 100)
 		if !bytes.Equal(data[0], content(1, 100)) {
 			t.Errorf("beside the read that hangs: %v", errs)
 		}
