@@ -75,12 +75,14 @@ func (n *Namespace) sealUpload(c *calls.Call, id dfs.UploadID, request *protocol
 //
 // After a refusal the client stores the bytes in another way, and a try of the request that is still
 // under way must not succeed then. So only Apply, which remembers its results, refuses a chunk that
-// is not what the request says: such a chunk is proposed without DataNodes.
+// is not what the request says: such a chunk is proposed without DataNodes. So is one whose DataNodes
+// do not respond to a retry: its client can give up only after a refusal that holds for all tries.
 type preallocated struct {
 	named       *protocol.CommittedChunk
 	replication int
 	maxSize     int64
 	badClaim    error // why the chunk is not the caller's
+	retried     bool  // the caller does not know the outcome of an earlier try
 
 	stored fsm.StoredChunk // names DataNodes once they have confirmed it
 	err    error           // why nothing is to be proposed
@@ -90,6 +92,7 @@ func newPreallocated(c *calls.Call, pool dfs.UploadID, claim string, named *prot
 	return &preallocated{
 		named: named, replication: replication, maxSize: maxSize,
 		badClaim: c.Tickets.CheckClaim(claim, c.Claimant(), pool, named.ID),
+		retried:  c.Header.Get(protocol.HeaderRequestAge) != "",
 		stored:   fsm.StoredChunk{ID: named.ID, Size: named.Size, Checksum: named.CRC32C},
 	}
 }
@@ -138,11 +141,14 @@ func (n *Namespace) verifyPreallocated(ctx, asking context.Context, ask asker, c
 			continue
 		}
 		stored, err := seen.confirm(p.named, n.durable(p.replication, nil))
-		if err != nil {
+		switch {
+		case err == nil:
+			p.stored = stored
+		case p.retried:
+			n.Logger.Debug("the preallocated chunk of a retry cannot be verified", "chunk", p.named.ID, "error", err)
+		default:
 			n.notVerified(p, err)
-			continue
 		}
-		p.stored = stored
 	}
 	return nodes
 }
