@@ -105,13 +105,14 @@ func TestAllHoldersDieBeforeTheCommit(t *testing.T) {
 	})
 }
 
-// While a commit may have happened, no other list may be committed, whatever
-// later tries are told.
+// A commit that may have happened, and whose chunks cannot be fetched back, is repeated as it was,
+// whatever later tries are told.
 func TestUnknownCommitIsRepeatedUnchanged(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		f := newFakeCluster(t, 4)
 		f.nodes[2].setBefore(refuse(dfs.NoSpace))
 		f.atFirstCommit(func(w http.ResponseWriter) bool {
+			f.nodes[0].die()
 			f.nodes[1].die()
 			w.Header().Set("Retry-After", "1")
 			protocol.WriteError(w, dfs.Errorf(dfs.UnknownOutcome, "lost"))

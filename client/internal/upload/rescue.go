@@ -14,8 +14,6 @@ import (
 
 // commit makes the file appear. A commit that stays refused is tried again with
 // other chunks in place of those that have lost replicas since they were sent.
-// The list changes only after a plain refusal: while a try may have been carried
-// out, the caller repeats it as it was.
 func (u *Upload) commit(ctx context.Context, chunks []protocol.CommittedChunk) (protocol.CommitReply, error) {
 	until := time.Now().Add(u.by.Timeout)
 	for {
@@ -30,7 +28,6 @@ func (u *Upload) commit(ctx context.Context, chunks []protocol.CommittedChunk) (
 			u.by.Log.Warn("a refused commit could not be recovered", "upload", u.id, "refusal", err, "error", failed)
 		}
 		if rescued > 0 { // that is progress: the time begins anew
-			u.by.Log.Warn("chunks had lost replicas before the commit and were sent again", "upload", u.id, "chunks", rescued)
 			until = time.Now().Add(u.by.Timeout)
 		}
 		if ctx.Err() != nil {
@@ -45,9 +42,23 @@ func (u *Upload) tryCommit(ctx context.Context, chunks []protocol.CommittedChunk
 	}
 	var reply protocol.CommitReply
 	err := u.by.Names.Call(ctx, protocol.CommitUpload, leader.Call{
-		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply, Patience: rescueAfter,
+		Args: []string{u.id.String()}, Body: protocol.CommitRequest{Chunks: chunks, Adopt: u.adopted, Terms: u.terms}, Out: &reply,
+		Patience: rescueAfter, Revise: u.reviser(chunks),
 	})
 	return reply, err
+}
+
+// reviser returns the leader.Call.Revise of a commit. The commit ends its upload, so only one list
+// of chunks is ever applied, and a rescue fails afterwards. A preallocated chunk has no upload, and
+// gets nil: there the leader makes its refusal final.
+func (u *Upload) reviser(chunks []protocol.CommittedChunk) func(context.Context) error {
+	if u.id == 0 {
+		return nil
+	}
+	return func(ctx context.Context) error {
+		_, err := u.rescue(ctx, time.Now().Add(u.by.Timeout), chunks)
+		return err
+	}
 }
 
 // rescue finds out which of the chunks the DataNodes still hold, and puts new
@@ -79,6 +90,9 @@ func (u *Upload) rescue(ctx context.Context, until time.Time, chunks []protocol.
 		}
 		return nil
 	})
+	if rescued > 0 {
+		u.by.Log.Warn("chunks had lost replicas before the commit and were sent again", "upload", u.id, "chunks", rescued)
+	}
 	return rescued, err
 }
 

@@ -23,12 +23,13 @@ type Around func(ctx context.Context, send func(before *protocol.Operations) (*p
 
 // SendWrite sends a write that has no payload.
 func (up *Uploader) SendWrite(ctx context.Context, w *Write) error {
-	return up.callWrite(ctx, w, w.Request, false)
+	return up.callWrite(ctx, w, w.Request, leader.Call{})
 }
 
-func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest, early bool) error {
+// callWrite fills in the Body, Out and Patience of call.
+func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest, call leader.Call) error {
 	for {
-		err := up.callWriteOnce(ctx, w, request, early)
+		err := up.callWriteOnce(ctx, w, request, call)
 		if dfs.CodeOf(err) != dfs.Conflict || request.Session == 0 || w.Reclaim == nil {
 			return err
 		}
@@ -40,10 +41,11 @@ func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.Wr
 	}
 }
 
-func (up *Uploader) callWriteOnce(ctx context.Context, w *Write, request protocol.WriteRequest, early bool) error {
+func (up *Uploader) callWriteOnce(ctx context.Context, w *Write, request protocol.WriteRequest, call leader.Call) error {
 	send := func(before *protocol.Operations) (*protocol.WriteReply, error) {
 		request.Before = before
-		return &w.Reply, up.Names.Call(ctx, protocol.WriteFile, leader.Call{Body: request, Out: &w.Reply, Patience: rescueAfter, Early: early})
+		call.Body, call.Out, call.Patience = request, &w.Reply, rescueAfter
+		return &w.Reply, up.Names.Call(ctx, protocol.WriteFile, call)
 	}
 	if w.Around != nil {
 		return w.Around(ctx, send)
@@ -58,6 +60,6 @@ func (u *Upload) sendWrite(ctx context.Context, chunks []protocol.CommittedChunk
 	if request.Upload, request.Chunks = u.id, chunks; u.id == 0 {
 		request.Pool, request.Claim, request.Replication = u.pool, u.claim, replication
 	}
-	err := u.by.callWrite(ctx, u.write, request, early)
+	err := u.by.callWrite(ctx, u.write, request, leader.Call{Early: early, Revise: u.reviser(chunks)})
 	return protocol.CommitReply{Path: request.Path, Size: reply.Size, Version: reply.Version}, err
 }

@@ -72,6 +72,10 @@ type Call struct {
 	// one with a try that may have been carried out goes on. 0 means that there
 	// is no end but that of the context.
 	Patience time.Duration
+	// Revise, unless nil, is called when a call that may have been carried out has been refused for
+	// Patience. It corrects Body in place, which is then sent under a new request ID. So it is only
+	// for a request that takes effect once under any IDs, and it must fail once that has happened.
+	Revise func(context.Context) error
 	// Early sends protocol.HeaderEarly. Such a call goes into no batch.
 	Early bool
 }
@@ -158,7 +162,9 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 		}
 		c.known.recall()
 		if t.refusedFor() > t.endurance {
-			return t.refusal
+			if v := c.endRefusals(ctx, t); v.final {
+				return v.err
+			}
 		}
 		if t.onlyStrangers(c.known.all()) {
 			return dfs.Errorf(dfs.CodeOf(t.failures[0].err), "%s", t.reasons())
@@ -169,6 +175,35 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 		case <-time.After(pause/2 + rand.N(pause/2)): // jitter keeps callers from moving in step
 		}
 	}
+}
+
+// endRefusals tries to end a call that has been refused for its Patience.
+func (c *Caller) endRefusals(ctx context.Context, t *task) verdict {
+	if !t.maybe {
+		return verdict{err: t.refusal, final: true}
+	}
+	t.refusal = nil // its Patience begins anew
+	call := t.revisable
+	if call == nil || !c.revise(ctx, t) {
+		return verdict{}
+	}
+	err := c.Do(ctx, t.route, *call)
+	switch dfs.CodeOf(err) {
+	case "", dfs.UnknownOutcome:
+		return verdict{err: err, final: true}
+	case dfs.Unavailable, dfs.Timeout:
+		return verdict{}
+	}
+	// An earlier try may have come first, and be the reason. Then a retry gets its result.
+	return verdict{err: err, final: c.revise(ctx, t)}
+}
+
+func (c *Caller) revise(ctx context.Context, t *task) (succeeded bool) {
+	err := t.revisable.Revise(ctx)
+	if err != nil {
+		c.log.Debug("a refused request cannot be revised", "route", t.route.Pattern, "error", err)
+	}
+	return err == nil
 }
 
 // watch gives notice of a call that takes long, until the returned function is

@@ -221,6 +221,7 @@ type task struct {
 	endurance time.Duration // of refusals
 	refusal   error         // the last dfs.Unavailable that a NameNode gave
 	refusedAt time.Time     // when the first one came
+	revisable *Call         // nil unless it has Revise
 
 	mu   sync.Mutex
 	last string // why the last try failed, for the notice; guarded by mu
@@ -280,6 +281,10 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (
 	t.timeout = call.TryTimeout
 	if t.timeout <= 0 {
 		t.timeout = c.timeoutOf(route)
+	}
+	if call.Revise != nil {
+		t.revisable = new(call)
+		t.revisable.RequestID = ""
 	}
 	t.endurance = call.Patience
 	if t.endurance <= 0 {
@@ -385,10 +390,9 @@ func (t *task) answeredByLeader() bool {
 	return t.route.Rule == protocol.LeaderOnly || t.route.Rule == protocol.Linearizable && !t.stale
 }
 
-// refusedFor tells how long the call has been refused for certain, 0 when it
-// was not or may have been carried out.
+// refusedFor tells how long the call has been refused, 0 when it was not.
 func (t *task) refusedFor() time.Duration {
-	if t.refusal == nil || t.maybe {
+	if t.refusal == nil {
 		return 0
 	}
 	return time.Since(t.refusedAt)
