@@ -62,6 +62,9 @@ var cases = []struct {
 	{RolledBack, NoQuorum, func(s *Status) {
 		s.Leader, s.NameNodes[2].Conflict = "", true
 	}, "only nn3 still has them"},
+	{RolledBack, NoQuorum, func(s *Status) {
+		s.Leader, s.NameNodes[0].Reachable, s.NameNodes[2].Conflict = "", false, true
+	}, "Without a response from nn1 it is not known which has the changes"},
 	{NameNodeCutOff, AtRisk, func(s *Status) { s.NameNodes[1].Follows = "" }, "host2:7000"},
 	{NameNodeStalled, AtRisk, func(s *Status) { s.NameNodes[1].Problem = "applying" }, "On host2"},
 	{NameNodeBehind, Repairing, func(s *Status) { s.NameNodes[1].Lag = maxLag + 1 }, "10001 log entries"},

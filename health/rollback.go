@@ -33,6 +33,28 @@ func (s *Status) survivor() (best *NameNode) {
 	return best
 }
 
+// undecided returns the voters that do not respond, if their logs could reverse what survivor says:
+// those that report a conflict are no majority, and would be one with these.
+func (s *Status) undecided() (silent []string) {
+	voters, conflicts := 0, 0
+	for i := range s.NameNodes {
+		n := &s.NameNodes[i]
+		if n.Role == "nonvoter" {
+			continue
+		}
+		voters++
+		if n.Conflict {
+			conflicts++
+		} else if !n.Reachable {
+			silent = append(silent, n.ID)
+		}
+	}
+	if 2*conflicts > voters || 2*(conflicts+len(silent)) <= voters {
+		return nil
+	}
+	return silent
+}
+
 // witnesses returns the DataNodes that have followed a leader which the NameNodes have forgotten.
 func (s *Status) witnesses() (ids []string) {
 	for i := range s.DataNodes {
@@ -49,11 +71,18 @@ func (j *judge) rolledBack() {
 		j.rolledBackWithoutSurvivor()
 		return
 	}
-	advice := fmt.Sprintf("Do not wipe or remove %s. Copy out what was written since the rollback, and continue from %s, as docs/runbooks/recovery.md describes:", survivor.ID, survivor.ID)
 	state := AtRisk
 	if j.Leader == "" {
 		state = NoQuorum // so that it comes before the finding that there is no leader
 	}
+	if silent := j.undecided(); len(silent) > 0 {
+		reason := fmt.Sprintf("Acknowledged changes may be MISSING: most NameNodes were rolled back to an earlier state, and the log of %s conflicts with another. Without a response from %s it is not known which has the changes. No garbage is collected.",
+			survivor.ID, strings.Join(silent, ", "))
+		j.add(RolledBack, state, "", reason,
+			"Do not wipe or remove any NameNode. Copy out what was written since the rollback, and continue from a NameNode whose machine was not rolled back, as docs/runbooks/recovery.md describes.")
+		return
+	}
+	advice := fmt.Sprintf("Do not wipe or remove %s. Copy out what was written since the rollback, and continue from %s, as docs/runbooks/recovery.md describes:", survivor.ID, survivor.ID)
 	j.add(RolledBack, state, survivor.ID,
 		fmt.Sprintf("Acknowledged changes are MISSING: most NameNodes were rolled back to an earlier state, and only %s still has them. No garbage is collected.", survivor.ID),
 		append([]string{advice}, j.continueFrom(survivor)...)...)

@@ -184,7 +184,11 @@ func (r *rollback) followTheStatus(survivors []dfs.NodeID) {
 	found := slices.IndexFunc(status.Findings, func(f health.Finding) bool { return f.Cause == health.RolledBack })
 	switch {
 	case found >= 0:
-		source = dfs.NodeID(status.Findings[found].Subject)
+		if named := status.Findings[found].Subject; named != "" {
+			source = dfs.NodeID(named)
+		} else if !slices.ContainsFunc(status.NameNodes, func(n health.NameNode) bool { return !n.Reachable }) {
+			w.t.Fatal("liveness: all NameNodes respond, and the status names none to recover from")
+		}
 		if !slices.Contains(survivors, source) {
 			w.t.Fatalf("safety: the status advises to recover from %s, which was rolled back", source)
 		}
