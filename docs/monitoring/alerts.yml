@@ -120,8 +120,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "Most NameNodes were rolled back, and only {{ $labels.subject }} has all acknowledged changes."
-          description: "Recover from that NameNode; see docs/runbooks/recovery.md."
+          summary: "Most NameNodes were rolled back, and acknowledged changes may be missing."
+          description: "Wipe no NameNode, and follow the status; see docs/runbooks/recovery.md."
       - alert: DFSClockWrong
         expr: max by (subject) (dfs_cluster_finding{cause="clock_wrong"})
         for: 10m
