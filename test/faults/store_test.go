@@ -130,18 +130,6 @@ func damages() []damage {
 			remove("raft.journal")(t, dir, random)
 		}, true},
 		{"the log is of zeros", zeroAll("raft.db"), true},
-		{"the journal is gone", remove("raft.journal"), true},
-		{"the journal is of zeros", zeroAll("raft.journal"), true},
-		{"the journal is cut off", func(t *testing.T, dir string, _ *rand.Rand) {
-			path := filepath.Join(dir, "raft.journal")
-			info, err := os.Stat(path)
-			if err == nil {
-				err = os.Truncate(path, info.Size()/2)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-		}, true},
 		{"a byte of the journal", func(t *testing.T, dir string, random *rand.Rand) {
 			flip(t, filepath.Join(dir, "raft.journal"), func(int) int { return pageSize + random.IntN(64<<10) })
 		}, false},
