@@ -150,42 +150,6 @@ func TestHangingDeleteHoldsUpNoCopy(t *testing.T) {
 	})
 }
 
-// An old leader that comes back deletes nothing, not even on a node that has
-// been restarted meanwhile.
-func TestDeletionsOfAnEarlierTerm(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		n := newNameNode(t)
-		n.set(func(n *nameNode) { n.term = 5 })
-		c := config(t, n, "dn1")
-		keeper := start(t, config(t, n, "dn2"))
-		d := start(t, c)
-		ready(t, n, d, keeper)
-		data := content(1, 1000)
-		for id := range dfs.ChunkID(4) {
-			put(t, d, id+1, data, "dn2")
-		}
-		replay := func(deleted dfs.ChunkID) {
-			t.Helper()
-			n.set(func(n *nameNode) { n.term = 4 })
-			n.order(t, "dn1", deleteOrder(1), trimOrder(2, data, 1, target(keeper)))
-			n.set(func(n *nameNode) { n.term = 5 })
-			n.order(t, "dn1", deleteOrder(deleted)) // would be carried out later
-			n.reported(t, "dn1", deleted, false)
-			checkHolds(t, d, 1, data)
-			checkHolds(t, d, 2, data)
-		}
-		replay(3)
-		stop(t, d)
-		n.set(func(n *nameNode) { n.term = 4 }) // the old leader is the first to answer
-		d = start(t, c)
-		n.heard(t, "dn1", "the restarted node", func(h heartbeat) bool { return h.Incarnation == 2 && h.Seq > 1 })
-		replay(4)
-		if metric(t, keeper, `dfs_datanode_confirmations_total{result="confirmed"} 1`) {
-			t.Error("the keeper was asked")
-		}
-	})
-}
-
 // Orders that make no sense are refused, and nothing comes to harm.
 func TestHostileDeletions(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

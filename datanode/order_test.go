@@ -246,30 +246,40 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 		n := newNameNode(t)
 		n.set(func(n *nameNode) { n.term = 5 })
 		c := config(t, n, "dn1")
+		keeper := start(t, config(t, n, "dn2"))
 		d := start(t, c)
-		ready(t, n, d)
+		ready(t, n, d, keeper)
 		data := content(1, 1000)
+		for id := range dfs.ChunkID(4) {
+			put(t, d, id+1, data, "dn2")
+		}
 		origin := newSource(t, sends(data, data))
-		next := dfs.ChunkID(0)
-		replay := func(when string) {
+		next := dfs.ChunkID(4)
+		replay := func(when string, deleted dfs.ChunkID) {
 			t.Helper()
 			next += 2
 			n.set(func(n *nameNode) { n.term = 4 })
-			n.order(t, "dn1", copyOrder(next-1, data, origin.target()))
+			n.order(t, "dn1", copyOrder(next-1, data, origin.target()), deleteOrder(1), trimOrder(2, data, 1, target(keeper)))
 			n.set(func(n *nameNode) { n.term = 5 })
-			n.order(t, "dn1", copyOrder(next, data, origin.target())) // would be carried out later
+			n.order(t, "dn1", copyOrder(next, data, origin.target()), deleteOrder(deleted)) // would be carried out later
 			n.reported(t, "dn1", next, true)
+			n.reported(t, "dn1", deleted, false)
+			checkHolds(t, d, 1, data)
+			checkHolds(t, d, 2, data)
 			checkHoldsNot(t, d, next-1)
 			if asked := origin.questions(); slices.Contains(asked, next-1) || !slices.Contains(asked, next) {
 				t.Errorf("%s: the source was asked for %v", when, asked)
 			}
 		}
-		replay("in the same run")
+		replay("in the same run", 3)
 		stop(t, d)
 		n.set(func(n *nameNode) { n.term = 4 }) // the old leader is the first to answer
 		d = start(t, c)
 		n.heard(t, "dn1", "the restarted node", func(h heartbeat) bool { return h.Incarnation == 2 && h.Seq > 1 })
-		replay("after a restart")
+		replay("after a restart", 4)
+		if metric(t, keeper, `dfs_datanode_confirmations_total{result="confirmed"} 1`) {
+			t.Error("the keeper was asked")
+		}
 	})
 }
 

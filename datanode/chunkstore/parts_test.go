@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/inventory"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -92,53 +91,4 @@ func TestCatalogClaimsAreExclusive(t *testing.T) {
 			t.Errorf("%d claims are left", len(c.claims))
 		}
 	})
-}
-
-// attachedSet is a loaded volume set of two new directories.
-func attachedSet(t *testing.T) (*volumeSet, Identity, []identity.Record) {
-	t.Helper()
-	set := newVolumeSet(Config{Dirs: []string{t.TempDir(), t.TempDir()}, Reserve: 1, Logger: hclog.NewNullLogger()}, newCatalog())
-	t.Cleanup(func() {
-		if err := set.close(); err != nil {
-			t.Error(err)
-		}
-	})
-	mine, records, err := set.attach("dn1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	set.load(t.Context())
-	return set, mine, records
-}
-
-func TestVolumeSetLosesAVanishedDirectory(t *testing.T) {
-	set, _, _ := attachedSet(t)
-	for i, d := range set.disks() {
-		if err := set.chunks.add(dfs.ChunkID(i+1), set.chunks.fileEntry(Info{Size: 10}, d), d); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := os.RemoveAll(set.volumes()[0].Dir); err != nil {
-		t.Fatal(err)
-	}
-	set.probeAll(func(*volume) error { return nil }, true)
-	if status := set.Volumes(); !status[0].Gone || status[0].Chunks != 0 || status[1].Gone || status[1].Chunks != 1 || set.Writable() != nil {
-		t.Errorf("%+v", status)
-	}
-}
-
-func TestIdentityStateWritesEveryVolume(t *testing.T) {
-	set, mine, records := attachedSet(t)
-	state := newIdentityState(set, mine, records)
-	if err := state.RaiseTerm(1, 5); err != nil {
-		t.Fatal(err)
-	}
-	if err := state.RaiseTerm(1, 4); dfs.CodeOf(err) != dfs.Conflict {
-		t.Errorf("an earlier term: %v", err)
-	}
-	for _, v := range set.volumes() {
-		if found, err := identity.Read(v.Dir); err != nil || found.Term != 5 || !slices.Equal(found.Volumes, records) || len(records) != 2 {
-			t.Errorf("%+v, %v", found, err)
-		}
-	}
 }

@@ -120,9 +120,9 @@ func TestVolumesShareAnIdentity(t *testing.T) {
 	for i, dir := range c.Dirs {
 		got := readIdentity(t, dir)
 		if got.Instance != s.Identity().Instance || got.ClusterID != cluster || got.Term != 9 || got.Incarnation != 1 || got.NodeID != "dn1" || len(got.Volumes) != 3 {
-			t.Errorf("%+v", got)
+			t.Fatalf("%+v", got)
 		}
-		if len(got.Volumes) == 3 && (got.Volumes[i].Dir != dir || got.Volumes[i].ID != got.Volume) {
+		if got.Volumes[i].Dir != dir || got.Volumes[i].ID != got.Volume || !slices.Equal(got.Volumes, readIdentity(t, c.Dirs[0]).Volumes) {
 			t.Errorf("%s: %+v", dir, got.Volumes)
 		}
 		ids[got.Volume] = true
@@ -547,6 +547,9 @@ func TestProbe(t *testing.T) {
 				return
 			}
 			checkAll(t, s, where, config.Dirs[0], config.Dirs[2])
+			if other := s.Volumes()[0]; status.Chunks != 0 || other.Gone || other.Chunks != int64(len(where[config.Dirs[0]])) {
+				t.Errorf("%+v", s.Volumes())
+			}
 			if !slices.Equal(r.Removed, where[dir]) || len(r.Corrupt)+len(r.Added) > 0 || r.Count != all.Count-int64(len(where[dir])) || r.Digest != s.Totals().Digest {
 				t.Errorf("reported %+v", r)
 			}

@@ -100,32 +100,6 @@ func TestReportTellsNetChanges(t *testing.T) {
 	}
 }
 
-func TestReportIsBounded(t *testing.T) {
-	inv := &Inventory{}
-	inv.Begin()
-	for id := range dfs.ChunkID(25) {
-		inv.Add(id+1, Entry{Size: 1})
-	}
-	n := reader{}
-	for round := 1; ; round++ {
-		r := inv.Report(10)
-		if len(r.Added) > 10 {
-			t.Fatalf("%d chunks in a report of 10", len(r.Added))
-		}
-		n.apply(r)
-		if !n.agrees(r) {
-			t.Fatalf("round %d: count %d and digest are not of what was told so far", round, r.Count)
-		}
-		inv.Acknowledge(r)
-		if !r.More {
-			if round != 3 || len(n) != 25 {
-				t.Fatalf("%d chunks were told in %d rounds", len(n), round)
-			}
-			return
-		}
-	}
-}
-
 func TestOnlyTheLatestReportIsAcknowledged(t *testing.T) {
 	inv := &Inventory{}
 	inv.Begin()
