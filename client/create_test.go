@@ -3,19 +3,21 @@ package client_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // A file that is created appears with Close, and not at all otherwise.
 func TestCreate(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		f := newFakeCluster(t, 2)
-		c := f.client()
+		c := draftCluster(t)
 		for _, size := range []int{0, 1, 3*block + 1} {
 			data := randomBytes(size)
 			for name, test := range map[string]struct {
@@ -27,34 +29,34 @@ func TestCreate(t *testing.T) {
 				"interrupted": {func(cancel context.CancelFunc, w *client.Writer) error { cancel(); return w.Close() }, false},
 			} {
 				ctx, cancel := context.WithCancel(t.Context())
-				w, err := c.Create(ctx, "/file", client.UploadOptions{ChunkSize: block})
+				path := fmt.Sprint("/", name, size)
+				w, err := c.Create(ctx, path, client.UploadOptions{ChunkSize: block})
 				succeeds(t, err)
 				for rest := data; len(rest) > 0; rest = rest[min(len(rest), 1000):] {
 					if _, err := w.Write(rest[:min(len(rest), 1000)]); err != nil {
 						t.Fatal(err)
 					}
 				}
-				if _, there := f.file("/file"); there {
-					t.Errorf("%d bytes, %s: it is there before", size, name)
+				if _, err := c.Stat(t.Context(), path); !errors.Is(err, fs.ErrNotExist) {
+					t.Errorf("%d bytes, %s: before the end: %v", size, name, err)
 				}
 				if err := test.end(cancel, w); (err == nil) != test.stored {
 					t.Errorf("%d bytes, %s: %v", size, name, err)
 				}
 				w.Abort() // changes nothing
-				if _, there := f.file("/file"); there != test.stored {
-					t.Errorf("%d bytes, %s: it is there: %t", size, name, there)
+				if test.stored {
+					inproc.Expect(t, c, path, data)
+				} else if _, err := c.Stat(t.Context(), path); !errors.Is(err, fs.ErrNotExist) {
+					t.Errorf("%d bytes, %s: after the end: %v", size, name, err)
 				}
 				if test.stored && w.Result().Size != int64(size) {
 					t.Errorf("%d bytes, %s: %+v", size, name, w.Result())
 				}
 				cancel()
-				f.mu.Lock()
-				delete(f.files, "/file")
-				f.mu.Unlock()
 			}
 		}
-		if f.liveUploads() != 0 {
-			t.Errorf("%d uploads go on", f.liveUploads())
+		if status, err := admin.New(c).Status(t.Context()); err != nil || status.Totals.Uploads != 0 {
+			t.Errorf("%d uploads go on: %v", status.Totals.Uploads, err)
 		}
 	})
 }
@@ -62,9 +64,7 @@ func TestCreate(t *testing.T) {
 // Whoever writes learns that it is in vain.
 func TestCreateFails(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		f := newFakeCluster(t, 1)
-		held(t, f, 1)
-		c := f.client()
+		c := clusterWith(t, randomBytes(1))
 		if _, err := c.Create(t.Context(), "a//b", client.UploadOptions{}); !errors.Is(err, fs.ErrInvalid) {
 			t.Errorf("a path that cannot be: %v", err)
 		}

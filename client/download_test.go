@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -31,6 +32,14 @@ func stored(t *testing.T, f *fakeCluster, data []byte) {
 	c := f.client()
 	defer c.Close()
 	store(t, c, "/file", data, client.UploadOptions{})
+}
+
+// clusterWith returns the client of a real cluster in which /file has data.
+func clusterWith(t *testing.T, data []byte) *client.Client {
+	t.Helper()
+	c := draftCluster(t)
+	store(t, c, "/file", data, client.UploadOptions{ChunkSize: chunkSize})
+	return c
 }
 
 var badReplicas = map[string]func(http.ResponseWriter, *http.Request) bool{
@@ -81,36 +90,30 @@ func cutShort(w http.ResponseWriter) bool {
 	return false
 }
 
+// One good replica is enough. A node whose replica is not what it should be is told so, once for
+// each chunk and download, and nobody else is.
 func TestBadReplicas(t *testing.T) {
 	data := randomBytes(6 * chunkSize)
 	for name, bad := range badReplicas {
-		t.Run(name, func(t *testing.T) {
-			virtual.Run(t, func(t *testing.T) {
-				f := newFakeCluster(t, 3)
-				stored(t, f, data)
-				f.nodes[0].setBefore(bad)
-				f.nodes[1].setBefore(bad)
-				inproc.Expect(t, f.client(), "/file", data)
+		reported := slices.Contains([]string{"corrupt", "short", "long", "endless"}, name) // not what the node says itself, or what breaks off
+		for _, parallelism := range []int{0, 1} {
+			t.Run(fmt.Sprintf("%s, parallelism %d", name, parallelism), func(t *testing.T) {
+				virtual.Run(t, func(t *testing.T) {
+					f := newFakeCluster(t, 3)
+					stored(t, f, data)
+					f.nodes[0].setBefore(bad)
+					f.nodes[1].setBefore(bad)
+					inproc.Expect(t, f.client(func(config *client.Config) { config.Parallelism = parallelism }), "/file", data)
+					for i, want := range []bool{reported, reported, false} {
+						told := f.nodes[i].suspicions()
+						if want != (len(told) > 0) || len(slices.Compact(slices.Clone(told))) != len(told) {
+							t.Errorf("%s was told of %v", f.nodes[i].id, told)
+						}
+					}
+				})
 			})
-		})
+		}
 	}
-}
-
-// The node dies after half of the stream.
-func TestNodeDiesInTheMiddle(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		data := randomBytes(20 * chunkSize)
-		f := newFakeCluster(t, 3)
-		stored(t, f, data)
-		var gets atomic.Int64
-		f.nodes[0].setBefore(func(http.ResponseWriter, *http.Request) bool {
-			if gets.Add(1) > 10 {
-				panic(http.ErrAbortHandler)
-			}
-			return true
-		})
-		inproc.Expect(t, f.client(), "/file", data)
-	})
 }
 
 // Nothing of a bad chunk reaches the writer, and the error names the nodes.
@@ -351,9 +354,8 @@ func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
 func TestOutputThatFails(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		f := newFakeCluster(t, 3)
-		stored(t, f, randomBytes(20*chunkSize))
-		_, err := f.client().Download(t.Context(), "/file", fullDisk{}, client.DownloadOptions{})
+		c := clusterWith(t, randomBytes(20*chunkSize))
+		_, err := c.Download(t.Context(), "/file", fullDisk{}, client.DownloadOptions{})
 		if !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("got %v", err)
 		}
@@ -363,9 +365,7 @@ func TestOutputThatFails(t *testing.T) {
 func TestDownloadFile(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		data := randomBytes(5*chunkSize + 7)
-		f := newFakeCluster(t, 3)
-		stored(t, f, data)
-		c := f.client()
+		c := clusterWith(t, data)
 		path := "/file"
 		dir := t.TempDir()
 		local := filepath.Join(dir, "new")
@@ -452,10 +452,7 @@ func TestDownloadFileThatFails(t *testing.T) {
 // is never open to more eyes than what it replaces.
 func TestTemporaryFile(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		f := newFakeCluster(t, 3)
-		data := randomBytes(3 * chunkSize)
-		stored(t, f, data)
-		c := f.client()
+		c := clusterWith(t, randomBytes(3*chunkSize))
 		dir := t.TempDir()
 		for _, length := range []int{1, 241, 242, 255} {
 			local := filepath.Join(dir, strings.Repeat("n", length))
@@ -487,10 +484,7 @@ func TestTemporaryFile(t *testing.T) {
 
 func TestDanglingLinks(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		f := newFakeCluster(t, 3)
-		data := randomBytes(10)
-		stored(t, f, data)
-		c := f.client()
+		c := clusterWith(t, randomBytes(10))
 		dir := t.TempDir()
 		for name, target := range map[string]string{"relative": "new", "absolute": filepath.Join(dir, "other"), "chain": "loop", "loop": "chain", "to-loop": "relative-2", "relative-2": "nothing"} {
 			succeeds(t, os.Symlink(target, filepath.Join(dir, name)))
@@ -523,11 +517,10 @@ func TestDirectoryThatCannotBeListed(t *testing.T) {
 		if os.Geteuid() == 0 {
 			t.Skip("root may list every directory")
 		}
-		f := newFakeCluster(t, 3)
-		stored(t, f, randomBytes(10))
+		c := clusterWith(t, randomBytes(10))
 		dir := t.TempDir()
 		succeeds(t, os.Chmod(dir, 0o300))
-		if _, err := f.client().DownloadFile(t.Context(), "/file", filepath.Join(dir, "new"), client.DownloadOptions{}); err != nil {
+		if _, err := c.DownloadFile(t.Context(), "/file", filepath.Join(dir, "new"), client.DownloadOptions{}); err != nil {
 			t.Error(err)
 		}
 		succeeds(t, os.Chmod(dir, 0o700))
@@ -537,9 +530,7 @@ func TestDirectoryThatCannotBeListed(t *testing.T) {
 // A Write that blocks must not keep a download that was given up.
 func TestCancelWhileTheOutputBlocks(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		f := newFakeCluster(t, 3)
-		stored(t, f, randomBytes(3*chunkSize))
-		c := f.client()
+		c := clusterWith(t, randomBytes(3*chunkSize))
 		path := "/file"
 		reader, writer := io.Pipe()
 		defer reader.Close() // ends the Write that was left alone

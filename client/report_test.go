@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -13,46 +12,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
-
-// A node whose replica is not what it should be is told so, once for each chunk
-// and download, and nobody else is.
-func TestBadReplicasAreReported(t *testing.T) {
-	for name, c := range map[string]struct {
-		bad      func(http.ResponseWriter, *http.Request) bool
-		reported bool
-	}{
-		"corrupt":   {badReplicas["corrupt"], true},
-		"short":     {badReplicas["short"], true},
-		"long":      {badReplicas["long"], true},
-		"endless":   {badReplicas["endless"], true},
-		"missing":   {badReplicas["missing"], false}, // the node knows
-		"damaged":   {badReplicas["damaged"], false}, // the node says so itself
-		"busy":      {badReplicas["busy"], false},
-		"stalled":   {badReplicas["stalled"], false},
-		"hangs up":  {badReplicas["hangs up"], false},
-		"cut short": {badReplicas["cut short"], false},
-		"good":      {nil, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			virtual.Run(t, func(t *testing.T) {
-				f := newFakeCluster(t, 3)
-				data := randomBytes(6 * chunkSize)
-				stored(t, f, data)
-				f.nodes[0].setBefore(c.bad)
-				inproc.Expect(t, f.client(func(config *client.Config) { config.Parallelism = 1 }), "/file", data)
-				told := f.nodes[0].suspicions()
-				if c.reported != (len(told) > 0) || len(slices.Compact(slices.Clone(told))) != len(told) {
-					t.Errorf("dn1 was told of %v", told)
-				}
-				for _, n := range f.nodes[1:] {
-					if told := n.suspicions(); len(told) > 0 {
-						t.Errorf("%s was told of %v", n.id, told)
-					}
-				}
-			})
-		})
-	}
-}
 
 // However often a chunk is tried, each node hears of it once a download.
 func TestReportedOnce(t *testing.T) {

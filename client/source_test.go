@@ -15,6 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -151,6 +152,7 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 // What stays as it is is stored, also what is no file.
 func TestSources(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
+		c := draftCluster(t)
 		dir := t.TempDir()
 		plain := filepath.Join(dir, "plain")
 		succeeds(t, os.WriteFile(plain, randomBytes(20*chunkSize), 0o600))
@@ -166,21 +168,16 @@ func TestSources(t *testing.T) {
 				t.Logf("%s: %v", local, err)
 				continue
 			}
-			f := newFakeCluster(t, 3)
-			if err := uploadSource(t, f, local, func() {}); err != nil {
-				t.Errorf("%s: %v", local, err)
-				continue
-			}
-			var got bytes.Buffer
-			if _, err := f.client().Download(t.Context(), "/file", &got, client.DownloadOptions{}); err != nil || !bytes.Equal(got.Bytes(), want) {
-				t.Errorf("%s: %d bytes instead of %d, %v", local, got.Len(), len(want), err)
-			}
+			source, err := c.OpenSource(t.Context(), local)
+			succeeds(t, err)
+			_, err = c.Upload(t.Context(), local, source, client.UploadOptions{Size: source.Size(), ChunkSize: chunkSize, Check: source.Check})
+			succeeds(t, errors.Join(err, source.Close()))
+			inproc.Expect(t, c, local, want)
 		}
-		f := newFakeCluster(t, 1)
-		if _, err := f.client().OpenSource(t.Context(), dir); dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), dir+" is a directory") {
+		if _, err := c.OpenSource(t.Context(), dir); dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), dir+" is a directory") {
 			t.Errorf("got %v", err)
 		}
-		if _, err := f.client().OpenSource(context.Background(), filepath.Join(dir, "none")); dfs.CodeOf(err) != dfs.NotFound {
+		if _, err := c.OpenSource(context.Background(), filepath.Join(dir, "none")); dfs.CodeOf(err) != dfs.NotFound {
 			t.Errorf("got %v", err)
 		}
 	})
