@@ -229,16 +229,6 @@ func TestPutFileMeetsChanges(t *testing.T) {
 	}
 }
 
-// An upload that is overtaken by a small file is told, as by any other.
-func TestUploadIsOvertakenByPut(t *testing.T) {
-	r := newRig(t)
-	r.nodes(2)
-	u, v := r.begin("/f", 1), r.beginOver("/f", 1)
-	r.must(&PutFile{Path: r.path("/f"), Replication: 2, ChunkSize: testChunkSize})
-	r.refused(dfs.Exists, u.commit())
-	r.refused(dfs.Conflict, v.commit())
-}
-
 func TestBase(t *testing.T) {
 	r := newRig(t)
 	r.nodes(2)

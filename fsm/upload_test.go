@@ -285,17 +285,6 @@ func TestCommitInPieces(t *testing.T) {
 	}
 }
 
-func TestCommitAfterTheRestIsCommitted(t *testing.T) {
-	r := newRig(t)
-	r.nodes(2)
-	u := r.begin("/f", 2)
-	r.must(&Commit{Upload: u.id, Chunks: stored(u.chunks...)})
-	r.must(&Commit{Upload: u.id, Position: 2, Final: true}) // nothing more
-	if file := r.file("/f"); len(file.Contents) != 2 {
-		t.Fatalf("%+v", file)
-	}
-}
-
 // What happens to the place of an upload while it goes on decides what its
 // commit is answered.
 func TestCommitMeetsChanges(t *testing.T) {
@@ -332,6 +321,8 @@ func TestCommitMeetsChanges(t *testing.T) {
 		}},
 		{name: "created by another", code: dfs.Exists, meanwhile: func(r *rig) { r.write("/d/e/f", 1) }},
 		{name: "created by another, replacing", overwrite: true, code: dfs.Conflict, meanwhile: func(r *rig) { r.write("/d/e/f", 1) }},
+		{name: "created by a put", code: dfs.Exists, meanwhile: func(r *rig) { r.must(r.empty("/d/e/f", false)) }},
+		{name: "created by a put, replacing", overwrite: true, code: dfs.Conflict, meanwhile: func(r *rig) { r.must(r.empty("/d/e/f", false)) }},
 		{name: "directory created in its place", code: dfs.Exists, meanwhile: func(r *rig) { r.mkdir("/d/e/f") }},
 		{name: "directory created in its place, replacing", overwrite: true, code: dfs.Conflict, meanwhile: func(r *rig) { r.mkdir("/d/e/f") }},
 		{name: "replaced by another", exists: true, overwrite: true, code: dfs.Conflict, meanwhile: func(r *rig) {

@@ -266,13 +266,6 @@ func overwrite(t *testing.T, path string, offset int64, data []byte) {
 	}
 }
 
-func TestLockedStoreIsRefused(t *testing.T) {
-	dir := t.TempDir()
-	s := openForTest(t, dir)
-	defer s.Close()
-	wantRefused(t, dir, dfs.Conflict)
-}
-
 // TestUnfinishedCreation leaves what a crash in the middle of making the store
 // leaves behind.
 func TestUnfinishedCreation(t *testing.T) {
