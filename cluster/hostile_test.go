@@ -24,51 +24,52 @@ var inTheWay = map[string]func(path string) error{
 // TestHostileFilesAreRefused: a member does not wait for what lies in the place of
 // its files, does not read it without end, and says what to do.
 func TestHostileFilesAreRefused(t *testing.T) {
-	t.Parallel()
-	n := newNode(t, "nn1").start()
-	leaderOf(t, n)
-	applyMany(t, n, "entry", 3)
-	snapshot(t, n)
-	applyMany(t, n, "more", 3)
-	n.stop()
-	good := n.cfg.Dir
-	for _, pattern := range []string{storeName, journalName, filepath.Join(snapshotsName, "*", snapshotMeta), filepath.Join(snapshotsName, "*", snapshotState), snapshotsName} {
-		for kind, lay := range inTheWay {
-			if pattern == snapshotsName && kind == "directory" {
-				continue // that is what it is
-			}
-			n.cfg.Dir = filepath.Join(t.TempDir(), "raft")
-			if err := os.CopyFS(n.cfg.Dir, os.DirFS(good)); err != nil {
-				t.Fatal(err)
-			}
-			paths, err := filepath.Glob(filepath.Join(n.cfg.Dir, pattern))
-			if err != nil || len(paths) != 1 {
-				t.Fatalf("%q, %v", paths, err)
-			}
-			if err := errors.Join(os.RemoveAll(paths[0]), lay(paths[0])); err != nil {
-				t.Fatal(err)
-			}
-			for what, open := range map[string]func() error{
-				"start":   n.open,
-				"salvage": func() error { _, err := raftdir.Look(n.cfg.Dir); return err },
-			} {
-				opened := make(chan error, 1)
-				go func() { opened <- open() }()
-				refusal := receive(t, what+" with a "+kind+" for "+pattern, opened)
-				said := what == "salvage" || refusal != nil && strings.Contains(refusal.Error(), raftdir.RejoinAdvice)
-				if dfs.CodeOf(refusal) != dfs.Corrupt || !said || strings.Contains(refusal.Error(), "goroutine") {
-					t.Errorf("%s with a %s for %s: %v", what, kind, pattern, refusal)
+	virtual.Parallel(t, func(t *testing.T) {
+		n := newNode(t, "nn1").start()
+		leaderOf(t, n)
+		applyMany(t, n, "entry", 3)
+		snapshot(t, n)
+		applyMany(t, n, "more", 3)
+		n.stop()
+		good := n.cfg.Dir
+		for _, pattern := range []string{storeName, journalName, filepath.Join(snapshotsName, "*", snapshotMeta), filepath.Join(snapshotsName, "*", snapshotState), snapshotsName} {
+			for kind, lay := range inTheWay {
+				if pattern == snapshotsName && kind == "directory" {
+					continue // that is what it is
+				}
+				n.cfg.Dir = filepath.Join(t.TempDir(), "raft")
+				if err := os.CopyFS(n.cfg.Dir, os.DirFS(good)); err != nil {
+					t.Fatal(err)
+				}
+				paths, err := filepath.Glob(filepath.Join(n.cfg.Dir, pattern))
+				if err != nil || len(paths) != 1 {
+					t.Fatalf("%q, %v", paths, err)
+				}
+				if err := errors.Join(os.RemoveAll(paths[0]), lay(paths[0])); err != nil {
+					t.Fatal(err)
+				}
+				for what, open := range map[string]func() error{
+					"start":   n.open,
+					"salvage": func() error { _, err := raftdir.Look(n.cfg.Dir); return err },
+				} {
+					opened := make(chan error, 1)
+					go func() { opened <- open() }()
+					refusal := receive(t, what+" with a "+kind+" for "+pattern, opened)
+					said := what == "salvage" || refusal != nil && strings.Contains(refusal.Error(), raftdir.RejoinAdvice)
+					if dfs.CodeOf(refusal) != dfs.Corrupt || !said || strings.Contains(refusal.Error(), "goroutine") {
+						t.Errorf("%s with a %s for %s: %v", what, kind, pattern, refusal)
+					}
 				}
 			}
 		}
-	}
-	n.cfg.Dir = filepath.Join(t.TempDir(), "raft")
-	if err := errors.Join(os.CopyFS(n.cfg.Dir, os.DirFS(good)), os.Truncate(filepath.Join(n.cfg.Dir, storeName), 0)); err != nil {
-		t.Fatal(err)
-	}
-	n.wantCorrupt("it is empty: " + raftdir.RejoinAdvice)
-	n.cfg.Dir = good
-	n.start() // nothing of it is in the way of the next start
+		n.cfg.Dir = filepath.Join(t.TempDir(), "raft")
+		if err := errors.Join(os.CopyFS(n.cfg.Dir, os.DirFS(good)), os.Truncate(filepath.Join(n.cfg.Dir, storeName), 0)); err != nil {
+			t.Fatal(err)
+		}
+		n.wantCorrupt("it is empty: " + raftdir.RejoinAdvice)
+		n.cfg.Dir = good
+		n.start() // nothing of it is in the way of the next start
+	})
 }
 
 // TestLongSnapshotIsRefused: raft would go on reading until the end of the file.

@@ -173,37 +173,39 @@ func TestAccountsGiveBack(t *testing.T) {
 }
 
 func TestMemoryIsGivenBackAfterABurst(t *testing.T) {
-	b := NewBudget(16 * mib)
-	ctx, cancel := context.WithCancel(t.Context())
-	relieved := make(chan struct{}, 10)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		relieve(ctx, b.eased, nil, 0, 0, func() { relieved <- struct{}{} })
-	}()
-	small := b.Open("a")
-	if err := small.TryTake(mib); err != nil { // less than an eighth
-		t.Fatal(err)
-	}
-	small.Close()
-	large := b.Open("a")
-	if err := large.TryTake(4 * mib); err != nil {
-		t.Fatal(err)
-	}
-	if len(relieved) != 0 || len(b.eased) != 0 {
-		t.Error("memory was given back although there was no burst, or before it was over")
-	}
-	large.Close()
-	select {
-	case <-relieved:
-	case <-time.After(patience):
-		t.Error("no memory was given back")
-	}
-	cancel()
-	<-ended
-	if len(relieved) != 0 {
-		t.Error("memory was given back twice for one burst")
-	}
+	virtual.Run(t, func(t *testing.T) {
+		b := NewBudget(16 * mib)
+		ctx, cancel := context.WithCancel(t.Context())
+		relieved := make(chan struct{}, 10)
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			relieve(ctx, b.eased, nil, 0, 0, func() { relieved <- struct{}{} })
+		}()
+		small := b.Open("a")
+		if err := small.TryTake(mib); err != nil { // less than an eighth
+			t.Fatal(err)
+		}
+		small.Close()
+		large := b.Open("a")
+		if err := large.TryTake(4 * mib); err != nil {
+			t.Fatal(err)
+		}
+		if len(relieved) != 0 || len(b.eased) != 0 {
+			t.Error("memory was given back although there was no burst, or before it was over")
+		}
+		large.Close()
+		select {
+		case <-relieved:
+		case <-time.After(patience):
+			t.Error("no memory was given back")
+		}
+		cancel()
+		<-ended
+		if len(relieved) != 0 {
+			t.Error("memory was given back twice for one burst")
+		}
+	})
 }
 
 func TestParseMemory(t *testing.T) {

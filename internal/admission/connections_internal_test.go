@@ -57,7 +57,7 @@ func (d *disguise) Accept() (net.Conn, error) {
 func newDoor(t *testing.T, most int) *door {
 	t.Helper()
 	d := &door{Connections: NewConnections(most), release: make(chan struct{})}
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/busy" {
 			ConnectionOf(r.Context()).Busy()
 			ConnectionOf(r.Context()).Busy() // as each part of a bundle does
@@ -65,8 +65,8 @@ func newDoor(t *testing.T, most int) *door {
 			<-d.release
 		}
 		io.WriteString(w, "ok")
-	}))
-	server.Listener = d.Listen(&disguise{server.Listener, d})
+	})
+	server := &httptest.Server{Listener: d.Listen(&disguise{port.Listen(t), d}), Config: &http.Server{Handler: handler}}
 	d.Watch(server.Config)
 	server.Start()
 	d.address = server.Listener.Addr().String()
@@ -125,66 +125,70 @@ func (d *door) quietOf(address string) int {
 // TestQuietConnectionsMakeRoom: the oldest of the address with the most of them goes
 // first, whether it has said nothing, half a header, or was answered.
 func TestQuietConnectionsMakeRoom(t *testing.T) {
-	d := newDoor(t, 5)
-	honest := d.dial(t, "b")
-	if !get(honest, "/") {
-		t.Fatal("no answer")
-	}
-	silent, half, idle := d.dial(t, "a"), d.dial(t, "a"), d.dial(t, "a")
-	d.dial(t, "a")
-	fmt.Fprint(half, "GET / HT")
-	if !get(idle, "/") {
-		t.Fatal("no answer")
-	}
-	for i, goes := range []net.Conn{silent, half} {
-		d.dial(t, fmt.Sprint("c", i))
-		if !closed(goes) || d.Evicted() != uint64(i+1) {
-			t.Errorf("connection %d of the address stays; %d were closed", i, d.Evicted())
+	virtual.Run(t, func(t *testing.T) {
+		d := newDoor(t, 5)
+		honest := d.dial(t, "b")
+		if !get(honest, "/") {
+			t.Fatal("no answer")
 		}
-	}
-	if !get(idle, "/") {
-		t.Error("the newest of the address was closed, too")
-	}
-	if !get(honest, "/") {
-		t.Error("the connection of who has but one was closed")
-	}
-	if d.Open() != 5 {
-		t.Errorf("%d connections", d.Open())
-	}
+		silent, half, idle := d.dial(t, "a"), d.dial(t, "a"), d.dial(t, "a")
+		d.dial(t, "a")
+		fmt.Fprint(half, "GET / HT")
+		if !get(idle, "/") {
+			t.Fatal("no answer")
+		}
+		for i, goes := range []net.Conn{silent, half} {
+			d.dial(t, fmt.Sprint("c", i))
+			if !closed(goes) || d.Evicted() != uint64(i+1) {
+				t.Errorf("connection %d of the address stays; %d were closed", i, d.Evicted())
+			}
+		}
+		if !get(idle, "/") {
+			t.Error("the newest of the address was closed, too")
+		}
+		if !get(honest, "/") {
+			t.Error("the connection of who has but one was closed")
+		}
+		if d.Open() != 5 {
+			t.Errorf("%d connections", d.Open())
+		}
+	})
 }
 
 // TestBusyConnectionsStay, and new ones are closed when there is no other.
 func TestBusyConnectionsStay(t *testing.T) {
-	d := newDoor(t, 2)
-	first, second := d.dial(t, "a"), d.dial(t, "a")
-	answered := make(chan bool, 2)
-	for _, conn := range []net.Conn{first, second} {
-		go func() { answered <- get(conn, "/busy") }()
-	}
-	virtual.Eventually(t, "both are served", func() bool { return d.busy.Load() == 2 })
-	third := d.dial(t, "b")
-	if !closed(third) || d.Refused() != 1 || d.Evicted() != 0 {
-		t.Errorf("the third: %d refused, %d closed", d.Refused(), d.Evicted())
-	}
-	d.release <- struct{}{}
-	d.release <- struct{}{}
-	for range 2 {
-		if !<-answered {
-			t.Error("a call that was being served was not answered")
+	virtual.Run(t, func(t *testing.T) {
+		d := newDoor(t, 2)
+		first, second := d.dial(t, "a"), d.dial(t, "a")
+		answered := make(chan bool, 2)
+		for _, conn := range []net.Conn{first, second} {
+			go func() { answered <- get(conn, "/busy") }()
 		}
-	}
-	virtual.Eventually(t, "both are quiet again", func() bool { return d.quietOf("a") == 2 })
-	fourth := d.dial(t, "b")
-	if !get(fourth, "/") {
-		t.Error("no room was made by quiet ones")
-	}
-	first.Close()
-	second.Close()
-	fourth.Close()
-	virtual.Eventually(t, "all are forgotten", func() bool {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		return len(d.all) == 0 && len(d.origins) == 0
+		virtual.Eventually(t, "both are served", func() bool { return d.busy.Load() == 2 })
+		third := d.dial(t, "b")
+		if !closed(third) || d.Refused() != 1 || d.Evicted() != 0 {
+			t.Errorf("the third: %d refused, %d closed", d.Refused(), d.Evicted())
+		}
+		d.release <- struct{}{}
+		d.release <- struct{}{}
+		for range 2 {
+			if !<-answered {
+				t.Error("a call that was being served was not answered")
+			}
+		}
+		virtual.Eventually(t, "both are quiet again", func() bool { return d.quietOf("a") == 2 })
+		fourth := d.dial(t, "b")
+		if !get(fourth, "/") {
+			t.Error("no room was made by quiet ones")
+		}
+		first.Close()
+		second.Close()
+		fourth.Close()
+		virtual.Eventually(t, "all are forgotten", func() bool {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			return len(d.all) == 0 && len(d.origins) == 0
+		})
 	})
 }
 

@@ -91,70 +91,74 @@ func waitFor(t *testing.T, ctx context.Context, p *Places, address string) <-cha
 }
 
 func TestPlacesGoToWhoHoldsFewest(t *testing.T) {
-	p := NewPlaces("calls", 4)
-	for _, address := range []string{"a", "a", "a", "b"} {
-		if err := p.Take(address); err != nil {
-			t.Fatal(err)
+	virtual.Run(t, func(t *testing.T) {
+		p := NewPlaces("calls", 4)
+		for _, address := range []string{"a", "a", "a", "b"} {
+			if err := p.Take(address); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	first, second := waitFor(t, t.Context(), p, "a"), waitFor(t, t.Context(), p, "a")
-	other := waitFor(t, t.Context(), p, "c")
-	p.Give("b")
-	select {
-	case err := <-other:
-		if err != nil {
-			t.Fatalf("the place did not go to the address that holds fewest: %v", err)
+		first, second := waitFor(t, t.Context(), p, "a"), waitFor(t, t.Context(), p, "a")
+		other := waitFor(t, t.Context(), p, "c")
+		p.Give("b")
+		select {
+		case err := <-other:
+			if err != nil {
+				t.Fatalf("the place did not go to the address that holds fewest: %v", err)
+			}
+		case <-first:
+			t.Fatal("the place went to the address that holds most")
 		}
-	case <-first:
-		t.Fatal("the place went to the address that holds most")
-	}
-	p.Give("a")
-	if err := <-first; err != nil {
-		t.Error(err)
-	}
-	select {
-	case err := <-second:
-		t.Errorf("the second of the address came before its turn: %v", err)
-	default:
-	}
-	p.Give("a")
-	if err := <-second; err != nil {
-		t.Error(err)
-	}
-	if p.Taken() != 4 {
-		t.Errorf("%d places are taken", p.Taken())
-	}
+		p.Give("a")
+		if err := <-first; err != nil {
+			t.Error(err)
+		}
+		select {
+		case err := <-second:
+			t.Errorf("the second of the address came before its turn: %v", err)
+		default:
+		}
+		p.Give("a")
+		if err := <-second; err != nil {
+			t.Error(err)
+		}
+		if p.Taken() != 4 {
+			t.Errorf("%d places are taken", p.Taken())
+		}
+	})
 }
 
 func TestWaitingIsBounded(t *testing.T) {
-	p := NewPlaces("calls", 1)
-	if err := p.Take("a"); err != nil {
-		t.Fatal(err)
-	}
-	if err := p.Wait(t.Context(), "b", time.Millisecond); dfs.CodeOf(err) != dfs.OverLimit {
-		t.Errorf("after its patience: %v", err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := waitFor(t, ctx, p, "b")
-	cancel()
-	if err := <-ended; dfs.CodeOf(err) != dfs.Unavailable {
-		t.Errorf("when the caller has gone: %v", err)
-	}
-	ctx, cancel = context.WithCancel(t.Context())
-	var all []<-chan error
-	for range share {
-		all = append(all, waitFor(t, ctx, p, "b"))
-	}
-	if err := p.Wait(ctx, "b", patience); dfs.CodeOf(err) != dfs.OverLimit {
-		t.Errorf("more of one address than may wait: %v", err)
-	}
-	cancel()
-	for _, ended := range all {
-		<-ended
-	}
-	if len(p.queues) != 0 || p.waiting != 0 {
-		t.Errorf("%d queues and %d who wait are left", len(p.queues), p.waiting)
-	}
+	virtual.Run(t, func(t *testing.T) {
+		p := NewPlaces("calls", 1)
+		if err := p.Take("a"); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.Wait(t.Context(), "b", time.Millisecond); dfs.CodeOf(err) != dfs.OverLimit {
+			t.Errorf("after its patience: %v", err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := waitFor(t, ctx, p, "b")
+		cancel()
+		if err := <-ended; dfs.CodeOf(err) != dfs.Unavailable {
+			t.Errorf("when the caller has gone: %v", err)
+		}
+		ctx, cancel = context.WithCancel(t.Context())
+		var all []<-chan error
+		for range share {
+			all = append(all, waitFor(t, ctx, p, "b"))
+		}
+		if err := p.Wait(ctx, "b", patience); dfs.CodeOf(err) != dfs.OverLimit {
+			t.Errorf("more of one address than may wait: %v", err)
+		}
+		cancel()
+		for _, ended := range all {
+			<-ended
+		}
+		if len(p.queues) != 0 || p.waiting != 0 {
+			t.Errorf("%d queues and %d who wait are left", len(p.queues), p.waiting)
+		}
+	})
 }
 
 // TestPlacesComeBack has many take, wait and give at the same time.

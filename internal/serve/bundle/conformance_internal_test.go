@@ -11,7 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // echo answers with what it sees of a request.
@@ -97,60 +98,64 @@ var conformance = []struct {
 func TestConformance(t *testing.T) {
 	for _, c := range conformance {
 		t.Run(c.name, func(t *testing.T) {
-			serve := c.serve
-			if serve == nil {
-				serve = echo
-			}
-			server := serveBundles(t, serve)
-			r, err := http.NewRequestWithContext(t.Context(), c.method, server.URL+c.target, strings.NewReader(c.body))
-			if err != nil {
-				t.Fatal(err)
-			}
-			maps.Copy(r.Header, c.header)
-			got, err := readAnswer(post(t, server, encoded(t, r, c.body)))
-			if err != nil || (got.status == statusCutOff) != c.cutOff {
-				t.Fatalf("%+v, %v", got, err)
-			}
-			if c.cutOff {
-				return
-			}
-			want, err := server.Client().Do(r)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer want.Body.Close()
-			body, err := io.ReadAll(want.Body)
-			want.Header.Del("Date")
-			want.Header.Del("Content-Length")
-			if err != nil || got.status != want.StatusCode || !bytes.Equal(got.body, body) || fmt.Sprint(got.header) != fmt.Sprint(want.Header) {
-				t.Errorf("in a bundle: %d %q %.200q\nalone: %d %q %.200q, %v", got.status, got.header, got.body, want.StatusCode, want.Header, body, err)
-			}
+			virtual.Run(t, func(t *testing.T) {
+				serve := c.serve
+				if serve == nil {
+					serve = echo
+				}
+				server := serveBundles(t, serve)
+				r, err := http.NewRequestWithContext(t.Context(), c.method, server.URL+c.target, strings.NewReader(c.body))
+				if err != nil {
+					t.Fatal(err)
+				}
+				maps.Copy(r.Header, c.header)
+				got, err := readAnswer(post(t, server, encoded(t, r, c.body)))
+				if err != nil || (got.status == statusCutOff) != c.cutOff {
+					t.Fatalf("%+v, %v", got, err)
+				}
+				if c.cutOff {
+					return
+				}
+				want, err := server.Client().Do(r)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer want.Body.Close()
+				body, err := io.ReadAll(want.Body)
+				want.Header.Del("Date")
+				want.Header.Del("Content-Length")
+				if err != nil || got.status != want.StatusCode || !bytes.Equal(got.body, body) || fmt.Sprint(got.header) != fmt.Sprint(want.Header) {
+					t.Errorf("in a bundle: %d %q %.200q\nalone: %d %q %.200q, %v", got.status, got.header, got.body, want.StatusCode, want.Header, body, err)
+				}
+			})
 		})
 	}
 }
 
 // TestSlowRequestDelaysNoOther: the response to the second request comes while the first is served.
 func TestSlowRequestDelaysNoOther(t *testing.T) {
-	finish := make(chan struct{})
-	server := serveBundles(t, func(_ http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/slow" {
-			<-finish
+	virtual.Run(t, func(t *testing.T) {
+		finish := make(chan struct{})
+		server := serveBundles(t, func(_ http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/slow" {
+				<-finish
+			}
+		})
+		responses := post(t, server, append(encoded(t, httptest.NewRequest("GET", "/slow", nil), ""), encoded(t, httptest.NewRequest("GET", "/fast", nil), "")...))
+		first, err := readAnswer(responses)
+		close(finish)
+		if err != nil || first.index != 1 {
+			t.Fatalf("%+v, %v", first, err)
+		}
+		if second, err := readAnswer(responses); err != nil || second.index != 0 {
+			t.Errorf("%+v, %v", second, err)
 		}
 	})
-	responses := post(t, server, append(encoded(t, httptest.NewRequest("GET", "/slow", nil), ""), encoded(t, httptest.NewRequest("GET", "/fast", nil), "")...))
-	first, err := readAnswer(responses)
-	close(finish)
-	if err != nil || first.index != 1 {
-		t.Fatalf("%+v, %v", first, err)
-	}
-	if second, err := readAnswer(responses); err != nil || second.index != 0 {
-		t.Errorf("%+v, %v", second, err)
-	}
 }
 
 func serveBundles(t *testing.T, next http.HandlerFunc) *httptest.Server {
 	h := &Handler{Next: next, Pace: leisure}
-	return port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return memnet.For(t).Host("test").Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/bundle" {
 			next(w, r)
 		} else if err := h.Serve(w, r); err != nil {

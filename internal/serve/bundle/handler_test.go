@@ -82,79 +82,83 @@ func TestRefusedBundles(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			var served atomic.Int64
-			handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served.Add(1) })}
-			if test.stalls {
-				handler.Pace.Idle = 20 * time.Millisecond
-			}
-			result := make(chan error, 1)
-			server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { result <- handler.Serve(w, r) }))
-			conn := port.Dial(t, server.Listener.Addr().String())
-			kind := test.kind
-			if kind == "" {
-				kind = bundle.ContentType
-			}
-			fmt.Fprintf(conn, "POST /bundle HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\n", kind)
-			if test.chunked {
-				fmt.Fprintf(conn, "Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", len(test.body), test.body)
-			} else {
-				fmt.Fprintf(conn, "Content-Length: %d\r\n\r\n%s", len(test.body)+test.short, test.body)
-			}
-			if test.short > 0 && !test.stalls {
-				conn.CloseWrite()
-			}
-			err := receive(t, "the bundle is served or refused", result)
-			if test.want == "" {
-				if err != nil || served.Load() != 2 {
-					t.Fatalf("%v, %d served", err, served.Load())
+			virtual.Run(t, func(t *testing.T) {
+				var served atomic.Int64
+				handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served.Add(1) })}
+				if test.stalls {
+					handler.Pace.Idle = 20 * time.Millisecond
 				}
-				return
-			}
-			if dfs.CodeOf(err) != test.want || served.Load() > 0 {
-				t.Fatalf("%v (%s), %d served", err, dfs.CodeOf(err), served.Load())
-			}
+				result := make(chan error, 1)
+				server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { result <- handler.Serve(w, r) }))
+				conn := port.Dial(t, server.Listener.Addr().String())
+				kind := test.kind
+				if kind == "" {
+					kind = bundle.ContentType
+				}
+				fmt.Fprintf(conn, "POST /bundle HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\n", kind)
+				if test.chunked {
+					fmt.Fprintf(conn, "Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", len(test.body), test.body)
+				} else {
+					fmt.Fprintf(conn, "Content-Length: %d\r\n\r\n%s", len(test.body)+test.short, test.body)
+				}
+				if test.short > 0 && !test.stalls {
+					conn.CloseWrite()
+				}
+				err := receive(t, "the bundle is served or refused", result)
+				if test.want == "" {
+					if err != nil || served.Load() != 2 {
+						t.Fatalf("%v, %d served", err, served.Load())
+					}
+					return
+				}
+				if dfs.CodeOf(err) != test.want || served.Load() > 0 {
+					t.Fatalf("%v (%s), %d served", err, dfs.CodeOf(err), served.Load())
+				}
+			})
 		})
 	}
 }
 
 // TestWaitsForHandlers: when Serve returns, nobody uses what belongs to its caller.
 func TestWaitsForHandlers(t *testing.T) {
-	var inside atomic.Int64
-	arrived, finish := make(chan struct{}, 3), make(chan struct{})
-	handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		inside.Add(1)
-		defer inside.Add(-1)
-		arrived <- struct{}{}
-		<-r.Context().Done() // the caller has hung up
-		if r.URL.Path == "/slow" {
-			<-finish
+	virtual.Run(t, func(t *testing.T) {
+		var inside atomic.Int64
+		arrived, finish := make(chan struct{}, 3), make(chan struct{})
+		handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			inside.Add(1)
+			defer inside.Add(-1)
+			arrived <- struct{}{}
+			<-r.Context().Done() // the caller has hung up
+			if r.URL.Path == "/slow" {
+				<-finish
+			}
+			io.WriteString(w, "nobody reads this")
+		})}
+		returned := make(chan int64, 1)
+		server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if err := handler.Serve(w, r); err != nil {
+				t.Error(err)
+			}
+			returned <- inside.Load()
+		}))
+		conn := port.Dial(t, server.Listener.Addr().String())
+		body := partOf("GET", "/x", "") + partOf("GET", "/slow", "") + partOf("PUT", "/x", "body")
+		fmt.Fprintf(conn, "POST /bundle HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s", bundle.ContentType, len(body), body)
+		for range 3 {
+			receive(t, "all are served at once", arrived)
 		}
-		io.WriteString(w, "nobody reads this")
-	})}
-	returned := make(chan int64, 1)
-	server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := handler.Serve(w, r); err != nil {
-			t.Error(err)
+		conn.Close()
+		virtual.Eventually(t, "only the slow one is left", func() bool { return inside.Load() == 1 })
+		select {
+		case <-returned:
+			t.Error("Serve did not wait")
+		default:
 		}
-		returned <- inside.Load()
-	}))
-	conn := port.Dial(t, server.Listener.Addr().String())
-	body := partOf("GET", "/x", "") + partOf("GET", "/slow", "") + partOf("PUT", "/x", "body")
-	fmt.Fprintf(conn, "POST /bundle HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s", bundle.ContentType, len(body), body)
-	for range 3 {
-		receive(t, "all are served at once", arrived)
-	}
-	conn.Close()
-	virtual.Eventually(t, "only the slow one is left", func() bool { return inside.Load() == 1 })
-	select {
-	case <-returned:
-		t.Error("Serve did not wait")
-	default:
-	}
-	close(finish)
-	if left := receive(t, "Serve returns", returned); left != 0 {
-		t.Errorf("%d handlers go on", left)
-	}
+		close(finish)
+		if left := receive(t, "Serve returns", returned); left != 0 {
+			t.Errorf("%d handlers go on", left)
+		}
+	})
 }
 
 // deadlines notes what is set.
@@ -193,44 +197,46 @@ func TestDeadlineEnds(t *testing.T) {
 // TestPanic: it costs one request its answer, and nobody else; the log of the server
 // has it.
 func TestPanic(t *testing.T) {
-	var lines strings.Builder
-	logged := log.New(&lines, "", 0)
-	handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		io.WriteString(w, r.URL.Path)
-		if r.URL.Path == "/oh" {
-			panic("my fault")
-		}
-		if r.URL.Path == "/cut" {
-			panic(http.ErrAbortHandler)
-		}
-	})}
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := handler.Serve(w, r); err != nil {
-			t.Error(err)
-		}
-	}))
-	server.Config.ErrorLog = logged
-	server.Start()
-	conn := port.Dial(t, server.Listener.Addr().String())
-	reader := bufio.NewReader(conn)
-	for range 2 { // on the same connection
-		body := partOf("GET", "/oh", "") + partOf("GET", "/x", "") + partOf("GET", "/cut", "")
-		fmt.Fprintf(conn, "POST /bundle HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s", bundle.ContentType, len(body), body)
-		response, err := http.ReadResponse(reader, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		answers, err := io.ReadAll(response.Body)
-		for _, want := range []string{answerOf(0, 0, ""), answerOf(1, 200, "/x"), answerOf(2, 0, "")} {
-			if !strings.Contains(string(answers), want) || err != nil {
-				t.Errorf("%q lacks %q; %v", answers, want, err)
+	virtual.Run(t, func(t *testing.T) {
+		var lines strings.Builder
+		logged := log.New(&lines, "", 0)
+		handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			io.WriteString(w, r.URL.Path)
+			if r.URL.Path == "/oh" {
+				panic("my fault")
+			}
+			if r.URL.Path == "/cut" {
+				panic(http.ErrAbortHandler)
+			}
+		})}
+		serve := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if err := handler.Serve(w, r); err != nil {
+				t.Error(err)
+			}
+		})
+		server := &httptest.Server{Listener: port.Listen(t), Config: &http.Server{Handler: serve, ErrorLog: logged}}
+		server.Start()
+		conn := port.Dial(t, server.Listener.Addr().String())
+		reader := bufio.NewReader(conn)
+		for range 2 { // on the same connection
+			body := partOf("GET", "/oh", "") + partOf("GET", "/x", "") + partOf("GET", "/cut", "")
+			fmt.Fprintf(conn, "POST /bundle HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s", bundle.ContentType, len(body), body)
+			response, err := http.ReadResponse(reader, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			answers, err := io.ReadAll(response.Body)
+			for _, want := range []string{answerOf(0, 0, ""), answerOf(1, 200, "/x"), answerOf(2, 0, "")} {
+				if !strings.Contains(string(answers), want) || err != nil {
+					t.Errorf("%q lacks %q; %v", answers, want, err)
+				}
 			}
 		}
-	}
-	server.Close()
-	if n := strings.Count(lines.String(), "my fault"); n != 2 || strings.Contains(lines.String(), "abort") {
-		t.Errorf("%d panics in the log: %s", n, lines.String())
-	}
+		server.Close()
+		if n := strings.Count(lines.String(), "my fault"); n != 2 || strings.Contains(lines.String(), "abort") {
+			t.Errorf("%d panics in the log: %s", n, lines.String())
+		}
+	})
 }
 
 // deaf takes no answer.
