@@ -253,6 +253,15 @@ func TestBackupDirIsRefused(t *testing.T) {
 	}
 }
 
+// beatFromNextTerm sends the heartbeat of a DataNode that has believed the successor of a leader.
+func (d *fakeDataNode) beatFromNextTerm(n *nameNode) protocol.ErrorBody {
+	d.t.Helper()
+	group := n.membership()
+	d.believes = protocol.IdentityReply{ClusterID: group.ClusterID, Term: group.Term + 1}
+	_, failure := d.beat(n, func(h *protocol.HeartbeatRequest) { h.Term = d.believes.Term })
+	return failure
+}
+
 // TestOldCopyLeads: a NameNode that leads alone learns from a DataNode that there
 // was a later leader, and ends. One of several goes on, unless that one was of a
 // later generation.
@@ -293,6 +302,10 @@ func TestOldCopyLeads(t *testing.T) {
 				t.Errorf("%s: it ends: %t, and answers %+v", what, ended, failure)
 			}
 		}
+		alone, ahead := single(t), newDataNode(t, "dn1")
+		if failure := ahead.beatFromNextTerm(alone); failure.Code != dfs.Conflict || !alone.HasFailed() {
+			t.Errorf("the next term: it ends: %t, and answers %+v", alone.HasFailed(), failure)
+		}
 		_, leader := group(t)
 		dn, other := newDataNode(t, "dn1"), newDataNode(t, "dn2")
 		if _, failure := other.beat(leader, func(h *protocol.HeartbeatRequest) { h.Generation = 1 }); failure.Code != dfs.Unavailable {
@@ -305,6 +318,10 @@ func TestOldCopyLeads(t *testing.T) {
 			t.Error("one of several ends")
 		}
 		time.Sleep(time.Second) // it was asked for its term, and is dialled once a second at most
+		if failure := dn.beatFromNextTerm(leader); failure.Code != "" || leader.HasFailed() {
+			t.Errorf("one of several, and the DataNode confirms it: it ends: %t, and answers %+v", leader.HasFailed(), failure)
+		}
+		time.Sleep(time.Second)
 		dn.believes = protocol.IdentityReply{ClusterID: leader.membership().ClusterID, Generation: 1}
 		if _, failure := dn.beat(leader, func(h *protocol.HeartbeatRequest) { h.Generation = 1 }); failure.Code != dfs.Conflict {
 			t.Fatalf("one of several of an earlier generation: %+v", failure)

@@ -41,6 +41,9 @@ func TestFollowersRedirect(t *testing.T) {
 			if status, _ := follower.call(http.MethodGet, "/stat?path=/a", nil, nil); status != http.StatusTemporaryRedirect {
 				t.Fatalf("a linearizable read at a follower: %d", status)
 			}
+			if _, failure := follower.call(http.MethodPost, "/nodes/drain", `{"id":"dn1"}`, nil); failure.Code != dfs.NotLeader {
+				t.Fatalf("a drain at a follower: %+v", failure)
+			}
 			virtual.Eventually(t, "the follower has it too", func() bool {
 				status, _ := follower.call(http.MethodGet, "/stat?path=/a&consistency=stale", nil, nil)
 				return status == http.StatusOK
@@ -135,6 +138,33 @@ func TestJoinAndRemove(t *testing.T) {
 		}
 		leader.mustFail("was removed from the Raft group")
 		next.must(http.MethodGet, "/stat?path=/a", nil, nil)
+	})
+}
+
+// TestAnnounce: only the leader is told where a member is. A member may move, and a
+// stranger is refused.
+func TestAnnounce(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		nodes, leader := group(t)
+		rest := others(nodes, leader)
+		member, follower := rest[0], rest[1]
+		leader.waitAnnounced(member.ID())
+		request := protocol.AnnounceRequest{
+			ID: member.ID(), Instance: leader.Instance(member.ID()), URL: member.URL(),
+			RaftAddr:    strings.Replace(member.RaftAddr(), "127.0.0.1", "localhost", 1),
+			Incarnation: member.Incarnation().Count, Nonce: member.Incarnation().Nonce,
+		}
+		if _, failure := follower.call(http.MethodPost, "/cluster/announce", request, nil); failure.Code != dfs.NotLeader {
+			t.Errorf("to one that does not lead: %+v", failure)
+		}
+		leader.must(http.MethodPost, "/cluster/announce", request, nil)
+		if got := leader.member(request.ID).RaftAddr; got != request.RaftAddr || got == member.config.RaftAddr {
+			t.Errorf("it has moved to %s, and is looked for at %s", request.RaftAddr, got)
+		}
+		request.ID = "nn9"
+		if _, failure := leader.call(http.MethodPost, "/cluster/announce", request, nil); failure.Code != dfs.Conflict {
+			t.Errorf("a stranger: %+v", failure)
+		}
 	})
 }
 

@@ -43,7 +43,7 @@ func TestHeartbeatLongForm(t *testing.T) {
 			t.Fatalf("%+v", node)
 		}
 		reply, _ := nodes["dn1"].beat(n)
-		if len(reply.Nodes) != 3 || reply.ClusterID == "" || reply.Term == 0 || reply.Interval != 2000 || reply.WantInventory {
+		if len(reply.Nodes) != 3 || reply.ClusterID == "" || reply.Term == 0 || reply.Term != n.membership().Term || reply.Interval != 2000 || reply.WantInventory {
 			t.Fatalf("%+v", reply)
 		}
 		n.upload(nodes, "/f", "data")

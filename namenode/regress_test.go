@@ -111,6 +111,11 @@ func TestNoVoteBeforeAdmission(t *testing.T) {
 		config.Join = []string{deadURL(t)}
 		stuck := open(t, config)
 		n.must(http.MethodPost, "/cluster/join", protocol.JoinRequest{ID: "nn2", RaftAddr: stuck.RaftAddr(), URL: stuck.URL()}, nil)
+		var who protocol.IdentityReply
+		stuck.must(http.MethodGet, "/identity", nil, &who)
+		if noted := n.Instance("nn2"); noted == "" || noted != who.Instance {
+			t.Errorf("the join has noted the meta-dir %q, not %q", noted, who.Instance)
+		}
 		// Long enough for a promotion: two looks, half a second apart.
 		deadline := time.Now().Add(3 * time.Second)
 		for i := 0; time.Now().Before(deadline); i++ {

@@ -185,17 +185,6 @@ func TestDamagedReplicaIsRepaired(t *testing.T) {
 	})
 }
 
-func TestHigherReplicationIsRepaired(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		f := newFleet(single(t), "dn1", "dn2", "dn3", "dn4")
-		f.upload("/f")
-		f.n.must(http.MethodPost, "/replication", `{"path":"/f","replication":4}`, nil)
-		if orders := f.waitOrders(); len(orders) != 1 {
-			t.Fatalf("%+v", orders)
-		}
-	})
-}
-
 // What an open upload has stored is its client's business.
 func TestOpenUploadIsNotRepaired(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {

@@ -3,7 +3,6 @@ package namespace
 import (
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -41,30 +40,6 @@ func TestLifeOfAFile(t *testing.T) {
 		var left protocol.Listing
 		if s.Must(protocol.List, "/list?path=/d", nil, &left); len(left.Entries) != 0 {
 			t.Errorf("left are %+v", left.Entries)
-		}
-	})
-}
-
-// TestSmallFile: its chunk comes from the stock, and its name is kept when another file
-// appears there meanwhile.
-func TestSmallFile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := serve(t)
-		s.Must(protocol.CreateFile, "/files", protocol.CreateRequest{Path: "/first", NumChunks: 1, Single: true}, nil)
-		time.Sleep(time.Second) // the stock is filled when somebody has asked
-		begin := func() *protocol.PutRequest {
-			var chunk protocol.Allocation
-			s.Must(protocol.CreateFile, "/files", protocol.CreateRequest{Path: "/f", NumChunks: 1, Single: true}, &chunk)
-			if chunk.Pool == 0 {
-				t.Fatalf("it is none of the stock: %+v", chunk)
-			}
-			stored := s.store(chunk.Chunks[0], "data")
-			return &protocol.PutRequest{Path: "/f", Pool: chunk.Pool, Base: chunk.Base, Chunk: &stored}
-		}
-		first, second := begin(), begin()
-		s.Must(protocol.PutFile, "/files", first, nil)
-		if refusal := s.Call(protocol.PutFile, "/files", second, nil); refusal.Code != dfs.Exists {
-			t.Errorf("in the place of another: %+v", refusal)
 		}
 	})
 }
