@@ -8,7 +8,7 @@ import (
 
 func TestAdminConfig(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		s := newSites(t)
+		s := nearSite(t)
 		s.dfs(0, "how long items in the trash", "admin", "config", "ls")
 		s.dfs(0, "trash-expiry is 30d", "admin", "config", "set", "trash-expiry", "720h")
 		s.dfs(0, `"source":"cluster"`, "admin", "config", "get", "trash-expiry", "--json")

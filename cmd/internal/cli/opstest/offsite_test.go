@@ -39,20 +39,36 @@ type sites struct {
 	cluster *inproc.Cluster
 }
 
-func newSites(t *testing.T) *sites {
-	s := &sites{T: t, far: gateways.New(t, inproc.Config{})}
-	s.cluster, s.near = inproc.Run(t, 1, 2)
-	gate := s.far.Gate()
-	face, err := s3.New(gate, s3.Config{})
-	s.must(err)
-	s.farS3, s.secret = s.far.Serve(gate, "s3", face), s.cluster.Credential()
+// noSites keeps the command line from the user's logins and AWS settings, and starts no cluster.
+func noSites(t *testing.T) *sites {
 	home := t.TempDir()
 	for name, value := range map[string]string{
-		"DFS_NAMENODES": s.cluster.URLs()[0], "DFS_KEY": s.secret, "HOME": home, "XDG_CONFIG_HOME": home,
-		"AWS_ENDPOINT_URL": s.farS3, "AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true", "AWS_CA_BUNDLE": "", "AWS_MAX_ATTEMPTS": "1",
+		"HOME": home, "XDG_CONFIG_HOME": home,
+		"AWS_REGION": "us-east-1", "AWS_EC2_METADATA_DISABLED": "true", "AWS_CA_BUNDLE": "", "AWS_MAX_ATTEMPTS": "1",
 	} {
 		t.Setenv(name, value)
 	}
+	return &sites{T: t}
+}
+
+func nearSite(t *testing.T) *sites {
+	s := noSites(t)
+	s.cluster, s.near = inproc.Run(t, 1, 2)
+	s.secret = s.cluster.Credential()
+	t.Setenv("DFS_NAMENODES", s.cluster.URLs()[0])
+	t.Setenv("DFS_KEY", s.secret)
+	return s
+}
+
+func newSites(t *testing.T) *sites { return nearSite(t).withFar() }
+
+func (s *sites) withFar() *sites {
+	s.far = gateways.New(s.T, inproc.Config{})
+	gate := s.far.Gate()
+	face, err := s3.New(gate, s3.Config{})
+	s.must(err)
+	s.farS3 = s.far.Serve(gate, "s3", face)
+	s.Setenv("AWS_ENDPOINT_URL", s.farS3)
 	return s
 }
 

@@ -31,7 +31,7 @@ func (s *sites) lifecycle(dir string) []dfs.LifecycleRule {
 
 func TestARestoredSiteFitsAndSaysWhatItLacks(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		s := newSites(t)
+		s := nearSite(t)
 		ctx, vault, key := t.Context(), t.TempDir(), t.TempDir()+"/key"
 		const chunk = 128 << 10
 		content := inproc.Content(4*chunk, 1)
@@ -54,7 +54,7 @@ func TestARestoredSiteFitsAndSaysWhatItLacks(t *testing.T) {
 		s.dfs(0, "", "admin", "config", "set", "backup-keep", "48")
 		s.dfs(0, "restore point", "offsite", "run", "/", vault, "--encryption-key", key, "--with-keys")
 
-		s = newSites(t)
+		s = nearSite(t)
 		s.dfs(0, "", "admin", "key", "new", dfs.SFTPHostKey)
 		s.dfs(0, "", "admin", "config", "set", "backup-keep", "12")
 		s.dfs(0, "are valid again", "offsite", "restore", vault, "dfs:/", "--encryption-key", key)

@@ -242,7 +242,7 @@ func TestALostSiteComesBack(t *testing.T) {
 	for seed := range *histories {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
-				far, rng := newSites(t), rand.New(rand.NewPCG(seed, 0))
+				far, rng := noSites(t).withFar(), rand.New(rand.NewPCG(seed, 0))
 				t.Chdir(t.TempDir())
 				(&served{sites: far}).put(far.farKey("vault", "own:/s3"), "/vault", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
 				far.dfs(0, "", "offsite", "keygen", "offsite.key")
@@ -335,7 +335,7 @@ func (s *served) expectSight(got, want map[string]string) {
 
 func TestARunClaimsNoFalseSuccess(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		s := newSites(t).serve(t)
+		s := noSites(t).serve(t)
 		t.Chdir(t.TempDir())
 		secret := s.bed.Key("app", "own:/s3")
 		app := s.as("app", secret)
