@@ -198,6 +198,7 @@ func TestViewersHaveTheRightsOfTheirKeys(t *testing.T) {
 			{"GET /", []string{elsewhere}, 200, "<html"},
 			{"GET " + plain + "/", []string{elsewhere}, 307, "Location:[" + s.url + "/]"},
 			{"GET session", nil, 200, `{"login":true}`},
+			{"GET signin/providers", nil, 412, "--dashboard-url"},
 			{"GET list?path=/", nil, 401, "log in"},
 			{"GET live", nil, 401, "log in"},
 			{"GET session", []string{"Authorization: Bearer nonsense"}, 401, "cannot be used"},
@@ -228,6 +229,11 @@ func TestViewersHaveTheRightsOfTheirKeys(t *testing.T) {
 			{"GET list?path=/", []string{alice}, 401, "unauthenticated"},
 		} {
 			s.expect(test.status, test.text, test.line, nil, test.headers...)
+		}
+		reader := s.key("reader", "read:/")
+		s.expect(200, `"members":["https://`, "GET session", nil, reader)
+		if answer := s.expect(200, "", "GET session", nil, reader, "Host: dfs.example"); bytes.Contains(answer, []byte("members")) {
+			t.Errorf("a page under another name learns of members: %s", answer)
 		}
 		if layout := s.expect(200, `"locations"`, "GET layout?path=/private", nil, boss); bytes.Contains(layout, []byte("ticket")) {
 			t.Errorf("the page is given tickets for chunks: %s", layout)

@@ -204,14 +204,3 @@ func TestOnlyWhatIsAllowedIsOffered(t *testing.T) {
 		})
 	})
 }
-
-func TestAPageUnderAnotherNameLearnsOfNoMember(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 1})
-		key := s.key("reader", "read:/")
-		s.expect(200, `"members":["https://`, "GET session", nil, key)
-		if answer := s.expect(200, "", "GET session", nil, key, "Host: dfs.example"); bytes.Contains(answer, []byte("members")) {
-			t.Errorf("the session is %s", answer)
-		}
-	})
-}

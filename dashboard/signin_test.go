@@ -100,10 +100,3 @@ func TestSignIn(t *testing.T) {
 		s.expect(503, "cannot be used at the moment", "PUT signin/authorize", s.body(begin))
 	})
 }
-
-func TestSignInNeedsADashboardURL(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 1})
-		s.expect(412, "--dashboard-url", "GET signin/providers", nil)
-	})
-}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -98,16 +97,6 @@ func TestWhoseKeysAGatewayKnows(t *testing.T) {
 	})
 }
 
-func TestPresignedURLsExpire(t *testing.T) {
-	inBothModes(t, func(t *testing.T, b *bed) {
-		b.want("200", "PUT", "/box/k", nil)
-		for age, want := range map[time.Duration]string{0: "200", 2 * time.Minute: "403 AccessDenied"} {
-			target := b.presign("GET", "/box/k", time.Now().Add(-age))
-			newCaller(t, b.URL, "", "").want(want, "GET", target, nil)
-		}
-	})
-}
-
 func TestKeylessGatewayAnswersOnlyItsMachine(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		b := newBed(t, inproc.Config{Open: true})
@@ -175,7 +164,7 @@ func TestLifecycleDocuments(t *testing.T) {
 	})
 }
 
-func TestRequestIDReachesBothAuditLogs(t *testing.T) {
+func TestBothAuditLogsNameRequestsAndVersions(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		b, logs := newAuditedBed(t)
 		id := b.want("200", "PUT", "/box/traced", []byte("x")).Header.Get("X-Amz-Request-Id")
@@ -190,6 +179,20 @@ func TestRequestIDReachesBothAuditLogs(t *testing.T) {
 				})
 			})
 		}
+
+		check(t, b.Operator.Bucket("/s3/box").SetVersioning(t.Context(), true))
+		version := b.want("200", "PUT", "/box/a", []byte("x")).Header.Get(versionHeader)
+		b.holds("/box/a", []byte("x"))
+		list := []byte("<Delete><Object><Key>a</Key><VersionId>" + version + "</VersionId></Object><Object><Key>b</Key></Object></Delete>")
+		marker := b.want("200", "POST", "/box?delete", list, "X-Amz-Checksum-Crc32", sum("crc32", list)).Field("DeleteMarkerVersionId")
+		for _, name := range logs {
+			virtual.Eventually(t, name+" names the put, the get and both deletes", func() bool {
+				log, err := os.ReadFile(name)
+				check(t, err)
+				return strings.Count(string(log), `"key":"a","version_id":"`+version) >= 3 && strings.Contains(string(log), `"key":"b","version_id":"`+marker)
+			})
+		}
+
 		metrics := newCaller(t, "http://"+b.Listen(b.Gate().ServeMetrics), "", "")
 		if a := metrics.want("200", "GET", "/metrics", nil); !bytes.Contains(a.Body, []byte("dfs_gateway_transfers")) {
 			t.Error(a)

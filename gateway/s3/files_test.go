@@ -3,9 +3,7 @@ package s3
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -97,24 +95,6 @@ func TestAPolicyBoundsRetention(t *testing.T) {
 			b.want("403 AccessDenied", "PUT", "/vault/copy", nil, "X-Amz-Copy-Source", "/vault/k")
 			upload := b.begin("/vault/parts", lock...)
 			b.want(want, "POST", upload, gateways.Completion(b.part(upload, 1, []byte("x"))))
-		}
-	})
-}
-
-func TestAuditLogsNameObjectsAndVersions(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		b, logs := newAuditedBed(t)
-		check(t, b.Operator.Bucket("/s3/box").SetVersioning(t.Context(), true))
-		version := b.want("200", "PUT", "/box/a", []byte("x")).Header.Get(versionHeader)
-		b.holds("/box/a", []byte("x"))
-		list := []byte("<Delete><Object><Key>a</Key><VersionId>" + version + "</VersionId></Object><Object><Key>b</Key></Object></Delete>")
-		marker := b.want("200", "POST", "/box?delete", list, "X-Amz-Checksum-Crc32", sum("crc32", list)).Field("DeleteMarkerVersionId")
-		for _, name := range logs {
-			virtual.Eventually(t, name+" names the put, the get and both deletes", func() bool {
-				log, err := os.ReadFile(name)
-				check(t, err)
-				return strings.Count(string(log), `"key":"a","version_id":"`+version) >= 3 && strings.Contains(string(log), `"key":"b","version_id":"`+marker)
-			})
 		}
 	})
 }

@@ -80,7 +80,8 @@ func TestSignatureCoversTheRequest(t *testing.T) {
 	})
 }
 
-func TestParametersOfAPresignedURLAreHeaders(t *testing.T) {
+// The parameters of such a URL are headers, and it is valid only in its time.
+func TestPresignedURLs(t *testing.T) {
 	inBothModes(t, func(t *testing.T, b *bed) {
 		browser, content := newCaller(t, b.URL, "", ""), []byte("content")
 		put := func(query string) string { return b.presign("PUT", "/box/k?"+query, time.Now()) }
@@ -91,6 +92,8 @@ func TestParametersOfAPresignedURLAreHeaders(t *testing.T) {
 		browser.want("400 BadDigest", "PUT", put("x-amz-checksum-crc32="+url.QueryEscape(sum("crc32", content))), []byte("other"))
 		browser.want("501 NotImplemented", "PUT", put("x-amz-server-side-encryption=AES256"), nil)
 		browser.want("400 InvalidArgument", "PUT", put("x-amz-meta-a=1"), nil, "X-Amz-Meta-A", "2")
+		browser.want("200", "GET", b.presign("GET", "/box/k", time.Now()), nil)
+		browser.want("403 AccessDenied", "GET", b.presign("GET", "/box/k", time.Now().Add(-2*time.Minute)), nil)
 		browser.want("403 AccessDenied", "GET", b.presign("GET", "/box/k?a=b", time.Now().Add(time.Hour)), nil)
 		browser.want("200", "PUT", b.presign("PUT", "/box/copy?x-amz-copy-source=box%2Fk", time.Now()), nil)
 		b.holds("/box/copy", content)

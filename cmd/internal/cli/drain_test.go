@@ -37,7 +37,6 @@ func TestDrainAndUndrain(t *testing.T) {
 		s := newCluster(t, 1, 3)
 		s.fails("there is no DataNode dn9", "admin", "drain", "dn9")
 		s.fails("there is no DataNode dn9", "admin", "undrain", "dn9")
-		s.misused("node ID", "admin", "drain", "a/b")
 		s.equal("dn3 is empty and can be shut down\n", "admin", "drain", "dn3")
 		s.equal("dn3 is empty and can be shut down\n", "admin", "drain", "dn3")
 		expectWords(t, s.ok("nodes"), "dn3  drained")

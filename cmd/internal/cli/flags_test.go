@@ -56,6 +56,7 @@ func TestFlagsOfDaemons(t *testing.T) {
 		{"namenode", []string{"-upload-expiry", "10ms"}, "-upload-expiry is 10ms"},
 		{"namenode", []string{"-reclaim-grace", "-1s"}, "-reclaim-grace cannot be -1s"},
 		{"namenode", []string{"-trim-delay", "0"}, "-trim-delay cannot be 0"},
+		{"namenode", []string{"-trim-delay", "-1s"}, "-trim-delay cannot be -1s"},
 		{"namenode", []string{"-forget-after", "-1ns"}, "-forget-after cannot be -1ns"},
 		{"namenode", []string{"-finalize-after", "-1ns"}, "-finalize-after cannot be -1ns"},
 		{"namenode", []string{"-backup-dir", ""}, "-backup-dir is empty"},

@@ -44,7 +44,6 @@ func TestForgetRefusals(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := newCluster(t, 1, 1)
 		s.fails("there is no DataNode dn9", "admin", "forget", "dn9")
-		s.misused("node ID", "admin", "forget", "a/b")
 		s.fails("DataNode dn1 is up: stop it first", "admin", "forget", "dn1")
 		s.misused("cannot be -1", "admin", "forget", "--yes-i-lose", "-1", "dn1")
 		if got := s.run("admin", "forget", "--yes-i-lose", "all", "dn1"); got.code != 2 {

@@ -62,11 +62,6 @@ func TestDaemonFlagsReachTheConfiguration(t *testing.T) {
 			t.Errorf("%q: %+v, %v", args, n, err)
 		}
 	}
-	for _, args := range []string{"-trim-delay=0", "-trim-delay=-1s"} {
-		if _, _, err := c.LoadNameNode(Source{Args: []string{args}}); err == nil || !strings.Contains(err.Error(), "-trim-delay") {
-			t.Errorf("%q: %v", args, err)
-		}
-	}
 	d, _, err := c.LoadDataNode(Source{Args: strings.Fields("-id dn2 -addr :1 -self http://h:2 -namenode http://h:3,http://h:4 -data-dir d,/e/f -trash-keep 5m -rack r/1 -reserve 1GiB -heartbeat 3s -scrub-rate 3MiB -scrub-interval 2h")})
 	if err != nil {
 		t.Fatal(err)

@@ -22,17 +22,6 @@ import (
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
-func TestLogLevelsThatAreRefused(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		cluster, c := inproc.Run(t, 1, 1)
-		boss := visitor{bearer: inproc.NewKey(t, c, "boss", "admin")}
-		for _, body := range []string{`{"level":"loud"}`, `{"level":"info","for_ms":-1}`, `{"level":"info","for_ms":999999999999}`, `{}`} {
-			boss.expect(t, dfs.Invalid, "POST", cluster.URLs()[0]+"/debug/log-level", body)
-			boss.expect(t, dfs.Invalid, "POST", cluster.URLs()[0]+"/nodes/dn1/debug/log-level", body)
-		}
-	})
-}
-
 // A process has one processor profile at a time, so this test runs alone. It runs in real time,
 // because the profiler waits in the runtime, which stops a virtual clock.
 func TestWhoGetsProfiles(t *testing.T) {
@@ -92,7 +81,7 @@ func TestScrubThatLosesADiskIsNotClean(t *testing.T) {
 	})
 }
 
-func TestLocatesThatAreRefused(t *testing.T) {
+func TestInspectionsThatAreRefused(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 1, 1)
 		const chunk = "0000000000000001"
@@ -106,5 +95,9 @@ func TestLocatesThatAreRefused(t *testing.T) {
 		}
 		boss.expect(t, dfs.NotFound, "GET", nn+"/nodes/dn1/scrubs/a", "")
 		boss.expect(t, dfs.NotFound, "DELETE", nn+"/nodes/dn9/scrubs", "")
+		for _, body := range []string{`{"level":"loud"}`, `{"level":"info","for_ms":-1}`, `{"level":"info","for_ms":999999999999}`, `{}`} {
+			boss.expect(t, dfs.Invalid, "POST", nn+"/debug/log-level", body)
+			boss.expect(t, dfs.Invalid, "POST", nn+"/nodes/dn1/debug/log-level", body)
+		}
 	})
 }
