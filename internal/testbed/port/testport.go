@@ -77,11 +77,12 @@ func Transport(t testing.TB) *http.Transport {
 	return transport
 }
 
-// Serve is httptest.NewServer. The server is closed when the test ends.
+// Serve is httptest.NewServer, whose Client dials on the same network. The server is closed when the test ends.
 func Serve(t testing.TB, handler http.Handler) *httptest.Server {
 	t.Helper()
 	server := &httptest.Server{Listener: Listen(t), Config: &http.Server{Handler: handler}}
 	server.Start()
+	server.Client().Transport.(*http.Transport).DialContext = network.DialFunc(Network(t), new(net.Dialer))
 	t.Cleanup(server.Close)
 	return server
 }
