@@ -62,6 +62,9 @@ func TestListPages(t *testing.T) {
 		for pages := 0; pages < 10; pages++ {
 			var listing protocol.Listing
 			n.must(http.MethodGet, "/list?path=/d&limit=10&cursor="+cursor, nil, &listing)
+			if len(listing.Entries) > 10 {
+				t.Fatalf("page %d has %d entries, and the limit is 10", pages, len(listing.Entries))
+			}
 			for _, e := range listing.Entries {
 				names = append(names, e.Name)
 			}
