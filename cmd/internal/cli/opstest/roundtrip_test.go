@@ -285,7 +285,7 @@ func TestARestoreAdmitsNoUserWithoutTheirRestrictions(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		t.Chdir(t.TempDir())
 		ctx, provider := t.Context(), idp.Start(t)
-		lost := new(sites).serve(t)
+		lost := noSites(t).serve(t)
 		logins := lost.federate(provider)
 		ann, bob := logins[0].Key, logins[1].Key
 		deny := `{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"s3:*","Resource":"arn:aws:s3:::payroll/*"}]}`
@@ -295,7 +295,7 @@ func TestARestoreAdmitsNoUserWithoutTheirRestrictions(t *testing.T) {
 		lost.dfs(0, "", "offsite", "keygen", "key")
 		lost.dfs(0, "", "offsite", "run", "/", "archive", "--with-keys", "--encryption-key", "key")
 
-		s := new(sites).serve(t)
+		s := noSites(t).serve(t)
 		restore := []string{"offsite", "restore", "archive", "dfs:/", "--encryption-key", "key"}
 		s.bed.Key(bob, "read:/")
 		s.dfs(1, fmt.Sprintf("key %q is not restored", bob), restore...)
