@@ -161,17 +161,6 @@ func TestKeysAndTicketsAcrossFailovers(t *testing.T) {
 func TestSilentHandshakes(t *testing.T) {
 	faults.Duration(t)
 	b := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 2})
-	for range 2 { // one election may come of a busy machine
-		if outlastsSilence(t, b) {
-			return
-		}
-	}
-	t.Error("the leadership was lost both times")
-}
-
-// outlastsSilence tells whether the leader is the same after the handshakes.
-func outlastsSilence(t *testing.T, b *faults.Bed) bool {
-	t.Helper()
 	leader := b.LeaderAmong(b.NameNodes()...)
 	var silent []net.Conn
 	for i := range 2000 {
@@ -196,5 +185,7 @@ func outlastsSilence(t *testing.T, b *faults.Bed) bool {
 			t.Fatalf("%s keeps a silent connection", conn.RemoteAddr())
 		}
 	}
-	return b.LeaderAmong(b.NameNodes()...) == leader
+	if next := b.LeaderAmong(b.NameNodes()...); next != leader {
+		t.Errorf("%s has lost the leadership to %s", leader, next)
+	}
 }

@@ -177,7 +177,7 @@ func (g *gated) Write(p []byte) (int, error) {
 }
 
 // TestTooLittleCPU: a DataNode and the leader get a fifth of a processor, under
-// load. Nothing is lost, and hardly ever is another leader elected.
+// load. Writes go on, and nothing is lost.
 func TestTooLittleCPU(t *testing.T) {
 	length := faults.Duration(t)
 	h := newHealing(t, 4, nil)
