@@ -208,7 +208,7 @@ func (w *world) expectRightTime() {
 	if inTrash != 1 {
 		w.t.Errorf("safety: the trash holds %d items instead of one that is minutes old", inTrash)
 	}
-	inproc.Put(w.t, w.client, "/now", []byte("x"))
+	inproc.Put(w.t, w.client, "/now", nil) // empty, since DataNodes that have just started take no chunks yet
 	entry, err := w.client.Stat(w.t.Context(), "/now")
 	w.must(err)
 	limit := 2 * time.Minute
