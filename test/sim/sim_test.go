@@ -167,6 +167,8 @@ func (w *world) run() {
 
 	w.expectRightTime()
 	w.expectRepair()
+	inproc.Put(w.t, w.client, "/healed", []byte("x")) // a chunk that is newer than what the disaster goes back to
+	w.expectRepair()
 	w.expectMembersCatchUp()
 	w.expectFiles(w.allFiles(), now())
 	if err := load.Recorder.Check(time.Minute, filepath.Join(w.t.ArtifactDir(), "history.html")); err != nil {
