@@ -3,8 +3,6 @@
 package browser
 
 import (
-	"strings"
-
 	"github.com/chromedp/chromedp"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -58,8 +56,7 @@ func (p *person) protectsBucket() {
 	// An object is replaced and deleted; its first version comes back.
 	const key = "2026/<b>summary.txt"
 	for _, content := range []string{"the first", "the second, which is wrong"} {
-		_, err := bucket.Put(ctx, key, strings.NewReader(content), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}})
-		p.must(err)
+		p.put(bucket, key, content, client.ObjectLock{})
 	}
 	_, err = bucket.Delete(ctx, key, client.DeleteObjectOptions{})
 	p.must(err)

@@ -5,7 +5,7 @@
 // NameNodes for anything. To ask what the page says of a fault:
 //
 //	tab := browser.Open(t, bed)
-//	tab.LogIn(bed.Leader(), browser.NewKey(t, bed, "watcher", "metrics"))
+//	tab.LogIn(bed.Leader(), bed.Key("watcher", "metrics"))
 //	bed.Kill("dn1")
 //	finding := tab.WaitForCause(cause) // with Reason, Advice and Commands
 package browser

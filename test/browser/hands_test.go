@@ -37,6 +37,25 @@ func takeTurn(t *testing.T) {
 	t.Cleanup(turn.Unlock)
 }
 
+type step struct {
+	name string
+	do   func()
+}
+
+func perform(t *testing.T, steps []step) {
+	for _, s := range steps {
+		t.Log(s.name)
+		s.do()
+	}
+}
+
+// setMayFail replaces the origins whose requests may fail.
+func (b *Tab) setMayFail(origins []string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mayFail = origins
+}
+
 // click moves the mouse to the link or control that has a text or a label, and clicks there. It aims
 // again if that has moved meanwhile, as when a card above it has loaded.
 func (b *Tab) click(within, label string) {
@@ -74,13 +93,19 @@ func (b *Tab) clickOnce(within, label string) {
 	run(b, chromedp.MouseClickXY(at[0], at[1]))
 }
 
-// answer fills the fields of the dialog, as pairs of name and text, and confirms.
-func (b *Tab) answer(confirm string, fields ...string) {
+// submit fills the fields of the dialog, as pairs of name and text, and confirms.
+func (b *Tab) submit(confirm string, fields ...string) {
 	b.t.Helper()
 	for i := 0; i < len(fields); i += 2 {
 		b.fill("dialog [name="+fields[i]+"]", fields[i+1])
 	}
 	b.click("dialog", confirm)
+}
+
+// answer submits the dialog, and waits for its end.
+func (b *Tab) answer(confirm string, fields ...string) {
+	b.t.Helper()
+	b.submit(confirm, fields...)
 	b.waitUntil("the end of the dialog", func() bool {
 		return eval[bool](b, `document.querySelector('dialog [type=submit]')?.textContent !== %s`, confirm)
 	})

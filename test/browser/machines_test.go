@@ -21,20 +21,14 @@ import (
 func TestAnAdministratorActsOnMachines(t *testing.T) {
 	takeTurn(t)
 	bed := faults.New(t, faults.Options{Servers: []faults.Server{{}, {}, {Env: []string{"DFS_NAMENODE_TRASH_EXPIRY=720h"}}}})
-	p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: NewKey(t, bed, "ops", "admin")}
+	p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: bed.Key("ops", "admin")}
 	p.LogIn("s1", p.key)
 	p.MayFail(bed.Servers()...) // each refusal is a failed request
-	for _, step := range []struct {
-		name string
-		do   func()
-	}{
+	perform(t, []step{
 		{"finds the way", p.findsTheWay}, {"watches S3", p.watchesS3}, {"changes settings", p.changesSettings},
 		{"starts maintenance", p.startsMaintenance}, {"changes disks", p.changesDisks}, {"only watches", p.onlyWatches},
 		{"is refused a removal", p.isRefusedRemoval}, {"adds a server", p.addsServer}, {"removes a server", p.removesServer},
-	} {
-		t.Log(step.name)
-		step.do()
-	}
+	})
 }
 
 func TestEncryptionIsShown(t *testing.T) {
@@ -44,7 +38,7 @@ func TestEncryptionIsShown(t *testing.T) {
 	}
 	bed := faults.New(t, faults.Options{Encrypted: true, Servers: []faults.Server{{SystemDisk: faults.Disk{Kind: faults.Ext4, Size: 320 << 20}}}})
 	tab := Open(t, bed)
-	tab.LogIn("s1", NewKey(t, bed, "watcher", "metrics"))
+	tab.LogIn("s1", bed.Key("watcher", "metrics"))
 	tab.visit("#server?name=s1")
 	tab.waitFor("[data-label=Encryption]", "fscrypt")
 	tab.waitFor(".endpoints", "fscrypt")
@@ -60,10 +54,7 @@ func row(key string) string { return fmt.Sprintf("tr[data-key=%q]", key) }
 // isRefused confirms a dialog, which must stay open with a reason, and cancels it.
 func (p *person) isRefused(reason, confirm string, fields ...string) {
 	p.t.Helper()
-	for i := 0; i < len(fields); i += 2 {
-		p.fill("dialog [name="+fields[i]+"]", fields[i+1])
-	}
-	p.click("dialog", confirm)
+	p.submit(confirm, fields...)
 	p.waitFor("dialog [role=alert]", reason)
 	p.click("dialog", "Cancel")
 }
@@ -186,7 +177,7 @@ func (p *person) changesDisks() {
 }
 
 func (p *person) onlyWatches() {
-	watcher := NewKey(p.t, p.bed, "watcher", "metrics")
+	watcher := p.bed.Key("watcher", "metrics")
 	p.click("header", "Log out")
 	p.enter(watcher)
 	p.waitFor("header nav", "Servers")

@@ -22,13 +22,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // proxy is an nginx with the configuration of the runbook. Only addresses and file names differ.
 type proxy struct {
 	origin    string // of the dashboard

@@ -113,17 +113,13 @@ func (p *person) worksWithObjects(name string, inspect func(string)) {
 	p.waitFor(".selection", "6 selected")
 	p.click(".selection", "Download")
 	p.jobEnded("is not downloaded", "notes.md")
-	p.mu.Lock()
-	p.mayFail = p.mayAsk
-	p.mu.Unlock()
+	p.setMayFail(p.mayAsk)
 	p.click(".selection", "Delete")
 	p.answer("Delete")
 	p.waitFor(".job[data-done]", "")
 	inspect("failure")
 	p.jobEnded("6 objects deleted, 1 not", "notes.md")
-	p.mu.Lock()
-	p.mayFail = nil
-	p.mu.Unlock()
+	p.setMayFail(nil)
 	p.waitForTexts(".entry bdi", "notes.md")
 	p.waitForTexts(".objects :is(button, input)")
 

@@ -31,20 +31,14 @@ type person struct {
 func TestAPersonAtThePage(t *testing.T) {
 	takeTurn(t)
 	bed := faults.New(t, faults.Options{NameNodes: 3, DataNodes: 4, NameNodeFlags: []string{"-heartbeat", "1s", "-suspect-after", "4s", "-down-after", "8s"}})
-	p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: NewKey(t, bed, "ops", "admin"), large: []byte(strings.Repeat(rand.Text(), 350_000))}
+	p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: bed.Key("ops", "admin"), large: []byte(strings.Repeat(rand.Text(), 350_000))}
 	p.must(p.cluster.MkdirAll(t.Context(), "/projects/atlas"))
-	for _, step := range []struct {
-		name string
-		do   func()
-	}{
+	perform(t, []step{
 		{"logs in", p.logsIn}, {"moves files", p.movesFiles}, {"tidies up", p.tidiesUp}, {"meets hostile names", p.meetsHostileNames},
 		{"makes a key and a quota", p.makesKeyAndQuota}, {"protects a bucket", p.protectsBucket}, {"handles access keys", p.handlesAccessKeys},
 		{"sets a storage policy", p.setsStoragePolicy}, {"loses a DataNode", p.losesDataNode}, {"looks at every view", p.looksAround},
 		{"loses NameNodes", p.losesNameNodes},
-	} {
-		t.Log(step.name)
-		step.do()
-	}
+	})
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.loads != 0 {
@@ -212,9 +206,7 @@ func (p *person) makesKeyAndQuota() {
 	p.answer("Done")
 	p.enter(p.key)
 	p.WaitForState("healthy")
-	p.mu.Lock()
-	p.mayFail = nil
-	p.mu.Unlock()
+	p.setMayFail(nil)
 
 	// Her key has no grant for the state of the cluster, and gets her files and no others.
 	p.click("header", "Log out")

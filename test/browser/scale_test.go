@@ -33,7 +33,7 @@ func TestScale(t *testing.T) {
 		"-heartbeat-timeout", "5s", "-election-timeout", "5s", "-snapshot-interval", "1h", // neither is to fall into the measurement
 	}})
 	fill(t, bed.Client())
-	key, leader := NewKey(t, bed, "ops", "admin"), bed.Leader()
+	key, leader := bed.Key("ops", "admin"), bed.Leader()
 	tab := Open(t, bed)
 	tab.LogIn(leader, key) // the worst case: the leader also serves the page
 	var closed, one, open []float64

@@ -19,7 +19,7 @@ import (
 func TestServers(t *testing.T) {
 	takeTurn(t)
 	bed := faults.New(t, faults.Options{Servers: make([]faults.Server, 3)})
-	key, reader := NewKey(t, bed, "ops", "own:/s3", "metrics"), NewKey(t, bed, "reader", "read:/s3")
+	key, reader := bed.Key("ops", "own:/s3", "metrics"), bed.Key("reader", "read:/s3")
 	large := []byte(strings.Repeat(rand.Text(), 350_000))
 
 	t.Run("directly", func(t *testing.T) {
@@ -43,9 +43,7 @@ func TestServers(t *testing.T) {
 		p.seesServers("cert.pem")
 		p.worksWithObjects("proxied", func(string) {})
 
-		p.mu.Lock()
-		p.mayFail = p.mayAsk
-		p.mu.Unlock()
+		p.setMayFail(p.mayAsk)
 		p.visit("#servers")
 		serving := nginx.lastUpstream(t, bed)
 		bed.Kill(serving)

@@ -37,29 +37,21 @@ func TestSignIn(t *testing.T) {
 	takeTurn(t)
 	bed := faults.New(t, faults.Options{Servers: make([]faults.Server, 3)})
 	m := &member{nginx: startNginx(t, bed), issuer: "http://" + bed.Address("s2") + ":7900", home: t.TempDir()}
-	m.person = &person{Tab: Open(t, bed), cluster: bed.Client(), key: NewKey(t, bed, "auditor", "read:/payroll")}
+	m.person = &person{Tab: Open(t, bed), cluster: bed.Client(), key: bed.Key("auditor", "read:/payroll")}
 	m.mu.Lock()
 	m.mayAsk = []string{m.nginx.origin + "/", m.issuer + "/"}
 	m.mayFail = []string{m.nginx.origin + "/ui/api/"}
 	m.mu.Unlock()
-	for _, step := range []struct {
-		name string
-		do   func()
-	}{
+	perform(t, []step{
 		{"has a provider", m.hasProvider}, {"is refused", m.isRefused}, {"signs in and out", m.signsInAndOut},
 		{"uses the command line", m.usesCommandLine}, {"outlasts a rotation", m.outlastsRotation}, {"ends a credential", m.endsOwnCredential},
 		{"manages users", m.managesUsers}, {"expires", m.expires}, {"outlasts the leader", m.outlastsLeader}, {"outlasts the provider", m.outlastsProvider},
-	} {
-		t.Log(step.name)
-		step.do()
-	}
+	})
 }
 
 func (m *member) administer(args ...string) {
 	m.t.Helper()
-	if output, err := m.bed.Command(append([]string{"admin"}, args...)...).CombinedOutput(); err != nil {
-		m.t.Fatalf("dfs admin %s: %v: %s", args, err, output)
-	}
+	m.says(m.bed.Command(append([]string{"admin"}, args...)...), true, "")
 }
 
 func (m *member) setProvider(maxTTL string) {

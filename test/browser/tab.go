@@ -20,7 +20,6 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -92,16 +91,6 @@ func (b *Tab) logText() {
 	b.t.Logf("the page says (%v):\n%.3000s", err, text)
 }
 
-// NewKey makes a key in the cluster of a bed.
-func NewKey(t *testing.T, bed *faults.Bed, name string, grants ...string) string {
-	t.Helper()
-	change, err := admin.New(bed.Client()).AddKey(t.Context(), admin.Key{ID: name, Grants: grants})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return change.Key
-}
-
 func (b *Tab) origin(id string) string { return strings.Replace(b.bed.URL(id), "http:", b.scheme, 1) }
 
 func (b *Tab) note(event any) {
@@ -147,8 +136,13 @@ func (b *Tab) MayFail(ids ...string) {
 
 func (b *Tab) must(err error) {
 	b.t.Helper()
+	must(b.t, err)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
-		b.t.Fatal(err)
+		t.Fatal(err)
 	}
 }
 

@@ -24,7 +24,7 @@ func TestTroubles(t *testing.T) {
 			run(tab, chromedp.Navigate(tab.origin(first)+"/"))
 		} else {
 			tab = Open(t, bed)
-			tab.LogIn(first, NewKey(t, bed, "viewer", "metrics"))
+			tab.LogIn(first, bed.Key("viewer", "metrics"))
 		}
 		tab.WaitForState("healthy")
 		tab.MayFail(bed.NameNodes()...)
