@@ -81,9 +81,7 @@ func refusals(s *site) {
 
 	// A key that cannot see a volume must not take it for deleted.
 	s.newKey("blind", "own:/elsewhere")
-	socket := s.dir + "/blind.sock"
-	d := s.startDaemon("blind", "blind", socket, "controller", "--endpoint", "unix://"+socket, "--root", s.root, "--timeout", patience.String())
-	d.dial()
+	d := s.startController("blind", "blind", patience)
 	blind := csi.NewControllerClient(d.conn)
 	s.refused(failure(blind.DeleteVolume(s.ctx, &csi.DeleteVolumeRequest{VolumeId: "source"})), codes.PermissionDenied, s.root)
 	s.refused(failure(blind.DeleteSnapshot(s.ctx, &csi.DeleteSnapshotRequest{SnapshotId: "snap"})), codes.PermissionDenied, s.root)
@@ -149,7 +147,7 @@ func noQuorum(s *site) {
 	s.snapshot("snap", "v")
 	patient := s.newNode("a")
 	mounted, _ := patient.mount("v", capability(rwx))
-	c := csi.NewControllerClient(s.startController("hasty", time.Second).conn)
+	c := csi.NewControllerClient(s.startController("hasty", "controller", time.Second).conn)
 	hasty := s.newNodeWith("b", time.Second)
 	dynamic, static := hasty.volume("v", capability(rwx)), hasty.volume("static", capability(rwx))
 	static.attributes["path"] = s.data("v")

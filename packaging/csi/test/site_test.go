@@ -5,6 +5,7 @@ package test
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -92,7 +93,7 @@ func (c *cluster) newSite(t *testing.T, name string) *site {
 	check(t, os.Mkdir(s.dir, 0o755))
 	s.key = s.newKey("controller", "own:"+s.root)
 	s.newKey("node", "write:"+s.root+"/volumes", "metrics")
-	s.controller = s.startController("controller", patience)
+	s.controller = s.startController("controller", "controller", patience)
 	s.ControllerClient = csi.NewControllerClient(s.controller.conn)
 	return s
 }
@@ -106,9 +107,9 @@ func (s *site) newKey(role string, grants ...string) string {
 	return change.Key
 }
 
-func (s *site) startController(name string, timeout time.Duration) *daemon {
+func (s *site) startController(name, key string, timeout time.Duration) *daemon {
 	socket := s.dir + "/" + name + ".sock"
-	d := s.startDaemon(name, "controller", socket, "controller", "--endpoint", "unix://"+socket, "--root", s.root, "--timeout", timeout.String())
+	d := s.startDaemon(name, key, socket, "controller", "--endpoint", "unix://"+socket, "--root", s.root, "--timeout", timeout.String())
 	d.dial()
 	return d
 }
@@ -155,12 +156,8 @@ func (d *daemon) start() {
 }
 
 func listens(socket string) bool {
-	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return false
-	}
-	defer syscall.Close(fd)
-	return syscall.Connect(fd, &syscall.SockaddrUnix{Name: socket}) == nil
+	conn, err := net.Dial("unix", socket)
+	return err == nil && conn.Close() == nil
 }
 
 func (d *daemon) dial() {
