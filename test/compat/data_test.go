@@ -161,24 +161,14 @@ func (c *cluster) check(written, now uint64) {
 	}
 	c.waitFor("", "fsck")
 	for _, half := range halves {
-		for name, content := range files {
-			c.wantFile(half+"/"+name, content)
-		}
-		c.wantFile(half+"/after", "moved")
+		c.checkFiles(half, written)
 		names := "after empty hollow small sub"
 		if written >= fsm.NamespaceLevel {
 			names = "after empty hollow link small sub"
-			c.wantFile(half+"/sub/log", files["small"]+"and more\n")
 			c.wantFile(half+"/sub/.snapshot/monday/log", files["small"])
-			c.wantFile(half+"/link", files["sub/large"])
-			c.wantOutput("green", "attr", "get", half+"/small", "color")
-			c.wantOutput("4321", "quota", "show", "--json", half)
 		}
 		if written >= fsm.PolicyLevel {
 			names = "after bucket empty hollow link small sub"
-			c.wantFile(half+"/sub/hard", files["sub/large"]+strings.Repeat("\x00", 1000000))
-			c.wantFile(half+"/bucket/object", lines(3000))
-			c.wantOutput("zstd", "policy", "show", half+"/bucket")
 		}
 		if got := strings.Join(strings.Fields(strings.ReplaceAll(c.dfs("ls", half), "/", "")), " "); got != names {
 			c.t.Errorf("%s holds %q; want %q", half, got, names)
@@ -191,6 +181,25 @@ func (c *cluster) check(written, now uint64) {
 				c.t.Errorf("a key that may only read %s: %v: %s", half, err, out)
 			}
 		}
+	}
+}
+
+// checkFiles reads all of writeFiles that an off-site restore point holds, too.
+func (c *cluster) checkFiles(dir string, written uint64) {
+	for name, content := range files {
+		c.wantFile(dir+"/"+name, content)
+	}
+	c.wantFile(dir+"/after", "moved")
+	if written >= fsm.NamespaceLevel {
+		c.wantFile(dir+"/sub/log", files["small"]+"and more\n")
+		c.wantFile(dir+"/link", files["sub/large"])
+		c.wantOutput("green", "attr", "get", dir+"/small", "color")
+		c.wantOutput("4321", "quota", "show", "--json", dir)
+	}
+	if written >= fsm.PolicyLevel {
+		c.wantFile(dir+"/sub/hard", files["sub/large"]+strings.Repeat("\x00", 1000000))
+		c.wantFile(dir+"/bucket/object", lines(3000))
+		c.wantOutput("zstd", "policy", "show", dir+"/bucket")
 	}
 }
 

@@ -112,30 +112,15 @@ func adminKey(t *testing.T, file string) string {
 
 // TestOffsiteArchives restores the archives that each release wrote into a new cluster.
 func TestOffsiteArchives(t *testing.T) {
-	forEachServer(t, func(t *testing.T, _ uint64, dir string) {
+	forEachServer(t, func(t *testing.T, level uint64, dir string) {
 		c := foundServer(t, dir, "successor")
 		for name, archive := range archives {
 			c.dfs(append([]string{"offsite", "verify", "--read-data"}, archive...)...)
 			c.dfs(append([]string{"offsite", "restore", archive[0], "dfs:/" + name}, archive[1:]...)...)
 			for _, half := range halves {
-				c.checkRestored("/" + name + half)
+				c.checkFiles("/"+name+half, level)
+				c.wantOutput("hollow", "ls", "/"+name+half)
 			}
 		}
 	})
-}
-
-// checkRestored reads all of writeFiles that every restore point holds.
-func (c *cluster) checkRestored(dir string) {
-	for name, content := range files {
-		c.wantFile(dir+"/"+name, content)
-	}
-	c.wantFile(dir+"/after", "moved")
-	c.wantFile(dir+"/sub/log", files["small"]+"and more\n")
-	c.wantFile(dir+"/link", files["sub/large"])
-	c.wantFile(dir+"/sub/hard", files["sub/large"]+strings.Repeat("\x00", 1000000))
-	c.wantFile(dir+"/bucket/object", lines(3000))
-	c.wantOutput("hollow", "ls", dir)
-	c.wantOutput("green", "attr", "get", dir+"/small", "color")
-	c.wantOutput("4321", "quota", "show", "--json", dir)
-	c.wantOutput("zstd", "policy", "show", dir+"/bucket")
 }
