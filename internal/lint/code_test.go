@@ -102,8 +102,7 @@ func abortsHandler(call *ast.CallExpr) bool {
 func useBreaches(file *source) []string {
 	var breaches []string
 	for _, rule := range nameRules {
-		inside := func(dir string) bool { return within(file.dir, dir) }
-		if file.test || len(rule.in) > 0 && !slices.ContainsFunc(rule.in, inside) || slices.ContainsFunc(rule.except, inside) {
+		if file.test || len(rule.in) > 0 && !within(file.dir, rule.in...) || within(file.dir, rule.except...) {
 			continue
 		}
 		ast.Inspect(file.tree, func(n ast.Node) bool {

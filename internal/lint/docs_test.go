@@ -15,7 +15,6 @@ var testName = regexp.MustCompile(`\b(?:Test|Fuzz|Benchmark)[A-Z][A-Za-z0-9_]*\b
 // TestDocumentsNameTestsThatExist: a document that says which test holds a
 // promise is worse than none when the test is gone.
 func TestDocumentsNameTestsThatExist(t *testing.T) {
-	const root = "../.."
 	exists := make(map[string]bool)
 	for _, file := range sources(t) {
 		for _, declaration := range file.tree.Decls {
@@ -24,21 +23,9 @@ func TestDocumentsNameTestsThatExist(t *testing.T) {
 			}
 		}
 	}
-	documents, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
-	if err != nil || len(documents) == 0 {
-		t.Fatalf("no documents: %v", err)
-	}
-	connect, err := filepath.Glob(filepath.Join(root, "docs", "connect", "*.md"))
-	if documents = append(documents, connect...); err != nil {
-		t.Fatal(err)
-	}
 	named := 0
-	for _, document := range documents {
-		content, err := os.ReadFile(document)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, name := range testName.FindAllString(string(content), -1) {
+	for _, document := range pages(t, "docs/*.md", "docs/connect/*.md") {
+		for _, name := range testName.FindAllString(readText(t, document), -1) {
 			named++
 			if !exists[name] {
 				t.Errorf("%s names %s, which does not exist", filepath.Base(document), name)
@@ -53,16 +40,8 @@ func TestDocumentsNameTestsThatExist(t *testing.T) {
 // TestLinksLeadSomewhere checks the relative links of all pages, with their anchors, and the
 // pages that source files name.
 func TestLinksLeadSomewhere(t *testing.T) {
-	var pages []string
-	for _, pattern := range []string{"../../*.md", "../../docs/*.md", "../../docs/*/*.md"} {
-		found, err := filepath.Glob(pattern)
-		if err != nil || len(found) == 0 {
-			t.Fatalf("no %s: %v", pattern, err)
-		}
-		pages = append(pages, found...)
-	}
 	link := regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]+))?\)`)
-	for _, page := range pages {
+	for _, page := range pages(t, "*.md", "docs/*.md", "docs/*/*.md") {
 		for _, match := range link.FindAllStringSubmatch(readText(t, page), -1) {
 			target := page
 			if match[1] != "" {
@@ -86,6 +65,19 @@ func TestLinksLeadSomewhere(t *testing.T) {
 			}
 		}
 	}
+}
+
+// pages returns the files that match patterns below the root of the module. Each must match some.
+func pages(t *testing.T, patterns ...string) (all []string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		found, err := filepath.Glob("../../" + pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no %s: %v", pattern, err)
+		}
+		all = append(all, found...)
+	}
+	return all
 }
 
 // anchors returns those that GitHub derives from the headings of a page.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -37,9 +38,17 @@ func (s *source) place(pos token.Pos) string {
 	return s.name + ":" + strconv.Itoa(s.files.Position(pos).Line)
 }
 
-// sources parses every Go file of the module.
+// sources returns every Go file of the module. All tests share them, so none may change one.
 func sources(t *testing.T) []*source {
 	t.Helper()
+	all, err := parseModule()
+	if err != nil || len(all) < 20 {
+		t.Fatalf("%d Go files were found: is ../.. the root of the module? %v", len(all), err)
+	}
+	return all
+}
+
+var parseModule = sync.OnceValues(func() ([]*source, error) {
 	const root = "../.."
 	var all []*source
 	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
@@ -68,14 +77,8 @@ func sources(t *testing.T) []*source {
 		}
 		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(all) < 20 {
-		t.Fatalf("only %d Go files were found: is %s the root of the module?", len(all), root)
-	}
-	return all
-}
+	return all, err
+})
 
 // parse reads a file, or text when it is not nil.
 func parse(relative, name string, text any) (*source, error) {
