@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"go.uber.org/goleak"
 
@@ -51,6 +52,22 @@ func eachKind(t *testing.T, test func(t *testing.T, ours bool, rt roundTripper))
 			test(t, kind.name == "carrier", rt)
 		})
 	}
+}
+
+// eachKindKeeping is eachKind for a test that counts on a kept connection. net/http drops one
+// whose writer is 50 ms late to report, so it runs in a bubble: its clock stands still
+// while the server waits for its socket.
+func eachKindKeeping(t *testing.T, test func(t *testing.T, rt roundTripper)) {
+	eachKind(t, func(t *testing.T, ours bool, rt roundTripper) {
+		if ours {
+			test(t, rt)
+			return
+		}
+		synctest.Test(t, func(t *testing.T) {
+			defer rt.CloseIdleConnections() // their channels belong to the bubble
+			test(t, rt)
+		})
+	})
 }
 
 // rawServer answers with whatever bytes a test likes. serve is called for each
@@ -458,8 +475,7 @@ func TestRepeats(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			eachKind(t, func(t *testing.T, ours bool, rt roundTripper) {
-			again:
+			eachKindKeeping(t, func(t *testing.T, rt roundTripper) {
 				var requests atomic.Int64
 				server := newRawServer(t, func(conn *net.TCPConn, r *bufio.Reader) {
 					for {
@@ -494,11 +510,8 @@ func TestRepeats(t *testing.T) {
 					want = 3
 				}
 				got := call(rt, r)
-				if !ours && server.connections.Load() == 2 && requests.Load() == 2 {
-					goto again // it did not keep the connection, see TestAnswers
-				}
-				if (got.err == nil) != test.again || requests.Load() != want {
-					t.Fatalf("%d requests, %v", requests.Load(), got.err)
+				if (got.err == nil) != test.again || requests.Load() != want || server.connections.Load() != want-1 {
+					t.Fatalf("%d requests on %d connections, %v", requests.Load(), server.connections.Load(), got.err)
 				}
 			})
 		})
