@@ -25,7 +25,7 @@ type door struct {
 	address string
 	busy    atomic.Int64
 	release chan struct{}
-	from    atomic.Pointer[string] // what connections seem to come from; nil for the truth
+	from    atomic.Pointer[string] // what connections seem to come from
 }
 
 // disguised is a connection that seems to come from elsewhere.
@@ -48,8 +48,8 @@ type disguise struct {
 
 func (d *disguise) Accept() (net.Conn, error) {
 	conn, err := d.Listener.Accept()
-	if from := d.door.from.Load(); err == nil && from != nil {
-		conn = &disguised{conn, *from}
+	if err == nil {
+		conn = &disguised{conn, *d.door.from.Load()}
 	}
 	return conn, err
 }

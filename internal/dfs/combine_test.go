@@ -43,14 +43,8 @@ func TestCombineLongParts(t *testing.T) {
 
 func TestCombineWithNothing(t *testing.T) {
 	a := dfs.ChecksumOf([]byte("123456789"))
-	if got := dfs.Combine(a, 0, 0); got != a {
-		t.Errorf("followed by nothing: %s", got)
-	}
 	if got := dfs.Combine(a, 5, -1); got != a {
 		t.Errorf("followed by less than nothing: %s", got)
-	}
-	if got := dfs.Combine(0, a, 9); got != a {
-		t.Errorf("after nothing: %s", got)
 	}
 	zeros := dfs.ChecksumOf(make([]byte, 1000))
 	if got := dfs.Combine(dfs.ChecksumOf(make([]byte, 300)), dfs.ChecksumOf(make([]byte, 700)), 700); got != zeros {

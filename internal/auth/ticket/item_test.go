@@ -8,7 +8,7 @@ import (
 )
 
 func TestProofIsForOneItem(t *testing.T) {
-	mint := ticket.NewMint([][32]byte{{1}}, 5, map[dfs.NodeID]dfs.Fingerprint{"dn1": "a", "dn2": "b"}, true)
+	mint := mintOf(1, 5)
 	ring, data, long := ticket.Ring{Keys: mint.Keys("dn1"), Epoch: 5}, []byte("data"), []byte("longer")
 	held := mint.Ticket("dn1", ticket.Scope{Operation: ticket.Write, Chunk: 7, MaxSize: 4})
 	proof := ticket.Prove(held, ticket.Digest(data))

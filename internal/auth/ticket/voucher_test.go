@@ -11,19 +11,17 @@ import (
 )
 
 func TestAVoucherIsForOneChunkAtOneDataNode(t *testing.T) {
-	at := func(epoch uint64) *ticket.Mint {
-		return ticket.NewMint([][32]byte{{1}}, epoch, map[dfs.NodeID]dfs.Fingerprint{"dn1": "k1", "dn2": "k2"}, true)
-	}
+	mint := mintOf(1, 5)
 	shown := func(targets []protocol.Target) string {
 		r := httptest.NewRequest(http.MethodGet, "/chunks/7", nil)
 		ticket.Sign(r, targets[0].Ticket, nil)
-		if _, err := (ticket.Ring{Keys: at(5).Keys("dn1"), Epoch: 5}).Check(r, ticket.Read, 7); err != nil {
+		if _, err := (ticket.Ring{Keys: mint.Keys("dn1"), Epoch: 5}).Check(r, ticket.Read, 7); err != nil {
 			t.Fatal(err)
 		}
 		return ticket.Voucher(r.Header)
 	}
 	dn1 := []protocol.Target{{ID: "dn1"}}
-	voucher, plain := shown(at(5).Decoders(dn1, 7)), shown(at(5).Targets(dn1, ticket.Scope{Operation: ticket.Read, Chunk: 7}))
+	voucher, plain := shown(mint.Decoders(dn1, 7)), shown(mint.Targets(dn1, ticket.Scope{Operation: ticket.Read, Chunk: 7}))
 	for _, c := range []struct {
 		voucher string
 		epoch   uint64
@@ -34,7 +32,7 @@ func TestAVoucherIsForOneChunkAtOneDataNode(t *testing.T) {
 		{voucher, 5, "dn1", 7, true}, {voucher, 6, "dn1", 7, true}, {voucher, 7, "dn1", 7, false},
 		{voucher, 5, "dn2", 7, false}, {voucher, 5, "dn1", 8, false}, {plain, 5, "dn1", 7, false}, {"", 5, "dn1", 7, false},
 	} {
-		if err := at(c.epoch).CheckVoucher(c.voucher, c.node, c.chunk); (err == nil) != c.valid {
+		if err := mintOf(1, c.epoch).CheckVoucher(c.voucher, c.node, c.chunk); (err == nil) != c.valid {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

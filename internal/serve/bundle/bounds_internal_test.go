@@ -2,7 +2,6 @@ package bundle
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -23,16 +22,7 @@ var leisure = admission.Pace{Idle: time.Hour, Grace: time.Hour, Rate: 1}
 // bundleOf makes a bundle of so many requests for a path.
 func bundleOf(t *testing.T, count int, path string) *http.Request {
 	t.Helper()
-	var data []byte
-	for range count {
-		part, err := http.NewRequestWithContext(context.Background(), http.MethodGet, "http://x"+path, nil)
-		if err == nil {
-			data, err = appendRequest(data, part, nil)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	data := bytes.Repeat(encoded(t, httptest.NewRequest(http.MethodGet, path, nil), ""), count)
 	r := httptest.NewRequest(http.MethodPost, "/bundle", bytes.NewReader(data))
 	r.Header.Set("Content-Type", ContentType)
 	return r

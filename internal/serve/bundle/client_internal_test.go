@@ -6,34 +6,31 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"testing"
 )
 
 // The client side of the format, which only tests and earlier releases have.
 
-// appendRequest appends a request as a part of a bundle: its length in 4 bytes,
+// encoded returns a request as a part of a bundle: its length in 4 bytes,
 // method, target and header with their lengths, and the body to the end. All
 // numbers are big-endian.
-func appendRequest(b []byte, r *http.Request, body []byte) ([]byte, error) {
-	start := len(b)
-	b = append(b, 0, 0, 0, 0)
+func encoded(t testing.TB, r *http.Request, body string) []byte {
+	t.Helper()
 	target := r.URL.RequestURI()
-	if len(r.Method) > 255 || len(target) > maxPart {
-		return b[:start], errors.New("the request is too long for a bundle")
+	if len(r.Method) > 255 || len(target) > maxPart || !isTarget(target) {
+		t.Fatalf("%.80q %.80q cannot be in a bundle", r.Method, target)
 	}
-	if !isTarget(target) {
-		return b[:start], fmt.Errorf("%.80q is not a target", target)
-	}
-	b = append(b, byte(len(r.Method)))
+	b := []byte{0, 0, 0, 0, byte(len(r.Method))}
 	b = append(b, r.Method...)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(target)))
 	b = append(b, target...)
 	b, err := appendHeader(b, r.Header)
 	if err != nil {
-		return b[:start], err
+		t.Fatal(err)
 	}
 	b = append(b, body...)
-	binary.BigEndian.PutUint32(b[start:], uint32(len(b)-start-4))
-	return b, nil
+	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
+	return b
 }
 
 // readAnswer reads the next answer. io.EOF means that there is none.

@@ -12,15 +12,6 @@ import (
 	"testing"
 )
 
-func encoded(t testing.TB, r *http.Request, body string) []byte {
-	t.Helper()
-	b, err := appendRequest(nil, r, []byte(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
-
 // seen is what a server sees of a request.
 func seen(t testing.TB, r *http.Request) (said, body string) {
 	t.Helper()
