@@ -17,6 +17,6 @@
 //  6. Convergence. The cluster heals by itself or by the advice of the status. When all is deleted, the
 //     space is back and the NameNodes' states are equal.
 //
-// Start reading at run.round. The tables are operations, settings, procedures, outages, damages,
-// invariants and knownFailures. A new feature is a row in one of them, and changes what each seed does.
+// Start reading at run.round. The tables are operations, settings, procedures, outages, damages
+// and invariants. A new feature is a row in one of them, and changes what each seed does.
 package system

@@ -5,7 +5,6 @@ package system
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -58,17 +57,11 @@ func (h *history) allLines() []string {
 	return slices.Clone(h.lines)
 }
 
-// violate fails the test, unless the failure is known. It prints the lines of the history that name
+// violate fails the test. It prints the lines of the history that name
 // the subject, each under the step that it belongs to. The run goes on.
 func (h *history) violate(invariant, subject, format string, args ...any) {
 	text := fmt.Sprintf("invariant %s: %s", invariant, fmt.Sprintf(format, args...))
 	defer h.note("VIOLATION of %s", text)
-	for _, known := range knownFailures {
-		if regexp.MustCompile(known.pattern).MatchString(text) {
-			h.t.Logf("known failure (%s): %s", known.what, text)
-			return
-		}
-	}
 	var shown, step []string
 	for _, line := range h.allLines() {
 		if strings.Contains(line, " == ") {
@@ -88,7 +81,7 @@ func (h *history) violate(invariant, subject, format string, args ...any) {
 // abort is violate for a failure after which the run cannot go on.
 func (h *history) abort(invariant, format string, args ...any) {
 	h.violate(invariant, "operator", format, args...)
-	h.t.Skip("the run ends here")
+	h.t.Fatal("the run ends here")
 }
 
 func (r *run) summarize() {

@@ -169,7 +169,7 @@ func restoreOffsite(r *run) {
 		}
 	}
 	for _, dir := range r.areas {
-		if had, has := r.storagePolicy(dir), site.storagePolicy(dir); !slices.Equal(had, has) {
+		if had, has := r.storagePolicy(dir).Settings, site.storagePolicy(dir).Settings; !slices.Equal(had, has) {
 			r.violate(restores, dir, "after an off-site restore, %s has the policy %v, and had %v", dir, has, had)
 		}
 	}
@@ -198,16 +198,14 @@ func makeCodedDirectory(r *run) string {
 // storedBytes returns what a directory takes on the disks once it is stored as its policy says.
 func (c *cluster) storedBytes(dir string) int64 {
 	c.must("policy", "wait", dir)
-	var policy client.Policy
-	c.insist("read the policy of "+dir, func() error { return c.report(&policy, "policy", "show", dir) })
+	policy := c.storagePolicy(dir)
 	c.note("operator: %s has %d bytes, %d of them coded, and takes %d", dir, policy.Bytes, policy.Coded, policy.Stored)
 	return policy.Stored
 }
 
-func (c *cluster) storagePolicy(dir string) []client.PolicySetting {
-	var policy client.Policy
+func (c *cluster) storagePolicy(dir string) (policy client.Policy) {
 	c.insist("read the policy of "+dir, func() error { return c.report(&policy, "policy", "show", dir) })
-	return policy.Settings
+	return policy
 }
 
 // deleteRetained deletes the chunks that were written between a backup and its restore.
