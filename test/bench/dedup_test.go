@@ -204,9 +204,6 @@ func (b *indexBench) killLeader(indexed bool) (change, match time.Duration) {
 		b.until("the index is built anew", b.matches)
 		match = time.Since(began) - change
 	}
-	const applied = "dfs_namenode_applied_index"
-	index := b.metric(b.Leader(), applied)
-	b.Start(old)
-	b.until(old+" has caught up", func() bool { return b.metric(old, applied) >= index })
+	b.catchUp(old)
 	return change, match
 }

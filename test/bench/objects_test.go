@@ -22,21 +22,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/peers"
 )
 
-var objectStores = []system{
-	ours(func(t *turn) {
-		c := t.servers(3)
-		useObjects(t, c.s3(c.follower()), c.pids())
-	}),
-	objectPeer("MinIO", peers.MinIO),
-	objectPeer("SeaweedFS", peers.SeaweedFS),
-	objectPeer("Garage", peers.Garage),
-}
-
-func objectPeer(name string, start func(testing.TB) *peers.Store) system {
-	return peer(name, func(t *turn) {
-		store := start(t)
-		useObjects(t, store.S3, store.PIDs())
-	})
+// objectStores are the product and its peers, each measured through its S3 endpoint.
+func objectStores(measure func(t *turn, c *gateways.S3, pids []int)) []system {
+	other := func(name string, start func(testing.TB) *peers.Store) system {
+		return peer(name, func(t *turn) {
+			store := start(t)
+			measure(t, store.S3, store.PIDs())
+		})
+	}
+	return []system{
+		ours(func(t *turn) {
+			c := t.servers(3)
+			measure(t, c.s3(c.follower()), c.pids())
+		}),
+		other("MinIO", peers.MinIO),
+		other("SeaweedFS", peers.SeaweedFS),
+		other("Garage", peers.Garage),
+	}
 }
 
 // follower is a voter that does not lead, like two servers in three.

@@ -11,28 +11,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
-	"github.com/dfs-go/dfs-go/internal/testbed/peers"
 )
 
 // Costs in a large file are compared with those in one of this size.
 const referenceSize = 64 * mib
-
-var rangeStores = []system{
-	ours(func(t *turn) {
-		c := t.servers(3)
-		readRanges(t, c.s3(c.follower()))
-	}),
-	rangePeer("MinIO", peers.MinIO),
-	rangePeer("SeaweedFS", peers.SeaweedFS),
-	rangePeer("Garage", peers.Garage),
-}
-
-func rangePeer(name string, start func(testing.TB) *peers.Store) system {
-	return peer(name, func(t *turn) { readRanges(t, start(t).S3) })
-}
 
 // writeNoise makes a file of so many bytes, and syncs it.
 func (t *turn) writeNoise(name string, size int) {
@@ -59,7 +43,7 @@ func (t *turn) kibMoved(do func() error) float64 {
 }
 
 // readRanges copies a large object with the AWS CLI, and reads parts of it as a reader of Parquet does.
-func readRanges(t *turn, c *gateways.S3) {
+func readRanges(t *turn, c *gateways.S3, _ []int) {
 	t.need("aws")
 	size, dir := t.size("LARGE_MIB", 10<<10, 256)*mib, t.TempDir()
 	copyWithCLI := func(from, to string) (seconds float64) {

@@ -51,9 +51,9 @@ func peer(name string, measure func(*turn)) system {
 }
 
 var workloads = []workload{
-	{name: "s3", systems: objectStores},
+	{name: "s3", systems: objectStores(useObjects)},
 	{name: "mount", systems: fileSystems},
-	{name: "ranges", systems: rangeStores},
+	{name: "ranges", systems: objectStores(readRanges)},
 	{name: "database", systems: databaseMounts},
 	{name: "network", systems: shapedStores},
 	{name: "waits", systems: waitingMounts, once: true},

@@ -142,14 +142,18 @@ func (r *run) failOver() {
 	r.Kill(old)
 	r.until("a change succeeds", func() bool { return r.load.client.MkdirAll(r.t.Context(), fmt.Sprintf("/failover/%d", r.size)) == nil })
 	r.t.record("from killing the leader to the next change, s", time.Since(began).Seconds())
+	r.t.record("from its start until it has caught up, s", r.catchUp(old).Seconds())
+	r.WaitReady()
+}
 
+// catchUp starts a NameNode, and returns how long it takes to apply what the leader has applied.
+func (r *run) catchUp(id string) time.Duration {
 	const applied = "dfs_namenode_applied_index"
 	index := r.metric(r.Leader(), applied)
-	began = time.Now()
-	r.Start(old)
-	r.until(old+" has caught up", func() bool { return r.metric(old, applied) >= index })
-	r.t.record("from its start until it has caught up, s", time.Since(began).Seconds())
-	r.WaitReady()
+	began := time.Now()
+	r.Start(id)
+	r.until(id+" has caught up", func() bool { return r.metric(id, applied) >= index })
+	return time.Since(began)
 }
 
 // victimNode returns the zero Node when no leader responds.

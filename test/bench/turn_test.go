@@ -233,7 +233,6 @@ type benchResult struct {
 	ByteRate   float64 `json:"bytes_per_second"`
 	P50, P99   float64
 	Max        float64
-	Bytes      int64
 }
 
 func (r benchResult) mibRate() float64 { return r.ByteRate / mib }
