@@ -13,12 +13,12 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/harddisk"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 var wanted = flag.Bool("hard-disk", false, "run the tests on the model of a hard disk")
@@ -76,15 +76,10 @@ func TestStartAfterACrash(t *testing.T) {
 	hdd.PlantChunks(dir, ids)
 
 	_, kill = open(t, dir)
-	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+	virtual.Eventually(t, "loading has left an inventory", func() bool {
 		_, err := os.Stat(filepath.Join(dir, "inventory"))
-		if err == nil {
-			break
-		}
-		if time.Since(began) > 2*time.Minute {
-			t.Fatalf("loading has left no inventory: %v", err)
-		}
-	}
+		return err == nil
+	})
 	kill()
 	hdd.Remount()
 

@@ -26,10 +26,7 @@ func TestDiskAddedOnlineIsEncrypted(t *testing.T) {
 	second, added := s.OfferDataDisk(id, disk)
 	s.dfs("admin", "disk", "add", id, second)
 	added()
-	s.WaitUntil("the first disk records the requirement", func() bool {
-		_, err := os.Stat(filepath.Join(first, "encryption-required"))
-		return err == nil
-	})
+	s.awaitFile(filepath.Join(first, "encryption-required"))
 	s.dfs("admin", "disk", "remove", id, first)
 	s.WaitUntil("the first disk is empty", func() bool {
 		left, err := os.ReadDir(first)

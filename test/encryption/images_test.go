@@ -44,10 +44,7 @@ func TestImagesYieldNothing(t *testing.T) {
 			s.must(os.RemoveAll(s.Dirs("s3")[0]))
 			s.AddDataDisk("s3", disk)
 			s.StartServer("s3", "--drop-data-dir", s.Dirs("s3")[0])
-			s.WaitUntil("the new disk has chunks", func() bool {
-				files, _ := filepath.Glob(s.Dirs("s3")[1] + "/chunks/*/*")
-				return len(files) > 0
-			})
+			s.awaitFile(s.Dirs("s3")[1] + "/chunks/*/*")
 			s.Kill(s.Servers()...)
 			found := make(map[string]bool)
 			for _, id := range s.Servers() {

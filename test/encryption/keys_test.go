@@ -180,18 +180,12 @@ func TestBackupsThatALinkLeadsOutOfTheDirectoryAreEncrypted(t *testing.T) {
 	s := newSite(t, faults.Options{})
 	id := s.found(server(1, "DFS_NAMENODE_BACKUP_INTERVAL=1s"))
 	own, outside := filepath.Join(s.Dir(id), "backups"), s.Path("outside")
-	awaitBackup := func(pattern string) {
-		s.WaitUntil("there is a backup "+pattern, func() bool {
-			names, err := filepath.Glob(pattern)
-			return err == nil && len(names) > 0
-		})
-	}
 	s.store()
-	awaitBackup(own + "/*.dfsbackup")
+	s.awaitFile(own + "/*.dfsbackup")
 	s.Stop(id)
 	s.shell("rm -r %[1]s && mkdir %[2]s && chown --reference %[3]s %[2]s && ln -s %[2]s %[1]s", own, outside, s.Dir(id))
 	s.start(id)
-	awaitBackup(outside + "/*.dfsbackup.age")
+	s.awaitFile(outside + "/*.dfsbackup.age")
 	s.Stop(id)
 	s.shell("! grep -rq precious %s", outside)
 }

@@ -132,6 +132,15 @@ func (s *site) newKey(name string) (file, fingerprint string) {
 	return s.Path(name), words[len(words)-1]
 }
 
+// awaitFile waits until a file matches the pattern.
+func (s *site) awaitFile(pattern string) {
+	s.t.Helper()
+	s.WaitUntil("there is a file "+pattern, func() bool {
+		names, err := filepath.Glob(pattern)
+		return err == nil && len(names) > 0
+	})
+}
+
 // awaitDirectories waits until the leader lists all directories, and each is as wanted.
 func (s *site) awaitDirectories(what string, wanted func(health.Directory) bool) (status health.Status) {
 	s.t.Helper()
