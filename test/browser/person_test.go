@@ -213,8 +213,8 @@ func (p *person) makesKeyAndQuota() {
 	p.enter(alice)
 	p.WaitForState("connected")
 	p.waitFor(".entry", "projects")
-	if got := p.names(); !slices.Equal(got, []string{"projects"}) || eval[bool](p.Tab, `document.querySelector('header nav').textContent.includes('Nodes')`) {
-		p.t.Errorf("alice sees %q, or the nodes", got)
+	if got := p.names(); !slices.Equal(got, []string{"projects"}) || eval[bool](p.Tab, `document.querySelector('header nav').textContent.includes('Servers')`) {
+		p.t.Errorf("alice sees %q, or the servers", got)
 	}
 	_, err := admin.New(p.cluster).RenewKey(p.t.Context(), "alice", false)
 	p.must(err)
