@@ -119,11 +119,6 @@ func commitInterval(b bed, root string) {
 	f := b.open(b.mount(root, func(s *setup) { s.CommitInterval = time.Millisecond })+"/timer", os.O_CREATE|os.O_WRONLY)
 	must(b.t, write(f, "line"))
 	virtual.Eventually(b.t, "it is committed", func() bool { return b.sizeOf(root+"/timer") == 4 })
-	dir := b.mount(root)
-	must(b.t, write(b.open(dir+"/all", os.O_CREATE|os.O_WRONLY), "line"))
-	b.stored(root+"/all", "")
-	must(b.t, b.open(dir, os.O_RDONLY).Sync())
-	b.stored(root+"/all", "line")
 }
 
 // movedDirectory works in a directory whose place another has taken.

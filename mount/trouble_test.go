@@ -4,8 +4,6 @@ package mount_test
 
 import (
 	"context"
-	"crypto/sha256"
-	"io"
 	"os"
 	"syscall"
 	"testing"
@@ -149,7 +147,8 @@ func leaving(b bed, root string) {
 // TestFailover is seaweedfs/seaweedfs#7243: a mount corrupted a file when the leader changed.
 func TestFailover(t *testing.T) {
 	b := newBed(t, 3)
-	dir, old, sum := b.mount("/"), random(1<<20), sha256.New()
+	const piece = 1<<20 + 1
+	dir, old, content := b.mount("/"), random(1<<20), random(24*piece)
 	b.put("/old", old)
 	unlinked, f := b.open(dir+"/old", os.O_RDONLY), b.open(dir+"/new", os.O_CREATE|os.O_WRONLY)
 	must(t, os.Remove(unlinked.Name()))
@@ -158,15 +157,12 @@ func TestFailover(t *testing.T) {
 		if i == 6 {
 			go func() { stopped <- b.Stop(leader) }()
 		}
-		_, err := io.WriteString(io.MultiWriter(f, sum), random(1<<20+1))
-		if must(t, err); i == 14 {
+		must(t, write(f, content[i*piece:(i+1)*piece]))
+		if i == 14 {
 			must(t, f.Sync(), <-stopped)
 		}
 	}
 	must(t, f.Close())
-	got, err := os.ReadFile(b.mount("/") + "/new")
-	if must(t, err); sha256.Sum256(got) != [32]byte(sum.Sum(nil)) {
-		t.Errorf("the file has %d bytes with another SHA-256", len(got))
-	}
+	b.shows(b.mount("/")+"/new", content)
 	b.holds(unlinked, old)
 }
