@@ -154,9 +154,7 @@ func TestProgramIsFencedWithItsExclusiveMount(t *testing.T) {
 	old.start()
 	next.args = []string{"mount", "--foreground", "--root", "/volume", next.dir} // others are not kept out
 	next.start()
-	if got, err := os.ReadFile(old.dir + "/small"); string(got) != "next" {
-		t.Errorf("the file holds %q: %v", got, err)
-	}
+	old.shows("/small", "next")
 	fencesEveryWay(t, site)
 }
 

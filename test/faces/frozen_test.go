@@ -61,7 +61,5 @@ func TestProgramLosesItsLocksWithItsMount(t *testing.T) {
 	if err := late.Sync(); !errors.Is(err, syscall.EIO) {
 		t.Errorf("fsync under a lost lock: %v", err)
 	}
-	if got, err := os.ReadFile(next.dir + "/data"); string(got) != "next" {
-		t.Errorf("the file holds %q: %v", got, err)
-	}
+	next.shows("/data", "next")
 }

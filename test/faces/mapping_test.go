@@ -37,53 +37,38 @@ func TestMappingAfterAnotherMountAppends(t *testing.T) {
 	}
 }
 
+// mapFile maps the start of a file for writing.
+func mapFile(t *testing.T, name string, size int) (fd int, mapped []byte) {
+	fd, err := syscall.Open(name, syscall.O_RDWR|syscall.O_CLOEXEC, 0)
+	check(t, err)
+	mapped, err = syscall.Mmap(fd, 0, size, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
+	check(t, err)
+	return fd, mapped
+}
+
 func TestMappedWritesAreCommitted(t *testing.T) {
 	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
 	writer, reader := site.mount("--commit-interval", "0s"), site.mount()
 	check(t, os.WriteFile(writer.dir+"/f", []byte("old"), 0o644))
-	mapFile := func() (*os.File, []byte) {
-		f, err := os.OpenFile(writer.dir+"/f", os.O_RDWR, 0)
-		check(t, err)
-		mapped, err := syscall.Mmap(int(f.Fd()), 0, 3, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
-		check(t, err)
-		return f, mapped
-	}
-	shows := func(when, want string) {
-		if got, err := os.ReadFile(reader.dir + "/f"); err != nil || string(got) != want {
-			t.Errorf("%s the file has %q, not %q: %v", when, got, want, err)
-		}
-	}
-	first, one := mapFile()
-	second, two := mapFile()
+	first, one := mapFile(t, writer.dir+"/f", 3)
+	second, two := mapFile(t, writer.dir+"/f", 3)
 	copy(one, "one")
-	check(t, errors.Join(syscall.Munmap(one), first.Close()))
-	shows("after a close beside another mapping", "one")
+	check(t, errors.Join(syscall.Munmap(one), syscall.Close(first)))
+	reader.shows("/f", "one") // after a close beside another mapping
 
-	check(t, errors.Join(second.Close(), syscall.Unmount(writer.dir, syscall.MNT_DETACH)))
+	check(t, errors.Join(syscall.Close(second), syscall.Unmount(writer.dir, syscall.MNT_DETACH)))
 	copy(two, "two")
 	check(t, errors.Join(syscall.Munmap(two), writer.cmd.Wait()))
-	shows("after the last user of the mount", "two")
-	writer.start() // which the end of the test unmounts
+	reader.shows("/f", "two") // after the last user of the mount
+	writer.start()            // which the end of the test unmounts
 }
 
 func TestEveryCommitPointIncludesMappedPages(t *testing.T) {
 	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
 	writer, reader := site.mount("--commit-interval", "0s"), site.mount("--commit-interval", "300ms")
 	check(t, os.WriteFile(writer.dir+"/f", []byte{0}, 0o644))
-	mapFile := func(m *mount) (int, []byte) {
-		fd, err := syscall.Open(m.dir+"/f", syscall.O_RDWR|syscall.O_CLOEXEC, 0)
-		check(t, err)
-		mapped, err := syscall.Mmap(fd, 0, 1, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
-		check(t, err)
-		return fd, mapped
-	}
-	shows := func(m *mount, want byte) bool {
-		got, err := os.ReadFile(m.dir + "/f")
-		check(t, err)
-		return got[0] == want
-	}
 	unmap := func(fd int, mapped []byte) { check(t, errors.Join(syscall.Munmap(mapped), syscall.Close(fd))) }
-	fd, mapped := mapFile(writer)
+	fd, mapped := mapFile(t, writer.dir+"/f", 1)
 	defer unmap(fd, mapped)
 	top, err := os.Open(writer.dir)
 	check(t, err)
@@ -101,14 +86,14 @@ func TestEveryCommitPointIncludesMappedPages(t *testing.T) {
 		check(t, syscall.Flock(fd, syscall.LOCK_EX))
 		mapped[0]++
 		check(t, commit())
-		if !shows(reader, mapped[0]) {
+		if readFile(t, reader.dir+"/f")[0] != mapped[0] {
 			t.Errorf("%s has not committed the page", name)
 		}
 	}
-	other, timed := mapFile(reader)
+	other, timed := mapFile(t, reader.dir+"/f", 1)
 	defer unmap(other, timed)
 	timed[0] = 100
-	site.WaitUntil("the interval commits the page", func() bool { return shows(writer, 100) })
+	site.WaitUntil("the interval commits the page", func() bool { return readFile(t, writer.dir+"/f")[0] == 100 })
 }
 
 func TestWhatOthersSeeAfterAKill(t *testing.T) {
@@ -117,10 +102,7 @@ func TestWhatOthersSeeAfterAKill(t *testing.T) {
 	if _, err := bash(t, doomed.dir, `exec 3>writer; printf written >&3; kill -9 $$`); err == nil {
 		t.Fatal("the writer was not killed")
 	}
-	site.WaitUntil("the other mount has what the killed writer wrote", func() bool {
-		got, err := os.ReadFile(other.dir + "/writer")
-		return err == nil && string(got) == "written"
-	})
+	other.eventuallyShows("/writer", "written")
 	write := func(flags int, text string) {
 		f, err := os.OpenFile(doomed.dir+"/mount", os.O_CREATE|os.O_WRONLY|flags, 0o644)
 		check(t, err)
@@ -131,9 +113,7 @@ func TestWhatOthersSeeAfterAKill(t *testing.T) {
 	write(os.O_APPEND|os.O_SYNC, "committed")
 	write(0, "buffered")
 	doomed.process.kill()
-	if got, err := os.ReadFile(other.dir + "/mount"); string(got) != "committed" {
-		t.Errorf("the file holds %q: %v", got, err)
-	}
+	other.shows("/mount", "committed")
 }
 
 // A process that is killed during a call to its own mount would wait for the response for ever.
@@ -186,8 +166,5 @@ m[1] = ord("b")`, writer.dir)
 	}
 	site.Start(site.NameNodes()...)
 	check(t, program.Wait())
-	site.WaitUntil("both stores are committed", func() bool {
-		got, err := os.ReadFile(reader.dir + "/f")
-		return err == nil && string(got) == "ab"
-	})
+	reader.eventuallyShows("/f", "ab")
 }

@@ -88,7 +88,7 @@ func writeHome(t *testing.T, home, name, content string) {
 	check(t, os.WriteFile(file, []byte(content), 0o600))
 }
 
-func readFile(t *testing.T, name string) string {
+func readFile(t testing.TB, name string) string {
 	content, err := os.ReadFile(name)
 	check(t, err)
 	return string(content)
@@ -98,16 +98,13 @@ func readFile(t *testing.T, name string) string {
 func (s *site) certificate() (certificate, key string) {
 	need(s.t, "openssl")
 	certificate, key = s.Path("s3.crt"), s.Path("s3.key")
-	output, err := exec.CommandContext(s.t.Context(), "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost",
-		"-addext", "subjectAltName=DNS:localhost", "-keyout", key, "-out", certificate).CombinedOutput()
-	if err != nil {
-		s.t.Fatalf("openssl: %v\n%s", err, output)
-	}
+	run(s.t, ".", nil, "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=localhost",
+		"-addext", "subjectAltName=DNS:localhost", "-keyout", key, "-out", certificate)
 	return certificate, key
 }
 
 // run returns what a program prints. That goes to a file, which a daemon may keep open.
-func run(t *testing.T, dir string, environment []string, program string, args ...string) string {
+func run(t testing.TB, dir string, environment []string, program string, args ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 12*time.Minute)
 	defer cancel()
@@ -117,18 +114,16 @@ func run(t *testing.T, dir string, environment []string, program string, args ..
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, environment, output, output
 	failure := cmd.Run()
-	printed, err := os.ReadFile(output.Name())
-	if check(t, err); failure != nil {
+	printed := readFile(t, output.Name())
+	if failure != nil {
 		t.Fatalf("%s: %v\n%s", program, failure, printed[max(0, len(printed)-4000):])
 	}
-	return string(printed)
+	return printed
 }
 
 // unmountBelow takes away what a script that failed has left.
 func unmountBelow(t *testing.T, dir string) {
-	mounts, err := os.ReadFile("/proc/mounts")
-	check(t, err)
-	for _, left := range regexp.MustCompile(regexp.QuoteMeta(dir)+`\S*`).FindAll(mounts, -1) {
-		t.Errorf("%s is still mounted; unmounting it: %v", left, syscall.Unmount(string(left), syscall.MNT_DETACH))
+	for _, left := range regexp.MustCompile(regexp.QuoteMeta(dir)+`\S*`).FindAllString(readFile(t, "/proc/mounts"), -1) {
+		t.Errorf("%s is still mounted; unmounting it: %v", left, syscall.Unmount(left, syscall.MNT_DETACH))
 	}
 }

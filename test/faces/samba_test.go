@@ -26,15 +26,14 @@ type samba struct {
 
 func (s *site) samba(t *testing.T, dir string) samba {
 	need(t, "smbd", "smbclient", "pdbedit")
-	example, err := os.ReadFile("../../packaging/samba/smb.conf")
-	check(t, err)
+	example := readFile(t, "../../packaging/samba/smb.conf")
 	server := samba{t, freePort(t), t.TempDir()}
 	private := "[global]\ninterfaces = 127.0.0.1\nbind interfaces only = yes\ndisable netbios = yes\nsmb ports = " + server.port + "\n"
 	for _, name := range []string{"private dir", "lock directory", "state directory", "cache directory", "pid directory", "ncalrpc dir"} {
 		private += fmt.Sprintf("%s = %s/state\n", name, server.home)
 	}
 	private += "log file = " + server.home + "/log\n"
-	text := strings.NewReplacer("[global]\n", private, "/mnt/team", dir, "@team", "nobody").Replace(string(example))
+	text := strings.NewReplacer("[global]\n", private, "/mnt/team", dir, "@team", "nobody").Replace(example)
 	check(t, os.Mkdir(server.home+"/state", 0o755))
 	check(t, os.WriteFile(server.config(), []byte(text), 0o644))
 	check(t, os.Chmod(filepath.Dir(dir), 0o755))
@@ -42,7 +41,7 @@ func (s *site) samba(t *testing.T, dir string) samba {
 
 	daemon := exec.Command("smbd", "--foreground", "--no-process-group", "-s", server.config())
 	daemon.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	_, err = daemon.StdinPipe() // it ends when that does
+	_, err := daemon.StdinPipe() // it ends when that does
 	check(t, err)
 	check(t, daemon.Start())
 	t.Cleanup(func() {

@@ -19,7 +19,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
@@ -75,9 +74,7 @@ type site struct {
 func newSite(t testing.TB, options faults.Options) *site {
 	faults.Duration(t)
 	s := &site{Bed: faults.New(t, options), t: t}
-	change, err := admin.New(s.Client()).AddKey(t.Context(), admin.Key{ID: "alice", Grants: []string{"write:/", "metrics"}})
-	check(t, err)
-	s.key = change.Key
+	s.key = s.Key("alice", "write:/", "metrics")
 	check(t, os.WriteFile(s.Path("alice.key"), []byte(s.key+"\n"), 0o600))
 	if options.Binary == "" { // an earlier release has no policies
 		s.setPolicy()
@@ -182,6 +179,22 @@ func (s *site) mount(flags ...string) *mount {
 	m.start()
 	s.t.Cleanup(m.kill)
 	return m
+}
+
+// shows compares what a new open of a file gets.
+func (m *mount) shows(name, want string) {
+	m.site.t.Helper()
+	if got, err := os.ReadFile(m.dir + name); err != nil || string(got) != want {
+		m.site.t.Errorf("%s holds %q, want %q: %v", name, got, want, err)
+	}
+}
+
+func (m *mount) eventuallyShows(name, want string) {
+	m.site.t.Helper()
+	m.site.WaitUntil(fmt.Sprintf("%s holds %q", name, want), func() bool {
+		got, err := os.ReadFile(m.dir + name)
+		return err == nil && string(got) == want
+	})
 }
 
 func (m *mount) kill() {

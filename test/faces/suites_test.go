@@ -3,10 +3,8 @@
 package faces
 
 import (
-	"bytes"
 	"encoding/json"
 	"maps"
-	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -28,9 +26,7 @@ func build(t *testing.T, source string) string {
 
 // listed returns the patterns that a section of suites.md has in the first column of its table.
 func listed(t *testing.T, title string) (patterns []string) {
-	page, err := os.ReadFile(pages + "/suites.md")
-	check(t, err)
-	_, section, found := strings.Cut(string(page), "\n## "+title+"\n")
+	_, section, found := strings.Cut(readFile(t, pages+"/suites.md"), "\n## "+title+"\n")
 	if section, _, _ = strings.Cut(section, "\n## "); !found {
 		t.Fatalf("suites.md has no section %q", title)
 	}
@@ -108,10 +104,9 @@ func TestProgramsOfThePages(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2}).gateway("gateway")
 	for page, module := range map[string]string{"minio-go": suites, "go": "../outside"} {
-		text, err := os.ReadFile(pages + "/" + page + ".md")
-		check(t, err)
-		home, program := t.TempDir(), regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindSubmatch(text)[1]
-		check(t, os.WriteFile(home+"/main.go", bytes.ReplaceAll(program, []byte("9100"), []byte(g.s3)), 0o600))
+		text := readFile(t, pages+"/"+page+".md")
+		home, program := t.TempDir(), regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindStringSubmatch(text)[1]
+		writeHome(t, home, "main.go", strings.ReplaceAll(program, "9100", g.s3))
 		run(t, module, nil, "go", "build", "-o", home+"/program", home+"/main.go")
 		if printed := run(t, home, append(g.environment(home), "DFS_KEY="+g.site.key), home+"/program"); printed != "Hello!\n" {
 			t.Errorf("%s prints %q", page, printed)

@@ -3,7 +3,6 @@
 package faces
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -34,9 +33,8 @@ func chosenXfstests(t *testing.T, checkout string) []string {
 	files, err := filepath.Glob(checkout + "/tests/generic/[0-9][0-9][0-9]")
 	check(t, err)
 	for _, file := range files {
-		script, err := os.ReadFile(file)
-		check(t, err)
-		if quickXfstest.Match(script) && !unsuitableXfstest.Match(script) {
+		script := readFile(t, file)
+		if quickXfstest.MatchString(script) && !unsuitableXfstest.MatchString(script) {
 			numbers = append(numbers, filepath.Base(file))
 		}
 	}
@@ -52,11 +50,10 @@ func TestXfstests(t *testing.T) {
 	checkout := *xfstestsFlag
 	built(t, checkout, "fsstress")
 	need(t, "/dev/fuse", "unshare", "xfs_io")
-	page, err := os.ReadFile("../../docs/testing.md")
-	check(t, err)
+	page := readFile(t, "../../docs/testing.md")
 	var listed []string
-	for _, row := range regexp.MustCompile(`(?m)^\| generic/([\d, ]+) \|`).FindAllSubmatch(page, -1) {
-		listed = append(listed, strings.Split(string(row[1]), ", ")...)
+	for _, row := range regexp.MustCompile(`(?m)^\| generic/([\d, ]+) \|`).FindAllStringSubmatch(page, -1) {
+		listed = append(listed, strings.Split(row[1], ", ")...)
 	}
 	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 3})
 	outcomes := make(map[string][]string)
