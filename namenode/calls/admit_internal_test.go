@@ -87,23 +87,13 @@ func TestAnswersToChangesNeedNoRoom(t *testing.T) {
 // TestLateAnswersHaveTime to be taken, although the time for early ones is over.
 func TestLateAnswersHaveTime(t *testing.T) {
 	for age, want := range map[time.Duration]bool{0: false, writeTimeout: true, time.Minute: true} {
-		w := &writeDeadlines{ResponseRecorder: httptest.NewRecorder()}
+		w := &deadlines{ResponseRecorder: httptest.NewRecorder()}
 		n := New(Config{Memory: admission.MinMemory, Well: func() bool { return false }, Logger: hclog.NewNullLogger()})
 		n.fail(&statusRecorder{ResponseWriter: w, started: time.Now().Add(-age)}, httptest.NewRequest(http.MethodGet, "/", nil), dfs.Errorf(dfs.Timeout, "too late"))
-		if set := len(w.set) == 1 && time.Until(w.set[0]) > 0; set != want {
-			t.Errorf("after %s: %v", age, w.set)
+		if set := len(w.write) == 1 && time.Until(w.write[0]) > 0; set != want {
+			t.Errorf("after %s: %v", age, w.write)
 		}
 	}
-}
-
-type writeDeadlines struct {
-	*httptest.ResponseRecorder
-	set []time.Time
-}
-
-func (w *writeDeadlines) SetWriteDeadline(t time.Time) error {
-	w.set = append(w.set, t)
-	return nil
 }
 
 func TestKeyGetsHalfThePlaces(t *testing.T) {

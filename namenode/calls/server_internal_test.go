@@ -12,14 +12,19 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// deadlines notes the deadline for reading.
+// deadlines notes the deadlines that are set.
 type deadlines struct {
 	*httptest.ResponseRecorder
-	read []time.Time
+	read, write []time.Time
 }
 
 func (d *deadlines) SetReadDeadline(t time.Time) error {
 	d.read = append(d.read, t)
+	return nil
+}
+
+func (d *deadlines) SetWriteDeadline(t time.Time) error {
+	d.write = append(d.write, t)
 	return nil
 }
 

@@ -12,11 +12,18 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
+
+const day = 24 * time.Hour
+
+func (f *fakeGroup) setAttribute(path, name, value string) {
+	f.t.Helper()
+	f.apply(&fsm.SetAttributes{Target: fsm.Target{Path: pathOf(path)}, Set: must(dfs.NewAttributes(map[string]string{name: value}))})
+}
 
 func TestLifecycle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const day = 24 * time.Hour
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 		put := func(text string) {
@@ -31,7 +38,6 @@ func TestLifecycle(t *testing.T) {
 		rules := must(json.Marshal(dfs.Lifecycle{Inode: must(g.Freeze().Stat(pathOf("/b"))).Inode, Rules: []dfs.LifecycleRule{
 			{Prefix: "tmp/", Days: 2}, {Prefix: "off", Days: 1, Disabled: true}, {Prefix: "up", UploadDays: 2}, {Prefix: ".", Days: 1},
 		}}))
-		set := must(dfs.NewAttributes(map[string]string{dfs.AttrLifecycle: string(rules)}))
 		for i := range 3 * lifecycleBatch {
 			put(fmt.Sprint("/b/tmp/many/", i))
 		}
@@ -41,12 +47,12 @@ func TestLifecycle(t *testing.T) {
 		upload("old", "up/1")
 		upload("other", "tmp/1")
 		for _, dir := range []string{"/b", "/backup"} { // as a copy would have it
-			g.apply(&fsm.SetAttributes{Target: fsm.Target{Path: pathOf(dir)}, Set: set})
+			g.setAttribute(dir, dfs.AttrLifecycle, string(rules))
 		}
 		time.Sleep(day + time.Hour)
 		put("/b/tmp/again")
 		upload("young", "up/2")
-		duty := &lifecycle{group: g.group(), day: 24 * time.Hour}
+		duty := &lifecycle{group: g.group(), day: day}
 		check := func(there bool, names ...string) {
 			t.Helper()
 			for _, name := range names {
@@ -71,7 +77,6 @@ func TestLifecycle(t *testing.T) {
 
 func TestLifecycleOfVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const day = 24 * time.Hour
 		g, bucket := newFakeGroup(t), pathOf("/b")
 		g.apply(&fsm.RaiseLevel{Level: fsm.ObjectsLevel, Needs: "x"})
 		g.apply(&fsm.Mkdir{Path: bucket})
@@ -84,7 +89,7 @@ func TestLifecycleOfVersions(t *testing.T) {
 			{Prefix: "many", NoncurrentDays: 1, NewerNoncurrentVersions: 2}, {Prefix: "lock/", NoncurrentDays: 1, ExpiredObjectDeleteMarker: true},
 			{Tags: "a=1&b=2", Days: 1}, {Prefix: "dated", Date: time.Now().Add(3 * day).Unix()}, {MinSize: 1, Days: 1},
 		})))
-		g.apply(&fsm.SetAttributes{Target: fsm.Target{Path: bucket}, Set: must(dfs.NewAttributes(map[string]string{dfs.AttrLifecycle: string(rules)}))})
+		g.setAttribute("/b", dfs.AttrLifecycle, string(rules))
 		until := time.Now().Add(3 * day).UnixMilli()
 		for key, lock := range map[string]dfs.ObjectLock{
 			"lock/none": {}, "lock/hold": {Hold: true},
@@ -99,7 +104,7 @@ func TestLifecycleOfVersions(t *testing.T) {
 		for key, tags := range map[string]string{"tagged": "a=1&b=2&c=3", "half": "a=1", "dated": ""} {
 			put(key, tags, dfs.ObjectLock{})
 		}
-		duty := &lifecycle{group: g.group(), day: 24 * time.Hour}
+		duty := &lifecycle{group: g.group(), day: day}
 		after := func(d time.Duration, want string) {
 			t.Helper()
 			// At this level an entry moves the clock of the state, which judges retention, by an hour at most.
@@ -127,12 +132,8 @@ func TestLifecycleOfVersions(t *testing.T) {
 
 func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const day = 24 * time.Hour
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
-		set := func(path, name, value string) {
-			g.apply(&fsm.SetAttributes{Target: fsm.Target{Path: pathOf(path)}, Set: must(dfs.NewAttributes(map[string]string{name: value}))})
-		}
 		var log strings.Builder
 		duty := &lifecycle{group: g.group(), day: day}
 		duty.logger = hclog.New(&hclog.LoggerOptions{Output: &log})
@@ -152,9 +153,9 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 		after(3 * day)
 
 		g.apply(&fsm.Rename{From: pathOf("/a"), To: pathOf("/b")}) // no key changes
-		set("/b", dfs.AttrLifecycle, string(must(json.Marshal(dfs.NewLifecycle(must(g.Freeze().Stat(pathOf("/b"))).Inode, []dfs.LifecycleRule{{ID: "two-days", Days: 2}})))))
+		g.setAttribute("/b", dfs.AttrLifecycle, string(must(json.Marshal(dfs.NewLifecycle(must(g.Freeze().Stat(pathOf("/b"))).Inode, []dfs.LifecycleRule{{ID: "two-days", Days: 2}})))))
 		for _, name := range []string{"/b/tagged", "/g", "/h"} {
-			set(name, dfs.AttrTags, "a=b")
+			g.setAttribute(name, dfs.AttrTags, "a=b")
 		}
 		g.apply(&fsm.Copy{From: pathOf("/f"), To: pathOf("/b/copied")})
 		g.apply(&fsm.Rename{From: pathOf("/g"), To: pathOf("/b/moved")})
@@ -168,7 +169,7 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 		if left, want := after(day), "copied dir/deep/f e/f linked moved restored"; strings.Join(left, " ") != want {
 			t.Errorf("a day after their arrival %q are left; want %s", left, want)
 		}
-		set("/b/moved", dfs.AttrTags, "a=c")
+		g.setAttribute("/b/moved", dfs.AttrTags, "a=c")
 		if left := after(day + time.Minute); left != nil {
 			t.Errorf("after two days %q are left", left)
 		}
@@ -176,4 +177,26 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 			t.Errorf("eight objects have expired, and the log says\n%s", text)
 		}
 	})
+}
+
+func TestLifecycleKeepsANumberOfVersionsWithoutDays(t *testing.T) {
+	g, bucket := newFakeGroup(t), pathOf("/b")
+	g.apply(&fsm.RaiseLevel{Level: fsm.ObjectsLevel, Needs: "x"})
+	g.apply(&fsm.Mkdir{Path: bucket})
+	g.apply(&fsm.SetBucket{Path: bucket, BucketConfig: dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	rules := s3meta.EncodeLifecycle(must(g.Freeze().Stat(bucket)).Inode, []dfs.LifecycleRule{{Prefix: "a", NewerNoncurrentVersions: 2}, {Days: 9}})
+	g.setAttribute("/b", dfs.AttrLifecycle, rules)
+	for _, key := range "aaaaabbbbb" {
+		g.apply(&fsm.PutFile{Path: bucket, Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true, Terms: &dfs.Terms{Object: &dfs.ObjectTerms{Key: string(key)}}})
+	}
+	duty := &lifecycle{group: g.group(), day: day}
+	duty.round()
+	left := ""
+	must(g.Freeze().ListObjects(bucket, fsm.ObjectQuery{Versions: true}, func(o fsm.Object) bool {
+		left += o.Name
+		return true
+	}))
+	if left != "aaabbbbb" {
+		t.Errorf("the versions that are left: %s", left)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/x509"
 	"encoding/base64"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -49,9 +48,9 @@ func (r *rig) start(t *testing.T, file string, commands ...fsm.Command) *guard.G
 	if err := g.Open(r.kept, nil); err != nil {
 		t.Fatal(err)
 	}
-	for i, command := range append([]fsm.Command{&fsm.RaiseLevel{Level: fsm.AccessLevel}}, commands...) {
-		_, err := r.Machine.Apply(uint64(i+1), fsm.Encode(command, "", r.now))
-		if err := errors.Join(err, g.Settle()); err != nil {
+	for _, command := range append([]fsm.Command{&fsm.RaiseLevel{Level: fsm.AccessLevel}}, commands...) {
+		r.apply(t, command)
+		if err := g.Settle(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -169,9 +170,7 @@ func TestCodes(t *testing.T) {
 		r := remoteFor(t, dfs.ProviderSettings{Issuer: p.URL, ClientID: idp.ClientID})
 		begin := func(more idp.Claims) Code {
 			user := idp.Claims{"sub": "1", "preferred_username": "alice", "groups": []string{"staff"}}
-			for name, value := range more {
-				user[name] = value
-			}
+			maps.Copy(user, more)
 			p.SignIn(user)
 			code := Code{Verifier: oauth2.GenerateVerifier(), Nonce: "nonce", RedirectURI: "https://dfs.example/ui/callback", ClientSecret: idp.ClientSecret}
 			url, err := r.AuthorizationURL(t.Context(), code.RedirectURI, "state", code.Nonce, oauth2.S256ChallengeFromVerifier(code.Verifier))
