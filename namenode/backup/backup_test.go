@@ -14,6 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 )
 
@@ -23,29 +24,18 @@ var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 // directories.
 func stateWith(t testing.TB, directories int) *fsm.State {
 	t.Helper()
-	m := fsm.New(nil)
-	commands := []fsm.Command{
-		&fsm.InitCluster{ClusterID: "0123456789abcdef0123456789abcdef"},
-		&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)},
-		&fsm.SetMember{ID: "nn1", Instance: "i", URL: "http://nn1:8000", RaftAddr: "nn1:7000"},
-		&fsm.SetMember{ID: "nn2", Instance: "i", URL: "http://nn2:8000", RaftAddr: "nn2:7000"},
-		&fsm.RemoveMember{ID: "nn2"},
-		&fsm.RegisterNode{ID: "dn1", URL: "http://dn1:9000", Instance: "i", Incarnation: 1},
-	}
+	m := fsmtest.New(t)
+	m.Time = epoch
+	m.Apply(&fsm.InitCluster{ClusterID: "0123456789abcdef0123456789abcdef"})
+	m.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)})
+	m.Apply(&fsm.SetMember{ID: "nn1", Instance: "i", URL: "http://nn1:8000", RaftAddr: "nn1:7000"})
+	m.Apply(&fsm.SetMember{ID: "nn2", Instance: "i", URL: "http://nn2:8000", RaftAddr: "nn2:7000"})
+	m.Apply(&fsm.RemoveMember{ID: "nn2"})
+	m.Register("dn1")
 	for i := range directories {
-		path, err := dfs.ParsePath(fmt.Sprintf("/directory-%d", i))
-		if err != nil {
-			t.Fatal(err)
-		}
-		commands = append(commands, &fsm.Mkdir{Path: path})
+		m.Apply(&fsm.Mkdir{Path: fsmtest.Path(t, fmt.Sprintf("/directory-%d", i))})
 	}
-	file, _ := dfs.ParsePath("/empty")
-	commands = append(commands, &fsm.PutFile{Path: file, Replication: 1, ChunkSize: dfs.MinChunkSize})
-	for i, c := range commands {
-		if _, err := m.Apply(uint64(i+1), fsm.Encode(c, "", epoch)); err != nil {
-			t.Fatalf("%T: %v", c, err)
-		}
-	}
+	m.Apply(&fsm.PutFile{Path: fsmtest.Path(t, "/empty"), Replication: 1, ChunkSize: dfs.MinChunkSize})
 	return m.Freeze()
 }
 

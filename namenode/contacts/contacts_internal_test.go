@@ -15,34 +15,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 )
 
 // fakeNet is who reaches whom. To dial takes 100 ms.
 type fakeNet struct {
 	mu   sync.Mutex
 	gone map[string]bool // "nn1 http://dn1" does not reach it
-	*fsm.Machine
+	*fsmtest.Machine
 }
 
 func newFakeNet(t *testing.T, nodes ...dfs.NodeID) *fakeNet {
-	f := &fakeNet{gone: make(map[string]bool), Machine: fsm.New(nil)}
-	f.apply(t, &fsm.SetMember{ID: "nn2", Instance: "nn2", URL: "http://nn2", RaftAddr: "nn2:7000"})
+	f := &fakeNet{gone: make(map[string]bool), Machine: fsmtest.New(t)}
+	f.Apply(&fsm.SetMember{ID: "nn2", Instance: "nn2", URL: "http://nn2", RaftAddr: "nn2:7000"})
 	for _, id := range nodes {
-		f.apply(t, &fsm.RegisterNode{ID: id, URL: "http://" + string(id), Instance: string(id), Incarnation: 1})
-	}
-	for i := range nodes {
-		f.apply(t, &fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: fsm.NodeNum(i + 1), Incarnation: 1, Seq: 1}}})
+		f.Apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: f.Register(id), Incarnation: 1, Seq: 1}}})
 	}
 	return f
-}
-
-func (f *fakeNet) apply(t *testing.T, command fsm.Command) {
-	t.Helper()
-	var index uint64
-	f.Read(func(s *fsm.State) { index = s.AppliedIndex() })
-	if _, err := f.Apply(index+1, fsm.Encode(command, "", time.Now())); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (f *fakeNet) prober() *Prober {

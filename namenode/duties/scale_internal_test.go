@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
@@ -37,31 +38,19 @@ type storedAs struct {
 // largeFiles is a state machine that is filled with files of 1 GiB.
 type largeFiles struct {
 	storedAs
-	*fsm.Machine
-	t       testing.TB
-	index   uint64
+	*fsmtest.Machine
 	files   int
 	reports []fsm.NodeReport // the next of each DataNode
 }
 
 func newLargeFiles(t testing.TB, how storedAs) *largeFiles {
-	l := &largeFiles{storedAs: how, Machine: fsm.New(func(err error) { t.Error(err) }), t: t}
-	l.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	l := &largeFiles{storedAs: how, Machine: fsmtest.New(t)}
+	l.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 	for i := range scaleNodes {
-		id := fmt.Sprint("dn", i+1)
-		num := l.apply(&fsm.RegisterNode{ID: dfs.NodeID(id), URL: "http://" + id, Instance: id, Incarnation: 1}).Node
+		num := l.Register(dfs.NodeID(fmt.Sprint("dn", i+1)))
 		l.reports = append(l.reports, fsm.NodeReport{Node: num, Incarnation: 1, Capacity: 1 << 50, Free: 1 << 49, Writable: true})
 	}
 	return l
-}
-
-func (l *largeFiles) apply(command fsm.Command) fsm.Result {
-	l.index++
-	result, err := l.Apply(l.index, fsm.EncodeAsked(command, fsm.Asked{}, time.Now()))
-	if err != nil {
-		l.t.Fatalf("%T: %v", command, err)
-	}
-	return result
 }
 
 // hold has a DataNode list a chunk in its next report.
@@ -73,7 +62,7 @@ func (l *largeFiles) hold(node fsm.NodeNum, id dfs.ChunkID) {
 }
 
 func (l *largeFiles) report() {
-	l.apply(&fsm.Heartbeats{Reports: l.reports})
+	l.Apply(&fsm.Heartbeats{Reports: l.reports})
 	for i := range l.reports {
 		l.reports[i].Added = nil
 	}
@@ -88,16 +77,13 @@ func nodesFrom(first, count int) (nodes []fsm.NodeNum) {
 }
 
 func (l *largeFiles) addFile() {
-	path, err := dfs.ParsePath(fmt.Sprintf("/videos/%04d/%07d.mkv", l.files/1000, l.files))
-	if err != nil {
-		l.t.Fatal(err)
-	}
+	path := pathOf(fmt.Sprintf("/videos/%04d/%07d.mkv", l.files/1000, l.files))
 	l.files++
 	targets := make([][]fsm.NodeNum, chunksPerFile)
 	for i := range targets {
 		targets[i] = nodesFrom(i, l.replicas)
 	}
-	upload := l.apply(&fsm.BeginUpload{Path: path, Replication: l.replicas, ChunkSize: dfs.DefaultChunkSize, Targets: targets})
+	upload := l.Apply(&fsm.BeginUpload{Path: path, Replication: l.replicas, ChunkSize: dfs.DefaultChunkSize, Targets: targets})
 	var chunks []fsm.StoredChunk
 	var contents fsm.RecordContents
 	for i, nodes := range targets {
@@ -114,9 +100,9 @@ func (l *largeFiles) addFile() {
 	}
 	l.report()
 	if l.reduced {
-		l.apply(&contents)
+		l.Apply(&contents)
 	}
-	l.apply(&fsm.Commit{Upload: upload.Upload, Final: true, Chunks: chunks})
+	l.Apply(&fsm.Commit{Upload: upload.Upload, Final: true, Chunks: chunks})
 	for first := 0; l.code.Coded() && first < chunksPerFile; first += int(l.code.Data) {
 		l.addStripe(first, chunks[first:first+int(l.code.Data)])
 	}
@@ -127,13 +113,13 @@ func (l *largeFiles) addStripe(firstNode int, chunks []fsm.StoredChunk) {
 	for _, chunk := range chunks {
 		begin.Data = append(begin.Data, chunk.ID)
 	}
-	stripe := l.apply(&begin).First
+	stripe := l.Apply(&begin).First
 	keepers := nodesFrom(firstNode, int(l.code.Data+l.code.Parity))
 	for i, node := range keepers[l.code.Data:] {
 		l.hold(node, stripe+dfs.ChunkID(i))
 	}
 	l.report()
-	l.apply(&fsm.SealStripe{Stripe: stripe, Keepers: keepers, Checksums: make([]dfs.Checksum, l.code.Parity)})
+	l.Apply(&fsm.SealStripe{Stripe: stripe, Keepers: keepers, Checksums: make([]dfs.Checksum, l.code.Parity)})
 }
 
 func (l *largeFiles) growTo(chunks int) {

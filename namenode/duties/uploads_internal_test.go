@@ -6,6 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 )
 
 func TestAShorterUploadExpiryWaitsForTheLongerOne(t *testing.T) {
@@ -112,21 +113,15 @@ func TestKeptRoom(t *testing.T) {
 // Uploads that end together end in entries of bounded work: see expiryChunks.
 func TestExpiredUploads(t *testing.T) {
 	o := newUploads(nil)
-	m := fsm.New(nil)
-	now := time.UnixMilli(1_900_000_000_000)
-	for i, c := range []fsm.Command{
-		&fsm.RegisterNode{ID: "dn1", URL: "http://dn1:1", Instance: "i"},
-		&fsm.BeginUpload{Path: pathOf("/a"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}}},
-		&fsm.ReserveChunks{Count: 7},
-		&fsm.ReserveChunks{Count: 5},
-	} {
-		if _, err := m.Apply(uint64(i+1), fsm.Encode(c, "", now)); err != nil {
-			t.Fatal(err)
-		}
-	}
+	m := fsmtest.New(t)
+	m.Time = time.UnixMilli(1_900_000_000_000)
+	m.Register("dn1")
+	m.Apply(&fsm.BeginUpload{Path: pathOf("/a"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}}})
+	m.Apply(&fsm.ReserveChunks{Count: 7})
+	m.Apply(&fsm.ReserveChunks{Count: 5})
 	inStock := func(id dfs.UploadID) bool { return id == 3 }
 	look := func(at time.Duration) (ids []dfs.UploadID) {
-		over, _ := o.expired(m.Freeze(), now.Add(at), time.Hour, inStock)
+		over, _ := o.expired(m.Freeze(), m.Time.Add(at), time.Hour, inStock)
 		for _, u := range over {
 			ids = append(ids, u.ID)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 )
 
 // memorySink is a raft.SnapshotSink.
@@ -26,22 +27,15 @@ func (*memorySink) Cancel() error { return nil }
 func machineWith(t testing.TB, directory string) *fsm.Machine {
 	t.Helper()
 	m := fsm.New(nil)
-	at := func(text string) dfs.Path {
-		path, err := dfs.ParsePath(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
 	stamp := time.UnixMilli(1_900_000_000_000)
 	for i, c := range []fsm.Command{
 		&fsm.InitCluster{ClusterID: "0123456789abcdef0123456789abcdef"},
 		&fsm.RegisterNode{ID: "dn1", URL: "http://dn1:9000", Rack: "r", Instance: "i", Incarnation: 1},
-		&fsm.Mkdir{Path: at(directory)},
-		&fsm.BeginUpload{Path: at(directory + "/file"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}, {1}}},
+		&fsm.Mkdir{Path: fsmtest.Path(t, directory)},
+		&fsm.BeginUpload{Path: fsmtest.Path(t, directory+"/file"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}, {1}}},
 		&fsm.Commit{Upload: 1, Chunks: []fsm.StoredChunk{{ID: 1, Size: 9, Checksum: 7, Nodes: []fsm.NodeNum{1}}}, Final: true},
 		&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: 1, Incarnation: 1, Seq: 1, Added: []dfs.ChunkID{1, 2, 900}, Count: 3}}},
-		&fsm.BeginUpload{Path: at(directory + "/open"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}}},
+		&fsm.BeginUpload{Path: fsmtest.Path(t, directory+"/open"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}}},
 		&fsm.SetMember{ID: "nn1", Instance: "i", URL: "http://nn1:8000", RaftAddr: "nn1:7000"},
 	} {
 		if _, err := m.Apply(uint64(i+1), fsm.Encode(c, dfs.RequestID(fmt.Sprint("r", i)), stamp)); err != nil {

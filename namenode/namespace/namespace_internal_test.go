@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 )
 
 // TestLifeOfAFile: it appears with the commit, and only when DataNodes hold what the
@@ -49,10 +50,7 @@ func TestLifeOfAFile(t *testing.T) {
 func TestFsckAndReplication(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := serve(t)
-		path, err := dfs.ParsePath("/f")
-		if err != nil {
-			t.Fatal(err)
-		}
+		path := fsmtest.Path(t, "/f")
 		pool := s.Apply(&fsm.ReserveChunks{Count: 1})
 		s.Apply(&fsm.PutFile{
 			Path: path, Replication: 1, ChunkSize: dfs.MinChunkSize, Pool: pool.Upload,

@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 )
 
@@ -38,10 +39,7 @@ func (s *served) refuses(t *testing.T, all ...refusal) {
 // mkdir returns the inode of a new directory.
 func (s *served) mkdir(t *testing.T, text string) (inode uint64) {
 	t.Helper()
-	path, err := dfs.ParsePath(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := fsmtest.Path(t, text)
 	s.Apply(&fsm.Mkdir{Path: path, Parents: true})
 	var found protocol.Inodes
 	s.Must(protocol.GetInode, "/inodes?path="+text, nil, &found)
@@ -51,10 +49,7 @@ func (s *served) mkdir(t *testing.T, text string) (inode uint64) {
 // serveBelow has all further requests made by a caller who may do everything, and sees root as /.
 func (s *served) serveBelow(t *testing.T, root string) {
 	t.Helper()
-	path, err := dfs.ParsePath(root)
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := fsmtest.Path(t, root)
 	s.serveWith(t, func(c *calls.Call) { c.Root = path })
 }
 

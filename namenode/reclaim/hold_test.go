@@ -1,7 +1,6 @@
 package reclaim
 
 import (
-	"bytes"
 	"testing"
 	"time"
 
@@ -10,24 +9,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (w *world) backUp() { w.apply(&fsm.NoteBackups{Begun: w.index, Complete: w.index}) }
+func (w *world) backUp() { w.Apply(&fsm.NoteBackups{Begun: w.Index, Complete: w.Index}) }
 
 func (w *world) pass(d time.Duration) {
-	w.clock = w.clock.Add(d)
+	w.Time = w.Time.Add(d)
 	w.report(1, nil, nil)
-}
-
-// reload has the state go through a snapshot.
-func (w *world) reload() {
-	var snapshot bytes.Buffer
-	if err := w.state().WriteSnapshot(&snapshot); err != nil {
-		w.t.Fatal(err)
-	}
-	state, err := fsm.ReadSnapshot(&snapshot)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.m.Replace(state)
 }
 
 func TestGarbageIsHeldBack(t *testing.T) {
@@ -49,12 +35,12 @@ func TestGarbageIsHeldBack(t *testing.T) {
 			return orders{1: ids, 2: ids}
 		}},
 		"anew when the clock is set": {false, func(w *world, _ []dfs.ChunkID) orders {
-			w.clock = w.clock.AddDate(1, 0, 0)
-			w.apply(&fsm.SetClock{})
+			w.Time = w.Time.AddDate(1, 0, 0)
+			w.Apply(&fsm.SetClock{})
 			return nil
 		}},
 		"not on a node that drains": {false, func(w *world, ids []dfs.ChunkID) orders {
-			w.apply(&fsm.SetService{Node: 1, Service: fsm.Draining})
+			w.Apply(&fsm.SetService{Node: 1, Service: fsm.Draining})
 			return orders{1: ids}
 		}},
 		"not on a node that is nearly full": {false, func(w *world, ids []dfs.ChunkID) orders {
@@ -63,7 +49,7 @@ func TestGarbageIsHeldBack(t *testing.T) {
 			return orders{2: ids}
 		}},
 		"for a backup while the next is only begun": {true, func(w *world, _ []dfs.ChunkID) orders {
-			w.apply(&fsm.NoteBackups{Begun: w.index})
+			w.Apply(&fsm.NoteBackups{Begun: w.Index})
 			return nil
 		}},
 		"for a backup until the next is complete": {true, func(w *world, ids []dfs.ChunkID) orders {
@@ -82,27 +68,27 @@ func TestGarbageIsHeldBack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 3)
-			w.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+			w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 			ids := w.write("/f", 5)
 			w.backUp()
 			w.remove("/f")
 			want := test.then(w, ids)
-			w.reload()
+			w.Reload()
 			limits := wide()
-			limits.Hold = Hold{Since: w.state().YoungGarbageSince(), ForNewestBackup: test.forNewestBackup}
-			wantPlan(t, byNode(Plan(w.state(), w.index, NewLedger(time.Minute), limits, new(Cursor))), want)
+			limits.Hold = Hold{Since: w.Freeze().YoungGarbageSince(), ForNewestBackup: test.forNewestBackup}
+			wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), want)
 		})
 	}
 }
 
 func TestGarbageOfAnEarlierLevelGetsItsDay(t *testing.T) {
 	w := newWorld(t, 3)
-	w.apply(&fsm.RaiseLevel{Level: 8, Needs: "x"})
+	w.Apply(&fsm.RaiseLevel{Level: 8, Needs: "x"})
 	w.write("/f", 5)
 	w.remove("/f")
-	held := func() int64 { return Hold{Since: w.state().YoungGarbageSince()}.Bytes(w.state())[1] }
+	held := func() int64 { return Hold{Since: w.Freeze().YoungGarbageSince()}.Bytes(w.Freeze())[1] }
 	before := held()
-	w.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 	w.pass(storage.GarbageHold)
 	after := held()
 	w.pass(time.Hour)

@@ -8,15 +8,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 )
 
 // world is a real state machine, fed with what a leader would propose, and
 // the DataNodes 1, 2, ... as they report to it.
 type world struct {
+	*fsmtest.Machine
 	t     *testing.T
-	m     *fsm.Machine
-	index uint64
-	clock time.Time
 	disks map[fsm.NodeNum]*disk
 }
 
@@ -29,29 +28,18 @@ type disk struct {
 
 // newWorld has count nodes, all up and empty.
 func newWorld(t *testing.T, count int) *world {
-	w := &world{t: t, m: fsm.New(nil), clock: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), disks: make(map[fsm.NodeNum]*disk)}
+	w := &world{Machine: fsmtest.New(t), t: t, disks: make(map[fsm.NodeNum]*disk)}
+	w.Time = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	for i := range count {
 		d := &disk{chunks: make(map[dfs.ChunkID]bool), registration: fsm.RegisterNode{
 			ID: dfs.NodeID(fmt.Sprintf("dn%d", i+1)), URL: fmt.Sprintf("http://dn%d:9000", i+1), Instance: fmt.Sprint("disk", i), Incarnation: 1,
 		}}
-		num := w.apply(&d.registration).Node
+		num := w.Apply(&d.registration).Node
 		w.disks[num] = d
 		w.report(num, nil, nil)
 	}
 	return w
 }
-
-func (w *world) apply(c fsm.Command) fsm.Result {
-	w.t.Helper()
-	w.index++
-	result, err := w.m.Apply(w.index, fsm.Encode(c, "", w.clock))
-	if err != nil {
-		w.t.Fatalf("%T: %v", c, err)
-	}
-	return result
-}
-
-func (w *world) state() *fsm.State { return w.m.Freeze() }
 
 // report has a node say truthfully what it gained and lost.
 func (w *world) report(num fsm.NodeNum, added, removed []dfs.ChunkID) {
@@ -71,7 +59,7 @@ func (w *world) report(num fsm.NodeNum, added, removed []dfs.ChunkID) {
 	for id := range d.chunks {
 		report.Digest = report.Digest.Add(id)
 	}
-	w.apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{report}})
+	w.Apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{report}})
 }
 
 // restart has a node register anew, which has not reported yet.
@@ -80,28 +68,21 @@ func (w *world) restart(num fsm.NodeNum) {
 	d := w.disks[num]
 	d.registration.Incarnation++
 	d.seq = 0
-	w.apply(&d.registration)
+	w.Apply(&d.registration)
 }
 
 func (w *world) liveness(num fsm.NodeNum, liveness fsm.Liveness) {
 	w.t.Helper()
-	w.apply(&fsm.SetLiveness{Nodes: []fsm.NodeLiveness{{Node: num, Liveness: liveness}}})
+	w.Apply(&fsm.SetLiveness{Nodes: []fsm.NodeLiveness{{Node: num, Liveness: liveness}}})
 }
 
-func (w *world) path(text string) dfs.Path {
-	w.t.Helper()
-	path, err := dfs.ParsePath(text)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return path
-}
+func (w *world) path(text string) dfs.Path { return fsmtest.Path(w.t, text) }
 
 // begin opens an upload of count chunks, for the nodes 1 and 2.
 func (w *world) begin(path string, count int) (dfs.UploadID, []dfs.ChunkID) {
 	w.t.Helper()
 	targets := slices.Repeat([][]fsm.NodeNum{{1, 2}}, count)
-	result := w.apply(&fsm.BeginUpload{Path: w.path(path), Replication: 2, ChunkSize: dfs.MinChunkSize, Targets: targets})
+	result := w.Apply(&fsm.BeginUpload{Path: w.path(path), Replication: 2, ChunkSize: dfs.MinChunkSize, Targets: targets})
 	ids := make([]dfs.ChunkID, count)
 	for i := range ids {
 		ids[i] = result.First + dfs.ChunkID(i)
@@ -115,7 +96,7 @@ func (w *world) commit(id dfs.UploadID, ids []dfs.ChunkID) {
 	for _, id := range ids {
 		command.Chunks = append(command.Chunks, fsm.StoredChunk{ID: id, Size: 1, Nodes: []fsm.NodeNum{1, 2}})
 	}
-	w.apply(command)
+	w.Apply(command)
 }
 
 // write makes a file, which the nodes 1 and 2 report.
@@ -130,13 +111,13 @@ func (w *world) write(path string, count int) []dfs.ChunkID {
 
 func (w *world) remove(path string) {
 	w.t.Helper()
-	w.apply(&fsm.Delete{Path: w.path(path)})
+	w.Apply(&fsm.Delete{Path: w.path(path)})
 }
 
 // plan plans without any limit that matters, with all that is applied old
 // enough.
 func (w *world) plan() map[fsm.NodeNum][]dfs.ChunkID {
-	return byNode(Plan(w.state(), w.index, NewLedger(time.Minute), wide(), new(Cursor)))
+	return byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), wide(), new(Cursor)))
 }
 
 func wide() Limits { return Limits{Look: 1 << 30, PerNode: 1 << 30} }

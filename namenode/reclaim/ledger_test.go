@@ -18,16 +18,16 @@ func TestLedgerTellsOnce(t *testing.T) {
 	if !ledger.Waiting(1) || ledger.Waiting(2) || ledger.Empty() {
 		t.Fatal("who is to be told is wrong")
 	}
-	if got := ledger.Take(w.state(), 2, 10); got != nil {
+	if got := ledger.Take(w.Freeze(), 2, 10); got != nil {
 		t.Errorf("the other node is told %v", got)
 	}
-	if got := ledger.Take(w.state(), 1, 3); !slices.Equal(got, ids[:3]) {
+	if got := ledger.Take(w.Freeze(), 1, 3); !slices.Equal(got, ids[:3]) {
 		t.Errorf("first it is told %v", got)
 	}
-	if got := ledger.Take(w.state(), 1, 3); !slices.Equal(got, ids[4:]) {
+	if got := ledger.Take(w.Freeze(), 1, 3); !slices.Equal(got, ids[4:]) {
 		t.Errorf("then it is told %v", got)
 	}
-	if got := ledger.Take(w.state(), 1, 3); got != nil || ledger.Waiting(1) {
+	if got := ledger.Take(w.Freeze(), 1, 3); got != nil || ledger.Waiting(1) {
 		t.Errorf("in the end it is told %v", got)
 	}
 }
@@ -46,13 +46,13 @@ func TestNothingIsTaken(t *testing.T) {
 		ledger := NewLedger(time.Minute)
 		ledger.Add([]Order{{Node: 1, Chunks: ids}}, time.Now())
 		happens(w)
-		if got := ledger.Take(w.state(), 1, 10); got != nil {
+		if got := ledger.Take(w.Freeze(), 1, 10); got != nil {
 			t.Errorf("%s: told %v", name, got)
 		}
 	}
 	ledger := NewLedger(time.Minute)
 	ledger.Add([]Order{{Node: 9, Chunks: []dfs.ChunkID{1}}}, time.Now())
-	if got := ledger.Take(newWorld(t, 1).state(), 9, 10); got != nil {
+	if got := ledger.Take(newWorld(t, 1).Freeze(), 9, 10); got != nil {
 		t.Errorf("a node that is not known is told %v", got)
 	}
 }

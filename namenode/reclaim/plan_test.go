@@ -36,7 +36,7 @@ func TestPlan(t *testing.T) {
 		},
 		"a renamed file": func(w *world) orders {
 			w.write("/f", 1)
-			w.apply(&fsm.Rename{From: w.path("/f"), To: w.path("/g")})
+			w.Apply(&fsm.Rename{From: w.path("/f"), To: w.path("/g")})
 			return nil
 		},
 		"an upload in flight, its chunks reported": func(w *world) orders {
@@ -47,18 +47,18 @@ func TestPlan(t *testing.T) {
 		"an upload half committed": func(w *world) orders {
 			upload, ids := w.begin("/f", 3)
 			w.report(1, ids, nil)
-			w.apply(&fsm.Commit{Upload: upload, Chunks: []fsm.StoredChunk{{ID: ids[0], Size: 1, Nodes: []fsm.NodeNum{1, 2}}}})
+			w.Apply(&fsm.Commit{Upload: upload, Chunks: []fsm.StoredChunk{{ID: ids[0], Size: 1, Nodes: []fsm.NodeNum{1, 2}}}})
 			return nil
 		},
 		"an upload given up": func(w *world) orders {
 			upload, ids := w.begin("/f", 3)
 			w.report(1, ids[:2], nil)
-			w.apply(&fsm.AbortUpload{Upload: upload})
+			w.Apply(&fsm.AbortUpload{Upload: upload})
 			return orders{1: ids[:2]}
 		},
 		"a chunk that arrives after its upload was given up": func(w *world) orders {
 			upload, ids := w.begin("/f", 3)
-			w.apply(&fsm.AbortUpload{Upload: upload})
+			w.Apply(&fsm.AbortUpload{Upload: upload})
 			w.report(2, ids[1:], nil)
 			return orders{2: ids[1:]}
 		},
@@ -110,8 +110,8 @@ func TestPlan(t *testing.T) {
 		},
 		"a node that knows the short heartbeat only": func(w *world) orders {
 			upload, ids := w.begin("/f", 1)
-			w.apply(&fsm.AbortUpload{Upload: upload})
-			num := w.apply(&fsm.RegisterNode{ID: "short", Instance: "x"}).Node
+			w.Apply(&fsm.AbortUpload{Upload: upload})
+			num := w.Apply(&fsm.RegisterNode{ID: "short", Instance: "x"}).Node
 			w.disks[num] = &disk{registration: fsm.RegisterNode{ID: "short"}, chunks: make(map[dfs.ChunkID]bool)}
 			w.report(num, ids, nil)
 			return nil
@@ -119,7 +119,7 @@ func TestPlan(t *testing.T) {
 		"a draining node": func(w *world) orders {
 			ids := w.write("/f", 1)
 			w.remove("/f")
-			w.apply(&fsm.SetService{Node: 1, Service: fsm.Draining})
+			w.Apply(&fsm.SetService{Node: 1, Service: fsm.Draining})
 			return orders{1: ids, 2: ids}
 		},
 		"an ID never handed out": func(w *world) orders {
@@ -135,27 +135,27 @@ func TestPlan(t *testing.T) {
 		"chunks of a history that was given up": func(w *world) orders {
 			_, open := w.begin("/open", 2)
 			w.report(1, open, nil)
-			after := w.state().AppliedIndex()
+			after := w.Freeze().AppliedIndex()
 			lost := open[1] + 1 // handed out later, as far as anybody knows
-			state := w.state()
+			state := w.Freeze()
 			state.Renew(fsm.Renewal{Member: fsm.Member{ID: "nn1"}})
-			w.m.Replace(state)
+			w.Replace(state)
 			w.report(1, []dfs.ChunkID{lost, lost + 500}, nil)
 			ids := w.write("/f", 1) // what is deleted afterwards is deleted as ever
 			w.report(1, nil, nil)
 			w.remove("/f")
-			if w.state().AppliedIndex() <= after || len(w.state().Lost()) != 1 {
-				w.t.Fatalf("lost are %v", w.state().Lost())
+			if w.Freeze().AppliedIndex() <= after || len(w.Freeze().Lost()) != 1 {
+				w.t.Fatalf("lost are %v", w.Freeze().Lost())
 			}
 			return orders{1: ids, 2: ids}
 		},
 		"a forgotten node": func(w *world) orders {
-			w.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+			w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 			ids := w.write("/f", 1)
 			w.report(1, []dfs.ChunkID{ids[0], 1000}, nil)
 			w.remove("/f")
 			w.liveness(1, fsm.Down)
-			w.apply(&fsm.ForgetNode{Node: 1})
+			w.Apply(&fsm.ForgetNode{Node: 1})
 			return orders{2: ids}
 		},
 		"a chunk forgotten, which comes back": func(w *world) orders {
@@ -172,7 +172,7 @@ func TestPlan(t *testing.T) {
 			w := newWorld(t, 2)
 			want := build(w)
 			wantPlan(t, w.plan(), want)
-			if got := Plan(w.state(), 0, NewLedger(time.Minute), wide(), new(Cursor)); len(got) != 0 {
+			if got := Plan(w.Freeze(), 0, NewLedger(time.Minute), wide(), new(Cursor)); len(got) != 0 {
 				t.Errorf("planned before anything was old enough: %v", got)
 			}
 		})
@@ -185,14 +185,14 @@ func TestCutoffIsExact(t *testing.T) {
 	w := newWorld(t, 2)
 	first, second := w.write("/f", 1), w.write("/g", 1)
 	upload, third := w.begin("/h", 1)
-	w.apply(&fsm.AbortUpload{Upload: upload})
+	w.Apply(&fsm.AbortUpload{Upload: upload})
 	w.remove("/f")
-	deleted := w.index
+	deleted := w.Index
 	w.remove("/g") // the clock has not moved
-	w.clock = w.clock.AddDate(0, 1, 0)
+	w.Time = w.Time.AddDate(0, 1, 0)
 	w.report(1, third, nil) // an orphan
-	arrived := w.index
-	w.clock = w.clock.AddDate(0, -2, 0)
+	arrived := w.Index
+	w.Time = w.Time.AddDate(0, -2, 0)
 	w.report(2, nil, nil)
 	for cutoff, want := range map[uint64]orders{
 		deleted - 1: nil,
@@ -200,7 +200,7 @@ func TestCutoffIsExact(t *testing.T) {
 		deleted + 1: {1: slices.Concat(first, second), 2: slices.Concat(first, second)},
 		arrived:     {1: slices.Concat(first, second, third), 2: slices.Concat(first, second)},
 	} {
-		wantPlan(t, byNode(Plan(w.state(), cutoff, NewLedger(time.Minute), wide(), new(Cursor))), want)
+		wantPlan(t, byNode(Plan(w.Freeze(), cutoff, NewLedger(time.Minute), wide(), new(Cursor))), want)
 	}
 }
 
@@ -213,23 +213,23 @@ func TestPlanBesidesTheLedger(t *testing.T) {
 	now := time.Now()
 	ledger := NewLedger(30 * time.Second)
 	limits := Limits{Look: 100, PerNode: 3}
-	plan := func() orders { return byNode(Plan(w.state(), w.index, ledger, limits, new(Cursor))) }
+	plan := func() orders { return byNode(Plan(w.Freeze(), w.Index, ledger, limits, new(Cursor))) }
 	round := func() orders {
-		orders := Plan(w.state(), w.index, ledger, limits, new(Cursor))
+		orders := Plan(w.Freeze(), w.Index, ledger, limits, new(Cursor))
 		ledger.Add(orders, now)
 		return byNode(orders)
 	}
 	wantPlan(t, round(), orders{1: ids[:3], 2: ids[:3]})
 	wantPlan(t, plan(), nil)
-	if got := ledger.Take(w.state(), 1, 100); !slices.Equal(got, ids[:3]) {
+	if got := ledger.Take(w.Freeze(), 1, 100); !slices.Equal(got, ids[:3]) {
 		t.Errorf("took %v", got)
 	}
 	w.report(1, nil, ids[:2])
-	if overdue := ledger.Settle(now.Add(29*time.Second), w.state()); overdue != 0 {
+	if overdue := ledger.Settle(now.Add(29*time.Second), w.Freeze()); overdue != 0 {
 		t.Errorf("%d are overdue", overdue)
 	}
 	wantPlan(t, plan(), orders{1: ids[3:]})
-	if overdue := ledger.Settle(now.Add(30*time.Second), w.state()); overdue != 1 { // the others were never told
+	if overdue := ledger.Settle(now.Add(30*time.Second), w.Freeze()); overdue != 1 { // the others were never told
 		t.Errorf("%d are overdue", overdue)
 	}
 	if !ledger.Empty() {
@@ -243,7 +243,7 @@ func TestPlanBesidesTheLedger(t *testing.T) {
 func TestRoundsGoOnWhereTheLastOneStopped(t *testing.T) {
 	w := newWorld(t, 3)
 	upload, late := w.begin("/late", 6)
-	w.apply(&fsm.AbortUpload{Upload: upload})
+	w.Apply(&fsm.AbortUpload{Upload: upload})
 	w.report(1, late[:2], nil)
 	w.report(3, late[2:], nil)
 	ids := w.write("/f", 5)
@@ -257,14 +257,14 @@ func TestRoundsGoOnWhereTheLastOneStopped(t *testing.T) {
 		nil,
 	}
 	for i := range want {
-		plan := Plan(w.state(), w.index, ledger, Limits{Look: 2, PerNode: 100}, &cursor)
+		plan := Plan(w.Freeze(), w.Index, ledger, Limits{Look: 2, PerNode: 100}, &cursor)
 		wantPlan(t, byNode(plan), want[i])
 		ledger.Add(plan, time.Now())
 	}
 	// Again from the beginning, within few rounds, when nothing came of it.
 	again := make(map[fsm.NodeNum]int)
 	for range 8 {
-		for _, o := range Plan(w.state(), w.index, NewLedger(time.Minute), Limits{Look: 2, PerNode: 100}, &cursor) {
+		for _, o := range Plan(w.Freeze(), w.Index, NewLedger(time.Minute), Limits{Look: 2, PerNode: 100}, &cursor) {
 			again[o.Node] += len(o.Chunks)
 		}
 	}
@@ -278,7 +278,7 @@ func TestRoundsGoOnWhereTheLastOneStopped(t *testing.T) {
 func TestFullNode(t *testing.T) {
 	w := newWorld(t, 3)
 	upload, late := w.begin("/late", 9)
-	w.apply(&fsm.AbortUpload{Upload: upload})
+	w.Apply(&fsm.AbortUpload{Upload: upload})
 	for num := range w.disks {
 		w.report(num, late[:3*num], nil)
 	}
@@ -288,7 +288,7 @@ func TestFullNode(t *testing.T) {
 		if round == 20 {
 			t.Fatalf("left: %v", left)
 		}
-		for _, o := range Plan(w.state(), w.index, NewLedger(time.Minute), Limits{Look: 100, PerNode: 2}, &cursor) {
+		for _, o := range Plan(w.Freeze(), w.Index, NewLedger(time.Minute), Limits{Look: 100, PerNode: 2}, &cursor) {
 			if len(o.Chunks) > 2 {
 				t.Fatalf("%d chunks for node %d", len(o.Chunks), o.Node)
 			}
@@ -323,7 +323,7 @@ func TestRandomReclaim(t *testing.T) {
 		switch random.IntN(9) {
 		case 0:
 			name := names[random.IntN(len(names))]
-			if _, err := w.state().Stat(w.path(name)); err == nil {
+			if _, err := w.Freeze().Stat(w.path(name)); err == nil {
 				w.remove(name)
 			}
 			id, ids := w.begin(name, 1+random.IntN(4))
@@ -334,12 +334,12 @@ func TestRandomReclaim(t *testing.T) {
 			}
 			u := uploads[0]
 			uploads = uploads[1:]
-			upload, err := w.state().Upload(u.id)
+			upload, err := w.Freeze().Upload(u.id)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := w.state().Stat(w.path(upload.Path)); err == nil || random.IntN(3) == 0 {
-				w.apply(&fsm.AbortUpload{Upload: u.id})
+			if _, err := w.Freeze().Stat(w.path(upload.Path)); err == nil || random.IntN(3) == 0 {
+				w.Apply(&fsm.AbortUpload{Upload: u.id})
 			} else {
 				w.commit(u.id, u.ids[:1+random.IntN(len(u.ids))])
 			}
@@ -355,9 +355,9 @@ func TestRandomReclaim(t *testing.T) {
 			w.report(num, unreported[num], nil)
 			unreported[num] = nil
 		case 6, 7:
-			ledger.Settle(now, w.state())
-			ledger.Add(Plan(w.state(), max(w.index, 20)-uint64(random.IntN(20)), ledger, Limits{Look: 10, PerNode: 4}, cursor), now)
-			if ids := ledger.Take(w.state(), num, 3); len(ids) > 0 {
+			ledger.Settle(now, w.Freeze())
+			ledger.Add(Plan(w.Freeze(), max(w.Index, 20)-uint64(random.IntN(20)), ledger, Limits{Look: 10, PerNode: 4}, cursor), now)
+			if ids := ledger.Take(w.Freeze(), num, 3); len(ids) > 0 {
 				late = append(late, Order{num, ids})
 			}
 		case 8:
@@ -379,13 +379,13 @@ func TestRandomReclaim(t *testing.T) {
 		t.Errorf("only %d replicas were deleted", deleted)
 	}
 	for _, u := range uploads {
-		w.apply(&fsm.AbortUpload{Upload: u.id})
+		w.Apply(&fsm.AbortUpload{Upload: u.id})
 	}
 	for num, ids := range unreported {
 		w.report(num, ids, nil)
 	}
 	for round := 0; ; round++ {
-		garbage, orphans := w.state().Reclaimable()
+		garbage, orphans := w.Freeze().Reclaimable()
 		if garbage+orphans == 0 {
 			return
 		}
@@ -393,10 +393,10 @@ func TestRandomReclaim(t *testing.T) {
 			t.Fatalf("%d chunks and %d orphans are never deleted", garbage, orphans)
 		}
 		now = now.Add(time.Minute)
-		ledger.Settle(now, w.state())
-		ledger.Add(Plan(w.state(), w.index, ledger, Limits{Look: 10, PerNode: 4}, cursor), now)
+		ledger.Settle(now, w.Freeze())
+		ledger.Add(Plan(w.Freeze(), w.Index, ledger, Limits{Look: 10, PerNode: 4}, cursor), now)
 		for num := range w.disks {
-			w.report(num, nil, ledger.Take(w.state(), num, 3))
+			w.report(num, nil, ledger.Take(w.Freeze(), num, 3))
 		}
 		w.checkFiles()
 	}
@@ -406,13 +406,13 @@ func TestRandomReclaim(t *testing.T) {
 // with, on the disks as well as in the state: only orders take any away.
 func (w *world) checkFiles() {
 	w.t.Helper()
-	w.state().Walk(func(f *fsm.File) bool {
+	w.Freeze().Walk(func(f *fsm.File) bool {
 		for _, c := range f.Contents {
 			if len(c.Replicas) != 2 {
 				w.t.Fatalf("%s: chunk %s is on %v", f.Path, c.ID, c.Replicas)
 			}
 			for _, num := range c.Replicas {
-				if w.state().Reported(num, c.ID) && !w.disks[num].chunks[c.ID] {
+				if w.Freeze().Reported(num, c.ID) && !w.disks[num].chunks[c.ID] {
 					w.t.Fatalf("%s: chunk %s was deleted on %d", f.Path, c.ID, num)
 				}
 			}
@@ -427,7 +427,7 @@ func TestSmallChunksCostLess(t *testing.T) {
 	w.remove("/f")
 	ledger, limits := NewLedger(time.Minute), Limits{Look: 100, PerNode: 2, Small: 4}
 	for _, want := range []int{8, 0} {
-		plan := Plan(w.state(), w.state().AppliedIndex(), ledger, limits, new(Cursor))
+		plan := Plan(w.Freeze(), w.Freeze().AppliedIndex(), ledger, limits, new(Cursor))
 		if ledger.Add(plan, time.Now()); len(byNode(plan)[1]) != want {
 			t.Errorf("planned %v, want %d on each node", plan, want)
 		}

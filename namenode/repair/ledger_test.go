@@ -6,6 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 )
 
 func always(*Copy) bool { return true }
@@ -139,28 +140,16 @@ func TestOverdueGoesElsewhere(t *testing.T) {
 
 // stateWith makes a state with nodes, of which the named ones hold the only
 // chunk of a file.
-func stateWith(t *testing.T, count int, holders ...fsm.NodeNum) (*fsm.Machine, func(fsm.Command)) {
+func stateWith(t *testing.T, count int, holders ...fsm.NodeNum) *fsmtest.Machine {
 	t.Helper()
-	m := fsm.New(nil)
-	index := uint64(0)
-	apply := func(c fsm.Command) {
-		t.Helper()
-		index++
-		if _, err := m.Apply(index, fsm.Encode(c, "", time.Unix(1000, 0))); err != nil {
-			t.Fatal(err)
-		}
+	m := fsmtest.New(t)
+	m.Time = time.Unix(1000, 0)
+	for _, id := range []dfs.NodeID{"dn1", "dn2", "dn3", "dn4"}[:count] {
+		m.Register(id)
 	}
-	for i := range count {
-		id := dfs.NodeID([]string{"dn1", "dn2", "dn3", "dn4"}[i])
-		apply(&fsm.RegisterNode{ID: id, URL: "http://" + string(id), Instance: "x", Incarnation: 1})
-	}
-	path, err := dfs.ParsePath("/d/f")
-	if err != nil {
-		t.Fatal(err)
-	}
-	apply(&fsm.BeginUpload{Path: path, Replication: 3, ChunkSize: 1024, Targets: [][]fsm.NodeNum{holders}})
-	apply(&fsm.Commit{Upload: 1, Final: true, Chunks: []fsm.StoredChunk{{ID: 1, Size: 9, Nodes: holders}}})
-	return m, apply
+	m.Apply(&fsm.BeginUpload{Path: fsmtest.Path(t, "/d/f"), Replication: 3, ChunkSize: 1024, Targets: [][]fsm.NodeNum{holders}})
+	m.Apply(&fsm.Commit{Upload: 1, Final: true, Chunks: []fsm.StoredChunk{{ID: 1, Size: 9, Nodes: holders}}})
+	return m
 }
 
 func TestNeededIn(t *testing.T) {
@@ -169,10 +158,6 @@ func TestNeededIn(t *testing.T) {
 	}
 	added := func(num fsm.NodeNum) fsm.Command {
 		return &fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: num, Incarnation: 1, Seq: 1, Added: []dfs.ChunkID{1}}}}
-	}
-	path, err := dfs.ParsePath("/d/f")
-	if err != nil {
-		t.Fatal(err)
 	}
 	tests := []struct {
 		name     string
@@ -186,19 +171,19 @@ func TestNeededIn(t *testing.T) {
 		{"the target is to be emptied", []fsm.Command{&fsm.SetService{Node: 3, Service: fsm.Draining}}, false},
 		{"another has it, but one is to be emptied", []fsm.Command{added(4), &fsm.SetService{Node: 1, Service: fsm.Draining}}, true},
 		{"the target is down", []fsm.Command{down(3)}, false},
-		{"the file is deleted", []fsm.Command{&fsm.Delete{Path: path}}, false},
+		{"the file is deleted", []fsm.Command{&fsm.Delete{Path: fsmtest.Path(t, "/d/f")}}, false},
 	}
 	for _, test := range tests {
-		m, apply := stateWith(t, 4, 1, 2)
+		m := stateWith(t, 4, 1, 2)
 		for _, c := range test.commands {
-			apply(c)
+			m.Apply(c)
 		}
 		c := Copy{Chunk: fsm.Chunk{ID: 1}, Wanted: 3, Target: 3, Sources: []fsm.NodeNum{1}}
 		if got := NeededIn(ViewOf(m.Freeze()))(&c); got != test.want {
 			t.Errorf("%s: %v", test.name, got)
 		}
 	}
-	m, _ := stateWith(t, 2, 1, 2)
+	m := stateWith(t, 2, 1, 2)
 	if NeededIn(ViewOf(m.Freeze()))(&Copy{Chunk: fsm.Chunk{ID: 99}, Wanted: 3, Target: 1}) || NeededIn(ViewOf(m.Freeze()))(&Copy{Chunk: fsm.Chunk{ID: 1}, Wanted: 3, Target: 9}) {
 		t.Error("a copy of what is not known")
 	}
@@ -239,16 +224,12 @@ func TestNeededMoves(t *testing.T) {
 
 // The view of a real state is what the tables above assume.
 func TestViewOf(t *testing.T) {
-	m, apply := stateWith(t, 3, 1, 2)
+	m := stateWith(t, 3, 1, 2)
 	report := Survey(ViewOf(m.Freeze()), 10, nil)
 	if report.Files != 1 || report.Chunks != 1 || report.Under != 1 || report.Problems[0].Files[0] != "/d/f" || report.InService != 3 {
 		t.Fatalf("%+v", report)
 	}
-	path, err := dfs.ParsePath("/d")
-	if err != nil {
-		t.Fatal(err)
-	}
-	apply(&fsm.Delete{Path: path, Recursive: true})
+	m.Apply(&fsm.Delete{Path: fsmtest.Path(t, "/d"), Recursive: true})
 	if report := Survey(ViewOf(m.Freeze()), 10, nil); report.Files != 0 || report.Chunks != 0 || !report.Healthy() {
 		t.Fatalf("what was deleted counts: %+v", report)
 	}

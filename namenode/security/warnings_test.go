@@ -3,30 +3,17 @@ package security
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 )
 
 func TestWhyUseless(t *testing.T) {
-	path := func(text string) dfs.Path {
-		p, err := dfs.ParsePath(text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return p
-	}
-	m := fsm.New(nil)
-	for i, c := range []fsm.Command{
-		&fsm.RaiseLevel{Level: fsm.MaxLevel},
-		&fsm.PutFile{Path: path("/home/alice/file"), Replication: 1, ChunkSize: dfs.DefaultChunkSize},
-		&fsm.Symlink{Path: path("/link"), To: "/home"},
-	} {
-		if _, err := m.Apply(uint64(i+1), fsm.Encode(c, "", time.Unix(1, 0))); err != nil {
-			t.Fatal(err)
-		}
-	}
+	m := fsmtest.New(t)
+	m.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel})
+	m.Apply(&fsm.PutFile{Path: fsmtest.Path(t, "/home/alice/file"), Replication: 1, ChunkSize: dfs.DefaultChunkSize})
+	m.Apply(&fsm.Symlink{Path: fsmtest.Path(t, "/link"), To: "/home"})
 	for _, test := range []struct{ root, grant, want string }{
 		{"/", "write:/not/yet", ""}, {"/", "read:/home/alice/file", ""}, {"/", "read:/home/.snapshot/monday", ""},
 		{"/home/alice", "write:/home", ""}, {"/home/alice", "add:/home/alice/in", ""}, {"/home/alice", "metrics", ""}, {"/home/alice", "own:/team", ""},
@@ -38,7 +25,7 @@ func TestWhyUseless(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := whyUseless(m.Freeze(), path(test.root), g); (got == "") != (test.want == "") || !strings.Contains(got, test.want) {
+		if got := whyUseless(m.Freeze(), fsmtest.Path(t, test.root), g); (got == "") != (test.want == "") || !strings.Contains(got, test.want) {
 			t.Errorf("%s with the root %s: %q; want %q", test.grant, test.root, got, test.want)
 		}
 	}

@@ -3,46 +3,31 @@ package reconcile
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 )
 
 const fileSize = 1000
 
-// upgraded is a cluster of the previous release. It has ten files of one replica, on the first
+// newUpgraded returns a cluster of the previous release. It has ten files of one replica, on the first
 // DataNode, under a policy of three.
-type upgraded struct {
-	t *testing.T
-	*fsm.Machine
-}
-
-func (u upgraded) apply(c fsm.Command) fsm.Result {
-	u.t.Helper()
-	result, err := u.Apply(u.Freeze().AppliedIndex()+1, fsm.Encode(c, "", time.Now()))
-	if err != nil {
-		u.t.Fatalf("%T: %v", c, err)
-	}
-	return result
-}
-
-func newUpgraded(t *testing.T, free []int64) upgraded {
-	u := upgraded{t, fsm.New(nil)}
-	u.apply(&fsm.RaiseLevel{Level: fsm.PolicyLevel, Needs: "x"})
+func newUpgraded(t *testing.T, free []int64) *fsmtest.Machine {
+	u := fsmtest.New(t)
+	u.Apply(&fsm.RaiseLevel{Level: fsm.PolicyLevel, Needs: "x"})
 	for i, bytes := range free {
-		id := fmt.Sprint("dn", i)
-		num := u.apply(&fsm.RegisterNode{ID: dfs.NodeID(id), URL: "http://" + id + ":9000", Instance: id, Incarnation: 1}).Node
-		u.apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: num, Incarnation: 1, Seq: 1, Capacity: bytes, Free: bytes, Writable: bytes > 0}}})
+		num := u.Register(dfs.NodeID(fmt.Sprint("dn", i)))
+		u.Apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: num, Incarnation: 1, Seq: 1, Capacity: bytes, Free: bytes, Writable: bytes > 0}}})
 	}
-	pool := u.apply(&fsm.ReserveChunks{Count: 10})
+	pool := u.Apply(&fsm.ReserveChunks{Count: 10})
 	for i := range dfs.ChunkID(10) {
 		path, _ := dfs.Root.Join(i.String())
-		u.apply(&fsm.PutFile{Path: path, Replication: 1, ChunkSize: dfs.MinChunkSize, Pool: pool.Upload, Chunk: fsm.StoredChunk{ID: pool.First + i, Size: fileSize, Nodes: []fsm.NodeNum{1}}})
+		u.Apply(&fsm.PutFile{Path: path, Replication: 1, ChunkSize: dfs.MinChunkSize, Pool: pool.Upload, Chunk: fsm.StoredChunk{ID: pool.First + i, Size: fileSize, Nodes: []fsm.NodeNum{1}}})
 	}
 	policy, _ := dfs.NewAttributes(map[string]string{dfs.AttrStorage: "redundancy=3"})
-	u.apply(&fsm.SetAttributes{Target: fsm.Target{Path: dfs.Root}, Set: policy})
-	u.apply(&fsm.RaiseLevel{Level: fsm.ReconcileLevel, Needs: "x"})
+	u.Apply(&fsm.SetAttributes{Target: fsm.Target{Path: dfs.Root}, Set: policy})
+	u.Apply(&fsm.RaiseLevel{Level: fsm.ReconcileLevel, Needs: "x"})
 	return u
 }
 
@@ -64,7 +49,7 @@ func TestFilesAreRaisedAsFarAsTheyFit(t *testing.T) {
 			u, raised := newUpgraded(t, test.free), 0
 			for range 3 {
 				for _, c := range For(u.Freeze(), fsm.Asked{}, dfs.Root, fsm.RaiseToPolicies).Commands {
-					raised += u.apply(c).Count
+					raised += u.Apply(c).Count
 				}
 			}
 			var blocked int64

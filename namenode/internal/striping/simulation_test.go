@@ -82,7 +82,7 @@ func (s *simulation) choosePolicy(parity uint8) {
 }
 
 func (s *simulation) put() bool {
-	name := fmt.Sprint("/d/", s.index)
+	name := fmt.Sprint("/d/", s.machine.Index)
 	if !s.write(name, pick(s.world, s.sizes...)) {
 		return false
 	}

@@ -1,7 +1,6 @@
 package striping
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -15,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 	"github.com/dfs-go/dfs-go/namenode/placement"
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
@@ -55,9 +55,8 @@ func (d *disk) used() (bytes int64) {
 type world struct {
 	t       *testing.T
 	random  *rand.Rand
-	machine *fsm.Machine
+	machine *fsmtest.Machine
 	frozen  *fsm.State // nil after a change
-	index   uint64
 	now     time.Time
 	disks   []*disk
 	planner *Planner
@@ -83,7 +82,7 @@ func newWorld(t *testing.T, seed uint64, racks ...string) *world {
 func newWorldAt(t *testing.T, level, seed uint64, racks ...string) *world {
 	w := &world{
 		balancer: repair.NewBalancer(testConfig.BalanceSlack), garbage: make(map[dfs.ChunkID]time.Time),
-		t: t, random: rand.New(rand.NewPCG(seed, 1)), machine: fsm.New(nil), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC),
+		t: t, random: rand.New(rand.NewPCG(seed, 1)), machine: fsmtest.New(t), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC),
 		wrong: make(map[dfs.ChunkID]bool), audited: make(map[dfs.ChunkID]bool), done: make(map[string]int),
 	}
 	w.must(&fsm.RaiseLevel{Level: level, Needs: "x"})
@@ -106,9 +105,9 @@ func (w *world) state() *fsm.State {
 }
 
 func (w *world) apply(command fsm.Command) (fsm.Result, error) {
-	w.index++
+	w.machine.Time = w.now
 	w.promised, w.frozen = nil, nil
-	return w.machine.Apply(w.index, fsm.Encode(command, "", w.now))
+	return w.machine.Try(command)
 }
 
 func (w *world) must(command fsm.Command) fsm.Result {
@@ -120,13 +119,7 @@ func (w *world) must(command fsm.Command) fsm.Result {
 	return result
 }
 
-func (w *world) path(text string) dfs.Path {
-	path, err := dfs.ParsePath(text)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return path
-}
+func (w *world) path(text string) dfs.Path { return fsmtest.Path(w.t, text) }
 
 func (w *world) addNode(rack string) {
 	id := fmt.Sprint("dn", len(w.disks)+1)
@@ -524,15 +517,7 @@ func (w *world) String() string {
 
 // restart replaces the state by what its snapshot says, under a new leader.
 func (w *world) restart() {
-	var snapshot bytes.Buffer
-	if err := w.state().WriteSnapshot(&snapshot); err != nil {
-		w.t.Fatal(err)
-	}
-	state, err := fsm.ReadSnapshot(&snapshot)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	w.machine.Replace(state)
+	w.machine.Reload()
 	w.frozen = nil
 	w.elect()
 }
