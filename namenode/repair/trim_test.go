@@ -170,8 +170,9 @@ func TestNoTrimOfTheLastOnes(t *testing.T) {
 	report := s.survey()
 	w.set(fsm.Down, 4)
 	report.Surplus[0].Live, report.Surplus[0].Serving = nums(1, 3), nums(1, 3)
-	if plan := s.backlog.PlanTrims(s.trimView(report)); len(plan) != 0 {
-		t.Fatalf("%+v", plan)
+	view := s.trimView(report)
+	if plan, listed := s.backlog.PlanTrims(view), PlanTrims(view); len(plan)+len(listed) != 0 {
+		t.Fatalf("from the backlog %+v, from the report %+v", plan, listed)
 	}
 }
 
