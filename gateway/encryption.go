@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // EncryptionRequired tells whether the cluster is known to require encryption at rest. The gate
@@ -13,9 +14,21 @@ func (g *Gate) EncryptionRequired(ctx context.Context, ask bool) (bool, error) {
 	if g.encryptionRequired.Load() || !ask {
 		return g.encryptionRequired.Load(), nil
 	}
-	group, err := admin.New(g.Own.Client).Leader(ctx)
+	// Any NameNode describes the group, and a follower may lag. A linearizable read finds the
+	// leader, which the client then asks first.
+	operator := admin.New(g.Own.Client)
+	if _, err := operator.Whoami(ctx, admin.Current); err != nil {
+		return false, err
+	}
+	group, err := operator.Leader(ctx)
+	if err != nil {
+		return false, err
+	}
 	g.noteEncryption(group)
-	return g.encryptionRequired.Load(), err
+	if !group.EncryptionRequired && !group.Leads() {
+		return false, dfs.Errorf(dfs.Unavailable, "the leader is changing; try again")
+	}
+	return group.EncryptionRequired, nil
 }
 
 // noteEncryption never forgets: the requirement cannot be undone.
