@@ -201,8 +201,10 @@ func TestBackupOpensWithAgeAndRestoresOnAnEmptyMachine(t *testing.T) {
 	if said := s.dfs("offsite", "run", "/", s.Path("offsite")); !strings.Contains(said, "the copy is not encrypted") {
 		t.Errorf("offsite run says %q", said)
 	}
-	s.WaitUntil("age finds the name in a backup", func() bool {
-		return exec.Command("sh", "-c", fmt.Sprintf("for f in %s/*.dfsbackup.age; do age -d -i %s $f; done | grep -q precious", shelf, s.MasterKey())).Run() == nil
+	const committed = `"name":"precious","type":"file"` // an open upload has the name too
+	search := fmt.Sprintf("for f in %s/*.dfsbackup.age; do age -d -i %s $f; done | grep -q '%s'", shelf, s.MasterKey(), committed)
+	s.WaitUntil("age finds the file in a backup", func() bool {
+		return exec.Command("sh", "-c", search).Run() == nil
 	})
 	s.Stop(id)
 	s.shell("! grep -rq precious %s", shelf)
