@@ -38,7 +38,7 @@ type series struct {
 }
 
 // previousRelease is the commit of the release that clusters are upgraded from.
-const previousRelease = "15e0d419"
+const previousRelease = "4bfdb86f"
 
 var (
 	// quick servers miss each other within seconds.
