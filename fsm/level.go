@@ -26,9 +26,10 @@ import (
 //	7  storage policies and stripes; it also waits for every DataNode
 //	8  every change that 0.7.0 makes to the state machine
 //	9  every change that 0.8.0 makes to the state machine
+//	10 every change that 0.9.0 makes to the state machine
 const (
-	MinLevel uint64 = 1 // the lowest that this version can work at
-	MaxLevel uint64 = 9 // the highest
+	MinLevel uint64 = 1  // the lowest that this version can work at
+	MaxLevel uint64 = 10 // the highest
 )
 
 // FirstVersionOf returns the release that came with a level, "" when this
@@ -51,6 +52,8 @@ func FirstVersionOf(level uint64) string {
 		return "0.7.0"
 	case 9:
 		return "0.8.0"
+	case 10:
+		return "0.9.0"
 	}
 	return ""
 }

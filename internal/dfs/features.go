@@ -47,4 +47,6 @@ const (
 	ServerCareLevel        = 9 // the state knows of maintenance
 	StreamLevel            = 9 // DataNodes take a chunk whose CRC is a trailer
 	WorkloadsLevel         = 9 // credentials keep the claims of their tokens, and idle workloads are removed
+
+	ConvergenceLevel = 10 // every change that 0.9.0 makes to the state machine
 )
