@@ -92,7 +92,7 @@ var importRules = []importRule{
 		instead: "what looks after chunks serves nobody, and calls no NameNode: let datanode hand it what it needs",
 	},
 	{
-		of: []string{"datanode/chunkstore/disk"}, only: []string{"internal/dfs", "internal/localfs/owner"},
+		of: []string{"datanode/chunkstore/disk"}, only: []string{"internal/dfs", "internal/localfs/owner", "internal/localfs/simulated"},
 		instead: "a disk knows of files and of room: let its user tell what they are for",
 	},
 	{

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 
+	"github.com/dfs-go/dfs-go/cmd/internal/machine"
 	"github.com/dfs-go/dfs-go/cmd/internal/roles"
 	"github.com/dfs-go/dfs-go/datanode"
 )
@@ -22,15 +23,16 @@ func (c *Console) DataNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	machine.FromContext(ctx).PlaceDataNode(&config)
 	config.DroppedLogLines, config.RecentLog = c.DroppedLines, c.RecentLines
 	d, err := datanode.New(config)
 	if err != nil {
 		return flags.Locate(err)
 	}
-	config.Memory.Enforce()
-	if err := KeepPrivate(config.SecretFile != "" || config.Keyring.Master() != nil); err != nil {
+	LimitMemory(ctx, config.Memory)
+	if err := KeepPrivate(ctx, config.SecretFile != "" || config.Keyring.Master() != nil); err != nil {
 		return err
 	}
-	defer HeedSignals(config.Logger, nil, config.Keyring)()
+	defer HeedSignals(ctx, config.Logger, nil, config.Keyring)()
 	return Serve(ctx, d, config.Logger)
 }

@@ -93,7 +93,7 @@ func (c *Console) runDev(ctx context.Context, flags devFlags, verbose bool) (err
 	if verbose {
 		logger = own
 	}
-	defer HeedSignals(own, nil, nil)()
+	defer HeedSignals(ctx, own, nil, nil)()
 	starting, cancel := context.WithTimeout(ctx, devStart)
 	defer cancel()
 	cluster := &devCluster{console: c, flags: flags, logger: logger}

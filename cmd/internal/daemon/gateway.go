@@ -21,7 +21,7 @@ func (c *Console) Gateway(connect roles.Connect) *cobra.Command {
 }
 
 func (c *Console) serveGateway(ctx context.Context, g *roles.Gateway) error {
-	if err := KeepPrivate(true); err != nil { // it sees the keys of users
+	if err := KeepPrivate(ctx, true); err != nil { // it sees the keys of users
 		return err
 	}
 	if err := c.OpenLogs(); err != nil {
@@ -29,9 +29,9 @@ func (c *Console) serveGateway(ctx context.Context, g *roles.Gateway) error {
 	}
 	logger := c.Loader().GatewayLogger(g)
 	g.Faces.Gate.Logger, g.Faces.Gate.Client.Logger = logger, logger.Named("client")
-	defer HeedSignals(logger, nil, nil)()
+	defer HeedSignals(ctx, logger, nil, nil)()
 	g.Faces.Gate.Memory = admission.DefaultMemory()
-	if os.Getenv("GOMEMLIMIT") == "" {
+	if ownsProcess(ctx) && os.Getenv("GOMEMLIMIT") == "" {
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(gatewayMemory + g.Faces.Gate.Memory.Transfers()))
 	}
 	return Serve(ctx, &g.Faces, logger)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 
+	"github.com/dfs-go/dfs-go/cmd/internal/machine"
 	"github.com/dfs-go/dfs-go/cmd/internal/roles"
 	"github.com/dfs-go/dfs-go/namenode"
 )
@@ -32,20 +33,21 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	machine.FromContext(ctx).PlaceNameNode(&config)
 	config.DroppedLogLines, config.RecentLog = c.DroppedLines, c.RecentLines
 	roles.WithDashboard(&config)
 	n, err := namenode.New(config)
 	if err != nil {
 		return flags.Locate(err)
 	}
-	config.Memory.Enforce()
-	if err := KeepPrivate(config.SecretFile != "" || config.Keyring.Master() != nil); err != nil {
+	LimitMemory(ctx, config.Memory)
+	if err := KeepPrivate(ctx, config.SecretFile != "" || config.Keyring.Master() != nil); err != nil {
 		return err
 	}
 	var reload func() error
 	if config.SecretFile != "" {
 		reload = n.ReloadSecrets
 	}
-	defer HeedSignals(config.Logger, reload, config.Keyring)()
+	defer HeedSignals(ctx, config.Logger, reload, config.Keyring)()
 	return Serve(ctx, n, config.Logger)
 }

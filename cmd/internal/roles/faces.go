@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3"
 	"github.com/dfs-go/dfs-go/gateway/sftp"
 	"github.com/dfs-go/dfs-go/gateway/webdav"
+	"github.com/dfs-go/dfs-go/internal/network"
 )
 
 // Faces is the daemon that serves some protocols through one gate.
@@ -95,7 +96,7 @@ func (f *Faces) listen(ctx context.Context, name string, address *string, newSer
 	if err != nil {
 		return err
 	}
-	listener, err := net.Listen("tcp", *address)
+	listener, err := network.Listen(ctx, network.FromContext(ctx), *address)
 	if err != nil {
 		return fmt.Errorf("%s cannot be served; choose another address: %w", name, err)
 	}

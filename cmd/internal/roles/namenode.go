@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/machine"
 	"github.com/dfs-go/dfs-go/cmd/internal/roles/settings"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/admission"
@@ -185,8 +186,7 @@ const fewestSnapshotEntries = 8192
 // shortestTimeout is the shortest -heartbeat-timeout that Raft can keep to.
 const shortestTimeout = 10 * time.Millisecond
 
-// dayVariable shortens the periods that have no flag, so that tests of real processes see
-// lifecycle rules expire objects, and idle files being compacted.
+// dayVariable is machine.ShortenDay for tests of real processes.
 const dayVariable = "DFS_TEST_DAY"
 
 func setDay(config *namenode.Config) error {
@@ -198,9 +198,7 @@ func setDay(config *namenode.Config) error {
 	if err != nil || day < time.Second {
 		return arguments.Errorf("%s is %q and should be a duration of at least 1s; it is for tests only, so unset it", dayVariable, text)
 	}
-	config.LifecycleDay = day
-	config.LifecycleInterval = day / 4
-	config.CompactIdle = day / 4
+	machine.ShortenDay(config, day)
 	config.Logger.Warn("LIFECYCLE RULES EXPIRE OBJECTS EARLY, which is for tests only", "variable", dayVariable, "day", day)
 	return nil
 }

@@ -229,7 +229,7 @@ func (f *serverFlags) notAServer() error {
 }
 
 func run(ctx context.Context, c *daemon.Console, flags *serverFlags) (err error) {
-	if err := cmp.Or(daemon.KeepPrivate(true), c.OpenLogs()); err != nil {
+	if err := cmp.Or(daemon.KeepPrivate(ctx, true), c.OpenLogs()); err != nil {
 		return err
 	}
 	keyring, err := unlockServerDir(flags.dir, flags.masterKey)
@@ -259,10 +259,10 @@ func run(ctx context.Context, c *daemon.Console, flags *serverFlags) (err error)
 		logger.Warn("these flags of the command line apply again at the next start; remove them there", "flags", flags.overridden)
 	}
 	s := &server{console: c, flags: flags, dir: dir, logger: logger, next: nextStart{dir, flags.stored}, done: make(chan struct{})}
-	defer daemon.HeedSignals(logger, s.reload, keyring)()
+	defer daemon.HeedSignals(ctx, logger, s.reload, keyring)()
 	if s.record, s.plan, err = setUp(ctx, c, flags, dir, logger); err != nil {
 		return err
 	}
-	s.plan.nameNode.Memory.Enforce()
+	daemon.LimitMemory(ctx, s.plan.nameNode.Memory)
 	return daemon.Serve(ctx, s, logger)
 }

@@ -37,7 +37,7 @@ func (d *dashboardRelay) start() error {
 	n, managed := &d.plan.nameNode, d.dir.File(serverdir.Certificate)
 	d.running, err = relay.Open(relay.Config{
 		Addr: n.Addr, CertFile: cmp.Or(n.CertFile, managed), KeyFile: cmp.Or(n.KeyFile, managed), Proxies: n.TrustedProxies,
-		Members: d.members, Party: party, Logger: d.logger,
+		Members: d.members, Party: party, Logger: d.logger, Network: n.Network,
 	})
 	if err != nil {
 		return fmt.Errorf("serve the dashboard: %w", err)

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -21,7 +20,7 @@ func (s *serverSetup) chooseIDs(ctx context.Context, found *entry.Cluster) error
 		Self: s.plan.self, DataURL: s.plan.dataNode.Self, Asked: dfs.NodeID(s.flags.id), NameNodeID: r.NameNodeID, DataNodeID: r.DataNodeID,
 	}
 	if !slices.Contains(s.flags.peers, s.plan.self) {
-		machine.Hostname, _ = os.Hostname() // without one the address will do
+		machine.Hostname = s.machine.Hostname()
 	}
 	name, err := found.NameOf(machine)
 	if err == nil && name.Contested && found.Leader != nil {
@@ -39,7 +38,7 @@ func (s *serverSetup) chooseIDs(ctx context.Context, found *entry.Cluster) error
 // checkAddress refuses a later start at an address that the machine has lost. One that it never
 // had may still lead to it, through NAT.
 func (s *serverSetup) checkAddress(ctx context.Context) error {
-	if err := entry.CheckFree(s.plan.ports); err != nil || !entry.IsForeignIP(s.record.Host) {
+	if err := entry.CheckFree(ctx, s.plan.ports); err != nil || !entry.IsForeignIP(s.record.Host) {
 		return err
 	}
 	secrets, err := credential.ReadSecrets(s.secretFile())

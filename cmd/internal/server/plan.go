@@ -76,6 +76,7 @@ func (s *serverSetup) makePlan() (err error) {
 	}
 	p.settings[settings.NameNode] = flags
 	n := &p.nameNode
+	s.machine.PlaceNameNode(n)
 	p.self = listen("the NameNode", "addr", &n.Addr, ports.HTTP)
 	n.Advertise, n.RaftAdvertise = p.self.URL(), entry.HostPort(host, listen("Raft", "raft-addr", &n.RaftAddr, ports.Raft).Port)
 	n.MetaDir, n.SecretFile, n.Server = s.dir.File(serverdir.Meta), s.secretFile(), true
@@ -95,6 +96,7 @@ func (s *serverSetup) makePlan() (err error) {
 	}
 	p.settings[settings.DataNode] = flags
 	d := &p.dataNode
+	s.machine.PlaceDataNode(d)
 	d.Self = cmp.Or(d.Self, "http://"+entry.HostPort(host, listen("the DataNode", "addr", &d.Addr, ports.Data).Port))
 	d.DataDirs, d.SecretFile = s.dataDirs(s.record.Settings), s.secretFile()
 	d.DroppedLogLines, d.RecentLog = c.DroppedLines, c.RecentLines

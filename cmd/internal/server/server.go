@@ -135,6 +135,7 @@ func (s *server) openRoles(ctx context.Context) error {
 func (s *server) clientConfig(config client.Config) (_ client.Config, err error) {
 	config.NameNodes, config.Remembered = *s.members.Load(), func() []string { return *s.members.Load() }
 	config.SecretFile = s.plan.secretFile
+	config.Network = s.plan.nameNode.Network
 	config.Credential, err = credential.ReadPrivate(config.SecretFile)
 	return config, err
 }

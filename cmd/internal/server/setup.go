@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
+	"github.com/dfs-go/dfs-go/cmd/internal/machine"
 	"github.com/dfs-go/dfs-go/cmd/internal/members"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/entry"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
@@ -41,6 +42,7 @@ type serverSetup struct {
 	flags   *serverFlags
 	dir     *serverdir.Dir
 	logger  hclog.Logger
+	machine *machine.Machine // nil outside tests
 
 	record *serverdir.Record
 	plan   *serverPlan
@@ -49,7 +51,7 @@ type serverSetup struct {
 
 // setUp returns who a server is, and the plan of its roles.
 func setUp(ctx context.Context, c *daemon.Console, flags *serverFlags, dir *serverdir.Dir, logger hclog.Logger) (*serverdir.Record, *serverPlan, error) {
-	s := &serverSetup{console: c, flags: flags, dir: dir, logger: logger}
+	s := &serverSetup{console: c, flags: flags, dir: dir, logger: logger, machine: machine.FromContext(ctx)}
 	if err := s.prepare(ctx); err != nil {
 		return nil, nil, errors.Join(err, dir.Undo())
 	}

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
 )
 
 // minReserve keeps room for two of the largest chunks.
@@ -68,6 +69,10 @@ func askDisk(dir string) (Figures, error) {
 	var stat unix.Statfs_t
 	if err := unix.Statfs(dir, &stat); err != nil {
 		return Figures{}, err
+	}
+	if fileSystem := simulated.Of(dir); fileSystem != nil {
+		capacity, available := fileSystem.Space()
+		return Figures{device: fileSystem.Device, Capacity: capacity, Available: available}, nil
 	}
 	f := Figures{
 		Capacity:  int64(stat.Blocks) * int64(stat.Bsize),

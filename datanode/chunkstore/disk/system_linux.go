@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
 )
 
 // badStructure is what file systems say of damage of their own.
@@ -102,6 +104,9 @@ const noAccessTime = unix.O_NOATIME
 
 // mountDevice returns the device of the file system that a directory is on, if /proc tells.
 func mountDevice(dir string) (uint64, bool) {
+	if fileSystem := simulated.Of(dir); fileSystem != nil {
+		return fileSystem.Device, true
+	}
 	fd, err := unix.Open(dir, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return 0, false

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/internal/rpc/session"
@@ -30,7 +31,7 @@ func URLs(token credential.Token) (urls []string) {
 // Redeem returns the secret of the cluster. The token is shown only to a NameNode of its CA.
 func Redeem(ctx context.Context, token credential.Token) (credential.Secret, error) {
 	pinned := &credential.Party{Believed: []dfs.Fingerprint{token.CA}}
-	caller, err := leader.New(leader.Config{Endpoints: URLs(token), Setting: "the token", Party: func() *credential.Party { return pinned }})
+	caller, err := leader.New(leader.Config{Endpoints: URLs(token), Setting: "the token", Network: network.FromContext(ctx), Party: func() *credential.Party { return pinned }})
 	if err != nil {
 		return credential.Secret{}, err
 	}
@@ -60,7 +61,7 @@ func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cl
 	for _, secret := range secrets.All {
 		text += secret.Text() + "\n"
 	}
-	access := client.Config{NameNodes: urls, Credential: text, Timeout: timeout}
+	access := client.Config{NameNodes: urls, Credential: text, Timeout: timeout, Network: network.FromContext(ctx)}
 	c, err := client.New(access)
 	if err != nil {
 		return nil, err

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
@@ -32,15 +33,15 @@ type Port struct {
 }
 
 // CheckFree refuses ports that cannot be listened on.
-func CheckFree(ports []Port) error {
-	listeners, err := listen(ports)
+func CheckFree(ctx context.Context, ports []Port) error {
+	listeners, err := listen(ctx, ports)
 	return errors.Join(err, closeAll(listeners))
 }
 
 // listen returns what it has opened, also with an error.
-func listen(ports []Port) (listeners []net.Listener, err error) {
+func listen(ctx context.Context, ports []Port) (listeners []net.Listener, err error) {
 	for _, port := range ports {
-		listener, err := net.Listen("tcp", port.Listen)
+		listener, err := network.Listen(ctx, network.FromContext(ctx), port.Listen)
 		if errors.Is(err, syscall.EADDRINUSE) {
 			return listeners, fmt.Errorf("the port %s, for %s, is in use; stop what uses it, or move all ports with --port-base", port.Listen, port.Name)
 		} else if err != nil {
@@ -69,7 +70,7 @@ func CheckReached(ctx context.Context, ports []Port, secrets credential.Secrets,
 	party := func() *credential.Party {
 		return &credential.Party{Mode: dfs.ModeSecured, Believed: secrets.Fingerprints(), Certificate: certificate}
 	}
-	listeners, err := listen(ports)
+	listeners, err := listen(ctx, ports)
 	if err != nil {
 		return errors.Join(err, closeAll(listeners))
 	}
@@ -88,7 +89,7 @@ func CheckReached(ctx context.Context, ports []Port, secrets credential.Secrets,
 		serving.Go(func() { _ = server.Serve(tls.NewListener(listener, credential.ServerConfig(party, "http/1.1"))) })
 	}
 	own := party()
-	peers := peer.New(peer.Config{Party: func() *credential.Party { return own }, RefuseLinkLocal: true})
+	peers := peer.New(peer.Config{Party: func() *credential.Party { return own }, RefuseLinkLocal: true, Network: network.FromContext(ctx)})
 	defer peers.Close()
 	for _, port := range ports {
 		if err := checkPort(ctx, &probe.Dialer{Peers: peers}, port, self, members); err != nil {
@@ -131,7 +132,7 @@ func succeeds(try func() bool) bool {
 
 // Responds tells whether a daemon of this process responds to a health check, however it is.
 func Responds(ctx context.Context, baseURL string) bool {
-	peers := peer.New(peer.Config{})
+	peers := peer.New(peer.Config{Network: network.FromContext(ctx)})
 	defer peers.Close()
 	x, err := peers.Begin(ctx, peer.Call{Route: protocol.Health, To: protocol.Target{URL: baseURL}, Anybody: true})
 	if err != nil {

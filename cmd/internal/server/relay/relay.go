@@ -20,6 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
@@ -42,6 +43,7 @@ type Config struct {
 	Members           func() []string          // base URLs of the NameNodes
 	Party             func() *credential.Party // of the operator
 	Logger            hclog.Logger
+	Network           network.Network // nil outside tests: TCP
 }
 
 // Relay runs from Open to Close.
@@ -61,7 +63,7 @@ func Open(config Config) (*Relay, error) {
 	if err != nil {
 		return nil, err
 	}
-	listener, err := net.Listen("tcp", config.Addr)
+	listener, err := network.Listen(context.Background(), config.Network, config.Addr)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +175,7 @@ func (r *Relay) connect(ctx context.Context, baseURL string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	_, address, _ := strings.Cut(baseURL, "://")
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	conn, err := network.Dial(ctx, r.config.Network, new(net.Dialer), address)
 	if err != nil {
 		return nil, err
 	}
