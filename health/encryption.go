@@ -16,10 +16,18 @@ const (
 type Encryption struct {
 	// Method is "" for a node that is down or older than 0.8.0, and for a disk that is missing.
 	Method string `json:"method"`
-	// Key is the fingerprint of the master key, or "" if another tool keeps the directory's key.
+	// Key is the fingerprint of the master key. It is "" if the directory has no key that is encrypted
+	// to a master key: another tool keeps its key, or the key is lost.
 	Key           string `json:"key,omitempty"`
 	KeyOnSameDisk bool   `json:"key_on_same_disk,omitempty"` // whoever gets the disk gets the key file too
 	HasMasterKey  bool   `json:"has_master_key,omitempty"`   // the node was started with one
+	ExternalKey   bool   `json:"external_key,omitempty"`     // another tool is known to keep the directory's key
+}
+
+// KeyLost tells whether only the kernel still has the key of the directory, which can therefore be
+// read until its disk is unmounted, and never again. The reports of 0.8.0 show that, too.
+func (e Encryption) KeyLost() bool {
+	return e.Method == Fscrypt && e.Key == "" && e.HasMasterKey && !e.ExternalKey
 }
 
 // Encrypted tells whether the directory is known to be encrypted.
@@ -60,6 +68,44 @@ func (d Directory) String() string {
 		return d.Role + " " + d.Node
 	}
 	return d.Dir + " of " + d.Node
+}
+
+const rescueSection = `"Rescue a directory whose key is lost" in docs/encryption.md`
+
+// LockedOutByReboot says which directories of these nodes could not be unlocked after a reboot.
+// It returns "" if there are none.
+func (s *Status) LockedOutByReboot(nameNodes, dataNodes []string) string {
+	var lost []string
+	for _, d := range s.Directories() {
+		nodes := dataNodes
+		if d.Role == "namenode" {
+			nodes = nameNodes
+		}
+		if slices.Contains(nodes, d.Node) && d.Encryption.KeyLost() {
+			lost = append(lost, d.String())
+		}
+	}
+	if len(lost) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("a reboot would destroy %s, whose key is lost; stopping only the process does no harm; follow %s", listed(lost), rescueSection)
+}
+
+// lostKeys comes early, because the next reboot destroys data that can still be saved.
+func (j *judge) lostKeys() {
+	var lost []string
+	for _, d := range j.Directories() {
+		if d.Encryption.KeyLost() {
+			lost = append(lost, d.String())
+		}
+	}
+	if len(lost) == 0 {
+		return
+	}
+	reason := fmt.Sprintf("DO NOT REBOOT: %s lost its key, and cannot be unlocked again once the disk is unmounted: %s.",
+		counted(len(lost), "encrypted directory has", "encrypted directories have each"), listed(lost))
+	j.add(KeyLost, AtRisk, "", reason,
+		"Copy each of these directories into a new encrypted one now, while it can be read: follow "+rescueSection+". `dfs admin encryption status` lists them.")
 }
 
 // encryption is silent about a cluster in which nobody uses a master key.

@@ -169,6 +169,7 @@ var cases = []struct {
 	{CertificateExpired, AtRisk, reports(Server{Certificates: []Certificate{{"/a.pem", noon.Add(-day), true}}}), "failed to renew"},
 	{RotationOpen, Healthy, func(s *Status) { s.Servers, s.Rotating = true, true }, "dfs admin secret rotate"},
 	{DirectoryPlain, Healthy, reports(Server{Dir: "/var/lib/dfs", Encryption: Encryption{Method: Plain, HasMasterKey: true}}), "1 directory is not encrypted: /var/lib/dfs of dn2."},
+	{KeyLost, AtRisk, reports(Server{Dir: "/var/lib/dfs", Encryption: Encryption{Method: Fscrypt, HasMasterKey: true}}), "once the disk is unmounted: /var/lib/dfs of dn2."},
 	{KeyExposed, Healthy, reports(Server{Encryption: Encryption{Method: Fscrypt, KeyOnSameDisk: true}}), "master key of dn2 is on the same disk"},
 	{ClusterOpen, Healthy, func(s *Status) { s.Open = true }, "dfs admin secure status"},
 }

@@ -12,6 +12,7 @@ import (
 // the first found is the reason of the verdict: what is broken comes before what follows from it.
 const (
 	RolledBack       Cause = "rolled_back"       // at risk: a node has proof that most NameNodes have lost committed changes; see docs/runbooks/recovery.md
+	KeyLost          Cause = "key_lost"          // at risk: an encrypted directory has lost its key, and the next reboot destroys it; see docs/encryption.md
 	MajorityDown     Cause = "majority_down"     // no quorum: most voters do not respond
 	NoElection       Cause = "no_election"       // no quorum: most voters respond, but elect no leader
 	LeaderMute       Cause = "leader_mute"       // at risk: the leader does not answer the request for the status
@@ -82,6 +83,7 @@ func (s *Status) Judge() {
 	if s.Leader == "" {
 		j.quorum() // what a follower knows of all else may be old
 	} else {
+		j.lostKeys()
 		j.lostChunks()
 		j.nameNodes()
 		j.dataNodes()

@@ -122,7 +122,10 @@ func (j *judge) machines() (machines []Machine) {
 		if !m.running {
 			continue
 		}
-		obstacle, _ := j.QuorumWithout(m.nameNodes)
+		obstacle := j.LockedOutByReboot(m.nameNodes, m.dataNodes)
+		if obstacle == "" {
+			obstacle, _ = j.QuorumWithout(m.nameNodes)
+		}
 		if obstacle == "" {
 			obstacle = j.chunksWithout(m.dataNodes)
 		}

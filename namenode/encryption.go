@@ -131,6 +131,8 @@ func checkAllEncrypted(dirs []health.Directory) error {
 	var faults []string
 	for _, dir := range dirs {
 		switch {
+		case dir.Encryption.KeyLost():
+			faults = append(faults, dir.String()+" has lost its key, and cannot be unlocked again after a reboot")
 		case dir.Encryption.Encrypted():
 		case dir.Encryption.Method == health.Plain:
 			faults = append(faults, dir.String()+" is plain")

@@ -84,7 +84,7 @@ func (d *directory) close() { _ = d.Close() } // changes are synced where they a
 
 // unlock makes sure that an encrypted directory is unlocked, and that its attribute can unlock it
 // again. Master may be nil. It returns the fingerprint of the directory's master key, or "" if
-// another tool keeps the directory's key. It writes nothing.
+// the directory is unlocked and has no attribute. It writes nothing.
 // Errors: dfs.Corrupt if the directory is lost, and dfs.Invalid if an operator can put it right.
 func (d *directory) unlock(master *agekey.Key) (fingerprint string, err error) {
 	wrapped, err := getAttribute(d.File)
@@ -127,6 +127,21 @@ func (d *directory) unlock(master *agekey.Key) (fingerprint string, err error) {
 		return "", d.damaged(errDamaged)
 	}
 	return said.fingerprint, nil
+}
+
+// hasExternalKey tells whether another tool is known to keep the directory's key. Only others set a
+// policy of version 1, and the program fscrypt keeps a file for each policy at the mount point.
+func (d *directory) hasExternalKey() bool {
+	if d.keyID == "" {
+		return true
+	}
+	for above := d.Name(); above != filepath.Dir(above); {
+		above = filepath.Dir(above)
+		if _, err := os.Lstat(filepath.Join(above, ".fscrypt", "policies", d.keyID)); err == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // damaged explains an attribute that cannot unlock its directory.

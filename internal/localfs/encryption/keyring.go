@@ -96,6 +96,7 @@ func (k *Keyring) Unlock(dir string) error {
 		if report.Key, err = d.unlock(k.Master()); err != nil {
 			return err
 		}
+		report.ExternalKey = report.Key == "" && d.hasExternalKey()
 		if report.KeyOnSameDisk, err = k.checkKeyFile(d); err != nil {
 			return err
 		}

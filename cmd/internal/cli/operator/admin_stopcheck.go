@@ -45,7 +45,8 @@ func adminRebootCheck(run *verb.Run) *cobra.Command {
 		Use:   "reboot-check [ID | HOST]...",
 		Short: "Check whether this machine can be rebooted or stopped now",
 		Long: `Check whether this machine can be stopped now: a majority of the NameNodes remains,
-and every chunk that can be read now can still be read.
+every chunk that can be read now can still be read, and the machine's encrypted
+directories can be unlocked again.
 
 Without arguments it checks the server of $` + arguments.ServerIDVariable + `, which the env file of a
 server sets, or else all daemons with an address of this machine. Arguments name other
@@ -130,6 +131,10 @@ func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health
 		v.Reasons = append(v.Reasons, obstacle)
 	}
 	v.Outage = lasting
+	if obstacle := status.LockedOutByReboot(v.NameNodes, v.DataNodes); obstacle != "" {
+		v.Reasons = append(v.Reasons, obstacle)
+		v.Outage = false // --allow-outage does not accept it
+	}
 	if warning := memoryAfterUpgrade(status); warning != "" {
 		v.Warnings = append(v.Warnings, warning)
 	}

@@ -72,7 +72,11 @@ func onDirectories(run *verb.Run, command *cobra.Command, do func(*encryption.Ke
 		}
 		var failed error
 		for _, dir := range dirs { // a failed disk does not keep the others locked
-			if err := do(keyring, dir); err != nil {
+			err := do(keyring, dir)
+			if err == nil && keyring.Report(dir).KeyLost() {
+				err = dfs.Errorf(dfs.Invalid, "%s has lost its key, and cannot be unlocked again once its disk is unmounted; copy it now, as docs/encryption.md describes", dir)
+			}
+			if err != nil {
 				run.Complain(err)
 				failed = verb.ErrReported
 			} else if err := run.Show(map[string]any{"dir": dir, "encryption": keyring.Report(dir)}, done, dir); err != nil {
@@ -141,14 +145,18 @@ func printEncryption(run *verb.Run, status *health.Status) error {
 	t := display.NewTable(run.Stdout)
 	t.Row("NODE", "ROLE", "DIRECTORY", "ENCRYPTION", "MASTER KEY")
 	for _, d := range status.Directories() {
-		t.Row(d.Node, d.Role, cmp.Or(dfs.Printable(d.Dir), "-"), cmp.Or(d.Encryption.Method, "not reported"), cmp.Or(d.Encryption.Key, "-"))
+		key := cmp.Or(d.Encryption.Key, "-")
+		if d.Encryption.KeyLost() {
+			key = "LOST"
+		}
+		t.Row(d.Node, d.Role, cmp.Or(dfs.Printable(d.Dir), "-"), cmp.Or(d.Encryption.Method, "not reported"), key)
 	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
 	var lines []string
 	for _, finding := range status.Findings {
-		if finding.Cause == health.KeyExposed {
+		if finding.Cause == health.KeyLost || finding.Cause == health.KeyExposed {
 			lines = append(lines, finding.Reason)
 		}
 	}
