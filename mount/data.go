@@ -55,6 +55,7 @@ type pendingWrite struct {
 	by         fuse.Caller
 	// decided is set by whoever comes first: the draft that takes the bytes, or the caller that gives up.
 	decided atomic.Bool
+	ended   atomic.Bool // the draft has taken the bytes, or refused them
 }
 
 // Write implements fuse.RawFileSystem. Below level 6 the kernel has chosen the offset of an append.
@@ -71,18 +72,28 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 		dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
 	}
 	w.size = copy(w.buffer[:], data)
-	w.appends = fs.nodes.Shared() && in.Flags&syscall.O_APPEND != 0 && !w.mapped
+	if w.mapped {
+		return uint32(w.size), fs.status(fs.writeMapped(h, w))
+	}
+	defer h.refills.reset()
+	w.appends = fs.nodes.Shared() && in.Flags&syscall.O_APPEND != 0
+	if !w.appends {
+		h.refills.beginWrite(w.offset, data)
+	}
 	// The kernel follows a synchronous write with an fsync only if it has gone through its cache.
 	commits := in.Flags&syscall.O_DSYNC != 0 && (h.direct || in.Flags&syscall.O_DIRECT != 0)
 	// After a loss that nobody has asked about, as by a shell, the next writer finds out at once whether the cause remains.
 	commits = commits || !h.saving.Load() && fs.losses.has(fs.nodes.Info(h.node).Inode)
 	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		if w.mapped {
-			return fs.writeMapped(ctx, h, w)
-		}
 		err := fs.inTurn(ctx, h.file, func() error { return fs.write(h, w) })
-		if err == errLeftRunning && w.decided.Swap(true) { // it is accepted: a second try would write it twice
-			err = nil
+		if err == errLeftRunning && w.decided.Swap(true) {
+			h.overdue.Store(w)
+			if w.appends { // it is accepted: a second try would write it twice
+				err = nil
+			}
+		}
+		if err == nil && !w.appends {
+			err = fs.dropRefills(ctx, h.file, pagesOf(w.offset, w.size))
 		}
 		if err != nil || !commits {
 			return err
@@ -101,6 +112,7 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 
 func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 	defer buffers.Put(w.buffer)
+	defer w.ended.Store(true)
 	if err := h.check(); err != nil {
 		return err
 	}
@@ -154,6 +166,7 @@ func (fs *fileSystem) Fallocate(interrupted <-chan struct{}, in *fuse.FallocateI
 				}
 			}
 			h.noteWrite()
+			h.refills.reset()
 			if mode&holes != 0 {
 				err = h.draft.Punch(offset, length)
 			}
@@ -243,6 +256,7 @@ func (fs *fileSystem) clone(ctx context.Context, source, target *handle, from, t
 		return 0, err
 	}
 	target.noteSave()
+	target.refills.reset()
 	copied, err := target.draft.Clone(source.draft, from, to, length)
 	if target.draft.Err() == nil && (errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrTooLarge)) {
 		err = syscall.EOPNOTSUPP
@@ -258,7 +272,7 @@ func (fs *fileSystem) dropPages(n *node) { fs.dropPagesOf(n, fs.nodes.View(n)) }
 func (fs *fileSystem) dropPagesOf(n *node, v inodes.View) {
 	if v.Outdated != 0 {
 		fs.nodes.DroppingPages(n)
-		_ = fs.kernel.InodeNotify(n.ID, 0, 0) // it fails for a node that the kernel has forgotten
+		fs.invalidate(fs.nodes.FileOf(n), allPages)
 		fs.nodes.PagesDropped(n, v.Outdated)
 	}
 }

@@ -56,7 +56,7 @@ func (fs *fileSystem) awaitFence() {
 	fs.log.Error("the exclusive mount has lost its lease, and another may have taken over: all calls fail, and uncommitted writes are dropped; unmount, and mount again")
 	fs.dropAttributes(inodes.RootID)
 	for _, n := range fs.nodes.OpenNodes() {
-		_ = fs.kernel.InodeNotify(n.ID, 0, 0) // it fails for a node that the kernel has forgotten
+		fs.invalidate(fs.nodes.FileOf(n), allPages)
 	}
 }
 

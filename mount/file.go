@@ -38,7 +38,9 @@ type file struct {
 	collected  atomic.Bool                          // its pages were dropped since then, to have them written back
 	fence      atomic.Uint64                        // the session of its locks; 0 without any. It changes only in a turn
 	late       atomic.Pointer[delegation.LateClose] // that has the turn; may be nil
+	overdue    atomic.Pointer[pendingWrite]         // the last whose caller has not waited for the draft; may be nil
 	handles    handleSet
+	refills    refills
 
 	draft      *client.Draft // nil unless it is open
 	opens      int
@@ -74,8 +76,8 @@ type handle struct {
 	unreported error // why those of another handle were; its next fsync fails
 }
 
-func (f *file) newHandle(thread, flags uint32) *handle {
-	h := &handle{file: f, opener: thread, writable: writes(flags), mappable: flags&syscall.O_ACCMODE == syscall.O_RDWR}
+func (f *file) newHandle(thread, flags uint32, direct bool) *handle {
+	h := &handle{file: f, opener: thread, direct: direct, writable: writes(flags), mappable: flags&syscall.O_ACCMODE == syscall.O_RDWR}
 	f.handles.add(h)
 	return h
 }
@@ -273,6 +275,7 @@ func (fs *fileSystem) exit(f *file) {
 	f.fence.Store(0)
 	f.everMapped.Store(false)
 	f.collected.Store(false)
+	f.refills.reset()
 }
 
 // ready is follow after the locks of an expired session were reclaimed.

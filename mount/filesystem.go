@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
-	"sync/atomic"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -62,7 +61,6 @@ type fileSystem struct {
 	quotas   quotas
 	losses   losses
 	outages  outage.Monitor
-	parked   atomic.Int64   // writes of mapped pages that wait for their turn
 	running  sync.WaitGroup // work that no request waits for
 }
 

@@ -15,23 +15,16 @@ import (
 // A store to a shared mapping only dirties a page of the kernel. FUSE reports neither the mapping nor the
 // store, and the kernel writes the page back by itself only for msync, munmap, fsync and close, or after half a minute.
 
-// maxParked is how many writes of mapped pages are kept in memory through an outage. More wait in the kernel.
-const maxParked = 128
-
-// writeMapped takes pages that the kernel writes back. It would drop them after an error, so a timeout is none.
-func (fs *fileSystem) writeMapped(ctx context.Context, h *handle, w *pendingWrite) error {
+// writeMapped takes pages that the kernel writes back. It has no timeout: the kernel would drop the pages
+// after an error, and may drop them after a success, so the draft must have them first.
+func (fs *fileSystem) writeMapped(h *handle, w *pendingWrite) error {
 	h.everMapped.Store(true)
-	if fs.parked.Add(1) > maxParked {
-		ctx = fs.ctx
-	}
-	err := fs.eventually(ctx, h.file, func() error {
-		defer fs.parked.Add(-1)
+	done := h.refills.request(pagesOf(w.offset, w.size))
+	defer done()
+	return fs.inTurn(fs.ctx, h.file, func() error {
+		h.refills.overlay(w.offset, w.buffer[:w.size])
 		return fs.write(h, w)
 	})
-	if err == errLeftRunning {
-		return nil
-	}
-	return err
 }
 
 // collectMapped has the kernel write the dirty pages of a file into its draft. The only way to ask for that is
@@ -44,7 +37,7 @@ func (fs *fileSystem) collectMapped(ctx context.Context, f *file) error {
 	done := make(chan struct{})
 	fs.running.Go(func() {
 		defer close(done)
-		_ = fs.kernel.InodeNotify(f.node.ID, 0, 0) // it fails for a node that the kernel has forgotten
+		fs.invalidate(f, allPages)
 	})
 	select {
 	case <-done:

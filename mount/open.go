@@ -316,15 +316,14 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 		fs.exit(f)
 		return err
 	}
-	h := f.newHandle(how.by.Pid, how.flags)
-	fs.resetReader(h)
-	if h.writable {
+	direct := fs.mapsUncached && f.draft.Size() >= uncachedSize
+	if writes(how.flags) {
 		f.draft.BeginSave()
 		// The kernel would put an append at the end that it knows, and split it at a page.
-		h.direct = fs.nodes.Shared() && how.flags&syscall.O_APPEND != 0
-	} else {
-		h.direct = fs.mapsUncached && f.draft.Size() >= uncachedSize
+		direct = fs.nodes.Shared() && how.flags&syscall.O_APPEND != 0
 	}
+	h := f.newHandle(how.by.Pid, how.flags, direct)
+	fs.resetReader(h)
 	if out.Fh, out.OpenFlags = fs.handles.add(h), fuse.FOPEN_KEEP_CACHE; h.direct {
 		out.OpenFlags |= fuse.FOPEN_DIRECT_IO
 	}

@@ -18,9 +18,10 @@ import (
 //
 //   - A handle has a draftread.Reader only while the handle can be used. Whoever makes it unusable
 //     closes the reader before anybody is told.
-//   - A version that the draft has yet to follow, and locks that have expired, send the read to the file's lock.
+//   - A version or an overdue write that the draft has yet to take, and locks that have expired, send the read to the file's lock.
 //   - The node is marked as cached before the draft is looked at, and the kernel keeps a page locked
 //     until its read is answered. So dropping the pages also drops what a read under way will put there.
+//   - A read may overtake a write that is not acknowledged yet. That write drops the page again: see refills.go.
 
 // Read implements fuse.RawFileSystem. It never returns a result with an error: go-fuse would send
 // the status of the result, and the kernel would take the empty one for the end of the file.
@@ -30,6 +31,10 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 		return nil, fuse.EBADF
 	}
 	buffer = buffer[:min(int(in.Size), len(buffer))]
+	if in.ReadFlags&fuse.READ_LOCKOWNER == 0 { // only a read that bypasses the page cache names its owner
+		done := h.noteRefill(pagesOf(offset, len(buffer)))
+		defer done()
+	}
 	for {
 		var result fuse.ReadResult
 		var unavailable bool
@@ -57,6 +62,9 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte, offset int64) (fuse.ReadResult, error) {
 	current, view, fence := h.reader.Load(), fs.nodes.View(h.node), h.fence.Load()
 	if current == nil || view.Behind || fence != 0 && fence != fs.session.current() {
+		return nil, draftread.ErrUseDraft
+	}
+	if w := h.overdue.Load(); w != nil && !w.ended.Load() {
 		return nil, draftread.ErrUseDraft
 	}
 	if view.Size <= maxPrefetchSize {

@@ -13,6 +13,7 @@ import (
 // truncate sets the size of a file, whose turn the caller has. It takes effect now or never: later it would
 // erase what other machines have written meanwhile.
 func (fs *fileSystem) truncate(ctx context.Context, f *file, size int64) error {
+	f.refills.reset() // the kernel drops the pages itself
 	if size == 0 {
 		_ = fs.takeLoss(f.node) // what was lost earlier is not wanted any more
 	}
@@ -61,9 +62,9 @@ func (fs *fileSystem) resize(ctx context.Context, f *file, size int64) error {
 // nobody else has open: with the caller's turn, no request can then see that byte or hold its page.
 func (fs *fileSystem) tellSize(f *file) {
 	id, last := f.node.ID, f.draft.Size()-1
-	if f.opens == 1 && last >= 0 && fs.kernel.InodeNotify(id, last, 1).Ok() { // a pipe may still hold the old page
+	if f.opens == 1 && last >= 0 && fs.invalidate(f, pagesOf(last, 1)) { // a pipe may still hold the old page
 		_ = fs.kernel.InodeNotifyStoreCache(id, last, []byte{0}) // else the size comes with the attributes
-		_ = fs.kernel.InodeNotify(id, last, 1)                   // it has just worked, and the open keeps the node
+		fs.invalidate(f, pagesOf(last, 1))
 	}
 	fs.dropAttributes(id)
 }
@@ -97,7 +98,7 @@ func (fs *fileSystem) raiseSize(ctx context.Context, h *handle, thread uint32) e
 	if !fs.kernel.InodeNotifyStoreCache(h.node.ID, max(0, size-1), last).Ok() {
 		return syscall.EIO
 	}
-	_ = fs.kernel.InodeNotify(h.node.ID, size-1, 1) // the handle keeps the node
+	fs.invalidate(h.file, pagesOf(max(0, size-1), 1))
 	return fs.inTurn(ctx, h.file, func() error {
 		h.kernelSize = size
 		return nil
