@@ -296,7 +296,7 @@ var importRules = []importRule{
 		instead: "a watch on a transfer knows nothing of the transfer: let the caller tell it",
 	},
 	{
-		of: product, except: []string{"internal/testbed"}, never: []string{"cluster/impostor", "internal/testbed", "namenode/solo"},
+		of: product, except: []string{"internal/testbed", "cmd/internal/simulation"}, never: []string{"cluster/impostor", "cmd/internal/simulation", "internal/testbed", "namenode/solo"},
 		instead: "that is for tests: use it from one",
 	},
 	{

@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/votes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
@@ -87,11 +88,17 @@ func (v *voter) start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("start the NameNode: %w", err)
 	}
-	closeNode := sync.OnceValue(func() error {
+	closeOnce := sync.OnceValue(func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), daemon.StopTimeout)
 		defer cancel()
 		return node.Close(ctx)
 	})
+	var closing iolock.Mutex // a second caller that waits inside closeOnce would stop a virtual clock
+	closeNode := func() error {
+		closing.Lock()
+		defer closing.Unlock()
+		return closeOnce()
+	}
 	ended := make(chan error, 1)
 	v.node, v.close, v.ended = node, closeNode, ended
 	v.clearFailure()

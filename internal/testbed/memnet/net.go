@@ -22,6 +22,7 @@ type Net struct {
 	lastPort  int
 	pipes     map[*pipe]struct{} // those with an end that is open
 	cuts      map[link]bool
+	unplugged map[string]bool
 	delays    map[link]time.Duration
 	uplinks   map[string]*uplink // of the hosts that have a Limit
 	changed   chan struct{}      // closed and replaced when a link changes
@@ -48,6 +49,7 @@ func New() *Net {
 		lastPort:  firstPort,
 		pipes:     make(map[*pipe]struct{}),
 		cuts:      make(map[link]bool),
+		unplugged: make(map[string]bool),
 		delays:    make(map[link]time.Duration),
 		uplinks:   make(map[string]*uplink),
 		changed:   make(chan struct{}),
@@ -76,6 +78,16 @@ func (n *Net) Cut(a, b string) {
 // CutOneWay holds back what one host sends to another.
 func (n *Net) CutOneWay(from, to string) {
 	n.change(func() { n.cuts[link{from, to}] = true })
+}
+
+// Unplug cuts all links of a host until Plug, whatever Restore and Heal do meanwhile.
+func (n *Net) Unplug(host string) {
+	n.change(func() { n.unplugged[host] = true })
+}
+
+// Plug undoes Unplug.
+func (n *Net) Plug(host string) {
+	n.change(func() { delete(n.unplugged, host) })
 }
 
 // Delay adds time to each direction between two hosts.
@@ -153,6 +165,9 @@ func (n *Net) change(apply func()) {
 }
 
 func (n *Net) isCut(l link) bool {
+	if l.from != l.to && (n.unplugged[l.from] || n.unplugged[l.to]) {
+		return true
+	}
 	if len(n.cuts) == 0 {
 		return false
 	}

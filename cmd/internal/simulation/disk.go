@@ -1,0 +1,196 @@
+package simulation
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	chunkdisk "github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
+)
+
+const (
+	systemDiskFree = 8 << 30
+	// roomy is how many free bytes spare a write the look at the sizes of all files.
+	roomy = 64 << 20
+)
+
+// disk is a simulated file system with one directory. It knows its files from the DiskHook.
+type disk struct {
+	dir      string
+	capacity int64
+
+	mu       sync.Mutex // guards what follows
+	foreign  int64      // bytes that other programs use
+	fault    error      // of all operations if it is EIO, and else of those that write
+	files    map[string]struct{}
+	used     int64     // by files, when they were measured
+	measured time.Time // zero if the list of files is to be read again
+	touched  time.Time // by the last operation that writes
+}
+
+// disks has every *disk of the process by its simulated.FileSystem.
+var disks sync.Map
+
+func (b *Bed) mountDisk(name string, free int64) *disk {
+	b.t.Helper()
+	point := b.Path(name)
+	d := &disk{dir: filepath.Join(point, "dfs"), capacity: 4 * free, foreign: 3 * free}
+	b.must(os.MkdirAll(d.dir, 0o700))
+	unmount := simulated.Mount(point, d.space)
+	fileSystem := simulated.Of(point)
+	disks.Store(fileSystem, d)
+	b.t.Cleanup(func() {
+		disks.Delete(fileSystem)
+		unmount()
+	})
+	return d
+}
+
+// diskOf returns the disk that a path is on.
+func diskOf(path string) *disk {
+	d, _ := disks.Load(simulated.Of(path))
+	return d.(*disk)
+}
+
+// NewDisk gives a machine one more disk, and returns an empty directory on it.
+func (b *Bed) NewDisk(id string, free int64) (dir string) {
+	b.t.Helper()
+	b.made++
+	h := b.host(id)
+	d := b.mountDisk(fmt.Sprint(id, "-", b.made), free)
+	h.disks = append(h.disks, d)
+	return d.dir
+}
+
+// ForgetDisk takes a disk out of its machine.
+func (b *Bed) ForgetDisk(id, dir string) {
+	h := b.host(id)
+	h.disks = slices.DeleteFunc(h.disks, func(d *disk) bool { return d.dir == dir })
+}
+
+// Dirs returns the directories on the data disks of a server.
+func (b *Bed) Dirs(id string) (dirs []string) {
+	for _, d := range b.host(id).disks {
+		dirs = append(dirs, d.dir)
+	}
+	return dirs
+}
+
+// BreakDisk makes every operation on the disk of a directory fail. It is not mounted after a reboot.
+func (b *Bed) BreakDisk(dir string) { diskOf(dir).setFault(syscall.EIO) }
+
+// SetReadOnly says whether the disk of a directory refuses all writes.
+func (b *Bed) SetReadOnly(dir string, readOnly bool) {
+	if readOnly {
+		diskOf(dir).setFault(syscall.EROFS)
+	} else {
+		diskOf(dir).setFault(nil)
+	}
+}
+
+// FillDisk lets other programs use the disk of a directory, but for some bytes.
+func (b *Bed) FillDisk(dir string, leave int64) (empty func()) {
+	d := diskOf(dir)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	taken := max(0, d.available()-leave)
+	d.foreign += taken
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.foreign -= taken
+	}
+}
+
+func (d *disk) setFault(fault error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.fault = fault
+}
+
+// boot is called before each start of the server, since the test may have changed the files.
+func (d *disk) boot() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.measured = time.Time{}
+	if d.fault == syscall.EIO {
+		return os.RemoveAll(d.dir)
+	}
+	return nil
+}
+
+func beforeDiskOp(op chunkdisk.Op, path string) error {
+	d := diskOf(path)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.fault == syscall.EIO {
+		return d.fault
+	}
+	switch op {
+	case chunkdisk.OpOpen, chunkdisk.OpRead, chunkdisk.OpStat, chunkdisk.OpSyncDir, chunkdisk.OpSyncFile, chunkdisk.OpSyncData:
+		return nil
+	case chunkdisk.OpCreate, chunkdisk.OpAllocate, chunkdisk.OpMkdir:
+		if d.fault == nil && d.capacity-d.foreign-d.used < roomy && d.available() == 0 {
+			return syscall.ENOSPC
+		}
+	}
+	if d.files != nil {
+		d.files[path] = struct{}{}
+	}
+	d.touched = time.Now()
+	return d.fault
+}
+
+func (d *disk) space() (capacity, available int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.capacity, d.available()
+}
+
+// available needs the lock.
+func (d *disk) available() int64 {
+	if d.measured.IsZero() {
+		d.list()
+	}
+	if d.files != nil && !d.touched.Before(d.measured) {
+		d.measure()
+	}
+	return max(0, d.capacity-d.foreign-d.used)
+}
+
+// list finds the files, unless the directory is away.
+func (d *disk) list() {
+	d.files = make(map[string]struct{})
+	err := filepath.WalkDir(d.dir, func(path string, entry fs.DirEntry, err error) error {
+		d.files[path] = struct{}{}
+		if path != d.dir && errors.Is(err, fs.ErrNotExist) {
+			return nil // it was just removed
+		}
+		return err
+	})
+	if err != nil {
+		d.files = nil
+	}
+}
+
+func (d *disk) measure() {
+	d.used = 0
+	d.measured = time.Now()
+	for path := range d.files {
+		var info syscall.Stat_t
+		if syscall.Lstat(path, &info) != nil {
+			if d.touched.Before(d.measured) { // or else it may be about to be made
+				delete(d.files, path)
+			}
+		} else if info.Mode&syscall.S_IFMT == syscall.S_IFREG {
+			d.used += info.Blocks * 512
+		}
+	}
+}
