@@ -69,6 +69,19 @@ func (c *Config) backupKey() func() *agekey.Key {
 	return c.Keyring.Master
 }
 
+// describeEncryption says how the meta-dir is encrypted. While a kept backup needs a previous master
+// key, it names that one: operators delete a key when no directory shows it any more.
+func (n *NameNode) describeEncryption() health.Encryption {
+	report := n.config.Keyring.Report(n.config.MetaDir)
+	if n.keeper == nil || n.backupInterval() == 0 || report.KeyLost() {
+		return report
+	}
+	if previous := n.keeper.PreviousKey(); previous != "" {
+		report.Key = previous
+	}
+	return report
+}
+
 // serverProtectsBackups is false if backups/ is a mount point or a link that leads out of an
 // encrypted directory to a plain one.
 func (c *Config) serverProtectsBackups() bool {

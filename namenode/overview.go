@@ -40,7 +40,7 @@ func (n *NameNode) vitals() health.NameNode {
 		return v // what would be asked may be what stands still
 	}
 	v.MetaDir, _ = filepath.Abs(n.config.MetaDir) // unknown without a working directory
-	v.Encryption = n.config.Keyring.Report(n.config.MetaDir)
+	v.Encryption = n.describeEncryption()
 	leader, _, _ := n.group.Leader()
 	v.Term, v.Follows, v.AppliedIndex = n.group.Term(), string(leader), n.appliedIndex()
 	v.Conflict = n.group.Preserved()

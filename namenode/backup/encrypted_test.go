@@ -6,8 +6,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -92,6 +94,57 @@ func TestEncryptedBackupIsTheNewestAlsoWithoutItsKey(t *testing.T) {
 		}
 		if name, err := backup.Latest(t.Context(), backup.WithKey(backup.Directory(dir), key)); name != older {
 			t.Errorf("beside a truncated one, the newest is %q: %v", name, err)
+		}
+	})
+}
+
+func TestRotationEndsWhenTheNewKeyOpensAllKeptBackups(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		previous, next := newMasterKey(t)(), newMasterKey(t)
+		var current atomic.Pointer[agekey.Key]
+		current.Store(previous)
+		var state atomic.Pointer[fsm.State]
+		state.Store(stateWith(t, 1))
+		_, header := written(t, state.Load())
+		dir := t.TempDir()
+		keeper := backup.NewKeeper(backup.KeeperConfig{
+			ID: header.NodeID, Shelf: backup.Directory(dir), Key: current.Load, Interval: time.Hour, Keep: 3, ClusterID: state.Load().ClusterID,
+			Freeze: func() (*fsm.State, backup.Header, error) { return state.Load(), header, nil }, Now: time.Now, Failed: func() {}, Logger: hclog.NewNullLogger(),
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+		running.Go(func() { keeper.Run(ctx) })
+		for files := 2; files <= 3; files++ {
+			time.Sleep(time.Minute)
+			state.Store(stateWith(t, files))
+			time.Sleep(time.Hour)
+		}
+		names, err := backup.Directory(dir).List(ctx, "")
+		if err != nil || len(names) != 3 {
+			t.Fatalf("the backups are %q: %v", names, err)
+		}
+
+		both := *next()
+		both.Identities = slices.Concat(both.Identities, previous.Identities)
+		both.Fingerprints = slices.Concat(both.Fingerprints, previous.Fingerprints)
+		current.Store(&both)
+		if got := keeper.PreviousKey(); got != previous.Fingerprints[0] {
+			t.Fatalf("before any backup is rewritten, the previous key is %q", got)
+		}
+		time.Sleep(time.Minute) // no backup is due
+		if got := keeper.PreviousKey(); got != "" {
+			t.Fatalf("a backup still needs the key %s: %s", got, keeper.Failure())
+		}
+		for _, name := range names {
+			err := backup.Look(ctx, backup.WithKey(backup.Directory(dir), next), name, func(r io.Reader) error {
+				_, err := backup.Verify(r)
+				return err
+			})
+			if err != nil {
+				t.Errorf("with the new key alone: %v", err)
+			}
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,7 +50,8 @@ type Keeper struct {
 	newest atomic.Pointer[keptBackup] // that is good; nil for none
 
 	schedule    atomic.Pointer[schedule] // nil for that of KeeperConfig
-	rescheduled chan struct{}            // holds a token when the interval has changed
+	rescheduled chan struct{}            // holds a token when the next round should begin at once
+	rotatedTo   atomic.Value             // the fingerprint of the master key that opens all kept backups
 
 	failing string       // how the last one failed, "" when it did not; only Run uses it
 	shown   atomic.Value // failing, for others
@@ -74,6 +76,10 @@ func (k *Keeper) SetSchedule(interval time.Duration, keep int) {
 	if before == nil || before.interval == interval {
 		return
 	}
+	k.wake()
+}
+
+func (k *Keeper) wake() {
 	select {
 	case k.rescheduled <- struct{}{}:
 	default: // Run has yet to see the last change
@@ -124,6 +130,11 @@ func (k *Keeper) NewestIndex(generation uint64) uint64 {
 
 // Run writes a backup now and then until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
+	if k.Key != nil {
+		var watching sync.WaitGroup
+		defer watching.Wait()
+		watching.Go(func() { k.watchKey(ctx) })
+	}
 	for pause := time.Duration(0); ; {
 		select {
 		case <-ctx.Done():
@@ -139,7 +150,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		// for long then: this goroutine, which has nothing that others want, is
 		// left behind when the NameNode stops.
 		done := make(chan error, 1)
-		go func() { done <- k.write(ctx) }()
+		go func() { done <- errors.Join(k.write(ctx), k.rotateOne(ctx)) }()
 		if !k.await(ctx, done) {
 			return
 		}

@@ -14,7 +14,9 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
-var added = []struct{ pkg, names, reason string }{}
+var added = []struct{ pkg, names, reason string }{
+	{"namenode/backup", "Keeper.PreviousKey", "a NameNode reports the master key that its backups still need"},
+}
 
 // additions returns the new exported names outside the packages for users, like "fsm: Tree.Walk".
 func additions(before, after *version) []string {

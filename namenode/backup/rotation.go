@@ -1,0 +1,98 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/auth/agekey"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// After a rotation of the master key, a Keeper encrypts its backups to the new key, so that the
+// previous one can be deleted. It rewrites one backup in each round, the newest first, so new
+// backups are not held up.
+
+// PreviousKey returns the fingerprint of a previous master key that a kept backup may still need,
+// or "" if none does.
+func (k *Keeper) PreviousKey() string {
+	if k.Key == nil {
+		return ""
+	}
+	fingerprints := k.Key().Fingerprints
+	done, _ := k.rotatedTo.Load().(string)
+	switch {
+	case done == fingerprints[0] || len(fingerprints) == 1:
+		return ""
+	case slices.Contains(fingerprints, done):
+		return done
+	}
+	return fingerprints[len(fingerprints)-1] // the shelf has not been looked at since the start
+}
+
+// watchKey wakes Run when the first master key changes, until ctx ends.
+func (k *Keeper) watchKey(ctx context.Context) {
+	for last := k.Key().Fingerprints[0]; dfs.Sleep(ctx, clusterPoll) == nil; {
+		if now := k.Key().Fingerprints[0]; now != last {
+			last = now
+			k.wake()
+		}
+	}
+}
+
+// rotateOne encrypts the newest backup that needs a previous master key to the first one. It leaves
+// alone what no restore could use: a backup that is damaged, or whose key is gone.
+func (k *Keeper) rotateOne(ctx context.Context) error {
+	if k.Key == nil {
+		return nil
+	}
+	key := k.Key()
+	if done, _ := k.rotatedTo.Load().(string); done == key.Fingerprints[0] {
+		return nil
+	}
+	kept, err := k.own(ctx)
+	if err != nil {
+		return err
+	}
+	first := &agekey.Key{Identities: key.Identities[:1]}
+	withFirst := WithKey(k.Shelf.(encryptedShelf).Shelf, func() *agekey.Key { return first })
+	for _, b := range slices.Backward(kept) {
+		if !strings.HasSuffix(b.name, EncryptedSuffix) {
+			continue
+		}
+		if _, err := headerOf(ctx, withFirst, b.name); err == nil {
+			continue
+		}
+		err := Look(ctx, k.Shelf, b.name, verify)
+		if err != nil && !errors.Is(err, ErrUnreachable) {
+			if newest := k.newest.Load(); newest != nil && newest.name == b.name {
+				k.newest.Store(nil) // the next round looks for another, or writes one
+				k.wake()
+			}
+			continue
+		}
+		if err == nil {
+			err = k.rewrite(ctx, b.name)
+		}
+		if err != nil {
+			return fmt.Errorf("%s cannot be encrypted to the new master key: %w", b.name, err)
+		}
+		k.wake()
+		return nil
+	}
+	k.rotatedTo.Store(key.Fingerprints[0])
+	return nil
+}
+
+func (k *Keeper) rewrite(ctx context.Context, name string) error {
+	return Look(ctx, k.Shelf, name, func(content io.Reader) error {
+		write := func(w io.Writer) error {
+			_, err := io.Copy(endingWriter{ctx, w}, content)
+			return err
+		}
+		return k.Shelf.Put(ctx, name, write, verify)
+	})
+}
