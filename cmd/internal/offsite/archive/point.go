@@ -53,6 +53,8 @@ type Scope struct {
 	Excluded []string            `json:"excluded,omitempty"`  // patterns
 	Access   *dfs.ArchivedAccess `json:"access,omitempty"`    // only in an encrypted archive
 	Config   map[string]string   `json:"config,omitempty"`    // the settings of the cluster that are not at their default
+
+	RequiresEncryption bool `json:"requires_encryption,omitempty"` // the cluster refused directories that were not encrypted
 }
 
 // LeftOut names the kinds of things that are outside the scope.

@@ -65,6 +65,9 @@ func (d *Destination) findLimits(ctx context.Context) error {
 // Start is part of offsite.Cluster.
 func (d *Destination) Start(ctx context.Context, point *archive.Point, whole bool, failed func(error)) error {
 	d.point = point
+	if err := d.warnIfPlain(ctx, point); err != nil {
+		return err
+	}
 	if err := d.findLimits(ctx); err != nil || !whole {
 		return err
 	}

@@ -167,6 +167,9 @@ func (r *Runner) plan(ctx context.Context) (options offsite.RunOptions, err erro
 	if scope.Config, err = exportConfig(ctx, r.Client); err != nil {
 		return options, err
 	}
+	if scope.RequiresEncryption, err = requiresEncryption(ctx, r.Client); err != nil {
+		return options, err
+	}
 	var around protocol.Bucket
 	query := url.Values{protocol.QueryPath: {r.Dir}}
 	if err := call(ctx, r.Client, protocol.GetBucket, leader.Call{Query: query, Out: &around}); err != nil && !refused(err) {
