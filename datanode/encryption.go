@@ -71,8 +71,8 @@ func (d *DataNode) protectDirs() error {
 			return err
 		}
 	}
-	if err := d.config.Keyring.Rewrap(); err != nil {
-		d.log.Warn("the rotation of the master key is not complete", "error", err)
+	if err := d.config.Keyring.Mend(); err != nil {
+		d.log.Warn("the key of an encrypted directory needs attention", "error", err)
 	}
 	return nil
 }

@@ -22,6 +22,11 @@ type Encryption struct {
 	KeyOnSameDisk bool   `json:"key_on_same_disk,omitempty"` // whoever gets the disk gets the key file too
 	HasMasterKey  bool   `json:"has_master_key,omitempty"`   // the node was started with one
 	ExternalKey   bool   `json:"external_key,omitempty"`     // another tool is known to keep the directory's key
+
+	// KeyFileProblem says why the next start would not find Key in the file of the master key.
+	KeyFileProblem string `json:"key_file_problem,omitempty"`
+	// CopyProblem says why the directory's key is not kept twice, under the newest master key.
+	CopyProblem string `json:"copy_problem,omitempty"`
 }
 
 // KeyLost tells whether only the kernel still has the key of the directory, which can therefore be
@@ -76,17 +81,22 @@ const rescueSection = `"Rescue a directory whose key is lost" in docs/encryption
 // It returns "" if there are none.
 func (s *Status) LockedOutByReboot(nameNodes, dataNodes []string) string {
 	var lost []string
+	locked := ""
 	for _, d := range s.Directories() {
 		nodes := dataNodes
 		if d.Role == "namenode" {
 			nodes = nameNodes
 		}
-		if slices.Contains(nodes, d.Node) && d.Encryption.KeyLost() {
+		switch {
+		case !slices.Contains(nodes, d.Node):
+		case d.Encryption.KeyLost():
 			lost = append(lost, d.String())
+		case d.Encryption.KeyFileProblem != "":
+			locked = fmt.Sprintf("%s could not be unlocked again: %s", d, d.Encryption.KeyFileProblem)
 		}
 	}
 	if len(lost) == 0 {
-		return ""
+		return locked
 	}
 	return fmt.Sprintf("a reboot would destroy %s, whose key is lost; stopping only the process does no harm; follow %s", listed(lost), rescueSection)
 }
@@ -102,10 +112,28 @@ func (j *judge) lostKeys() {
 	if len(lost) == 0 {
 		return
 	}
-	reason := fmt.Sprintf("DO NOT REBOOT: %s lost its key, and cannot be unlocked again once the disk is unmounted: %s.",
-		counted(len(lost), "encrypted directory has", "encrypted directories have each"), listed(lost))
+	reason := fmt.Sprintf("DO NOT REBOOT: %s, and cannot be unlocked again once the disk is unmounted: %s.",
+		counted(len(lost), "encrypted directory has lost its key", "encrypted directories have lost their keys"), listed(lost))
 	j.add(KeyLost, AtRisk, "", reason,
 		"Copy each of these directories into a new encrypted one now, while it can be read: follow "+rescueSection+". `dfs admin encryption status` lists them.")
+}
+
+// keyProblems makes one finding of each kind for a node, about the first directory that has it.
+func (j *judge) keyProblems() {
+	noMaster := make(map[string]bool)
+	noCopy := make(map[string]bool)
+	for _, d := range j.Directories() {
+		if problem := d.Encryption.KeyFileProblem; problem != "" && !noMaster[d.Node] {
+			noMaster[d.Node] = true
+			j.add(MasterKeyMissing, AtRisk, d.Node, fmt.Sprintf("The next start cannot unlock %s: %s.", quoted(d.String()), quoted(problem)),
+				"On "+d.Node+", put the master key "+d.Encryption.Key+" back into its file before the next restart. If that key is gone, follow "+rescueSection+".")
+		}
+		if problem := d.Encryption.CopyProblem; problem != "" && !noCopy[d.Node] {
+			noCopy[d.Node] = true
+			j.add(KeyNotCopied, Healthy, d.Node, fmt.Sprintf("A copy of the key of %s is missing or outdated: %s.", quoted(d.String()), quoted(problem)),
+				"On "+d.Node+", make that place writable for the user of the daemon, as with `install -d -o dfs -g dfs DIRECTORY`.")
+		}
+	}
 }
 
 // encryption is silent about a cluster in which nobody uses a master key.

@@ -170,6 +170,8 @@ var cases = []struct {
 	{RotationOpen, Healthy, func(s *Status) { s.Servers, s.Rotating = true, true }, "dfs admin secret rotate"},
 	{DirectoryPlain, Healthy, reports(Server{Dir: "/var/lib/dfs", Encryption: Encryption{Method: Plain, HasMasterKey: true}}), "1 directory is not encrypted: /var/lib/dfs of dn2."},
 	{KeyLost, AtRisk, reports(Server{Dir: "/var/lib/dfs", Encryption: Encryption{Method: Fscrypt, HasMasterKey: true}}), "once the disk is unmounted: /var/lib/dfs of dn2."},
+	{MasterKeyMissing, AtRisk, reports(Server{Dir: "/d", Encryption: Encryption{Method: Fscrypt, Key: "ab", KeyFileProblem: "/k lacks it"}}), "cannot unlock /d of dn2: /k lacks it."},
+	{KeyNotCopied, Healthy, reports(Server{Dir: "/d", Encryption: Encryption{Method: Fscrypt, Key: "ab", CopyProblem: "/dfs-keys is full"}}), "/d of dn2 is missing or outdated: /dfs-keys is full."},
 	{KeyExposed, Healthy, reports(Server{Encryption: Encryption{Method: Fscrypt, KeyOnSameDisk: true}}), "master key of dn2 is on the same disk"},
 	{ClusterOpen, Healthy, func(s *Status) { s.Open = true }, "dfs admin secure status"},
 }

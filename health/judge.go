@@ -11,66 +11,68 @@ import (
 // The causes; their comments become docs/reference/findings.md. Among findings of the same state,
 // the first found is the reason of the verdict: what is broken comes before what follows from it.
 const (
-	RolledBack       Cause = "rolled_back"       // at risk: a node has proof that most NameNodes have lost committed changes; see docs/runbooks/recovery.md
-	KeyLost          Cause = "key_lost"          // at risk: an encrypted directory has lost its key, and the next reboot destroys it; see docs/encryption.md
-	MajorityDown     Cause = "majority_down"     // no quorum: most voters do not respond
-	NoElection       Cause = "no_election"       // no quorum: most voters respond, but elect no leader
-	LeaderMute       Cause = "leader_mute"       // at risk: the leader does not answer the request for the status
-	NameNodeDown     Cause = "namenode_down"     // at risk: a NameNode does not respond, or its server runs without it
-	NameNodeCutOff   Cause = "namenode_cut_off"  // at risk: a NameNode runs, but does not hear the leader
-	NameNodeStalled  Cause = "namenode_stalled"  // at risk: a NameNode has stopped applying the log
-	NameNodeBehind   Cause = "namenode_behind"   // repairing: a NameNode is 10,000 log entries behind
-	NameNodeJoining  Cause = "namenode_joining"  // notice: a new NameNode has no vote yet
-	FewNameNodes     Cause = "few_namenodes"     // notice: there are fewer than three voters
-	MetaDirFull      Cause = "meta_dir_full"     // at risk: there is no room for the Raft log
-	MetaDirLow       Cause = "meta_dir_low"      // notice: under 256 MiB are left for the Raft log
-	MetaDirSlow      Cause = "meta_dir_slow"     // notice: fsyncs of the Raft log take 50 ms, or one took 1 s in the last five minutes
-	SnapshotOverdue  Cause = "snapshot_overdue"  // at risk: a Raft snapshot is late by six minutes, plus a second per 4 MiB
-	BackupFailing    Cause = "backup_failing"    // at risk: the last backup of the namespace failed
-	BackupOld        Cause = "backup_old"        // at risk: the newest backup is three intervals old
-	OffsiteLate      Cause = "offsite_late"      // at risk: an off-site copy is two intervals behind
-	OffsiteFailed    Cause = "offsite_failed"    // at risk: the last off-site run failed; a notice if it has no `--every`
-	NoOffsite        Cause = "no_offsite"        // notice: the site was restored, and has no off-site copy yet
-	NoBackups        Cause = "no_backups"        // notice: no NameNode writes backups
-	LeaderUnstable   Cause = "leader_unstable"   // notice: over five elections in ten minutes
-	ClockWrong       Cause = "clock_wrong"       // at risk: a machine's clock is a second from the median
-	ClusterTimeOff   Cause = "cluster_time_off"  // at risk: the cluster's time and the leader's clock differ by `time_ahead_seconds`; repairing if it is at most an hour ahead
-	MixedVersions    Cause = "mixed_versions"    // notice: the nodes run different versions
-	UpgradeOpen      Cause = "upgrade_open"      // notice: an upgrade is not finalized
-	RotationOpen     Cause = "rotation_open"     // notice: a rotation is not finished: servers accept more than one secret
-	DirectoryPlain   Cause = "directory_plain"   // notice: a directory is not encrypted, in a cluster where a node has a master key
-	KeyExposed       Cause = "key_exposed"       // notice: a master key is on the same disk as a directory that it protects
-	NoDataNodes      Cause = "no_datanodes"      // at risk: no DataNode is in service
-	FewDataNodes     Cause = "few_datanodes"     // notice: fewer than three DataNodes are in service; at risk for a single server
-	DataNodeSilent   Cause = "datanode_silent"   // repairing: a DataNode has sent no heartbeat for 6 seconds
-	DataNodeDown     Cause = "datanode_down"     // repairing: a DataNode has sent no heartbeat for 20 seconds
-	DataNodeHealed   Cause = "datanode_healed"   // notice: a DataNode is down, and all its chunks are re-replicated
-	DataNodeCutOff   Cause = "datanode_cut_off"  // at risk: a DataNode sends heartbeats, but cannot be reached
-	DataNodeDraining Cause = "datanode_draining" // notice: a DataNode or one of its disks is being drained
-	DataNodeDrained  Cause = "datanode_drained"  // notice: a drained DataNode holds nothing that is needed
-	Maintenance      Cause = "maintenance"       // notice: repair waits for a server that is in maintenance, or was stopped gracefully
-	DiskBroken       Cause = "disk_broken"       // at risk: a disk has failed, or is not mounted
-	DiskSilent       Cause = "disk_silent"       // at risk: a disk hangs
-	DiskReadOnly     Cause = "disk_read_only"    // at risk: a disk is mounted read-only
-	DiskFull         Cause = "disk_full"         // notice: a disk has no space
-	DiskInodes       Cause = "disk_inodes"       // notice: a disk has no free inodes
-	DiskQuota        Cause = "disk_quota"        // notice: the server's user is over its disk quota
-	ReplicasDamaged  Cause = "replicas_damaged"  // notice: a DataNode has found damaged replicas since its start
-	ScrubOverdue     Cause = "scrub_overdue"     // notice: a scrub takes longer than `scrub-interval`
-	NotSurveyed      Cause = "not_surveyed"      // repairing: the leader is new, or a DataNode is loading its disks or has not reported since a restore
-	ChunksMissing    Cause = "chunks_missing"    // at risk: some chunks have no reachable replica
-	Partition        Cause = "partition"         // at risk: over a third of the DataNodes are down
-	RepairStuck      Cause = "repair_stuck"      // at risk: no DataNode can take the missing replicas
-	DrainStuck       Cause = "drain_stuck"       // at risk: no DataNode can take the chunks of a drain, or the drain of a disk is held up
-	UnderReplicated  Cause = "under_replicated"  // repairing: chunks are being re-replicated
-	Misplaced        Cause = "misplaced"         // repairing: chunks are on too few racks; at risk if the other racks are full or down
-	RecodeStuck      Cause = "recode_stuck"      // at risk: there is no space to re-encode stripes
-	DedupIndexFull   Cause = "dedup_index_full"  // notice: the dedup index is full, so new chunks are not deduplicated
-	KeptAside        Cause = "kept_aside"        // notice: chunks are retained after a restore
-	ClusterFull      Cause = "cluster_full"      // at risk: no 4 MiB chunk fits
-	ClusterNearFull  Cause = "cluster_near_full" // at risk: 85 % of the capacity is used
-	ClusterFilling   Cause = "cluster_filling"   // notice: the cluster will be full within 14 days
-	ClusterOpen      Cause = "cluster_open"      // notice: separate daemons run with `-insecure`
+	RolledBack       Cause = "rolled_back"        // at risk: a node has proof that most NameNodes have lost committed changes; see docs/runbooks/recovery.md
+	KeyLost          Cause = "key_lost"           // at risk: an encrypted directory has lost its key, and the next reboot destroys it; see docs/encryption.md
+	MajorityDown     Cause = "majority_down"      // no quorum: most voters do not respond
+	NoElection       Cause = "no_election"        // no quorum: most voters respond, but elect no leader
+	LeaderMute       Cause = "leader_mute"        // at risk: the leader does not answer the request for the status
+	NameNodeDown     Cause = "namenode_down"      // at risk: a NameNode does not respond, or its server runs without it
+	NameNodeCutOff   Cause = "namenode_cut_off"   // at risk: a NameNode runs, but does not hear the leader
+	NameNodeStalled  Cause = "namenode_stalled"   // at risk: a NameNode has stopped applying the log
+	NameNodeBehind   Cause = "namenode_behind"    // repairing: a NameNode is 10,000 log entries behind
+	NameNodeJoining  Cause = "namenode_joining"   // notice: a new NameNode has no vote yet
+	FewNameNodes     Cause = "few_namenodes"      // notice: there are fewer than three voters
+	MetaDirFull      Cause = "meta_dir_full"      // at risk: there is no room for the Raft log
+	MetaDirLow       Cause = "meta_dir_low"       // notice: under 256 MiB are left for the Raft log
+	MetaDirSlow      Cause = "meta_dir_slow"      // notice: fsyncs of the Raft log take 50 ms, or one took 1 s in the last five minutes
+	SnapshotOverdue  Cause = "snapshot_overdue"   // at risk: a Raft snapshot is late by six minutes, plus a second per 4 MiB
+	BackupFailing    Cause = "backup_failing"     // at risk: the last backup of the namespace failed
+	BackupOld        Cause = "backup_old"         // at risk: the newest backup is three intervals old
+	OffsiteLate      Cause = "offsite_late"       // at risk: an off-site copy is two intervals behind
+	OffsiteFailed    Cause = "offsite_failed"     // at risk: the last off-site run failed; a notice if it has no `--every`
+	NoOffsite        Cause = "no_offsite"         // notice: the site was restored, and has no off-site copy yet
+	NoBackups        Cause = "no_backups"         // notice: no NameNode writes backups
+	LeaderUnstable   Cause = "leader_unstable"    // notice: over five elections in ten minutes
+	ClockWrong       Cause = "clock_wrong"        // at risk: a machine's clock is a second from the median
+	ClusterTimeOff   Cause = "cluster_time_off"   // at risk: the cluster's time and the leader's clock differ by `time_ahead_seconds`; repairing if it is at most an hour ahead
+	MixedVersions    Cause = "mixed_versions"     // notice: the nodes run different versions
+	UpgradeOpen      Cause = "upgrade_open"       // notice: an upgrade is not finalized
+	RotationOpen     Cause = "rotation_open"      // notice: a rotation is not finished: servers accept more than one secret
+	DirectoryPlain   Cause = "directory_plain"    // notice: a directory is not encrypted, in a cluster where a node has a master key
+	MasterKeyMissing Cause = "master_key_missing" // at risk: the key file is gone or has changed, so the next start cannot unlock a directory
+	KeyNotCopied     Cause = "key_not_copied"     // notice: the second copy of a directory's key cannot be written
+	KeyExposed       Cause = "key_exposed"        // notice: a master key is on the same disk as a directory that it protects
+	NoDataNodes      Cause = "no_datanodes"       // at risk: no DataNode is in service
+	FewDataNodes     Cause = "few_datanodes"      // notice: fewer than three DataNodes are in service; at risk for a single server
+	DataNodeSilent   Cause = "datanode_silent"    // repairing: a DataNode has sent no heartbeat for 6 seconds
+	DataNodeDown     Cause = "datanode_down"      // repairing: a DataNode has sent no heartbeat for 20 seconds
+	DataNodeHealed   Cause = "datanode_healed"    // notice: a DataNode is down, and all its chunks are re-replicated
+	DataNodeCutOff   Cause = "datanode_cut_off"   // at risk: a DataNode sends heartbeats, but cannot be reached
+	DataNodeDraining Cause = "datanode_draining"  // notice: a DataNode or one of its disks is being drained
+	DataNodeDrained  Cause = "datanode_drained"   // notice: a drained DataNode holds nothing that is needed
+	Maintenance      Cause = "maintenance"        // notice: repair waits for a server that is in maintenance, or was stopped gracefully
+	DiskBroken       Cause = "disk_broken"        // at risk: a disk has failed, or is not mounted
+	DiskSilent       Cause = "disk_silent"        // at risk: a disk hangs
+	DiskReadOnly     Cause = "disk_read_only"     // at risk: a disk is mounted read-only
+	DiskFull         Cause = "disk_full"          // notice: a disk has no space
+	DiskInodes       Cause = "disk_inodes"        // notice: a disk has no free inodes
+	DiskQuota        Cause = "disk_quota"         // notice: the server's user is over its disk quota
+	ReplicasDamaged  Cause = "replicas_damaged"   // notice: a DataNode has found damaged replicas since its start
+	ScrubOverdue     Cause = "scrub_overdue"      // notice: a scrub takes longer than `scrub-interval`
+	NotSurveyed      Cause = "not_surveyed"       // repairing: the leader is new, or a DataNode is loading its disks or has not reported since a restore
+	ChunksMissing    Cause = "chunks_missing"     // at risk: some chunks have no reachable replica
+	Partition        Cause = "partition"          // at risk: over a third of the DataNodes are down
+	RepairStuck      Cause = "repair_stuck"       // at risk: no DataNode can take the missing replicas
+	DrainStuck       Cause = "drain_stuck"        // at risk: no DataNode can take the chunks of a drain, or the drain of a disk is held up
+	UnderReplicated  Cause = "under_replicated"   // repairing: chunks are being re-replicated
+	Misplaced        Cause = "misplaced"          // repairing: chunks are on too few racks; at risk if the other racks are full or down
+	RecodeStuck      Cause = "recode_stuck"       // at risk: there is no space to re-encode stripes
+	DedupIndexFull   Cause = "dedup_index_full"   // notice: the dedup index is full, so new chunks are not deduplicated
+	KeptAside        Cause = "kept_aside"         // notice: chunks are retained after a restore
+	ClusterFull      Cause = "cluster_full"       // at risk: no 4 MiB chunk fits
+	ClusterNearFull  Cause = "cluster_near_full"  // at risk: 85 % of the capacity is used
+	ClusterFilling   Cause = "cluster_filling"    // notice: the cluster will be full within 14 days
+	ClusterOpen      Cause = "cluster_open"       // notice: separate daemons run with `-insecure`
 )
 
 // rank orders the states: the higher, the worse.
@@ -101,6 +103,7 @@ func (s *Status) Judge() {
 		j.versions()
 		j.settings()
 		j.rotation()
+		j.keyProblems()
 		j.encryption()
 	}
 	if s.Open {

@@ -54,8 +54,8 @@ func (n *self) protectMetaDir() error {
 	if n.metaDirIsNew() {
 		return n.config.Keyring.Prepare(n.config.MetaDir)
 	}
-	if err := n.config.Keyring.Rewrap(); err != nil {
-		n.logger.Warn("the rotation of the master key is not complete", "error", err)
+	if err := n.config.Keyring.Mend(); err != nil {
+		n.logger.Warn("the key of an encrypted directory needs attention", "error", err)
 	}
 	return nil
 }
@@ -146,6 +146,8 @@ func checkAllEncrypted(dirs []health.Directory) error {
 		switch {
 		case dir.Encryption.KeyLost():
 			faults = append(faults, dir.String()+" has lost its key, and cannot be unlocked again after a reboot")
+		case dir.Encryption.KeyFileProblem != "":
+			faults = append(faults, dir.String()+" cannot be unlocked again after a reboot: "+dir.Encryption.KeyFileProblem)
 		case dir.Encryption.Encrypted():
 		case dir.Encryption.Method == health.Plain:
 			faults = append(faults, dir.String()+" is plain")

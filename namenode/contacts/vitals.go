@@ -17,7 +17,7 @@ const (
 	maxReason     = 20   // bytes of the word why a DataNode takes no chunks
 	maxFileSystem = 32   // hexadecimal digits of the ID of a file system
 	maxDir        = 200  // bytes of the name of a data directory that are kept
-	maxSentence   = 300  // bytes of a gateway's URL or problem that are kept
+	maxSentence   = 300  // bytes of a gateway's URL, or of a problem, that are kept
 
 	maxFingerprint = 16 // digits of that of a master key
 )
@@ -110,6 +110,8 @@ func cleanEncryption(said health.Encryption) health.Encryption {
 		return health.Encryption{}
 	}
 	said.Method, said.Key = strings.Clone(said.Method), printable(said.Key, maxFingerprint)
+	said.KeyFileProblem = printable(said.KeyFileProblem, maxSentence)
+	said.CopyProblem = printable(said.CopyProblem, maxSentence)
 	return said
 }
 

@@ -113,7 +113,8 @@ func TestDamagedOrMissingDiskFailsAlone(t *testing.T) {
 	data := s.Dirs(id)
 	s.Stop(id)
 	s.must(unix.Setxattr(data[1], attribute, []byte("damaged"), 0))
-	s.refuses("cannot be unlocked again", s.local("server", "--dir", s.Dir(id), "--master-key", s.MasterKey())) // it can still be copied
+	s.shell("rm -r %s/../dfs-keys %s/dfs-keys", data[1], s.Dir(id))
+	s.refuses("cannot be unlocked again", s.local("server", "--dir", s.Dir(id))) // it can still be copied
 	s.Remount(id, nil)
 	s.PullDisk(id)
 	s.StartServer(id, "--master-key", s.MasterKey())
@@ -159,9 +160,10 @@ func TestNothingFallsBackToPlain(t *testing.T) {
 	s.Remount(id, func(image string) { s.shell("tune2fs -O encrypt %s", image) })
 	s.dfs("encryption", "init", dir, "--master-key", s.MasterKey())
 
-	// cp -a gives a copy the attribute of the original. That must be noticed while the original exists.
+	// cp -a gives a copy the attribute of the original. Without a second copy of its key, that must be
+	// noticed while the original exists.
 	s.dfs("encryption", "init", root+"/copy", "--master-key", s.MasterKey())
-	s.shell("cp -a %s/. %s/copy", dir, root)
+	s.shell("cp -a %[1]s/. %[2]s/copy && rm -r %[2]s/dfs-keys", dir, root)
 	s.refuses("--no-preserve=xattr", s.local("server", "--init", "--advertise", s.Address(id), "--dir", root+"/copy"))
 	s.shell("cp -p %s %s/key", s.MasterKey(), dir)
 	s.refuses("move the key elsewhere", s.local("server", "--dir", dir, "--master-key", dir+"/key"))

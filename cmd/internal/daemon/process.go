@@ -29,6 +29,7 @@ func LimitMemory(ctx context.Context, memory admission.Memory) {
 // HeedSignals takes the signals that must not end a daemon, until the function
 // that it returns is called: SIGHUP and SIGPIPE. SIGHUP calls reload, and reloads the master
 // key of keyring. Both may be nil. Without either it stays ignored where it is, as nohup wants it.
+// For the same time, a keyring with a master key watches its directories.
 func HeedSignals(ctx context.Context, logger hclog.Logger, reload func() error, keyring *encryption.Keyring) (stop func()) {
 	if !ownsProcess(ctx) {
 		return func() {}
@@ -39,8 +40,11 @@ func HeedSignals(ctx context.Context, logger hclog.Logger, reload func() error, 
 	if reload != nil || hasMasterKey || !signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
-	done := make(chan struct{})
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var heeding sync.WaitGroup
+	if hasMasterKey {
+		heeding.Go(func() { keyring.Watch(ctx, logger) })
+	}
 	heeding.Go(func() {
 		for {
 			select {
@@ -51,14 +55,14 @@ func HeedSignals(ctx context.Context, logger hclog.Logger, reload func() error, 
 				if s == syscall.SIGHUP && (reload != nil || !hasMasterKey) {
 					hangUp(logger, reload)
 				}
-			case <-done:
+			case <-ctx.Done():
 				return
 			}
 		}
 	})
 	return func() {
 		signal.Stop(signals)
-		close(done)
+		cancel()
 		heeding.Wait()
 	}
 }
@@ -75,7 +79,7 @@ func hangUp(logger hclog.Logger, reload func() error) {
 
 func reloadMasterKey(logger hclog.Logger, keyring *encryption.Keyring) {
 	if err := keyring.Reload(); err != nil {
-		logger.Error("the master key could not be reloaded; keep the previous key", "error", err)
+		logger.Error("the reload of the master key is not complete; keep the previous key", "error", err)
 	} else {
 		logger.Info("the master key was reloaded", "key", keyring.Master().Fingerprints[0])
 	}

@@ -34,7 +34,7 @@ func unlockServerDir(dir, file string) (*encryption.Keyring, error) {
 	if err != nil {
 		return nil, err
 	}
-	keyring := encryption.NewKeyring(file)
+	keyring := encryption.NewServerKeyring(file, dir)
 	if err := keyring.Load(); err != nil {
 		return nil, err
 	}

@@ -82,51 +82,75 @@ func openExactly(path string) (*directory, error) {
 
 func (d *directory) close() { _ = d.Close() } // changes are synced where they are made
 
-// unlock makes sure that an encrypted directory is unlocked, and that its attribute can unlock it
-// again. Master may be nil. It returns the fingerprint of the directory's master key, or "" if
-// the directory is unlocked and has no attribute. It writes nothing.
+// wrongKeyError is about a directory whose key is encrypted to a master key that the key file lacks.
+type wrongKeyError struct{ error }
+
+func (e wrongKeyError) Unwrap() error { return e.error }
+
+// unlock makes sure that an encrypted directory is unlocked, with the first copy of its key that
+// works. Master may be nil, and then so is the key. The fingerprint is that of the copy's master key.
+// It is "" for a directory that is unlocked and has no good copy. Unlock writes nothing.
 // Errors: dfs.Corrupt if the directory is lost, and dfs.Invalid if an operator can put it right.
-func (d *directory) unlock(master *agekey.Key) (fingerprint string, err error) {
-	wrapped, err := getAttribute(d.File)
-	if err != nil {
-		return "", d.damaged(err)
+func (d *directory) unlock(master *agekey.Key, copies []keyCopy) (key []byte, fingerprint string, err error) {
+	if master == nil {
+		fingerprint, err = d.checkUnlocked(copies)
+		return nil, fingerprint, err
 	}
-	if wrapped == nil && !d.locked {
-		return "", nil
+	wanted := "" // a master key that the key file lacks
+	for _, c := range copies {
+		if c.fingerprint == "" {
+			continue
+		}
+		key, err := unwrapKey(master, c.wrapped)
+		if err != nil {
+			if !slices.Contains(master.Fingerprints, c.fingerprint) {
+				wanted = c.fingerprint
+			}
+			continue
+		}
+		keyID, err := addKey(d.File, key)
+		if err == nil && keyID == d.keyID {
+			return key, c.fingerprint, nil
+		}
+		clear(key)
+		if err != nil {
+			return nil, c.fingerprint, dfs.Errorf(dfs.Invalid, "%s cannot be unlocked: %w", d.Name(), err)
+		}
 	}
-	if master == nil && d.locked {
+	switch {
+	case wanted != "":
+		return nil, wanted, d.wrongKey(master, wanted)
+	case d.locked:
+		return nil, "", dfs.Errorf(dfs.Corrupt, "%s is encrypted and cannot be unlocked: %w, and there is no good copy of it in %s; nothing was changed",
+			d.Name(), errDamaged, filepath.Dir(copies[1].file))
+	}
+	return nil, "", nil
+}
+
+// checkUnlocked is unlock without a master key, which can only read the labels of the copies.
+func (d *directory) checkUnlocked(copies []keyCopy) (fingerprint string, err error) {
+	if d.locked {
 		return "", dfs.Errorf(dfs.Invalid, "%s is encrypted and locked; nothing was changed; give its key with --master-key FILE, or run 'dfs encryption unlock' first", d.Name())
 	}
-	said, ok := labelOf(wrapped)
-	switch {
-	case !ok:
-		return "", d.damaged(errDamaged)
-	case said.keyID != d.keyID:
-		return "", d.damaged(fmt.Errorf("its attribute %s is that of another directory, as 'cp -a' leaves it", attribute))
-	case master == nil:
-		return said.fingerprint, nil
-	}
-	key, err := unwrapKey(master, wrapped)
-	defer clear(key)
-	if err != nil && !slices.Contains(master.Fingerprints, said.fingerprint) {
-		advice := "give the right file with --master-key"
-		if _, err := d.Readdirnames(1); errors.Is(err, io.EOF) {
-			advice = "it is empty, so remove it with rmdir and make it anew, or " + advice
+	for _, c := range copies {
+		if c.fingerprint != "" {
+			return c.fingerprint, nil
 		}
-		return "", dfs.Errorf(dfs.Invalid, "%s is encrypted with the master key %s, and the key file has %s; nothing was changed; %s",
-			d.Name(), said.fingerprint, strings.Join(master.Fingerprints, " and "), advice)
 	}
-	if err != nil {
-		return "", d.damaged(errDamaged)
+	if copies[0].wrapped == nil {
+		return "", nil // another tool may keep the key
 	}
-	keyID, err := addKey(d.File, key)
-	if err != nil {
-		return "", dfs.Errorf(dfs.Invalid, "%s cannot be unlocked: %w", d.Name(), err)
+	return "", dfs.Errorf(dfs.Invalid, "%s cannot be unlocked again once its disk is unmounted: its attribute %s is damaged or that of another directory; nothing was changed; run 'dfs encryption init NEW', copy with 'cp -a --no-preserve=xattr %[1]s/. NEW', and use NEW",
+		d.Name(), attribute)
+}
+
+func (d *directory) wrongKey(master *agekey.Key, wanted string) error {
+	advice := "give the right file with --master-key"
+	if _, err := d.Readdirnames(1); errors.Is(err, io.EOF) {
+		advice = "it is empty, so remove it with rmdir and make it anew, or " + advice
 	}
-	if keyID != d.keyID {
-		return "", d.damaged(errDamaged)
-	}
-	return said.fingerprint, nil
+	return wrongKeyError{dfs.Errorf(dfs.Invalid, "%s is encrypted with the master key %s, and the key file has %s; nothing was changed; %s",
+		d.Name(), wanted, strings.Join(master.Fingerprints, " and "), advice)}
 }
 
 // hasExternalKey tells whether another tool is known to keep the directory's key. Only others set a
@@ -142,38 +166,6 @@ func (d *directory) hasExternalKey() bool {
 		}
 	}
 	return false
-}
-
-// damaged explains an attribute that cannot unlock its directory.
-func (d *directory) damaged(cause error) error {
-	if d.locked {
-		return dfs.Errorf(dfs.Corrupt, "%s is encrypted and cannot be unlocked: %w; nothing was changed", d.Name(), cause)
-	}
-	return dfs.Errorf(dfs.Invalid, "%s cannot be unlocked again once its disk is unmounted: %w; nothing was changed; run 'dfs encryption init NEW', copy with 'cp -a --no-preserve=xattr %[1]s/. NEW', and use NEW",
-		d.Name(), cause)
-}
-
-// rewrap encrypts the key of an encrypted directory to the first identity of master.
-func (d *directory) rewrap(master *agekey.Key) error {
-	wrapped, err := getAttribute(d.File)
-	if err != nil {
-		return err
-	}
-	if said, _ := labelOf(wrapped); said.keyID != d.keyID {
-		return errDamaged
-	}
-	key, err := unwrapKey(master, wrapped)
-	defer clear(key)
-	if err != nil {
-		return errDamaged
-	}
-	if wrapped, err = wrapKey(master, key, d.keyID); err != nil {
-		return err
-	}
-	if err := setAttribute(d.File, wrapped, true); err != nil {
-		return err
-	}
-	return d.Sync()
 }
 
 // checkEncryptable refuses a plain directory that the kernel would not encrypt.
@@ -218,27 +210,32 @@ func (d *directory) encrypt(master *agekey.Key) error {
 	return d.Sync()
 }
 
-// installKey puts a key into the kernel and into the attribute. It takes that of an interrupted
-// attempt if it can open it, and else a new one.
+// installKey puts a key into the kernel and into the attribute. It never replaces an attribute,
+// which another process may be about to use, but takes its key. Errors: fs.ErrExist if another
+// process has just set one.
 func (d *directory) installKey(master *agekey.Key) (keyID string, err error) {
 	wrapped, err := getAttribute(d.File)
-	if err != nil && !errors.Is(err, errDamaged) {
+	if err != nil {
 		return "", err
 	}
-	replace := wrapped != nil || err != nil
-	key, err := unwrapKey(master, wrapped)
-	if err != nil {
-		key = make([]byte, keySize)
-		_, _ = rand.Read(key) // it never fails
+	if wrapped != nil {
+		key, err := unwrapKey(master, wrapped)
+		defer clear(key)
+		if err != nil {
+			return "", errors.New("somebody has begun to encrypt it with another master key; use that key, or remove the directory with rmdir and make it anew")
+		}
+		return addKey(d.File, key)
 	}
+	key := make([]byte, keySize)
 	defer clear(key)
+	_, _ = rand.Read(key) // it never fails
 	if keyID, err = addKey(d.File, key); err != nil {
 		return "", err
 	}
 	if wrapped, err = wrapKey(master, key, keyID); err != nil {
 		return "", err
 	}
-	return keyID, setAttribute(d.File, wrapped, replace)
+	return keyID, setAttribute(d.File, wrapped, false)
 }
 
 // encryptPath encrypts a directory, which it makes if it is missing. One that is encrypted, or
@@ -250,9 +247,6 @@ func encryptPath(path string, master *agekey.Key) error {
 	}
 	defer d.close()
 	if d.encrypted {
-		if _, err := d.unlock(master); err != nil {
-			return err
-		}
 		return d.Sync() // an interrupted attempt may not have
 	}
 	err = d.unsupported
@@ -275,8 +269,7 @@ func makeAndEncrypt(path string, master *agekey.Key) error {
 	}
 	defer d.close()
 	if d.encrypted { // by another process, just now
-		_, err := d.unlock(master)
-		return err
+		return d.Sync()
 	}
 	return d.encrypt(master)
 }

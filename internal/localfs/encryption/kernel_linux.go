@@ -117,6 +117,12 @@ func fileSystemType(dir *os.File) uint32 {
 	return uint32(stat.Type)
 }
 
+// isInMemory tells whether a directory is on a file system that no reboot keeps.
+func isInMemory(dir *os.File) bool {
+	kind := fileSystemType(dir)
+	return kind == unix.TMPFS_MAGIC || kind == unix.RAMFS_MAGIC
+}
+
 // isRoot tells whether a directory is the root of an ext4. A bind mount of another directory is not.
 func isRoot(dir *os.File) bool {
 	var stat unix.Stat_t

@@ -3,7 +3,6 @@ package encryption
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iolock"
 )
 
 // diskTimeout is how long a disk may take to respond. A sleeping one must spin up.
@@ -27,9 +27,13 @@ var errTimeout = errors.New("the disk does not respond")
 // encrypted. It is safe for concurrent use. The zero value has no master key: it unlocks and
 // encrypts nothing, and still refuses a locked directory.
 type Keyring struct {
-	file     string
-	master   atomic.Pointer[agekey.Key]
-	required atomic.Bool
+	file      string
+	serverDir string
+	master    atomic.Pointer[agekey.Key]
+	required  atomic.Bool
+
+	mending iolock.Mutex // one Mend at a time
+	busy    sync.Map     // the directories on which Mend is at work, or hangs
 
 	mu      sync.Mutex
 	reports map[string]health.Encryption // by the path that the caller gave
@@ -38,6 +42,12 @@ type Keyring struct {
 
 // NewKeyring returns a keyring for a key file, or for none if that is "". Load must come first.
 func NewKeyring(file string) *Keyring { return &Keyring{file: file} }
+
+// NewServerKeyring is NewKeyring for a server, whose directory keeps copies of the keys of its other
+// disks. That directory must be unlocked first, under this name.
+func NewServerKeyring(file, serverDir string) *Keyring {
+	return &Keyring{file: file, serverDir: serverDir}
+}
 
 // Load reads the key file, unless there is none or it has been read. Errors: dfs.Invalid.
 func (k *Keyring) Load() error {
@@ -71,6 +81,15 @@ func (k *Keyring) setReport(dir string, report health.Encryption) {
 	k.reports[filepath.Clean(dir)] = report
 }
 
+// updateReport is setReport, unless the directory has been forgotten.
+func (k *Keyring) updateReport(dir string, report health.Encryption) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if _, known := k.reports[filepath.Clean(dir)]; known {
+		k.reports[filepath.Clean(dir)] = report
+	}
+}
+
 // Forget is for a directory that is no longer in use: a rotation neither waits for it nor changes it.
 func (k *Keyring) Forget(dir string) {
 	k.mu.Lock()
@@ -90,24 +109,40 @@ func (k *Keyring) Unlock(dir string) error {
 		return nil
 	}
 	defer d.close()
-	report := health.Encryption{Method: health.Plain, HasMasterKey: k.Master() != nil}
-	if d.encrypted {
-		report.Method = health.Fscrypt
-		if report.Key, err = d.unlock(k.Master()); err != nil {
-			return err
-		}
-		report.ExternalKey = report.Key == "" && d.hasExternalKey()
-		if report.KeyOnSameDisk, err = k.checkKeyFile(d); err != nil {
-			return err
-		}
-	} else if systemSysfs().DMCrypt(devicesOf(d.File)...) == Encrypted {
-		report.Method = health.DMCrypt
+	report, err := k.describe(d)
+	if err != nil && d.locked {
+		return err
 	}
 	k.setReport(dir, report)
 	if isMarked(dir) {
 		k.SetRequired()
 	}
-	return nil
+	return err
+}
+
+// describe unlocks a directory, and says how it is encrypted. It fails like Unlock.
+func (k *Keyring) describe(d *directory) (report health.Encryption, err error) {
+	master := k.Master()
+	report = health.Encryption{Method: health.Plain, HasMasterKey: master != nil}
+	if !d.encrypted {
+		if systemSysfs().DMCrypt(devicesOf(d.File)...) == Encrypted {
+			report.Method = health.DMCrypt
+		}
+		return report, nil
+	}
+	report.Method = health.Fscrypt
+	key, fingerprint, err := d.unlock(master, d.readCopies(k.copyFiles(d)))
+	clear(key)
+	report.Key = fingerprint
+	if errors.As(err, new(wrongKeyError)) {
+		report.KeyFileProblem = lacksKey(k.file, fingerprint)
+	}
+	if err != nil {
+		return report, err
+	}
+	report.ExternalKey = report.Key == "" && d.hasExternalKey()
+	report.KeyOnSameDisk, err = k.checkKeyFile(d)
+	return report, err
 }
 
 func systemSysfs() Sysfs { return Sysfs{ReadFile: os.ReadFile, ReadDir: os.ReadDir} }
@@ -129,8 +164,8 @@ func (k *Keyring) checkKeyFile(d *directory) (exposed bool, err error) {
 	return !home.encrypted && systemSysfs().exposes(devicesOf(home.File), devicesOf(d.File)), nil
 }
 
-// UnlockDisks is Unlock for the data directories of a node. One that hangs, or that no key can
-// unlock, is a failed disk: it is logged, and the node may go on with the others.
+// UnlockDisks is Unlock for the data directories of a node. One that hangs, or that no key in the
+// key file can unlock, is a failed disk: it is logged, and the node may go on with the others.
 func (k *Keyring) UnlockDisks(dirs []string, logger hclog.Logger) error {
 	k.mu.Lock()
 	dirs = slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return k.silent[dir] }) // one wait is enough
@@ -141,7 +176,7 @@ func (k *Keyring) UnlockDisks(dirs []string, logger hclog.Logger) error {
 		switch {
 		case errors.Is(err, errTimeout):
 			k.noteSilent(dirs[i])
-		case dfs.CodeOf(err) == dfs.Corrupt:
+		case dfs.CodeOf(err) == dfs.Corrupt, errors.As(err, new(wrongKeyError)):
 			lost++
 		case err != nil:
 			return err
@@ -166,12 +201,17 @@ func (k *Keyring) noteSilent(dir string) {
 }
 
 // Encrypt encrypts an empty directory, which it makes if it is missing, and leaves it unlocked.
-// It completes an attempt that was interrupted. The keyring must have a master key.
+// It completes an attempt that was interrupted. The keyring must have a master key. If no copy of the
+// directory's key can be written, Report says so.
 func (k *Keyring) Encrypt(dir string) error {
 	if err := encryptPath(dir, k.Master()); err != nil {
 		return err
 	}
-	return k.Unlock(dir)
+	if err := k.Unlock(dir); err != nil {
+		return err
+	}
+	_ = k.mendDirectory(dir) // the directory can be used, and its report has the problem
+	return nil
 }
 
 // Prepare comes before the first file is made in a new directory. With a master key it encrypts
@@ -189,52 +229,24 @@ func (k *Keyring) Prepare(dir string) error {
 	return k.Encrypt(dir)
 }
 
-// Reload reads the key file again, and then does what Rewrap does. It keeps the previous keys if
+// Reload reads the key file again, and then does what Mend does. It keeps the previous keys if
 // the file is bad, or lacks a key that a directory needs.
 func (k *Keyring) Reload() error {
 	master, err := readMasterKey(k.file)
 	if err != nil {
 		return err
 	}
-	for _, dir := range k.wrappedWith(func(key string) bool { return !slices.Contains(master.Fingerprints, key) }) {
+	for _, dir := range k.encryptedDirs() {
+		needed := k.Report(dir).Key
+		if needed == "" || slices.Contains(master.Fingerprints, needed) || !slices.Contains(k.Master().Fingerprints, needed) {
+			continue
+		}
 		if k.Unlock(dir) != nil || k.Report(dir).Key != "" { // else its disk is gone
-			return dfs.Errorf(dfs.Invalid, "%s lacks the master key %s, which %s needs; put that key back, below the new one", k.file, k.Report(dir).Key, dir)
+			return dfs.Errorf(dfs.Invalid, "%s, which %s needs; put that key back, below the new one", lacksKey(k.file, needed), dir)
 		}
 	}
 	k.master.Store(master)
-	return k.Rewrap()
-}
-
-// Rewrap encrypts the keys of all directories to the first master key. Each attribute is replaced
-// atomically, so after a crash each directory has the old or the new master key.
-func (k *Keyring) Rewrap() error {
-	master := k.Master()
-	if master == nil {
-		return nil
-	}
-	outdated := k.wrappedWith(func(key string) bool { return key != master.Fingerprints[0] })
-	return eachWithin(diskTimeout, outdated, func(dir string) error {
-		d, err := openDirectory(dir)
-		if err != nil {
-			return err
-		}
-		defer d.close()
-		if d.encrypted { // else its disk is gone
-			if err := d.rewrap(master); err != nil {
-				return fmt.Errorf("%s keeps its previous master key: %w", dir, err)
-			}
-		}
-		return k.Unlock(dir)
-	}).join()
-}
-
-// wrappedWith returns the directories that have a master key whose fingerprint matches.
-func (k *Keyring) wrappedWith(matches func(fingerprint string) bool) []string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(k.reports)), func(dir string) bool {
-		return k.reports[dir].Key == "" || !matches(k.reports[dir].Key)
-	})
+	return k.Mend()
 }
 
 // faults has an error or nil for each directory.

@@ -43,7 +43,20 @@ func CreateMasterKey(file string) (fingerprint string, err error) {
 	return fingerprint, agekey.Create(file, fmt.Sprintf("# DFS-Go master key %s\n%s\n", fingerprint, identity))
 }
 
+// readMasterKey reads a key file that is about to be used.
 func readMasterKey(file string) (*agekey.Key, error) {
+	key, err := parseMasterKey(file)
+	if err != nil {
+		return nil, err
+	}
+	// A directory must not come to depend on a key that a power cut takes back.
+	if err := errors.Join(syncIfPossible(file), syncIfPossible(filepath.Dir(file))); err != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "--master-key: %w", err)
+	}
+	return key, nil
+}
+
+func parseMasterKey(file string) (*agekey.Key, error) {
 	if strings.Contains(file, agekey.Prefix) {
 		return nil, dfs.Errorf(dfs.Invalid, "--master-key takes the name of a file, not the key")
 	}
@@ -60,10 +73,6 @@ func readMasterKey(file string) (*agekey.Key, error) {
 	}
 	if len(key.Identities) > maxIdentities {
 		return nil, dfs.Errorf(dfs.Invalid, "--master-key: %s has %d keys, and at most %d are possible", file, len(key.Identities), maxIdentities)
-	}
-	// A directory must not come to depend on a key that a power cut takes back.
-	if err := errors.Join(syncIfPossible(file), syncIfPossible(filepath.Dir(file))); err != nil {
-		return nil, dfs.Errorf(dfs.Invalid, "--master-key: %w", err)
 	}
 	return key, nil
 }

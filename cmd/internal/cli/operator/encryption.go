@@ -24,13 +24,15 @@ func encryptionCommand(run *verb.Run) *cobra.Command {
 		Short: "Encrypt empty directories",
 		Long: `Encrypt empty directories with fscrypt, and leave them unlocked. A missing one is
 created. It needs ext4 with the feature encrypt. If it is interrupted, run it again.
+A copy of each directory's key, encrypted to the master key, goes into dfs-keys beside it.
 A server with --master-key does the same for its new directories.`,
 		Example: "  dfs encryption init /mnt/disk1/dfs --master-key /etc/dfs/master.key",
 	}, (*encryption.Keyring).Encrypt, "%s is encrypted"), onDirectories(run, &cobra.Command{
 		Use:   "unlock DIR...",
 		Short: "Unlock encrypted directories until their disks are unmounted",
 		Long: `Unlock encrypted directories, for all users, until their disks are unmounted.
-A server with --master-key does this itself.`,
+A server with --master-key does this itself. Name the directory of a server first: it
+has copies of the keys of its data directories.`,
 		Example: "  dfs encryption unlock /var/lib/dfs /mnt/disk1/dfs --master-key /etc/dfs/master.key",
 	}, unlockDirectory, "%s is unlocked"))
 }
@@ -67,6 +69,9 @@ func onDirectories(run *verb.Run, command *cobra.Command, do func(*encryption.Ke
 			return arguments.Empty("DIR")
 		}
 		keyring := encryption.NewKeyring(file)
+		if command.Name() == "unlock" { // the directory of a server has copies of the keys of its disks
+			keyring = encryption.NewServerKeyring(file, dirs[0])
+		}
 		if err := keyring.Load(); err != nil {
 			return err
 		}
@@ -79,7 +84,13 @@ func onDirectories(run *verb.Run, command *cobra.Command, do func(*encryption.Ke
 			if err != nil {
 				run.Complain(err)
 				failed = verb.ErrReported
-			} else if err := run.Show(map[string]any{"dir": dir, "encryption": keyring.Report(dir)}, done, dir); err != nil {
+				continue
+			}
+			report := keyring.Report(dir)
+			if report.CopyProblem != "" {
+				run.Notice("the key of " + dir + " has no second copy: " + report.CopyProblem)
+			}
+			if err := run.Show(map[string]any{"dir": dir, "encryption": report}, done, dir); err != nil {
 				return err
 			}
 		}
@@ -156,7 +167,8 @@ func printEncryption(run *verb.Run, status *health.Status) error {
 	}
 	var lines []string
 	for _, finding := range status.Findings {
-		if finding.Cause == health.KeyLost || finding.Cause == health.KeyExposed {
+		switch finding.Cause {
+		case health.KeyLost, health.MasterKeyMissing, health.KeyNotCopied, health.KeyExposed:
 			lines = append(lines, finding.Reason)
 		}
 	}
