@@ -146,7 +146,7 @@ type Config struct {
 	Fatal func(error)
 
 	Timing            Timing        // default DefaultTiming
-	SnapshotThreshold uint64        // entries between two snapshots; default: as many bytes as the last one has
+	SnapshotThreshold uint64        // entries between two snapshots; default: as many as take as long to replay as the last one takes to load
 	SnapshotInterval  time.Duration // how often to look whether one is due; default 30s
 	TrailingLogs      uint64        // entries kept behind a snapshot, >= SnapshotThreshold; default 10240, and without a threshold all since the previous one
 	BootstrapWait     time.Duration // for silent peers, before a majority of empty ones begins; default 10s

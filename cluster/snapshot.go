@@ -19,6 +19,9 @@ const (
 	minSnapshotEntries = 8192
 	minSnapshotBytes   = 64 << 20
 
+	// replayCost is about how many bytes of a snapshot load in the time that one byte of log takes to apply.
+	replayCost = 11
+
 	// overdueAfter is how long a snapshot may be due, beyond the longest wait between two
 	// checks and the time to write it at slowestSnapshot, before that is taken for a failure.
 	overdueAfter    = 5 * time.Minute
@@ -61,14 +64,14 @@ type backlog struct {
 	snapshotSize int64
 }
 
-// due tells whether it is time for a snapshot. Without a threshold, that is when the
-// log has grown by the size of the last one. So a state of any size is rewritten once
-// per as many bytes of log, and a restart replays about as much as it restores.
+// due tells whether it is time for a snapshot. Without a threshold, that is when the log
+// would take as long to replay as the last snapshot takes to load. So a restart at the worst
+// moment takes about twice as long as one at the best, for a state of any size.
 func (b backlog) due(threshold uint64) bool {
 	if threshold > 0 {
 		return b.entries >= threshold
 	}
-	return b.bytes >= b.snapshotSize && (b.entries >= minSnapshotEntries || b.bytes >= minSnapshotBytes)
+	return b.bytes >= b.snapshotSize/replayCost && (b.entries >= minSnapshotEntries || b.bytes >= minSnapshotBytes)
 }
 
 func (s *snapshotter) backlog() backlog {

@@ -17,8 +17,8 @@ func TestSnapshotDue(t *testing.T) {
 		"little log":                     {backlog{entries: 100, bytes: 10_000, snapshotSize: 1000}, 0, false},
 		"a small state":                  {backlog{entries: minSnapshotEntries, bytes: 1 << 20, snapshotSize: 1000}, 0, true},
 		"few large entries":              {backlog{entries: 300, bytes: minSnapshotBytes, snapshotSize: 1000}, 0, true},
-		"a large state":                  {backlog{entries: 1e6, bytes: 4 * gib, snapshotSize: 5 * gib}, 0, false},
-		"as much log as state":           {backlog{entries: 1e6, bytes: 5 * gib, snapshotSize: 5 * gib}, 0, true},
+		"a large state":                  {backlog{entries: 1e6, bytes: 400 << 20, snapshotSize: 5 * gib}, 0, false},
+		"a log that costs as much":       {backlog{entries: 1e6, bytes: 500 << 20, snapshotSize: 5 * gib}, 0, true},
 		"a threshold ignores the state":  {backlog{entries: 40, bytes: 1000, snapshotSize: 5 * gib}, 40, true},
 		"a threshold ignores the length": {backlog{entries: 1e5, bytes: gib}, 1e6, false},
 	} {

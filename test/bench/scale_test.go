@@ -4,6 +4,7 @@ package bench
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"math"
@@ -60,6 +61,7 @@ func growNamespace(t *turn) {
 		r.fill(int64(size), fillTime)
 		r.memory()
 		r.failOver()
+		r.restartAtWorst()
 		r.repair()
 	}
 }
@@ -143,6 +145,44 @@ func (r *run) failOver() {
 	r.until("a change succeeds", func() bool { return r.load.client.MkdirAll(r.t.Context(), fmt.Sprintf("/failover/%d", r.size)) == nil })
 	r.t.record("from killing the leader to the next change, s", time.Since(began).Seconds())
 	r.t.record("from its start until it has caught up, s", r.catchUp(old).Seconds())
+	r.WaitReady()
+}
+
+// restartAtWorst renames files until the leader takes a snapshot by itself, which shows how much log
+// that takes. Then it kills the leader just before the next one.
+func (r *run) restartAtWorst() {
+	const logBytes, snapshotBytes = "dfs_namenode_raft_log_bytes_total", "dfs_namenode_raft_snapshot_bytes_total"
+	leader := r.Leader()
+	churnUntil := func(done func() bool) {
+		for !done() {
+			r.t.together(writers, 10*writers, func(ctx context.Context, i int) error {
+				name := fmt.Sprintf("/scale/%05d/file-%08d", i/filesPerDir, i)
+				if err := r.load.client.Rename(ctx, name, name+".moved"); err != nil {
+					return err
+				}
+				return r.load.client.Rename(ctx, name+".moved", name)
+			})
+		}
+	}
+	r.t.run(r.Command("admin", "snapshot"))
+	began, written := r.metric(leader, logBytes), r.metric(leader, snapshotBytes)
+	churnUntil(func() bool { return r.metric(leader, snapshotBytes) > written })
+	longest := r.metric(leader, logBytes) - began
+	r.t.run(r.Command("admin", "snapshot"))
+	began, written = r.metric(leader, logBytes), r.metric(leader, snapshotBytes)
+	var replayed float64
+	churnUntil(func() bool {
+		if r.metric(leader, snapshotBytes) > written { // this one has come earlier, so try for less
+			longest = replayed
+			r.t.run(r.Command("admin", "snapshot"))
+			began, written = r.metric(leader, logBytes), r.metric(leader, snapshotBytes)
+		}
+		replayed = r.metric(leader, logBytes) - began
+		return replayed >= 0.9*longest
+	})
+	r.Kill(leader)
+	r.t.record("log just before a Raft snapshot, MiB", replayed/mib)
+	r.t.record("from a start at that moment until it has caught up, s", r.catchUp(leader).Seconds())
 	r.WaitReady()
 }
 
