@@ -93,6 +93,9 @@ type Part struct {
 	Data           io.Reader
 	File           *File
 	Offset, Length int64
+
+	// NewChunk has the part begin a chunk, so that other files can share what is before it or from it on.
+	NewChunk bool
 }
 
 // Compose is Upload for a file that is made of parts. Whole chunks of other files are shared, and
@@ -140,6 +143,11 @@ type composer struct {
 }
 
 func (w *composer) add(ctx context.Context, part Part) error {
+	if part.NewChunk {
+		if err := w.flush(ctx); err != nil {
+			return err
+		}
+	}
 	if part.File == nil {
 		w.pending = append(w.pending, part.Data)
 		return nil

@@ -175,6 +175,9 @@ func (p StoragePolicy) EncodeAfter() time.Duration {
 	return after
 }
 
+// EncodesEarly tells whether files are coded before EncodeAfter when space is short. Only the default yields.
+func (p StoragePolicy) EncodesEarly() bool { return p[SettingEncodeAfter] == "" }
+
 // Compresses tells whether new chunks are to be compressed.
 func (p StoragePolicy) Compresses() bool { return p[SettingCompression] == "zstd" }
 

@@ -8,17 +8,24 @@ import (
 	"sync"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Versions and copies share chunks in their cluster, and so blobs in the archive. Restored one by
 // one they would take many times the space. So the first file to be written with a blob becomes its
-// donor, and later ones take those bytes from it.
+// donor, and later ones take those bytes from it. Only whole chunks can be shared, so the donor gets
+// a chunk boundary wherever other files part ways with it.
 
-// Origin says that a range of a file has the bytes of a restored file from Offset on. The zero Origin
-// says that they have to come from the archive.
+// maxCuts bounds those boundaries in one file, far below the chunks that a file may have.
+const maxCuts = 1 << 14
+
+// Origin says that a range of a file has the bytes of a restored file from Offset on. Without a
+// Donor they have to come from the archive.
 type Origin struct {
 	Donor  *archive.Entry
 	Offset int64
+
+	NewChunk bool // the range is to begin a chunk
 }
 
 // donation is the part of a blob that a file has.
@@ -31,7 +38,9 @@ type donation struct {
 type sharing struct {
 	mu     sync.Mutex
 	donors map[blobPlace][]donation
-	shared []uint64 // sorted hashes of those blobs; a collision only costs memory
+	// uses counts, by hash, the blobs and the pairs of neighbouring blobs that occur more than once.
+	// A collision only costs memory or space.
+	uses map[uint64]int
 }
 
 type blobPlace struct {
@@ -43,6 +52,11 @@ func placeOf(r *archive.Range) blobPlace { return blobPlace{r.Pack, r.Offset} }
 
 func (p blobPlace) hash() uint64 { return maphash.Comparable(pathSeed, p) }
 
+// pairAt returns the hash of a file's range together with the one before it.
+func pairAt(e *archive.Entry, i int) uint64 {
+	return maphash.Comparable(pathSeed, [2]blobPlace{placeOf(&e.Content[i-1]), placeOf(&e.Content[i])})
+}
+
 // findShared looks at all pages, and leaves their damage to the restore.
 func findShared(pages iter.Seq2[*archive.Page, error]) (*sharing, error) {
 	var all []uint64
@@ -53,18 +67,38 @@ func findShared(pages iter.Seq2[*archive.Page, error]) (*sharing, error) {
 		for _, e := range page.Entries {
 			for i := range e.Content {
 				all = append(all, placeOf(&e.Content[i]).hash())
+				if i > 0 {
+					all = append(all, pairAt(&e, i))
+				}
 			}
 		}
 	}
 	slices.Sort(all)
-	s := &sharing{donors: make(map[blobPlace][]donation)}
+	s := &sharing{donors: make(map[blobPlace][]donation), uses: make(map[uint64]int)}
 	for i := 1; i < len(all); i++ {
 		if all[i] == all[i-1] {
-			s.shared = append(s.shared, all[i])
+			s.uses[all[i]] = max(1, s.uses[all[i]]) + 1
 		}
 	}
-	s.shared = slices.Compact(s.shared)
 	return s, nil
+}
+
+// partsWays tells whether another file has a range of a file, or the one before it, without the other.
+func (s *sharing) partsWays(e *archive.Entry, i int) bool {
+	if i == 0 || i == len(e.Content) {
+		return false
+	}
+	together := s.uses[pairAt(e, i)]
+	return s.uses[placeOf(&e.Content[i-1]).hash()] > together || s.uses[placeOf(&e.Content[i]).hash()] > together
+}
+
+// donates tells whether a file can be the donor of one of its ranges. A current file is none for a
+// tiny one that would need a chunk of its own, because compaction would soon merge that chunk.
+func (s *sharing) donates(e *archive.Entry, i int) bool {
+	if s.uses[placeOf(&e.Content[i]).hash()] == 0 {
+		return false
+	}
+	return e.Noncurrent() || e.Content[i].Size > dfs.BlockSize || !s.partsWays(e, i) && !s.partsWays(e, i+1)
 }
 
 // register returns the donation for each range of a file, and makes the file the donor of those that
@@ -76,14 +110,11 @@ func (s *sharing) register(own *task) []donation {
 	for i := range own.entry.Content {
 		part := &own.entry.Content[i]
 		place := placeOf(part)
-		if _, isShared := slices.BinarySearch(s.shared, place.hash()); !isShared {
-			continue
-		}
 		known := s.donors[place]
 		at := slices.IndexFunc(known, func(d donation) bool { return d.skip <= part.Skip && part.Skip+part.Size <= d.skip+d.size })
-		if at < 0 {
+		if at < 0 && s.donates(own.entry, i) {
 			s.donors[place] = append(known, donation{own, part.At, part.Skip, part.Size})
-		} else if known[at].file != own {
+		} else if at >= 0 && known[at].file != own {
 			if found == nil {
 				found = make([]donation, len(own.entry.Content))
 			}
@@ -98,10 +129,16 @@ func (r *restore) writeSharing(ctx context.Context, e *archive.Entry) error {
 	own := &task{entry: e, done: make(chan struct{})}
 	defer close(own.done)
 	donations := r.sharing.register(own)
-	origins := make([]Origin, len(donations))
+	origins := make([]Origin, len(e.Content))
 	for i, d := range donations {
 		if d.file != nil && d.file.succeeded() {
-			origins[i] = Origin{d.file.entry, d.at + e.Content[i].Skip - d.skip}
+			origins[i] = Origin{Donor: d.file.entry, Offset: d.at + e.Content[i].Skip - d.skip}
+		}
+	}
+	for i, cuts := 1, 0; i < len(origins) && cuts < maxCuts; i++ {
+		if r.sharing.partsWays(e, i) && (r.sharing.donates(e, i-1) || r.sharing.donates(e, i)) {
+			origins[i].NewChunk = true
+			cuts++
 		}
 	}
 	read := func(ranges []archive.Range) Content { return r.content(e, ranges) }

@@ -132,3 +132,48 @@ func TestNoRestoreOrImportBringsARuleThatDeletesMore(t *testing.T) {
 		}
 	})
 }
+
+// The lines are far smaller than a chunk, so the versions part ways within what would be one.
+func TestRestoredVersionsOfALogShareTheirChunks(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		s := nearSite(t)
+		ctx, vault := t.Context(), t.TempDir()
+		s.must(s.near.MkdirAll(ctx, "/s3/b"))
+		s.must(s.near.Bucket("/s3/b").SetVersioning(ctx, true))
+		s.dfs(0, "", "policy", "set", "/s3/b", "--encode-after", "1h", "--redundancy", "2")
+		content := inproc.Content(200<<10, 1)
+		inproc.Put(t, s.near, "/s3/b/log", content)
+		const lines, lineSize = 8, 1000
+		for i := range lines {
+			line := inproc.Content(lineSize, uint64(2+i))
+			_, err := s.near.Append(ctx, "/s3/b/log", bytes.NewReader(line), client.UploadOptions{})
+			s.must(err)
+			content = append(content, line...)
+		}
+		s.dfs(0, "restore point", "offsite", "run", "/", vault)
+
+		s = nearSite(t)
+		s.dfs(0, "", "offsite", "restore", vault, "dfs:/")
+		s.dfs(0, "1h0m0s (from /s3/b)", "policy", "show", "/s3/b")
+		if policy, err := s.near.Policy(ctx, "/"); err != nil || policy.Bytes > int64(len(content)+lines*lineSize) {
+			t.Errorf("%d bytes and their versions take %d, %v", len(content), policy.Bytes, err)
+		}
+		versions := 0
+		for o, err := range s.near.Bucket("/s3/b").List(ctx, client.ListObjectsOptions{Versions: true}) {
+			s.must(err)
+			file, _, err := s.near.Bucket("/s3/b").Open(ctx, o.Key, o.VersionID)
+			s.must(err)
+			var got bytes.Buffer
+			_, err = file.WriteTo(&got)
+			s.must(err)
+			s.must(file.Close())
+			if !bytes.Equal(got.Bytes(), content[:len(content)-versions*lineSize]) {
+				t.Errorf("version %s has other bytes", o.VersionID)
+			}
+			versions++
+		}
+		if versions != lines+1 {
+			t.Errorf("%d versions are back", versions)
+		}
+	})
+}

@@ -148,6 +148,10 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 // mkdir brings the storage policy at once, since it says how the files are written.
 func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry, policy, floor dfs.StoragePolicy) (err error) {
 	options := client.MkdirOptions{Parents: true, Anchor: uint8(min(strings.Count(dir.Path, "/"), math.MaxUint8))}
+	policy = maps.Clone(policy)
+	if policy.EncodeAfter() > 0 { // restoreEncodeAfter brings it
+		delete(policy, dfs.SettingEncodeAfter)
+	}
 	if len(policy) > 0 {
 		if options.Attributes, err = client.NewAttributes(map[string]string{dfs.AttrStorage: policy.String()}); err != nil {
 			return err
@@ -437,6 +441,9 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 func (d *Destination) describe(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
 	all := d.attributesOf(dir)
 	delete(all, dfs.AttrStorage) // mkdir has brought it
+	if err := d.restoreEncodeAfter(ctx, there, dir, replace); err != nil {
+		return err
+	}
 	if all[dfs.AttrLifecycle] != "" {
 		if why := d.whyNoLifecycle(there, dir); why != "" {
 			d.Warn("the lifecycle rules of " + there.Path + " are left out: " + why)

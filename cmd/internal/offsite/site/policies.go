@@ -3,6 +3,7 @@ package site
 import (
 	"context"
 	"fmt"
+	"maps"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -55,6 +56,26 @@ func (d *Destination) policyFor(name string, e *archive.Entry, floor dfs.Storage
 	}
 	d.Warn(fmt.Sprintf("%s keeps the redundancy %s, and had %s; --allow-weaker restores that", name, floor.Redundancy(), own.Redundancy()))
 	return own.WithRedundancyOf(nil)
+}
+
+// restoreEncodeAfter gives a directory that setting once its files are written. They arrive as new
+// replicas, and only the default lets them be coded at once when space is short.
+func (d *Destination) restoreEncodeAfter(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
+	archived, _ := dir.Attributes.StoragePolicy() // what is no policy has no effect
+	own := ownPolicy(there)
+	if archived.EncodesEarly() || own[dfs.SettingEncodeAfter] == archived[dfs.SettingEncodeAfter] {
+		return nil
+	}
+	policy := dfs.StoragePolicy{dfs.SettingEncodeAfter: archived[dfs.SettingEncodeAfter]}.Over(own)
+	restored := own.EncodesEarly() && maps.Equal(policy.WithRedundancyOf(nil), archived.WithRedundancyOf(nil))
+	if !restored && !replace { // the directory had a policy of its own, which stays
+		return nil
+	}
+	set, err := client.NewAttributes(map[string]string{dfs.AttrStorage: policy.String()})
+	if err != nil {
+		return err
+	}
+	return d.Client.SetAttributes(ctx, there.Path, client.AttributeChange{Set: set, Inode: there.Inode})
 }
 
 // whyNoLifecycle returns "" if a directory may get its archived lifecycle rules.

@@ -18,10 +18,10 @@ type composition struct {
 	readers []*rangeReader
 }
 
-// compose has no parts if no donor can be used. The caller must call close.
+// compose has no parts if no donor can be used, and no range has to begin a chunk. The caller must call close.
 func (d *Destination) compose(ctx context.Context, e *archive.Entry, source offsite.Source) *composition {
 	c := &composition{donors: make(map[*archive.Entry]*client.File)}
-	shares := false
+	needed := false
 	for i, origin := range source.Origins {
 		donor, known := c.donors[origin.Donor]
 		if !known && origin.Donor != nil {
@@ -29,13 +29,13 @@ func (d *Destination) compose(ctx context.Context, e *archive.Entry, source offs
 			c.donors[origin.Donor] = donor
 		}
 		if donor == nil {
-			c.addRange(e.Content[i], source)
+			c.addRange(e.Content[i], source, origin.NewChunk)
 		} else {
 			c.addShared(donor, origin.Offset, e.Content[i].Size)
-			shares = true
 		}
+		needed = needed || donor != nil || origin.NewChunk
 	}
-	if !shares {
+	if !needed {
 		c.parts = nil
 	}
 	return c
@@ -68,11 +68,11 @@ func (c *composition) addShared(donor *client.File, offset, size int64) {
 	c.parts = append(c.parts, client.Part{File: donor, Offset: offset, Length: size})
 }
 
-func (c *composition) addRange(part archive.Range, source offsite.Source) {
-	if n := len(c.parts); n == 0 || c.parts[n-1].File != nil {
+func (c *composition) addRange(part archive.Range, source offsite.Source, newChunk bool) {
+	if n := len(c.parts); n == 0 || newChunk || c.parts[n-1].File != nil {
 		r := &rangeReader{read: source.Read}
 		c.readers = append(c.readers, r)
-		c.parts = append(c.parts, client.Part{Data: r})
+		c.parts = append(c.parts, client.Part{Data: r, NewChunk: newChunk})
 	}
 	last := c.readers[len(c.readers)-1]
 	last.ranges = append(last.ranges, part)
