@@ -221,20 +221,22 @@ func TestAReplicatedCopyWaitsForNoCode(t *testing.T) {
 	w.wantWaiting("/copies")
 }
 
-func TestRecentFilesAreCodedWhenSpaceIsShort(t *testing.T) {
-	w := newWorld(t, 1, "a", "a", "a")
-	w.setPolicy("/d", "encode-after=24h0m0s redundancy=2+1")
-	w.write("/d/f", 24*chunkSize)
-	w.settle()
-	w.wantWaiting("/d", "recent")
-	var capacity int64
-	for _, d := range w.disks {
-		d.capacity = d.used() + 3*chunkSize
-		capacity += d.capacity
-	}
-	w.report()
-	w.settle()
-	if a := w.account("/d"); w.used() > capacity*4/5 {
-		t.Errorf("%d of %d bytes are in use, and %d coded: %+v", w.used(), capacity, a.Coded, a.Waiting)
+func TestOnlyTheDefaultOfEncodeAfterYieldsWhenSpaceIsShort(t *testing.T) {
+	for policy, yields := range map[string]bool{"redundancy=2+1": true, "encode-after=24h0m0s redundancy=2+1": false} {
+		w := newWorld(t, 1, "a", "a", "a")
+		w.setPolicy("/d", policy)
+		w.write("/d/f", 24*chunkSize)
+		w.settle()
+		w.wantWaiting("/d", "recent")
+		var capacity int64
+		for _, d := range w.disks {
+			d.capacity = d.used() + 3*chunkSize
+			capacity += d.capacity
+		}
+		w.report()
+		w.settle()
+		if a := w.account("/d"); yields && w.used() > capacity*4/5 || !yields && a.Coded > 0 {
+			t.Errorf("%s: %d of %d bytes are in use, and %d coded: %+v", policy, w.used(), capacity, a.Coded, a.Waiting)
+		}
 	}
 }

@@ -72,7 +72,7 @@ type scanner struct {
 
 	oldestStripe map[uint8]dfs.ChunkID // by parity; nil until it is needed
 
-	short bool // of space, so that encode-after does not apply
+	short bool // of space, so that the default of encode-after does not apply
 
 	directory uint64 // of the last file
 	policy    demand // there
@@ -133,10 +133,12 @@ func (s *scanner) demandOf(file *fsm.File) demand {
 		s.directory, s.policy = file.Under, demand{known: known, after: policy.EncodeAfter()}
 		if r := policy.Redundancy(); r.Coded() {
 			s.policy.code = r
+			s.policy.due = s.short && policy.EncodesEarly()
 		}
 	}
 	d := s.policy
-	d.wanted, d.due = uint8(file.Replication), d.code.Coded() && (s.short || s.age(file.MTime) >= d.after)
+	d.wanted = uint8(file.Replication)
+	d.due = d.due || d.code.Coded() && s.age(file.MTime) >= d.after
 	d.focused = s.account != nil && s.account.note(file)
 	d.focusedCode = d.focused && d.code.Coded()
 	return d
