@@ -43,6 +43,8 @@ func (s *State) ClockSetAt() time.Time { return time.UnixMilli(s.clockSet) }
 
 // MayRetainByDefault tells whether a command changes something in a bucket with a default
 // retention, which counts from the time of the state.
+//
+// Deprecated: a NameNode takes such changes whatever it knows of the time.
 func (s *State) MayRetainByDefault(command Command) bool {
 	touched, _ := s.footprintOf(command)
 	return slices.ContainsFunc(touched.changes, func(path dfs.Path) bool {

@@ -1,6 +1,7 @@
 package namenode
 
 import (
+	"context"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -45,49 +46,82 @@ func (n *NameNode) timeOfDay() (now time.Time, leads bool) {
 	return reading.Time, true
 }
 
+// newClock returns the cluster's time for a new leadership.
+func (n *NameNode) newClock() *clustertime.Clock {
+	return clustertime.New(clustertime.Config{
+		Wall: n.config.Now, State: n.stateTime, JumpedFrom: n.meta.Current().ClockJumpedFrom,
+		SaveJump: func(from time.Time) error {
+			err := n.meta.SetClockJump(from)
+			if err != nil {
+				n.logger.Error("a jump of the clock cannot be recorded, so nothing expires", "error", err)
+			} else if !from.IsZero() {
+				n.logger.Warn("the clock has jumped, or this machine was off; nothing expires until 'dfs admin accept-clock'", "from", from.UTC())
+			}
+			return err
+		},
+	})
+}
+
 // compareClocks calls look, which dials the other NameNodes, and takes their clocks as a vote on this one.
 func (l *leadership) compareClocks(look func()) {
-	l.clock.Compare(func() clustertime.Vote {
+	l.clock.Compare(func() (clustertime.Vote, []time.Duration) {
 		look()
 		switch {
 		case l.members.Contacts.OnlyVoter():
-			return clustertime.Alone
+			return clustertime.Alone, nil
 		case l.members.Contacts.ClockConfirmed():
-			return clustertime.Confirmed
+			return clustertime.Confirmed, nil
 		}
-		return clustertime.Unconfirmed
+		return clustertime.Unconfirmed, l.members.Contacts.VoterSkews()
 	})
+}
+
+// undoJump takes the cluster's time back once a clock that had jumped ahead is corrected.
+func (l *leadership) undoJump() {
+	if !l.clock.Read().JumpUndone() {
+		return
+	}
+	before, err := l.setClock(l.ctx)
+	if err != nil {
+		l.n.logger.Debug("the cluster's time is set back later", "error", err)
+		return
+	}
+	l.n.logger.Warn("the clock is corrected, and the cluster's time with it", "from", before.Time.UTC(), "by", -before.Ahead)
 }
 
 // timeAhead returns how far the cluster's time is from a clock that nobody contests, or 0 if they agree.
 func (l *leadership) timeAhead() time.Duration {
-	if now := l.clock.Read(); now.Uncontested && !now.Trusted() {
+	if now := l.clock.Read(); now.Uncontested && now.Ahead.Abs() > clustertime.Tolerance {
 		return now.Ahead
 	}
 	return 0
 }
 
-// checkTime refuses a command that needs a better time than the leader has.
+// checkTime refuses a command that deletes by age while the cluster's time is in doubt.
 func (n *NameNode) checkTime(command fsm.Command) error {
-	clock := n.clock.Load()
-	if clock == nil {
+	if _, byAge := command.(*fsm.ExpireTemporary); !byAge {
 		return nil
 	}
-	now := clock.Read()
-	if now.Trusted() {
-		return nil
-	}
-	if _, byAge := command.(*fsm.ExpireTemporary); byAge {
+	if clock := n.clock.Load(); clock != nil && !clock.Read().Trusted() {
 		return dfs.Errorf(dfs.Unavailable, "nothing expires while the cluster's time is not confirmed")
 	}
-	endsEarly := false
-	if now.Ahead < -clustertime.Tolerance {
-		n.machine.Read(func(s *fsm.State) { endsEarly = s.MayRetainByDefault(command) })
-	}
-	if endsEarly {
-		return dfs.Errorf(dfs.Unavailable, "the bucket's default retention could end early, because the cluster's time may be behind; 'dfs status' says what to do")
-	}
 	return nil
+}
+
+// setClock makes the leader's clock the cluster's time, and returns the reading from before.
+func (l *leadership) setClock(ctx context.Context) (clustertime.Reading, error) {
+	command := new(fsm.SetClock)
+	tooOld := l.n.proposals.Permitted(command)
+	if now := l.clock.Read(); tooOld != nil && now.Ahead > clustertime.Tolerance {
+		return now, tooOld
+	}
+	return l.clock.Accept(func() error {
+		if tooOld != nil { // going forward needs no command: the state follows the stamps
+			return nil
+		}
+		_, err := l.n.proposals.Propose(ctx, command, fsm.Asked{})
+		return err
+	})
 }
 
 // acceptClock makes the leader's clock the cluster's time.
@@ -101,25 +135,18 @@ func (n *NameNode) acceptClock(c *calls.Call) (calls.Reply, error) {
 	if l == nil {
 		return calls.Reply{}, calls.NotLeader()
 	}
-	command := new(fsm.SetClock)
-	tooOld := n.proposals.Permitted(command)
-	if tooOld != nil && l.clock.Read().Ahead > clustertime.Tolerance {
-		return calls.Reply{}, tooOld
-	}
-	before, err := l.clock.Accept(func() error {
-		if tooOld != nil { // going forward needs no command: the state follows the stamps
-			return nil
-		}
-		_, err := n.proposals.Propose(c.Context(), command, fsm.Asked{})
-		return err
-	})
+	before, err := l.setClock(c.Context())
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	reply := protocol.AcceptClockReply{Time: before.Time.UTC()}
-	if !before.Trusted() {
-		reply = protocol.AcceptClockReply{Time: before.Time.Add(-before.Ahead).UTC(), MovedSeconds: -before.Ahead.Seconds()}
-		n.logger.Warn("the operator has set the cluster's time", "from", before.Time.UTC(), "to", reply.Time)
+	if before.Trusted() {
+		return calls.OK(protocol.AcceptClockReply{Time: before.Time.UTC()}), nil
 	}
-	return calls.OK(reply), nil
+	from := before.Time
+	if !before.JumpedFrom.IsZero() && before.Ahead <= clustertime.Tolerance { // expiry has waited at that time
+		from = before.JumpedFrom
+	}
+	now := before.Time.Add(-before.Ahead)
+	n.logger.Warn("the operator has set the cluster's time", "from", from.UTC(), "to", now.UTC())
+	return calls.OK(protocol.AcceptClockReply{Time: now.UTC(), MovedSeconds: now.Sub(from).Seconds()}), nil
 }

@@ -38,6 +38,9 @@ type Header struct {
 	Created time.Time  `json:"created"`
 	Term    uint64     `json:"term"` // of NodeID at that time
 
+	// ClockJumpedFrom is that of the NameNode's identity. The time of the state may be wrong if it is set.
+	ClockJumpedFrom time.Time `json:"clock_jumped_from,omitzero"`
+
 	ClusterID  dfs.ClusterID `json:"cluster_id"`
 	Generation uint64        `json:"generation"`
 	Level      uint64        `json:"level"`

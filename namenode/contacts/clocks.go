@@ -59,6 +59,26 @@ func (f *NameNodes) ClockConfirmed() bool {
 	return err == nil && f.majorityHas(0, members)
 }
 
+// VoterSkews returns how far the clock of each voter that was last reached is ahead of this one. It
+// returns nil unless those voters, this one included, are a majority.
+func (f *NameNodes) VoterSkews() (skews []time.Duration) {
+	members, err := f.peers.Members()
+	voters := 0
+	for _, m := range members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if skew, known := f.skewOf(m.ID); known {
+			skews = append(skews, skew)
+		}
+	}
+	if err != nil || 2*len(skews) <= voters {
+		return nil
+	}
+	return skews
+}
+
 // skewOf returns how far a member's clock is ahead of this one, if it was reached.
 func (f *NameNodes) skewOf(id dfs.NodeID) (skew time.Duration, known bool) {
 	seen := f.of(id)

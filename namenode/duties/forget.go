@@ -122,5 +122,6 @@ func (v *Services) mayForget(node *fsm.Node, seen, silent time.Duration) bool {
 		return seen >= v.config.ForgetDrained
 	}
 	after, report := v.settings().ForgetAfter, v.repair.Surveyed()
-	return v.knowsSettings() && after != Never && node.Healed && silent > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
+	_, timely := v.timeOfExpiry()
+	return timely && v.knowsSettings() && after != Never && node.Healed && silent > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -39,6 +40,10 @@ type Identity struct {
 	Generation  uint64        `json:"generation"`  // of the cluster's history, as far as known
 	Removed     bool          `json:"removed,omitempty"`
 	Trust       *dfs.Trust    `json:"trust,omitempty"` // nil until it is started with a secret
+
+	// ClockJumpedFrom is set while nothing may expire, because the clock of this NameNode has jumped
+	// ahead from that time when no other could confirm it.
+	ClockJumpedFrom time.Time `json:"clock_jumped_from,omitzero"`
 }
 
 // Dir is the directory of one NameNode, held by a lock.
@@ -240,6 +245,11 @@ func (m *Dir) SetRemoved() error {
 // SetTrust notes, durably, what the NameNode has to know of secrets at its next start.
 func (m *Dir) SetTrust(trust *dfs.Trust) error {
 	return m.update(func(i *Identity) { i.Trust = trust })
+}
+
+// SetClockJump stores Identity.ClockJumpedFrom durably.
+func (m *Dir) SetClockJump(from time.Time) error {
+	return m.update(func(i *Identity) { i.ClockJumpedFrom = from.UTC() })
 }
 
 // update changes the identity, if the directory is still the one that was

@@ -73,6 +73,8 @@ type Leadership struct {
 	Term      uint64
 	TimeAhead time.Duration        // see health.Status.TimeAhead
 	Histories *nodetable.Histories // may be nil
+
+	ClockJumpedFrom time.Time // see health.Status.ClockJumpedFrom
 }
 
 // Overview answers how the cluster is. It is safe for concurrent use.

@@ -82,11 +82,11 @@ func Restore(ctx context.Context, config RestoreConfig) (Renewed, error) {
 	renewed.Created = from.created
 	renewed.Removed = slices.DeleteFunc(from.members, func(m backup.Member) bool { return m.ID == config.ID })
 	renewed.Index, renewed.Term = max(from.state.AppliedIndex(), 1), from.term+termJump
-	return renewed, r.settle(sources, from.state, renewed, member.Instance)
+	return renewed, r.settle(sources, from, renewed, member.Instance)
 }
 
 // settle writes everything.
-func (r *renewal) settle(sources *sources, s *fsm.State, renewed Renewed, instance string) error {
+func (r *renewal) settle(sources *sources, from *original, renewed Renewed, instance string) error {
 	m, err := metadir.Lock(r.dir)
 	if err != nil {
 		return err
@@ -107,13 +107,14 @@ func (r *renewal) settle(sources *sources, s *fsm.State, renewed Renewed, instan
 	if err := r.reached("the note is written"); err != nil {
 		return err
 	}
-	if err := m.Settle(metadir.Identity{NodeID: r.id, Instance: instance, ClusterID: renewed.ClusterID, Generation: renewed.Generation}); err != nil {
+	identity := metadir.Identity{NodeID: r.id, Instance: instance, ClusterID: renewed.ClusterID, Generation: renewed.Generation, ClockJumpedFrom: from.clockJumpedFrom}
+	if err := m.Settle(identity); err != nil {
 		return err
 	}
 	if err := r.reached("the identity is written"); err != nil {
 		return err
 	}
-	if err := r.seed(raftDir, s, renewed); err != nil {
+	if err := r.seed(raftDir, from.state, renewed); err != nil {
 		return err
 	}
 	if err := r.reached("the log is begun"); err != nil {
@@ -265,6 +266,8 @@ type original struct {
 	members []backup.Member
 	term    uint64
 	created time.Time
+
+	clockJumpedFrom time.Time
 }
 
 func (s *sources) read(ctx context.Context) (*original, error) {
@@ -307,7 +310,7 @@ func readStream(name string, r io.Reader) (*original, error) {
 	if err != nil {
 		return nil, dfs.Errorf(dfs.CodeOf(err), "%s: %w", name, err)
 	}
-	return &original{state: state, members: header.Members, term: header.Term, created: header.Created}, nil
+	return &original{state: state, members: header.Members, term: header.Term, created: header.Created, clockJumpedFrom: header.ClockJumpedFrom}, nil
 }
 
 func readPair(files, nodes string) (*original, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/idp"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/namenode"
 )
 
 const year = 365 * 24 * time.Hour
@@ -220,8 +221,28 @@ func TestTheWayBackFromATimeThatIsAhead(t *testing.T) {
 	})
 }
 
-func TestALoneNameNodeWaitsForItsOperator(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
+// restart stops all NameNodes, and starts them one after the other with their clocks at an offset.
+func (c *clockedCluster) restart(offset time.Duration, ids ...dfs.NodeID) {
+	c.t.Helper()
+	for _, id := range ids {
+		if err := c.Stop(id); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	for _, id := range ids {
+		c.SetClock(id, offset)
+		if err := c.Start(c.t.Context(), id); err != nil {
+			c.t.Fatal(err)
+		}
+		time.Sleep(10 * time.Second)
+	}
+}
+
+// A lone NameNode cannot tell the holidays from a wrong clock. Either way it dates new files by its
+// clock, and neither deletes by age nor ends a lock.
+func TestALoneNameNodeWhoseClockHasJumped(t *testing.T) {
+	const away = 10 * 24 * time.Hour
+	jump := func(t *testing.T) *clockedCluster {
 		c := runClocked(t, 1)
 		if err := c.client.Mkdir(t.Context(), "/locked"); err != nil {
 			t.Fatal(err)
@@ -230,19 +251,81 @@ func TestALoneNameNodeWaitsForItsOperator(t *testing.T) {
 		if err := errors.Join(bucket.SetVersioning(t.Context(), true), bucket.SetObjectLock(t.Context(), client.DefaultRetention{Mode: dfs.Compliance, Days: 1})); err != nil {
 			t.Fatal(err)
 		}
-		c.step(year, "nn1")
-		c.expect(0, true)
-		if !c.finds(health.ClusterTimeOff) {
-			t.Error("the status does not report it")
+		inproc.Put(t, c.client, "/locked/before", []byte("f"))
+		for range 2 { // the second start finds the new time in the state
+			c.restart(away, "nn1")
+			c.expect(away, true)
+			if !c.finds(health.ClusterTimeOff) {
+				t.Error("the status does not report it")
+			}
 		}
-		_, err := c.client.Upload(t.Context(), "/locked/f", strings.NewReader("f"), client.UploadOptions{Size: 1})
-		if err == nil || !strings.Contains(err.Error(), "default retention could end early") {
-			t.Errorf("a retention that counts from a doubtful time: %v", err)
+		inproc.Put(t, c.client, "/locked/after", []byte("f"))
+		if c.destroys("before") {
+			t.Error("a retention has ended by a doubtful time")
 		}
-		if err := c.accept(); err != nil {
+		return c
+	}
+	t.Parallel()
+	t.Run("the operator accepts it", func(t *testing.T) {
+		virtual.Parallel(t, func(t *testing.T) {
+			c := jump(t)
+			if err := c.accept(); err != nil || c.finds(health.ClusterTimeOff) {
+				t.Fatalf("it is still reported: %v", err)
+			}
+			if !c.destroys("before") || c.destroys("after") {
+				t.Error("the old retention holds, or the new one has ended")
+			}
+		})
+	})
+	t.Run("the clock is corrected", func(t *testing.T) {
+		virtual.Parallel(t, func(t *testing.T) {
+			c := jump(t)
+			c.step(0, "nn1")
+			c.expect(0, true)
+			if c.finds(health.ClusterTimeOff) || c.destroys("before") {
+				t.Error("it is still reported, or a retention has ended")
+			}
+		})
+	})
+}
+
+// destroys tells whether the current version of a key in /locked can be deleted for good.
+func (c *clockedCluster) destroys(key string) bool {
+	c.t.Helper()
+	bucket := c.client.Bucket("/locked")
+	object, err := bucket.Stat(c.t.Context(), key, "")
+	if err == nil {
+		_, err = bucket.Delete(c.t.Context(), key, client.DeleteObjectOptions{VersionID: object.VersionID})
+	}
+	if err != nil && dfs.CodeOf(err) != dfs.Retained {
+		c.t.Fatal(err)
+	}
+	return err == nil
+}
+
+func TestAClusterThatWasOffOvernightHasFreshBackups(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		backups := t.TempDir()
+		c := &clockedCluster{t: t}
+		c.Cluster, c.client = inproc.Run(t, 3, 0, inproc.OnNameNodes(func(config *namenode.Config) {
+			config.BackupDir = backups
+			config.SnapshotThreshold = 1
+			config.SnapshotInterval = time.Second
+		}))
+		time.Sleep(10 * time.Second)
+		if err := c.client.Mkdir(t.Context(), "/late"); err != nil {
 			t.Fatal(err)
 		}
-		c.expect(year, true)
-		inproc.Put(t, c.client, "/locked/f", []byte("f"))
+		time.Sleep(5 * time.Second)
+		c.restart(12*time.Hour, "nn1", "nn2", "nn3")
+		status, err := admin.New(c.client).Status(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range status.NameNodes {
+			if age := status.Time.Sub(n.Backup.At); age > time.Minute {
+				t.Errorf("the newest backup of %s is %s old", n.ID, age)
+			}
+		}
 	})
 }

@@ -1,6 +1,7 @@
 package clustertime
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -10,8 +11,8 @@ import (
 const (
 	// Tolerance is how far two times may differ and still agree.
 	Tolerance = time.Minute
-	// MaxJump is how far a lone NameNode moves the time at once without its operator. It cannot
-	// tell a wrong clock from having been switched off, so this allows for a long weekend.
+	// MaxJump is how far the clock of a lone NameNode may move at once and still be trusted. The
+	// NameNode cannot tell a wrong clock from having been switched off, so this allows for a long weekend.
 	MaxJump = 4 * 24 * time.Hour
 )
 
@@ -25,26 +26,41 @@ const (
 	Alone                   // the leader is the only voter
 )
 
+// Config is what a Clock works with.
+type Config struct {
+	Wall func() time.Time
+	// State returns the time of the replicated state, which is the Unix epoch in a new cluster.
+	State func() time.Time
+	// JumpedFrom is the last time that was given to SaveJump, also by an earlier process.
+	JumpedFrom time.Time
+	// SaveJump stores Reading.JumpedFrom durably.
+	SaveJump func(from time.Time) error
+}
+
 // Clock is the cluster's time during one leadership. It is safe for concurrent use.
 type Clock struct {
-	wall  func() time.Time
-	state func() time.Time
+	wall     func() time.Time
+	state    func() time.Time
+	saveJump func(time.Time) error
 
-	mu      sync.Mutex
-	vote    Vote
-	voted   moment    // when the vote began
-	time    time.Time // the cluster's, as of read
-	read    time.Time // monotonic
-	setting bool      // Accept is under way, so the time of the state does not count
+	mu         sync.Mutex
+	vote       Vote
+	voted      moment    // when the vote began
+	time       time.Time // the cluster's, as of read
+	read       time.Time // monotonic
+	jumpedFrom time.Time
+	setting    bool // Accept is under way, so the time of the state does not count
 }
 
 // moment is a reading of both clocks.
 type moment struct{ wall, monotonic time.Time }
 
-// New returns a Clock that is unconfirmed until Compare. State returns the time of the replicated
-// state, which is the Unix epoch in a new cluster.
-func New(wall, state func() time.Time) *Clock {
-	c := &Clock{wall: wall, state: state, time: state(), read: time.Now()}
+// New returns a Clock that is unconfirmed until Compare.
+func New(config Config) *Clock {
+	c := &Clock{
+		wall: config.Wall, state: config.State, saveJump: config.SaveJump,
+		time: config.State(), read: time.Now(), jumpedFrom: config.JumpedFrom,
+	}
 	if c.time.UnixMilli() == 0 { // the founder's clock is all there is
 		c.time = c.moment().wall
 	}
@@ -54,13 +70,29 @@ func New(wall, state func() time.Time) *Clock {
 func (c *Clock) moment() moment { return moment{c.wall().Round(0), time.Now()} }
 
 // Compare takes in a new vote. It lasts until the next one, or until the wall clock is stepped.
-func (c *Clock) Compare(vote func() Vote) {
+// Skews is how far the clock of each voter is ahead of the wall clock, if a majority has responded.
+func (c *Clock) Compare(vote func() (outcome Vote, skews []time.Duration)) {
 	began := c.moment()
-	outcome := vote()
+	outcome, skews := vote()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance() // the time so far went by the previous vote
-	c.vote, c.voted = outcome, began
+	c.vote = outcome
+	c.voted = began
+	if now := c.moment(); outcome == Unconfirmed && !c.stepped(now) {
+		c.catchUp(now.wall, skews)
+	}
+}
+
+// catchUp moves the time to the earliest clock, because the cluster may have been switched off.
+// A clock that is far behind the cluster's time has been reset, and does not count.
+func (c *Clock) catchUp(wall time.Time, skews []time.Duration) {
+	for _, skew := range slices.Sorted(slices.Values(skews)) {
+		if clock := wall.Add(skew); c.time.Sub(clock) <= MaxJump {
+			c.time = later(c.time, clock)
+			return
+		}
+	}
 }
 
 // Reading is the cluster's time, and what is known of it.
@@ -70,10 +102,25 @@ type Reading struct {
 	Ahead time.Duration
 	// Uncontested says that a majority confirms the wall clock, or that there is nobody to ask.
 	Uncontested bool
+	// JumpedFrom is the time from which a lone NameNode has followed its clock by more than MaxJump.
+	// It is zero once the operator or a majority has confirmed the clock.
+	JumpedFrom time.Time
 }
 
 // Trusted tells whether things may expire by this time.
-func (r Reading) Trusted() bool { return r.Uncontested && r.Ahead.Abs() <= Tolerance }
+func (r Reading) Trusted() bool {
+	return r.Uncontested && r.Ahead.Abs() <= Tolerance && r.JumpedFrom.IsZero()
+}
+
+// JumpUndone tells whether the wall clock has gone back to about where it jumped from. So the jump
+// was a mistake, and the clock can be accepted without the operator.
+func (r Reading) JumpUndone() bool {
+	if r.JumpedFrom.IsZero() || !r.Uncontested || r.Ahead <= Tolerance {
+		return false
+	}
+	passed := r.Time.Add(-r.Ahead).Sub(r.JumpedFrom)
+	return passed >= -Tolerance && passed <= MaxJump
+}
 
 // Read returns the present Reading. It must not be called with the state machine's lock held.
 func (c *Clock) Read() Reading {
@@ -82,21 +129,43 @@ func (c *Clock) Read() Reading {
 	return c.advance()
 }
 
+// stepped tells whether the wall clock was set since the vote began.
+func (c *Clock) stepped(now moment) bool {
+	step := now.wall.Sub(c.voted.wall) - now.monotonic.Sub(c.voted.monotonic)
+	return step.Abs() > Tolerance
+}
+
 func (c *Clock) advance() Reading {
 	now := c.moment()
 	elapsed := now.monotonic.Sub(c.read)
-	stepped := now.wall.Sub(c.voted.wall) - now.monotonic.Sub(c.voted.monotonic)
-	confirmed := c.vote == Confirmed && stepped.Abs() <= Tolerance
-	if confirmed || c.vote == Alone && now.wall.Sub(c.time.Add(elapsed)) <= MaxJump {
+	expected := c.time.Add(elapsed)
+	confirmed := c.vote == Confirmed && !c.stepped(now)
+	follows := confirmed || c.vote == Alone
+	switch {
+	case confirmed && now.wall.Sub(expected) >= -Tolerance:
+		c.setJump(time.Time{})
+	case c.vote == Alone && c.jumpedFrom.IsZero() && now.wall.Sub(expected) > MaxJump:
+		follows = c.setJump(expected) // or else a restart would find the new time in the state, and trust it
+	}
+	if follows {
 		c.time = later(now.wall, c.time.Add(elapsed/2))
 	} else {
-		c.time = c.time.Add(elapsed)
+		c.time = expected
 	}
 	if !c.setting {
 		c.time = later(c.time, c.state())
 	}
 	c.read = now.monotonic
-	return Reading{Time: c.time, Ahead: c.time.Sub(now.wall), Uncontested: confirmed || c.vote == Alone}
+	return Reading{Time: c.time, Ahead: c.time.Sub(now.wall), Uncontested: confirmed || c.vote == Alone, JumpedFrom: c.jumpedFrom}
+}
+
+// setJump tells whether the change is durable. After a failure nothing expires, and the next reading tries again.
+func (c *Clock) setJump(from time.Time) bool {
+	if !from.Equal(c.jumpedFrom) && c.saveJump(from) != nil {
+		return false
+	}
+	c.jumpedFrom = from
+	return true
 }
 
 func later(a, b time.Time) time.Time {
@@ -116,11 +185,15 @@ func (c *Clock) Accept(commit func() error) (Reading, error) {
 	err = commit()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.setting = false
 	if err != nil {
 		c.time = before.Time
+		return before, err
 	}
-	c.setting = false
-	return before, err
+	if !c.setJump(time.Time{}) {
+		return before, dfs.Errorf(dfs.Unavailable, "the meta-dir cannot be written, so nothing expires yet; see the log of the NameNode")
+	}
+	return before, nil
 }
 
 func (c *Clock) beginAccept() (Reading, error) {
@@ -133,7 +206,8 @@ func (c *Clock) beginAccept() (Reading, error) {
 	case !before.Uncontested:
 		return before, dfs.Errorf(dfs.Conflict, "most NameNodes do not confirm the leader's clock; 'dfs status' shows which clock to correct first")
 	case !before.Trusted():
-		c.time, c.setting = before.Time.Add(-before.Ahead), true
+		c.time = before.Time.Add(-before.Ahead)
+		c.setting = true
 	}
 	return before, nil
 }

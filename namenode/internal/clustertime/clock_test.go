@@ -17,15 +17,33 @@ const (
 // leader has a wall clock and a state that are off from the true time.
 type leader struct {
 	*Clock
-	wallOff time.Duration
-	state   time.Time
+	wallOff   time.Duration
+	state     time.Time
+	saved     time.Time
+	saveFails error
 }
 
 func newLeader(vote Vote, wallOff, stateOff time.Duration) *leader {
 	l := &leader{wallOff: wallOff, state: time.Now().Add(stateOff).Round(0)}
-	l.Clock = New(func() time.Time { return time.Now().Add(l.wallOff) }, func() time.Time { return l.state })
-	l.Compare(func() Vote { return vote })
+	l.start(vote)
 	return l
+}
+
+func (l *leader) start(vote Vote) {
+	l.Clock = New(Config{
+		Wall: func() time.Time { return time.Now().Add(l.wallOff) }, State: func() time.Time { return l.state }, JumpedFrom: l.saved,
+		SaveJump: func(from time.Time) error {
+			if l.saveFails == nil {
+				l.saved = from
+			}
+			return l.saveFails
+		},
+	})
+	l.vote(vote)
+}
+
+func (l *leader) vote(vote Vote, skews ...time.Duration) {
+	l.Compare(func() (Vote, []time.Duration) { return vote, skews })
 }
 
 func (l *leader) expect(t *testing.T, off time.Duration, trusted bool) {
@@ -48,7 +66,8 @@ func TestTimeAfterAnHour(t *testing.T) {
 		"unconfirmed and behind":          {Unconfirmed, -year, 0, 0, false},
 		"unconfirmed and right":           {Unconfirmed, 0, 0, 0, false},
 		"alone after a weekend":           {Alone, 0, -3 * day, 0, true},
-		"alone after a jump":              {Alone, year, 0, 0, false},
+		"alone after a jump":              {Alone, year, 0, year, false},
+		"alone after the holidays":        {Alone, 0, -10 * day, 0, false},
 		"alone and behind":                {Alone, -year, 0, -30 * time.Minute, false},
 		"the state is a little ahead":     {Confirmed, 0, 20 * time.Minute, 0, true},
 		"the state is far ahead":          {Confirmed, 0, day, day - 30*time.Minute, false},
@@ -68,9 +87,9 @@ func TestAStepOfTheWallClockVoidsTheVote(t *testing.T) {
 		l := newLeader(Confirmed, 0, 0)
 		l.wallOff = time.Hour
 		l.expect(t, 0, false)
-		l.Compare(func() Vote { l.wallOff = year; return Confirmed }) // between the comparison and its outcome
+		l.Compare(func() (Vote, []time.Duration) { l.wallOff = year; return Confirmed, nil }) // between the comparison and its outcome
 		l.expect(t, 0, false)
-		l.Compare(func() Vote { return Confirmed })
+		l.vote(Confirmed)
 		l.expect(t, year, true)
 	})
 }
@@ -84,19 +103,76 @@ func TestAccept(t *testing.T) {
 				if _, err := l.Accept(func() error { return lost }); !errors.Is(err, lost) {
 					t.Errorf("a failed commit: %v", err)
 				}
-				l.expect(t, state, false)
+				l.expect(t, max(state, 0), false)
 
 				before, err := l.Accept(func() error { l.state = l.Read().Time; return nil })
-				if err != nil || before.Ahead != state {
+				if err != nil || before.Ahead != max(state, 0) {
 					t.Errorf("it was %s ahead: %v", before.Ahead, err)
 				}
 				l.expect(t, 0, true)
 
-				l.Compare(func() Vote { return Unconfirmed })
+				l.vote(Unconfirmed)
 				if _, err := l.Accept(nil); dfs.CodeOf(err) != dfs.Conflict {
 					t.Errorf("an unconfirmed clock: %v", err)
 				}
 			})
 		})
 	}
+}
+
+func TestClocksThatDisagreeMoveTheTimeToTheEarliest(t *testing.T) {
+	for name, test := range map[string]struct {
+		wall, other, state, want time.Duration // off from the true time
+	}{
+		"the leader is ahead":                  {year, 0, 0, 0},
+		"the other is ahead":                   {0, year, 0, 0},
+		"the leader is ahead after a night":    {year, 0, -day, 0},
+		"the leader was reset during a night":  {-year, 0, -day, 0},
+		"the other was reset during a night":   {0, -year, -day, 0},
+		"one is ahead, and the state a little": {year, 0, time.Hour, time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLeader(Unconfirmed, test.wall, test.state)
+				l.vote(Unconfirmed, 0, test.other-test.wall)
+				l.expect(t, test.want, false)
+			})
+		})
+	}
+}
+
+func TestAJumpIsRememberedUntilItIsSettled(t *testing.T) {
+	jumped := func(t *testing.T) *leader {
+		l := newLeader(Alone, year, 0)
+		l.state = l.Read().Time
+		l.start(Alone)
+		l.expect(t, year, false)
+		return l
+	}
+	synctest.Test(t, func(t *testing.T) {
+		l := jumped(t)
+		l.vote(Confirmed)
+		l.expect(t, year, true)
+		l.start(Alone)
+		l.expect(t, year, true)
+
+		for wall, undone := range map[time.Duration]bool{year: false, 0: true, day: true, 10 * day: false, -day: false} {
+			l = jumped(t)
+			l.wallOff = wall
+			if got := l.Read().JumpUndone(); got != undone {
+				t.Errorf("with a clock that is %s off, the jump is undone: %t", wall, got)
+			}
+		}
+	})
+}
+
+func TestAJumpThatCannotBeSavedIsNotFollowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeader(Alone, 0, 0)
+		l.wallOff = year
+		l.saveFails = errors.New("the disk is full")
+		l.expect(t, 0, false)
+		l.saveFails = nil
+		l.expect(t, year, false)
+	})
 }

@@ -1,13 +1,17 @@
 // Package clustertime decides what time a leader stamps into the log, and whether it may delete
-// by age. There is one rule: its wall clock counts only while a majority of the NameNodes
-// confirms it. Otherwise the cluster's time runs on from where it was, by the monotonic clock,
-// and nothing expires.
+// by age. Doubt about the clock pauses that deletion, and nothing else.
 //
-// A lone NameNode has nobody to ask, so it trusts its clock unless that is more than MaxJump
-// ahead of the cluster's time. Then it waits for the operator.
+//	the leader's clock is            the cluster's time                        things expire
+//	confirmed by a majority          follows it                                yes
+//	not confirmed                    runs on, at least at the earliest clock   no
+//	the only one                     follows it                                yes
+//	the only one, and has jumped     follows it                                no
 //
-// The cluster's time never goes back by itself. While it is ahead of a confirmed clock it runs at
-// half speed, so that it catches up and changes still get distinct times.
+// A jump is a step forward by more than MaxJump. It is remembered across restarts, until the
+// operator or a majority confirms the clock, or the clock goes back to where it was.
+//
+// Only Accept takes the cluster's time back. While the time is ahead of a clock that it follows,
+// it runs at half speed, so that the clock catches up and changes still get distinct times.
 //
 // Lock order: Clock.mu, then the state machine's lock.
 package clustertime

@@ -10,7 +10,7 @@ func ofSimulation() []Mutant {
 		},
 		{
 			Name:     "one-clock-is-believed",
-			Edits:    []Edit{{File: "namenode/internal/clustertime/clock.go", Old: "if confirmed || c.vote == Alone &&", New: "if confirmed = true; confirmed || c.vote == Alone &&"}},
+			Edits:    []Edit{{File: "namenode/internal/clustertime/clock.go", Old: "confirmed := c.vote == Confirmed && !c.stepped(now)", New: "confirmed := true"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `the trash holds 0 items|the cluster's time is off`,
 		},
 		{
