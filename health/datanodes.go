@@ -30,7 +30,8 @@ func (j *judge) dataNodes() {
 	case serving == 0:
 		j.add(NoDataNodes, AtRisk, "", "There is no DataNode in service, so no file can be stored.", another)
 	case j.Servers && len(j.DataNodes) == 1:
-		j.add(FewDataNodes, AtRisk, "", "The cluster has one machine, so each file has one replica and is lost with its disk.", another)
+		j.add(FewDataNodes, AtRisk, "", "The cluster has one machine, so each file has one replica and is lost with its disk.", another,
+			"Until then, put its data on RAID or ZFS: a large file is spread over all disks, so one dead disk makes most files unreadable.")
 	case serving < usualReplication:
 		j.add(FewDataNodes, Healthy, "", fmt.Sprintf("The cluster has %s in service, too few for %d replicas.", counted(serving, "DataNode", "DataNodes"), usualReplication), another)
 	}

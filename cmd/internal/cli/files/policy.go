@@ -48,7 +48,7 @@ and coded in the background. If this command is interrupted, run it again.`,
 	}
 	f := command.Flags()
 	f.String(client.SettingRedundancy, "", "`N` replicas, or the erasure code K+M with K from 2 to 8 and M from 1 to 3")
-	f.Var(new(arguments.Duration), client.SettingEncodeAfter, "how long a file must be unchanged before it is coded (24h unless a directory says otherwise)")
+	f.Var(new(arguments.Duration), client.SettingEncodeAfter, "how long a file must be unchanged before it is coded (unless a directory sets it: 24h, or less when space is short)")
 	f.String(client.SettingCompression, "", "`zstd` or off")
 	f.String(client.SettingDedup, "", "`on` or off: whether files below the directory share equal chunks")
 	weaker := f.Bool("allow-weaker", false, weakerHelp)
@@ -186,6 +186,11 @@ func printPolicy(r *verb.Run, p client.Policy) error {
 	}
 	t.Row("in use", fmt.Sprintf("%s on %s; large files take %.3g times their size", form, dataNodes(p.DataNodes), p.Cost))
 	t.Row("survives", survival(p, coded))
+	if losses := min(p.Replication, p.DataNodes) - 1; losses < 1 {
+		t.Row("advice", "use RAID or ZFS: one dead disk makes most large files unreadable")
+	} else if losses == 1 {
+		t.Row("advice", "use RAID or ZFS on each server: a rebuild has no margin")
+	}
 	t.Row("files", fmt.Sprintf("%s, of which %s coded; %s on disk", display.Size(p.Bytes), display.Size(p.Coded), display.Size(p.Stored)))
 	if saved := p.SavedByCompression + p.SavedByDedup; saved > 0 {
 		t.Row("reduced", fmt.Sprintf("from %s: compression saves %s, dedup %s", display.Size(p.Bytes+saved), display.Size(p.SavedByCompression), display.Size(p.SavedByDedup)))
