@@ -139,6 +139,7 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 		return
 	}
 	measured, dated := s.bounded(), s.level >= dfs.HoldLevel
+	marked := s.level >= dfs.ConvergenceLevel
 	s.level, s.needs = level, needs
 	s.configureTree()
 	if s.bounded() && !measured {
@@ -147,6 +148,9 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	if s.level >= dfs.HoldLevel && !dated {
 		s.store.ForgetReplaced()
 		s.store.RestartGarbageAges(s.now())
+	}
+	if s.level >= dfs.ConvergenceLevel && !marked {
+		s.store.MarkBackups(s.now())
 	}
 }
 

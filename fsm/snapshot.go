@@ -93,6 +93,9 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 	if s.level >= dfs.HoldLevel {
 		s.store.CodeGarbageAges(x)
 	}
+	if s.level >= dfs.ConvergenceLevel {
+		s.store.CodeBackupMarks(x)
+	}
 }
 
 // codeNodes writes nodes.json, or reads it into the state that files.json was read into.

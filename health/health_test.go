@@ -77,9 +77,6 @@ var cases = []struct {
 	{SnapshotOverdue, AtRisk, func(s *Status) { s.NameNodes[2].SnapshotOverdue = true }, "dfs admin snapshot"},
 	{BackupFailing, AtRisk, func(s *Status) { s.NameNodes[0].Backup.Failure = "no room" }, "no room"},
 	{BackupOld, AtRisk, func(s *Status) { s.NameNodes[0].Backup.At = noon.Add(-4 * time.Hour) }, "4 hours old"},
-	{BackupOld, Healthy, func(s *Status) {
-		s.NameNodes[0].Backup.At, s.NameNodes[0].Backup.Interval = noon.Add(-48*time.Hour), 7*86400
-	}, "more than a day ago"},
 	{OffsiteLate, AtRisk, func(s *Status) {
 		s.Offsite = []Offsite{{"/a", "/t", 60, "p", 120, ""}, {"/b", "/t", 0, "p", 9999, ""}, {"/it's", "/t", 3600, "p", 4 * 3600, ""}}
 	}, "/it's to /t is late: 4 hours behind"},
@@ -97,6 +94,7 @@ var cases = []struct {
 	}, "`dfs admin config set trash-expiry 30d --override-files`"},
 	{LeaderUnstable, Healthy, func(s *Status) { s.Elections = 6 }, "6 times"},
 	{ClusterTimeOff, AtRisk, func(s *Status) { s.TimeAhead = -10 * 86400 }, "10 days behind the clock of"},
+	{ClusterTimeOff, AtRisk, func(s *Status) { s.ClockJumpedFrom = s.Time.AddDate(0, 0, -10) }, "dfs admin accept-clock"},
 	{ClusterTimeOff, AtRisk, func(s *Status) { s.TimeAhead = 10 * 86400 }, "dfs admin accept-clock"},
 	{ClusterTimeOff, Repairing, func(s *Status) { s.TimeAhead = 300 }, "5 minutes ahead of the clock of"},
 	{ClockWrong, AtRisk, func(s *Status) { s.DataNodes[3].ClockOffset = -300 }, "DataNode dn4 is 5 minutes behind"},

@@ -34,7 +34,7 @@ const (
 	NoBackups        Cause = "no_backups"         // notice: no NameNode writes backups
 	LeaderUnstable   Cause = "leader_unstable"    // notice: over five elections in ten minutes
 	ClockWrong       Cause = "clock_wrong"        // at risk: a machine's clock is a second from the median
-	ClusterTimeOff   Cause = "cluster_time_off"   // at risk: the cluster's time and the leader's clock differ by `time_ahead_seconds`; repairing if it is at most an hour ahead
+	ClusterTimeOff   Cause = "cluster_time_off"   // at risk: the cluster's time and the leader's clock differ by `time_ahead_seconds`, or the only NameNode's clock has jumped by four days; repairing if it is at most an hour ahead
 	MixedVersions    Cause = "mixed_versions"     // notice: the nodes run different versions
 	UpgradeOpen      Cause = "upgrade_open"       // notice: an upgrade is not finalized
 	RotationOpen     Cause = "rotation_open"      // notice: a rotation is not finished: servers accept more than one secret
@@ -99,6 +99,7 @@ func (s *Status) Judge() {
 		j.clocks()
 		j.clusterTime()
 		j.backups()
+		j.backupLoss()
 		j.offsite()
 		j.versions()
 		j.settings()

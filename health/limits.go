@@ -3,6 +3,7 @@ package health
 import (
 	"fmt"
 	"strings"
+	"time"
 )
 
 // The causes about bounds of the state, and about lack of space.
@@ -11,8 +12,7 @@ const (
 	LimitReached Cause = "limit_reached" // at risk: a table of the metadata is at its limit; see docs/limits.md
 	BelowPolicy  Cause = "below_policy"  // at risk: there is no space to raise files to their policy
 
-	// Deprecated: only 0.7.0 reports it.
-	BackupIncomplete Cause = "backup_incomplete"
+	BackupIncomplete Cause = "backup_incomplete" // at risk: chunks that the newest namespace backup may need are deleted
 )
 
 // NamespaceMemory names the Limit, in bytes, at which the leader refuses all that adds metadata.
@@ -32,11 +32,22 @@ type Limit struct {
 	Max  int64  `json:"max"`
 }
 
-// BackupLoss is the chunks that compaction has replaced, and that could not be kept for the newest
-// namespace backup. Only 0.7.0 reports it.
+// BackupLoss tells of the namespace backups whose chunks could not all be held back.
 type BackupLoss struct {
-	Chunks  int64 `json:"chunks"`
-	Expired bool  `json:"expired"` // the backup is too old to be protected
+	Chunks  int64 `json:"chunks"`  // that the newest backup may need, and that are deleted
+	Expired bool  `json:"expired"` // only 0.7.0 sets it: the backup is too old to be protected
+
+	// Until is the time up to which backups may lack chunks. It is zero if that is over a day ago.
+	Until time.Time `json:"until,omitzero"`
+}
+
+func (j *judge) backupLoss() {
+	if j.BackupLoss.Chunks == 0 {
+		return
+	}
+	j.add(BackupIncomplete, AtRisk, "",
+		fmt.Sprintf("The newest namespace backup may not restore files that were changed or deleted since: %s could not be held back for it.", counted(j.BackupLoss.Chunks, "chunk", "chunks")),
+		"Take a new backup with `dfs admin backup FILE`, or wait for the next scheduled one. It stays whole while each DataNode has a fifth of its space free.")
 }
 
 func (j *judge) limits() {

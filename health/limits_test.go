@@ -24,6 +24,7 @@ func TestLimitsAreAnnouncedBeforeTheyAreReached(t *testing.T) {
 		{LimitReached, AtRisk, filled(NamespaceMemory, 101), "is full"},
 		{LimitNear, Healthy, filled("open_uploads", 99), "99 open uploads"},
 		{LimitReached, AtRisk, filled("keys", 100), "100 keys"},
+		{BackupIncomplete, AtRisk, func(s *Status) { s.BackupLoss.Chunks = 2 }, "2 chunks"},
 		{BelowPolicy, AtRisk, func(s *Status) { s.Chunks.BelowPolicy = 5 }, "5 B"},
 	} {
 		s := well()

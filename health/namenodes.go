@@ -191,9 +191,6 @@ func (j *judge) nameNode(n *NameNode) {
 	}
 }
 
-// garbageHold is how long the chunks that a backup names outlast their files.
-const garbageHold = 24 * time.Hour
-
 func (j *judge) backups() {
 	kept := false
 	for i := range j.NameNodes {
@@ -207,10 +204,6 @@ func (j *judge) backups() {
 			j.add(BackupFailing, AtRisk, n.ID, fmt.Sprintf("The backups of NameNode %s fail: %s.", n.ID, b.Failure), byHand)
 		case b.Interval > 0 && !b.At.IsZero() && age > max(oldBackup*b.Interval, time.Minute.Seconds()):
 			j.add(BackupOld, AtRisk, n.ID, fmt.Sprintf("The newest backup of NameNode %s is %s old.", n.ID, Span(age)), byHand)
-		case b.Interval > garbageHold.Seconds() && !b.At.IsZero() && age > garbageHold.Seconds():
-			j.add(BackupOld, Healthy, n.ID,
-				fmt.Sprintf("The newest backup of NameNode %s is %s old. It may not bring back files that were changed or compacted more than a day ago.", n.ID, Span(age)),
-				"Run `dfs admin config set backup-interval 24h --override-files`, or that with a shorter time.")
 		}
 	}
 	if !kept {

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/duties"
 )
 
 // maxBackups is how many callers may wait for a backup, that of the one who is
@@ -20,16 +21,16 @@ const maxBackups = 8
 // backups gives copies of the state to whoever asks, one caller after the other.
 type backups struct {
 	*self
-	leads   func() bool
-	waiting chan struct{} // one token for each caller
-	serving chan struct{} // one for the caller who is served
+	leading func() *duties.Duties // nil while another NameNode leads
+	waiting chan struct{}         // one token for each caller
+	serving chan struct{}         // one for the caller who is served
 
 	// Log indexes of the last backup that was begun, and of the last that was sent whole.
 	begun, sent atomic.Uint64
 }
 
-func newBackups(n *self, leads func() bool) *backups {
-	return &backups{self: n, leads: leads, waiting: make(chan struct{}, maxBackups), serving: make(chan struct{}, 1)}
+func newBackups(n *self, leading func() *duties.Duties) *backups {
+	return &backups{self: n, leading: leading, waiting: make(chan struct{}, maxBackups), serving: make(chan struct{}, 1)}
 }
 
 // enter waits for the caller's turn.
@@ -60,7 +61,7 @@ func (b *backups) backupCluster(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	if byLeader {
-		if !b.leads() {
+		if b.leading() == nil {
 			return calls.Reply{}, calls.NotLeader()
 		}
 		if err := b.group.ReadIndex(c.Context()); err != nil {
@@ -79,6 +80,9 @@ func (b *backups) backupCluster(c *calls.Call) (calls.Reply, error) {
 		leave()
 		return calls.Reply{}, err
 	}
+	if leader := b.leading(); leader != nil { // the caller may stop this NameNode right afterwards
+		leader.NoteBackups()
+	}
 	name := backup.Name(header.ClusterID, b.config.ID, state.AppliedIndex())
 	return calls.OK(&calls.File{Name: name, Close: leave, Write: func(w io.Writer) error {
 		_, err := backup.Write(w, state, header)
@@ -89,14 +93,14 @@ func (b *backups) backupCluster(c *calls.Call) (calls.Reply, error) {
 	}}), nil
 }
 
-// cluster is the ID in the state. After a start the meta-dir knows it before the log is applied,
-// when there is nothing to back up yet. Nor is there while a NameNode that joins installs its first
-// snapshot: it has the state before it knows the members.
-func (b *backups) cluster() (id dfs.ClusterID) {
-	if _, err := b.group.Members(); err != nil {
+// clusterToBackUp is the ID in the state, once that has caught up. Until then the state is that of
+// the last Raft snapshot, which may be older than the last backup. A NameNode that joins has the
+// state before it knows the members.
+func (n *NameNode) clusterToBackUp() (id dfs.ClusterID) {
+	if _, err := n.group.Members(); err != nil || !n.settings.Current().CaughtUp {
 		return ""
 	}
-	b.machine.Read(func(s *fsm.State) { id = s.ClusterID() })
+	n.machine.Read(func(s *fsm.State) { id = s.ClusterID() })
 	return id
 }
 
@@ -114,6 +118,7 @@ func (b *backups) freeze() (*fsm.State, backup.Header, error) {
 		return nil, backup.Header{}, err
 	}
 	header := backup.Header{NodeID: b.config.ID, Created: b.asOf(state), Term: b.group.Term(), ClusterID: state.ClusterID(), Members: []backup.Member{}}
+	header.ClockJumpedFrom = b.meta.Current().ClockJumpedFrom
 	for _, m := range members { // the state knows only those that have announced themselves
 		header.Members = append(header.Members, backup.Member{ID: m.ID, URL: b.urlOf(m.ID), RaftAddr: m.RaftAddr})
 	}
@@ -172,13 +177,12 @@ func (n *NameNode) backupInterval() time.Duration {
 	return interval
 }
 
-// allBackups adds what the other NameNodes have last said. That is seconds old, which the grace
+// memberBackups adds what the other NameNodes have last said. That is seconds old, which the grace
 // period of garbage covers.
-func (n *NameNode) allBackups() fsm.NoteBackups {
-	all := n.ownBackups()
+func (n *NameNode) memberBackups() []fsm.NoteBackups {
+	all := []fsm.NoteBackups{n.ownBackups()}
 	for _, other := range n.overview.Backups() {
-		all.Begun = max(all.Begun, other.BegunIndex)
-		all.Complete = max(all.Complete, other.CompleteIndex)
+		all = append(all, fsm.NoteBackups{Begun: other.BegunIndex, Complete: other.CompleteIndex})
 	}
 	return all
 }

@@ -46,7 +46,7 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 		return err
 	}
 	tasks, ctx := errgroup.WithContext(ctx)
-	l := &leadership{n: n, ctx: ctx, term: term, clock: clustertime.New(n.config.Now, n.stateTime)}
+	l := &leadership{n: n, ctx: ctx, term: term, clock: n.newClock()}
 	histories := nodetable.NewHistories()
 	led := ledGroup{n.proposals, n}
 	l.prober = led.prober()
@@ -58,7 +58,7 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 		Surveys: n.surveys, Down: l.dataNodes.Lost, Forgotten: histories.Forget, AskDataNodes: n.members.AskDataNodes,
 		Timely:   func() bool { return l.clock.Read().Trusted() },
 		Deleting: func(replicas int) { n.metrics.deletes.Add(float64(replicas)) },
-		Examine:  n.examine, Backups: n.allBackups, StateBytes: n.config.StateBytes, RolledBack: n.overview.RolledBack,
+		Examine:  n.examine, MemberBackups: n.memberBackups, StateBytes: n.config.StateBytes, RolledBack: n.overview.RolledBack,
 		Assemble: n.assemble, Compacted: func(bytes int64) { n.metrics.compacted.Add(float64(bytes)) },
 		Stat: func(node fsm.Node, ids []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error) {
 			return n.statChunks(node, ids)
@@ -68,6 +68,7 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 	l.compareClocks(l.members.Contacts.DialForClock) // before the first entry: the cluster may have been off for days
 	n.clock.Store(l.clock)
 	defer n.clock.Store(nil)
+	l.undoJump()
 	if err := l.establish(); err != nil {
 		return err
 	}
@@ -95,7 +96,10 @@ func (l *leadership) run(tasks *errgroup.Group) {
 		tasks.Go(func() error { round(); return duties.Every(l.ctx, interval, round) })
 	}
 	look(l.n.config.ReachInterval, l.dataNodes.Round)
-	look(l.n.config.ReachInterval/2, func() { l.compareClocks(l.members.Contacts.LookAround) })
+	look(l.n.config.ReachInterval/2, func() {
+		l.compareClocks(l.members.Contacts.LookAround)
+		l.undoJump()
+	})
 	if l.n.config.Server {
 		look(time.Second, l.markServers)
 	}

@@ -119,7 +119,7 @@ func New(config Config) (*NameNode, error) {
 	})
 	n.desk = probe.NewDesk(n.dialer(), n.clusterID, n.dialRaft)
 	n.inspection = n.newInspection()
-	n.backups = newBackups(n.self, n.leads)
+	n.backups = newBackups(n.self, n.leading)
 	n.progress = newProgress(n.self, &n.background)
 	n.membership = newMembershipWatch(n.self, n.leads, n.fatal)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
@@ -129,7 +129,7 @@ func New(config Config) (*NameNode, error) {
 	if config.BackupDir != "" {
 		n.keeper = backup.NewKeeper(backup.KeeperConfig{
 			ID: config.ID, Shelf: config.BackupShelf, Dir: config.BackupDir, Interval: config.BackupInterval, Keep: config.BackupKeep, Key: config.backupKey(),
-			ClusterID: n.backups.cluster, Freeze: n.backups.freeze, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
+			ClusterID: n.clusterToBackUp, Freeze: n.backups.freeze, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
 		})
 	}
 	return n, nil

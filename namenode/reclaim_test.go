@@ -16,9 +16,6 @@ import (
 
 const grace = time.Minute // as shipped
 
-// reclaimAfterGrace holds no garbage back for a day.
-func reclaimAfterGrace(config *namenode.Config) { config.ExplicitGrace = true }
-
 func reclaimAtOnce(config *namenode.Config) { config.ReclaimGrace = namenode.AtOnce }
 
 type deletes = map[dfs.NodeID][]dfs.ChunkID
@@ -92,7 +89,7 @@ func (f *fleet) wantMetrics(lines ...string) {
 // the grace, and the chunk is forgotten when all have reported.
 func TestDeletedFileIsReclaimed(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		f := newFleet(single(t, reclaimAfterGrace), "dn1", "dn2", "dn3", "dn4")
+		f := newFleet(single(t), "dn1", "dn2", "dn3", "dn4")
 		chunk, on := f.upload("/f")
 		f.upload("/kept")
 		f.wantMetrics("chunks_garbage 0", "replicas_orphaned 0", "deletes_ordered_total 0")
@@ -184,7 +181,7 @@ func TestWhoIsNotTold(t *testing.T) {
 // and followers order nothing.
 func TestNewLeaderWaitsForTheGrace(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes, leader := group(t, reclaimAfterGrace)
+		nodes, leader := group(t)
 		f := newFleet(leader, "dn1", "dn2")
 		chunk, _ := f.upload("/f")
 		leader.must(http.MethodDelete, "/files?path=/f", nil, nil)

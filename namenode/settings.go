@@ -80,8 +80,6 @@ func (a *appliedSettings) dutiesBy(v *settings.Values) *duties.Config {
 	if down := period(clusterconfig.DownAfter, c.DownAfter); down > c.SuspectAfter {
 		c.DownAfter = down
 	}
-	grace := v.Setting(clusterconfig.ReclaimGrace)
-	c.ExplicitGrace = grace.Source != health.FromDefault && len(grace.OnDefault) == 0
 	return &c
 }
 

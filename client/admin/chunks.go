@@ -100,7 +100,7 @@ func (c *Client) DropKept(ctx context.Context, lose int64) (int64, error) {
 	return reply.Dropped, err
 }
 
-// ReleaseGarbage has the chunks of deleted and replaced files deleted without the day's wait, and
+// ReleaseGarbage has the chunks of deleted and replaced files deleted that were held back, and
 // returns the bytes of their replicas. Earlier namespace backups then lack those files.
 func (c *Client) ReleaseGarbage(ctx context.Context) (int64, error) {
 	var reply protocol.ReleaseGarbageReply

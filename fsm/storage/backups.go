@@ -14,7 +14,7 @@ type Backups struct {
 	Begun, Complete uint64      // log indexes of the newest of each kind; 0 for none
 	Noted           int64       // the clock when either last rose
 	NextChunk       dfs.ChunkID // no backup has a chunk from this on
-	Lost            int64       // at level 8: chunks that compaction replaced after the newest, and that are gone
+	Lost            int64       // chunks that the newest may refer to, and that are gone; level 9 does not count them
 }
 
 // MayHave tells whether the newest complete backup, or one that is being written, may refer to a
@@ -25,23 +25,34 @@ func (b Backups) MayHave(id dfs.ChunkID, garbageSince uint64) bool {
 
 // BackupProtection is for how long 0.7.0 holds chunks back for the newest backup.
 //
-// Deprecated: garbage is held back for GarbageHold.
+// Deprecated: chunks are held back for the newest backup however old it is.
 const BackupProtection = 7 * 24 * time.Hour
 
 // Expired tells whether BackupProtection has passed.
 //
-// Deprecated: garbage is held back for GarbageHold.
+// Deprecated: chunks are held back for the newest backup however old it is.
 func (b Backups) Expired(now time.Time) bool {
 	return now.Sub(time.UnixMilli(b.Noted)) > BackupProtection
 }
 
-// backupTable also has what only level 8 keeps, for NameNodes of 0.7.0.
+// backupTable is Backups with what only some levels keep.
 type backupTable struct {
 	Backups
-	replaced ordered.Map[dfs.ChunkID, uint64] // known chunks, and the log index of the last compaction that replaced each
+
+	// Only level 8 keeps this, for NameNodes of 0.7.0: known chunks, and the log index of the last
+	// compaction that replaced each.
+	replaced ordered.Map[dfs.ChunkID, uint64]
+
+	// These are kept from level 10 on; see backupmarks.go.
+	marked     bool
+	marks      []backupMark // replaced, never changed
+	incomplete uint64       // the log index up to which backups may refer to chunks that are gone
 }
 
-func (t backupTable) copy() backupTable { return backupTable{t.Backups, t.replaced.Copy()} }
+func (t backupTable) copy() backupTable {
+	t.replaced = t.replaced.Copy()
+	return t
+}
 
 func (t *backupTable) needs(id dfs.ChunkID) bool {
 	index, _ := t.replaced.Get(id)
@@ -72,6 +83,8 @@ func (l *Ledger) ForgetReplaced() {
 
 // NoteBackups takes in the log indexes of backups. Neither ever falls.
 func (l *Ledger) NoteBackups(now Moment, begun, complete uint64) {
+	l.markBackup(now, complete)
+	l.markBackup(now, begun)
 	b := &l.backups
 	if newest := max(begun, complete); newest > b.Begun {
 		b.Begun = newest
@@ -81,6 +94,9 @@ func (l *Ledger) NoteBackups(now Moment, begun, complete uint64) {
 	if complete > b.Complete {
 		b.Complete = complete
 		b.Lost = 0
+		if complete <= b.incomplete { // chunks were deleted while it was being written
+			b.Lost = 1
+		}
 		b.Noted = now.Clock
 	}
 }
@@ -92,6 +108,7 @@ func (l *Ledger) CodeBackups(x *document.Coder) {
 	document.SomeInt(x, "backup_noted_ms", &l.backups.Noted)
 	document.ID(x, "backup_next_chunk", &l.backups.NextChunk)
 	document.SomeNumber(x, "backup_lost", &l.backups.Lost, math.MaxInt64)
+	document.SomeNumber(x, "backups_incomplete", &l.backups.incomplete, math.MaxUint64) // 0 below level 10
 }
 
 // NamespaceBackups returns what is known of them.

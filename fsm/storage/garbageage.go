@@ -13,7 +13,7 @@ import (
 // ledger also remembers at what time the log stood where, for the last GarbageHold.
 
 const (
-	// GarbageHold is for how long garbage is held back from deletion while there is space.
+	// GarbageHold is for how long garbage is held back for a namespace backup that is not the newest.
 	GarbageHold = 24 * time.Hour
 	// ageStep is how much longer it may be.
 	ageStep = 15 * time.Minute
@@ -39,8 +39,9 @@ func (l *Ledger) noteGarbage(now Moment) {
 	l.ages = append(young, ageMark{now.Index, now.Clock})
 }
 
-// RestartGarbageAges has all garbage count as new. It is for when the dates so far are unknown or wrong.
+// RestartGarbageAges has all garbage and backups count as new. It is for when the dates so far are unknown or wrong.
 func (l *Ledger) RestartGarbageAges(now Moment) {
+	l.backups.restartMarks(now)
 	l.ages = nil
 	if l.Garbage.Len() > 0 {
 		l.ages = []ageMark{{1, now.Clock}}

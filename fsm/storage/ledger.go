@@ -118,12 +118,15 @@ func (l *Ledger) Release(now Moment, ids []dfs.ChunkID) {
 // a reference, its upload or a replica: what nothing uses is garbage from then
 // on, and forgotten when no node holds it any more.
 func (l *Ledger) settle(now Moment, id dfs.ChunkID, c *chunk.Chunk) {
-	switch _, garbage := l.Garbage.Get(id); {
+	switch since, garbage := l.Garbage.Get(id); {
 	case !l.Open.Unused(c):
 	case l.stripes.of(id) != nil: // it protects the other shards
 	case l.IsLost(id): // it came with an adopted stripe, and only the operator gives it up
 		l.makeOrphan(now, id)
 	case c.ReplicaCount() == 0:
+		if garbage && c.Size > 0 { // a chunk without a size was never in a file
+			l.backups.noteDeleted(id, since)
+		}
 		l.Garbage.Delete(id)
 		l.Chunks.Delete(id)
 		l.backups.forget(id)

@@ -87,7 +87,7 @@ var (
 	}
 	ReclaimGrace = &Key{
 		Name: "reclaim-grace", Default: "1m", Role: NameNode, kind: duration, safety: larger, zeroIsOff: true,
-		Help: "how long chunks of deleted files are kept for open readers; unless it is set, they then stay for a day while there is space",
+		Help: "how long chunks of deleted files are kept for open readers; those that a namespace backup needs stay longer while there is space",
 	}
 	RecodeAfter = &Key{
 		Name: "recode-after", Default: "1h", Role: NameNode, kind: duration, safety: larger, least: time.Second,

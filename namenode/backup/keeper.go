@@ -25,6 +25,7 @@ const (
 	writeTimeout = 10 * time.Minute // for one backup, before the disk is taken to hang
 	stopTimeout  = 2 * time.Second  // that the stop of a NameNode waits for one
 	clusterPoll  = time.Second      // until there is anything to back up
+	staleRetry   = 10 * time.Second // while the NameNode is cut off, so that even a new backup is old
 )
 
 // KeeperConfig says which backups a Keeper keeps, and of what.
@@ -99,15 +100,6 @@ type keptBackup struct {
 	name              string
 	generation, index uint64
 	created           time.Time // of the state
-	checked           time.Time // when it said what this NameNode knew; zero when that is not known
-}
-
-// current returns until when no other backup is due.
-func (k *keptBackup) current() time.Time {
-	if k.checked.After(k.created) {
-		return k.checked
-	}
-	return k.created
 }
 
 // Newest returns of when the state in the newest good backup is, or false when
@@ -208,13 +200,16 @@ func (k *Keeper) next() time.Duration {
 	if k.failing != "" || newest == nil {
 		return min(interval, retryAfter)
 	}
-	return max(k.untilDue(newest), min(interval, clusterPoll))
+	if wait := k.untilDue(newest); wait > 0 {
+		return max(wait, min(interval, clusterPoll))
+	}
+	return min(interval, staleRetry)
 }
 
 // untilDue returns how long a backup stays young. One of a date in the future was made by a wrong
 // clock, or is judged by one, so its age is unknown and the next one is due.
 func (k *Keeper) untilDue(newest *keptBackup) time.Duration {
-	age := k.Now().Sub(newest.current())
+	age := k.Now().Sub(newest.created)
 	if age < 0 {
 		return 0
 	}
@@ -236,24 +231,23 @@ func (k *Keeper) write(ctx context.Context) error {
 		}
 		k.newest.Store(newest)
 	}
+	newest := k.newest.Load()
+	if newest != nil && k.untilDue(newest) > 0 {
+		return nil
+	}
 	state, header, err := k.Freeze()
 	if err != nil {
 		return err
 	}
-	if newest := k.newest.Load(); newest != nil {
-		if newest.generation == state.Generation() && newest.index == state.AppliedIndex() {
-			same := *newest
-			same.created, same.checked = header.Created, k.Now()
-			k.newest.Store(&same) // it says what is so now
-			return nil
-		}
-		if k.untilDue(newest) > 0 {
-			return nil
-		}
+	if newest != nil && newest.generation == state.Generation() && newest.index == state.AppliedIndex() {
+		same := *newest
+		same.created = header.Created
+		k.newest.Store(&same) // it says what is so now
+		return nil
 	}
 	written := keptBackup{
 		name: Name(header.ClusterID, k.ID, state.AppliedIndex()), generation: state.Generation(),
-		index: state.AppliedIndex(), created: header.Created, checked: k.Now(),
+		index: state.AppliedIndex(), created: header.Created,
 	}
 	if k.Key != nil {
 		written.name = encryptedName(header.ClusterID, k.ID, written.generation, written.index)

@@ -25,9 +25,8 @@ type Config struct {
 	ReclaimGrace  time.Duration // before what was deleted is taken from DataNodes; AtOnce for none
 	DeleteTimeout time.Duration // then a deletion is ordered anew
 
-	// With the default ReclaimGrace, all garbage is held back for a day while there is space. With any
-	// other, or with ExplicitGrace, only what the newest namespace backup may refer to is. In what
-	// Options.Settings returns, ExplicitGrace alone decides.
+	// ExplicitGrace says that ReclaimGrace was set, even if it has the default value. The duties
+	// treat both alike.
 	ExplicitGrace bool
 
 	RepairInterval time.Duration // between looks at whether something is to be repaired

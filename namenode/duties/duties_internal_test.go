@@ -95,7 +95,7 @@ func TestRefusedDutyIsTriedAgain(t *testing.T) {
 // who leads.
 func TestDeletedChunks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := lead(t, func(c *Config) { c.ExplicitGrace = true })
+		l := lead(t, nil)
 		nodes := l.start("dn1", "dn2")
 		chunk := l.put("/f", nodes...)
 		time.Sleep(5 * time.Second)

@@ -10,22 +10,24 @@ import (
 )
 
 const (
-	// heldMemoryShare is the part of its memory that the namespace may take before nothing is held
-	// back. It is below the share at which the status gives notice.
-	heldMemoryShare = 0.7
-	heldCountAge    = time.Second // for which a count is good, at least
-	heldCountShare  = 50          // counting takes at most one part in so many of the time
+	// These are the parts of its memory that the namespace may take while garbage is held back for
+	// older backups, and for the newest. Both are below the share at which the status gives notice.
+	olderMemoryShare  = 0.6
+	newestMemoryShare = 0.7
+
+	heldCountAge   = time.Second // for which a count is good, at least
+	heldCountShare = 50          // counting takes at most one part in so many of the time
 )
 
 // HeldBack decides what garbage is held back from deletion, so that a restored namespace backup
-// finds its chunks. A release lasts as long as the leadership, which is enough to carry it out.
+// finds its chunks: what the newest backup, or any of the last day, may refer to. A release lasts as
+// long as the leadership, which is enough to carry it out.
 type HeldBack struct {
 	*group
 	stateBytes int64 // 0 for no limit
 
 	mu       sync.Mutex
-	aged     *reclaim.Grace // by this leader's own clock, for a state below the level that has the ages
-	released uint64         // the log index up to which nothing is held back
+	released uint64 // the log index up to which nothing is held back
 
 	counting sync.Mutex
 	count    heldCount // guarded by counting
@@ -34,27 +36,34 @@ type HeldBack struct {
 // heldCount is bytes by DataNode.
 type heldCount struct {
 	held     map[fsm.NodeNum]int64
-	freeable map[fsm.NodeNum]int64 // also what is released, but not deleted yet
+	freeable map[fsm.NodeNum]int64 // also the garbage that is about to be deleted anyway
 	released uint64
 	until    time.Time
 }
 
 func newHeldBack(g *group, o *Options) *HeldBack {
-	return &HeldBack{group: g, stateBytes: o.StateBytes, aged: reclaim.NewGrace(storage.GarbageHold)}
+	return &HeldBack{group: g, stateBytes: o.StateBytes}
 }
 
 // hold returns what is held back in a state, if a log index is the last that was released.
 func (h *HeldBack) hold(s *fsm.State, released uint64) reclaim.Hold {
-	if h.stateBytes > 0 && float64(s.Weight()) > heldMemoryShare*float64(h.stateBytes) {
-		return reclaim.Hold{}
+	memoryShare := 0.0
+	if h.stateBytes > 0 {
+		memoryShare = float64(s.Weight()) / float64(h.stateBytes)
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	now := time.Now()
-	h.aged.Note(now, s.AppliedIndex())
-	// A NameNode that has not reported its settings may have promised a longer grace period.
-	onlyForBackup := h.settings().ExplicitGrace && h.knowsSettings()
-	return reclaim.Hold{Since: max(s.YoungGarbageSince(), h.aged.Cutoff(now)+1, released+1), ForNewestBackup: onlyForBackup}
+	switch {
+	case memoryShare > newestMemoryShare:
+		return reclaim.Hold{}
+	case !h.knowsSettings(): // a NameNode that has not reported may have promised a longer grace period
+		return reclaim.Hold{Since: released + 1}
+	case memoryShare > olderMemoryShare:
+		return reclaim.Hold{Since: released + 1, ForNewestBackup: true}
+	}
+	after := time.UnixMilli(0) // no backup gets old while the time is in doubt
+	if now, known := h.timeOfExpiry(); known {
+		after = now.Add(-storage.GarbageHold)
+	}
+	return reclaim.Hold{Since: released + 1, ForNewestBackup: true, ForBackupsAfter: after}
 }
 
 func (h *HeldBack) lastReleased() uint64 {
@@ -73,10 +82,11 @@ func (h *HeldBack) counted() heldCount {
 	}
 	state := h.Freeze()
 	held := h.hold(state, released).Bytes(state)
-	freeable := held
-	if released > 0 {
-		freeable = h.hold(state, 0).Bytes(state)
+	soon := reclaim.Hold{Since: 1}
+	if h.settings().ReclaimGrace > defaultGrace { // no upload waits for that long
+		soon = h.hold(state, 0)
 	}
+	freeable := soon.Bytes(state)
 	h.count = heldCount{held, freeable, released, time.Now().Add(max(heldCountAge, heldCountShare*time.Since(began)))}
 	return h.count
 }

@@ -35,6 +35,8 @@ func TestWhatEndsTheHoldOnGarbage(t *testing.T) {
 				nodes := l.start("dn1", "dn2")
 				chunk := l.put("/f", nodes...)
 				time.Sleep(5 * time.Second)
+				l.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+				l.apply(&fsm.NoteBackups{Complete: l.Freeze().AppliedIndex()})
 				l.apply(&fsm.Delete{Path: pathOf("/f")})
 				time.Sleep(3 * l.config.ReclaimGrace)
 				held := l.HeldBack.Bytes()
@@ -67,10 +69,21 @@ func TestAllGarbageIsHeldBackUntilTheSettingsAreKnown(t *testing.T) {
 	g := newFakeGroup(t)
 	for _, known := range []bool{false, true} {
 		leader := g.group()
-		leader.settings = func() *Config { return &Config{ExplicitGrace: true} }
 		leader.complete = func() bool { return known }
 		if got := newHeldBack(leader, new(Options)).hold(g.Freeze(), 0).ForNewestBackup; got != known {
-			t.Errorf("the settings are known: %t; only the chunks of the newest backup are held back: %t", known, got)
+			t.Errorf("the settings are known: %t; only the chunks of backups are held back: %t", known, got)
+		}
+	}
+}
+
+func TestNoBackupGetsOldWhileTheTimeIsInDoubt(t *testing.T) {
+	g := newFakeGroup(t)
+	for _, timely := range []bool{false, true} {
+		leader := g.group()
+		leader.timely = func() bool { return timely }
+		after := newHeldBack(leader, new(Options)).hold(g.Freeze(), 0).ForBackupsAfter
+		if after.IsZero() || (time.Since(after) < 25*time.Hour) != timely {
+			t.Errorf("the time is confirmed: %t; garbage is held back for the backups after %s", timely, after)
 		}
 	}
 }

@@ -24,11 +24,12 @@ const (
 type reclaimer struct {
 	*group
 	timeout    time.Duration
-	deleting   func(replicas int)     // is told of what is handed out
-	underWay   atomic.Bool            // the ledger is not empty
-	backups    func() fsm.NoteBackups // may be nil
-	rolledBack func() bool            // may be nil
+	deleting   func(replicas int)       // is told of what is handed out
+	underWay   atomic.Bool              // the ledger is not empty
+	backups    func() []fsm.NoteBackups // may be nil
+	rolledBack func() bool              // may be nil
 	held       *HeldBack
+	stock      *Stock
 
 	// Of the duty alone.
 	grace  *reclaim.Grace
@@ -83,21 +84,35 @@ func (d *reclaimer) round() {
 
 func (d *reclaimer) paused() bool { return d.rolledBack != nil && d.rolledBack() }
 
-// noteBackups tells whether the state knows of all namespace backups, and so of the chunks to hold back.
+// noteBackups tells whether the state knows of all namespace backups, and so of the chunks to hold
+// back. It is safe for concurrent use.
 func (d *reclaimer) noteBackups() bool {
 	if d.backups == nil || d.Permitted(new(fsm.NoteBackups)) != nil {
 		return true
 	}
-	newest, known := d.backups(), false
-	d.Read(func(s *fsm.State) {
-		noted := s.NamespaceBackups()
-		impossible := max(newest.Begun, newest.Complete) > s.AppliedIndex() // which must not stop deletion for ever
-		known = impossible || newest.Begun <= noted.Begun && newest.Complete <= noted.Complete
-	})
-	if !known {
-		_, known = d.Try("noting a backup", &newest)
+	for _, note := range d.backups() {
+		known := false
+		d.Read(func(s *fsm.State) {
+			impossible := max(note.Begun, note.Complete) > s.AppliedIndex() // which must not stop deletion for ever
+			known = impossible || s.KnowsBackups(note.Begun, note.Complete)
+		})
+		if known {
+			continue
+		}
+		if _, ok := d.Try("noting a backup", &note); !ok {
+			return false
+		}
+		d.stock.drop() // files that got its IDs would seem older than the backup
 	}
-	return known
+	return true
+}
+
+// NoteBackups has the state know of all namespace backups now, and not at the next round. A failure
+// is only logged, because that round tries again.
+func (d *Duties) NoteBackups() {
+	if !d.reclaim.paused() {
+		d.reclaim.noteBackups()
+	}
 }
 
 // order takes note of what was deleted, and plans more.

@@ -109,6 +109,13 @@ func (k *Stock) add(pool dfs.UploadID, first dfs.ChunkID, count int) {
 	k.spans = append(k.spans, span{pool, first, first + dfs.ChunkID(count) - 1, time.Now().Add(min(k.life, k.settings().UploadExpiry/2))})
 }
 
+// drop gives up the chunks that were not handed out. Their pools then expire.
+func (k *Stock) drop() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.spans = nil
+}
+
 // needed is low for callers without the mutex.
 func (k *Stock) needed() bool {
 	k.mu.Lock()

@@ -1,6 +1,9 @@
 package reclaim
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -16,83 +19,181 @@ func (w *world) pass(d time.Duration) {
 	w.report(1, nil, nil)
 }
 
+// forBackups is the hold of a leader whose time is confirmed.
+func (w *world) forBackups() Hold {
+	return Hold{Since: 1, ForNewestBackup: true, ForBackupsAfter: w.Time.Add(-storage.GarbageHold)}
+}
+
 func TestGarbageIsHeldBack(t *testing.T) {
 	const overADay = storage.GarbageHold + time.Hour
-	for name, test := range map[string]struct {
-		forNewestBackup bool
-		then            func(*world, []dfs.ChunkID) orders
-	}{
-		"for a day, whatever backups follow": {false, func(w *world, _ []dfs.ChunkID) orders {
-			w.backUp()
-			w.pass(storage.GarbageHold)
+	fill := func(w *world, node fsm.NodeNum, timesFree float64) {
+		w.disks[node].used = int64(timesFree * (1 << 39))
+		w.report(node, nil, nil)
+	}
+	for name, then := range map[string]func(*world, []dfs.ChunkID) orders{
+		"for the newest backup, however old": func(w *world, _ []dfs.ChunkID) orders {
+			w.pass(30 * overADay)
 			return nil
-		}},
-		"each chunk for its own day": {false, func(w *world, ids []dfs.ChunkID) orders {
-			w.pass(overADay / 2)
-			w.write("/later", 3)
-			w.remove("/later")
-			w.pass(overADay / 2)
-			return orders{1: ids, 2: ids}
-		}},
-		"anew when the clock is set": {false, func(w *world, _ []dfs.ChunkID) orders {
-			w.Time = w.Time.AddDate(1, 0, 0)
-			w.Apply(&fsm.SetClock{})
-			return nil
-		}},
-		"not on a node that drains": {false, func(w *world, ids []dfs.ChunkID) orders {
-			w.Apply(&fsm.SetService{Node: 1, Service: fsm.Draining})
-			return orders{1: ids}
-		}},
-		"not on a node that is nearly full": {false, func(w *world, ids []dfs.ChunkID) orders {
-			w.disks[2].used = 5 << 39
-			w.report(2, nil, nil)
-			return orders{2: ids}
-		}},
-		"for a backup while the next is only begun": {true, func(w *world, _ []dfs.ChunkID) orders {
+		},
+		"for an old backup while the next is only begun": func(w *world, _ []dfs.ChunkID) orders {
+			w.pass(overADay)
 			w.Apply(&fsm.NoteBackups{Begun: w.Index})
 			return nil
-		}},
-		"for a backup until the next is complete": {true, func(w *world, ids []dfs.ChunkID) orders {
+		},
+		"for a backup of the last day": func(w *world, _ []dfs.ChunkID) orders {
 			w.backUp()
+			w.pass(storage.GarbageHold - time.Minute)
+			return nil
+		},
+		"not for an older one": func(w *world, ids []dfs.ChunkID) orders {
+			w.backUp()
+			w.pass(overADay)
 			return orders{1: ids, 2: ids}
-		}},
-		"for a backup, but not what is newer": {true, func(w *world, _ []dfs.ChunkID) orders {
+		},
+		"not what is newer than the backup": func(w *world, _ []dfs.ChunkID) orders {
 			ids := w.write("/new", 3)
 			w.remove("/new")
 			return orders{1: ids, 2: ids}
-		}},
-		"for a backup, but no longer than a day": {true, func(w *world, ids []dfs.ChunkID) orders {
-			w.pass(overADay)
-			return orders{1: ids, 2: ids}
-		}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, 3)
-			w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
-			ids := w.write("/f", 5)
+		},
+		"anew when the clock is set": func(w *world, _ []dfs.ChunkID) orders {
 			w.backUp()
-			w.remove("/f")
-			want := test.then(w, ids)
-			w.Reload()
-			limits := wide()
-			limits.Hold = Hold{Since: w.Freeze().YoungGarbageSince(), ForNewestBackup: test.forNewestBackup}
-			wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), want)
+			w.Time = w.Time.AddDate(1, 0, 0)
+			w.Apply(&fsm.SetClock{})
+			return nil
+		},
+		"not on a node that drains": func(w *world, ids []dfs.ChunkID) orders {
+			w.Apply(&fsm.SetService{Node: 1, Service: fsm.Draining})
+			return orders{1: ids}
+		},
+		"for the newest backup down to a fifth of the space": func(w *world, ids []dfs.ChunkID) orders {
+			fill(w, 1, 3.5)
+			fill(w, 2, 4.5)
+			return orders{2: ids}
+		},
+		"for an older backup down to a quarter": func(w *world, ids []dfs.ChunkID) orders {
+			w.backUp()
+			fill(w, 1, 2.5)
+			fill(w, 2, 3.5)
+			return orders{2: ids}
+		},
+	} {
+		for _, level := range []uint64{dfs.HoldLevel, fsm.MaxLevel} {
+			t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) {
+				w := newWorld(t, 3)
+				w.Apply(&fsm.RaiseLevel{Level: level, Needs: "x"})
+				ids := w.write("/f", 5)
+				w.backUp()
+				w.remove("/f")
+				want := then(w, ids)
+				w.Reload()
+				limits := wide()
+				limits.Hold = w.forBackups()
+				wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), want)
+			})
+		}
+	}
+}
+
+// Files come and go between backups. The model keeps what each
+// backup names. While marks need no merging, nothing else may be held back.
+func TestHoldAgreesWithTheBackups(t *testing.T) {
+	type backup struct {
+		at     time.Time
+		chunks map[dfs.ChunkID]bool
+	}
+	for seed, pause := range []time.Duration{time.Hour, time.Hour, time.Minute} {
+		random := rand.New(rand.NewPCG(uint64(seed), 0))
+		w := newWorld(t, 3)
+		w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+		var backups []backup
+		var files [8]dfs.ChunkID
+		for range 300 {
+			for range random.IntN(4) {
+				i := random.IntN(len(files))
+				if files[i] != 0 {
+					w.remove(fmt.Sprint("/", i))
+				}
+				files[i] = w.write(fmt.Sprint("/", i), 1)[0]
+			}
+			taken := backup{chunks: make(map[dfs.ChunkID]bool)}
+			for _, id := range files {
+				taken.chunks[id] = true
+			}
+			w.pass(pause)
+			w.backUp()
+			taken.at = w.Time
+			backups = append(backups, taken)
+		}
+		w.pass(pause / 2)
+		w.Reload()
+		state, hold := w.Freeze(), w.forBackups()
+		state.GarbageAfter(0, func(g fsm.Garbage) bool {
+			needed := slices.ContainsFunc(backups, func(b backup) bool { return b.at.After(hold.ForBackupsAfter) && b.chunks[g.ID] })
+			if held := hold.priorityOf(state, &g) != notHeld; needed && !held || held && !needed && pause == time.Hour {
+				t.Errorf("seed %d: chunk %s is needed: %t, and held back: %t", seed, g.ID, needed, held)
+			}
+			return true
 		})
 	}
 }
 
-func TestGarbageOfAnEarlierLevelGetsItsDay(t *testing.T) {
+func TestABackupThatIsReportedLateIsProtected(t *testing.T) {
 	w := newWorld(t, 3)
-	w.Apply(&fsm.RaiseLevel{Level: 8, Needs: "x"})
-	w.write("/f", 5)
+	w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	w.write("/f", 1)
+	late := w.Index
 	w.remove("/f")
-	held := func() int64 { return Hold{Since: w.Freeze().YoungGarbageSince()}.Bytes(w.Freeze())[1] }
+	w.backUp()
+	if w.Freeze().KnowsBackups(late, late) || w.forBackups().Bytes(w.Freeze())[1] != 0 {
+		t.Fatal("the backup is known before it is reported")
+	}
+	w.Apply(&fsm.NoteBackups{Begun: late, Complete: late})
+	if !w.Freeze().KnowsBackups(late, late) || w.forBackups().Bytes(w.Freeze())[1] == 0 {
+		t.Error("nothing is held back for it")
+	}
+}
+
+func TestTheStateKnowsWhichBackupsHaveLostChunks(t *testing.T) {
+	w := newWorld(t, 3)
+	w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	expect := func(lost int64, until time.Time) {
+		t.Helper()
+		w.Reload()
+		state := w.Freeze()
+		if got := state.NamespaceBackups().Lost; got != lost || !state.IncompleteBackups().Equal(until) {
+			t.Errorf("the newest has lost %d chunks, and those until %s some; want %d and %s", got, state.IncompleteBackups(), lost, until)
+		}
+	}
+	named := w.write("/f", 2)
+	w.backUp()
+	taken := w.Freeze().Clock()
+	scratch := w.write("/scratch", 2)
+	w.remove("/scratch")
+	w.remove("/f")
+	w.report(1, nil, slices.Concat(named, scratch))
+	w.report(2, nil, scratch)
+	expect(0, time.Time{})
+	w.report(2, nil, named)
+	expect(2, taken)
+	w.pass(time.Hour)
+	w.backUp()
+	expect(0, taken)
+}
+
+func TestAnUpgradeKeepsTheBackupsOfTheLastDayWhole(t *testing.T) {
+	w := newWorld(t, 3)
+	w.Apply(&fsm.RaiseLevel{Level: dfs.HoldLevel, Needs: "x"})
+	w.write("/f", 5)
+	w.backUp()
+	w.remove("/f")
+	w.backUp()
+	held := func() int64 { return w.forBackups().Bytes(w.Freeze())[1] }
 	before := held()
 	w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
-	w.pass(storage.GarbageHold)
+	w.pass(storage.GarbageHold - time.Minute)
 	after := held()
 	w.pass(time.Hour)
 	if before == 0 || after != before || held() != 0 {
-		t.Errorf("%d bytes are held back at level 8, %d a day later, and %d in the end", before, after, held())
+		t.Errorf("%d bytes are held back before the upgrade, %d a day later, and %d in the end", before, after, held())
 	}
 }

@@ -1,8 +1,6 @@
 package reclaim
 
 import (
-	"slices"
-
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -64,21 +62,21 @@ type planner struct {
 	free    int                 // nodes with any
 	planned map[fsm.NodeNum][]dfs.ChunkID
 
-	hold      Hold
-	holdsBack map[fsm.NodeNum]bool // has space for what hold covers
+	hold    Hold
+	affords map[fsm.NodeNum]priority
 }
 
 func newPlanner(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits) *planner {
 	p := &planner{
 		state: s, cutoff: cutoff, ledger: ledger, hold: limits.Hold, whole: max(1, limits.Small),
-		room: make(map[fsm.NodeNum]int), planned: make(map[fsm.NodeNum][]dfs.ChunkID), holdsBack: make(map[fsm.NodeNum]bool),
+		room: make(map[fsm.NodeNum]int), planned: make(map[fsm.NodeNum][]dfs.ChunkID), affords: make(map[fsm.NodeNum]priority),
 	}
 	for _, node := range s.Nodes() {
 		if !reliable(&node) {
 			continue
 		}
 		p.nodes = append(p.nodes, node.Num)
-		p.holdsBack[node.Num] = hasSpace(&node)
+		p.affords[node.Num] = affords(&node)
 		room := limits.PerNode * p.whole
 		for id := range ledger.nodes[node.Num] {
 			room -= p.cost(id)
@@ -111,25 +109,16 @@ func (p *planner) goOn() bool {
 	return p.look >= 0 && p.free > 0
 }
 
-// garbageCutoff spares looking up the replicas of a day's garbage while all nodes hold it back.
-func (p *planner) garbageCutoff() uint64 {
-	short := slices.ContainsFunc(p.nodes, func(num fsm.NodeNum) bool { return !p.holdsBack[num] })
-	if short || p.hold.Since == 0 || p.hold.ForNewestBackup {
-		return p.cutoff
-	}
-	return min(p.cutoff, p.hold.Since-1)
-}
-
 func (p *planner) lookAtGarbage(cursor *Cursor) {
 	through := true
-	p.state.OldGarbageAfter(cursor.garbage, p.garbageCutoff(), func(g fsm.Garbage) bool {
+	p.state.OldGarbageAfter(cursor.garbage, p.cutoff, func(g fsm.Garbage) bool {
 		if through = p.goOn(); !through {
 			return false
 		}
 		cursor.garbage = g.ID
-		held := p.hold.covers(p.state, &g)
+		held := p.hold.priorityOf(p.state, &g)
 		for _, num := range g.Replicas {
-			if !held || !p.holdsBack[num] {
+			if held < p.affords[num] {
 				p.delete(num, g.ID)
 			}
 		}

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,7 +54,6 @@ func restoreBackup(r *run) {
 	emptyTrash(r)
 	r.settle()
 	r.killMounts() // they may still owe changes that have timed out
-	scheduled := r.scheduledBackups()
 	backup := r.backUp()
 	saved := r.clone()
 	r.startMounts()
@@ -65,10 +63,6 @@ func restoreBackup(r *run) {
 	r.work(25)
 	time.Sleep(day / 2) // for compaction, coding and garbage collection
 	r.settle()
-	if !slices.Equal(scheduled, r.scheduledBackups()) {
-		r.note("operator: restores nothing: with a reclaim-grace only the newest backup is protected, and an hourly one has come between")
-		return
-	}
 
 	first := pick(r.random, r.voters())
 	r.troubled = true
@@ -87,15 +81,6 @@ func restoreBackup(r *run) {
 	r.bed.Start(started...)
 	r.reconnect()
 	r.verify(r.cluster, restores, fmt.Sprintf("after the restore of a backup, with %d of %d servers", len(started), len(others)+1), r.below(""))
-}
-
-// scheduledBackups returns the files of the backups that the servers take by default.
-func (c *cluster) scheduledBackups() (files []string) {
-	for _, id := range c.bed.Servers() {
-		names, _ := filepath.Glob(filepath.Join(c.bed.Dir(id), "backups", "*")) // the pattern is valid
-		files = append(files, names...)
-	}
-	return files
 }
 
 // backUp returns the file of a new namespace backup.

@@ -91,6 +91,15 @@ func serviceTroubles() []trouble {
 // backupTroubles befall the settings and backups of the same two servers, after serviceTroubles.
 func backupTroubles() []trouble {
 	return []trouble{{
+		name: "the chunks of the newest backup are released",
+		bring: func(s *scene) {
+			s.words["FILE"] = s.Path("after-release.dfsbackup")
+			s.store("/backed-up", 1<<20, 2)
+			s.do("dfs admin backup %s && dfs rm --permanent /backed-up && dfs admin release-garbage", s.Path("before-release.dfsbackup"))
+		},
+		finds:  []finding{{health.BackupIncomplete, health.AtRisk, "1 chunk"}},
+		remedy: []step{run("dfs admin backup")},
+	}, {
 		name: "the config files differ",
 		bring: func(s *scene) {
 			s.reconfigure("s1", "namenode: {trash-expiry: 30d}")
