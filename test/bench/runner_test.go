@@ -55,6 +55,7 @@ var workloads = []workload{
 	{name: "mount", systems: fileSystems},
 	{name: "ranges", systems: objectStores(readRanges)},
 	{name: "database", systems: databaseMounts},
+	{name: "held-back", systems: []system{ours(holdBackForADatabase)}, once: true},
 	{name: "network", systems: shapedStores},
 	{name: "waits", systems: waitingMounts, once: true},
 	{name: "disk", systems: []system{ours(storeFiles), peer("raw files", storeRawFiles)}},

@@ -1,0 +1,86 @@
+//go:build linux
+
+package bench
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+)
+
+// withPostgres starts a database in the current directory, with the programs in $1, and kills it at
+// the end of the script. See pgbench for the user namespace.
+const withPostgres = `
+bin=$1
+export PGHOST=$(mktemp -d -p /tmp) PGDATA=$PWD/pg PGDATABASE=postgres
+pg() { unshare --map-user=65534 --map-group=65534 "$bin/$1" "${@:2}"; }
+trap 'pg pg_ctl -s -m immediate stop; rm -rf "$PGHOST"' EXIT
+[[ -d pg ]] || pg initdb >/dev/null
+rm -f pg/postmaster.pid
+pg pg_ctl -s -t 600 -l "$PGHOST/log" -o "-k $PGHOST -h ''" start
+`
+
+// checkBalances prints the number of transactions, if each of them is in all tables or in none.
+const checkBalances = `
+pg psql -Atc "select count(*) from pgbench_history having coalesce(sum(delta), 0) = all (values
+  ((select sum(abalance) from pgbench_accounts)), ((select sum(bbalance) from pgbench_branches)))"`
+
+// holdBackForADatabase takes a namespace backup in the middle of a pgbench run, and restores it afterwards.
+func holdBackForADatabase(t *turn) {
+	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/pgbench") // the pattern is valid
+	if len(found) == 0 {
+		t.Skip("PostgreSQL is not installed")
+	}
+	programs := filepath.Dir(found[0])
+	scale, seconds := t.size("PG_SCALE", 100, 1), t.size("PG_SECONDS", 1200, 40)
+	c := t.servers(3)
+	dir, unmount := c.Mount(c.key)
+	t.shell(dir, withPostgres+`pg pgbench -q -i -s "$2"`, programs, strconv.Itoa(scale))
+
+	load := t.command("bash", "-euo", "pipefail", "-c", withPostgres+`pg pgbench -n -c 16 -T "$2" | sed -n 's/^tps = /\nwrites /p'`, "bash", programs, strconv.Itoa(seconds))
+	load.Dir = dir
+	var printed cost
+	ended := make(chan error, 1)
+	go func() {
+		var err error
+		printed, err = costOf(load)
+		ended <- err
+	}()
+	time.Sleep(time.Duration(seconds) * time.Second / 2)
+	backup := c.Path("middle.dfsbackup")
+	t.run(c.dfs("admin", "backup", backup))
+	operator := admin.New(c.Client())
+	status, err := operator.Status(t.Context())
+	t.must(err)
+	size := float64(status.Totals.Bytes)
+	t.must(<-ended)
+	t.record("`pgbench` with writes, 16 clients, per second", field(string(printed.output), "writes "))
+	t.record("size of the database at the backup, MiB", size/mib)
+
+	time.Sleep(2 * time.Minute) // for the garbage that is not held back to go
+	status, err = operator.Status(t.Context())
+	t.must(err)
+	held := float64(status.Capacity.HeldBack) / float64(status.Capacity.Replication)
+	t.record("held back at the end, for each replica, MiB", held/mib)
+	t.record("that, over the size of the database", held/size, atMost(1))
+
+	unmount()
+	first := c.Leader()
+	c.Kill()
+	for _, id := range c.Servers() {
+		t.must(os.RemoveAll(c.MetaDir(id)))
+	}
+	t.run(c.Command("namenode", "restore", "-id", first, "-meta-dir", c.MetaDir(first), backup))
+	c.Start(c.Servers()...)
+	c.WaitReady()
+	dir, _ = c.Mount(c.key)
+	count, err := strconv.Atoi(strings.TrimSpace(string(t.shell(dir, withPostgres+checkBalances, programs).output)))
+	if err != nil || count == 0 {
+		t.Fatalf("the restored database has no transactions, or its balances differ: %d, %v", count, err)
+	}
+	t.record("transactions in the restored database", float64(count))
+}
