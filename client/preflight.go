@@ -152,6 +152,10 @@ type Room struct {
 	QuotaBytes   int64  // the least that a quota at or above the directory leaves
 	QuotaFiles   int64
 	ClusterBytes int64 // that the DataNodes have room for
+
+	// UsedBytes and FreeBytes are what df shows. The first leaves out holes. The second is the least that
+	// the quotas and the DataNodes take under the directory's storage policy, once garbage has given way.
+	UsedBytes, FreeBytes int64
 }
 
 // Room takes one request. The path has no symbolic link on the way.
@@ -164,7 +168,12 @@ func (c *Client) Room(ctx context.Context, dir string) (Room, error) {
 		}
 		return err
 	})
-	return *roomOf(&reply.Room), outcome(err)
+	room := roomOf(&reply.Room)
+	if reply.Space != nil {
+		room.UsedBytes = reply.Space.Used
+		room.FreeBytes = reply.Space.Free
+	}
+	return *room, outcome(err)
 }
 
 // roomOf returns nil for nil.
@@ -172,5 +181,8 @@ func roomOf(r *dfs.Room) *Room {
 	if r == nil {
 		return nil
 	}
-	return &Room{Amount(r.Used), r.QuotaBytes, r.QuotaFiles, r.ClusterBytes}
+	return &Room{
+		Used: Amount(r.Used), QuotaBytes: r.QuotaBytes, QuotaFiles: r.QuotaFiles, ClusterBytes: r.ClusterBytes,
+		UsedBytes: r.Used.Bytes, FreeBytes: min(r.QuotaBytes, r.ClusterBytes),
+	}
 }

@@ -59,6 +59,11 @@ func checkTotals(s *State) error {
 		if wantLive, wantTrash := counted.tree.Usage(n); live != wantLive || trash != wantTrash {
 			return fmt.Errorf("the totals of %d are %v and %v; want %v and %v", n.ID, live, trash, wantLive, wantTrash)
 		}
+		if path, err := dfs.ParsePath("/" + n.Name); err == nil && (n == root || n.Parent == tree.Root) {
+			if got, want := s.tree.SpaceAt(path, 1), counted.tree.SpaceAt(path, 1); got != want {
+				return fmt.Errorf("the space of %s is %v; want %v", path, got, want)
+			}
+		}
 		if q, all := s.tree.QuotaOf(n), live.Plus(trash); all.Bytes > cmp.Or(q.Bytes, all.Bytes) || all.Raw > cmp.Or(q.Raw, all.Raw) || all.Files > cmp.Or(q.Files, all.Files) {
 			return fmt.Errorf("directory %d uses %v, over its quota of %v", n.ID, all, q)
 		}

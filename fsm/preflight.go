@@ -95,3 +95,12 @@ func (v View) Room(path dfs.Path) (dfs.Room, error) {
 	room.Used, _, _, _ = v.Usage(path)
 	return room, nil
 }
+
+// Space is Room as df shows it, as far as the quotas go. The caller must have asked for Room.
+func (v View) Space(path dfs.Path, replication int) dfs.Space {
+	space := v.state.tree.SpaceAt(path, replication)
+	if _, _, _, err := v.Usage(path); err != nil {
+		space.Used = 0
+	}
+	return space
+}

@@ -84,5 +84,5 @@ func (r Root) Is(full dfs.Path) bool { return full == r.dir }
 // Room returns how many bytes lie in a directory, and how many more fit.
 func (u User) Room(ctx context.Context, dir dfs.Path) (used, free int64, err error) {
 	room, err := u.Client.Room(ctx, dir.String())
-	return room.Used.Bytes, min(room.QuotaBytes, room.ClusterBytes, plenty), err
+	return room.UsedBytes, min(room.FreeBytes, plenty), err
 }

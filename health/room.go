@@ -3,8 +3,10 @@ package health
 import (
 	"fmt"
 	"math"
-	"slices"
+	"strings"
 	"time"
+
+	"github.com/dfs-go/dfs-go/internal/capacity"
 )
 
 // How full a cluster is. The share is that of its own chunks in all that they may take:
@@ -28,26 +30,26 @@ const (
 // earlier samples, the oldest first.
 func CapacityOf(nodes []DataNode, replication int, usage []Usage, now time.Time) Capacity {
 	c := Capacity{Replication: replication, Fullness: Roomy}
-	var free []int64 // of each that could take a chunk if it had room
+	offering := make([]capacity.Node, len(nodes))
 	shares, counted := FreeShares(nodes), make(map[string]bool)
 	for i := range nodes {
 		n := &nodes[i]
+		offering[i] = capacity.Node{State: n.State, Reason: n.Reason, Writable: n.Writable, Free: shares[i]}
 		if n.State != "down" {
 			c.Raw, c.RawUsed = plus(c.Raw, n.uncounted(counted)), plus(c.RawUsed, n.Used)
 		}
-		switch {
-		case n.State != "up":
-		case n.Writable:
-			c.RawFree, free = plus(c.RawFree, shares[i]), append(free, shares[i])
-		case n.Reason == "full" || n.Reason == "inodes" || n.Reason == "quota":
-			free = append(free, 0)
+		if n.State == "up" && n.Writable {
+			c.RawFree = plus(c.RawFree, shares[i])
 		}
 	}
-	if len(free) == 0 {
+	racks := capacity.Offered(offering)
+	if len(racks) == 0 {
 		return c // other findings say why
 	}
-	copies := min(replication, len(free))
-	c.Replication, c.UsableFree = copies, fitting(free, copies)
+	fit := racks.Fits(1, replication-1, capacity.NoLimit)
+	copies := fit.Parity + 1
+	c.Replication = copies
+	c.UsableFree = fit.Bytes
 	left := float64(c.UsableFree) * float64(copies)
 	switch {
 	case c.UsableFree < usualChunk:
@@ -64,21 +66,6 @@ func CapacityOf(nodes []DataNode, replication int, usage []Usage, now time.Time)
 
 // plus adds sizes that DataNodes have claimed, without running over.
 func plus(a, b int64) int64 { return a + min(max(b, 0), math.MaxInt64-a) }
-
-// fitting is how many bytes fit with so many copies. A DataNode holds one replica of a
-// chunk at most, so however large the k largest are, the others must hold the other copies.
-func fitting(free []int64, copies int) int64 {
-	slices.Sort(free)
-	usable := int64(math.MaxInt64)
-	for ; copies > 0; copies-- {
-		var rest int64
-		for _, f := range free {
-			rest = plus(rest, f)
-		}
-		usable, free = min(usable, rest/int64(copies)), free[:len(free)-1]
-	}
-	return usable
-}
 
 // pace is the slope of the least-squares line through the samples, in bytes a day. One
 // sample that was taken while a DataNode was down bends it little.
@@ -114,9 +101,24 @@ func (j *judge) room() {
 	}
 }
 
-// Room says how much fits, like "1.2 TiB free at 3 replicas".
+// Room says how much fits, like "1.2 TiB free at 3 replicas" or "2.4 TiB free as 2+1".
 func (c *Capacity) Room() string {
-	return fmt.Sprintf("%s free at %s", Size(c.UsableFree), counted(c.Replication, "replica", "replicas"))
+	bytes, redundancy := c.Usable()
+	switch {
+	case strings.Contains(redundancy, "+"):
+		return fmt.Sprintf("%s free as %s", Size(bytes), redundancy)
+	case redundancy == "1":
+		return Size(bytes) + " free at 1 replica"
+	}
+	return fmt.Sprintf("%s free at %s replicas", Size(bytes), redundancy)
+}
+
+// Usable returns Fits and Redundancy, or what stands for them in a status that lacks them.
+func (c *Capacity) Usable() (bytes int64, redundancy string) {
+	if c.Redundancy == "" {
+		return c.UsableFree, fmt.Sprint(c.Replication)
+	}
+	return c.Fits, c.Redundancy
 }
 
 // Size writes bytes for people, like "4.0 MiB".

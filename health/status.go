@@ -40,6 +40,9 @@ type Status struct {
 	// TimeAhead is by how many seconds the cluster's time is ahead of the leader's clock, or behind it if
 	// negative. It is 0 while they agree, and while the other NameNodes do not confirm that clock.
 	TimeAhead float64 `json:"time_ahead_seconds,omitempty"`
+	// ClockJumpedFrom is the time from which the clock of the only NameNode has jumped ahead by more than
+	// four days. Nothing expires while it is set. It is zero once that clock is accepted or corrected.
+	ClockJumpedFrom time.Time `json:"clock_jumped_from,omitzero"`
 
 	// Margin is how many more DataNodes may be lost, in the worst case, before a chunk is unreadable: -1 when
 	// one is, and nil until the leader has met a chunk.
@@ -58,7 +61,7 @@ type Status struct {
 	Settings []Setting `json:"settings,omitempty"` // of the cluster: only those that differ between nodes
 
 	Limits []Limit `json:"limits,omitempty"`
-	// Deprecated: it is always zero. See Capacity.HeldBack.
+
 	BackupLoss BackupLoss `json:"backup_loss,omitzero"`
 }
 
@@ -86,7 +89,13 @@ type Capacity struct {
 	Replication int    `json:"replication"` // in use: the mean over what is stored, or as many as DataNodes can take
 	Fullness    string `json:"fullness"`    // Roomy, NearFull or Full
 
-	// HeldBack is the part of RawUsed that is garbage, and stays for up to a day while there is space.
+	// Fits is how many bytes of files can still be written, if they are stored with Redundancy. That is
+	// a number of replicas or a code like "2+1": the one set for the root directory, or else Replication.
+	// Garbage that gives way to an upload counts as free. Only a leader from 0.9.0 on sets the two.
+	Fits       int64  `json:"fits"`
+	Redundancy string `json:"redundancy,omitempty"`
+
+	// HeldBack is the part of RawUsed that is garbage, and stays for namespace backups while there is space.
 	HeldBack int64 `json:"held_back"`
 
 	// RawPerDay is by how much RawUsed has grown each day of the last week; 0 in the first hour.

@@ -4,10 +4,12 @@ package mount
 
 import (
 	"context"
+	"path"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -18,25 +20,54 @@ const (
 	unknownBytes, unknownFiles = 1 << 50, 1 << 32
 )
 
-// StatFs implements fuse.RawFileSystem. Used is what lies below the root, and free what both the
-// quotas at and above it and the DataNodes have room for.
+// StatFs implements fuse.RawFileSystem. Free is what the quotas and the DataNodes have room for in
+// the directory that is asked about. Used is what lies below the root, or below that directory if
+// it has a tighter quota.
 func (fs *fileSystem) StatFs(interrupted <-chan struct{}, in *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
-	return fs.serve(interrupted, in, func(ctx context.Context) error { return fs.statFs(ctx, out) })
+	return fs.serve(interrupted, in, func(ctx context.Context) error { return fs.statFs(ctx, fs.nodes.Get(in.NodeId), out) })
 }
 
-func (fs *fileSystem) statFs(ctx context.Context, out *fuse.StatfsOut) error {
+// roomAt returns that of a node's directory. One that is gone, hidden or in a snapshot has that of the root.
+func (fs *fileSystem) roomAt(ctx context.Context, n *node) (client.Room, error) {
+	root := fs.nodes.Info(fs.nodes.Root()).Path
+	whole, err := fs.c.Room(ctx, root)
+	if err != nil || n == nil {
+		return whole, err
+	}
+	place := fs.nodes.PlaceOf(n)
+	dir := place.Path
+	if info := fs.nodes.Info(n); !info.IsDir() {
+		dir = path.Dir(dir)
+	}
+	if dir == root || !place.Attached || place.InSnapshot() {
+		return whole, nil
+	}
+	room, err := fs.c.Room(ctx, dir)
+	if code := dfs.CodeOf(err); dfs.Hidden(err) || code == dfs.NotDirectory || code == dfs.IsSymlink {
+		return whole, nil
+	}
+	if room.QuotaBytes >= whole.QuotaBytes {
+		room.UsedBytes = whole.UsedBytes
+	}
+	if room.QuotaFiles >= whole.QuotaFiles {
+		room.Used.Files = whole.Used.Files
+	}
+	return room, err
+}
+
+func (fs *fileSystem) statFs(ctx context.Context, n *node, out *fuse.StatfsOut) error {
 	if err := fs.cluster.Flush(ctx); err != nil {
 		return err
 	}
-	room, err := fs.c.Room(ctx, fs.nodes.Info(fs.nodes.Root()).Path)
+	room, err := fs.roomAt(ctx, n)
 	if err != nil {
 		return err
 	}
-	free := uint64(min(room.QuotaBytes, room.ClusterBytes, unknownBytes)) / blockSize
+	free := uint64(min(room.FreeBytes, unknownBytes)) / blockSize
 	freeFiles := uint64(min(room.QuotaFiles, unknownFiles))
 	*out = fuse.StatfsOut{
 		Bsize: blockSize, Frsize: blockSize, NameLen: dfs.MaxNameLength,
-		Blocks: free + uint64(room.Used.Bytes+blockSize-1)/blockSize, Bfree: free, Bavail: free,
+		Blocks: free + uint64(room.UsedBytes+blockSize-1)/blockSize, Bfree: free, Bavail: free,
 		Files: freeFiles + uint64(room.Used.Files), Ffree: freeFiles,
 	}
 	return nil

@@ -30,11 +30,12 @@ export function findings(all) {
 const tile = (label, value, ...rest) => h('section.card.tile', h('h2', label), h('p.figure', value), rest);
 
 function room({ capacity: c, time }) {
+  const coded = c.redundancy?.includes('+');
   let pace = 'No growth has been measured yet.';
   if (known(c.full_at)) pace = `At ${size(c.raw_per_day)} a day it is full in ${duration((Date.parse(c.full_at) - Date.parse(time)) / 1000)}, on ${day(c.full_at)}.`;
   else if (c.raw_per_day < 0) pace = `It has shrunk by ${size(-c.raw_per_day)} a day.`;
   return h('section.card.tile.wide', h('h2', 'Free space'),
-    h('p.figure', size(c.usable_free), h('small', ` at ${plural(c.replication, 'replica')}`)),
+    h('p.figure', size(c.redundancy ? c.fits : c.usable_free), h('small', coded ? ` as ${c.redundancy}` : ` at ${plural(Number(c.redundancy ?? c.replication), 'replica')}`)),
     fullness(c.raw - c.raw_free, c.raw, 'Disk usage'),
     note(`Chunks take ${size(c.raw_used)} of ${size(c.raw)} on the disks; ${size(c.raw_free)} are free. ${pace}`));
 }

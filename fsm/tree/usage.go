@@ -3,6 +3,7 @@ package tree
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/ordered"
@@ -50,15 +51,16 @@ type accounts struct {
 	below   totals // what lies in each directory
 	trashed totals // what each pays for in the trash
 	folders totals // the files in below that are folders; only queries read it
+	holes   totals // the bytes in below that are holes; only queries read it
 	quotas  ordered.Map[uint64, *quota]
 }
 
 func newAccounts() accounts {
-	return accounts{newTotals(), newTotals(), newTotals(), ordered.NewMap[uint64, *quota]()}
+	return accounts{newTotals(), newTotals(), newTotals(), newTotals(), ordered.NewMap[uint64, *quota]()}
 }
 
 func (a accounts) copy() accounts {
-	return accounts{a.below.copy(), a.trashed.copy(), a.folders.copy(), a.quotas.Copy()}
+	return accounts{a.below.copy(), a.trashed.copy(), a.folders.copy(), a.holes.copy(), a.quotas.Copy()}
 }
 
 func (a *accounts) bytes() int64 {
@@ -70,6 +72,7 @@ func (a *accounts) add(live *index, trash *trashBin, n *Inode) {
 	by := a.weigh(n)
 	a.payers(live, trash, n, func(in totals, dir uint64) { in.add(dir, by) })
 	a.countFolders(live, n, 1)
+	a.countHoles(live, n, 1)
 }
 
 // remove undoes add.
@@ -77,6 +80,7 @@ func (a *accounts) remove(live *index, trash *trashBin, n *Inode) {
 	by := a.weigh(n).Negated()
 	a.payers(live, trash, n, func(in totals, dir uint64) { in.add(dir, by) })
 	a.countFolders(live, n, -1)
+	a.countHoles(live, n, -1)
 }
 
 // countFolders adds or subtracts the folders that n is or holds, for the directories above it.
@@ -90,12 +94,33 @@ func (a *accounts) countFolders(live *index, n *Inode, sign int64) {
 	}
 }
 
+// countHoles adds or subtracts the holes that n has or holds, for the directories that count its bytes.
+func (a *accounts) countHoles(live *index, n *Inode, sign int64) {
+	bytes := a.holesOf(n)
+	if bytes == 0 {
+		return
+	}
+	parent := n.Parent
+	if v := n.asNoncurrent(); v != nil {
+		parent = v.bucket
+	}
+	live.climb(parent, func(dir uint64) { a.holes.add(dir, dfs.Usage{Bytes: sign * bytes}) })
+}
+
+func (a *accounts) holesOf(n *Inode) int64 {
+	if n.Directory {
+		return a.holes.of(n.ID).Bytes
+	}
+	return n.Holes()
+}
+
 // open sets the total of a new directory whose content the directories above it already count.
 func (a *accounts) open(dir uint64, inside dfs.Usage) { a.below.Set(dir, inside) }
 
 // forget drops the total and the quota of a directory that is gone.
 func (a *accounts) forget(dir uint64) {
 	a.below.Delete(dir)
+	a.holes.Delete(dir)
 	a.quotas.Delete(dir)
 }
 
@@ -221,12 +246,15 @@ func (a *accounts) checkQuota(live *index, dir uint64, growth dfs.Usage) error {
 
 func (a *accounts) recount(live *index, trash *trashBin, past *history) {
 	a.below, a.trashed = newTotals(), newTotals()
+	a.holes = newTotals()
 	dirs := []*Inode{live.root(), {ID: Discarded}, {ID: Trash}, {ID: Staged}} // each behind its parent
 	for i := 0; i < len(dirs); i++ {
 		sum := dfs.Usage{Snapshots: int64(len(past.of(dirs[i].ID)))}
 		live.Children(dirs[i].ID, "", func(n *Inode) bool {
 			if sum = sum.Plus(n.own()); n.Directory {
 				dirs = append(dirs, n)
+			} else {
+				a.countHoles(live, n, 1)
 			}
 			return true
 		})
@@ -351,6 +379,20 @@ func (t *Tree) RoomAt(path dfs.Path) dfs.Room {
 		room.Limit(t.accounts.quotaOf(dir), t.accounts.used(dir))
 	}
 	return room
+}
+
+// SpaceAt returns what lies at a path without its holes, and what the quotas on the way leave free
+// for files with a replication.
+func (t *Tree) SpaceAt(path dfs.Path, replication int) dfs.Space {
+	space := dfs.Space{Free: math.MaxInt64}
+	for _, dir := range append(t.directoriesOn(path), Root) {
+		space.Free = min(space.Free, t.accounts.quotaOf(dir).BytesLeft(t.accounts.used(dir), replication))
+	}
+	if n, err := t.Lookup(path); err == nil {
+		live, _ := t.accounts.usage(n)
+		space.Used = live.Bytes - t.accounts.holesOf(n)
+	}
+	return space
 }
 
 // CheckRoomExactly is CheckRoom for a change that leaves no noncurrent version behind.

@@ -60,6 +60,24 @@ type Room struct {
 	ClusterBytes int64 `json:"cluster_bytes"`
 }
 
+// Space is what df shows of a directory.
+type Space struct {
+	Used int64 `json:"used"` // bytes of its files, without holes
+	Free int64 `json:"free"` // bytes that its quotas and the DataNodes still take, under its storage policy
+}
+
+// BytesLeft returns how many bytes of files with a replication a quota still allows, or math.MaxInt64.
+func (q Quota) BytesLeft(used Usage, replication int) int64 {
+	left := int64(math.MaxInt64)
+	if q.Bytes > 0 {
+		left = max(0, q.Bytes-used.Bytes)
+	}
+	if q.Raw > 0 {
+		left = min(left, max(0, q.Raw-used.Raw)/int64(replication))
+	}
+	return left
+}
+
 // Unbounded returns the Room of which no bound is known.
 func Unbounded() Room {
 	return Room{QuotaBytes: math.MaxInt64, QuotaFiles: math.MaxInt64, ClusterBytes: math.MaxInt64}
@@ -67,12 +85,7 @@ func Unbounded() Room {
 
 // Limit lowers r to what a quota leaves, with the default replication.
 func (r *Room) Limit(q Quota, used Usage) {
-	if q.Bytes > 0 {
-		r.QuotaBytes = min(r.QuotaBytes, max(0, q.Bytes-used.Bytes))
-	}
-	if q.Raw > 0 {
-		r.QuotaBytes = min(r.QuotaBytes, max(0, q.Raw-used.Raw)/DefaultReplication)
-	}
+	r.QuotaBytes = min(r.QuotaBytes, q.BytesLeft(used, DefaultReplication))
 	if q.Files > 0 {
 		r.QuotaFiles = min(r.QuotaFiles, max(0, q.Files-used.Files))
 	}

@@ -28,7 +28,7 @@ var importRules = []importRule{
 		instead: "the vocabulary stands on nothing: move what needs the import to the package that uses it",
 	},
 	{
-		of: []string{"health"}, only: []string{"health"}, stdlib: true, nor: []string{"net/http/...", "os/..."},
+		of: []string{"health", "internal/capacity"}, only: []string{"health", "internal/capacity"}, stdlib: true, nor: []string{"net/http/...", "os/..."},
 		instead: "a judgement is a pure function of the facts: let namenode/overview gather them",
 	},
 	{

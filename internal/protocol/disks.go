@@ -1,6 +1,9 @@
 package protocol
 
-import "time"
+import (
+	"github.com/dfs-go/dfs-go/health"
+	"time"
+)
 
 // DiskChangeTimeout is how long a DataNode may take to add or remove a directory: its disk may
 // have to spin up.
@@ -36,4 +39,21 @@ type DiskReply struct {
 	Problem string `json:"problem,omitempty"` // why its drain is held up
 	// LossReported, of one that has failed, says that the NameNodes know which chunks are gone.
 	LossReported bool `json:"loss_reported,omitempty"`
+}
+
+// FreeByFileSystem returns the free bytes of each file system on which the DataNode takes chunks.
+// It returns nil unless the heartbeat lists all its disks.
+func (r *HeartbeatRequest) FreeByFileSystem() (free []int64) {
+	if r.Vitals == nil || len(r.Vitals.Disks) >= health.MaxDisks {
+		return nil
+	}
+	counted := make(map[string]bool)
+	for _, d := range r.Vitals.Disks {
+		if d.Free <= 0 || d.Draining || counted[d.FileSystem] {
+			continue
+		}
+		counted[d.FileSystem] = d.FileSystem != ""
+		free = append(free, d.Free)
+	}
+	return free
 }

@@ -20,6 +20,7 @@ type Disks struct {
 type diskReport struct {
 	maxLevel     uint64
 	reserve      int64     // see protocol.HeartbeatRequest.Reserve
+	emptiest     int64     // see placement.Node.EmptiestDisk
 	failingSince time.Time // zero while a disk works, however full it is
 }
 
@@ -31,6 +32,9 @@ func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now 
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	report := diskReport{maxLevel: heartbeat.MaxLevel, reserve: max(0, heartbeat.Reserve)}
+	if free := heartbeat.FreeByFileSystem(); len(free) > 1 {
+		report.emptiest = slices.Max(free)
+	}
 	if heartbeat.Unwritable && slices.Contains(diskFailures, heartbeat.Reason) {
 		report.failingSince = d.nodes[num].failingSince
 		if report.failingSince.IsZero() {

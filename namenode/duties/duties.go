@@ -81,7 +81,11 @@ type Options struct {
 	Examine func(context.Context, protocol.Target, protocol.ContentRequest) (protocol.ContentReply, error)
 	// Stat asks a DataNode for the sizes and checksums of those of some chunks that it holds; may be nil.
 	Stat func(fsm.Node, []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error)
-	// Backups tells of the namespace backups of all NameNodes; may be nil.
+	// MemberBackups tells of the newest namespace backups of each NameNode; may be nil.
+	MemberBackups func() []fsm.NoteBackups
+	// Backups tells of the newest of them all.
+	//
+	// Deprecated: use MemberBackups.
 	Backups func() fsm.NoteBackups
 	// RolledBack tells whether the state may be an old one. Its garbage may then be the files of the
 	// true one, so nothing is collected. It may be nil.
@@ -138,6 +142,7 @@ func New(ctx context.Context, o Options) *Duties {
 	orders := newOrders(o.Config)
 	d.Flights = newFlights(g, d.uploads, d.Stock, orders)
 	d.Flights.held = held
+	d.Flights.disks = d.Disks
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
 	d.salvager = &salvager{group: g, repair: d.Repair, disks: d.Disks, orders: make(map[fsm.NodeNum][]protocol.Order)}
 	d.comparer = &comparer{group: g, stat: o.Stat, order: d.salvager.add, clean: make(map[fsm.NodeNum]bool)}
@@ -145,7 +150,12 @@ func New(ctx context.Context, o Options) *Duties {
 	d.Stripes = newStripes(g, o.Config, d.Repair, d.Disks)
 	d.Policies = &Policies{group: g, repair: d.Repair, stripes: d.Stripes}
 	d.adopter = &adopter{group: g, examine: o.Examine, repair: d.Repair, stripes: d.Stripes}
-	d.reclaim.backups, d.reclaim.rolledBack = o.Backups, o.RolledBack
+	d.reclaim.stock = d.Stock
+	d.reclaim.rolledBack = o.RolledBack
+	d.reclaim.backups = o.MemberBackups
+	if o.MemberBackups == nil && o.Backups != nil {
+		d.reclaim.backups = func() []fsm.NoteBackups { return []fsm.NoteBackups{o.Backups()} }
+	}
 	d.Services = &Services{
 		group: g, config: o.Config, turn: make(turn, 1), surveys: o.Surveys, stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
 		forgotten: func(num fsm.NodeNum) {
@@ -261,7 +271,6 @@ func newGroup(ctx context.Context, o *Options) *group {
 	g.settings, g.complete = o.Settings, o.SettingsComplete
 	if g.settings == nil {
 		fixed := o.Config
-		fixed.ExplicitGrace = fixed.ExplicitGrace || fixed.ReclaimGrace != defaultGrace
 		g.settings = func() *Config { return &fixed }
 	}
 	return g

@@ -24,6 +24,7 @@ type Flights struct {
 	stock   *Stock
 	orders  *orders   // copies take room, too
 	held    *HeldBack // may be nil
+	disks   *Disks
 
 	mu       sync.Mutex
 	inFlight map[fsm.NodeNum]flight // guarded by mu, as are all below
@@ -34,7 +35,7 @@ type Flights struct {
 }
 
 func newFlights(g *group, u *uploads, stock *Stock, o *orders) *Flights {
-	return &Flights{group: g, uploads: u, stock: stock, orders: o, inFlight: make(map[fsm.NodeNum]flight), random: newDice()}
+	return &Flights{group: g, uploads: u, stock: stock, orders: o, disks: new(Disks), inFlight: make(map[fsm.NodeNum]flight), random: newDice()}
 }
 
 func (f *Flights) forget(num fsm.NodeNum) {
@@ -45,17 +46,21 @@ func (f *Flights) forget(num fsm.NodeNum) {
 
 // Place decides where chunks go and takes note that the first of them are on their
 // way, to an upload that has stored some, or to one that has not. If only garbage
-// that is held back is in the way, it is released, and the error is dfs.OverLimit.
+// is in the way, the error is dfs.OverLimit, and what is held back is released if that is needed.
 // So it is for a short time while erasure coding frees space.
 func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum, error) {
 	targets, err := f.place(request, moving)
 	if dfs.CodeOf(err) != dfs.NoSpace || len(request.Exclude) > 0 {
 		return targets, err
 	}
-	if f.held == nil || !f.fitsWithoutGarbage(request) {
+	if f.held == nil {
 		return nil, f.unlessCoding(err)
 	}
-	if f.held.Bytes() > 0 {
+	garbage := f.held.counted()
+	if !f.fitsWithout(garbage.freeable, nil, request) {
+		return nil, f.unlessCoding(err)
+	}
+	if total(garbage.held) > 0 && !f.fitsWithout(garbage.freeable, garbage.held, request) {
 		bytes := f.held.Release()
 		f.logger.Warn("garbage that was held back is released, because an upload needs the space", "bytes", bytes)
 	}
@@ -78,15 +83,18 @@ func (f *Flights) unlessCoding(noSpace error) error {
 	return dfs.Errorf(dfs.OverLimit, "erasure coding is freeing space for this upload; try again in a moment")
 }
 
-// fitsWithoutGarbage tells whether there is space for a request once all that is held back is deleted.
-func (f *Flights) fitsWithoutGarbage(request placement.Request) bool {
-	freeable := f.held.counted().freeable
+// fitsWithout tells whether there is space for a request once the garbage is deleted, except for a part that is kept.
+func (f *Flights) fitsWithout(garbage, kept map[fsm.NodeNum]int64, request placement.Request) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	nodes, gained := f.view(f.shards), int64(0)
 	for i := range nodes {
-		bytes := freeable[fsm.NodeNum(nodes[i].Num)]
+		num := fsm.NodeNum(nodes[i].Num)
+		bytes := garbage[num] - kept[num]
 		nodes[i].Free += bytes
+		if nodes[i].EmptiestDisk > 0 {
+			nodes[i].EmptiestDisk += bytes
+		}
 		gained += bytes
 	}
 	_, err := placement.Plan(nodes, request, f.random)
@@ -139,6 +147,7 @@ func (f *Flights) setShards(incoming map[fsm.NodeNum]int64, coding bool) {
 // view is placeable for those who hold mu.
 func (f *Flights) view(shards map[fsm.NodeNum]int64) []placement.Node {
 	ordered := f.orders.totals.Load()
+	disks := f.disks.reports()
 	var nodes []placement.Node
 	f.Read(func(s *fsm.State) {
 		for _, node := range s.Nodes() {
@@ -149,6 +158,8 @@ func (f *Flights) view(shards map[fsm.NodeNum]int64) []placement.Node {
 				Writable: node.Writable && node.URL != "",
 				Free:     node.Free,
 				InFlight: f.inFlight[node.Num].with(true, shards[node.Num]).kept(node.Free, ordered.stillToCopy(&node, s.Chunk)),
+
+				EmptiestDisk: disks[node.Num].emptiest,
 			})
 		}
 	})

@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/calls"
@@ -28,7 +29,7 @@ func (n *Namespace) preflight(c *calls.Call) (calls.Reply, error) {
 	}
 	var err error
 	if request.Room != "" {
-		reply.Room, err = n.room(c, request.Room)
+		err = n.addRoom(c, request.Room, &reply)
 	}
 	return calls.OK(reply), err
 }
@@ -49,17 +50,37 @@ func (n *Namespace) checkPlanned(c *calls.Call, change dfs.Planned, pending map[
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Preflight(change, pending) })
 }
 
-func (n *Namespace) room(c *calls.Call, dir string) (room dfs.Room, _ error) {
+// addRoom says how much lies in a directory, and how much more fits.
+func (n *Namespace) addRoom(c *calls.Call, dir string, reply *protocol.PreflightReply) error {
 	path, err := c.ParsePath(dir)
 	if err != nil {
-		return room, err
+		return err
 	}
-	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
-		room, err = v.Room(path)
+	var policy dfs.StoragePolicy
+	var space dfs.Space
+	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+		reply.Room, err = v.Room(path)
+		policy = s.PolicyAt(path)
+		space = v.Space(path, policy.Redundancy().Replication())
 		return err
 	})
-	if n.Nodes != nil && c.By.Key != dfs.Anonymous {
-		room.ClusterBytes = n.Nodes().UsableRoom()
+	if err != nil {
+		return err
 	}
-	return room, err
+	reply.Space = &space
+	if n.Nodes == nil || c.By.Key == dfs.Anonymous {
+		return nil
+	}
+	described := n.Nodes()
+	reply.Room.ClusterBytes = described.UsableRoom()
+	fits := reply.Room.ClusterBytes
+	if l := n.Duties(); l != nil {
+		nodes := make([]capacity.Node, len(described.Nodes))
+		for i, d := range described.Nodes {
+			nodes[i] = capacity.Node{ID: string(d.ID), Rack: d.Rack, State: d.State, Reason: d.Reason, Writable: d.Writable, Free: d.Free - d.SharedFree}
+		}
+		fits, _ = l.Fits(nodes, policy)
+	}
+	space.Free = min(space.Free, fits)
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/calls"
@@ -270,6 +271,7 @@ func reportOf(num fsm.NodeNum, request *protocol.HeartbeatRequest) (fsm.NodeRepo
 		Added: request.Added, Removed: request.Removed, Corrupt: request.Corrupt,
 	}
 	if request.Incarnation > 0 {
+		report.Free = max(0, report.Free-capacity.Remainders(request.FreeByFileSystem()))
 		return report, request.Inventory
 	}
 	page := &protocol.InventoryPage{Through: ^uint64(0), Last: true}

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -73,6 +75,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 		s.Leader = string(o.ID)
 		o.readRepair(s, l.Duties)
 		s.TimeAhead = l.TimeAhead.Seconds()
+		s.ClockJumpedFrom = l.ClockJumpedFrom.UTC()
 	}
 	if o.Providers != nil {
 		s.Providers = o.Providers()
@@ -85,6 +88,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	s.Capacity = health.CapacityOf(s.DataNodes, replication, usage, s.Time)
 	if l != nil {
 		s.Capacity.HeldBack = l.Duties.HeldBack.Bytes()
+		o.readFits(s, l.Duties, replication)
 	}
 	s.Judge()
 	return s, nil
@@ -114,6 +118,7 @@ func (o *Overview) readState(s *health.Status) (replication int) {
 		s.EncryptionRequired = state.RequiresEncryption()
 		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
 		s.Chunks.KeptAside, _ = state.KeptAside()
+		s.BackupLoss = backupLoss(state, s.Time)
 		s.Limits = []health.Limit{{Name: health.NamespaceMemory, Used: state.Weight(), Max: o.StateBytes}}
 		state.Bounds(func(name string, used, limit int) {
 			s.Limits = append(s.Limits, health.Limit{Name: name, Used: int64(used), Max: int64(limit)})
@@ -137,6 +142,31 @@ func (o *Overview) readState(s *health.Status) (replication int) {
 		return dfs.DefaultReplication
 	}
 	return max(1, int(math.Round(float64(held.Raw)/float64(held.Bytes))))
+}
+
+// readFits goes by the redundancy of the root directory, or by the replication in use if none is set there.
+func (o *Overview) readFits(s *health.Status, d *duties.Duties, replication int) {
+	policy := dfs.StoragePolicy{dfs.SettingRedundancy: dfs.Copies(min(replication, dfs.MaxReplication)).String()}
+	o.State.Read(func(state *fsm.State) { policy = state.PolicyAt(dfs.Root).Over(policy) })
+	nodes := make([]capacity.Node, len(s.DataNodes))
+	for i, free := range health.FreeShares(s.DataNodes) {
+		n := &s.DataNodes[i]
+		nodes[i] = capacity.Node{ID: n.ID, Rack: n.Rack, State: n.State, Reason: n.Reason, Writable: n.Writable, Free: free}
+	}
+	bytes, redundancy := d.Fits(nodes, policy)
+	s.Capacity.Fits = bytes
+	s.Capacity.Redundancy = redundancy.String()
+}
+
+// backupLoss leaves out older backups for which nothing is held back any more.
+func backupLoss(state *fsm.State, now time.Time) (loss health.BackupLoss) {
+	if newest := state.NamespaceBackups(); newest.Complete > 0 {
+		loss.Chunks = newest.Lost
+	}
+	if until := state.IncompleteBackups(); now.Sub(until) < storage.GarbageHold {
+		loss.Until = until.UTC()
+	}
+	return loss
 }
 
 func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {

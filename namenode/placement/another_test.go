@@ -25,6 +25,7 @@ func TestAnother(t *testing.T) {
 		{"another rack", []Node{usable(1, "a"), usable(2, "a"), usable(3, "b")}, []uint32{1}, nil, []uint32{3}},
 		{"the emptier rack", []Node{usable(1, "a"), usable(2, "a"), usable(3, "b"), usable(4, "a"), usable(5, "b")}, []uint32{1, 2, 3}, nil, []uint32{5}},
 		{"no other rack", []Node{usable(1, "a"), usable(2, "a")}, []uint32{1}, nil, []uint32{2}},
+		{"no disk has room", []Node{usable(1, ""), with(usable(2, ""), func(n *Node) { n.EmptiestDisk = 1 })}, []uint32{1}, nil, nil},
 		{"not live", []Node{usable(1, ""), with(usable(2, ""), func(n *Node) { n.Live = false })}, []uint32{1}, nil, nil},
 		{"draining", []Node{usable(1, ""), with(usable(2, ""), func(n *Node) { n.Serving = false })}, []uint32{1}, nil, nil},
 		{"not writable", []Node{usable(1, ""), with(usable(2, ""), func(n *Node) { n.Writable = false })}, []uint32{1}, nil, nil},

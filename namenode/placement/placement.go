@@ -19,7 +19,16 @@ type Node struct {
 	Writable bool  // says that it can take chunks
 	Free     int64 // bytes that may still be written
 	InFlight int64 // bytes allocated on it and not yet stored
+
+	// EmptiestDisk is the free bytes of the disk that has the most. It is 0 for a node with a single
+	// disk, and where it is not known.
+	EmptiestDisk int64
 }
+
+// HasDiskFor tells whether a chunk of size bytes would fit on one disk of the node.
+func (n *Node) HasDiskFor(size int64) bool { return n.EmptiestDisk == 0 || n.EmptiestDisk >= size }
+
+func (n *Node) hasRoom(size int64) bool { return n.room() >= size && n.HasDiskFor(size) }
 
 // Request says what is to be placed.
 type Request struct {
@@ -65,12 +74,12 @@ func Plan(nodes []Node, request Request, random *rand.Rand) ([][]uint32, error) 
 func (r *Request) excluded(n *Node) bool { return slices.Contains(r.Exclude, n.ID) }
 
 func (r *Request) usable(n *Node) bool {
-	return n.Live && n.Serving && n.Writable && !r.excluded(n) && n.room() >= r.ChunkSize
+	return n.Live && n.Serving && n.Writable && !r.excluded(n) && n.hasRoom(r.ChunkSize)
 }
 
 // ready tells whether the node takes chunks for which it has room. One that has
 // room and takes none is reading its directories, as after a start.
-func (r *Request) ready(n *Node) bool { return n.Writable || n.room() < r.ChunkSize }
+func (r *Request) ready(n *Node) bool { return n.Writable || !n.hasRoom(r.ChunkSize) }
 
 // room is the free space that is not spoken for.
 func (n *Node) room() int64 { return n.Free - n.InFlight }

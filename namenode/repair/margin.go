@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/namenode/internal/capacity"
+	"github.com/dfs-go/dfs-go/internal/capacity"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Margin returns how many more DataNodes may be lost, in the worst case, before a chunk is
@@ -67,7 +68,11 @@ func (f *fleet) spansRacks(parity uint8) bool {
 	if f.spans == nil {
 		f.spans = make(map[uint8]bool)
 	}
-	f.spans[parity] = RacksNamed(nodes) && capacity.SpansRacks(nodes, parity)
+	sizes := make(capacity.Racks)
+	for i := range nodes {
+		sizes.Add(nodes[i].Rack, nodes[i].Capacity)
+	}
+	f.spans[parity] = RacksNamed(nodes) && sizes.CanSpan(dfs.MaxDataShards, int(parity))
 	return f.spans[parity]
 }
 

@@ -16,6 +16,17 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
 	{"namenode/backup", "Keeper.PreviousKey", "a NameNode reports the master key that its backups still need"},
+	{"fsm", "View.Space", "df leaves out holes, and goes by the storage policy"},
+	{"fsm/tree", "Tree.SpaceAt", "df leaves out holes, and goes by the storage policy"},
+	{"namenode/duties", "Duties.Fits", "the status and every df ask the leader how much fits"},
+	{"namenode/placement", "Node.EmptiestDisk Node.HasDiskFor", "a chunk must fit on one disk"},
+	{"namenode/backup", "Header.ClockJumpedFrom", "a restore keeps the doubt about a clock"},
+	{"namenode/contacts", "NameNodes.VoterSkews", "the cluster's time catches up with clocks that disagree"},
+	{"namenode/metadir", "Dir.SetClockJump Identity.ClockJumpedFrom", "a restart keeps the doubt about a clock"},
+	{"namenode/overview", "Leadership.ClockJumpedFrom", "the status reports the doubt about a clock"},
+	{"fsm/storage", "Ledger.CodeBackupMarks Ledger.MarkBackups Reader.IncompleteBackups Reader.KnowsBackups Reader.NewestBackupMayHave Reader.RecentBackupMayHave", "the state marks each backup"},
+	{"namenode/duties", "Duties.NoteBackups Options.MemberBackups", "the leader notes the backups of each NameNode"},
+	{"namenode/reclaim", "Hold.ForBackupsAfter", "garbage is held back for each backup of the last day"},
 }
 
 // additions returns the new exported names outside the packages for users, like "fsm: Tree.Walk".

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/namenode/internal/capacity"
 )
 
 // conversion is stripes whose chunks are to get another form together.
@@ -39,7 +39,7 @@ func (s *site) shortfall(c *conversion, target dfs.Redundancy, limit int) int64 
 			racks.Add(n.Rack, c.held[n.Num]+n.spare())
 		}
 	}
-	return int64(float64(max(0, c.bytes-racks.Holds(target, limit))) * target.Cost())
+	return int64(float64(max(0, c.bytes-racks.Holds(int(target.Data), int(target.Parity), limit))) * target.Cost())
 }
 
 // leastShortfall is shortfall for the target or any narrower form with its parity.

@@ -26,7 +26,7 @@ func (n *node) takes(size int64) bool { return n.working() && n.target.Takes(siz
 
 // mayTake is takes for the time when all nodes that are expected back are there.
 func (n *node) mayTake(size int64) bool {
-	return n.counts && (n.failing || n.Free >= size+fileOverhead)
+	return n.counts && (n.failing || n.Free >= size+fileOverhead && n.target.HasDiskFor(size+fileOverhead))
 }
 
 // lends tells whether a node can take a chunk into its reserve. It must get the space back in the end,

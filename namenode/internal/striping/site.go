@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/namenode/internal/capacity"
 	"github.com/dfs-go/dfs-go/namenode/placement"
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
@@ -93,7 +93,7 @@ func newSite(v *View) *site {
 }
 
 // noLimit is more shards than a stripe has.
-const noLimit = 1 << 16
+const noLimit = capacity.NoLimit
 
 // measure finds out, once, how many shards of a stripe a rack may hold, and how many the cluster can:
 // in the long run, and now.
@@ -102,13 +102,15 @@ func (s *site) measure(parity uint8) {
 		return
 	}
 	var counted []fsm.Node
+	sizes := make(capacity.Racks)
 	for _, n := range s.all {
 		if n.counts {
 			counted = append(counted, n.Node)
+			sizes.Add(n.Rack, n.Capacity)
 		}
 	}
 	s.limits[parity] = noLimit
-	if repair.RacksNamed(counted) && (s == s.spread || capacity.SpansRacks(counted, parity)) {
+	if repair.RacksNamed(counted) && (s == s.spread || sizes.CanSpan(dfs.MaxDataShards, int(parity))) {
 		s.limits[parity] = int(parity)
 	}
 	s.widths[parity] = s.width(s.limits[parity], func(n *node) bool { return n.counts })
@@ -131,6 +133,9 @@ func (s *site) rackLimit(parity uint8) int {
 	s.measure(parity)
 	return s.limits[parity]
 }
+
+// RackLimit returns how many shards of a new stripe with a parity one rack may hold.
+func RackLimit(v *View, parity uint8) int { return newSite(v).rackLimit(parity) }
 
 // fit returns what a redundancy becomes here: a code with as many data shards as there are nodes for,
 // or replicas that survive as much.

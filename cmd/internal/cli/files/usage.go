@@ -3,6 +3,7 @@ package files
 import (
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 	"time"
 
@@ -107,10 +108,11 @@ func dfCommand(r *verb.Run) *cobra.Command {
 		Use:   "df",
 		Short: "Show the capacity and free space of the cluster",
 		Long: `Show the capacity of all DataNodes together. USABLE is how many bytes of files still
-fit, with as many COPIES as the stored files have on average. FULLNESS is near_full
+fit within the quota of /, with the redundancy under COPIES: that of the storage policy
+of /, or else as many replicas as the stored files have on average. FULLNESS is near_full
 from 85 %, and full when no chunk of 4 MiB fits. PER DAY is how the used bytes have
 grown over the last week, and FULL when they reach the limit at that pace.
-USED includes deleted data that is held back for a day; a line says how much.
+USED includes deleted data that is held back for backups; USABLE counts it as free.
 With erasure codes, a second table shows the size of all files and what coding saves.
 It needs the metrics grant; 'dfs quota show' needs none.`,
 		Example: `  dfs df -h`,
@@ -139,14 +141,24 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 		if !space.FullAt.IsZero() {
 			full = space.FullAt.Local().Format(time.DateOnly)
 		}
+		usable, copies := space.Usable()
+		if status.Leader != "" {
+			room, err := c.Room(ctx, "/")
+			if err != nil && !dfs.Hidden(err) {
+				return err
+			}
+			if err == nil && room.QuotaBytes < math.MaxInt64 {
+				usable = min(usable, room.FreeBytes)
+			}
+		}
 		t := display.NewTable(r.Stdout)
 		t.Row("SIZE", "USED", "FREE", "USABLE", "COPIES", "FULLNESS", "PER DAY", "FULL")
-		t.Row(size(space.Raw), size(space.RawUsed), size(space.RawFree), size(space.UsableFree), space.Replication, space.Fullness, size(space.RawPerDay), full)
+		t.Row(size(space.Raw), size(space.RawUsed), size(space.RawFree), size(usable), copies, space.Fullness, size(space.RawPerDay), full)
 		if err := t.Flush(); err != nil {
 			return err
 		}
 		if space.HeldBack > 0 {
-			fmt.Fprintf(r.Stdout, "\nOf USED, %v is deleted data that is held back for up to a day; 'dfs admin release-garbage' frees it.\n", size(space.HeldBack))
+			fmt.Fprintf(r.Stdout, "\nOf USED, %v is deleted data that is held back for namespace backups; 'dfs admin release-garbage' frees it.\n", size(space.HeldBack))
 		}
 		if status.Totals.Coded+status.Totals.SavedByCompression+status.Totals.SavedByDedup == 0 {
 			return nil

@@ -125,6 +125,9 @@ func (s *Screen) summary(status *health.Status) {
 	if status.Margin != nil && status.Totals.Coded > 0 {
 		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; the lowest margin of all chunks, coded or not, is %d", health.Size(status.Totals.Coded), *status.Margin)})
 	}
+	if lacksMarginInRebuild(status) {
+		rows = append(rows, []string{"Disks", "with one parity shard, a rebuild has no margin; use RAID or ZFS on each server"})
+	}
 	for _, c := range status.Offsite {
 		rows = append(rows, []string{"Off-site", fmt.Sprintf("%s to %s: %s", c.Dir, c.Target, c.Progress())})
 	}
@@ -188,9 +191,24 @@ func backup(status *health.Status) string {
 		}
 	}
 	if newest.IsZero() {
-		return "none"
+		return "none" + incompleteBackups(status)
 	}
-	return fmt.Sprintf("the newest is %s old, kept by %s", age(newest, status.Time), keeper)
+	return fmt.Sprintf("the newest is %s old, kept by %s", age(newest, status.Time), keeper) + incompleteBackups(status)
+}
+
+func incompleteBackups(status *health.Status) string {
+	if status.BackupLoss.Until.IsZero() {
+		return ""
+	}
+	return fmt.Sprintf("; those from %s ago or earlier are incomplete, and may not restore files that have changed since", age(status.BackupLoss.Until, status.Time))
+}
+
+// lacksMarginInRebuild tells whether files are under a code with one parity shard.
+func lacksMarginInRebuild(status *health.Status) bool {
+	if strings.HasSuffix(status.Capacity.Redundancy, "+1") {
+		return true
+	}
+	return status.State == health.Healthy && status.Totals.Coded > 0 && status.Margin != nil && *status.Margin == 1
 }
 
 func age(t, now time.Time) string { return health.Span(max(0, now.Sub(t).Seconds())) }

@@ -1,0 +1,147 @@
+package capacity
+
+import (
+	"math"
+	"slices"
+)
+
+// NoLimit is the perRack that lets a rack have all shards of a stripe.
+const NoLimit = 1 << 16
+
+// Racks is the bytes that each DataNode offers, by its rack.
+type Racks map[string][]int64
+
+// Add takes in a DataNode.
+func (r Racks) Add(rack string, bytes int64) { r[rack] = append(r[rack], bytes) }
+
+// Node is a DataNode as the status shows it.
+type Node struct {
+	ID, Rack      string
+	State, Reason string
+	Writable      bool
+	Free          int64 // its share of a file system that others use too
+}
+
+// Offered returns the DataNodes that take chunks, or would if they had space.
+func Offered(nodes []Node) Racks {
+	racks := make(Racks)
+	for _, n := range nodes {
+		switch {
+		case n.State != "up":
+		case n.Writable:
+			racks.Add(n.Rack, max(0, n.Free))
+		case n.Reason == "full" || n.Reason == "inodes" || n.Reason == "quota":
+			racks.Add(n.Rack, 0)
+		}
+	}
+	return racks
+}
+
+// Width returns how many shards a stripe can have, with at most perRack on each rack.
+func (r Racks) Width(perRack int) (shards int) {
+	for _, nodes := range r {
+		shards += min(len(nodes), perRack)
+	}
+	return shards
+}
+
+// Fit is how many bytes of files fit, and in what form.
+type Fit struct {
+	Bytes        int64
+	Data, Parity int
+}
+
+// Fits is Holds for a cluster that makes do. With too few DataNodes it narrows the code, and then
+// keeps fewer replicas. It also narrows the code where some nodes are too full for the wide one.
+func (r Racks) Fits(data, parity, perRack int) Fit {
+	nodes := r.Width(NoLimit)
+	if nodes == 0 {
+		return Fit{Data: data, Parity: parity}
+	}
+	fit := Fit{Data: max(1, min(data, r.Width(perRack)-parity)), Parity: min(parity, nodes-1)}
+	fit.Bytes = r.Holds(1, fit.Parity, NoLimit)
+	for narrower := 2; narrower <= fit.Data; narrower++ {
+		fit.Bytes = max(fit.Bytes, r.Holds(narrower, parity, perRack))
+	}
+	return fit
+}
+
+// Holds returns how many bytes of data fit with a code, if no rack may have more than perRack
+// shards of a stripe.
+//
+// Stripes whose shard sizes add up to h can put at most h bytes on a node, and perRack*h on a rack.
+// They fit if that leaves room for data+parity times h bytes.
+func (r Racks) Holds(data, parity, perRack int) int64 {
+	width := data + parity
+	height := r.heightOnAnyRack(width)
+	if perRack < width {
+		height = r.heightWithin(height, width, perRack)
+	}
+	return min(height, math.MaxInt64/int64(data)) * int64(data)
+}
+
+// heightOnAnyRack returns the greatest h without a limit for racks. However large the k largest
+// nodes are, the others must hold the other shards.
+func (r Racks) heightOnAnyRack(width int) int64 {
+	var free []int64
+	for _, nodes := range r {
+		free = append(free, nodes...)
+	}
+	if len(free) < width {
+		return 0
+	}
+	slices.Sort(free)
+	height := int64(math.MaxInt64)
+	for k := range width {
+		var rest int64
+		for _, bytes := range free[:len(free)-k] {
+			rest += min(max(bytes, 0), math.MaxInt64-rest)
+		}
+		height = min(height, rest/int64(width-k))
+	}
+	return height
+}
+
+// heightWithin searches for the greatest h up to a bound.
+func (r Racks) heightWithin(bound int64, width, perRack int) int64 {
+	low, high := 0.0, float64(min(bound, 1<<62))
+	for range 48 {
+		h, room := (low+high)/2, 0.0
+		for _, nodes := range r {
+			shards := 0.0
+			for _, bytes := range nodes {
+				shards += min(float64(bytes)/max(h, 1), 1)
+			}
+			room += min(shards, float64(perRack))
+		}
+		if room >= float64(width) {
+			low = h
+		} else {
+			high = h
+		}
+	}
+	return int64(high)
+}
+
+// most is Holds for the best code with a parity.
+func (r Racks) most(maxData, parity, perRack int) (bytes int64) {
+	for data := 1; data <= maxData; data++ {
+		bytes = max(bytes, r.Holds(data, parity, perRack))
+	}
+	return bytes
+}
+
+// CanSpan tells whether DataNodes of these sizes can afford stripes that survive the loss of a rack:
+// with those they hold about as much as their largest rack would alone. So a small new rack costs
+// no capacity.
+func (r Racks) CanSpan(maxData, parity int) bool {
+	const tolerance = 0.9 // disks of one nominal size differ a little
+	spread := float64(r.most(maxData, parity, parity))
+	for name, rack := range r {
+		alone := Racks{name: rack}.most(maxData, parity, NoLimit)
+		if spread < tolerance*float64(alone) {
+			return false
+		}
+	}
+	return true
+}

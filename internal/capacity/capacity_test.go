@@ -1,0 +1,83 @@
+package capacity
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func TestHolds(t *testing.T) {
+	for _, test := range []struct {
+		racks   Racks
+		perRack int
+		want    int64
+	}{
+		{Racks{"": {100, 100}}, 9, 0},
+		{Racks{"": {100, 100, 10}}, 9, 20},
+		{Racks{"": {900, 100, 50, 50}}, 9, 200},
+		{Racks{"a": {100, 100}, "b": {100, 100}}, 1, 0},
+		{Racks{"a": {100, 100}, "b": {100, 100}, "c": {30, 20}}, 1, 100},
+	} {
+		if got := test.racks.Holds(2, 1, test.perRack); got != test.want {
+			t.Errorf("%+v: %d", test, got)
+		}
+	}
+}
+
+func TestCanSpan(t *testing.T) {
+	for racks, want := range map[string]bool{"aaabbb": true, "aaaabb": true, "aaaaaabbbbbb": true, "aaaaaab": false, "aaaaaabb": false, "aaaaaabbcc": true} {
+		nodes := make(Racks)
+		for _, rack := range racks {
+			nodes.Add(string(rack), 1<<44)
+		}
+		if got := nodes.CanSpan(8, 2); got != want {
+			t.Errorf("%s: %v", racks, got)
+		}
+	}
+}
+
+func TestFits(t *testing.T) {
+	for name, test := range map[string]struct {
+		racks                 Racks
+		data, parity, perRack int
+		want                  Fit
+	}{
+		"three replicas":          {Racks{"": {300, 300, 300}}, 1, 2, NoLimit, Fit{300, 1, 2}},
+		"too few nodes for those": {Racks{"": {300}}, 1, 2, NoLimit, Fit{300, 1, 0}},
+		"a code":                  {Racks{"": {300, 300, 300}}, 2, 1, NoLimit, Fit{600, 2, 1}},
+		"too few nodes for it":    {Racks{"": {300, 300, 300, 300, 300}}, 4, 2, NoLimit, Fit{900, 3, 2}},
+		"too few racks for it":    {Racks{"a": {300, 300}, "b": {300, 300}, "c": {300, 300}}, 4, 1, 1, Fit{1200, 2, 1}},
+		"one node is full":        {Racks{"": {300, 300, 0}}, 2, 1, NoLimit, Fit{300, 2, 1}},
+		"no node":                 {Racks{}, 2, 1, NoLimit, Fit{0, 2, 1}},
+	} {
+		if got := test.racks.Fits(test.data, test.parity, test.perRack); got != test.want {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+// Chunks are stored while the sum without remainders says that they fit. Some disk must take each.
+func TestWhatIsLeftWithoutRemaindersCanBeWritten(t *testing.T) {
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		free := make([]int64, 1+random.IntN(6))
+		for i := range free {
+			free[i] = random.Int64N(4 * usualChunk)
+		}
+		for {
+			usable := -Remainders(free)
+			for _, bytes := range free {
+				usable += bytes
+			}
+			size := usualChunk - random.Int64N(2)*random.Int64N(usualChunk)
+			disk := slices.IndexFunc(free, func(bytes int64) bool { return bytes >= size })
+			if (usable >= size) != (disk >= 0) {
+				t.Fatalf("seed %d: of %v, %d bytes count as free for a chunk of %d", seed, free, usable, size)
+			}
+			if disk < 0 {
+				break
+			}
+			free[disk] -= size
+		}
+	}
+}

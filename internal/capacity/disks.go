@@ -1,0 +1,17 @@
+package capacity
+
+import "slices"
+
+// usualChunk is the most that a chunk of the default size, or its parity, takes on a disk.
+const usualChunk = 4<<20 + 16<<10
+
+// Remainders returns how much of the free bytes of a DataNode's file systems no chunk of the usual
+// size can use. The emptiest has no remainder, because a smaller chunk goes there. So whenever the
+// rest is as large as such a chunk, or a smaller one, some file system takes it.
+func Remainders(free []int64) (bytes int64) {
+	sorted := slices.Sorted(slices.Values(free))
+	for i := 0; i+1 < len(sorted); i++ {
+		bytes += max(0, sorted[i]) % usualChunk
+	}
+	return bytes
+}

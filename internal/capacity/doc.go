@@ -1,0 +1,8 @@
+// Package capacity says how much fits. It is the one home of that rule, for placement, repair,
+// drains, the status and every df.
+//
+//   - disks.go: what the disks of one DataNode take, since no chunk is split between them
+//   - capacity.go: what unequal DataNodes take, since each shard or replica needs a node of its own
+//
+// Replicas are a code with one data shard.
+package capacity

@@ -1,0 +1,34 @@
+package duties
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/capacity"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/striping"
+)
+
+// Fits returns how many bytes of files can still be written under a storage policy, and the
+// redundancy that they get on these DataNodes. Garbage that gives way to an upload counts as free.
+func (d *Duties) Fits(nodes []capacity.Node, policy dfs.StoragePolicy) (int64, dfs.Redundancy) {
+	nodes = slices.Clone(nodes)
+	garbage := d.HeldBack.counted().freeable
+	d.Read(func(s *fsm.State) {
+		for i := range nodes {
+			node, _ := s.Node(dfs.NodeID(nodes[i].ID))
+			nodes[i].Free += garbage[node.Num]
+		}
+	})
+	wanted := policy.Redundancy()
+	if policy.EncodeAfter() > 0 && !policy.EncodesEarly() { // new files stay replicas, however full the disks are
+		wanted.Data = 1
+	}
+	perRack := capacity.NoLimit
+	if wanted.Coded() {
+		perRack = striping.RackLimit(d.Stripes.view(d.Freeze(), time.Now()), wanted.Parity)
+	}
+	fit := capacity.Offered(nodes).Fits(int(wanted.Data), int(wanted.Parity), perRack)
+	return fit.Bytes, dfs.Redundancy{Data: uint8(fit.Data), Parity: uint8(fit.Parity)}
+}

@@ -1,3 +1,0 @@
-// Package capacity calculates how much data fits on unequal DataNodes when each shard or replica needs
-// a node of its own.
-package capacity
