@@ -29,7 +29,7 @@ func TestOnlyWhatABackupNamesIsHeldBack(t *testing.T) {
 				return err
 			}))
 		}
-		statusAfter := func(pause time.Duration) *health.Status {
+		statusAfter := func(pause time.Duration) health.Status {
 			time.Sleep(pause)
 			status, err := operator.Status(ctx)
 			must(err)
