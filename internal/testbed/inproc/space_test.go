@@ -91,7 +91,7 @@ func TestFreeSpaceFollowsPolicyAndQuota(t *testing.T) {
 
 		must(c.SetQuota(ctx, "/one", client.Quota{Raw: 9000}))
 		inproc.Put(t, c, "/one/d/sparse", inproc.Content(1000, 1))
-		must(c.Truncate(ctx, "/one/d/sparse", 1<<40))
+		must(c.Truncate(ctx, "/one/d/sparse", 1<<30))
 		if room, err := c.Room(ctx, "/one"); err != nil || room.UsedBytes != 1000 || room.FreeBytes != 8000 {
 			t.Errorf("with a hole, under a quota: %+v, %v", room, err)
 		}

@@ -142,7 +142,8 @@ func TestRestoredVersionsOfALogShareTheirChunks(t *testing.T) {
 		s.must(s.near.Bucket("/s3/b").SetVersioning(ctx, true))
 		s.dfs(0, "", "policy", "set", "/s3/b", "--encode-after", "1h", "--redundancy", "2")
 		content := inproc.Content(200<<10, 1)
-		inproc.Put(t, s.near, "/s3/b/log", content)
+		_, err := s.near.Upload(ctx, "/s3/b/log", bytes.NewReader(content), client.UploadOptions{})
+		s.must(err)
 		const lines, lineSize = 8, 1000
 		for i := range lines {
 			line := inproc.Content(lineSize, uint64(2+i))
