@@ -127,13 +127,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		defer watching.Wait()
 		watching.Go(func() { k.watchKey(ctx) })
 	}
-	for pause := time.Duration(0); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-k.rescheduled:
-		case <-time.After(pause):
-		}
+	for pause := time.Duration(0); k.sleep(ctx, pause); {
 		if interval, _ := k.Schedule(); interval == 0 || k.ClusterID() == "" {
 			pause = clusterPoll
 			continue
@@ -147,6 +141,25 @@ func (k *Keeper) Run(ctx context.Context) {
 			return
 		}
 		pause = k.next()
+	}
+}
+
+// sleep waits until a pause is over by either clock, or the schedule changes. It returns false
+// once ctx has ended. The monotonic clock stands still while a machine is suspended.
+func (k *Keeper) sleep(ctx context.Context, pause time.Duration) bool {
+	end := time.Now().Add(pause)
+	wallEnd := k.Now().Round(0).Add(pause)
+	for {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-k.rescheduled:
+			return true
+		case <-time.After(min(time.Until(end), staleRetry)):
+		}
+		if !time.Now().Before(end) || k.Now().After(wallEnd) {
+			return true
+		}
 	}
 }
 

@@ -317,15 +317,20 @@ func TestAClusterThatWasOffOvernightHasFreshBackups(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Second)
-		c.restart(12*time.Hour, "nn1", "nn2", "nn3")
-		status, err := admin.New(c.client).Status(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, n := range status.NameNodes {
-			if age := status.Time.Sub(n.Backup.At); age > time.Minute {
-				t.Errorf("the newest backup of %s is %s old", n.ID, age)
+		expectFresh := func(after string) {
+			status, err := admin.New(c.client).Status(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range status.NameNodes {
+				if age := status.Time.Sub(n.Backup.At); age > time.Minute {
+					t.Errorf("after %s, the newest backup of %s is %s old", after, n.ID, age)
+				}
 			}
 		}
+		c.restart(12*time.Hour, "nn1", "nn2", "nn3")
+		expectFresh("a restart")
+		c.step(24*time.Hour, "nn1", "nn2", "nn3")
+		expectFresh("a suspension")
 	})
 }
