@@ -211,7 +211,16 @@ func (d *Stripes) take(target fsm.NodeNum) []protocol.Order {
 
 // Account looks at all files of a state, and tells how those at and below a path are stored.
 func (d *Stripes) Account(state *fsm.State, path dfs.Path, redundancy dfs.Redundancy) striping.Account {
-	return striping.AccountFor(d.view(state, time.Now()), path, redundancy)
+	return striping.AccountFor(d.viewWithGarbage(state), path, redundancy)
+}
+
+// viewWithGarbage is the view by which a request is refused for lack of space.
+func (d *Stripes) viewWithGarbage(state *fsm.State) *striping.View {
+	view := d.view(state, time.Now())
+	if held := d.repair.flights.held; held != nil {
+		view.Garbage = held.counted().freeable
+	}
+	return view
 }
 
 // mayDrain refuses to empty a DataNode if the drain could not end. Unless strict, it refuses only for
@@ -221,7 +230,7 @@ func (d *Stripes) mayDrain(node *fsm.Node, strict bool) error {
 	if !strict && state.StripeCount() == 0 {
 		return nil
 	}
-	outlook := striping.CheckDrain(d.view(state, time.Now()), node.Num)
+	outlook := striping.CheckDrain(d.viewWithGarbage(state), node.Num)
 	switch {
 	case strict && outlook.Replicas > 0:
 		return dfs.Errorf(dfs.Conflict, "%s cannot be emptied: some files need %d DataNodes, and %d would be left working: add a DataNode or lower their replication, then drain it", node.ID, outlook.Replicas, outlook.Nodes)

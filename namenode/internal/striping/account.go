@@ -113,6 +113,9 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 		a.Prevailing.Data = min(a.InUse.Data, uint8(slices.Index(a.byData[:], most)))
 	}
 	a.Free, _ = s.room()
+	for _, bytes := range v.Garbage {
+		a.Free += bytes
+	}
 	return a.Account
 }
 

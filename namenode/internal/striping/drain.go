@@ -33,9 +33,12 @@ func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
 	leaving.counts = false
 	leaving.Service = fsm.Draining
 	for _, n := range s.all {
+		n.Used -= v.Garbage[n.Num]
+		n.Free += v.Garbage[n.Num]
 		n.target.Live = true
 		n.target.Free = int64(usable * float64(n.Free))
-		n.target.Writable = true // one that is starting will be
+		n.target.EmptiestDisk = 0 // it says what fits now, not in the end
+		n.target.Writable = true  // one that is starting will be
 	}
 	d := &drainCheck{site: s.site}
 	needed := false

@@ -218,6 +218,14 @@ func TestDrains(t *testing.T) {
 	if w.report(); CheckDrain(w.view(), w.disks[2].num).MissingRoom < 8*chunkSize {
 		t.Error("a drain would begin whose result cannot fit")
 	}
+	view := w.view()
+	view.Garbage = make(map[fsm.NodeNum]int64)
+	for i := range view.State.Nodes() {
+		view.Garbage[w.disks[i].num] = 1000 * chunkSize
+	}
+	if missing := CheckDrain(view, w.disks[2].num).MissingRoom; missing != 0 {
+		t.Errorf("garbage does not give way: %d bytes are lacking", missing)
+	}
 }
 
 func TestABrokenStripeHoldsUpNoDrain(t *testing.T) {

@@ -22,6 +22,7 @@ type View struct {
 
 	Failing  map[fsm.NodeNum]bool  // nodes that run, and none of whose disks works
 	Reserves map[fsm.NodeNum]int64 // of the nodes that know protocol.Order.Reserve: what they lend
+	Garbage  map[fsm.NodeNum]int64 // bytes that give way as a node fills up
 	Expected []fsm.NodeNum         // nodes in maintenance
 
 	Partition bool   // so many nodes are down that most are expected back
