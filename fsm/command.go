@@ -478,11 +478,20 @@ func (c *SetMember) code(x *codec.Coder) {
 // RemoveMember takes note that a NameNode was removed for good. Its ID can be
 // used again by another Instance.
 type RemoveMember struct {
-	ID dfs.NodeID
+	ID       dfs.NodeID
+	Replaced *struct{} // from level 10 on: the leader has removed it, and no operator
 }
 
 func (c *RemoveMember) code(x *codec.Coder) {
 	x.NodeID(&c.ID)
+	codec.Tail(x, dfs.ConvergenceLevel, &c.Replaced, func(*codec.Coder, *struct{}) {})
+}
+
+func (c *RemoveMember) tailLevel() uint64 {
+	if c.Replaced != nil {
+		return dfs.ConvergenceLevel
+	}
+	return MinLevel
 }
 
 // RaiseLevel allows what belongs to Level from here on in the log. Needs is the

@@ -52,7 +52,7 @@ func everyCommand(t testing.TB) []Command {
 		&SetService{Node: 1, Service: Draining},
 		&Purge{Limit: maxPurge},
 		&SetMember{ID: "nn1", Instance: "i", URL: "http://nn1:8000", RaftAddr: "nn1:7000"},
-		&RemoveMember{ID: "nn1"},
+		&RemoveMember{ID: "nn1"}, &RemoveMember{ID: "nn1", Replaced: new(struct{})},
 		&ReserveChunks{Count: dfs.MaxChunksPerAllocation},
 		&ReserveChunks{},
 		&PutFile{Path: path(t, "/f"), Replication: math.MinInt32, ChunkSize: math.MinInt64},

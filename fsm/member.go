@@ -30,6 +30,10 @@ func (c *RemoveMember) apply(tx *transaction) (Result, error) {
 	if err := tx.mayAddMember(c.ID); err != nil {
 		return Result{}, err
 	}
-	tx.members.Remove(c.ID)
+	if c.Replaced != nil {
+		tx.members.Replace(c.ID)
+	} else {
+		tx.members.Remove(c.ID)
+	}
 	return Result{}, nil
 }

@@ -66,25 +66,9 @@ func (j *judge) deathOf(s *ServerStatus) string {
 	}
 	if s.Votes() {
 		reason += " It is a voter. " + j.voteMargin()
-		if j.hasSuccessor(s) {
+		if j.Votes != nil && j.Votes.Replaceable && s.DataNode.MaintenanceUntil.IsZero() {
 			reason += " A spare server takes its vote once it has been silent for 5 minutes."
 		}
 	}
 	return reason
-}
-
-// spareLevel is the feature level from which votes move to spare servers.
-const spareLevel = 9
-
-// hasSuccessor tells whether the servers will move the vote of one that stays down.
-func (j *judge) hasSuccessor(s *ServerStatus) bool {
-	if j.Leader == "" || j.Level < spareLevel || !s.DataNode.MaintenanceUntil.IsZero() {
-		return false
-	}
-	return slices.ContainsFunc(j.servers, func(spare ServerStatus) bool {
-		if spare.NameNode != nil || spare.Report.NameNodeProblem != "" || spare.Report.Voters < len(j.NameNodes) {
-			return false
-		}
-		return spare.DataNode.State == "up" && spare.DataNode.MaintenanceUntil.IsZero()
-	})
 }

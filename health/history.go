@@ -6,7 +6,7 @@ import "time"
 type Event struct {
 	Time     time.Time `json:"time"`
 	Observer string    `json:"observer"` // the NameNode that noted it
-	Kind     string    `json:"kind"`     // Began, Ended, Elected, Joined or Ordered
+	Kind     string    `json:"kind"`     // Began, Ended, Elected, Joined, Ordered or Automatic
 	Cause    Cause     `json:"cause,omitempty"`
 	State    State     `json:"state,omitempty"` // of a finding that began
 	Subject  string    `json:"subject,omitempty"`
@@ -20,6 +20,8 @@ const (
 	Elected = "elected" // a NameNode became the leader
 	Joined  = "joined"  // a DataNode became part of the cluster, or was started again
 	Ordered = "ordered" // an operator changed something; Message says who and what
+
+	Automatic = "automatic" // the cluster changed something by itself
 )
 
 // Traffic is what the cluster did in the TrafficInterval before Time.

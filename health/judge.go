@@ -21,7 +21,7 @@ const (
 	NameNodeStalled  Cause = "namenode_stalled"   // at risk: a NameNode has stopped applying the log
 	NameNodeBehind   Cause = "namenode_behind"    // repairing: a NameNode is 10,000 log entries behind
 	NameNodeJoining  Cause = "namenode_joining"   // notice: a new NameNode has no vote yet
-	FewNameNodes     Cause = "few_namenodes"      // notice: there are fewer than three voters
+	FewNameNodes     Cause = "few_namenodes"      // notice: there are fewer than three voters, or fewer than the setting `voters`
 	MetaDirFull      Cause = "meta_dir_full"      // at risk: there is no room for the Raft log
 	MetaDirLow       Cause = "meta_dir_low"       // notice: under 256 MiB are left for the Raft log
 	MetaDirSlow      Cause = "meta_dir_slow"      // notice: fsyncs of the Raft log take 50 ms, or one took 1 s in the last five minutes

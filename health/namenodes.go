@@ -133,13 +133,7 @@ func (j *judge) nameNodes() {
 			j.nameNode(n)
 		}
 	}
-	if all, _ := j.voters(); all < 3 {
-		advice := j.either(addMachine, "Start NameNodes with -join until there are three, and add each with `dfs admin join`.")
-		if len(j.NameNodes) >= 3 {
-			advice = "Stop no machine until three NameNodes vote."
-		}
-		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The Raft group has %s, so the loss of one machine stops the cluster.", counted(all, "voting NameNode", "voting NameNodes")), advice)
-	}
+	j.votes()
 	if j.Elections > maxElections {
 		j.add(LeaderUnstable, Healthy, "", fmt.Sprintf("The leader has changed %d times in the last ten minutes.", j.Elections),
 			"`dfs admin events` shows when. Look for a busy disk under a meta-dir, or for a network that loses packets.")

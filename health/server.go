@@ -15,6 +15,8 @@ type Server struct {
 	NameNodeProblem string `json:"namenode_problem,omitempty"`
 	// Voters is its --voters; 0 also while an operator keeps it out of the Raft group, and before 0.8.0.
 	Voters int `json:"voters,omitempty"`
+	// Level is the highest feature level that its version supports; 0 before 0.9.0.
+	Level uint64 `json:"level,omitempty"`
 
 	Settings *LocalSettings `json:"settings,omitempty"` // nil before 0.8.0
 

@@ -93,8 +93,11 @@ func (j *judge) settings() {
 	for i := range j.Settings {
 		s := &j.Settings[i]
 		effect := "Until they agree " + s.Value + " applies, which deletes least."
-		if s.PerServer {
+		switch {
+		case s.PerServer:
 			effect = "Until they agree each uses its own."
+		case s.Key == "voters":
+			effect = "Until they agree the largest applies."
 		}
 		advice := fmt.Sprintf("Run `%s`, or that with another value, to give the whole cluster one.", s.CommandFor(s.Value))
 		if j.Level < settingsLevel {

@@ -91,6 +91,9 @@ type Config struct {
 	AuditFile      string        // "" for none, unless the cluster asks for one
 	AuditSize      int64         // bytes at which it is rotated; default 64 MiB
 
+	// DefaultAuditFile is where the log goes that the cluster asks for; default audit.log in MetaDir.
+	DefaultAuditFile string
+
 	CertFile, KeyFile string // PEM, for those who ask for a name in it (SNI); "" for none
 	// DashboardURL is where browsers reach the dashboard. Identity providers send them back there.
 	DashboardURL string

@@ -1,6 +1,7 @@
 package namenode
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"path/filepath"
@@ -48,7 +49,7 @@ func (n *NameNode) behind() bool {
 // the settings of the cluster turn on and off, and give its size.
 func (n *NameNode) openGuard() (log *audit.Log, err error) {
 	if n.config.AuditFile == "" {
-		log = audit.Standby(filepath.Join(n.config.MetaDir, "audit.log"), n.logger)
+		log = audit.Standby(cmp.Or(n.config.DefaultAuditFile, filepath.Join(n.config.MetaDir, "audit.log")), n.logger)
 	} else if log, err = audit.Open(n.config.AuditFile, math.MaxInt64, n.logger); err != nil {
 		return nil, err
 	}

@@ -9,11 +9,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/internal/clustertime"
+	"github.com/dfs-go/dfs-go/namenode/internal/votes"
 	"github.com/dfs-go/dfs-go/namenode/members"
 	"github.com/dfs-go/dfs-go/namenode/nodetable"
 )
@@ -64,7 +67,7 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 			return n.statChunks(node, ids)
 		},
 	}
-	l.members = &members.Leadership{Contacts: contacts.NewNameNodes(ctx, l.prober, led), Upgrade: duties.NewUpgrade(ctx, options)}
+	l.members = &members.Leadership{Contacts: contacts.NewNameNodes(ctx, l.prober, led), Upgrade: duties.NewUpgrade(ctx, options), Votes: n.newVotes()}
 	l.compareClocks(l.members.Contacts.DialForClock) // before the first entry: the cluster may have been off for days
 	n.clock.Store(l.clock)
 	defer n.clock.Store(nil)
@@ -87,11 +90,27 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 	return err
 }
 
+func (n *NameNode) newVotes() *votes.Keeper {
+	return votes.New(votes.Config{
+		Voters:     func() *health.Setting { return n.settings.Current().Setting(clusterconfig.Voters) },
+		RolledBack: n.overview.RolledBack,
+		WasRemoved: func(id string) (removed bool) {
+			n.machine.Read(func(s *fsm.State) {
+				record, _ := s.Member(dfs.NodeID(id))
+				removed = record.Removed
+			})
+			return removed
+		},
+		Replace: n.members.Replace, Tidy: n.members.FinishRemovals, Note: n.overview.NoteAutomatic, Logger: n.logger,
+	})
+}
+
 // run has the tasks do all that a leader does until it leads no more.
 func (l *leadership) run(tasks *errgroup.Group) {
 	l.Run(tasks)
 	tasks.Go(l.members.Upgrade.Run)
 	tasks.Go(l.dataNodes.Run)
+	tasks.Go(func() error { return l.members.Votes.Run(l.ctx) })
 	look := func(interval time.Duration, round func()) {
 		tasks.Go(func() error { round(); return duties.Every(l.ctx, interval, round) })
 	}

@@ -25,7 +25,10 @@ func (n *NameNode) newOverview() *overview.Overview {
 		Settings:      n.settings.Observe,
 		Leading: func() *overview.Leadership {
 			if l := n.lead.Load(); l != nil {
-				return &overview.Leadership{Duties: l.Duties, DataNodes: l.dataNodes, Term: l.term, TimeAhead: l.timeAhead(), ClockJumpedFrom: l.clock.Read().JumpedFrom, Histories: l.nodes.Histories}
+				return &overview.Leadership{
+					Duties: l.Duties, DataNodes: l.dataNodes, Term: l.term, TimeAhead: l.timeAhead(), ClockJumpedFrom: l.clock.Read().JumpedFrom,
+					Histories: l.nodes.Histories, Votes: l.members.Votes.Observe,
+				}
 			}
 			return nil
 		},

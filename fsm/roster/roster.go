@@ -18,6 +18,7 @@ type Member struct {
 	URL      string
 	RaftAddr string
 	Removed  bool
+	Replaced bool // it was removed by the leader, so its server may get a vote again
 
 	Incarnation Incarnation // that acts as the member; zero while it is not known
 	Term        uint64      // that it is known to have been in
@@ -110,9 +111,14 @@ func (r *Roster) Advance(id dfs.NodeID, nonce, term, index uint64) {
 }
 
 // Remove marks a NameNode as removed, also one that was never announced.
-func (r *Roster) Remove(id dfs.NodeID) {
+func (r *Roster) Remove(id dfs.NodeID) { r.remove(id, false) }
+
+// Replace is Remove for a NameNode whose vote the leader has moved.
+func (r *Roster) Replace(id dfs.NodeID) { r.remove(id, true) }
+
+func (r *Roster) remove(id dfs.NodeID, replaced bool) {
 	m, _ := r.Get(id)
-	m.ID, m.Removed = id, true
+	m.ID, m.Removed, m.Replaced = id, true, replaced
 	r.members.Set(id, m)
 }
 
@@ -121,7 +127,7 @@ func (r *Roster) Renew(own Member) {
 	for _, m := range r.All() {
 		r.Remove(m.ID)
 	}
-	own.Removed, own.Term, own.Durable = false, 0, 0
+	own.Removed, own.Replaced, own.Term, own.Durable = false, false, 0, 0
 	r.members.Set(own.ID, own)
 }
 
@@ -150,6 +156,7 @@ func (m *Member) code(x *document.Coder) {
 		document.Text(x, "url", &m.URL)
 		document.Text(x, "raft_addr", &m.RaftAddr)
 		document.SomeBool(x, "removed", &m.Removed)
+		document.SomeBool(x, "replaced", &m.Replaced)
 		document.SomeNumber(x, "incarnation", &m.Incarnation.Count, math.MaxUint64)
 		if x.Reads() || m.Incarnation != (Incarnation{}) {
 			document.Hex(x, "nonce", &m.Incarnation.Nonce, document.IDDigits)

@@ -21,6 +21,10 @@ type Pace struct {
 // Calls is the pace of bodies and answers that are kept in memory.
 var Calls = Pace{Idle: 5 * time.Second, Grace: 10 * time.Second, Rate: 64 << 10}
 
+// WorthReading is the longest body that is read only to be refused. That keeps the connection,
+// and costs less than the handshake of the caller's next try.
+const WorthReading = 64 << 10
+
 // deadline is when the next byte must have moved, at the latest.
 func (p Pace) deadline(started, now time.Time, moved int64) time.Time {
 	allowed := started.Add(p.Grace + time.Duration(float64(moved)/float64(p.Rate)*float64(time.Second)))

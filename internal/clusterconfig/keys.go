@@ -29,6 +29,7 @@ type Key struct {
 	// Local values may be shorter, as tests need them.
 	least     time.Duration
 	zeroIsOff bool
+	most      int64 // the highest count; 0 for maxCount
 	// sticky values become the cluster's when the last node that had them drops them or leaves.
 	sticky bool
 }
@@ -47,7 +48,7 @@ func largerOrNever(n int64) int64 {
 var (
 	Audit = &Key{
 		Name: "audit", Default: "false", Role: NameNode, kind: boolean, safety: larger, sticky: true,
-		Help: "whether every NameNode keeps an audit log, in its audit-file or else in its meta-dir",
+		Help: "whether every NameNode keeps an audit log, in its audit-file or else in the directory of its server; a separate NameNode uses its meta-dir",
 	}
 	AuditSize = &Key{
 		Name: "audit-size", Default: "64MiB", Role: NameNode, kind: size, safety: larger, sticky: true,
@@ -121,12 +122,16 @@ var (
 		Name: "upload-expiry", Default: "1h", Role: NameNode, kind: duration, safety: larger, least: 2 * time.Minute,
 		Help: "how long an upload is kept without a keepalive",
 	}
+	Voters = &Key{
+		Name: "voters", Default: "3", Role: Server, kind: count, safety: larger, most: maxVoters, sticky: true,
+		Help: "how many servers vote; the --voters of a server counts as its own value",
+	}
 )
 
 // Keys are all settings of the cluster, by name.
 var Keys = []*Key{
 	Audit, AuditSize, BackupInterval, BackupKeep, Balance, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit, MaxRetention,
-	ReclaimGrace, RecodeAfter, S3ACLs, S3Domain, S3Region, S3Root, TrashExpiry, TrimDelay, UploadExpiry,
+	ReclaimGrace, RecodeAfter, S3ACLs, S3Domain, S3Region, S3Root, TrashExpiry, TrimDelay, UploadExpiry, Voters,
 }
 
 // OfMachine are the other settings, by the section of the config file. They name addresses, files

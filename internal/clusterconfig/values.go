@@ -1,6 +1,7 @@
 package clusterconfig
 
 import (
+	"cmp"
 	"regexp"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ const None = "none"
 const (
 	day          = 24 * time.Hour
 	maxCount     = 1_000_000
+	maxVoters    = 15 // the bound of a Raft group
 	minAuditSize = 1 << 20
 )
 
@@ -48,8 +50,8 @@ func (k *Key) Parse(text string) (string, error) {
 		problem = "it must be at least " + formatDuration(k.least)
 	case k.kind == size && n < minAuditSize:
 		problem = "it must be at least " + formatSize(minAuditSize)
-	case k.kind == count && (n < 1 || n > maxCount):
-		problem = "it must be from 1 to " + strconv.Itoa(maxCount)
+	case k.kind == count && (n < 1 || n > cmp.Or(k.most, maxCount)):
+		problem = "it must be from 1 to " + strconv.FormatInt(cmp.Or(k.most, maxCount), 10)
 	case k.kind == word && !wordPattern.MatchString(value):
 		problem = "write it like eu-west-1, or none"
 	case k.kind == hostName && !hostPattern.MatchString(value):

@@ -225,6 +225,17 @@ type LeaderReply struct {
 	Members      []Member      `json:"members"`
 
 	EncryptionRequired bool `json:"encryption_required,omitempty"` // all directories are encrypted at rest
+
+	ForServers *ServerPlan `json:"for_servers,omitempty"` // only from the leader, and not before 0.9.0
+}
+
+// ServerPlan is what the leader tells the servers of its cluster.
+type ServerPlan struct {
+	Voters   int          `json:"voters"`             // how many the group should have; 0 until that is known
+	Invited  dfs.NodeID   `json:"invited,omitempty"`  // the server that is to start a NameNode and join
+	Replaced []dfs.NodeID `json:"replaced,omitempty"` // the NameNodes that the leader has removed, and no operator
+	// Config changes whenever the settings of the cluster do. It is "" if they must be fetched to know.
+	Config string `json:"config,omitempty"`
 }
 
 // Leads tells whether the NameNode that answered takes itself for the leader.
@@ -235,7 +246,8 @@ type JoinRequest struct {
 	ID       dfs.NodeID `json:"id" dfs:"required"`
 	RaftAddr string     `json:"raft_addr" dfs:"required"`
 	URL      string     `json:"url" dfs:"required"`
-	// Limit, when above 0, refuses a new member of a group that has so many already.
+	// Limit, when above 0, refuses a new member of a group that has so many already. It marks the
+	// request of a server, which the leader accepts only from the one that it has invited.
 	Limit int `json:"limit,omitempty"`
 }
 
@@ -251,7 +263,7 @@ type DrainRequest struct {
 // POST /cluster/transfer, where the leader chooses when there is no ID.
 type MemberRequest struct {
 	ID dfs.NodeID `json:"id,omitempty" dfs:"nullable"`
-	// Keep, when above 0, refuses a removal that would leave fewer members.
+	// Keep is above 0 when a server of 0.8.0 moves a vote. That is refused: the leader moves them.
 	Keep int `json:"keep,omitempty"`
 }
 

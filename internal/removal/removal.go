@@ -16,8 +16,7 @@ import (
 
 const (
 	poll = 500 * time.Millisecond
-	// successorWait is how long a server without a vote gets to ask for the vacant one. It may
-	// run with --voters 0, which the cluster does not know.
+	// successorWait is how long the leader gets to invite a server to take the vacant vote.
 	successorWait = 10 * time.Second
 )
 
@@ -81,7 +80,7 @@ func (r *Removal) step(ctx context.Context) (done bool, err error) {
 	servers := status.ServerList()
 	at := slices.IndexFunc(servers, func(s health.ServerStatus) bool { return s.Name == r.Name })
 	if at < 0 {
-		return r.finish(ctx, servers)
+		return r.finish(ctx, servers, status.Votes)
 	}
 	s := &servers[at]
 	if err := checkQuorumWithout(s, servers); err != nil {
@@ -180,7 +179,7 @@ func (r *Removal) lockOut(ctx context.Context) error {
 }
 
 // finish is the last step, when the cluster lists the server no more.
-func (r *Removal) finish(ctx context.Context, servers []health.ServerStatus) (done bool, err error) {
+func (r *Removal) finish(ctx context.Context, servers []health.ServerStatus, votes *health.Votes) (done bool, err error) {
 	if err := r.lockOut(ctx); errors.Is(err, client.ErrNotFound) {
 		if r.vacated.IsZero() { // or else it was a NameNode alone
 			return true, dfs.Errorf(dfs.NotFound, "there is no server %s; 'dfs admin server ls' lists them", r.Name)
@@ -189,7 +188,7 @@ func (r *Removal) finish(ctx context.Context, servers []health.ServerStatus) (do
 		return false, err
 	}
 	voters := votersOf(servers)
-	if len(voters) < r.voters && r.expectsSuccessor(servers) {
+	if len(voters) < r.voters && r.expectsSuccessor(servers, votes) {
 		r.tell("waiting for another server to take its vote")
 		return false, nil
 	}
@@ -197,11 +196,14 @@ func (r *Removal) finish(ctx context.Context, servers []health.ServerStatus) (do
 	return true, nil
 }
 
-func (r *Removal) expectsSuccessor(servers []health.ServerStatus) bool {
+func (r *Removal) expectsSuccessor(servers []health.ServerStatus, votes *health.Votes) bool {
 	waited := time.Since(r.vacated)
 	return slices.ContainsFunc(servers, func(s health.ServerStatus) bool {
 		if s.NameNode != nil {
 			return !s.Votes() && s.NameNode.Reachable && waited < successorWait+r.Timeout // it is catching up
+		}
+		if votes != nil && votes.Invited == s.Name {
+			return waited < successorWait+r.Timeout
 		}
 		return s.DataNode.State == admin.StateUp && waited < successorWait
 	})

@@ -3,7 +3,6 @@ package members
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
@@ -12,7 +11,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
-	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/proposals"
 )
 
@@ -31,19 +29,24 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 	if l == nil {
 		return calls.Reply{}, calls.NotLeader()
 	}
+	m.resizing.Lock()
+	defer m.resizing.Unlock()
 	if request.Limit > 0 {
-		m.resizing.Lock()
-		defer m.resizing.Unlock()
-		if err := cmp.Or(m.checkNotLeaving(command.ID), m.checkVacancy(command.ID, request.Limit)); err != nil {
-			return calls.Reply{}, err
-		}
+		err = m.joinServer(c.Context(), l, command, request.Limit)
+	} else {
+		err = m.join(c.Context(), l, command)
 	}
-	joiner, err := m.Group.Probe(c.Context(), command.RaftAddr)
+	return calls.OK(protocol.Empty{}), err
+}
+
+// join is called with resizing held.
+func (m *Members) join(ctx context.Context, l *Leadership, command fsm.SeatMember) error {
+	joiner, err := m.Group.Probe(ctx, command.RaftAddr)
 	if err != nil {
-		return calls.Reply{}, notThere(&command, err)
+		return notThere(&command, err)
 	}
 	if err := l.Contacts.CheckNotLoopback(command.ID, map[string]string{"-advertise": command.URL, "-raft-advertise": command.RaftAddr}); err != nil {
-		return calls.Reply{}, err
+		return err
 	}
 	// Join refuses a stranger itself. Before that, the right one is dialled at its
 	// URL, its instance noted, and the meta-dir of a member that was removed refused,
@@ -51,67 +54,28 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 	var answer probe.Answer
 	if joiner.ID == command.ID && (joiner.ClusterID == "" || joiner.ClusterID == m.ClusterID()) {
 		command.Instance, command.Incarnation = joiner.Instance, fsm.Incarnation(joiner.Incarnation)
-		answer, err = l.Contacts.MustReach(c.Context(), contacts.Subject{URL: command.URL, Want: probe.Want{
+		answer, err = l.Contacts.MustReach(ctx, contacts.Subject{URL: command.URL, Want: probe.Want{
 			ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: joiner.Instance,
 		}})
 		if err != nil {
-			return calls.Reply{}, err
+			return err
 		}
 		if m.CheckJoiner != nil {
-			if err := m.CheckJoiner(c.Context(), protocol.Target{ID: command.ID, URL: command.URL}); err != nil {
-				return calls.Reply{}, err
+			if err := m.CheckJoiner(ctx, protocol.Target{ID: command.ID, URL: command.URL}); err != nil {
+				return err
 			}
 		}
-		if err := m.checkSeat(c.Context(), &command); err != nil {
-			return calls.Reply{}, err
+		if err := m.checkSeat(ctx, &command); err != nil {
+			return err
 		}
-		if err := m.Set(c.Context(), command); err != nil {
-			return calls.Reply{}, err
+		if err := m.Set(ctx, command); err != nil {
+			return err
 		}
 	}
-	if err := m.Group.Join(c.Context(), command.ID, command.RaftAddr); err != nil {
-		return calls.Reply{}, err
+	if err := m.Group.Join(ctx, command.ID, command.RaftAddr); err != nil {
+		return err
 	}
 	l.Contacts.Joined(command.ID, answer)
-	return calls.OK(protocol.Empty{}), nil
-}
-
-// checkNotLeaving keeps a server that is being removed, or was, from taking a vacant vote.
-func (m *Members) checkNotLeaving(id dfs.NodeID) (err error) {
-	if m.LockedOut(id) {
-		return dfs.Errorf(dfs.Conflict, "%s gets no vote, as it is locked out", id)
-	}
-	m.State.Read(func(s *fsm.State) {
-		node, listed := s.Node(id)
-		if listed && node.Service != fsm.InService {
-			err = dfs.Errorf(dfs.Conflict, "%s gets no vote while it is %s", id, duties.ServiceOf(node.Service))
-		}
-	})
-	return err
-}
-
-// checkVacancy keeps servers that see the same vacancy from all filling it.
-func (m *Members) checkVacancy(id dfs.NodeID, limit int) error {
-	members, err := m.Group.Members()
-	if err == nil && len(members) >= limit && !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id }) {
-		return dfs.Errorf(dfs.Conflict, "%s is not added, as the Raft group has %d members already", id, len(members))
-	}
-	return err
-}
-
-// checkSurplus keeps servers that each see a member too many from each removing one.
-func (m *Members) checkSurplus(ctx context.Context, id dfs.NodeID, keep int) error {
-	if err := m.State.ReadIndex(ctx); err != nil {
-		return err
-	}
-	members, err := m.Group.Members()
-	if err != nil {
-		return err
-	}
-	listed := slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id })
-	if listed && len(members) <= keep {
-		return dfs.Errorf(dfs.Conflict, "%s is not removed, as the Raft group has only %d members", id, len(members))
-	}
 	return nil
 }
 
@@ -143,12 +107,10 @@ func (m *Members) removeMember(c *calls.Call) (calls.Reply, error) {
 	}
 	c.Subject = string(id)
 	if request.Keep > 0 {
-		m.resizing.Lock()
-		defer m.resizing.Unlock()
-		if err := m.checkSurplus(c.Context(), id, request.Keep); err != nil {
-			return calls.Reply{}, err
-		}
+		return calls.Reply{}, dfs.Errorf(dfs.Conflict, "%s is not removed at the request of a server, as the leader moves the votes", id)
 	}
+	m.resizing.Lock()
+	defer m.resizing.Unlock()
 	err = m.Group.Remove(c.Context(), id)
 	// Not being a member is no error for one that was: a retry, or the rest of a
 	// removal or of a join that was not finished.

@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/votes"
 	"github.com/dfs-go/dfs-go/namenode/proposals"
 )
 
@@ -63,12 +64,13 @@ type Config struct {
 type Leadership struct {
 	Contacts *contacts.NameNodes
 	Upgrade  *duties.Upgrade
+	Votes    *votes.Keeper // may be nil
 }
 
 // Members answers the calls of NameNodes, and those about them.
 type Members struct {
 	Config
-	resizing iolock.Mutex // held by a join or a removal with a limit
+	resizing iolock.Mutex // held by a join and by a removal
 }
 
 // New returns Members.
@@ -101,6 +103,7 @@ func (m *Members) getLeader(*calls.Call) (calls.Reply, error) {
 	if target, ok := m.Leader(); ok {
 		answer.Leader = &target
 	}
+	answer.ForServers = m.serverPlan()
 	return calls.OK(answer), nil
 }
 

@@ -83,6 +83,9 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	if o.Settings != nil {
 		o.Settings(s)
 	}
+	if l != nil && l.Votes != nil {
+		l.Votes(s)
+	}
 	var usage []health.Usage
 	usage, s.Elections = o.history.trends(s.Time)
 	s.Capacity = health.CapacityOf(s.DataNodes, replication, usage, s.Time)

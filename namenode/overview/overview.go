@@ -73,6 +73,7 @@ type Leadership struct {
 	Term      uint64
 	TimeAhead time.Duration        // see health.Status.TimeAhead
 	Histories *nodetable.Histories // may be nil
+	Votes     func(*health.Status) // adds Votes to a status; may be nil
 
 	ClockJumpedFrom time.Time // see health.Status.ClockJumpedFrom
 }
@@ -210,6 +211,11 @@ func (o *Overview) Noting(e calls.Endpoint) calls.Endpoint {
 		return reply, err
 	}
 	return e
+}
+
+// NoteAutomatic leaves an event for a change that the cluster has made by itself.
+func (o *Overview) NoteAutomatic(subject, sentence string) {
+	o.note(health.Event{Kind: health.Automatic, Subject: subject, Message: sentence})
 }
 
 func (o *Overview) timeOfDay() time.Time {

@@ -26,6 +26,8 @@ type accessFiles struct {
 	config *gatewayConfig
 	client *client.Client
 
+	renewRelay func() error // derives the certificate of the relay from that of the gateway
+
 	key         string    // the text of firstKey; "" if the cluster has none
 	known       bool      // the cluster was asked for it
 	domain      string    // of S3, in the certificate
@@ -48,9 +50,9 @@ func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *
 	}
 	reload := func() error {
 		if gate == nil || a.plan.gateway.Gate.CertFile != "" {
-			return nil
+			return a.renewRelay()
 		}
-		return gate.ReloadCertificate()
+		return errors.Join(gate.ReloadCertificate(), a.renewRelay())
 	}
 	if err := errors.Join(secret.writeCertificates(certificateHosts(of, domain), now, reload), a.lookUpKey(ctx)); err != nil {
 		return err

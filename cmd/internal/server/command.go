@@ -23,8 +23,8 @@ import (
 )
 
 const serverHelp = `Run all roles of one machine in one process: a DataNode, a gateway for S3, and on
-the first three machines a NameNode with the dashboard. When a NameNode is removed,
-a server without one takes its place.
+three machines a NameNode. The leader moves these votes when a machine is lost. Every
+server answers clients and serves the dashboard, with or without a vote.
 
 The first start needs one of these, and later ones ignore it:
   --init     create a secured cluster, a key and a bucket, and print how to use them
@@ -109,7 +109,7 @@ func (f *serverFlags) define(set *pflag.FlagSet) {
 	set.StringArrayVar(&f.DataDirs, "data-dir", nil, "add `DIRECTORY` for chunks, one on each disk; :ssd or :hdd after it overrides the kernel's guess; repeat it, or use commas (default at the first start: DIR/data)")
 	set.StringArrayVar(&f.dropDirs, "drop-data-dir", nil, "stop using `DIRECTORY`: at once if its disk is dead, and otherwise after its chunks have moved to the other disks")
 	set.StringVar(&f.id, "id", "", "`NAME` in the cluster, fixed at the first start (default: the hostname)")
-	set.IntVar(&f.Voters, "voters", 3, "run a NameNode when the cluster has fewer than `N`; 0 for never")
+	set.IntVar(&f.Voters, "voters", 3, "keep `N` voters, if neither another server nor the setting voters asks for more; 0 keeps this server from voting")
 	set.StringArrayVar(&f.TLSNames, "tls-name", nil, "another `HOST` for the certificate of S3, such as a load balancer; may be repeated")
 	set.StringVar(&f.Config, "config", "", roles.ConfigUsage+" of the roles (default: DIR/config.yaml, if it exists)")
 	set.StringVar(&f.logLevel, "log-level", "info", "trace, debug, info, warn or error")

@@ -34,6 +34,7 @@ type gatewayConfig struct {
 
 	cluster []health.Setting // as last heard; the directory has a copy, for a start without a leader
 	heard   bool             // from a leader, since the start
+	version string           // of cluster, as the leader names it; "" if it is not known
 	s3      atomic.Pointer[s3.Config]
 	audit   *audit.Log   // nil until the gateway starts
 	faces   *roles.Faces // nil until it has
@@ -83,8 +84,11 @@ func (g *gatewayConfig) prepare(faces *roles.Faces) (err error) {
 	return g.apply()
 }
 
-// follow fetches the settings, and puts them into force.
-func (g *gatewayConfig) follow(ctx context.Context, c *client.Client) error {
+// follow fetches the settings unless it has that version of them, and puts them into force.
+func (g *gatewayConfig) follow(ctx context.Context, c *client.Client, version string) error {
+	if version != "" && version == g.version {
+		return g.apply()
+	}
 	config, err := admin.New(c).Config(ctx)
 	if errors.Is(err, client.ErrNotFound) { // the leader runs a version before 0.8.0
 		g.heard = true
@@ -101,6 +105,9 @@ func (g *gatewayConfig) follow(ctx context.Context, c *client.Client) error {
 	content, err := json.Marshal(g.cluster)
 	if err == nil {
 		err = g.dir.Write(serverdir.ClusterConfig, content)
+	}
+	if err == nil {
+		g.version = version
 	}
 	return errors.Join(err, g.apply())
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -91,7 +92,6 @@ func (s *serverSetup) planFront(p *serverPlan) error {
 	if len(proxies) > 0 || len(nameNode.TrustedProxies) == 0 {
 		nameNode.TrustedProxies = gate.TrustedProxies
 	}
-	p.sharedName = nameNode.CertFile != "" || len(nameNode.TrustedProxies) > 0 || len(s.record.TLSNames) > 0 || nameNode.DashboardURL != ""
 	p.s3Endpoint = p.s3URL
 	if gate.CertFile == "" {
 		return nil
@@ -116,14 +116,17 @@ func (s *serverSetup) planFront(p *serverPlan) error {
 func (s *server) serveFront(ctx context.Context, failure error) error {
 	if !s.serving && inquiry.Silent(failure) && s.canServeAlone() {
 		s.logger.Info("the cluster has no leader yet; the gateway starts without one")
-		if err := s.startGateway(ctx, false); err != nil {
-			return err
-		}
+		return errors.Join(s.startGateway(ctx, false), s.startRelay(ctx))
 	}
-	if s.serving && s.voter.node == nil {
-		return s.dashboard.start()
+	return s.startRelay(ctx)
+}
+
+// startRelay answers on the port of the NameNode if that does not run.
+func (s *server) startRelay(ctx context.Context) error {
+	if s.voter.node != nil {
+		return nil
 	}
-	return nil
+	return s.relay.start(ctx)
 }
 
 // canServeAlone tells whether the gateway has all that it would otherwise get from a leader.

@@ -38,7 +38,6 @@ type serverPlan struct {
 	s3Endpoint string // s3URL under a name that the certificate has
 	ports      []entry.Port
 	secretFile string
-	sharedName bool                              // users reach all servers under one name, so each must serve the dashboard
 	seed       seed                              // for a cluster that this server founds
 	settings   map[settings.Role]*settings.Flags // which were set, and where
 	// local is what they say about the settings of the cluster. SIGHUP replaces it.
@@ -80,6 +79,7 @@ func (s *serverSetup) makePlan() (err error) {
 	p.self = listen("the NameNode", "addr", &n.Addr, ports.HTTP)
 	n.Advertise, n.RaftAdvertise = p.self.URL(), entry.HostPort(host, listen("Raft", "raft-addr", &n.RaftAddr, ports.Raft).Port)
 	n.MetaDir, n.SecretFile, n.Server = s.dir.File(serverdir.Meta), s.secretFile(), true
+	n.DefaultAuditFile = s.dir.File(serverdir.Audit)
 	n.DroppedLogLines, n.RecentLog = c.DroppedLines, c.RecentLines
 	n.AdoptSecret = n.AdoptSecret || s.flags.adoptSecret
 	for _, peer := range s.flags.peers {

@@ -11,22 +11,39 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/cmd/internal/server/entry"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
-// A NameNode whose state is outdated, damaged or lost, or which was replaced, can only come back as a
-// new member. Its server arranges that where no acknowledged change can be lost by it.
+// The states of a server's vote. The leader decides who votes (namenode/internal/votes); a server
+// derives its state in each round from its meta-dir and from the Raft group. In every state without
+// a NameNode, the relay answers on its port.
+//
+//	state      NameNode  listed  meta-dir
+//	spare      no        no      none, or one without state
+//	invited    runs      no      without state
+//	member     runs      yes     it gets its vote from the leader when it has caught up
+//	failed     no        either  as it was, damaged or lost; the status shows voter.trouble
+//	removed    no        no      marked as removed
+//	kept out   no        no      marked as removed; the server reports that it takes no vote
+//	witness    either    either  has commits that the group has lost in a rollback; it is never touched
+//
+//	spare    -> invited   the leader names this server
+//	invited  -> member    the leader has added it
+//	invited  -> spare     the leader has withdrawn the invitation
+//	member   -> failed    the NameNode ends with an error
+//	failed   -> member    a start succeeds; one is tried every restartPause
+//	failed   -> spare     its state is outdated, damaged or lost, and the group has a leader: see rejoin
+//	member   -> removed   the leader tells the NameNode that it is no member
+//	removed  -> spare     the leader has replaced it, or mayRejoinFile exists; the meta-dir is set aside
+//	removed  -> kept out  otherwise: an operator has removed it, or the group is of a later generation
+//	kept out -> spare     an operator deletes the meta-dir
 
-const (
-	// rejoinPause keeps a disk that damages every meta-dir from being filled with them.
-	rejoinPause = time.Hour
-	// awayAfter is how long a server must have been out of touch for others to have taken its vote. It is
-	// less than votes.SurplusGoneAfter.
-	awayAfter = 20 * time.Second
-)
+// rejoinPause keeps a disk that damages every meta-dir from being filled with them.
+const rejoinPause = time.Hour
 
 // trouble is why the NameNode does not run although it should.
 type trouble struct {
@@ -36,17 +53,11 @@ type trouble struct {
 	rejoined time.Time
 }
 
-// standing tells a removal by an operator, which lasts, from one that only moved the vote.
-type standing struct {
-	listed  time.Time // when it last saw itself in the group; zero once it has seen that it is not
-	yielded time.Time // when it last asked for its own removal
-	told    bool      // the log says that it stays out
-}
-
 func (v *voter) noteFailure(failure error, unusable bool) {
 	v.trouble.failure, v.trouble.at, v.trouble.unusable = failure, time.Now(), unusable
 	v.logger.Error("this server continues without its NameNode, and retries", "error", failure)
 	v.report(failure.Error())
+	v.setMayRejoin(true)
 }
 
 func (v *voter) clearFailure() {
@@ -60,9 +71,11 @@ func (v *voter) report(problem string) {
 }
 
 // tendState clears away a meta-dir that keeps this server from voting. Ready says that none is in the way.
-func (v *voter) tendState(ctx context.Context, group admin.Group) (ready bool, err error) {
+func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, err error) {
 	dir, listed := v.plan.nameNode.MetaDir, v.isListed(group)
-	v.noteStanding(listed)
+	if listed && v.node != nil {
+		v.setMayRejoin(false)
+	}
 	if proof, err := cluster.HoldsConflict(filepath.Join(dir, "raft")); err != nil || proof {
 		if proof {
 			v.report("its meta-dir has acknowledged changes that the other NameNodes have lost in a rollback; do not wipe it")
@@ -72,10 +85,12 @@ func (v *voter) tendState(ctx context.Context, group admin.Group) (ready bool, e
 	meta, unread := metadir.ReadIdentity(dir)
 	// After a restore or a recovery, an earlier member may have changes that the new group never had.
 	sameHistory := meta.ClusterID == "" || string(meta.ClusterID) == group.ClusterID && meta.Generation == group.Generation
+	mayReturn := sameHistory && (group.HasReplaced(v.record.NameNodeID) || v.mayRejoin())
+	v.staysOut.Store(!listed && (meta.Removed || v.node != nil && meta.ClusterID != "") && !mayReturn)
 	lost := errors.Is(unread, fs.ErrNotExist) && v.node == nil
 	switch {
 	case lost && !listed:
-		v.staysOut.Store(false)
+		v.setMayRejoin(false)
 		v.clearFailure()
 		return true, nil
 	case lost && v.record.Welcomed:
@@ -83,7 +98,8 @@ func (v *voter) tendState(ctx context.Context, group admin.Group) (ready bool, e
 		return false, v.rejoin(ctx, listed)
 	case meta.Removed && (v.node != nil || listed):
 		return false, nil // it is just ending, or the group is of before that
-	case meta.Removed && sameHistory && !v.staysOut.Load():
+	case meta.Removed && mayReturn:
+		v.clearFailure()
 		return false, v.setAside()
 	case meta.Removed:
 		v.stayOut()
@@ -96,22 +112,9 @@ func (v *voter) tendState(ctx context.Context, group admin.Group) (ready bool, e
 	return false, nil
 }
 
-func (v *voter) noteStanding(listed bool) {
-	s := &v.standing
-	switch {
-	case listed:
-		s.listed = time.Now()
-	case !s.listed.IsZero():
-		watched := time.Since(s.listed) < awayAfter && v.trouble.failure == nil
-		v.staysOut.Store(watched && time.Since(s.yielded) > awayAfter)
-		s.listed = time.Time{}
-	}
-	_, missing := os.Lstat(v.plan.nameNode.MetaDir)
-	v.setMayRejoin(missing == nil && !v.staysOut.Load() && (!listed || time.Since(s.yielded) < awayAfter))
-}
-
-// mayRejoinFile exists while a removal would only mean that the vote has moved. It tells the next
-// start so, if the server stops before it has set the meta-dir aside.
+// mayRejoinFile exists from a start of the server, and from a failure of its NameNode, until the
+// running NameNode is seen in the group. A NameNode that was removed in that time may return, whoever
+// removed it.
 const mayRejoinFile = "may-rejoin"
 
 func (v *voter) mayRejoin() bool {
@@ -135,10 +138,9 @@ func (v *voter) setMayRejoin(may bool) {
 }
 
 func (v *voter) stayOut() {
-	v.staysOut.Store(true)
 	v.clearFailure()
-	if !v.standing.told {
-		v.standing.told = true
+	if !v.toldStaysOut {
+		v.toldStaysOut = true
 		v.logger.Info("this server continues without a NameNode; it can get a new one once the meta-dir is deleted", "meta_dir", v.plan.nameNode.MetaDir)
 	}
 }
@@ -169,7 +171,7 @@ func (v *voter) rejoin(ctx context.Context, listed bool) error {
 		}
 	}
 	v.logger.Info("the NameNode has left the Raft group, to join it as a new member")
-	v.trouble.rejoined, v.standing = time.Now(), standing{}
+	v.trouble.rejoined = time.Now()
 	v.clearFailure()
 	return nil
 }
@@ -194,6 +196,7 @@ func (v *voter) setAside() error {
 	if err != nil {
 		return fmt.Errorf("%s cannot be set aside (%w); move its content away, and the NameNode rejoins", dir, err)
 	}
+	v.rescueAuditLogs()
 	v.logger.Warn("the old meta-dir was set aside; delete it once the cluster is healthy", "path", aside)
 	return durable.SyncDir(filepath.Dir(dir))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
+	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -53,6 +54,7 @@ func (r *reporter) run(ctx context.Context) {
 // report describes this server, whose gateway has that problem.
 func (r *reporter) report(problem string) {
 	report := &health.Server{Dir: r.dir.Path, Certificates: r.certificates(), Encryption: r.dir.Keyring.Report(r.dir.Path), Settings: r.plan.local.Load()}
+	report.Level = fsm.MaxLevel
 	if r.voter.running.Load() != nil {
 		report.NameNode = r.nameNodeID
 	}

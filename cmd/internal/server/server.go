@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 	"github.com/dfs-go/dfs-go/cmd/internal/members"
@@ -47,6 +46,7 @@ type server struct {
 
 	client   *client.Client
 	members  atomic.Pointer[[]string] // base URLs, as last seen
+	leader   atomic.Pointer[string]   // its base URL in the last round; "" if that found none
 	reporter *reporter                // set by Open
 	config   *gatewayConfig           // set by Open
 
@@ -54,7 +54,7 @@ type server struct {
 	daemon.Group            // the DataNode, then the gateway
 	dataNode     *datanode.DataNode
 	voter        voter
-	dashboard    dashboardRelay
+	relay        portRelay
 	began        time.Time
 	serving      bool // the gateway is running
 	access       accessFiles
@@ -76,7 +76,11 @@ func (s *server) Open(ctx context.Context) (err error) {
 	s.began = time.Now()
 	s.config = newGatewayConfig(s.dir, s.plan, string(s.record.DataNodeID), s.logger)
 	s.reporter = &reporter{dir: s.dir, plan: s.plan, config: s.config, voter: &s.voter, nameNodeID: string(s.record.NameNodeID), voters: s.record.Voters}
-	s.dashboard = dashboardRelay{dir: s.dir, plan: s.plan, members: func() []string { return *s.members.Load() }, logger: s.logger.Named("dashboard")}
+	s.leader.Store(new(""))
+	s.relay = portRelay{
+		dir: s.dir, plan: s.plan, logger: s.logger.Named("relay"),
+		members: func() []string { return *s.members.Load() }, leader: func() string { return *s.leader.Load() },
+	}
 	if err := s.openRoles(ctx); err != nil {
 		return errors.Join(err, s.closeRoles(ctx))
 	}
@@ -105,14 +109,17 @@ func (s *server) openRoles(ctx context.Context) error {
 	if s.client, err = client.New(config); err != nil {
 		return err
 	}
-	s.access = accessFiles{dir: s.dir, plan: s.plan, config: s.config, client: s.client}
+	s.access = accessFiles{dir: s.dir, plan: s.plan, config: s.config, client: s.client, renewRelay: s.relay.renew}
 	s.secret = secretFollower{dir: s.dir, file: s.plan.secretFile, client: s.client, changed: s.access.expire}
 	s.voter = voter{
 		dir: s.dir, plan: s.plan, record: s.record, logger: s.logger, client: s.client,
-		members: func() []string { return *s.members.Load() }, freePort: s.dashboard.stop, end: s.end,
+		members: func() []string { return *s.members.Load() }, freePort: s.relay.stop, end: s.end,
 	}
 	if err := s.voter.open(ctx); err != nil {
 		return err
+	}
+	if err := s.startRelay(ctx); err != nil {
+		s.logRetry(err)
 	}
 	s.reporter.report("")
 	s.plan.dataNode.Server = s.reporter.latest.Load
@@ -178,7 +185,7 @@ func (s *server) Close(ctx context.Context) error {
 }
 
 func (s *server) closeRoles(ctx context.Context) error {
-	err := errors.Join(s.dashboard.stop(), s.Stop(ctx), s.voter.stop())
+	err := errors.Join(s.relay.stop(), s.Stop(ctx), s.voter.stop())
 	s.watchers.Wait()
 	if s.client != nil {
 		s.client.Close()
@@ -227,7 +234,8 @@ func (l leaderless) Unwrap() error { return l.error }
 
 // round returns the time until the next one.
 func (s *server) round(ctx context.Context) (time.Duration, error) {
-	group, _, err := admin.New(s.client).Members(ctx)
+	group, err := entry.AskLeader(ctx, s.client, *s.leader.Load())
+	s.leader.Store(new(group.LeaderURL()))
 	if inquiry.Silent(err) {
 		err = leaderless{err}
 	}
@@ -241,13 +249,13 @@ func (s *server) round(ctx context.Context) (time.Duration, error) {
 	switch {
 	case !s.serving || !s.access.known || !s.record.Welcomed || s.secret.leader.Rotating:
 		return startingPause, err
-	case len(group.Members) < s.record.Voters:
+	case s.voter.expectsChange(group):
 		return growingPause, err
 	}
 	return steadyPause, err
 }
 
-func (s *server) follow(ctx context.Context, group admin.Group) error {
+func (s *server) follow(ctx context.Context, group entry.Group) error {
 	r := s.record
 	switch {
 	case !group.Leads() || group.ClusterID == "":
@@ -262,18 +270,18 @@ func (s *server) follow(ctx context.Context, group admin.Group) error {
 	case group.ClusterID != string(r.ClusterID):
 		return dfs.Errorf(dfs.WrongCluster, "%s is of cluster %s, and this server of %s", group.Leader.URL, group.ClusterID, r.ClusterID)
 	}
-	urls := urlsOf(group)
+	urls := urlsOf(group.Group)
 	s.members.Store(&urls)
-	placed, err := s.holdPlace(ctx, group)
+	placed, err := s.holdPlace(ctx, group.Group)
 	if placed {
 		err = s.voter.follow(ctx, group)
 	}
 	// Each step is made whatever the others do: a full disk must not keep the gateway from serving.
 	err = errors.Join(err,
 		s.dir.Write(serverdir.Members, members.Format(urls)),
-		s.followRequirement(group),
+		s.followRequirement(group.Group),
 		s.secret.follow(ctx, r, s.voter.node),
-		s.config.follow(ctx, s.client),
+		s.config.follow(ctx, s.client, group.ConfigVersion()),
 		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gate.Load()),
 		s.startGateway(ctx, true))
 	if placed || r.Welcomed {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,20 +17,16 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/entry"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
-	"github.com/dfs-go/dfs-go/cmd/internal/server/votes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
-const (
-	reviewPause  = 5 * time.Second  // between two looks at where the votes are
-	restartPause = 15 * time.Second // before a NameNode that has failed is started again
-)
+const restartPause = 15 * time.Second // before a NameNode that has failed is started again
 
-// voter owns the NameNode of a server: it starts and stops it, and has it join and leave the Raft
-// group. The server's lock guards all but the atomic fields.
+// voter owns the NameNode of a server: it starts and stops it, and has it join the Raft
+// group when the leader invites it. rejoin.go lists its states. The server's lock guards all but the atomic fields.
 type voter struct {
 	dir      *serverdir.Dir
 	plan     *serverPlan
@@ -45,11 +42,9 @@ type voter struct {
 	ended    chan error         // gets why node has ended, once it is closed
 	watching sync.WaitGroup
 
-	trouble  trouble
-	standing standing
-	observer votes.Observer
-	reviewed time.Time
-	joinUpTo int // from the last review
+	trouble      trouble
+	toldStaysOut bool // the log says that it stays out
+	retired      bool // its backups were moved aside since it last had a NameNode
 
 	running  atomic.Pointer[namenode.NameNode] // node, for those without the lock
 	staysOut atomic.Bool                       // an operator has removed it from the group
@@ -61,9 +56,10 @@ type voter struct {
 func (v *voter) open(ctx context.Context) error {
 	v.staysOut.Store(v.plan.wasRemoved() && !v.mayRejoin())
 	if !v.plan.hasNameNode(v.record) {
+		v.rescueAuditLogs()
 		return nil
 	}
-	v.setMayRejoin(v.record.Welcomed) // its vote may have moved while it was away
+	v.setMayRejoin(v.record.Welcomed) // it may have been removed while it was away
 	err := v.start(ctx)
 	if dfs.CodeOf(err) != dfs.Corrupt || v.indispensable() {
 		return err
@@ -81,12 +77,16 @@ func (v *voter) start(ctx context.Context) error {
 	if err := v.freePort(); err != nil {
 		return err
 	}
+	v.rescueAuditLogs()
 	node, err := v.plan.newNameNode(v.record, v.members())
 	if err == nil {
 		err = node.Open(ctx)
 	}
 	if err != nil {
 		return fmt.Errorf("start the NameNode: %w", err)
+	}
+	if err := v.dir.LinkAuditLog(); err != nil {
+		v.logger.Warn("meta/audit.log does not lead to the audit log", "path", v.dir.File(serverdir.Audit), "error", err)
 	}
 	closeOnce := sync.OnceValue(func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), daemon.StopTimeout)
@@ -101,6 +101,7 @@ func (v *voter) start(ctx context.Context) error {
 	}
 	ended := make(chan error, 1)
 	v.node, v.close, v.ended = node, closeNode, ended
+	v.retired = false
 	v.clearFailure()
 	v.running.Store(node)
 	v.watching.Go(func() {
@@ -162,71 +163,82 @@ func (v *voter) restart(ctx context.Context) {
 	}
 }
 
-func (v *voter) isListed(group admin.Group) bool {
+// rescueAuditLogs only logs a failure: a full disk must not keep the NameNode from voting.
+func (v *voter) rescueAuditLogs() {
+	if err := v.dir.RescueAuditLogs(v.plan.nameNode.AuditFile); err != nil {
+		v.logger.Warn("an audit log cannot be moved out of a meta-dir; do not delete that directory", "error", err)
+	}
+}
+
+func (v *voter) isListed(group entry.Group) bool {
 	return slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.ID == string(v.record.NameNodeID) })
 }
 
+// isInvited tells whether this server should ask to be added to the group.
+func (v *voter) isInvited(group entry.Group) bool {
+	if group.Plan == nil { // a leader before 0.9.0 invites nobody, and gives a vacant vote to the first that asks
+		return len(group.Members) < v.record.Voters
+	}
+	return group.Plan.Invited == v.record.DataNodeID
+}
+
+// expectsChange tells whether this server may soon have to start or stop its NameNode.
+func (v *voter) expectsChange(group entry.Group) bool {
+	return v.isInvited(group) || group.Plan != nil && len(group.Members) < group.Plan.Voters && !v.isListed(group)
+}
+
 // follow acts on the Raft group as its leader describes it.
-func (v *voter) follow(ctx context.Context, group admin.Group) error {
-	if ready, err := v.tendState(ctx, group); !ready {
-		return err
+func (v *voter) follow(ctx context.Context, group entry.Group) error {
+	ready, err := v.tendState(ctx, group)
+	if ready {
+		err = v.join(ctx, group)
 	}
-	var err error
-	if time.Since(v.reviewed) >= reviewPause {
-		err = v.review(ctx)
+	if v.node == nil && !v.isListed(group) {
+		err = errors.Join(err, v.retireBackups())
 	}
-	return errors.Join(err, v.join(ctx, group))
+	return err
 }
 
-// review makes this server's part of moving the votes to where they belong.
-func (v *voter) review(ctx context.Context) error {
-	v.reviewed, v.joinUpTo = time.Now(), 0
-	if !v.record.Welcomed {
-		return nil
-	}
-	status, err := admin.New(v.client).Status(ctx)
-	if err != nil {
-		return err
-	}
-	name := string(v.record.DataNodeID)
-	step := votes.Next(name, v.observer.Servers(&status, time.Now()))
-	v.joinUpTo = step.JoinUpTo
-	for _, s := range status.ServerList() {
-		if s.Name != step.Remove {
-			continue
-		}
-		if s.Name == name {
-			v.standing.yielded = time.Now()
-			v.setMayRejoin(true)
-			v.logger.Info("this server gives up its vote, as the Raft group has a member too many")
-		} else {
-			v.logger.Warn("a server that does not respond loses its vote to another", "server", s.Name)
-		}
-		return entry.Remove(ctx, v.client, s.NameNode.ID, step.Keep)
-	}
-	return nil
-}
-
-// join adds a NameNode on this machine to a group that has too few, or whose votes it spreads over
-// more racks. Of several servers that try at once, the leader accepts as many as are needed.
-func (v *voter) join(ctx context.Context, group admin.Group) error {
+// join starts a NameNode and asks for it to be added, if the leader has invited this server.
+func (v *voter) join(ctx context.Context, group entry.Group) error {
 	meta, _ := metadir.ReadIdentity(v.plan.nameNode.MetaDir) // the NameNode explains an error
 	if meta.Removed || v.node != nil && meta.ClusterID != "" {
 		return nil // it is a member, or finds out by itself that it is none any more
 	}
-	listed, limit := v.isListed(group), max(v.record.Voters, v.joinUpTo)
-	v.joinUpTo = 0 // it holds only for the status that it came from
-	if !listed && len(group.Members) >= limit {
-		return v.stop() // if it has one, another server was quicker
+	listed := v.isListed(group)
+	if !listed && !v.isInvited(group) {
+		v.clearFailure()
+		return v.stop() // if it has one, the invitation was withdrawn
 	}
 	if v.node == nil {
 		if err := v.start(ctx); err != nil {
+			v.report(err.Error())
 			return err
 		}
 	}
 	if listed {
 		return nil
 	}
-	v.logger.Debug("this server asks for a vote", "members", len(group.Members), "limit", limit)
-	return entry.Volunteer(ctx, v.client, admin.Address{ID: string(v.record.NameNodeID), RaftAddr: v.plan.nameNode.RaftAdvertise, URL: v.plan.self.URL()}, limit)
+	self := admin.Address{ID: string(v.record.NameNodeID), RaftAddr: v.plan.nameNode.RaftAdvertise, URL: v.plan.self.URL()}
+	err := entry.Volunteer(ctx, v.client, self, max(v.record.Voters, len(group.Members)+1))
+	if dfs.CodeOf(err) == dfs.Forbidden { // this meta-dir was removed before it got any state
+		return errors.Join(v.stop(), v.setAside())
+	}
+	return err
+}
+
+// retireBackups keeps the backups of a former voter, which only grow older, from being taken for current ones.
+func (v *voter) retireBackups() error {
+	if v.retired || v.plan.nameNode.BackupDir != v.dir.File(serverdir.Backups) {
+		return nil
+	}
+	moved, err := v.dir.RetireBackups()
+	if err != nil {
+		return fmt.Errorf("set the backups of a former voter aside: %w", err)
+	}
+	v.retired = true
+	if moved > 0 {
+		v.logger.Info("this server has no vote, so its backups were set aside; the voters have the current ones", "path", filepath.Join(v.plan.nameNode.BackupDir, serverdir.OutdatedBackups))
+	}
+	return nil
 }

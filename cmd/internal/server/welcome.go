@@ -71,8 +71,22 @@ func (s *server) works(status *health.Status) error {
 		return dfs.Errorf(dfs.Unavailable, "the DataNode is not in service yet")
 	case s.voter.node != nil && !slices.ContainsFunc(status.NameNodes, votes):
 		return dfs.Errorf(dfs.Unavailable, "the NameNode is not a voter yet")
+	case r.Voters > 0 && !slices.ContainsFunc(status.NameNodes, votes) && isFillingVacancy(status):
+		return dfs.Errorf(dfs.Unavailable, "the leader is still choosing its voters")
 	}
 	return nil
+}
+
+// isFillingVacancy tells whether the Raft group has too few voters, and a server is on its way to a vote.
+func isFillingVacancy(status *health.Status) bool {
+	voters := 0
+	for _, n := range status.NameNodes {
+		if n.Role != admin.RoleNonvoter {
+			voters++
+		}
+	}
+	joining := slices.ContainsFunc(status.NameNodes, func(n health.NameNode) bool { return n.Role == admin.RoleNonvoter && n.Reachable })
+	return status.Votes != nil && voters < status.Votes.Wanted && (status.Votes.Invited != "" || joining)
 }
 
 // furnish gives a new cluster its key and its bucket. It can be repeated.
@@ -116,10 +130,7 @@ func (s *server) firstToken(ctx context.Context) (admin.Token, error) {
 
 // welcome tells the operator, once, how to go on. Only the founder prints credentials.
 func (s *server) welcome(status *health.Status, token admin.Token) {
-	env, dashboard := serverdir.Quote(s.dir.File(serverdir.Env)), (*s.members.Load())[0]
-	if s.voter.node != nil {
-		dashboard = s.plan.self.URL()
-	}
+	env, dashboard := serverdir.Quote(s.dir.File(serverdir.Env)), s.plan.self.URL()
 	if s.flags.quiet {
 		s.logger.Info("this server is ready", "id", s.record.DataNodeID, "s3", s.plan.s3Endpoint, "dashboard", dashboard+"/", "env", s.dir.File(serverdir.Env))
 		return

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -136,7 +137,7 @@ func (s *Settings) Observe(status *health.Status) {
 	}
 	for _, n := range status.DataNodes {
 		if n.Server != nil && n.Server.Settings != nil {
-			reports[clusterconfig.Node{Role: clusterconfig.Server, ID: n.ID}] = n.Server.Settings
+			reports[clusterconfig.Node{Role: clusterconfig.Server, ID: n.ID}] = settingsOf(n.Server)
 		}
 	}
 	tableIsNewer := status.Leader == "" && s.canStore() // a follower asks less often than its leader
@@ -156,6 +157,16 @@ func (s *Settings) Observe(status *health.Status) {
 			status.Settings = append(status.Settings, setting)
 		}
 	}
+}
+
+// settingsOf adds --voters to the local settings of a server. A server always has that flag, so
+// its default counts as no value; and 0 says only that this server takes no vote.
+func settingsOf(server *health.Server) *health.LocalSettings {
+	local := &health.LocalSettings{Values: slices.Clone(server.Settings.Values)}
+	if voters := strconv.Itoa(server.Voters); server.Voters > 0 && voters != clusterconfig.Voters.Default {
+		clusterconfig.Voters.Declare(local, voters)
+	}
+	return local
 }
 
 func (s *Settings) canStore() bool { return s.config.State.Permitted(new(fsm.SetConfig)) == nil }

@@ -14,7 +14,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 )
 
 // timeout is for each request to the cluster, with its retries. It outlasts an election.
@@ -118,11 +117,4 @@ func (c *Cluster) CheckLoopback(host string) error {
 		}
 	}
 	return nil
-}
-
-// Volunteer has a waiting NameNode added to the Raft group, unless that has limit members by now.
-func Volunteer(ctx context.Context, c *client.Client, member admin.Address, limit int) error {
-	return c.Session().(*session.Session).Call(ctx, protocol.JoinCluster, leader.Call{
-		Body: protocol.JoinRequest{ID: dfs.NodeID(member.ID), RaftAddr: member.RaftAddr, URL: member.URL, Limit: limit},
-	})
 }

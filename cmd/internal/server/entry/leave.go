@@ -18,8 +18,3 @@ func AnnounceRestart(ctx context.Context, c *client.Client, id dfs.NodeID, wait 
 	err := c.Session().(*session.Session).Call(ctx, protocol.SetMaintenance, leader.Call{Body: request, Out: &reply})
 	return reply.Until, err
 }
-
-// Remove takes a member out of the Raft group, unless fewer than keep would remain.
-func Remove(ctx context.Context, c *client.Client, id string, keep int) error {
-	return c.Session().(*session.Session).Call(ctx, protocol.RemoveMember, leader.Call{Body: protocol.MemberRequest{ID: dfs.NodeID(id), Keep: keep}})
-}

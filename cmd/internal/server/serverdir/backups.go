@@ -2,6 +2,7 @@ package serverdir
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 )
 
@@ -31,6 +33,32 @@ type boundedShelf struct {
 // BackupShelf returns backups/.
 func (d *Dir) BackupShelf() backup.Shelf {
 	return boundedShelf{backup.Directory(d.File(Backups)), diskSpace}
+}
+
+// OutdatedBackups is where in backups/ those of a former voter are. A restore does not look there.
+const OutdatedBackups = "outdated"
+
+// RetireBackups moves the backups out of the way of a restore, and returns how many there were.
+func (d *Dir) RetireBackups() (moved int, err error) {
+	dir := d.File(Backups)
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !backup.IsName(e.Name()) })
+	if err != nil || len(entries) == 0 {
+		return 0, err
+	}
+	outdated := filepath.Join(dir, OutdatedBackups)
+	if err := os.MkdirAll(outdated, 0o700); err != nil {
+		return 0, err
+	}
+	for _, e := range entries {
+		if err := os.Rename(filepath.Join(dir, e.Name()), filepath.Join(outdated, e.Name())); err != nil {
+			return 0, err
+		}
+	}
+	return len(entries), errors.Join(durable.SyncDir(outdated), durable.SyncDir(dir))
 }
 
 func diskSpace(dir string) (free, size int64, err error) {

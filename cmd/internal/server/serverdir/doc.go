@@ -5,6 +5,7 @@
 //	secret-history  every secret that a rotation has added or removed, for older backups
 //	meta/, data/  of the NameNode and the DataNode, as for separate daemons
 //	backups/      of the namespace, unless backup-dir names another place
+//	audit.log     of the NameNode; meta/audit.log is a link to it
 //	members       base URLs of the NameNodes
 //	env           variables for a shell
 //	join-token    on the first server
@@ -13,6 +14,6 @@
 //
 // The last five are derived, and are written again when they are missing or outdated, except for the token.
 //
-// dir.go claims a directory, user.go refuses the wrong user, backups.go bounds backups/,
+// dir.go claims a directory, user.go refuses the wrong user, backups.go bounds backups/, audit.go keeps the audit log,
 // record.go is server.json, secrets.go follows rotations, and files.go writes the rest.
 package serverdir

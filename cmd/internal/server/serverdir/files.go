@@ -28,6 +28,7 @@ const (
 	CA            = "ca.pem"
 	Certificate   = "gateway.pem"
 	ClusterConfig = "cluster-config.json"
+	Audit         = "audit.log"
 	GatewayAudit  = "gateway-audit.log"
 )
 

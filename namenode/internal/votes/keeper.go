@@ -1,0 +1,294 @@
+package votes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// maxGap is the longest time between two statuses over which a silence counts as unbroken.
+	maxGap = time.Minute
+	// A spare that could not join is invited again after a pause, which doubles with each failure.
+	firstRetry   = 30 * time.Second
+	longestRetry = 16 * time.Minute
+	// tidyInterval is the time between looks for unfinished removals. It lets an operator's retry come first.
+	tidyInterval = time.Minute
+)
+
+// Config is the leader, as far as its Keeper needs it.
+type Config struct {
+	Voters     func() *health.Setting // the setting of that name
+	RolledBack func() bool
+	// WasRemoved tells whether the state knows a NameNode as a former member.
+	WasRemoved func(id string) bool
+	// Replace removes a member, unless the group is no longer that of the status.
+	Replace func(ctx context.Context, id string, group []health.NameNode) error
+	// Tidy finishes the removal of those of these NameNodes that the state lists and Raft does not.
+	Tidy   func(ctx context.Context, ids []string) error
+	Note   func(subject, sentence string) // makes an event
+	Logger hclog.Logger
+}
+
+// Keeper keeps the Raft group complete during one leadership. It is safe for concurrent use.
+type Keeper struct {
+	config   Config
+	removals chan removal // has the newest one that is due
+
+	mu          sync.Mutex // guards what follows
+	observed    time.Time
+	silentSince map[string]time.Time // by the ID of a member
+	unwellSince map[string]time.Time
+	wanted      int
+	invitation  invitation
+	failures    map[string]failure // by the name of a server
+	spares      []string           // the NameNode IDs of all servers that are no members
+}
+
+type removal struct {
+	step
+	group []health.NameNode
+}
+
+// invitation is the zero value while no spare is invited.
+type invitation struct {
+	server   string
+	nameNode string // its ID, once the server reports it; after a conversion of daemons it is not the name
+	size     int    // of the group that needs it
+	at       time.Time
+	refusal  string // why the leader has not let it in
+}
+
+// failure is why a spare could not join. It is forgotten when the server restarts.
+type failure struct {
+	problem     string
+	count       int
+	retryAt     time.Time
+	incarnation uint64
+}
+
+// New returns a Keeper. It measures silences from its first status on, so the time for which the
+// cluster had no leader does not count.
+func New(config Config) *Keeper {
+	return &Keeper{config: config, removals: make(chan removal, 1), failures: make(map[string]failure)}
+}
+
+// Observe decides on the next step from a status of the leader, and adds Votes to that status.
+func (k *Keeper) Observe(status *health.Status) {
+	if !status.Servers && !slices.ContainsFunc(status.DataNodes, func(n health.DataNode) bool { return n.Server != nil }) {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now, servers := time.Now(), status.ServerList()
+	k.noteFailures(servers, now)
+	g := k.describe(status, servers, now)
+	next := g.next()
+	if next.invite != k.invitation.server {
+		k.invitation = invitation{server: next.invite, at: now}
+	}
+	k.invitation.size = len(g.members)
+	if i := slices.IndexFunc(servers, func(s health.ServerStatus) bool { return s.Name == next.invite }); i >= 0 {
+		k.invitation.nameNode = servers[i].Report.NameNode
+	}
+	select {
+	case <-k.removals: // it is outdated
+	default:
+	}
+	if next.remove.id != "" {
+		k.removals <- removal{next, slices.Clone(status.NameNodes)}
+	}
+	k.wanted = g.wanted
+	status.Votes = &health.Votes{Wanted: g.wanted, Invited: next.invite, Replaceable: g.mayReplace && len(g.spares) > 0}
+	for _, name := range slices.Sorted(maps.Keys(k.failures)) {
+		status.Votes.Failures = append(status.Votes.Failures, health.JoinFailure{Server: name, Problem: k.failures[name].problem})
+	}
+}
+
+// noteFailures finds out that the invited spare cannot join, and forgets the failures that are over.
+func (k *Keeper) noteFailures(servers []health.ServerStatus, now time.Time) {
+	before := k.failures
+	k.failures = make(map[string]failure)
+	for _, s := range servers {
+		if s.DataNode == nil || s.Votes() {
+			continue
+		}
+		f, failed := before[s.Name]
+		if failed && f.incarnation == s.DataNode.Incarnation {
+			k.failures[s.Name] = f
+		}
+		if problem := k.joinProblem(&s, now); problem != "" && !now.Before(k.failures[s.Name].retryAt) {
+			f = failure{problem: problem, count: k.failures[s.Name].count + 1, incarnation: s.DataNode.Incarnation}
+			f.retryAt = now.Add(min(firstRetry<<min(f.count-1, 10), longestRetry))
+			k.failures[s.Name] = f
+			k.config.Logger.Warn("a spare server cannot take a vote", "server", s.Name, "problem", problem)
+		}
+	}
+}
+
+// joinProblem says why a server that is on its way to a vote will not get there; "" while it may.
+func (k *Keeper) joinProblem(s *health.ServerStatus, now time.Time) string {
+	if s.NameNode != nil {
+		if since, unwell := k.unwellSince[s.NameNode.ID]; !unwell || now.Sub(since) < joinTimeout {
+			return ""
+		}
+		return cmp.Or(s.Report.NameNodeProblem, s.NameNode.Problem, "its NameNode does not catch up with the leader")
+	}
+	switch {
+	case s.Name != k.invitation.server:
+		return ""
+	case s.Report.NameNodeProblem != "":
+		return s.Report.NameNodeProblem
+	case now.Sub(k.invitation.at) < joinTimeout:
+		return ""
+	case k.invitation.refusal != "":
+		return k.invitation.refusal
+	case s.Report.Level < dfs.ConvergenceLevel:
+		return "its version takes only a vote that is vacant; upgrade it"
+	}
+	return "it has not asked to be added"
+}
+
+// describe turns a status into what the rule needs.
+func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, now time.Time) *group {
+	silentBefore, unwellBefore := k.silentSince, k.unwellSince
+	if now.Sub(k.observed) > maxGap {
+		silentBefore, unwellBefore = nil, nil
+	}
+	k.observed = now
+	k.silentSince = make(map[string]time.Time)
+	k.unwellSince = make(map[string]time.Time)
+	k.spares = nil
+
+	setting := k.config.Voters()
+	g := &group{wanted: wanted(setting, status), mayReplace: status.Level >= dfs.ServerCareLevel && !k.config.RolledBack()}
+	for _, s := range servers {
+		n := s.NameNode
+		if n == nil {
+			k.spares = append(k.spares, cmp.Or(s.Report.NameNode, s.Name))
+			if k.mayInvite(&s, setting, len(status.NameNodes), now) {
+				outdated := s.Report.Level < dfs.ConvergenceLevel
+				g.spares = append(g.spares, spare{name: s.Name, rack: s.DataNode.Rack, failures: k.failures[s.Name].count, outdated: outdated})
+			}
+			continue
+		}
+		m := member{id: n.ID, server: s.Name, votes: s.Votes(), leads: n.ID == status.Leader}
+		m.well = n.Reachable && n.Problem == "" && !n.MetaFull && !n.Conflict && n.Follows == status.Leader
+		if !m.well {
+			k.unwellSince[m.id] = cmp.Or(unwellBefore[m.id], now)
+			m.unwell = now.Sub(k.unwellSince[m.id])
+		}
+		if !n.Reachable {
+			k.silentSince[m.id] = cmp.Or(silentBefore[m.id], now)
+			m.silent = now.Sub(k.silentSince[m.id])
+		}
+		if s.DataNode == nil || n.Reachable && s.DataNode.Server == nil {
+			g.mayReplace = false // it may be a separate daemon, which only an operator adds and removes
+		} else {
+			m.rack = s.DataNode.Rack
+			m.expected = !s.DataNode.MaintenanceUntil.IsZero()
+		}
+		g.members = append(g.members, m)
+	}
+	// Below that level the state cannot tell a running server that it was not an operator who removed it.
+	g.mayMove = g.mayReplace && status.Level >= dfs.ConvergenceLevel
+	return g
+}
+
+// wanted returns the number of voters to keep. A group that is larger than the flags of its servers
+// say keeps its margin; only the setting of the cluster takes that away.
+func wanted(setting *health.Setting, status *health.Status) int {
+	value, voters := int(clusterconfig.Voters.Number(setting.Value)), 0
+	for _, n := range status.NameNodes {
+		if n.Role != "nonvoter" {
+			voters++
+		}
+	}
+	if setting.Cluster != "" || voters <= value+1 {
+		return value
+	}
+	return voters - (voters+1)%2
+}
+
+// mayInvite tells whether a server without a vote can be asked to join a group of that size now.
+func (k *Keeper) mayInvite(s *health.ServerStatus, setting *health.Setting, size int, now time.Time) bool {
+	node, report := s.DataNode, &s.Report
+	if node.State != "up" || !node.MaintenanceUntil.IsZero() || report.NameNodeProblem != "" || now.Before(k.failures[s.Name].retryAt) {
+		return false
+	}
+	stillLeaving := report.NameNode != "" && s.Name != k.invitation.server && report.Level >= dfs.ConvergenceLevel && k.config.WasRemoved(report.NameNode)
+	if stillLeaving || report.Voters == 0 {
+		return false
+	}
+	// A flag below the default keeps a small machine out of a larger group, until the cluster has a value.
+	usual := int(clusterconfig.Voters.Number(clusterconfig.Voters.Default))
+	return report.Voters >= usual || report.Voters > size || setting.Cluster != ""
+}
+
+// Plan returns how many voters the group should have, and the server that is invited; "" for none.
+func (k *Keeper) Plan() (wanted int, invited string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.wanted, k.invitation.server
+}
+
+func (i *invitation) isFor(nameNode string) bool {
+	return nameNode == i.server || nameNode == i.nameNode
+}
+
+// Invites tells whether a NameNode may join a group of that size.
+func (k *Keeper) Invites(nameNode string, size int) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.invitation.isFor(nameNode) && size <= k.invitation.size
+}
+
+// Refused takes note of why an invited NameNode was not added.
+func (k *Keeper) Refused(nameNode string, refusal error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.invitation.isFor(nameNode) {
+		k.invitation.refusal = dfs.MessageOf(refusal)
+	}
+}
+
+// Run removes members until ctx ends.
+func (k *Keeper) Run(ctx context.Context) error {
+	tidy := time.NewTicker(tidyInterval)
+	defer tidy.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case r := <-k.removals:
+			k.remove(ctx, r)
+		case <-tidy.C:
+			k.mu.Lock()
+			spares := k.spares
+			k.mu.Unlock()
+			if err := k.config.Tidy(ctx, spares); err != nil {
+				k.config.Logger.Debug("a removal from the Raft group is finished later", "error", err)
+			}
+		}
+	}
+}
+
+func (k *Keeper) remove(ctx context.Context, r removal) {
+	name := r.remove.server
+	if err := k.config.Replace(ctx, r.remove.id, r.group); err != nil {
+		k.config.Logger.Debug("a server is removed from the Raft group later", "server", name, "error", err)
+		return
+	}
+	k.config.Logger.Info("a server was removed from the Raft group, and is a spare now", "server", name, "reason", r.why)
+	k.config.Note(name, fmt.Sprintf("The cluster took server %s out of the Raft group, because %s.", name, r.why))
+}

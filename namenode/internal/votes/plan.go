@@ -1,0 +1,141 @@
+package votes
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// goneAfter is how long a voter is silent before a spare takes its place. The status quotes it.
+	goneAfter = 5 * time.Minute
+	// surplusAfter is how long a voter is unwell before it leaves a group that has one too many.
+	surplusAfter = 30 * time.Second
+	// joinTimeout is how long an invited spare has to join, and how long it may be unwell while it catches up.
+	joinTimeout = 30 * time.Second
+)
+
+// member is a NameNode of the Raft group.
+type member struct {
+	id       string
+	server   string // the name of its server
+	rack     string
+	votes    bool
+	leads    bool
+	expected bool // its server is in maintenance, or restarting
+
+	well   bool          // it responds, and follows the leader
+	unwell time.Duration // for how long it has not been well
+	silent time.Duration // for how long it has not responded
+}
+
+// spare is a server that may be invited now.
+type spare struct {
+	name     string
+	rack     string
+	failures int  // of its earlier invitations
+	outdated bool // its version ignores invitations, and asks only for a vacant vote
+}
+
+// group is what a decision depends on.
+type group struct {
+	members []member
+	spares  []spare
+	wanted  int // voters
+
+	mayReplace bool // members that are not well may be removed
+	mayMove    bool // members that are well may be removed, too
+}
+
+// step is a change of the Raft group. The zero value is none.
+type step struct {
+	invite string // the name of a spare
+	remove member
+	why    string // of the removal; it completes a sentence
+}
+
+// next returns what the leader should do now.
+func (g *group) next() step {
+	if i := slices.IndexFunc(g.members, func(m member) bool { return !m.votes }); i >= 0 {
+		if joining := g.members[i]; g.mayReplace && joining.unwell >= joinTimeout {
+			return step{remove: joining, why: "it does not catch up"}
+		}
+		return step{}
+	}
+	switch size := len(g.members); {
+	case size < g.wanted:
+		return step{invite: g.bestSpare().name}
+	case !g.mayReplace:
+		return step{}
+	case size > g.wanted:
+		return g.shrink()
+	case slices.ContainsFunc(g.members, member.isGone):
+		return step{invite: g.bestSpare().name}
+	}
+	return g.spread()
+}
+
+func (m member) isGone() bool { return m.silent >= goneAfter && !m.expected }
+
+func (g *group) settled() bool {
+	return !slices.ContainsFunc(g.members, func(m member) bool { return !m.well })
+}
+
+// inRack counts the members of a rack that are not gone.
+func (g *group) inRack(rack string) (count int) {
+	for _, m := range g.members {
+		if m.rack == rack && !m.isGone() {
+			count++
+		}
+	}
+	return count
+}
+
+// bestSpare prefers one that is likely to join, and then the rack with the fewest votes. It
+// returns the zero spare if there is none.
+func (g *group) bestSpare() spare {
+	if len(g.spares) == 0 {
+		return spare{}
+	}
+	doubts := func(s spare) int {
+		if s.outdated {
+			return s.failures + 1
+		}
+		return s.failures
+	}
+	return slices.MinFunc(g.spares, func(a, b spare) int {
+		return cmp.Or(cmp.Compare(doubts(a), doubts(b)), cmp.Compare(g.inRack(a.rack), g.inRack(b.rack)))
+	})
+}
+
+// spread invites a spare whose rack has at least two votes fewer than another. A group of two
+// stays together, since it would then stop with either rack.
+func (g *group) spread() step {
+	if !g.mayMove || !g.settled() || g.wanted < 3 {
+		return step{}
+	}
+	fullest := 0
+	for _, m := range g.members {
+		fullest = max(fullest, g.inRack(m.rack))
+	}
+	gaining := *g
+	gaining.spares = slices.DeleteFunc(slices.Clone(g.spares), func(s spare) bool { return s.outdated || g.inRack(s.rack)+2 > fullest })
+	return step{invite: gaining.bestSpare().name}
+}
+
+// shrink ends a move. The member that has been unwell longest leaves, or else one of the fullest rack.
+func (g *group) shrink() step {
+	followers := slices.DeleteFunc(slices.Clone(g.members), func(m member) bool { return m.leads })
+	worst := slices.MaxFunc(followers, func(a, b member) int { return cmp.Compare(a.unwell, b.unwell) })
+	switch {
+	case worst.silent >= surplusAfter:
+		return step{remove: worst, why: "it does not respond"}
+	case worst.unwell >= surplusAfter:
+		return step{remove: worst, why: "it does not follow the leader"}
+	case !g.mayMove || !g.settled():
+		return step{}
+	}
+	slices.Reverse(followers) // the first servers are those that clients were told of
+	crowded := slices.MaxFunc(followers, func(a, b member) int { return cmp.Compare(g.inRack(a.rack), g.inRack(b.rack)) })
+	return step{remove: crowded, why: "the Raft group has a voter too many"}
+}
