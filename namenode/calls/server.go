@@ -244,7 +244,7 @@ func (s *Server) receive(c *Call, route *protocol.Route) (err error) {
 	if route.MaxBody == 0 {
 		return refuseBody(c.Request)
 	}
-	if route.Rule == protocol.LeaderOnly && !s.Leads() {
+	if long := c.ContentLength < 0 || c.ContentLength > admission.WorthReading; long && route.Rule == protocol.LeaderOnly && !s.Leads() {
 		return NotLeader() // before the body is sent here for nothing
 	}
 	return c.read(route)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -21,7 +22,9 @@ const (
 	maxConnections = 256 // kept for each NameNode, so that as many calls at once need not dial
 	dialTimeout    = time.Second
 	firstPause     = 25 * time.Millisecond
-	longestPause   = 150 * time.Millisecond
+	longestPause   = 150 * time.Millisecond // while an election may be under way
+	outagePause    = time.Second            // the longest of all; see Caller.pauseAfter
+	outageShare    = 16                     // a pause is at most this part of the outage so far
 
 	defaultSetting    = "the addresses of the NameNodes"
 	defaultTryTimeout = 3 * time.Second
@@ -91,6 +94,8 @@ type Caller struct {
 	relayed    bool
 	session    ownSession
 	probes     probes
+	// failing is since when no call has got its answer; nil while they do.
+	failing atomic.Pointer[time.Time]
 }
 
 // New makes a Caller. It does not call anybody yet. Errors: dfs.Invalid.
@@ -156,10 +161,14 @@ func (c *Caller) Do(ctx context.Context, route protocol.Route, call Call) error 
 func (c *Caller) do(ctx context.Context, t *task) error {
 	t.failsOver = true
 	defer c.watch(t)()
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+	for backoff := firstPause; ; backoff = min(2*backoff, longestPause) {
 		if v := c.round(ctx, t); v.final {
+			if t.answeredByLeader() && c.failing.Load() != nil {
+				c.failing.Store(nil)
+			}
 			return v.err
 		}
+		pause := c.pauseAfter(t, backoff)
 		c.known.recall()
 		if t.refusedFor() > t.endurance {
 			if v := c.endRefusals(ctx, t); v.final {
@@ -175,6 +184,22 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 		case <-time.After(pause/2 + rand.N(pause/2)): // jitter keeps callers from moving in step
 		}
 	}
+}
+
+// pauseAfter returns how long a call waits after a round that has failed. Once no leader has
+// responded for longer than an election takes, all calls slow down, new ones too: their retries may
+// be what keeps the NameNodes from electing one.
+func (c *Caller) pauseAfter(t *task, backoff time.Duration) time.Duration {
+	if !t.answeredByLeader() {
+		return max(backoff, min(time.Since(t.begun)/outageShare, outagePause))
+	}
+	now := time.Now()
+	c.failing.CompareAndSwap(nil, &now)
+	since := c.failing.Load()
+	if since == nil {
+		return backoff
+	}
+	return max(backoff, min(now.Sub(*since)/outageShare, outagePause))
 }
 
 // endRefusals tries to end a call that has been refused for its Patience.

@@ -22,6 +22,10 @@ const (
 	longPoll = time.Second
 	// probeInterval is the pause between two probes of a NameNode, however many tries wait for it.
 	probeInterval = 250 * time.Millisecond
+	// A probe without a response costs a connection. After promptProbes of them in a row, which
+	// outlast an election, the NameNodes are taken for overloaded, and the pause doubles up to slowestProbes.
+	promptProbes  = 6
+	slowestProbes = 4 * time.Second
 	// stepDownGrace is how long a former leader that still responds has to finish its requests.
 	// One of them may be the transfer of its leadership.
 	stepDownGrace = time.Second
@@ -107,6 +111,8 @@ type probeResult struct {
 type probes struct {
 	lock   chan struct{}               // held during a probe
 	recent map[probeTarget]probeResult // guarded by lock
+	last   time.Time                   // of the latest probe; guarded by lock
+	misses int                         // probes in a row that have found nobody; guarded by lock
 }
 
 func newProbes() probes {
@@ -124,7 +130,11 @@ func (c *Caller) probeShared(ctx context.Context, target probeTarget) probeResul
 	if c.known.ledSince(target.baseURL, time.Now().Add(-overdueAfter)) {
 		return probeResult{responds: true}
 	}
-	maps.DeleteFunc(c.probes.recent, func(_ probeTarget, r probeResult) bool { return time.Since(r.at) >= probeInterval })
+	if time.Since(c.probes.last) > 2*slowestProbes { // no try has been overdue for a while
+		c.probes.misses = 0
+	}
+	interval := min(probeInterval<<min(max(0, c.probes.misses-promptProbes), 8), slowestProbes)
+	maps.DeleteFunc(c.probes.recent, func(_ probeTarget, r probeResult) bool { return time.Since(r.at) >= interval })
 	if result, ok := c.probes.recent[target]; ok {
 		return result
 	}
@@ -134,6 +144,11 @@ func (c *Caller) probeShared(ctx context.Context, target probeTarget) probeResul
 	}
 	result.at = time.Now()
 	c.probes.recent[target] = result
+	c.probes.last = result.at
+	c.probes.misses++
+	if result.responds || result.successor != "" {
+		c.probes.misses = 0
+	}
 	return result
 }
 

@@ -2,6 +2,7 @@ package edge
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,19 @@ type gatherer struct {
 	buffers *sync.Pool   // of *[gatherBytes]byte
 	due     atomic.Int64 // bytes that are sure to be written soon
 	held    []byte       // of buffers; nil while nothing is kept back
+	greeted bool         // the first Read has been made
+}
+
+// Read implements net.Conn. It spares a caller who has left its handshake, which takes more of the
+// processor than most requests: an overloaded daemon would otherwise serve nobody else.
+func (g *gatherer) Read(p []byte) (int, error) {
+	if !g.greeted {
+		g.greeted = true
+		if hasLeft(g.TCPConn) {
+			return 0, io.EOF
+		}
+	}
+	return g.TCPConn.Read(p)
 }
 
 // Gather has the next bytes that are written to a connection of Listen go out together, and
