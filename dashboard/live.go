@@ -50,6 +50,7 @@ type news struct {
 type server struct {
 	Name     string `json:"name"`
 	Host     string `json:"host"`
+	Rack     string `json:"rack,omitempty"`
 	Votes    bool   `json:"votes"`
 	DataNode string `json:"datanode,omitempty"`
 	NameNode string `json:"namenode,omitempty"`
@@ -59,8 +60,8 @@ func serversOf(status *health.Status) (servers []server) {
 	if !status.Servers {
 		return nil
 	}
-	for _, s := range status.ServerList() {
-		row := server{Name: s.Name, Host: s.Host, Votes: s.Votes()}
+	for _, s := range status.ServersByRack() {
+		row := server{Name: s.Name, Host: s.Host, Rack: s.Rack(), Votes: s.Votes()}
 		if s.DataNode != nil {
 			row.DataNode = s.DataNode.ID
 		}

@@ -217,6 +217,6 @@ func (j *judge) absent() (ids []string) {
 			ids = append(ids, n.ID)
 		}
 	}
-	slices.Sort(ids)
+	slices.SortFunc(ids, compareNames)
 	return ids
 }

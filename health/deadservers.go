@@ -8,9 +8,10 @@ import (
 // foldDeadServers gives each dead server one main finding that says it all. Those about its other
 // roles, and about its replicas, stay for programs and alerts, marked as PartOf it.
 func (j *judge) foldDeadServers() {
+	inDeadRacks := j.foldDeadRacks()
 	for i := range j.servers {
 		s := &j.servers[i]
-		if j.isDead(s) {
+		if j.isDead(s) && !slices.Contains(inDeadRacks, s.Name) {
 			j.fold(s)
 		}
 	}
@@ -36,7 +37,7 @@ func (j *judge) fold(s *ServerStatus) {
 		case main == nil && ofRole:
 			main = f
 			main.Reason = j.deathOf(s)
-		case main == nil || !ofRole && !follows || f.State.rank() > main.State.rank():
+		case main == nil || f.PartOf != "" || !ofRole && !follows || f.State.rank() > main.State.rank():
 		default:
 			f.PartOf = s.Name
 			main.include(f, follows)

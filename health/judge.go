@@ -129,7 +129,7 @@ func (s *Status) Judge() {
 	}
 }
 
-// MainFindings returns the findings for people: one for a dead server, and not one for each of its roles.
+// MainFindings returns the findings for people: one for a dead server or rack, and not one for each of its parts.
 func (s *Status) MainFindings() []Finding {
 	return slices.DeleteFunc(slices.Clone(s.Findings), func(f Finding) bool { return f.PartOf != "" })
 }

@@ -14,6 +14,8 @@ type Rack struct {
 	KeepsQuorum bool     `json:"keeps_quorum"`
 	KeepsFiles  bool     `json:"keeps_files"` // false: some may be unreadable
 	Loss        string   `json:"loss"`        // all that in words
+
+	Down bool `json:"down,omitempty"` // none of its machines responds; the fields above then say that nothing more would be lost
 }
 
 // byRack returns the servers in service by their racks.
@@ -34,7 +36,7 @@ func (j *judge) downRacks() (names []string) {
 			names = append(names, name)
 		}
 	}
-	slices.Sort(names)
+	slices.SortFunc(names, compareNames)
 	return names
 }
 
@@ -43,7 +45,7 @@ func (j *judge) racks() (racks []Rack) {
 	if len(all) < 2 || j.Leader == "" {
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
+	for _, name := range slices.SortedFunc(maps.Keys(all), compareNames) {
 		racks = append(racks, j.rack(name, all[name]))
 	}
 	return racks
@@ -61,6 +63,8 @@ func (j *judge) rack(name string, servers []*ServerStatus) Rack {
 			}
 		}
 	}
+	slices.SortFunc(rack.Servers, compareNames)
+	rack.Down = !slices.ContainsFunc(servers, func(s *ServerStatus) bool { return s.DataNode.answers() })
 	rack.KeepsQuorum = carrying <= j.spareVotes()
 	rack.KeepsFiles = j.chunksWithout(rack.Servers) == "" || j.spreadOverRacks()
 	effect := "stops nothing"
@@ -72,6 +76,9 @@ func (j *judge) rack(name string, servers []*ServerStatus) Rack {
 	}
 	voters, _ := j.voters()
 	rack.Loss = fmt.Sprintf("%d of %d votes; its loss %s", rack.Votes, voters, effect)
+	if rack.Down {
+		rack.Loss = fmt.Sprintf("%d of %d votes; it is DOWN", rack.Votes, voters)
+	}
 	return rack
 }
 

@@ -1,10 +1,12 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // inRacks is a cluster of four servers that is well. The first three vote.
@@ -88,14 +90,79 @@ func TestAServerWithoutItsNameNodeIsNotToldToStart(t *testing.T) {
 }
 
 func TestTheStatusAnnouncesASpare(t *testing.T) {
-	for voters, want := range map[int]bool{0: false, 3: true} {
+	for _, replaceable := range []bool{false, true} {
 		s := inRacks("", "", "", "")
 		down(s, 1)
-		s.Level, s.NameNodes[1].Reachable = 9, false
-		s.DataNodes[3].Server = &Server{Voters: voters}
+		s.NameNodes[1].Reachable = false
+		s.Votes = &Votes{Wanted: 3, Replaceable: replaceable}
 		s.Judge()
-		if strings.Contains(s.Reason, "takes its vote") != want {
-			t.Errorf("with --voters %d: %s", voters, s.Reason)
+		if strings.Contains(s.Reason, "takes its vote") != replaceable {
+			t.Errorf("replaceable is %t: %s", replaceable, s.Reason)
+		}
+	}
+}
+
+func TestMissingVotersAndFailedSpares(t *testing.T) {
+	for wanted, state := range map[int]State{3: Healthy, 5: AtRisk} {
+		s := inRacks("", "", "", "")
+		s.Votes = &Votes{Wanted: wanted, Failures: []JoinFailure{{Server: "dn4", Problem: "its port is in use"}}}
+		s.Judge()
+		if s.State != state || s.Findings[0].Reason != "Server dn4 could not take a vote: its port is in use." || s.Has(FewNameNodes) != (wanted == 5) {
+			t.Errorf("with %d wanted: %+v", wanted, s.Findings)
+		}
+	}
+}
+
+func TestADeadRackIsOneFinding(t *testing.T) {
+	dead := func(racks string, healed bool, nodes ...int) *Status {
+		s := inRacks(strings.Fields(racks)...)
+		for _, i := range nodes {
+			down(s, i)
+			s.DataNodes[i].Healed = healed
+			if i < len(s.NameNodes) {
+				s.NameNodes[i].Reachable = false
+			}
+		}
+		return s
+	}
+	repairing := dead("a b c c", false, 2, 3)
+	repairing.Chunks.UnderReplicated = 5
+	planned := dead("a b c c", false, 2, 3)
+	planned.DataNodes[2].MaintenanceUntil = planned.Time.Add(time.Hour)
+	planned.DataNodes[3].MaintenanceUntil = planned.Time.Add(time.Hour)
+	for name, test := range map[string]struct {
+		status *Status
+		want   string // the reason of the only main finding; "" if the rack has none
+	}{
+		"under repair":       {repairing, "Rack c is down, with dn3 and dn4. It has 1 voter. No more may fail. With dn3 and dn4 down, 5 chunks lack a replica; the cluster is re-replicating."},
+		"one server, healed": {dead("a b c d", true, 3), "Rack d is down, with dn4. Its chunks are fully re-replicated."},
+		"one server":         {dead("a b c d", false, 3), ""},
+		"half of a rack":     {dead("a b c c", true, 3), ""},
+		"in maintenance":     {planned, ""},
+		"servers of no rack": {dead("a a a a", true, 3), ""},
+	} {
+		s := test.status
+		s.Judge()
+		if test.want == "" {
+			if s.Has(RackDown) {
+				t.Errorf("%s: %+v", name, s.Findings)
+			}
+			continue
+		}
+		main := slices.DeleteFunc(s.MainFindings(), func(f Finding) bool { return f.Cause == FewDataNodes })
+		if len(main) != 1 || s.State != AtRisk || s.Reason != test.want || !s.Racks[len(s.Racks)-1].Down || s.Racks[0].Down {
+			t.Errorf("%s: people are shown %+v, and the racks are %+v", name, main, s.Racks)
+		}
+	}
+}
+
+func TestNamesAreInNaturalOrder(t *testing.T) {
+	want := []string{"", "10.0.0.9", "10.0.0.10", "a", "host", "host01", "host1", "host2", "host2b", "host10", "hostb", "r99999999999999999999998", "r99999999999999999999999"}
+	for i, a := range want {
+		for k, b := range want {
+			if got := compareNames(a, b); got != cmp.Compare(i, k) {
+				t.Errorf("%q against %q is %d", a, b, got)
+			}
 		}
 	}
 }

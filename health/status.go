@@ -75,7 +75,7 @@ type Finding struct {
 	Reason  string   `json:"reason"`            // a sentence
 	Advice  []string `json:"advice"`            // sentences; commands stand between backticks
 
-	// PartOf names a dead server whose main finding includes this one. People need only that.
+	// PartOf names a dead server or rack whose main finding includes this one. People need only that.
 	PartOf string `json:"part_of,omitempty"`
 }
 

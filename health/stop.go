@@ -131,7 +131,7 @@ func (j *judge) machines() (machines []Machine) {
 		}
 		machines = append(machines, Machine{Name: name, MayStop: obstacle == "", Obstacle: obstacle})
 	}
-	slices.SortFunc(machines, func(a, b Machine) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(machines, func(a, b Machine) int { return compareNames(a.Name, b.Name) })
 	return machines
 }
 

@@ -13,6 +13,9 @@ const (
 	maxTraces      = 64 // in a list: the items of a batch
 )
 
+// ServerTrace is the trace ID of the changes that a server makes by itself. Events go by it.
+const ServerTrace = "dfs-server"
+
 type traceKey struct{}
 
 // traced is a context with a trace ID. It keeps the ID in the form of a header's value,

@@ -162,7 +162,7 @@ func (h *history) dropOldest(kind string) {
 // boundOf is another one for each sort of events.
 func boundOf(kind string) int {
 	switch kind {
-	case health.Ordered:
+	case health.Ordered, health.Automatic:
 		return maxOrdered
 	case health.Joined:
 		return maxJoined

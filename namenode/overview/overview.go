@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -154,7 +153,7 @@ func (o *Overview) getHistory(c *calls.Call) (calls.Reply, error) {
 	}
 	history := o.history.after(since)
 	if !o.isAdmin(c) { // they name keys and addresses
-		history.Events = slices.DeleteFunc(history.Events, func(e health.Event) bool { return e.Kind == health.Ordered })
+		history.Events = slices.DeleteFunc(history.Events, func(e health.Event) bool { return e.Kind == health.Ordered || e.Kind == health.Automatic })
 	}
 	return calls.OK(history), err
 }
@@ -201,12 +200,7 @@ func (o *Overview) Noting(e calls.Endpoint) calls.Endpoint {
 		admin := o.isAdmin(c) // before the call, which may remove or renew its own key
 		reply, err := serve(c)
 		if err == nil && admin {
-			who := "The operator"
-			if c.By.Key != "" {
-				who = "Key " + string(c.By.Key)
-			}
-			what := strings.TrimSpace(e.Pattern + " " + c.Subject)
-			o.note(health.Event{Kind: health.Ordered, Subject: c.Subject, Message: fmt.Sprintf("%s called %s from %s.", who, what, dfs.HostOf(c.RemoteAddr))})
+			o.note(describeChange(e.Route, c))
 		}
 		return reply, err
 	}

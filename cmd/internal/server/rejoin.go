@@ -166,7 +166,7 @@ func (v *voter) rejoin(ctx context.Context, listed bool) error {
 		return err
 	}
 	if listed {
-		if err := operator.RemoveMember(ctx, id); err != nil {
+		if err := operator.RemoveMember(entry.ByItself(ctx), id); err != nil {
 			return err
 		}
 	}

@@ -272,7 +272,7 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 	}
 	urls := urlsOf(group.Group)
 	s.members.Store(&urls)
-	placed, err := s.holdPlace(ctx, group.Group)
+	placed, err := s.holdPlace(entry.ByItself(ctx), group.Group)
 	if placed {
 		err = s.voter.follow(ctx, group)
 	}
@@ -285,7 +285,7 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gate.Load()),
 		s.startGateway(ctx, true))
 	if placed || r.Welcomed {
-		err = errors.Join(err, s.publish(ctx))
+		err = errors.Join(err, s.publish(entry.ByItself(ctx)))
 	}
 	knownHere := s.voter.node == nil || slices.Contains(urls, s.plan.self.URL())
 	if placed && r.Welcomed && s.serving && knownHere {
@@ -301,7 +301,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	if !s.record.Welcomed && !s.config.heard {
 		return dfs.Errorf(dfs.Unavailable, "the leader has not told the settings of the cluster yet")
 	}
-	if err := s.applySeed(ctx); err != nil {
+	if err := s.applySeed(entry.ByItself(ctx)); err != nil {
 		return err
 	}
 	if hasLeader {

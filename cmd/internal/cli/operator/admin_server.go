@@ -25,6 +25,7 @@ func adminServer(run *verb.Run) *cobra.Command {
 type serverRow struct {
 	Name         string               `json:"name"`
 	Address      string               `json:"address"`
+	Rack         string               `json:"rack,omitempty"`
 	State        string               `json:"state"`              // of its DataNode; "" if it has none
 	Vote         string               `json:"vote"`               // leader, voter, nonvoter or none
 	NameNode     string               `json:"namenode,omitempty"` // its ID
@@ -42,7 +43,7 @@ func serverList(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "ls",
 		Short: "List the servers",
-		Long: `List the servers with their address, state, vote, disks, gateways, the day on which
+		Long: `List the servers, rack by rack, with their address, state, vote, disks, gateways, the day on which
 their first certificate expires, and their version. Problems follow below the table.
 
 Only the leader knows disks, gateways and certificates. Servers before 0.7.0 report
@@ -61,7 +62,7 @@ no gateways and no certificates. The command needs the metrics grant.`,
 				run.Notice("there is no leader, so this list may be stale, and is incomplete")
 			}
 			rows := []serverRow{}
-			for _, s := range status.ServerList() {
+			for _, s := range status.ServersByRack() {
 				rows = append(rows, describeServer(&s))
 			}
 			if run.JSON {
@@ -74,7 +75,7 @@ no gateways and no certificates. The command needs the metrics grant.`,
 
 func describeServer(s *health.ServerStatus) serverRow {
 	row := serverRow{
-		Name: s.Name, Address: s.Host, Vote: "none", Dir: s.Report.Dir, Disks: []health.Disk{}, Problems: []string{},
+		Name: s.Name, Address: s.Host, Rack: s.Rack(), Vote: "none", Dir: s.Report.Dir, Disks: []health.Disk{}, Problems: []string{},
 		Gateways: append([]health.Gateway{}, s.Report.Gateways...), Certificates: append([]health.Certificate{}, s.Report.Certificates...),
 	}
 	if n := s.NameNode; n != nil {
@@ -118,11 +119,16 @@ func describeServer(s *health.ServerStatus) serverRow {
 
 func printServers(run *verb.Run, rows []serverRow) error {
 	t := display.NewTable(run.Stdout)
-	t.Row("NAME", "ADDRESS", "STATE", "VOTE", "DISKS", "FREE", "GATEWAYS", "CERTIFICATES", "VERSION")
+	header := []any{"NAME", "ADDRESS", "STATE", "VOTE", "DISKS", "FREE", "GATEWAYS", "CERTIFICATES", "VERSION"}
+	if slices.ContainsFunc(rows, func(row serverRow) bool { return row.Rack != "" }) {
+		header = append(header, "RACK")
+	}
+	t.Row(header...)
 	var problems []string
 	for _, row := range rows {
 		disks, free := disksCells(row.Disks)
-		t.Row(row.Name, row.Address, row.State, row.Vote, disks, free, gatewaysCell(row.Gateways), certificatesCell(row.Certificates), row.Version)
+		cells := []any{row.Name, row.Address, row.State, row.Vote, disks, free, gatewaysCell(row.Gateways), certificatesCell(row.Certificates), row.Version, row.Rack}
+		t.Row(cells[:len(header)]...)
 		problems = append(problems, row.Problems...)
 	}
 	if err := t.Flush(); err != nil {

@@ -183,8 +183,9 @@ func adminEvents(run *verb.Run) *cobra.Command {
 		Use:   "events",
 		Short: "List the events of the cluster and the changes that operators made",
 		Long: `List the last 1,000 events of the cluster, oldest first: elections, findings of
-'dfs status' that began or ended, new DataNodes, and each change that an operator made to
-nodes, keys or secrets. The command needs the metrics grant, and works without a leader.
+'dfs status' that began or ended, new DataNodes, and each change to nodes, keys or secrets:
+"ordered" if a person made it, "automatic" if the cluster did. The command needs the metrics
+grant, and works without a leader.
 For changes of files use 'dfs watch'; the audit log shows who made them.`,
 		Example: "  dfs admin events --since 1h\n  dfs admin events --follow --json",
 		Args:    cobra.NoArgs,
@@ -215,7 +216,7 @@ For changes of files use 'dfs watch'; the audit log shows who made them.`,
 				if slices.Contains(told, e) {
 					continue
 				}
-				if err := run.Show(e, "%s  %-8s %s", display.Time(e.Time), display.Line(e.Kind), display.Line(e.Message)); err != nil {
+				if err := run.Show(e, "%s  %-9s %s", display.Time(e.Time), display.Line(e.Kind), display.Line(e.Message)); err != nil {
 					return err
 				}
 			}

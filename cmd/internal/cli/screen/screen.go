@@ -235,10 +235,14 @@ func (s *Screen) Top(status *health.Status, history *health.History) {
 	}
 	s.table(rows)
 	rows = [][]string{{"DATANODE", "STATE", "RACK", "", "USED", "FREE", "CHUNKS", "HEARTBEAT", "SCRUBBED"}}
-	for _, n := range status.DataNodes {
+	for _, server := range status.ServersByRack() {
+		n := server.DataNode
+		if n == nil {
+			continue
+		}
 		rows = append(rows, []string{
 			n.ID, strings.TrimSuffix(n.State+","+n.Reason, ","), n.Rack, bar(n.Used, n.Free), health.Size(n.Used), health.Size(n.Free), fmt.Sprint(n.Chunks),
-			age(n.LastHeartbeat, status.Time), scrubbed(&n),
+			age(n.LastHeartbeat, status.Time), scrubbed(n),
 		})
 	}
 	s.table(rows)

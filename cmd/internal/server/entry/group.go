@@ -71,7 +71,11 @@ func viewAt(ctx context.Context, c *client.Client, baseURL string) (group Group,
 
 // Volunteer has a waiting NameNode added to the Raft group, unless that has limit members by now.
 func Volunteer(ctx context.Context, c *client.Client, member admin.Address, limit int) error {
-	return c.Session().(*session.Session).Call(ctx, protocol.JoinCluster, leader.Call{
+	return c.Session().(*session.Session).Call(ByItself(ctx), protocol.JoinCluster, leader.Call{
 		Body: protocol.JoinRequest{ID: dfs.NodeID(member.ID), RaftAddr: member.RaftAddr, URL: member.URL, Limit: limit},
 	})
 }
+
+// ByItself marks the changes that are made with a context as the cluster's own, and no operator's.
+// No role may be started with it.
+func ByItself(ctx context.Context) context.Context { return dfs.Traced(ctx, dfs.ServerTrace) }

@@ -1,0 +1,87 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// RackDown is the cause of a finding whose subject is a rack.
+const RackDown Cause = "rack_down" // at risk: all servers of a rack are down, and not for maintenance; the subject is the rack
+
+// foldDeadRacks gives each dead rack one main finding. Those about its servers, and about their
+// replicas, stay for programs and alerts, marked as PartOf it. It returns the names of these servers.
+func (j *judge) foldDeadRacks() (folded []string) {
+	racks := j.byRack()
+	if len(racks) < 2 || j.Leader == "" {
+		return nil
+	}
+	for _, name := range slices.SortedFunc(maps.Keys(racks), compareNames) {
+		if name != "" && j.isDeadRack(racks[name]) {
+			folded = append(folded, j.foldRack(name, racks[name])...)
+		}
+	}
+	return folded
+}
+
+func (j *judge) isDeadRack(servers []*ServerStatus) bool {
+	planned := true
+	for _, s := range servers {
+		n := s.DataNode
+		if n.State != "down" || n.Refused || s.NameNode != nil && (s.NameNode.Reachable || s.NameNode.Conflict) {
+			return false
+		}
+		planned = planned && !n.MaintenanceUntil.IsZero()
+	}
+	// The finding about a rack's only server says more, as long as it keeps the cluster from being healthy.
+	return !planned && (len(servers) > 1 || servers[0].DataNode.Healed && !servers[0].Votes())
+}
+
+func (j *judge) foldRack(name string, servers []*ServerStatus) (names []string) {
+	var nameNodes []string
+	votes, healed := 0, true
+	for _, s := range servers {
+		names = append(names, s.Name)
+		healed = healed && s.DataNode.Healed
+		if s.NameNode != nil {
+			nameNodes = append(nameNodes, s.NameNode.ID)
+		}
+		if s.Votes() {
+			votes++
+		}
+	}
+	slices.SortFunc(names, compareNames)
+	main := Finding{Cause: RackDown, State: AtRisk, Subject: name, Reason: fmt.Sprintf("Rack %s is down, with %s.", name, listed(names))}
+	if healed {
+		main.Reason += " Its chunks are fully re-replicated."
+	}
+	if votes > 0 {
+		main.Reason += fmt.Sprintf(" It has %s. %s", counted(votes, "voter", "voters"), j.voteMargin())
+	}
+	main.Advice = []string{
+		fmt.Sprintf("Check the power and the network of rack %s; `dfs nodes` shows when its machines are back.", name),
+		"If they are permanently lost, remove each with " + j.either("`dfs admin server remove NAME`.", "`dfs admin forget NAME`."),
+	}
+	alone := !slices.ContainsFunc(j.absent(), func(id string) bool { return !slices.Contains(names, id) })
+	for i := range j.found {
+		f := &j.found[i]
+		ofServer := f.Cause == NameNodeDown && slices.Contains(nameNodes, f.Subject) ||
+			slices.Contains(names, f.Subject) && slices.Contains([]Cause{DataNodeDown, DataNodeHealed, Maintenance}, f.Cause)
+		follows := alone && !healed && slices.Contains([]Cause{UnderReplicated, RepairStuck, Partition}, f.Cause) ||
+			f.Cause == Misplaced && f.State == AtRisk
+		if f.PartOf != "" || !ofServer && !follows {
+			continue
+		}
+		f.PartOf = name
+		if follows {
+			main.include(f, true)
+		}
+	}
+	// It comes after a rollback and lost chunks, and before all that follows from it.
+	at := slices.IndexFunc(j.found, func(f Finding) bool { return !slices.Contains([]Cause{RolledBack, ChunksMissing, RackDown}, f.Cause) })
+	if at < 0 {
+		at = len(j.found)
+	}
+	j.found = slices.Insert(j.found, at, main)
+	return names
+}
