@@ -58,6 +58,8 @@ type Status struct {
 	DataNodes []DataNode `json:"datanodes"`
 	Offsite   []Offsite  `json:"offsite,omitempty"`
 
+	Addresses []string `json:"addresses,omitempty"` // that all servers share: the setting address
+
 	Votes *Votes `json:"votes,omitempty"` // nil without a leader, without servers, and before 0.9.0
 
 	Settings []Setting `json:"settings,omitempty"` // of the cluster: only those that differ between nodes

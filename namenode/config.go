@@ -95,6 +95,10 @@ type Config struct {
 	DefaultAuditFile string
 
 	CertFile, KeyFile string // PEM, for those who ask for a name in it (SNI); "" for none
+	// TLSNames returns further hosts for the cluster's own certificate. They may change. It may be nil.
+	TLSNames func() []string
+	// SharedIPs are listened on besides the host of Addr, even while another machine holds them.
+	SharedIPs []string
 	// DashboardURL is where browsers reach the dashboard. Identity providers send them back there.
 	DashboardURL string
 	// TrustedProxies are the networks whose X-Forwarded-For, -Proto and -Host count.

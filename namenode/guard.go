@@ -23,7 +23,7 @@ const usualLag = 16
 func (n *NameNode) newGuard() (*guard.Guard, error) {
 	c := &n.config
 	return guard.New(guard.Config{
-		ID: c.ID, Hosts: edge.Hosts(c.Advertise, c.Addr), SecretFile: c.SecretFile, Insecure: c.Insecure, AdoptSecret: c.AdoptSecret,
+		ID: c.ID, Hosts: edge.Hosts(c.Advertise, c.Addr), TLSNames: c.TLSNames, SecretFile: c.SecretFile, Insecure: c.Insecure, AdoptSecret: c.AdoptSecret,
 		Machine: n.machine, Fatal: n.fatal, Now: c.Now, LeaderTime: n.timeOfDay, Logger: n.logger,
 		Keep:         func(trust *dfs.Trust) error { return n.meta.SetTrust(trust) },
 		PartyChanged: func() { n.group.CheckPeers() },

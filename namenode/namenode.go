@@ -230,7 +230,9 @@ func (n *NameNode) listen(ctx context.Context) (net.Listener, error) {
 	if n.config.Listener != nil {
 		return n.config.Listener, nil
 	}
-	listener, err := network.Listen(ctx, n.config.Network, n.config.Addr)
+	listener, err := network.ListenAlso(ctx, n.config.Network, n.config.Addr, n.config.SharedIPs, func(err error) {
+		n.logger.Warn("a shared address is not served", "error", err)
+	})
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Conflict, "the HTTP port cannot be opened: %w; choose another -addr (on a server, --port-base) or stop what uses it", err)
 	}

@@ -1,6 +1,7 @@
 package namenode
 
 import (
+	"context"
 	"math"
 	"strconv"
 	"sync/atomic"
@@ -32,13 +33,20 @@ func (n *NameNode) openSettings(log *audit.Log) {
 	n.applied = &appliedSettings{config: &n.config, audit: log, keeper: n.keeper}
 	n.settings = settings.New(settings.Config{
 		ID: string(n.config.ID), State: n.proposals, Members: n.memberTargets, Local: n.config.LocalSettings,
-		Leads: n.leads, Behind: n.behind, Check: n.applied.check, Apply: n.applied.apply, Logger: n.logger,
+		Leads: n.leads, Behind: n.behind, Check: n.checkSetting, Apply: n.applied.apply, Logger: n.logger,
 	})
 }
 
-func (a *appliedSettings) check(key *clusterconfig.Key, value string) error {
-	if key == clusterconfig.DownAfter && time.Duration(key.Number(value)) <= a.config.SuspectAfter {
-		return dfs.Errorf(dfs.Invalid, "down-after cannot be %s: it must be longer than suspect-after, which is %s", value, a.config.SuspectAfter)
+func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, value string) error {
+	if key == clusterconfig.Address {
+		status, err := n.overview.Status(ctx)
+		if err != nil {
+			return err
+		}
+		return checkSharedAddress(value, status)
+	}
+	if key == clusterconfig.DownAfter && time.Duration(key.Number(value)) <= n.config.SuspectAfter {
+		return dfs.Errorf(dfs.Invalid, "down-after cannot be %s: it must be longer than suspect-after, which is %s", value, n.config.SuspectAfter)
 	}
 	return nil
 }

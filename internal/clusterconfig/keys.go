@@ -46,6 +46,10 @@ func largerOrNever(n int64) int64 {
 
 // The settings of the cluster.
 var (
+	Address = &Key{
+		Name: "address", Default: None, Role: Server, kind: hostList,
+		Help: "up to 8 comma-separated names and IP addresses that all servers share; their certificates have them",
+	}
 	Audit = &Key{
 		Name: "audit", Default: "false", Role: NameNode, kind: boolean, safety: larger, sticky: true,
 		Help: "whether every NameNode keeps an audit log, in its audit-file or else in the directory of its server; a separate NameNode uses its meta-dir",
@@ -130,7 +134,7 @@ var (
 
 // Keys are all settings of the cluster, by name.
 var Keys = []*Key{
-	Audit, AuditSize, BackupInterval, BackupKeep, Balance, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit, MaxRetention,
+	Address, Audit, AuditSize, BackupInterval, BackupKeep, Balance, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit, MaxRetention,
 	ReclaimGrace, RecodeAfter, S3ACLs, S3Domain, S3Region, S3Root, TrashExpiry, TrimDelay, UploadExpiry, Voters,
 }
 

@@ -30,6 +30,7 @@ const (
 	boolean
 	word
 	hostName
+	hostList
 	directory
 )
 
@@ -100,6 +101,8 @@ func (k *Key) canonical(text string) (string, error) {
 			return "", dfs.Errorf(dfs.Invalid, "%.40q is neither true nor false", text)
 		}
 		return strconv.FormatBool(yes), nil
+	case hostList:
+		return canonicalHosts(text)
 	case directory:
 		path, err := dfs.ParsePath(text)
 		return path.String(), err

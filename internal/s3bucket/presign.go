@@ -3,6 +3,7 @@ package s3bucket
 import (
 	"cmp"
 	"context"
+	"net"
 	"net/url"
 	"path"
 	"strings"
@@ -53,7 +54,8 @@ func Presign(ctx context.Context, c *client.Client, link Link) (string, error) {
 	return s3client.Presign(ctx, object, link.Version, cmp.Or(link.Region, "us-east-1"), accessKey, secret, link.Seconds)
 }
 
-// WorkingGateway returns the first server that serves S3, nil if there is none.
+// WorkingGateway returns the first server that serves S3, nil if there is none. The URL of its
+// gateway has the address of the cluster, if that has one.
 func WorkingGateway(status *health.Status) (*health.Server, health.Gateway) {
 	for _, n := range status.DataNodes {
 		if n.Server == nil || n.State == admin.StateDown || n.State == admin.StateSuspect {
@@ -61,9 +63,19 @@ func WorkingGateway(status *health.Status) (*health.Server, health.Gateway) {
 		}
 		for _, gateway := range n.Server.Gateways {
 			if gateway.Protocol == "s3" && gateway.Problem == "" {
+				gateway.URL = atSharedAddress(gateway.URL, status.Addresses)
 				return n.Server, gateway
 			}
 		}
 	}
 	return nil, health.Gateway{}
+}
+
+func atSharedAddress(baseURL string, addresses []string) string {
+	u, err := url.Parse(baseURL)
+	if err != nil || u.Port() == "" || len(addresses) == 0 {
+		return baseURL
+	}
+	u.Host = net.JoinHostPort(addresses[0], u.Port())
+	return u.String()
 }

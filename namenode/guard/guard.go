@@ -24,8 +24,9 @@ import (
 // Config is a NameNode, as far as its guard needs it.
 type Config struct {
 	ID          dfs.NodeID
-	Hosts       []string // under which it is known
-	SecretFile  string   // "" for none
+	Hosts       []string        // under which it is known
+	TLSNames    func() []string // further hosts for its certificate, which may change; nil for none
+	SecretFile  string          // "" for none
 	Insecure    bool
 	AdoptSecret bool // the secret in use may be missing from the file
 	Machine     *fsm.Machine

@@ -25,6 +25,8 @@ type Keyring struct {
 	Trust  dfs.Trust          // to be kept for the next start
 	Mint   *ticket.Mint
 	Stamp  string // changes with what DataNodes have to know
+
+	hosts []string // in the certificate
 }
 
 // Secret finds a secret that is believed.
@@ -135,19 +137,34 @@ func (g *Guard) certify(k, last *Keyring, believed []dfs.Fingerprint) error {
 		return err
 	}
 	k.Issuer.Now, k.Issuer.ClusterTime = last.Issuer.Now, last.Issuer.ClusterTime
+	k.hosts = last.hosts
 	if mode == last.Party.Mode && slices.Equal(believed, last.Party.Believed) && len(k.Issuer.Lineage) == len(last.Issuer.Lineage) && !g.aged(last) {
 		return nil
 	}
 	k.Issuer.Now, k.Issuer.ClusterTime = g.Now().Round(0), g.clusterTime
-	own, err := k.Issuer.Issue(credential.Identity{Role: dfs.RoleNameNode, ID: g.ID}, g.Hosts...)
+	k.hosts = g.certifiedHosts()
+	own, err := k.Issuer.Issue(credential.Identity{Role: dfs.RoleNameNode, ID: g.ID}, k.hosts...)
 	k.Party = &credential.Party{Mode: mode, Believed: believed, Certificate: own}
 	return err
 }
 
-// aged tells whether the dates of the certificate no longer fit.
+func (g *Guard) certifiedHosts() []string {
+	hosts := slices.Clone(g.Hosts)
+	if g.TLSNames == nil {
+		return hosts
+	}
+	for _, name := range g.TLSNames() {
+		if !slices.Contains(hosts, name) {
+			hosts = append(hosts, name)
+		}
+	}
+	return hosts
+}
+
+// aged tells whether the dates or the names of the certificate no longer fit.
 func (g *Guard) aged(k *Keyring) bool {
 	present := credential.Issuer{Now: g.Now().Round(0), ClusterTime: g.clusterTime}
-	return k.Party.Certificate != nil && present.Outdates(k.Issuer)
+	return k.Party.Certificate != nil && (present.Outdates(k.Issuer) || !slices.Equal(k.hosts, g.certifiedHosts()))
 }
 
 // noteClusterTime keeps the time of the state for certificates, which are made without its lock.

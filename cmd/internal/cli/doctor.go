@@ -31,7 +31,7 @@ ports, disks (mounted, writable, free space, fsync), the open file limit, and DN
 The default is ` + installedConfigs + `; on a machine with 'dfs server' it is that server,
 with its config file and all its disks.
 If the cluster responds, also check that this machine reaches every daemon, and
-clocks, leadership, versions, snapshots and backups.
+clocks, leadership, versions, snapshots, backups, and each address that the servers share.
 Each finding says what to do. Nothing is changed. Run it as the user of the daemons.
 
 The exit code is 0 if no check failed, even with warnings; 1 if one failed; and 3 if
@@ -100,6 +100,10 @@ func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []str
 	status, err := inquiry.SettledStatus(ctx, admin.New(c))
 	if exam.Answered, exam.NoStatus = time.Now(), err; err == nil {
 		exam.Status = &status
+	}
+	if len(status.Addresses) > 0 && status.Leader != "" {
+		security, _ := admin.New(c).Security(ctx) // without the admin grant, the issuer of certificates is not checked
+		exam.CA = security.CA
 	}
 	return inquiry.AdminNote(ctx, admin.New(c), status.Advice)
 }

@@ -57,6 +57,7 @@ type Exam struct {
 	Status          *health.Status
 	NoStatus        error
 	Asked, Answered time.Time
+	CA              string // of the cluster, in PEM; "" if the caller may not ask for it
 
 	Resolver Resolver                                 // nil: that of the system
 	ReadFile func(name string) ([]byte, error)        // for /proc, /sys and /etc/fstab; nil: os.ReadFile
@@ -93,6 +94,7 @@ func Run(ctx context.Context, what Exam) []Finding {
 	e.openFiles()
 	e.names(ctx)
 	e.cluster(ctx)
+	e.addresses(ctx)
 	return e.found
 }
 

@@ -18,7 +18,8 @@ import (
 // Faces is the daemon that serves some protocols through one gate.
 type Faces struct {
 	Gate                      gateway.Config
-	S3, WebDAV, SFTP, Metrics string // addresses, "" for none; Open puts in the ports that it got
+	S3, WebDAV, SFTP, Metrics string   // addresses, "" for none; Open puts in the ports that it got
+	SharedIPs                 []string // on which the protocols for users listen too, even while another machine holds them
 	S3Config                  s3.Config
 	WebDAVConfig              webdav.Config
 	SFTPConfig                sftp.Config
@@ -96,7 +97,13 @@ func (f *Faces) listen(ctx context.Context, name string, address *string, newSer
 	if err != nil {
 		return err
 	}
-	listener, err := network.Listen(ctx, network.FromContext(ctx), *address)
+	shared := f.SharedIPs
+	if name == "metrics" {
+		shared = nil
+	}
+	listener, err := network.ListenAlso(ctx, network.FromContext(ctx), *address, shared, func(err error) {
+		f.Opened.Logger.Warn("a shared address is not served", "what", name, "error", err)
+	})
 	if err != nil {
 		return fmt.Errorf("%s cannot be served; choose another address: %w", name, err)
 	}

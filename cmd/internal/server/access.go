@@ -30,7 +30,7 @@ type accessFiles struct {
 
 	key         string    // the text of firstKey; "" if the cluster has none
 	known       bool      // the cluster was asked for it
-	domain      string    // of S3, in the certificate
+	hosts       []string  // in the certificate
 	renewed     time.Time // when the certificate was written, and the key looked up
 	clusterTime time.Time // what the leader had said by then
 }
@@ -42,10 +42,11 @@ func (a *accessFiles) expire() { a.renewed = time.Time{} }
 // nil until the gateway has started.
 func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *secretFollower, gate *gateway.Gate) error {
 	// The age is that by the wall clock, so a certificate of a wrong date is replaced once the clock is set.
-	now, domain := a.plan.dataNode.Now().Round(0), a.config.S3().Domain
+	now := a.plan.dataNode.Now().Round(0)
+	hosts := certificateHosts(of, a.config.Addresses(), a.config.S3().Domain)
 	present := credential.Issuer{Now: now, ClusterTime: secret.leader.Time}
 	outdated := present.Outdates(credential.Issuer{Now: a.renewed, ClusterTime: a.clusterTime})
-	if age := now.Sub(a.renewed); age >= 0 && age < renewInterval && domain == a.domain && !outdated {
+	if age := now.Sub(a.renewed); age >= 0 && age < renewInterval && slices.Equal(hosts, a.hosts) && !outdated {
 		return nil
 	}
 	reload := func() error {
@@ -54,17 +55,17 @@ func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *
 		}
 		return errors.Join(gate.ReloadCertificate(), a.renewRelay())
 	}
-	if err := errors.Join(secret.writeCertificates(certificateHosts(of, domain), now, reload), a.lookUpKey(ctx)); err != nil {
+	if err := errors.Join(secret.writeCertificates(hosts, now, reload), a.lookUpKey(ctx)); err != nil {
 		return err
 	}
-	a.renewed, a.clusterTime, a.domain = now, present.ClusterTime, domain
+	a.renewed, a.clusterTime, a.hosts = now, present.ClusterTime, hosts
 	return nil
 }
 
 // certificateHosts are the names of the gateway: those that the dashboard has too, and those that
 // were given for S3.
-func certificateHosts(of serverdir.Settings, domain string) []string {
-	names := slices.Concat([]string{of.Host, of.Bind}, edge.Hosts(), of.TLSNames)
+func certificateHosts(of serverdir.Settings, addresses []string, domain string) []string {
+	names := slices.Concat([]string{of.Host, of.Bind}, edge.Hosts(), of.TLSNames, addresses)
 	if domain != "" {
 		names = append(names, domain, "*."+domain)
 	}

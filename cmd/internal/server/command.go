@@ -110,7 +110,7 @@ func (f *serverFlags) define(set *pflag.FlagSet) {
 	set.StringArrayVar(&f.dropDirs, "drop-data-dir", nil, "stop using `DIRECTORY`: at once if its disk is dead, and otherwise after its chunks have moved to the other disks")
 	set.StringVar(&f.id, "id", "", "`NAME` in the cluster, fixed at the first start (default: the hostname)")
 	set.IntVar(&f.Voters, "voters", 3, "keep `N` voters, if neither another server nor the setting voters asks for more; 0 keeps this server from voting")
-	set.StringArrayVar(&f.TLSNames, "tls-name", nil, "another `HOST` for the certificate of S3, such as a load balancer; may be repeated")
+	set.StringArrayVar(&f.TLSNames, "tls-name", nil, "another `HOST` for this server's certificates, besides those of the setting address; may be repeated")
 	set.StringVar(&f.Config, "config", "", roles.ConfigUsage+" of the roles (default: DIR/config.yaml, if it exists)")
 	set.StringVar(&f.logLevel, "log-level", "info", "trace, debug, info, warn or error")
 	set.StringVar(&f.logFormat, "log-format", "text", roles.LogFormatUsage)

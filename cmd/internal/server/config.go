@@ -24,7 +24,7 @@ import (
 
 const maxConfigCopy = 1 << 20 // bytes
 
-// gatewayConfig keeps the gateway of a server at the settings of the cluster. S3 may be called at
+// gatewayConfig keeps the gateway of a server at the settings of the cluster. S3 and Addresses may be called at
 // any time; the other methods are for the rounds.
 type gatewayConfig struct {
 	dir    *serverdir.Dir
@@ -32,12 +32,13 @@ type gatewayConfig struct {
 	node   string // the name of the server
 	logger hclog.Logger
 
-	cluster []health.Setting // as last heard; the directory has a copy, for a start without a leader
-	heard   bool             // from a leader, since the start
-	version string           // of cluster, as the leader names it; "" if it is not known
-	s3      atomic.Pointer[s3.Config]
-	audit   *audit.Log   // nil until the gateway starts
-	faces   *roles.Faces // nil until it has
+	cluster   []health.Setting // as last heard; the directory has a copy, for a start without a leader
+	heard     bool             // from a leader, since the start
+	version   string           // of cluster, as the leader names it; "" if it is not known
+	s3        atomic.Pointer[s3.Config]
+	addresses atomic.Pointer[[]string]
+	audit     *audit.Log   // nil until the gateway starts
+	faces     *roles.Faces // nil until it has
 }
 
 func newGatewayConfig(dir *serverdir.Dir, plan *serverPlan, node string, logger hclog.Logger) *gatewayConfig {
@@ -50,6 +51,7 @@ func newGatewayConfig(dir *serverdir.Dir, plan *serverPlan, node string, logger 
 		logger.Warn("the copy of the cluster's settings cannot be read; they are fetched from the leader", "error", err)
 	}
 	g.s3.Store(g.wantedS3())
+	g.addresses.Store(new(clusterconfig.Hosts(g.value(clusterconfig.Address))))
 	return g
 }
 
@@ -113,6 +115,7 @@ func (g *gatewayConfig) follow(ctx context.Context, c *client.Client, version st
 }
 
 func (g *gatewayConfig) apply() error {
+	g.addresses.Store(new(clusterconfig.Hosts(g.value(clusterconfig.Address))))
 	if g.audit != nil {
 		g.audit.Configure(g.value(clusterconfig.GatewayAudit) == "true", audit.DefaultSize)
 	}

@@ -57,7 +57,7 @@ func (p *portRelay) open(ctx context.Context) error {
 		return err
 	}
 	n := &p.plan.nameNode
-	listener, err := network.Listen(ctx, n.Network, n.Addr)
+	listener, err := network.ListenAlso(ctx, n.Network, n.Addr, n.SharedIPs, func(err error) { p.logger.Warn("a shared address is not served", "error", err) })
 	if err != nil {
 		return err
 	}

@@ -76,6 +76,9 @@ func (s *server) Open(ctx context.Context) (err error) {
 	s.began = time.Now()
 	s.config = newGatewayConfig(s.dir, s.plan, string(s.record.DataNodeID), s.logger)
 	s.reporter = &reporter{dir: s.dir, plan: s.plan, config: s.config, voter: &s.voter, nameNodeID: string(s.record.NameNodeID), voters: s.record.Voters}
+	tlsNames := s.record.TLSNames
+	s.plan.nameNode.TLSNames = func() []string { return slices.Concat(tlsNames, s.config.Addresses()) }
+	s.shareAddresses()
 	s.leader.Store(new(""))
 	s.relay = portRelay{
 		dir: s.dir, plan: s.plan, logger: s.logger.Named("relay"),
@@ -272,6 +275,8 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 	}
 	urls := urlsOf(group.Group)
 	s.members.Store(&urls)
+	configErr := s.config.follow(ctx, s.client, group.ConfigVersion()) // before a port is opened
+	s.shareAddresses()
 	placed, err := s.holdPlace(entry.ByItself(ctx), group.Group)
 	if placed {
 		err = s.voter.follow(ctx, group)
@@ -281,7 +286,7 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 		s.dir.Write(serverdir.Members, members.Format(urls)),
 		s.followRequirement(group.Group),
 		s.secret.follow(ctx, r, s.voter.node),
-		s.config.follow(ctx, s.client, group.ConfigVersion()),
+		configErr,
 		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gate.Load()),
 		s.startGateway(ctx, true))
 	if placed || r.Welcomed {

@@ -124,6 +124,9 @@ func (s *serverSetup) resume(ctx context.Context) error {
 	if r.Host == before.Host && r.Bind == before.Bind {
 		return s.explainBind(s.checkAddress(ctx))
 	}
+	if err := checkNotShared(r.Host, newGatewayConfig(s.dir, s.plan, string(r.DataNodeID), s.logger).Addresses()); err != nil {
+		return err
+	}
 	secrets, err := credential.ReadSecrets(s.secretFile())
 	if err != nil {
 		return err
@@ -334,12 +337,13 @@ func (s *serverSetup) chooseHost(found *entry.Cluster) (err error) {
 		r.Host = dfs.HostOf(found.DataNodes[node].URL)
 	case found.Leader != nil:
 		r.Host, err = entry.HostTowards(found.Leader.URL)
+		r.Host = avoidShared(r.Host, found.Addresses)
 	case r.ClusterID != "":
 		err = arguments.Errorf("the cluster does not respond, so say with --advertise under which host it knows this machine")
 	default:
 		r.Host = entry.DefaultHost()
 	}
-	return err
+	return cmp.Or(err, checkNotShared(r.Host, found.Addresses))
 }
 
 // checkAdopted refuses to take over a DataNode without the settings that protect its chunks.

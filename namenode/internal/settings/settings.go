@@ -41,8 +41,8 @@ type Config struct {
 	Local   func() *health.LocalSettings // of this NameNode; never nil
 	Leads   func() bool
 	Behind  func() bool // the state may lack committed entries
-	// Check refuses a canonical value that does not fit the settings of this machine.
-	Check func(key *clusterconfig.Key, value string) error
+	// Check refuses a canonical value that does not fit the settings of this machine, or the nodes of the cluster.
+	Check func(ctx context.Context, key *clusterconfig.Key, value string) error
 	// Apply puts values into force. It is called about once a second, never concurrently.
 	Apply  func(*Values)
 	Logger hclog.Logger
@@ -152,7 +152,9 @@ func (s *Settings) Observe(status *health.Status) {
 		}
 	}
 	s.mu.Unlock()
-	for _, setting := range s.refresh().Settings {
+	values := s.refresh()
+	status.Addresses = clusterconfig.Hosts(values.Setting(clusterconfig.Address).Value)
+	for _, setting := range values.Settings {
 		if setting.Differs {
 			status.Settings = append(status.Settings, setting)
 		}
@@ -269,7 +271,7 @@ func (s *Settings) set(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
-	key, value, err := s.parse(request)
+	key, value, err := s.parse(c.Context(), request)
 	if err != nil {
 		return calls.Reply{}, err
 	}
@@ -288,7 +290,7 @@ func (s *Settings) set(c *calls.Call) (calls.Reply, error) {
 }
 
 // parse returns the canonical value of a request, "" to unset the key.
-func (s *Settings) parse(request protocol.ConfigRequest) (*clusterconfig.Key, string, error) {
+func (s *Settings) parse(ctx context.Context, request protocol.ConfigRequest) (*clusterconfig.Key, string, error) {
 	key, err := clusterconfig.Lookup(request.Key)
 	if err != nil {
 		return nil, "", err
@@ -303,5 +305,5 @@ func (s *Settings) parse(request protocol.ConfigRequest) (*clusterconfig.Key, st
 	if err != nil {
 		return nil, "", err
 	}
-	return key, value, s.config.Check(key, value)
+	return key, value, s.config.Check(ctx, key, value)
 }

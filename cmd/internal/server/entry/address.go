@@ -121,8 +121,8 @@ func IsForeignIP(host string) bool {
 }
 
 // DefaultHost returns an address of the interface with the default route, or else of another one
-// that is up, or else loopback. It prefers IPv4.
-func DefaultHost() string {
+// that is up, or else loopback. It prefers IPv4, and takes none of except.
+func DefaultHost(except ...string) string {
 	routes, _ := os.ReadFile("/proc/net/route") // without it any interface will do
 	interfaces, _ := net.Interfaces()
 	best, highest := "127.0.0.1", 0
@@ -130,7 +130,7 @@ func DefaultHost() string {
 		addresses, _ := i.Addrs()
 		for _, address := range addresses {
 			network, ok := address.(*net.IPNet)
-			if !ok || i.Flags&net.FlagUp == 0 || !network.IP.IsGlobalUnicast() {
+			if !ok || i.Flags&net.FlagUp == 0 || !network.IP.IsGlobalUnicast() || slices.Contains(except, network.IP.String()) {
 				continue
 			}
 			rank := 1

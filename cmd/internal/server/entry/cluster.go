@@ -9,7 +9,9 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -50,6 +52,7 @@ type Cluster struct {
 	DataNodes   []admin.Node
 	Enrolled    []string // IDs that DataNodes have used
 	Encrypted   bool     // its chunk traffic is
+	Addresses   []string // that its servers share
 
 	access client.Config
 }
@@ -84,6 +87,11 @@ func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cl
 	for _, node := range security.DataNodes {
 		cluster.Enrolled = append(cluster.Enrolled, node.ID)
 	}
+	config, err := operator.Config(ctx)
+	if err != nil && !errors.Is(err, client.ErrNotFound) { // a leader before 0.8.0 has no settings
+		return nil, err
+	}
+	cluster.Addresses = clusterconfig.Hosts(clusterconfig.Address.ValueOn("", new(health.LocalSettings), config.Settings))
 	cluster.DataNodes, err = operator.Nodes(ctx)
 	return cluster, err
 }

@@ -1,0 +1,106 @@
+package doctor
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/network"
+	"github.com/dfs-go/dfs-go/internal/s3bucket"
+)
+
+// addresses asks S3 and the dashboard under each name that the servers share, as a user would.
+func (e *exam) addresses(ctx context.Context) {
+	if e.Status == nil || len(e.Status.Addresses) == 0 {
+		return
+	}
+	server, gateway := s3bucket.WorkingGateway(e.Status)
+	if server == nil {
+		return // the status says why
+	}
+	// The issuer of the operator's own certificate may be one that only the clients trust.
+	managed := !slices.ContainsFunc(server.Certificates, func(c health.Certificate) bool { return !c.Managed })
+	for _, host := range e.Status.Addresses {
+		before := len(e.found)
+		e.address(ctx, "S3", withHost(gateway.URL, host)+"/minio/health/ready", managed)
+		e.address(ctx, "The dashboard", withHost(e.Status.NameNodes[0].URL, host)+"/ready", managed)
+		if len(e.found) == before {
+			e.ok("address", "S3 and the dashboard are ready at %s, with a certificate for it.", host)
+		}
+	}
+}
+
+func withHost(baseURL, host string) string {
+	port := "443"
+	if u, err := url.Parse(baseURL); err == nil && u.Port() != "" {
+		port = u.Port()
+	}
+	return "https://" + net.JoinHostPort(host, port)
+}
+
+var errCertificate = errors.New("its certificate is not valid")
+
+func (e *exam) address(ctx context.Context, what, target string, managed bool) {
+	status, err := e.get(ctx, target, managed)
+	switch {
+	case errors.Is(err, errCertificate):
+		e.add("address", Failed, fmt.Sprintf("%s responds at %s, but %s", what, target, errors.Unwrap(err)),
+			"Check that this address leads to a server of this cluster. A certificate of your own must have every name of the setting address.")
+	case err != nil:
+		e.add("address", Failed, fmt.Sprintf("%s does not respond at a shared address: %s", what, err),
+			"Check that one server holds the address: `systemctl status keepalived`. A server with --bind listens on it from its next start. See docs/runbooks/address.md.")
+	case status != http.StatusOK:
+		e.add("address", Failed, fmt.Sprintf("%s is not ready at %s: it responds %d.", what, target, status),
+			"`dfs status` says why. If the other servers are well, the address should have moved: see `journalctl -u keepalived` on the one that holds it.")
+	}
+}
+
+// get sends no credentials.
+func (e *exam) get(ctx context.Context, target string, managed bool) (status int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
+	if err != nil {
+		return 0, err
+	}
+	verify := func(state tls.ConnectionState) error {
+		if err := e.verify(state.PeerCertificates, request.URL.Hostname(), managed); err != nil {
+			return fmt.Errorf("%w: %w", errCertificate, err)
+		}
+		return nil
+	}
+	client := &http.Client{
+		Transport: &http.Transport{
+			DialContext:       network.DialFunc(network.FromContext(ctx), &net.Dialer{Timeout: patience}),
+			TLSClientConfig:   &tls.Config{InsecureSkipVerify: true, VerifyConnection: verify},
+			DisableKeepAlives: true,
+		},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return 0, err
+	}
+	return response.StatusCode, response.Body.Close()
+}
+
+// verify checks the name and the dates of a certificate, and its issuer if that is the cluster and is known.
+func (e *exam) verify(chain []*x509.Certificate, host string, managed bool) error {
+	roots, intermediates := x509.NewCertPool(), x509.NewCertPool()
+	if !managed || !roots.AppendCertsFromPEM([]byte(e.CA)) {
+		roots.AddCert(chain[0])
+	}
+	for _, certificate := range chain[1:] {
+		intermediates.AddCert(certificate)
+	}
+	_, err := chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: roots, Intermediates: intermediates, CurrentTime: time.Now()})
+	return err
+}

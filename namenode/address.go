@@ -1,0 +1,31 @@
+package namenode
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// checkSharedAddress refuses a value of the setting address that a server would not follow, or that
+// is a node's own: the cluster would lose that node whenever the address moves.
+func checkSharedAddress(value string, status *health.Status) error {
+	hosts := clusterconfig.Hosts(value)
+	if len(hosts) == 0 {
+		return nil
+	}
+	if !status.Servers {
+		return dfs.Errorf(dfs.Conflict, "address cannot be set: it is for clusters that 'dfs server' runs; give separate daemons a certificate with that name")
+	}
+	for _, s := range status.ServerList() {
+		switch {
+		case slices.Contains(hosts, strings.ToLower(s.Host)):
+			return dfs.Errorf(dfs.Conflict, "address cannot be set: %s is the address of server %s; choose one that no server has for itself", s.Host, s.Name)
+		case s.DataNode != nil && s.DataNode.Server != nil && s.Report.Level < dfs.ConvergenceLevel:
+			return dfs.Errorf(dfs.Conflict, "address cannot be set: server %s runs a version that does not know it; upgrade that server first", s.Name)
+		}
+	}
+	return nil
+}
