@@ -63,6 +63,7 @@ export const overview = () => () => {
   const servers = joinedServers(), voters = servers.filter(s => s.votes).map(s => s.namenode);
   const deciding = servers.length ? voters : nameNodes;
   const leader = servers.find(s => s.namenode?.id === status.leader)?.name ?? status.leader;
+  const machines = servers.length ? servers.map(s => s.datanode).filter(Boolean) : dataNodes;
   const busy = (status.queues ?? []).filter(q => q.chunks > 0);
   return [
     findings(status.findings),
@@ -71,7 +72,7 @@ export const overview = () => () => {
       tile('Stored', size(status.totals.bytes), note(plural(status.totals.names, 'name'), h('br'), plural(status.totals.chunks, 'chunk'))),
       tile(servers.length ? 'Voters' : 'NameNodes', of(deciding.filter(n => n.reachable), deciding), dots(deciding, n => n.reachable ? 'good' : 'bad'),
         note(status.leader ? `${leader} is the leader` : 'No leader', h('br'), backup(status))),
-      tile(servers.length ? 'Servers' : 'DataNodes', of(dataNodes.filter(n => n.state !== 'down' && n.state !== 'suspect'), dataNodes), dots(dataNodes, dataNodeTone),
+      tile(servers.length ? 'Servers' : 'DataNodes', of(dataNodes.filter(n => n.state !== 'down' && n.state !== 'suspect'), dataNodes), dots(machines, dataNodeTone),
         note(`${count(dataNodes.filter(n => n.writable && n.state === 'up').length)} accept writes`))),
     busy.length > 0 && queues(busy),
     offsite(status),
@@ -79,6 +80,9 @@ export const overview = () => () => {
     card('Latest events', more('events', 'All events'), eventList(history.events.slice(-5))),
   ];
 };
+
+const natural = new Intl.Collator('en', { numeric: true }).compare;
+const byRack = (a, b) => natural(a.rack, b.rack) || natural(a.id, b.id);
 
 export const nodes = () => () => {
   const { namenodes, datanodes, time, level } = state.status;
@@ -106,7 +110,7 @@ export const nodes = () => () => {
       ['Heartbeat', n => ago(n.last_heartbeat, time), 'number'],
       ['Scrub', n => scrub(n, time)],
       ['Version', n => n.version || '–'],
-    ], datanodes, n => n.id) : empty('No DataNode has registered yet.')),
+    ], datanodes.toSorted(byRack), n => n.id) : empty('No DataNode has registered yet.')),
   ];
 };
 
@@ -114,7 +118,7 @@ export const isEncrypted = encryption => ['fscrypt', 'dm-crypt'].includes(encryp
 const encryptedNote = ({ encryption }) => isEncrypted(encryption) && sub(`encrypted with ${encryption.method}`);
 
 // disks shows how full each is, also with what is not ours.
-export const disks = node => (node.disks?.length ? node.disks : [node]).map(d => h('div.disk',
+const disks = node => (node.disks?.length ? node.disks : [node]).map(d => h('div.disk',
   d.reason ? bar(d.capacity - d.free, d.capacity, 'Used', 'bad') : fullness(d.capacity - d.free, d.capacity, 'Used'),
   sub(`${size(d.free)} free of ${size(d.capacity)}`, d.dir && d.reason && h('span.trouble', ` · ${words(d.reason)}`)),
   d.dir && (node.disks.length > 1 || d.reason) && sub(d.dir),
@@ -165,7 +169,7 @@ export function problems() {
   };
 }
 
-const eventTone = e => e.kind === 'ended' ? 'good' : e.kind === 'began' ? (e.state === 'healthy' ? 'plain' : states[e.state]?.tone) : e.kind === 'elected' ? 'accent' : 'plain';
+const eventTone = e => e.kind === 'ended' ? 'good' : e.kind === 'began' ? (e.state === 'healthy' ? 'plain' : states[e.state]?.tone) : e.kind === 'elected' || e.kind === 'automatic' ? 'accent' : 'plain';
 
 export const eventList = all => !all.length ? empty('Nothing has happened yet.') : h('ol.events', all.toReversed().map(e => h('li',
   h('time', { datetime: e.time }, `${day(e.time)} ${clock(e.time)}`), badge(eventTone(e), e.kind), h('span', sentence(e.message)))));

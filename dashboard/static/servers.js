@@ -1,11 +1,11 @@
-// The view of a cluster that `dfs server` runs: one row for each machine, and the tokens
+// The view of a cluster that `dfs server` runs: one line for each machine, rack by rack, and the tokens
 // with which others join. It judges nothing.
 
 import { get, post, put } from './api.js';
-import { dataNodeTone, disks, words } from './cluster.js';
-import { h, ask, badge, button, card, empty, link, name, note, sentence, sub, table, trouble } from './dom.js';
-import { day, known, moment } from './format.js';
-import { Loaded, after, has, joinedServers, state } from './state.js';
+import { dataNodeTone, isEncrypted, words } from './cluster.js';
+import { h, ask, badge, button, card, empty, fullness, link, name, note, sentence, sub, table, trouble } from './dom.js';
+import { day, known, moment, plural, size } from './format.js';
+import { Loaded, after, has, joinedServers, redraw, state } from './state.js';
 
 const protocols = new Map([['s3', 'S3'], ['webdav', 'WebDAV'], ['sftp', 'SFTP']]);
 
@@ -21,10 +21,9 @@ export function vote({ namenode: n, votes }) {
 // reported shows a list of what a server says of itself. An old or silent one says nothing.
 const reported = (list, view) => ({ datanode }) => datanode?.server ? datanode.server[list]?.map(item => view(item, datanode)) ?? 'none' : 'unknown';
 
-function gateway({ protocol, url, problem }, node) {
-  const silent = node.state === 'down' || node.state === 'suspect'; // its report is old
-  return h('div.gateway', badge(silent ? 'plain' : problem ? 'bad' : 'good', protocols.get(protocol) ?? protocol), ' ', h('span.note', name(url)), !silent && trouble(problem));
-}
+const reportIsOld = node => node.state === 'down' || node.state === 'suspect';
+const gatewayBadge = ({ protocol, problem }, node) => badge(reportIsOld(node) ? 'plain' : problem ? 'bad' : 'good', protocols.get(protocol) ?? protocol);
+const gateway = (g, node) => h('div.gateway', gatewayBadge(g, node), ' ', h('span.note', name(g.url)), !reportIsOld(node) && trouble(g.problem));
 
 export const gateways = reported('gateways', gateway);
 
@@ -32,24 +31,81 @@ function certificate({ file, not_after, managed }) {
   return h('div', known(not_after) ? ['until ', h('time', { datetime: not_after }, day(not_after))] : 'unreadable', sub(managed ? 'renews itself' : name(file)));
 }
 
-export function certificates(server) {
+function certificateTrouble(server) {
   const finding = state.status.findings?.find(f => f.subject === server.name && f.cause.startsWith('certificate_'));
-  return [reported('certificates', certificate)(server), trouble(finding && words(finding.cause))];
+  return trouble(finding && words(finding.cause));
 }
+
+export const certificates = server => [reported('certificates', certificate)(server), certificateTrouble(server)];
 
 export const version = s => s.datanode?.version || s.namenode?.version || '–';
 
+const machineOf = server => state.status.machines?.find(m => m.name === server.name);
+const mayStopBadge = machine => !machine ? '–' : machine.may_stop ? badge('good', 'yes') : badge('busy', 'no');
+
 export function mayStop(server) {
-  const machine = state.status.machines?.find(m => m.name === server.name);
-  if (!machine) return '–';
-  return machine.may_stop ? badge('good', 'yes') : [badge('busy', 'no'), sub(sentence(machine.obstacle))];
+  const machine = machineOf(server);
+  return [mayStopBadge(machine), machine?.obstacle && sub(sentence(machine.obstacle))];
 }
 
-const rackCard = racks => racks?.length > 0 && card('Racks', null, table([
-  ['Rack', r => h('strong', r.name ? name(r.name) : 'none'), 'lead'],
-  ['Servers', r => r.servers.join(', ')],
-  ['If it fails', r => [r.keeps_quorum && r.keeps_files ? badge('good', 'safe') : badge('bad', 'outage'), sub(r.loss)], 'long'],
-], racks, r => r.name));
+// The cells of a server's line are short. Its own page has the rest.
+
+function diskSummary({ datanode: node }) {
+  if (!node?.capacity) return '–';
+  const all = node.disks ?? [], ailing = all.filter(d => d.reason);
+  const methods = new Set(all.map(d => isEncrypted(d.encryption) && d.encryption.method));
+  const encrypted = all.length > 0 && !methods.has(false) && `, encrypted with ${[...methods].join(' and ')}`;
+  return [
+    h('div.usage', fullness(node.capacity - node.free, node.capacity, 'Used'), sub(`${size(node.free)} free of ${size(node.capacity)}`, all.length > 1 && ` on ${all.length} disks`, encrypted)),
+    trouble(all.length > 1 && ailing.length > 0 && `${plural(ailing.length, 'disk')}: ${[...new Set(ailing.map(d => words(d.reason)))].join(', ')}`),
+  ];
+}
+
+function gatewaySummary(server) {
+  const node = server.datanode, failing = node?.server?.gateways?.filter(g => g.problem) ?? [];
+  return [
+    h('div.chips', reported('gateways', gatewayBadge)(server)),
+    trouble(failing.length > 0 && !reportIsOld(node) && `${failing.map(g => protocols.get(g.protocol)).join(', ')}: not serving`),
+    certificateTrouble(server),
+  ];
+}
+
+const columns = () => [
+  ['Server', s => [h('a', { href: link('server', { name: s.name }) }, h('strong', name(s.name))), ' ', s.host !== s.name && h('span.note.host', s.host)], 'lead'],
+  ['State', condition],
+  ['Vote', vote],
+  ['Disks', diskSummary, 'long'],
+  ['Gateways', gatewaySummary, 'detail'],
+  ['Version', version, 'detail'],
+  ...(state.status.machines ? [['May stop', s => mayStopBadge(machineOf(s)), 'detail']] : []),
+];
+
+// rackHeading says how a rack is, and what its loss would do.
+function rackHeading(rackName) {
+  const rack = state.status.racks?.find(r => r.name === rackName);
+  const verdict = rack && (rack.down ? badge('bad', 'down') : rack.keeps_quorum && rack.keeps_files ? badge('good', 'may fail') : badge('busy', 'must not fail'));
+  return [h('strong', rackName ? ['Rack ', name(rackName)] : 'No rack'), ' ', verdict, ' ', rack && h('span.note', rack.loss)];
+}
+
+// serverTable has a group of lines for each rack. The servers come in that order.
+function serverTable(shown, inRacks) {
+  const list = table(columns(), shown, s => s.name), rows = [...list.tBodies[0].rows];
+  list.classList.add('machines');
+  if (!inRacks) return list;
+  list.tBodies[0].remove();
+  for (const rack of new Set(shown.map(s => s.rack ?? ''))) {
+    const heading = h('tr.rack', h('th', { scope: 'rowgroup', colspan: list.tHead.rows[0].cells.length }, rackHeading(rack)));
+    list.append(h('tbody', { 'data-key': `rack ${rack}` }, heading, rows.filter((_, i) => (shown[i].rack ?? '') === rack)));
+  }
+  return list;
+}
+
+// matches tells whether a server has each word of the filter in what its line says of it.
+function matches(server, filter) {
+  const { name, host, rack, datanode, namenode } = server;
+  const text = [name, host, rack && `rack:${rack}`, datanode?.state, datanode?.reason, datanode?.maintenance_until && 'maintenance', namenode?.role, server.votes && 'voter', version(server)];
+  return filter.toLowerCase().split(/\s+/).every(word => text.some(part => part && part.toLowerCase().includes(word)));
+}
 
 export const periods = [[900, '15 minutes'], [3600, '1 hour'], [4 * 3600, '4 hours'], [86400, '1 day'], [7 * 86400, '7 days']];
 
@@ -86,22 +142,21 @@ function tokenCard(tokens) {
 export function servers() {
   const tokens = new Loaded(() => get('tokens'));
   if (has('admin')) tokens.load();
+  let filter = '';
+  const oninput = event => { filter = event.target.value; redraw(); };
   return () => {
     const all = joinedServers(), { machines, level, encryption_required: encrypted } = state.status;
     if (!all.length) return empty('This cluster runs separate daemons. ', h('a', { href: '#nodes' }, 'Nodes'), ' shows them.');
-    const tools = [sub(`The cluster is at feature level ${level}${encrypted ? ' and requires encryption at rest' : ''}`), has('admin') && button('Add a server', () => addServer(tokens), '.primary')];
+    const shown = all.filter(s => matches(s, filter));
+    const tools = [
+      sub(`The cluster is at feature level ${level}${encrypted ? ' and requires encryption at rest' : ''}`),
+      h('input', { type: 'search', 'aria-label': 'Filter the servers', placeholder: 'Name, rack:a, down, voter', oninput }),
+      has('admin') && button('Add a server', () => addServer(tokens), '.primary'),
+    ];
     return [
-      card('Machines', tools, table([
-        ['Server', s => [h('a.block', { href: link('server', { name: s.name }) }, h('strong', name(s.name))), sub(s.host)], 'lead'],
-        ['State', condition],
-        ['Vote', vote],
-        ['Disks', s => s.datanode?.capacity ? disks(s.datanode) : '–', 'long'],
-        ['Gateways', gateways, 'long'],
-        ['Certificates', certificates, 'long'],
-        ['Version', version],
-        ...(machines ? [['May stop', mayStop, 'long']] : []),
-      ], all, s => s.name), machines && note('"May stop" holds for one server at a time, while all others keep running.')),
-      rackCard(state.status.racks),
+      card('Machines', tools, shown.length ? serverTable(shown, all.some(s => s.rack)) : empty('No server has that text.'),
+        shown.length > 0 && shown.length < all.length && note(`${shown.length} of ${all.length} servers are shown.`),
+        machines && note('"May stop" holds for one server at a time, while all others keep running. The page of a server says why not.')),
       tokenCard(tokens),
     ];
   };

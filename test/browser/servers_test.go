@@ -62,8 +62,8 @@ func (p *person) seesServers(certificate string) {
 	p.WaitForState("healthy")
 	for _, id := range p.bed.Servers() {
 		for _, cell := range [][2]string{
-			{"Server", p.bed.Address(id)}, {"State", "up"}, {"Disks", "free of"}, {"Gateways", "S3 https://"}, {"Gateways", "SFTP"},
-			{"Certificates", certificate}, {"Version", dfs.Version}, {"May stop", "yes"},
+			{"Server", p.bed.Address(id)}, {"State", "up"}, {"Disks", "free of"}, {"Gateways", "S3"}, {"Gateways", "SFTP"},
+			{"Version", dfs.Version}, {"May stop", "yes"},
 		} {
 			p.waitFor(fmt.Sprintf("tr[data-key=%q] [data-label=%q]", id, cell[0]), cell[1])
 		}
@@ -73,4 +73,11 @@ func (p *person) seesServers(certificate string) {
 		slices.Sort(votes)
 		return slices.Equal(votes, []string{"leader", "voter", "voter"})
 	})
+	for _, id := range p.bed.Servers() {
+		p.visit("#server?name=" + id)
+		p.waitFor(".crumbs [aria-current]", id)
+		p.waitFor(".endpoints", "S3 https://")
+		p.waitFor(".endpoints", certificate)
+	}
+	p.visit("#servers")
 }

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"time"
 
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/network"
@@ -52,7 +51,7 @@ func (e *exam) address(ctx context.Context, what, target string, managed bool) {
 	status, err := e.get(ctx, target, managed)
 	switch {
 	case errors.Is(err, errCertificate):
-		e.add("address", Failed, fmt.Sprintf("%s responds at %s, but %s", what, target, errors.Unwrap(err)),
+		e.add("address", Failed, fmt.Sprintf("%s responds at a shared address, but clients refuse it: %s", what, err),
 			"Check that this address leads to a server of this cluster. A certificate of your own must have every name of the setting address.")
 	case err != nil:
 		e.add("address", Failed, fmt.Sprintf("%s does not respond at a shared address: %s", what, err),
@@ -101,6 +100,6 @@ func (e *exam) verify(chain []*x509.Certificate, host string, managed bool) erro
 	for _, certificate := range chain[1:] {
 		intermediates.AddCert(certificate)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: roots, Intermediates: intermediates, CurrentTime: time.Now()})
+	_, err := chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: roots, Intermediates: intermediates})
 	return err
 }
