@@ -77,8 +77,8 @@ func (j *judge) foldRack(name string, servers []*ServerStatus) (names []string) 
 			main.include(f, true)
 		}
 	}
-	// It comes after a rollback and lost chunks, and before all that follows from it.
-	at := slices.IndexFunc(j.found, func(f Finding) bool { return !slices.Contains([]Cause{RolledBack, ChunksMissing, RackDown}, f.Cause) })
+	// It comes after what threatens data, and before all that follows from it.
+	at := slices.IndexFunc(j.found, func(f Finding) bool { return !slices.Contains([]Cause{RolledBack, KeyLost, ChunksMissing, RackDown}, f.Cause) })
 	if at < 0 {
 		at = len(j.found)
 	}

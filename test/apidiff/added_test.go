@@ -27,6 +27,13 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm/storage", "Ledger.CodeBackupMarks Ledger.MarkBackups Reader.IncompleteBackups Reader.KnowsBackups Reader.NewestBackupMayHave Reader.RecentBackupMayHave", "the state marks each backup"},
 	{"namenode/duties", "Duties.NoteBackups Options.MemberBackups", "the leader notes the backups of each NameNode"},
 	{"namenode/reclaim", "Hold.ForBackupsAfter", "garbage is held back for each backup of the last day"},
+	{"fsm", "RemoveMember.Replaced", "the state tells a moved vote from a removal by an operator"},
+	{"fsm/roster", "Member.Replaced Roster.Replace", "the state tells a moved vote from a removal by an operator"},
+	{"namenode/members", "Leadership.Votes Members.FinishRemovals Members.Replace", "the leader moves the votes"},
+	{"namenode/overview", "Leadership.Votes Overview.NoteAutomatic", "the leader moves the votes"},
+	{"namenode", "Config.DefaultAuditFile", "a server keeps the audit log outside the meta-dir"},
+	{"namenode", "Config.SharedIPs Config.TLSNames", "a server answers under the address of its cluster"},
+	{"namenode/guard", "Config.TLSNames Guard.TLSNames", "a server answers under the address of its cluster"},
 }
 
 // additions returns the new exported names outside the packages for users, like "fsm: Tree.Walk".

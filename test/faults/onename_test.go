@@ -141,23 +141,23 @@ func TestServersShareOneName(t *testing.T) {
 	shell.expect(1, "encrypts its chunk traffic", "dfs admin readdress "+spare+" http://"+v.address(spare, toDataNode))
 	shell.expect(2, "cannot be turned off", "dfs server --dir "+b.Path("other")+" --encrypt-traffic=false --join "+b.ServerFile(first, "join-token"))
 
-	t.Log("a server without a NameNode relays the dashboard, and nothing else")
+	t.Log("a server without a NameNode relays the dashboard, and sends clients on")
 	relay, key := "https://"+v.address(spare, toDashboard), "Bearer "+strings.TrimSpace(shell.expect(0, "dfs-key", "echo $DFS_KEY"))
 	if got := v.ask("PUT", relay+"/ui/api/content?path=/relayed", "through", "Authorization", key, "Origin", relay); !strings.HasPrefix(got, "200") {
 		t.Error(got)
 	}
 	shell.expect(0, "through", "dfs cat /relayed")
 	v.await("401", "log in", relay+"/ui/api/list?path=/")
-	v.await("503", "has no NameNode", relay+"/files?path=/relayed")
+	v.await("307", "has no vote", relay+"/files?path=/relayed")
 	v.await("307", "", "http://"+v.address(spare, toDashboard)+"/", "X-Forwarded-Proto", "https")
-	shell.expect(0, "through", "DFS_MEMBERS_FILE=/dev/null dfs --namenodes "+relay+",$DFS_NAMENODES cat /relayed")
+	shell.expect(0, "through", "DFS_MEMBERS_FILE=/dev/null dfs --namenodes "+relay+" cat /relayed")
 
 	t.Log("the port changes hands with the vote")
 	shell.expect(0, "", "dfs admin remove "+second)
 	shell.awaitStatus("the spare server votes", func(s *health.Status) bool {
 		return len(liveVoters(s)) == 2 && strings.Contains(strings.Join(liveVoters(s), " "), spare)
 	})
-	v.await("503", "has no NameNode", "https://"+v.address(second, toDashboard)+"/files?path=/relayed")
+	v.await("307", "has no vote", "https://"+v.address(second, toDashboard)+"/files?path=/relayed")
 	v.awaitAllPorts(ids)
 
 	t.Log("all have one host key, and a server that starts without a quorum says 503")

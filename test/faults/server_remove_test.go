@@ -109,11 +109,14 @@ func TestReplacementsEndTheAssumedPartition(t *testing.T) {
 	o.expect(0, "", "echo hello | dfs put -q - /file")
 	o.expect(1, "it is the only voter", "dfs admin server remove s1")
 
-	// A server that is being drained gets no vote, although it asks for one.
+	// A server that is being drained is not invited to vote.
 	o.expect(0, "", "dfs admin drain --no-wait --force s2")
 	b.Stop("s2")
 	b.StartServer("s2", "--voters", "3")
-	b.WaitUntil("the leader refuses it", func() bool { return strings.Contains(b.Log("s2"), "gets no vote while it is draining") })
+	o.awaitStatus("the leader passes it over", func(s *health.Status) bool {
+		willing := slices.ContainsFunc(s.DataNodes, func(n health.DataNode) bool { return n.ID == "s2" && n.Server != nil && n.Server.Voters == 3 })
+		return willing && s.Votes != nil && s.Votes.Invited == "" && len(s.NameNodes) == 1
+	})
 	b.Kill("s2", "s3")
 	o.expect(0, "", "dfs admin undrain s2")
 	o.awaitStatus("a partition is assumed", func(s *health.Status) bool { return s.Chunks.Partition })

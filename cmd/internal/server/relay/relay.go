@@ -48,8 +48,8 @@ type Relay struct {
 	responded atomic.Pointer[string] // the NameNode that did so last
 	ctx       context.Context        // ends with Close
 	cancel    context.CancelFunc
-	tasks     sync.WaitGroup
-	serving   sync.RWMutex // held for reading by each request
+	tasks     sync.WaitGroup // also the requests
+	closing   sync.Mutex     // orders the beginning of a request and the end of ctx
 }
 
 // Open serves a listener, which it closes in any case.
@@ -83,21 +83,34 @@ func Open(listener net.Listener, config Config) (_ *Relay, err error) {
 
 // Close cuts off all requests, and frees the port.
 func (r *Relay) Close() error {
+	r.closing.Lock()
 	r.cancel()
+	r.closing.Unlock()
 	err := r.server.Close()
 	r.tasks.Wait()
-	r.serving.Lock()
-	defer r.serving.Unlock()
 	for _, line := range r.lines {
 		line.to("")
 	}
 	return err
 }
 
+// begin counts a request among the tasks, unless the relay is closing.
+func (r *Relay) begin() bool {
+	r.closing.Lock()
+	defer r.closing.Unlock()
+	if r.ctx.Err() != nil {
+		return false
+	}
+	r.tasks.Add(1)
+	return true
+}
+
 func (r *Relay) behindProxies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
-		r.serving.RLock()
-		defer r.serving.RUnlock()
+		if !r.begin() {
+			panic(http.ErrAbortHandler) // a return would be a success
+		}
+		defer r.tasks.Done()
 		request, err := r.config.Proxies.Resolve(w, request)
 		if err != nil {
 			refuse(w, request, err)

@@ -1,0 +1,305 @@
+package votes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const tick = 2 * time.Second
+
+type machine struct {
+	name, rack        string
+	up, member, votes bool
+	cannotJoin        bool
+}
+
+// world is a model of servers and of Raft, with the real Keeper as its leader. It leaves out
+// Raft's own check of the quorum, to show that no step needs it.
+type world struct {
+	t        *testing.T
+	rng      *rand.Rand
+	setting  health.Setting
+	machines []*machine
+	leader   *machine
+	keeper   *Keeper
+	change   func(*health.Status) // is made to every status; may be nil
+	last     *health.Status
+	changes  int
+
+	rolledBack bool
+}
+
+func newWorld(t *testing.T, seed uint64, voters int) *world {
+	return &world{t: t, rng: rand.New(rand.NewPCG(seed, 1)), setting: health.Setting{Value: strconv.Itoa(voters)}}
+}
+
+// with adds a machine for each rack. The first voters of them vote.
+func (w *world) with(racks string, voters int) *world {
+	for i, rack := range racks {
+		w.machines = append(w.machines, &machine{name: fmt.Sprintf("s%02d", len(w.machines)), rack: string(rack), up: true, member: i < voters, votes: i < voters})
+	}
+	return w
+}
+
+func (w *world) count(matches func(*machine) bool) (n int) {
+	for _, m := range w.machines {
+		if matches(m) {
+			n++
+		}
+	}
+	return n
+}
+
+func (w *world) voters() int { return w.count(func(m *machine) bool { return m.votes }) }
+
+// margin is how many more voters may fail; below 0 there is no quorum.
+func (w *world) margin() int {
+	return w.count(func(m *machine) bool { return m.votes && m.up }) - w.voters()/2 - 1
+}
+
+func (w *world) any() *machine { return w.machines[w.rng.IntN(len(w.machines))] }
+
+func (w *world) elect() {
+	if w.margin() < 0 {
+		w.leader = nil
+		return
+	}
+	for w.leader == nil || !w.leader.up || !w.leader.votes {
+		w.leader = w.any()
+		w.keeper = New(Config{
+			Voters: func() *health.Setting { return &w.setting }, RolledBack: func() bool { return w.rolledBack },
+			WasRemoved: func(string) bool { return false }, Replace: w.replace, Note: func(_, _ string) {}, Logger: hclog.NewNullLogger(),
+		})
+	}
+}
+
+func (w *world) replace(_ context.Context, id string, _ []health.NameNode) error {
+	for _, m := range w.machines {
+		if m.name == id {
+			m.member, m.votes = false, false
+			w.changes++
+		}
+	}
+	return nil
+}
+
+func (w *world) status() *health.Status {
+	s := &health.Status{Level: dfs.ConvergenceLevel, Servers: true, Leader: w.leader.name}
+	for _, m := range w.machines {
+		node := health.DataNode{ID: m.name, Rack: m.rack, State: "down"}
+		if m.up {
+			node.State, node.Server = "up", &health.Server{Voters: 3, Level: dfs.ConvergenceLevel}
+		}
+		s.DataNodes = append(s.DataNodes, node)
+		if m.member {
+			role := map[bool]string{true: "voter", false: "nonvoter"}[m.votes]
+			s.NameNodes = append(s.NameNodes, health.NameNode{ID: m.name, Role: role, Reachable: m.up, Follows: s.Leader})
+		}
+	}
+	if w.change != nil {
+		w.change(s)
+	}
+	return s
+}
+
+func (w *world) step() {
+	time.Sleep(tick)
+	if w.elect(); w.leader == nil {
+		return
+	}
+	margin, voters := w.margin(), w.voters()
+	w.last = w.status()
+	w.keeper.Observe(w.last)
+	select {
+	case r := <-w.keeper.removals:
+		w.keeper.remove(w.t.Context(), r)
+	default:
+	}
+	for _, m := range w.machines {
+		size := w.count(func(m *machine) bool { return m.member })
+		switch {
+		case !m.up || w.rng.IntN(3) == 0:
+		case m.member:
+			m.votes = true // it has caught up
+		case !w.keeper.Invites(m.name, size):
+		case m.cannotJoin:
+			w.keeper.Refused(m.name, errors.New("its port is closed"))
+		default:
+			m.member = true
+			w.changes++
+		}
+	}
+	wanted := w.last.Votes.Wanted
+	ordered := w.setting.Cluster != "" && voters > wanted
+	if w.margin() < margin && !ordered || w.voters() < min(voters, wanted) || w.voters() > max(voters, wanted+1) {
+		w.t.Fatalf("a step has turned %d voters with the margin %d into %d with %d", voters, margin, w.voters(), w.margin())
+	}
+}
+
+func (w *world) run(d time.Duration) {
+	for range d / tick {
+		w.step()
+	}
+}
+
+// group returns the racks of the voters, in capitals for those that are down.
+func (w *world) group() (racks string) {
+	for _, m := range w.machines {
+		switch {
+		case m.votes && m.up:
+			racks += m.rack
+		case m.votes:
+			racks += strings.ToUpper(m.rack)
+		}
+	}
+	return racks
+}
+
+// spread returns how many of some machines each rack has, the fullest first.
+func spread(machines []*machine) (counts []int) {
+	byRack := make(map[string]int)
+	for _, m := range machines {
+		byRack[m.rack]++
+	}
+	for _, n := range byRack {
+		counts = append(counts, n)
+	}
+	slices.Sort(counts)
+	slices.Reverse(counts)
+	return counts
+}
+
+// bestSpread tries every choice of so many more machines.
+func bestSpread(chosen, from []*machine, more int) (best []int) {
+	if more == 0 {
+		return spread(chosen)
+	}
+	for i := 0; i+more <= len(from); i++ {
+		if found := bestSpread(append(slices.Clip(chosen), from[i]), from[i+1:], more-1); best == nil || slices.Compare(found, best) < 0 {
+			best = found
+		}
+	}
+	return best
+}
+
+func (w *world) expectBestPlacement(wanted int) {
+	for w.margin() < 0 { // the faults took the quorum, and an operator brings machines back
+		w.any().up = true
+	}
+	w.run(3 * goneAfter)
+	changes := w.changes
+	w.run(time.Minute)
+	able := slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return !m.up || m.cannotJoin })
+	voting := slices.DeleteFunc(slices.Clone(able), func(m *machine) bool { return !m.votes })
+	got, want := spread(voting), bestSpread(nil, able, min(wanted, len(able)))
+	if !slices.Equal(got, want) || w.voters() > wanted || w.changes != changes {
+		w.t.Fatalf("the live votes are spread %v, want %v; the group is %s, after %d late changes", got, want, w.group(), w.changes-changes)
+	}
+}
+
+func TestVotesConvergeAndNeverLoseMargin(t *testing.T) {
+	for seed := range uint64(24) {
+		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				wanted := 3 + 2*int(seed%2)
+				w := newWorld(t, seed, wanted).with("a", 1)
+				for range 3 {
+					for range 12 {
+						switch event := w.rng.IntN(7); {
+						case event < 2 && len(w.machines) < 9:
+							w.with(string("aaaabbcd"[w.rng.IntN(8)]), 0)
+							w.machines[len(w.machines)-1].cannotJoin = w.rng.IntN(5) == 0
+						case event < 4:
+							w.any().up = false
+						case event < 6:
+							w.any().up = true
+						default:
+							w.leader = nil
+						}
+						w.run([]time.Duration{0, tick, tick, 3 * tick, time.Minute, goneAfter + tick}[w.rng.IntN(6)])
+					}
+					w.expectBestPlacement(wanted)
+				}
+			})
+		})
+	}
+}
+
+func TestWhenASilentVoterKeepsItsVote(t *testing.T) {
+	status := func(change func(*health.Status)) func(*world) { return func(w *world) { w.change = change } }
+	for name, test := range map[string]struct {
+		prepare func(*world)
+		want    string
+	}{
+		"it is gone":               {func(*world) {}, "acd"},
+		"an upgrade is open":       {status(func(s *health.Status) { s.Level = dfs.ServerCareLevel }), "acd"},
+		"it is in maintenance":     {status(func(s *health.Status) { s.DataNodes[1].MaintenanceUntil = time.Unix(1, 0) }), "aBc"},
+		"the spare never votes":    {status(func(s *health.Status) { s.DataNodes[3].Server.Voters = 0 }), "aBc"},
+		"the spare is small":       {status(func(s *health.Status) { s.DataNodes[3].Server.Voters = 2 }), "aBc"},
+		"the spare is draining":    {status(func(s *health.Status) { s.DataNodes[3].State = "draining" }), "aBc"},
+		"the spare cannot join":    {func(w *world) { w.machines[3].cannotJoin = true }, "aBc"},
+		"an older upgrade":         {status(func(s *health.Status) { s.Level = dfs.ServerCareLevel - 1 }), "aBc"},
+		"after a rollback":         {func(w *world) { w.rolledBack = true }, "aBc"},
+		"beside a separate daemon": {status(func(s *health.Status) { s.DataNodes[2].Server = nil }), "aBc"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1, 3).with("abcd", 3)
+			w.machines[1].up = false
+			test.prepare(w)
+			if w.run(goneAfter); w.changes > 0 {
+				t.Errorf("%s: the group is %s already", name, w.group())
+			}
+			if w.run(time.Minute); w.group() != test.want {
+				t.Errorf("%s: the group is %s", name, w.group())
+			}
+			var want []health.JoinFailure
+			if w.machines[3].cannotJoin {
+				want = append(want, health.JoinFailure{Server: "s03", Problem: "its port is closed"})
+			}
+			if !slices.Equal(w.last.Votes.Failures, want) {
+				t.Errorf("%s: the failures are %v", name, w.last.Votes.Failures)
+			}
+		})
+	}
+}
+
+func TestOnlyTheSettingOfTheClusterShrinksAGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 3).with("abcdef", 5) // the servers that had --voters 5 are gone
+		w.machines[1].up = false
+		if w.run(goneAfter + time.Minute); w.group() != "acdef" {
+			t.Errorf("by the flags, the group is %s", w.group())
+		}
+		w.setting.Cluster = "3"
+		if w.run(time.Minute); len(w.group()) != 3 {
+			t.Errorf("by the setting, the group is %s", w.group())
+		}
+	})
+}
+
+func TestNoRunningVoterIsMovedBeforeTheUpgradeIsFinalized(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 3).with("aaab", 3)
+		w.change = func(s *health.Status) { s.Level = dfs.ServerCareLevel }
+		if w.run(time.Minute); w.changes > 0 {
+			t.Errorf("the group is %s", w.group())
+		}
+		w.change = nil
+		if w.run(time.Minute); w.group() != "aab" {
+			t.Errorf("afterwards the group is %s", w.group())
+		}
+	})
+}
