@@ -9,6 +9,7 @@ scrape_configs:
     tls_config: {ca_file: /etc/prometheus/dfs-ca.pem}
     authorization: {credentials_file: /etc/prometheus/dfs.key}
     static_configs:
+      # Any servers, with or without a vote; with five voters, at least five.
       - targets: ["host1:8000", "host2:8000", "host3:8000"]
 
   # DataNodes know no keys, so any NameNode asks them. The targets are their IDs.

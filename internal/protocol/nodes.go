@@ -246,8 +246,8 @@ type JoinRequest struct {
 	ID       dfs.NodeID `json:"id" dfs:"required"`
 	RaftAddr string     `json:"raft_addr" dfs:"required"`
 	URL      string     `json:"url" dfs:"required"`
-	// Limit, when above 0, refuses a new member of a group that has so many already. It marks the
-	// request of a server, which the leader accepts only from the one that it has invited.
+	// Limit, when above 0, refuses a new member of a group that has so many already. A server
+	// always sends it, and is refused unless the leader has invited it.
 	Limit int `json:"limit,omitempty"`
 }
 
@@ -263,7 +263,8 @@ type DrainRequest struct {
 // POST /cluster/transfer, where the leader chooses when there is no ID.
 type MemberRequest struct {
 	ID dfs.NodeID `json:"id,omitempty" dfs:"nullable"`
-	// Keep is above 0 when a server of 0.8.0 moves a vote. That is refused: the leader moves them.
+	// Keep, when above 0, refuses a removal that would leave fewer members. A server of 0.8.0 sends
+	// it to move a vote, and is refused: the leader moves them.
 	Keep int `json:"keep,omitempty"`
 }
 

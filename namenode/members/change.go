@@ -3,6 +3,7 @@ package members
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
@@ -11,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
+	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/proposals"
 )
 
@@ -32,11 +34,14 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 	m.resizing.Lock()
 	defer m.resizing.Unlock()
 	if request.Limit > 0 {
-		err = m.joinServer(c.Context(), l, command, request.Limit)
-	} else {
-		err = m.join(c.Context(), l, command)
+		if err := cmp.Or(m.checkNotLeaving(command.ID), m.checkVacancy(command.ID, request.Limit)); err != nil {
+			return calls.Reply{}, err
+		}
 	}
-	return calls.OK(protocol.Empty{}), err
+	if request.Limit > 0 && mayBeServer(c) {
+		return calls.OK(protocol.Empty{}), m.joinServer(c.Context(), l, command)
+	}
+	return calls.OK(protocol.Empty{}), m.join(c.Context(), l, command)
 }
 
 // join is called with resizing held.
@@ -79,6 +84,45 @@ func (m *Members) join(ctx context.Context, l *Leadership, command fsm.SeatMembe
 	return nil
 }
 
+// checkNotLeaving keeps a server that is being removed, or was, from taking a vacant vote.
+func (m *Members) checkNotLeaving(id dfs.NodeID) (err error) {
+	if m.LockedOut(id) {
+		return dfs.Errorf(dfs.Conflict, "%s gets no vote, as it is locked out", id)
+	}
+	m.State.Read(func(s *fsm.State) {
+		node, listed := s.Node(id)
+		if listed && node.Service != fsm.InService {
+			err = dfs.Errorf(dfs.Conflict, "%s gets no vote while it is %s", id, duties.ServiceOf(node.Service))
+		}
+	})
+	return err
+}
+
+// checkVacancy refuses a new member of a group that has limit members already.
+func (m *Members) checkVacancy(id dfs.NodeID, limit int) error {
+	members, err := m.Group.Members()
+	if err == nil && len(members) >= limit && !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id }) {
+		return dfs.Errorf(dfs.Conflict, "%s is not added, as the Raft group has %d members already", id, len(members))
+	}
+	return err
+}
+
+// checkSurplus refuses a removal that would leave fewer than keep members.
+func (m *Members) checkSurplus(ctx context.Context, id dfs.NodeID, keep int) error {
+	if err := m.State.ReadIndex(ctx); err != nil {
+		return err
+	}
+	members, err := m.Group.Members()
+	if err != nil {
+		return err
+	}
+	listed := slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id })
+	if listed && len(members) <= keep {
+		return dfs.Errorf(dfs.Conflict, "%s is not removed, as the Raft group has only %d members", id, len(members))
+	}
+	return nil
+}
+
 // notThere is the answer when the NameNode that is to be let in does not say who it
 // is. To ask again and again would not help when nobody is there.
 func notThere(member *fsm.SeatMember, err error) error {
@@ -106,11 +150,16 @@ func (m *Members) removeMember(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	c.Subject = string(id)
-	if request.Keep > 0 {
+	if request.Keep > 0 && mayBeServer(c) { // one of 0.8.0 gives up its vote
 		return calls.Reply{}, dfs.Errorf(dfs.Conflict, "%s is not removed at the request of a server, as the leader moves the votes", id)
 	}
 	m.resizing.Lock()
 	defer m.resizing.Unlock()
+	if request.Keep > 0 {
+		if err := m.checkSurplus(c.Context(), id, request.Keep); err != nil {
+			return calls.Reply{}, err
+		}
+	}
 	err = m.Group.Remove(c.Context(), id)
 	// Not being a member is no error for one that was: a retry, or the rest of a
 	// removal or of a join that was not finished.

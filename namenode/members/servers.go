@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/calls"
 )
 
 // serverPlan returns what this NameNode has to tell the servers; nil unless it leads.
@@ -35,20 +35,18 @@ func (m *Members) serverPlan() *protocol.ServerPlan {
 	return plan
 }
 
+// mayBeServer tells a server, which shows the certificate of the secret, from a program with a key.
+// An operator with the secret shows the same, but the command line sends neither a limit nor a keep.
+func mayBeServer(c *calls.Call) bool { return c.Peer.Role == dfs.RoleOperator }
+
 // joinServer lets in the NameNode of the server that is invited. It is called with resizing held.
-func (m *Members) joinServer(ctx context.Context, l *Leadership, command fsm.SeatMember, limit int) error {
+func (m *Members) joinServer(ctx context.Context, l *Leadership, command fsm.SeatMember) error {
 	members, err := m.Group.Members()
 	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == command.ID }) {
 		return m.join(ctx, l, command) // it is a retry
-	}
-	if err := m.checkNotLeaving(command.ID); err != nil {
-		return err
-	}
-	if len(members) >= limit {
-		return dfs.Errorf(dfs.Conflict, "%s is not added, as the Raft group has %d members already", command.ID, len(members))
 	}
 	if l.Votes == nil || !l.Votes.Invites(string(command.ID), len(members)) {
 		return dfs.Errorf(dfs.Conflict, "%s is not added, as the leader has not invited its server", command.ID)
@@ -57,20 +55,6 @@ func (m *Members) joinServer(ctx context.Context, l *Leadership, command fsm.Sea
 	if err != nil {
 		l.Votes.Refused(string(command.ID), err)
 	}
-	return err
-}
-
-// checkNotLeaving keeps a server that is being removed, or was, from taking a vote.
-func (m *Members) checkNotLeaving(id dfs.NodeID) (err error) {
-	if m.LockedOut(id) {
-		return dfs.Errorf(dfs.Conflict, "%s gets no vote, as it is locked out", id)
-	}
-	m.State.Read(func(s *fsm.State) {
-		node, listed := s.Node(id)
-		if listed && node.Service != fsm.InService {
-			err = dfs.Errorf(dfs.Conflict, "%s gets no vote while it is %s", id, duties.ServiceOf(node.Service))
-		}
-	})
 	return err
 }
 

@@ -231,3 +231,51 @@ func TestHealthyLeaderIsNotProbed(t *testing.T) {
 		}
 	})
 }
+
+func TestRetriesSlowDownInAnOutage(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		g := newGroup(t)
+		for _, n := range g.nodes {
+			n.set(refuse(dfs.Unavailable, "no leader", "Retry-After", "1"))
+		}
+		triesIn := func(calls int, each time.Duration) int {
+			before := len(g.nodes[0].asked())
+			for range calls {
+				wantCode(t, mkdir(within(t, each), g.caller), dfs.Unavailable)
+			}
+			return len(g.nodes[0].asked()) - before
+		}
+		if tries := triesIn(1, 2*time.Second); tries < 14 {
+			t.Errorf("%d tries while an election may be under way", tries)
+		}
+		triesIn(1, 20*time.Second)
+		if tries := triesIn(10, 6*time.Second); tries > 100 { // new calls are slow, too
+			t.Errorf("%d tries in a minute of an outage", tries)
+		}
+
+		g.nodes[0].set(answer)
+		if err := mkdir(t.Context(), g.caller); err != nil {
+			t.Fatal(err)
+		}
+		g.nodes[0].set(refuse(dfs.Unavailable, "no leader", "Retry-After", "1"))
+		if tries := triesIn(1, 2*time.Second); tries < 14 {
+			t.Errorf("%d tries in the next election", tries)
+		}
+	})
+}
+
+// Each probe that gets no response costs its NameNode a connection.
+func TestProbesSlowDownWhileNobodyResponds(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		g := newGroup(t)
+		for _, n := range g.nodes {
+			n.set(after(time.Hour, answer))
+		}
+		if err := write(within(t, 25*time.Second), g.caller); err == nil {
+			t.Fatal("somebody has responded")
+		}
+		if probes := len(g.nodes[0].tries(protocol.GetLeader)); probes < 6 || probes > 13 {
+			t.Errorf("%d probes in 25 seconds", probes)
+		}
+	})
+}
