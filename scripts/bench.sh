@@ -37,6 +37,7 @@ Workloads:
   trees          commands on TREE_FILES=10000 files, and on a hundred copies of them
   scale          SCALE_FIRST=1000000 and SCALE_FILES=10000000 files; SCALE_FILL=24h bounds each filling;
                  needs three times SCALE_MEMORY=6GiB
+  twenty         SERVERS=20 join, idle for IDLE_SECONDS=120, restart, and starve for STARVED_SECONDS=300
   deletion       clients' throughput while FILES=1000000 are deleted
   coding         erasure coding, with files of MIB=1024
   reduction      compression and dedup, beside restic; OLD_TAR and NEW_TAR: absolute paths of two releases

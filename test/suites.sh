@@ -72,6 +72,9 @@ run_import_stores() {
   process_test ./test/faces -run=ImportFromOtherStores -other-stores -exec="unshare -n sh -c 'ip link set lo up && exec \"\$@\"' -"
 }
 
+suite address all root keepalived samba samba-vfs-modules smbclient rclone openssh-client python3-boto3 systemd
+run_address() { scripts/address-drill.sh; }
+
 suite mutants all root
 run_mutants() { process_test ./test/faults -timeout=4h -parallel=3 -run='^TestMutants$' -mutants=sample; }
 

@@ -72,6 +72,7 @@ var workloads = []workload{
 	{name: "bucket", systems: []system{ours(listLargeBucket)}, once: true},
 	{name: "trees", systems: []system{ours(useTrees)}, once: true},
 	{name: "scale", systems: []system{ours(growNamespace)}, once: true},
+	{name: "twenty", systems: []system{ours(runTwenty)}, once: true},
 	{name: "deletion", systems: []system{ours(deleteLargeTree)}, once: true},
 	{name: "coding", systems: []system{ours(codeFiles)}, once: true},
 	{name: "reduction", systems: []system{ours(reduceOurs), peer("restic", reduceRestic)}, once: true},
