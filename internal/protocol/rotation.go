@@ -53,4 +53,7 @@ type SyncSecretReply struct {
 	NextText string          `json:"next_text,omitempty"` // that secret itself, for a server that lacks it
 	Rotating bool            `json:"rotating,omitempty"`  // a command waits, so report again soon
 	Time     time.Time       `json:"time,omitzero"`       // at which certificates have to be valid, whatever the server's clock says
+
+	// ChainEnd is the CA that has signed the last of Chain, likewise. Keys know their cluster by it.
+	ChainEnd string `json:"chain_end,omitempty"`
 }

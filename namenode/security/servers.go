@@ -92,6 +92,9 @@ func (s *Security) syncSecret(c *calls.Call) (calls.Reply, error) {
 	defer v.mu.Unlock()
 	policy := s.Guard.Keyring().Policy
 	reply := protocol.SyncSecretReply{Chain: chainOf(policy), Rotating: v.rotating(), Time: now}
+	if end := len(policy.Secrets) - len(reply.Chain) - 1; len(reply.Chain) > 0 && end >= 0 {
+		reply.ChainEnd = policy.Secrets[end].Certificate
+	}
 	for _, used := range slices.Backward(policy.Secrets) {
 		if !used.Dropped {
 			reply.Active = append(reply.Active, used.Fingerprint)

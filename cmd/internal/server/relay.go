@@ -3,6 +3,8 @@ package server
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,8 +17,11 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/server/relay"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 	"github.com/dfs-go/dfs-go/internal/network"
 )
+
+const maxChainEnd = 16 << 10 // bytes
 
 // portRelay answers on the port of the NameNode while a server has none.
 type portRelay struct {
@@ -89,6 +94,11 @@ func (p *portRelay) issue() error {
 	if err != nil {
 		return err
 	}
+	// Browsers have the first CA in a file, and keys have only its fingerprint. So a relay must show it.
+	text, _ := owner.ReadFile(p.dir.File(serverdir.ChainEnd), maxChainEnd) // without it, keys of before a rotation ask other servers
+	if end, err := base64.StdEncoding.DecodeString(string(text)); err == nil && len(gateway.Certificate) > 1 && isCertificate(end) {
+		gateway.Certificate = append(gateway.Certificate, end)
+	}
 	certificate, err := relay.Issue(secrets.All, &gateway, p.plan.dataNode.Now())
 	if err == nil {
 		p.certificate.Store(certificate)
@@ -104,4 +114,10 @@ func (p *portRelay) stop() error {
 	}
 	p.running = nil
 	return running.Close()
+}
+
+// isCertificate keeps a damaged file from spoiling every handshake.
+func isCertificate(der []byte) bool {
+	_, err := x509.ParseCertificate(der)
+	return err == nil
 }

@@ -111,6 +111,11 @@ func (f *secretFollower) writeCertificates(hosts []string, now time.Time, reload
 		}
 		issuer.Lineage = append(issuer.Lineage, der)
 	}
+	if end := f.leader.ChainEnd; end != "" {
+		if err := f.dir.Write(serverdir.ChainEnd, []byte(end)); err != nil {
+			return err
+		}
+	}
 	if err := f.dir.WriteCertificates(issuer, hosts); err != nil {
 		return err
 	}

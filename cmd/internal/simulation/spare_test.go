@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -57,7 +58,10 @@ func TestAServerWithoutAVoteIsTheCluster(t *testing.T) {
 		w.WhileSecretChanges(func(*client.Client) { w.run("admin", "secret", "rotate") }) // the keys and the CA are older than the secret
 		w.operator = admin.New(w.Client())
 		useOnlyTheSpare := func(key string, args ...string) (string, error) {
-			stdout, _, err := w.Command(key, append(args, "--namenodes", spare, "--timeout", "20s")...)(t.Context(), "content")
+			stdout, stderr, err := w.Command(key, append(args, "--namenodes", spare, "--timeout", "20s")...)(t.Context(), "content")
+			if err != nil {
+				err = fmt.Errorf("%w: %s", err, stderr)
+			}
 			return stdout, err
 		}
 		for _, test := range []struct{ key, command, want string }{

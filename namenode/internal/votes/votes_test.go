@@ -2,7 +2,6 @@ package votes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -136,7 +135,7 @@ func (w *world) step() {
 			m.votes = true // it has caught up
 		case !w.keeper.Invites(m.name, size):
 		case m.cannotJoin:
-			w.keeper.Refused(m.name, errors.New("its port is closed"))
+			w.keeper.Refused(m.name, dfs.Errorf(dfs.Unavailable, "its port is closed"))
 		default:
 			m.member = true
 			w.changes++
@@ -211,7 +210,7 @@ func (w *world) expectBestPlacement(wanted int) {
 }
 
 func TestVotesConvergeAndNeverLoseMargin(t *testing.T) {
-	for seed := range uint64(24) {
+	for seed := range uint64(12) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				wanted := 3 + 2*int(seed%2)

@@ -11,8 +11,9 @@
 //	join-token    on the first server
 //	ca.pem        the CA of the cluster
 //	gateway.pem   certificate and key of the gateway
+//	chain-end     after a rotation: the first CA, to which the chain of that certificate leads
 //
-// The last five are derived, and are written again when they are missing or outdated, except for the token.
+// The last six are derived, and are written again when they are missing or outdated, except for the token.
 //
 // dir.go claims a directory, user.go refuses the wrong user, backups.go bounds backups/, audit.go keeps the audit log,
 // record.go is server.json, secrets.go follows rotations, and files.go writes the rest.

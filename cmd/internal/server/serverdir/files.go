@@ -27,6 +27,7 @@ const (
 	JoinToken     = "join-token"
 	CA            = "ca.pem"
 	Certificate   = "gateway.pem"
+	ChainEnd      = "chain-end"
 	ClusterConfig = "cluster-config.json"
 	Audit         = "audit.log"
 	GatewayAudit  = "gateway-audit.log"
