@@ -4,6 +4,7 @@
 # systemctl is replaced by a script that starts and stops the mount and Samba. It needs root.
 #
 #   DFS_BINARY=bin/dfs scripts/address-drill.sh
+# shellcheck disable=SC1091,SC2016 # the drill writes the files that it sources, and a script
 set -euo pipefail
 if [[ ! ${IN_OWN_NAMESPACES:-} ]]; then
   # Whatever the drill has started ends with its PID namespace.
@@ -22,8 +23,10 @@ say() { printf '== address (%ss): %s\n' "$SECONDS" "$*"; }
 fail() { echo "address: $*" >&2; exit 1; }
 cleanup() {
   local code=$?
-  if ((code != 0)); then tail -n 12 "$work"/*.log >&2; fi
+  if ((code != 0)); then tail -n 6 "$work"/*.log >&2; fi
+  exec 2>/dev/null # bash tells of everybody who is killed
   for pid in $(jobs -p); do kill -KILL "$pid" 2>/dev/null || true; done
+  wait
   rm -rf "$work"
 }
 trap cleanup EXIT
@@ -57,7 +60,7 @@ make_machine() {
   ip link set "port$n" master lan up
   on "$n" sh -ec "hostname host$n; ip link set lo up; ip link set eth0 up; ip address add 10.0.0.$n/24 dev eth0
     for dir in /run /mnt /etc/keepalived /var/lib/samba /var/cache/samba /var/log/samba; do mount -t tmpfs -o mode=755 none \$dir; done
-    mkdir /run/samba /var/lib/samba/private /mnt/team; mount --bind systemctl /usr/bin/systemctl"
+    mkdir /run/spool /run/samba /var/lib/samba/private /mnt/team; mount --bind systemctl /usr/bin/systemctl"
   mkdir -m 700 "s$n"
   echo "gateway: {sftp: ':9102'}" >"s$n/config.yaml"
 }

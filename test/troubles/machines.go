@@ -3,6 +3,7 @@
 package troubles
 
 import (
+	"net"
 	"slices"
 	"strings"
 
@@ -56,6 +57,26 @@ func voteTroubles() []trouble {
 		finds:  []finding{{health.ClusterTimeOff, health.AtRisk, "ahead of the clock of"}},
 		alerts: []string{"DFSClusterTimeOff"},
 		remedy: []step{run("dfs admin accept-clock")},
+	}}
+}
+
+// rackTroubles befall the only voter and a spare in one rack, and two more servers in another.
+func rackTroubles() []trouble {
+	return []trouble{{
+		name:   "a rack loses power",
+		bring:  kill("s3", "s4"),
+		finds:  []finding{{health.RackDown, health.AtRisk, "Rack b is down, with s3 and s4"}},
+		remedy: []step{look("dfs nodes", "s3"), startAll},
+	}, {
+		name: "another program has the Raft port of the spare",
+		bring: func(s *scene) {
+			other, err := net.Listen("tcp", s.RaftAddress("s2"))
+			s.must(err)
+			s.later(func() { s.must(other.Close()) })
+			s.do("dfs admin config set voters 2")
+		},
+		finds:  []finding{{health.SpareCannotJoin, health.AtRisk, "s2 could not take a vote"}},
+		remedy: []step{look("journalctl -u dfs", "start the NameNode"), removeCause, run("systemctl restart dfs")},
 	}}
 }
 

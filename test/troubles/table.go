@@ -74,6 +74,9 @@ func allSeries() []series {
 	inRack := func(rack string) faults.Server { // with room for about 40 MiB
 		return withDisks(voter("DFS_DATANODE_RACK="+rack, "DFS_DATANODE_RESERVE=250MiB", "DFS_TEST_DAY=12s", "DFS_NAMENODE_RECODE_AFTER=1s"), 1)
 	}
+	spareIn := func(rack, voters string) faults.Server { // the first server votes in any case
+		return faults.Server{Env: slices.Concat(quick, []string{"DFS_DATANODE_RACK=" + rack}), Flags: []string{"--voters", voters}}
+	}
 	twoDisks := spare()
 	twoDisks.DataDisks = []faults.Disk{{Kind: faults.Tmpfs, Size: smallDisk.Size}, smallDisk} // a tmpfs can have few inodes
 	return []series{
@@ -84,6 +87,7 @@ func allSeries() []series {
 		{name: "disks", options: servers(voter(), twoDisks), page: true, troubles: diskTroubles()},
 		{name: "services", options: servers(voter(patient), spare(patient)), troubles: append(serviceTroubles(), backupTroubles()...)},
 		{name: "votes", options: thrice(voter(patient)), page: true, troubles: voteTroubles()},
+		{name: "racks", options: servers(spareIn("a", "1"), spareIn("a", "1"), spareIn("b", "0"), spareIn("b", "0")), page: true, troubles: rackTroubles()},
 		{name: "growth", options: servers(voter()), troubles: growthTroubles()},
 		{name: "rollback", options: thrice(voter(patient)), troubles: rollbackTroubles()},
 		{name: "rotation", options: servers(voter(), spare()), troubles: rotationTroubles()},

@@ -163,8 +163,8 @@ func ofRevival() []Mutant {
 			Name: "join-of-a-copy",
 			Edits: []Edit{{
 				File: "namenode/members/change.go",
-				Old:  "\t\tif err := m.checkSeat(c.Context(), &command); err != nil {\n\t\t\treturn calls.Reply{}, err\n\t\t}\n\t\tif err := m.Set(",
-				New:  "\t\tif err := m.checkSeat(c.Context(), &command); err != nil && joiner.ID == \"\" {\n\t\t\treturn calls.Reply{}, err\n\t\t}\n\t\tif err := m.Set(",
+				Old:  "\t\tif err := m.checkSeat(ctx, &command); err != nil {\n\t\t\treturn err\n\t\t}\n\t\tif err := m.Set(",
+				New:  "\t\tif err := m.checkSeat(ctx, &command); err != nil && joiner.ID == \"\" {\n\t\t\treturn err\n\t\t}\n\t\tif err := m.Set(",
 			}},
 			Scenario: "TestCopyCannotBeLetIn", Package: "namenode", Symptom: `the group takes start`,
 		},
