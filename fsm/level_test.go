@@ -52,6 +52,9 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if batch, ok := c.(*ApplyOperations); ok && batch.Terms != nil {
 			want = 9
 		}
+		if remove, ok := c.(*RemoveMember); ok && remove.Replaced != nil {
+			want = dfs.ConvergenceLevel
+		}
 		if got := LevelOf(c); got != want {
 			t.Errorf("%T needs level %d; want %d", c, got, want)
 		}
