@@ -78,7 +78,9 @@ func (j *judge) foldRack(name string, servers []*ServerStatus) (names []string) 
 		}
 	}
 	// It comes after what threatens data, and before all that follows from it.
-	at := slices.IndexFunc(j.found, func(f Finding) bool { return !slices.Contains([]Cause{RolledBack, KeyLost, ChunksMissing, RackDown}, f.Cause) })
+	at := slices.IndexFunc(j.found, func(f Finding) bool {
+		return !slices.Contains([]Cause{RolledBack, KeyLost, ChunksMissing, RackDown}, f.Cause)
+	})
 	if at < 0 {
 		at = len(j.found)
 	}

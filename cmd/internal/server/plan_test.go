@@ -74,8 +74,8 @@ func TestTheCertificateHasTheHostname(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	hosts := certificateHosts(serverdir.Settings{Host: "192.0.2.1", Bind: "10.0.0.1", TLSNames: []string{"lb"}}, "s3.example.com")
-	for _, name := range []string{strings.ToLower(hostname), "192.0.2.1", "10.0.0.1", "lb", "localhost", "*.s3.example.com"} {
+	hosts := certificateHosts(serverdir.Settings{Host: "192.0.2.1", Bind: "10.0.0.1", TLSNames: []string{"lb"}}, []string{"files.example.com"}, "s3.example.com")
+	for _, name := range []string{strings.ToLower(hostname), "192.0.2.1", "10.0.0.1", "lb", "files.example.com", "localhost", "*.s3.example.com"} {
 		if !slices.Contains(hosts, name) {
 			t.Errorf("%s is not among %s", name, hosts)
 		}
