@@ -24,6 +24,14 @@ rm -f pg/postmaster.pid
 pg pg_ctl -s -t 600 -l "$PGHOST/log" -o "-k $PGHOST -h ''" start
 `
 
+// loadWithMiddle runs pgbench for $2 seconds. Halfway, it writes the number of transactions so far to the file $3.
+const loadWithMiddle = `
+pg pgbench -n -c 16 -T "$2" | sed -n 's/^tps = /\nwrites /p' &
+sleep $(($2 / 2))
+pg psql -Atc 'select count(*) from pgbench_history' >"$3.tmp"
+mv "$3.tmp" "$3"
+wait $!`
+
 // checkBalances prints the number of transactions, if each of them is in all tables or in none.
 const checkBalances = `
 pg psql -Atc "select count(*) from pgbench_history having coalesce(sum(delta), 0) = all (values
@@ -39,9 +47,10 @@ func holdBackForADatabase(t *turn) {
 	scale, seconds := t.size("PG_SCALE", 100, 1), t.size("PG_SECONDS", 1200, 40)
 	c := t.servers(3)
 	dir, unmount := c.Mount(c.key)
-	t.shell(dir, withPostgres+`pg pgbench -q -i -s "$2"`, programs, strconv.Itoa(scale))
+	t.shell(dir, withPostgres+`pg pgbench -q -i -s "$2"; pg psql -qc checkpoint`, programs, strconv.Itoa(scale))
 
-	load := t.command("bash", "-euo", "pipefail", "-c", withPostgres+`pg pgbench -n -c 16 -T "$2" | sed -n 's/^tps = /\nwrites /p'`, "bash", programs, strconv.Itoa(seconds))
+	middle := c.Path("middle")
+	load := t.command("bash", "-euo", "pipefail", "-c", withPostgres+loadWithMiddle, "bash", programs, strconv.Itoa(seconds), middle)
 	load.Dir = dir
 	var printed cost
 	ended := make(chan error, 1)
@@ -50,7 +59,16 @@ func holdBackForADatabase(t *turn) {
 		printed, err = costOf(load)
 		ended <- err
 	}()
-	time.Sleep(time.Duration(seconds) * time.Second / 2)
+	counted, err := os.ReadFile(middle)
+	for ; err != nil; counted, err = os.ReadFile(middle) {
+		select {
+		case failure := <-ended:
+			t.Fatalf("pgbench has ended before the backup: %v", failure)
+		case <-time.After(poll):
+		}
+	}
+	committed, err := strconv.Atoi(strings.TrimSpace(string(counted)))
+	t.must(err)
 	backup := c.Path("middle.dfsbackup")
 	t.run(c.dfs("admin", "backup", backup))
 	operator := admin.New(c.Client())
@@ -79,8 +97,8 @@ func holdBackForADatabase(t *turn) {
 	c.WaitReady()
 	dir, _ = c.Mount(c.key)
 	count, err := strconv.Atoi(strings.TrimSpace(string(t.shell(dir, withPostgres+checkBalances, programs).output)))
-	if err != nil || count == 0 {
-		t.Fatalf("the restored database has no transactions, or its balances differ: %d, %v", count, err)
+	if err != nil || count < max(1, committed) {
+		t.Fatalf("the restored database has %d of %d transactions, or its balances differ: %v", count, committed, err)
 	}
 	t.record("transactions in the restored database", float64(count))
 }
