@@ -9,9 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// After a crash, loading opens every chunk file, which takes minutes when there are
-// millions. Meanwhile single chunks are looked up on the disks: a chunk file is found by
-// its name, and a packed chunk in the indexes of the segments, which are loaded first.
+// Loading lists every chunk directory, and opens the files that the inventory lacks. That takes
+// minutes when there are millions. Meanwhile single chunks are looked up on the disks: a chunk
+// file is found by its name, and a packed chunk in the indexes of the segments, which are loaded first.
 //
 // A lookup changes nothing and judges nothing; damage is left for loading to find. A
 // chunk may be written once every volume has said that it does not have it, so loading
