@@ -184,6 +184,7 @@ func (set *volumeSet) begin(mine Identity, found attachment) ([]identity.Record,
 		}
 	}
 	written := false
+	allReadOnly := len(old) > 0 // then they serve what they have, and the NameNodes correct the incarnation
 	for _, v := range append(fresh, old...) {
 		err := v.saveIdentity(mine, records)
 		if disk.IsFull(err) && v.DiscardTrash() {
@@ -194,6 +195,7 @@ func (set *volumeSet) begin(mine Identity, found attachment) ([]identity.Record,
 				return nil, err
 			}
 			failure = err
+			allReadOnly = allReadOnly && disk.Scarcity(err) == disk.ReadOnly
 			if disk.Scarcity(err) == "" { // or else a probe writes it when there is room
 				v.Fail("write "+identity.File, err)
 			}
@@ -201,7 +203,7 @@ func (set *volumeSet) begin(mine Identity, found attachment) ([]identity.Record,
 		}
 		written = true
 	}
-	if !written {
+	if !written && !allReadOnly {
 		return nil, failure
 	}
 	return records, nil
@@ -243,7 +245,7 @@ func (v *volume) prepare(isNew bool) error {
 			return err
 		}
 	}
-	if err := v.files.EmptyTemp(); err != nil {
+	if err := disk.UnlessReadOnly(v.files.EmptyTemp()); err != nil {
 		return err
 	}
 	if err := v.Measure(); err != nil {
@@ -287,7 +289,7 @@ func (v *volume) makeDirectories(isNew bool) error {
 			if info, lost := os.Stat(dir); lost != nil || !info.IsDir() {
 				return disk.Strange(dir, errors.New("it is not a directory"))
 			}
-		} else if err != nil {
+		} else if err != nil && (isNew || disk.UnlessReadOnly(err) != nil) {
 			return disk.Unreadable(v.Dir, err)
 		}
 		made = made || err == nil

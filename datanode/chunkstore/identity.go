@@ -79,13 +79,18 @@ func (s *identityState) RaiseTerm(generation, term uint64) error {
 	return s.changeIdentity(raised)
 }
 
-// RaiseIncarnation notes, durably, that this Open counts as at least that many.
+// RaiseIncarnation notes, durably, that this Open counts as at least that many. Read-only
+// directories cannot note it, so the NameNodes raise it again after the next start.
 func (s *identityState) RaiseIncarnation(incarnation uint64) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	raised := s.Identity()
 	raised.Incarnation = max(raised.Incarnation, incarnation)
-	return s.changeIdentity(raised)
+	if err := disk.UnlessReadOnly(s.changeIdentity(raised)); err != nil {
+		return err
+	}
+	s.current.Store(&raised)
+	return nil
 }
 
 // SetTrust notes, durably, what the node has to know of secrets at its next start. It

@@ -69,7 +69,7 @@ func (c *Files) examineShard(ctx context.Context, shard int, known []Info, moved
 	if len(entries) > 0 {
 		// The last process may have died between a rename and its fsync. Such a
 		// chunk would be reported, and a repeated PUT of it acknowledged.
-		if err := c.disk.SyncDir(c.shardDir(shard)); err != nil {
+		if err := disk.UnlessReadOnly(c.disk.SyncDir(c.shardDir(shard))); err != nil {
 			return content, disk.Unreadable(c.disk.Dir, err)
 		}
 	}
@@ -123,7 +123,7 @@ func (c *Files) judge(id dfs.ChunkID, why error) (damaged bool, err error) {
 	switch {
 	case errors.As(why, &bad):
 		c.disk.Log.Error("a damaged chunk goes into quarantine", "chunk", id, "why", why)
-		return true, c.Quarantine(id)
+		return true, disk.UnlessReadOnly(c.Quarantine(id))
 	case errors.Is(why, disk.ErrNewer):
 		return false, dfs.Errorf(dfs.Conflict, "the chunk file %s %w; start that version", c.Path(id), why)
 	case c.disk.MayPassOver(why):

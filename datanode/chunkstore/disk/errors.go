@@ -66,6 +66,15 @@ func isBadRead(err error) bool {
 // over when somebody has mounted it anew; what an fsync says of it is final.
 func isReadOnly(err error) bool { return errors.Is(err, syscall.EROFS) }
 
+// UnlessReadOnly returns nil in place of the error of a read-only file system. It is for the repairs
+// that loading makes: a disk that takes none still serves its chunks.
+func UnlessReadOnly(err error) error {
+	if isReadOnly(err) {
+		return nil
+	}
+	return err
+}
+
 // IsVanished tells whether err, of a data directory as a whole, says that there
 // is none any more.
 func IsVanished(err error) bool {

@@ -33,6 +33,9 @@ func (d *Disk) TakeLock() error {
 func (d *Disk) openLock() (*os.File, error) {
 	path := filepath.Join(d.Dir, "lock")
 	f, err := OpenRegular(path, os.O_RDWR)
+	if isReadOnly(err) { // only NFS needs a writable file for the lock
+		f, err = OpenRegular(path, os.O_RDONLY)
+	}
 	if IsMissing(err) {
 		f, err = os.OpenFile(path, os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0o600)
 		err = d.wrote(OpCreate, 0, err)

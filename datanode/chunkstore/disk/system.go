@@ -250,7 +250,7 @@ func (d System) WriteFile(path string, content []byte) error {
 func (d System) ReplaceFile(path string, fill func(*os.File) error) (err error) {
 	temp := path + ".tmp"
 	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+		return d.wrote(OpRemove, 0, err)
 	}
 	f, err := d.Create(temp)
 	if err != nil {

@@ -65,7 +65,7 @@ func (g *Segments) Load(ctx context.Context, into catalog, moved func()) error {
 	l.missing = maps.Clone(l.restore)
 	// What the last process has unlinked must not come back: its number may be
 	// used again.
-	if err := g.disk.SyncDir(g.Dir()); err != nil {
+	if err := disk.UnlessReadOnly(g.disk.SyncDir(g.Dir())); err != nil {
 		return disk.Unreadable(g.disk.Dir, err)
 	}
 	into.Expect(g.estimate(names))
@@ -182,7 +182,7 @@ func (l *loading) load(name segmentName, last bool, moved func()) error {
 }
 
 // keepDamaged puts what is damaged in a segment into quarantine. When the disk is
-// full it stays where it is: that is no reason not to serve the rest.
+// full or read-only it stays where it is: that is no reason not to serve the rest.
 func (l *loading) keepDamaged(seg *segment, found segmentContent, moved func()) (kept bool, err error) {
 	g, d := l.g, l.g.disk
 	kept = true
@@ -190,7 +190,7 @@ func (l *loading) keepDamaged(seg *segment, found segmentContent, moved func()) 
 		moved()
 		d.Log.Error("a damaged chunk goes into quarantine", "chunk", r.ID, "why", "its record is damaged", "segment", seg.segmentName)
 		err := g.Quarantine(r, seg.number)
-		if err != nil && !disk.IsFull(err) {
+		if err != nil && disk.Scarcity(err) == "" {
 			return false, err
 		}
 		if err != nil {
@@ -201,7 +201,7 @@ func (l *loading) keepDamaged(seg *segment, found segmentContent, moved func()) 
 	for _, gap := range found.gaps {
 		moved()
 		err := g.keepGap(seg, gap)
-		if err != nil && !disk.IsFull(err) {
+		if err != nil && disk.Scarcity(err) == "" {
 			return false, disk.Unreadable(d.Dir, err)
 		}
 		if err != nil {
@@ -306,7 +306,7 @@ func (g *Segments) find(name segmentName, last bool, moved func()) (segmentConte
 	if err != nil {
 		return segmentContent{}, err
 	}
-	return segmentContent{scan: s}, g.settle(name, s, last)
+	return segmentContent{scan: s}, disk.UnlessReadOnly(g.settle(name, s, last))
 }
 
 // known is what an index says, as far as there is enough of the segment.

@@ -79,7 +79,7 @@ func (l *loading) bringBack(seg *segment, r Record) error {
 		return disk.Unreadable(d.Dir, err)
 	}
 	err = l.g.files.Restore(r.info(), data)
-	if disk.IsFull(err) {
+	if disk.Scarcity(err) != "" {
 		d.Log.Error("a removed chunk cannot be brought back now, and the list stays for the next start", "chunk", r.ID, "error", err)
 		l.mu.Lock()
 		l.full = true
@@ -111,7 +111,7 @@ func (l *loading) endRestoring() error {
 			return disk.Unreadable(d.Dir, err)
 		}
 	}
-	if err := d.Remove(filepath.Join(l.g.Dir(), restoreFile)); err != nil {
+	if err := disk.UnlessReadOnly(d.Remove(filepath.Join(l.g.Dir(), restoreFile))); err != nil {
 		return disk.Unreadable(d.Dir, err)
 	}
 	return nil
