@@ -28,8 +28,9 @@ type caller interface {
 type directory struct {
 	caller caller
 
-	mu   sync.Mutex
-	urls map[dfs.NodeID]string // guarded by mu
+	mu    sync.Mutex
+	urls  map[dfs.NodeID]string // guarded by mu
+	peers []protocol.Target     // that a drain may ask to confirm their replicas; guarded by mu
 
 	failed map[dfs.NodeID]time.Time // when nodes could not be reached last; guarded by mu
 
@@ -86,6 +87,20 @@ func (d *directory) resolve(ctx context.Context, targets []protocol.Target) (kno
 		}
 	}
 	return known
+}
+
+// setPeers notes the nodes of a heartbeat's response, with their chunk access tokens.
+func (d *directory) setPeers(nodes []protocol.Target) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.peers = nodes
+}
+
+// others returns those of setPeers, without one.
+func (d *directory) others(self dfs.NodeID) []protocol.Target {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(d.peers), func(node protocol.Target) bool { return node.ID == self })
 }
 
 // failureAge is how long it is told that a node could not be reached.

@@ -52,10 +52,17 @@ func (s *server) removeDisk(ctx context.Context, request protocol.RemoveDiskRequ
 	if err != nil {
 		return protocol.DiskReply{}, err
 	}
-	if !request.ReportOnly {
-		if err := s.store.RemoveDir(ctx, dir, request.Abandon); err != nil {
-			return protocol.DiskReply{}, err
-		}
+	switch {
+	case request.ReportOnly:
+	case request.ReduceRedundancy:
+		err = s.store.ShedDir(ctx, dir, request.Abandon, func(ctx context.Context, chunks []chunkstore.Info) {
+			s.upkeep.Discard(ctx, chunks, s.forward.nodes.others(s.id))
+		})
+	default:
+		err = s.store.RemoveDir(ctx, dir, request.Abandon)
+	}
+	if err != nil {
+		return protocol.DiskReply{}, err
 	}
 	return s.describeDisk(ctx, dir)
 }
@@ -63,6 +70,7 @@ func (s *server) removeDisk(ctx context.Context, request protocol.RemoveDiskRequ
 func (s *server) describeDisk(ctx context.Context, dir string) (protocol.DiskReply, error) {
 	status, removed, err := s.store.Dir(ctx, dir)
 	reply := protocol.DiskReply{Dir: dir, Kind: string(status.Kind), State: protocol.DiskInService, Chunks: status.Chunks, Bytes: status.Used}
+	reply.InDoubt = status.Obstacle == disk.Silent || !s.losses.isUpToDate()
 	switch {
 	case removed:
 		reply.State = protocol.DiskRemoved
@@ -78,7 +86,7 @@ func (s *server) describeDisk(ctx context.Context, dir string) (protocol.DiskRep
 // Until then, they cannot tell whether one had the last replica of a chunk.
 type lossReports struct {
 	mu       sync.Mutex
-	reported map[string]bool // by the ID of the volume
+	reported map[string]bool // by the ID of the volume; empty until the NameNodes know what this start has found
 }
 
 // note takes the directories as they were before a report that has left nothing to tell.
@@ -86,10 +94,15 @@ func (l *lossReports) note(volumes []chunkstore.VolumeStatus) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, v := range volumes {
-		if v.Gone && v.Chunks == 0 {
-			l.reported[v.ID] = true
-		}
+		l.reported[v.ID] = v.Gone && v.Chunks == 0
 	}
+}
+
+// isUpToDate tells whether the NameNodes have heard what was lost while this node was not running.
+func (l *lossReports) isUpToDate() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.reported) > 0
 }
 
 func (l *lossReports) isReported(volume string) bool {

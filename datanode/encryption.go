@@ -77,6 +77,17 @@ func (d *DataNode) protectDirs() error {
 	return nil
 }
 
+// admitDir unlocks a data directory whose disk may have returned.
+func (d *DataNode) admitDir(dir string) error {
+	if err := d.config.Keyring.Unlock(dir); err != nil {
+		return err
+	}
+	if _, err := identity.Read(dir); err != nil {
+		return nil // the store says what is wrong; the mount point of a missing disk is plain
+	}
+	return d.config.Keyring.CheckRequired(dir)
+}
+
 // recordRequired notes in the data directories that the cluster requires encryption.
 func (d *DataNode) recordRequired() {
 	var dirs []string

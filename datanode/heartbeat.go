@@ -3,6 +3,7 @@ package datanode
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -193,6 +194,11 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	h.store.Acknowledge(report)
 	acknowledge()
 	h.coded(reply.Coded)
+	if slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) { // only then there are tokens
+		h.nodes.setPeers(reply.Nodes)
+	} else {
+		h.nodes.setPeers(nil)
+	}
 	h.succeeded(report, reply)
 	pause := h.planNext(report, reply)
 	if !h.loading && !report.More && !reply.WantInventory && !h.inventory.running {

@@ -110,7 +110,7 @@ func diskAdvice(p process, n *DataNode, cause Cause, dirs []string) []string {
 		if p.server == "" || len(dirs) == 0 {
 			return []string{on + "check `dmesg`, mount or replace the disk, and run " + p.systemctl("restart") + "."}
 		}
-		advice := []string{on + "check `dmesg`, mount the disk, and run " + p.systemctl("restart") + "."}
+		advice := []string{on + "check `dmesg` and the log of the server, and mount the disk. If the server does not take it back by itself, run " + p.systemctl("restart") + "."}
 		if n.Disks[0].Kind != "" { // its version has 'dfs admin disk'
 			var commands []string
 			for _, dir := range dirs {
@@ -130,7 +130,11 @@ func diskAdvice(p process, n *DataNode, cause Cause, dirs []string) []string {
 	case DiskSilent:
 		return []string{on + "check `dmesg`. After five minutes its chunks are re-replicated; then replace the disk."}
 	case DiskReadOnly:
-		return []string{on + "check `dmesg`. Run " + p.systemctl("stop") + ", unmount, repair and mount the file system, and run " + p.systemctl("start") + "."}
+		advice := []string{on + "check `dmesg`. Run " + p.systemctl("stop") + ", unmount, repair and mount the file system, and run " + p.systemctl("start") + "."}
+		if p.server != "" && len(dirs) > 0 && len(dirs) < len(n.Disks) {
+			advice = append(advice, "Its chunks can still be read. To move them to the other disks first, run `dfs admin disk remove "+p.server+" "+shellWord(dirs[0])+"`.")
+		}
+		return advice
 	case DiskInodes:
 		return []string{on + df("-i", dirs...) + " shows the file system, and `du --inodes -x -d 2 MOUNTPOINT` what uses them."}
 	case DiskQuota:

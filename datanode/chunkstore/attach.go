@@ -130,9 +130,10 @@ func (set *volumeSet) setAside(found attachment, before []identity.Record) error
 		case id == "":
 			continue // it is new
 		case fault == nil:
-			fault = dfs.Errorf(dfs.Internal, "the data directory %s has lost its %s: the disk may not be mounted; mount it and start this DataNode again, or abandon it: start a server with --drop-data-dir, a separate daemon once without this directory", v.Dir, identity.File)
+			fault = dfs.Errorf(dfs.Internal, "the data directory %s has lost its %s: the disk may not be mounted; mount it, or abandon it: start a server with --drop-data-dir, a separate daemon once without this directory", v.Dir, identity.File)
 		}
 		v.id = id
+		v.absence.away.Store(true)
 		v.Leave(fault)
 		v.Log.Error("a data directory is out of service", "error", fault)
 	}

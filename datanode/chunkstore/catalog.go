@@ -123,6 +123,18 @@ func (c *catalog) add(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) error {
 	return nil
 }
 
+// addIfUnknown is add for a chunk that is neither held nor being changed. It tells whether it has
+// added the chunk.
+func (c *catalog) addIfUnknown(id dfs.ChunkID, e inventory.Entry, on *disk.Disk) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, held := c.inventory.Get(id); held || c.claims[id] != nil || c.refusal(on) != nil {
+		return false
+	}
+	c.inventory.Add(id, e)
+	return true
+}
+
 // refusal tells why no chunk may be recorded on a disk. It is called under the lock.
 func (c *catalog) refusal(on *disk.Disk) error {
 	switch {

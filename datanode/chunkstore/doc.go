@@ -20,7 +20,8 @@
 // served already (early.go). Probe finds disks that are in trouble (probe.go). Whatever touches a disk is a disk.Task, and who
 // began it gives up waiting when the disk hangs; the task goes on by itself and
 // cleans up when it has ended. Directories are added and removed while the store is open
-// (manage.go); one that is removed is drained first (drain.go, move.go).
+// (manage.go); one that is removed is drained first (drain.go, move.go). One that is out of service is
+// taken back when its disk returns (reattach.go), and its second copies are deleted (spares.go).
 //
 // # A data directory
 //
@@ -32,9 +33,9 @@
 //	                ID; a file's name is the ID as 16 hexadecimal digits
 //	segments/       small chunks, packed: see below
 //	tmp/            chunks being written; emptied at every start
-//	quarantine/     damaged chunks and second copies, as chunk files named
-//	                ID-incarnation-number, for people
-//	trash/          removed chunks, named likewise, for Config.TrashKeep
+//	quarantine/     damaged chunks, as chunk files named
+//	                ID-incarnation-number.bad, for people
+//	trash/          removed chunks, named likewise without .bad, for Config.TrashKeep
 //
 // All directories are made, and made durable, before identity.json is written
 // for the first time: a directory without it was never in use.

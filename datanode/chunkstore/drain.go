@@ -32,10 +32,17 @@ type drainState struct {
 	after      dfs.ChunkID          // the last chunk that this pass has tried
 	unreadable map[dfs.ChunkID]bool // chunks that the disk has refused once
 	problem    atomic.Value         // string: why the last step has failed
+
+	discard   func(context.Context, []Info) // see ShedDir; may be nil
+	lacksRoom bool                          // this pass has called discard
+	progress  bool                          // this pass has moved or discarded a chunk
+	stuck     error                         // says that the last pass has lacked room and made no progress
 }
 
 func (d *drainState) reset() {
 	d.after, d.unreadable = 0, make(map[dfs.ChunkID]bool)
+	d.discard = nil
+	d.stuck = nil
 	d.problem.Store("")
 }
 
@@ -87,24 +94,57 @@ func (s *Store) drainStep(ctx context.Context, v *volume) bool {
 	case !v.Answers():
 		err = errors.New("its disk does not respond")
 	case len(chunks) > 0:
-		if err = s.checkRoomFor(v); err == nil {
-			v.drain.after = chunks[len(chunks)-1].id
-			err = s.moveOff(v, chunks)
-		}
+		err = s.moveOrShed(ctx, v, chunks)
+	case v.Steady() == nil && !s.settleSpares(ctx, v): // one of them may turn out to be needed
+		return false
 	case v.Load().Writers == 0 && s.sealIfEmpty(v.Index):
 		err = s.finishDrain(ctx, v)
 	default: // chunks were still being written, or could not be moved
 		v.drain.after = 0
+		if v.drain.lacksRoom && !v.drain.progress {
+			v.drain.stuck = dfs.Errorf(dfs.Conflict, "%d chunks do not fit on the other disks, and no other server confirms a copy of them; add a disk", s.tally(v.Index).Count)
+		}
+		v.drain.lacksRoom = false
+		v.drain.progress = false
 		return false
 	}
 	problem := ""
 	if err != nil {
 		problem = dfs.MessageOf(err)
+	} else if v.drain.stuck != nil {
+		problem = dfs.MessageOf(v.drain.stuck)
 	}
 	if before := v.drain.problem.Swap(problem); before == "" && err != nil && ctx.Err() == nil {
 		v.Log.Warn("the drain of the data directory is held up, and goes on trying", "error", err)
 	}
 	return err == nil
+}
+
+// moveOrShed moves the next chunks of a pass. If there is no room, it discards them, if that is allowed.
+func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error {
+	before := s.tally(v.Index).Count
+	err := s.checkRoomFor(v)
+	if err == nil {
+		v.drain.after = chunks[len(chunks)-1].id
+		err = s.moveOff(v, chunks)
+	}
+	if v.drain.discard != nil && isNoRoom(err) {
+		var left []Info
+		for _, chunk := range chunks {
+			if !s.hasLeft(chunk.id, v.Index) {
+				left = append(left, chunk.Info(chunk.id))
+			}
+		}
+		v.drain.after = chunks[len(chunks)-1].id
+		v.drain.discard(ctx, left)
+		v.drain.lacksRoom = true
+		err = nil
+	}
+	if s.tally(v.Index).Count < before {
+		v.drain.progress = true
+		v.drain.stuck = nil
+	}
+	return err
 }
 
 func (s *Store) nextToMove(v *volume) (chunks []found) {
@@ -124,7 +164,7 @@ func (s *Store) finishDrain(ctx context.Context, v *volume) error {
 	v.segments.Expire(time.Now().Add(time.Hour))
 	for before := int64(-1); v.segments.Status().Bytes != before && v.Steady() == nil; {
 		before = v.segments.Status().Bytes
-		v.compact(ctx) // deletes one segment, since nothing lives in it
+		s.compact(ctx, v) // deletes one segment, since nothing lives in it
 	}
 	// The registry comes last, so that the next start completes an erasure that was interrupted.
 	s.erasing.Store(v)

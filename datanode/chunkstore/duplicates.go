@@ -13,8 +13,9 @@ import (
 // them all. A directory that was out of service may come back with chunks that were
 // copied to another meanwhile, and a segment that was being compacted has some
 // that are in another already. The first volume keeps the chunk, and the newest
-// record on it, unless they differ: then the one does that is good. The others
-// go into quarantine, except for what a drain or compacting has left: see settleCopy.
+// record on it, unless they differ: then the one does that is good, and the others
+// go into quarantine. An equal copy becomes a spare (spares.go), except for what a drain or
+// compacting has left: see settleCopy.
 func (set *volumeSet) settleDuplicates(ctx context.Context, contents []volumeContent) (*inventory.Inventory, error) {
 	var lists [][]found
 	for i := range contents {
@@ -87,23 +88,24 @@ func (set *volumeSet) settleDuplicate(contents []volumeContent, first, second fo
 			set.drop(second, "it is damaged, and so is another that is here")
 			return found{}, false, nil
 		}
-	} else if from, to := set.volumes()[first.Volume], set.volumes()[second.Volume]; from.Draining() != to.Draining() {
-		if from.Draining() {
-			good, spare = second, first
-		}
-		keeper, err = set.settleCopy(good, spare, set.dropMoved)
-		return keeper, true, err
-	} else if first.Packed() && second.Packed() && first.Volume == second.Volume {
-		keeper, err = set.settleCopy(good, spare, set.dropCompacted)
+		set.drop(spare, "it differs from the copy in "+set.volumes()[good.Volume].Dir)
+		return good, true, nil
+	}
+	from, to := set.volumes()[first.Volume], set.volumes()[second.Volume]
+	if from.Draining() && !to.Draining() {
+		good, spare = second, first
+	}
+	if from.Draining() != to.Draining() || first.Packed() && second.Packed() && from == to {
+		keeper, err = set.settleCopy(good, spare)
 		return keeper, true, err
 	}
-	set.drop(spare, "it is here as well: "+set.volumes()[good.Volume].Dir)
+	to.spare.spares = append(to.spare.spares, spare)
 	return good, true, nil
 }
 
 // settleCopy ends a move that was interrupted, and returns the copy that is kept. It deletes the
 // original only after it has read the new copy.
-func (set *volumeSet) settleCopy(moved, original found, discard func(found)) (keeper found, err error) {
+func (set *volumeSet) settleCopy(moved, original found) (keeper found, err error) {
 	intact := func(f found) (bool, error) {
 		if !set.volumes()[f.Volume].Reads() { // one wait for a disk that hangs is enough
 			return false, nil
@@ -116,7 +118,7 @@ func (set *volumeSet) settleCopy(moved, original found, discard func(found)) (ke
 		return found{}, err
 	}
 	if good {
-		discard(original)
+		set.dropCopy(original)
 		return moved, nil
 	}
 	good, err = intact(original)
@@ -131,22 +133,17 @@ func (set *volumeSet) settleCopy(moved, original found, discard func(found)) (ke
 	return moved, nil // a reader or the scrubber tells whether it is lost
 }
 
-// dropCompacted deletes what a compaction had copied when the last process ended.
-func (set *volumeSet) dropCompacted(f found) {
+// dropCopy deletes a copy that is not held, after the held one was found good.
+func (set *volumeSet) dropCopy(f found) {
 	v := set.volumes()[f.Volume]
-	err := v.settling("remove what compacting has left", func() error { return v.segments.ThrowAway(f.Place, f.Size, 0) })
-	if err != nil {
+	err := v.settling("delete a second copy", func() error { return v.throwAway(f.id, f.Entry, 0) })
+	if err == nil {
+		return
+	}
+	if f.Packed() {
 		v.segments.Count(f.Segment, -segment.RecordSize(int64(f.Size)), 0) // nobody needs it all the same
-		v.Log.Warn("what is left of compacting a segment stays until it is compacted again", "chunk", f.id, "error", err)
 	}
-}
-
-// dropMoved deletes what a drain had copied when the last process ended.
-func (set *volumeSet) dropMoved(f found) {
-	v := set.volumes()[f.Volume]
-	if err := v.settling("delete a moved chunk", func() error { return v.throwAway(f.id, f.Entry, 0) }); err != nil {
-		v.Log.Debug("the old copy of a moved chunk stays", "chunk", f.id, "error", err)
-	}
+	v.Log.Debug("a second copy of a chunk stays", "chunk", f.id, "error", err)
 }
 
 // drop moves a chunk away, or leaves it alone when that is not possible: it is

@@ -390,14 +390,14 @@ func TestStartHangs(t *testing.T) {
 	})
 }
 
-// Nor for one that hangs when a second copy is to be moved away.
+// Nor for one that hangs when a second copy that differs is to be moved away.
 func TestSettlingDuplicatesHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dirs := twoDirs(t)
 		shutdown(t, openPackedIn(t, nil, 0, segmentSize, dirs...))
-		for _, dir := range dirs {
+		for i, dir := range dirs {
 			s := openPackedIn(t, nil, 0, segmentSize, dir)
-			putChunks(t, s, 3, 100)
+			putChunks(t, s, 3, 100+i)
 			shutdown(t, s)
 		}
 		h := &hanging{dir: filepath.Join(dirs[1], "quarantine"), op: disk.OpCreate, goOn: make(chan struct{})}

@@ -46,7 +46,8 @@ func (s *Store) beginChange(ctx context.Context) (end func(), err error) {
 }
 
 // AddDir takes an empty directory into service, which this process's user must own. For one that
-// is in use, it ends a drain and sets the kind, unless that is "". It fails with Invalid for a
+// is in use, it ends a drain and sets the kind, unless that is "". One that is out of service is
+// tried again. It fails with Invalid for a
 // directory that is not suitable, Conflict for one that has failed, and else like Ready.
 func (s *Store) AddDir(ctx context.Context, dir string, kind disk.Kind) error {
 	end, err := s.beginChange(ctx)
@@ -61,7 +62,7 @@ func (s *Store) AddDir(ctx context.Context, dir string, kind disk.Kind) error {
 		return dfs.Errorf(dfs.Conflict, "this DataNode has had %d data directories since its start, which is the limit; restart it if some were removed", MaxDirs)
 	}
 	v := newVolume(dir, s.config, s.catalog)
-	v.SetKind(kind)
+	v.setKind(kind)
 	if err := s.attachNew(ctx, v, kind); err != nil {
 		v.Close(v.segments.Close) // releases the lock; a repeated call takes over what was made
 		return err
@@ -108,18 +109,25 @@ func (s *Store) attachNew(ctx context.Context, v *volume, kind disk.Kind) error 
 }
 
 func (s *Store) keepDir(ctx context.Context, v *volume, kind disk.Kind) error {
-	if v.Failure() != nil {
-		replace := "to put an empty disk in its place, remove it first"
-		if !slices.ContainsFunc(s.listed(), (*volume).Serves) { // so the removal would be refused
-			replace = "add the new disk at another path, or restart the server with both --drop-data-dir and --data-dir for this one"
+	if v.Serves() && v.Failure() != nil {
+		return dfs.Errorf(dfs.Conflict, "the data directory %s has failed to write; to write to it again, repair it and restart the server; to put an empty disk in its place, remove it first", v.Dir)
+	}
+	if !v.Serves() {
+		v.absence.away.Store(true)
+		if err := s.reattach(ctx, v); err != nil {
+			replace := "to put an empty disk in its place, remove it first"
+			if !slices.ContainsFunc(s.listed(), (*volume).Serves) { // so the removal would be refused
+				replace = "add the new disk at another path, or restart the server with both --drop-data-dir and --data-dir for this one"
+			}
+			return dfs.Errorf(dfs.Conflict, "the data directory %s has failed (%w); %s; to use its chunks again, mount it", v.Dir, err, replace)
 		}
-		return dfs.Errorf(dfs.Conflict, "the data directory %s has failed; %s; to use its chunks again, mount it and restart the server", v.Dir, replace)
+		v = s.volumes()[len(s.volumes())-1]
 	}
 	if err := s.config.Registry.Add(ctx, v.Dir, kind); err != nil {
 		return err
 	}
 	if kind != "" {
-		v.SetKind(kind)
+		v.setKind(kind)
 	}
 	s.unseal(v.Index)
 	v.SetDraining(false)
@@ -142,6 +150,17 @@ func (s *Store) announceDirs() {
 // set, and else left alone. RemoveDir fails with Conflict when the others cannot take the chunks,
 // and else like Dir and Ready.
 func (s *Store) RemoveDir(ctx context.Context, dir string, abandon bool) error {
+	return s.removeDir(ctx, dir, abandon, nil)
+}
+
+// ShedDir is RemoveDir for a directory whose chunks may not fit on the others. While they do not, the
+// drain passes chunks to discard, which must Remove those that are safe on other DataNodes. After a
+// restart, the drain goes on without discard.
+func (s *Store) ShedDir(ctx context.Context, dir string, abandon bool, discard func(context.Context, []Info)) error {
+	return s.removeDir(ctx, dir, abandon, discard)
+}
+
+func (s *Store) removeDir(ctx context.Context, dir string, abandon bool, discard func(context.Context, []Info)) error {
 	end, err := s.beginChange(ctx)
 	if err != nil {
 		return err
@@ -152,20 +171,21 @@ func (s *Store) RemoveDir(ctx context.Context, dir string, abandon bool) error {
 	case v == nil:
 		_, _, err := s.Dir(ctx, dir)
 		return err
-	case v.Serves() && v.Draining(), !v.Serves() && !abandon:
+	case v.Serves() && v.Draining() && discard == nil, !v.Serves() && !abandon:
 		return nil
 	case len(s.listed()) == 1:
 		return dfs.Errorf(dfs.Conflict, "%s is the only data directory; add another one first", dir)
 	case !v.Serves():
 		return s.abandon(ctx, v)
 	}
-	if err := s.checkRoomFor(v); err != nil {
+	if err := s.checkRoomFor(v); err != nil && (discard == nil || !isNoRoom(err)) {
 		return err
 	}
 	if err := s.config.Registry.Drain(ctx, dir); err != nil {
 		return err
 	}
-	v.Log.Info("the data directory is being drained")
+	v.Log.Info("the data directory is being drained", "may_reduce_redundancy", discard != nil)
+	v.drain.discard = discard
 	v.SetDraining(true)
 	s.wakeDrain()
 	s.Hurry()
@@ -215,15 +235,31 @@ func (s *Store) checkRoomFor(leaving *volume) error {
 	space, err := disk.SpaceOf(others)
 	room := max(0, space.Free-min(drainSpareBytes, space.Capacity/100*drainSparePercent))
 	if err == nil && room < needed {
-		err = dfs.Errorf(dfs.Conflict, "%s of chunks would have to move, and the other disks have room for %s before they are too full for uploads; add a disk first, or move the chunks to other servers with 'dfs admin drain %s'",
-			health.Size(needed), health.Size(room), s.config.NodeID)
+		err = noRoomError{dfs.Errorf(dfs.Conflict, "%s of chunks would have to move, and the other disks have room for %s before they are too full for uploads; add a disk first, or remove this one with --reduce-redundancy, which gives up replicas that have a verified copy on another server",
+			health.Size(needed), health.Size(room))}
 	}
 	return err
 }
 
-// Dir tells how a directory is doing, or that it has been removed. It fails with NotFound.
+// noRoomError says that the chunks of a directory do not fit on the others.
+type noRoomError struct{ error }
+
+func (e noRoomError) Unwrap() error { return e.error }
+
+func isNoRoom(err error) bool {
+	return errors.As(err, new(noRoomError)) || dfs.CodeOf(err) == dfs.NoSpace
+}
+
+// Dir tells how a directory is doing, or that it has been removed. It probes a directory that is in
+// service first, so that it does not vouch for a disk that has just failed. It fails with NotFound.
 func (s *Store) Dir(ctx context.Context, dir string) (status VolumeStatus, removed bool, err error) {
 	if v := s.find(dir); v != nil {
+		if v.Answers() && !v.Draining() {
+			_ = v.Within(disk.HangTimeout, "probe", func() error { // the status tells what has come of it
+				v.probe(s.catchUp, true)
+				return nil
+			})
+		}
 		return s.statusOf(v), false, nil
 	}
 	if v := s.erasing.Load(); v != nil && v.isAt(dir) {

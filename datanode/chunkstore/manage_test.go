@@ -79,8 +79,13 @@ func (m *managed) dieAfter(ops int64) (died func() bool) {
 
 func (m *managed) restart() {
 	m.t.Helper()
+	m.restartWith(func(disk.Op, string) error { return nil })
+}
+
+func (m *managed) restartWith(hook disk.Hook) {
+	m.t.Helper()
 	m.stop()
-	m.hook.Store(nil)
+	m.setHook(hook)
 	s, err := Open(Config{Dirs: m.dirs, NodeID: "dn1", Reserve: 1, Hook: m.before, DirSettings: DirSettings{Draining: m.draining, Registry: registry{m}}})
 	m.must(err)
 	m.must(s.WaitLoaded(m.t.Context()))

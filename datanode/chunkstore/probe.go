@@ -28,8 +28,7 @@ func (set *volumeSet) probeAll(catchUp func(*volume) error, alwaysWrite bool) {
 }
 
 func (v *volume) probe(catchUp func(*volume) error, alwaysWrite bool) {
-	if why := v.missing(); why != nil {
-		v.lose(why)
+	if !v.stillThere() {
 		return
 	}
 	if err := v.Measure(); err != nil {
@@ -84,9 +83,9 @@ func vanished(err error) error {
 }
 
 // lose takes a volume out of service: its chunks are removed from what is
-// held, and that is reported. What comes back is found at the next start.
+// held, and that is reported. ReattachDirs takes back what returns.
 func (v *volume) lose(why error) {
-	gone := dfs.Errorf(dfs.Internal, "a data directory of this DataNode is out of service (%w); repair or mount the disk, and start this DataNode again", disk.Cause(why))
+	gone := dfs.Errorf(dfs.Internal, "a data directory of this DataNode is out of service (%w); repair or mount the disk", disk.Cause(why))
 	if !v.Leave(gone) {
 		return
 	}
@@ -119,6 +118,7 @@ func (v *volume) stillThere() bool {
 	if why == nil {
 		return true
 	}
+	v.absence.away.Store(true)
 	v.lose(why)
 	return false
 }

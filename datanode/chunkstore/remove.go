@@ -56,6 +56,9 @@ func (s *Store) removed(id dfs.ChunkID, e inventory.Entry, err error) error {
 	if err == nil || disk.IsMissing(err) || errors.Is(err, segment.ErrGone) {
 		return nil
 	}
+	if s.disks()[e.Volume].Draining() && disk.Scarcity(err) == disk.ReadOnly {
+		return nil // it leaves with its disk
+	}
 	_ = s.add(id, e, s.disks()[e.Volume]) // fails when the disk is out of service, and the chunk is gone with it
 	return dfs.Errorf(dfs.Internal, "chunk %s could not be removed: %w", id, disk.Cause(err))
 }

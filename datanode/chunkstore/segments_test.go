@@ -1006,7 +1006,7 @@ func TestPackedDuplicates(t *testing.T) {
 	if r := s.Report(100); r.Count != 4 || len(r.Corrupt) > 0 {
 		t.Errorf("%+v", r)
 	}
-	for i, want := range []int{1, 1} { // the damaged 9; the second 1
+	for i, want := range []int{1, 0} { // the damaged 9; the second 1 is deleted later
 		if kept, err := os.ReadDir(s.volumes()[i].files.QuarantineDir()); err != nil || len(kept) != want {
 			t.Errorf("%s: %v, %v", dirs[i], kept, err)
 		}

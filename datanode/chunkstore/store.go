@@ -38,6 +38,9 @@ type Config struct {
 	Logger    hclog.Logger
 	// Synced returns who is told of each fsync in a directory; it may be nil.
 	Synced func(dir string) func(took time.Duration)
+	// Admit is called before a directory that is out of service is looked at again. It may unlock the
+	// directory, or refuse it. It may be nil.
+	Admit func(dir string) error
 
 	DirSettings
 }

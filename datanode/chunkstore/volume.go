@@ -1,7 +1,6 @@
 package chunkstore
 
 import (
-	"context"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -27,13 +26,19 @@ type volume struct {
 	id       string // of the directory; known after Open
 	instance string // of the node; likewise
 
+	givenKind disk.Kind // "" if the kernel is asked; guarded by volumeSet.managing
+
 	saving       iolock.Mutex // of identity.json; guards the next two
 	saved        Identity     // what it says
 	savedRecords []identity.Record
 
 	compacting iolock.Mutex
+	spare      spareState
 	drain      drainState
 	retired    atomic.Bool // it has been removed
+
+	absence      absence     // once it is out of service
+	sizesChecked atomic.Bool // see CheckSizes
 
 	listing    iolock.Mutex // one change of the inventory file at a time
 	refreshing atomic.Bool  // the inventory is being replaced in the background
@@ -67,10 +72,9 @@ func newVolume(dir string, config Config, chunks *catalog) *volume {
 	return v
 }
 
-func (v *volume) identityPath() string { return filepath.Join(v.Dir, identity.File) }
-
-func (v *volume) compact(ctx context.Context) {
-	v.compacting.Lock()
-	defer v.compacting.Unlock()
-	v.segments.Compact(ctx)
+func (v *volume) setKind(kind disk.Kind) {
+	v.givenKind = kind
+	v.SetKind(kind)
 }
+
+func (v *volume) identityPath() string { return filepath.Join(v.Dir, identity.File) }

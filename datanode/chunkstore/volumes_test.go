@@ -386,7 +386,7 @@ func TestDuplicates(t *testing.T) {
 		quarantined    [2]int
 		reportedAsLost bool
 	}{
-		"the same":         {data, nil, data, [2]int{0, 1}, false},
+		"the same":         {data, nil, data, [2]int{0, 0}, false},
 		"both good":        {other, nil, data, [2]int{0, 1}, false},
 		"first is bad":     {other, []int{0}, other, [2]int{1, 0}, false},
 		"second is bad":    {other, []int{1}, data, [2]int{0, 1}, false},

@@ -37,6 +37,7 @@ type volumeSet struct {
 type slots struct {
 	volumes []*volume
 	disks   []*disk.Disk
+	current []*volume // without those whose directory has returned as another volume
 }
 
 func newVolumeSet(config Config, chunks *catalog) *volumeSet {
@@ -48,7 +49,7 @@ func newVolumeSet(config Config, chunks *catalog) *volumeSet {
 	for i, dir := range config.Dirs {
 		v := newVolume(dir, config, chunks)
 		v.Index = uint8(i)
-		v.SetKind(config.Kinds[dir])
+		v.setKind(config.Kinds[dir])
 		v.SetDraining(slices.Contains(config.Draining, dir))
 		set.extend(v)
 	}
@@ -62,11 +63,24 @@ func (set *volumeSet) disks() []*disk.Disk { return set.slots.Load().disks }
 
 // listed returns the volumes that have not been removed.
 func (set *volumeSet) listed() []*volume {
-	return slices.DeleteFunc(slices.Clone(set.volumes()), func(v *volume) bool { return v.retired.Load() })
+	return slices.DeleteFunc(slices.Clone(set.slots.Load().current), func(v *volume) bool { return v.retired.Load() })
 }
 
+// extend adds the volume of a new directory.
 func (set *volumeSet) extend(v *volume) {
-	set.slots.Store(&slots{volumes: append(slices.Clip(set.volumes()), v), disks: append(slices.Clip(set.disks()), v.Disk)})
+	set.addSlot(v, append(slices.Clip(set.slots.Load().current), v))
+}
+
+// replace adds a volume that takes the place of old, whose directory has returned.
+func (set *volumeSet) replace(old, v *volume) {
+	current := slices.Clone(set.slots.Load().current)
+	current[slices.Index(current, old)] = v
+	set.addSlot(v, current)
+	old.retired.Store(true)
+}
+
+func (set *volumeSet) addSlot(v *volume, current []*volume) {
+	set.slots.Store(&slots{volumes: append(slices.Clip(set.volumes()), v), disks: append(slices.Clip(set.disks()), v.Disk), current: current})
 }
 
 // noteKinds tells each disk whether there is a hard disk.
@@ -158,12 +172,12 @@ func (set *volumeSet) EmptyTrash(now time.Time) {
 	})
 }
 
-// Compact gives back the space of removed chunks that were packed with others: see
-// segments.Compact. It is to be called every few seconds, and ends with ctx.
+// Compact gives back the space of second copies, and of removed chunks that were packed with
+// others: see segments.Compact. It is to be called every few seconds, and ends with ctx.
 func (set *volumeSet) Compact(ctx context.Context) {
 	for _, v := range set.volumes() {
 		if v.Answers() && v.Writable() == nil && !v.Draining() && set.chunks.Ready() == nil {
-			v.compact(ctx)
+			set.compact(ctx, v)
 		}
 	}
 }

@@ -71,6 +71,8 @@ func (u *Upkeep) Run(ctx context.Context, steps *watchdog.Steps) {
 	var work sync.WaitGroup
 	work.Go(func() { keepStore(ctx, u.store, steps) })
 	work.Go(func() { compactStore(ctx, u.store) })
+	work.Go(func() { eachTime(ctx, func() { u.store.ReattachDirs(ctx) }) })
+	work.Go(func() { eachTime(ctx, func() { u.store.CheckSizes(ctx, u.paceOfRepair(ctx)) }) })
 	work.Go(func() { u.orders.run(ctx) })
 	work.Go(func() { u.store.DrainDirs(ctx, u.paceOfRepair(ctx)) })
 	work.Go(func() { u.suspicions.run(ctx) })
@@ -116,6 +118,24 @@ func (u *Upkeep) Scrubs() *Scrubs { return u.scrubs }
 // it is good.
 func (u *Upkeep) Promise(id dfs.ChunkID) (settle func(good bool), ok bool) {
 	return u.keeps.promise(id)
+}
+
+// Discard gives up those of some replicas of which one of the peers has a copy, which it reads again
+// and promises to keep. It is for a disk that must leave although its chunks do not fit on the others.
+func (u *Upkeep) Discard(ctx context.Context, chunks []chunkstore.Info, peers []protocol.Target) {
+	if len(peers) == 0 {
+		return
+	}
+	trims := make([]*trim, len(chunks))
+	for i, chunk := range chunks {
+		order := protocol.Order{Chunk: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C, Keepers: peers, Keep: 1}
+		trims[i] = &trim{Order: order, fence: ctx.Err}
+	}
+	for i, err := range u.orders.coder.trimmer.trim(ctx, trims...) {
+		if err != nil {
+			u.log.Debug("a replica on a disk that is being removed stays", "chunk", chunks[i].ID, "error", err)
+		}
+	}
 }
 
 // Collectors are for /metrics.

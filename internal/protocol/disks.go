@@ -19,6 +19,8 @@ type RemoveDiskRequest struct {
 	Dir        string `json:"dir" dfs:"required"`
 	ReportOnly bool   `json:"report_only,omitempty"` // change nothing
 	Abandon    bool   `json:"abandon,omitempty"`     // remove a directory that has failed, with whatever it holds
+	// ReduceRedundancy lets the drain give up replicas that do not fit and have a verified copy elsewhere.
+	ReduceRedundancy bool `json:"reduce_redundancy,omitempty"`
 }
 
 // The states of a data directory.
@@ -39,6 +41,9 @@ type DiskReply struct {
 	Problem string `json:"problem,omitempty"` // why its drain is held up
 	// LossReported, of one that has failed, says that the NameNodes know which chunks are gone.
 	LossReported bool `json:"loss_reported,omitempty"`
+	// InDoubt says that the NameNodes may count replicas that are lost: the disk hangs, or the DataNode
+	// has not reported in full since its start.
+	InDoubt bool `json:"in_doubt,omitempty"`
 }
 
 // FreeByFileSystem returns the free bytes of each file system on which the DataNode takes chunks.

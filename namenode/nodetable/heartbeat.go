@@ -90,6 +90,10 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 		answer.Coded = s.StripeCount() > 0
 		answer.WantInventory = answer.WantInventory || request.Incarnation > 0 && s.Unconfirmed(num, unconfirmedAfter)
 	})
+	if request.Vitals != nil && slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) {
+		// A drain that lacks room has the others confirm their replicas, as a trim does.
+		answer.Nodes = c.Tickets.Targets(answer.Nodes, ticket.Scope{Operation: ticket.Stat})
+	}
 	answer.Orders = l.Orders(c.Context(), num, request.Incarnation)
 	for i := range answer.Orders {
 		order := &answer.Orders[i]

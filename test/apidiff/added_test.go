@@ -34,6 +34,10 @@ var added = []struct{ pkg, names, reason string }{
 	{"namenode", "Config.DefaultAuditFile", "a server keeps the audit log outside the meta-dir"},
 	{"namenode", "Config.SharedIPs Config.TLSNames", "a server answers under the address of its cluster"},
 	{"namenode/guard", "Config.TLSNames Guard.TLSNames", "a server answers under the address of its cluster"},
+	{"datanode/chunkstore", "Config.Admit Store.CheckSizes Store.ReattachDirs Store.ShedDir", "the DataNode and its upkeep look after disks that come and go"},
+	{"datanode/chunkstore/chunkfile", "Files.VerifyFile", "the store reads second copies in quarantine"},
+	{"datanode/chunkstore/disk", "UnlessReadOnly", "three packages load a read-only disk"},
+	{"datanode/upkeep", "Upkeep.Discard", "the DataNode's handler starts a drain that may give up replicas"},
 }
 
 // additions returns the new exported names outside the packages for users, like "fsm: Tree.Walk".

@@ -90,16 +90,15 @@ func TestDiskThatMissesARotation(t *testing.T) {
 	s.PutBackDisk(id)
 	s.Remount(id, nil)
 
-	t.Log("without a copy under the new key, it is a failed disk, which can be dropped or wait for the old key")
+	t.Log("without a copy under the new key, it is a failed disk")
 	s.dfs("encryption", "unlock", s.Dir(id), "--master-key", s.MasterKey())
 	s.shell("cd %s && mv dfs-keys new-keys && mv old-keys dfs-keys", s.Dir(id))
 	s.start(id)
 	s.awaitFinding(health.DiskBroken, true)
-	s.Stop(id)
 
-	t.Log("the copy in the directory of the server has taken part in the rotation")
-	s.shell("cd %s && rm -r dfs-keys && mv new-keys dfs-keys", s.Dir(id))
-	s.start(id)
+	t.Log("the copy in the directory of the server has taken part in the rotation, and brings the disk back")
+	s.shell("cd %s && mv new-keys/* dfs-keys", s.Dir(id))
+	s.awaitFinding(health.DiskBroken, false)
 	s.awaitDirectories("all have the new key", func(d health.Directory) bool { return d.Encryption.Key == fingerprint })
 	s.expectStored()
 }

@@ -40,7 +40,7 @@ func (c *Files) Dir() string { return filepath.Join(c.disk.Dir, "chunks") }
 // TempDir is where files are written before they get their place.
 func (c *Files) TempDir() string { return filepath.Join(c.disk.Dir, disk.TempDir) }
 
-// QuarantineDir is where damaged chunks and second copies are kept for people.
+// QuarantineDir is where damaged chunks are kept for people.
 func (c *Files) QuarantineDir() string { return filepath.Join(c.disk.Dir, "quarantine") }
 
 // Shards are the directories that have the files.
@@ -70,6 +70,10 @@ func (c *Files) Path(id dfs.ChunkID) string {
 func (c *Files) newName(id dfs.ChunkID) string {
 	return fmt.Sprintf("%s-%d-%d", id, c.Incarnation, c.named.Add(1))
 }
+
+// quarantineName is newName for the quarantine. The suffix tells such a file from the good second
+// copies that releases up to 0.8.0 have put there.
+func (c *Files) quarantineName(id dfs.ChunkID) string { return c.newName(id) + ".bad" }
 
 // EmptyTemp removes what an earlier process was writing.
 func (c *Files) EmptyTemp() error {
@@ -110,13 +114,13 @@ func (c *Files) ThrowAway(id dfs.ChunkID, size int64, keep time.Duration) error 
 
 // Quarantine moves the file of a chunk, if there is one, to where people find it.
 func (c *Files) Quarantine(id dfs.ChunkID) error {
-	return disk.QuarantineError(id, c.putAside(id, c.QuarantineDir(), c.newName(id)))
+	return disk.QuarantineError(id, c.putAside(id, c.QuarantineDir(), c.quarantineName(id)))
 }
 
 // QuarantineData is Quarantine for a chunk that has no file of its own: it writes the
 // one that it would have.
 func (c *Files) QuarantineData(info Info, data []byte) error {
-	return c.writeFile(filepath.Join(c.QuarantineDir(), c.newName(info.ID)), info, data)
+	return c.writeFile(filepath.Join(c.QuarantineDir(), c.quarantineName(info.ID)), info, data)
 }
 
 // Restore gives a chunk of at most one block that has none a file in its place. It is

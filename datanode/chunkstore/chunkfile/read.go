@@ -39,14 +39,22 @@ func (c *Files) readFooter(f *os.File) (Footer, error) {
 
 // Verify reads the file of a chunk wholly. It fails like Open and Check.
 func (c *Files) Verify(id dfs.ChunkID, moved func()) error {
-	f, foot, err := c.Open(id)
-	if f != nil {
-		defer f.Close() // only read from
-	}
+	_, err := c.VerifyFile(c.Path(id), moved)
+	return err
+}
+
+// VerifyFile is Verify for a chunk file at any path. It returns what the footer says.
+func (c *Files) VerifyFile(path string, moved func()) (Info, error) {
+	f, err := c.disk.Open(path)
 	if err != nil {
-		return err
+		return Info{}, err
 	}
-	return c.Check(f, foot, moved)
+	defer f.Close() // only read from
+	foot, err := c.readFooter(f)
+	if err != nil {
+		return Info{}, err
+	}
+	return foot.Info, c.Check(f, foot, moved)
 }
 
 // Check reads all data of a file and compares it with its footer. It

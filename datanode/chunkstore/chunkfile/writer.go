@@ -270,7 +270,7 @@ func (w *Writer) place(final string) error {
 	switch {
 	case errors.Is(err, fs.ErrExist):
 		c.disk.Log.Warn("an unexpected file is at the path of a new chunk and goes into quarantine", "path", final)
-		if err := c.putAside(w.id, c.QuarantineDir(), c.newName(w.id)); err != nil {
+		if err := c.putAside(w.id, c.QuarantineDir(), c.quarantineName(w.id)); err != nil {
 			return err
 		}
 	case disk.IsMissing(err):

@@ -1,0 +1,214 @@
+package chunkstore
+
+import (
+	"context"
+	"path/filepath"
+	"regexp"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// A spare is a second copy of a chunk on this node, which is not in the catalog. A disk that returns
+// has one for each chunk that was repaired onto another disk meanwhile. It is deleted after the held
+// copy has been read and found good. That may take hours for a whole disk, so it is done in the
+// background, as the first part of compaction. A start finds the remaining spares again.
+
+// sparesSpell is how long one volume settles spares before the others get their turn.
+const sparesSpell = 10 * time.Second
+
+// oldQuarantined matches the names that releases up to 0.8.0 gave to files in quarantine, where they
+// also put spares.
+var oldQuarantined = regexp.MustCompile(`^([0-9a-f]{16})-[0-9]+-[0-9]+$`)
+
+// spareState is what a volume has yet to settle. It is guarded by volume.compacting, or belongs to
+// whoever loads the volume.
+type spareState struct {
+	spares      []found
+	quarantined []string // names that match oldQuarantined
+	listed      bool     // the quarantine has been read
+}
+
+func (s *spareState) settled() bool { return s.listed && len(s.spares)+len(s.quarantined) == 0 }
+
+// compact gives back space on a volume. Segments wait for the spares, because their compaction
+// discards every record that is not held.
+func (set *volumeSet) compact(ctx context.Context, v *volume) {
+	if !set.settleSpares(ctx, v) {
+		return
+	}
+	v.compacting.Lock()
+	defer v.compacting.Unlock()
+	v.segments.Compact(ctx)
+}
+
+// settleSpares works for sparesSpell at most, and tells whether all are settled.
+func (set *volumeSet) settleSpares(ctx context.Context, v *volume) bool {
+	v.compacting.Lock()
+	defer v.compacting.Unlock()
+	for began := time.Now(); !v.spare.settled(); {
+		if ctx.Err() != nil || v.Steady() != nil || time.Since(began) > sparesSpell {
+			return false
+		}
+		if err := set.settleNext(v); err != nil {
+			v.Log.Warn("the second copies of chunks are deleted later", "error", err)
+			return false
+		}
+	}
+	v.spare = spareState{listed: true} // the lists may have been long
+	return true
+}
+
+// settleNext takes one step. After an error, the next call repeats the step.
+func (set *volumeSet) settleNext(v *volume) error {
+	state := &v.spare
+	switch {
+	case len(state.spares) > 0:
+		if err := set.settleSpare(state.spares[0]); err != nil {
+			return err
+		}
+		state.spares = state.spares[1:]
+	case len(state.quarantined) > 0:
+		if err := set.settleQuarantined(v, state.quarantined[0]); err != nil {
+			return err
+		}
+		state.quarantined = state.quarantined[1:]
+	default:
+		names, err := v.listOldQuarantine()
+		if err != nil {
+			return err
+		}
+		state.quarantined = names
+		state.listed = true
+	}
+	return nil
+}
+
+// settleSpare deletes a spare, or holds it if the other copy is gone or cannot be relied on. Then the
+// NameNodes decide whether the chunk is still needed.
+func (set *volumeSet) settleSpare(spare found) error {
+	release, err := set.chunks.claim(spare.id)
+	if err != nil {
+		return err
+	}
+	defer release()
+	v := set.volumes()[spare.Volume]
+	held, isHeld, err := set.heldCopy(spare.id)
+	if err != nil {
+		return err
+	}
+	if isHeld && held.Volume == spare.Volume && !held.Packed() && !spare.Packed() {
+		return nil // a writer has replaced the file
+	}
+	heldIsSteady := isHeld && set.volumes()[held.Volume].Steady() == nil
+	heldIsDamaged := false
+	if heldIsSteady {
+		if heldIsDamaged, err = set.damaged(held); err != nil {
+			return err
+		}
+	}
+	switch {
+	case !isHeld || heldIsDamaged:
+	case held.Info(held.id) != spare.Info(spare.id):
+		set.drop(spare, "it differs from the copy in "+set.volumes()[held.Volume].Dir)
+		return nil
+	case heldIsSteady:
+		set.dropCopy(spare)
+		return nil
+	}
+	spareIsDamaged, err := set.damaged(spare)
+	if err != nil {
+		return err
+	}
+	if spareIsDamaged {
+		set.drop(spare, "it is damaged")
+		return nil
+	}
+	if err := set.chunks.add(spare.id, spare.Entry, v.Disk); err != nil {
+		return err
+	}
+	if heldIsDamaged {
+		set.drop(held, "it is damaged, and the copy in "+v.Dir+" is not")
+	}
+	return nil
+}
+
+// heldCopy returns the copy of a chunk that is in the catalog, if there is one.
+func (set *volumeSet) heldCopy(id dfs.ChunkID) (held found, isHeld bool, err error) {
+	e, err := set.chunks.entry(id)
+	if dfs.CodeOf(err) == dfs.NotFound {
+		return found{}, false, nil
+	}
+	return found{id, e}, err == nil, err
+}
+
+func (v *volume) listOldQuarantine() ([]string, error) {
+	var names []string
+	err := v.Within(disk.LoadTimeout, "list the quarantine", func() error {
+		entries, _ := disk.ReadDir(v.files.QuarantineDir()) // an operator may have removed it
+		for _, entry := range entries {
+			if oldQuarantined.MatchString(entry.Name()) {
+				names = append(names, entry.Name())
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err // the task may still be running
+	}
+	return names, nil
+}
+
+// settleQuarantined is settleSpare for a file that an earlier release has put into quarantine. One
+// that is damaged, or differs from the held copy, stays there.
+func (set *volumeSet) settleQuarantined(v *volume, name string) error {
+	path := filepath.Join(v.files.QuarantineDir(), name)
+	var info Info
+	err := v.NewReading("read a quarantined chunk").Run(disk.LoadTimeout, func(t *disk.Task) (err error) {
+		info, err = v.files.VerifyFile(path, t.Moved)
+		return err
+	}, nil)
+	if err != nil || info.ID.String() != oldQuarantined.FindStringSubmatch(name)[1] {
+		return shortage(v.Dir, err)
+	}
+	release, err := set.chunks.claim(info.ID)
+	if err != nil {
+		return err
+	}
+	defer release()
+	held, isHeld, err := set.heldCopy(info.ID)
+	if err != nil {
+		return err
+	}
+	if !isHeld {
+		set.holdQuarantined(v, path, info)
+		return nil
+	}
+	if held.Info(held.id) != info || set.volumes()[held.Volume].Steady() != nil {
+		return nil
+	}
+	if damaged, err := set.damaged(held); damaged {
+		return err
+	}
+	if err := v.settling("delete a second copy", func() error { return v.Remove(path) }); err != nil {
+		v.Log.Warn("a second copy of a chunk stays in quarantine", "path", path, "error", err)
+	}
+	return nil
+}
+
+// holdQuarantined takes an intact file out of quarantine. Its chunk is claimed, and not held.
+func (set *volumeSet) holdQuarantined(v *volume, path string, info Info) {
+	err := v.settling("take a chunk out of quarantine", func() error {
+		if err := v.Place(path, v.files.Path(info.ID)); err != nil {
+			return err
+		}
+		return v.SyncDir(v.files.ShardOf(info.ID))
+	})
+	if err == nil {
+		err = set.chunks.add(info.ID, set.chunks.fileEntry(info, v.Disk), v.Disk)
+	}
+	if err != nil {
+		v.Log.Warn("an intact chunk in quarantine is not offered until the next start", "path", path, "error", err)
+	}
+}
