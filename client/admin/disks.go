@@ -29,7 +29,7 @@ type Disk struct {
 
 // AddDisk has a running server use another directory, which must be empty and belong to the
 // server's user. Dir may end in :ssd or :hdd. For a directory that is in use, it cancels a drain
-// and corrects the kind.
+// and corrects the kind. A directory that has failed is tried again.
 func (c *Client) AddDisk(ctx context.Context, server, dir string) (Disk, error) {
 	reply, err := c.askAboutDisk(ctx, server, protocol.NodeAddDisk, protocol.AddDiskRequest{Dir: dir})
 	return diskOf(server, reply), err
@@ -38,22 +38,40 @@ func (c *Client) AddDisk(ctx context.Context, server, dir string) (Disk, error) 
 // RemoveDisk begins to move the chunks of a directory to the server's other disks, and does not
 // wait: the server removes the directory when it is empty. It is refused if those have no room.
 //
-// A directory that has failed is removed at once, but not while chunks have no live replica,
-// unless force is set: it may hold their last. If the NameNodes do not know yet what it held,
+// A directory that has failed is removed at once, but not while chunks have no live replica, or
+// only one whose disk does not respond, unless force is set: it may hold their last. If the NameNodes do not know yet what it held,
 // the state stays DiskFailed, and the call is to be repeated.
 func (c *Client) RemoveDisk(ctx context.Context, server, dir string, force bool) (Disk, error) {
-	reply, err := c.askAboutDisk(ctx, server, protocol.NodeRemoveDisk, protocol.RemoveDiskRequest{Dir: dir, Abandon: force})
+	return c.removeDisk(ctx, server, protocol.RemoveDiskRequest{Dir: dir, Abandon: force})
+}
+
+// RemoveDiskReducingRedundancy is RemoveDisk for a server whose other disks may lack the room. The
+// server gives up the replicas that do not fit, each after another server has read its own copy.
+// They are re-replicated when there is room. If the server restarts meanwhile, repeat the call.
+func (c *Client) RemoveDiskReducingRedundancy(ctx context.Context, server, dir string, force bool) (Disk, error) {
+	return c.removeDisk(ctx, server, protocol.RemoveDiskRequest{Dir: dir, Abandon: force, ReduceRedundancy: true})
+}
+
+func (c *Client) removeDisk(ctx context.Context, server string, request protocol.RemoveDiskRequest) (Disk, error) {
+	reply, err := c.askAboutDisk(ctx, server, protocol.NodeRemoveDisk, request)
 	if err != nil || reply.State != DiskFailed || !reply.LossReported {
 		return diskOf(server, reply), err
+	}
+	status, err := c.Status(ctx)
+	if err != nil {
+		return Disk{}, err
+	}
+	if err := c.checkRemainingReplicas(ctx, &status, reply.Dir+" of "+server); err != nil {
+		return Disk{}, err
 	}
 	report, err := c.Fsck(ctx)
 	if err != nil {
 		return Disk{}, err
 	}
 	if report.Missing > 0 {
-		return Disk{}, dfs.Errorf(dfs.Conflict, "%s of %s cannot be read, and may hold the last replica of chunks: %d have no live one, and 'dfs fsck' lists their files; mount the disk and restart the server, or give it up with --force", reply.Dir, server, report.Missing)
+		return Disk{}, dfs.Errorf(dfs.Conflict, "%s of %s cannot be read, and may hold the last replica of chunks: %d have no live one, and 'dfs fsck' lists their files; mount the disk, or give it up with --force", reply.Dir, server, report.Missing)
 	}
-	reply, err = c.askAboutDisk(ctx, server, protocol.NodeRemoveDisk, protocol.RemoveDiskRequest{Dir: dir, Abandon: true})
+	reply, err = c.askAboutDisk(ctx, server, protocol.NodeRemoveDisk, protocol.RemoveDiskRequest{Dir: request.Dir, Abandon: true})
 	return diskOf(server, reply), err
 }
 

@@ -115,6 +115,13 @@ func (c *Client) Undrain(ctx context.Context, id string) (Node, error) {
 // is client.ErrConflict when it is not down, or when chunks of files would be
 // lost with it, unless lose says exactly how many; client.ErrNotFound when there
 // is none of this ID.
+//
+// If lose is nil, it also refuses while chunks depend on another DataNode that may have just failed.
 func (c *Client) Forget(ctx context.Context, id string, lose *int64) error {
+	if lose == nil {
+		if err := c.checkForget(ctx, id); err != nil {
+			return err
+		}
+	}
 	return c.call(ctx, protocol.ForgetNode, leader.Call{Body: protocol.ForgetRequest{ID: dfs.NodeID(id), Lose: lose}})
 }

@@ -104,7 +104,8 @@ func adminDiskAdd(run *verb.Run) *cobra.Command {
 machine, be empty, belong to the server's user, and have no symbolic link in its path.
 
 The kernel says whether it is on an SSD or a hard disk; the suffix overrides that.
-For a directory that is in use, the command corrects the kind and cancels a removal.`,
+For a directory that is in use, the command corrects the kind and cancels a removal.
+A directory that has failed is tried again.`,
 		Example: "  dfs admin disk add host2 /disk2/dfs\n  dfs admin disk add host2 /disk3/dfs:ssd",
 		Args:    cobra.ExactArgs(2),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -123,7 +124,7 @@ For a directory that is in use, the command corrects the kind and cancels a remo
 }
 
 func adminDiskRemove(run *verb.Run) *cobra.Command {
-	var noWait, force bool
+	var noWait, force, reduce bool
 	command := &cobra.Command{
 		Use:   "remove SERVER DIR",
 		Short: "Drain a data directory of a running server, and stop using it",
@@ -131,9 +132,13 @@ func adminDiskRemove(run *verb.Run) *cobra.Command {
 serves reads and gets no new chunks. This is refused if the other disks have no room.
 The drain continues after Ctrl-C and across restarts; 'dfs admin disk add' cancels it.
 
+With --reduce-redundancy, the server gives up the replicas that do not fit, each after
+another server has read its own copy. They are re-replicated when there is room. If the
+server restarts meanwhile, repeat the command.
+
 A disk that has failed cannot be drained. It is removed at once, and its files are not
-touched. If some chunks have no live replica, the command refuses, because this disk may
-hold the last one; --force removes it anyway.`,
+touched. If some chunks have no live replica, or only one on a disk that does not respond,
+the command refuses, because this disk may hold the last one; --force removes it anyway.`,
 		Example: "  dfs admin disk remove host2 /disk2/dfs",
 		Args:    cobra.ExactArgs(2),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -141,7 +146,11 @@ hold the last one; --force removes it anyway.`,
 			if err != nil {
 				return err
 			}
-			disk, err := c.RemoveDisk(ctx, server, args[1], force)
+			remove := c.RemoveDisk
+			if reduce {
+				remove = c.RemoveDiskReducingRedundancy
+			}
+			disk, err := remove(ctx, server, args[1], force)
 			if err != nil {
 				return err
 			}
@@ -156,6 +165,7 @@ hold the last one; --force removes it anyway.`,
 		}),
 	}
 	command.Flags().BoolVar(&noWait, "no-wait", false, "do not wait until the directory is empty")
+	command.Flags().BoolVar(&reduce, "reduce-redundancy", false, "give up replicas that do not fit on the other disks and have a verified copy elsewhere")
 	command.Flags().BoolVar(&force, "force", false, "remove a failed disk although it may hold the last replica of chunks")
 	return command
 }

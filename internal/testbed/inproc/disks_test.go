@@ -1,0 +1,173 @@
+package inproc_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/datanode"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+)
+
+// diskRegistry lets the disks of a DataNode change, as a server does. It remembers only a removal.
+type diskRegistry struct{ removed atomic.Bool }
+
+func (*diskRegistry) Prepare(string) error                         { return nil }
+func (*diskRegistry) Add(context.Context, string, disk.Kind) error { return nil }
+func (*diskRegistry) Drain(context.Context, string) error          { return nil }
+
+func (r *diskRegistry) Remove(context.Context, string) error {
+	r.removed.Store(true)
+	return nil
+}
+
+func (r *diskRegistry) WasRemoved(context.Context, string) (bool, error) {
+	return r.removed.Load(), nil
+}
+
+// withFullSecondDisk gives each DataNode another directory, which has no room for a chunk.
+func withFullSecondDisk(config *datanode.Config) {
+	second := config.DataDirs[0] + "-full"
+	config.DataDirs = append(config.DataDirs, second)
+	config.Disks.Registry = new(diskRegistry)
+	config.DiskHook = func(op disk.Op, path string) error {
+		if op == disk.OpAllocate && strings.HasPrefix(path, second) {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+}
+
+// diskBed is two such DataNodes with some files.
+type diskBed struct {
+	*inproc.Cluster
+	t        *testing.T
+	c        *client.Client
+	operator *admin.Client
+}
+
+const diskBedFiles = 4
+
+func newDiskBed(t *testing.T) *diskBed {
+	cluster, c := inproc.Run(t, 1, 2, inproc.OnDataNodes(withFullSecondDisk))
+	b := &diskBed{cluster, t, c, admin.New(c)}
+	for i := range diskBedFiles {
+		inproc.Put(t, c, fmt.Sprint("/", i), inproc.Content(100_000, uint64(i)))
+	}
+	b.await("all replicas are reported", func(s *health.Status) bool {
+		return s.DataNodes[0].Chunks == diskBedFiles && s.Chunks.UnderReplicated == 0
+	})
+	return b
+}
+
+func (b *diskBed) must(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *diskBed) await(what string, done func(*health.Status) bool) {
+	b.t.Helper()
+	virtual.Eventually(b.t, what, func() bool {
+		status, err := b.operator.Status(b.t.Context())
+		return err == nil && done(&status)
+	})
+}
+
+func (b *diskBed) unmount(id dfs.NodeID) { b.must(os.Rename(b.DataDir(id), b.DataDir(id)+".away")) }
+func (b *diskBed) mount(id dfs.NodeID)   { b.must(os.Rename(b.DataDir(id)+".away", b.DataDir(id))) }
+
+func (b *diskBed) expectFiles() {
+	for i := range diskBedFiles {
+		inproc.Expect(b.t, b.c, fmt.Sprint("/", i), inproc.Content(100_000, uint64(i)))
+	}
+}
+
+func TestDisksThatReturnBringTheLastReplicasBack(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		b := newDiskBed(t)
+		b.unmount("dn1")
+		b.unmount("dn2")
+		b.await("all chunks are missing", func(s *health.Status) bool { return s.Chunks.Missing == diskBedFiles })
+		b.mount("dn1")
+		b.mount("dn2")
+		b.await("the disks are back", func(s *health.Status) bool { return s.Chunks.Missing == 0 && !s.Has(health.DiskBroken) })
+		b.expectFiles()
+	})
+}
+
+func TestDiskLeavesWithoutRoomOnlyWhenOthersConfirmTheirReplicas(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		b := newDiskBed(t)
+		dir := b.DataDir("dn1")
+		b.unmount("dn2") // the leader still counts its replicas
+		_, err := b.operator.RemoveDiskReducingRedundancy(t.Context(), "dn1", dir, false)
+		b.must(err)
+		time.Sleep(time.Minute)
+		state, err := b.operator.DiskState(t.Context(), "dn1", dir)
+		if err != nil || state.Chunks != diskBedFiles || !strings.Contains(state.Problem, "no other server confirms") {
+			t.Fatalf("with the last replicas: %+v, %v", state, err)
+		}
+		b.mount("dn2")
+		virtual.Eventually(t, "the disk is removed", func() bool {
+			state, err := b.operator.DiskState(t.Context(), "dn1", dir)
+			return err == nil && state.State == admin.DiskRemoved
+		})
+		b.expectFiles()
+	})
+}
+
+func TestNoRemovalTrustsAReplicaThatHasJustBeenLost(t *testing.T) {
+	type removal struct {
+		lose   func(*diskBed)
+		lost   health.Cause
+		remove func(*diskBed) error
+	}
+	removals := map[string]removal{
+		"a disk": {func(b *diskBed) { b.unmount("dn1") }, health.DiskBroken, func(b *diskBed) error {
+			_, err := b.operator.RemoveDisk(b.t.Context(), "dn1", b.DataDir("dn1"), false)
+			return err
+		}},
+		"a DataNode": {func(b *diskBed) { b.must(b.Crash("dn1")) }, health.DataNodeDown, func(b *diskBed) error {
+			return b.operator.Forget(b.t.Context(), "dn1", nil)
+		}},
+	}
+	faults := map[string]func(*diskBed){
+		"nothing fails":      nil,
+		"the other disk":     func(b *diskBed) { b.unmount("dn2") },
+		"the other DataNode": func(b *diskBed) { b.must(b.Crash("dn2")) },
+	}
+	for what, removal := range removals {
+		for name, fault := range faults {
+			t.Run(what+"/"+name, func(t *testing.T) {
+				virtual.Run(t, func(t *testing.T) {
+					b := newDiskBed(t)
+					removal.lose(b)
+					b.await("the loss is known", func(s *health.Status) bool { return s.Has(removal.lost) })
+					time.Sleep(10 * time.Second)
+					if fault == nil {
+						b.must(removal.remove(b))
+						return
+					}
+					fault(b)
+					if err := removal.remove(b); !errors.Is(err, client.ErrConflict) {
+						t.Errorf("the removal of the last replicas: %v", err)
+					}
+				})
+			})
+		}
+	}
+}
