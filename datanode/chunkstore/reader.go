@@ -260,13 +260,27 @@ func (s *Store) Reading(c *Chunk, limit time.Duration) (done func()) {
 }
 
 // Steady tells why nobody should rely on a chunk although it can be read: nil,
-// NotFound when it is not held, or Internal when its disk has failed or hangs.
+// NotFound when it is not held, or Internal or Unavailable when its disk has failed or hangs.
 func (s *Store) Steady(id dfs.ChunkID) error {
 	e, err := s.entry(id)
 	if err != nil {
 		return err
 	}
-	return s.volumes()[e.Volume].Steady()
+	v := s.volumes()[e.Volume]
+	if err := v.Steady(); err != nil || !e.Packed() {
+		return err
+	}
+	// A segment stays open, and so can still be read when its directory is gone.
+	err = v.Within(disk.HangTimeout, "look for the directory", func() error {
+		if _, err := os.Lstat(v.identityPath()); err != nil && !v.stillThere() {
+			return notHeld(id)
+		}
+		return nil
+	})
+	if errors.As(err, new(*disk.NoAnswer)) {
+		return disk.Unanswered(id)
+	}
+	return err
 }
 
 func notHeld(id dfs.ChunkID) error {
