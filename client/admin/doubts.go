@@ -40,8 +40,8 @@ func (c *Client) checkRemainingReplicas(ctx context.Context, status *health.Stat
 	if err != nil || count == 0 {
 		return err
 	}
-	return dfs.Errorf(dfs.Conflict, "%s may hold the last good replica of chunks: %d depend on %s, whose disks cannot be confirmed now; see 'dfs status', and try again",
-		leaving, count, strings.Join(doubted, ", "))
+	return c.session.Outcome(dfs.Errorf(dfs.Conflict, "%s may hold the last good replica of chunks: %d depend on %s, whose disks cannot be confirmed now; see 'dfs status', and try again",
+		leaving, count, strings.Join(doubted, ", ")))
 }
 
 // checkForget is checkRemainingReplicas for a DataNode that is down and has chunks.

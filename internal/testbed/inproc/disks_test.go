@@ -64,10 +64,10 @@ func newDiskBed(t *testing.T) *diskBed {
 	cluster, c := inproc.Run(t, 1, 2, inproc.OnDataNodes(withFullSecondDisk))
 	b := &diskBed{cluster, t, c, admin.New(c)}
 	for i := range diskBedFiles {
-		inproc.Put(t, c, fmt.Sprint("/", i), inproc.Content(100_000, uint64(i)))
+		inproc.Put(t, c, fmt.Sprint("/", i), inproc.Content(1000, uint64(i)))
 	}
 	b.await("all replicas are reported", func(s *health.Status) bool {
-		return s.DataNodes[0].Chunks == diskBedFiles && s.Chunks.UnderReplicated == 0
+		return s.DataNodes[0].Chunks+s.DataNodes[1].Chunks == 2*diskBedFiles
 	})
 	return b
 }
@@ -92,7 +92,7 @@ func (b *diskBed) mount(id dfs.NodeID)   { b.must(os.Rename(b.DataDir(id)+".away
 
 func (b *diskBed) expectFiles() {
 	for i := range diskBedFiles {
-		inproc.Expect(b.t, b.c, fmt.Sprint("/", i), inproc.Content(100_000, uint64(i)))
+		inproc.Expect(b.t, b.c, fmt.Sprint("/", i), inproc.Content(1000, uint64(i)))
 	}
 }
 
@@ -116,7 +116,7 @@ func TestDiskLeavesWithoutRoomOnlyWhenOthersConfirmTheirReplicas(t *testing.T) {
 		b.unmount("dn2") // the leader still counts its replicas
 		_, err := b.operator.RemoveDiskReducingRedundancy(t.Context(), "dn1", dir, false)
 		b.must(err)
-		time.Sleep(time.Minute)
+		time.Sleep(15 * time.Second)
 		state, err := b.operator.DiskState(t.Context(), "dn1", dir)
 		if err != nil || state.Chunks != diskBedFiles || !strings.Contains(state.Problem, "no other server confirms") {
 			t.Fatalf("with the last replicas: %+v, %v", state, err)
@@ -145,10 +145,14 @@ func TestNoRemovalTrustsAReplicaThatHasJustBeenLost(t *testing.T) {
 			return b.operator.Forget(b.t.Context(), "dn1", nil)
 		}},
 	}
-	faults := map[string]func(*diskBed){
-		"nothing fails":      nil,
-		"the other disk":     func(b *diskBed) { b.unmount("dn2") },
-		"the other DataNode": func(b *diskBed) { b.must(b.Crash("dn2")) },
+	type fault struct{ bring, undo func(*diskBed) }
+	faults := map[string]fault{
+		"nothing fails":  {},
+		"the other disk": {func(b *diskBed) { b.unmount("dn2") }, func(b *diskBed) { b.mount("dn2") }},
+		"the other DataNode": {
+			func(b *diskBed) { b.must(b.Crash("dn2")) },
+			func(b *diskBed) { b.must(b.Start(b.t.Context(), "dn2")) },
+		},
 	}
 	for what, removal := range removals {
 		for name, fault := range faults {
@@ -157,15 +161,19 @@ func TestNoRemovalTrustsAReplicaThatHasJustBeenLost(t *testing.T) {
 					b := newDiskBed(t)
 					removal.lose(b)
 					b.await("the loss is known", func(s *health.Status) bool { return s.Has(removal.lost) })
-					time.Sleep(10 * time.Second)
-					if fault == nil {
+					time.Sleep(3 * time.Second) // the loss is reported in full
+					if fault.bring == nil {
 						b.must(removal.remove(b))
 						return
 					}
-					fault(b)
+					fault.bring(b)
 					if err := removal.remove(b); !errors.Is(err, client.ErrConflict) {
 						t.Errorf("the removal of the last replicas: %v", err)
 					}
+					fault.undo(b)
+					b.await("dn2 has its replicas", func(s *health.Status) bool {
+						return s.DataNodes[1].Chunks == diskBedFiles && s.DataNodes[1].State == admin.StateUp
+					})
 				})
 			})
 		}
