@@ -52,7 +52,7 @@ func ofFullness() []Mutant {
 		},
 		{
 			Name:     "strangers-stand-in-the-way",
-			Edits:    []Edit{{File: "datanode/chunkstore/chunkfile/writer.go", Old: "if err := c.putAside(w.id, c.QuarantineDir(), c.newName(w.id)); err != nil {", New: "if err := fs.ErrExist; err != nil {"}},
+			Edits:    []Edit{{File: "datanode/chunkstore/chunkfile/writer.go", Old: "if err := c.putAside(w.id, c.QuarantineDir(), c.quarantineName(w.id)); err != nil {", New: "if err := fs.ErrExist; err != nil {"}},
 			Scenario: "TestStrangersWhereAChunkIsToGo", Package: chunkstore, Symptom: `could not be written`,
 		},
 		{
