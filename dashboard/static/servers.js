@@ -83,7 +83,7 @@ const columns = () => [
 // rackHeading says how a rack is, and what its loss would do.
 function rackHeading(rackName) {
   const rack = state.status.racks?.find(r => r.name === rackName);
-  const verdict = rack && (rack.down ? badge('bad', 'down') : rack.keeps_quorum && rack.keeps_files ? badge('good', 'may fail') : badge('busy', 'must not fail'));
+  const verdict = rack && (rack.down ? badge('bad', 'down') : rack.keeps_quorum && rack.keeps_files ? badge('good', 'safe to lose') : badge('busy', 'needed'));
   return [h('strong', rackName ? ['Rack ', name(rackName)] : 'No rack'), ' ', verdict, ' ', rack && h('span.note', rack.loss)];
 }
 
@@ -150,7 +150,7 @@ export function servers() {
     const shown = all.filter(s => matches(s, filter));
     const tools = [
       sub(`The cluster is at feature level ${level}${encrypted ? ' and requires encryption at rest' : ''}`),
-      h('input', { type: 'search', 'aria-label': 'Filter the servers', placeholder: 'Name, rack:a, down, voter', oninput }),
+      h('input', { type: 'search', 'aria-label': 'Filter the servers', placeholder: 'Filter', oninput }),
       has('admin') && button('Add a server', () => addServer(tokens), '.primary'),
     ];
     return [

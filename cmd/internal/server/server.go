@@ -310,7 +310,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 		return err
 	}
 	if hasLeader {
-		if err := s.fetchHostKey(ctx); err != nil {
+		if err := s.fetchHostKey(entry.ByItself(ctx)); err != nil {
 			return fmt.Errorf("fetch the host key for SFTP: %w", err)
 		}
 	}
