@@ -17,15 +17,39 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+const umask = 0o022
+
+// The flags that say which attributes follow, in their order. Extended ones come last, and are not looked at.
 const (
-	knownFlags = 0xf // of attributes; extended ones come last, and are not looked at
-	umask      = 0o022
+	hasSize = 1 << iota
+	hasOwner
+	hasMode
+	hasTimes
 )
 
 // decodeAttributes returns nil for values that are cut short.
 func decodeAttributes(flags uint32, data []byte) (sftp.FileAttrFlags, *sftp.FileStat) {
-	r := sftp.Request{Flags: flags & knownFlags, Attrs: data}
-	return r.AttrFlags(), r.Attributes()
+	given := sftp.FileAttrFlags{Size: flags&hasSize != 0, UidGid: flags&hasOwner != 0, Permissions: flags&hasMode != 0, Acmodtime: flags&hasTimes != 0}
+	values := new(sftp.FileStat)
+	for _, field := range []struct {
+		given bool
+		value any
+	}{
+		{given.Size, &values.Size},
+		{given.UidGid, &values.UID}, {given.UidGid, &values.GID},
+		{given.Permissions, &values.Mode},
+		{given.Acmodtime, &values.Atime}, {given.Acmodtime, &values.Mtime},
+	} {
+		if !field.given {
+			continue
+		}
+		n, err := binary.Decode(data, binary.BigEndian, field.value)
+		if err != nil {
+			return given, nil
+		}
+		data = data[n:]
+	}
+	return given, values
 }
 
 // firstAttributes returns those of what an open or a mkdir makes. Clients leave the umask to the
