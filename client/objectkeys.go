@@ -33,7 +33,7 @@ func (b byKey) find(ctx context.Context, ref protocol.ObjectRef, open bool) (*Fi
 		return err
 	})
 	switch code := dfs.CodeOf(err); {
-	case (code == dfs.NoSuchKey || code == dfs.NotFound) && inSnapshot(ref.Key):
+	case (code == dfs.NoSuchKey || code == dfs.NotFound || code == dfs.Forbidden) && inSnapshot(ref.Key):
 		return byPath(b).find(ctx, ref, open)
 	case err != nil:
 		return nil, Object{}, outcome(err)

@@ -189,7 +189,8 @@ func (v View) undenied(q *access.Request) error {
 }
 
 // refusal says that a request is forbidden to a caller who may know of its bucket, and to others
-// that there is nothing. It is nil for nil.
+// that there is nothing. A gateway is told that it is forbidden, in the same words whatever is at the
+// path. It is nil for nil.
 func (v View) refusal(q *access.Request) error {
 	if q == nil {
 		return nil
@@ -202,24 +203,44 @@ func (v View) refusal(q *access.Request) error {
 		return sessionRefusal(q.Action, q.Path)
 	case err == nil:
 		return dfs.Errorf(dfs.Forbidden, "a policy denies %s on %s to key %s, or may deny it below", cmp.Or(q.Action, "this"), q.Path, v.Key())
-	case dfs.CodeOf(err) != dfs.NotFound || !v.knowsOf(q):
+	case dfs.CodeOf(err) != dfs.NotFound:
 		return err
+	case v.knowsOf(q):
+		return dfs.Errorf(dfs.Forbidden, "key %s may not do this: neither a grant %s:%s nor a policy allows %s there", v.Key(), q.Right, q.Path, cmp.Or(q.Action, "it"))
+	case v.gateway != 0 && !v.seesMissing(q):
+		return dfs.Errorf(dfs.Forbidden, "key %s may not do this: it needs a grant on %s", v.Key(), q.Path)
 	}
-	return dfs.Errorf(dfs.Forbidden, "key %s may not do this: neither a grant %s:%s nor a policy allows %s there", v.Key(), q.Right, q.Path, cmp.Or(q.Action, "it"))
+	return err
 }
 
 // knowsOf tells whether a refusal may say that it is one.
 func (v View) knowsOf(q *access.Request) bool {
-	if q.Right == dfs.RightRead && v.at(q.Path) == nil && v.Allows(v.request(iam.ListBucket, dfs.RightRead, q.Path, "")) {
-		return false // it is not there, as the caller can see
+	if v.seesMissing(q) {
+		return false
 	}
+	_, belowRoot := v.bucketOn(q.Path)
+	return belowRoot || slices.ContainsFunc(q.Above, func(s access.Scope) bool { return v.sees(s.Dir) })
+}
+
+// seesMissing tells whether nothing is at the path of a request, and the caller can know that: by a
+// listing, or by making its bucket.
+func (v View) seesMissing(q *access.Request) bool {
+	if q.Right == dfs.RightRead && v.at(q.Path) == nil && v.Allows(v.request(iam.ListBucket, dfs.RightRead, q.Path, "")) {
+		return true
+	}
+	bucket, belowRoot := v.bucketOn(q.Path)
+	return belowRoot && q.Action != iam.CreateBucket && v.at(bucket) == nil && v.Allows(v.request(iam.CreateBucket, dfs.RightAdd, bucket, ""))
+}
+
+// bucketOn returns the bucket that a path is or lies in, if that is in one of the caller's BucketRoots.
+func (v View) bucketOn(path dfs.Path) (bucket dfs.Path, found bool) {
 	for _, root := range v.BucketRoots() {
-		if names := q.Path.Names(); q.Path != root && q.Path.Within(root) {
-			bucket, _ := root.Join(names[len(root.Names())]) // it is a part of a path
-			return q.Action == iam.CreateBucket || v.at(bucket) != nil || !v.Allows(v.request(iam.CreateBucket, dfs.RightAdd, bucket, ""))
+		if path != root && path.Within(root) {
+			bucket, _ = root.Join(path.Names()[len(root.Names())]) // it is a part of a path
+			return bucket, true
 		}
 	}
-	return slices.ContainsFunc(q.Above, func(s access.Scope) bool { return v.sees(s.Dir) })
+	return dfs.Path{}, false
 }
 
 // sees tells whether the caller may know of a bucket other than by a grant.

@@ -97,7 +97,7 @@ func (tx *transaction) checkUnlinked(old, changed *tree.Inode, path dfs.Path) er
 // mayRead tells whether the key of a session may read at a path.
 func (tx *transaction) mayRead(l *lease.Lease, path dfs.Path) bool {
 	rights, err := tx.keys.RightsOf(access.Caller{Key: l.Key, Generation: orZero(tx.keys.Get(l.Key)).Generation})
-	return err == nil && View{rights, tx.acting.state}.May(dfs.RightRead, path)
+	return err == nil && View{Rights: rights, state: tx.acting.state}.May(dfs.RightRead, path)
 }
 
 // findFile finds a regular file that is in no snapshot.

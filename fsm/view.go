@@ -14,11 +14,16 @@ import (
 // refuse as access.Rights.Demand does.
 type View struct {
 	access.Rights
-	state *State
+	state   *State
+	gateway access.GatewayKind // always zero in Apply
 }
 
 // As returns the view of a caller. Errors: dfs.Unauthenticated.
-func (s *State) As(by access.Caller) (View, error) { return s.view(by, NamespaceLevel) }
+func (s *State) As(by access.Caller) (View, error) {
+	v, err := s.view(by, NamespaceLevel)
+	v.gateway = by.Gateway
+	return v, err
+}
 
 // view keeps the snapshots of public directories private from a level on. Queries can do so as
 // soon as there are snapshots; commands must be judged as the older members of the group do.
@@ -30,7 +35,7 @@ func (s *State) view(by access.Caller, privateFrom uint64) (View, error) {
 	if s.level >= privateFrom {
 		rights = rights.WithPrivateSnapshots()
 	}
-	return View{rights, s}, err
+	return View{Rights: rights, state: s}, err
 }
 
 // Upload is State.Upload.
@@ -132,8 +137,12 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 		entry.Attributes = ""
 		return entry, nil
 	}
-	// Clients look before they upload. Where a policy lets them only write, they find nothing, as with the grant add.
-	if dfs.CodeOf(hidden) == dfs.Forbidden && v.Context().Get(iam.Operation) == "" && v.May(dfs.RightAdd, path) {
+	if v.gateway != 0 && dfs.CodeOf(err) == dfs.NotFound && v.shown(path) { // it would be seen if it were there
+		return Entry{}, err
+	}
+	// Clients look before they upload. Where they may only write, they find nothing. S3 has no such look.
+	overS3 := v.gateway == access.S3Gateway || v.Context().Get(iam.Operation) != ""
+	if dfs.CodeOf(hidden) == dfs.Forbidden && !overS3 && v.May(dfs.RightAdd, path) {
 		return Entry{}, dfs.Errorf(dfs.NotFound, "there is no %s that key %s may see", path, v.Key())
 	}
 	return Entry{}, hidden

@@ -10,7 +10,8 @@
 //   - health.go: whether the gateway can serve
 //   - quorum.go: when requests no longer wait for a leader
 //   - exchange.go: the HTTP server, and the bounds of one request
-//   - cork.go: short answers in one write
+//   - status.go: the HTTP status of an error
+//   - short.go: short answers in one write
 //   - allowance.go: how transfers share the memory
 //   - root.go: the directory that a face shows, and the room in it
 //

@@ -27,7 +27,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
-	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/internal/serve/proxy"
 )
@@ -115,6 +114,7 @@ type Exchange struct {
 	expected        bool
 	streams         bool
 	whole, answered atomic.Bool
+	stalled         atomic.Bool // the body has not kept the pace
 
 	writing iolock.Mutex        // guards what follows, and Record.Out
 	w       http.ResponseWriter // nil after the end
@@ -137,6 +137,9 @@ func (x *Exchange) run(face Face, refusal error) {
 	}
 	if err == nil {
 		err = face.Serve(x)
+	}
+	if err != nil && x.stalled.Load() { // whatever a parser or an upload has made of it
+		err = x.BodyErr()
 	}
 	if err != nil {
 		if x.Err = err; x.answered.Load() {
@@ -212,6 +215,9 @@ func (x *Exchange) Read(p []byte) (int, error) {
 	n, err := x.body.Read(p)
 	x.In += int64(n)
 	switch {
+	case dfs.CodeOf(err) == dfs.Timeout:
+		x.bodyErr = &dfs.Error{Code: dfs.Invalid, Message: err.Error(), Cause: errStalled}
+		x.stalled.Store(true)
 	case err != nil && err != io.EOF:
 		x.bodyErr = dfs.Errorf(dfs.Invalid, "%s", err) // not wrapped: libraries take io.ErrUnexpectedEOF for the end
 	case x.streams || x.In <= freeDocument:
@@ -330,18 +336,4 @@ func (w *lateHeader) Write(p []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	return w.x.Write(p)
-}
-
-// Status returns the HTTP status that other people's tools expect for an error.
-func Status(err error) int {
-	switch code := dfs.CodeOf(err); code {
-	case dfs.Unavailable, dfs.Timeout, dfs.UnknownOutcome, dfs.OverLimit:
-		return http.StatusServiceUnavailable
-	case dfs.NoSpace, dfs.OverQuota:
-		return http.StatusInsufficientStorage
-	case dfs.Locked:
-		return http.StatusLocked
-	default:
-		return protocol.StatusOf(code)
-	}
 }

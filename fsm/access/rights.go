@@ -16,7 +16,18 @@ type Caller struct {
 	Credential string      // the S3 or temporary credential that was shown in the place of the key; from level 6 on
 	Context    iam.Context // likewise
 	Session    dfs.Session // of a mount, as it says; from level 8 on
+	Gateway    GatewayKind // is not in the log, so only queries see it
 }
+
+// GatewayKind says whether a gateway asks on behalf of the caller. Their protocols say "missing" only
+// of what is missing, so a refusal must not look like that.
+type GatewayKind uint8
+
+// The kinds of gateways. The zero value is none.
+const (
+	FileGateway GatewayKind = iota + 1 // WebDAV or SFTP
+	S3Gateway
+)
 
 // Covers tells whether the caller has proved as much as a key, or one of its credentials, would. A
 // credential does not stand for its key, which outlives it.

@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -201,6 +202,15 @@ func (c *call) explain(err error) error {
 	}
 	if errors.Is(err, client.ErrNoSuchBucket) {
 		return s3err.ErrNoSuchBucket.With("BucketName", c.bucket.name)
+	}
+	// Reads and copies take several steps, and a writer that comes between them is no fault of theirs.
+	if errors.Is(err, client.ErrConflict) && (c.op.method == http.MethodGet || c.op.flags&copies != 0) {
+		return dfs.Errorf(dfs.Unavailable, "%w", err)
+	}
+	if errors.Is(err, client.ErrForbidden) && c.op.sub == "uploadId" { // the upload may have ended meanwhile
+		if _, gone := c.upload(); errors.Is(gone, s3err.ErrNoSuchUpload) {
+			return gone
+		}
 	}
 	if answer := s3err.From(err); answer.Is(s3err.ErrNoSuchKey) && !answer.BucketExists || answer.Is(s3err.ErrNoSuchUpload) {
 		_, lacking := c.bucket.entry()

@@ -77,8 +77,11 @@ func digestOf(o object, offset, length int64, algorithm digest.Algorithm) (out *
 	for buffer := make([]byte, min(length+1, 1<<20)); err == nil; {
 		_, err = out.Read(buffer)
 	}
-	if err == io.EOF {
-		err = nil
+	switch {
+	case err == io.EOF:
+		return out, nil
+	case errors.Is(err, client.ErrNotFound): // the key may well have a newer object
+		return out, dfs.Errorf(dfs.Unavailable, "%w", err)
 	}
 	return out, err
 }

@@ -52,13 +52,20 @@ func (b bucket) uploads() string { return b.dir + "/" + dfs.MultipartDir }
 // upload finds the one that the URL names.
 func (c *call) upload() (upload, error) {
 	id := c.query.Get("uploadId")
-	if dfs.IsRandomHex(id) {
-		e, err := c.user.Lstat(c.Context, c.bucket.uploads()+"/"+id)
-		if err != nil && !missing(err) || attribute(e, dfs.AttrUploadKey) == c.key {
-			return upload{e}, err
-		}
+	gone := s3err.ErrNoSuchUpload.With("UploadId", id)
+	if !dfs.IsRandomHex(id) {
+		return upload{}, gone
 	}
-	return upload{}, s3err.ErrNoSuchUpload.With("UploadId", id)
+	e, err := c.user.Lstat(c.Context, c.bucket.uploads()+"/"+id)
+	switch {
+	case err == nil && attribute(e, dfs.AttrUploadKey) == c.key:
+		return upload{e}, nil
+	case err == nil, missing(err):
+		return upload{}, gone
+	case errors.Is(err, client.ErrForbidden): // whoever may write the key would see an upload to it
+		return upload{}, cmp.Or[error](c.checkPut(), gone)
+	}
+	return upload{}, err
 }
 
 func partNumber(query url.Values) (int, error) {

@@ -142,7 +142,7 @@ func TestImportedCredentials(t *testing.T) {
 		app.begin("/app/abandoned")
 		app.want("204", "PUT", "/app?tagging", []byte(someTags))
 		reader.want("403 AccessDenied", "PUT", "/app/dir/large", nil)
-		newCaller(t, b.URL, "OLD", secret).want("403 AccessDenied", "GET", "/app/dir/large", nil)
+		newCaller(t, b.URL, "OLD", secret).want("403 InvalidAccessKeyId", "GET", "/app/dir/large", nil)
 		newCaller(t, b.URL, "app", text).holds("/app/dir/large", content)
 		_, err = operator.ImportKey(ctx, key)
 		check(t, err)

@@ -73,7 +73,7 @@ func (f *Face) Serve(x *gateway.Exchange) error {
 	if c.isSTS() {
 		return err
 	}
-	return c.signed.ExplainExpiry(err)
+	return c.signed.ExplainRefusal(err)
 }
 
 // Refuse implements gateway.Face.

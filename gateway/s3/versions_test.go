@@ -175,7 +175,7 @@ func TestAKeyForOnePrefixUploadsInParts(t *testing.T) {
 		team.holds("/box/team/large", content)
 		team.want("204", "DELETE", given, nil)
 		team.want("403 AccessDenied", "POST", "/box/other?uploads", nil)
-		team.want("404 NoSuchUpload", "DELETE", b.begin("/box/other"), nil)
+		team.want("403 AccessDenied", "DELETE", b.begin("/box/other"), nil)
 	})
 }
 

@@ -168,7 +168,27 @@ func (c *call) receive(to commit, body *content, m s3meta.Metadata, least int64)
 		to.Size, to.Describe = body.size, func() (client.Attributes, error) { return body.describe(m) }
 	}
 	made, err = c.bucket.put(to, source)
+	if errors.Is(err, client.ErrNotFound) {
+		return made, c.explainLost(to, err)
+	}
 	return made, c.verdict(to, err)
+}
+
+// checkPut asks whether the caller may write the key of the request.
+func (c *call) checkPut() error {
+	return c.user.Preflight(c.Context).PutObject(c.bucket.dir, c.key, true)
+}
+
+// explainLost is for a write that has found nothing. If its place is there for the caller, the leader
+// has given up the transfer, as it does after a long outage, and the client should send it again.
+func (c *call) explainLost(to commit, lost error) error {
+	var refusal error
+	if to.key == "" {
+		_, refusal = c.upload()
+	} else {
+		refusal = c.checkPut()
+	}
+	return cmp.Or(refusal, dfs.Errorf(dfs.Unavailable, "%w", lost))
 }
 
 func (c *call) postObject() error {

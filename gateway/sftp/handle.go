@@ -94,6 +94,9 @@ func (h *handle) ReadAt(p []byte, offset int64) (n int, err error) {
 	if h.record.Out += int64(n); err == io.EOF {
 		return n, err
 	}
+	if dfs.CodeOf(err) == dfs.NotFound { // the content is gone, and the path may well have a newer file
+		err = dfs.Errorf(dfs.Conflict, "%w", err)
+	}
 	h.record.Err = cmp.Or(h.record.Err, err)
 	return n, refusalOf(err)
 }

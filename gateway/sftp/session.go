@@ -149,7 +149,7 @@ func refusalOf(err error) error {
 	switch dfs.CodeOf(err) {
 	case dfs.NotFound, dfs.NotDirectory:
 		r.status = sftp.ErrSSHFxNoSuchFile
-	case dfs.Forbidden, dfs.Unauthenticated:
+	case dfs.Forbidden, dfs.Unauthenticated, dfs.Retained:
 		r.status = sftp.ErrSSHFxPermissionDenied
 	case dfs.MethodNotAllowed:
 		r.status = sftp.ErrSSHFxOpUnsupported
@@ -229,23 +229,45 @@ func (s *session) Filecmd(r *sftp.Request) error {
 		subject += " -> " + r.Target
 	}
 	_, err := do(s, strings.ToLower(r.Method), subject, func(ctx context.Context) (any, error) {
-		switch r.Method {
-		case "Setstat":
-			return nil, s.setstat(ctx, r)
-		case "Rename", "PosixRename":
-			return nil, s.rename(ctx, r)
-		case "Remove", "Rmdir":
-			return nil, s.remove(ctx, r.Filepath, r.Method == "Rmdir")
-		case "Mkdir":
-			return nil, s.mkdir(ctx, r.Filepath)
-		case "Symlink":
-			return nil, s.symlink(ctx, r.Filepath, r.Target)
-		case "Link":
-			return nil, s.link(ctx, r.Filepath, r.Target)
+		err := s.command(ctx, r)
+		if errors.Is(err, client.ErrNotFound) {
+			err = cmp.Or(s.forbidden(ctx, r), err)
 		}
-		return nil, dfs.Errorf(dfs.MethodNotAllowed, "%.40q is not supported", r.Method)
+		return nil, err
 	})
 	return err
+}
+
+func (s *session) command(ctx context.Context, r *sftp.Request) error {
+	switch r.Method {
+	case "Setstat":
+		return s.setstat(ctx, r)
+	case "Rename", "PosixRename":
+		return s.rename(ctx, r)
+	case "Remove", "Rmdir":
+		return s.remove(ctx, r.Filepath, r.Method == "Rmdir")
+	case "Mkdir":
+		return s.mkdir(ctx, r.Filepath)
+	case "Symlink":
+		return s.symlink(ctx, r.Filepath, r.Target)
+	case "Link":
+		return s.link(ctx, r.Filepath, r.Target)
+	}
+	return dfs.Errorf(dfs.MethodNotAllowed, "%.40q is not supported", r.Method)
+}
+
+// forbidden returns the refusal of a path of a command that the user may not see, or nil. The
+// NameNodes refuse a change there as if nothing were found.
+func (s *session) forbidden(ctx context.Context, r *sftp.Request) error {
+	for _, name := range []string{r.Filepath, r.Target} {
+		if name == "" {
+			continue
+		}
+		if _, err := s.stat(ctx, name, false); errors.Is(err, client.ErrForbidden) {
+			return err
+		}
+	}
+	return nil
 }
 
 // PosixRename implements sftp.PosixRenameFileCmder.

@@ -3,6 +3,7 @@ package webdav
 import (
 	"bufio"
 	"cmp"
+	"errors"
 	"fmt"
 	"html"
 	"mime"
@@ -28,6 +29,9 @@ const (
 )
 
 func (c *call) get() error {
+	if !c.exists && c.Request.Method == http.MethodGet {
+		return c.explainAbsence()
+	}
 	if err := c.demandVisible(); err != nil {
 		return err
 	}
@@ -62,6 +66,15 @@ func (c *call) get() error {
 		return nil
 	}
 	return c.send(file)
+}
+
+// explainAbsence refuses a key that may only upload. Its look before an upload finds nothing, whatever
+// is there, but a download must not.
+func (c *call) explainAbsence() error {
+	if _, err := c.user.Usage(c.Context, c.path.String()); errors.Is(err, client.ErrForbidden) {
+		return err
+	}
+	return c.demand()
 }
 
 // rangeOf returns the bytes of a file that the request asks for.

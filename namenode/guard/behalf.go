@@ -65,6 +65,10 @@ func actFor(s *fsm.State, behalf protocol.Behalf, caller *calls.Caller, at reque
 	if gateway.Admin() && s.NeedsContext() {
 		by.Context = iam.Context(strings.Clone(behalf.Context))
 	}
+	by.Gateway = access.FileGateway
+	if facts := iam.Context(behalf.Context); facts.Get(iam.Operation) != "" || facts.Get(iam.Truncated) != "" {
+		by.Gateway = access.S3Gateway
+	}
 	*caller = calls.Caller{By: by, Delegated: true, Gateway: caller.By.Key, Mode: caller.Mode, Tickets: caller.Tickets}
 	if key != nil && !key.Root.IsRoot() {
 		caller.Root = key.Root

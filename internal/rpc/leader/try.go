@@ -153,6 +153,9 @@ func (c *Caller) refusal(response *http.Response) verdict {
 		// DataNodes, say.
 		v.final = spoken && !retryLater
 		v.maybe = !spoken
+		if v.final && dfs.CodeOf(err) == dfs.OverLimit {
+			v.err = dfs.TableFull("%s", dfs.MessageOf(err))
+		}
 	default:
 		v.final = spoken
 	}

@@ -1,7 +1,6 @@
 package s3err
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -59,6 +58,10 @@ func AccessDenied(message string) Error {
 	return New(http.StatusForbidden, "AccessDenied", message)
 }
 
+func InvalidAccessKey(id string) Error {
+	return New(http.StatusForbidden, "InvalidAccessKeyId", "The AWS Access Key Id you provided does not exist in our records.").With("AWSAccessKeyId", id)
+}
+
 func NotImplemented(what string) Error {
 	return New(http.StatusNotImplemented, "NotImplemented", what+" is not supported by DFS-Go; docs/connect/s3.md says what to use.")
 }
@@ -93,7 +96,7 @@ func (e Error) Unwrap() error { return errOfCaller }
 
 // codes are S3's names for ours. The message stays ours.
 var codes = map[dfs.Code]string{
-	dfs.Invalid: "InvalidArgument", dfs.Exists: "OperationAborted", dfs.Conflict: "OperationAborted", dfs.NotEmpty: "BucketNotEmpty",
+	dfs.Invalid: "InvalidArgument", dfs.NotEmpty: "BucketNotEmpty", dfs.MethodNotAllowed: "MethodNotAllowed",
 	dfs.IsDirectory: "ExistingObjectIsDirectory", dfs.NotDirectory: "ObjectParentIsFile", dfs.IsSymlink: "ObjectParentIsFile",
 	dfs.NoSpace: "InsufficientStorage", dfs.OverQuota: "QuotaExceeded", dfs.CrossDevice: "InvalidBucketState",
 	dfs.ACLsDisabled: "AccessControlListNotSupported",
@@ -121,10 +124,18 @@ func From(err error) Error {
 		return AccessDenied(err.Error())
 	case code == dfs.TooLarge:
 		return New(http.StatusBadRequest, "EntityTooLarge", err.Error())
+	case status == http.StatusRequestTimeout: // SDKs repeat it by its code
+		return New(http.StatusBadRequest, "RequestTimeout", err.Error())
+	case errors.Is(err, dfs.ErrTableFull):
+		return New(http.StatusBadRequest, "TooManyBuckets", err.Error())
 	case status == http.StatusServiceUnavailable:
 		return New(status, "SlowDown", err.Error())
+	case codes[code] != "":
+		return New(status, codes[code], err.Error())
+	case status == http.StatusConflict, status == http.StatusLocked:
+		return New(http.StatusConflict, "OperationAborted", err.Error())
 	}
-	return New(status, cmp.Or(codes[code], "InternalError"), err.Error())
+	return New(http.StatusInternalServerError, "InternalError", err.Error())
 }
 
 func fromRefusal(refusal *s3doc.Refusal) Error {

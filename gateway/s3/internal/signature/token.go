@@ -41,11 +41,15 @@ func (r *Request) sessionToken() (string, error) {
 // expirySkew is how far the clock of a NameNode may be ahead for its refusal to be recognized.
 const expirySkew = 2 * time.Second
 
-// ExplainExpiry replaces the NameNodes' refusal of a temporary credential that was valid when the
-// request began. Amazon would finish that request, so clients use a credential up to its last second.
-func (r *Request) ExplainExpiry(err error) error {
-	if !r.expires.IsZero() && dfs.CodeOf(err) == dfs.Unauthenticated && time.Until(r.expires) < expirySkew {
+// ExplainRefusal words the NameNodes' refusal of the credential that has signed the request. A temporary
+// one may have been valid when the request began. Amazon would finish that request, so clients use a
+// credential up to its last second. Any other was removed or disabled after the gateway had learned it.
+func (r *Request) ExplainRefusal(err error) error {
+	switch {
+	case r.AccessKey == "" || dfs.CodeOf(err) != dfs.Unauthenticated:
+		return err
+	case !r.expires.IsZero() && time.Until(r.expires) < expirySkew:
 		return errExpiredMidway
 	}
-	return err
+	return s3err.InvalidAccessKey(r.AccessKey).With("additionalMessage", dfs.MessageOf(err))
 }

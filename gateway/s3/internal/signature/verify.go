@@ -256,7 +256,7 @@ func (r *Request) identify(accessKey string, signs func(secret string) bool) (bo
 	}
 	signer, found, err := r.gate.FindSigner(accessKey, signs)
 	if dfs.CodeOf(err) == dfs.NotFound {
-		err = s3err.New(http.StatusForbidden, "InvalidAccessKeyId", "The AWS Access Key Id you provided does not exist in our records.").With("AWSAccessKeyId", accessKey)
+		err = s3err.InvalidAccessKey(accessKey)
 	}
 	switch {
 	case !found:
