@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -153,8 +154,14 @@ func (w *composer) add(ctx context.Context, part Part) error {
 		return nil
 	}
 	v, offset := part.File.v, part.Offset
+	if !download.Covers(&v.File, offset, offset+part.Length) {
+		return dfs.Errorf(dfs.Invalid, "%s was not opened for its bytes %d to %d", v.Path, offset, offset+part.Length)
+	}
 	suits := w.u.Suits(&v.File)
 	first, _ := slices.BinarySearch(v.Ends, offset+1)
+	if suits && v.File.Window != nil {
+		first += *v.File.Window.FirstChunk
+	}
 	follows := false // the chunk before was adopted
 	for i, p := range v.Pieces(offset, offset+part.Length) {
 		adopts := suits && p.To-p.From == p.Size && !w.shared[p.ID]

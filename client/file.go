@@ -10,13 +10,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/readrange"
 )
 
 // File is a file that is open for reading. It stays at the version that there was
-// when it was opened, also when the file is replaced meanwhile; when that is gone
-// from the DataNodes, reading fails with ErrNotFound. No byte is handed out that
-// was not verified.
+// when it was opened, also when the file is replaced meanwhile. In a versioned
+// bucket that lasts as long as the version; elsewhere, reading fails with ErrNotFound
+// some minutes after the replacement. No byte is handed out that was not verified.
 //
 // Reads that follow each other are fetched ahead, several chunks at once; ReadAt
 // fetches only what is wanted. Memory is bounded as in Download.
@@ -36,11 +35,7 @@ type File struct {
 // Open opens a file for reading, which may go on until ctx ends. The caller must
 // call Close. Errors are those of Download.
 func (c *Client) Open(ctx context.Context, name string) (*File, error) {
-	v, err := c.openVersion(ctx, name, readrange.From[Entry](ctx))
-	if err != nil {
-		return nil, outcome(err)
-	}
-	return newFile(ctx, v), nil
+	return c.OpenWith(ctx, name, OpenOptions{})
 }
 
 func newFile(ctx context.Context, v *download.Version) *File {

@@ -6,11 +6,11 @@ import (
 	"io"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
-	"github.com/dfs-go/dfs-go/internal/readrange"
 )
 
 // byKey is a Bucket by requests that name objects by their keys.
@@ -25,11 +25,11 @@ func (b byKey) config(ctx context.Context) (BucketConfig, error) {
 	return BucketConfig{reply.Path, reply.Versioning, reply.ObjectLock, DefaultRetention(reply.Default)}, err
 }
 
-func (b byKey) find(ctx context.Context, ref protocol.ObjectRef, open bool) (*File, Object, error) {
+func (b byKey) find(ctx context.Context, ref protocol.ObjectRef, open *OpenOptions) (*File, Object, error) {
 	var found protocol.Object
 	err := b.c.names.At(ctx, b.dir, namenodes.FollowLast, func(dir dfs.Path) (err error) {
 		ref.Path = dir.String()
-		found, err = b.c.names.Object(ctx, frame.WantedObject{ObjectRef: ref, Content: open})
+		found, err = b.c.names.Object(ctx, frame.WantedObject{ObjectRef: ref, Content: open != nil})
 		return err
 	})
 	switch code := dfs.CodeOf(err); {
@@ -39,14 +39,14 @@ func (b byKey) find(ctx context.Context, ref protocol.ObjectRef, open bool) (*Fi
 		return nil, Object{}, outcome(err)
 	case found.DeleteMarker:
 		return nil, objectOf(&found), outcome(dfs.Errorf(dfs.NoSuchKey, "version %s of %.200q is a delete marker", found.VersionID, ref.Key))
-	case !open || found.Type == TypeDirectory:
+	case open == nil || found.Type == TypeDirectory:
 		return nil, objectOf(&found), nil
 	}
-	file, err := b.openContent(ctx, &found)
+	file, err := b.openContent(ctx, ref.Path, &found, open.Range)
 	return file, objectOf(&found), outcome(err)
 }
 
-func (b byKey) openContent(ctx context.Context, o *protocol.Object) (*File, error) {
+func (b byKey) openContent(ctx context.Context, bucket string, o *protocol.Object, choose chooseRange) (*File, error) {
 	path, err := dfs.ParsePath(o.Path)
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (b byKey) openContent(ctx context.Context, o *protocol.Object) (*File, erro
 	if o.Content != nil {
 		o.Content.Attributes = o.Attributes
 	} else {
-		content, err := b.c.describeObject(ctx, path, o, readrange.From[Entry](ctx))
+		content, err := b.c.describeObject(ctx, path, o, choose)
 		if err != nil {
 			return nil, err
 		}
@@ -68,6 +68,7 @@ func (b byKey) openContent(ctx context.Context, o *protocol.Object) (*File, erro
 		return nil, err
 	}
 	v.Pin(o.Inode) // no path leads to a noncurrent version
+	v.Object = download.Object{Bucket: bucket, Key: o.Name}
 	return newFile(ctx, v), nil
 }
 

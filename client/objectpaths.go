@@ -46,14 +46,14 @@ func (b byPath) checkBucket(ctx context.Context) error {
 	return err
 }
 
-func (b byPath) find(ctx context.Context, ref protocol.ObjectRef, open bool) (file *File, o Object, err error) {
+func (b byPath) find(ctx context.Context, ref protocol.ObjectRef, open *OpenOptions) (file *File, o Object, err error) {
 	name, err := b.pathOf(ref.Key)
 	folder := strings.HasSuffix(ref.Key, "/")
 	switch {
 	case err != nil || ref.VersionID > dfs.NullVersion:
 		err = outcome(dfs.Errorf(dfs.NotFound, "nothing can have that key or version"))
-	case open && !folder:
-		if file, err = b.c.Open(WithoutLinks(ctx), name); err == nil {
+	case open != nil && !folder:
+		if file, err = b.c.OpenWith(WithoutLinks(ctx), name, *open); err == nil {
 			o.Entry = file.Entry()
 		}
 	default:
@@ -164,7 +164,7 @@ func (b byPath) update(ctx context.Context, ref protocol.ObjectRef, change Objec
 	}
 	for range maxRetries {
 		var o Object
-		if _, o, err = b.find(ctx, ref, false); err == nil {
+		if _, o, err = b.find(ctx, ref, nil); err == nil {
 			err = b.c.SetAttributes(ctx, o.Path, AttributeChange{Set: change.Set, Remove: change.Remove, Inode: o.Inode})
 		}
 		if CodeOf(err) != ErrConflict {

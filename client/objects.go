@@ -83,7 +83,7 @@ func (m ObjectMatch) inside() dfs.ObjectMatch {
 // objectRequests is how a Bucket asks its cluster: byKey, or byPath below feature level 6.
 type objectRequests interface {
 	config(ctx context.Context) (BucketConfig, error)
-	find(ctx context.Context, ref protocol.ObjectRef, open bool) (*File, Object, error)
+	find(ctx context.Context, ref protocol.ObjectRef, open *OpenOptions) (*File, Object, error) // nil opens nothing
 	store(ctx context.Context, terms *dfs.ObjectTerms, options UploadOptions, content io.Reader, write writer) (UploadResult, error)
 	delete(ctx context.Context, ref protocol.ObjectRef, options DeleteObjectOptions) (DeletedObject, error)
 	update(ctx context.Context, ref protocol.ObjectRef, change ObjectChange) (versionID string, err error)
@@ -115,14 +115,19 @@ func (b Bucket) requestsFor(ctx context.Context, key, version string) (objectReq
 // ErrNoSuchVersion; ErrNotFound for what the caller may not see. A delete marker is returned along
 // with ErrNoSuchKey.
 func (b Bucket) Stat(ctx context.Context, key, version string) (Object, error) {
-	_, object, err := b.find(ctx, key, version, false)
+	_, object, err := b.find(ctx, key, version, nil)
 	return object, err
 }
 
 // Open is Stat that also opens the content, as Client.Open does. The File is nil for a directory.
 func (b Bucket) Open(ctx context.Context, key, version string) (file *File, object Object, err error) {
+	return b.OpenWith(ctx, key, version, OpenOptions{})
+}
+
+// OpenWith is Open for a caller who may need only a part of the object, as in Client.OpenWith.
+func (b Bucket) OpenWith(ctx context.Context, key, version string, options OpenOptions) (file *File, object Object, err error) {
 	for range maxReopens {
-		if file, object, err = b.find(ctx, key, version, true); CodeOf(err) != ErrConflict {
+		if file, object, err = b.find(ctx, key, version, &options); CodeOf(err) != ErrConflict {
 			break
 		}
 	}
@@ -132,7 +137,7 @@ func (b Bucket) Open(ctx context.Context, key, version string) (file *File, obje
 // maxReopens is how often Open begins again because a large object was replaced between its requests.
 const maxReopens = 8
 
-func (b Bucket) find(ctx context.Context, key, version string, open bool) (*File, Object, error) {
+func (b Bucket) find(ctx context.Context, key, version string, open *OpenOptions) (*File, Object, error) {
 	requests, ref, err := b.requestsFor(ctx, key, version)
 	if err != nil {
 		return nil, Object{}, err

@@ -9,11 +9,34 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// This file opens files under a context of package readrange. All extents of the range are fetched at
-// once, before the first byte is read. So the reader survives the replacement of the file as any other does.
+// OpenOptions are for Client.OpenWith and Bucket.OpenWith. The zero value opens the whole file.
+type OpenOptions struct {
+	// Range returns the bytes that the caller will read. It is called only for a file with many chunks.
+	// Their locations are then fetched for that range alone, so opening costs no more in a larger file.
+	// The File serves that range through ReadAt and WriteRange, and as a Part. Reading any other byte may
+	// fail with ErrInvalid, and Layout and Data describe only a part of the file.
+	Range func(Entry) Range
+}
 
-// chooseRange is the function of readrange.With.
-type chooseRange = func(Entry) (offset, length int64)
+// OpenWith is Open for a caller who may need only a part of the file. The locations of that part are
+// fetched before it returns, so the reader survives the replacement of the file as any other does.
+func (c *Client) OpenWith(ctx context.Context, name string, options OpenOptions) (*File, error) {
+	v, err := c.openVersion(ctx, name, options.Range)
+	if err != nil {
+		return nil, outcome(err)
+	}
+	return newFile(ctx, v), nil
+}
+
+// chooseRange is OpenOptions.Range.
+type chooseRange func(Entry) Range
+
+// within returns the part of the chosen range that lies in the file.
+func (choose chooseRange) within(e Entry) (offset, length int64) {
+	chosen := choose(e)
+	offset = min(max(chosen.Offset, 0), e.Size)
+	return offset, min(max(chosen.Length, 0), e.Size-offset)
+}
 
 // openVersion fetches the whole layout if choose is nil.
 func (c *Client) openVersion(ctx context.Context, name string, choose chooseRange) (*download.Version, error) {
@@ -45,7 +68,7 @@ func (c *Client) openVersion(ctx context.Context, name string, choose chooseRang
 // extendTo returns a description with the chosen range, given that of the file's start. If the file
 // has changed in between, it returns all of what is at the path now.
 func (c *Client) extendTo(ctx context.Context, path dfs.Path, start protocol.File, choose chooseRange) (protocol.File, error) {
-	offset, length := choose(entryOfFile(start))
+	offset, length := choose.within(entryOfFile(start))
 	if download.Covers(&start, offset, offset+length) {
 		return start, nil
 	}
@@ -65,7 +88,7 @@ func (c *Client) extendTo(ctx context.Context, path dfs.Path, start protocol.Fil
 // describeObject returns the layout of an object that has not come with it. Choose may be nil.
 func (c *Client) describeObject(ctx context.Context, path dfs.Path, o *protocol.Object, choose chooseRange) (protocol.File, error) {
 	if choose != nil {
-		if offset, length := choose(entryOf(o.Entry)); length < o.Size {
+		if offset, length := choose.within(entryOf(o.Entry)); length < o.Size {
 			return c.downloads.Describe(ctx, path, o.Inode, offset, offset+length, guessExtents(o.Chunks, o.Size, length))
 		}
 	}

@@ -21,7 +21,16 @@ func (c *Client) ReadRange(ctx context.Context, name string, w io.Writer, offset
 	if offset < 0 || length < 0 && length != ToTheEnd {
 		return 0, outcome(dfs.Errorf(dfs.Invalid, "%d bytes from byte %d on are not a range: neither may be negative", length, offset))
 	}
-	v, err := c.downloads.Open(ctx, name)
+	var choose chooseRange
+	if offset > 0 || length != ToTheEnd {
+		choose = func(e Entry) Range {
+			if length == ToTheEnd {
+				return Range{offset, e.Size}
+			}
+			return Range{offset, length}
+		}
+	}
+	v, err := c.openVersion(ctx, name, choose)
 	if err != nil {
 		return 0, outcome(err)
 	}

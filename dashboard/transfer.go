@@ -76,7 +76,11 @@ func (c *call) sendFile(name string, length int64) error {
 	if _, err := c.modestFile(name); err != nil {
 		return err
 	}
-	file, err := c.client.Open(c.ctx, name)
+	var options client.OpenOptions
+	if length != client.ToTheEnd {
+		options.Range = func(client.Entry) client.Range { return client.Range{Length: length} }
+	}
+	file, err := c.client.OpenWith(c.ctx, name, options)
 	if err != nil {
 		return err
 	}

@@ -26,6 +26,8 @@ type File struct {
 	// Unless Extents is nil, Contents has the chunk of each extent, and they describe the bytes between From and To.
 	Extents   []dfs.Extent
 	From, To  int64
+	// FirstChunk is the number of the chunk of the first extent, in a file of whole chunks; else nil.
+	FirstChunk *int
 	GrownFrom uint64 // see tree.Inode.GrownFrom
 
 	Under          uint64   // in a Walk: the directory for State.PolicyIn
@@ -120,6 +122,9 @@ func (s *State) filePart(n *tree.Inode, path dfs.Path, offset int64, limit int) 
 			ids, file.Extents = append(ids, x.Chunk), append(file.Extents, x)
 			return true
 		})
+		if !n.Mapped() {
+			file.FirstChunk = new(n.ChunkIndex(offset, s.chunkSize))
+		}
 	}
 	for _, id := range ids {
 		c, ok := s.store.Chunks.Get(id)

@@ -13,7 +13,6 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/readrange"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -111,15 +110,16 @@ func (fs *fileSystem) openPath(ctx context.Context, n *node, path string) (*clie
 	}
 	life, cancel := context.WithCancel(context.WithoutCancel(fs.ctx))
 	stop := context.AfterFunc(ctx, cancel)
+	var options client.OpenOptions
 	if fs.nodes.Shared() && inodes.SnapshotOf(path) == "" && fs.session.current() != 0 {
-		life = readrange.With(life, func(entry client.Entry) (offset, length int64) {
+		options.Range = func(entry client.Entry) client.Range {
 			if at := fs.nodes.PlaceOf(n); at.Inode == entry.Inode && fs.session.hold(ctx, at.Ref) {
-				return 0, 0
+				return client.Range{}
 			}
-			return 0, entry.Size
-		})
+			return client.Range{Length: entry.Size}
+		}
 	}
-	opened, err := fs.c.Open(life, path)
+	opened, err := fs.c.OpenWith(life, path, options)
 	if !stop() && err == nil {
 		closeFile(opened)
 		return nil, ctx.Err()

@@ -84,6 +84,20 @@ func (n *Inode) Extents(from int64, sizes ChunkSizes, fn func(dfs.Extent) bool) 
 	})
 }
 
+// ChunkIndex returns the index of the chunk that has an offset, in a file that is not Mapped.
+func (n *Inode) ChunkIndex(offset int64, sizes ChunkSizes) int {
+	index, end := n.seek(offset, sizes)
+	n.plainChunks(index, func(id dfs.ChunkID) bool {
+		end += int64(sizes(id))
+		if end > offset {
+			return false
+		}
+		index++
+		return true
+	})
+	return index
+}
+
 // Positions yields the chunks of a file, each with a position for ChunkAt: its index in a plain
 // list, or its offset in an extent map.
 func (n *Inode) Positions(yield func(int64, dfs.ChunkID) bool) {

@@ -51,10 +51,16 @@ func (c *call) parseCopy() (copySource, error) {
 	return s, c.checkOwner("X-Amz-Source-Expected-Bucket-Owner", s.bucket)
 }
 
-// source opens what a copy is made from, if it meets the conditions.
-func (c *call) source(s copySource) (object, error) {
+// source opens a range of what a copy is made from, if that meets the conditions. For all of it, ranges is "".
+func (c *call) source(s copySource, ranges string) (object, span, error) {
+	needed := func(e client.Entry) (span, error) {
+		if err := checkRead(c.header, e, "X-Amz-Copy-Source-"); err != nil {
+			return span{}, err
+		}
+		return parseCopyRange(ranges, e.Size)
+	}
 	there := c.bucketNamed(s.bucket)
-	from, err := there.open(there.Context, s.key, s.version)
+	from, err := there.open(s.key, s.version, needed)
 	c.NoteObject(there.dir, s.key, cmp.Or(from.VersionID, s.version), "source")
 	switch {
 	case from.DeleteMarker && s.version != "":
@@ -66,9 +72,10 @@ func (c *call) source(s copySource) (object, error) {
 		err = cmp.Or[error](lacking, s3err.ErrNoSuchKey)
 	}
 	if err != nil {
-		return from, err
+		return from, span{}, err
 	}
-	return from, checkRead(c.header, from.Entry, "X-Amz-Copy-Source-")
+	bytes, err := needed(from.Entry)
+	return from, bytes, err
 }
 
 // digestOf reads a range of an object for its MD5 and a checksum.
@@ -158,7 +165,7 @@ func (c *call) copyObject() error {
 }
 
 func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
-	from, err := c.source(q.source)
+	from, _, err := c.source(q.source, "")
 	if err != nil {
 		return out, err
 	}
@@ -220,11 +227,7 @@ func (c *call) uploadPartCopy() error {
 	if err != nil {
 		return err
 	}
-	from, err := c.source(source)
-	if err != nil {
-		return err
-	}
-	s, err := parseCopyRange(c.header.Get("X-Amz-Copy-Source-Range"), from.Size)
+	from, s, err := c.source(source, c.header.Get("X-Amz-Copy-Source-Range"))
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"net/http"
 
@@ -39,11 +38,19 @@ type object struct {
 	file *client.File // nil for a directory
 }
 
-func (b bucket) open(ctx context.Context, key, version string) (object, error) {
+// open opens the bytes that needed returns. After an error of that, which the caller has to find again,
+// none can be read.
+func (b bucket) open(key, version string, needed func(client.Entry) (span, error)) (object, error) {
 	if err := checkVersionID("versionId", version); err != nil {
 		return object{}, err
 	}
-	file, o, err := b.objects().Open(ctx, key, version)
+	file, o, err := b.objects().OpenWith(b.Context, key, version, client.OpenOptions{Range: func(e client.Entry) client.Range {
+		s, err := needed(e)
+		if err != nil {
+			return client.Range{}
+		}
+		return client.Range{Offset: s.offset, Length: s.length}
+	}})
 	if file != nil {
 		b.Defer(func() { _ = file.Close() }) // only read from
 	}

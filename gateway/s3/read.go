@@ -12,7 +12,6 @@ import (
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
-	"github.com/dfs-go/dfs-go/internal/readrange"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -33,13 +32,7 @@ func (c *call) getObject() error {
 	if c.Request.Method == http.MethodHead {
 		o.Object, err = c.version()
 	} else {
-		ctx := readrange.With(c.Context, func(e client.Entry) (offset, length int64) {
-			if s, err := c.spanOf(e, want); err == nil { // else describe refuses the request
-				return s.offset, s.length
-			}
-			return 0, 0
-		})
-		o, err = c.bucket.open(ctx, c.key, c.query.Get("versionId"))
+		o, err = c.bucket.open(c.key, c.query.Get("versionId"), func(e client.Entry) (span, error) { return c.spanOf(e, want) })
 	}
 	if err != nil {
 		return err
@@ -87,8 +80,11 @@ func (c *call) parseRead() (want read, err error) {
 
 func lastModified(e client.Entry) string { return modifiedAt(e).UTC().Format(http.TimeFormat) }
 
-// spanOf returns the bytes of an object that a read asks for.
+// spanOf judges the conditions of a read, and returns the bytes of the object that it asks for.
 func (c *call) spanOf(e client.Entry, want read) (span, error) {
+	if err := checkRead(c.header, e, ""); err != nil {
+		return span{}, err
+	}
 	if want.part != 0 {
 		return spanOfPart(e, want.part)
 	}
@@ -101,9 +97,6 @@ func (c *call) spanOf(e client.Entry, want read) (span, error) {
 // describe judges the conditions of a read, sets the headers of its response, and returns the bytes to send.
 func (c *call) describe(o client.Object, want read) (s span, err error) {
 	e := o.Entry
-	if err := checkRead(c.header, e, ""); err != nil {
-		return s, err
-	}
 	if s, err = c.spanOf(e, want); err != nil {
 		return s, err
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/readrange"
 )
 
 const (
@@ -39,17 +38,14 @@ func (c *call) get() error {
 	if c.entry.IsDir() {
 		return c.browse()
 	}
-	if err := c.Account.Take(c.Context, int64(c.entry.Chunks)*gateway.ChunkRecord); err != nil { // held while it waits for an allowance, too
+	share := float64(c.needed().Length) / float64(max(c.entry.Size, 1))
+	if err := c.Account.Take(c.Context, int64(share*float64(c.entry.Chunks))*gateway.ChunkRecord); err != nil { // held while it waits for an allowance, too
 		return err
 	}
-	ctx := c.Context
-	if c.header("Range") != "" {
-		ctx = readrange.With(ctx, func(e client.Entry) (offset, length int64) {
-			offset, length, _ = c.rangeOf(e)
-			return offset, length
-		})
-	}
-	file, err := c.user.Open(ctx, c.path.String())
+	file, err := c.user.OpenWith(c.Context, c.path.String(), client.OpenOptions{Range: func(e client.Entry) client.Range {
+		c.entry = e
+		return c.needed()
+	}})
 	if err != nil {
 		return err
 	}
@@ -60,12 +56,26 @@ func (c *call) get() error {
 	}
 	c.Header().Set("ETag", gateway.ETag(c.entry))
 	c.Header().Set("Last-Modified", httpTime(c.entry.MTime))
-	since, err := http.ParseTime(c.header("If-Modified-Since"))
-	if c.known() || c.header("If-None-Match") == "" && err == nil && !c.modified().After(since) {
+	if c.notModified() {
 		c.WriteHeader(http.StatusNotModified)
 		return nil
 	}
 	return c.send(file)
+}
+
+// notModified tells whether the client has the file already.
+func (c *call) notModified() bool {
+	since, err := http.ParseTime(c.header("If-Modified-Since"))
+	return c.known() || c.header("If-None-Match") == "" && err == nil && !c.modified().After(since)
+}
+
+// needed returns the bytes of the file that the response will have.
+func (c *call) needed() client.Range {
+	if c.Request.Method == http.MethodHead || c.notModified() || c.checkUnchanged() != nil {
+		return client.Range{}
+	}
+	offset, length, _ := c.rangeOf(c.entry)
+	return client.Range{Offset: offset, Length: length}
 }
 
 // explainAbsence refuses a key that may only upload. Its look before an upload finds nothing, whatever

@@ -39,6 +39,8 @@ func (f *File) Content() uint64 { return cmp.Or(f.ContentVersion, f.Version) }
 type Window struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
+	// FirstChunk is the number of the first extent's chunk, if the file is a list of whole chunks.
+	FirstChunk *int `json:"first_chunk,omitempty"`
 }
 
 // FileRef names a file by its path or, with Inode, that very one.

@@ -431,7 +431,7 @@ func describeFile(c *calls.Call, f *fsm.File) protocol.File {
 		Attributes: f.Attributes, Replication: f.Replication, ChunkSize: f.ChunkSize, Chunks: []protocol.LocatedChunk{}, GrownFrom: f.GrownFrom,
 	}
 	if file.Version, file.Edited = versionsOf(&f.Entry); f.Extents != nil {
-		file.Window = &protocol.Window{From: f.From, To: f.To}
+		file.Window = &protocol.Window{From: f.From, To: f.To, FirstChunk: f.FirstChunk}
 	}
 	return file
 }

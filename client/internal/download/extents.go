@@ -46,7 +46,7 @@ func (v *Version) Partial() bool { return !Covers(&v.File, 0, v.File.Size) }
 // checkRange refuses bytes that are not described, which would else be taken for a hole or for the end.
 func (v *Version) checkRange(from, to int64) error {
 	if !Covers(&v.File, from, to) {
-		return dfs.Errorf(dfs.Internal, "%s was not opened for its bytes %d to %d", v.Path, from, to)
+		return dfs.Errorf(dfs.Invalid, "%s was not opened for its bytes %d to %d", v.Path, from, to)
 	}
 	return nil
 }

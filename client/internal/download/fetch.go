@@ -145,7 +145,8 @@ func (v *Version) isGone(id dfs.ChunkID) (gone, superseded bool) {
 // refresh asks the NameNode for the locations anew, unless another chunk's
 // trouble has made that happen since. Chunks that the file no longer has keep
 // their old locations, because deleted chunks are kept for a while. If compaction
-// has moved their bytes, the file as it is now becomes the successor.
+// has moved their bytes, the file as it is now becomes the successor. If a versioned
+// bucket has kept them, the locations are those of that noncurrent version.
 func (v *Version) refresh(ctx context.Context, since int, until time.Time) error {
 	v.refreshing.Lock()
 	defer v.refreshing.Unlock()
@@ -154,11 +155,21 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 	}
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	file, err := v.describeAgain(ctx)
+	file, err := v.describeAgain(ctx, v.pinned)
 	switch dfs.CodeOf(err) {
 	case "", dfs.NotFound, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict:
 	default:
 		return err
+	}
+	if !v.follows && (err != nil || !holdsBytesOf(&file, &v.File)) {
+		noncurrent, found, failure := v.describeNoncurrent(ctx)
+		if failure != nil {
+			return failure
+		}
+		if found {
+			file = noncurrent
+			err = nil
+		}
 	}
 	now := make(map[dfs.ChunkID][]protocol.Target, len(file.Chunks))
 	for _, chunk := range file.Chunks {
@@ -183,14 +194,17 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 	return err
 }
 
-// describeAgain returns the file as it is now, as far as the version describes it. The caller holds refreshing.
-func (v *Version) describeAgain(ctx context.Context) (protocol.File, error) {
-	path := v.Path
-	if v.moved != nil {
-		path = *v.moved.Load()
-	}
+// describeAgain returns the file with an inode as it is now, as far as the version describes it.
+func (v *Version) describeAgain(ctx context.Context, inode uint64) (protocol.File, error) {
 	if !v.Partial() {
-		return v.d.Names.File(ctx, path, v.pinned)
+		return v.d.Names.File(ctx, v.currentPath(), inode)
 	}
-	return v.d.Describe(ctx, path, v.pinned, v.File.Window.From, v.File.Window.To, len(v.File.Chunks)+1)
+	return v.d.Describe(ctx, v.currentPath(), inode, v.File.Window.From, v.File.Window.To, len(v.File.Chunks)+1)
+}
+
+func (v *Version) currentPath() dfs.Path {
+	if v.moved != nil {
+		return *v.moved.Load()
+	}
+	return v.Path
 }

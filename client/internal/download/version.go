@@ -21,6 +21,8 @@ type Version struct {
 	Ends  []int64 // of the chunks, or of the extents, in the file
 	Unpin func()  // when set, is called by Close
 
+	Object Object // when it was opened by its key
+
 	d       *Downloader
 	pinned  uint64                    // its inode, when a session has pinned it
 	moved   *atomic.Pointer[dfs.Path] // where the NameNode is asked again, unless nil
@@ -65,6 +67,7 @@ func (v *Version) sibling(file protocol.File) (*Version, error) {
 		return nil, err
 	}
 	next := v.d.newVersion(v.Path, file, v.nodes, v.reports)
+	next.Object = v.Object
 	next.pinned, next.moved, next.follows = v.pinned, v.moved, v.follows
 	return next, nil
 }

@@ -210,10 +210,16 @@ func followFile(ctx context.Context, r *verb.Run, c *client.Client, printed clie
 		if err != nil {
 			return err
 		}
-		f, err := c.Open(ctx, path)
+		replaced := func(now client.Entry) bool { return now.Inode != printed.Inode || now.Size < printed.Size }
+		f, err := c.OpenWith(ctx, path, client.OpenOptions{Range: func(now client.Entry) client.Range {
+			if replaced(now) {
+				return client.Range{Length: now.Size}
+			}
+			return client.Range{Offset: printed.Size, Length: now.Size - printed.Size}
+		}})
 		if err == nil {
-			now := f.Layout().Entry()
-			if now.Inode != printed.Inode || now.Size < printed.Size {
+			now := f.Entry()
+			if replaced(now) {
 				r.Notice(path + " was replaced or truncated; printing it from the start")
 				printed.Size = 0
 			}

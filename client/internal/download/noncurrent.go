@@ -1,0 +1,88 @@
+package download
+
+import (
+	"context"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// A versioned bucket keeps a file that is replaced or deleted as a noncurrent version. That is another
+// inode with the same chunks and content version, so a reader has to find it to renew its access tokens.
+
+// versionsPage is how many versions are listed at once. The newest come first.
+const versionsPage = 64
+
+// Object names a file by its bucket and key. The zero value leaves that to its path.
+type Object struct{ Bucket, Key string }
+
+// describeNoncurrent returns the noncurrent version that has the content of v, as if it were v's file.
+// An error means that it may be found later.
+//
+// The user of a gateway may have no right to versions, as the readers of a public bucket have not. That
+// user was allowed to begin this download, and still may ask for its path. So the gateway looks with its
+// own credential, and uses nothing but the locations of the bytes that it was sending already.
+func (v *Version) describeNoncurrent(ctx context.Context) (file protocol.File, found bool, err error) {
+	file, found, err = v.findNoncurrent(ctx)
+	if err != nil && dfs.BehalfIn(ctx) != "" {
+		file, found, err = v.findNoncurrent(dfs.OnBehalf(ctx, ""))
+	}
+	if err != nil && !isFinal(err) {
+		return file, false, err
+	}
+	file.Inode = v.File.Inode
+	return file, found && err == nil, nil
+}
+
+// isFinal tells whether asking again would get the same refusal.
+func isFinal(err error) bool {
+	switch dfs.CodeOf(err) {
+	case dfs.Unavailable, dfs.Timeout, dfs.OverLimit, dfs.Internal:
+		return false
+	}
+	return true
+}
+
+func (v *Version) findNoncurrent(ctx context.Context) (file protocol.File, found bool, err error) {
+	object, err := v.object(ctx)
+	if err != nil || object.Key == "" {
+		return file, false, err
+	}
+	query := frame.ObjectQuery{Path: object.Bucket, Prefix: object.Key, Versions: true, Limit: versionsPage}
+	for {
+		page, err := v.d.Names.Objects(ctx, query)
+		if err != nil {
+			return file, false, err
+		}
+		for _, o := range page.Objects {
+			if o.Name == object.Key && !o.DeleteMarker && o.Entry.Content() == v.File.Content() {
+				file, err = v.describeAgain(ctx, o.Inode)
+				return file, true, err
+			}
+		}
+		if page.NextKey != object.Key || page.NextVersion == query.AfterVersion {
+			return file, false, nil
+		}
+		query.AfterKey = page.NextKey
+		query.AfterVersion = page.NextVersion
+	}
+}
+
+// object returns the bucket and the key of the file, or the zero Object outside versioned buckets.
+func (v *Version) object(ctx context.Context) (Object, error) {
+	if v.Object.Key != "" {
+		return v.Object, nil
+	}
+	path := v.currentPath()
+	var bucket protocol.Bucket
+	err := v.d.Names.Call(ctx, protocol.GetBucket, leader.Call{Query: namenodes.PathQuery(path), Out: &bucket})
+	if err != nil || bucket.Path == "" {
+		return Object{}, err
+	}
+	key := strings.TrimPrefix(path.String(), strings.TrimSuffix(bucket.Path, "/")+"/")
+	return Object{Bucket: bucket.Path, Key: key}, nil
+}
