@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -80,6 +81,15 @@ func (r Root) Name(full string) string {
 
 // Is tells whether a path in the cluster is the root.
 func (r Root) Is(full dfs.Path) bool { return full == r.dir }
+
+// ExplainMissing is for a download that has found nothing. It returns the refusal of a key that may only
+// upload there, or else missing. Clients look before they upload, so a look of that key never finds anything.
+func (u User) ExplainMissing(ctx context.Context, path string, missing error) error {
+	if _, err := u.Usage(ctx, path); errors.Is(err, client.ErrForbidden) {
+		return err
+	}
+	return missing
+}
 
 // Room returns how many bytes lie in a directory, and how many more fit.
 func (u User) Room(ctx context.Context, dir dfs.Path) (used, free int64, err error) {

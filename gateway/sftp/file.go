@@ -72,6 +72,8 @@ func (f *file) open(flags sftp.FileOpenFlags) (existed bool, _ error) {
 	}
 	if flags.Creat && (unreadable || errors.Is(err, client.ErrNotFound)) {
 		return false, f.create()
+	} else if errors.Is(err, client.ErrNotFound) {
+		return false, f.s.user.ExplainMissing(f.ctx, f.path, err)
 	} else if err != nil {
 		return false, err
 	}

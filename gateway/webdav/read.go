@@ -3,7 +3,6 @@ package webdav
 import (
 	"bufio"
 	"cmp"
-	"errors"
 	"fmt"
 	"html"
 	"mime"
@@ -29,7 +28,7 @@ const (
 
 func (c *call) get() error {
 	if !c.exists && c.Request.Method == http.MethodGet {
-		return c.explainAbsence()
+		return c.user.ExplainMissing(c.Context, c.path.String(), c.demand())
 	}
 	if err := c.demandVisible(); err != nil {
 		return err
@@ -76,15 +75,6 @@ func (c *call) needed() client.Range {
 	}
 	offset, length, _ := c.rangeOf(c.entry)
 	return client.Range{Offset: offset, Length: length}
-}
-
-// explainAbsence refuses a key that may only upload. Its look before an upload finds nothing, whatever
-// is there, but a download must not.
-func (c *call) explainAbsence() error {
-	if _, err := c.user.Usage(c.Context, c.path.String()); errors.Is(err, client.ErrForbidden) {
-		return err
-	}
-	return c.demand()
 }
 
 // rangeOf returns the bytes of a file that the request asks for.
