@@ -1,7 +1,10 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
@@ -126,13 +129,22 @@ func (c *ChangeRule) apply(tx *transaction) (Result, error) {
 	if tx.level >= dfs.WorkloadsLevel && !c.Revoke {
 		tx.makeWritable(tx.withoutPath(tx.keys.GrantsToSignedIn(c.Provider, c.Rule)))
 	}
+	if tx.level >= dfs.ConvergenceLevel {
+		tx.keys.PrepareRule(c.Provider, c.Rule.Grants, tx.exists) // revoked grants are in the rule no more
+	}
 	return Result{}, nil
+}
+
+// exists is also true where a file is in the way of a path.
+func (s *tables) exists(path dfs.Path) bool {
+	_, err := s.tree.Lookup(path)
+	return dfs.CodeOf(err) != dfs.NotFound
 }
 
 // withoutPath returns the grants whose path does not exist.
 func (s *tables) withoutPath(grants []dfs.Grant) (missing []dfs.Grant) {
 	for _, g := range grants {
-		if _, err := s.tree.Lookup(g.Path); dfs.CodeOf(err) == dfs.NotFound {
+		if !s.exists(g.Path) {
 			missing = append(missing, g)
 		}
 	}
@@ -186,8 +198,8 @@ func (n *NewTemporary) record(tx *transaction) (access.Temporary, error) {
 }
 
 // LogIn records the groups of a federated user, and issues a temporary credential, whose ID is the
-// result's. The first login makes the user's key and its directories; from level 9 on, each login makes
-// those that are missing. If no rule matches any more, the user loses all grants, and the ID is 0.
+// result's. The first login makes the user's key; prepareDirectories says which directories a login
+// makes. If no rule matches any more, the user loses all grants, and the ID is 0.
 type LogIn struct {
 	Provider   string
 	Generation uint64 // of the provider's settings, by which the claims were verified
@@ -241,7 +253,7 @@ func (c *LogIn) apply(tx *transaction) (Result, error) {
 	}
 	old, profile := tx.keys.Get(key.ID), orZero(c.Claims.Profile)
 	first := old == nil
-	if profile.GroupsOmitted && !first && len(old.User.Groups) > 0 { // running logins lose nothing
+	if profile.GroupsOmitted && !first && len(old.User.Groups) > 0 { // only leaders of 0.8.0 say so
 		key.EarlierGroups, key.EarlierUntil = old.User.Groups, tx.applied
 	}
 	if len(key.Grants) == 0 && first {
@@ -267,11 +279,23 @@ func (c *LogIn) apply(tx *transaction) (Result, error) {
 	if err := tx.keys.LogIn(key, &issued); err != nil {
 		return Result{}, err
 	}
-	tx.makeWritable(tx.grantsToPrepare(key, first))
+	tx.prepareDirectories(key, first)
 	return Result{ID: uint64(issued.ID)}, nil
 }
 
-// grantsToPrepare returns the grants for which a login makes directories.
+// prepareDirectories makes those in which a user may write. From level 10 on it brings back none that
+// was deleted. The trash knows of those whose key has gone, or that were deleted at an earlier level.
+func (tx *transaction) prepareDirectories(key access.Key, first bool) {
+	if tx.level < dfs.ConvergenceLevel {
+		tx.makeWritable(tx.grantsToPrepare(key, first))
+		return
+	}
+	for _, path := range tx.outsideTrash(tx.keys.PrepareLogin(key.ID, key.Grants, tx.exists)) {
+		_, _ = (&Mkdir{Path: path, Parents: true}).apply(tx) // a login succeeds without it, as under a full quota
+	}
+}
+
+// grantsToPrepare returns the grants for which a login may make directories.
 func (s *tables) grantsToPrepare(key access.Key, first bool) []dfs.Grant {
 	switch {
 	case s.level >= dfs.WorkloadsLevel:
@@ -280,6 +304,15 @@ func (s *tables) grantsToPrepare(key access.Key, first bool) []dfs.Grant {
 		return key.Grants
 	}
 	return nil
+}
+
+// outsideTrash drops the paths whose directory would be in the way of a restore from the trash.
+func (s *tables) outsideTrash(paths []dfs.Path) []dfs.Path {
+	s.tree.TrashAfter("", func(item *tree.Trashed, _ *tree.Inode) bool {
+		paths = slices.DeleteFunc(paths, func(path dfs.Path) bool { return path.Within(item.Path) && !s.exists(item.Path) })
+		return len(paths) > 0
+	})
+	return paths
 }
 
 // AssumeRole issues a temporary credential for S3 to the caller's key. Its ID is the result's.

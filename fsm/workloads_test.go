@@ -351,6 +351,51 @@ func TestALaterGrantGetsItsDirectory(t *testing.T) {
 	}
 }
 
+func TestALoginBringsBackNoDirectory(t *testing.T) {
+	for _, trash := range []bool{false, true} {
+		r := workloadRig(t, MaxLevel)
+		remove := func(name string) {
+			r.must(&Delete{Path: path(t, name), Recursive: true, Terms: &DeleteTerms{Trash: trash}})
+			r.m = restored(t, r.m)
+		}
+		r.must(r.rule("staff", "", "write:/s3/releases"))
+		r.must(r.rule("staff", "", "write:/projects/{user}"))
+		r.must(r.login("1", "alice", "staff"))
+		for _, dir := range []string{"/s3/releases", "/projects/corp.alice", "/home/corp.alice"} {
+			if !r.exists(dir) {
+				t.Fatalf("the first login has not made %s", dir)
+			}
+		}
+		remove("/s3/releases")
+		remove("/projects")
+		remove("/home/corp.alice")
+		r.must(r.login("1", "alice"))
+		r.must(r.login("1", "alice", "staff"))
+		r.must(r.login("2", "bob", "staff"))
+		r.absent("/s3/releases")
+		r.absent("/projects")
+		r.absent("/home/corp.alice")
+		if !r.exists("/home/corp.bob") {
+			t.Error("a new user has no home")
+		}
+
+		r.must(&Mkdir{Path: path(t, "/projects")})
+		r.must(r.login("2", "bob", "staff"))
+		if !r.exists("/projects/corp.bob") {
+			t.Error("a user has no directory in a parent that is back")
+		}
+	}
+}
+
+func TestALoginLeavesRoomForARestoreFromTheTrash(t *testing.T) {
+	r := workloadRig(t, MaxLevel)
+	r.must(&Mkdir{Path: path(t, "/s3/releases"), Parents: true})
+	r.must(&Delete{Path: path(t, "/s3/releases"), Terms: &DeleteTerms{Trash: true}})
+	r.must(r.jobRule("review", "", "write:/s3/releases/{user}"))
+	r.must(r.job("x", "review"))
+	r.absent("/s3/releases")
+}
+
 func TestPoliciesSeeTheClaimsOfACredential(t *testing.T) {
 	r := identityRig(t)
 	r.must(r.rule("", "owner", "own:/s3"))

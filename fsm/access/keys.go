@@ -35,6 +35,8 @@ type Key struct {
 	// place of the groups of User.
 	EarlierGroups []string
 	EarlierUntil  uint64
+
+	prepared []string // the personal directories of a user that have existed; see directories.go
 	Restored      int64 // the clock when the key of a user came from an archive; from level 9 on
 }
 

@@ -21,6 +21,7 @@ type Provider struct {
 	ClientSecret Sealed // zero for none
 	Generation   uint64 // log index of the entry that brought the settings
 	Rules        []Rule
+	prepared     []string // the shared directories of its rules that have existed; see directories.go
 }
 
 // Rule gives grants to the users in a group, or else to those whose subject matches a pattern.
@@ -91,6 +92,7 @@ func (k *Keys) SetProvider(p Provider) error {
 	}
 	if old, err := k.Provider(p.Name); err == nil {
 		p.Rules = old.Rules
+		p.prepared = old.prepared
 	}
 	if err := k.regrant(&p); err != nil {
 		return err
@@ -211,6 +213,7 @@ func (p *Provider) code(x *document.Coder) {
 		document.Int(x, "max_ttl_s", &p.MaxTTLSeconds)
 		document.SomeBool(x, "trust_email", &p.TrustEmail)
 		document.List(x, "rules", &p.Rules, (*Rule).code)
+		codeTexts(x, "prepared", "path", &p.prepared)
 	}
 }
 

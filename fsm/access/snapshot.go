@@ -115,6 +115,7 @@ func (k *Keys) Code(x *document.Coder) {
 		codeTexts(x, "earlier_groups", "group", &r.EarlierGroups)
 		document.SomeNumber(x, "earlier_until", &r.EarlierUntil, math.MaxUint64)
 		document.SomeInt(x, "restored_ms", &r.Restored)
+		codeTexts(x, "prepared", "path", &r.prepared)
 	})
 	for i := 0; i < len(records) && x.Reads() && x.Good(); i++ {
 		if err := k.take(records[i]); err != nil {

@@ -33,7 +33,7 @@ type Claims struct {
 type Profile struct {
 	Name, Email   string
 	EmailVerified bool
-	GroupsOmitted bool       // the provider has just been asked, and has sent no claim for groups
+	GroupsOmitted bool       // running logins keep their groups; only leaders of 0.8.0 set it
 	ForPolicies   iam.Claims // never empty: it has the subject
 }
 

@@ -168,7 +168,7 @@ func (s *Security) noRule(p *access.Provider, claims federation.Verified) error 
 	case claims.GroupsUnknown:
 		return dfs.Errorf(dfs.Forbidden, "no rule of provider %s matches subject %.100q, and the token has no claim %q; if the provider tells groups only through UserInfo, sign in with 'dfs login --oidc'",
 			p.Name, claims.Subject, p.GroupsClaim)
-	case claims.Profile.GroupsOmitted && namesGroups(p):
+	case claims.GroupsOmitted && namesGroups(p):
 		return dfs.Errorf(dfs.Forbidden, "no rule of provider %s matches subject %.100q, and the provider has sent no claim %q: the user is in no group, or --scope or --groups-claim is wrong",
 			p.Name, claims.Subject, p.GroupsClaim)
 	}

@@ -103,7 +103,7 @@ func TestAFullTableIsAPromptRefusal(t *testing.T) {
 	})
 }
 
-func TestPeopleAreFoundAndKeepTheirLogins(t *testing.T) {
+func TestPeopleAreFoundAndOnlyAnOverageKeepsTheirGroups(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		f := federate(t, 1)
 		withToken := func(claims idp.Claims) error {
@@ -122,9 +122,11 @@ func TestPeopleAreFoundAndKeepTheirLogins(t *testing.T) {
 		if err := withToken(idp.Claims{"hasgroups": true}); err == nil || !strings.Contains(err.Error(), "too many groups") {
 			t.Errorf("overage: %v", err)
 		}
+		f.must(carol.Stat(t.Context(), "/home/corp.carol"))
 		if _, err := f.signIn("carol", "carol"); err == nil || !strings.Contains(err.Error(), `has sent no claim "groups"`) {
 			t.Errorf("no claim for groups: %v", err)
 		}
-		f.must(carol.Stat(t.Context(), "/home/corp.carol"))
+		_, err = carol.Stat(t.Context(), "/home/corp.carol")
+		f.expect("after she has left her last group", dfs.NotFound, err)
 	})
 }

@@ -22,7 +22,7 @@ func summary(v Verified) string {
 	if v.GroupsUnknown {
 		text += " unknown"
 	}
-	if v.Profile.GroupsOmitted {
+	if v.GroupsOmitted {
 		text += " omitted"
 	}
 	return text

@@ -118,7 +118,7 @@ func (r *Remote) Redeem(ctx context.Context, code Code) (Verified, error) {
 	v.Issued = issuedAt(r.now())
 	v.Live = true
 	v.GroupsUnknown = r.hasOverage(claims)
-	v.Profile.GroupsOmitted = !v.GroupsUnknown && r.lacks(claims, r.settings.GroupsClaim)
+	v.GroupsOmitted = !v.GroupsUnknown && r.lacks(claims, r.settings.GroupsClaim)
 	v.Profile.ForPolicies = forPolicies
 	return v, nil
 }

@@ -26,6 +26,8 @@ type Verified struct {
 	Raw json.RawMessage // all claims
 	// Caveat says why the claim for groups does not count, unless it is simply missing.
 	Caveat string
+	// GroupsOmitted says that the provider was asked, and has sent no claim for groups. The user then has none.
+	GroupsOmitted bool
 }
 
 func invalid(format string, args ...any) error {
