@@ -123,7 +123,7 @@ func (c *Client) Compose(ctx context.Context, name string, parts []Part, options
 		return UploadResult{}, outcome(err)
 	}
 	result, err := u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) {
-		w := composer{u: u, sent: []protocol.CommittedChunk{}, shared: make(map[dfs.ChunkID]bool)}
+		w := composer{u: u, beforeSending: options.BeforeSending, sent: []protocol.CommittedChunk{}, shared: make(map[dfs.ChunkID]bool)}
 		for _, p := range parts {
 			if err := w.add(ctx, p); err != nil {
 				return nil, err
@@ -141,6 +141,8 @@ type composer struct {
 	pending []io.Reader // bytes that come next and have to be sent
 	sent    []protocol.CommittedChunk
 	shared  map[dfs.ChunkID]bool // a file can have each only once
+
+	beforeSending func() error // nil once it was called
 }
 
 func (w *composer) add(ctx context.Context, part Part) error {
@@ -184,6 +186,12 @@ func (w *composer) add(ctx context.Context, part Part) error {
 func (w *composer) flush(ctx context.Context) error {
 	if len(w.pending) == 0 {
 		return nil
+	}
+	if before := w.beforeSending; before != nil {
+		w.beforeSending = nil
+		if err := before(); err != nil {
+			return err
+		}
 	}
 	chunks, err := w.u.Cut(ctx, io.MultiReader(w.pending...))
 	w.sent, w.pending = append(w.sent, chunks...), nil

@@ -21,6 +21,9 @@ type UploadOptions struct {
 	// share a budget. It must not block, and returns nil to refuse. GiveBack is called as soon as one
 	// of the upload's chunks is stored.
 	Borrow func(bytes int64) (giveBack func())
+	// BeforeSending, when set, is called by Compose before it takes memory for bytes that it cannot
+	// share. It may block. Its error gives the upload up.
+	BeforeSending func() error
 	// Check, when set, is asked when all has been read, before the file appears:
 	// its error gives the upload up. See Source.
 	Check func() error

@@ -24,11 +24,11 @@ type File struct {
 	Hidden   bool // in a Walk: it is in the trash, a snapshot or the like, and Path says which
 
 	// Unless Extents is nil, Contents has the chunk of each extent, and they describe the bytes between From and To.
-	Extents   []dfs.Extent
-	From, To  int64
+	Extents  []dfs.Extent
+	From, To int64
 	// FirstChunk is the number of the chunk of the first extent, in a file of whole chunks; else nil.
 	FirstChunk *int
-	GrownFrom uint64 // see tree.Inode.GrownFrom
+	GrownFrom  uint64 // see tree.Inode.GrownFrom
 
 	Under          uint64   // in a Walk: the directory for State.PolicyIn
 	Names          []string // in a Walk: the paths that lead to it; for a noncurrent version, that of its key

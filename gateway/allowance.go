@@ -10,19 +10,26 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Each transfer has ownBytes, and takes what it needs beyond that from the shared memory. A file
-// keeps small chunks for good, so the chunks of uploads shrink last:
+// Each transfer has leanBytes, so that slow clients take little, and there can be many. It takes the
+// rest of mediumBytes from the gate's reserve, and what it wants beyond that from the shared memory. A
+// file keeps small chunks for good, so the chunks of uploads shrink last:
 //
+//   - Downloads get only the first half of the reserve.
 //   - The first half of the shared memory serves all, also the buffers that only add speed.
-//   - The third quarter serves the one whole chunk of each upload.
-//   - The last quarter is for uploads that cannot do with chunks of ownBytes.
+//   - Its third quarter serves the one whole chunk of each upload.
+//   - Its last quarter is for uploads that cannot do with chunks of mediumBytes.
 const (
-	maxTransfers      = 128
-	ownBytes          = 1 << 20
+	leanBytes         = admission.TransferBuffer
+	mediumBytes       = 1 << 20
 	maxBuffers        = 3               // of one transfer; they keep the DataNodes busy
 	loanPatience      = 5 * time.Second // of an upload that waits for borrowed buffers to come back
 	allowancePatience = 30 * time.Second
 )
+
+// UnknownSizeChunk is the least size of chunks for an upload that may have any size. It allows 128 GiB.
+const UnknownSizeChunk = mediumBytes
+
+var errNoMemory = dfs.Errorf(dfs.OverLimit, "this gateway has no memory for another large transfer; try again, or use another server")
 
 // Allowance is the memory of one upload.
 type Allowance struct {
@@ -45,7 +52,7 @@ func (a Allowance) Shape(options *client.UploadOptions) {
 
 // Allowance returns the memory for an upload of size bytes, -1 for unknown, until the exchange ends.
 // That is one whole chunk. When none is left it is a smaller one, so nobody waits for slow clients,
-// unless chunks must have more than 1 MiB, which least says. Errors: dfs.OverLimit.
+// unless least says that chunks must be larger. Errors: dfs.OverLimit.
 func (x *Exchange) Allowance(size, least int64) (Allowance, error) {
 	return x.gate.Allowance(x.Context, x.Address, size, least, x.Defer)
 }
@@ -53,7 +60,7 @@ func (x *Exchange) Allowance(size, least int64) (Allowance, error) {
 // Allowance is Exchange.Allowance for a face without HTTP. What later is given must be called when the
 // transfer is over, also after an error.
 func (g *Gate) Allowance(ctx context.Context, remote string, size, least int64, later func(undo func())) (Allowance, error) {
-	chunk := max(dfs.DefaultChunkSize, (least+ownBytes-1)/ownBytes*ownBytes)
+	chunk := max(dfs.DefaultChunkSize, (least+mediumBytes-1)/mediumBytes*mediumBytes)
 	whole := Allowance{Chunks: 1, ChunkSize: chunk}
 	if size >= 0 && size <= dfs.BlockSize {
 		return whole, nil
@@ -61,41 +68,62 @@ func (g *Gate) Allowance(ctx context.Context, remote string, size, least int64, 
 	if err := g.admitTransfer(ctx, remote, later); err != nil {
 		return Allowance{}, err
 	}
-	if size >= 0 && size <= ownBytes {
+	buffer := chunk
+	if size >= 0 {
+		buffer = min(size, chunk)
+	}
+	if buffer <= leanBytes {
 		return whole, nil
 	}
-	needed := chunk - ownBytes
-	if size >= 0 {
-		needed = min(size, chunk) - ownBytes
+	reserved := min(buffer, mediumBytes) - leanBytes
+	if least > leanBytes {
+		if !g.reserve.await(ctx, reserved) {
+			return Allowance{}, errNoMemory
+		}
+	} else if !g.reserve.takeAny(reserved) {
+		return Allowance{Chunks: 1, ChunkSize: leanBytes}, nil
 	}
-	if least > ownBytes {
+	later(func() { g.reserve.release(reserved) })
+	if buffer <= mediumBytes {
+		return whole, nil
+	}
+	needed := buffer - mediumBytes
+	if least > mediumBytes {
 		if !g.shared.await(ctx, needed) {
-			return Allowance{}, dfs.Errorf(dfs.OverLimit, "this gateway has no memory for another large upload; try again, or start a second gateway")
+			return Allowance{}, errNoMemory
 		}
 	} else if !g.shared.takeBeforeLoans(ctx, needed) {
-		return Allowance{Chunks: 1, ChunkSize: ownBytes}, nil
+		return Allowance{Chunks: 1, ChunkSize: mediumBytes}, nil
 	}
 	later(func() { g.shared.release(needed) })
 	whole.lender = g.shared
 	return whole, nil
 }
 
-// downloadMemory returns how many bytes a download of size bytes may hold, until later's undo is called.
-func (g *Gate) downloadMemory(ctx context.Context, remote string, size int64, later func(undo func())) (int64, error) {
-	if err := g.admitTransfer(ctx, remote, later); err != nil {
-		return 0, err
+// borrowForDownload returns how many bytes a download of size bytes may hold until giveBack is called.
+// It does not wait.
+func (g *Gate) borrowForDownload(size int64) (memory int64, giveBack func()) {
+	if size <= leanBytes {
+		return dfs.DefaultChunkSize, func() {} // it holds no more than it has
 	}
-	if size <= ownBytes {
-		return dfs.DefaultChunkSize, nil // it holds no more than it has
+	reserved := min(size, mediumBytes) - leanBytes
+	if !g.reserve.takeSpare(reserved) {
+		return leanBytes, func() {}
+	}
+	giveReserve := func() { g.reserve.release(reserved) }
+	if size <= mediumBytes {
+		return dfs.DefaultChunkSize, giveReserve
 	}
 	for _, chunks := range []int64{maxBuffers, 1} {
 		bytes := chunks * dfs.DefaultChunkSize
-		if (chunks == 1 || size > dfs.DefaultChunkSize) && g.shared.takeSpare(bytes-ownBytes) {
-			later(func() { g.shared.release(bytes - ownBytes) })
-			return bytes, nil
+		if (chunks == 1 || size > dfs.DefaultChunkSize) && g.shared.takeSpare(bytes-mediumBytes) {
+			return bytes, func() {
+				g.shared.release(bytes - mediumBytes)
+				giveReserve()
+			}
 		}
 	}
-	return ownBytes, nil
+	return mediumBytes, giveReserve
 }
 
 func (g *Gate) admitTransfer(ctx context.Context, remote string, later func(undo func())) error {
@@ -126,6 +154,13 @@ func (m *sharedMemory) takeSpare(bytes int64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.takeWithin(m.size/2, bytes)
+}
+
+// takeAny takes bytes if they are free.
+func (m *sharedMemory) takeAny(bytes int64) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.takeWithin(m.size, bytes)
 }
 
 // lend is takeSpare for client.UploadOptions.Borrow.

@@ -20,13 +20,14 @@ type transfers struct {
 }
 
 func newTransfers(t *testing.T, memory admission.Memory) *transfers {
-	g := &Gate{shared: newSharedMemory(memory.Transfers()), transfers: admission.NewPlaces("transfers", maxTransfers)}
+	g := new(Gate)
+	g.divide(memory)
 	all := &transfers{Gate: g, t: t}
 	t.Cleanup(func() {
 		for _, undo := range all.undo {
 			undo()
 		}
-		if g.shared.used != 0 || g.transfers.Taken() != 0 {
+		if g.shared.used != 0 || g.reserve.used != 0 || g.transfers.Taken() != 0 {
 			t.Error("not all was given back")
 		}
 	})
@@ -50,10 +51,11 @@ func (all *transfers) upload(least int64) (options client.UploadOptions) {
 }
 
 func (all *transfers) download() int64 {
-	bytes, err := all.downloadMemory(all.t.Context(), all.address(), 1<<30, all.later)
-	if err != nil {
+	if err := all.admitTransfer(all.t.Context(), all.address(), all.later); err != nil {
 		all.t.Fatal(err)
 	}
+	bytes, giveBack := all.borrowForDownload(1 << 30)
+	all.later(giveBack)
 	return bytes
 }
 
@@ -83,7 +85,7 @@ func TestUploadsGetWholeChunks(t *testing.T) {
 			}
 			large := all.upload(16 << 20)
 			held += large.ChunkSize
-			if whole != c.whole || large.ChunkSize != 16<<20 || held > c.memory.Transfers()+int64(all.count)*ownBytes || time.Since(began) > 0 {
+			if whole != c.whole || large.ChunkSize != 16<<20 || held > c.memory.Transfers()+int64(all.count)*mediumBytes || time.Since(began) > 0 {
 				t.Errorf("%+v: %d whole chunks and one of %d bytes; %d bytes are held after %s", c, whole, large.ChunkSize, held, time.Since(began))
 			}
 		})
@@ -108,6 +110,28 @@ func TestLoansCostNoWholeChunk(t *testing.T) {
 		}
 		if borrow(dfs.DefaultChunkSize) != nil {
 			t.Error("a buffer was lent from the second half")
+		}
+	})
+}
+
+// A server of 8 GiB has half of that as its memory. One address, that of a proxy, gets the transfers.
+func TestAThousandTransfersWaitForNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const memory = admission.Memory(4 << 30)
+		all, began := newTransfers(t, memory), time.Now()
+		var held int64
+		for range 1500 {
+			allowance, err := all.Allowance(t.Context(), "127.0.0.1:1", 1<<30, 0, all.later)
+			if err != nil {
+				t.Fatal(err)
+			}
+			held += allowance.Bytes()
+		}
+		for range 500 {
+			held += all.download()
+		}
+		if held > memory.AllTransfers() || memory.AllTransfers() > int64(memory)/3 || time.Since(began) > 0 {
+			t.Errorf("%d of %d bytes are held after %s", held, memory.AllTransfers(), time.Since(began))
 		}
 	})
 }

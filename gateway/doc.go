@@ -13,6 +13,7 @@
 //   - status.go: the HTTP status of an error
 //   - short.go: short answers in one write
 //   - allowance.go: how transfers share the memory
+//   - send.go: downloads, which hold little while their client is slow
 //   - root.go: the directory that a face shows, and the room in it
 //
 // Lock order: Exchange.reading, then Exchange.writing. Both are held while waiting for the client,

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -15,14 +14,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -32,7 +29,10 @@ import (
 )
 
 const (
-	maxConnections = 1024
+	// There are connections for all transfers, for the four times as many that may wait, and for others.
+	connectionsPerTransfer = 6
+	minConnections         = 1024
+
 	budgetBytes    = 96 << 20         // for documents and listings
 	maxDocument    = 4 << 20          // bytes of a body that is not the content of a file
 	freeDocument   = 32 << 10         // bytes of it that take nothing of the budget; a stranger may send no more
@@ -290,50 +290,4 @@ func (x *Exchange) Reply(status int, contentType string, body []byte) {
 	x.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	x.WriteHeader(status)
 	_, _ = x.Write(body) // there is nobody else to tell
-}
-
-// Send answers with a range of a file. The status waits for the first bytes, so that a file that
-// cannot be read gets a refusal.
-func (x *Exchange) Send(status int, file *client.File, offset, length int64) error {
-	if length <= dfs.BlockSize { // in one piece, which needs no goroutine to watch it
-		whole := shortBodies.Get().(*bytes.Buffer)
-		defer shortBodies.Put(whole)
-		whole.Reset()
-		if err := file.WriteRange(whole, offset, length, length); err != nil {
-			return replaced(err)
-		}
-		return x.sendWhole(status, whole.Bytes())
-	}
-	memory, err := x.gate.downloadMemory(x.Context, x.Address, length, x.Defer)
-	if err != nil {
-		return err
-	}
-	w := &lateHeader{x: x, status: status}
-	if err = file.WriteRange(w, offset, length, memory); err == nil {
-		x.WriteHeader(status)
-	}
-	w.once.Do(func() { w.over = true })
-	return replaced(err)
-}
-
-// replaced has the caller try again when the content is gone: the path may well have a newer file.
-func replaced(err error) error {
-	if errors.Is(err, client.ErrNotFound) {
-		return dfs.Errorf(dfs.Unavailable, "%w", err)
-	}
-	return err
-}
-
-type lateHeader struct {
-	x      *Exchange
-	status int
-	once   sync.Once
-	over   bool // before anything was written
-}
-
-func (w *lateHeader) Write(p []byte) (int, error) {
-	if w.once.Do(func() { w.x.WriteHeader(w.status) }); w.over {
-		return 0, net.ErrClosed
-	}
-	return w.x.Write(p)
 }

@@ -48,7 +48,7 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	// Secured says that the cluster is secured, and that Client has its secret. Open then needs no quorum.
 	Secured bool
-	// Memory is that of the process. It sets how much the transfers share; 0 gives them the minimum.
+	// Memory is that of the process. It sets how many transfers there may be, and how much they share; 0 gives the minimum.
 	Memory admission.Memory
 }
 
@@ -82,7 +82,9 @@ type Gate struct {
 	connections *admission.Connections
 	budget      *admission.Budget
 	transfers   *admission.Places
+	reserve     *sharedMemory // see allowance.go
 	shared      *sharedMemory
+	turnedAway  atomic.Int64 // requests; the connections count themselves
 
 	registry        *prometheus.Registry
 	requests, bytes *prometheus.CounterVec
@@ -101,10 +103,10 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 	config.Client.Notice, config.Client.Relayed = nil, true
 	g := &Gate{
 		Logger: cmp.Or(config.Logger, hclog.NewNullLogger()), config: config, hosts: edge.Hosts(),
-		strange: semaphore.NewWeighted(maxLookups), shared: newSharedMemory(config.Memory.Transfers()), auditStrangers: rate.NewLimiter(10, 500),
+		strange: semaphore.NewWeighted(maxLookups), auditStrangers: rate.NewLimiter(10, 500),
 		unknownNames: newLookupBudget(), unknownTemporary: newLookupBudget(),
-		connections: admission.NewConnections(maxConnections), budget: admission.NewBudget(budgetBytes), transfers: admission.NewPlaces("transfers", maxTransfers),
 	}
+	g.divide(config.Memory)
 	g.ctx, g.end = context.WithCancel(context.WithoutCancel(ctx))
 	// They fail only for a size below 1.
 	g.users, _ = lru.NewWithEvict(maxUsers, func(_ [sha256.Size]byte, u User) { u.Close() })
@@ -120,6 +122,15 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 		g.tasks.Go(g.watchQuorum)
 	}
 	return g, nil
+}
+
+// divide sets the bounds that follow from the memory of the process.
+func (g *Gate) divide(memory admission.Memory) {
+	g.connections = admission.NewConnections(max(minConnections, connectionsPerTransfer*memory.TransferCount()))
+	g.budget = admission.NewBudget(budgetBytes)
+	g.transfers = admission.NewPlaces("transfers", memory.TransferCount())
+	g.reserve = newSharedMemory(memory.TransferReserve())
+	g.shared = newSharedMemory(memory.Transfers())
 }
 
 func (g *Gate) open(ctx context.Context) (err error) {
@@ -214,7 +225,8 @@ func (g *Gate) register() {
 	}, []string{"face", "operation"})
 	g.registry = prometheus.NewRegistry()
 	g.registry.MustRegister(g.requests, g.bytes, g.seconds, buildinfo.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "dfs_gateway_transfers", Help: "Large transfers under way."}, func() float64 { return float64(g.transfers.Taken()) }))
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "dfs_gateway_transfers", Help: "Large transfers under way."}, func() float64 { return float64(g.transfers.Taken()) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "dfs_gateway_turned_away_total", Help: "Requests and connections that were refused because the gateway was full."}, func() float64 { return float64(g.TurnedAway()) }))
 }
 
 // ServeMetrics answers GET /metrics and /health to everybody, until ctx ends.
@@ -245,6 +257,9 @@ func (g *Gate) Note(r *Record) { g.note(r, nil) }
 
 func (g *Gate) note(r *Record, objects []audit.Object) {
 	g.s3.note(r)
+	if isOverload(r.Err) {
+		g.turnedAway.Add(1)
+	}
 	g.requests.WithLabelValues(r.Face, r.Operation, r.Code).Inc()
 	g.seconds.WithLabelValues(r.Face, r.Operation).Observe(time.Since(r.Began).Seconds())
 	g.bytes.WithLabelValues(r.Face, "in").Add(float64(r.In))

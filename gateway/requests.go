@@ -1,11 +1,13 @@
 package gateway
 
 import (
+	"errors"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/latency"
 )
 
@@ -27,6 +29,15 @@ func (m *s3Meter) note(r *Record) {
 		m.serverErrors.Add(1)
 	}
 }
+
+// isOverload tells whether a request was refused because of the others. Strangers can cause too many
+// lookups, which more memory would not help.
+func isOverload(err error) bool {
+	return dfs.CodeOf(err) == dfs.OverLimit && !errors.Is(err, errTooManyLookups) && !errors.Is(err, dfs.ErrTableFull)
+}
+
+// TurnedAway returns how many requests and connections the gateway has refused for being full since it was opened.
+func (g *Gate) TurnedAway() int64 { return g.turnedAway.Load() + int64(g.connections.Refused()) }
 
 // S3Requests returns what the gateway has answered since it was opened.
 func (g *Gate) S3Requests() health.Requests {

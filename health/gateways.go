@@ -10,6 +10,7 @@ import (
 // The causes about what servers offer to users.
 const (
 	GatewayDown         Cause = "gateway_down"         // at risk: S3, WebDAV or SFTP of a running server has not served for 8 seconds
+	GatewayFull         Cause = "gateway_full"         // notice: a server's gateway has turned clients away within the last five minutes, because it was full
 	CertificateExpired  Cause = "certificate_expired"  // at risk: a server's certificate for users has expired
 	CertificateExpiring Cause = "certificate_expiring" // notice: a server's certificate for users expires within 14 days
 )
@@ -23,6 +24,7 @@ func (j *judge) gateways() {
 		n := &j.DataNodes[i]
 		if n.Server != nil && n.answers() {
 			j.gateway(j.ofDataNode(n), n.Server.Gateways)
+			j.gatewayFull(j.ofDataNode(n), n.Server.TurnedAway)
 			j.certificate(j.ofDataNode(n), n.Server.Certificates)
 		}
 	}
@@ -43,6 +45,14 @@ func (j *judge) gateway(p process, gateways []Gateway) {
 	j.add(GatewayDown, AtRisk, p.server, fmt.Sprintf("Server %s does not serve %s: %s.", p.server, listed(urls), quoted(problem)),
 		fmt.Sprintf("On %s, find the cause with %s, remove it, and run %s.", p.host, p.log(), p.systemctl("restart")),
 		"Until then, send its users to another server; `dfs admin server ls` shows which serve.")
+}
+
+func (j *judge) gatewayFull(p process, turnedAway int64) {
+	if turnedAway <= 0 {
+		return
+	}
+	j.add(GatewayFull, Healthy, p.server, fmt.Sprintf("The gateway of server %s is full, and has turned clients away %d times.", p.server, turnedAway),
+		fmt.Sprintf("Spread the clients over more servers, or give this one more memory. On %s, %s shows which limit was reached.", p.host, p.log()))
 }
 
 // certificate judges the one that expires first.

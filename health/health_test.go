@@ -161,6 +161,7 @@ var cases = []struct {
 	{ClusterFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Chunks.UnderReplicated, s.Chunks.Stuck = Full, 1, true }, "dfs trash empty"},
 	{ClusterNearFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Capacity.UsableFree = NearFull, 1<<40 }, "1.0 TiB free at 3 replicas"},
 	{ClusterFilling, Healthy, func(s *Status) { s.Capacity.FullAt = noon.Add(5 * day) }, "in 5 days"},
+	{GatewayFull, Healthy, reports(Server{TurnedAway: 3}), "dn2 is full, and has turned clients away 3 times"},
 	{GatewayDown, AtRisk, reports(Server{Gateways: []Gateway{{URL: "https://host2:9100", Problem: "no `secret`"}, {URL: "sftp://host2:22"}}}), "dn2 does not serve https://host2:9100: no 'secret'."},
 	{CertificateExpiring, Healthy, reports(Server{Certificates: []Certificate{{"/late.pem", noon.Add(13 * day), false}, {"/a.pem", noon.Add(3 * day), false}}}), "/a.pem of server dn2 expires in 3 days, on 2026-02-03"},
 	{CertificateExpired, AtRisk, reports(Server{Certificates: []Certificate{{"/a.pem", noon, false}}}), "replace that file"},

@@ -21,6 +21,10 @@ type Server struct {
 	Settings *LocalSettings `json:"settings,omitempty"` // nil before 0.8.0
 
 	S3 *Requests `json:"s3,omitempty"` // nil until its gateway has started, and before version 0.8.0
+
+	// TurnedAway counts the requests that its gateway has refused for being full. It is 0 again after
+	// five minutes without one.
+	TurnedAway int64 `json:"turned_away,omitempty"`
 }
 
 // Requests counts those that a gateway has answered since it started.

@@ -81,6 +81,13 @@ groups:
         annotations:
           summary: "Server {{ $labels.subject }} runs, but does not serve its users."
           description: "`dfs admin server ls` shows the cause; see docs/troubleshooting.md."
+      - alert: DFSGatewayFull
+        expr: max by (subject) (dfs_cluster_finding{cause="gateway_full"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The gateway of server {{ $labels.subject }} is full, and turns clients away."
+          description: "Spread the clients over more servers, or give it more memory; see docs/limits.md."
       - alert: DFSCertificateExpired
         expr: max by (subject) (dfs_cluster_finding{cause="certificate_expired"})
         for: 1m

@@ -37,7 +37,7 @@ type Key struct {
 	EarlierUntil  uint64
 
 	prepared []string // the personal directories of a user that have existed; see directories.go
-	Restored      int64 // the clock when the key of a user came from an archive; from level 9 on
+	Restored int64    // the clock when the key of a user came from an archive; from level 9 on
 }
 
 // Sealed is the secret of a key as a secret of the cluster has encrypted it.

@@ -148,9 +148,7 @@ func (c *call) complete(q *completion) (out client.Object, _ error) {
 		return out, err
 	}
 	largest := slices.MaxFunc(parts, func(a, b client.Part) int { return cmp.Compare(a.File.Entry().ChunkSize, b.File.Entry().ChunkSize) })
-	if err := c.reserve(math.MaxInt64, largest.File.Entry().ChunkSize); err != nil {
-		return out, err
-	}
+	to.BeforeSending = func() error { return c.reserve(math.MaxInt64, largest.File.Entry().ChunkSize) }
 	to.Consume = u.Path
 	made, err := c.bucket.compose(to, parts)
 	if err != nil {

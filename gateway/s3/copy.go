@@ -93,7 +93,7 @@ func digestOf(o object, offset, length int64, algorithm digest.Algorithm) (out *
 	return out, err
 }
 
-// reserve takes the memory for what a copy cannot share, and has to write anew: one chunk.
+// reserve takes the memory for what a copy has to read, or cannot share and has to write anew: one chunk.
 func (c *call) reserve(size, chunkSize int64) (err error) {
 	if !c.reserved {
 		_, err = c.Allowance(min(size, chunkSize), chunkSize)
@@ -108,6 +108,7 @@ func (c *call) share(to commit, from object, offset, length int64) (client.Uploa
 	if length > 0 {
 		parts = append(parts, client.Part{File: from.file, Offset: offset, Length: length})
 	}
+	to.BeforeSending = func() error { return c.reserve(length, from.ChunkSize) }
 	made, err := c.bucket.compose(to, parts)
 	if err == nil {
 		c.out.set("x-amz-copy-source-version-id", from.VersionID)
@@ -169,9 +170,6 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 	if err != nil {
 		return out, err
 	}
-	if err := c.reserve(from.Size, from.ChunkSize); err != nil {
-		return out, err
-	}
 	to, err := c.prepare(q.lock)
 	if err != nil {
 		return out, err
@@ -184,6 +182,9 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 	}
 	m, sum := q.metadata(from.Entry), s3meta.ChecksumOf(from.Attributes)
 	if q.algorithm != "" && q.algorithm != sum.Algorithm {
+		if err := c.reserve(from.Size, from.ChunkSize); err != nil {
+			return out, err
+		}
 		read, err := digestOf(from, 0, from.Size, q.algorithm)
 		if err != nil {
 			return out, err

@@ -134,15 +134,21 @@ func (s *Server) serve(serving context.Context, conn net.Conn) {
 	}
 	for wish := range channels {
 		if full != nil {
-			_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
+			c.turnAway(wish, full)
 		} else if wish.ChannelType() != "session" {
-			_ = wish.Reject(ssh.Prohibited, "this gateway serves only SFTP")
+			_ = wish.Reject(ssh.Prohibited, "this gateway serves only SFTP") // fails only when the connection is over
 		} else if err := s.sessions.Take(c.address); err != nil {
-			_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(err))
+			c.turnAway(wish, err)
 		} else {
 			tasks.Go(func() { c.serveChannel(serving, wish) })
 		}
 	}
+}
+
+// turnAway refuses a session for which there is no room.
+func (c *connection) turnAway(wish ssh.NewChannel, full error) {
+	c.gate.Note(&gateway.Record{Face: face, Operation: "session", Code: codeOf(full), Err: full, Key: c.user.Name, Person: c.user.Person, Address: c.remote, Began: time.Now()})
+	_ = wish.Reject(ssh.ResourceShortage, dfs.MessageOf(full)) // fails only when the connection is over
 }
 
 // watch ends a connection whose other side has vanished. One that is only idle stays: it may be a mount.

@@ -32,7 +32,11 @@ func (c *call) put() error {
 	if err := cmp.Or(err, c.checkChange()); err != nil {
 		return err
 	}
-	allowance, err := c.Allowance(size, size/dfs.MaxChunksPerFile+1)
+	least := size/dfs.MaxChunksPerFile + 1
+	if size < 0 {
+		least = gateway.UnknownSizeChunk
+	}
+	allowance, err := c.Allowance(size, least)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,8 @@ const (
 	MinMemory Memory = 128 << 20
 	// MinTransfers is the least that Memory.Transfers returns.
 	MinTransfers = 72 << 20
+	// TransferBuffer is the bytes that each transfer of a gateway has for sure.
+	TransferBuffer = 256 << 10
 	// unknownMemory is taken for what a machine has that does not say.
 	unknownMemory = 4 << 30
 )
@@ -86,8 +88,23 @@ func available(read func(string) ([]byte, error)) int64 {
 // the pages of a mapped file, is left a sixteenth.
 func (m Memory) Enforce() { debug.SetMemoryLimit(int64(m - m/16)) }
 
-// Transfers is how many bytes the uploads and downloads of a gateway share.
+// Transfers is how many bytes the uploads and downloads of a gateway share for buffers of whole chunks.
 func (m Memory) Transfers() int64 { return max(int64(m)/32, MinTransfers) }
+
+// TransferCount is how many uploads and downloads a gateway serves at a time. Their buffers of
+// TransferBuffer take an eighth of the memory.
+func (m Memory) TransferCount() int { return int(min(max(int64(m)/8/TransferBuffer, 128), 8192)) }
+
+// TransferReserve is how many bytes there are to raise the buffers of transfers to 1 MiB. It is enough
+// for 128 of them, and for no fewer than a third of all.
+func (m Memory) TransferReserve() int64 {
+	return max(int64(m.TransferCount())*TransferBuffer, 128*(1<<20-TransferBuffer))
+}
+
+// AllTransfers is the most that the buffers of a gateway's transfers take.
+func (m Memory) AllTransfers() int64 {
+	return int64(m.TransferCount())*TransferBuffer + m.TransferReserve() + m.Transfers()
+}
 
 // Bytes is how large the budget of a process is: a quarter of its memory, and 128 MiB at
 // most, as nobody needs more.

@@ -11,12 +11,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/idp"
 )
 
@@ -265,6 +268,12 @@ func slowNameNodeTroubles() []trouble {
 func boundTroubles() []trouble {
 	freeMemory := []step{shellStep("dfs rm -r /links"), run("dfs trash empty")}
 	return []trouble{{
+		name:   "a gateway is full",
+		bring:  fillGateway,
+		finds:  []finding{{health.GatewayFull, health.Healthy, "s1 is full"}},
+		alerts: []string{"DFSGatewayFull"},
+		remedy: []step{look("journalctl -u dfs", "which is the limit"), removeCause},
+	}, {
 		name: "a webhook refuses its events",
 		bring: func(s *scene) {
 			receiveEvents(s, http.StatusInternalServerError)
@@ -321,4 +330,22 @@ func receiveEvents(s *scene, status int) {
 	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
 	s.t.Cleanup(receiver.Close)
 	s.words["URL"] = receiver.URL
+}
+
+// fillGateway has two clients listen for events at s1, which has room for one. The other keeps trying.
+func fillGateway(s *scene) {
+	ctx, end := context.WithCancel(s.t.Context())
+	caller := gateways.NewS3(s.S3URL("s1"), "listener", s.Key("listener", "read:/s3")).Over(s.GatewayClient())
+	var clients sync.WaitGroup
+	for range 2 {
+		clients.Go(func() {
+			for dfs.Sleep(ctx, time.Second) == nil {
+				caller.Do(ctx, "GET", "/data?events=s3:ObjectCreated:*", nil)
+			}
+		})
+	}
+	s.later(func() {
+		end()
+		clients.Wait()
+	})
 }

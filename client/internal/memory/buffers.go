@@ -12,16 +12,22 @@ import (
 // has to be seen, too.
 const smallBuffer = dfs.BlockSize + 1
 
-// mediumBuffer is for transfers that were told to do with little memory.
-const mediumBuffer = 1<<20 + dfs.BlockSize
+// These sizes are for transfers that were told to do with little memory.
+const (
+	leanBuffer   = 256<<10 + dfs.BlockSize
+	mediumBuffer = 1<<20 + dfs.BlockSize
+)
 
 // Pool keeps buffers from one transfer to the next: small and large ones
 // apart, or small files would throw away what large ones need.
-type Pool struct{ small, medium, large sync.Pool }
+type Pool struct{ small, lean, medium, large sync.Pool }
 
 func (p *Pool) of(size int) *sync.Pool {
 	if size <= smallBuffer {
 		return &p.small
+	}
+	if size <= leanBuffer {
+		return &p.lean
 	}
 	if size <= mediumBuffer {
 		return &p.medium

@@ -11,9 +11,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 )
 
-// gatewayMemory is what a gateway needs at most besides the memory that its transfers share, in bytes.
-// Beyond both, the garbage collector works harder.
-const gatewayMemory = 136 << 20
+// What a gateway needs besides the buffers of its transfers, in bytes. Beyond that, the garbage
+// collector works harder.
+const (
+	gatewayMemory  = 8 << 20
+	transferMemory = 64 << 10 // the connection and the goroutines of each
+)
 
 // Gateway is the command that serves other protocols, with a command below it for each.
 func (c *Console) Gateway(connect roles.Connect) *cobra.Command {
@@ -30,9 +33,10 @@ func (c *Console) serveGateway(ctx context.Context, g *roles.Gateway) error {
 	logger := c.Loader().GatewayLogger(g)
 	g.Faces.Gate.Logger, g.Faces.Gate.Client.Logger = logger, logger.Named("client")
 	defer HeedSignals(ctx, logger, nil, nil)()
-	g.Faces.Gate.Memory = admission.DefaultMemory()
+	memory := admission.DefaultMemory()
+	g.Faces.Gate.Memory = memory
 	if ownsProcess(ctx) && os.Getenv("GOMEMLIMIT") == "" {
-		defer debug.SetMemoryLimit(debug.SetMemoryLimit(gatewayMemory + g.Faces.Gate.Memory.Transfers()))
+		defer debug.SetMemoryLimit(debug.SetMemoryLimit(gatewayMemory + memory.AllTransfers() + int64(memory.TransferCount())*transferMemory))
 	}
 	return Serve(ctx, &g.Faces, logger)
 }

@@ -19,6 +19,8 @@ const (
 	// gatewayGrace is how long a gateway may fail before that is reported: it outlasts a start and
 	// an election, which the new leader would hear of only when they are over.
 	gatewayGrace = 8 * time.Second
+	// overloadMemory is how long a gateway is reported as full after it has last turned a client away.
+	overloadMemory = 5 * time.Minute
 )
 
 // reporter keeps what the DataNode's heartbeats say of the other roles. They never wait for it.
@@ -30,8 +32,28 @@ type reporter struct {
 	nameNodeID string
 	voters     int
 
+	overload overload // belongs to whoever reports
+
 	latest atomic.Pointer[health.Server] // replaced, never changed
 	gate   atomic.Pointer[gateway.Gate]  // nil until the gateway has started
+}
+
+// overload follows the count of the clients that a gateway has turned away.
+type overload struct {
+	before, last int64     // the count before the present overload, and at the last look
+	grown        time.Time // when it last grew
+}
+
+// recent returns how many of a count belong to the present overload; 0 when there is none.
+func (o *overload) recent(count int64) int64 {
+	if count != o.last {
+		o.last = count
+		o.grown = time.Now()
+	}
+	if time.Since(o.grown) >= overloadMemory {
+		o.before = count
+	}
+	return count - o.before
 }
 
 // run renews the report until ctx ends.
@@ -66,6 +88,7 @@ func (r *reporter) report(problem string) {
 	}
 	if gate := r.gate.Load(); gate != nil {
 		report.S3 = new(gate.S3Requests())
+		report.TurnedAway = r.overload.recent(gate.TurnedAway())
 	}
 	g := &r.plan.gateway
 	report.Gateways = []health.Gateway{{Protocol: "s3", URL: r.plan.s3Endpoint, Region: r.config.S3().Region, Problem: problem}}

@@ -1,0 +1,147 @@
+package gateway_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"io"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+)
+
+func random(size int) []byte {
+	data := make([]byte, size)
+	rand.Read(data)
+	return data
+}
+
+// begin returns the body of a download, of which nothing is read yet.
+func (s *site) begin(r *http.Request) io.Reader {
+	s.t.Helper()
+	response, err := port.Transport(s.t).RoundTrip(r)
+	s.must(err)
+	s.t.Cleanup(func() { _ = response.Body.Close() }) // only read from
+	if response.StatusCode != http.StatusOK {
+		s.t.Fatalf("%s: %s", r.URL, response.Status)
+	}
+	return response.Body
+}
+
+func (s *site) beginS3(key, target string) io.Reader {
+	s.t.Helper()
+	r, err := s.overS3(key).Request(s.t.Context(), "GET", target, nil)
+	s.must(err)
+	return s.begin(r)
+}
+
+// The readers have to renew their access tokens for chunks after the object was replaced and then deleted.
+// One of them has no key, and so no right to versions.
+func TestADownloadSurvivesNewVersions(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s, ctx := newSite(t), t.Context()
+		operator, bucket, content := admin.New(s.Operator), s.Operator.Bucket("/s3/data"), random(8<<20)
+		s.addKey("reader", "read:/s3/data")
+		s.addKey("other", "read:/s3")
+		s.must(s.Operator.MkdirAll(ctx, "/s3/data"))
+		s.must(bucket.SetVersioning(ctx, true))
+		_, err := operator.Grant(ctx, admin.Anonymous, "read:/s3/data")
+		s.must(err)
+		s.store("/s3/data/dumps/latest", content, client.UploadOptions{ChunkSize: 64 << 10, Replication: new(1)})
+
+		overSFTP, err := s.overSFTP("reader").Open("/s3/data/dumps/latest")
+		s.must(err)
+		byPath, err := s.Operator.Open(ctx, "/s3/data/dumps/latest")
+		s.must(err)
+		defer byPath.Close()
+		readers := map[string]io.Reader{
+			"S3": s.beginS3("reader", "/data/dumps/latest"), "S3 without a key": s.beginS3("", "/data/dumps/latest"),
+			"WebDAV": s.begin(s.davRequest("reader", "GET", s.webdav+"/s3/data/dumps/latest")), "SFTP": struct{ io.Reader }{overSFTP}, "the library": byPath,
+		}
+		read := func(from, to int) {
+			t.Helper()
+			for name, reader := range readers {
+				got := make([]byte, to-from)
+				if _, err := io.ReadFull(reader, got); err != nil || !bytes.Equal(got, content[from:to]) {
+					t.Fatalf("%s: bytes %d to %d are wrong: %v", name, from, to, err)
+				}
+			}
+		}
+		endTokens := func() {
+			_, err := operator.RenewKey(ctx, "other", true)
+			s.must(err)
+			time.Sleep(5 * time.Second)
+		}
+		read(0, 1<<10)
+		for range 70 { // more than one page of versions
+			s.store("/s3/data/dumps/latest", []byte("newer"), client.UploadOptions{})
+		}
+		endTokens()
+		read(1<<10, 3<<20)
+		_, err = bucket.Delete(ctx, "dumps/latest", client.DeleteObjectOptions{})
+		s.must(err)
+		endTokens()
+		read(3<<20, len(content))
+	})
+}
+
+// The gateway has the least memory. Slow downloads take all the places of one address.
+func TestSlowDownloadsHoldLittle(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s, ctx, content := newSite(t), t.Context(), random(5<<20)
+		s.addKey("all", "write:/s3")
+		s.store("/s3/data/video", content, client.UploadOptions{})
+		all := s.overS3("all")
+		upload := "/data/parts?uploadId=" + all.Do(ctx, "POST", "/data/parts?uploads", nil).Field("UploadId")
+		etag := all.Do(ctx, "PUT", upload+"&partNumber=1", content).Header.Get("ETag")
+
+		var viewers []io.Reader
+		for range 96 {
+			viewers = append(viewers, s.beginS3("all", "/data/video"))
+		}
+		const step, steps = 128 << 10, 6
+		watch := func() {
+			time.Sleep(time.Second)
+			for _, viewer := range viewers {
+				_, err := io.CopyN(io.Discard, viewer, step)
+				s.must(err)
+			}
+		}
+		for range steps {
+			watch()
+		}
+		if borrowed := s.gate.Borrowed(); borrowed != 0 {
+			t.Errorf("slow downloads have borrowed %d bytes", borrowed)
+		}
+
+		began := time.Now()
+		for _, a := range []gateways.Answer{
+			all.Do(ctx, "POST", upload, gateways.Completion(etag)),
+			all.Do(ctx, "PUT", "/data/copy", nil, "X-Amz-Copy-Source", "/data/video"),
+			all.Do(ctx, "HEAD", "/data/video", nil),
+			all.Do(ctx, "GET", "/data", nil),
+		} {
+			s.must(a.OK())
+		}
+		if waited := time.Since(began); waited > 5*time.Second || s.gate.TurnedAway() != 0 {
+			t.Errorf("requests that move no data have waited for %s", waited)
+		}
+
+		refused := make(chan string)
+		go func() { refused <- all.Do(ctx, "GET", "/data/video", nil).Outcome() }()
+		time.Sleep(15 * time.Second)
+		watch()
+		if got := <-refused; got != "503 SlowDown" || s.gate.TurnedAway() != 1 {
+			t.Errorf("one download too many gets %s, and %d were turned away", got, s.gate.TurnedAway())
+		}
+		rest, err := io.ReadAll(viewers[0])
+		if err != nil || !bytes.Equal(rest, content[(steps+1)*step:]) {
+			t.Errorf("the rest of a slow download is wrong: %d bytes, %v", len(rest), err)
+		}
+	})
+}

@@ -1,0 +1,139 @@
+package gateway
+
+import (
+	"bytes"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// A download borrows buffers to read ahead while its client is fast. It gives them back as soon as the
+// client turns out slow, and goes on in steps of leanBytes. After each leanRound it may borrow again.
+const (
+	slowRate   = 1 << 20     // bytes a second
+	rateWindow = time.Second // of waiting for the client, after which its rate is judged
+	leanRound  = 16 << 20    // bytes
+	freeLayout = 64 << 10    // bytes of a file's list of chunks that a transfer has for sure
+)
+
+// errSlowClient ends a round of a download.
+var errSlowClient = errors.New("the client is slow")
+
+// Send answers with a range of a file. The status waits for the first bytes, so that a file that
+// cannot be read gets a refusal.
+func (x *Exchange) Send(status int, file *client.File, offset, length int64) error {
+	if length <= dfs.BlockSize { // in one piece, which needs no goroutine to watch it
+		whole := shortBodies.Get().(*bytes.Buffer)
+		defer shortBodies.Put(whole)
+		whole.Reset()
+		if err := file.WriteRange(whole, offset, length, length); err != nil {
+			return replaced(err)
+		}
+		return x.sendWhole(status, whole.Bytes())
+	}
+	if err := x.admitDownload(int64(file.Entry().Chunks) * ChunkRecord); err != nil {
+		return err
+	}
+	w := &download{x: x, status: status}
+	defer w.header.Do(func() { w.over = true })
+	for w.sent < length {
+		if err := w.round(file, offset+w.sent, length-w.sent); err != nil {
+			return replaced(err)
+		}
+	}
+	return nil
+}
+
+// admitDownload counts the list of chunks as memory of transfers. In the request's account, slow
+// downloads would use up what listings need.
+func (x *Exchange) admitDownload(layout int64) error {
+	if err := x.gate.admitTransfer(x.Context, x.Address, x.Defer); err != nil {
+		return err
+	}
+	if beyond := layout - freeLayout; beyond > 0 {
+		if !x.gate.reserve.await(x.Context, beyond) {
+			return errNoMemory
+		}
+		x.Defer(func() { x.gate.reserve.release(beyond) })
+	}
+	x.Account.Give(layout)
+	return nil
+}
+
+// replaced has the caller try again when the content is gone: the path may well have a newer file.
+func replaced(err error) error {
+	if errors.Is(err, client.ErrNotFound) {
+		return dfs.Errorf(dfs.Unavailable, "%w", err)
+	}
+	return err
+}
+
+// download is the writer of a response's body. A round that fails may leave a Write behind.
+type download struct {
+	x      *Exchange
+	status int
+	header sync.Once
+	over   bool // Send has returned before anything was written
+
+	sent     int64
+	borrowed bool // this round has more than leanBytes
+	slow     bool
+
+	waited time.Duration // for the client, since its rate was last judged
+	taken  int64         // bytes in that time
+}
+
+// round sends some of the bytes that are left.
+func (w *download) round(file *client.File, offset, left int64) error {
+	memory := int64(leanBytes)
+	if !w.slow {
+		var giveBack func()
+		memory, giveBack = w.x.gate.borrowForDownload(left)
+		defer giveBack()
+	}
+	w.borrowed = memory > leanBytes && left > leanBytes
+	if !w.borrowed {
+		left = min(left, leanRound)
+	}
+	err := file.WriteRange(w, offset, left, memory)
+	if errors.Is(err, errSlowClient) {
+		return nil
+	}
+	return err
+}
+
+func (w *download) Write(p []byte) (written int, _ error) {
+	w.header.Do(func() { w.x.WriteHeader(w.status) })
+	if w.over {
+		return 0, net.ErrClosed
+	}
+	for written < len(p) {
+		if w.slow && w.borrowed {
+			return written, errSlowClient
+		}
+		began := time.Now()
+		n, err := w.x.Write(p[written:min(len(p), written+leanBytes)])
+		written += n
+		w.sent += int64(n)
+		if err != nil {
+			return written, err
+		}
+		w.judge(int64(n), time.Since(began))
+	}
+	return written, nil
+}
+
+// judge notes that the client has taken some bytes in some time.
+func (w *download) judge(bytes int64, took time.Duration) {
+	w.taken += bytes
+	w.waited += took
+	if w.waited >= rateWindow || w.taken >= leanRound {
+		w.slow = float64(w.taken) < slowRate*w.waited.Seconds()
+		w.taken = 0
+		w.waited = 0
+	}
+}
