@@ -27,6 +27,8 @@ type Event struct {
 	Path  string `json:"path"`
 	To    string `json:"to,omitempty"`
 	Tree  bool   `json:"tree,omitempty"` // of a mkdir: it came with content that has no events, so list it
+
+	Directory bool `json:"directory,omitempty"` // of a delete, from feature level 10 on: it is known to have been one
 }
 
 // LastEvent returns the index from which Watch sees all that happens after this call.

@@ -59,7 +59,7 @@ func (tx *transaction) emitDelete(n *tree.Inode, path dfs.Path) {
 		tx.emit(event.Event{Type: event.Attributes, Path: path.Parent()})
 		return
 	}
-	tx.emit(event.Event{Type: event.Delete, Path: path})
+	tx.emit(event.Event{Type: event.Delete, Path: path, Tree: n.Directory && tx.level >= dfs.ConvergenceLevel})
 }
 
 // emitFile tells of a file that has taken the place of old, which may be nil.

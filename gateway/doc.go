@@ -14,6 +14,7 @@
 //   - short.go: short answers in one write
 //   - allowance.go: how transfers share the memory
 //   - send.go: downloads, which hold little while their client is slow
+//   - subscribe.go: responses that never end
 //   - root.go: the directory that a face shows, and the room in it
 //
 // Lock order: Exchange.reading, then Exchange.writing. Both are held while waiting for the client,

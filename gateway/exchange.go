@@ -54,8 +54,9 @@ type Face interface {
 // Serve serves a face until ctx ends, and gives the requests under way ten seconds more.
 func (g *Gate) Serve(ctx context.Context, listener net.Listener, name string, face Face) error {
 	return g.serve(ctx, listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		received := r.Host
 		r, err := proxy.Trusted(g.config.TrustedProxies).Resolve(w, r)
-		x := &Exchange{Request: r, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gate: g, w: w}
+		x := &Exchange{Request: r, ReceivedHost: received, serving: ctx, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gate: g, w: w}
 		x.Record = Record{Face: name, Operation: "other", Address: r.RemoteAddr, Subject: r.URL.Path, Began: time.Now()}
 		x.Context, x.ID = dfs.WithTrace(r.Context())
 		defer x.end()
@@ -101,10 +102,13 @@ func (g *Gate) serve(ctx context.Context, listener net.Listener, handler http.Ha
 type Exchange struct {
 	Record  // the face says Operation
 	Request *http.Request
-	Context context.Context
-	Account admission.Account // for what the face holds in memory
+	// ReceivedHost is the header Host. The Host of Request differs if a trusted proxy has named another.
+	ReceivedHost string
+	Context      context.Context
+	Account      admission.Account // for what the face holds in memory
 
 	gate    *Gate
+	serving context.Context // ends when the gateway is to stop
 	cleanup []func()
 	objects []audit.Object
 

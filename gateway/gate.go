@@ -79,12 +79,13 @@ type Gate struct {
 
 	encryptionRequired atomic.Bool // see EncryptionRequired
 
-	connections *admission.Connections
-	budget      *admission.Budget
-	transfers   *admission.Places
-	reserve     *sharedMemory // see allowance.go
-	shared      *sharedMemory
-	turnedAway  atomic.Int64 // requests; the connections count themselves
+	connections   *admission.Connections
+	budget        *admission.Budget
+	transfers     *admission.Places
+	subscriptions *admission.Places
+	reserve       *sharedMemory // see allowance.go
+	shared        *sharedMemory
+	turnedAway    atomic.Int64 // requests; the connections count themselves
 
 	registry        *prometheus.Registry
 	requests, bytes *prometheus.CounterVec
@@ -129,6 +130,7 @@ func (g *Gate) divide(memory admission.Memory) {
 	g.connections = admission.NewConnections(max(minConnections, connectionsPerTransfer*memory.TransferCount()))
 	g.budget = admission.NewBudget(budgetBytes)
 	g.transfers = admission.NewPlaces("transfers", memory.TransferCount())
+	g.subscriptions = admission.NewPlaces("streams of events", maxSubscriptions)
 	g.reserve = newSharedMemory(memory.TransferReserve())
 	g.shared = newSharedMemory(memory.Transfers())
 }

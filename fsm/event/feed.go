@@ -38,7 +38,7 @@ type Event struct {
 	Path dfs.Path
 	To   dfs.Path // of a Rename
 	Type Type
-	Tree bool // of a Mkdir: the directory came with content that has no events; of a Rename: it is a directory
+	Tree bool // of a Mkdir: the directory came with content that has no events; of a Rename, and of a Delete from level 10 on: it is a directory
 }
 
 func (e *Event) bytes() int { return len(e.Path.String()) + len(e.To.String()) }

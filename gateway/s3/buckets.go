@@ -91,7 +91,7 @@ func (c *call) parseCreateBucket() (document bucketConfiguration, _ error) {
 		err = s3xml.Decode(text, &document)
 	}
 	region := document.Region
-	served := signature.IsToken(region) && len(region) <= dfs.MaxNameLength && cmp.Or(c.face.config.Region, region) == region
+	served := s3meta.IsToken(region) && len(region) <= dfs.MaxNameLength && cmp.Or(c.face.config.Region, region) == region
 	if err == nil && region != "" && !served {
 		err = s3err.New(http.StatusBadRequest, "InvalidLocationConstraint", "The specified location-constraint is not valid").With("LocationConstraint", region)
 	}

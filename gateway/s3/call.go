@@ -55,7 +55,13 @@ func (c *call) serve() (err error) {
 	if c.isHealthProbe() {
 		return c.serveHealth()
 	}
+	if c.isMinIOAdmin() {
+		return c.refuseMinIOAdmin()
+	}
 	if c.isSTS() {
+		if err := c.allowOrigin(); err != nil {
+			return err
+		}
 		return c.serveSTS()
 	}
 	if err := c.CheckQuorum(); err != nil {
@@ -118,6 +124,7 @@ func (c *call) parse() (err error) {
 	} else {
 		c.bucket.name, c.key, _ = strings.Cut(rest, "/")
 	}
+	c.key = c.face.objectKey(c.key)
 	c.bucket = c.bucketNamed(c.bucket.name)
 	if c.hostStyle {
 		c.Subject = "/" + c.bucket.name + c.Request.URL.Path
@@ -138,7 +145,7 @@ func (f *Face) bucketOf(host string) (bucket string, named bool) {
 }
 
 // parseQuery takes a semicolon for text, as S3 does. It refuses a parameter with two values, whose
-// order no signature covers.
+// order no signature covers. The events to listen for are a set.
 func parseQuery(raw string) (url.Values, error) {
 	if raw == "" {
 		return nil, nil
@@ -149,7 +156,7 @@ func parseQuery(raw string) (url.Values, error) {
 	}
 	for name, values := range query {
 		for _, value := range values {
-			if value != values[0] {
+			if value != values[0] && name != "events" {
 				return nil, s3err.InvalidArgument("A query parameter may have only one value.", name, value)
 			}
 		}

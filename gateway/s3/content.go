@@ -111,7 +111,7 @@ func (c *call) content(promised s3meta.Checksum, fallback digest.Algorithm) (*co
 		if c.header.Get("X-Amz-Trailer") != "" {
 			trailing = chunks
 		}
-	} else if size == 0 && c.Request.Header["Content-Length"] == nil {
+	} else if size == 0 && c.Request.Header["Content-Length"] == nil && !c.provesLength(promised) {
 		return nil, errMissingLength
 	}
 	if size > s3meta.MaxPut {
@@ -123,6 +123,13 @@ func (c *call) content(promised s3meta.Checksum, fallback digest.Algorithm) (*co
 		body.chunks = trailing
 	}
 	return body, err
+}
+
+// provesLength tells whether a request without a body and a length surely means an empty object. Some
+// proxies drop a length of 0, but one that has dropped a body must not empty an object.
+func (c *call) provesLength(promised s3meta.Checksum) bool {
+	hasDigest := len(c.signed.Payload.Hash) == 2*sha256.Size || c.header["Content-Md5"] != nil || promised.Value != ""
+	return hasDigest || strings.HasSuffix(c.key, "/")
 }
 
 func (c *content) Read(p []byte) (int, error) {

@@ -23,11 +23,12 @@ import (
 // copySource is what x-amz-copy-source names.
 type copySource struct{ bucket, key, version string }
 
-func parseCopySource(header string) (s copySource, _ error) {
+func (f *Face) parseCopySource(header string) (s copySource, _ error) {
 	name, version, _ := strings.Cut(header, "?versionId=") // a question mark in the key is escaped
 	name, bad := url.QueryUnescape(name)
 	version, worse := url.QueryUnescape(version)
 	s.bucket, s.key, _ = strings.Cut(strings.TrimPrefix(name, "/"), "/")
+	s.key = f.objectKey(s.key)
 	switch s.version = version; {
 	case bad != nil || worse != nil:
 		return s, s3err.InvalidArgument("Invalid copy source encoding", "x-amz-copy-source", header)
@@ -41,7 +42,7 @@ func parseCopySource(header string) (s copySource, _ error) {
 
 // parseCopy reads what CopyObject and UploadPartCopy have in common.
 func (c *call) parseCopy() (copySource, error) {
-	s, err := parseCopySource(c.header.Get("X-Amz-Copy-Source"))
+	s, err := c.face.parseCopySource(c.header.Get("X-Amz-Copy-Source"))
 	if err == nil && c.Request.ContentLength > 0 {
 		err = s3err.InvalidRequest("The request included a body. Requests of this type must not include a non-empty body.")
 	}

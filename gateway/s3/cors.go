@@ -8,61 +8,23 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
-	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3doc"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// Bounds of a bucket's CORS rules.
-const (
-	maxCORS      = 60 << 10 // bytes; they must fit into its attributes
-	maxCORSRules = 100
-)
-
-var (
-	corsMethods = []string{http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete}
-	errNoCORS   = s3err.New(http.StatusNotFound, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
-)
-
-func checkCORSRule(r s3meta.CORSRule) error {
-	if len(r.Origins) == 0 || len(r.Methods) == 0 || len(r.Other) > 0 {
-		return s3err.ErrMalformedXML
-	}
-	for _, origin := range r.Origins {
-		if strings.Count(origin, "*") > 1 {
-			return s3err.InvalidRequest(`AllowedOrigin "` + origin + `" can not have more than one wildcard.`)
-		}
-	}
-	for _, method := range r.Methods {
-		if !slices.Contains(corsMethods, method) {
-			return s3err.InvalidRequest("Found unsupported HTTP method in CORS config. Unsupported method is " + method)
-		}
-	}
-	for _, name := range slices.Concat(r.Headers, r.Exposed) {
-		if name != "" && !signature.IsToken(name) {
-			return s3err.InvalidRequest(`AllowedHeader "` + name + `" contains invalid character.`)
-		}
-	}
-	for _, name := range r.Headers {
-		if strings.Count(name, "*") > 1 {
-			return s3err.InvalidRequest(`AllowedHeader "` + name + `" can not have more than one wildcard.`)
-		}
-	}
-	return nil
-}
+var errNoCORS = s3err.New(http.StatusNotFound, "NoSuchCORSConfiguration", "The CORS configuration does not exist")
 
 func (c *call) putBucketCors() error {
 	var document s3meta.CORS
-	if err := c.readXML(maxCORS, &document); err != nil {
+	if err := c.readXML(s3doc.MaxCORS, &document); err != nil {
 		return err
 	}
-	if len(document.Rules) == 0 || len(document.Rules) > maxCORSRules || len(document.Other) > 0 {
+	if len(document.Other) > 0 {
 		return s3err.ErrMalformedXML
 	}
-	for _, rule := range document.Rules {
-		if err := checkCORSRule(rule); err != nil {
-			return err
-		}
+	if err := s3doc.CheckCORS(document.Rules); err != nil {
+		return err
 	}
 	return c.bucket.configure(dfs.AttrCORS, s3meta.EncodeCORS(document.Rules))
 }
@@ -75,8 +37,17 @@ func (c *call) getBucketCors() error {
 	return c.out.replyXML(s3meta.CORS{Rules: s3meta.DecodeCORS(text)})
 }
 
-// corsRules looks with the gateway's own key, because a browser asks without one.
+// corsRules returns those of the bucket, or else the rule for the origins of the gateway's settings.
 func (c *call) corsRules() ([]s3meta.CORSRule, error) {
+	rules, err := c.ownCORSRules()
+	if origins := c.face.config.CORSOrigins; err != nil && origins != "" && s3err.From(err).Status < http.StatusInternalServerError {
+		return []s3meta.CORSRule{s3doc.AllowOrigins(strings.Split(origins, ","), s3doc.CORSMethods)}, nil
+	}
+	return rules, err
+}
+
+// ownCORSRules looks with the gateway's own key, because a browser asks without one.
+func (c *call) ownCORSRules() ([]s3meta.CORSRule, error) {
 	if !s3meta.IsBucketName(c.bucket.name) {
 		return nil, s3err.ErrInvalidBucketName.With("BucketName", c.bucket.name)
 	}
@@ -94,12 +65,12 @@ type corsRequest struct {
 
 func parseCORSRequest(h http.Header, method string) (corsRequest, error) {
 	r := corsRequest{origin: h.Get("Origin"), method: method}
-	if !slices.Contains(corsMethods, method) {
+	if !slices.Contains(s3doc.CORSMethods, method) {
 		return r, s3err.New(http.StatusBadRequest, "BadRequest", "Invalid Access-Control-Request-Method: "+method)
 	}
 	if list := strings.Join(h["Access-Control-Request-Headers"], ","); list != "" {
 		for name := range strings.SplitSeq(list, ",") {
-			if !signature.IsToken(strings.TrimSpace(name)) {
+			if !s3meta.IsToken(strings.TrimSpace(name)) {
 				return r, s3err.New(http.StatusBadRequest, "BadRequest", `Access-Control-Request-Headers "`+name+`" contains invalid character.`)
 			}
 			r.headers = append(r.headers, strings.ToLower(strings.TrimSpace(name)))
@@ -158,7 +129,7 @@ func (c *call) allowOrigin() error {
 	}
 	method := c.header.Get("Access-Control-Request-Method")
 	if method == "" {
-		if method = c.Request.Method; !slices.Contains(corsMethods, method) {
+		if method = c.Request.Method; !slices.Contains(s3doc.CORSMethods, method) {
 			return nil
 		}
 	}
@@ -189,7 +160,7 @@ func (c *call) preflight() error {
 	}
 	switch rules, err := c.corsRules(); {
 	case errors.Is(err, errNoCORS):
-		return forbidden("CORS is not enabled for this bucket.")
+		return forbidden("CORS is not enabled for this bucket. See 'dfs bucket cors', or the setting s3-cors-origins.")
 	case err != nil:
 		return err
 	case !c.out.grantOrigin(rules, r):

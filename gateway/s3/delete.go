@@ -25,6 +25,7 @@ type doomed struct {
 }
 
 func (c *call) remove(o doomed) (out client.DeletedObject, _ error) {
+	o.Key = c.face.objectKey(o.Key)
 	if err := cmp.Or(checkKeyText(o.Key), checkVersionID("versionId", o.VersionID)); err != nil {
 		return out, err
 	}

@@ -5,6 +5,7 @@
 // A request goes through these files in order:
 //
 //   - server.go, call.go: the request and its bounds
+//   - minio.go, listen.go: what clients of MinIO expect beyond S3
 //   - sts.go, internal/sts: requests for temporary credentials, which share the port
 //   - operations.go: which operation it is
 //   - internal/signature: who has signed it

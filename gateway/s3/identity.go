@@ -19,13 +19,13 @@ import (
 func (c *call) authenticate() (err error) {
 	c.signed = signature.Request{
 		Verifier: c.face.verifier, HTTP: c.Request, Query: c.query, Bucket: c.bucket.name, Subresource: c.op.sub,
-		HostStyle: c.hostStyle, OnBucket: c.op.on == onBucket, AnyRegion: c.op.flags&anyRegion != 0,
+		ReceivedHost: c.ReceivedHost, HostStyle: c.hostStyle, OnBucket: c.op.on == onBucket, AnyRegion: c.op.flags&anyRegion != 0,
 	}
 	if c.op.name == "PostObject" {
 		if c.form, err = signature.ReadForm(rawBody{c.Exchange}, c.header.Get("Content-Type")); err != nil {
 			return err
 		}
-		c.key = c.form.Fields["key"]
+		c.key = c.face.objectKey(c.form.Fields["key"])
 		c.Subject = "/" + c.bucket.name + "/" + c.key
 		err = c.signed.VerifyForm(c.form)
 	} else {
@@ -85,7 +85,7 @@ func (c *call) facts() iam.Context {
 		value := strings.Join(c.header[header], ",")
 		switch {
 		case header == "X-Amz-Copy-Source" && value != "": // it has many spellings
-			source, _ := parseCopySource(c.header.Get(header)) // the handler refuses one that is wrong
+			source, _ := c.face.parseCopySource(c.header.Get(header)) // the handler refuses one that is wrong
 			value = source.bucket + "/" + source.key
 		case header == "X-Amz-Content-Sha256":
 			value = c.signed.PayloadKind()

@@ -25,6 +25,18 @@ const (
 	rulesTimeout  = 2 * time.Second
 )
 
+// The header transitionHeader means nothing without transitions. It is kept because the AWS provider of
+// OpenTofu and Terraform waits until it reads back what it has put.
+const (
+	transitionHeader  = "x-amz-transition-default-minimum-object-size"
+	transitionDefault = "all_storage_classes_128K"
+	transitionOther   = "varies_by_storage_class"
+)
+
+func transitionMinimum(bucket client.Entry) string {
+	return cmp.Or(attribute(bucket, s3meta.AttrTransitionMinimum), transitionDefault)
+}
+
 type cachedRules struct {
 	rules []dfs.LifecycleRule
 	read  time.Time
@@ -35,6 +47,7 @@ func (c *call) getBucketLifecycle(bucket client.Entry) error {
 	if len(rules) == 0 {
 		return s3err.New(http.StatusNotFound, "NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist")
 	}
+	c.out.set(transitionHeader, transitionMinimum(bucket))
 	return c.out.replyXML(s3doc.FormatLifecycle(rules))
 }
 
@@ -47,12 +60,22 @@ func (c *call) putBucketLifecycle(bucket client.Entry) error {
 	if err != nil {
 		return err
 	}
+	minimum := cmp.Or(c.header.Get(transitionHeader), transitionDefault)
+	if minimum != transitionDefault && minimum != transitionOther {
+		return s3err.InvalidHeader(transitionHeader)
+	}
 	defer c.face.lifecycles.Remove(c.bucket.name)
 	if level := s3bucket.LevelOf(rules); level > 0 {
 		if reached, err := c.user.HasLevel(c.Context, level); !reached {
 			return cmp.Or[error](err, s3err.New(http.StatusNotImplemented, "NotImplemented", fmt.Sprintf("One of the rules needs feature level %d; see 'dfs admin upgrade status'.", level)))
 		}
 	}
+	if minimum != transitionMinimum(bucket) {
+		if err := c.bucket.annotate(bucket, s3meta.AttrTransitionMinimum, strings.TrimPrefix(minimum, transitionDefault)); err != nil {
+			return c.bucket.denied(err)
+		}
+	}
+	c.out.set(transitionHeader, minimum)
 	return c.bucket.denied(c.bucket.annotate(bucket, dfs.AttrLifecycle, s3meta.EncodeLifecycle(bucket.Inode, rules)))
 }
 

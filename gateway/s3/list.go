@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"errors"
 	"net/url"
 	"strings"
 
@@ -26,8 +25,8 @@ type listing struct {
 	encoded           bool // keys are to be escaped as in a URL
 }
 
-func parseListing(query url.Values, limitName string) (l listing, err error) {
-	l.prefix, l.delimiter = query.Get("prefix"), query.Get("delimiter")
+func (f *Face) parseListing(query url.Values, limitName string) (l listing, err error) {
+	l.prefix, l.delimiter = f.keyPrefix(query.Get("prefix")), query.Get("delimiter")
 	encoding := query.Get("encoding-type")
 	if l.encoded = encoding == "url"; encoding != "" && !l.encoded {
 		return l, s3err.InvalidArgument("Invalid Encoding Method specified in Request", "encoding-type", encoding)
@@ -100,12 +99,11 @@ func (b bucket) list(l listing, options client.ListObjectsOptions) (out page, _ 
 	return out, nil
 }
 
-// unlisted puts the outcome of a listing into the words of S3. The NameNodes call what a key may not
-// read missing, which misleads a caller who can see the bucket.
+// unlisted puts the outcome of a listing into the words of S3.
 func (b bucket) unlisted(prefix string, err error) error {
 	refusal := b.notFound(client.Object{}, "", b.denied(err))
-	if errors.Is(err, client.ErrNotFound) && dfs.CodeOf(refusal) == dfs.Forbidden {
-		return dfs.Errorf(dfs.Forbidden, "this key may not list bucket %s with the prefix '%s'; give a prefix that it may read, up to its slash", b.name, prefix)
+	if dfs.CodeOf(refusal) == dfs.Forbidden {
+		return dfs.Errorf(dfs.Forbidden, "this key may not list bucket %s with the prefix '%s'; give a prefix that it may read, up to its slash (%w)", b.name, prefix, refusal)
 	}
 	return refusal
 }
@@ -126,7 +124,7 @@ func writeObject(w *s3xml.Writer, e client.Entry, owner string) {
 
 // listObjects serves both versions.
 func (c *call) listObjects() error {
-	l, err := parseListing(c.query, "max-keys")
+	l, err := c.face.parseListing(c.query, "max-keys")
 	if err != nil {
 		return err
 	}

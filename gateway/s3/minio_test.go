@@ -2,8 +2,12 @@ package s3
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,5 +132,158 @@ func TestEventsHaveMetadataAndCanBeSkipped(t *testing.T) {
 				}
 			}
 		}
+	})
+}
+
+func TestMinIOsHabitsAreSettings(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		url := b.gatewayWith(Config{CORSOrigins: "https://a.test,https://*.b.test", TrimLeadingSlash: true})
+		lenient := newCaller(t, url, b.Name, b.caller.Key)
+
+		b.want("200", "PUT", "/box//a/1", []byte("with its slash"))
+		lenient.want("200", "PUT", "/box//a/1", []byte("face"))
+		b.holds("/box//a/1", []byte("with its slash"))
+		b.holds("/box/a/1", []byte("face"))
+		lenient.want("200", "PUT", "/box///a/2", nil, "X-Amz-Copy-Source", "/box//a/1")
+		lenient.multipart("/box//a/3", []byte("parts"))
+		if keys := lenient.keys("/box?prefix=/a/"); !slices.Equal(keys, []string{"a/1", "a/2", "a/3"}) {
+			t.Errorf("the prefix /a/ has %q", keys)
+		}
+		lenient.holds("/box//a/2", []byte("face"))
+		list := []byte("<Delete><Object><Key>/a/2</Key></Object></Delete>")
+		lenient.want("200", "POST", "/box?delete", list, "X-Amz-Checksum-Crc32", sum("crc32", list))
+		b.want("404 NoSuchKey", "GET", "/box/a/2", nil)
+		b.want("200", "PUT", "/empty", nil)
+		lenient.want("204", "DELETE", "/empty//", nil)
+		b.want("200", "HEAD", "/empty", nil)
+
+		b.want("200", "PUT", "/empty?cors", []byte("<CORSConfiguration><CORSRule><AllowedOrigin>https://own.test</AllowedOrigin><AllowedMethod>PUT</AllowedMethod></CORSRule></CORSConfiguration>"))
+		for _, c := range []struct {
+			url, target, origin string
+			allowed             bool
+		}{
+			{b.URL, "/box/k", "https://a.test", false},
+			{url, "/box/k", "https://a.test", true},
+			{url, "/box/k", "https://x.b.test", true},
+			{url, "/box/k", "https://c.test", false},
+			{url, "/none/k", "https://a.test", true},
+			{url, "/", "https://a.test", true},
+			{url, "/empty/k", "https://a.test", false},
+			{url, "/empty/k", "https://own.test", true},
+		} {
+			a := newCaller(t, c.url, "", "").Do(t.Context(), "OPTIONS", c.target, nil, "Origin", c.origin, "Access-Control-Request-Method", "PUT")
+			if got := a.Header.Get("Access-Control-Allow-Origin") == c.origin; got != c.allowed {
+				t.Errorf("%+v: %s", c, a)
+			}
+		}
+		if a := lenient.want("404 NoSuchKey", "GET", "/box/none", nil, "Origin", "https://a.test"); a.Header.Get("Access-Control-Allow-Origin") == "" {
+			t.Error("a page cannot read an error")
+		}
+		lenient.want("404 NoSuchCORSConfiguration", "GET", "/box?cors", nil)
+	})
+}
+
+func TestLifecycleKeepsTheHeaderOfOpenTofu(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		rule := []byte("<LifecycleConfiguration><Rule><Status>Enabled</Status><Prefix>a</Prefix><Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>")
+		for _, given := range []string{transitionDefault, transitionOther, ""} {
+			put := b.want("200", "PUT", "/box?lifecycle", rule, transitionHeader, given)
+			got := b.want("200", "GET", "/box?lifecycle", nil)
+			if want := cmp.Or(given, transitionDefault); put.Header.Get(transitionHeader) != want || got.Header.Get(transitionHeader) != want {
+				t.Errorf("%q comes back as %v and %v", given, put.Header, got.Header)
+			}
+		}
+		b.want("400 InvalidRequest", "PUT", "/box?lifecycle", rule, transitionHeader, "small")
+	})
+}
+
+func TestMcAdminIsRefusedByName(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		b.want("200", "PUT", "/minio", nil)
+		for route, command := range map[string]string{
+			"set-user-status?accessKey=a&status=disabled": "dfs admin key disable", "add-user?accessKey=a": "dfs admin key new",
+			"set-user-or-group-policy": "dfs admin key policy", "idp/builtin/policy/attach": "dfs admin key policy",
+			"add-service-account": "dfs admin key import", "set-bucket-quota": "dfs quota", "info": "dfs status",
+		} {
+			b.refuses("501 NotImplemented", command, "PUT", "/minio/admin/v3/"+route, nil)
+		}
+		b.refuses("501 NotImplemented", "dfs admin;", "PUT", "/minio/admin/v9/new", nil, "User-Agent", "MinIO (linux; amd64) madmin-go/3.0.0")
+		b.want("200", "PUT", "/minio/admin/notes.txt", nil)
+		if keys := b.keys("/minio"); !slices.Equal(keys, []string{"admin/notes.txt"}) {
+			t.Errorf("the bucket has %q", keys)
+		}
+	})
+}
+
+func TestListeningForEvents(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b, ctx := newBed(t, inproc.Config{}), t.Context()
+		listen := func(target string) (expect func(...string)) {
+			r, err := b.Request(ctx, "GET", target+"events=s3:ObjectRemoved:*&events=s3:ObjectCreated:*&events=s3:BucketCreated:*", nil)
+			check(t, err)
+			response, err := port.Transport(t).RoundTrip(r)
+			check(t, err)
+			t.Cleanup(func() { _ = response.Body.Close() }) // only read from
+			lines := make(chan string, 100)
+			go func() { // until the body is closed
+				for decoder := json.NewDecoder(response.Body); ; {
+					var line struct {
+						Records []struct {
+							EventName string
+							S3        struct {
+								Bucket struct{ Name string }
+								Object struct {
+									Key  string
+									Size int
+								}
+							}
+						}
+					}
+					if decoder.Decode(&line) != nil {
+						return
+					}
+					for _, e := range line.Records {
+						lines <- fmt.Sprint(e.EventName, " ", e.S3.Bucket.Name, "/", e.S3.Object.Key, " ", e.S3.Object.Size)
+					}
+				}
+			}()
+			return func(want ...string) {
+				t.Helper()
+				time.Sleep(3 * time.Second)
+				var got []string
+				for len(lines) > 0 {
+					got = append(got, <-lines)
+				}
+				if !slices.Equal(got, want) {
+					t.Errorf("%s: %q; want %q", target, got, want)
+				}
+			}
+		}
+		const put, removed = "s3:ObjectCreated:Put ", "s3:ObjectRemoved:Delete "
+		bucket, filtered, all := listen("/box?"), listen("/box?prefix=a/&suffix=.jpg&"), listen("/?")
+
+		b.want("200", "PUT", "/box/a/x%20y.jpg", []byte("12"))
+		b.multipart("/box/a/parts", []byte("123"))
+		b.want("200", "PUT", "/box/a", []byte("1")) // under an alias
+		b.want("200", "PUT", "/box/folder/", nil)
+		b.want("200", "PUT", "/new", nil)
+		made := []string{put + "box/a/x y.jpg 2", put + "box/a/parts 3", put + "box/a 1", put + "box/folder/ 0"}
+		bucket(made...)
+		filtered(made[0])
+		all(append(made, "s3:BucketCreated:* new/ 0")...)
+
+		time.Sleep(3 * time.Minute) // longer than any other response may be so slow
+		check(t, b.Operator.Rename(ctx, "/s3/box/a", "/s3/box/b"))
+		bucket(removed+"box/a/parts 0", put+"box/b/parts 3", removed+"box/a/x y.jpg 0", put+"box/b/x y.jpg 2")
+		for _, key := range []string{"a", "b/parts", "b/x%20y.jpg"} {
+			b.want("204", "DELETE", "/box/"+key, nil)
+		}
+		bucket(removed+"box/a 0", removed+"box/b/parts 0", removed+"box/b/x y.jpg 0")
+
+		b.want("404 NoSuchBucket", "GET", "/none?events=s3:ObjectCreated:*", nil)
+		b.user("bob", "read:/s3/box/a").want("403 AccessDenied", "GET", "/box?events=s3:ObjectCreated:*", nil)
 	})
 }

@@ -235,7 +235,7 @@ type listedUpload struct {
 }
 
 func (c *call) listUploads() error {
-	l, err := parseListing(c.query, "max-uploads")
+	l, err := c.face.parseListing(c.query, "max-uploads")
 	if err != nil {
 		return err
 	}

@@ -110,6 +110,8 @@ var operations = []operation{
 	{"DeletePublicAccessBlock", "DELETE", onBucket, "publicAccessBlock", resetAccess(iam.SettingBlock, ""), noContent},
 	{"GetBucketNotificationConfiguration", "GET", onBucket, "notification", withAccess(iam.SettingNotifications, (*call).getBucketNotification), 0},
 	{"PutBucketNotificationConfiguration", "PUT", onBucket, "notification", withXML((*call).putBucketNotification), 0},
+	{"ListenBucketNotification", "GET", onBucket, "events", (*call).listen, 0},
+	{"ListenNotification", "GET", onService, "events", (*call).listen, anyRegion},
 
 	{"BucketAbac", "", onBucket, "abac", nil, 0},
 	{"BucketAccelerateConfiguration", "", onBucket, "accelerate", nil, 0},
@@ -124,7 +126,6 @@ var operations = []operation{
 	{"BucketRequestPayment", "", onBucket, "requestPayment", nil, 0},
 	{"BucketWebsite", "", onBucket, "website", nil, 0},
 	{"CreateSession", "", onBucket, "session", nil, 0},
-	{"ListenBucketNotification", "", onBucket, "events", nil, 0},
 	{"GetObjectTorrent", "", onObject, "torrent", nil, 0},
 	{"RenameObject", "", onObject, "renameObject", nil, 0},
 	{"RestoreObject", "", onObject, "restore", nil, 0},

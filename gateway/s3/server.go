@@ -27,6 +27,10 @@ type Config struct {
 	DisksEncrypted bool
 	// ACLs gives new buckets the ownership ObjectWriter, so that the ACLs of objects count.
 	ACLs bool
+	// CORSOrigins are those whose web pages may use a bucket without CORS rules, separated by commas.
+	CORSOrigins string
+	// TrimLeadingSlash drops the slashes at the start of keys and prefixes, as MinIO does.
+	TrimLeadingSlash bool
 }
 
 // Face is a gateway.Face.

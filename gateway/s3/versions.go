@@ -34,7 +34,7 @@ func (c *call) listObjectVersions() error {
 	if limit := c.query.Get("max-keys"); strings.HasPrefix(limit, "-") {
 		return s3err.InvalidArgument("max-keys cannot be negative", "max-keys", limit)
 	}
-	l, err := parseListing(c.query, "max-keys")
+	l, err := c.face.parseListing(c.query, "max-keys")
 	key, version := c.query.Get("key-marker"), c.query.Get("version-id-marker")
 	if err := cmp.Or(err, checkVersionID("version-id-marker", version)); err != nil {
 		return err

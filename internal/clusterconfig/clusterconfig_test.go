@@ -42,6 +42,8 @@ func TestValues(t *testing.T) {
 		{key: "backup-keep", text: "7d", refusal: "not a whole number"},
 		{key: "audit-size", text: "64", refusal: "at least 1MiB"},
 		{key: "audit", text: "/var/log/a", refusal: "neither true nor false"},
+		{key: "s3-cors-origins", text: "https://app.test/", refusal: "without a path"},
+		{key: "s3-cors-origins", text: "app.test", refusal: "write origins"},
 		{key: "s3-domain", text: "https://s3.example.com", refusal: "write a host name"},
 		{key: "s3-region", text: "eu west", refusal: "like eu-west-1"},
 		{key: "s3-root", text: "buckets", refusal: "begins with /"},

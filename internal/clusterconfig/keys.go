@@ -102,6 +102,10 @@ var (
 		Name: "s3-acls", Default: "false", Role: Server, kind: boolean,
 		Help: "whether new buckets get the ownership ObjectWriter, so that the ACLs of their objects count",
 	}
+	S3CORSOrigins = &Key{
+		Name: "s3-cors-origins", Default: None, Role: Server, kind: origins,
+		Help: "comma-separated origins whose web pages may use the buckets that have no CORS rules; * for all, as at MinIO",
+	}
 	S3Domain = &Key{
 		Name: "s3-domain", Default: None, Role: Server, kind: hostName,
 		Help: "S3 also serves requests to BUCKET.DOMAIN; none for buckets in the path only",
@@ -113,6 +117,10 @@ var (
 	S3Root = &Key{
 		Name: "s3-root", Default: dfs.BucketsDir, Role: Server, kind: directory,
 		Help: "directory of the cluster that holds the buckets; changing it moves none of them",
+	}
+	S3TrimLeadingSlash = &Key{
+		Name: "s3-trim-leading-slash", Default: "false", Role: Server, kind: boolean,
+		Help: "whether S3 drops the slashes at the start of a key, as MinIO does",
 	}
 	TrashExpiry = &Key{
 		Name: "trash-expiry", Default: "1d", Role: NameNode, kind: duration, safety: larger, least: time.Second, sticky: true,
@@ -135,7 +143,7 @@ var (
 // Keys are all settings of the cluster, by name.
 var Keys = []*Key{
 	Address, Audit, AuditSize, BackupInterval, BackupKeep, Balance, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit, MaxRetention,
-	ReclaimGrace, RecodeAfter, S3ACLs, S3Domain, S3Region, S3Root, TrashExpiry, TrimDelay, UploadExpiry, Voters,
+	ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, TrashExpiry, TrimDelay, UploadExpiry, Voters,
 }
 
 // OfMachine are the other settings, by the section of the config file. They name addresses, files

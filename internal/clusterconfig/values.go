@@ -32,6 +32,7 @@ const (
 	hostName
 	hostList
 	directory
+	origins
 )
 
 var (
@@ -57,12 +58,24 @@ func (k *Key) Parse(text string) (string, error) {
 		problem = "write it like eu-west-1, or none"
 	case k.kind == hostName && !hostPattern.MatchString(value):
 		problem = "write a host name like s3.example.com, without a port, or none"
+	case k.kind == origins && value != None && !areOrigins(value):
+		problem = "write origins like https://app.example.com,https://*.example.org, without a path; or '*' for all, or none"
 	case k.kind == directory && !strings.HasPrefix(text, "/"):
 		problem = "write a path that begins with /"
 	default:
 		return value, nil
 	}
 	return "", dfs.Errorf(dfs.Invalid, "%s cannot be %.60q: %s", k.Name, text, problem)
+}
+
+// areOrigins accepts a comma-separated list of what dfs.IsOriginPattern does.
+func areOrigins(list string) bool {
+	for origin := range strings.SplitSeq(list, ",") {
+		if !dfs.IsOriginPattern(origin) {
+			return false
+		}
+	}
+	return true
 }
 
 // canonical returns the one way to write a value, so that 48h equals 2d.
@@ -106,6 +119,8 @@ func (k *Key) canonical(text string) (string, error) {
 	case directory:
 		path, err := dfs.ParsePath(text)
 		return path.String(), err
+	case origins:
+		text = strings.ToLower(strings.ReplaceAll(text, " ", ""))
 	}
 	if dfs.Printable(text) != text {
 		return "", dfs.Errorf(dfs.Invalid, "%.40q has characters that cannot be printed", text)

@@ -251,3 +251,11 @@ func (t *Terms) Target(path Path) Path {
 	}
 	return path
 }
+
+// IsOriginPattern tells whether a text can match the Origin that a browser sends, with at most one * for
+// any text. One with a path, a final slash or capital letters never would.
+func IsOriginPattern(text string) bool {
+	scheme, host, _ := strings.Cut(text, "://")
+	plain := strings.Trim(scheme+host, "abcdefghijklmnopqrstuvwxyz0123456789+-_.:[]*") == ""
+	return text == "*" || scheme != "" && host != "" && plain && strings.Count(text, "*") <= 1
+}

@@ -167,6 +167,8 @@ type Event struct {
 	Path  string `json:"path"`
 	To    string `json:"to,omitempty"`
 	Tree  bool   `json:"tree,omitempty"` // of a mkdir: it came with content that has no events, so list it
+
+	Directory bool `json:"directory,omitempty"` // of a delete, from feature level 10 on: it is known to have been one
 }
 
 // MaxEvents bounds an EventPage.

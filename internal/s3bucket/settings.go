@@ -33,6 +33,14 @@ func (s Settings) value(key *clusterconfig.Key) string {
 // Root returns the directory of the buckets.
 func (s Settings) Root() string { return s.value(clusterconfig.S3Root) }
 
+// CORSOrigins returns those that may use a bucket without CORS rules; "" for none.
+func (s Settings) CORSOrigins() string {
+	if origins := s.value(clusterconfig.S3CORSOrigins); origins != clusterconfig.None {
+		return origins
+	}
+	return ""
+}
+
 // Region returns the one to sign for, "" for any. The node is a server that may have its own, or nil.
 func (s Settings) Region(node *health.DataNode) string {
 	region := s.value(clusterconfig.S3Region)

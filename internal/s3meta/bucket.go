@@ -14,6 +14,7 @@ const (
 	AttrCreated           = "s3-created"            // of both; see dfs.FormatTime
 	AttrRegion            = "s3-region"             // the location constraint that a bucket was created with
 	AttrEncryption        = dfs.AttrEncryption      // of a bucket
+	AttrTransitionMinimum = "s3-transition-minimum" // of a bucket: a header of its lifecycle, unless that has the default
 	AttrChecksumAlgorithm = "s3-checksum-algorithm" // of an upload
 	AttrChecksumType      = "s3-checksum-type"      // of an upload
 )
@@ -65,13 +66,18 @@ type CORS struct {
 
 // CORSRule says what web pages from some origins may do.
 type CORSRule struct {
-	ID            string   `xml:",omitempty"`
-	Headers       []string `xml:"AllowedHeader"`
-	Methods       []string `xml:"AllowedMethod"`
-	Origins       []string `xml:"AllowedOrigin"`
-	Exposed       []string `xml:"ExposeHeader"`
-	MaxAgeSeconds *int32
-	Other         []xml.Name `xml:",any"` // unknown elements
+	ID            string     `xml:",omitempty" json:"ID,omitempty"`
+	Headers       []string   `xml:"AllowedHeader" json:"AllowedHeaders,omitempty"`
+	Methods       []string   `xml:"AllowedMethod" json:"AllowedMethods"`
+	Origins       []string   `xml:"AllowedOrigin" json:"AllowedOrigins"`
+	Exposed       []string   `xml:"ExposeHeader" json:"ExposeHeaders,omitempty"`
+	MaxAgeSeconds *int32     `json:"MaxAgeSeconds,omitempty"`
+	Other         []xml.Name `xml:",any" json:"-"` // unknown elements
+}
+
+// IsToken tells whether text can be the name of a header.
+func IsToken(text string) bool {
+	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) })
 }
 
 // EncodeCORS returns the value of dfs.AttrCORS.

@@ -61,6 +61,7 @@ func (w *watcher) take(ctx context.Context, events []event.Event) (protocol.Even
 			continue
 		}
 		shown := protocol.Event{Index: w.index, Type: e.Type.String(), Path: w.call.Shown(e.Path.String()), To: w.call.Shown(e.To.String()), Tree: e.Tree && e.Type == event.Mkdir}
+		shown.Directory = e.Tree && e.Type == event.Delete
 		page.Events, size = append(page.Events, shown), size+shortPage/protocol.MaxEvents+len(shown.Path)+len(shown.To)
 	}
 	page.Index = w.index

@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/roles/settings"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -114,6 +115,8 @@ func (g *Gateway) s3Flags(f *pflag.FlagSet, prefix string) {
 	f.StringVar(&g.Faces.S3Config.Region, prefix+"region", "", "`REGION` that requests must be signed for (default: any)")
 	f.BoolVar(&g.Faces.S3Config.ACLs, prefix+"acls", false, "give new buckets the ownership ObjectWriter, so that the ACLs of their objects count")
 	f.StringVar(&g.Faces.S3Config.Domain, prefix+"domain", "", "also serve requests to BUCKET.`DOMAIN`")
+	f.StringVar(&g.Faces.S3Config.CORSOrigins, prefix+"cors-origins", "", "comma-separated `ORIGINS` whose web pages may use the buckets that have no CORS rules; * for all")
+	f.BoolVar(&g.Faces.S3Config.TrimLeadingSlash, prefix+"trim-leading-slash", false, "drop the slashes at the start of a key, as MinIO does")
 	f.BoolVar(&g.Faces.S3Config.DisksEncrypted, "disks-encrypted", false, "state that all disks of the cluster are encrypted: S3 then accepts and reports server-side encryption with AES256")
 }
 
@@ -153,6 +156,15 @@ func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
 	})
 	if err != nil {
 		return err
+	}
+	if f.S3Config.CORSOrigins != "" {
+		f.S3Config.CORSOrigins, err = clusterconfig.S3CORSOrigins.Parse(f.S3Config.CORSOrigins)
+		if err != nil {
+			return arguments.Errorf("%s", dfs.MessageOf(err))
+		}
+	}
+	if f.S3Config.CORSOrigins == clusterconfig.None {
+		f.S3Config.CORSOrigins = ""
 	}
 	if f.Gate.TrustedProxies, err = ParseProxies("--"+TrustedProxyFlag, g.proxies); err != nil {
 		return err

@@ -51,6 +51,7 @@ type Result struct {
 	Equal      int64    `json:"equal"`
 	Failed     int64    `json:"failed"` // with Verify: that differ or are missing
 	LeftBehind []string `json:"left_behind"`
+	FromMinIO  bool     `json:"from_minio,omitempty"`
 }
 
 type importer struct {
@@ -99,6 +100,7 @@ func Import(ctx context.Context, cluster *client.Client, options Options) (Resul
 // migration. A server's env file points the AWS_ variables at its own cluster.
 func (m *importer) refuseItself(ctx context.Context) error {
 	source, err := s3client.Identify(ctx, m.s3, m.Bucket)
+	m.result.FromMinIO = source.MinIO
 	if err != nil || source.Cluster == "" {
 		return sourceError("the source does not respond", err)
 	}

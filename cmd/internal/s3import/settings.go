@@ -179,7 +179,7 @@ func lifecycleRule(r types.LifecycleRule) (rule dfs.LifecycleRule, ok bool) {
 func (b *bucket) readPolicy(ctx context.Context, _ *settings) error {
 	_, err := b.s3.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &b.name})
 	if err == nil {
-		b.leave("its bucket policy; review it, and put it through the gateway")
+		b.leave("its bucket policy; review it, and set it with 'dfs bucket policy'")
 	}
 	return err
 }

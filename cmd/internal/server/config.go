@@ -72,6 +72,8 @@ func (g *gatewayConfig) wantedS3() *s3.Config {
 	config.Region = g.value(clusterconfig.S3Region)
 	config.Domain = g.value(clusterconfig.S3Domain)
 	config.ACLs = g.value(clusterconfig.S3ACLs) == "true"
+	config.CORSOrigins = g.value(clusterconfig.S3CORSOrigins)
+	config.TrimLeadingSlash = g.value(clusterconfig.S3TrimLeadingSlash) == "true"
 	return &config
 }
 
@@ -127,7 +129,8 @@ func (g *gatewayConfig) apply() error {
 		if err := g.faces.ReconfigureS3(*wanted); err != nil {
 			return fmt.Errorf("the settings of S3 cannot be changed: %w", err)
 		}
-		g.logger.Info("the settings of S3 have changed", "root", wanted.Root, "region", wanted.Region, "domain", wanted.Domain, "acls", wanted.ACLs)
+		g.logger.Info("the settings of S3 have changed", "root", wanted.Root, "region", wanted.Region, "domain", wanted.Domain, "acls", wanted.ACLs,
+			"cors_origins", wanted.CORSOrigins, "trim_leading_slash", wanted.TrimLeadingSlash)
 	}
 	g.s3.Store(wanted)
 	return nil

@@ -12,11 +12,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Identity says whose S3 gateway an endpoint is. It is zero for any other store, and for a gateway
-// before 0.7.0.
+// Identity says whose S3 gateway an endpoint is. It has no Cluster for any other store, and for a
+// gateway before 0.7.0.
 type Identity struct {
 	Cluster string // its ID
 	Buckets string // the directory that holds them
+	MinIO   bool
 }
 
 // Identify asks the endpoint of a bucket, which may be "". It needs no permission: a gateway also
@@ -28,7 +29,11 @@ func Identify(ctx context.Context, c *s3.Client, bucket string) (Identity, error
 		if err != nil {
 			return identifyRefusal(err)
 		}
-		return identityIn(middleware.GetRawResponse(output.ResultMetadata).(*smithyhttp.Response).Header), nil
+		identity := identityIn(middleware.GetRawResponse(output.ResultMetadata).(*smithyhttp.Response).Header)
+		if owner := output.Owner; identity.Cluster == "" && owner != nil && owner.DisplayName != nil && *owner.DisplayName == "minio" {
+			identity.MinIO = true // behind a proxy, which names itself as the server
+		}
+		return identity, nil
 	}
 	output, err := c.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &bucket}, ask)
 	if err != nil {
@@ -46,5 +51,5 @@ func identifyRefusal(err error) (Identity, error) {
 
 func identityIn(header http.Header) Identity {
 	cluster, buckets, _ := strings.Cut(header.Get(dfs.HeaderIdentity), " ")
-	return Identity{cluster, buckets}
+	return Identity{Cluster: cluster, Buckets: buckets, MinIO: strings.HasPrefix(header.Get("Server"), "MinIO")}
 }

@@ -150,25 +150,12 @@ func (w *Webhooks) post(ctx context.Context, to, token string, e *fsm.Notificati
 
 type object = map[string]any
 
-// metadataOf spells the names as MinIO does: "content-type", but "X-Amz-Meta-Color".
-func metadataOf(e *fsm.Notification) map[string]string {
-	all := map[string]string{s3meta.AttrType: s3meta.ContentType(e.Key, e.Metadata)}
-	for attribute, stored := range e.Metadata.All() {
-		if name, value, isUser := s3meta.UserHeader(attribute, stored); isUser {
-			all[http.CanonicalHeaderKey(name)] = value
-		} else if header := s3meta.Headers[attribute]; header != "" {
-			all[strings.ToLower(header)] = stored
-		}
-	}
-	return all
-}
-
 // messageOf makes Amazon's JSON. EventName and Key beside it are what receivers know from MinIO.
 func messageOf(e *fsm.Notification) object {
 	about := object{"key": strings.ReplaceAll(url.QueryEscape(e.Key), "%2F", "/"), "sequencer": fmt.Sprintf("%016X", e.Sequence)}
 	if !strings.HasPrefix(e.Name, "ObjectRemoved:") {
 		about["size"], about["eTag"] = e.Size, e.ETag
-		metadata := metadataOf(e)
+		metadata := s3meta.EventMetadata(e.Key, e.Metadata)
 		about["contentType"] = metadata[s3meta.AttrType]
 		about["userMetadata"] = metadata
 	}

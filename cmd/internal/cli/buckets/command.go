@@ -31,8 +31,8 @@ type run struct {
 // Command returns 'dfs bucket'.
 func Command(parent *verb.Run) *cobra.Command {
 	r := &run{Run: parent}
-	command := verb.Family("bucket", "Create S3 buckets, and set their versioning, lifecycle and policy",
-		r.ls(), r.create(), r.rm(), r.show(), r.versioning(), r.lifecycle(), r.policy(), r.presign())
+	command := verb.Family("bucket", "Create S3 buckets, and set their versioning, lifecycle, policy and CORS",
+		r.ls(), r.create(), r.rm(), r.show(), r.versioning(), r.lifecycle(), r.policy(), r.cors(), r.presign())
 	for _, subcommand := range command.Commands() {
 		subcommand.Flags().StringVar(&r.root, "buckets", "", "`DIRECTORY` of the buckets (default: the cluster's s3-root)")
 	}

@@ -81,6 +81,10 @@ func showImport(r *verb.Run, options *s3import.Options, result s3import.Result) 
 	default:
 		err = r.Show(result, "%d objects copied (%s), %d already there, %d failed", result.Copied, health.Size(result.Bytes), result.Equal, result.Failed)
 	}
+	if result.FromMinIO && !options.Verify {
+		options.Warn("MinIO lets web pages of all origins use its buckets. If browsers upload or download here: dfs admin config set s3-cors-origins '*'")
+		options.Warn("MinIO drops a slash at the start of a key. If applications use keys like /a/b: dfs admin config set s3-trim-leading-slash true")
+	}
 	if result.Failed > 0 {
 		return cmp.Or(err, verb.ErrReported)
 	}

@@ -71,7 +71,7 @@ func ReadForm(body io.Reader, contentType string) (*Form, error) {
 		switch left -= len(name) + len(value); {
 		case err != nil:
 			return nil, formError(err)
-		case !IsToken(name):
+		case !s3meta.IsToken(name):
 			return nil, errMalformedForm
 		case left < 0:
 			return nil, errLongForm

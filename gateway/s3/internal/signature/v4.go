@@ -216,15 +216,14 @@ func (s *signatureV4) checkLifetime(expires string) error {
 // verifyV4 sets the identity if the request is signed with one of the hashes of its payload, and
 // returns the signing key.
 func (r *Request) verifyV4(s *signatureV4, hashes ...string) (key []byte, _ error) {
-	// Some clients sign the path as they have escaped it. Both forms name the same key.
-	paths := slices.Compact([]string{EscapePath(cmp.Or(r.HTTP.URL.Path, "/")), r.HTTP.URL.EscapedPath()})
+	forms := r.signedForms(hashes)
 	unsigned := checkAllSigned(r.HTTP.Header, s.headers)
 	texts := make([]string, 0, 4) // each is made when it is first needed
 	signed, err := r.identify(s.accessKey, func(secret string) bool {
 		key = r.signingKey(secret, s.scope)
-		for i := 0; unsigned == nil && i < len(paths)*len(hashes); i++ {
+		for i := 0; unsigned == nil && i < len(forms); i++ {
 			if i == len(texts) {
-				texts = append(texts, s.stringToSign(r.canonicalRequest(make([]byte, 0, 1<<10), paths[i/len(hashes)], s.headers, hashes[i%len(hashes)])))
+				texts = append(texts, s.stringToSign(r.canonicalRequest(make([]byte, 0, 1<<10), forms[i], s.headers)))
 			}
 			if signs(key, texts[i], s.value) {
 				return true
@@ -235,8 +234,36 @@ func (r *Request) verifyV4(s *signatureV4, hashes ...string) (key []byte, _ erro
 	if err := cmp.Or(err, unsigned); err != nil || signed {
 		return key, err
 	}
-	canonical := r.canonicalRequest(nil, paths[0], s.headers, hashes[0])
+	canonical := r.canonicalRequest(nil, forms[0], s.headers)
 	return nil, mismatch(s.accessKey, s.stringToSign(canonical), s.value).With("CanonicalRequest", string(canonical)).With("CanonicalRequestBytes", fmt.Sprintf("% x", canonical))
+}
+
+// signedForm is one way in which a client may have written a request. All mean the same.
+type signedForm struct{ host, path, hash string }
+
+func (r *Request) signedForms(hashes []string) []signedForm {
+	// Some clients sign the path as they have escaped it.
+	paths := slices.Compact([]string{EscapePath(cmp.Or(r.HTTP.URL.Path, "/")), r.HTTP.URL.EscapedPath()})
+	// Many proxies leave the port out of X-Forwarded-Host, and pass the client's Host on.
+	hosts := []string{r.HTTP.Host}
+	if strings.HasPrefix(r.ReceivedHost, r.HTTP.Host+":") {
+		hosts = append(hosts, r.ReceivedHost)
+	}
+	forms := make([]signedForm, 0, 2)
+	for _, host := range hosts {
+		for _, path := range paths {
+			for _, hash := range hashes {
+				forms = append(forms, signedForm{host, path, hash})
+			}
+		}
+	}
+	return forms
+}
+
+// needsNoSignature tells whether an x-amz- header is checked in another way, or means nothing here. A
+// CDN and the SDK for browsers add such headers after the request is signed.
+func needsNoSignature(name string) bool {
+	return name == "X-Amz-Content-Sha256" || name == "X-Amz-User-Agent" || strings.HasPrefix(name, "X-Amz-Cf-")
 }
 
 // checkAllSigned keeps whoever holds a request or a URL from adding to its meaning.
@@ -254,7 +281,7 @@ func checkAllSigned(header http.Header, signed string) error {
 		unsigned = append(unsigned, "host")
 	}
 	for name := range header {
-		if strings.HasPrefix(name, "X-Amz-") && name != "X-Amz-Content-Sha256" && !isSigned(name) {
+		if strings.HasPrefix(name, "X-Amz-") && !needsNoSignature(name) && !isSigned(name) {
 			unsigned = append(unsigned, strings.ToLower(name))
 		}
 	}
@@ -264,8 +291,8 @@ func checkAllSigned(header http.Header, signed string) error {
 	return nil
 }
 
-func (r *Request) canonicalRequest(b []byte, path, signed, hash string) []byte {
-	b = append(append(append(append(b, r.HTTP.Method...), '\n'), path...), '\n')
+func (r *Request) canonicalRequest(b []byte, form signedForm, signed string) []byte {
+	b = append(append(append(append(b, r.HTTP.Method...), '\n'), form.path...), '\n')
 	parameters := make([]field, 0, 8)
 	for name, values := range r.Query {
 		for _, value := range values {
@@ -274,7 +301,7 @@ func (r *Request) canonicalRequest(b []byte, path, signed, hash string) []byte {
 			}
 		}
 	}
-	slices.SortFunc(parameters, func(a, b field) int { return strings.Compare(a.name, b.name) })
+	slices.SortStableFunc(parameters, func(a, b field) int { return strings.Compare(a.name, b.name) })
 	for i, p := range parameters {
 		if i > 0 {
 			b = append(b, '&')
@@ -284,7 +311,7 @@ func (r *Request) canonicalRequest(b []byte, path, signed, hash string) []byte {
 	b = append(b, '\n')
 	for name := range strings.SplitSeq(signed, ";") {
 		b = append(append(b, name...), ':')
-		for i, value := range signedValues(r.HTTP, name) {
+		for i, value := range signedValues(r.HTTP, form.host, name) {
 			if i > 0 {
 				b = append(b, ',')
 			}
@@ -295,16 +322,21 @@ func (r *Request) canonicalRequest(b []byte, path, signed, hash string) []byte {
 		}
 		b = append(b, '\n')
 	}
-	return append(append(append(append(b, '\n'), signed...), '\n'), hash...)
+	return append(append(append(append(b, '\n'), signed...), '\n'), form.hash...)
 }
 
-// signedValues returns a header by its name in lower case, also if net/http has taken it out.
-func signedValues(r *http.Request, name string) []string {
-	switch name {
-	case "host":
-		return []string{r.Host}
-	case "transfer-encoding":
-		return r.TransferEncoding
+// signedValues returns a header by its name in lower case, also if net/http has taken it out. A proxy
+// consumes the headers that say how a body travels; each can have had only one value.
+func signedValues(r *http.Request, host, name string) []string {
+	switch {
+	case name == "host":
+		return []string{host}
+	case name == "transfer-encoding":
+		return []string{"chunked"}
+	case name == "expect" && r.Header["Expect"] == nil:
+		return []string{"100-continue"}
+	case name == "content-length" && r.Header["Content-Length"] == nil && r.ContentLength == 0:
+		return []string{"0"}
 	}
 	key := append(make([]byte, 0, 64), name...) // http.Header.Values would allocate
 	for i, b := range key {

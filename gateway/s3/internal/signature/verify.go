@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 const maxSkew = 15 * time.Minute // between the clock that signs and ours
@@ -56,6 +57,7 @@ func NewVerifier(gate *gateway.Gate, region string) *Verifier {
 type Request struct {
 	*Verifier
 	HTTP                *http.Request
+	ReceivedHost        string // the header Host, which a proxy's X-Forwarded-Host has replaced in HTTP
 	Query               url.Values
 	Bucket, Subresource string
 	HostStyle, OnBucket bool // the host names the bucket; the URL names a bucket and no key
@@ -117,7 +119,7 @@ func (r *Request) Verify() (err error) {
 	r.Header = r.HTTP.Header
 	authorization := r.Header.Get("Authorization")
 	switch {
-	case authorization != "" && IsPresigned(r.Query):
+	case strings.HasPrefix(authorization, "AWS") && IsPresigned(r.Query): // any other is the login at a proxy
 		return s3err.InvalidArgument("Only one auth mechanism allowed: a signature in the query string, or the Authorization header.", "Authorization", "")
 	case isPresignedV4(r.Query):
 		r.AuthType, r.Algorithm = inQuery, scheme
@@ -214,11 +216,6 @@ func IsAmzName(name string) bool {
 	return len(name) > len("x-amz-") && strings.EqualFold(name[:len("x-amz-")], "x-amz-")
 }
 
-// IsToken tells whether text can be the name of a header.
-func IsToken(text string) bool {
-	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) })
-}
-
 // emptyCRC32 is what recent JavaScript SDKs put into each presigned URL, whatever the body will be.
 const emptyCRC32 = "AAAAAA=="
 
@@ -229,7 +226,7 @@ func (r *Request) adoptParameters() error {
 		if !IsAmzName(name) {
 			continue
 		}
-		if !IsToken(name) {
+		if !s3meta.IsToken(name) {
 			return s3err.InvalidArgument("This parameter cannot be a header.", name, values[0])
 		}
 		if sent := r.Header.Values(name); len(sent) > 0 && strings.Join(sent, ",") != values[0] {

@@ -1,0 +1,98 @@
+package s3
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
+)
+
+// This file has what clients of MinIO expect beyond S3; listen.go has their stream of events.
+
+// keyPrefix returns the prefix of keys that a request means by one.
+func (f *Face) keyPrefix(given string) string {
+	if f.config.TrimLeadingSlash {
+		return strings.TrimLeft(given, "/")
+	}
+	return given
+}
+
+// objectKey is keyPrefix for a key. One of only slashes stays: without it, the request would be for the bucket.
+func (f *Face) objectKey(given string) string { return cmp.Or(f.keyPrefix(given), given) }
+
+// isHealthProbe recognizes MinIO's paths, which load balancers and 'mc ready' ask for. A signed
+// request is for an object of a bucket with that name.
+func (c *call) isHealthProbe() bool {
+	if c.bucket.name != "minio" || c.hostStyle || c.header.Get("Authorization") != "" || signature.IsPresigned(c.query) {
+		return false
+	}
+	reads := c.Request.Method == http.MethodGet || c.Request.Method == http.MethodHead
+	return reads && slices.Contains([]string{"health/live", "health/ready", "health/cluster", "health/cluster/read"}, c.key)
+}
+
+func (c *call) serveHealth() error {
+	c.Operation = "Health"
+	if c.query.Get("maintenance") == "true" {
+		return s3err.NotImplemented("Asking here whether a server may be stopped")
+	}
+	if c.key != "health/live" && !c.face.gate.Ready() {
+		c.WriteHeader(http.StatusServiceUnavailable)
+	}
+	return nil
+}
+
+// adminJobs has our command for each group of routes of MinIO's admin API. A route belongs to the first
+// group that has a word of its name.
+var adminJobs = []struct{ words, command string }{
+	{"iam", "dfs admin key import"},
+	{"service-account service-accounts access-key access-keys", "dfs admin key import, or dfs admin credential"},
+	{"policy policies", "dfs admin key policy, or dfs admin grant"},
+	{"set-user-status", "dfs admin key disable, or dfs admin key enable"},
+	{"add-user", "dfs admin key new, or dfs admin key import"},
+	{"remove-user", "dfs admin key rm"},
+	{"user users accountinfo", "dfs admin key ls"},
+	{"group groups idp", "dfs admin oidc"},
+	{"quota", "dfs quota"},
+	{"config", "dfs admin config, or dfs admin webhook"},
+	{"heal", "dfs fsck, or dfs admin scrub"},
+	{"pools rebalance", "dfs admin server"},
+	{"service update", "systemctl, and dfs admin reboot-check"},
+	{"trace log", "dfs admin log-level"},
+	{"replication remote tier", "dfs offsite"},
+	{"kms", "dfs admin encryption"},
+	{"speedtest", "dfs bench"},
+	{"healthinfo inspect profile profiling", "dfs debug bundle"},
+	{"info storageinfo datausageinfo metrics top", "dfs status, or dfs top"},
+}
+
+// adminCommand returns our command for a key that is a route of MinIO's admin API, or "".
+func adminCommand(key string) string {
+	parts := strings.SplitN(key, "/", 3)
+	if len(parts) < 3 || parts[0] != "admin" || !slices.Contains([]string{"v2", "v3", "v4"}, parts[1]) {
+		return ""
+	}
+	name := "-" + strings.ReplaceAll(parts[2], "/", "-") + "-"
+	for _, job := range adminJobs {
+		for word := range strings.FieldsSeq(job.words) {
+			if strings.Contains(name, "-"+word+"-") {
+				return job.command
+			}
+		}
+	}
+	return ""
+}
+
+// isMinIOAdmin recognizes a request of 'mc admin' and its libraries. As one for an object in a bucket
+// named minio, it could succeed and do nothing.
+func (c *call) isMinIOAdmin() bool {
+	return c.bucket.name == "minio" && !c.hostStyle && (adminCommand(c.key) != "" || strings.Contains(c.Request.UserAgent(), "madmin-go"))
+}
+
+func (c *call) refuseMinIOAdmin() error {
+	c.Operation = "MinIOAdmin"
+	command := cmp.Or(adminCommand(c.key), "dfs admin")
+	return s3err.New(http.StatusNotImplemented, "NotImplemented", "This is DFS-Go, which does not serve 'mc admin'. Use "+command+"; see docs/migrate.md")
+}
