@@ -43,6 +43,9 @@ type Config struct {
 	Keyring *encryption.Keyring
 
 	Cache Cache // "" means CacheFirst
+
+	// S3Endpoint is the URL of S3 on this machine, for S3 clients that come here; "" if there is none.
+	S3Endpoint string
 	// TrashKeep is how long a removed chunk stays in the trash; 0 removes it at once.
 	TrashKeep time.Duration
 

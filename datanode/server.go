@@ -65,6 +65,8 @@ type server struct {
 	nonce     uint64      // of this start
 	desk      *probe.Desk // where others ask what this node reaches
 
+	s3Endpoint string
+
 	budget        *admission.Budget          // of memory for what others send and do not take
 	writes        [dfs.MaxReplication]*slots // by how many nodes come behind
 	reads         *slots
@@ -101,6 +103,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 		id: n.config.ID, now: n.config.Now, limits: limits, cache: n.config.Cache, store: n.store, gate: gate, standing: n.standing, enrolment: n.enrolment,
 		forward: forward, upkeep: work, layouts: n.layouts, losses: n.losses, inspector: newInspector(n), metrics: n.metrics, log: n.log.Named("http"),
 		calls:         inspect.NewCallLog(n.log.Named("http")),
+		s3Endpoint:    n.config.S3Endpoint,
 		nonce:         max(1, rand.Uint64()),
 		desk:          probe.NewDesk(&probe.Dialer{Peers: forward.peers, Now: n.config.Now}, func() dfs.ClusterID { return n.store.Identity().ClusterID }, nil),
 		reads:         newSlots("downloads", limits.Reads, limits.ForwardTimeout/2),
@@ -167,10 +170,10 @@ func (s *server) handler() http.Handler {
 		}))
 	}
 	nothing := s.refuseUnknown(func(path string) error {
-		return dfs.Errorf(dfs.NotFound, "a DataNode has no %.120q", path)
+		return dfs.Errorf(dfs.NotFound, "a DataNode has no %.120q; %s", path, whereS3Is(s.s3Endpoint))
 	})
 	mux.HandleFunc("/", nothing)
-	return s.bundles(malformed.Paths(mux, nothing))
+	return refusingS3(s.s3Endpoint, s.bundles(malformed.Paths(mux, nothing)))
 }
 
 // bundles serves next, and bundles of requests for it.

@@ -40,3 +40,17 @@ func SetPolicy(ctx context.Context, c *client.Client, dir, text string) error {
 	}
 	return cluster.SetBucketAccess(ctx, dir, string(iam.SettingPolicy), text)
 }
+
+// PublicRead returns the statement that lets everybody download the objects with a prefix, but not list them.
+func PublicRead(bucket, prefix string) map[string]any {
+	return map[string]any{"Effect": "Allow", "Principal": "*", "Action": iam.GetObject, "Resource": "arn:aws:s3:::" + bucket + "/" + prefix + "*"}
+}
+
+// Publish replaces the policy of a bucket by PublicRead for all its objects.
+func Publish(ctx context.Context, c *client.Client, dir string) error {
+	text, err := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": []any{PublicRead(path.Base(dir), "")}})
+	if err != nil {
+		return err
+	}
+	return SetPolicy(ctx, c, dir, string(text))
+}

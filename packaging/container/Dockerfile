@@ -19,4 +19,5 @@ COPY --chown=65532:65532 packaging/container/state /var/lib/dfs
 USER 65532:65532
 WORKDIR /var/lib/dfs
 EXPOSE 7000 8000 9000 9100
+HEALTHCHECK --interval=10s --timeout=10s --start-period=2m CMD ["/usr/bin/dfs", "server", "ready", "--if-running"]
 ENTRYPOINT ["/usr/bin/dfs"]

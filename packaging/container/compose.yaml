@@ -15,6 +15,7 @@ x-server: &server
     DFS_INIT_ACCESS_KEY:
     DFS_INIT_SECRET_KEY:
     DFS_INIT_BUCKETS:
+    DFS_INIT_PUBLIC_BUCKETS:
     # For 'docker compose exec dfs1 dfs ...'.
     DFS_NAMENODES: https://dfs1:8000,https://dfs2:8000,https://dfs3:8000
     DFS_SECRET_FILE: /var/lib/dfs/secret

@@ -13,6 +13,7 @@ secretName: ""
 init:
   credentialsSecret: "" # a Secret with the keys "accessKey" and "secretKey", for S3
   buckets: []
+  publicBuckets: [] # from which everybody may download
 
 storage:
   size: 100Gi

@@ -76,7 +76,7 @@ use() {
 }
 
 # What the operator gives to a new cluster: in the shell of compose, and in a Secret.
-given='{"DFS_INIT_ACCESS_KEY": "first", "DFS_INIT_SECRET_KEY": "first-secret", "DFS_INIT_BUCKETS": "photos,logs", "accessKey": "first", "secretKey": "first-secret"}'
+given='{"DFS_INIT_ACCESS_KEY": "first", "DFS_INIT_SECRET_KEY": "first-secret", "DFS_INIT_BUCKETS": "photos,logs", "DFS_INIT_PUBLIC_BUCKETS": "assets", "accessKey": "first", "secretKey": "first-secret"}'
 
 # seeded NAME makes sure that S3 has those from the moment that it responds.
 seeded() {

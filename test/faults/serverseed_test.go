@@ -73,3 +73,43 @@ func TestServerNeedsNoSecondStep(t *testing.T) {
 	}
 	refused("a second cluster is not founded", "--init")
 }
+
+// TestServerInThePlaceOfMinIO follows somebody who changes a compose file one line at a time.
+func TestServerInThePlaceOfMinIO(t *testing.T) {
+	faults.Duration(t)
+	t.Parallel()
+	b := faults.New(t, faults.Options{})
+	id := b.NewServer(faults.Server{Env: []string{"MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=root-secret", "DFS_INIT_PUBLIC_BUCKETS=assets"}})
+	theirs := filepath.Join(b.Dir(id), ".minio.sys")
+	if err := os.MkdirAll(theirs, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	b.StartServer(id, "--init", "--quiet")
+	b.WaitUntil("the server has ended", func() bool { return !b.Running(id) })
+	if entries, err := os.ReadDir(b.Dir(id)); err != nil || len(entries) != 1 || !strings.Contains(b.Log(id), "'dfs import'") {
+		t.Fatalf("the directory has %v (%v), and the server says: %s", entries, err, b.Log(id))
+	}
+	if err := os.Remove(theirs); err != nil {
+		t.Fatal(err)
+	}
+
+	b.StartServer(id, "--init", "--quiet")
+	b.ServerFile(id, "env")
+	for _, words := range []string{"$MINIO_ROOT_USER has no effect here; $DFS_INIT_ACCESS_KEY", "$DFS_INIT_SECRET_KEY"} {
+		if log := b.Log(id); !strings.Contains(log, words) || strings.Contains(log, "root-secret") {
+			t.Errorf("%q is missing, or the password is in: %s", words, log)
+		}
+	}
+	operator, ready := shellOf(t, b, id), fmt.Sprintf("dfs server ready --dir '%s'", b.Dir(id))
+	curl := "curl -sS --noproxy '*' http://" + b.Address(id)
+	operator.expect(0, "", ready)
+	operator.expect(0, "", "echo logo | dfs put - /s3/assets/logo && echo secret | dfs put - /s3/data/secret")
+	operator.expect(0, "logo", curl+":9100/assets/logo")
+	operator.expect(0, "AccessDenied", curl+":9100/assets")
+	operator.expect(0, "AccessDenied", curl+":9100/data/secret")
+	operator.expect(0, "S3 is on port 9100", curl+":9000/assets/logo")
+	operator.expect(0, "<Code>IncorrectEndpoint</Code>", curl+":9000/data/secret --aws-sigv4 aws:amz:us-east-1:s3 -u root:root-secret -X PUT -d x")
+	operator.expect(0, "no policy now", "dfs bucket policy assets --private")
+	b.Stop(id)
+	operator.expect(1, "does not respond", ready)
+}

@@ -43,26 +43,35 @@ func DirOf(file string) string {
 	return dir
 }
 
-// Describe returns the roles that the next start in a directory would run, with file in
-// place of its config file unless that is "". The directory need not be a server's yet. It changes nothing.
-func Describe(c *daemon.Console, dir, file string) ([]roles.Description, error) {
+// inspect plans the next start in a directory, and changes nothing. The record is nil if that would be the first.
+func inspect(c *daemon.Console, dir, file string) (*serverSetup, *serverdir.Record, error) {
 	s := &serverSetup{console: c, dir: serverdir.Inspect(roles.Resolve(dir)), logger: hclog.NewNullLogger()}
 	s.flags = &serverFlags{dir: dir, given: func(string) bool { return false }}
 	masterKey, err := arguments.MasterKeyFile()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if s.dir.Keyring, err = unlockServerDir(s.dir.Path, masterKey); err != nil {
-		return nil, arguments.Errorf("%s", err)
+		return nil, nil, arguments.Errorf("%s", err)
 	}
 	record, err := s.dir.Load()
 	if err != nil {
-		return nil, arguments.Errorf("%s", err)
+		return nil, nil, arguments.Errorf("%s", err)
 	}
 	s.record = cmp.Or(record, &serverdir.Record{Backups: true, Settings: serverdir.Settings{Host: entry.DefaultHost()}})
 	s.record.Config = cmp.Or(file, s.record.Config)
 	if err := s.makePlan(); err != nil {
-		return nil, arguments.Errorf("%s", err)
+		return nil, nil, arguments.Errorf("%s", err)
+	}
+	return s, record, nil
+}
+
+// Describe returns the roles that the next start in a directory would run, with file in
+// place of its config file unless that is "". The directory need not be a server's yet. It changes nothing.
+func Describe(c *daemon.Console, dir, file string) ([]roles.Description, error) {
+	s, record, err := inspect(c, dir, file)
+	if err != nil {
+		return nil, err
 	}
 	p := s.plan
 	checked := func() error { return nil } // by makePlan, or with the DataNode

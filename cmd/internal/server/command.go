@@ -42,6 +42,7 @@ reports it as failed, and does not write into the empty mount point.
 
 A new cluster also gets the S3 credentials in DFS_INIT_ACCESS_KEY and DFS_INIT_SECRET_KEY
 (each also as ..._FILE), and the comma-separated buckets in DFS_INIT_BUCKETS.
+Everybody may download from those in DFS_INIT_PUBLIC_BUCKETS.
 
 The ports are 8000 (NameNode, dashboard), 7000 (Raft), 9000 (DataNode) and 9100 (S3).
 'dfs admin config' changes the settings of the cluster. The other settings of
@@ -93,7 +94,7 @@ func Command(c *daemon.Console) *cobra.Command {
 	}
 	flags.define(command.Flags())
 	command.MarkFlagsMutuallyExclusive(entryFlags...)
-	command.AddCommand(nextStartCommand(c))
+	command.AddCommand(nextStartCommand(c), readyCommand(c))
 	return command
 }
 
@@ -230,6 +231,9 @@ func (f *serverFlags) notAServer() error {
 
 func run(ctx context.Context, c *daemon.Console, flags *serverFlags) (err error) {
 	if err := cmp.Or(daemon.KeepPrivate(ctx, true), c.OpenLogs()); err != nil {
+		return err
+	}
+	if err := flags.refuseMinIOData(); err != nil {
 		return err
 	}
 	keyring, err := unlockServerDir(flags.dir, flags.masterKey)

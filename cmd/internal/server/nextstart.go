@@ -57,6 +57,9 @@ func nextStartCommand(c *daemon.Console) *cobra.Command {
 		if err := flags.check(set); err != nil {
 			return err
 		}
+		if err := flags.refuseMinIOData(); err != nil {
+			return err
+		}
 		wanted := withoutFlags(flags.arguments, "dir", "master-key", "quiet")
 		if *cancel && len(wanted) > 0 {
 			return arguments.Errorf("--cancel takes no flags to store")

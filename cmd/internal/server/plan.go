@@ -121,6 +121,7 @@ func (s *serverSetup) makePlan() (err error) {
 	if err := cmp.Or(s.planFront(p), s.planEncryption(p)); err != nil {
 		return err
 	}
+	d.S3Endpoint = p.s3Endpoint
 	s.planRequirement(p)
 	s.plan = p
 	return cmp.Or(flags.Locate(g.Check()), roles.CheckOverlap(roles.Description{Dirs: append([]string{n.MetaDir, s.dir.Path}, d.DataDirs...)}))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -22,6 +24,7 @@ const (
 	accessKeyVariable = seedPrefix + "ACCESS_KEY"
 	secretKeyVariable = seedPrefix + "SECRET_KEY"
 	bucketsVariable   = seedPrefix + "BUCKETS"
+	publicVariable    = seedPrefix + "PUBLIC_BUCKETS"
 	maxSeedFile       = 4 << 10 // bytes
 
 	// markerVariable names a file outside the directory, which exists once a server has run on this
@@ -33,6 +36,7 @@ const (
 type seed struct {
 	credential admin.SecretCredential // stands for firstKey in S3; zero for none
 	buckets    []string
+	public     []string // buckets from which everybody may download
 }
 
 // checkFirstStart refuses --init on a machine that has had a server, before anything is written.
@@ -67,6 +71,7 @@ func (s *serverSetup) refuseSecondCluster() error {
 // after a kill applies them too.
 func (s *serverSetup) readSeed() (err error) {
 	if s.record.Founder && !s.record.Welcomed {
+		warnOfMinIOVariables(s.logger)
 		s.seed, err = seedFromEnvironment()
 		return err
 	}
@@ -77,7 +82,7 @@ func (s *serverSetup) readSeed() (err error) {
 }
 
 func seedFromEnvironment() (seed, error) {
-	known := []string{accessKeyVariable, accessKeyVariable + "_FILE", secretKeyVariable, secretKeyVariable + "_FILE", bucketsVariable}
+	known := []string{accessKeyVariable, accessKeyVariable + "_FILE", secretKeyVariable, secretKeyVariable + "_FILE", bucketsVariable, publicVariable}
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(variable, "=")
 		if strings.HasPrefix(name, seedPrefix) && !slices.Contains(known, name) {
@@ -92,17 +97,27 @@ func seedFromEnvironment() (seed, error) {
 	if (id == "") != (secret == "") {
 		return seed{}, arguments.Errorf("$%s and $%s must be given together", accessKeyVariable, secretKeyVariable)
 	}
-	list, given := arguments.LookupEnv(bucketsVariable)
+	buckets, badBuckets := seedBuckets(bucketsVariable)
+	public, badPublic := seedBuckets(publicVariable)
+	if err := cmp.Or(badBuckets, badPublic); err != nil {
+		return seed{}, err
+	}
+	return seed{credential: admin.SecretCredential{ID: id, Secret: secret}, buckets: slices.Concat(buckets, public), public: public}, nil
+}
+
+// seedBuckets reads a variable with a list of buckets.
+func seedBuckets(variable string) ([]string, error) {
+	list, given := arguments.LookupEnv(variable)
 	buckets := arguments.SplitList(list)
 	if given && len(buckets) == 0 {
-		return seed{}, arguments.Empty("$" + bucketsVariable)
+		return nil, arguments.Empty("$" + variable)
 	}
 	for _, name := range buckets {
 		if !s3meta.IsNewBucketName(name) {
-			return seed{}, arguments.Errorf("$%s: %.70q is not a bucket name of 3 to 63 lowercase letters, digits, dots and hyphens; separate names with commas", bucketsVariable, name)
+			return nil, arguments.Errorf("$%s: %.70q is not a bucket name of 3 to 63 lowercase letters, digits, dots and hyphens; separate names with commas", variable, name)
 		}
 	}
-	return seed{credential: admin.SecretCredential{ID: id, Secret: secret}, buckets: buckets}, nil
+	return buckets, nil
 }
 
 // seedValue reads a variable, or the file that its _FILE twin names; "" if neither is set.
@@ -157,6 +172,11 @@ func (s *server) applySeed(ctx context.Context) error {
 	}
 	for _, name := range s.plan.seed.buckets {
 		if err := s.makeBucket(ctx, name); err != nil {
+			return err
+		}
+	}
+	for _, name := range s.plan.seed.public {
+		if err := s3bucket.Publish(ctx, s.client, path.Join(s.config.S3().Root, name)); err != nil {
 			return err
 		}
 	}

@@ -79,6 +79,9 @@ spec:
             {{- with (.Values.init).buckets }}
             - {name: DFS_INIT_BUCKETS, value: {{ join "," . | quote }}}
             {{- end }}
+            {{- with (.Values.init).publicBuckets }}
+            - {name: DFS_INIT_PUBLIC_BUCKETS, value: {{ join "," . | quote }}}
+            {{- end }}
             # For 'kubectl exec {{ $name }}-0 -- dfs ...'.
             - {name: DFS_SECRET_FILE, value: /run/dfs/secret}
             - {name: DFS_NAMENODES, value: {{ join "," $peers | quote }}}

@@ -144,7 +144,7 @@ func withPublicRead(policy, bucket, prefix string, public bool) (string, error) 
 	if !isList && document["Statement"] != nil {
 		statements = []any{document["Statement"]}
 	}
-	own := map[string]any{"Effect": "Allow", "Principal": "*", "Action": iam.GetObject, "Resource": "arn:aws:s3:::" + bucket + "/" + prefix + "*"}
+	own := s3bucket.PublicRead(bucket, prefix)
 	before := len(statements)
 	statements = slices.DeleteFunc(statements, func(s any) bool { return reflect.DeepEqual(s, own) })
 	if public {
