@@ -16,6 +16,7 @@ Workloads:
   mount          one program on a mount, beside MooseFS
   ranges         ranged GETs and 'aws s3 cp' of an object of LARGE_MIB=10240, beside the same stores; needs aws,
                  and five times that room
+  slow           a small GET beside TRANSFERS=1000 slow downloads and uploads on one server, beside MinIO
   database       a file of LARGE_MIB=10240 with OVERWRITES=6000 at random, and pgbench at PG_SCALE=100 for
                  PG_SECONDS=30, on a mount, beside MooseFS
   held-back      garbage that is held back for a namespace backup in the middle of pgbench at PG_SCALE=100 for

@@ -67,9 +67,9 @@ run_system() {
   process_test ./test/system -timeout=0 -parallel=3 -faults="${TIME:-2m}" -seeds="${SEED:-821 2039 2434}" -only="${ONLY:-}"
 }
 
-suite import-stores all root awscli conda:garage conda:minio-server conda:seaweedfs
+suite import-stores all root awscli nginx conda:garage conda:minio-client conda:minio-server conda:seaweedfs
 run_import_stores() {
-  process_test ./test/faces -run=ImportFromOtherStores -other-stores -exec="unshare -n sh -c 'ip link set lo up && exec \"\$@\"' -"
+  process_test ./test/faces -run='ImportFromOtherStores|SameResponsesAsMinIO' -other-stores -exec="unshare -n sh -c 'ip link set lo up && exec \"\$@\"' -"
 }
 
 suite address all root keepalived samba samba-vfs-modules smbclient rclone openssh-client python3-boto3 systemd
@@ -78,7 +78,7 @@ run_address() { scripts/address-drill.sh; }
 suite mutants all root
 run_mutants() { process_test ./test/faults -timeout=4h -parallel=3 -run='^TestMutants$' -mutants=sample; }
 
-suite drills rotation any nginx systemd zstd conda:minio-server
+suite drills rotation any nginx systemd zstd conda:minio-client conda:minio-server
 run_drills() {
   local names
   read -ra names <<<"${ONLY:-}"

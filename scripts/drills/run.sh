@@ -7,7 +7,7 @@
 #   run.sh NAME...    these
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-pages=(docs/operations.md docs/runbooks/*.md docs/security.md)
+pages=(docs/operations.md docs/runbooks/*.md docs/security.md docs/migrate.md)
 few=(daemons/become-servers daemons/replace-namenode daemons/replace-datanode)
 
 fail() { echo "drills: $*" >&2; exit 1; }

@@ -54,6 +54,7 @@ var workloads = []workload{
 	{name: "s3", systems: objectStores(useObjects)},
 	{name: "mount", systems: fileSystems},
 	{name: "ranges", systems: objectStores(readRanges)},
+	{name: "slow", systems: slowStores, once: true},
 	{name: "database", systems: databaseMounts},
 	{name: "held-back", systems: []system{ours(holdBackForADatabase)}, once: true},
 	{name: "network", systems: shapedStores},

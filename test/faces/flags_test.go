@@ -8,7 +8,7 @@ import "flag"
 var (
 	programsFlag    = flag.Bool("programs", false, "run git, Go, SQLite and PostgreSQL on mounts")
 	s3ClientsFlag   = flag.Bool("s3-clients", false, "run mc, OpenTofu, pgBackRest and the Docker registry")
-	otherStoresFlag = flag.Bool("other-stores", false, "import from MinIO, SeaweedFS and Garage")
+	otherStoresFlag = flag.Bool("other-stores", false, "import from MinIO, SeaweedFS and Garage, and compare with MinIO")
 	s3TestsFlag     = flag.String("s3-tests", "", "a checkout of ceph/s3-tests")
 	pjdfstestFlag   = flag.String("pjdfstest", "", "a checkout in which pjdfstest is built")
 	fsxFlag         = flag.String("fsx", "", "a checkout in which fsx is built")

@@ -21,4 +21,22 @@ mc undo dfs/mirror/sub/a
 mc undo 'dfs/mirror/sub/b + ü'
 mc mirror dfs/mirror undone
 diff -r original undone
+
+# It follows changes, from a directory to a bucket and from there to another directory.
+same() { timeout 60 sh -c 'until diff -r source followed >/dev/null 2>&1; do sleep 0.2; done'; }
+mkdir source followed
+echo first >source/first
+mc mb dfs/watched
+mc cp source/first dfs/watched
+mc mirror --watch --overwrite --remove source dfs/watched &
+up=$!
+mc mirror --watch --overwrite --remove dfs/watched followed &
+down=$!
+trap 'kill "$up" "$down"' EXIT
+same
+echo second >'source/a b + ü'
+echo changed >source/first
+same
+rm source/first
+same
 mc rb --force dfs/mirror
