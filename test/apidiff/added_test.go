@@ -15,6 +15,18 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
+	{"fsm/access", "Caller.Gateway FileGateway GatewayKind S3Gateway", "the guard tells package fsm that a gateway asks, whose refusals must not look like missing files"},
+	{"fsm/access", "Keys.PrepareLogin Keys.PrepareRule", "package fsm makes the directories of a login, once"},
+	{"fsm", "File.FirstChunk", "a copy of a range shares chunks by their numbers, without the whole layout"},
+	{"fsm/tree", "Inode.ChunkIndex", "package fsm fills in File.FirstChunk"},
+	{"gateway", "Gate.TurnedAway", "a server reports that its gateway is full"},
+	{"gateway", "Exchange.Push Exchange.Subscribe", "S3 streams events to the clients of MinIO"},
+	{"gateway", "Exchange.ReceivedHost", "S3 checks signatures also against the host that a proxy has passed on"},
+	{"gateway/s3", "Config.CORSOrigins Config.TrimLeadingSlash", "settings of the cluster"},
+	{"gateway", "User.ExplainMissing", "WebDAV and SFTP refuse a download by a key that may only upload"},
+	{"datanode", "Config.S3Endpoint", "a server's DataNode tells S3 clients the right port"},
+	{"gateway", "UnknownSizeChunk", "WebDAV and SFTP ask for chunks that let an upload of any size finish"},
+
 	{"namenode/backup", "Keeper.PreviousKey", "a NameNode reports the master key that its backups still need"},
 	{"fsm", "View.Space", "df leaves out holes, and goes by the storage policy"},
 	{"fsm/tree", "Tree.SpaceAt", "df leaves out holes, and goes by the storage policy"},
