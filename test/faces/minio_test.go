@@ -78,10 +78,8 @@ var s3Requests = []s3Request{
 }
 
 func (r s3Request) send(t *testing.T, c *gateways.S3, bucket, key string, presigned bool) string {
-	fill := func(text string) string {
-		return strings.NewReplacer("/B", "/"+bucket, "/K", "/"+gateways.Escape(key), ">K<", ">"+key+"<").Replace(text)
-	}
-	body, target, headers := fill(r.body), fill(r.target), []string{}
+	fill := strings.NewReplacer("/B", "/"+bucket, "/K", "/"+gateways.Escape(key)).Replace
+	body, target, headers := strings.Replace(r.body, ">K<", ">"+key+"<", 1), fill(r.target), []string{}
 	if strings.HasPrefix(body, "<") {
 		sum := md5.Sum([]byte(body))
 		headers = append(headers, "Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
