@@ -150,8 +150,9 @@ func TestImportedCredentials(t *testing.T) {
 		newCaller(t, b.gateway(), "reader@app", secret).holds("/app/dir/large", content)
 		_, err = operator.RemoveCredential(ctx, "reader@app")
 		check(t, err)
-		reader.want("403 AccessDenied", "GET", "/app/dir/large", nil)
-		reader.want("403 InvalidAccessKeyId", "GET", "/app/dir/large", nil)
+		for range 2 { // whether or not the gateway remembers the key
+			reader.want("403 InvalidAccessKeyId", "GET", "/app/dir/large", nil)
+		}
 		app.want("204", "DELETE", "/app/dir/large", nil)
 		app.want("204", "DELETE", "/app", nil)
 	})

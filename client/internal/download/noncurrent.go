@@ -4,18 +4,12 @@ import (
 	"context"
 	"strings"
 
-	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/frame"
-	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
 // A versioned bucket keeps a file that is replaced or deleted as a noncurrent version. That is another
 // inode with the same chunks and content version, so a reader has to find it to renew its access tokens.
-
-// versionsPage is how many versions are listed at once. The newest come first.
-const versionsPage = 64
 
 // Object names a file by its bucket and key. The zero value leaves that to its path.
 type Object struct{ Bucket, Key string }
@@ -52,9 +46,9 @@ func (v *Version) findNoncurrent(ctx context.Context) (file protocol.File, found
 	if err != nil || object.Key == "" {
 		return file, false, err
 	}
-	query := frame.ObjectQuery{Path: object.Bucket, Prefix: object.Key, Versions: true, Limit: versionsPage}
+	var previous protocol.ObjectPage
 	for {
-		page, err := v.d.Names.Objects(ctx, query)
+		page, err := v.d.Names.Versions(ctx, object.Bucket, object.Key, previous)
 		if err != nil {
 			return file, false, err
 		}
@@ -64,11 +58,10 @@ func (v *Version) findNoncurrent(ctx context.Context) (file protocol.File, found
 				return file, true, err
 			}
 		}
-		if page.NextKey != object.Key || page.NextVersion == query.AfterVersion {
+		if page.NextKey != object.Key || page.NextVersion == previous.NextVersion {
 			return file, false, nil
 		}
-		query.AfterKey = page.NextKey
-		query.AfterVersion = page.NextVersion
+		previous = page
 	}
 }
 
@@ -78,11 +71,10 @@ func (v *Version) object(ctx context.Context) (Object, error) {
 		return v.Object, nil
 	}
 	path := v.currentPath()
-	var bucket protocol.Bucket
-	err := v.d.Names.Call(ctx, protocol.GetBucket, leader.Call{Query: namenodes.PathQuery(path), Out: &bucket})
-	if err != nil || bucket.Path == "" {
+	bucket, err := v.d.Names.BucketOf(ctx, path)
+	if err != nil || bucket == "" {
 		return Object{}, err
 	}
-	key := strings.TrimPrefix(path.String(), strings.TrimSuffix(bucket.Path, "/")+"/")
-	return Object{Bucket: bucket.Path, Key: key}, nil
+	key := strings.TrimPrefix(path.String(), strings.TrimSuffix(bucket, "/")+"/")
+	return Object{Bucket: bucket, Key: key}, nil
 }

@@ -93,3 +93,17 @@ func (c *Caller) Objects(ctx context.Context, q frame.ObjectQuery) (protocol.Obj
 		return leader.Call{Query: withQuery(query, protocol.QueryVersion, q.AfterVersion.String())}
 	})
 }
+
+// Versions returns a page of the versions of the keys with a prefix, newest first. It continues after
+// the previous page, which is zero at first.
+func (c *Caller) Versions(ctx context.Context, bucket, prefix string, previous protocol.ObjectPage) (protocol.ObjectPage, error) {
+	const limit = 64 // a reader looks for a recent one
+	return c.Objects(ctx, frame.ObjectQuery{Path: bucket, Prefix: prefix, Versions: true, Limit: limit, AfterKey: previous.NextKey, AfterVersion: previous.NextVersion})
+}
+
+// BucketOf returns the directory of the versioned bucket that holds a path, or "".
+func (c *Caller) BucketOf(ctx context.Context, path dfs.Path) (string, error) {
+	var bucket protocol.Bucket
+	err := c.Call(ctx, protocol.GetBucket, leader.Call{Query: PathQuery(path), Out: &bucket})
+	return bucket.Path, err
+}

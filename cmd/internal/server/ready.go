@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,7 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/network"
+	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 )
 
 const readyTimeout = 5 * time.Second // a gateway responds within three
@@ -89,21 +88,7 @@ func checkReady(ctx context.Context, c *daemon.Console, dir string) error {
 	if host == "" || net.ParseIP(host).IsUnspecified() {
 		host = "localhost"
 	}
-	address := net.JoinHostPort(host, port)
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/minio/health/ready", nil)
-	if err != nil {
-		return err
-	}
-	transport := &http.Transport{DisableKeepAlives: true, DialContext: network.DialFunc(network.FromContext(ctx), new(net.Dialer))}
-	response, err := transport.RoundTrip(request)
-	if err != nil {
-		return fmt.Errorf("S3 does not respond at %s: %s", address, err)
-	}
-	defer response.Body.Close() // only the status counts
-	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("S3 at %s is not ready (%s); see 'dfs status'", address, response.Status)
-	}
-	return nil
+	return s3client.CheckReady(ctx, net.JoinHostPort(host, port))
 }
