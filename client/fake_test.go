@@ -94,6 +94,7 @@ func newFakeCluster(t *testing.T, nodes int) *fakeCluster {
 	for route, handler := range map[*protocol.Route]http.HandlerFunc{
 		&protocol.CreateFile: f.create, &protocol.PutFile: f.put, &protocol.AddChunks: f.addChunks, &protocol.CommitUpload: f.commit,
 		&protocol.AbortUpload: f.abort, &protocol.GetFile: f.getFile, &protocol.FindHolders: f.findHolders,
+		&protocol.GetLevel: unknownRoute, &protocol.GetBucket: unknownRoute,
 	} {
 		mux.HandleFunc(route.Method+" "+route.Pattern, handler)
 	}
@@ -114,6 +115,11 @@ func newFakeCluster(t *testing.T, nodes int) *fakeCluster {
 		f.nodes = append(f.nodes, n)
 	}
 	return f
+}
+
+// unknownRoute responds as a NameNode before 0.6.0 does.
+func unknownRoute(w http.ResponseWriter, _ *http.Request) {
+	protocol.WriteError(w, dfs.Errorf(dfs.NotFound, "there is no such route"))
 }
 
 func serve(t *testing.T, handler http.HandlerFunc) *httptest.Server {
