@@ -21,8 +21,8 @@ const (
 	maxRefills = 1 << 16 // pages in the record of one file; beyond that, every page counts as refilled
 	// heldPageWait is how long a write waits for a drop that no request holds up. The kernel keeps the last page
 	// of a write locked if it was not cached, and does not say so. That page is not stale, and no drop
-	// of it ends before the write does. A recorded page is uncached only if the kernel has evicted it.
-	heldPageWait = time.Second
+	// of it ends before the write does. A recorded page is rarely uncached.
+	heldPageWait = 250 * time.Millisecond
 	refillPoll   = 5 * time.Millisecond
 )
 

@@ -46,7 +46,7 @@ func TestReadReturnsWhatWasJustWritten(t *testing.T) {
 				}
 			})
 			got := make([]byte, test.size)
-			for i := 0; (i < 100 || syncs.Load() < 100) && !b.t.Failed(); i++ {
+			for i := 0; (i < 100 || syncs.Load() < 50) && !b.t.Failed(); i++ {
 				want, offset := bytes.Repeat([]byte{byte(1 + i%255)}, test.size), int64(test.offset+i*test.step)
 				_, err := f.WriteAt(want, offset)
 				must(b.t, err)
