@@ -327,6 +327,7 @@ func (h holder) queueFile(name string) (f *os.File) {
 	virtual.Eventually(h.t, "a file is queued", func() bool { // not while the delegation has lapsed
 		_ = os.Remove(h.dir + name) // of an earlier try
 		h.acquire(path.Dir(name), true)
+		must(h.t, h.sync(h.dir+path.Dir(name))) // what acquire has queued
 		f = h.open(h.dir+name, os.O_CREATE|os.O_EXCL|os.O_WRONLY)
 		must(h.t, write(f, "lost"))
 		return h.probe.Queued(h.stat(f.Name()).Ino)
@@ -362,7 +363,7 @@ func replayAfterARevocation(b bed, root string) {
 	b.put(root+"/old", "old")
 	h := b.holder(root, keepsQueue, noRounds, link.carries(b))
 	h.acquire("", true)
-	must(b.t, os.Chmod(h.dir+"/key", 0o600), os.Remove(h.dir+"/old"), os.Mkdir(h.dir+"/d", 0o755))
+	must(b.t, os.Mkdir(h.dir+"/d", 0o755), os.Chmod(h.dir+"/key", 0o600), os.Remove(h.dir+"/old"))
 	must(b.t, writeFile(h.dir+"/d/one", "one"), writeFile(h.dir+"/d/two", "two"))
 	link.Lock()
 	err := b.Operator.TakeSnapshot(b.t.Context(), root, "s")
@@ -382,7 +383,7 @@ func timesStay(b bed, root string) {
 	b.put(root+"/private", "")
 	h := b.holder(root, keepsQueue, noRounds, neverLapses, uncached)
 	h.acquire("", true)
-	must(b.t, os.Remove(h.dir+"/emptied/f"), os.Chmod(h.dir+"/private", 0o600), os.Mkdir(h.dir+"/new", 0o755), os.Mkdir(h.dir+"/d", 0o755))
+	must(b.t, os.Mkdir(h.dir+"/new", 0o755), os.Mkdir(h.dir+"/d", 0o755), os.Remove(h.dir+"/emptied/f"), os.Chmod(h.dir+"/private", 0o600))
 	must(b.t, writeFile(h.dir+"/d/empty", ""))
 	f := b.open(h.dir+"/d/f", os.O_CREATE|os.O_WRONLY)
 	time.Sleep(5 * time.Millisecond) // times have milliseconds

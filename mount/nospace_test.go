@@ -45,7 +45,7 @@ func fullForAWhile(b bed, root string) {
 	h := b.holder(root, keepsQueue, noRounds, neverLapses, func(s *setup) { s.SetRoomWait(2 * time.Minute) })
 	top, synced := b.open(h.dir, os.O_RDONLY), make(chan error, 1)
 	h.acquire("", true)
-	must(b.t, os.Mkdir(h.dir+"/made", 0o755), os.Remove(h.dir+"/removed"))
+	must(b.t, os.Remove(h.dir+"/removed"), writeFile(h.dir+"/made", ""))
 	fill()
 	go func() { synced <- top.Sync() }()
 	virtual.Eventually(b.t, "the queue is refused, unless an idle holder has stored it before", func() bool {
@@ -63,9 +63,9 @@ func fullForLong(b bed, root string) {
 	h := b.holder(root, keepsQueue, noRounds, neverLapses, func(s *setup) { s.SetRoomWait(time.Nanosecond) })
 	top := b.open(h.dir, os.O_RDONLY)
 	h.acquire("", true)
-	must(b.t, top.Sync()) // what acquire has queued
+	must(b.t, os.Mkdir(h.dir+"/made", 0o755), top.Sync()) // what acquire has queued
 	fill()
-	must(b.t, os.Mkdir(h.dir+"/made", 0o755), writeFile(h.dir+"/made/f", "kept"))
+	must(b.t, writeFile(h.dir+"/made/f", "kept"))
 	b.refused("sync", top.Sync(), syscall.ENOSPC)
 	b.refused("sync again", top.Sync(), syscall.ENOSPC)
 

@@ -230,7 +230,8 @@ func (d *Delegator) Create(ctx context.Context, at inodes.Place, what client.Mak
 		}
 		return d.cluster.Create(ctx, at, what)
 	}
-	mayQueue := what.Directory || what.Unfinished && d.mount.PinCount() < maxPinsForQueue
+	// A directory is never queued. If another client made it too during an outage, all below it would be lost.
+	mayQueue := !what.Directory && what.Unfinished && d.mount.PinCount() < maxPinsForQueue
 	outcome, queued := d.tryQueue(ctx, at, func(g *delegation) client.Touched {
 		if !mayQueue {
 			return client.Touched{}
@@ -242,7 +243,12 @@ func (d *Delegator) Create(ctx context.Context, at inodes.Place, what client.Mak
 	}
 	return d.change(ctx, []uint64{at.Dir},
 		func() (client.Touched, error) { return d.cluster.Create(ctx, at, what) },
-		func(g *delegation, outcome client.Touched) { g.setName(at.Ref, outcome.Inode) })
+		func(g *delegation, outcome client.Touched) {
+			g.setName(at.Ref, outcome.Inode)
+			if what.Directory && outcome.Inodes[0].Inode == outcome.Inode {
+				g.learnEmpty(at.Dir, outcome.Inodes[0])
+			}
+		})
 }
 
 func (d *Delegator) queueCreate(g *delegation, at client.Ref, what client.MakeOptions) client.Touched {
@@ -252,20 +258,18 @@ func (d *Delegator) queueCreate(g *delegation, at client.Ref, what client.MakeOp
 		return client.Touched{}
 	}
 	info := client.Inode{
-		Entry: client.Entry{Name: at.Name, Path: path.Join(dir.path, at.Name), Type: client.TypeDirectory, MTime: now, Inode: g.nextInode, Attributes: what.Attributes},
+		Entry: client.Entry{
+			Name: at.Name, Path: path.Join(dir.path, at.Name), Type: client.TypeFile, MTime: now, Inode: g.nextInode, Attributes: what.Attributes,
+			Version: g.nextInode, Replication: dir.replication, ChunkSize: dfs.DefaultChunkSize,
+		},
 		CTime: now,
 	}
-	// An upload that begins before the queue is stored must not meet something of the other type on its path.
-	kind, otherRemoval, subdirectories := client.OperationMkdir, client.OperationUnlink, 1
-	if !what.Directory {
-		kind, otherRemoval, subdirectories = client.OperationCreate, client.OperationRmdir, 0
-		info.Type, info.Version, info.Replication, info.ChunkSize = client.TypeFile, info.Inode, dir.replication, dfs.DefaultChunkSize
-		info = inodes.WithAttributes(info, map[string]string{dfs.AttrMTime: dfs.FormatTime(exactly)}, nil) // or it would be the time of the commit
-	}
+	info = inodes.WithAttributes(info, map[string]string{dfs.AttrMTime: dfs.FormatTime(exactly)}, nil) // or it would be the time of the commit
 	// A key with a root does not see the whole path. The grant leaves half of the limits to what it sees.
 	tooLong := len(info.Path) > dfs.MaxPathLength/2 || strings.Count(info.Path, "/") > dfs.MaxPathDepth/2
+	// An upload that begins before the queue is stored must not meet a directory on its path.
 	changesType := slices.ContainsFunc(g.operations, func(o client.Operation) bool {
-		return o.Kind == otherRemoval && o.At.Dir == at.Dir && o.At.Name == at.Name
+		return o.Kind == client.OperationRmdir && o.At.Dir == at.Dir && o.At.Name == at.Name
 	})
 	if tooLong || changesType || sizeOf(info.Attributes) > maxQueuedAttributes {
 		return client.Touched{}
@@ -277,13 +281,10 @@ func (d *Delegator) queueCreate(g *delegation, at client.Ref, what client.MakeOp
 	}
 	g.nextInode++
 	at.Inode = info.Inode
-	g.operations = append(g.operations, client.Operation{Kind: kind, At: at, Attributes: info.Attributes, Session: what.Session, Time: now})
+	g.operations = append(g.operations, client.Operation{Kind: client.OperationCreate, At: at, Attributes: info.Attributes, Session: what.Session, Time: now})
 	g.inodes[info.Inode] = info
 	g.setName(at, info.Inode)
-	if what.Directory {
-		g.dirs[info.Inode] = &directory{path: info.Path, replication: dir.replication, names: make(map[string]uint64)}
-	}
-	return client.Touched{Inode: info.Inode, Inodes: []client.Inode{info, g.touchDirectory(at.Dir, subdirectories, now)}}
+	return client.Touched{Inode: info.Inode, Inodes: []client.Inode{info, g.touchDirectory(at.Dir, 0, now)}}
 }
 
 // contentVersion returns 0 for all but files.

@@ -108,15 +108,32 @@ func TestRevocationBelowLevel9(t *testing.T) {
 		c.locked(func() { c.replays = false })
 		w.workIn(topInode)
 		w.storesAll()
-		c.locked(func() { c.cutUntil = time.Now().Add(time.Minute) })
 		dir := w.create(w.place(topInode, "d"), client.OperationMkdir)
+		c.locked(func() { c.cutUntil = time.Now().Add(time.Minute) })
 		w.writeFile(w.place(dir, "copy"), 1)
 		c.recall(w.ctx, func(bool) {})
 		if err := w.BeforeRemove(w.ctx); err != syscall.EIO {
 			w.t.Errorf("removing the original: %v", err)
 		}
-		if lost := w.sync(); len(lost) != 2 || !w.WasLost(dir) {
+		if lost := w.sync(); len(lost) != 1 || w.WasLost(dir) {
 			w.t.Errorf("inodes %v are reported as lost", lost)
 		}
+	})
+}
+
+// Another client may make the same directory while the holder is cut off.
+func TestMkdirIsNotQueued(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.workIn(topInode)
+		dir := w.create(w.place(topInode, "day"), client.OperationMkdir)
+		w.cluster.locked(func() {
+			if !w.cluster.tree[dir].directory {
+				w.t.Error("mkdir has returned before the cluster had the directory")
+			}
+		})
+		if !w.Knows(dir) || w.writeFile(w.place(dir, "result"), 1) == nil {
+			w.t.Error("a file in the new directory is not queued")
+		}
+		w.storesAll()
 	})
 }

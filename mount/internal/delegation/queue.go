@@ -169,7 +169,7 @@ func (d *Delegator) lose(g *delegation, count int, cause error) {
 			name = path.Join(dir.path, name)
 		}
 		d.config.Log.Error("a change that was queued under a delegation is lost", "change", o.Kind, "path", name, "error", cause)
-		made := o.Kind == client.OperationCreate || o.Kind == client.OperationMkdir
+		made := o.Kind == client.OperationCreate
 		if made {
 			d.lostInodes[o.At.Inode] = true
 		}

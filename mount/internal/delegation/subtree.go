@@ -213,3 +213,11 @@ func (g *delegation) learn(id uint64, all client.InodePage) {
 	}
 	g.dirs[id] = dir
 }
+
+// learnEmpty spares the listing of a directory that this mount has just made, if it has done so under this delegation.
+func (g *delegation) learnEmpty(parent uint64, made client.Inode) {
+	_, known := g.dirs[made.Inode]
+	if above := g.dirs[parent]; above != nil && !known {
+		g.dirs[made.Inode] = &directory{path: made.Path, replication: above.replication, names: make(map[string]uint64)}
+	}
+}
