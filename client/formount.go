@@ -54,3 +54,12 @@ func (m forMount) OpenToEdit(ctx context.Context, session uint64, name string, a
 	v.Pin(at.Inode)
 	return newFile(life, v), roomOf(reply.Room), nil
 }
+
+// Renew renews a session, and returns the inodes whose locks it has lost while it was silent. Unless acknowledge
+// is 0, it is one of those, which the session may then lock and write again.
+func (m forMount) Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error) {
+	var reply protocol.KeepOpenReply
+	request := protocol.KeepOpenRequest{Session: session, Acknowledge: acknowledge}
+	err := m.c.names.Call(ctx, protocol.KeepOpen, leader.Call{Body: request, Out: &reply})
+	return reply.Revoked, outcome(err)
+}

@@ -17,7 +17,8 @@ import (
 const defaultTTL = 30 * time.Second
 
 // Lease is a lock or a session. It lasts until Release, or until it was not renewed for TTL. A
-// change of the leader only makes that longer.
+// change of the leader only makes that longer. A session with pinned files outlasts its TTL: it keeps them for
+// 12 hours, and its file locks until somebody asks for one. Renew then fails.
 type Lease struct {
 	Token uint64 // higher than all before it; see Condition
 	TTL   time.Duration

@@ -99,7 +99,7 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	w := &editing{file: *old, path: cmp.Or(path, c.Path)}
-	if err := cmp.Or(old.CheckFile(w.path), tx.checkSession(c.Session), tx.checkCondition(&c.If, old, w.path, false)); err != nil {
+	if err := cmp.Or(old.CheckFile(w.path), tx.checkSession(c.Session), tx.checkRevoked(c.Session, old.ID), tx.checkCondition(&c.If, old, w.path, false)); err != nil {
 		return Result{}, err
 	}
 	if err := tx.checkLateClose(c, old, path); err != nil {

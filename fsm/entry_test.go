@@ -131,7 +131,7 @@ func namespaceCommands(t testing.TB) []Command {
 		&Adopt{1, 2, Target{a, 3}, 4, 5, MaxAdopt}, &SetAttributes{Target{a, 1}, condition, set, []string{"x"}}, &Symlink{a, "../x", true, set},
 		&Copy{a, b, dfs.Placing{ReplaceAll: true}, true, 7, maxCopyStep}, &TakeSnapshot{a, "s"}, &DeleteSnapshot{a, "s"},
 		&Restore{"01", a}, &EmptyTrash{[]string{"01", "02"}}, &SetQuota{a, dfs.Quota{Bytes: 1, Raw: 2, Files: -3}},
-		&TakeLease{lease.Lock{Path: a, Owner: "me", Deep: true}, 30}, &TakeLease{Seconds: 1}, &RenewLease{1}, &EndLease{1}, &ExpireLease{1, 2}, &Pin{1, a}, &Unpin{1, 2},
+		&TakeLease{lease.Lock{Path: a, Owner: "me", Deep: true}, 30}, &TakeLease{Seconds: 1}, &RenewLease{1}, &EndLease{1}, &ExpireLease{1, 2, nil}, &ExpireLease{1, 2, new(uint64(3))}, &Pin{1, a}, &Unpin{1, 2},
 	}
 }
 

@@ -92,16 +92,25 @@ func (tx *transaction) endLease(token uint64) bool {
 }
 
 // ExpireLease ends a lease, unless it was renewed since the leader looked.
-type ExpireLease struct{ Token, Renewals uint64 }
+type ExpireLease struct {
+	Token, Renewals uint64
+	File            *uint64 // unless nil, the session stays, and loses only its locks on this inode
+}
 
 func (c *ExpireLease) code(x *codec.Coder) {
 	x.Uint(&c.Token)
 	x.Uint(&c.Renewals)
+	codeInodeTail(x, &c.File)
 }
+
+func (c *ExpireLease) tailLevel() uint64 { return levelOfInodeTail(c.File) }
 
 func (c *ExpireLease) apply(tx *transaction) (Result, error) {
 	switch l, ok := tx.leases.Get(c.Token); {
 	case !ok || l.Renewals != c.Renewals:
+	case c.File != nil:
+		tx.open.Revoke(c.Token, *c.File)
+		tx.unlocked = true
 	case l.Delegation.Write && tx.level >= dfs.ReplayLevel:
 		tx.revoke(l)
 	default:
@@ -165,8 +174,8 @@ func (c *Unpin) apply(tx *transaction) (Result, error) {
 }
 
 // tenant returns the key that has made a key, or else the key itself.
-func (tx *transaction) tenant(id dfs.KeyID) dfs.KeyID {
-	return cmp.Or(orZero(tx.keys.Get(id)).Maker, id)
+func (s *tables) tenant(id dfs.KeyID) dfs.KeyID {
+	return cmp.Or(orZero(s.keys.Get(id)).Maker, id)
 }
 
 // endLeasesOfRemovedKeys frees what nobody could release any more.

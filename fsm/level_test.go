@@ -55,6 +55,12 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if remove, ok := c.(*RemoveMember); ok && remove.Replaced != nil {
 			want = dfs.ConvergenceLevel
 		}
+		if expiry, ok := c.(*ExpireLease); ok && expiry.File != nil {
+			want = dfs.ConvergenceLevel
+		}
+		if keep, ok := c.(*KeepOpen); ok && keep.Acknowledge != nil {
+			want = dfs.ConvergenceLevel
+		}
 		if got := LevelOf(c); got != want {
 			t.Errorf("%T needs level %d; want %d", c, got, want)
 		}

@@ -16,7 +16,7 @@ func mountCommands(t testing.TB) []Command {
 	a, b, set := dfs.Ref{Dir: 1, Name: "ü b", Inode: 9}, dfs.Ref{Dir: 7, Name: "x"}, attributes(t, "mode", "640", "ü", "")
 	return []Command{
 		&MakeNode{a, true, "../x", set, 3, 2, nil}, &LinkName{a, b}, &RemoveName{a, true, Keeping{3, 9}}, &MoveName{a, b, true, Keeping{3, 9}},
-		&ExchangeNames{a, b}, &ChangeNode{a, set, []string{"x"}}, &KeepOpen{3, []uint64{4}, []dfs.Ref{a, b}},
+		&ExchangeNames{a, b}, &ChangeNode{a, set, []string{"x"}}, &KeepOpen{3, []uint64{4}, []dfs.Ref{a, b}, nil}, &KeepOpen{3, []uint64{4}, []dfs.Ref{a}, new(uint64(5))},
 		&LockFile{a, dfs.FileLock{Session: 3, Owner: 1 << 63, Kind: dfs.LockExclusive, Start: 1, End: dfs.MaxOffset, Flock: true, PID: 5}},
 		&MakeNode{At: a, Session: 3, Unfinished: &Unfinished{}}, &Write{Target: Target{dfs.Root, 9}, Unfinished: &Unfinished{}},
 		&FinishSave{Target{dfs.Root, 9}}, &ReclaimLocks{a, 2, 3},
@@ -39,7 +39,7 @@ func (d *driver) mount(s *State, session uint64) Command {
 	all := []Command{
 		&MakeNode{At: to, Directory: d.chance(2)}, &MakeNode{At: to, Session: session}, &MakeNode{At: dfs.Ref{Dir: to.Dir}, Session: session},
 		&LinkName{from, to}, &RemoveName{from, d.chance(4), keep}, &MoveName{to, from, true, keep}, &MoveName{from, to, d.chance(2), keep},
-		&ChangeNode{At: from, Set: d.terms(s, dfs.Root).Attributes}, &KeepOpen{session, sometimes(d, 2, pinned[:1]), []dfs.Ref{from}}, &LockFile{from, lock},
+		&ChangeNode{At: from, Set: d.terms(s, dfs.Root).Attributes}, &KeepOpen{session, sometimes(d, 2, pinned[:1]), []dfs.Ref{from}, nil}, &LockFile{from, lock},
 	}
 	if s.level >= dfs.SavesLevel {
 		file := Target{Path: d.existing(s)}
@@ -198,7 +198,7 @@ func TestOpenFilesOutliveTheirNames(t *testing.T) {
 	}
 	unnamed := dfs.Ref{Dir: f.Dir, Inode: r.as(k, "", &MakeNode{At: dfs.Ref{Dir: f.Dir}, Session: session}).ID}
 	r.as(k, "", &LinkName{unnamed, r.ref("/shared/named")})
-	if got := r.as(k, "", &KeepOpen{session, []uint64{f.Inode}, []dfs.Ref{f, r.ref("/shared/named"), r.ref("/shared")}}).Count; got != 1 {
+	if got := r.as(k, "", &KeepOpen{session, []uint64{f.Inode}, []dfs.Ref{f, r.ref("/shared/named"), r.ref("/shared")}, nil}).Count; got != 1 {
 		t.Errorf("%d files are pinned", got)
 	}
 	r.as(k, dfs.Conflict, &ChangeNode{At: f})

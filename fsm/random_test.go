@@ -198,7 +198,7 @@ func (d *driver) namespace(s *State) Command {
 		&SetAttributes{Target{from, sometimes(d, 4, pinned)}, terms.If, terms.Attributes, []string{"k"}}, &Symlink{to, "a", d.chance(2), terms.Attributes},
 		&Copy{from, to, how, true, 0, d.rng.IntN(9)}, &Copy{from, to, how, true, l.Token, 9}, &TakeSnapshot{from, name}, &DeleteSnapshot{from, name},
 		&Restore{trash, to}, &EmptyTrash{[]string{trash}}, &SetQuota{from, dfs.Quota{Bytes: d.rng.Int64N(9000), Files: d.rng.Int64N(9)}},
-		&TakeLease{lease.Lock{Path: sometimes(d, 2, to), Deep: d.chance(2)}, 9}, &RenewLease{l.Token}, &EndLease{l.Token}, &ExpireLease{l.Token, l.Renewals},
+		&TakeLease{lease.Lock{Path: sometimes(d, 2, to), Deep: d.chance(2)}, 9}, &RenewLease{l.Token}, &EndLease{l.Token}, &ExpireLease{Token: l.Token, Renewals: l.Renewals},
 		&Pin{l.Token, from}, &Unpin{l.Token, pinned},
 	}
 	if s.level >= GrantsLevel {

@@ -116,13 +116,18 @@ type KeepOpen struct {
 	Session uint64
 	Unpin   []uint64
 	Pin     []dfs.Ref
+	// Acknowledge, unless nil, is an inode whose revoked locks the session no longer relies on.
+	Acknowledge *uint64
 }
 
 func (c *KeepOpen) code(x *codec.Coder) {
 	x.Uint(&c.Session)
 	codec.ListUpTo(x, &c.Unpin, dfs.MaxPinsPerRequest, func(inode *uint64, x *codec.Coder) { x.Uint(inode) })
 	codec.ListUpTo(x, &c.Pin, dfs.MaxPinsPerRequest, codeRef)
+	codeInodeTail(x, &c.Acknowledge)
 }
+
+func (c *KeepOpen) tailLevel() uint64 { return levelOfInodeTail(c.Acknowledge) }
 
 func (c *KeepOpen) permit(v View) error { return v.demandRenewal(c.Session) }
 
@@ -132,6 +137,9 @@ func (c *KeepOpen) apply(tx *transaction) (result Result, err error) {
 	}
 	if err := tx.renewLease(c.Session, nil); err != nil {
 		return Result{}, err
+	}
+	if c.Acknowledge != nil {
+		tx.open.Acknowledge(c.Session, *c.Acknowledge)
 	}
 	for _, inode := range c.Unpin {
 		tx.unpin(c.Session, inode)
@@ -147,7 +155,7 @@ func (c *KeepOpen) apply(tx *transaction) (result Result, err error) {
 }
 
 // LockFile sets or removes a lock of fcntl(2) or flock(2), and pins the file. Errors: dfs.Locked,
-// dfs.Conflict when the session is over.
+// dfs.Conflict when the session is over or its locks on the file were revoked.
 type LockFile struct {
 	At   dfs.Ref
 	Lock dfs.FileLock
@@ -187,6 +195,9 @@ func (c *LockFile) apply(tx *transaction) (Result, error) {
 		}
 		inode = f.ID
 	}
+	if err := tx.checkRevoked(session, inode); err != nil {
+		return Result{}, err
+	}
 	if tx.open.Conflict(inode, &c.Lock) != nil {
 		return Result{}, dfs.Errorf(dfs.Locked, "%s is locked; wait, or see who holds it with 'dfs lock ls'", f.path)
 	}
@@ -219,8 +230,9 @@ func (tx *transaction) rememberLocks(session uint64) {
 	}
 }
 
-// ReclaimLocks gives Session all locks that Expired had on a file, and pins the file. It needs the rights to take
-// them anew, and may be repeated. Errors: dfs.Locked if a conflicting lock was granted since, even one that
+// ReclaimLocks serves the mounts of 0.7.0 and 0.8.0. It gives Session all locks that Expired had on a file, and pins the file.
+// It needs the rights to take them anew, and may be repeated.
+// Errors: dfs.Locked if a conflicting lock was granted since, even one that
 // has ended, or if the file was written although it had been locked exclusively.
 type ReclaimLocks struct {
 	At               dfs.Ref

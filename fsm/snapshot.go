@@ -90,6 +90,9 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 	if s.level >= dfs.ReclaimLevel {
 		s.open.CodeExpired(x)
 	}
+	if s.level >= dfs.ConvergenceLevel {
+		s.open.CodeRevoked(x)
+	}
 	if s.level >= dfs.HoldLevel {
 		s.store.CodeGarbageAges(x)
 	}

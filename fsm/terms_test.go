@@ -229,10 +229,10 @@ func TestPinnedFileStays(t *testing.T) {
 	r.m = restored(t, r.m)
 	reads(k, "")
 	reads(other, dfs.Conflict)
-	r.must(&ExpireLease{session, 0}) // the pin was a sign of life
+	r.must(&ExpireLease{session, 0, nil}) // the pin was a sign of life
 	r.purgeAll()
 	r.wantRefs(1, chunks)
-	r.must(&ExpireLease{session, 1})
+	r.must(&ExpireLease{session, 1, nil})
 	r.purgeAll()
 	r.wantRefs(0, chunks)
 }

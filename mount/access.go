@@ -71,13 +71,6 @@ func (a inodeFiles) newDraft(f *file, entry client.Entry, opened *client.File) (
 	})
 	draft.BeginSave()
 	draft.Fence(f.fence.Load())
-	draft.OnFenced(func(ctx context.Context) uint64 {
-		if late := f.late.Load(); late != nil {
-			return late.Token() // a delegation cannot be taken again
-		}
-		_ = fs.reclaim(ctx, f, fs.session.renew(ctx)) // else the fence stays, and the change fails
-		return f.fence.Load()
-	})
 	return draft, nil
 }
 

@@ -105,10 +105,10 @@ func (fs *fileSystem) pinReaders(openFor time.Duration) {
 func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 	for _, n := range fs.nodes.OpenNodes() {
 		f := fs.nodes.FileOf(n)
-		reclaims := false
+		locksLost := false
 		if f.tryTake() {
 			if f.draft != nil {
-				reclaims = fs.locksExpired(f)
+				locksLost = f.failure == nil && fs.locksLost(f)
 				_ = fs.follow(f) // its next use is told
 				if rest {
 					f.draft.Rest()
@@ -117,7 +117,7 @@ func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 			f.give()
 		}
 		commits, refreshes := fs.commitDue(n), fs.nodes.Due(n, fs.config.round)
-		if !commits && !reclaims && !refreshes && fs.nodes.View(n).Outdated == 0 || !f.tending.CompareAndSwap(false, true) {
+		if !commits && !locksLost && !refreshes && fs.nodes.View(n).Outdated == 0 || !f.tending.CompareAndSwap(false, true) {
 			continue
 		}
 		slots <- struct{}{}
@@ -127,8 +127,8 @@ func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 			switch {
 			case commits:
 				_ = fs.inTurn(fs.ctx, f, func() error { return fs.commitIfOpen(f) }) // a loss is recorded
-			case reclaims:
-				_ = fs.inTurn(fs.ctx, f, func() error { return fs.restoreLocks(fs.ctx, f) }) // its next use is told
+			case locksLost:
+				_ = fs.inTurn(fs.ctx, f, func() error { return fs.checkLocks(f) }) // its next use is told
 			case refreshes:
 				_ = fs.restat(fs.ctx, n) // the next round tries again
 			}

@@ -17,7 +17,7 @@ import (
 
 // commit makes the changes of a file durable and visible. It outlasts an outage. The caller has the turn.
 func (fs *fileSystem) commit(f *file) error {
-	if err := fs.restoreLocks(fs.persistent(), f); err != nil {
+	if err := fs.checkLocks(f); err != nil {
 		return err
 	}
 	if fs.nodes.MayBeOvertaken(f.node) {

@@ -278,9 +278,9 @@ func (fs *fileSystem) exit(f *file) {
 	f.refills.reset()
 }
 
-// ready is follow after the locks of an expired session were reclaimed.
+// ready is follow for a file that has not lost its locks.
 func (fs *fileSystem) ready(f *file) error {
-	if err := fs.restoreLocks(fs.ctx, f); err != nil {
+	if err := fs.checkLocks(f); err != nil {
 		return err
 	}
 	return fs.follow(f)

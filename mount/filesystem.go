@@ -105,6 +105,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 	fs.nodes = inodes.NewTable(root, err == nil, config.AttrTimeout, newFile)
 	fs.cluster = withDelegations(fs, direct)
 	fs.session = newSession(c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, ttl), fmt.Sprintf("%.64s:%.200s", host, config.Dir))
+	fs.session.byPath = !fs.nodes.Shared()
 	if err := fs.openSession(ctx); err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ const (
 	closeGrace = 50 * time.Millisecond
 )
 
-var errLocksLost = dfs.Errorf(dfs.Conflict, "the locks of the file have ended with the session of the mount")
+var errLocksLost = dfs.Errorf(dfs.Conflict, "the locks of the file were lost while the mount was silent, or its session was released")
 
 // lockHolder is a process for fcntl(2), and an open file for flock(2) and for F_OFD_SETLK.
 type lockHolder struct {
@@ -224,10 +224,8 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted client.FileLoc
 		if wanted.Session = token; token == 0 {
 			return syscall.ENOLCK
 		}
-		if fence := h.fence.Load(); fence != 0 && fence != token { // the new lock could conflict with its own expired ones
-			if err := fs.inTurn(ctx, h.file, func() error { return fs.usable(h) }); err != nil {
-				return err
-			}
+		if err := fs.acknowledgeLoss(ctx, h, at.Inode); err != nil {
+			return err
 		}
 		outcome, err = fs.c.Inodes().Lock(ctx, at.Ref, wanted, wait)
 		return err
@@ -252,7 +250,7 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted client.FileLoc
 		if h.draft == nil { // closed after an interrupt; the lock ends with the pin
 			return syscall.EBADF
 		}
-		failure := fs.restoreLocks(fs.persistent(), h.file)
+		failure := fs.checkLocks(h.file)
 		if len(h.holders) == 0 {
 			h.lockedIn = at.Dir
 			h.lossesBeforeLock = fs.losses.queuedIn(at.Dir)
@@ -273,7 +271,7 @@ func (fs *fileSystem) lock(ctx context.Context, h *handle, wanted client.FileLoc
 	return fs.raiseSize(ctx, h, wanted.PID)
 }
 
-// hold notes a lock. From now on the cluster refuses the file's commits once its session is over.
+// hold notes a lock. From now on the cluster refuses the file's commits once the lock is lost.
 func (h *handle) hold(l client.FileLock, granted bool) {
 	if h.holders == nil {
 		h.holders = make(map[lockHolder]*holding)
@@ -293,52 +291,37 @@ func (f *file) setFence(session uint64) {
 	f.draft.Fence(session)
 }
 
-// locksExpired tells whether the session of a file's locks is known to be over. The caller has the turn, as for all that follow.
-func (fs *fileSystem) locksExpired(f *file) bool {
+// locksLost tells whether the locks of a file are known to have been revoked, or to have ended with their session.
+func (fs *fileSystem) locksLost(f *file) bool {
 	fence := f.fence.Load()
-	return f.failure == nil && fence != 0 && fence != fs.session.current()
+	return fence != 0 && (fence != fs.session.current() || fs.session.isRevoked(fs.nodes.Info(f.node).Inode))
 }
 
-// restoreLocks reclaims the expired locks of a file. If the cluster refuses, the file fails for all its handles.
-func (fs *fileSystem) restoreLocks(ctx context.Context, f *file) error {
-	if !fs.locksExpired(f) {
+// acknowledgeLoss comes before a new lock, which must not hide the loss of an earlier one. The caller has no turn.
+func (fs *fileSystem) acknowledgeLoss(ctx context.Context, h *handle, inode uint64) error {
+	if !fs.locksLost(h.file) && !fs.session.isRevoked(inode) {
 		return nil
 	}
-	if fs.session.current() == 0 { // the next is being opened
-		fs.session.renew(fs.persistent())
-	}
-	err := fs.session.with(ctx, func(token uint64) error { return fs.reclaim(ctx, f, token) })
-	if err == nil || unanswered(err) {
+	if err := fs.inTurn(ctx, h.file, func() error { return fs.usable(h) }); err != nil {
 		return err
 	}
-	fs.log.Warn("the locks of a file have ended with the session; it must be opened again", "path", fs.nodes.Info(f.node).Path, "error", err)
-	return fs.fail(f, errLocksLost)
+	return fs.session.acknowledge(ctx, inode)
 }
 
-// reclaim moves the locks of a file to a session.
-func (fs *fileSystem) reclaim(ctx context.Context, f *file, session uint64) error {
-	if session == f.fence.Load() {
+// checkLocks fails a file for all its handles if it has lost a lock that a program relies on. The caller has
+// the turn, as for all that follow.
+func (fs *fileSystem) checkLocks(f *file) error {
+	if f.failure != nil || !fs.locksLost(f) {
 		return nil
 	}
-	relied := false
 	for _, held := range f.holders {
-		relied = relied || len(held.granted) > 0
+		if len(held.granted) > 0 {
+			fs.log.Warn("a file has lost its locks, and must be opened again", "path", fs.nodes.Info(f.node).Path, "error", errLocksLost)
+			return fs.fail(f, errLocksLost)
+		}
 	}
-	if !relied {
-		clear(f.holders)
-		f.setFence(0)
-		return nil
-	}
-	at, asked := fs.nodes.PlaceOf(f.node), time.Now()
-	outcome, err := fs.c.Inodes().ReclaimLocks(ctx, at.Ref, f.fence.Load(), session)
-	if err == nil || unanswered(err) {
-		fs.session.note(session, at.Inode, err == nil)
-	}
-	if err != nil {
-		return err
-	}
-	fs.nodes.Touched(outcome, asked)
-	f.setFence(session)
+	clear(f.holders)
+	f.setFence(0)
 	return nil
 }
 
@@ -367,18 +350,16 @@ func (fs *fileSystem) unlock(f *file, l client.FileLock) error {
 
 // sendUnlock returns nil once the range is free, also if that is because the locks are lost.
 func (fs *fileSystem) sendUnlock(f *file, l client.FileLock) error {
-	ctx := fs.persistent()
-	for l.Session != f.fence.Load() && len(f.holders) > 0 {
-		l.Session = f.fence.Load()
-		_, err := fs.c.Inodes().Lock(ctx, fs.nodes.PlaceOf(f.node).Ref, l, 0)
-		if !errors.Is(err, client.ErrConflict) {
-			return err
-		}
-		fs.session.renew(ctx)
-		if err := fs.restoreLocks(ctx, f); unanswered(err) {
-			return err
-		}
+	if len(f.holders) == 0 {
+		return nil
 	}
+	l.Session = f.fence.Load()
+	_, err := fs.c.Inodes().Lock(fs.persistent(), fs.nodes.PlaceOf(f.node).Ref, l, 0)
+	if !errors.Is(err, client.ErrConflict) {
+		return err
+	}
+	fs.session.renew(fs.persistent())
+	_ = fs.checkLocks(f) // unlock reports the failure of the file
 	return nil
 }
 

@@ -108,36 +108,38 @@ func TestNoDataNodesDropsNothing(t *testing.T) {
 }
 
 // The first mount renews its session only when it is refused, as after a sleep.
-func TestLocksAfterAnExpiredSession(t *testing.T) {
+func TestASilentMountLosesOnlyWhatIsAskedFor(t *testing.T) {
 	b := newBed(t, 1)
 	other := b.mount("/")
-	dir := b.mount("/", func(s *setup) {
-		s.SetRound(time.Hour)
-		s.SetSessionTTL(3 * time.Second)
-	})
+	dir := b.mount("/", noRounds, func(s *setup) { s.SetSessionTTL(time.Second) })
 	files := make(map[string]*os.File)
-	for _, name := range []string{"/dirty", "/idle", "/taken", "/written", "/unlocked"} {
+	for _, name := range []string{"/dirty", "/idle", "/rotated", "/deleted", "/taken", "/taken-idle", "/unlocked"} {
 		b.put(name, "old")
 		files[name] = b.open(dir+name, os.O_RDWR)
 		must(t, lockRange(files[name], unix.F_SETLK, unix.F_WRLCK, 0, 10))
 	}
-	must(t, write(files["/dirty"], "new"), write(files["/taken"], "new"), write(files["/written"], "new"))
-	must(t, lockRange(files["/unlocked"], unix.F_SETLK, unix.F_UNLCK, 0, 10), write(files["/unlocked"], "new"))
-	virtual.Eventually(b.t, "the session has expired", func() bool {
-		held, err := b.Operator.Locks(t.Context(), "/")
-		return err == nil && len(held) == 0
-	})
-	taker := b.open(other+"/taken", os.O_RDWR)
-	must(t, lockRange(taker, unix.F_SETLK, unix.F_RDLCK, 5, 1), taker.Close(), writeFile(other+"/written", "theirs"))
+	for _, name := range []string{"/dirty", "/rotated", "/deleted", "/taken", "/unlocked"} {
+		must(t, write(files[name], "new"))
+	}
+	must(t, lockRange(files["/unlocked"], unix.F_SETLK, unix.F_UNLCK, 0, 10))
+	for _, name := range []string{"/taken", "/taken-idle"} {
+		taker := b.open(other+name, os.O_RDWR)
+		must(t, lockRange(taker, unix.F_SETLKW, unix.F_RDLCK, 5, 1), taker.Close())
+	}
 	beside := b.open(other+"/idle", os.O_RDWR)
-	must(t, lockRange(beside, unix.F_SETLK, unix.F_WRLCK, 10, 1))
+	must(t, lockRange(beside, unix.F_SETLK, unix.F_WRLCK, 10, 1), os.Rename(other+"/rotated", other+"/rotated.1"), os.Remove(other+"/deleted"))
 
-	must(t, files["/dirty"].Sync(), files["/unlocked"].Sync(), lockRange(files["/idle"], unix.F_SETLK, unix.F_UNLCK, 0, 5))
-	b.refused("a reclaimed range", lockRange(beside, unix.F_SETLK, unix.F_WRLCK, 5, 1), syscall.EAGAIN)
-	must(t, lockRange(beside, unix.F_SETLK, unix.F_WRLCK, 0, 5))
+	for _, name := range []string{"/dirty", "/rotated", "/deleted", "/unlocked"} {
+		must(t, files[name].Sync())
+	}
+	b.holds(files["/deleted"], "new")
+	must(t, lockRange(files["/idle"], unix.F_SETLK, unix.F_UNLCK, 0, 5), lockRange(beside, unix.F_SETLK, unix.F_WRLCK, 0, 5))
 	b.refused("fsync after another had the lock", files["/taken"].Sync(), syscall.EIO)
-	b.refused("fsync after another has written", files["/written"].Sync(), syscall.EIO)
-	for name, want := range map[string]string{"/dirty": "new", "/unlocked": "new", "/taken": "old", "/written": "theirs"} {
+	b.refused("one more lock after another had the first", lockRange(files["/taken-idle"], unix.F_SETLK, unix.F_WRLCK, 20, 1), syscall.EIO)
+	for name, want := range map[string]string{"/dirty": "new", "/unlocked": "new", "/rotated.1": "new", "/taken": "old"} {
 		b.shows(other+name, want)
 	}
+	again := b.open(dir+"/taken", os.O_RDWR)
+	must(t, flock(again, syscall.LOCK_EX), write(again, "again"), again.Close())
+	b.shows(other+"/taken", "again")
 }

@@ -5,6 +5,7 @@ package mount
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,7 +18,7 @@ import (
 )
 
 const (
-	defaultSessionTTL = 30 * time.Second // for which the locks of a mount that has died stay
+	defaultSessionTTL = 30 * time.Second // after which a mount that is silent loses a lock to whoever asks for it
 	// pathSessionTTL is that below level 6, where a session only pins files.
 	pathSessionTTL = 2 * time.Minute
 	renewalsPerTTL = 6
@@ -28,11 +29,12 @@ const (
 // session is the lease of the mount, and the files that it pins. Without one, as for a key that may
 // open none, files are only lost sooner when they are moved or deleted.
 type session struct {
-	c     *client.Client
-	extra clientCalls
-	log   hclog.Logger
-	ttl   time.Duration
-	label string
+	c      *client.Client
+	extra  clientCalls
+	log    hclog.Logger
+	ttl    time.Duration
+	label  string
+	byPath bool // the cluster is below level 6
 
 	cluster delegation.Namespace // whose queue may have files to pin
 
@@ -42,6 +44,7 @@ type session struct {
 	token   uint64 // 0 while there is none
 	renewed time.Time
 	pins    map[uint64]*pin // by inode
+	revoked []uint64        // the inodes whose locks are lost, as of the last renewal; sorted
 }
 
 // pin is a file that is open, or was until lately.
@@ -81,9 +84,9 @@ func (s *session) renew(ctx context.Context) uint64 {
 	}
 	token, began := s.current(), time.Now()
 	if token != 0 {
-		err := s.c.Renew(ctx, token)
+		err := s.sendRenewal(ctx, token, 0)
 		if errors.Is(err, client.ErrConflict) {
-			s.log.Warn("the session has ended: its locks are reclaimed where possible, and open files that were deleted are lost", "error", err)
+			s.log.Warn("the session has ended: its locks are lost, and so are open files that were moved or deleted", "error", err)
 			token = 0
 			s.set(0, began)
 		} else if unanswered(err) {
@@ -100,19 +103,66 @@ func (s *session) renew(ctx context.Context) uint64 {
 	return token
 }
 
+// sendRenewal also acknowledges the loss of the locks of an inode, unless that is 0. The caller holds calls.
+func (s *session) sendRenewal(ctx context.Context, token, acknowledge uint64) error {
+	if s.byPath {
+		return s.c.Renew(ctx, token)
+	}
+	revoked, err := s.extra.Renew(ctx, token, acknowledge)
+	if err != nil {
+		return err
+	}
+	slices.Sort(revoked)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.revoked = revoked
+	return nil
+}
+
+// isRevoked tells whether the cluster refuses the locks and the fenced commits of a file until acknowledge.
+func (s *session) isRevoked(inode uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, found := slices.BinarySearch(s.revoked, inode)
+	return found
+}
+
+func (s *session) hasRevoked() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.revoked) > 0
+}
+
+// acknowledge tells the cluster that no program relies on the revoked locks of a file any more.
+func (s *session) acknowledge(ctx context.Context, inode uint64) error {
+	select {
+	case s.calls <- struct{}{}:
+		defer func() { <-s.calls }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if !s.isRevoked(inode) {
+		return nil
+	}
+	return s.sendRenewal(ctx, s.current(), inode)
+}
+
 func (s *session) set(token uint64, renewed time.Time) {
 	s.mu.Lock()
+	if token != s.token {
+		s.revoked = nil
+	}
 	s.token, s.renewed = token, renewed
 	s.mu.Unlock()
 	s.cluster.SetSession(token)
 }
 
-// with calls do with the token, and again with that of the next session if this one was over.
+// with calls do with the token, and once more if the session was over or has lost locks.
 func (s *session) with(ctx context.Context, do func(token uint64) error) error {
 	token := s.current()
 	err := do(token)
 	if token != 0 && errors.Is(err, client.ErrConflict) {
-		if next := s.renew(ctx); next != token {
+		if next := s.renew(ctx); next != token || s.hasRevoked() {
 			return do(next)
 		}
 	}
@@ -200,6 +250,7 @@ func (s *session) pin(ctx context.Context, refs ...client.Ref) (all bool, err er
 // clientCalls are those that package client has only for a mount; see client/formount.go.
 type clientCalls interface {
 	NewReader(*client.Draft) draftread.Reader
+	Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error)
 	OpenToEdit(ctx context.Context, session uint64, name string, at client.Ref, pinned bool) (*client.File, *client.Room, error)
 }
 

@@ -174,7 +174,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if n.group, err = n.openGroup(ctx); err != nil {
 		return err
 	}
-	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateBytes: n.config.StateBytes, Now: n.clusterTime, Check: n.checkTime, Recall: n.recall})
+	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateBytes: n.config.StateBytes, Now: n.clusterTime, Check: n.checkTime, MakeWay: n.makeWay, Recall: n.recall})
 	n.openSettings(auditLog)
 	n.openHandlers()
 	close(n.opened)

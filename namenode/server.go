@@ -57,6 +57,12 @@ func (n *NameNode) recall(ctx context.Context, tokens []uint64) error {
 	return l.Delegations.Recall(ctx, tokens)
 }
 
+func (n *NameNode) makeWay(command fsm.Command, request fsm.Asked) {
+	if l := n.leading(); l != nil {
+		l.MakeWay(command, request)
+	}
+}
+
 // observe measures a call that is over. Those that wait for events say nothing of how fast others are.
 func (n *NameNode) observe(route *protocol.Route, status int, took time.Duration) {
 	n.metrics.observe(route, status, took)

@@ -12,7 +12,7 @@ import (
 // Bounds. There are few enough leases for a command to look at all of them.
 const (
 	Max          = 4096
-	maxOfKey     = Max / 4
+	MaxOfKey     = Max / 4
 	maxPins      = 1024 // of a session
 	maxPinsOfKey = 8 * maxPins
 	maxAllPins   = 4 * maxPinsOfKey
@@ -105,8 +105,8 @@ func (t Table) Admit(l *Lease, tenant func(dfs.KeyID) dfs.KeyID) error {
 			own++
 		}
 	}
-	if t.Len() >= Max || own >= maxOfKey {
-		return dfs.Errorf(dfs.OverLimit, "there can be %d locks, sessions and copies at once, %d of one key; release some, or try again", Max, maxOfKey)
+	if t.Len() >= Max || own >= MaxOfKey {
+		return dfs.Errorf(dfs.OverLimit, "there can be %d locks, sessions and copies at once, %d of one key; release some, or try again", Max, MaxOfKey)
 	}
 	return nil
 }

@@ -78,6 +78,8 @@ type KeepOpenRequest struct {
 	Pin     []dfs.Ref `json:"pin,omitempty" dfs:"max=512"`
 	// Edit is the path of a file that the caller opens for writing. NameNodes know it from level 9 on.
 	Edit string `json:"edit,omitempty"`
+	// Acknowledge is an inode of KeepOpenReply.Revoked that the session may then lock and write again. It needs level 10.
+	Acknowledge uint64 `json:"acknowledge,omitempty"`
 }
 
 // KeepOpenReply says how many of the files are pinned.
@@ -85,7 +87,12 @@ type KeepOpenReply struct {
 	Pinned int       `json:"pinned"`
 	File   *File     `json:"file,omitempty"` // at Edit, with its first extents
 	Room   *dfs.Room `json:"room,omitempty"` // of its directory, if the caller may know it
+	// Revoked are the inodes whose locks the session has lost while it was silent. A response to Edit has none.
+	Revoked []uint64 `json:"revoked,omitempty"`
 }
+
+// MaxRevoked bounds KeepOpenReply.Revoked. A session has no more files with locks.
+const MaxRevoked = 1 << 14
 
 // LockFileRequest is the body of POST /inodes/lock.
 type LockFileRequest struct {

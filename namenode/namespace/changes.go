@@ -137,8 +137,19 @@ func tokenReply(_ *protocol.LeaseRequest, result fsm.Result) any {
 	return protocol.Token{Token: result.ID}
 }
 
-func renewLeaseCommand(_ *parser, r *protocol.Token) fsm.Command {
-	return &fsm.RenewLease{Token: r.Token}
+// renewLeaseCommand first ends a session that has lost locks. Only KeepOpen reports those, so a caller that renews
+// here, as mounts before 0.9.0 do, would go on relying on them. It can reclaim its other locks.
+func (n *Namespace) renewLeaseCommand(p *parser, r *protocol.Token) fsm.Command {
+	renewal := &fsm.RenewLease{Token: r.Token}
+	var revoked bool
+	p.err = n.State.ReadAs(p.call.By, func(v fsm.View, s *fsm.State) error {
+		revoked = len(s.RevokedLocks(r.Token)) > 0 && v.Permit(renewal) == nil
+		return nil
+	})
+	if l := n.Duties(); revoked && (l == nil || !l.Expire(r.Token)) {
+		p.err = dfs.Errorf(dfs.Unavailable, "session %d has lost locks, and could not be ended yet; try again", r.Token)
+	}
+	return renewal
 }
 
 func endLeaseCommand(_ *parser, r *protocol.Token) fsm.Command {

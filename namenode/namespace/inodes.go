@@ -249,6 +249,7 @@ func (n *Namespace) lockFile(c *calls.Call) (calls.Reply, error) {
 	}
 	waiting, cancel := waitingFor(c, r.Wait)
 	defer cancel()
+	var revoked uint64 // the last session; it still has its locks if it has just been renewed
 	for {
 		var conflict *dfs.FileLock
 		look := func() error {
@@ -258,11 +259,13 @@ func (n *Namespace) lockFile(c *calls.Call) (calls.Reply, error) {
 			})
 		}
 		unlocks := n.State.Unlocks()
-		if err := look(); !r.Test && (err != nil || conflict == nil) {
+		err := look()
+		if !r.Test && (err != nil || conflict == nil) {
 			return n.changeInodes(c, &fsm.LockFile{At: r.At, Lock: r.Lock}, r.At)
 		}
-		if !r.Test {
-			n.endIfSilent(conflict.Session)
+		if conflict != nil && conflict.Session != revoked && n.revokeIfSilent(c, r.At, conflict.Session) {
+			revoked = conflict.Session
+			continue
 		}
 		if r.Test || waiting.Err() != nil {
 			if err := n.State.ReadIndex(c.Context()); err != nil {
@@ -278,6 +281,17 @@ func (n *Namespace) lockFile(c *calls.Call) (calls.Reply, error) {
 		case <-waiting.Done():
 		}
 	}
+}
+
+// revokeIfSilent is told of a session whose lock on a file the caller asks for. It tells whether that was silent.
+func (n *Namespace) revokeIfSilent(c *calls.Call, at dfs.Ref, session uint64) bool {
+	var file fsm.Inode
+	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		file, err = v.Inode(at)
+		return err
+	})
+	l := n.Duties()
+	return err == nil && l != nil && l.RevokeIfSilent(session, file.Inode) // the caller meets the error itself
 }
 
 // asLease shows a lock of a mount among those of paths. Its token is that of the session.

@@ -29,9 +29,17 @@ func (n *Namespace) keepOpen(c *calls.Call) (calls.Reply, error) {
 	if r.Edit != "" && len(r.Pin) == 0 && len(r.Unpin) == 0 { // a file that is pinned already costs no log entry
 		err = n.State.ReadIndex(c.Context())
 	} else {
-		result, err = n.State.Propose(c.Context(), &fsm.KeepOpen{Session: r.Session, Unpin: r.Unpin, Pin: r.Pin}, c.Asked())
+		command := &fsm.KeepOpen{Session: r.Session, Unpin: r.Unpin, Pin: r.Pin}
+		if r.Acknowledge != 0 {
+			command.Acknowledge = &r.Acknowledge
+		}
+		result, err = n.State.Propose(c.Context(), command, c.Asked())
 	}
 	reply := protocol.KeepOpenReply{Pinned: result.Count}
+	if err == nil && r.Edit == "" { // Apply has found the session to be the caller's
+		n.State.Read(func(s *fsm.State) { reply.Revoked = s.RevokedLocks(r.Session) })
+		reply.Revoked = reply.Revoked[:min(len(reply.Revoked), protocol.MaxRevoked)]
+	}
 	if err == nil && r.Edit != "" {
 		reply.File, reply.Room, err = n.describeEditable(c, edited)
 	}

@@ -37,6 +37,8 @@ type Config struct {
 	Now        func() time.Time // that changes are stamped with
 	// Check may refuse a command before it enters the log. It may be nil.
 	Check func(fsm.Command) error
+	// MakeWay is told of each command before it enters the log, and may propose others first. It may be nil.
+	MakeWay func(fsm.Command, fsm.Asked)
 	// Recall returns when delegations have ended. With nil, a command that conflicts with one is refused.
 	Recall func(ctx context.Context, tokens []uint64) error
 }
@@ -168,6 +170,9 @@ func (p *Proposer) recallFor(ctx context.Context, all []*Proposal) (again []*Pro
 func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
 	entries, admitted := make([][]byte, 0, len(all)), make([]*Proposal, 0, len(all))
 	for _, proposal := range all {
+		if p.config.MakeWay != nil {
+			p.config.MakeWay(proposal.Command, proposal.Request)
+		}
 		var entry []byte
 		if entry, proposal.Result, proposal.Err = p.encode(proposal.Command, proposal.Request); entry != nil {
 			entries, admitted = append(entries, entry), append(admitted, proposal)

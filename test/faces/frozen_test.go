@@ -56,6 +56,7 @@ func TestProgramLosesItsLocksWithItsMount(t *testing.T) {
 		for name, take := range takers {
 			site.WaitUntil(name+" is free", func() bool { return take() == nil })
 		}
+		check(t, flock(open(next, "data"), unix.F_WRLCK))
 		check(t, os.WriteFile(next.dir+"/data", []byte("next"), 0o644))
 	}()
 	if err := late.Sync(); !errors.Is(err, syscall.EIO) {

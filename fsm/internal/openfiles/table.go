@@ -28,12 +28,17 @@ type Pin struct {
 
 type pinKey struct{ session, inode uint64 }
 
+func (a pinKey) before(b pinKey) bool {
+	return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.inode, b.inode)) < 0
+}
+
 // Table is all pins and locks.
 type Table struct {
 	pins      ordered.Set[Pin] // by inode and session
 	bySession ordered.Set[pinKey]
 	locks     ordered.Set[lock]
 	expired   ordered.Set[expiredLock]
+	revoked   ordered.Set[pinKey]
 	counts    ordered.Map[uint64, int] // of pins and locks, by session
 	pathBytes int64
 }
@@ -44,18 +49,17 @@ func NewTable() Table {
 		pins: ordered.NewSet(func(a, b Pin) bool {
 			return cmp.Or(cmp.Compare(a.Inode, b.Inode), cmp.Compare(a.Session, b.Session)) < 0
 		}),
-		bySession: ordered.NewSet(func(a, b pinKey) bool {
-			return cmp.Or(cmp.Compare(a.session, b.session), cmp.Compare(a.inode, b.inode)) < 0
-		}),
-		locks:   ordered.NewSet(lock.before),
-		expired: ordered.NewSet(func(a, b expiredLock) bool { return a.before(b.lock) }),
-		counts:  ordered.NewMap[uint64, int](),
+		bySession: ordered.NewSet(pinKey.before),
+		revoked:   ordered.NewSet(pinKey.before),
+		locks:     ordered.NewSet(lock.before),
+		expired:   ordered.NewSet(func(a, b expiredLock) bool { return a.before(b.lock) }),
+		counts:    ordered.NewMap[uint64, int](),
 	}
 }
 
 // Copy returns a Table that later changes of t do not reach, in O(1).
 func (t *Table) Copy() Table {
-	return Table{t.pins.Copy(), t.bySession.Copy(), t.locks.Copy(), t.expired.Copy(), t.counts.Copy(), t.pathBytes}
+	return Table{t.pins.Copy(), t.bySession.Copy(), t.locks.Copy(), t.expired.Copy(), t.revoked.Copy(), t.counts.Copy(), t.pathBytes}
 }
 
 // Len returns how many pins and locks there are.
@@ -102,6 +106,7 @@ func (t *Table) Unpin(session, inode uint64) bool {
 	}
 	t.pathBytes -= int64(len(p.Path.String()))
 	t.bySession.Delete(pinKey{session, inode})
+	t.revoked.Delete(pinKey{session, inode})
 	t.count(session, -1)
 	for _, l := range t.LocksOf(inode) {
 		if l.Session == session {
@@ -123,8 +128,10 @@ func (t *Table) PinsOf(inode uint64) (all []Pin) {
 }
 
 // PinnedBy returns the files that a session has pinned.
-func (t *Table) PinnedBy(session uint64) (inodes []uint64) {
-	t.bySession.Ascend(pinKey{session: session}, func(k pinKey) bool {
+func (t *Table) PinnedBy(session uint64) []uint64 { return inodesOf(t.bySession, session) }
+
+func inodesOf(keys ordered.Set[pinKey], session uint64) (inodes []uint64) {
+	keys.Ascend(pinKey{session: session}, func(k pinKey) bool {
 		if k.session == session {
 			inodes = append(inodes, k.inode)
 		}

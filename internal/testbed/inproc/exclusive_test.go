@@ -20,13 +20,44 @@ func TestSilentExclusiveSessionEndsOnlyOnDemand(t *testing.T) {
 			return err
 		}
 	}
+	unlocked := client.Condition{Unlocked: true} // as WebDAV asks
+	lock := func(path string, options client.LockOptions) func(*testing.T, *client.Client, client.Ref) error {
+		return func(t *testing.T, other *client.Client, _ client.Ref) error {
+			_, err := other.Lock(t.Context(), path, options)
+			return err
+		}
+	}
+	upload := func(path string, size int) func(*testing.T, *client.Client, client.Ref) error {
+		return func(t *testing.T, other *client.Client, _ client.Ref) error {
+			_, err := other.Upload(t.Context(), path, strings.NewReader(strings.Repeat("x", size)), client.UploadOptions{If: unlocked, Replication: new(1)})
+			return err
+		}
+	}
 	for name, test := range map[string]struct {
 		do   func(t *testing.T, other *client.Client, locked client.Ref) error
 		ends bool
 	}{
-		"a mount elsewhere":   {do: mountAt("/elsewhere")},
-		"a mount of its root": {mountAt("/db"), true},
-		"a mount above":       {mountAt("/"), true},
+		"a mount elsewhere":            {do: mountAt("/elsewhere")},
+		"a mount of its root":          {mountAt("/db"), true},
+		"a mount above":                {mountAt("/"), true},
+		"a lock below":                 {lock("/db/job", client.LockOptions{}), true},
+		"a deep lock above":            {lock("/", client.LockOptions{Deep: true}), true},
+		"a lock above":                 {do: lock("/", client.LockOptions{})},
+		"an upload that honours locks": {upload("/db/new", 1), true},
+		"a large one":                  {upload("/db/new", 5<<20), true},
+		"one elsewhere":                {do: upload("/elsewhere/new", 1)},
+		"a mkdir that honours locks": {func(t *testing.T, other *client.Client, _ client.Ref) error {
+			return other.MkdirWith(t.Context(), "/db/dir", client.MkdirOptions{If: unlocked})
+		}, true},
+		"a deletion that honours locks": {func(t *testing.T, other *client.Client, _ client.Ref) error {
+			return other.Delete(t.Context(), "/db/table", client.DeleteOptions{If: unlocked})
+		}, true},
+		"a rename that honours locks": {func(t *testing.T, other *client.Client, _ client.Ref) error {
+			return other.RenameWith(t.Context(), "/elsewhere", "/db/moved", client.Placing{If: unlocked})
+		}, true},
+		"a copy that honours locks": {func(t *testing.T, other *client.Client, _ client.Ref) error {
+			return other.Copy(t.Context(), "/db/table", "/db/copy", client.Placing{If: unlocked})
+		}, true},
 		"a write": {do: func(t *testing.T, other *client.Client, _ client.Ref) error {
 			return other.Mkdir(t.Context(), "/db/dir")
 		}},
@@ -49,8 +80,8 @@ func TestSilentExclusiveSessionEndsOnlyOnDemand(t *testing.T) {
 				root, missing := holder.Stat(ctx, "/db")
 				session, refused := holder.Inodes().NewExclusiveSession(ctx, "/db", ttl, "a mount")
 				locked := client.Ref{Dir: root.Inode, Name: "table"}
-				_, unlocked := holder.Inodes().Lock(ctx, locked, wholeFile(session.Token), 0)
-				if err := errors.Join(err, missing, refused, unlocked, holder.Mkdir(ctx, "/elsewhere")); err != nil {
+				_, denied := holder.Inodes().Lock(ctx, locked, wholeFile(session.Token), 0)
+				if err := errors.Join(err, missing, refused, denied, holder.Mkdir(ctx, "/elsewhere")); err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(ttl - time.Second)

@@ -1,0 +1,131 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// A session that has not been renewed for its time is silent. It loses a lock only when somebody asks for that
+// lock. The leader measures the silence and decides (namenode/duties/leases.go); this file has what it needs to know.
+
+func codeInodeTail(x *codec.Coder, inode **uint64) {
+	codec.Tail(x, dfs.ConvergenceLevel, inode, (*codec.Coder).Uint)
+}
+
+func levelOfInodeTail(inode *uint64) uint64 {
+	if inode == nil {
+		return MinLevel
+	}
+	return dfs.ConvergenceLevel
+}
+
+// checkRevoked fences a session that may still rely on locks which it has lost.
+func (tx *transaction) checkRevoked(session, inode uint64) error {
+	if tx.open.IsRevoked(session, inode) {
+		return dfs.Errorf(dfs.Conflict, "session %d was silent, and another has asked for its locks on inode %d; open and lock the file again", session, inode)
+	}
+	return nil
+}
+
+// RevokedLocks returns the files whose locks a session has lost, until it acknowledges that or unpins them.
+func (s *State) RevokedLocks(session uint64) []uint64 { return s.open.Revoked(session) }
+
+// OpenFilesOf tells whether a session has pinned files, whether it has locked any, and whether it keeps any that is deleted.
+func (s *State) OpenFilesOf(l *lease.Lease) (pins, locks, deleted bool) {
+	pinned := s.open.PinnedBy(l.Token)
+	locks = s.open.Count(l.Token) > len(pinned)
+	for _, p := range l.Pins {
+		pinned = append(pinned, p.Inode)
+	}
+	deleted = slices.ContainsFunc(pinned, func(inode uint64) bool { return s.tree.Uncounted(s.tree.Pinned(inode)) })
+	return len(pinned) > 0, locks, deleted
+}
+
+// CrowdingLeases returns the leases that count towards a limit of leases, pins or locks that is nearly reached.
+func (s *State) CrowdingLeases() (tokens []uint64) {
+	nearly := func(used, limit int) bool { return used > limit-limit/8 }
+	leases := make(map[dfs.KeyID]int)
+	open := make(map[dfs.KeyID]int)
+	for _, l := range s.leases.Scan {
+		leases[s.tenant(l.Key)]++
+		open[s.tenant(l.Key)] += s.open.Count(l.Token)
+	}
+	everybody := nearly(s.open.Len(), openfiles.Max)
+	s.leases.Bounds(func(_ string, used, limit int) { everybody = everybody || nearly(used, limit) })
+	for _, l := range s.leases.Scan {
+		tenant := s.tenant(l.Key)
+		if everybody || tenant != "" && (nearly(leases[tenant], lease.MaxOfKey) || nearly(open[tenant], openfiles.MaxOfKey)) {
+			tokens = append(tokens, l.Token)
+		}
+	}
+	return tokens
+}
+
+// ExclusiveInTheWay returns the exclusive sessions whose leases would refuse a command that the caller may give.
+func (s *State) ExclusiveInTheWay(command Command, by access.Caller) (tokens []uint64) {
+	paths, deep := s.mustBeUnlocked(command)
+	if len(paths) == 0 {
+		return nil
+	}
+	if v, err := s.As(by); err != nil || v.Permit(command) != nil { // Apply refuses it
+		return nil
+	}
+	if open, exclusive := command.(*OpenExclusiveSession); exclusive {
+		return s.ExclusiveHolders(open.Path)
+	}
+	for _, l := range s.leases.Scan {
+		if l.Root != 0 && slices.ContainsFunc(paths, func(path dfs.Path) bool { return !path.IsZero() && l.Overlaps(path, deep) }) {
+			tokens = append(tokens, l.Token)
+		}
+	}
+	return tokens
+}
+
+// mustBeUnlocked returns the paths at which a lock refuses a command, and whether a lock below them does too.
+func (s *State) mustBeUnlocked(command Command) (paths []dfs.Path, deep bool) {
+	var condition dfs.Condition
+	switch c := command.(type) {
+	case *OpenExclusiveSession:
+		return []dfs.Path{c.Path}, true
+	case *TakeLease:
+		return []dfs.Path{c.Path}, c.Deep
+	case *putFileOwn:
+		return s.mustBeUnlocked(&c.PutFile)
+	case *beginUploadOwn:
+		return s.mustBeUnlocked(&c.BeginUpload)
+	case *BeginUpload:
+		if orZero(c.Terms).If.Unlocked {
+			return s.pathsOfUpload(c.Path, c.Terms), false
+		}
+	case *PutFile:
+		condition = orZero(c.Terms).If
+	case *Commit:
+		condition = orZero(c.Terms).If
+	case *Write:
+		condition = c.If
+	case *Mkdir:
+		condition = orZero(c.Terms).If
+	case *SetAttributes:
+		condition = c.If
+	case *Delete:
+		condition, deep = orZero(c.Terms).If, true
+	case *TrashExpendable:
+		condition, deep = c.If, true
+	case *Rename:
+		condition, deep = orZero(c.Terms).If, true
+	case *RenameWithTrash:
+		condition, deep = c.If, true
+	case *Copy:
+		condition, deep = c.If, true
+	}
+	if !condition.Unlocked {
+		return nil, false
+	}
+	f, _ := s.footprintOf(command)
+	return f.changes, deep
+}

@@ -1,0 +1,79 @@
+package duties
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func newLeaseRig(t *testing.T) (f *fakeGroup, lasts func(token uint64, silence time.Duration) bool) {
+	f = newFakeGroup(t)
+	f.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)})
+	d, began := &leases{group: f.group()}, time.Now()
+	return f, func(token uint64, silence time.Duration) (found bool) {
+		d.expire(func() time.Time { return began.Add(silence) })
+		f.Read(func(s *fsm.State) {
+			found = slices.ContainsFunc(slices.Collect(s.Leases), func(l *lease.Lease) bool { return l.Token == token })
+		})
+		return found
+	}
+}
+
+func TestHowLongASilentSessionLasts(t *testing.T) {
+	const forEver = 1000 * time.Hour
+	for name, test := range map[string]struct {
+		pins, locks, deleted bool
+		lasts                time.Duration
+	}{
+		"no open file":             {lasts: 30 * time.Second},
+		"an open file":             {pins: true, lasts: keepPins},
+		"a deleted file":           {pins: true, deleted: true, lasts: keepPins},
+		"a lock":                   {locks: true, lasts: forEver},
+		"a lock on a deleted file": {locks: true, deleted: true, lasts: keepPins},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f, lasts := newLeaseRig(t)
+			session, file := f.apply(&fsm.TakeLease{Seconds: 30}).ID, fsm.RefOf(pathOf("/f"))
+			f.apply(&fsm.MakeNode{At: file})
+			if test.pins {
+				f.apply(&fsm.KeepOpen{Session: session, Pin: []dfs.Ref{file}})
+			}
+			if test.locks {
+				f.apply(&fsm.LockFile{At: file, Lock: dfs.FileLock{Session: session, Kind: dfs.LockExclusive}})
+			}
+			if test.deleted {
+				f.apply(&fsm.RemoveName{At: file})
+			}
+			if !lasts(session, 0) || !lasts(session, test.lasts) {
+				t.Errorf("it has ended within %s", test.lasts)
+			}
+			if lasts(session, test.lasts+time.Second) != (test.lasts == forEver) {
+				t.Errorf("it does not last for exactly %s", test.lasts)
+			}
+		})
+	}
+}
+
+func TestSilentSessionsLeaveRoomForNewOnes(t *testing.T) {
+	f, lasts := newLeaseRig(t)
+	file := fsm.RefOf(pathOf("/f"))
+	f.apply(&fsm.MakeNode{At: file})
+	open := func() uint64 {
+		session := f.apply(&fsm.TakeLease{Seconds: 30}).ID
+		f.apply(&fsm.KeepOpen{Session: session, Pin: []dfs.Ref{file}})
+		return session
+	}
+	oldest := open()
+	lasts(oldest, 0)
+	var newest uint64
+	for range lease.Max - lease.Max/8 {
+		newest = open()
+	}
+	if !lasts(oldest, time.Second) || lasts(oldest, time.Minute) || !lasts(newest, time.Hour) {
+		t.Error("not exactly the session that was silent for longest has ended")
+	}
+}
