@@ -18,10 +18,32 @@ import (
 // feature level 6; below that its errors are ErrConflict, or from older NameNodes ErrNotFound.
 //
 // ErrConflict otherwise says that a directory, an inode or a session is gone.
-type Inodes struct{ c *Client }
+type Inodes struct {
+	c        *Client
+	expected *[]Ref // may be nil
+}
 
 // Inodes returns the requests that name things by inode.
-func (c *Client) Inodes() Inodes { return Inodes{c} }
+func (c *Client) Inodes() Inodes { return Inodes{c: c} }
+
+// Expecting returns an Inodes whose Make, Link, Remove, Move and Exchange fail with ErrConflict unless one or two
+// paths still lead to their inodes. The Name of each Ref is a path relative to its Dir. This costs no request.
+// Below feature level 10 nothing is checked.
+func (i Inodes) Expecting(paths ...Ref) Inodes { return Inodes{c: i.c, expected: &paths} }
+
+// expectations returns those that the cluster can check.
+func (i Inodes) expectations(ctx context.Context) (paths []dfs.Ref, _ error) {
+	if i.expected == nil || len(*i.expected) == 0 {
+		return nil, nil
+	}
+	if reached, err := i.c.names.Reached(ctx, dfs.ConvergenceLevel); err != nil || !reached {
+		return nil, outcome(err)
+	}
+	for _, ref := range *i.expected {
+		paths = append(paths, dfs.Ref(ref))
+	}
+	return paths, nil
+}
 
 // Ref names something by the directory that it is in.
 type Ref struct {
@@ -160,15 +182,23 @@ func (i Inodes) Make(ctx context.Context, at Ref, options MakeOptions) (Touched,
 			return Touched{}, outcome(err)
 		}
 	}
+	expect, err := i.expectations(ctx)
+	if err != nil {
+		return Touched{}, err
+	}
 	return i.change(ctx, protocol.MakeNode, protocol.MakeNodeRequest{
 		At: dfs.Ref(at), Directory: options.Directory, Target: options.Target, Attributes: options.Attributes.packed, Session: options.Session,
-		Unfinished: options.Unfinished,
+		Unfinished: options.Unfinished, Expect: expect,
 	}, at.Name)
 }
 
 // Link gives a file another name. Errors: ErrTooLarge when it has too many.
 func (i Inodes) Link(ctx context.Context, source, to Ref) (Touched, error) {
-	return i.change(ctx, protocol.LinkName, protocol.LinkNameRequest{Source: dfs.Ref(source), To: dfs.Ref(to)}, to.Name)
+	expect, err := i.expectations(ctx)
+	if err != nil {
+		return Touched{}, err
+	}
+	return i.change(ctx, protocol.LinkName, protocol.LinkNameRequest{Source: dfs.Ref(source), To: dfs.Ref(to), Expect: expect}, to.Name)
 }
 
 // Keep has a session pin a file in the step in which it loses its name. The zero Keep pins nothing.
@@ -176,18 +206,30 @@ type Keep struct{ Session, Inode uint64 }
 
 // Remove is unlink(2) or, for a directory, rmdir(2). It does not use the trash.
 func (i Inodes) Remove(ctx context.Context, at Ref, directory bool, keep Keep) (Touched, error) {
-	return i.change(ctx, protocol.RemoveName, protocol.RemoveNameRequest{At: dfs.Ref(at), Directory: directory, Keep: protocol.Keeping(keep)}, at.Name)
+	expect, err := i.expectations(ctx)
+	if err != nil {
+		return Touched{}, err
+	}
+	return i.change(ctx, protocol.RemoveName, protocol.RemoveNameRequest{At: dfs.Ref(at), Directory: directory, Keep: protocol.Keeping(keep), Expect: expect}, at.Name)
 }
 
 // Move is rename(2). Keep is for what is replaced.
 func (i Inodes) Move(ctx context.Context, from, to Ref, replace bool, keep Keep) (Touched, error) {
-	return i.change(ctx, protocol.MoveName, protocol.MoveNameRequest{From: dfs.Ref(from), To: dfs.Ref(to), Replace: replace, Keep: protocol.Keeping(keep)}, from.Name, to.Name)
+	expect, err := i.expectations(ctx)
+	if err != nil {
+		return Touched{}, err
+	}
+	return i.change(ctx, protocol.MoveName, protocol.MoveNameRequest{From: dfs.Ref(from), To: dfs.Ref(to), Replace: replace, Keep: protocol.Keeping(keep), Expect: expect}, from.Name, to.Name)
 }
 
 // Exchange swaps two names atomically. Errors: ErrCrossDevice in a versioned bucket, ErrInvalid below
 // feature level 8.
 func (i Inodes) Exchange(ctx context.Context, a, b Ref) (Touched, error) {
-	return i.change(ctx, protocol.MoveName, protocol.MoveNameRequest{From: dfs.Ref(a), To: dfs.Ref(b), Exchange: true}, a.Name, b.Name)
+	expect, err := i.expectations(ctx)
+	if err != nil {
+		return Touched{}, err
+	}
+	return i.change(ctx, protocol.MoveName, protocol.MoveNameRequest{From: dfs.Ref(a), To: dfs.Ref(b), Exchange: true, Expect: expect}, a.Name, b.Name)
 }
 
 // SetAttributes removes some attributes and then sets others.

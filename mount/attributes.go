@@ -126,11 +126,18 @@ func (fs *fileSystem) catchUp(n *node) inodes.View {
 	return v
 }
 
-// tellEntry describes a node whose name is valid for so long.
+// tellEntry describes a node whose name is valid for so long. The kernel caches only that of a directory: see paths.go.
 func (fs *fileSystem) tellEntry(n *node, valid time.Duration, out *fuse.EntryOut) {
 	v := fs.catchUp(n)
 	out.NodeId, out.Attr = n.ID, fs.attrIn(v)
 	out.Generation = uint64(fs.generation)
+	switch {
+	case !fs.nodes.Shared():
+	case v.IsDir() && valid > 0:
+		fs.nodes.NoteEntry(n, valid)
+	default:
+		valid = 0
+	}
 	out.SetEntryTimeout(max(0, valid))
 	out.SetAttrTimeout(v.Valid)
 }
@@ -191,12 +198,19 @@ func (fs *fileSystem) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, o
 		out.Attr = fs.attrIn(v)
 		out.SetTimeout(v.Valid)
 	}()
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		return fs.inTurn(ctx, f, func() error { return fs.setAttr(ctx, f, &request) })
-	})
+	set := func(ctx context.Context, t try) error {
+		if err := fs.checkPath(t, f.node); err != nil {
+			return err
+		}
+		return fs.inTurn(ctx, f, func() error { return fs.setAttr(ctx, f, t, &request) })
+	}
+	if in.Valid&(fuse.FATTR_SIZE|fuse.FATTR_FH) == fuse.FATTR_SIZE { // only truncate(2) is known to have a path
+		return fs.serveChange(interrupted, &in.InHeader, fs.nodes.LastName(f.node), set)
+	}
+	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error { return set(ctx, try{}) })
 }
 
-func (fs *fileSystem) setAttr(ctx context.Context, f *file, in *fuse.SetAttrIn) error {
+func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetAttrIn) error {
 	info := fs.nodes.Info(f.node)
 	set := changesOf(in, info.Entry)
 	size, resized := in.GetSize()
@@ -220,7 +234,7 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, in *fuse.SetAttrIn) 
 	if resized {
 		var err error
 		if id, open := in.GetFh(); !open {
-			err = fs.resize(ctx, f, int64(size))
+			err = fs.resize(ctx, f, t, int64(size))
 		} else if h := fs.handles.get(id); h != nil {
 			err = fs.truncateOpen(ctx, h, int64(size))
 		}

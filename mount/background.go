@@ -3,10 +3,13 @@
 package mount
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
 )
 
 const (
@@ -66,13 +69,14 @@ func (fs *fileSystem) watch() {
 		if root := fs.nodes.Info(fs.nodes.Root()).Inode; root != top {
 			top, since = root, 0
 		}
-		asked := time.Now()
-		changes, next, err := fs.c.Inodes().Changes(fs.ctx, top, since, fs.config.AttrTimeout/3)
+		fs.watched.Store(since)
+		next, _, err := fs.takeChanges(fs.ctx, top, since, fs.config.AttrTimeout/3)
 		if err != nil {
 			fs.log.Debug("the changes of the cluster are not known, so nothing is cached for long", "error", err)
 			pause := time.Second
 			if !unanswered(err) { // the key may not read the root, or that is gone
 				pause, since = 10*time.Second, 0
+				fs.watched.Store(0)
 			}
 			select {
 			case <-fs.ctx.Done():
@@ -81,10 +85,23 @@ func (fs *fileSystem) watch() {
 			continue
 		}
 		since = next
-		for _, id := range fs.nodes.Invalidate(changes, asked) {
-			fs.dropAttributes(id)
-		}
 	}
+}
+
+// takeChanges takes in what has changed below a directory after a log index, and returns the index to go on from.
+func (fs *fileSystem) takeChanges(ctx context.Context, top, since uint64, wait time.Duration) (next uint64, changed bool, _ error) {
+	asked := time.Now()
+	changes, next, err := fs.c.Inodes().Changes(ctx, top, since, wait)
+	if err != nil {
+		return 0, false, err
+	}
+	if since != 0 && slices.ContainsFunc(changes, func(c client.Invalidation) bool { return c.Inode == 0 }) {
+		fs.expireAll()
+	}
+	for _, id := range fs.nodes.Invalidate(changes, asked) {
+		fs.dropAttributes(id)
+	}
+	return next, len(changes) > 0, nil
 }
 
 // pinReaders pins the files that have been open for some time. To pin each at its open would cost an entry

@@ -21,13 +21,14 @@
 //   - losses (losses.go): write-back errors that are not reported yet
 //   - quotas (quota.go): how much fits into directories
 //   - registry (registry.go): open files and listings by their handles
+//   - retries (retries.go): what each thread has looked up, and the calls that the kernel is about to repeat
 //   - offsetCache (offsets.go): which name each offset of a directory stands for
 //   - prefetcher (prefetch.go): small files that a program is about to read
 //   - orphans (orphans.go): deleted files that can still be opened
 //   - fileAccess (access.go, bypathfiles.go): how files are edited and pinned, by inode or by path
 //   - namespace (namespace.go, bypath.go): the requests to the cluster, by inode or by path
 //
-// Start reading at internal/inodes, open.go (close-to-open), read.go, data.go (writing) and commit.go.
+// Start reading at internal/inodes, paths.go (names), open.go (close-to-open), read.go, data.go (writing) and commit.go.
 // background.go does what no request asks for, and interrupt.go ends waits for signals and timeouts.
 // Commits and unlocks have no timeout: they keep the turn of their file until the cluster responds.
 //

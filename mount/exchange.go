@@ -11,9 +11,9 @@ import (
 )
 
 // exchange is RENAME_EXCHANGE. Below level 8 it says EINVAL, as file systems without it do.
-func (fs *fileSystem) exchange(ctx context.Context, a, b name) error {
-	placeA, errA := fs.writablePlace(a)
-	placeB, errB := fs.writablePlace(b)
+func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
+	placeA, errA := fs.writablePlace(t, a)
+	placeB, errB := fs.writablePlace(t, b)
 	if err := cmp.Or(errA, errB); err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (fs *fileSystem) exchange(ctx context.Context, a, b name) error {
 	asked := time.Now()
 	var outcome client.Touched
 	err := fs.cluster.Alone(ctx, func() (err error) {
-		outcome, err = fs.c.Inodes().Exchange(ctx, placeA.Ref, placeB.Ref)
+		outcome, err = expecting(fs.c, placeA, placeB).Exchange(ctx, placeA.Ref, placeB.Ref)
 		return err
 	})
 	if err != nil {

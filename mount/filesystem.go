@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -60,6 +61,7 @@ type fileSystem struct {
 	retries  retries
 	quotas   quotas
 	losses   losses
+	watched  atomic.Uint64 // the log index up to which changes were taken in; 0 for none
 	outages  outage.Monitor
 	running  sync.WaitGroup // work that no request waits for
 }

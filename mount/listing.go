@@ -16,6 +16,10 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
+// firstPageLife is how long the page that OpenDir has fetched waits for the first read. A program that keeps the
+// descriptor gets a new one.
+const firstPageLife = 50 * time.Millisecond
+
 // listing is a directory that a program has opened. It holds one page of the cluster at a time.
 type listing struct {
 	dir *node
@@ -28,6 +32,8 @@ type listing struct {
 	at      uint64       // the offset that kept follows
 	kept    []listed     // since the last request, which the kernel may take only in part
 	failure error        // that the next request is told
+	// When OpenDir has asked for the first page, and until when the first read may use that.
+	opened, fresh time.Time
 }
 
 // listed is an entry, with the name that programs see, and when the cluster was asked for it.
@@ -53,9 +59,30 @@ func (l *listing) advance(offset uint64) bool {
 }
 
 // OpenDir implements fuse.RawFileSystem. Every listing asks the cluster, or a delegation: that is close-to-open.
-func (fs *fileSystem) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	fs.retries.take(in.Pid).drop()
-	out.Fh = fs.listings.add(&listing{dir: fs.nodes.Get(in.NodeId)})
+// Programs such as rm -r go on from the descriptor, so the path is checked here, with the first page.
+func (fs *fileSystem) OpenDir(interrupted <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
+	l := &listing{dir: fs.nodes.Get(in.NodeId)}
+	status := fs.serveChange(interrupted, &in.InHeader, fs.nodes.LastName(l.dir), func(ctx context.Context, t try) error {
+		if expected, err := fs.expect(t, l.dir); expected == nil {
+			return err
+		}
+		began := time.Now()
+		err := fs.seek(ctx, l, 0)
+		if err == nil {
+			err = fs.fetch(ctx, l, len(l.kept))
+		}
+		if err == syscall.ESTALE || unanswered(err) || ctx.Err() != nil { // ReadDir reports the others
+			return err
+		}
+		l.opened = began
+		l.fresh = time.Now().Add(firstPageLife)
+		return fs.checkPath(t, l.dir)
+	})
+	if !status.Ok() {
+		l.end()
+		return status
+	}
+	out.Fh = fs.listings.add(l)
 	return fuse.OK
 }
 
@@ -120,7 +147,9 @@ func (fs *fileSystem) list(interrupted <-chan struct{}, in *fuse.ReadIn, add fun
 
 // seek makes the entries that follow an offset the next ones.
 func (fs *fileSystem) seek(ctx context.Context, l *listing, offset uint64) error {
-	if l.pager != nil && offset != 0 && l.advance(offset) {
+	prefetched := time.Now().Before(l.fresh) && fs.nodes.UnchangedSince(l.dir, l.opened)
+	l.fresh = time.Time{}
+	if l.pager != nil && (offset != 0 || prefetched) && l.advance(offset) {
 		return nil
 	}
 	l.end()

@@ -133,8 +133,9 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 		})
 	}
 	wait := lockPoll
-	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		contended, err := fs.beforeLock(ctx, h, wanted, in.Pid)
+	var holds, contended bool
+	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) (err error) {
+		holds, contended, err = fs.beforeLock(ctx, h, wanted, in.Pid)
 		if err != nil || blocks {
 			return err
 		}
@@ -148,7 +149,13 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 		return status
 	}
 	for { // each try has its own timeout
-		status = fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error { return fs.lock(ctx, h, wanted, wait) })
+		status = fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+			err := fs.lock(ctx, h, wanted, wait)
+			if err != nil || holds && !blocks { // a database takes several locks for one transaction
+				return err
+			}
+			return fs.catchUpWithLock(ctx)
+		})
 		if status != fuse.EAGAIN || !blocks {
 			return status
 		}
@@ -158,24 +165,25 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	}
 }
 
-// beforeLock stores what a new lock must not overtake, and tells whether others on this mount have locks on the file.
-func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted client.FileLock, thread uint32) (contended bool, _ error) {
+// beforeLock stores what a new lock must not overtake. It tells whether its holder has locks on the file,
+// and whether others on this mount have.
+func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted client.FileLock, thread uint32) (holds, contended bool, _ error) {
 	if err := fs.cluster.Drain(ctx); err != nil {
-		return false, err
+		return false, false, err
 	}
 	if err := h.take(ctx); err != nil {
-		return false, err
+		return false, false, err
 	}
-	holds := h.holders[holderOf(wanted)] != nil
+	holds = h.holders[holderOf(wanted)] != nil
 	contended = len(h.holders) > 1 || len(h.holders) == 1 && !holds
 	h.give()
 	mayDowngrade := holds && wanted.Kind == client.LockShared
 	if mayDowngrade && fs.mayBeMapped(h.file, thread) {
 		if err := fs.collectMapped(ctx, h.file); err != nil {
-			return false, err
+			return false, false, err
 		}
 	}
-	return contended, fs.inTurn(ctx, h.file, func() error {
+	return holds, contended, fs.inTurn(ctx, h.file, func() error {
 		if err := h.check(); err != nil {
 			return err
 		}

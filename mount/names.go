@@ -20,50 +20,6 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// Lookup implements fuse.RawFileSystem. That a name is missing is never cached.
-func (fs *fileSystem) Lookup(interrupted <-chan struct{}, in *fuse.InHeader, text string, out *fuse.EntryOut) fuse.Status {
-	at, retrying := name{Dir: fs.nodes.Get(in.NodeId), Name: text}, fs.retries.looksUp(in.Pid, text)
-	if !retrying && !fs.cluster.Knows(fs.nodes.Info(at.Dir).Inode) {
-		if n, valid := fs.nodes.Cached(at); n != nil {
-			fs.tellEntry(n, valid, out)
-			return fuse.OK
-		}
-	}
-	return fs.serve(interrupted, in, func(ctx context.Context) (err error) {
-		var n *node
-		var asked time.Time
-		release := fs.files.holdPaths()
-		if retrying {
-			n, asked, err = fs.lookupToOpen(ctx, in.Pid, at)
-		} else {
-			n, asked, err = fs.lookup(ctx, at)
-		}
-		if release(); err != nil {
-			fs.retries.take(in.Pid).drop() // no open will follow
-			return err
-		}
-		fs.tellEntry(n, fs.config.AttrTimeout-time.Since(asked), out)
-		return nil
-	})
-}
-
-// lookup asks the cluster what a name stands for, and counts a lookup. The caller holds the paths.
-func (fs *fileSystem) lookup(ctx context.Context, at name) (_ *node, asked time.Time, _ error) {
-	p, err := fs.nodes.PlaceIn(at)
-	if err != nil {
-		return nil, asked, err
-	}
-	asked = time.Now()
-	info, err := fs.cluster.Stat(ctx, p)
-	if err == nil {
-		return fs.nodes.Learn(at, info, asked), asked, nil
-	}
-	if missing(err) {
-		fs.nodes.Vanished(at, asked)
-	}
-	return nil, asked, fs.failedIn(ctx, at.Dir, err)
-}
-
 // failedIn notes what an error of a request in a directory says of that directory.
 func (fs *fileSystem) failedIn(ctx context.Context, dir *node, err error) error {
 	if err = fs.nodes.Failed(dir, err); err == syscall.ESTALE && dir.ID == inodes.RootID {
@@ -76,11 +32,15 @@ func (fs *fileSystem) failedIn(ctx context.Context, dir *node, err error) error 
 func (fs *fileSystem) Forget(id, lookups uint64) { fs.nodes.Forget(id, lookups) }
 
 // writablePlace is placeIn for a name that is to change.
-func (fs *fileSystem) writablePlace(at name) (place, error) {
+func (fs *fileSystem) writablePlace(t try, at name) (place, error) {
 	p, err := fs.nodes.PlaceIn(at)
-	if err == nil && p.InSnapshot() {
-		err = syscall.EROFS
+	if err != nil {
+		return p, err
 	}
+	if p.InSnapshot() {
+		return p, syscall.EROFS
+	}
+	p.Expected, err = fs.expect(t, at.Dir)
 	return p, err
 }
 
@@ -92,14 +52,14 @@ type newNode struct {
 }
 
 // add has something made under a name, and tells the kernel of its node.
-func (fs *fileSystem) add(ctx context.Context, in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) (*node, error) {
+func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) (*node, error) {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
 	attributes, err := fs.firstAttributes(at, in.Owner, what)
 	if err != nil {
 		return nil, err
 	}
 	options := client.MakeOptions{Directory: what.mode&syscall.S_IFMT == syscall.S_IFDIR, Target: what.target, Attributes: attributes}
-	return fs.arrive(ctx, at, out, func(p place) (outcome client.Touched, err error) {
+	return fs.arrive(ctx, t, at, out, func(p place) (outcome client.Touched, err error) {
 		if !what.pinned {
 			return fs.cluster.Create(ctx, p, options)
 		}
@@ -120,9 +80,9 @@ func (fs *fileSystem) add(ctx context.Context, in *fuse.InHeader, text string, w
 }
 
 // arrive has do give a name to something, and tells the kernel of its node.
-func (fs *fileSystem) arrive(ctx context.Context, at name, out *fuse.EntryOut, do func(place) (client.Touched, error)) (*node, error) {
+func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(place) (client.Touched, error)) (*node, error) {
 	defer fs.files.holdPaths()()
-	p, err := fs.writablePlace(at)
+	p, err := fs.writablePlace(t, at)
 	if err != nil {
 		return nil, err
 	}
@@ -141,9 +101,9 @@ func (fs *fileSystem) arrive(ctx context.Context, at name, out *fuse.EntryOut, d
 	return n, nil
 }
 
-func (fs *fileSystem) serveAdd(interrupted <-chan struct{}, in *fuse.InHeader, name string, what newNode, out *fuse.EntryOut) fuse.Status {
-	return fs.serve(interrupted, in, func(ctx context.Context) error {
-		_, err := fs.add(ctx, in, name, what, out)
+func (fs *fileSystem) serveAdd(interrupted <-chan struct{}, in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) fuse.Status {
+	return fs.serveChange(interrupted, in, name{Dir: fs.nodes.Get(in.NodeId), Name: text}, func(ctx context.Context, t try) error {
+		_, err := fs.add(ctx, t, in, text, what, out)
 		return err
 	})
 }
@@ -171,8 +131,8 @@ func (fs *fileSystem) Readlink(_ <-chan struct{}, in *fuse.InHeader) ([]byte, fu
 
 // Link implements fuse.RawFileSystem. It commits first: programs publish a file by linking it.
 func (fs *fileSystem) Link(interrupted <-chan struct{}, in *fuse.LinkIn, text string, out *fuse.EntryOut) fuse.Status {
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		n := fs.nodes.Get(in.Oldnodeid)
+	n, at := fs.nodes.Get(in.Oldnodeid), name{Dir: fs.nodes.Get(in.NodeId), Name: text}
+	return fs.serveChange(interrupted, &in.InHeader, at, func(ctx context.Context, t try) (err error) {
 		if err := fs.settle(ctx, n); err != nil {
 			return neverStale(err)
 		}
@@ -180,10 +140,15 @@ func (fs *fileSystem) Link(interrupted <-chan struct{}, in *fuse.LinkIn, text st
 		if source.InSnapshot() {
 			return syscall.EXDEV
 		}
+		if t.node == n { // else it is named by a descriptor
+			if source.Expected, err = fs.expect(t, n); err != nil {
+				return err
+			}
+		}
 		if err := fs.storeLongName(ctx, n, text); err != nil {
 			return err
 		}
-		_, err := fs.arrive(ctx, name{Dir: fs.nodes.Get(in.NodeId), Name: text}, out, func(to place) (client.Touched, error) {
+		_, err = fs.arrive(ctx, t, at, out, func(to place) (client.Touched, error) {
 			outcome, err := fs.cluster.Link(ctx, source, to)
 			return outcome, fs.nodes.Failed(n, err)
 		})
@@ -222,13 +187,13 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Ke
 // remove does not use the trash: programs delete what they mean to be gone, temporary files above all.
 func (fs *fileSystem) remove(interrupted <-chan struct{}, in *fuse.InHeader, text string, directory bool) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
-	return fs.serve(interrupted, in, func(ctx context.Context) error {
+	return fs.serveChange(interrupted, in, at, func(ctx context.Context, t try) error {
 		return fs.displace(ctx, at, func(keep client.Keep) (outcome client.Touched, err error) {
 			if err := fs.cluster.BeforeRemove(ctx); err != nil {
 				return outcome, err
 			}
 			defer fs.files.holdPaths()()
-			p, err := fs.writablePlace(at)
+			p, err := fs.writablePlace(t, at)
 			asked := time.Now()
 			if err == nil {
 				outcome, err = fs.cluster.Remove(ctx, p, directory, keep)
@@ -267,14 +232,14 @@ func (fs *fileSystem) Rename(interrupted <-chan struct{}, in *fuse.RenameIn, old
 		return fuse.EINVAL
 	}
 	from, to := name{Dir: fs.nodes.Get(in.NodeId), Name: oldName}, name{Dir: fs.nodes.Get(in.Newdir), Name: newName}
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	return fs.serveChange(interrupted, &in.InHeader, to, func(ctx context.Context, t try) error {
 		if in.Flags&unix.RENAME_EXCHANGE != 0 {
-			return fs.exchange(ctx, from, to)
+			return fs.exchange(ctx, t, from, to)
 		}
 		if err := fs.prepareMove(ctx, from, to); err != nil {
 			return err
 		}
-		return fs.displace(ctx, to, func(keep client.Keep) (client.Touched, error) { return fs.move(ctx, from, to, in.Flags == 0, keep) })
+		return fs.displace(ctx, to, func(keep client.Keep) (client.Touched, error) { return fs.move(ctx, t, from, to, in.Flags == 0, keep) })
 	})
 }
 
@@ -304,7 +269,7 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 	}
 	defer f.give()
 	info := fs.nodes.Info(n)
-	present, _ := escape.Long(fs.nodes.LastName(n))
+	present, _ := escape.Long(fs.nodes.LastName(n).Name)
 	var former []string
 	for other := range info.Attributes.All() {
 		if info.Links < 2 && other != present && strings.HasPrefix(other, dfs.AttrLongNamePrefix) {
@@ -314,10 +279,10 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 	return fs.setAttributes(ctx, f, map[string]string{attribute: value}, former...)
 }
 
-func (fs *fileSystem) move(ctx context.Context, from, to name, replace bool, keep client.Keep) (outcome client.Touched, err error) {
+func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep client.Keep) (outcome client.Touched, err error) {
 	defer fs.files.lockPaths()()
-	source, err := fs.writablePlace(from)
-	target, bad := fs.writablePlace(to)
+	source, err := fs.writablePlace(t, from)
+	target, bad := fs.writablePlace(t, to)
 	asked := time.Now()
 	if err = cmp.Or(err, bad); err == nil {
 		err = fs.moveUnder(ctx, fs.nodes.Child(from), func() (err error) {

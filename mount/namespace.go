@@ -24,6 +24,17 @@ func readRef(at place) client.Ref {
 	return at.Ref
 }
 
+// expecting returns requests that check the paths by which the kernel has reached some places.
+func expecting(c *client.Client, places ...place) client.Inodes {
+	var paths []client.Ref
+	for _, at := range places {
+		if at.Expected != nil {
+			paths = append(paths, at.Expected.Ref)
+		}
+	}
+	return c.Inodes().Expecting(paths...)
+}
+
 func (s byInode) Stat(ctx context.Context, at place) (client.Inode, error) {
 	return s.c.Inodes().Stat(ctx, readRef(at))
 }
@@ -49,11 +60,11 @@ func (p *inodePager) Next(ctx context.Context) (client.InodePage, error) {
 func (p *inodePager) Stop() {}
 
 func (s byInode) Create(ctx context.Context, at place, what client.MakeOptions) (client.Touched, error) {
-	return s.c.Inodes().Make(ctx, at.Ref, what)
+	return expecting(s.c, at).Make(ctx, at.Ref, what)
 }
 
 func (s byInode) Link(ctx context.Context, source, to place) (client.Touched, error) {
-	outcome, err := s.c.Inodes().Link(ctx, source.Ref, to.Ref)
+	outcome, err := expecting(s.c, source, to).Link(ctx, source.Ref, to.Ref)
 	switch client.CodeOf(err) {
 	case client.ErrTooLarge:
 		err = syscall.EMLINK
@@ -64,11 +75,11 @@ func (s byInode) Link(ctx context.Context, source, to place) (client.Touched, er
 }
 
 func (s byInode) Remove(ctx context.Context, at place, directory bool, keep client.Keep) (client.Touched, error) {
-	return s.c.Inodes().Remove(ctx, at.Ref, directory, keep)
+	return expecting(s.c, at).Remove(ctx, at.Ref, directory, keep)
 }
 
 func (s byInode) Move(ctx context.Context, from, to place, replace bool, keep client.Keep) (client.Touched, error) {
-	return s.c.Inodes().Move(ctx, from.Ref, to.Ref, replace, keep)
+	return expecting(s.c, from, to).Move(ctx, from.Ref, to.Ref, replace, keep)
 }
 
 func (s byInode) SetAttributes(ctx context.Context, at place, set client.Attributes, remove []string) (client.Touched, error) {

@@ -5,8 +5,6 @@ package mount
 import (
 	"context"
 	"errors"
-	"maps"
-	"sync"
 	"syscall"
 	"time"
 
@@ -20,91 +18,15 @@ const (
 	// uncachedSize is the size in bytes from which readers pass the kernel's cache by. Such files are
 	// mostly read once; that is faster without a copy, which would also push all others out.
 	uncachedSize = 256 << 20
-	retryTime    = time.Second // after which the kernel is taken to have given a retry up
-	openTries    = 16          // for a name that leads to another file each time it is asked for
+	openTries    = 16 // for a name that leads to another file each time it is asked for
 )
-
-// retry is an open that was refused with ESTALE because its node was outdated. The kernel then
-// looks the name up and opens again, but only once. So that lookup opens the file, and the second
-// open takes it without asking: otherwise a file that is replaced often could not be opened.
-type retry struct {
-	name   string
-	node   *node        // that the second open may take
-	opened *client.File // nil until the lookup
-	since  time.Time
-}
-
-// drop may be called on nil.
-func (r *retry) drop() {
-	if r != nil {
-		closeFile(r.opened)
-	}
-}
-
-// retries are those under way, by thread. The zero value has none.
-type retries struct {
-	mu       sync.Mutex
-	byThread map[uint32]*retry
-}
-
-// take returns nil unless the thread is between two tries.
-func (s *retries) take(thread uint32) *retry {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	r := s.byThread[thread]
-	delete(s.byThread, thread)
-	return r
-}
-
-func (s *retries) expect(thread uint32, r *retry) {
-	if thread != 0 { // which stands for all threads that have no number in this namespace
-		s.mu.Lock()
-		if s.byThread == nil {
-			s.byThread = make(map[uint32]*retry)
-		}
-		r.since, r, s.byThread[thread] = time.Now(), s.byThread[thread], r
-		s.mu.Unlock()
-	}
-	r.drop()
-}
-
-// canBegin tells whether the second try of a thread's open would be recognized, and this is not that try.
-func (s *retries) canBegin(thread uint32) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return thread != 0 && s.byThread[thread] == nil
-}
-
-// looksUp tells whether a lookup is that of a retry.
-func (s *retries) looksUp(thread uint32, name string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.byThread[thread] != nil && s.byThread[thread].name == name
-}
-
-// expire forgets those that are older than age.
-func (s *retries) expire(age time.Duration) {
-	var old []*retry
-	s.mu.Lock()
-	maps.DeleteFunc(s.byThread, func(_ uint32, r *retry) bool {
-		over := time.Since(r.since) >= age
-		if over {
-			old = append(old, r)
-		}
-		return over
-	})
-	s.mu.Unlock()
-	for _, r := range old {
-		r.drop()
-	}
-}
 
 // openPath opens what is at a path for as long as the mount lasts, but waits only until ctx ends.
 // It returns neither a file nor an error when something else is there, or nothing.
 //
 // Of a long layout it takes only the start if it can pin the file. The rest is then found by the
-// inode, also after the file is replaced or deleted.
-func (fs *fileSystem) openPath(ctx context.Context, n *node, path string) (*client.File, error) {
+// inode, also after the file is replaced or deleted. If pinned is true, it pins whatever has the path in the same step.
+func (fs *fileSystem) openPath(ctx context.Context, n *node, path string, pinned bool) (*client.File, error) {
 	if err := fs.cluster.Flush(ctx); err != nil {
 		return nil, err
 	}
@@ -119,13 +41,20 @@ func (fs *fileSystem) openPath(ctx context.Context, n *node, path string) (*clie
 			return client.Range{Length: entry.Size}
 		}
 	}
-	opened, err := fs.c.OpenWith(life, path, options)
+	var opened *client.File
+	var err error
+	if pinned {
+		opened, err = fs.c.OpenPinned(life, client.Lease{Token: fs.session.current()}, path)
+	}
+	if !pinned || errors.Is(err, client.ErrTooLarge) || errors.Is(err, client.ErrConflict) { // the session is full or over
+		opened, err = fs.c.OpenWith(life, path, options)
+	}
 	if !stop() && err == nil {
 		closeFile(opened)
 		return nil, ctx.Err()
 	}
 	switch {
-	case err == nil && opened.Entry().Path == path: // else a link was followed
+	case err == nil && (opened.Entry().Path == path || pinned): // else a link was followed
 		return opened, nil
 	case err == nil || missing(err) || errors.Is(err, client.ErrIsDirectory) || errors.Is(err, client.ErrInvalid):
 		closeFile(opened)
@@ -134,78 +63,94 @@ func (fs *fileSystem) openPath(ctx context.Context, n *node, path string) (*clie
 	return nil, err
 }
 
-// lookupToOpen is the lookup of a retry.
-func (fs *fileSystem) lookupToOpen(ctx context.Context, thread uint32, at name) (*node, time.Time, error) {
-	for range openTries {
-		n, asked, err := fs.lookup(ctx, at)
+// lookupToOpen is a lookup that also opens a regular file, and pins it for a writer. Opened is nil for all else.
+func (fs *fileSystem) lookupToOpen(ctx context.Context, at name, pins bool) (_ *node, opened *client.File, _ error) {
+	pins = pins && fs.nodes.Shared() && fs.session.current() != 0
+	for tries := range openTries {
+		n, err := fs.lookup(ctx, at)
 		if err != nil {
-			return nil, asked, err
+			return nil, nil, err
 		}
 		info := fs.nodes.Info(n)
 		if inodes.TypeOf(info.Entry) != syscall.S_IFREG {
-			return n, asked, nil
+			return n, nil, nil
 		}
-		opened, err := fs.openPath(ctx, n, info.Path)
+		opened, err = fs.openPath(ctx, n, info.Path, pins && tries > 0)
 		if opened != nil && !fs.nodes.Matches(n, opened.Entry()) { // it was replaced again; this one will do
 			fs.nodes.Forget(n.ID, 1)
 			n = fs.nodes.Learn(at, inodes.Plain(opened.Entry()), time.Now())
 		}
-		if opened != nil {
-			fs.retries.expect(thread, &retry{name: at.Name, node: n, opened: opened})
-			return n, asked, nil
+		if opened != nil && (!pins || fs.session.hold(ctx, fs.nodes.PlaceOf(n).Ref) || tries > 0) {
+			return n, opened, nil
 		}
+		closeFile(opened)
 		if fs.nodes.Forget(n.ID, 1); err != nil {
-			return nil, asked, err
+			return nil, nil, err
 		}
 	}
-	return nil, time.Time{}, syscall.ESTALE
+	return nil, nil, syscall.ESTALE
 }
 
 // Open implements fuse.RawFileSystem. It asks the cluster, unless a delegation covers the file: that is close-to-open.
 func (fs *fileSystem) Open(interrupted <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		f := fs.nodes.FileOf(fs.nodes.Get(in.NodeId))
-		if fs.nodes.HasOutdatedName(f.node) && fs.retries.canBegin(in.Pid) { // the name may be another file's by now
-			fs.retries.expect(in.Pid, &retry{node: f.node, name: fs.nodes.LastName(f.node)})
-			return fs.nodes.Failed(f.node, syscall.ESTALE)
-		}
-		var granted editable
-		if writes(in.Flags) {
-			inode := fs.nodes.Info(f.node).Inode
-			err := fs.session.use(ctx, inode) // so that its pin lasts until it has a draft
-			if err != nil {
-				return err
-			}
-			defer fs.session.done(inode)
-			if granted, err = fs.askToWrite(ctx, f.node); err != nil {
-				return err
-			}
-		}
-		if err := f.take(ctx); err != nil {
-			closeFile(granted.File)
+	n := fs.nodes.Get(in.NodeId)
+	t := fs.beginTry(in.Pid, fs.nodes.LastName(n))
+	t.first = t.first && in.Pid != 0 && (t.previous == nil || t.previous.node != n)
+	t.cachedLink = t.cachedLink && writes(in.Flags) // else each open through a link would ask for its whole path
+	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		if err := fs.checkPath(t, n); err != nil {
+			t.previous.drop()
 			return err
 		}
-		opened, done, err := fs.openCurrent(ctx, f, granted.File, in.Pid)
-		if err == nil {
-			err = fs.open(ctx, f, opened, opening{in.Caller, in.Flags, in.Mode&fuse.OPEN_KILL_SUIDGID != 0}, out)
-		}
-		if err == nil {
-			fs.noteRoom(fs.nodes.Info(f.node).Path, granted.Room, leastCharge(f, 0))
-		}
-		done()
-		if err == nil && fs.nodes.TakeResized(f.node) {
-			fs.tellSize(f)
-		}
-		grown := f.sizeUntold()
-		f.give()
-		if err == nil {
-			err = fs.completeOpen(ctx, out.Fh, in.Flags, grown)
-		}
-		if err == syscall.ESTALE {
-			fs.retries.expect(in.Pid, &retry{node: f.node, name: fs.nodes.LastName(f.node)})
-		}
-		return err
+		return fs.openNode(ctx, n, t.previous, opening{in.Caller, in.Flags, in.Mode&fuse.OPEN_KILL_SUIDGID != 0}, out)
 	})
+	if status == fuse.Status(syscall.ESTALE) && in.Pid != 0 {
+		at := fs.nodes.LastName(n)
+		if t.node == n {
+			at = t.at
+		}
+		fs.retries.expect(in.Pid, &retry{name: at.Name, dirs: []*node{at.Dir}, opens: true, pins: writes(in.Flags), node: n})
+	}
+	return status
+}
+
+// openNode opens a file that exists. It takes over the retry, which may be nil.
+func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how opening, out *fuse.OpenOut) error {
+	defer r.drop()
+	f := fs.nodes.FileOf(n)
+	var granted editable
+	if writes(how.flags) {
+		inode := fs.nodes.Info(n).Inode
+		err := fs.session.use(ctx, inode) // so that its pin lasts until it has a draft
+		if err != nil {
+			return err
+		}
+		defer fs.session.done(inode)
+		if granted, err = fs.askToWrite(ctx, n); err != nil {
+			return err
+		}
+	}
+	if err := f.take(ctx); err != nil {
+		closeFile(granted.File)
+		return err
+	}
+	opened, done, err := fs.openCurrent(ctx, f, granted.File, r)
+	if err == nil {
+		err = fs.open(ctx, f, opened, how, out)
+	}
+	if err == nil {
+		fs.noteRoom(fs.nodes.Info(n).Path, granted.Room, leastCharge(f, 0))
+	}
+	done()
+	if err == nil && fs.nodes.TakeResized(n) {
+		fs.tellSize(f)
+	}
+	grown := f.sizeUntold()
+	f.give()
+	if err != nil {
+		return err
+	}
+	return fs.completeOpen(ctx, out.Fh, how.flags, grown)
 }
 
 // askToWrite checks the right to write a file. Where it can, the same request also opens and pins it.
@@ -246,29 +191,27 @@ func writes(flags uint32) bool { return flags&(syscall.O_ACCMODE|syscall.O_TRUNC
 
 // openCurrent brings the node of a file up to date. Its result is nil if that has not taken an open in the cluster.
 // It takes over granted, which is nil or the result of askToWrite. The caller calls done once the file is open.
-func (fs *fileSystem) openCurrent(ctx context.Context, f *file, granted *client.File, thread uint32) (_ *client.File, done func(), _ error) {
+func (fs *fileSystem) openCurrent(ctx context.Context, f *file, granted *client.File, r *retry) (_ *client.File, done func(), _ error) {
 	if granted != nil && fs.nodes.Matches(f.node, granted.Entry()) {
-		fs.retries.take(thread).drop()
 		return granted, func() {}, nil
 	}
 	closeFile(granted)
 	if entry, done := fs.cluster.Open(ctx, fs.nodes.PlaceOf(f.node)); done != nil {
-		fs.retries.take(thread).drop()
 		fs.nodes.Opened(f.node, entry)
 		return nil, done, nil
 	}
-	opened, err := fs.openAgain(ctx, f, thread)
+	opened, err := fs.openAgain(ctx, f, r)
 	return opened, func() {}, err
 }
 
 // openAgain is current, unless a retry has opened the file already. The result may then be nil.
-func (fs *fileSystem) openAgain(ctx context.Context, f *file, thread uint32) (*client.File, error) {
-	r := fs.retries.take(thread)
-	second := r != nil && r.node == f.node && time.Since(r.since) < retryTime
+func (fs *fileSystem) openAgain(ctx context.Context, f *file, r *retry) (*client.File, error) {
+	second := r != nil && r.node == f.node
 	if second && (r.opened != nil || f.opens > 0) { // without a lookup it comes through /proc/PID/fd
-		return r.opened, nil
+		opened := r.opened
+		r.opened = nil
+		return opened, nil
 	}
-	r.drop()
 	if second && fs.nodes.Shared() && fs.nodes.PlaceOf(f.node).Attached { // a bind mount or O_PATH means the inode, wherever it is
 		return nil, fs.restat(ctx, f.node)
 	}
@@ -283,7 +226,7 @@ func (fs *fileSystem) current(ctx context.Context, n *node) (opened *client.File
 		if fs.orphans.has(n) {
 			return nil, fs.restat(ctx, n)
 		}
-		if opened, err = fs.openPath(ctx, n, at.Path); err != nil {
+		if opened, err = fs.openPath(ctx, n, at.Path, false); err != nil {
 			return nil, err
 		}
 	}
@@ -347,54 +290,6 @@ func (fs *fileSystem) withoutPin(ctx context.Context, err error) error {
 	if err != nil && !unanswered(err) && ctx.Err() == nil {
 		fs.log.Debug("an open file is not pinned", "error", err)
 		return nil
-	}
-	return err
-}
-
-// Create implements fuse.RawFileSystem. The file appears at once, empty, so that O_EXCL holds
-// among all clients. Under a write delegation, that is before anybody else can look.
-func (fs *fileSystem) Create(interrupted <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {
-	fs.retries.take(in.Pid).drop()
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		err := fs.create(ctx, in, name, out)
-		if errors.Is(err, client.ErrForbidden) && fs.nodes.Shared() && canUpload(in.Flags) {
-			return syscall.EACCES // the uploader tries next, and logs its own refusal
-		}
-		if errors.Is(err, client.ErrExists) && in.Flags&syscall.O_EXCL == 0 { // somebody else was faster
-			fs.retries.expect(in.Pid, &retry{name: name})
-			return syscall.ESTALE
-		}
-		return err
-	})
-}
-
-// Tmpfile implements fuse.RawFileSystem.
-func (fs *fileSystem) Tmpfile(interrupted <-chan struct{}, in *fuse.CreateIn, out *fuse.CreateOut) fuse.Status {
-	if fs.session.current() == 0 {
-		return fuse.ENOTSUP
-	}
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error { return fs.create(ctx, in, "", out) })
-}
-
-func (fs *fileSystem) create(ctx context.Context, in *fuse.CreateIn, name string, out *fuse.CreateOut) error {
-	n, err := fs.add(ctx, &in.InHeader, name, newNode{mode: syscall.S_IFREG | in.Mode, umask: in.Umask, pinned: fs.nodes.Shared()}, &out.EntryOut)
-	if err != nil {
-		return err
-	}
-	f := fs.nodes.FileOf(n)
-	flags := in.Flags &^ syscall.O_TRUNC // whatever it holds already was written after this open
-	if err = f.take(ctx); err == nil {
-		err = fs.open(ctx, f, nil, opening{by: in.Caller, flags: flags}, &out.OpenOut)
-		f.made = err == nil && fs.nodes.Shared() && out.Size == 0
-		if err == nil {
-			h := fs.handles.get(out.Fh)
-			h.noteSave()
-			h.wrote = fs.config.Writeback // its name may be queued
-		}
-		f.give()
-	}
-	if err != nil {
-		fs.nodes.Forget(n.ID, 1) // the kernel will not hear of it
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -89,4 +90,16 @@ func programOf(thread uint32) string {
 func inPageFault(thread uint32) bool {
 	call, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", thread)) // without it nothing is known
 	return bytes.HasPrefix(call, []byte("-1 "))
+}
+
+// renameCalls are the numbers of rename(2), renameat(2) and renameat2(2), by architecture.
+var renameCalls = map[string][]int{"amd64": {82, 264, 316}, "arm64": {38, 276}}
+
+// mayBeRenaming is true unless a thread is known to wait in another system call.
+func mayBeRenaming(thread uint32) bool {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", thread)) // without it nothing is known
+	digits, _, _ := strings.Cut(string(text), " ")
+	call, err := strconv.Atoi(digits)
+	known := renameCalls[runtime.GOARCH]
+	return err != nil || known == nil || slices.Contains(known, call)
 }

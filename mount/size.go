@@ -32,9 +32,9 @@ func (fs *fileSystem) truncateOpen(ctx context.Context, h *handle, size int64) e
 }
 
 // resize is truncate(2), which has no close that would commit.
-func (fs *fileSystem) resize(ctx context.Context, f *file, size int64) error {
+func (fs *fileSystem) resize(ctx context.Context, f *file, t try, size int64) error {
 	opened, err := fs.current(ctx, f.node)
-	if err == syscall.ESTALE && fs.nodes.Shared() { // a directory above it may have been moved
+	if err == syscall.ESTALE && fs.nodes.Shared() && !t.first { // a directory above it may have been moved
 		if err = fs.restat(ctx, f.node); err == nil {
 			opened, err = fs.current(ctx, f.node)
 		}

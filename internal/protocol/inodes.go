@@ -34,12 +34,15 @@ type MakeNodeRequest struct {
 	Attributes dfs.Attributes `json:"attributes,omitempty"`
 	Session    uint64         `json:"session,omitempty"`    // pins the file; with it, the name may be left out
 	Unfinished bool           `json:"unfinished,omitempty"` // as in a WriteRequest
+	// Expect refuses the change unless each Name, a path relative to Dir, leads to its Inode. It needs level 10.
+	Expect []dfs.Ref `json:"expect,omitempty" dfs:"max=2"`
 }
 
 // LinkNameRequest is the body of POST /inodes/link.
 type LinkNameRequest struct {
-	Source dfs.Ref `json:"source" dfs:"required"`
-	To     dfs.Ref `json:"to" dfs:"required"`
+	Source dfs.Ref   `json:"source" dfs:"required"`
+	To     dfs.Ref   `json:"to" dfs:"required"`
+	Expect []dfs.Ref `json:"expect,omitempty" dfs:"max=2"` // see MakeNodeRequest
 }
 
 // Keeping has a session pin a file in the step in which it loses its name.
@@ -50,18 +53,20 @@ type Keeping struct {
 
 // RemoveNameRequest is the body of POST /inodes/remove.
 type RemoveNameRequest struct {
-	At        dfs.Ref `json:"at" dfs:"required"`
-	Directory bool    `json:"directory,omitempty"`
-	Keep      Keeping `json:"keep,omitzero"`
+	At        dfs.Ref   `json:"at" dfs:"required"`
+	Directory bool      `json:"directory,omitempty"`
+	Keep      Keeping   `json:"keep,omitzero"`
+	Expect    []dfs.Ref `json:"expect,omitempty" dfs:"max=2"` // see MakeNodeRequest
 }
 
 // MoveNameRequest is the body of POST /inodes/move.
 type MoveNameRequest struct {
-	From     dfs.Ref `json:"from" dfs:"required"`
-	To       dfs.Ref `json:"to" dfs:"required"`
-	Replace  bool    `json:"replace,omitempty"`
-	Keep     Keeping `json:"keep,omitzero"`
-	Exchange bool    `json:"exchange,omitempty"` // swap the two, from level 8 on
+	From     dfs.Ref   `json:"from" dfs:"required"`
+	To       dfs.Ref   `json:"to" dfs:"required"`
+	Replace  bool      `json:"replace,omitempty"`
+	Keep     Keeping   `json:"keep,omitzero"`
+	Exchange bool      `json:"exchange,omitempty"`           // swap the two, from level 8 on
+	Expect   []dfs.Ref `json:"expect,omitempty" dfs:"max=2"` // see MakeNodeRequest
 }
 
 // ChangeNodeRequest is the body of POST /inodes/attributes.

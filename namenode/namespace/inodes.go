@@ -118,6 +118,28 @@ func (n *Namespace) admitRefs(c *calls.Call, refs ...dfs.Ref) error {
 	})
 }
 
+// changeNames is changeInodes for a caller that has resolved some paths from its cache. It checks them before the
+// command enters the log. A rename that is applied in between is concurrent with the call, as it could be on a local disk.
+func (n *Namespace) changeNames(c *calls.Call, command fsm.Command, expected []dfs.Ref, refs ...dfs.Ref) (calls.Reply, error) {
+	check := func() error {
+		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+			for _, ref := range expected {
+				found, err := v.Inode(dfs.Ref{Dir: ref.Dir, Name: ref.Name})
+				if err != nil || found.Inode != ref.Inode || c.Shown(found.Path) == "" {
+					return dfs.Errorf(dfs.Conflict, "%.200q does not lead to inode %d any more; look the path up again", ref.Name, ref.Inode)
+				}
+			}
+			return nil
+		})
+	}
+	if err := n.State.Confirmed(c.Context(), check); err != nil {
+		if _, _, repeated := n.State.Remembered(c.Asked(), command); !repeated {
+			return calls.Reply{}, err
+		}
+	}
+	return n.changeInodes(c, command, refs...)
+}
+
 // changeInodes proposes a command that names refs. It responds with what the refs and their
 // directories are afterwards, and the inode that the result names.
 func (n *Namespace) changeInodes(c *calls.Call, command fsm.Command, refs ...dfs.Ref) (calls.Reply, error) {
@@ -176,7 +198,7 @@ func (n *Namespace) makeNode(c *calls.Call) (calls.Reply, error) {
 			command.Replication = policy.Redundancy().Replication()
 		}
 	})
-	return n.changeInodes(c, command, r.At)
+	return n.changeNames(c, command, r.Expect, r.At)
 }
 
 func (n *Namespace) linkName(c *calls.Call) (calls.Reply, error) {
@@ -184,7 +206,7 @@ func (n *Namespace) linkName(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&r); err != nil {
 		return calls.Reply{}, err
 	}
-	return n.changeInodes(c, &fsm.LinkName{Source: r.Source, To: r.To}, r.Source, r.To)
+	return n.changeNames(c, &fsm.LinkName{Source: r.Source, To: r.To}, r.Expect, r.Source, r.To)
 }
 
 func (n *Namespace) removeName(c *calls.Call) (calls.Reply, error) {
@@ -192,7 +214,7 @@ func (n *Namespace) removeName(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&r); err != nil {
 		return calls.Reply{}, err
 	}
-	return n.changeInodes(c, &fsm.RemoveName{At: r.At, Directory: r.Directory, Keep: fsm.Keeping(r.Keep)}, r.At)
+	return n.changeNames(c, &fsm.RemoveName{At: r.At, Directory: r.Directory, Keep: fsm.Keeping(r.Keep)}, r.Expect, r.At)
 }
 
 func (n *Namespace) moveName(c *calls.Call) (calls.Reply, error) {
@@ -203,7 +225,7 @@ func (n *Namespace) moveName(c *calls.Call) (calls.Reply, error) {
 	if r.Exchange {
 		return n.exchangeNames(c, &r)
 	}
-	return n.changeInodes(c, &fsm.MoveName{From: r.From, To: r.To, Replace: r.Replace, Keep: fsm.Keeping(r.Keep)}, r.From, r.To)
+	return n.changeNames(c, &fsm.MoveName{From: r.From, To: r.To, Replace: r.Replace, Keep: fsm.Keeping(r.Keep)}, r.Expect, r.From, r.To)
 }
 
 func (n *Namespace) exchangeNames(c *calls.Call, r *protocol.MoveNameRequest) (calls.Reply, error) {
@@ -215,7 +237,7 @@ func (n *Namespace) exchangeNames(c *calls.Call, r *protocol.MoveNameRequest) (c
 	if level < fsm.PosixLevel { // as from a NameNode that does not know the field; a conflict would mean a stale inode
 		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "exchanging names needs feature level %d; run 'dfs admin upgrade finalize'", fsm.PosixLevel)
 	}
-	return n.changeInodes(c, &fsm.ExchangeNames{A: r.From, B: r.To}, r.From, r.To)
+	return n.changeNames(c, &fsm.ExchangeNames{A: r.From, B: r.To}, r.Expect, r.From, r.To)
 }
 
 func (n *Namespace) changeNode(c *calls.Call) (calls.Reply, error) {

@@ -172,13 +172,19 @@ func (d *Delegator) tryQueue(ctx context.Context, at inodes.Place, plan func(*de
 	}
 	var outcome client.Touched
 	d.mu.Lock()
-	if d.usable() == g {
+	if d.usable() == g && g.fulfils(at) {
 		outcome = plan(g)
 		d.schedule(g)
 	}
 	index := g.index
 	d.mu.Unlock()
 	return d.dated(outcome, index), outcome.Inode != 0
+}
+
+// fulfils tells whether the directory of a place is known to have the path that is expected, if any is.
+func (g *delegation) fulfils(at inodes.Place) bool {
+	dir := g.dirs[at.Dir]
+	return at.Expected == nil || dir != nil && dir.path == at.Expected.Path
 }
 
 // change makes one in the cluster, after all that is queued. Then follow changes the names of the subtree, in

@@ -37,7 +37,7 @@ func (s *stream) note(change client.Invalidation) {
 		}
 		s.recent, s.earlier = make(map[uint64]uint64), s.recent
 	}
-	s.recent[change.Inode] = change.Index
+	s.recent[change.Inode] = max(s.recent[change.Inode], change.Index)
 }
 
 // follows tells whether every change of a node after a stamp has been or will be reported.
@@ -63,8 +63,15 @@ func (t *Table[F]) Invalidate(changes []client.Invalidation, before time.Time) (
 			}
 		}
 	}
-	t.stream.confirmed = before
+	t.stream.confirmed = laterOf(t.stream.confirmed, before)
 	return ids
+}
+
+// ExpireAll has the cluster asked again for all that is not known to have been current after this call.
+func (t *Table[F]) ExpireAll() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.expired = time.Now()
 }
 
 // LatestIndex returns the highest log index of all invalidations so far.
@@ -83,6 +90,9 @@ func (t *Table[F]) validFor(n *Node[F]) time.Duration {
 	case t.stream.follows(n.changedAt, n.stamp):
 		since = laterOf(since, t.stream.confirmed)
 	}
+	if since.Before(t.expired) {
+		return 0
+	}
 	return max(0, t.timeout-time.Since(since))
 }
 
@@ -94,26 +104,6 @@ func (t *Table[F]) Due(n *Node[F], ahead time.Duration) bool {
 		return n.info.IsDir()
 	}
 	return !n.lost && !n.missing && !n.queued && (!n.info.Deleted || n.edits != nil) && t.validFor(n) <= ahead
-}
-
-// Cached counts a lookup of the node of a name, and returns it with the time for which the name
-// may be believed. It returns nil unless both name and attributes are current.
-func (t *Table[F]) Cached(at Name[F]) (*Node[F], time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	c := at.Dir.children[at.Name]
-	if c.Node != nil && c.queued {
-		c.lookups++
-		return c.Node, t.timeout
-	}
-	left := t.timeout - time.Since(t.stream.confirmed)
-	if c.Node == nil || left <= 0 || !t.stream.follows(c.changedAt, c.confirmed) || t.validFor(c.Node) == 0 {
-		return nil, 0
-	}
-	if c.lookups++; len(c.names) > 1 {
-		c.attach(at, c.confirmed)
-	}
-	return c.Node, left
 }
 
 // View is what the kernel is told of a node.

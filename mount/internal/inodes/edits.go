@@ -224,7 +224,7 @@ func (t *Table[F]) abandon(n *Node[F]) {
 func (t *Table[F]) LostAt(at Name[F]) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := at.Dir.children[at.Name].Node
+	now := at.Dir.children[at.Name]
 	for n := range t.open {
 		if n.lost && slices.Contains(n.names, at) && (now == nil || now.info.Inode == n.info.Inode) {
 			return true

@@ -19,8 +19,8 @@ type Node[F any] struct {
 	ID       uint64
 	lookups  uint64    // that the kernel has not forgotten
 	names    []Name[F] // the one that was seen last comes first
-	lastName string    // that it was given, also when it has lost it
-	children map[string]child[F]
+	last     Name[F]   // that it was given, also when it has lost it
+	children map[string]*Node[F]
 
 	info      client.Inode // with the size and the time of changes that are not committed
 	stamp     stamp        // of info
@@ -70,19 +70,14 @@ type Name[F any] struct {
 	Name string
 }
 
-type child[F any] struct {
-	*Node[F]
-	confirmed stamp // that the name leads to it
-}
-
 // stamp says up to which change something is current. The zero stamp is never current.
 type stamp struct{ epoch, index uint64 }
 
 func (n *Node[F]) dirty() bool { return n.edits != nil && !n.edits.since.IsZero() }
 
 // attach makes a name the first of the node.
-func (n *Node[F]) attach(at Name[F], confirmed stamp) {
-	if old := at.Dir.children[at.Name].Node; old != nil {
+func (n *Node[F]) attach(at Name[F]) {
+	if old := at.Dir.children[at.Name]; old != nil {
 		old.detach(at)
 	}
 	n.detach(at)
@@ -90,10 +85,11 @@ func (n *Node[F]) attach(at Name[F], confirmed stamp) {
 		n.detachAll()
 	}
 	if at.Dir.children == nil {
-		at.Dir.children = make(map[string]child[F])
+		at.Dir.children = make(map[string]*Node[F])
 	}
-	at.Dir.children[at.Name] = child[F]{n, confirmed}
-	n.names, n.lastName = slices.Insert(n.names, 0, at), at.Name
+	at.Dir.children[at.Name] = n
+	n.names = slices.Insert(n.names, 0, at)
+	n.last = at
 }
 
 func (n *Node[F]) detach(at Name[F]) {
@@ -102,7 +98,7 @@ func (n *Node[F]) detach(at Name[F]) {
 }
 
 func (n *Node[F]) free(at Name[F]) {
-	if at.Dir.children[at.Name].Node == n {
+	if at.Dir.children[at.Name] == n {
 		delete(at.Dir.children, at.Name)
 	}
 }
@@ -130,17 +126,12 @@ func (n *Node[F]) pathByNames() (_ string, attached bool) {
 	}
 	at := n.names[0]
 	above, attached := at.Dir.pathByNames()
-	return path.Join(above, escape.Name(at.Name)), attached && at.Dir.children[at.Name].Node == n
+	return path.Join(above, escape.Name(at.Name)), attached && at.Dir.children[at.Name] == n
 }
 
 // distrust has the cluster asked again for the names that lead to the node.
 func (n *Node[F]) distrust() {
 	for depth := 0; len(n.names) > 0 && depth <= dfs.MaxPathDepth; depth++ { // renames elsewhere can make a ring of old names
-		for _, at := range n.names {
-			if at.Dir.children[at.Name].Node == n {
-				at.Dir.children[at.Name] = child[F]{Node: n}
-			}
-		}
 		n.expire()
 		n = n.names[0].Dir
 	}

@@ -33,12 +33,14 @@ type Table[F any] struct {
 	root    *Node[F]
 	newFile func(*Node[F]) *F
 
-	mu      sync.Mutex
-	lastID  uint64
-	byID    map[uint64]*Node[F]
-	byInode map[uint64]*Node[F] // if shared; without those in snapshots, and those that are lost
-	open    map[*Node[F]]bool
-	stream  stream
+	mu       sync.Mutex
+	lastID   uint64
+	byID     map[uint64]*Node[F]
+	byInode  map[uint64]*Node[F] // if shared; without those in snapshots, and those that are lost
+	open     map[*Node[F]]bool
+	stream   stream
+	expired  time.Time              // see ExpireAll
+	inKernel map[*Node[F]]time.Time // until when the kernel believes the name of a directory
 }
 
 // NewTable returns a table that has only the root. Attributes are believed for the timeout.
@@ -47,6 +49,7 @@ func NewTable[F any](root client.Inode, shared bool, timeout time.Duration, newF
 	t := &Table[F]{
 		shared: shared, timeout: timeout, root: n, newFile: newFile, lastID: RootID,
 		byID: map[uint64]*Node[F]{RootID: n}, byInode: make(map[uint64]*Node[F]), open: make(map[*Node[F]]bool),
+		inKernel: make(map[*Node[F]]time.Time),
 	}
 	if t.identifies(root) {
 		t.byInode[root.Inode] = n
@@ -76,7 +79,7 @@ func (t *Table[F]) Get(id uint64) *Node[F] {
 func (t *Table[F]) Child(at Name[F]) *Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return at.Dir.children[at.Name].Node
+	return at.Dir.children[at.Name]
 }
 
 func (t *Table[F]) pathOf(n *Node[F]) (_ string, attached bool) {
@@ -101,6 +104,8 @@ type Place struct {
 	Path     string
 	Root     bool // Dir is the root of the mount
 	Attached bool // Path leads there, as far as is known
+	// Expected is the path by which the kernel has reached the place, if a change must check that. It may be nil.
+	Expected *Expected
 }
 
 // InSnapshot tells whether the place lies in one, where nothing changes.
@@ -204,13 +209,13 @@ func laterOf(a, b time.Time) time.Time {
 func (t *Table[F]) Learn(at Name[F], info client.Inode, asked time.Time) *Node[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n := at.Dir.children[at.Name].Node
+	n := at.Dir.children[at.Name]
 	if t.identifies(info) {
 		if n = t.byInode[info.Inode]; n == t.root { // which was moved into what is below it by now
 			n = nil
 		}
 	}
-	switch waiting := at.Dir.children[at.Name].Node; {
+	switch waiting := at.Dir.children[at.Name]; {
 	case waiting != nil && waiting.queued: // its upload has not responded yet
 		waiting.lookups++
 		return waiting
@@ -227,7 +232,7 @@ func (t *Table[F]) Learn(at Name[F], info client.Inode, asked time.Time) *Node[F
 	}
 	t.take(n, info, asked)
 	if n.lookups++; at.Name != "" && !info.Deleted {
-		n.attach(at, t.stampOf(info))
+		n.attach(at)
 	}
 	return n
 }
@@ -271,12 +276,12 @@ func (t *Table[F]) Touched(outcome client.Touched, asked time.Time, dirs ...*Nod
 func (t *Table[F]) Moved(from, to Name[F], outcome client.Touched) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if old := to.Dir.children[to.Name].Node; old != nil {
+	if old := to.Dir.children[to.Name]; old != nil {
 		old.detach(to)
 	}
-	if n := from.Dir.children[from.Name].Node; n != nil {
+	if n := from.Dir.children[from.Name]; n != nil {
 		n.detach(from)
-		n.attach(to, stamp{})
+		n.attach(to)
 		t.nameChanged(n, outcome)
 	}
 }
@@ -288,11 +293,11 @@ func (t *Table[F]) Exchanged(a, b Name[F], outcome client.Touched) {
 	move := func(n *Node[F], from, to Name[F]) {
 		if n != nil {
 			n.detach(from)
-			n.attach(to, stamp{})
+			n.attach(to)
 			t.nameChanged(n, outcome)
 		}
 	}
-	wasA, wasB := a.Dir.children[a.Name].Node, b.Dir.children[b.Name].Node
+	wasA, wasB := a.Dir.children[a.Name], b.Dir.children[b.Name]
 	move(wasA, a, b)
 	move(wasB, b, a)
 }
@@ -349,7 +354,7 @@ func (t *Table[F]) NotFound(n *Node[F]) {
 func (t *Table[F]) Vanished(at Name[F], asked time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n := at.Dir.children[at.Name].Node; n != nil && at.Dir.changed.Before(asked) {
+	if n := at.Dir.children[at.Name]; n != nil && at.Dir.changed.Before(asked) {
 		if t.shared {
 			n.detach(at)
 		} else {
@@ -365,28 +370,6 @@ func (t *Table[F]) UnchangedSince(dir *Node[F], since time.Time) bool {
 	return dir.changed.Before(since)
 }
 
-// HasOutdatedName tells whether the names by which the kernel reaches a node differ from its path: another
-// client has moved it or a directory above it, and the mount has learned that other than by a lookup.
-func (t *Table[F]) HasOutdatedName(n *Node[F]) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.identifies(n.info) || n.info.Links > 1 { // the path is that of any of its links
-		return false
-	}
-	rest := n.info.Path
-	for len(n.names) > 0 {
-		at := n.names[0]
-		if at.Dir.children[at.Name].Node != n {
-			return false
-		}
-		if path.Base(rest) != escape.Name(at.Name) {
-			return true
-		}
-		n, rest = at.Dir, path.Dir(rest)
-	}
-	return n == t.root && rest != n.info.Path
-}
-
 // Above returns the directory in which a node was seen last; for the root, itself.
 func (t *Table[F]) Above(n *Node[F]) *Node[F] {
 	t.mu.Lock()
@@ -397,11 +380,11 @@ func (t *Table[F]) Above(n *Node[F]) *Node[F] {
 	return n.names[0].Dir
 }
 
-// LastName returns the name under which a node was seen last, or "".
-func (t *Table[F]) LastName(n *Node[F]) string {
+// LastName returns the name under which a node was seen last, or the zero Name.
+func (t *Table[F]) LastName(n *Node[F]) Name[F] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return n.lastName
+	return n.last
 }
 
 // Forget takes lookups from a node, and drops it with the last.
@@ -416,6 +399,7 @@ func (t *Table[F]) Forget(id, lookups uint64) {
 		n.freeNames()
 		t.unindex(n)
 		delete(t.byID, id)
+		delete(t.inKernel, n)
 	}
 }
 

@@ -20,7 +20,7 @@ func (t *Table[F]) AddQueued(at Name[F], entry client.Entry) *Node[F] {
 	n := &Node[F]{ID: t.lastID, lookups: 2, info: Plain(entry), queued: true, ino: provisionalInode | t.lastID}
 	t.byID[n.ID], n.pages.cached, at.Dir.changed = n, true, time.Now()
 	at.Dir.lookups++
-	n.attach(at, stamp{})
+	n.attach(at)
 	return n
 }
 

@@ -1,0 +1,129 @@
+//go:build linux
+
+package inodes
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/escape"
+)
+
+// Cached counts a lookup of the node of a name, and returns it with the time for which the name may be
+// believed. It returns nil unless the node and its directory are current, and their paths agree with the name.
+func (t *Table[F]) Cached(at Name[F]) (*Node[F], time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := at.Dir.children[at.Name]
+	if n != nil && n.queued {
+		n.lookups++
+		return n, t.timeout
+	}
+	// The kernel asks for a name that it still believes only to create, to replace, or after ESTALE.
+	if n == nil || !t.shared || t.believed(n) {
+		return nil, 0
+	}
+	valid := t.confirms(at, n)
+	if valid == 0 {
+		return nil, 0
+	}
+	if n.lookups++; len(n.names) > 1 {
+		n.attach(at)
+	}
+	return n, valid
+}
+
+// confirms returns how much longer it is known that a name leads to a node. The caller holds mu.
+func (t *Table[F]) confirms(at Name[F], n *Node[F]) time.Duration {
+	if n.missing || n.info.Deleted || n.info.Path != path.Join(at.Dir.info.Path, escape.Name(at.Name)) {
+		return 0
+	}
+	return min(t.validFor(n), t.validFor(at.Dir))
+}
+
+// believed tells whether the kernel still caches the name of a directory. The caller holds mu.
+func (t *Table[F]) believed(dir *Node[F]) bool {
+	until, cached := t.inKernel[dir]
+	return cached && time.Now().Before(until)
+}
+
+// NoteEntry notes that the kernel caches the name of a directory for some time.
+func (t *Table[F]) NoteEntry(dir *Node[F], valid time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.inKernel[dir] = time.Now().Add(valid)
+}
+
+// DoubtfulEntries returns the directories whose names the kernel believes, although they are not known to be current.
+func (t *Table[F]) DoubtfulEntries() (dirs []*Node[F]) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for dir := range t.inKernel {
+		switch {
+		case !t.believed(dir):
+			delete(t.inKernel, dir)
+		case t.confirms(dir.last, dir) == 0:
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// Expected is a path that led to an inode when the kernel resolved it.
+type Expected struct {
+	Ref  client.Ref // its Dir is the root of the mount, and its Name is relative to that
+	Path string     // from the root of the cluster
+}
+
+// Expect returns the path by which the kernel has reached a node under a name. It returns nil for the root, and
+// where the cluster goes by paths anyway. It says ESTALE if the path is known to have changed.
+func (t *Table[F]) Expect(at Name[F], n *Node[F]) (*Expected, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n == t.root || !t.identifies(n.info) {
+		return nil, nil
+	}
+	var steps []string
+	for step := n; step != t.root; at = step.last {
+		ring := len(steps) > dfs.MaxPathDepth // renames elsewhere can make one of old names
+		if ring || at.Dir == nil || at.Dir.children[at.Name] != step {
+			return nil, syscall.ESTALE
+		}
+		steps = append(steps, escape.Name(at.Name))
+		step = at.Dir
+	}
+	slices.Reverse(steps)
+	relative := strings.Join(steps, "/")
+	return &Expected{
+		Ref:  client.Ref{Dir: t.root.info.Inode, Name: relative, Inode: n.info.Inode},
+		Path: path.Join(t.root.info.Path, relative),
+	}, nil
+}
+
+// FormerName returns the node of an inode that was found under a name, if the table still has it under another.
+func (t *Table[F]) FormerName(at Name[F], info client.Inode) (former Name[F], _ *Node[F]) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.byInode[info.Inode]
+	if n == nil || !t.identifies(info) || info.Links > 1 || n.last == at || len(n.names) == 0 || n.last.Dir.children[n.last.Name] != n {
+		return former, nil
+	}
+	if info.IsDir() && !t.believed(n) {
+		return former, nil
+	}
+	return n.last, n
+}
+
+// Detach has the cluster asked again for a name.
+func (t *Table[F]) Detach(at Name[F]) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := at.Dir.children[at.Name]; n != nil {
+		n.detach(at)
+	}
+}

@@ -1,0 +1,224 @@
+//go:build linux
+
+package mount
+
+import (
+	"context"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/mount/internal/escape"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+)
+
+// The kernel caches only the names of directories, and Lookup answers from the node table. So the path of a call may
+// be outdated, and a request does not tell which path that was. It may also have begun at a working directory, which
+// must go on working wherever it is moved. So a call that opens or changes something has two tries:
+//
+//  1. The first checks the path from the root of the mount, and says ESTALE if that leads elsewhere.
+//  2. The kernel then resolves the path of the call again, without any cache. The second try checks nothing.
+
+// try is one of those two.
+type try struct {
+	trail
+	first    bool
+	previous *retry // of the thread; may be nil
+}
+
+// beginTry takes what is known of a thread's call, whose last name is at. The caller drops try.previous.
+func (fs *fileSystem) beginTry(thread uint32, at name) try {
+	t := try{trail: fs.retries.takeTrail(thread), previous: fs.retries.take(thread)}
+	t.first = fs.nodes.Shared() && !t.previous.repeats(at) && !fs.retries.mayRepeat(thread)
+	return t
+}
+
+// expect returns the path that a first try checks for a node, or nil. It says ESTALE if that is known to be outdated.
+func (fs *fileSystem) expect(t try, n *node) (*inodes.Expected, error) {
+	switch {
+	case !t.first:
+		return nil, nil
+	case t.cachedLink: // the path has gone through it, and no inode shows that
+		return nil, syscall.ESTALE
+	case t.node == n:
+		return fs.nodes.Expect(t.at, n)
+	}
+	return fs.nodes.Expect(fs.nodes.LastName(n), n)
+}
+
+// checkPath says ESTALE unless a first try has reached a node by the path that the node is known to have.
+func (fs *fileSystem) checkPath(t try, n *node) error {
+	expected, err := fs.expect(t, n)
+	if err != nil || expected != nil && expected.Path != fs.nodes.Info(n).Path {
+		return fs.nodes.Failed(n, syscall.ESTALE)
+	}
+	return nil
+}
+
+// serveChange answers a request that changes a name.
+func (fs *fileSystem) serveChange(interrupted <-chan struct{}, in *fuse.InHeader, at name, change func(context.Context, try) error) fuse.Status {
+	t := fs.beginTry(in.Pid, at)
+	t.previous.drop()
+	status := fs.serve(interrupted, in, func(ctx context.Context) error { return change(ctx, t) })
+	if status == fuse.Status(syscall.ESTALE) && t.first {
+		fs.retries.expect(in.Pid, &retry{name: at.Name, dirs: []*node{at.Dir}})
+	}
+	return status
+}
+
+// Lookup implements fuse.RawFileSystem. That a name is missing is never cached.
+func (fs *fileSystem) Lookup(interrupted <-chan struct{}, in *fuse.InHeader, text string, out *fuse.EntryOut) fuse.Status {
+	at, r := name{Dir: fs.nodes.Get(in.NodeId), Name: text}, fs.retries.take(in.Pid)
+	if r != nil && r.absent.Dir != nil && r.absent != at { // that call has ended
+		r.drop()
+		r = nil
+	}
+	if r == nil && !fs.retries.trailOf(in.Pid).refused && !fs.cluster.Knows(fs.nodes.Info(at.Dir).Inode) {
+		if n, valid := fs.nodes.Cached(at); n != nil {
+			fs.tellFound(in.Pid, at, n, valid, true, out)
+			return fuse.OK
+		}
+	}
+	return fs.serve(interrupted, in, func(ctx context.Context) (err error) {
+		var n *node
+		asked := time.Now()
+		release := fs.files.holdPaths()
+		if r != nil {
+			n, err = fs.lookupAgain(ctx, in.Pid, r, at)
+		} else {
+			n, err = fs.lookupFirst(ctx, in.Pid, at)
+		}
+		if release(); err == nil {
+			fs.tellFound(in.Pid, at, n, fs.config.AttrTimeout-time.Since(asked), false, out)
+		}
+		return err
+	})
+}
+
+// tellFound is tellEntry for a lookup.
+func (fs *fileSystem) tellFound(thread uint32, at name, n *node, valid time.Duration, cached bool, out *fuse.EntryOut) {
+	if fs.tellEntry(n, valid, out); !out.IsDir() {
+		fs.retries.found(thread, at, n, cached && out.IsSymlink())
+	}
+}
+
+// statName asks the cluster what a name stands for. The caller holds the paths.
+func (fs *fileSystem) statName(ctx context.Context, at name) (_ client.Inode, asked time.Time, _ error) {
+	p, err := fs.nodes.PlaceIn(at)
+	if err != nil {
+		return client.Inode{}, asked, err
+	}
+	asked = time.Now()
+	info, err := fs.cluster.Stat(ctx, p)
+	if missing(err) {
+		fs.nodes.Vanished(at, asked)
+	}
+	return info, asked, fs.failedIn(ctx, at.Dir, err)
+}
+
+// lookup is statName that counts a lookup of the node.
+func (fs *fileSystem) lookup(ctx context.Context, at name) (*node, error) {
+	info, asked, err := fs.statName(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	return fs.nodes.Learn(at, info, asked), nil
+}
+
+// lookupFirst is lookup that has a call start over if it may just have found the same node under its former name.
+// The kernel lets a rename between two names of one node succeed without a request, so two machines could
+// claim one job with the same rename.
+func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (*node, error) {
+	info, asked, err := fs.statName(ctx, at)
+	if err == syscall.ESTALE && fs.missingInSuccessor(ctx, at) {
+		return nil, syscall.ENOENT
+	}
+	if err != nil {
+		fs.retries.setRefused(thread, err == syscall.ESTALE)
+		return nil, err
+	}
+	trail := fs.retries.trailOf(thread)
+	former, n := fs.nodes.FormerName(at, info)
+	foundBefore := n != nil && (info.IsDir() || thread == 0 || trail.node == n)
+	if !foundBefore || trail.refused || !mayBeRenaming(thread) {
+		return fs.nodes.Learn(at, info, asked), nil
+	}
+	if fs.nodes.Child(at) != nil { // the kernel ignores an error for a name that it has cached, and asks once more
+		fs.nodes.Detach(at)
+	} else {
+		fs.nodes.Detach(former)
+		fs.retries.setRefused(thread, true)
+	}
+	return nil, syscall.ESTALE
+}
+
+// missingInSuccessor tells whether a directory that is gone was replaced by one that lacks a name. After ESTALE
+// for the name to be made, the kernel does not repeat mkdir, mknod, symlink or link. It does when their request says it.
+func (fs *fileSystem) missingInSuccessor(ctx context.Context, at name) bool {
+	if !fs.nodes.Shared() {
+		return false
+	}
+	dir, err := fs.c.Inodes().Stat(ctx, client.Ref{Name: fs.nodes.Info(at.Dir).Path})
+	if err != nil || !dir.IsDir() {
+		return false
+	}
+	_, err = fs.c.Inodes().Stat(ctx, client.Ref{Dir: dir.Inode, Name: escape.Name(at.Name)})
+	return missing(err)
+}
+
+// lookupAgain is lookup between the two tries of a call. It takes over the retry.
+func (fs *fileSystem) lookupAgain(ctx context.Context, thread uint32, r *retry, at name) (n *node, err error) {
+	last, began := at.Name == r.name, time.Now()
+	if last && r.opens {
+		closeFile(r.opened)
+		n, r.opened, err = fs.lookupToOpen(ctx, at, r.pins)
+		r.node = n
+	} else {
+		n, err = fs.lookup(ctx, at)
+	}
+	switch {
+	case err == nil:
+		r.dirs = append(r.dirs, n)
+	case last && missing(err): // the call may go on to create it
+		r.opens = false
+		r.absent = at
+	default:
+		r.drop()
+		return nil, err
+	}
+	r.since = r.since.Add(time.Since(began)) // the cluster may have been slow
+	fs.retries.expect(thread, r)
+	return n, err
+}
+
+// catchUpWithLock follows a new lock. Afterwards no name or attribute is cached that its last holder has changed.
+func (fs *fileSystem) catchUpWithLock(ctx context.Context) error {
+	if since := fs.watched.Load(); since == 0 {
+		fs.expireAll()
+	} else if _, _, err := fs.takeChanges(ctx, fs.nodes.Info(fs.nodes.Root()).Inode, since, 0); err != nil {
+		fs.expireAll()
+	}
+	for _, dir := range fs.nodes.DoubtfulEntries() {
+		at := fs.nodes.LastName(dir)
+		info, asked, err := fs.statName(ctx, at)
+		if unanswered(err) || ctx.Err() != nil {
+			return err
+		}
+		if missing(err) || err == nil && !fs.nodes.Refresh(dir, info, asked) {
+			_ = fs.kernel.EntryNotify(at.Dir.ID, at.Name) // the kernel may have forgotten it
+		}
+		fs.dropAttributes(dir.ID)
+	}
+	return nil
+}
+
+// expireAll is for a mount that cannot learn what has changed.
+func (fs *fileSystem) expireAll() {
+	fs.nodes.ExpireAll()
+	fs.dropAttributes(inodes.RootID)
+	for _, n := range fs.nodes.OpenNodes() {
+		fs.dropAttributes(n.ID)
+	}
+}

@@ -1,0 +1,165 @@
+//go:build linux
+
+package mount
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+)
+
+// retryTime is how long the next request of a system call is waited for.
+const retryTime = 5 * time.Second
+
+// retry is a system call that was refused with ESTALE. The kernel then looks its whole path up and tries again, but
+// only once. So those lookups ask the cluster, and the last one of an open also opens the file: otherwise a file
+// that is replaced often could not be opened.
+type retry struct {
+	name string  // the last of the path
+	dirs []*node // that the call has used, and that were looked up since
+
+	absent name // that a lookup has not found; only a request for that name can still follow
+
+	opens  bool         // the call is an open
+	pins   bool         // for writing
+	node   *node        // that the second open may take
+	opened *client.File // nil until the lookup
+	since  time.Time
+}
+
+// drop may be called on nil.
+func (r *retry) drop() {
+	if r != nil {
+		closeFile(r.opened)
+	}
+}
+
+// repeats tells whether a call that uses a name is the second try. It may be called on nil.
+func (r *retry) repeats(at name) bool {
+	return r != nil && r.name == at.Name && slices.Contains(r.dirs, at.Dir)
+}
+
+// trail is what the lookups of a thread have found since its last open or change.
+type trail struct {
+	at         name // of the last lookup that has found something other than a directory
+	node       *node
+	cachedLink bool // one has answered with a symbolic link from the cache
+	refused    bool // one has said ESTALE, so the call has no try left
+	since      time.Time
+}
+
+// retries are those under way, and the trails of all threads. Thread 0 stands for all threads that have no number
+// in this PID namespace, so it has neither. The zero value is empty.
+type retries struct {
+	mu         sync.Mutex
+	byThread   map[uint32]*retry
+	trails     map[uint32]trail
+	unnumbered time.Time // when thread 0 was last refused
+}
+
+// take returns nil unless the thread is between two tries.
+func (s *retries) take(thread uint32) *retry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r := s.byThread[thread]
+	delete(s.byThread, thread)
+	return r
+}
+
+// expect notes that a thread is between two tries.
+func (s *retries) expect(thread uint32, r *retry) {
+	s.mu.Lock()
+	dropped := r
+	if r.since.IsZero() {
+		r.since = time.Now()
+	}
+	if thread == 0 {
+		s.unnumbered = r.since
+	} else {
+		if s.byThread == nil {
+			s.byThread = make(map[uint32]*retry)
+		}
+		dropped = s.byThread[thread]
+		s.byThread[thread] = r
+	}
+	s.mu.Unlock()
+	dropped.drop()
+}
+
+// mayRepeat tells whether a call of a thread may be a second try that cannot be recognized.
+func (s *retries) mayRepeat(thread uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return thread == 0 && time.Since(s.unnumbered) < retryTime
+}
+
+// found notes that a lookup has found something other than a directory.
+func (s *retries) found(thread uint32, at name, n *node, cachedLink bool) {
+	if thread == 0 {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.trails == nil {
+		s.trails = make(map[uint32]trail)
+	}
+	t := s.trails[thread]
+	t.at = at
+	t.node = n
+	t.cachedLink = t.cachedLink || cachedLink
+	if !t.refused {
+		t.since = time.Now()
+	}
+	s.trails[thread] = t
+}
+
+// setRefused notes that a lookup has said ESTALE, or that the lookups of the second try are over.
+func (s *retries) setRefused(thread uint32, refused bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.trails[thread]
+	if thread == 0 || t.refused == refused {
+		return
+	}
+	if s.trails == nil {
+		s.trails = make(map[uint32]trail)
+	}
+	s.trails[thread] = trail{refused: refused, since: time.Now()}
+}
+
+// trailOf returns the zero trail for a thread that has none.
+func (s *retries) trailOf(thread uint32) trail {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.trails[thread]
+}
+
+// takeTrail begins a new one.
+func (s *retries) takeTrail(thread uint32) trail {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	taken := s.trails[thread]
+	delete(s.trails, thread)
+	return taken
+}
+
+// expire forgets all that is older than age.
+func (s *retries) expire(age time.Duration) {
+	var old []*retry
+	s.mu.Lock()
+	maps.DeleteFunc(s.trails, func(_ uint32, t trail) bool { return time.Since(t.since) >= age })
+	maps.DeleteFunc(s.byThread, func(_ uint32, r *retry) bool {
+		over := time.Since(r.since) >= age
+		if over {
+			old = append(old, r)
+		}
+		return over
+	})
+	s.mu.Unlock()
+	for _, r := range old {
+		r.drop()
+	}
+}
