@@ -114,7 +114,7 @@ func (fs *fileSystem) setACL(interrupted <-chan struct{}, in *fuse.InHeader, xat
 			return fuse.OK
 		}
 		if xattr == xattrAccessACL && !acl.Extended() {
-			request := fuse.SetAttrInCommon{InHeader: *in, Valid: fuse.FATTR_MODE, Mode: modeWithACL(fs.attrOf(info), acl, in.Caller)}
+			request := fuse.SetAttrInCommon{InHeader: *in, Valid: fuse.FATTR_MODE, Mode: modeWithACL(fs.attrOf(fs.nodes.Get(in.NodeId)), acl, in.Caller)}
 			return fs.SetAttr(interrupted, &fuse.SetAttrIn{SetAttrInCommon: request}, new(fuse.AttrOut))
 		}
 	}
@@ -125,7 +125,7 @@ func (fs *fileSystem) setACL(interrupted <-chan struct{}, in *fuse.InHeader, xat
 		defer f.give()
 		switch {
 		case xattr == xattrAccessACL:
-			mode := modeWithACL(fs.attrOf(fs.nodes.Info(f.node)), acl, in.Caller)
+			mode := modeWithACL(fs.attrOf(f.node), acl, in.Caller)
 			return fs.setAttributes(ctx, f, permissions(mode, acl), dfs.AttrAccessACL)
 		case acl == nil:
 			return fs.setAttributes(ctx, f, nil, dfs.AttrDefaultACL)

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"maps"
+	"path"
 	"strconv"
 	"syscall"
 	"time"
@@ -31,6 +32,10 @@ func inodeOf(entry client.Entry) uint64 {
 
 func number(entry client.Entry, name string, base int, otherwise uint32) uint32 {
 	text, _ := entry.Attributes.Get(name)
+	return parseNumber(text, base, otherwise)
+}
+
+func parseNumber(text string, base int, otherwise uint32) uint32 {
 	if n, err := strconv.ParseUint(text, base, 32); err == nil {
 		return uint32(n)
 	}
@@ -39,16 +44,19 @@ func number(entry client.Entry, name string, base int, otherwise uint32) uint32 
 
 func targetOf(link client.Entry) string { return escape.DecodeTarget(link.Target(), link.Attributes) }
 
-// attrOf is what stat shows.
-func (fs *fileSystem) attrOf(info client.Inode) fuse.Attr {
+// attrOf is what stat shows of a node.
+func (fs *fileSystem) attrOf(n *node) fuse.Attr { return fs.attrIn(fs.nodes.View(n)) }
+
+func (fs *fileSystem) attrIn(v inodes.View) fuse.Attr {
+	info := v.Inode
 	entry, special := info.Entry, inodes.SpecialOf(info.Entry)
 	attr := fuse.Attr{
-		Ino:     inodeOf(entry),
+		Ino:     cmp.Or(v.Ino, inodeOf(entry)),
 		Size:    uint64(entry.Size),
 		Blocks:  uint64(entry.Size-entry.Holes+511) / 512,
 		Blksize: maxRequest,
 		Mode:    inodes.TypeOf(entry) | modeOf(entry),
-		Owner:   fuse.Owner{Uid: number(entry, dfs.AttrUID, 10, fs.owner.Uid), Gid: number(entry, dfs.AttrGID, 10, fs.owner.Gid)},
+		Owner:   fuse.Owner{Uid: parseNumber(v.UID, 10, fs.owner.Uid), Gid: parseNumber(v.GID, 10, fs.owner.Gid)},
 		Rdev:    uint32(unix.Mkdev(special.Major, special.Minor)),
 		Nlink:   uint32(max(1, entry.Links)), // of a directory, 1 tells find that subdirectories are not counted
 	}
@@ -71,10 +79,26 @@ func (fs *fileSystem) attrOf(info client.Inode) fuse.Attr {
 	return attr
 }
 
-func (fs *fileSystem) attrIn(v inodes.View) fuse.Attr {
-	attr := fs.attrOf(v.Inode)
-	attr.Ino = cmp.Or(v.Ino, attr.Ino)
-	return attr
+// ownerAbove returns what the root of a mount inherits from the directories above it that its key can see.
+func (fs *fileSystem) ownerAbove(ctx context.Context, root string) (fuse.Owner, error) {
+	var uid, gid string
+	for dir := root; dir != "/" && (uid == "" || gid == ""); {
+		dir = path.Dir(dir)
+		entry, err := fs.c.Stat(ctx, dir)
+		if errors.Is(err, client.ErrForbidden) || missing(err) {
+			continue
+		}
+		if err != nil {
+			return fuse.Owner{}, err
+		}
+		if uid == "" {
+			uid, _ = entry.Attributes.Get(dfs.AttrUID)
+		}
+		if gid == "" {
+			gid, _ = entry.Attributes.Get(dfs.AttrGID)
+		}
+	}
+	return fuse.Owner{Uid: parseNumber(uid, 10, fs.owner.Uid), Gid: parseNumber(gid, 10, fs.owner.Gid)}, nil
 }
 
 func decimal(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
@@ -84,7 +108,7 @@ func octal(mode uint32) string { return strconv.FormatUint(uint64(mode&modeBits)
 // firstAttributes are those of something new under a name.
 func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (client.Attributes, error) {
 	dir, kind := fs.nodes.Info(at.Dir), what.mode&syscall.S_IFMT
-	if above := fs.attrOf(dir); above.Mode&syscall.S_ISGID != 0 {
+	if above := fs.attrOf(at.Dir); above.Mode&syscall.S_ISGID != 0 {
 		owner.Gid = above.Gid
 		if kind == syscall.S_IFDIR {
 			what.mode |= syscall.S_ISGID
@@ -222,7 +246,7 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetA
 			delete(set, dfs.AttrMTime)
 		}
 	}
-	attr := fs.attrOf(info)
+	attr := fs.attrOf(f.node)
 	if mode, ok := in.GetMode(); ok {
 		attr.Mode = attr.Mode&^modeBits | mode&modeBits
 	}

@@ -86,7 +86,7 @@ func (fs *fileSystem) closesAgain(h *handle, thread uint32) bool {
 	if !h.emptied || h.released || !h.draft.Changed() {
 		return false
 	}
-	inode := fs.attrIn(fs.nodes.View(h.node)).Ino
+	inode := fs.attrOf(h.node).Ino
 	return fs.mounted.heldBy(thread, inode) || fs.mounted.heldBy(h.opener, inode)
 }
 

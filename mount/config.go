@@ -34,6 +34,9 @@ type Config struct {
 	// AllowDevices and AllowSetID lift nodev and nosuid, which only root may do. Whoever can write to
 	// the mounted directory, through any client, can then become root on this machine.
 	AllowDevices, AllowSetID bool
+	// InheritOwner shows what has no owner or group, such as an upload, with those of the nearest directory above
+	// it that has them. Without it, that belongs to whoever has mounted.
+	InheritOwner bool
 	// Standalone promises that this process never opens a file in the mount. Without it, Serve opens one at the
 	// start to turn off polling, which would deadlock the Go runtime. A process that is killed during a call to its
 	// own mount cannot exit until umount -f.

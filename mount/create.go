@@ -75,7 +75,7 @@ func (fs *fileSystem) plainlyAllowed(in *fuse.CreateIn, dir, n *node) bool {
 	switch {
 	case attr.Uid == in.Uid:
 		rights >>= 6
-	case fs.attrIn(fs.nodes.View(dir)).Mode&syscall.S_ISVTX != 0: // see protected_regular in proc_sys_fs(5)
+	case fs.attrOf(dir).Mode&syscall.S_ISVTX != 0: // see protected_regular in proc_sys_fs(5)
 		return false
 	case capable(in.Caller, unix.CAP_DAC_OVERRIDE):
 		return true

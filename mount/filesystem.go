@@ -105,6 +105,12 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 	}
 	host, _ := os.Hostname() // it is only for people
 	fs.nodes = inodes.NewTable(root, err == nil, config.AttrTimeout, newFile)
+	if config.InheritOwner {
+		fs.nodes.InheritOwner = true
+		if fs.owner, err = fs.ownerAbove(ctx, entry.Path); err != nil {
+			return nil, err
+		}
+	}
 	fs.cluster = withDelegations(fs, direct)
 	fs.session = newSession(c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, ttl), fmt.Sprintf("%.64s:%.200s", host, config.Dir))
 	fs.session.byPath = !fs.nodes.Shared()

@@ -54,7 +54,7 @@ func (fs *fileSystem) mayBeMapped(f *file, caller uint32) bool {
 	if len(threads) == 0 {
 		return false
 	}
-	inode, known := fs.attrIn(fs.nodes.View(f.node)).Ino, make(mappings)
+	inode, known := fs.attrOf(f.node).Ino, make(mappings)
 	return f.everMapped.Load() || slices.ContainsFunc(append(threads, caller), func(thread uint32) bool {
 		return known.of(thread, "maps", inode) != unmapped
 	})
@@ -66,7 +66,7 @@ func (fs *fileSystem) mayHaveDirtyPages(f *file, known mappings) bool {
 	if len(threads) == 0 {
 		return false
 	}
-	inode, state := fs.attrIn(fs.nodes.View(f.node)).Ino, unmapped
+	inode, state := fs.attrOf(f.node).Ino, unmapped
 	for _, thread := range threads {
 		if known.of(thread, "maps", inode) != unmapped { // smaps walks all page tables
 			state = max(state, known.of(thread, "smaps", inode))

@@ -56,7 +56,7 @@ func withoutSetID(attr fuse.Attr, by fuse.Caller) uint32 {
 // dropSetID comes before an unprivileged caller changes a file. It needs the turn.
 func (fs *fileSystem) dropSetID(ctx context.Context, f *file, by fuse.Caller) error {
 	info := fs.nodes.Info(f.node)
-	attr := fs.attrOf(info)
+	attr := fs.attrOf(f.node)
 	mode := withoutSetID(attr, by)
 	if mode == attr.Mode {
 		return nil

@@ -170,7 +170,7 @@ func (u *uploader) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, out 
 		}
 		n := up.file.node
 		u.nodes.EditQueued(n, up.size, changesOf(in, u.nodes.Info(n).Entry))
-		out.Attr = u.attrIn(u.nodes.View(n))
+		out.Attr = u.attrOf(n)
 		return nil
 	})
 }
@@ -206,7 +206,7 @@ func (u *uploader) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.Sta
 	if up == nil {
 		return u.fileSystem.Flush(interrupted, in)
 	}
-	attr := u.attrIn(u.nodes.View(up.file.node))
+	attr := u.attrOf(up.file.node)
 	held := u.mounted.heldBy(in.Pid, attr.Ino) || u.mounted.heldBy(up.opener, attr.Ino)
 	if held || in.Pid == 0 && attr.Size == 0 {
 		return fuse.OK

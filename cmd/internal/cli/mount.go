@@ -93,6 +93,7 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 	f.BoolVar(&m.Exclusive, "exclusive", false, "lock --root against other exclusive mounts, or exit with code 4; after losing the lock, fail all calls")
 	f.BoolVar(&m.NoExec, "noexec", false, "refuse to run programs")
 	f.BoolVar(&m.AllowOther, "allow-other", false, "give other local users access, with your key and subject to file modes")
+	f.BoolVar(&m.InheritOwner, "inherit-owner", false, "show what has no owner, such as an upload, with the owner and group of the nearest directory that has them")
 	f.BoolVar(&m.AllowDevices, "allow-devices", false, "let device nodes work; whoever can write to the directory can then become root here")
 	f.BoolVar(&m.AllowSetID, "allow-setid", false, "honor set-ID bits and file capabilities, at the same risk")
 	f.BoolVar(&m.remount, "remount", false, "apply --read-only and --noexec, or their absence, to the existing mount at DIR")
@@ -136,7 +137,7 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 
 // remount cannot refuse the settings that it leaves alone: mount(8) repeats all those of /etc/fstab.
 func (a *app) remount(command *cobra.Command, m mountFlags) error {
-	for _, name := range strings.Fields("exclusive attr-timeout commit-interval delegations writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid") {
+	for _, name := range strings.Fields("exclusive attr-timeout commit-interval delegations writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid inherit-owner") {
 		if command.Flags().Changed(name) {
 			fmt.Fprintf(a.Stderr, "a remount leaves %s as it is; to change it, unmount first\n", name)
 		}
