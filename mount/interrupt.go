@@ -54,8 +54,9 @@ func (fs *fileSystem) await(interrupted <-chan struct{}, thread uint32, do func(
 	return err
 }
 
+// givesUp does not wait to be told of SIGKILL: when many requests wait, the mount reads no more from the kernel.
 func givesUp(thread uint32, interrupted <-chan struct{}) bool {
-	return isClosed(interrupted) && askedToEnd(thread) || dying(thread)
+	return isClosed(interrupted) && pending(thread, endingSignals) || pending(thread, killSignal) || dying(thread)
 }
 
 func isClosed(c <-chan struct{}) bool {

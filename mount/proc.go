@@ -49,9 +49,15 @@ func (m mounted) heldBy(thread uint32, inode uint64) bool {
 	})
 }
 
-// askedToEnd tells whether a thread has a signal pending that asks a program to end. The kernel
-// turns every signal that kills without a core dump into SIGKILL.
-func askedToEnd(thread uint32) bool {
+// Sets of signals. The kernel turns every signal that kills without a core dump into SIGKILL.
+const (
+	killSignal = 1 << (syscall.SIGKILL - 1)
+	// endingSignals ask a program to end.
+	endingSignals = killSignal | 1<<(syscall.SIGHUP-1) | 1<<(syscall.SIGINT-1) | 1<<(syscall.SIGQUIT-1) | 1<<(syscall.SIGABRT-1) | 1<<(syscall.SIGTERM-1)
+)
+
+// pending tells whether a thread has one of some signals pending.
+func pending(thread uint32, signals uint64) bool {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", thread)) // without it nothing is known to be pending
 	mask := func(name string) uint64 {
 		_, rest, _ := strings.Cut(string(status), "\n"+name+":\t")
@@ -59,8 +65,7 @@ func askedToEnd(thread uint32) bool {
 		bits, _ := strconv.ParseUint(digits, 16, 64)
 		return bits
 	}
-	const ending = 1<<(syscall.SIGHUP-1) | 1<<(syscall.SIGINT-1) | 1<<(syscall.SIGQUIT-1) | 1<<(syscall.SIGABRT-1) | 1<<(syscall.SIGKILL-1) | 1<<(syscall.SIGTERM-1)
-	return (mask("SigPnd")|mask("ShdPnd"))&^mask("SigBlk")&ending != 0
+	return (mask("SigPnd")|mask("ShdPnd"))&^mask("SigBlk")&signals != 0
 }
 
 // dying tells whether a thread was killed by a signal, and is closing its files.

@@ -26,6 +26,9 @@ import (
 // keeps its turn for a while, which on two processors makes long reads a sixth slower.
 const mountThreads = 8
 
+// hardTimeout is that of --hard. A NameNode refuses a request that has been repeated for over 24 days.
+const hardTimeout = 21 * 24 * time.Hour
+
 // addMountVerbs returns the arguments, in the words of dfs mount if they are those of mount(8).
 func (a *app) addMountVerbs(root *cobra.Command, args []string) []string {
 	args = fromFstab(args)
@@ -66,6 +69,7 @@ type mountFlags struct {
 	mount.Config
 	foreground       bool
 	remount          bool
+	hard             bool
 	keyFile, logFile string
 	cacheSize        arguments.Size
 }
@@ -80,7 +84,8 @@ the mount is ready, and serves it in the background until 'dfs umount DIR' or SI
 
 Other clients see a program's writes when it closes, syncs or unlocks the file, and otherwise after
 --commit-interval. Appends, flock and fcntl locks work among mounts. Without a quorum of NameNodes,
-system calls wait for --timeout and then fail with EIO. See docs/connect/mount.md.`,
+system calls wait for --timeout and then fail with EIO, unless the mount has --hard.
+See docs/connect/mount.md.`,
 		Example: `  dfs mount /mnt/dfs
   dfs mount --root /photos --read-only ~/photos`,
 		Args: cobra.ExactArgs(1),
@@ -91,6 +96,7 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 	f.BoolVarP(&m.foreground, "foreground", "f", false, "stay in the foreground, and log to standard error")
 	f.BoolVar(&m.ReadOnly, "read-only", false, "refuse all changes")
 	f.BoolVar(&m.Exclusive, "exclusive", false, "lock --root against other exclusive mounts, or exit with code 4; after losing the lock, fail all calls")
+	f.BoolVar(&m.hard, "hard", false, "let programs wait through an outage instead of failing after --timeout; they can still be killed")
 	f.BoolVar(&m.NoExec, "noexec", false, "refuse to run programs")
 	f.BoolVar(&m.AllowOther, "allow-other", false, "give other local users access, with your key and subject to file modes")
 	f.BoolVar(&m.InheritOwner, "inherit-owner", false, "show what has no owner, such as an upload, with the owner and group of the nearest directory that has them")
@@ -106,7 +112,7 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 	verb.Overridable(f.Lookup("spool-dir")) // the systemd unit sets it before the user's flags
 	f.Var((*arguments.Size)(&m.SpoolSize), "spool-size", "limit for the data in --spool-dir (default 8GiB)")
 	f.StringVar(&m.keyFile, "key-file", "", "use the key in `FILE`; $"+verb.KeyFileVariable)
-	f.StringVar(&m.logFile, "log-file", "", "in the background, append the log to `FILE` (default: no log)")
+	f.StringVar(&m.logFile, "log-file", "", "in the background, append the log to `FILE` (default: syslog or the journal)")
 	command.RunE = func(command *cobra.Command, args []string) error {
 		if _, err := arguments.RemotePath(m.Root); err != nil || m.AttrTimeout < 0 {
 			return cmp.Or(err, arguments.Errorf("--attr-timeout cannot be negative; 0s turns the cache off"))
@@ -137,7 +143,7 @@ system calls wait for --timeout and then fail with EIO. See docs/connect/mount.m
 
 // remount cannot refuse the settings that it leaves alone: mount(8) repeats all those of /etc/fstab.
 func (a *app) remount(command *cobra.Command, m mountFlags) error {
-	for _, name := range strings.Fields("exclusive attr-timeout commit-interval delegations writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid inherit-owner") {
+	for _, name := range strings.Fields("exclusive hard attr-timeout commit-interval delegations writeback cache-size spool-dir spool-size key-file log-file timeout allow-devices allow-setid inherit-owner") {
 		if command.Flags().Changed(name) {
 			fmt.Fprintf(a.Stderr, "a remount leaves %s as it is; to change it, unmount first\n", name)
 		}
@@ -162,6 +168,20 @@ func covers(dir, file string) bool {
 	return false
 }
 
+// checkMountRoot waits for the cluster as any command does. It returns when the credential expires; the zero time for never.
+func (a *app) checkMountRoot(ctx context.Context, m mountFlags) (expires time.Time, _ error) {
+	var proof string
+	c, err := a.Client(func(config *client.Config) { proof = config.Credential })
+	if err != nil {
+		return expires, err
+	}
+	defer c.Close()
+	if _, err := c.Stat(ctx, m.Root); err != nil {
+		return expires, err
+	}
+	return expiryOf(ctx, c, proof)
+}
+
 // serveMount calls announce when the mount works.
 func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() error) error {
 	if err := a.console.OpenLogs(); err != nil {
@@ -175,9 +195,17 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		level = hclog.Debug
 	}
 	m.Logger = hclog.New(&hclog.LoggerOptions{Name: "mount", Level: level, Output: a.Stderr})
+	if m.hard { // the mount itself fails after --timeout
+		if _, err := a.checkMountRoot(ctx, m); err != nil {
+			return err
+		}
+	}
 	var proof string
 	c, err := a.Client(func(config *client.Config) {
 		proof = config.Credential
+		if m.hard {
+			config.Timeout = hardTimeout
+		}
 		config.CacheSize, config.Logger = int64(m.cacheSize), m.Logger
 		config.LongRunning = true
 		config.Patience = config.Timeout / 2 // the kernel tries a failed read twice

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -24,16 +23,7 @@ const backgroundVariable = "DFS_MOUNT_BACKGROUND"
 
 // startInBackground runs this program again in a session of its own, and waits for its word.
 func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string) error {
-	var proof string
-	c, err := a.Client(func(config *client.Config) { proof = config.Credential })
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	if _, err := c.Stat(ctx, m.Root); err != nil { // here the user is told what is waited for
-		return err
-	}
-	expires, err := expiryOf(ctx, c, proof)
+	expires, err := a.checkMountRoot(ctx, m) // here the user is told what is waited for
 	if err != nil {
 		return err
 	}
@@ -71,6 +61,9 @@ func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string
 }
 
 func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {
+	if m.logFile == "" {
+		a.Stderr = new(syslogWriter)
+	}
 	told := false
 	tell := func(line string) (err error) {
 		if !told {

@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"net"
 	"strings"
 	"testing"
+
+	"github.com/hashicorp/go-hclog"
 )
 
 func TestFromFstab(t *testing.T) {
@@ -18,5 +21,23 @@ func TestFromFstab(t *testing.T) {
 		if got := strings.Join(fromFstab(strings.Fields(given)), " "); got != want {
 			t.Errorf("%q: got %q, want %q", given, got, want)
 		}
+	}
+}
+
+func TestMountLogReachesASyslogThatStartsLater(t *testing.T) {
+	t.Chdir(t.TempDir()) // the path of a socket must be short
+	log := hclog.New(&hclog.LoggerOptions{Name: "mount", Output: &syslogWriter{network: "unixgram", address: "log"}})
+	log.Info("nobody listens")
+	listener, err := net.ListenPacket("unixgram", "log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	log.Warn("a file system operation failed", "error", "no quorum")
+	message := make([]byte, 1024)
+	n, _, err := listener.ReadFrom(message)
+	const daemonWarning = "<28>"
+	if got := string(message[:n]); err != nil || !strings.HasPrefix(got, daemonWarning) || !strings.Contains(got, `failed: error="no quorum"`) {
+		t.Errorf("syslog got %q: %v", got, err)
 	}
 }
