@@ -202,6 +202,15 @@ func (fs *fileSystem) FsyncDir(interrupted <-chan struct{}, in *fuse.FsyncIn) fu
 
 // syncAll stores all that was written, and reports what was lost since the audience has last asked.
 func (fs *fileSystem) syncAll(ctx context.Context, who audience) error {
+	err := fs.commitAll(ctx)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return cmp.Or(fs.losses.report(who), err)
+}
+
+// commitAll stores all that was written.
+func (fs *fileSystem) commitAll(ctx context.Context) error {
 	err := fs.cluster.Drain(ctx)
 	for _, n := range fs.nodes.OpenNodes() {
 		f := fs.nodes.FileOf(n)
@@ -215,10 +224,7 @@ func (fs *fileSystem) syncAll(ctx context.Context, who audience) error {
 			err = cmp.Or(err, fs.inTurn(ctx, f, func() error { return fs.commitIfOpen(f) }))
 		}
 	}
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return cmp.Or(fs.losses.report(who), err)
+	return cmp.Or(ctx.Err(), err)
 }
 
 // settle stores the queue and a node, which may be nil or closed, and fails if the node has lost changes.
@@ -246,8 +252,8 @@ func (fs *fileSystem) settle(ctx context.Context, n *node) error {
 	return fs.takeLoss(n)
 }
 
-// finish is for the end of the mount, at which the kernel may drop the last releases. It waits for the commits
-// that are under way, and returns what no program was told.
+// finish is for the end of the mount, at which the kernel may drop the last releases. It commits what is
+// left, and returns what no program was told.
 func (fs *fileSystem) finish(ctx context.Context) error {
 	err := fs.cluster.Drain(ctx)
 	for _, n := range fs.nodes.OpenNodes() {
@@ -256,8 +262,11 @@ func (fs *fileSystem) finish(ctx context.Context) error {
 			continue
 		}
 		err = errors.Join(err, fs.inTurn(ctx, f, func() error {
-			if f.draft == nil || f.draft.Changed() && !f.mapped { // no program has said that those changes are complete
+			if f.draft == nil || !fs.nodes.Shared() && f.draft.Changed() && !f.mapped { // it would replace the file by a part
 				return nil
+			}
+			if f.draft.Changed() && !f.mapped { // no program has said that the save is complete
+				return fs.commitIfOpen(f)
 			}
 			for _, h := range f.handles.all() {
 				h.saving.Store(false)

@@ -37,6 +37,12 @@ type Config struct {
 	// InheritOwner shows what has no owner or group, such as an upload, with those of the nearest directory above
 	// it that has them. Without it, that belongs to whoever has mounted.
 	InheritOwner bool
+	// Replace puts the mount in the place of one that is at Dir, with no moment between. That one serves its open
+	// files, and then ends. It needs root and Linux 6.5.
+	Replace bool
+	// Stop, unless nil, is closed after the context of Serve has ended, to end a mount that is still in use. The mount
+	// then refuses writes, commits those that it has accepted, and Serve returns. The process must exit after that.
+	Stop <-chan struct{}
 	// Standalone promises that this process never opens a file in the mount. Without it, Serve opens one at the
 	// start to turn off polling, which would deadlock the Go runtime. A process that is killed during a call to its
 	// own mount cannot exit until umount -f.

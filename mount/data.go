@@ -116,6 +116,9 @@ func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 	if err := h.check(); err != nil {
 		return err
 	}
+	if fs.stopped.Load() && !w.mapped {
+		return syscall.ENOTCONN // as after the end of the process
+	}
 	if err := fs.follow(h.file); err != nil {
 		return err
 	}

@@ -62,6 +62,7 @@ type fileSystem struct {
 	quotas   quotas
 	losses   losses
 	watched  atomic.Uint64 // the log index up to which changes were taken in; 0 for none
+	stopped  atomic.Bool   // by Config.Stop
 	outages  outage.Monitor
 	running  sync.WaitGroup // work that no request waits for
 }
@@ -124,8 +125,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 // the cluster responds. Only work under seize or eventually may use it, so that the caller can time out.
 func (fs *fileSystem) persistent() context.Context { return outage.Persist(fs.ctx, &fs.outages) }
 
-// close frees what the kernel has left, when nothing else runs any more. It commits nothing: no
-// program has said that those changes are complete.
+// close frees what the kernel has left, when nothing else runs any more. It commits nothing.
 func (fs *fileSystem) close() {
 	fs.running.Wait()
 	fs.retries.expire(0)

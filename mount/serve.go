@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -36,7 +35,7 @@ const (
 var drainErrors = []error{syscall.EIO, syscall.EDQUOT, syscall.ENOSPC, syscall.EINTR}
 
 // Serve mounts, calls ready, and returns when the mount is gone. When ctx ends the directory is
-// unmounted at once, and files that are open are served until they are closed.
+// unmounted at once, all writes are committed, and files that are open are served until they are closed.
 func Serve(ctx context.Context, c *client.Client, config Config, ready func()) error {
 	if err := config.prepare(); err != nil {
 		return err
@@ -55,38 +54,40 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	if err != nil {
 		return err
 	}
-	defer fs.close()
 	if config.probe != nil {
 		config.probe.Store(fs)
 	}
 	if driver := nokernel.From(ctx); driver != nil {
+		defer fs.close()
 		return fs.serveDriver(driver, end)
 	}
-	server, err := fuse.NewServer(fs.withFence(fs.files.calls()), config.Dir, config.options(fs.nodes.Shared() && fs.session.current() != 0))
+	swap, err := fs.attach()
 	if err != nil {
-		return notMounted(config.Dir, err, tryDevice())
+		fs.close()
+		return err
 	}
-	fs.kernel = server
-	fs.mounted, _ = mountedAt(config.Dir)
-	fs.mapsUncached = server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
-	var running sync.WaitGroup
 	fs.background()
-	var lost error
-	running.Go(func() {
-		defer end()
-		server.Serve()
-		if lost = fs.await(nil, 0, fs.finish); lost == errTimedOut {
-			lost = dfs.Errorf(dfs.Unavailable, "%s was unmounted while the cluster was unavailable, so its last writes may be lost", config.Dir)
-		}
-	})
+	ended := make(chan error, 1)
+	go func() {
+		fs.kernel.Serve()
+		lost := fs.awaitLastWrites(fs.finish)
+		end()
+		ended <- lost
+	}()
 	if !config.Standalone { // NewServer has completed the handshake; this only turns off polling
-		err = server.WaitMount()
+		if err = fs.kernel.WaitMount(); err != nil {
+			err = dfs.Errorf(dfs.Unavailable, "the mount at %s does not work: %w", config.Dir, err)
+		}
 	}
-	if err != nil {
-		err = dfs.Errorf(dfs.Unavailable, "the mount at %s does not work: %w", config.Dir, err)
-	} else {
+	if err == nil {
 		widenReadAhead(fs.mounted.device)
+		err = swap.complete()
+	}
+	if err == nil {
 		ready()
+	}
+	swap.close()
+	if err == nil {
 		select {
 		case <-life.Done():
 		case <-ctx.Done():
@@ -95,8 +96,59 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	if life.Err() == nil {
 		fs.leave()
 	}
-	running.Wait()
-	return cmp.Or(err, lost)
+	return cmp.Or(err, fs.awaitEnd(ended))
+}
+
+// attach mounts. The result is nil unless that is to replace another mount.
+func (fs *fileSystem) attach() (swap *replacement, err error) {
+	config, point := &fs.config, fs.config.Dir
+	if _, occupied := mountedAt(config.Dir); occupied && config.Replace {
+		if swap, err = beginReplacement(config.Dir, config.SpoolDir); err != nil {
+			return nil, err
+		}
+		point = swap.staging
+	}
+	fs.kernel, err = fuse.NewServer(fs.withFence(fs.files.calls()), point, config.options(fs.nodes.Shared() && fs.session.current() != 0))
+	if err != nil {
+		swap.close()
+		return nil, notMounted(config.Dir, err, tryDevice())
+	}
+	fs.mapsUncached = fs.kernel.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
+	fs.mounted, _ = mountedAt(point)
+	if swap != nil {
+		if fs.mounted.id, err = swap.clone(); err != nil {
+			swap.close()
+			fs.kernel.Serve() // it returns at once, and closes the device
+			return nil, err
+		}
+	}
+	return swap, nil
+}
+
+// awaitEnd commits what was written, and waits until the kernel has let go of the mount or Config.Stop ends it.
+func (fs *fileSystem) awaitEnd(ended <-chan error) error {
+	fs.running.Go(func() { _ = fs.commitAll(fs.ctx) }) // a loss is recorded
+	select {
+	case lost := <-ended:
+		fs.close()
+		return lost
+	case <-fs.config.Stop:
+	}
+	defer fs.session.close(fs.ctx)
+	fs.log.Warn("the mount ends while it is in use; it commits what was written, and refuses more")
+	fs.stopped.Store(true)
+	return fs.awaitLastWrites(func(ctx context.Context) error {
+		return errors.Join(fs.commitAll(ctx), fs.losses.unreported())
+	})
+}
+
+// awaitLastWrites calls store until it times out.
+func (fs *fileSystem) awaitLastWrites(store func(context.Context) error) error {
+	err := fs.await(nil, 0, store)
+	if err == errTimedOut {
+		return dfs.Errorf(dfs.Unavailable, "%s was unmounted while the cluster was unavailable, so its last writes may be lost", fs.config.Dir)
+	}
+	return err
 }
 
 // tryDevice finds what the library does not tell: of a failed mount it has only the exit code of fusermount3,
@@ -147,13 +199,14 @@ func (c *Config) prepare() (err error) {
 		return dfs.Errorf(dfs.Forbidden, "only root can mount with --allow-devices or --allow-setid")
 	}
 	c.Dir, c.SpoolDir = resolve(c.Dir), resolve(cmp.Or(c.SpoolDir, os.TempDir()))
-	if _, ok := mountedAt(c.Dir); ok {
-		return dfs.Errorf(dfs.Exists, "%s is mounted already, or its mount has died; run `dfs umount %[1]s` first", c.Dir)
+	_, occupied := mountedAt(c.Dir)
+	if occupied && !c.Replace {
+		return dfs.Errorf(dfs.Exists, "%s is mounted already, or its mount has died; run `dfs umount %[1]s` first, or add --replace", c.Dir)
 	}
-	if info, err := os.Stat(c.Dir); err != nil || !info.IsDir() {
+	if !occupied && !isDirectory(c.Dir) {
 		return dfs.Errorf(dfs.NotFound, "there is no local directory %s to mount on; make it first", c.Dir)
 	}
-	if c.ReadOnly {
+	if c.ReadOnly && !occupied {
 		return nil
 	}
 	if strings.HasPrefix(c.SpoolDir+"/", c.Dir+"/") {
@@ -163,6 +216,11 @@ func (c *Config) prepare() (err error) {
 		return dfs.Errorf(dfs.Invalid, "the spool cannot be kept in %s (%w); choose a directory with --spool-dir", c.SpoolDir, err)
 	}
 	return nil
+}
+
+func isDirectory(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
 }
 
 // options leave locks to the kernel unless the cluster can keep them.

@@ -25,6 +25,7 @@ func TestRefusals(t *testing.T) {
 	b.run("key-with-root", keyWithRoot)
 	b.run("mounting", mounting)
 	b.run("leaving", leaving)
+	b.run("signal", commitAtTheSignal)
 }
 
 func fullQuota(b bed, root string) {
@@ -165,4 +166,17 @@ func TestFailover(t *testing.T) {
 	must(t, f.Close())
 	b.shows(b.mount("/")+"/new", content)
 	b.holds(unlinked, old)
+}
+
+// commitAtTheSignal has a program keep its file open.
+func commitAtTheSignal(b bed, root string) {
+	ctx, end := context.WithCancel(b.t.Context())
+	defer end()
+	dir, _ := b.mountUntil(ctx, root)
+	must(b.t, write(b.open(dir+"/f", os.O_CREATE|os.O_WRONLY), "accepted"))
+	end()
+	virtual.Eventually(b.t, "the write is committed", func() bool {
+		entry, err := b.Operator.Stat(b.t.Context(), root+"/f")
+		return err == nil && entry.Size == int64(len("accepted"))
+	})
 }

@@ -87,7 +87,8 @@ Other clients see a program's writes when it closes, syncs or unlocks the file, 
 system calls wait for --timeout and then fail with EIO, unless the mount has --hard.
 See docs/connect/mount.md.`,
 		Example: `  dfs mount /mnt/dfs
-  dfs mount --root /photos --read-only ~/photos`,
+  dfs mount --root /photos --read-only ~/photos
+  dfs mount --replace --hard /mnt/dfs`,
 		Args: cobra.ExactArgs(1),
 	}
 	var m mountFlags
@@ -102,6 +103,7 @@ See docs/connect/mount.md.`,
 	f.BoolVar(&m.InheritOwner, "inherit-owner", false, "show what has no owner, such as an upload, with the owner and group of the nearest directory that has them")
 	f.BoolVar(&m.AllowDevices, "allow-devices", false, "let device nodes work; whoever can write to the directory can then become root here")
 	f.BoolVar(&m.AllowSetID, "allow-setid", false, "honor set-ID bits and file capabilities, at the same risk")
+	f.BoolVar(&m.Replace, "replace", false, "take the place of the mount at DIR without a gap; that one serves its open files and then ends")
 	f.BoolVar(&m.remount, "remount", false, "apply --read-only and --noexec, or their absence, to the existing mount at DIR")
 	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may return cached attributes; open always fetches them")
 	f.DurationVar(&m.CommitInterval, "commit-interval", mount.DefaultCommitInterval, "commit writes to a file that stays open after this time; 0s waits for close or fsync")
@@ -124,6 +126,9 @@ See docs/connect/mount.md.`,
 		if m.foreground && m.logFile != "" {
 			return arguments.Errorf("with --foreground the log goes to standard error; leave out --log-file")
 		}
+		if m.remount && m.Replace {
+			return arguments.Errorf("--remount and --replace cannot be used together")
+		}
 		if m.keyFile != "" && a.SecretFile != "" {
 			return arguments.Errorf("--key-file and --secret-file cannot be used together")
 		}
@@ -132,7 +137,7 @@ See docs/connect/mount.md.`,
 		case m.remount:
 			return a.remount(command, m)
 		case m.foreground:
-			return a.serveMount(command.Context(), m, notifySystemd)
+			return a.serveMount(command.Context(), m, func() error { return notifySystemd("READY=1") })
 		case os.Getenv(backgroundVariable) != "":
 			return a.serveInBackground(command.Context(), m)
 		}
@@ -224,6 +229,9 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 	stopWarning := warnOfExpiry(ctx, c, expires, m.Logger)
 	defer stopWarning()
 	m.Standalone = true
+	stop, stopWatching := secondSignal(ctx)
+	defer stopWatching()
+	m.Stop = stop
 	err = mount.Serve(ctx, c, m.Config, func() {
 		// The working directory is let go of, so that it can be unmounted.
 		if err := errors.Join(os.Chdir("/"), announce()); err != nil {

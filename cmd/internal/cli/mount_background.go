@@ -72,14 +72,20 @@ func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {
 		told = true
 		return err
 	}
-	if err := a.serveMount(ctx, m, func() error { return tell("") }); err != nil {
+	announce := func() (err error) {
+		if m.Replace && os.Getenv("MAINPID") != "" { // the reload of a unit
+			err = notifySystemd(fmt.Sprint("MAINPID=", os.Getpid()))
+		}
+		return errors.Join(err, tell(""))
+	}
+	if err := a.serveMount(ctx, m, announce); err != nil {
 		return errors.Join(err, tell(display.Sentence(err.Error())))
 	}
 	return nil
 }
 
-// notifySystemd ends the start of a unit of the type notify, if this is one.
-func notifySystemd() error {
+// notifySystemd sends a message of sd_notify(3), if this process is in a unit that takes one.
+func notifySystemd(message string) error {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {
 		return nil
@@ -88,6 +94,6 @@ func notifySystemd() error {
 	if err != nil {
 		return err
 	}
-	_, err = conn.Write([]byte("READY=1"))
+	_, err = conn.Write([]byte(message))
 	return errors.Join(err, conn.Close())
 }

@@ -12,6 +12,7 @@ func TestMountRefusesBadFlags(t *testing.T) {
 		"mount --root /a//b dir":                                  "empty",
 		"mount --attr-timeout -1s dir":                            "--attr-timeout",
 		"mount --spool-size much dir":                             "is not a size",
+		"mount --remount --replace dir":                           "cannot be used together",
 		"mount -f --log-file log dir":                             "--log-file",
 		"dfs:/ dir -o ro=0":                                       "--ro",
 		"dfs:/ dir -o key_file=":                                  "--key-file is empty",

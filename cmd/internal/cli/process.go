@@ -2,7 +2,10 @@ package cli
 
 import (
 	"context"
+	"os"
 	"os/signal"
+	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -39,4 +42,31 @@ func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 		return context.WithCancel(ctx)
 	}
 	return signal.NotifyContext(ctx, syscall.SIGHUP)
+}
+
+// secondSignal returns a channel that is closed by the second SIGINT or SIGTERM, which then does not end the process.
+// The third does. The caller calls stop when it no longer watches the channel.
+func secondSignal(ctx context.Context) (_ <-chan struct{}, stop func()) {
+	signals := slices.DeleteFunc([]os.Signal{os.Interrupt, syscall.SIGTERM}, signal.Ignored)
+	if ctx.Value(ownsProcess{}) == nil || len(signals) == 0 {
+		return nil, func() {}
+	}
+	received, second, stopped := make(chan os.Signal, 2), make(chan struct{}), make(chan struct{})
+	signal.Notify(received, signals...)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		defer signal.Stop(received)
+		for range 2 {
+			select {
+			case <-received:
+			case <-stopped:
+				return
+			}
+		}
+		close(second)
+	})
+	return second, func() {
+		close(stopped)
+		watching.Wait()
+	}
 }

@@ -1,0 +1,88 @@
+//go:build linux
+
+package faces
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+)
+
+func TestEverySignalCommits(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	busy, other := site.mount("--commit-interval", "0s"), site.mount()
+	f, err := os.Create(busy.dir + "/out")
+	check(t, err)
+	defer f.Close() // its mount has ended
+	_, err = f.WriteString("first")
+	check(t, errors.Join(err, busy.cmd.Process.Signal(syscall.SIGTERM)))
+	other.eventuallyShows("/out", "first")
+	_, err = f.WriteString(" second")
+	check(t, errors.Join(err, busy.cmd.Process.Signal(syscall.SIGTERM), busy.cmd.Wait()))
+	other.shows("/out", "first second")
+	busy.start() // which the end of the test unmounts
+}
+
+func TestReplacingAMountLeavesNoGap(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	m := site.mount("--commit-interval", "0s")
+	check(t, os.WriteFile(m.dir+"/marker", nil, 0o644))
+	replace := func() {
+		before := mountsAt(t, m.dir)
+		m.process = &process{site: site, name: "mount", args: []string{"mount", "--foreground", "--replace", m.dir}, ready: func() bool {
+			now := mountsAt(t, m.dir)
+			return len(now) == 1 && !slices.Equal(now, before)
+		}}
+		m.start()
+	}
+	var looking sync.WaitGroup
+	var stop atomic.Bool
+	defer looking.Wait()
+	defer stop.Store(true)
+	looking.Go(func() {
+		for !stop.Load() && !t.Failed() {
+			if _, err := os.ReadFile(m.dir + "/marker"); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+
+	old := m.process
+	f, err := os.Create(m.dir + "/log")
+	check(t, err)
+	_, err = f.WriteString("before")
+	check(t, err)
+	replace()
+	m.shows("/log", "before")
+	_, err = f.WriteString(" and after")
+	check(t, errors.Join(err, f.Close(), old.cmd.Wait()))
+	m.shows("/log", "before and after")
+	stop.Store(true)
+	looking.Wait()
+
+	m.process.kill()
+	replace()
+	m.shows("/log", "before and after")
+	check(t, errors.Join(m.cmd.Process.Signal(syscall.SIGTERM), m.cmd.Wait()))
+	if left := mountsAt(t, m.dir); len(left) > 0 {
+		t.Errorf("after SIGTERM there is still %q", left)
+	}
+	replace() // where nothing is mounted, it only mounts
+}
+
+// mountsAt returns the lines of the kernel's table.
+func mountsAt(t *testing.T, dir string) (lines []string) {
+	for line := range strings.Lines(string(readFile(t, "/proc/self/mountinfo"))) {
+		if strings.Contains(line, " "+dir+" ") {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
