@@ -146,6 +146,9 @@ run_quickstart() {
   return "$code"
 }
 
+suite mount-kernel always root
+run_mount_kernel() { process_test ./test/faces -timeout=0 -run='^TestThroughTheKernel$' -kernel -faults="${TIME:-30s}"; }
+
 suite posix always root
 run_posix() { go_test ./mount -run=Posix -long-posix; }
 

@@ -1,0 +1,336 @@
+//go:build linux
+
+package faces
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+)
+
+const (
+	kernelPage     = 4096
+	kernelWriters  = 2 // of each mount
+	pagesOfAMount  = 8
+	ballastOffset  = 2 * pagesOfAMount * kernelPage // from which on writes only make commits slow
+	kernelFileSize = ballastOffset + mib
+)
+
+// slot is a range of the shared file that only one thread writes. It holds one version, repeated.
+type slot struct {
+	offset, size           int
+	begun, written, synced atomic.Uint32
+}
+
+func (s *slot) content(version uint32) []byte {
+	return bytes.Repeat(binary.BigEndian.AppendUint64(nil, uint64(version)<<32|uint64(^version)), s.size/8)
+}
+
+// check reads a slot, and fails if any part is older than a version that was known before.
+func (s *slot) check(floor uint32, read func([]byte) error) error {
+	data := make([]byte, s.size)
+	if err := read(data); err != nil {
+		return err
+	}
+	latest := s.begun.Load()
+	for ; len(data) > 0; data = data[8:] {
+		version := binary.BigEndian.Uint32(data)
+		whole := version == ^binary.BigEndian.Uint32(data[4:])
+		if whole && (version < floor || version > latest) || !whole && latest == floor {
+			return fmt.Errorf("offset %d has %x, want a version from %d to %d", s.offset+s.size-len(data), data[:8], floor, latest)
+		}
+	}
+	return nil
+}
+
+// machine is a mount, with the shared file open and mapped.
+type machine struct {
+	dir            string
+	top, file, log *os.File
+	mapped         []byte
+	slots          []*slot
+	other          *machine
+}
+
+// history is what the threads of both machines have done.
+type history struct {
+	holders, count atomic.Int64 // of the lock, and of the updates under it
+	lines, calls   atomic.Int64
+}
+
+// kernelThread makes random calls on one machine.
+type kernelThread struct {
+	*machine
+	*history
+	random *rand.Rand
+	own    []*slot
+}
+
+func pick[T any](random *rand.Rand, all []T) T { return all[random.IntN(len(all))] }
+
+func readAt(f *os.File, offset int) func([]byte) error {
+	return func(data []byte) error {
+		_, err := f.ReadAt(data, int64(offset))
+		return err
+	}
+}
+
+func (k kernelThread) write(put func(offset int, data []byte) error) error {
+	s := pick(k.random, k.own)
+	version := s.begun.Add(1)
+	if err := put(s.offset, s.content(version)); err != nil {
+		return err
+	}
+	s.written.Store(version)
+	return s.check(version, readAt(k.file, s.offset))
+}
+
+func (k kernelThread) pwrite() error {
+	return k.write(func(offset int, data []byte) error {
+		_, err := k.file.WriteAt(data, int64(offset))
+		return err
+	})
+}
+
+func (k kernelThread) store() error {
+	return k.write(func(offset int, data []byte) error {
+		copy(k.mapped[offset:], data)
+		return nil
+	})
+}
+
+func (k kernelThread) pread() error {
+	s := pick(k.random, k.slots)
+	return s.check(s.written.Load(), readAt(k.file, s.offset))
+}
+
+func (k kernelThread) load() error {
+	s := pick(k.random, k.slots)
+	return s.check(s.written.Load(), func(data []byte) error {
+		copy(data, k.mapped[s.offset:])
+		return nil
+	})
+}
+
+// sync commits through a descriptor of the file or of the mount point.
+func (k kernelThread) sync() error {
+	s := pick(k.random, k.slots)
+	version := s.written.Load()
+	err := pick(k.random, []*os.File{k.file, k.top, k.top}).Sync()
+	s.synced.Store(version)
+	return err
+}
+
+// open must see what the other machine has synced.
+func (k kernelThread) open() error {
+	s := pick(k.random, k.other.slots)
+	return s.check(s.synced.Load(), func(data []byte) error {
+		f, err := os.Open(k.file.Name())
+		if err != nil {
+			return err
+		}
+		return errors.Join(readAt(f, s.offset)(data), f.Close())
+	})
+}
+
+func (k kernelThread) ballast() error {
+	_, err := k.file.WriteAt(noise(1+k.random.IntN(mib/4)), int64(ballastOffset+k.random.IntN(mib/2)))
+	return err
+}
+
+func (k kernelThread) appendLine() error {
+	_, err := fmt.Fprintln(k.log, k.lines.Add(1))
+	return err
+}
+
+// update counts under a lock file, which its holder may remove.
+func (k kernelThread) update() (err error) {
+	name := k.dir + "/lock"
+	lock, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	for err = syscall.EINTR; err == syscall.EINTR; {
+		err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
+	}
+	if err != nil {
+		return err
+	}
+	locked, err := lock.Stat()
+	if err != nil {
+		return err
+	}
+	named, err := os.Stat(name)
+	if os.IsNotExist(err) || err == nil && !os.SameFile(locked, named) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if k.holders.Add(1) > 1 {
+		return errors.New("the lock has two holders")
+	}
+	err = k.increment()
+	k.holders.Add(-1)
+	if err != nil || k.random.IntN(2) == 0 {
+		return err
+	}
+	return os.Remove(name)
+}
+
+// increment changes the counter in place, or replaces its file.
+func (k kernelThread) increment() error {
+	name := k.dir + "/counter"
+	found, err := os.ReadFile(name)
+	if want := fmt.Sprint(k.count.Load()); err != nil || string(found) != want {
+		return errors.Join(err, fmt.Errorf("the counter is %q, want %s", found, want))
+	}
+	next := fmt.Append(nil, k.count.Add(1))
+	if k.random.IntN(2) == 0 {
+		return os.WriteFile(name, next, 0o644)
+	}
+	return errors.Join(os.WriteFile(name+".new", next, 0o644), os.Rename(name+".new", name))
+}
+
+// kernelCall is one that a thread chooses, as often as its weight says.
+type kernelCall struct {
+	name   string
+	weight int
+	call   func(kernelThread) error
+}
+
+// kernelRoles are the threads of each mount. Those that wait for the cluster do not keep the others from the page cache.
+var kernelRoles = [][]kernelCall{
+	writerCalls, writerCalls, // these own the slots
+	{{"pread", 4, kernelThread.pread}, {"load", 1, kernelThread.load}},
+	{{"sync", 4, kernelThread.sync}, {"ballast", 1, kernelThread.ballast}},
+	{{"open", 2, kernelThread.open}, {"append", 1, kernelThread.appendLine}},
+	{{"update", 1, kernelThread.update}},
+}
+
+var writerCalls = []kernelCall{{"pwrite", 10, kernelThread.pwrite}, {"store", 2, kernelThread.store}, {"pread", 2, kernelThread.pread}}
+
+func (k kernelThread) run(t *testing.T, role []kernelCall, until time.Time) {
+	var choices []kernelCall
+	for _, c := range role {
+		choices = append(choices, slices.Repeat([]kernelCall{c}, c.weight)...)
+	}
+	for time.Now().Before(until) && !t.Failed() {
+		c := pick(k.random, choices)
+		if err := c.call(k); err != nil {
+			t.Errorf("%s on %s: %v", c.name, k.dir, err)
+		}
+		k.calls.Add(1)
+		time.Sleep(time.Duration(k.random.IntN(2000)) * time.Microsecond)
+	}
+}
+
+// newMachine gives a mount every second page. Half of those have two slots, so that threads share pages.
+func newMachine(dir string, number int) *machine {
+	m := &machine{dir: dir}
+	for i := range pagesOfAMount {
+		size := kernelPage >> (i % 2)
+		for offset := 0; offset < kernelPage; offset += size {
+			m.slots = append(m.slots, &slot{offset: (2*i+number)*kernelPage + offset, size: size})
+		}
+	}
+	return m
+}
+
+func (m *machine) begin() (err error) {
+	if m.top, err = os.Open(m.dir); err != nil {
+		return err
+	}
+	if m.log, err = os.OpenFile(m.dir+"/log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644); err != nil {
+		return err
+	}
+	if m.file, err = os.OpenFile(m.dir+"/shared", os.O_RDWR, 0); err != nil {
+		return err
+	}
+	m.mapped, err = syscall.Mmap(int(m.file.Fd()), 0, ballastOffset, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
+	return err
+}
+
+func (m *machine) end() error {
+	return errors.Join(syscall.Munmap(m.mapped), m.file.Close(), m.log.Close(), m.top.Close())
+}
+
+// TestThroughTheKernel has threads on two default mounts read, write, map, sync, lock and rename at random, over a
+// slow link and while the leader hangs. No read may return what its own machine has overwritten, no update may be
+// lost, and no call may fail. The models of other tests have no page cache. It lasts for -faults.
+func TestThroughTheKernel(t *testing.T) {
+	if !*kernelFlag {
+		t.Skip("the suite mount-kernel runs this")
+	}
+	need(t, "/dev/fuse")
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(3 * len(kernelRoles))) // a thread keeps its processor during a page fault
+	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 3, Network: faults.Namespaces})
+	random := faults.Random(t)
+	one, two := newMachine(site.mount().dir, 0), newMachine(site.mount().dir, 1)
+	one.other, two.other = two, one
+	slots, initial := append(one.slots, two.slots...), make([]byte, kernelFileSize)
+	for _, s := range slots {
+		copy(initial[s.offset:], s.content(0))
+	}
+	check(t, errors.Join(os.WriteFile(one.dir+"/shared", initial, 0o644), os.WriteFile(one.dir+"/counter", []byte("0"), 0o644)))
+	unlimit := site.LimitClients(20e6)
+	check(t, errors.Join(one.begin(), two.begin()))
+
+	var past history
+	var threads sync.WaitGroup
+	until := time.Now().Add(faults.Duration(t))
+	for _, m := range []*machine{one, two} {
+		for i, role := range kernelRoles {
+			k := kernelThread{machine: m, history: &past, random: rand.New(rand.NewPCG(random.Uint64(), 0))}
+			for j := i; i < kernelWriters && j < len(m.slots); j += kernelWriters {
+				k.own = append(k.own, m.slots[j])
+			}
+			threads.Go(func() { k.run(t, role, until) })
+		}
+	}
+	hangs := 0
+	for ; time.Now().Before(until) && !t.Failed(); hangs++ {
+		time.Sleep(time.Duration(5000+random.IntN(10000)) * time.Millisecond)
+		leader := site.Leader()
+		site.Pause(leader)
+		time.Sleep(time.Duration(500+random.IntN(4000)) * time.Millisecond)
+		site.Continue(leader)
+	}
+	threads.Wait()
+	check(t, errors.Join(one.end(), two.end()))
+	unlimit()
+	t.Logf("%d calls, %d updates under the lock, %d hangs of the leader", past.calls.Load(), past.count.Load(), hangs)
+	if t.Failed() {
+		return
+	}
+
+	fresh := site.mount()
+	fresh.shows("/counter", fmt.Sprint(past.count.Load()))
+	stored := readFile(t, fresh.dir+"/shared")
+	for _, s := range slots {
+		if want := s.content(s.written.Load()); stored[s.offset:s.offset+s.size] != string(want) {
+			t.Errorf("offset %d has %x in the end, want %x", s.offset, stored[s.offset:s.offset+8], want[:8])
+		}
+	}
+	lines, distinct := strings.Fields(readFile(t, fresh.dir+"/log")), make(map[string]bool)
+	for _, line := range lines {
+		distinct[line] = true
+	}
+	if want := int(past.lines.Load()); len(lines) != want || len(distinct) != want {
+		t.Errorf("the log has %d lines, %d of them distinct; want %d", len(lines), len(distinct), want)
+	}
+}
