@@ -15,6 +15,12 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
+	{"fsm", "ExpireLease.File KeepOpen.Acknowledge State.CrowdingLeases State.ExclusiveInTheWay State.OpenFilesOf State.RevokedLocks", silentSessions},
+	{"fsm/lease", "MaxOfKey", silentSessions},
+	{"namenode/duties", "Duties.Expire Duties.MakeWay Duties.RevokeIfSilent", silentSessions},
+	{"namenode/proposals", "Config.MakeWay", silentSessions},
+	{"mount", "Config.InheritOwner Config.Replace Config.Stop", "the flags and signals of the command set them"},
+
 	{"fsm/access", "Caller.Gateway FileGateway GatewayKind S3Gateway", "the guard tells package fsm that a gateway asks, whose refusals must not look like missing files"},
 	{"fsm/access", "Keys.PrepareLogin Keys.PrepareRule", "package fsm makes the directories of a login, once"},
 	{"fsm", "File.FirstChunk", "a copy of a range shares chunks by their numbers, without the whole layout"},
@@ -51,6 +57,8 @@ var added = []struct{ pkg, names, reason string }{
 	{"datanode/chunkstore/disk", "UnlessReadOnly", "three packages load a read-only disk"},
 	{"datanode/upkeep", "Upkeep.Discard", "the DataNode's handler starts a drain that may give up replicas"},
 }
+
+const silentSessions = "the leader decides what a silent session loses"
 
 // additions returns the new exported names outside the packages for users, like "fsm: Tree.Walk".
 func additions(before, after *version) []string {
