@@ -10,6 +10,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
@@ -19,6 +20,7 @@ const (
 	restRounds      = 40                     // after which the memory of a file that nobody reads is freed
 	maxTending      = 64                     // files that are committed or refreshed at once
 	minPoll         = 100 * time.Millisecond // of the cluster's changes
+	pollPause       = 250 * time.Millisecond // from a poll that has found changes to the next
 )
 
 // background starts what no request of the kernel asks for. Each task has a goroutine, so that none
@@ -68,9 +70,10 @@ func (fs *fileSystem) watch() {
 	for fs.ctx.Err() == nil {
 		if root := fs.nodes.Info(fs.nodes.Root()).Inode; root != top {
 			top, since = root, 0
+			fs.watched.Store(0)
 		}
-		fs.watched.Store(since)
-		next, _, err := fs.takeChanges(fs.ctx, top, since, fs.config.AttrTimeout/3)
+		asked := time.Now()
+		next, changed, err := fs.takeChanges(fs.ctx, top, since, fs.config.AttrTimeout/3)
 		if err != nil {
 			fs.log.Debug("the changes of the cluster are not known, so nothing is cached for long", "error", err)
 			pause := time.Second
@@ -85,6 +88,10 @@ func (fs *fileSystem) watch() {
 			continue
 		}
 		since = next
+		fs.watched.Store(since)
+		if changed { // else each change of a busy mount would cost every mount a poll
+			_ = dfs.Sleep(fs.ctx, time.Until(asked.Add(min(pollPause, fs.config.AttrTimeout/3)))) // the loop ends with the mount
+		}
 	}
 }
 

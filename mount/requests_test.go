@@ -4,6 +4,7 @@ package mount_test
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -14,6 +15,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -124,6 +126,7 @@ func TestRequests(t *testing.T) {
 	t.Parallel()
 	b := newSerialBed(t, inproc.Config{NameNodes: 1, DataNodes: 2, Open: true})
 	b.run("open-to-write", oneRequestOpensToWrite)
+	b.run("polls", ownChangesCostFewPolls)
 	b.run("long-layout", openTakesTheStartOfALongLayout)
 	b.run("read-during-fsync", readsPassAnFsync)
 	b.run("split-direct-io", splitDirectIO)
@@ -223,4 +226,17 @@ func splitDirectIO(b bed, root string) {
 	b.same("the file", got, err, content)
 	must(b.t, f.Close())
 	b.stored(root+"/f", content)
+}
+
+func ownChangesCostFewPolls(b bed, root string) {
+	dir, began := b.mount(root), time.Now()
+	polls := b.requests(func() {
+		for i := range 100 {
+			must(b.t, os.Mkdir(fmt.Sprint(dir, "/", i), 0o755))
+			time.Sleep(5 * time.Millisecond)
+		}
+	})["GET /inodes/changes"]
+	if most := 3 + int(4*time.Since(began).Seconds()); polls > most {
+		b.t.Errorf("%d polls, want at most %d", polls, most)
+	}
 }
