@@ -67,7 +67,11 @@ func (a inodeFiles) newDraft(f *file, entry client.Entry, opened *client.File) (
 		return nil, err
 	}
 	draft.Around(func(ctx context.Context, send func(client.Operations) (client.Committed, error)) error {
-		return fs.cluster.Commit(ctx, entry.Inode, send)
+		return fs.cluster.Commit(ctx, entry.Inode, func(before client.Operations) (client.Committed, error) {
+			committed, err := send(before)
+			f.described = committed.File
+			return committed, err
+		})
 	})
 	draft.BeginSave()
 	draft.Fence(f.fence.Load())

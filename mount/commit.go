@@ -30,6 +30,8 @@ func (fs *fileSystem) commit(f *file) error {
 	if set == nil {
 		return nil
 	}
+	asked := time.Now()
+	f.described = client.Inode{}
 	attributes, err := client.NewAttributes(set)
 	switch {
 	case err != nil:
@@ -48,6 +50,9 @@ func (fs *fileSystem) commit(f *file) error {
 		h.emptied = false
 	}
 	fs.nodes.EndCommit(f.node, fs.stateOf(f))
+	if f.described.Inode != 0 && !fs.config.Delegations { // a delegation has taken it in, and may know better by now
+		fs.nodes.Touched(client.Touched{Inodes: []client.Inode{f.described}}, asked)
+	}
 	return nil
 }
 

@@ -43,6 +43,7 @@ type file struct {
 	refills    refills
 
 	draft      *client.Draft // nil unless it is open
+	described  client.Inode  // by the response to the last commit; may be zero
 	opens      int
 	made       bool  // by the open that it has now, and nothing was committed since
 	mapped     bool  // a write through a mapping is not committed

@@ -127,6 +127,7 @@ func TestRequests(t *testing.T) {
 	b := newSerialBed(t, inproc.Config{NameNodes: 1, DataNodes: 2, Open: true})
 	b.run("open-to-write", oneRequestOpensToWrite)
 	b.run("polls", ownChangesCostFewPolls)
+	b.run("stat-after-fsync", statAfterFsyncIsFree)
 	b.run("long-layout", openTakesTheStartOfALongLayout)
 	b.run("read-during-fsync", readsPassAnFsync)
 	b.run("split-direct-io", splitDirectIO)
@@ -238,5 +239,21 @@ func ownChangesCostFewPolls(b bed, root string) {
 	})["GET /inodes/changes"]
 	if most := 3 + int(4*time.Since(began).Seconds()); polls > most {
 		b.t.Errorf("%d polls, want at most %d", polls, most)
+	}
+}
+
+func statAfterFsyncIsFree(b bed, root string) {
+	const rounds = 20
+	dir, tap := b.tapped(root)
+	f := b.open(dir+"/log", os.O_CREATE|os.O_WRONLY)
+	before := tap.count("/inodes")
+	for i := range int64(rounds) {
+		must(b.t, write(f, "x"), f.Sync())
+		if info, err := f.Stat(); err != nil || info.Size() != i+1 {
+			b.t.Fatalf("after %d writes: %v, %v", i+1, info, err)
+		}
+	}
+	if asked := tap.count("/inodes") - before; asked >= rounds/2 {
+		b.t.Errorf("%d rounds have asked for the inode %d times", rounds, asked)
 	}
 }

@@ -182,11 +182,8 @@ func (n *Namespace) proposeAfter(c *calls.Call, before *protocol.Operations, wri
 	return both[1].Result, both[1].Err
 }
 
-// completeForHolder adds to the reply of a write what a mount with delegations keeps.
-func completeForHolder(c *calls.Call, v fsm.View, s *fsm.State, request *protocol.WriteRequest, target fsm.Target, reply *protocol.WriteReply) {
-	if c.By.Session.Token == 0 {
-		return
-	}
+// completeForMount adds to the reply of a write what a mount keeps.
+func completeForMount(c *calls.Call, v fsm.View, s *fsm.State, request *protocol.WriteRequest, target fsm.Target, reply *protocol.WriteReply) {
 	if request.Before != nil {
 		reply.Applied, _ = v.OperationsApplied(request.Before.Delegation) // else the holder sends them again, and is told
 	}

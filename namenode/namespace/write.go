@@ -62,7 +62,7 @@ func (n *Namespace) write(c *calls.Call) (calls.Reply, error) {
 	}
 	reply := protocol.WriteReply{Size: result.Size, Version: result.ID, Foreign: result.More}
 	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error { // the write has happened, whatever became of the file since
-		completeForHolder(c, v, s, &request, command.Target, &reply)
+		completeForMount(c, v, s, &request, command.Target, &reply)
 		reply.AwaitsFinish = request.Unfinished && v.AwaitsFinish(command.Target)
 		entry, err := v.Entry(command.Target)
 		if entry.Path = c.Shown(entry.Path); err == nil {
