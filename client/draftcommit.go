@@ -56,10 +56,11 @@ func (d *Draft) rewrite(options UploadOptions, base *download.Version) (UploadRe
 		return d.c.upload(d.ctx, d.path, &draftSection{d: d, to: options.Size}, options, nil)
 	}
 	if !b.writing { // else it has its memory already
-		if err := d.scratch.commits.Take(d.ctx); err != nil {
+		give, err := d.scratch.commits.Take(d.ctx, -1) // it stages whole chunks
+		if err != nil {
 			return UploadResult{}, upload.NotStored(d.ctx, d.path, err)
 		}
-		defer d.scratch.commits.Give()
+		defer give()
 	}
 	if err := b.stage(); err != nil {
 		return UploadResult{}, err

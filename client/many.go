@@ -48,7 +48,7 @@ type DownloadItem struct {
 // Nothing is yielded while items blocks, so items must not wait for results.
 // To leave the loop interrupts the files under way, of which each is stored wholly or not at all.
 func (c *Client) UploadMany(ctx context.Context, items iter.Seq[UploadItem]) iter.Seq2[UploadResult, error] {
-	large := make(waiting.Turns, manyLarge)
+	large := upload.NewBudget(manyLarge, manyLarge, manyLarge) // whatever their sizes
 	return many(ctx, items, func(ctx context.Context, item UploadItem) (UploadResult, error) {
 		result, err := c.uploadItem(ctx, item, large)
 		result.Path = item.Path
@@ -56,7 +56,7 @@ func (c *Client) UploadMany(ctx context.Context, items iter.Seq[UploadItem]) ite
 	})
 }
 
-func (c *Client) uploadItem(ctx context.Context, item UploadItem, large waiting.Turns) (UploadResult, error) {
+func (c *Client) uploadItem(ctx context.Context, item UploadItem, large *upload.Budget) (UploadResult, error) {
 	path, err := dfs.ParsePath(item.Path)
 	if err != nil {
 		return UploadResult{}, err

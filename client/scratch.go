@@ -2,23 +2,30 @@ package client
 
 import (
 	"github.com/dfs-go/dfs-go/client/internal/spool"
+	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 )
 
 // Scratch is the local memory and disk that Drafts share. It is safe for concurrent use.
 type Scratch struct {
 	disk    *spool.Disk
-	reads   waiting.Turns // to read ahead
-	writes  waiting.Turns // to send what is written at once
-	commits waiting.Turns // of drafts that do not stream
+	reads   waiting.Turns  // to read ahead
+	writes  waiting.Turns  // to send what is written at once
+	commits *upload.Budget // of drafts that do not stream
 }
 
-// maxCommits is how many drafts at once send their changes from the disk.
-const maxCommits = 4
+// The drafts that send their changes from the disk share a budget of memory. A large one takes four chunks of it.
+const (
+	commitBytes                = 64 << 20
+	fewestCommits, mostCommits = 4, 32
+)
 
 // NewScratch allows so many bytes in files without a name in dir, where "" is os.TempDir. So many
 // drafts at once read ahead, and as many send while they are written, with four chunks of memory
 // each. The others use the disk.
 func NewScratch(dir string, bytes int64, streams int) *Scratch {
-	return &Scratch{disk: spool.NewDisk(dir, bytes), reads: make(waiting.Turns, streams), writes: make(waiting.Turns, streams), commits: make(waiting.Turns, maxCommits)}
+	return &Scratch{
+		disk: spool.NewDisk(dir, bytes), reads: make(waiting.Turns, streams), writes: make(waiting.Turns, streams),
+		commits: upload.NewBudget(commitBytes, fewestCommits, mostCommits),
+	}
 }

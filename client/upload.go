@@ -6,7 +6,6 @@ import (
 	"io"
 
 	"github.com/dfs-go/dfs-go/client/internal/upload"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -125,7 +124,7 @@ func (c *Client) Upload(ctx context.Context, name string, r io.Reader, options U
 }
 
 // upload takes one of the turns for a file that is not small.
-func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options UploadOptions, large waiting.Turns) (UploadResult, error) {
+func (c *Client) upload(ctx context.Context, path dfs.Path, r io.Reader, options UploadOptions, large *upload.Budget) (UploadResult, error) {
 	result, err := c.uploads.Store(ctx, path, r, options.inside(), large)
 	return UploadResult(result), err
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
 	"github.com/dfs-go/dfs-go/client/internal/memory"
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
@@ -72,7 +71,7 @@ type Result struct {
 
 // Store stores what r gives, to its end, as a file. It takes one of the turns for a file that
 // is not small.
-func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, options Options, large waiting.Turns) (Result, error) {
+func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, options Options, large *Budget) (Result, error) {
 	if err := options.Prepare(); err != nil {
 		return Result{}, NotStored(ctx, path, err)
 	}
@@ -89,10 +88,11 @@ func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, optio
 			options.Size = -1 // nothing was said of it
 		}
 	}
-	if err := large.Take(ctx); err != nil {
+	give, err := large.Take(ctx, options.Size)
+	if err != nil {
 		return Result{}, NotStored(ctx, path, err)
 	}
-	defer large.Give()
+	defer give()
 	// A put that is refused starts over, and would then replace what another writer has committed.
 	if options.Size > MaxSmall && options.Size <= orDefaultSize(options.ChunkSize) && !options.replacesPlainly() {
 		return up.storeOneChunk(ctx, path, r, options)
