@@ -60,7 +60,7 @@ clean: ## remove what was built, and the local cluster's data
 	rm -rf bin run dist
 
 bin/dfs:
-	$(GO) build $(BUILD_FLAGS) -o bin/ ./cmd/dfs
+	$(GO) build -o bin/ $(BUILD_FLAGS) ./cmd/dfs
 
 # These two write files of the repository. CONTRIBUTING.md says when to run them.
 reference:

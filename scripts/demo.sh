@@ -43,7 +43,9 @@ if [[ ${DFS_BINARY:-} ]]; then
 else
   command -v go >/dev/null || { echo "demo.sh: Go is not installed; see https://go.dev/dl" >&2; exit 1; }
   echo "Building dfs; the first time takes a few minutes."
-  go build -C "$(dirname "${BASH_SOURCE[0]}")/.." -o "$work/dfs" ./cmd/dfs
+  command -v make >/dev/null || { echo "demo.sh: make is not installed" >&2; exit 1; }
+  # With the flags of 'make test', which then finds all this in the build cache.
+  make -s -C "$(dirname "${BASH_SOURCE[0]}")/.." bin/dfs BUILD_FLAGS="-o '$work/dfs'"
 fi
 cd "$work"
 unset "${!DFS_@}" "${!XDG_@}" # no settings or logins of another cluster
