@@ -684,9 +684,10 @@ func (h *healing) checkLoad(l *ledger) {
 	l.checkRefusals(h.t)
 }
 
-// TestOldLeaderGivesNoOrders: a leader that was stopped while another took over
-// wakes up with work on its list. Nothing of it is obeyed.
-func TestOldLeaderGivesNoOrders(t *testing.T) {
+// TestOldLeaderWakesWithWork: a leader that was stopped while another took over wakes up with
+// work on its list, and nothing is lost. It hardly ever gets to send an order, since those travel
+// in responses to heartbeats. TestOrdersOfAnEarlierTerm plays a leader that does.
+func TestOldLeaderWakesWithWork(t *testing.T) {
 	h := newHealing(t, 4, nil)
 	h.fill(*chunksFlag)
 	stop := h.traffic()
