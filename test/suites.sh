@@ -111,7 +111,10 @@ run_fuzz() {
 }
 
 suite csi rotation root fio postgresql
-run_csi() { csi_test -run="TestDriver/${ONLY:-}"; }
+run_csi() {
+  (cd packaging/csi && "$GO" test -vet=off -count=1 ./internal/...)
+  csi_test -run="TestDriver/${ONLY:-}"
+}
 
 suite kills always root
 run_kills() { process_test ./test/faults -run='^Test(LeaderKills|PowerCut)$'; }
@@ -170,12 +173,15 @@ run_modules() {
   if curl -fsS --max-time 20 -o /dev/null "$database/index/db.json"; then
     "$GO" run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -db "$database" ./...
   else
-    echo "SKIPPED: $database cannot be reached, so nothing was checked for known vulnerabilities"
+    echo "SKIPPED: $database cannot be reached, so nothing was checked for known vulnerabilities" # .ci/run reports the step so
   fi
 }
 
 suite faults rotation root
 run_faults() { process_test ./test/faults -parallel=6; }
+
+suite floods all root
+run_floods() { process_test ./test/faults -run='^TestLeaderStaysThroughFloods$' -floods=3; }
 
 suite encryption all root age clevis curl socat strace tang
 run_encryption() {
