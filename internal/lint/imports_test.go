@@ -236,7 +236,7 @@ var importRules = []importRule{
 		instead: "the SDK of S3 stays in the packages that reach other stores",
 	},
 	{of: product, except: []string{"gateway/webdav"}, nor: []string{"golang.org/x/net/webdav/..."}, instead: "the library of WebDAV stays in gateway/webdav"},
-	{of: product, except: []string{"gateway/sftp", "internal/testbed/faults"}, nor: []string{"github.com/pkg/sftp/...", "golang.org/x/crypto/ssh/..."}, instead: "the libraries of SFTP stay in gateway/sftp"},
+	{of: product, except: []string{"gateway/sftp", "internal/testbed/faults", "internal/testbed/gateways", "internal/testbed/scenario"}, nor: []string{"github.com/pkg/sftp/...", "golang.org/x/crypto/ssh/..."}, instead: "the libraries of SFTP stay in gateway/sftp"},
 	{of: product, except: []string{"mount", "internal/testbed/harddisk"}, nor: []string{"github.com/hanwen/..."}, instead: "the library of FUSE stays in mount"},
 	{
 		of: []string{"cmd"}, except: []string{"cmd/internal"}, only: []string{"cmd/internal/cli"},

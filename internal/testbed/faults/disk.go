@@ -185,7 +185,7 @@ func (b *Bed) PowerCut(ids ...string) {
 	nodes := b.some(ids)
 	var disks []*disk
 	for _, n := range nodes {
-		for _, p := range append([]place{{n.dir, n.disk}}, n.more...) {
+		for _, p := range append([]place{{dir: n.dir, disk: n.disk}}, n.more...) {
 			if p.disk == nil || p.disk.Kind != Ext4 {
 				b.t.Fatalf("%s is on no disk that power can be cut from", p.dir)
 			}
@@ -265,6 +265,11 @@ func (b *Bed) Fill(id string) (empty func()) {
 	if d == nil {
 		b.t.Fatalf("%s has no disk of its own that could be filled", id)
 	}
+	return b.fill(d)
+}
+
+func (b *Bed) fill(d *disk) (empty func()) {
+	b.t.Helper()
 	path := filepath.Join(d.point, "filler")
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -278,6 +283,10 @@ func (b *Bed) Fill(id string) (empty func()) {
 		_, err = file.Write(block)
 	}
 	_ = file.Close() // the write has failed already, which is the aim
+	return b.remover(path)
+}
+
+func (b *Bed) remover(path string) func() {
 	return func() {
 		b.t.Helper()
 		if err := os.RemoveAll(path); err != nil { // a power cut may have undone it

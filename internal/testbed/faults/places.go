@@ -14,8 +14,9 @@ import (
 
 // place is one more data directory of a DataNode.
 type place struct {
-	dir  string
-	disk *disk // nil when dir is a plain directory
+	dir      string
+	disk     *disk // nil when dir is a plain directory
+	unlisted bool  // it is not on the command line of its server
 }
 
 func (b *Bed) addPlaces(n *node) {
@@ -25,7 +26,7 @@ func (b *Bed) addPlaces(n *node) {
 	}
 	for i := 2; i <= b.options.DataDirs; i++ {
 		dir, disk := b.addDisk(n, fmt.Sprintf("%s-%d", n.id, i))
-		n.more = append(n.more, place{dir, disk})
+		n.more = append(n.more, place{dir: dir, disk: disk})
 	}
 }
 
@@ -46,12 +47,6 @@ func (n *node) dirs() []string {
 // Dirs returns all data directories of a node.
 func (b *Bed) Dirs(id string) []string { return b.node(id).dirs() }
 
-// UnlistDataDisk leaves the last --data-dir of a server out of its later command lines.
-func (b *Bed) UnlistDataDisk(id string) {
-	n := b.node(id)
-	n.more = n.more[:len(n.more)-1]
-}
-
 // OfferDataDisk mounts a disk with an empty directory, for 'dfs admin disk add'. After a call of
 // added, the bed treats it like the server's other data disks.
 func (b *Bed) OfferDataDisk(id string, wanted Disk) (dir string, added func()) {
@@ -59,21 +54,89 @@ func (b *Bed) OfferDataDisk(id string, wanted Disk) (dir string, added func()) {
 	n := b.node(id)
 	b.AddDataDisk(id, wanted)
 	offered := n.more[len(n.more)-1]
-	b.UnlistDataDisk(id)
+	b.ForgetDataDisk(id, offered.dir)
 	if err := os.Mkdir(offered.dir, 0o700); err != nil {
 		b.t.Fatal(err)
 	}
 	return offered.dir, func() { n.more = append(n.more, offered) }
 }
 
+// AttachDataDisk gives a server a disk with an empty directory, which is on none of its command lines.
+func (b *Bed) AttachDataDisk(id string, wanted Disk) (dir string) {
+	b.t.Helper()
+	dir, added := b.OfferDataDisk(id, wanted)
+	added()
+	n := b.node(id)
+	n.more[len(n.more)-1].unlisted = true
+	return dir
+}
+
 // EraseDataDisk deletes a data directory that a server has removed, and forgets its disk.
 func (b *Bed) EraseDataDisk(id, dir string) {
 	b.t.Helper()
-	n := b.node(id)
-	n.more = slices.DeleteFunc(n.more, func(p place) bool { return p.dir == dir })
+	b.ForgetDataDisk(id, dir)
 	if err := os.RemoveAll(dir); err != nil {
 		b.t.Fatal(err)
 	}
+}
+
+// ForgetDataDisk takes the disk of a directory out of a server.
+func (b *Bed) ForgetDataDisk(id, dir string) {
+	n := b.node(id)
+	n.more = slices.DeleteFunc(n.more, func(p place) bool { return p.dir == dir })
+}
+
+// diskOf returns the disk (Ext4) of a server's data directory.
+func (b *Bed) diskOf(dir string) *disk {
+	b.t.Helper()
+	for _, n := range b.nodes {
+		for _, p := range n.more {
+			if p.dir == dir && p.disk != nil && p.disk.Kind == Ext4 {
+				return p.disk
+			}
+		}
+	}
+	b.t.Fatalf("%s is on no disk that can be harmed", dir)
+	return nil
+}
+
+// BreakDiskOf is BreakDisk for the disk of a server's data directory.
+func (b *Bed) BreakDiskOf(dir string) {
+	b.t.Helper()
+	if err := control(b.diskOf(dir).point, fsShutdown, shutdownNoLogFlush); err != nil {
+		b.t.Fatalf("break the disk of %s: %v", dir, err)
+	}
+}
+
+// SetReadOnly remounts the disk of a data directory, whose server must not be running.
+func (b *Bed) SetReadOnly(dir string, readOnly bool) {
+	b.t.Helper()
+	mode := "remount,rw"
+	if readOnly {
+		mode = "remount,ro"
+	}
+	b.system("mount", "-o", mode, b.diskOf(dir).point)
+}
+
+// FillDisk is Fill for the disk of a server's data directory.
+func (b *Bed) FillDisk(dir string) (empty func()) {
+	b.t.Helper()
+	return b.fill(b.diskOf(dir))
+}
+
+// LeaveFree takes the space on the disk of a server's data directory, but for some bytes. It
+// returns what gives the space back.
+func (b *Bed) LeaveFree(dir string, free int64) (empty func()) {
+	b.t.Helper()
+	path := filepath.Join(b.diskOf(dir).point, "ballast")
+	var space unix.Statfs_t
+	if err := unix.Statfs(dir, &space); err != nil {
+		b.t.Fatal(err)
+	}
+	if surplus := int64(space.Bavail)*space.Bsize - free; surplus > 0 {
+		b.system("fallocate", "--length", fmt.Sprint(surplus), path)
+	}
+	return b.remover(path)
 }
 
 // lastDisk is the disk of the last data directory, which is the one to be harmed

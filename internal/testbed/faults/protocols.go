@@ -5,7 +5,6 @@ package faults
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -19,10 +18,10 @@ import (
 	"time"
 
 	"github.com/pkg/sftp"
-	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 )
 
 // Key makes a key and returns its text, which is also its S3 secret and its password.
@@ -54,6 +53,11 @@ func (b *Bed) WebDAVURL(id string) string {
 	return fmt.Sprintf("https://%s:%d", b.Address(id), webDAVPort)
 }
 
+// SFTPAddress returns the host and port of a server's SFTP.
+func (b *Bed) SFTPAddress(id string) string {
+	return net.JoinHostPort(b.Address(id), strconv.Itoa(sftpPort))
+}
+
 // GatewayClient returns an HTTP client that trusts the ca.pem that the servers have now, or had at
 // an earlier call.
 func (b *Bed) GatewayClient() *http.Client {
@@ -74,25 +78,11 @@ func (b *Bed) GatewayClient() *http.Client {
 
 // SFTP logs in at a server. The connection breaks after the lifetime; hangUp ends it earlier.
 func (b *Bed) SFTP(id, name, key string, lifetime time.Duration) (session *sftp.Client, hangUp func(), err error) {
-	address := net.JoinHostPort(b.Address(id), strconv.Itoa(sftpPort))
-	conn, err := net.DialTimeout("tcp", address, lifetime)
+	conn, err := net.DialTimeout("tcp", b.SFTPAddress(id), lifetime)
 	if err != nil {
 		return nil, nil, err
 	}
-	hangUp = func() { _ = conn.Close() } // it may be broken already
-	if err := conn.SetDeadline(time.Now().Add(lifetime)); err != nil {
-		return nil, nil, errors.Join(err, conn.Close())
-	}
-	config := &ssh.ClientConfig{User: name, Auth: []ssh.AuthMethod{ssh.Password(key)}, HostKeyCallback: ssh.InsecureIgnoreHostKey()}
-	secured, channels, requests, err := ssh.NewClientConn(conn, address, config)
-	if err == nil {
-		session, err = sftp.NewClient(ssh.NewClient(secured, channels, requests))
-	}
-	if err != nil {
-		hangUp()
-		return nil, nil, err
-	}
-	return session, hangUp, nil
+	return gateways.SFTP(conn, name, key, lifetime)
 }
 
 func (n *node) servesGateways() bool {

@@ -116,7 +116,9 @@ func (n *node) serverArguments() []string {
 		args = append(args, "--id", n.id)
 	}
 	for _, p := range n.more {
-		args = append(args, "--data-dir", p.dir)
+		if !p.unlisted {
+			args = append(args, "--data-dir", p.dir)
+		}
 	}
 	return slices.Concat(args, n.server.Flags, n.flags)
 }
@@ -156,28 +158,7 @@ func (b *Bed) AddDataDisk(id string, wanted Disk) {
 	b.copies++
 	dir, disk := b.mountDisk(n, fmt.Sprintf("%s-%d", id, b.copies), wanted)
 	b.t.Cleanup(b.endProcesses) // before the disk is removed
-	n.more = append(n.more, place{dir, disk})
-}
-
-// DataDisks returns the kinds and sizes of the disks that a server has besides its system disk.
-func (b *Bed) DataDisks(id string) (disks []Disk) {
-	for _, p := range b.node(id).more {
-		if p.disk != nil {
-			disks = append(disks, p.disk.Disk)
-		}
-	}
-	return disks
-}
-
-// DropDataDisk restarts a server with --drop-data-dir for its last data directory.
-func (b *Bed) DropDataDisk(id string) {
-	b.t.Helper()
-	n := b.node(id)
-	last := n.more[len(n.more)-1]
-	n.more = n.more[:len(n.more)-1]
-	n.flags = []string{"--drop-data-dir", last.dir}
-	b.Restart(id)
-	n.flags = nil
+	n.more = append(n.more, place{dir: dir, disk: disk})
 }
 
 // Servers returns the IDs of all servers, running or not.

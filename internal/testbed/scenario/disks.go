@@ -1,21 +1,10 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
-	"os/exec"
+	"os"
 	"strings"
 	"sync"
-	"testing"
-
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
-
-// lacksDiskCommands tells whether the build under test is from before 'dfs admin disk'.
-func lacksDiskCommands(t *testing.T) bool {
-	binary := faults.Binary()
-	return binary != "" && exec.CommandContext(t.Context(), binary, "admin", "disk", "remove", "--no-wait", "--help").Run() != nil
-}
 
 // exchangeDisk gives a running server a new disk, and removes one of its others. That destroys
 // no replica, so it also befalls files that have only one.
@@ -39,29 +28,65 @@ func exchangeDisk(r *run) {
 	if noRoom {
 		r.must("admin", "disk", "add", id, old) // cancels a drain that has begun
 	} else {
-		r.bed.EraseDataDisk(id, old)
+		r.check(os.RemoveAll(old))
+		r.bed.ForgetDisk(id, old)
 	}
 	r.settle()
 	r.verify(r.cluster, durability, "after the exchange of a disk", r.below(""))
 }
 
 func addDiskOnline(r *run, id string) {
-	dir, added := r.bed.OfferDataDisk(id, randomDisk(r.random))
+	dir := r.newDisk(id)
 	add := []string{"admin", "disk", "add", id, dir}
 	interrupt(r, id, add...)
 	r.must(add...)
-	added()
 }
 
 // interrupt runs a command of the operator while users work and its server dies.
 func interrupt(r *run, id string, args ...string) {
-	command := r.bed.Command(append([]string{"--timeout", "3s"}, args...)...)
+	command := r.bed.Command("", append([]string{"--timeout", "3s"}, args...)...)
 	r.note("operator: dfs %s, while %s dies", strings.Join(args, " "), id)
 	r.troubled = true
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(func() { _, _ = execute(command, "", patience) }) // the caller repeats it
+	running.Go(func() { _, _ = execute(command, "", r.Patience) }) // the caller repeats it
 	pick(r.random, []func(*run, []string){kill, cutPower})(r, []string{id})
 	r.heal()
 	r.bed.WaitReady()
+}
+
+func (r *run) newDisk(id string) (dir string) {
+	room := randomRoom(r.random)
+	dir = r.bed.NewDisk(id, room)
+	r.rooms[dir] = room
+	return dir
+}
+
+func addDisk(r *run) {
+	id := pick(r.random, r.bed.Servers())
+	r.restart(id, "--data-dir", r.newDisk(id))
+	r.work(15)
+}
+
+func breakDisk(r *run) {
+	id := pick(r.random, r.bed.Servers())
+	dir := pick(r.random, r.bed.Dirs(id))
+	r.note("operator: the disk of %s breaks", dir)
+	r.troubled = true
+	r.bed.BreakDisk(dir)
+	r.work(20)
+	r.verify(r.cluster, durability, "with a dead disk", r.below(""))
+	switch {
+	case len(r.bed.Dirs(id)) == 1:
+		replaceServer(r, id)
+	case r.random.IntN(2) == 0:
+		r.must("admin", "disk", "remove", id, dir)
+		r.bed.ForgetDisk(id, dir)
+		addDiskOnline(r, id)
+	default:
+		r.bed.ForgetDisk(id, dir)
+		r.restart(id, "--drop-data-dir", dir)
+		r.bed.WaitReady()
+		r.restart(id, "--data-dir", r.newDisk(id))
+	}
 }

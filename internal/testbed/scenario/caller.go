@@ -1,6 +1,4 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"bytes"
@@ -13,7 +11,6 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,9 +26,10 @@ import (
 // fs.ErrPermission where the protocol says so.
 type caller struct {
 	*cluster
-	user   user
-	server string        // whose gateways it uses
-	limit  time.Duration // after which it gives up
+	user     user
+	server   string        // whose gateways it uses
+	gateways Gateways      // of that server
+	limit    time.Duration // after which it gives up
 
 	credential *gateways.Answer // the temporary one that signs its S3 requests; nil for the key
 }
@@ -44,34 +42,28 @@ func isRefusal(err error) bool {
 }
 
 // execute runs a command, and kills it after the limit.
-func execute(cmd *exec.Cmd, input string, limit time.Duration) (string, error) {
-	var stdout, stderr strings.Builder
-	cmd.Stdin = strings.NewReader(input)
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	if err := cmd.Start(); err != nil {
-		return "", err
-	}
-	timer := time.AfterFunc(limit, func() { _ = cmd.Process.Kill() }) // it may just have ended
-	err := cmd.Wait()
-	inTime := timer.Stop()
-	said := strings.TrimSpace(stderr.String())
+func execute(command Command, input string, limit time.Duration) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	stdout, stderr, err := command(ctx, input)
+	said := strings.TrimSpace(stderr)
 	verdict := said[max(0, strings.LastIndex(said, "dfs: ")):] // retries come before it
 	switch {
 	case err == nil:
-		return stdout.String(), nil
-	case !inTime:
+		return stdout, nil
+	case ctx.Err() != nil:
 		err = context.DeadlineExceeded
 	case strings.Contains(verdict, "forbidden"):
 		err = fs.ErrPermission
 	case strings.Contains(verdict, "not_found"):
 		err = fs.ErrNotExist
 	}
-	return stdout.String(), fmt.Errorf("%w: %s", err, said[max(0, len(said)-700):])
+	return stdout, fmt.Errorf("%w: %s", err, said[max(0, len(said)-700):])
 }
 
 func (c caller) dfs(input string, args ...string) (string, error) {
 	flags := []string{"--verbose", "--no-glob", "--timeout", (c.limit / 2).String()}
-	return execute(c.bed.CommandAs(c.keys[c.user], append(flags, args...)...), input, c.limit)
+	return execute(c.bed.Command(c.keys[c.user], append(flags, args...)...), input, c.limit)
 }
 
 func statusError(status int, body []byte) error {
@@ -89,12 +81,17 @@ func statusError(status int, body []byte) error {
 // objectURL returns the escaped path of a file in S3 requests.
 func objectURL(name string) string { return gateways.Escape(strings.TrimPrefix(name, "/s3")) }
 
+// signer sends S3 requests with the user's key.
+func (c caller) signer() *gateways.S3 {
+	return gateways.NewS3("https://"+c.gateways.S3, string(c.user), c.keys[c.user]).Over(c.http)
+}
+
 func (c caller) s3(method, target, body string, headers ...string) (gateways.Answer, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.limit)
 	defer cancel()
 	sum := md5.Sum([]byte(body))
 	headers = append(headers, "Content-Md5", base64.StdEncoding.EncodeToString(sum[:]))
-	signer := gateways.NewS3(c.bed.S3URL(c.server), string(c.user), c.keys[c.user]).Over(c.http)
+	signer := c.signer()
 	if c.credential != nil {
 		signer = signer.Using(*c.credential)
 		c.note("%s signs %s %s with the temporary credential %s", c.user, method, target, signer.Name)
@@ -106,7 +103,9 @@ func (c caller) s3(method, target, body string, headers ...string) (gateways.Ans
 	return answer, cmp.Or(answer.Err, statusError(answer.Status, answer.Body))
 }
 
-func (c caller) davURL(name string) string { return c.bed.WebDAVURL(c.server) + gateways.Escape(name) }
+func (c caller) davURL(name string) string {
+	return "https://" + c.gateways.WebDAV + gateways.Escape(name)
+}
 
 func (c caller) dav(method, name, body string, headers ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.limit)
@@ -129,7 +128,14 @@ func (c caller) dav(method, name, body string, headers ...string) (string, error
 }
 
 func (c caller) sftp(work func(*sftp.Client) error) error {
-	session, hangUp, err := c.bed.SFTP(c.server, string(c.user), c.keys[c.user], c.limit)
+	ctx, cancel := context.WithTimeout(context.Background(), c.limit)
+	defer cancel()
+	conn, err := c.bed.Dial(ctx, c.gateways.SFTP)
+	if err != nil {
+		return fmt.Errorf("SFTP is unavailable: %w", err)
+	}
+	// Calls that overlap would wait for a mutex, which stops a virtual clock.
+	session, hangUp, err := gateways.SFTP(conn, string(c.user), c.keys[c.user], c.limit, sftp.UseConcurrentReads(false))
 	if err != nil {
 		return fmt.Errorf("SFTP is unavailable: %w", err) // SSH does not say why a login fails
 	}
@@ -137,18 +143,18 @@ func (c caller) sftp(work func(*sftp.Client) error) error {
 	return work(session)
 }
 
-// mounted gives work the user's mount point. A mount that hangs is killed.
-func (c caller) mounted(work func(top string) error) error {
+// mounted gives work the user's mount. A mount that hangs is killed.
+func (c caller) mounted(work func(FileSystem) error) error {
 	m, runs := c.mounts[c.user]
 	if !runs {
 		return errors.New("the mount is unavailable")
 	}
 	done := make(chan error, 1)
-	go func() { done <- work(m.dir) }()
+	go func() { done <- work(m.FileSystem) }()
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(c.limit + 15*time.Second): // the kernel repeats a failed read
+	case <-time.After(c.limit + 5*c.MountTimeout): // the kernel repeats a failed read
 		c.killMount(c.user)
 		<-done
 		return context.DeadlineExceeded

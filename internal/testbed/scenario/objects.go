@@ -1,6 +1,4 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"cmp"
@@ -109,7 +107,7 @@ func (o object) versionURL() string { return objectURL(o.path) + "?versionId=" +
 
 // fetch gets an S3 resource as root. It repeats all but a refusal.
 func (c *cluster) fetch(target string) (answer gateways.Answer, err error) {
-	_ = eventually(patience/3, func() error { // err has the result
+	_ = eventually(c.Patience/3, func() error { // err has the result
 		answer, err = c.as(root).s3(http.MethodGet, target, "")
 		if isRefusal(err) {
 			return nil

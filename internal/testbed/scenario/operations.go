@@ -1,6 +1,4 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"cmp"
@@ -241,7 +239,7 @@ func moveToTrash(r *run, name string) {
 	if isOdd(name) || f.inode != "" || bucketOf(name) == versionedBucket {
 		return
 	}
-	item := trashed{name, f.content, pick(r.random, mountUsers), time.Now().Add(day)}
+	item := trashed{name, f.content, pick(r.random, mountUsers), time.Now().Add(r.TrashExpiry)}
 	ch := removing(name)
 	ch.what += " to the trash"
 	ch.do = func(_ protocol, c caller) error { return errorOf(c.dfs("", "rm", name)) }

@@ -1,12 +1,9 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -67,18 +64,17 @@ func readBesideSlowMount(r *run) {
 	const photos, readAfter = 32, 24
 	r.settle()
 	r.killMounts() // their delegations would be in the way
-	top, kill := r.bed.Mount(r.keys[alice], "--writeback")
+	m, kill := r.bed.Mount(r.keys[alice], MountOptions{Mode: "--writeback", Uplink: 10_000_000})
 	defer kill()
-	defer r.bed.LimitClients(10_000_000)()
 	r.names++
 	dir := fmt.Sprint("/users/photos", r.names)
-	if err := os.Mkdir(top+dir, 0o755); err != nil {
+	if err := m.Mkdir(dir); err != nil {
 		r.abort(access, "a slow mount cannot make %s: %v", dir, err)
 	}
 	revocations := r.revocations()
 	for i := range photos {
 		name, data := fmt.Sprintf("%s/p%02d", dir, i), r.randomBytes(100_000)
-		err := os.WriteFile(top+name, []byte(data), 0o644)
+		err := writeWhole(m, name, data)
 		r.note("alice by a slow mount: put %s, %s: %v", name, describe(data), outcome(err))
 		if err != nil {
 			r.abort(access, "a slow mount cannot write %s: %v", name, err)
@@ -88,7 +84,7 @@ func readBesideSlowMount(r *run) {
 			readQueued(r, dir, revocations)
 		}
 	}
-	if err := syncDir(top); err != nil {
+	if err := m.SyncDir("/"); err != nil {
 		r.violate(durability, dir, "a slow mount has lost changes beside a reader: %v", err)
 	}
 	kill()

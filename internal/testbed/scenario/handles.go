@@ -1,6 +1,4 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"fmt"
@@ -13,7 +11,7 @@ import (
 // The operations in this file keep a file of a mount open between calls.
 
 // open opens a file in a user's mount, or returns nil.
-func (r *run) open(u user, name string, flags int) (f *os.File) {
+func (r *run) open(u user, name string, flags int) (f File) {
 	if isOdd(name) || !u.mayWrite(name) {
 		return nil
 	}
@@ -27,8 +25,8 @@ func (r *run) open(u user, name string, flags int) (f *os.File) {
 		results: map[string]string{name: content},
 		edits:   true,
 		do: func(_ protocol, c caller) error {
-			return c.mounted(func(top string) (err error) {
-				f, err = os.OpenFile(top+name, flags, 0)
+			return c.mounted(func(m FileSystem) (err error) {
+				f, err = m.OpenFile(name, flags)
 				return err
 			})
 		},
@@ -76,11 +74,11 @@ func writeAndCrash(r *run, name string) {
 	ch := r.appending(name, data)
 	ch.what += " durably, and lose the mount"
 	ch.do = func(_ protocol, c caller) error {
-		return c.mounted(func(string) error {
+		return c.mounted(func(FileSystem) error {
 			if _, err := f.Seek(0, io.SeekEnd); err != nil {
 				return err
 			}
-			if _, err := f.WriteString(data); err != nil || synchronous != 0 {
+			if _, err := io.WriteString(f, data); err != nil || synchronous != 0 {
 				return err
 			}
 			return f.Sync()
@@ -104,7 +102,7 @@ func contendForLock(r *run, name string) {
 			return
 		}
 		defer f.Close()
-		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		err := f.Lock()
 		r.note("%s: lock %s: %v", u, name, outcome(err))
 		if err == nil {
 			holders++

@@ -1,6 +1,4 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"bytes"
@@ -19,7 +17,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/pkg/sftp"
 )
@@ -227,105 +224,4 @@ var sftpProtocol = protocol{
 	remove: func(c caller, name string) error {
 		return c.sftp(func(s *sftp.Client) error { return s.Remove(name) })
 	},
-}
-
-func mountWrite(c caller, name string, flags int, data string, offsets []int) error {
-	return c.mounted(func(top string) error {
-		c.workIn(top, name)
-		f, err := os.OpenFile(top+name, os.O_WRONLY|flags, 0o644)
-		if err != nil {
-			return err
-		}
-		return c.stored(top+name, writeAndClose(f, data, offsets))
-	})
-}
-
-// stored waits for a change through a mount that may have only queued it: a mount that is killed loses its queue.
-func (c caller) stored(name string, changed error) error {
-	if changed != nil || c.mountMode != "--writeback" {
-		return changed
-	}
-	return syncDir(path.Dir(name))
-}
-
-func syncDir(name string) error {
-	dir, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return cmp.Or(dir.Sync(), dir.Close())
-}
-
-// reopened opens a path in a mount and returns it: only an open is promised to see what other
-// machines have just done.
-func reopened(name string) string {
-	if f, err := os.Open(name); err == nil { // otherwise the operation that follows tells why
-		_ = f.Close() // nothing was written
-	}
-	return name
-}
-
-// copyFile uses copy_file_range, as cp does.
-func copyFile(from, to string) error {
-	source, err := os.Open(from)
-	if err != nil {
-		return err
-	}
-	defer source.Close()
-	target, err := os.Create(to)
-	if err != nil {
-		return err
-	}
-	return cmp.Or(errorOf(io.Copy(target, source)), target.Close())
-}
-
-var mountProtocol = protocol{
-	name: "mount", inPlace: true,
-	read: func(c caller, name string) (string, error) {
-		var content []byte
-		err := c.mounted(func(top string) (err error) {
-			content, err = os.ReadFile(top + name)
-			return err
-		})
-		return string(content), err
-	},
-	list: func(c caller, dir string) (names []string, _ error) {
-		err := c.mounted(func(top string) error {
-			entries, err := os.ReadDir(top + dir)
-			for _, entry := range entries {
-				names = append(names, entry.Name())
-			}
-			return err
-		})
-		return names, err
-	},
-	put:    func(c caller, name, data string) error { return mountWrite(c, name, os.O_CREATE|os.O_TRUNC, data, nil) },
-	append: func(c caller, name, data string) error { return mountWrite(c, name, os.O_APPEND, data, nil) },
-	edit:   func(c caller, name, data string, offsets []int) error { return mountWrite(c, name, 0, data, offsets) },
-	truncate: func(c caller, name string, size int) error {
-		return c.mounted(func(top string) error { return os.Truncate(reopened(top+name), int64(size)) })
-	},
-	copy: func(c caller, from, to string) error {
-		return c.mounted(func(top string) error { return c.stored(top+to, copyFile(top+from, top+to)) })
-	},
-	move: func(c caller, from, to string) error {
-		return c.mounted(func(top string) error { return os.Rename(reopened(top+from), reopened(top+to)) })
-	},
-	link: func(c caller, from, to string) error {
-		return c.mounted(func(top string) error { return os.Link(reopened(top+from), top+to) })
-	},
-	remove: func(c caller, name string) error {
-		return c.mounted(func(top string) error { return c.stored(top+name, syscall.Unlink(reopened(top+name))) })
-	},
-}
-
-// workIn makes enough calls in the directory of a file for a mount to ask for a delegation.
-func (c caller) workIn(top, name string) {
-	if c.mountMode == "" {
-		return
-	}
-	probe := top + path.Dir(name) + "/probe"
-	for range 7 {
-		_ = syscall.Access(probe, 0) // there is none
-	}
 }

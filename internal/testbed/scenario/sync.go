@@ -1,6 +1,4 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"fmt"
@@ -24,7 +22,7 @@ func syncUnderQuota(r *run) {
 	r.must("quota", "set", dir, "--bytes", fmt.Sprint(4*size))
 	kept := r.randomBytes(size)
 	do(kept, "put", "-f", "-", deleted)
-	expires := time.Now().Add(day)
+	expires := time.Now().Add(r.TrashExpiry)
 	do("", "rm", "-f", deleted)
 
 	var last string

@@ -1,10 +1,9 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -86,7 +85,8 @@ func (h *history) abort(invariant, format string, args ...any) {
 
 func (r *run) summarize() {
 	r.t.Logf("SEED=%d: %d changes acknowledged and %d lines of history in %s", r.seed, r.acknowledged, len(r.allLines()), r.elapsed())
-	if err := os.WriteFile(r.bed.Path("history.txt"), []byte(strings.Join(r.allLines(), "\n")+"\n"), 0o600); err != nil {
+	text := strings.Join(r.allLines(), "\n") + "\n"
+	if err := os.WriteFile(filepath.Join(r.t.ArtifactDir(), "history.txt"), []byte(text), 0o600); err != nil {
 		r.t.Error(err)
 	}
 }

@@ -1,6 +1,4 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"cmp"
@@ -34,7 +32,7 @@ func (c *cluster) assumeRole(u user, parameters ...string) *gateways.Answer {
 		who := c.as(u)
 		ctx, cancel := context.WithTimeout(context.Background(), who.limit)
 		defer cancel()
-		issued = gateways.NewS3(c.bed.S3URL(who.server), string(u), c.keys[u]).Over(c.http).STS(ctx, "AssumeRole", append(parameters, "DurationSeconds", "43200")...)
+		issued = who.signer().STS(ctx, "AssumeRole", append(parameters, "DurationSeconds", "43200")...)
 		return cmp.Or(issued.Err, statusError(issued.Status, issued.Body))
 	})
 	return &issued
@@ -42,7 +40,7 @@ func (c *cluster) assumeRole(u user, parameters ...string) *gateways.Answer {
 
 // renewTemporaryCredentials issues them if there are none, or if half of their time is over.
 func renewTemporaryCredentials(r *run) {
-	if time.Since(r.temporary.issued) < 6*time.Hour || runs060(r.t) {
+	if time.Since(r.temporary.issued) < 6*time.Hour {
 		return
 	}
 	fresh := temporaryCredentials{of: make(map[user]*gateways.Answer), issued: time.Now()}
@@ -69,7 +67,7 @@ func checkTemporaryCredentials(r *run) {
 			return
 		}
 		var err error
-		_ = eventually(patience/3, func() error { // err has the result
+		_ = eventually(r.Patience/3, func() error { // err has the result
 			c := r.as(alice)
 			c.credential = credential
 			_, err = c.s3(http.MethodPut, "/inbox/refused", "")

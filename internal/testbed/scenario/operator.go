@@ -1,6 +1,4 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"errors"
@@ -23,24 +21,30 @@ var settings = []row{
 	{"switch the lifecycle rule", switchLifecycle, 0},
 	{"take a snapshot", takeSnapshot, 0},
 	{"empty the trash", emptyTrash, 0},
+	{"change a setting of the cluster", changeSetting, 0},
 }
 
 // procedures are the operator's runbooks. Users work meanwhile.
 var procedures = []row{
 	{"set a tight quota", tightQuota, 0},
 	{"sync under a quota", syncUnderQuota, 0},
-	{"add or drain a server", resize, since070},
+	{"add or drain a server", resize, resizes},
 	{"add a disk", addDisk, 0},
-	{"exchange a disk online", exchangeDisk, diskCommands},
+	{"exchange a disk online", exchangeDisk, 0},
 	{"restart the servers one by one", rollingRestart, 0},
-	{"rotate the secret", rotateSecret, since070},
+	{"rotate the secret", rotateSecret, 0},
 	{"delete a bucket and create it again", recreateBucket, 0},
-	{"read beside a slow --writeback mount", readBesideSlowMount, since070},
+	{"read beside a slow --writeback mount", readBesideSlowMount, 0},
+	{"keep a server in maintenance", maintain, several},
+	{"take snapshots by a schedule", scheduleSnapshots, 0},
+	{"replace a dead --exclusive mount", replaceExclusiveMount, 0},
+	{"download slowly while the file changes", downloadSlowly, 0},
+	{"end a grant during a job", endGrant, 0},
 	{"restore a snapshot", restoreSnapshot, 0},
 	{"restore a namespace backup", restoreBackup, 0},
-	{"restore an off-site point", restoreOffsite, 0},
-	{"take away as many servers as the status allows", testMargin, 0},
-	{"take away as many servers as a policy allows", testPolicy, 0},
+	{"restore an off-site point", restoreOffsite, several},
+	{"take away as many servers as the status allows", testMargin, several},
+	{"take away as many servers as a policy allows", testPolicy, several},
 }
 
 type redundancy struct {
@@ -58,7 +62,7 @@ func setStoragePolicyOf(r *run, dir area) {
 	args := []string{"policy", "set", dir, "--allow-weaker", "--redundancy", chosen.flag,
 		"--compression", pick(r.random, []string{"zstd", "off"}), "--dedup", pick(r.random, []string{"on", "off"})}
 	if strings.Contains(chosen.flag, "+") {
-		args = append(args, "--encode-after", pick(r.random, []time.Duration{0, 0, day}).String())
+		args = append(args, "--encode-after", pick(r.random, []time.Duration{0, 0, r.day}).String())
 	}
 	r.insist("run dfs "+strings.Join(args, " "), func() error {
 		_, err := r.operate(args...)
@@ -80,7 +84,7 @@ func switchLifecycle(r *run) {
 		status = "Enabled"
 		for _, name := range r.below("/s3/" + expiringBucket) {
 			f := r.at(name)
-			f.expires = f.written.Add(day)
+			f.expires = f.written.Add(r.day)
 			r.files[name] = f
 		}
 	}
@@ -185,7 +189,11 @@ func resize(r *run) {
 }
 
 func addServer(r *run) {
-	r.note("operator: has added %s", r.bed.AddServer(randomServer(r.random)))
+	machine := randomMachine(r.random, "", 0)
+	machine.Rack = r.machines[pick(r.random, r.bed.Servers())].Rack
+	id := r.bed.Join(machine)
+	r.noteMachine(id, machine)
+	r.note("operator: has added %s, %+v", id, machine)
 	r.reconnect()
 	r.killMounts() // they must learn of new servers before the last one that they know goes
 	r.startMounts()
@@ -203,18 +211,11 @@ func (c *cluster) voters() (ids []string) {
 	return ids
 }
 
-func (c *cluster) restart(id string) {
-	c.note("operator: restart %s with %v", id, c.bed.Dirs(id))
+func (c *cluster) restart(id string, flags ...string) {
+	c.note("operator: restart %s with %v", id, flags)
 	c.troubled = true
 	c.bed.Stop(id)
-	c.bed.Start(id)
-}
-
-func addDisk(r *run) {
-	id := pick(r.random, r.bed.Servers())
-	r.bed.AddDataDisk(id, randomDisk(r.random))
-	r.restart(id)
-	r.work(15)
+	c.bed.StartServer(id, flags...)
 }
 
 func rollingRestart(r *run) {
@@ -234,10 +235,11 @@ func rotateSecret(r *run) {
 	r.troubled = true
 	r.bed.WhileSecretChanges(func(following *client.Client) {
 		r.library = following
+		rotate := r.bed.Command("", "admin", "secret", "rotate")
 		var err error
 		var rotating sync.WaitGroup
 		defer rotating.Wait() // also when the work ends the run
-		rotating.Go(func() { _, err = r.operate("admin", "secret", "rotate") })
+		rotating.Go(func() { _, err = execute(rotate, "", r.Patience) })
 		r.work(18)
 		rotating.Wait()
 		if err != nil {

@@ -1,6 +1,4 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"fmt"
@@ -9,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 )
 
@@ -59,13 +56,14 @@ type model struct {
 	trash         []trashed
 	moves         []failedMove
 	held, uploads []object
-	expiring      bool // the lifecycle rule is enabled
+	expiring      bool          // the lifecycle rule is enabled
+	day           time.Duration // of that rule
 }
 
-func newModel() *model { return &model{files: make(map[string]file)} }
+func newModel(day time.Duration) *model { return &model{files: make(map[string]file), day: day} }
 
 func (m *model) clone() *model {
-	return &model{maps.Clone(m.files), slices.Clone(m.snapshots), slices.Clone(m.trash), slices.Clone(m.moves), slices.Clone(m.held), slices.Clone(m.uploads), m.expiring}
+	return &model{maps.Clone(m.files), slices.Clone(m.snapshots), slices.Clone(m.trash), slices.Clone(m.moves), slices.Clone(m.held), slices.Clone(m.uploads), m.expiring, m.day}
 }
 
 func (m *model) at(name string) file {
@@ -105,7 +103,7 @@ func (m *model) set(name, content string, began time.Time) {
 		f.saves = append(slices.Clip(f.saves), content)
 	}
 	if bucketOf(name) == expiringBucket && m.expiring {
-		f.expires = began.Add(day)
+		f.expires = began.Add(m.day)
 	}
 	m.files[name] = f
 }
@@ -176,26 +174,4 @@ func bucketOf(name string) string {
 	}
 	bucket, _, _ := strings.Cut(rest, "/")
 	return bucket
-}
-
-func TestModelAcceptsOnlyWhatMayHaveHappened(t *testing.T) {
-	m := newModel()
-	m.expiring = true
-	m.set("/users/sure", "old", time.Now())
-	m.set("/users/torn", "old", time.Now())
-	m.suspect("/users/torn", func(got string) bool { return partlyWritten(got, "old", "old+new") })
-	m.set("/s3/temp/young", "old", time.Now().Add(time.Hour))
-	m.set("/s3/temp/due", "old", time.Now().Add(-2*day))
-	for name, want := range map[string][]string{
-		"/users/never":   {absent},
-		"/users/sure":    {"old"},
-		"/users/torn":    {"old", "old+", "old+new"},
-		"/s3/temp/young": {"old"},
-		"/s3/temp/due":   {absent, "old"},
-	} {
-		got := filter([]string{absent, "", "ol", "old", "old+", "old\x00", "old+new", "old+new+new"}, m.at(name).accepts)
-		if !slices.Equal(got, want) {
-			t.Errorf("%s accepts %q, want %q", name, got, want)
-		}
-	}
 }

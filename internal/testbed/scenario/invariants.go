@@ -1,15 +1,11 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,6 +22,7 @@ var invariants = []row{
 	{"concurrent writes leave one whole file", checkConcurrentCallers, 0},
 	{"nobody reads what is denied", checkAccess, 0},
 	{"temporary credentials keep their limits", checkTemporaryCredentials, 0},
+	{"new files have the right time", checkTime, 0},
 	{"the reports of space are true", checkSpaceReports, 0},
 }
 
@@ -46,7 +43,7 @@ func checkProtocolsAgree(r *run) {
 		for _, p := range protocols {
 			allowed := filter(routesTo([]protocol{p}, name), func(w route) bool { return w.user.mayRead(name) })
 			for _, w := range sample(r.random, allowed, 1) {
-				err := eventually(patience/3, func() error {
+				err := eventually(r.Patience/3, func() error {
 					r.startMounts()
 					return r.read(w, name)
 				})
@@ -71,7 +68,7 @@ func checkProtocolsAgree(r *run) {
 
 func compareListing(r *run, p protocol, dir area) error {
 	var listed []string
-	err := eventually(patience/3, func() (err error) {
+	err := eventually(r.Patience/3, func() (err error) {
 		r.startMounts()
 		listed, err = p.list(r.as(alice), dir)
 		return err
@@ -119,54 +116,9 @@ func checkAccess(r *run) {
 	}
 }
 
-// bytesOnDisks adds up the files in one subdirectory of all data directories.
-func (c *cluster) bytesOnDisks(pattern string) (total int64) {
-	for _, id := range c.bed.Servers() {
-		for _, dir := range c.bed.Dirs(id) {
-			names, _ := filepath.Glob(filepath.Join(dir, pattern)) // the patterns are valid
-			for _, name := range names {
-				if info, err := os.Stat(name); err == nil { // it may just have been removed
-					total += info.Size()
-				}
-			}
-		}
-	}
-	return total
-}
-
-func checkSpaceReports(r *run) {
-	err := eventually(patience/3, func() error {
-		var df struct{ Used int64 }
-		if err := r.report(&df, "df"); err != nil {
-			return err
-		}
-		// Segments also hold dead records, and all files hold checksums.
-		least := r.bytesOnDisks("chunks/*/*")
-		most := least + r.bytesOnDisks("segments/*")
-		if df.Used < least*9/10 || df.Used > most*11/10 {
-			return fmt.Errorf("df says that %d bytes are used, and the disks have %d to %d", df.Used, least, most)
-		}
-		return nil
-	})
-	if err != nil {
-		r.violate(reports, "operator", "%v", err)
-	}
-	dir := pick(r.random, r.areas)
-	var usage struct{ Bytes int64 }
-	var policy struct {
-		Saved int64 `json:"saved_by_dedup"`
-	}
-	r.insist("see the usage of "+dir, func() error {
-		return errors.Join(r.report(&usage, "quota", "show", path.Dir(dir)), r.report(&policy, "policy", "show", dir))
-	})
-	if policy.Saved > usage.Bytes {
-		r.violate(reports, dir, "dedup is said to save %d bytes in %s, and all of %s has %d", policy.Saved, dir, path.Dir(dir), usage.Bytes)
-	}
-}
-
 func testMargin(r *run) {
 	r.settle()
-	if r.random.IntN(2) == 0 && !runs060(r.t) {
+	if r.random.IntN(2) == 0 {
 		stopWhatMayStop(r)
 		return
 	}
@@ -216,7 +168,8 @@ func testPolicy(r *run) {
 // takeAway tests the claim that the files below dir survive the loss of some servers. The claims
 // are about DataNodes, so it leaves a majority of the voters.
 func takeAway(r *run, losses int, claimant, dir string) {
-	spared := sample(r.random, r.voters(), 2)
+	voters := r.voters()
+	spared := sample(r.random, voters, len(voters)/2+1)
 	victims := sample(r.random, filter(r.bed.Servers(), func(id string) bool { return !slices.Contains(spared, id) }), max(losses, 0))
 	if len(victims) == 0 {
 		return
@@ -229,7 +182,7 @@ func takeAway(r *run, losses int, claimant, dir string) {
 // expectService checks that all files below dir can be read, and that a new one can be written.
 func expectService(r *run, when, dir string) {
 	r.verify(r.cluster, reports, when, r.below(dir))
-	err := eventually(patience/3, func() error {
+	err := eventually(r.Patience/3, func() error {
 		if !r.apply(route{cliProtocol, alice}, putting(r.newName(cmp.Or(dir, "/users")), r.newContent())) {
 			return errors.New("writes fail")
 		}
@@ -237,56 +190,5 @@ func expectService(r *run, when, dir string) {
 	})
 	if err != nil {
 		r.violate(reports, "put", "%s, %v", when, err)
-	}
-}
-
-// checkEmptyCluster ends a run: what is due expires, and when all else is deleted, the space is
-// back and the NameNodes agree.
-func checkEmptyCluster(r *run) {
-	r.note("== delete everything")
-	r.killMounts()
-	for len(r.snapshots) > 0 {
-		deleteSnapshot(r)
-	}
-	r.insist("abort the uploads of the locked bucket", r.abortUploads)
-	r.deleteVersions("")
-	r.must("versions", "rm", "--all", "--permanent", "/s3/"+versionedBucket)
-	checkExpiry(r)
-	r.must("rm", "-r", "-f", "--permanent", "/users", "/s3")
-	emptyTrash(r)
-	err := eventually(patience, func() error {
-		var status health.Status
-		if err := r.report(&status, "status"); err != nil {
-			return err
-		}
-		_, unreleased := r.operate("admin", "release-garbage") // chunks may be held back for the newest backup
-		refusal := errors.Join(unreleased, r.deleteRetained())
-		if left := r.bytesOnDisks("chunks/*/*"); left > 0 || status.Totals.Chunks > 0 {
-			return errors.Join(refusal, fmt.Errorf("the disks have %d bytes of chunk files, and the status has %+v and %+v", left, status.Totals, status.Chunks))
-		}
-		return nil
-	})
-	if err != nil {
-		r.violate(convergence, "operator", "everything is deleted, but %v", err)
-	}
-	r.bed.SameState(r.library)
-}
-
-func checkExpiry(r *run) {
-	hasShortDays := strings.Contains(r.bed.Log(r.bed.Servers()[0]), "DFS_TEST_DAY") // 0.6.0 has not
-	if !r.expiring || !hasShortDays {
-		return
-	}
-	for _, name := range r.below("/s3/" + expiringBucket) {
-		err := eventually(patience, func() error {
-			if _, err := r.download(name); !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("%s does not expire; reading it: %v", name, outcome(err))
-			}
-			return nil
-		})
-		if err != nil {
-			r.violate(convergence, name, "%v", err)
-			return
-		}
 	}
 }

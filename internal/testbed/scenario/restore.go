@@ -1,6 +1,4 @@
-//go:build linux
-
-package system
+package scenario
 
 import (
 	"errors"
@@ -8,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
 // The procedures in this file check invariant 4: a restore gives back all that it promises.
@@ -55,33 +53,40 @@ func restoreBackup(r *run) {
 	r.settle()
 	r.killMounts() // they may still owe changes that have timed out
 	backup := r.backUp()
-	saved := r.clone()
+	saved, backups := r.clone(), r.backups
 	r.startMounts()
 	for _, dir := range r.areas {
 		setStoragePolicyOf(r, dir)
 	}
 	r.work(25)
-	time.Sleep(day / 2) // for compaction, coding and garbage collection
+	if r.random.IntN(2) == 0 {
+		churn(r)
+	}
+	time.Sleep(max(r.Day/2, 4*r.DownAfter)) // for compaction, coding and garbage collection
 	r.settle()
+	if r.backups > backups {
+		r.note("operator: restores nothing: the status has asked for a new backup")
+		return
+	}
 
 	first := pick(r.random, r.voters())
 	r.troubled = true
 	r.killMounts()
 	r.bed.Kill()
 	for _, id := range r.bed.Servers() {
-		if err := os.RemoveAll(r.bed.MetaDir(id)); err != nil {
-			r.t.Fatal(err)
-		}
+		r.check(os.RemoveAll(r.metaDir(id)))
 	}
-	r.must("namenode", "restore", "-id", first, "-meta-dir", r.bed.MetaDir(first), backup)
+	r.must("namenode", "restore", "-id", first, "-meta-dir", r.metaDir(first), backup)
 	r.model = saved
 	r.endTemporaryCredentials()
 	others := filter(r.bed.Servers(), func(id string) bool { return id != first })
-	started := append(sample(r.random, others, len(others)-min(r.weakest, r.random.IntN(2))), first)
+	started := append(sample(r.random, others, len(others)-min(len(others), r.weakest, r.random.IntN(2))), first)
 	r.bed.Start(started...)
 	r.reconnect()
 	r.verify(r.cluster, restores, fmt.Sprintf("after the restore of a backup, with %d of %d servers", len(started), len(others)+1), r.below(""))
 }
+
+func (c *cluster) metaDir(id string) string { return filepath.Join(c.bed.Dir(id), "meta") }
 
 // backUp returns the file of a new namespace backup.
 func (c *cluster) backUp() string {
@@ -100,38 +105,34 @@ func restoreOffsite(r *run) {
 	if _, err := os.Stat(key); err != nil {
 		r.must("offsite", "keygen", key)
 	}
-	args := []string{"offsite", "run", "/", archive, "--encryption-key", key, "--max-delete", "100"}
-	withKeys := !runs060(r.t)
-	if withKeys {
-		r.must("admin", "grant", string(runner), "backup-keys")
-		args = append(args, "--with-keys")
-	}
+	args := []string{"offsite", "run", "/", archive, "--encryption-key", key, "--max-delete", "100", "--with-keys"}
+	r.must("admin", "grant", string(runner), "backup-keys")
 	r.insist("add an off-site point", func() error {
 		c := r.as(runner)
-		c.limit = patience
+		c.limit = r.Patience
 		return errorOf(c.dfs("", args...))
 	})
 	r.must("offsite", "verify", archive, "--encryption-key", key, "--read-data")
 
-	servers := make([]faults.Server, len(r.bed.Servers()))
-	for i, id := range r.bed.Servers() {
-		servers[i] = randomServer(r.random)
-		servers[i].DataDisks = r.bed.DataDisks(id)
-		// Its lifecycle days are real ones, so nothing expires there.
-		servers[i].Env = filter(serverSettings, func(s string) bool { return !strings.HasPrefix(s, "DFS_TEST_DAY=") })
-	}
-	site := newCluster(r.t, r.history, servers)
-	defer site.bed.Kill()
-	if withKeys {
-		for u := range grants {
-			site.must("admin", "key", "rm", string(u))
+	equal := Site{TrueDays: true} // so that nothing expires there
+	for _, id := range r.bed.Servers() {
+		machine := Machine{Rack: r.machines[id].Rack}
+		for _, dir := range r.bed.Dirs(id) {
+			machine.Rooms = append(machine.Rooms, r.rooms[dir])
 		}
+		equal.Machines = append(equal.Machines, machine)
 	}
+	site := newCluster(r.history, r.Driver, equal)
+	defer site.bed.Kill()
+	for u := range grants {
+		site.must("admin", "key", "rm", string(u))
+	}
+	restore := site.bed.Command("", "offsite", "restore", archive, "dfs:/", "--encryption-key", key)
 	var err error
 	var restoring sync.WaitGroup
 	defer restoring.Wait()
-	restoring.Go(func() { _, err = site.operate("offsite", "restore", archive, "dfs:/", "--encryption-key", key) })
-	time.Sleep(time.Duration(r.random.IntN(2000)) * time.Millisecond)
+	restoring.Go(func() { _, err = execute(restore, "", r.Patience) })
+	time.Sleep(r.upTo(10 * r.Operation))
 	victim := pick(r.random, site.bed.Servers())
 	r.note("operator: %s of the new site dies during the restore, and starts again", victim)
 	site.bed.Kill(victim)
@@ -145,12 +146,10 @@ func restoreOffsite(r *run) {
 		r.violate(restores, coded, "after an off-site restore, %s takes %d bytes on disks, and took %d", coded, now, stored)
 	}
 	r.must("rm", "-r", "-f", "--permanent", coded)
-	if withKeys {
-		site.keys = r.keys // S3 clients need only the new endpoint
-		for _, name := range sample(r.random, filter(r.below("/s3"), func(name string) bool { return !inSnapshot(name) }), 1) {
-			if _, err := s3Protocol.read(site.as(alice), name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				r.violate(restores, name, "after an off-site restore, alice cannot read %s with her old key: %v", name, err)
-			}
+	site.keys = r.keys // S3 clients need only the new endpoint
+	for _, name := range sample(r.random, filter(r.below("/s3"), func(name string) bool { return !inSnapshot(name) }), 1) {
+		if _, err := s3Protocol.read(site.as(alice), name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			r.violate(restores, name, "after an off-site restore, alice cannot read %s with her old key: %v", name, err)
 		}
 	}
 	for _, dir := range r.areas {

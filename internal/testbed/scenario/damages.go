@@ -1,0 +1,111 @@
+package scenario
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+)
+
+// damages destroy replicas, or use up the space.
+var damages = []row{
+	{"corrupt one replica", corruptOneReplica, lossy},
+	{"corrupt another block of each replica", corruptScattered, lossy},
+	{"corrupt all replicas", corruptAllReplicas, 0},
+	{"empty some chunk files in a crash", emptyChunkFiles, lossy},
+	{"lose a meta-dir", loseMetaDir, several},
+	{"break and replace a disk", breakDisk, lossy | resizes},
+	{"lose and replace a server", loseServer, lossy | resizes},
+	{"fill the cluster with files", fillCluster, 0},
+}
+
+// chunksOf returns the chunks of a file, with the replicas that are on disks now.
+func (c *cluster) chunksOf(name string) (chunks []admin.Chunk) {
+	decoder := json.NewDecoder(strings.NewReader(c.must("--json", "--no-glob", "admin", "locate", name)))
+	for decoder.More() {
+		var chunk admin.Chunk
+		if err := decoder.Decode(&chunk); err != nil {
+			c.t.Fatal(err)
+		}
+		chunk.Replicas = filter(chunk.Replicas, func(replica admin.Replica) bool { return replica.State == "held" })
+		chunks = append(chunks, chunk)
+	}
+	return chunks
+}
+
+// corrupt inverts one byte of a replica, unless the cluster has just removed it.
+func (r *run) corrupt(name string, replica admin.Replica, offset int64) {
+	r.troubled = true
+	r.damaged = true
+	r.note("corrupt %s at %d of %s", name, offset, replica.File)
+	f, err := os.OpenFile(replica.File, os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	r.check(err)
+	var b [1]byte
+	_, err = f.ReadAt(b[:], replica.Offset+offset)
+	r.check(errors.Join(err, errorOf(f.WriteAt([]byte{^b[0]}, replica.Offset+offset)), f.Sync(), f.Close()))
+}
+
+// scrub runs until a pass finds no more damage.
+func (c *cluster) scrub() { c.must("admin", "scrub", "--wait") }
+
+func corruptOneReplica(r *run) {
+	for _, name := range sample(r.random, filter(r.changeable(), func(name string) bool { return !isOdd(name) }), 1) {
+		for _, chunk := range sample(r.random, r.chunksOf(name), 1) {
+			for _, replica := range sample(r.random, chunk.Replicas, 1) {
+				r.corrupt(name, replica, 0)
+			}
+		}
+		r.focus = name
+	}
+	r.work(15)
+	r.scrub()
+}
+
+// corruptNewFile damages each replica of a file that shares its one chunk with no other. The bad
+// bytes of two replicas are stride apart.
+func corruptNewFile(r *run, stride int64) (name string) {
+	name = r.newName("/users") // above all storage policies
+	if r.apply(route{davProtocol, alice}, putting(name, r.randomBytes(700_000))) {
+		r.settle()
+		for i, replica := range r.chunksOf(name)[0].Replicas {
+			r.corrupt(name, replica, 100_000+int64(i)*stride)
+		}
+	}
+	for _, w := range routesTo(protocols, name) {
+		if w.user == alice {
+			_ = r.read(w, name) // an error is right, and wrong bytes are not
+		}
+	}
+	return name
+}
+
+func corruptScattered(r *run) {
+	name := corruptNewFile(r, 140_000)
+	r.scrub()
+	r.verify(r.cluster, durability, "with a good replica of each block", []string{name})
+	r.insist("delete "+name, func() error { return r.erase(name) })
+	r.retire(name)
+}
+
+func corruptAllReplicas(r *run) {
+	name := corruptNewFile(r, 0)
+	r.insist("delete "+name, func() error { return r.erase(name) })
+	r.retire(name)
+}
+
+func loseServer(r *run) { replaceServer(r, pick(r.random, r.bed.Servers())) }
+
+// replaceServer leaves it to the advice of the status to remove the old one.
+func replaceServer(r *run, id string) {
+	r.note("operator: %s is lost", id)
+	r.troubled = true
+	r.bed.Retire(id)
+	r.work(15)
+	addServer(r)
+}

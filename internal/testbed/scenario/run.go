@@ -1,0 +1,209 @@
+package scenario
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+)
+
+// Run runs the history of a seed.
+func Run(t *testing.T, seed uint64, driver Driver) {
+	r := newRun(t, seed, &driver)
+	defer r.summarize()
+	for number := 0; number == 0 || driver.More(number); number++ {
+		r.round(number)
+	}
+	checkEmptyCluster(r)
+	if r.acknowledged < 5 {
+		t.Error("the run is void: almost no change was acknowledged")
+	}
+}
+
+// row is one thing that can happen in a history.
+type row struct {
+	name   string
+	do     func(*run)
+	traits trait
+}
+
+type trait int
+
+const (
+	always    trait = 1 << iota // every seed has it
+	calmOnly                    // it needs a cluster without faults
+	lossy                       // it destroys replicas, so it needs files with more than one
+	several                     // it needs more than one server
+	resizes                     // it adds or removes a server, so it needs the default number of voters
+	simulated                   // it needs a Simulator, or takes too long in real time
+	plain                       // it copies a data directory, which must not be encrypted
+)
+
+// run is one history. Its steps follow each other; the cluster's background work, the faults and
+// the calls that have timed out overlap with them.
+type run struct {
+	*cluster
+	*model
+	random *rand.Rand
+
+	// What the seed has turned on.
+	operations, settings, events []row
+	areas                        []area
+	protocols                    []protocol
+	redundancies                 []redundancy
+
+	names        int    // that were given so far; none is given twice
+	focus        string // the file of the last operation, which the next one prefers
+	weakest      int    // the fewest losses that any storage policy so far has promised to survive
+	acknowledged int    // changes
+	hadLargeFile bool
+	rotations    int
+	sharedDirs   []string // of the loads whose calls are checked for linearizability
+	damaged      bool     // replicas were, so that some may be in quarantine
+}
+
+// chooseSite returns the servers of a seed, and how many of them are to vote.
+func chooseSite(random *rand.Rand, seed uint64, sizes []int) (site Site, voters int) {
+	count := pick(random, sizes)
+	racks := pick(random, []string{"", "", "abc", "aaabc"})
+	voters = 3
+	if count >= 5 && random.IntN(3) == 0 {
+		voters = 5
+	}
+	for i := range count {
+		machine := randomMachine(random, racks, i)
+		if i >= 3 && voters > 3 {
+			machine.Flags = []string{"--voters", strconv.Itoa(voters)}
+		}
+		site.Machines = append(site.Machines, machine)
+	}
+	if seed%3 == 0 { // the first server alone is told; the others learn it
+		site.Machines[0].Flags = []string{"--encrypt-traffic"}
+	}
+	return site, voters
+}
+
+// chooseFeatures turns on what a seed does, but no row with a trait that is ruled out.
+func (r *run) chooseFeatures(servers int, driver *Driver, ruledOut trait) {
+	r.operations = r.someRows(operations)
+	r.settings = r.someRows(settings)
+	r.areas = subset(r.random, areas, 3)
+	r.protocols = subset(r.random, protocols, 3)
+	r.redundancies = subset(r.random, redundancies, 2)
+	if servers == 1 {
+		r.redundancies = nil
+		ruledOut |= several | resizes
+	}
+	if servers == 1 || r.random.IntN(4) == 0 {
+		r.redundancies = append(r.redundancies, redundancy{"1", 0})
+		ruledOut |= lossy
+	}
+	events := filter(slices.Concat(procedures, outages, returns, damages), func(e row) bool { return e.traits&ruledOut == 0 })
+	r.events = r.someRows(events)
+	if driver.Only != nil {
+		r.events = shuffled(r.random, filter(events, func(e row) bool { return driver.Only.MatchString(e.name) }))
+	}
+}
+
+func newRun(t *testing.T, seed uint64, driver *Driver) *run {
+	r := &run{model: newModel(cmp.Or(driver.Day, 24*time.Hour)), random: rand.New(rand.NewPCG(seed, 0)), weakest: 2}
+	site, voters := chooseSite(r.random, seed, driver.Sizes)
+	var ruledOut trait
+	if voters != 3 {
+		ruledOut |= resizes
+	}
+	if !driver.Simulated {
+		ruledOut |= simulated
+	}
+	if driver.Encrypted {
+		ruledOut |= plain
+	}
+	r.chooseFeatures(len(site.Machines), driver, ruledOut)
+	if len(r.events) == 0 {
+		t.Skip("nothing that this seed allows is selected")
+	}
+	h := newHistory(t, seed)
+	h.note("operator: sets up %+v, with days of %s", site.Machines, r.day)
+	r.cluster = newCluster(h, driver, site)
+	r.wantedVoters = voters
+	r.mountMode = pick(r.random, []string{"", "", "--delegations", "--writeback"})
+	createUsersAndAreas(r)
+	r.settle()
+	renewTemporaryCredentials(r)
+	return r
+}
+
+// round has users work, first in peace and then through one procedure or fault. When the cluster
+// has converged, it checks the invariants.
+func (r *run) round(number int) {
+	// Timing decides which calls fail, and so how many random numbers a round takes.
+	r.random = rand.New(rand.NewPCG(r.seed, uint64(number)+1))
+	for range 3 {
+		r.step(pick(r.random, r.settings))
+		r.work(12)
+	}
+	event := r.events[number%len(r.events)]
+	if event.traits&lossy != 0 {
+		r.settle()
+	}
+	r.t.Logf("round %d, at %s: %s", number, r.elapsed(), event.name)
+	r.step(event)
+	for _, invariant := range invariants {
+		r.step(invariant)
+	}
+	tidy(r)
+}
+
+func (r *run) step(s row) {
+	r.note("== %s", s.name)
+	s.do(r)
+}
+
+// work runs user operations. While faults make them time out, it stops early.
+func (r *run) work(count int) {
+	rows := filter(r.operations, func(o row) bool { return !r.troubled || o.traits&calmOnly == 0 })
+	began := time.Now()
+	for range count {
+		pick(r.random, rows).do(r)
+		if r.troubled && time.Since(began) > 2*r.DownAfter {
+			return
+		}
+	}
+}
+
+// workFor lets time pass, with a few operations now and then.
+func (r *run) workFor(length time.Duration) {
+	for end := time.Now().Add(length); time.Now().Before(end); {
+		r.work(2)
+		time.Sleep(min(max(pollPause, length/10), time.Until(end)))
+	}
+}
+
+// someRows returns the rows that this seed turns on, in random order.
+func (r *run) someRows(all []row) []row {
+	fixed := filter(all, func(o row) bool { return o.traits&always != 0 })
+	return append(fixed, subset(r.random, all, len(all)/3)...)
+}
+
+func subset[T any](random *rand.Rand, all []T, atLeast int) []T {
+	return shuffled(random, all)[:atLeast+random.IntN(len(all)-atLeast+1)]
+}
+
+func shuffled[T any](random *rand.Rand, all []T) []T {
+	all = slices.Clone(all)
+	random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
+// sample returns up to count of the items.
+func sample[T any](random *rand.Rand, all []T, count int) []T {
+	return shuffled(random, all)[:min(count, len(all))]
+}
+
+func pick[T any](random *rand.Rand, all []T) T { return all[random.IntN(len(all))] }
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(item T) bool { return !keep(item) })
+}

@@ -1,0 +1,216 @@
+package scenario
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/health"
+)
+
+// bytesOnDisks adds up the files in one subdirectory of all data directories.
+func (c *cluster) bytesOnDisks(pattern string) (total int64) {
+	for _, id := range c.bed.Servers() {
+		for _, dir := range c.bed.Dirs(id) {
+			names, _ := filepath.Glob(filepath.Join(dir, pattern)) // the patterns are valid
+			for _, name := range names {
+				if info, err := os.Stat(name); err == nil { // it may just have been removed
+					total += info.Size()
+				}
+			}
+		}
+	}
+	return total
+}
+
+func checkSpaceReports(r *run) {
+	err := eventually(r.Patience/3, func() error {
+		var df struct{ Used int64 }
+		if err := r.report(&df, "df"); err != nil {
+			return err
+		}
+		// Segments also hold dead records, and all files hold checksums.
+		least := r.bytesOnDisks("chunks/*/*")
+		most := least + r.bytesOnDisks("segments/*")
+		if df.Used < least*9/10 || df.Used > most*11/10 {
+			return fmt.Errorf("df says that %d bytes are used, and the disks have %d to %d", df.Used, least, most)
+		}
+		return nil
+	})
+	if err != nil {
+		r.violate(reports, "operator", "%v", err)
+	}
+	dir := pick(r.random, r.areas)
+	var usage struct{ Bytes int64 }
+	var policy struct {
+		Saved int64 `json:"saved_by_dedup"`
+	}
+	r.insist("see the usage of "+dir, func() error {
+		return errors.Join(r.report(&usage, "quota", "show", path.Dir(dir)), r.report(&policy, "policy", "show", dir))
+	})
+	if policy.Saved > usage.Bytes {
+		r.violate(reports, dir, "dedup is said to save %d bytes in %s, and all of %s has %d", policy.Saved, dir, path.Dir(dir), usage.Bytes)
+	}
+}
+
+// checkEmptyCluster ends a run: what is due expires, and when all else is deleted, the space is
+// back and the NameNodes agree.
+func checkEmptyCluster(r *run) {
+	r.note("== delete everything")
+	r.killMounts()
+	if r.Simulated { // the chunk of a refused put stays as long as an open upload, by default an hour
+		r.must("admin", "config", "set", "upload-expiry", "2m")
+	}
+	for len(r.snapshots) > 0 {
+		deleteSnapshot(r)
+	}
+	r.insist("abort the uploads of the locked bucket", r.abortUploads)
+	r.deleteVersions("")
+	r.must("versions", "rm", "--all", "--permanent", "/s3/"+versionedBucket)
+	checkExpiry(r)
+	r.must(append([]string{"rm", "-r", "-f", "--permanent", "/users", "/s3"}, r.sharedDirs...)...)
+	emptyTrash(r)
+	err := eventually(r.Patience, func() error {
+		var status health.Status
+		if err := r.report(&status, "status"); err != nil {
+			return err
+		}
+		_, unreleased := r.operate("admin", "release-garbage") // chunks may be held back for the newest backup
+		refusal := errors.Join(unreleased, r.deleteRetained())
+		if status.Totals.Chunks > 0 || status.Capacity.RawUsed > 0 {
+			fsck, _ := r.operate("fsck") // it only helps to find the cause
+			return errors.Join(refusal, fmt.Errorf("fsck says %s; the status has %+v, %+v and %+v", fsck, status.Totals, status.Chunks, status.Capacity))
+		}
+		if left := r.bytesOnDisks("chunks/*/*"); left > 0 {
+			return errors.Join(refusal, fmt.Errorf("the disks have %d bytes of chunk files", left))
+		}
+		if left := r.bytesOnDisks("quarantine/*"); left > 0 && !r.damaged {
+			return fmt.Errorf("the disks have %d bytes in quarantine, although no replica was damaged", left)
+		}
+		for _, id := range r.bed.Servers() {
+			for _, dir := range r.bed.Dirs(id) {
+				if names, _ := filepath.Glob(filepath.Join(dir, "segments/*")); len(names) > 1 { // the pattern is valid
+					return fmt.Errorf("%s has more than the segment that is being filled: %v", dir, names)
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		r.violate(convergence, "operator", "everything is deleted, but %v", err)
+	}
+	r.bed.SameState(r.library)
+}
+
+func checkExpiry(r *run) {
+	if !r.expiring || r.Day == 0 {
+		return
+	}
+	for _, name := range r.below("/s3/" + expiringBucket) {
+		err := eventually(r.Patience, func() error {
+			if _, err := r.download(name); !errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("%s does not expire; reading it: %v", name, outcome(err))
+			}
+			return nil
+		})
+		if err != nil {
+			r.violate(convergence, name, "%v", err)
+			return
+		}
+	}
+}
+
+const bulkSize = 4 << 20 // one chunk
+
+// leaveRoom lets other programs use all data disks, but for a few chunks on each.
+func leaveRoom(r *run, least int64) (total int64) {
+	for _, id := range r.bed.Servers() {
+		for _, dir := range r.bed.Dirs(id) {
+			room := least + r.random.Int64N(least)
+			r.note("operator: %s has room for %d bytes", dir, room)
+			r.undo = append(r.undo, r.bed.LeaveRoom(dir, room))
+			total += room
+		}
+	}
+	r.troubled = true
+	time.Sleep(r.DownAfter / 2) // for the heartbeats
+	return total
+}
+
+func (r *run) uploadBulk(name string) error {
+	ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
+	defer cancel()
+	_, err := r.library.Upload(ctx, name, strings.NewReader(r.randomBytes(bulkSize)), client.UploadOptions{Size: bulkSize, Overwrite: true})
+	r.note("upload %s: %v", name, outcome(err))
+	return err
+}
+
+// fillCluster writes until there is no space, which must be about as much as df has said.
+// After that, deleting must make room, and df must show it.
+func fillCluster(r *run) {
+	const dir = "/users/bulk"
+	r.must("mkdir", "-p", dir)
+	chosen := pick(r.random, r.redundancies).flag
+	policy := []string{"policy", "set", dir, "--allow-weaker", "--redundancy", chosen}
+	if strings.Contains(chosen, "+") {
+		policy = append(policy, "--encode-after", "0s")
+	}
+	r.must(policy...)
+	r.settle()
+	m, kill := r.bed.Mount(r.keys[alice], MountOptions{Root: dir})
+	defer kill()
+	free := func() (bytes int64) {
+		r.insist("run df on a mount of "+dir, func() (err error) {
+			bytes, err = m.Free()
+			return err
+		})
+		return bytes
+	}
+	leaveRoom(r, 3*bulkSize)
+	promised := free()
+
+	var names []string
+	upload := func() error {
+		name := r.newName(dir)
+		err := r.uploadBulk(name)
+		if err == nil {
+			names = append(names, name)
+		}
+		return err
+	}
+	for eventually(r.DownAfter, upload) == nil { // coding makes room by and by
+	}
+	written := int64(len(names)) * bulkSize
+	r.note("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
+	if promised > written+bulkSize || promised < written*7/10-bulkSize {
+		r.violate(reports, "operator", "df has said that %d bytes are free with the redundancy %s, and %d could be written", promised, chosen, written)
+	}
+
+	r.work(15)
+	for _, name := range sample(r.random, names, (len(names)+1)/2) {
+		r.insist("delete "+name, func() error { return r.erase(name) })
+	}
+	if err := eventually(r.Patience, upload); err != nil {
+		r.violate(convergence, dir, "half of the files of a full cluster are deleted, and writes still fail: %v", err)
+	}
+	r.must("rm", "-r", "-f", "--permanent", dir+"/*")
+	r.expect(reports, fmt.Sprintf("df shows half of the %d bytes as free again", promised), func() bool { return free() >= promised/2 })
+	r.must("rm", "-r", "-f", "--permanent", dir)
+}
+
+// churn rewrites a scratch file, as a database does, until twice the free space has become garbage.
+func churn(r *run) {
+	const name = "/users/scratch"
+	copies := int64(min(3, len(r.bed.Servers())))
+	for left := 2 * leaveRoom(r, 3*bulkSize) / copies; left > 0; left -= bulkSize {
+		r.insist("rewrite "+name, func() error { return r.uploadBulk(name) })
+	}
+	r.insist("delete "+name, func() error { return r.erase(name) })
+}
