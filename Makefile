@@ -18,6 +18,7 @@ test sim lint bin/dfs: export GOGC ?= 400
 DFS_BINARY ?= $(DFS_FAULT_BINARY)
 PROGRAM = $(if $(DFS_BINARY),,bin/dfs)
 RUN_SUITE = DFS_BINARY='$(abspath $(or $(DFS_BINARY),bin/dfs))' scripts/suite.sh
+SIMULATE = $(GO) test -vet=off -count=1 -timeout 0 -run TestSimulation
 SUITE_NAMES := $(shell awk '$$1 == "suite" { print $$2 }' test/suites.sh)
 
 .PHONY: all help build lint test sim suite bench release clean bin/dfs reference compat-record
@@ -38,8 +39,9 @@ test: ## every test that needs no second process, and a list of what was skipped
 	cd test/summary && $(GO) test -vet=off .
 	cd test/summary && $(GO) run . $(GO) -C "$(CURDIR)" test -json -vet=off -p 5 -parallel 4 -timeout 20m $(SLOW_PACKAGES) ./... $(TEST_FLAGS)
 
-sim: ## SEEDS=200 random histories of whole clusters in virtual time; fresh ones, or from SEED on
-	$(GO) test -vet=off -count=1 -timeout 0 ./test/sim -run TestSimulation -seeds $(SEEDS) -seed $(or $(SEED),0) $(FLAGS)
+sim: ## SEEDS=200 random histories in virtual time, a quarter on separate daemons; fresh ones, or from SEED on
+	$(SIMULATE) ./test/sim -seeds $$((($(SEEDS) + 3) / 4)) -seed $(or $(SEED),0) $(FLAGS)
+	$(SIMULATE) ./cmd/internal/simulation -seeds $$(($(SEEDS) - $(SEEDS) / 4)) -seed $(or $(SEED),0) $(FLAGS)
 
 suite: $(if $(NAME),$(PROGRAM)) ## the suite NAME, see docs/testing.md; FLAGS go to 'go test'
 	$(RUN_SUITE) $(NAME)

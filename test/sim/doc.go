@@ -1,5 +1,8 @@
-// Package sim runs whole clusters in virtual time, with the shipped defaults, under random
-// histories of faults. During the faults it checks safety: nothing acknowledged is lost, a refusal
+// Package sim runs clusters of separate daemons in virtual time, with the shipped defaults, under
+// faults that overlap with each other and with concurrent users. cmd/internal/simulation does the
+// same for 'dfs server', with all features but one user at a time.
+//
+// During the faults it checks safety: nothing acknowledged is lost, a refusal
 // changes nothing, and calls are linearizable. While a quorum is undisturbed, and after the faults,
 // it checks liveness: writes succeed within a bound, and repair ends.
 //

@@ -89,7 +89,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if t.Failed() || *showHistory {
-			t.Logf("repeat it with: make sim SEED=%d SEEDS=1\n%s", seed, strings.Join(w.notes, "\n"))
+			t.Logf("repeat it with: go test ./test/sim -seed %d -seeds 1\n%s", seed, strings.Join(w.notes, "\n"))
 		}
 	})
 	return w

@@ -71,6 +71,8 @@ func (b *Bed) NewDisk(id string, free int64) (dir string) {
 
 // ForgetDisk takes a disk out of its machine.
 func (b *Bed) ForgetDisk(id, dir string) {
+	b.t.Helper()
+	b.must(os.RemoveAll(dir))
 	h := b.host(id)
 	h.disks = slices.DeleteFunc(h.disks, func(d *disk) bool { return d.dir == dir })
 }

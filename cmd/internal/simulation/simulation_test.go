@@ -1,0 +1,74 @@
+package simulation
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/scenario"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first seed; 0 takes a fresh one")
+	seeds     = flag.Int("seeds", 1, "how many histories to run")
+	rounds    = flag.Int("rounds", 2, "how many procedures and faults a history has")
+	only      = flag.String("only", "", "a regular expression that selects procedures and faults by name")
+	sizeFlag  = flag.Int("servers", 0, "how many servers a cluster has; 0 leaves that to the seed")
+)
+
+// defaults are the shipped ones.
+var defaults = scenario.Timing{
+	DownAfter: 20 * time.Second, TrashExpiry: 24 * time.Hour, MountTimeout: time.Minute,
+	Patience:  4 * time.Minute,
+	Operation: 10 * time.Millisecond,
+	Absences:  []time.Duration{0, 7 * time.Second, 30 * time.Second, 30 * time.Second, 90 * time.Second},
+}
+
+func TestSimulation(t *testing.T) {
+	first := *firstSeed
+	if first == 0 {
+		first = 1 + rand.Uint64N(1e12)
+	}
+	for seed := first; seed < first+uint64(*seeds); seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) { scenario.Run(t, seed, driverOf(t, seed)) })
+		})
+	}
+}
+
+// driverOf keeps the shipped defaults, but for what no history is long enough to reach: every other
+// seed has short days, and every third a low threshold for Raft snapshots.
+func driverOf(t *testing.T, seed uint64) scenario.Driver {
+	driver := scenario.Driver{
+		Timing: defaults, Simulated: true, Sizes: []int{1, 3, 3, 3, 4, 4, 5, 5},
+		More: func(done int) bool { return done < *rounds },
+	}
+	var template Server
+	if seed%2 == 1 {
+		driver.Day = time.Minute
+	}
+	if seed%3 == 1 {
+		template.NameNode = "snapshot-interval: 3s, snapshot-threshold: 50, trailing-logs: 50"
+	}
+	if seed%100 == 99 {
+		driver.Sizes = []int{20}
+	}
+	if *sizeFlag > 0 {
+		driver.Sizes = []int{*sizeFlag}
+	}
+	if *only != "" {
+		driver.Only = regexp.MustCompile(*only)
+	}
+	driver.NewBed = func(site scenario.Site) scenario.Bed {
+		server := template
+		if !site.TrueDays {
+			server.Day = driver.Day
+		}
+		return newScenarioBed(t, server, site.Machines)
+	}
+	return driver
+}
