@@ -13,7 +13,7 @@ func ofProgress() []Mutant {
 			Name: "log-reader-takes-the-daemon-along",
 			Edits: []Edit{
 				{File: "cmd/internal/daemon/logsink/file.go", Old: "\treturn duplicate, duplicate, nil", New: "\treturn out, duplicate, nil"},
-				{File: "cmd/internal/daemon/daemon.go", Old: "\tsignal.Notify(signals, syscall.SIGPIPE)\n", New: ""},
+				{File: "cmd/internal/daemon/process.go", Old: "\tsignal.Notify(signals, syscall.SIGPIPE)\n", New: ""},
 			},
 			Scenario: "TestEndedLog", Symptom: `has ended|is not running|connection refused|waited in vain`, Rounds: 1,
 		},
