@@ -52,7 +52,7 @@ func TestStatusAndEventsOutliveNameNodes(t *testing.T) {
 			return status.Leader != "" && status.AnsweredBy == followers[0].ID && status.Totals.Bytes == 7 &&
 				!slices.ContainsFunc(status.DataNodes, func(n health.DataNode) bool { return len(n.Disks) != 1 || n.Disks[0].Used != 7 || n.WrittenBytes != 7 })
 		})
-		waitEvent(operator, health.Ordered, "/keys viewer")
+		waitEvent(operator, health.Ordered, "created the key viewer")
 		if history, err := last.History(ctx, time.Time{}); err != nil || slices.ContainsFunc(history.Events, func(e health.Event) bool { return e.Kind == health.Ordered }) {
 			t.Errorf("who is no admin is told %+v, %v", history.Events, err)
 		}

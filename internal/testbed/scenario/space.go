@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -77,13 +78,15 @@ func checkEmptyCluster(r *run) {
 	checkExpiry(r)
 	r.must(append([]string{"rm", "-r", "-f", "--permanent", "/users", "/s3"}, r.sharedDirs...)...)
 	emptyTrash(r)
-	err := eventually(r.Patience, func() error {
+	released := make(map[string]bool)
+	err := eventually(2*r.Patience, func() error { // sessions, uploads and garbage run out one after the other
 		var status health.Status
 		if err := r.report(&status, "status"); err != nil {
 			return err
 		}
 		_, unreleased := r.operate("admin", "release-garbage") // chunks may be held back for the newest backup
 		refusal := errors.Join(unreleased, r.deleteRetained())
+		r.releaseSilentSessions(released)
 		if status.Totals.Chunks > 0 || status.Capacity.RawUsed > 0 {
 			fsck, _ := r.operate("fsck") // it only helps to find the cause
 			return errors.Join(refusal, fmt.Errorf("fsck says %s; the status has %+v, %+v and %+v", fsck, status.Totals, status.Chunks, status.Capacity))
@@ -107,6 +110,21 @@ func checkEmptyCluster(r *run) {
 		r.violate(convergence, "operator", "everything is deleted, but %v", err)
 	}
 	r.bed.SameState(r.library)
+}
+
+var silentSession = regexp.MustCompile(`'dfs lock release' ends it: .*lease=(\d+)`)
+
+// releaseSilentSessions follows the leaders' logs: a mount that was killed keeps its open files for hours.
+func (c *cluster) releaseSilentSessions(released map[string]bool) {
+	for _, id := range c.bed.Servers() {
+		for _, match := range silentSession.FindAllStringSubmatch(c.bed.Log(id), -1) {
+			if token := match[1]; !released[token] {
+				_, err := c.operate("--verbose", "lock", "release", token)
+				c.note("operator: as the log advises, dfs lock release %s: %v", token, outcome(err))
+				released[token] = err == nil || errors.Is(err, fs.ErrNotExist)
+			}
+		}
+	}
 }
 
 func checkExpiry(r *run) {
