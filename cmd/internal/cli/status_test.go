@@ -35,7 +35,7 @@ func TestFirstScreen(t *testing.T) {
 		s.ok("admin", "undrain", "dn2")
 		s.waitFor(0, []string{"ordered   The operator put node dn2 back into service, from 127.0.0.1.", "NameNode nn1 leads"}, "admin", "events", "--since", "1h")
 		s.equal("", "admin", "events", "--since", "1ns")
-		if frames := s.ok("top", "--count", "2", "--interval", "200ms"); strings.Count(frames, "DATANODE") != 2 || !strings.Contains(frames, "/nodes/undrain") || strings.Contains(frames, "\x1b") {
+		if frames := s.ok("top", "--count", "2", "--interval", "200ms"); strings.Count(frames, "DATANODE") != 2 || !strings.Contains(frames, "put node dn2 back into service") || strings.Contains(frames, "\x1b") {
 			t.Errorf("top: %s", frames)
 		}
 		s.misused("--interval", "top", "--interval", "0s")
