@@ -67,6 +67,9 @@ run_system() {
   process_test ./test/system -timeout=0 -parallel=3 -faults="${TIME:-2m}" -seeds="${SEED:-821 2039 2434}" -only="${ONLY:-}"
 }
 
+suite sim-daemons always any
+run_sim_daemons() { go_test ./test/sim -run=TestSimulation -seeds=50; }
+
 suite import-stores all root awscli nginx conda:garage conda:minio-client conda:minio-server conda:seaweedfs
 run_import_stores() {
   process_test ./test/faces -run='ImportFromOtherStores|SameResponsesAsMinIO' -other-stores -exec="unshare -n sh -c 'ip link set lo up && exec \"\$@\"' -"
