@@ -65,10 +65,12 @@ func checkSpaceReports(r *run) {
 // back and the NameNodes agree.
 func checkEmptyCluster(r *run) {
 	r.note("== delete everything")
-	r.killMounts()
 	if r.Simulated { // the chunk of a refused put stays as long as an open upload, by default an hour
 		r.must("admin", "config", "set", "upload-expiry", "2m")
+		r.restart(r.leader()) // it would keep to the hour that it has promised
+		r.settle()
 	}
+	r.killMounts()
 	for len(r.snapshots) > 0 {
 		deleteSnapshot(r)
 	}
