@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -218,5 +217,3 @@ func TestSameResponsesAsMinIO(t *testing.T) {
 	}
 	t.Logf("the responses were: %s", strings.Join(slices.Sorted(maps.Keys(outcomes)), ", "))
 }
-
-func pick[T any](random *rand.Rand, among []T) T { return among[random.IntN(len(among))] }
