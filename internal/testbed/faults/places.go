@@ -68,6 +68,7 @@ func (b *Bed) AttachDataDisk(id string, wanted Disk) (dir string) {
 	added()
 	n := b.node(id)
 	n.more[len(n.more)-1].unlisted = true
+	b.system("sync", filepath.Dir(dir)) // or a power cut would take the directory away
 	return dir
 }
 

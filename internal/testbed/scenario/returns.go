@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
 // returns are faults in which something goes away, and comes back late or changed.
@@ -68,6 +69,7 @@ func (c *cluster) unmount(dir string) {
 			c.abort(durability, "a server has written into the mount point %s", dir)
 		}
 		c.check(os.Rename(away, dir))
+		c.check(durable.SyncDir(filepath.Dir(dir)))
 	})
 }
 
