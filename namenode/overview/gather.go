@@ -84,7 +84,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 		o.Settings(s)
 	}
 	if l != nil && l.Votes != nil {
-		l.Votes(s)
+		l.Votes.Observe(s)
 	}
 	var usage []health.Usage
 	usage, s.Elections = o.history.trends(s.Time)

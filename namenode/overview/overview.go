@@ -70,9 +70,9 @@ type Leadership struct {
 	Duties    *duties.Duties
 	DataNodes *contacts.DataNodes
 	Term      uint64
-	TimeAhead time.Duration        // see health.Status.TimeAhead
-	Histories *nodetable.Histories // may be nil
-	Votes     func(*health.Status) // adds Votes to a status; may be nil
+	TimeAhead time.Duration                        // see health.Status.TimeAhead
+	Histories *nodetable.Histories                 // may be nil
+	Votes     interface{ Observe(*health.Status) } // adds Votes to a status; may be nil
 
 	ClockJumpedFrom time.Time // see health.Status.ClockJumpedFrom
 }
