@@ -68,6 +68,6 @@ func TestStatusAndEventsOutliveNameNodes(t *testing.T) {
 			}
 		}
 		waitEvent(operator, health.Ended, "There is no leader")
-		waitEvent(operator, health.Ordered, "/keys viewer")
+		waitEvent(operator, health.Ordered, "created the key viewer")
 	})
 }
