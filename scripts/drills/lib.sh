@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# What the drills share. Each plays runbooks of docs/operations.md, docs/runbooks/,
-# docs/migrate.md or docs/security.md on this machine: it starts a cluster, puts it under load, brings the
+# What the drills share. Each plays steps of the manual, most of them in docs/runbooks/,
+# on this machine: it starts a cluster, puts it under load, brings the
 # misfortune about, and runs the printed lines, so that what is printed is what works.
 #
 # To write a drill for servers, put <!-- drill: NAME --> before each list of steps in a runbook
@@ -49,7 +49,7 @@ exec 3>&2 # what a line prints is caught; complaints are not
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 drill=$(realpath -s --relative-to "$root/scripts/drills" "$0")
-pages=("$root/docs/operations.md" "$root"/docs/runbooks/*.md "$root/docs/security.md" "$root/docs/migrate.md")
+pages=("$root"/docs/*.md "$root"/docs/runbooks/*.md)
 http_base=${DFS_HTTP_BASE:-28000}
 raft_base=${DFS_RAFT_BASE:-27000}
 data_base=${DFS_DATA_BASE:-29000}

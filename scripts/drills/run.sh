@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs drills, DFS_LANES (4) at a time; before that it makes sure that no line of the pages
+# Runs drills, DFS_LANES (4) at a time; before that it makes sure that no line of the runbooks
 # is without one.
 #
 #   run.sh            those for servers, and a few for separate daemons
@@ -7,7 +7,8 @@
 #   run.sh NAME...    these
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-pages=(docs/operations.md docs/runbooks/*.md docs/security.md docs/migrate.md)
+pages=(docs/*.md docs/runbooks/*.md)
+runbooks=(docs/{access,migrate,operations,security}.md docs/runbooks/*.md) # all their steps need a drill
 few=(daemons/become-servers daemons/replace-namenode daemons/replace-datanode)
 
 fail() { echo "drills: $*" >&2; exit 1; }
@@ -27,7 +28,7 @@ while read -r mark; do
 done < <(sed -n 's/^<!-- drill: \(.*\) -->$/\1/p' "${pages[@]}")
 unmarked=$(awk '
   /^ +```console$|^```sh$/ && !marked { print FILENAME ":" FNR }
-  /^[^ 0-9]/ { marked = /^<!-- drill: .* -->$/ }' "${pages[@]}" | paste -sd ' ')
+  /^[^ 0-9]/ { marked = /^<!-- drill: .* -->$/ }' "${runbooks[@]}" | paste -sd ' ')
 [[ -z $unmarked ]] || fail "no drill runs the blocks at $unmarked"
 
 case $* in

@@ -213,9 +213,9 @@ func settingsPage(t *testing.T) string {
 	var page strings.Builder
 	page.WriteString("# Settings\n\nThe settings of `dfs server`. Its name, directories, secret and log are set by [its flags](serve.md#dfs-server). " +
 		"Separate daemons have [more settings, and other defaults](separate-daemons.md).\n\n" +
-		"The keys under `namenode`, `datanode` and `gateway` belong to one machine, and stand in that section of its [`config.yaml`](../install.md#the-settings-of-a-server). " +
+		"The keys under `namenode`, `datanode` and `gateway` belong to one machine, and stand in that section of its [`config.yaml`](../configuration.md#the-settings-of-a-server). " +
 		"A variable overrides the file: `rack` of `datanode` is `" + settings.Variable(settings.DataNode, "rack") + "`.\n")
-	page.WriteString("\n## dfs admin config\n\nThese are [settings of the whole cluster](../install.md#the-settings-of-the-cluster). " +
+	page.WriteString("\n## dfs admin config\n\nThese are [settings of the whole cluster](../configuration.md#the-settings-of-the-cluster). " +
 		"Those with a section are also accepted in `config.yaml`.\n\n| key | default | meaning | section |\n|---|---|---|---|\n")
 	for _, key := range clusterconfig.Keys {
 		fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", key.Name, key.Default, key.Help, sections[key.Name])
