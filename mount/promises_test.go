@@ -37,7 +37,7 @@ func (b bed) runPair(name string, test func(pair), first ...func(*setup)) {
 	b.run(name, func(b bed, root string) { test(pair{b, root, b.mount(root, first...), b.mount(root)}) })
 }
 
-// TestPromises has those of docs/connect/mount.md that TestSharing and TestTwoMounts lack. The promises about
+// TestPromises has those of docs/connect/mount-semantics.md that TestSharing and TestTwoMounts lack. The promises about
 // mappings and killed processes are tested in test/faces.
 func TestPromises(t *testing.T) {
 	b := newBed(t, 1)
