@@ -367,6 +367,7 @@ launch() {
   local host=$1 role=$2 port raft command flags
   if runs "$host" "$role"; then fail "the $role on $host runs already"; fi
   if [[ $role == dfs ]]; then launch_server; return; fi
+  if [[ $role == offsite@* ]]; then launch_offsite; return; fi
   command=$(sed -n 's/^ExecStart=//p' "$work/$host/etc/systemd/system/dfs-$role.service")
   flags=$(<"$work/$host/etc/dfs/$role.flags")
   translate "${command/\$FLAGS/${flags#FLAGS=}}"
@@ -415,6 +416,16 @@ launch_server() {
   env "${client_variables[@]/#/--unset=}" "${variables[@]}" "DFS_GATEWAY_S3=:$port" $command </dev/null >>"$work/$host/dfs.log" 2>&1 &
   running[$host/dfs]=$!
   if [[ ! ${unready:-} ]]; then until_true "the server on $host does not get ready" server_ready "$port"; fi
+}
+
+# launch_offsite runs the unit of the package for an off-site copy, with the variables of its file.
+launch_offsite() {
+  local dir=$work/${host:-desk} variables
+  mapfile -t variables <"$dir/etc/dfs/offsite-${role#*@}.env"
+  command=$(sed -n 's/^ExecStart=dfs //p' "$root/packaging/systemd/dfs-offsite@.service")
+  : >>"$dir/offsite.log"
+  env "${client_variables[@]/#/--unset=}" "${variables[@]}" sh -c "exec \"\$0\" $command" "$binary" </dev/null >>"$dir/offsite.log" 2>&1 &
+  running[$host/$role]=$!
 }
 
 server_ready() {

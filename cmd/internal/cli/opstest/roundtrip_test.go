@@ -238,7 +238,7 @@ func runbook(t *testing.T, words string) []string {
 }
 
 func TestALostSiteComesBack(t *testing.T) {
-	newKey, run, restore := runbook(t, "admin key new offsite"), runbook(t, "offsite run / s3:"), runbook(t, "offsite restore s3:")
+	newKey, run, restore := runbook(t, "admin key new offsite"), runbook(t, "offsite run / s3:"), runbook(t, "offsite restore s3://vault/dfs dfs:/ ")
 	for seed := range *histories {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
