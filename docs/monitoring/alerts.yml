@@ -135,14 +135,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.subject }} is more than a second off."
-          description: "Correct that clock; see docs/runbooks/upgrade.md."
+          description: "Correct that clock; see docs/runbooks/clocks.md."
       - alert: DFSClusterTimeOff
         expr: max(dfs_cluster_finding{cause="cluster_time_off"})
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The cluster's time differs from the leader's clock, so nothing expires."
-          description: "Decide which time is right; see docs/runbooks/upgrade.md."
+          description: "Decide which time is right; see docs/runbooks/clocks.md."
       - alert: DFSBackupFailing
         expr: max by (subject) (dfs_cluster_finding{cause=~"backup_failing|backup_old"})
         for: 30m
