@@ -168,15 +168,15 @@ func weighProcesses(t *turn) {
 	}
 	watched, leaderBefore, followerBefore := 3*t.duration(), busy(leader), busy(follower)
 	time.Sleep(watched)
-	t.record("idle leader, percent of a core", 100*(busy(leader)-leaderBefore)/watched.Seconds())
-	t.record("idle follower, percent of a core", 100*(busy(follower)-followerBefore)/watched.Seconds())
-	t.record("idle leader, resident MiB", t.memoryMiB("VmRSS", leader))
-	t.record("idle follower, resident MiB", t.memoryMiB("VmRSS", follower))
+	t.record("idle leader, percent of a core", 100*(busy(leader)-leaderBefore)/watched.Seconds(), lessIsBetter)
+	t.record("idle follower, percent of a core", 100*(busy(follower)-followerBefore)/watched.Seconds(), lessIsBetter)
+	t.record("idle leader, resident MiB", t.memoryMiB("VmRSS", leader), lessIsBetter)
+	t.record("idle follower, resident MiB", t.memoryMiB("VmRSS", follower), lessIsBetter)
 
 	s3, data := c.s3(c.follower()), noise(t.largeFile()/64)
 	t.together(64, 64, put(s3, data))
 	t.together(64, 64, get(s3, len(data)))
-	t.record("server with 64 S3 clients and objects of "+byteSize(len(data))+", peak MiB", t.memoryMiB("VmHWM", follower))
+	t.record("server with 64 S3 clients and objects of "+byteSize(len(data))+", peak MiB", t.memoryMiB("VmHWM", follower), lessIsBetter)
 
 	size := t.size("MEMORY_SIZE", 2*gib, 128*mib)
 	upload, download := c.dfs("upload", "--no-progress", "-", "/large"), c.dfs("download", "--no-progress", "/large", "-")

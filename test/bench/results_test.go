@@ -84,7 +84,7 @@ func median(values []float64) float64 {
 // whoever measures; the manual has none.
 func (r *results) table(withAims, withOrigin bool) string {
 	var rows, columns []string
-	var hasPeers, hasAims bool
+	var hasAims bool
 	for _, f := range r.Figures {
 		if !slices.Contains(rows, f.Row) {
 			rows = append(rows, f.Row)
@@ -92,14 +92,13 @@ func (r *results) table(withAims, withOrigin bool) string {
 		if !slices.Contains(columns, f.Column) {
 			columns = append(columns, f.Column)
 		}
-		hasPeers = hasPeers || f.Peer
 		hasAims = hasAims || !f.Peer && f.Aim.Bound > 0
 	}
 	header := append([]string{""}, columns...)
 	if withAims && hasAims {
 		header = append(header, "aim")
 	}
-	text := r.caption(hasPeers, withOrigin) + "\n\n" + tableLine(header) + "|" + strings.Repeat("---|", len(header)) + "\n"
+	text := r.caption(withOrigin) + "\n" + tableLine(header) + "|" + strings.Repeat("---|", len(header)) + "\n"
 	for _, row := range rows {
 		text += tableLine(r.cells(row, columns)[:len(header)])
 	}
@@ -110,7 +109,11 @@ func tableLine(cells []string) string { return "| " + strings.Join(cells, " | ")
 
 func (r *results) origin() string { return fmt.Sprintf("commit %s, on %s", r.Commit, r.Machine) }
 
-func (r *results) caption(hasPeers, withOrigin bool) string {
+// caption is a line that says how the figures came about. It is empty for one full run on a page that names its origin.
+func (r *results) caption(withOrigin bool) string {
+	if r.Turns <= 1 && !r.Quick && !withOrigin {
+		return ""
+	}
 	text := "One run"
 	if r.Turns > 1 {
 		text = fmt.Sprintf("Medians of %d runs", r.Turns)
@@ -121,10 +124,7 @@ func (r *results) caption(hasPeers, withOrigin bool) string {
 	if r.Quick {
 		text += ", with `quick`"
 	}
-	if hasPeers {
-		text += ". In brackets: the ratio to the best other system"
-	}
-	return text + "."
+	return text + ".\n"
 }
 
 // cells returns the title, a cell for each column, and the verdicts on the aims.
@@ -136,6 +136,10 @@ func (r *results) cells(row string, columns []string) []string {
 		}
 	}
 	cells := []string{row}
+	if slices.ContainsFunc(r.Figures, func(f figure) bool { return f.Row == row && f.Aim.Less }) {
+		cells[0] += " ↓"
+	}
+	isSetting := strings.HasPrefix(row, "size of ") // it is the same for all systems, so a ratio says nothing
 	var verdicts []string
 	for _, column := range columns {
 		f, found := r.cell(row, column)
@@ -144,7 +148,7 @@ func (r *results) cells(row string, columns []string) []string {
 			continue
 		}
 		text, ratio := number(f.Value), math.NaN()
-		if !f.Peer && len(peers) > 0 {
+		if !f.Peer && len(peers) > 0 && !isSetting {
 			ratio = f.Value / slices.Max(peers)
 			if f.Aim.Less {
 				ratio = f.Value / slices.Min(peers)
@@ -212,7 +216,7 @@ func publish(pages, files []string) error {
 		if err != nil {
 			return err
 		}
-		if !r.placeIn(texts) {
+		if !r.placeIn(texts) && !r.listedIn(texts) {
 			return fmt.Errorf("no page has a place for the table %s: add the lines %q and %q", r.Workload, r.marker(), endMarker)
 		}
 	}
@@ -255,4 +259,10 @@ func (r *results) placeIn(texts []string) bool {
 		}
 	}
 	return false
+}
+
+// listedIn tells whether a text has a row with only the command of the workload, in place of its table.
+func (r *results) listedIn(texts []string) bool {
+	row := "\n| `scripts/bench.sh " + r.Workload + "` |"
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, row) })
 }

@@ -35,6 +35,19 @@ func TestCells(t *testing.T) {
 	}
 }
 
+func TestRowsSayHowToReadThem(t *testing.T) {
+	r := results{Figures: []figure{
+		{Row: "size of the file", Column: "ours", Value: 8},
+		{Row: "size of the file", Column: "peer", Peer: true, Value: 8},
+		{Row: "latency", Column: "ours", Value: 2, Aim: lessIsBetter},
+		{Row: "latency", Column: "peer", Peer: true, Value: 4, Aim: lessIsBetter},
+	}}
+	const want = "| size of the file | 8 | 8 |\n| latency ↓ | 2 (0.50) | 4 |\n"
+	if got := r.table(false, false); !strings.HasSuffix(got, want) {
+		t.Errorf("%q; want it to end in %q", got, want)
+	}
+}
+
 func TestTablesReplaceTheirPlaces(t *testing.T) {
 	dir := t.TempDir()
 	document := filepath.Join(dir, "page.md")
@@ -42,7 +55,7 @@ func TestTablesReplaceTheirPlaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	dated := filepath.Join(dir, "dated.md")
-	const introduction = "All is of commit abc, on small.\n## One\n"
+	const introduction = "All is of commit abc, on small.\n## One\n| `scripts/bench.sh listed` | what it measures |\n"
 	if err := os.WriteFile(dated, []byte(introduction+"<!-- table: b -->\n<!-- end -->\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -51,21 +64,22 @@ func TestTablesReplaceTheirPlaces(t *testing.T) {
 		{Workload: "a", Commit: "abc", Machine: "small", Turns: 3, Complete: true, Figures: figures},
 		{Workload: "b", Commit: "abc", Machine: "small", Turns: 1, Complete: true, Figures: figures},
 		{Workload: "failed", Figures: figures},
+		{Workload: "listed", Complete: true, Figures: figures},
 		{Workload: "placeless", Complete: true, Figures: figures},
 	} {
 		if err := r.save(dir); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{"a", "a", "b", "failed", "placeless", "missing"} {
-		if err := publish([]string{dated, document}, []string{filepath.Join(dir, name+".json")}); (err == nil) != (name == "a" || name == "b") {
+	for _, name := range []string{"a", "a", "b", "listed", "failed", "placeless", "missing"} {
+		if err := publish([]string{dated, document}, []string{filepath.Join(dir, name+".json")}); (err == nil) != (name == "a" || name == "b" || name == "listed") {
 			t.Errorf("publish %s: %v", name, err)
 		}
 	}
-	const table = "\n\n|  | ours |\n|---|---|\n| speed | 5 |\n<!-- end -->\n"
+	const table = "\n|  | ours |\n|---|---|\n| speed | 5 |\n<!-- end -->\n"
 	for page, want := range map[string]string{
-		document: "before\n<!-- table: a -->\nMedians of 3 runs at commit abc, on small." + table + "after\n<!-- table: failed -->\n<!-- end -->\n",
-		dated:    introduction + "<!-- table: b -->\nOne run." + table,
+		document: "before\n<!-- table: a -->\nMedians of 3 runs at commit abc, on small.\n" + table + "after\n<!-- table: failed -->\n<!-- end -->\n",
+		dated:    introduction + "<!-- table: b -->\n" + table,
 	} {
 		if got, err := os.ReadFile(page); err != nil || string(got) != want {
 			t.Errorf("%q, %v; want %q", got, err, want)
