@@ -2,7 +2,9 @@ package lint
 
 import (
 	"go/ast"
+	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -40,8 +42,64 @@ func TestDocumentsNameTestsThatExist(t *testing.T) {
 // TestLinksLeadSomewhere checks the relative links of all pages, with their anchors, and the
 // pages that source files name.
 func TestLinksLeadSomewhere(t *testing.T) {
+	checkLinks(t, pages(t, "*.md", "docs/*.md", "docs/*/*.md"))
+	named := regexp.MustCompile(`\bdocs/[a-z0-9/-]+\.md`)
+	for _, file := range sources(t) {
+		if file.test {
+			continue
+		}
+		for _, page := range named.FindAllString(readText(t, "../../"+file.name), -1) {
+			if _, err := os.Stat("../../" + page); err != nil && page != "docs/readme.md" { // that is a file in the example of 'dfs dev'
+				t.Errorf("%s: %v", file.name, err)
+			}
+		}
+	}
+}
+
+// TestThePackageHasTheWholeManual makes the copy of the manual that the Debian package ships.
+func TestThePackageHasTheWholeManual(t *testing.T) {
+	shipped := t.TempDir()
+	script := exec.Command("bash", "-euc", `. scripts/release/lib.sh && manual "$0"`, shipped)
+	script.Dir = "../.."
+	script.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=0") // so that it needs no git
+	if out, err := script.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	inPackage := filesBelow(t, shipped)
+	for _, name := range filesBelow(t, "../../docs") {
+		if !slices.Contains(inPackage, "docs/"+name) {
+			t.Errorf("the package lacks docs/%s", name)
+		}
+	}
+	var shippedPages []string
+	for _, name := range inPackage {
+		if filepath.Ext(name) == ".md" {
+			shippedPages = append(shippedPages, filepath.Join(shipped, name))
+		}
+	}
+	checkLinks(t, shippedPages)
+}
+
+// filesBelow returns the paths of all files in a tree, relative to it.
+func filesBelow(t *testing.T, dir string) (all []string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			all = append(all, name)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
+// checkLinks reports each relative link of the pages whose file or anchor does not exist.
+func checkLinks(t *testing.T, pages []string) {
+	t.Helper()
 	link := regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]+))?\)`)
-	for _, page := range pages(t, "*.md", "docs/*.md", "docs/*/*.md") {
+	for _, page := range pages {
 		for _, match := range link.FindAllStringSubmatch(readText(t, page), -1) {
 			target := page
 			if match[1] != "" {
@@ -51,17 +109,6 @@ func TestLinksLeadSomewhere(t *testing.T) {
 				t.Errorf("%s: %v", page, err)
 			} else if match[2] != "" && !slices.Contains(anchors(readText(t, target)), match[2]) {
 				t.Errorf("%s: %s has no heading #%s", page, target, match[2])
-			}
-		}
-	}
-	named := regexp.MustCompile(`\bdocs/[a-z0-9/-]+\.md`)
-	for _, file := range sources(t) {
-		if file.test {
-			continue
-		}
-		for _, page := range named.FindAllString(readText(t, "../../"+file.name), -1) {
-			if _, err := os.Stat("../../" + page); err != nil && page != "docs/readme.md" { // that is a file in the example of 'dfs dev'
-				t.Errorf("%s: %v", file.name, err)
 			}
 		}
 	}

@@ -39,6 +39,17 @@ sbom() {
     jq -f scripts/release/sbom.jq --arg name "${1##*/}" --arg version "$version" --arg sha256 "${sum%% *}" --argjson time "$SOURCE_DATE_EPOCH"
 }
 
+# manual DIR copies docs/ into DIR, and with it the files elsewhere that its pages link to. They keep their
+# paths, and are not compressed, so that the links work, and so do the paths that messages print.
+manual() {
+  local linked
+  mapfile -t linked < <(
+    grep -roE --include '*.md' '\]\(\.\./[^)#]+' docs | sed 's|[^/]*:\](||' |
+      xargs realpath -ms --relative-to . | grep -v '^docs/' | sort -u
+  )
+  cp -r --parents --no-preserve=mode docs "${linked[@]}" "$1"
+}
+
 # deb DIST ARCH DFS makes the Debian package of DIST/dfs-linux-ARCH and DIST/LICENSES.txt.
 # DFS runs on this machine, and writes the manual pages and the completions.
 deb() (
@@ -53,18 +64,16 @@ deb() (
   install -D -m 644 -t "$root/etc/dfs" packaging/etc/*.yaml
   install -D -m 644 packaging/debian/lintian-overrides "$root/usr/share/lintian/overrides/dfs-go"
   install -D -m 644 "$dist/LICENSES.txt" "$doc/copyright"
-  install -m 644 -t "$doc" docs/*.md
-  install -D -m 644 -t "$doc/runbooks" docs/runbooks/*.md
-  install -m 644 CHANGELOG.md "$doc/NEWS.md"
+  manual "$doc"
   maintainer=$(sed -n 's/^Maintainer: //p' packaging/debian/control)
-  printf 'dfs-go (%s) stable; urgency=medium\n\n  * See NEWS.md.gz.\n\n -- %s  %s\n' "$version" "$maintainer" "$(date -R -d "@$SOURCE_DATE_EPOCH")" >"$doc/changelog"
+  printf 'dfs-go (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' "$version" "$maintainer" "$(date -R -d "@$SOURCE_DATE_EPOCH")" >"$doc/changelog"
 
   # Without the environment, whose variables would show as defaults.
   env -i SOURCE_DATE_EPOCH="$SOURCE_DATE_EPOCH" TZ=UTC "$dfs" man "$root/usr/share/man/man1"
   "$dfs" completion bash | install -D -m 644 /dev/stdin "$root/usr/share/bash-completion/completions/dfs"
   "$dfs" completion zsh | install -D -m 644 /dev/stdin "$root/usr/share/zsh/vendor-completions/_dfs"
   "$dfs" completion fish | install -D -m 644 /dev/stdin "$root/usr/share/fish/vendor_completions.d/dfs.fish"
-  gzip -9n "$root"/usr/share/man/man[18]/* "$doc"/*.md "$doc"/runbooks/*.md "$doc/changelog"
+  gzip -9n "$root"/usr/share/man/man[18]/* "$doc/changelog"
 
   local size # in KiB, and not by du, which depends on the file system
   size=$(find "$root" -type f -printf '%s\n' | awk '{ sum += int(($1 + 1023) / 1024) } END { print sum }')
