@@ -1,30 +1,51 @@
-// Package client is the Go library of the distributed file system: it finds
-// the leader among the NameNodes, goes on when it dies, and moves the bytes of
-// files to and from the DataNodes.
+// Package client reads and writes the files of a DFS-Go cluster. It talks to the NameNodes and
+// DataNodes itself, so it needs no gateway, and it follows a new leader when one fails.
 //
-//	c, err := client.New(client.Config{NameNodes: []string{"http://localhost:8000"}})
+//	c, err := client.New(client.Config{
+//		NameNodes:  []string{"https://host1:8000", "https://host2:8000"},
+//		Credential: os.Getenv("DFS_KEY"), // from 'dfs admin key new'
+//	})
 //	...
 //	defer c.Close()
 //	_, err = c.Upload(ctx, "/backup/db.tar", source, client.UploadOptions{})
 //	...
-//	file, err := c.Open(ctx, "/backup/db.tar")
-//	...
-//	defer file.Close()
-//	_, err = io.Copy(os.Stdout, file)
+//	_, err = c.Download(ctx, "/backup/db.tar", os.Stdout, client.DownloadOptions{})
 //
-// Paths are like /backup/db.tar; the leading slash may be missing. Client.Create
-// takes what is written, Client.FS is for all that reads an fs.FS, and package
-// admin for those who run the cluster. Client.UploadMany and Client.DownloadMany are the
-// fast way for many files, and package transfer moves and syncs whole trees.
+// Paths are like /backup/db.tar; the leading slash may be missing.
 //
-// Metadata calls last at most Config.Timeout each, retries included. Transfers
-// last as long as they make progress; end their context to stop them. Errors
-// have a Code and a sentence, and work with errors.Is: also with fs.ErrNotExist,
+// # Where to start
+//
+//   - Write a file: [Client.Upload] from a reader, [Client.Create] as a writer, [Client.Append].
+//   - Read one: [Client.Download], or [Client.Open] to read at any offset. [Client.FS] is an fs.FS.
+//   - Move many files: [Client.UploadMany] and [Client.DownloadMany].
+//   - Look around: [Client.Stat], [Client.List], [Client.Walk].
+//   - Change names: [Client.MkdirAll], [Client.Rename], [Client.Copy].
+//   - Delete: [Client.Delete] uses the trash, and [Client.Remove] does not.
+//   - Keep earlier states: [Client.TakeSnapshot] and [Client.RestoreSnapshot].
+//   - Work with S3 keys and versions: [Client.Bucket].
+//   - Coordinate machines: [Client.Lock], [Client.Watch], and a [Condition] on a change.
+//   - Change a file in place: [Client.Edit].
+//
+// Package client/transfer copies and syncs whole trees, and package client/admin manages keys,
+// servers and settings. Sessions, delegations and [Inodes] are for the mount; most programs need none of them.
+//
+// # Errors and timeouts
+//
+// An error has a [Code] and a sentence. errors.Is works with the codes, and with fs.ErrNotExist,
 // fs.ErrExist, fs.ErrPermission and fs.ErrInvalid.
 //
-// An upload that returned without error is durable on the minimum of replicas
-// and in the log of a majority; one that failed left nothing visible. Nobody
-// reads a byte that was not verified against the checksum in the namespace.
+// A metadata call lasts at most Config.Timeout, with all its retries. A transfer lasts as long as
+// it makes progress; end its context to stop it.
+//
+// # Guarantees
+//
+// When an upload returns nil, its chunks are durable on the minimum of replicas, and its commit on a
+// majority of the NameNodes. A failed upload leaves nothing visible, unless the error is
+// [ErrUnknownOutcome]: then the whole file may exist. Every byte that is read has been verified
+// against the checksum in the namespace.
+package client
+
+// For contributors:
 //
 // Start reading at client.go, which puts together the machinery in the folder
 // internal: upload and download move the bytes, namenodes and datanodes make the
@@ -47,4 +68,3 @@
 // internal packages, version.refreshing and version.mu. The first three are held while waiting for
 // the cluster or the caller's writer. stock.mu comes before the lock of batch.Workers. lanes.mu,
 // Record.mu, reports.mu, sightings.mu and blockCache.mu are leaf locks.
-package client

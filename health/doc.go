@@ -1,6 +1,15 @@
-// Package health says how a cluster is: whether its data is safe, what is broken, and what
-// to do about it. It is pure: a NameNode gathers the facts, and `dfs status`, the
-// dashboard, the metrics and the events all show the one judgement made here.
+// Package health describes the state of a DFS-Go cluster: whether its data is safe, what is broken,
+// and what to do about it.
+//
+// A program gets a [Status] from Client.Status of package client/admin, or by decoding the output
+// of 'dfs status --json'. Its [State] is that of the worst [Finding]. Each finding has a [Cause]
+// for programs, and a reason and advice for people.
+//
+// The package does no I/O. A NameNode gathers the facts and calls [Status.Judge], so 'dfs status',
+// the dashboard, the metrics and the events all show the same verdict.
+package health
+
+// For contributors, the files by topic:
 //
 //   - status.go: the facts and the verdict, as GET /status sends them
 //   - server.go, servers.go: what a server reports, and which nodes make up each one
@@ -10,4 +19,3 @@
 //   - stop.go: which machines may be stopped now
 //   - room.go: how much still fits, and for how long
 //   - history.go: events and traffic over time
-package health

@@ -4,10 +4,16 @@
 //
 //	summary, err := transfer.UploadTree(ctx, c, "photos", "/backup/photos", transfer.Options{Preserve: true})
 //
+// [UploadTree], [DownloadTree] and [CopyTree] do the work of 'dfs sync', and [Compare] that of
+// 'dfs check'. With the zero [Options], nothing at the target is replaced or deleted.
+//
 // Two files count as equal if they have the same size and modification time, the same chunks, or
 // the same SHA-256. Nothing is removed before its replacement is durable.
 //
 // The names of both trees are kept in memory meanwhile, some 300 bytes each.
+package transfer
+
+// For contributors, the files by topic:
 //
 //   - transfer.go, compare.go: the operations and their options
 //   - filter.go, pattern.go, filelist.go: which entries take part
@@ -16,4 +22,3 @@
 //   - limiter.go: the bandwidth limit
 //   - quota.go: how a file gets room under a quota; earlierfilter.go: the patterns of 0.5.0
 //   - notes.go: state that is kept for the next try
-package transfer

@@ -2,5 +2,5 @@
 // knows no setting itself: the flags say which there are, and read the values. A flag counts
 // before its variable, and that before the file.
 //
-// Start reading at Fill. docs/install.md is the same for operators.
+// Start reading at Fill. docs/configuration.md is the same for operators.
 package settings
