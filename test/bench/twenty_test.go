@@ -5,6 +5,7 @@ package bench
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -56,18 +57,46 @@ func runTwenty(t *turn) {
 	r.until("all are back", isHealthy)
 	t.record("until the cluster is healthy, s", time.Since(began).Seconds())
 
-	for _, id := range c.Servers() {
-		c.CPUQuota(id, 1)
-	}
-	for end := time.Now().Add(time.Duration(t.size("STARVED_SECONDS", 300, 20)) * time.Second); time.Now().Before(end); time.Sleep(poll) {
-		writes() // clients go on trying
-	}
-	for _, id := range c.Servers() {
-		c.CPUQuota(id, 10_000)
-	}
+	c.starve(time.Duration(t.size("STARVED_SECONDS", 300, 20))*time.Second, writes)
 	began = time.Now()
 	r.until("a write succeeds", writes)
 	t.record("from the end of starvation to the first write, s", time.Since(began).Seconds(), atMost(30))
 	r.until("all have recovered", isHealthy)
 	t.record("until the cluster is healthy again, s", time.Since(began).Seconds())
+}
+
+// starve gives each server 1 % of a processor for a time, while a client goes on trying to write.
+func (c *cluster) starve(length time.Duration, writes func() bool) {
+	for _, id := range c.Servers() {
+		c.CPUQuota(id, 1)
+	}
+	tried, written, abandoned := 0, 0, 0
+	for end := time.Now().Add(length); time.Now().Before(end); time.Sleep(time.Second) {
+		tried++
+		if writes() {
+			written++
+		}
+		for _, id := range c.Servers() {
+			abandoned = max(abandoned, c.abandonedConnections(id))
+		}
+	}
+	for _, id := range c.Servers() {
+		c.CPUQuota(id, 10_000)
+	}
+	c.t.record("writes that succeed within 5 s while starved, %", 100*float64(written)/float64(tried))
+	c.t.record("most connections at one server whose callers have left", float64(abandoned))
+}
+
+// abandonedConnections counts the sockets of a server in the state CLOSE_WAIT.
+func (c *cluster) abandonedConnections(id string) (count int) {
+	const closeWait = "08"
+	table, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp", c.PID(id)))
+	c.t.must(err)
+	table6, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/tcp6", c.PID(id))) // the kernel may lack IPv6
+	for line := range strings.Lines(string(table) + string(table6)) {
+		if fields := strings.Fields(line); len(fields) > 3 && fields[3] == closeWait {
+			count++
+		}
+	}
+	return count
 }
