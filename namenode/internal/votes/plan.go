@@ -2,6 +2,7 @@ package votes
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -123,19 +124,26 @@ func (g *group) spread() step {
 	return step{invite: gaining.bestSpare().name}
 }
 
-// shrink ends a move. The member that has been unwell longest leaves, or else one of the fullest rack.
+// shrink ends a move. The member that has been silent longest leaves, or else the one that has been
+// unwell longest, or else one of the fullest rack. One that responds may still count for the quorum.
 func (g *group) shrink() step {
 	followers := slices.DeleteFunc(slices.Clone(g.members), func(m member) bool { return m.leads })
-	worst := slices.MaxFunc(followers, func(a, b member) int { return cmp.Compare(a.unwell, b.unwell) })
+	worst := slices.MaxFunc(followers, func(a, b member) int {
+		return cmp.Or(cmp.Compare(a.silent, b.silent), cmp.Compare(a.unwell, b.unwell))
+	})
 	switch {
 	case worst.silent >= surplusAfter:
 		return step{remove: worst, why: "it does not respond"}
-	case worst.unwell >= surplusAfter:
+	case worst.silent == 0 && worst.unwell >= surplusAfter:
 		return step{remove: worst, why: "it does not follow the leader"}
 	case !g.mayMove || !g.settled():
 		return step{}
 	}
 	slices.Reverse(followers) // the first servers are those that clients were told of
 	crowded := slices.MaxFunc(followers, func(a, b member) int { return cmp.Compare(g.inRack(a.rack), g.inRack(b.rack)) })
-	return step{remove: crowded, why: "the Raft group has a voter too many"}
+	why := "the Raft group has a voter too many"
+	if votes := g.inRack(crowded.rack); crowded.rack != "" && votes > 1 {
+		why = fmt.Sprintf("rack %s had %d of the %d votes, and the cluster keeps %d", crowded.rack, votes, len(g.members), g.wanted)
+	}
+	return step{remove: crowded, why: why}
 }

@@ -302,3 +302,22 @@ func TestNoRunningVoterIsMovedBeforeTheUpgradeIsFinalized(t *testing.T) {
 		}
 	})
 }
+
+func TestADeadVoterLeavesBeforeOneThatStillResponds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 3).with("abcd", 3)
+		w.elect()
+		others := slices.DeleteFunc(slices.Clone(w.machines[:3]), func(m *machine) bool { return m == w.leader })
+		full, dead := others[0], others[1]
+		w.change = func(s *health.Status) {
+			for i := range s.NameNodes {
+				s.NameNodes[i].MetaFull = s.NameNodes[i].ID == full.name
+			}
+		}
+		w.run(time.Minute)
+		dead.up = false
+		if w.run(goneAfter + time.Minute); dead.member || !full.member || w.changes != 2 {
+			t.Errorf("the group is %s, after %d changes", w.group(), w.changes)
+		}
+	})
+}
