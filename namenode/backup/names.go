@@ -31,6 +31,12 @@ func IsName(name string) bool {
 	return strings.HasPrefix(name, namePrefix) && strings.HasSuffix(strings.TrimSuffix(name, EncryptedSuffix), nameSuffix)
 }
 
+// IsNameOf tells whether a name is that of a backup which one NameNode has made.
+func IsNameOf(name string, cluster dfs.ClusterID, id dfs.NodeID) bool {
+	_, ok := indexIn(name, ownPrefix(cluster, id))
+	return ok
+}
+
 // encryptedName is Name for an encrypted backup. A restore may set the index back, so after one the
 // name has the generation too. Backups can so be ordered without their keys.
 func encryptedName(cluster dfs.ClusterID, id dfs.NodeID, generation, index uint64) string {

@@ -33,6 +33,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"datanode", "Config.S3Endpoint", "a server's DataNode tells S3 clients the right port"},
 	{"gateway", "UnknownSizeChunk", "WebDAV and SFTP ask for chunks that let an upload of any size finish"},
 
+	{"namenode/backup", "IsNameOf", "a server that has lost its vote sets its own backups aside"},
 	{"namenode/backup", "Keeper.PreviousKey", "a NameNode reports the master key that its backups still need"},
 	{"fsm", "View.Space", "df leaves out holes, and goes by the storage policy"},
 	{"fsm/tree", "Tree.SpaceAt", "df leaves out holes, and goes by the storage policy"},

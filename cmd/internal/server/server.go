@@ -62,6 +62,7 @@ type server struct {
 	next         nextStart
 
 	stopRounds context.CancelFunc
+	woken      chan struct{}  // ends the pause between two rounds; set by Open
 	tasks      sync.WaitGroup // rounds, reports and watchdog
 	watchers   sync.WaitGroup // one for each role
 	ending     sync.Once
@@ -74,6 +75,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.began = time.Now()
+	s.woken = make(chan struct{}, 1)
 	s.config = newGatewayConfig(s.dir, s.plan, string(s.record.DataNodeID), s.logger)
 	s.reporter = &reporter{dir: s.dir, plan: s.plan, config: s.config, voter: &s.voter, nameNodeID: string(s.record.NameNodeID), voters: s.record.Voters}
 	tlsNames := s.record.TLSNames
@@ -116,7 +118,7 @@ func (s *server) openRoles(ctx context.Context) error {
 	s.secret = secretFollower{dir: s.dir, file: s.plan.secretFile, client: s.client, changed: s.access.expire}
 	s.voter = voter{
 		dir: s.dir, plan: s.plan, record: s.record, logger: s.logger, client: s.client,
-		members: func() []string { return *s.members.Load() }, freePort: s.relay.stop, end: s.end,
+		members: func() []string { return *s.members.Load() }, freePort: s.relay.stop, end: s.end, wake: s.wake,
 	}
 	if err := s.voter.open(ctx); err != nil {
 		return err
@@ -216,9 +218,22 @@ func (s *server) run(ctx context.Context) {
 		if late {
 			wait = max(wait, growingPause)
 		}
-		if dfs.Sleep(ctx, wait) != nil {
+		select {
+		case <-ctx.Done():
+		case <-s.woken:
+		case <-time.After(wait):
+		}
+		if ctx.Err() != nil {
 			return
 		}
+	}
+}
+
+// wake has the next round begin at once.
+func (s *server) wake() {
+	select {
+	case s.woken <- struct{}{}:
+	default:
 	}
 }
 

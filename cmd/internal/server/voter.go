@@ -20,6 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
@@ -36,6 +37,7 @@ type voter struct {
 	members  func() []string // base URLs
 	freePort func() error    // of the NameNode
 	end      func(error)     // the whole server
+	wake     func()          // has the next round begin at once
 
 	node     *namenode.NameNode // nil while this machine has none
 	close    func() error       // of node; it may be called again
@@ -57,6 +59,9 @@ func (v *voter) open(ctx context.Context) error {
 	v.staysOut.Store(v.plan.wasRemoved() && !v.mayRejoin())
 	if !v.plan.hasNameNode(v.record) {
 		v.rescueAuditLogs()
+		if v.plan.wasRemoved() {
+			v.linkAuditLog()
+		}
 		return nil
 	}
 	v.setMayRejoin(v.record.Welcomed) // it may have been removed while it was away
@@ -85,9 +90,7 @@ func (v *voter) start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("start the NameNode: %w", err)
 	}
-	if err := v.dir.LinkAuditLog(); err != nil {
-		v.logger.Warn("meta/audit.log does not lead to the audit log", "path", v.dir.File(serverdir.Audit), "error", err)
-	}
+	v.linkAuditLog()
 	closeOnce := sync.OnceValue(func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), daemon.StopTimeout)
 		defer cancel()
@@ -114,6 +117,7 @@ func (v *voter) start(ctx context.Context) error {
 		defer hanging.Stop()
 		_ = closeNode() // stop returns the same
 		ended <- failure
+		v.wake() // nobody answers on its port until a round has started the relay
 	})
 	return nil
 }
@@ -167,6 +171,12 @@ func (v *voter) restart(ctx context.Context) {
 func (v *voter) rescueAuditLogs() {
 	if err := v.dir.RescueAuditLogs(v.plan.nameNode.AuditFile); err != nil {
 		v.logger.Warn("an audit log cannot be moved out of a meta-dir; do not delete that directory", "error", err)
+	}
+}
+
+func (v *voter) linkAuditLog() {
+	if err := v.dir.LinkAuditLog(); err != nil {
+		v.logger.Warn("meta/audit.log does not lead to the audit log", "path", v.dir.File(serverdir.Audit), "error", err)
 	}
 }
 
@@ -229,16 +239,27 @@ func (v *voter) join(ctx context.Context, group entry.Group) error {
 
 // retireBackups keeps the backups of a former voter, which only grow older, from being taken for current ones.
 func (v *voter) retireBackups() error {
-	if v.retired || v.plan.nameNode.BackupDir != v.dir.File(serverdir.Backups) {
+	dir := v.plan.nameNode.BackupDir
+	if v.retired || dir == "" || bucket.IsURL(dir) { // a bucket has those of all voters
 		return nil
 	}
-	moved, err := v.dir.RetireBackups()
-	if err != nil {
-		return fmt.Errorf("set the backups of a former voter aside: %w", err)
+	cluster, id := v.record.ClusterID, v.record.NameNodeID
+	done := make(chan error, 1)
+	go func() { // on a network file system that hangs, it ends with the process
+		moved, err := serverdir.RetireBackups(dir, cluster, id)
+		if moved > 0 {
+			v.logger.Info("this server has no vote, so its backups were set aside; the voters have the current ones", "path", filepath.Join(dir, serverdir.OutdatedBackups))
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		if err != nil {
+			return fmt.Errorf("set the backups of a former voter aside: %w", err)
+		}
+	case <-time.After(roundTimeout):
+		v.logger.Warn("the backup-dir does not respond, so outdated backups may still be there", "path", dir)
 	}
 	v.retired = true
-	if moved > 0 {
-		v.logger.Info("this server has no vote, so its backups were set aside; the voters have the current ones", "path", filepath.Join(v.plan.nameNode.BackupDir, serverdir.OutdatedBackups))
-	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 )
@@ -35,17 +36,17 @@ func (d *Dir) BackupShelf() backup.Shelf {
 	return boundedShelf{backup.Directory(d.File(Backups)), diskSpace}
 }
 
-// OutdatedBackups is where in backups/ those of a former voter are. A restore does not look there.
+// OutdatedBackups is where in a directory of backups those of a former voter are. A restore does not look there.
 const OutdatedBackups = "outdated"
 
-// RetireBackups moves the backups out of the way of a restore, and returns how many there were.
-func (d *Dir) RetireBackups() (moved int, err error) {
-	dir := d.File(Backups)
+// RetireBackups moves the backups of one NameNode out of the way of a restore, and returns how many
+// there were. Other NameNodes may share the directory.
+func RetireBackups(dir string, cluster dfs.ClusterID, id dfs.NodeID) (moved int, err error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !backup.IsName(e.Name()) })
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !backup.IsNameOf(e.Name(), cluster, id) })
 	if err != nil || len(entries) == 0 {
 		return 0, err
 	}

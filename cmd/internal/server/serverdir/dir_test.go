@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -117,6 +118,27 @@ func TestWhatMayNotMakeRoomForABackup(t *testing.T) {
 }
 
 // A record that cannot be used is never taken for a missing one, which would found a new cluster.
+func TestOnlyItsOwnBackupsAreRetired(t *testing.T) {
+	dir := t.TempDir()
+	moves := map[string]bool{
+		"dfs-0123abcd-host-7.dfsbackup": true, "dfs-0123abcd-host-9.g2.dfsbackup.age": true,
+		"dfs-0123abcd-host-2-7.dfsbackup": false, "dfs-ffffffff-host-7.dfsbackup": false, "before-upgrade.dfsbackup": false,
+	}
+	for name := range moves {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if moved, err := RetireBackups(dir, "0123abcdef", "host"); moved != 2 || err != nil {
+		t.Errorf("%d were moved: %v", moved, err)
+	}
+	for name, want := range moves {
+		if exists(filepath.Join(dir, OutdatedBackups, name)) != want || exists(filepath.Join(dir, name)) == want {
+			t.Errorf("%s is in the wrong place", name)
+		}
+	}
+}
+
 func TestUnusableRecordIsRefused(t *testing.T) {
 	for content, says := range map[string]string{
 		`{"format": 2, "namenode_id": "a", "datanode_id": "a"}`: "upgrade this server",
