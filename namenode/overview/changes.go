@@ -22,7 +22,7 @@ type change struct {
 var changes = []change{
 	{protocol.DrainNode, "began to drain node #"},
 	{protocol.UndrainNode, "put node # back into service"},
-	{protocol.SetMaintenance, "changed how long repair waits for node #"},
+	{protocol.SetMaintenance, "changed the maintenance of node #"},
 	{protocol.ForgetNode, "had the cluster forget node #"},
 	{protocol.AllowNode, "accepted the key of node #"},
 	{protocol.RevokeNode, "locked node # out"},

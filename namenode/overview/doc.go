@@ -7,6 +7,7 @@
 //
 //   - overview.go: the handlers, and the round that each NameNode makes
 //   - gather.go: from the state, the duties and the other NameNodes to a health.Status
+//   - findings.go, changes.go: findings and the calls of admins, as events
 //   - history.go: events and samples, merged and bounded, and their file
 //   - meters.go: rates of queues and of traffic
 //   - metrics.go: the same facts for Prometheus

@@ -291,32 +291,6 @@ func (o *Overview) noteLeaderless(previous, status *health.Status) {
 	}
 }
 
-// noteFindings tells of what has begun and ended. What is open follows from the history, so a
-// new leader goes on where the last one stopped. A finding begins when two rounds have seen it.
-func (o *Overview) noteFindings(previous, status *health.Status) {
-	open := o.history.open()
-	before := make(map[topic]bool)
-	for _, f := range previous.Findings {
-		before[topic{f.Cause, f.Subject}] = true
-	}
-	for i := range status.Findings {
-		f := &status.Findings[i]
-		if before[topic{f.Cause, f.Subject}] {
-			o.begin(f, open)
-		}
-		delete(open, topic{f.Cause, f.Subject})
-	}
-	for _, began := range open {
-		o.note(health.Event{Kind: health.Ended, Cause: began.Cause, Subject: began.Subject, Message: "No longer so: " + began.Message})
-	}
-}
-
-func (o *Overview) begin(f *health.Finding, open map[topic]health.Event) {
-	if _, told := open[topic{f.Cause, f.Subject}]; !told {
-		o.note(health.Event{Kind: health.Began, Cause: f.Cause, State: f.State, Subject: f.Subject, Message: f.Reason})
-	}
-}
-
 // noteStarts tells of DataNodes that are new or were started again.
 func (o *Overview) noteStarts(previous, status *health.Status) {
 	starts := make(map[string]uint64)

@@ -221,3 +221,36 @@ func TestTheLeaderComparesTheLogOfEachMember(t *testing.T) {
 		}
 	}
 }
+
+func TestADeadRackIsOneEvent(t *testing.T) {
+	now := noon
+	o := New(Config{ID: "a1", Now: func() time.Time { return now }})
+	previous := new(health.Status)
+	for _, states := range []string{"up up up", "up suspect suspect", "suspect suspect suspect", "suspect suspect suspect", "suspect down down", "suspect down down", "down down down", "down down down", "up up up"} {
+		status := &health.Status{DataNodes: []health.DataNode{{ID: "a1", Rack: "a", State: "up"}}}
+		for i, state := range strings.Fields(states) {
+			id := fmt.Sprint("b", i+1)
+			status.DataNodes = append(status.DataNodes, health.DataNode{ID: id, Rack: "b", State: state})
+			if cause := map[string]health.Cause{"suspect": health.DataNodeSilent, "down": health.DataNodeDown}[state]; cause != "" {
+				status.Findings = append(status.Findings, health.Finding{Cause: cause, Subject: id, Reason: id + " is " + state})
+			}
+		}
+		if states == "down down down" {
+			status.Findings = append(status.Findings, health.Finding{Cause: health.RackDown, Subject: "b", Reason: "Rack b is down."})
+		}
+		now = now.Add(roundInterval)
+		o.noteFindings(previous, status)
+		previous = status
+	}
+	var got []string
+	for _, e := range o.history.after(time.Time{}).Events {
+		got = append(got, e.Message)
+	}
+	want := []string{
+		"None of the 3 servers of rack b responds.", "The cluster no longer waits for b, which now counts as down.",
+		"Rack b is down.", "No longer so: Rack b is down.",
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("the events are %q", got)
+	}
+}

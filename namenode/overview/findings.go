@@ -1,0 +1,79 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/health"
+)
+
+// noteFindings tells of what has begun and ended. What is open follows from the history, so a
+// new leader goes on where the last one stopped. A finding begins when two rounds have seen it.
+func (o *Overview) noteFindings(previous, status *health.Status) {
+	open := o.history.open()
+	before := make(map[topic]bool)
+	for _, f := range withRacksAsOne(previous) {
+		before[topic{f.Cause, f.Subject}] = true
+	}
+	for _, f := range withRacksAsOne(status) {
+		if before[topic{f.Cause, f.Subject}] {
+			o.begin(&f, open)
+		}
+		delete(open, topic{f.Cause, f.Subject})
+	}
+	for _, f := range status.Findings { // one that began before its rack fell silent has not ended
+		delete(open, topic{f.Cause, f.Subject})
+	}
+	for _, began := range open {
+		o.note(health.Event{Kind: health.Ended, Cause: began.Cause, Subject: began.Subject, Message: endOf(began, status)})
+	}
+}
+
+func (o *Overview) begin(f *health.Finding, open map[topic]health.Event) {
+	if _, told := open[topic{f.Cause, f.Subject}]; !told {
+		o.note(health.Event{Kind: health.Began, Cause: f.Cause, State: f.State, Subject: f.Subject, Message: f.Reason})
+	}
+}
+
+// endOf words the end of a finding. A silence also ends by getting worse.
+func endOf(began health.Event, status *health.Status) string {
+	isDown := func(n health.DataNode) bool {
+		return n.State == "down" && (n.ID == began.Subject || n.Rack == began.Subject)
+	}
+	if began.Cause == health.DataNodeSilent && slices.ContainsFunc(status.DataNodes, isDown) {
+		return fmt.Sprintf("The cluster no longer waits for %s, which now counts as down.", began.Subject)
+	}
+	return "No longer so: " + began.Message
+}
+
+// withRacksAsOne returns the findings that are worth an event. A rack none of whose servers responds
+// has one in place of theirs.
+func withRacksAsOne(status *health.Status) []health.Finding {
+	findings := slices.Clone(status.Findings)
+	for rack, servers := range silentRacks(status) {
+		findings = slices.DeleteFunc(findings, func(f health.Finding) bool {
+			return slices.Contains(servers, f.Subject) && slices.Contains([]health.Cause{health.DataNodeSilent, health.DataNodeDown, health.DataNodeHealed}, f.Cause)
+		})
+		if !slices.ContainsFunc(findings, func(f health.Finding) bool { return f.Cause == health.RackDown && f.Subject == rack }) {
+			reason := fmt.Sprintf("None of the %d servers of rack %s responds.", len(servers), rack)
+			findings = append(findings, health.Finding{Cause: health.DataNodeSilent, State: health.Repairing, Subject: rack, Reason: reason})
+		}
+	}
+	return findings
+}
+
+// silentRacks returns the servers of each rack that has several, of which none responds. It leaves
+// out a rack with maintenance, whose servers have findings that differ.
+func silentRacks(status *health.Status) map[string][]string {
+	racks := make(map[string][]string)
+	for _, n := range status.DataNodes {
+		racks[n.Rack] = append(racks[n.Rack], n.ID)
+	}
+	for _, n := range status.DataNodes {
+		silent := n.State == "down" || n.State == "suspect"
+		if !silent || n.Rack == "" || len(racks[n.Rack]) < 2 || !n.MaintenanceUntil.IsZero() {
+			delete(racks, n.Rack)
+		}
+	}
+	return racks
+}
