@@ -46,6 +46,7 @@ func TestFindings(t *testing.T) {
 	listener := port.Listen(t)
 	defer listener.Close()
 	taken, closed := listener.Addr().String(), port.Addr(t)
+	withoutCluster := func(e *Exam) { e.Status, e.NoStatus = nil, errors.New("nobody answers") }
 	type files = map[string]string
 	mounted := func(kind, options string) string {
 		return "1 0 8:1 / / rw shared:1 - ext4 /dev/sda1 rw\n2 1 8:17 / " + dir + " rw - " + kind + " /dev/sdb1 " + options + "\n"
@@ -76,9 +77,10 @@ func TestFindings(t *testing.T) {
 		"over the network":   {func(_ *Exam, _ *Daemon, f files) { f["/proc/self/mountinfo"] = mounted("nfs4", "rw") }, "fsync", Warning, "nfs4"},
 		"good names":         {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"https://self:8000"} }, "names", OK, ""},
 		"an unknown name":    {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"nowhere:7000"} }, "names", Failed, "getent hosts nowhere"},
+		"an IP address":      {func(e *Exam, d *Daemon, _ files) { withoutCluster(e); d.Addresses = []string{"192.0.2.7:7000"} }, "names", OK, ""},
 		"no way back":        {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"stale:7000"} }, "names", Warning, "reverse DNS"},
 		"a name of loopback": {func(_ *Exam, d *Daemon, _ files) { d.Addresses = []string{"self:7000", "host2:7000"} }, "names", Warning, "self is 127.0.1.1"},
-		"no cluster yet":     {func(e *Exam, _ *Daemon, _ files) { e.Status, e.NoStatus = nil, errors.New("nobody answers") }, "cluster", Warning, "nobody answers"},
+		"no cluster yet":     {func(e *Exam, _ *Daemon, _ files) { withoutCluster(e) }, "cluster", Warning, "nobody answers"},
 		"a firewall":         {func(e *Exam, _ *Daemon, _ files) { e.Status.NameNodes[0].URL = "https://" + closed }, "network", Failed, "NameNode nn1"},
 		"the clock here":     {func(e *Exam, _ *Daemon, _ files) { e.Status.Time = e.Answered.Add(time.Hour) }, "clocks", Failed, "60 minutes"},
 		"no backups":         {func(*Exam, *Daemon, files) {}, "backups", Warning, "-backup-dir"},

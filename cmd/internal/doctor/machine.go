@@ -117,6 +117,10 @@ func (e *exam) lookUp(ctx context.Context, host string) (l lookup) {
 	for _, address := range l.addresses {
 		ip, _ := netip.ParseAddr(address) // the zero Addr is no loopback
 		l.local = l.local && ip.IsLoopback()
+		if address == host { // it is no name, so no entry of it can be stale
+			l.back = true
+			continue
+		}
 		names, _ := e.Resolver.LookupAddr(ctx, address) // without any there is no way back
 		for _, name := range names {
 			again, _ := e.Resolver.LookupHost(ctx, name)
