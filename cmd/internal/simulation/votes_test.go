@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/testbed/membership"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -68,10 +69,40 @@ func (w *voteWatch) glob(id, pattern string) []string {
 	return found
 }
 
+// keepMargin judges every change of the Raft group from now until check is called. None may leave
+// fewer voters than that, nor a smaller margin than they have while these servers are down.
+func (w *voteWatch) keepMargin(voters int, down ...string) (check func()) {
+	before := make(map[string]int)
+	for _, id := range w.Servers() {
+		before[id] = len(membership.Changes(w.Log(id)))
+	}
+	margin := (voters-1)/2 - len(down)
+	return func() {
+		w.t.Helper()
+		judged := 0
+		for _, id := range w.Servers() {
+			for _, change := range membership.Changes(w.Log(id))[before[id]:] {
+				judged++
+				if len(change.Voters) < voters || change.Margin(down...) < margin {
+					w.t.Errorf("%s has made the step %s, which leaves the voters %v", id, change.Step, change.Voters)
+				}
+			}
+		}
+		if judged == 0 {
+			w.t.Error("no log tells of a change of the Raft group")
+		}
+	}
+}
+
+func withVoters(flag, rack string) Server {
+	return Server{Flags: []string{"--voters", flag}, Rack: rack}
+}
+
 func TestADeadVoterKeepsItsVoteUntilASpareHasTakenOne(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		w := watchVotes(t, Server{}, Server{}, Server{}, Server{})
+		w := watchVotes(t, withVoters("1", ""), withVoters("2", ""), Server{}, Server{}) // the flags of a cluster that grew under 0.8.0
 		w.awaitVoters("s1", "s2", "s3")
+		checkMargin := w.keepMargin(3, "s3")
 		squatter, err := w.Net.Host("s4").Listen(t.Context(), w.Address("s4", RaftPort))
 		w.must(err)
 		w.PowerCut("s3")
@@ -83,11 +114,9 @@ func TestADeadVoterKeepsItsVoteUntilASpareHasTakenOne(t *testing.T) {
 
 		w.must(squatter.Close())
 		w.await("the spare votes", 2*time.Minute, func(s *health.Status) bool {
-			if len(votersIn(s)) < 3 {
-				t.Fatalf("the group has shrunk to %v", votersIn(s))
-			}
 			return slices.Equal(votersIn(s), []string{"s1", "s2", "s4"}) && !s.Has(health.SpareCannotJoin)
 		})
+		checkMargin()
 		events := w.run("admin", "events")
 		for _, want := range []string{"automatic The cluster added s4 to the Raft group.", "automatic The cluster took server s3 out of the Raft group, because it does not respond."} {
 			if !strings.Contains(events, want) {
@@ -103,6 +132,35 @@ func TestADeadVoterKeepsItsVoteUntilASpareHasTakenOne(t *testing.T) {
 	})
 }
 
+// The next leader knows neither the plan nor, at first, the flags of the others, and its own asks for two voters.
+func TestAVoteMovesSafelyAmongMixedFlagsWhenAllRestartHalfWay(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, Server{Rack: "a"}, withVoters("2", "a"), Server{Rack: "a"}, withVoters("1", "b"))
+		w.awaitVoters("s1", "s2", "s3")
+		checkMargin := w.keepMargin(3)
+		last := w.NewServer(Server{Rack: "c"})
+		token := strings.TrimSpace(w.run("admin", "token", "-q"))
+		host, port, _ := strings.Cut(w.Address(last, NameNodePort), ":")
+		w.StartServer(last, "--join", token, "--quiet", "--id", last, "--advertise", host, "--port-base", port)
+		virtual.Eventually(t, last+" is added", func() bool { return strings.Contains(w.Log("s1"), "command=AddVoter server-id="+last) })
+		w.Kill()
+		w.Start("s2", "s3", last)
+		virtual.Eventually(t, "s2 leads", func() bool {
+			_, err := w.Dfs("admin", "transfer", "s2")
+			return err == nil
+		})
+		w.Start("s1", "s4")
+		status := w.await("the move has ended", 2*time.Minute, func(s *health.Status) bool {
+			return len(s.NameNodes) == 3 && s.State == health.Healthy
+		})
+		time.Sleep(10 * time.Second)
+		checkMargin()
+		if voters := votersIn(status); !slices.Contains(voters, last) || slices.Contains(voters, "s4") {
+			t.Errorf("the voters are %v", voters)
+		}
+	})
+}
+
 func TestARemovalByAnOperatorLastsWhateverTheServerSees(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		w := watchVotes(t, Server{}, Server{}, Server{})
@@ -112,6 +170,11 @@ func TestARemovalByAnOperatorLastsWhateverTheServerSees(t *testing.T) {
 		w.run("admin", "remove", "s3")
 		time.Sleep(30 * time.Second)
 		reconnect()
+		virtual.Eventually(t, "s3 knows it", func() bool { return strings.Contains(w.Log("s3"), "this NameNode was removed") })
+		time.Sleep(500 * time.Millisecond) // far less than the pause between two rounds
+		if got := w.fetch(w.ca(), "s3", NameNodePort, "https://"+w.Address("s3", NameNodePort)+"/ready", ""); !strings.HasPrefix(got, "200") {
+			t.Errorf("the relay has not taken over: %s", got)
+		}
 		virtual.Eventually(t, "s3 stays out", func() bool { return strings.Contains(w.Log("s3"), "continues without a NameNode") })
 		w.Stop("s3")
 		w.Start("s3")
@@ -156,9 +219,14 @@ func TestAVoteThatMovesLeavesTheAuditLogAndNoCurrentBackup(t *testing.T) {
 			w.run("mkdir", "/made-at-"+id)
 		}
 		virtual.Eventually(t, "s3 has a backup", func() bool { return len(w.glob("s3", "backups/*.dfsbackup")) > 0 })
+		checkMargin := w.keepMargin(3)
 		w.AddServer(Server{Rack: "b"})
 		w.AddServer(Server{Rack: "c"})
 		w.awaitVoters("s1", "s4", "s5")
+		checkMargin()
+		if events := w.run("admin", "events"); !strings.Contains(events, "because rack a had 3 of the 4 votes, and the cluster keeps 3.") {
+			t.Errorf("the events do not say why a vote has moved:\n%s", events)
+		}
 		for _, id := range []string{"s2", "s3"} {
 			virtual.Eventually(t, id+" is a spare", func() bool { return len(w.glob(id, "meta.old-*")) == 1 && len(w.glob(id, "backups/*.dfsbackup")) == 0 })
 			w.must(os.RemoveAll(w.glob(id, "meta.old-*")[0]))
