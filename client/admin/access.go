@@ -37,6 +37,10 @@ type Change struct {
 	Key       string   `json:"key,omitempty"`       // that was made or renewed: its holder's client.Config.Credential
 	Unreached []string `json:"unreached,omitempty"` // daemons that learn of the change when they are back
 	Warnings  []string `json:"warnings,omitempty"`  // about grants that were given and cannot apply
+
+	// Unchanged says that what ImportKey or SetProvider was given was in force already. A leader
+	// before version 0.9.0 never sets it.
+	Unchanged bool `json:"unchanged,omitempty"`
 }
 
 // Identity is whom the cluster takes the caller for. It has neither Role nor Key where

@@ -104,6 +104,10 @@ type Webhook struct {
 	Problem string `json:"problem,omitempty"` // why the last delivery failed
 
 	Blocking WebhookEvent `json:"blocking,omitzero"` // the event of that delivery
+
+	// Unchanged is set by AddWebhook if the webhook had this URL and token already. A leader before
+	// version 0.9.0 never sets it.
+	Unchanged bool `json:"unchanged,omitempty"`
 }
 
 // WebhookEvent is an event in the queue of a webhook.

@@ -65,6 +65,7 @@ type AccessReply struct {
 	Key       string       `json:"key,omitempty"`       // that was made or renewed, with its secret
 	Unreached []dfs.NodeID `json:"unreached,omitempty"` // daemons that have not confirmed the change yet
 	Warnings  []string     `json:"warnings,omitempty"`  // about grants that were given and cannot apply
+	Unchanged bool         `json:"unchanged,omitempty"` // an import or the settings of a provider were in force already
 }
 
 // EnrollRequest is the body of POST /cluster/enroll. The certificate of the connection

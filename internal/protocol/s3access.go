@@ -153,6 +153,8 @@ type Webhook struct {
 	Problem string `json:"problem,omitempty"` // why the last delivery failed
 
 	Blocking WebhookEvent `json:"blocking,omitzero"` // the event of that delivery
+
+	Unchanged bool `json:"unchanged,omitempty"` // in the response to a change: it had this URL and token already
 }
 
 // WebhookEvent is an event in the queue of a webhook.

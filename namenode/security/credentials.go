@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/hmac"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -47,8 +48,26 @@ func (s *Security) importKey(c *calls.Call) (calls.Reply, error) {
 		}
 		command.Add = append(command.Add, added)
 	}
+	var unchanged bool
+	s.State.Read(func(state *fsm.State) { unchanged = isImported(state, command) })
 	_, answer, err := s.change(c, command, false)
+	answer.Unchanged = unchanged
 	return calls.OK(answer), err
+}
+
+// isImported tells whether the state has all that an import brings.
+func isImported(state *fsm.State, command *fsm.ImportKey) bool {
+	isPolicy := func(policy access.KeyPolicy, text string) bool {
+		return policy.Policy.String() == text && (text == "" || policy.Root == command.Buckets)
+	}
+	key := state.Key(command.ID)
+	if key == nil || command.Policy != nil && !isPolicy(key.Policy, *command.Policy) {
+		return false
+	}
+	return !slices.ContainsFunc(command.Add, func(added fsm.ImportedCredential) bool {
+		old := state.Credential(added.ID)
+		return old == nil || !hmac.Equal([]byte(old.Secret.Text), []byte(added.Secret.Text)) || old.Expires != added.Expires || !isPolicy(old.Session, added.Session)
+	})
 }
 
 // checkNewKeyPolicy is stricter than checkKeyPolicy.

@@ -3,7 +3,10 @@ package security
 import (
 	"cmp"
 	"context"
+	"crypto/hmac"
 	"fmt"
+	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -79,6 +82,7 @@ func (s *Security) setProvider(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
+	answer.Unchanged = missing == nil && s.hasSettings(old, &request)
 	if otherIssuer {
 		answer.Warnings = append(answer.Warnings, fmt.Sprintf("the issuer was %q: the change has ended all credentials of its users (%d), and their keys have no grants until it is set again",
 			old.Issuer, ended.Count))
@@ -92,6 +96,23 @@ func (s *Security) setProvider(c *calls.Call) (calls.Reply, error) {
 		answer.Warnings = append(answer.Warnings, "people can sign in only once the servers have --dashboard-url")
 	}
 	return calls.OK(answer), nil
+}
+
+// hasSettings tells whether a provider has the settings and the client secret of a request.
+func (s *Security) hasSettings(p *access.Provider, request *protocol.ProviderRequest) bool {
+	old := p.ProviderSettings
+	if !slices.Equal(old.Scopes, request.Scopes) {
+		return false
+	}
+	old.Scopes = request.Scopes // an empty list equals none
+	if !reflect.DeepEqual(old, request.ProviderSettings) {
+		return false
+	}
+	if p.ClientSecret.Text == "" {
+		return request.ClientSecret == ""
+	}
+	secret, err := s.Guard.Keyring().OpenText(providerLabel(p.Name), p.ClientSecret)
+	return err == nil && hmac.Equal([]byte(secret), []byte(request.ClientSecret))
 }
 
 func (s *Security) removeProvider(c *calls.Call) (calls.Reply, error) {

@@ -30,7 +30,7 @@ func TestForgetAsksAndSays(t *testing.T) {
 			{[]string{"admin", "forget", "dn2"}, `{"id":"dn2"}`, "dn2 is forgotten\n"},
 			{[]string{"admin", "forget", "dn2", "--yes-i-lose", "3"}, `{"id":"dn2","lose":3}`, "dn2 is forgotten, and with it 3 chunks that no other DataNode had\n"},
 			{[]string{"admin", "forget", "--yes-i-lose=0", "dn2"}, `{"id":"dn2","lose":0}`, "dn2 is forgotten\n"},
-			{[]string{"--json", "admin", "forget", "--yes-i-lose=1", "dn2"}, `{"id":"dn2","lose":1}`, "{\n  \"id\": \"dn2\",\n  \"lose\": 1\n}\n"},
+			{[]string{"--json", "admin", "forget", "--yes-i-lose=1", "dn2"}, `{"id":"dn2","lose":1}`, "{\n  \"id\": \"dn2\",\n  \"lose\": 1,\n  \"changed\": true\n}\n"},
 		} {
 			got := run(t, cli.Main, "", append([]string{"--namenodes", server.URL}, test.args...)...)
 			if got.code != 0 || got.out != test.says || asked != "POST /nodes/forget "+test.asks {

@@ -254,6 +254,13 @@ func (a *app) umount() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	lazy := command.Flags().BoolP("lazy", "l", false, "detach it even while it is in use; it goes away with its last user")
-	command.RunE = func(_ *cobra.Command, args []string) error { return mount.Unmount(args[0], *lazy) }
+	ifExists := verb.IfExists(command, "the mount")
+	command.RunE = func(_ *cobra.Command, args []string) error {
+		changed, err := verb.Removed(mount.Unmount(args[0], *lazy), *ifExists)
+		if err != nil || !a.JSON {
+			return err
+		}
+		return a.PrintJSON(verb.WithChanged(map[string]string{"dir": args[0]}, changed))
+	}
 	return command
 }

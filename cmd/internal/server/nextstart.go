@@ -28,6 +28,9 @@ The flags are checked now, and replace any that were stored before. They overrid
 of the command line. The server removes them once it works with them, so a start that
 fails can be repeated. Without flags, this command prints those that are stored.
 
+With --if-not-exists, a playbook can repeat the command: nothing is stored for a server
+that has its cluster and works with these flags already.
+
 Run it as root or as the server's user. --master-key is not stored: it unlocks the
 directory, or encrypts an empty one.`
 
@@ -51,6 +54,7 @@ func nextStartCommand(c *daemon.Console) *cobra.Command {
 	}
 	flags.define(command.Flags())
 	cancel := command.Flags().Bool("cancel", false, "remove the stored flags")
+	ifNotExists := command.Flags().Bool("if-not-exists", false, "store nothing if the server has its cluster, and works with these flags already")
 	command.MarkFlagsMutuallyExclusive(entryFlags...)
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		set := command.Flags()
@@ -70,24 +74,41 @@ func nextStartCommand(c *daemon.Console) *cobra.Command {
 			return err
 		}
 		dir.Keyring = keyring
+		before, unreadable := dir.NextStart()
 		if *cancel {
 			err = dir.ClearNextStart()
 		} else if len(wanted) > 0 {
-			err = storeNextStart(dir, flags, wanted)
+			err = storeNextStart(dir, flags, wanted, *ifNotExists)
 		}
 		if err != nil || flags.quiet {
 			return err
 		}
-		return printNextStart(*c.Stdout, dir, set.Lookup("json").Value.String() == "true")
+		stored, err := dir.NextStart()
+		if err != nil {
+			return err
+		}
+		if set.Lookup("json").Value.String() != "true" {
+			return printNextStart(*c.Stdout, dir, stored)
+		}
+		result := map[string]any{"flags": withoutToken(stored)}
+		if *cancel || len(wanted) > 0 {
+			result["changed"] = unreadable != nil || !slices.Equal(stored, before)
+		}
+		return json.NewEncoder(*c.Stdout).Encode(result)
 	}
 	return command
 }
 
-func storeNextStart(dir *serverdir.Dir, flags *serverFlags, wanted []string) error {
+func storeNextStart(dir *serverdir.Dir, flags *serverFlags, wanted []string, ifNotExists bool) error {
 	for _, argument := range wanted {
 		name, value := splitFlag(argument)
 		if slices.Contains(storedPaths, name) && value != forget && !filepath.IsAbs(strings.TrimSpace(value)) {
 			return arguments.Errorf("--%s: write %.200q as a full path, because the server starts in another directory", name, value)
+		}
+	}
+	if ifNotExists {
+		if applied, err := isApplied(dir, flags, wanted); applied || err != nil {
+			return err
 		}
 	}
 	if err := checkAgainstRecord(dir, flags); err != nil {
@@ -151,15 +172,8 @@ func explainStored(failure error, dir *serverdir.Dir) error {
 		failure, strings.Join(withoutToken(stored), " "), serverdir.Quote(dir.Path))
 }
 
-func printNextStart(out io.Writer, dir *serverdir.Dir, asJSON bool) error {
-	stored, err := dir.NextStart()
-	if err != nil {
-		return err
-	}
-	shown := withoutToken(stored)
-	switch {
-	case asJSON:
-		return json.NewEncoder(out).Encode(map[string][]string{"flags": shown})
+func printNextStart(out io.Writer, dir *serverdir.Dir, stored []string) (err error) {
+	switch shown := withoutToken(stored); {
 	case len(shown) == 0:
 		_, err = fmt.Fprintf(out, "no flags wait for the next start of the server in %s\n", dir.Path)
 	default:

@@ -44,8 +44,11 @@ func TestNextStartChecksAndStoresFlags(t *testing.T) {
 		{"--join nonsense", "--join"},
 		{"--cancel --init", "takes no flags"},
 		{"", "--data-dir=/d1 --data-dir=/d2"},
-		{"--init --tls-cert none --json", `{"flags":["--init=true","--tls-cert=none"]}`},
-		{"--cancel --json", `{"flags":[]}`},
+		{"--init --tls-cert none --json", `{"changed":true,"flags":["--init=true","--tls-cert=none"]}`},
+		{"--init --tls-cert none --json", `"changed":false`},
+		{"--cancel --json", `{"changed":true,"flags":[]}`},
+		{"--cancel --json", `"changed":false`},
+		{"--json", `{"flags":[]}`},
 	} {
 		if got := runNextStart(dir, step.args); !strings.Contains(got, step.says) {
 			t.Errorf("%q: %s", step.args, got)
@@ -59,6 +62,19 @@ func TestNextStartChecksAndStoresFlags(t *testing.T) {
 	}
 	if got := runNextStart(dir, "--id other"); !strings.Contains(got, "cannot be changed") {
 		t.Errorf("another --id: %s", got)
+	}
+	for _, step := range []struct{ args, says string }{
+		{"--init --id s1 --data-dir " + dir.File(serverdir.Data), `{"changed":false,"flags":[]}`},
+		{"--peers host1,host2", `{"changed":false,"flags":[]}`},
+		{"--join-file /gone", `{"changed":false,"flags":[]}`},
+		{"--init --id other", "cannot be changed"},
+		{"--init --advertise new --data-dir /d1 --tls-cert none", "differs in --advertise, --data-dir;"},
+		{"--peers host1 --advertise new", `{"changed":true,"flags":["--advertise=new","--peers=host1"]}`},
+		{"--init", `{"changed":false,"flags":["--advertise=new","--peers=host1"]}`},
+	} {
+		if got := runNextStart(dir, step.args+" --if-not-exists --json"); !strings.Contains(got, step.says) {
+			t.Errorf("%q with --if-not-exists: %s", step.args, got)
+		}
 	}
 	runNextStart(dir, "--voters 5")
 	if err := explainStored(io.EOF, dir); !strings.Contains(err.Error(), "--voters=5; 'dfs server next-start --cancel") {

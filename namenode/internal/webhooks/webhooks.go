@@ -2,6 +2,7 @@ package webhooks
 
 import (
 	"context"
+	"crypto/hmac"
 	"net"
 	"net/http"
 	"net/url"
@@ -128,8 +129,20 @@ func (w *Webhooks) set(c *calls.Call) (calls.Reply, error) {
 			return calls.Reply{}, err
 		}
 	}
+	reply := protocol.Webhook{Name: request.Name, ARN: iam.WebhookARN(request.Name), URL: request.URL, Unchanged: w.has(&request)}
 	_, err = w.State.Propose(c.Context(), command, c.Asked())
-	return calls.OK(protocol.Webhook{Name: request.Name, ARN: iam.WebhookARN(request.Name), URL: request.URL}), err
+	return calls.OK(reply), err
+}
+
+// has tells whether there is a webhook with the name, the URL and the token of a request.
+func (w *Webhooks) has(request *protocol.WebhookRequest) bool {
+	for _, hook := range w.all() {
+		if hook.Name == request.Name && hook.URL == request.URL {
+			token, err := w.Keyring().OpenText(guard.WebhookLabel(hook.Name), hook.Token)
+			return err == nil && hmac.Equal([]byte(token), []byte(request.Token))
+		}
+	}
+	return false
 }
 
 func (w *Webhooks) remove(c *calls.Call) (calls.Reply, error) {

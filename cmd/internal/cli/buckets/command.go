@@ -3,6 +3,7 @@ package buckets
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"path"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3bucket"
@@ -52,7 +54,23 @@ func (r *run) With(f func(ctx context.Context, c *client.Client, args []string) 
 
 // readFile returns the text of --file, which may be written file://NAME as for aws.
 func (r *run) readFile(ctx context.Context, name string) (string, error) {
-	return r.ReadText(ctx, strings.TrimPrefix(name, "file://"), maxFile)
+	text, err := r.ReadText(ctx, strings.TrimPrefix(name, "file://"), maxFile)
+	if err != nil {
+		return "", err
+	}
+	return withoutChanged(text)
+}
+
+// withoutChanged removes the field that --json adds to a document after a change, so that --file
+// takes what any of these commands prints. Any other text stays as it is.
+func withoutChanged(text string) (string, error) {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal([]byte(text), &fields) != nil || fields["changed"] == nil {
+		return text, nil
+	}
+	delete(fields, "changed")
+	document, err := display.JSON(fields, "")
+	return strings.TrimSpace(string(document)), err
 }
 
 // split reads NAME/KEY, also as s3://NAME/KEY or as a path in the directory of the buckets.
@@ -106,8 +124,8 @@ func (r *run) onBucket(f func(ctx context.Context, c *client.Client, bucket clie
 	})
 }
 
-// changed is what create and rm print with --json.
-type changed struct {
+// named is what create and rm print with --json.
+type named struct {
 	Name string `json:"name"`
 	Path string `json:"path"`
 }
@@ -122,13 +140,27 @@ func (r *run) create() *cobra.Command {
 	}
 	versioning := command.Flags().Bool("versioning", false, "keep every version of its objects")
 	lock := command.Flags().Bool("object-lock", false, "let S3 clients lock versions; includes --versioning, and cannot be turned off")
+	ifNotExists := verb.IfNotExists(command, "the bucket")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		name, err := r.nameOf(args[0])
 		if err != nil {
 			return err
 		}
 		dir := path.Join(r.root, name)
+		report := func(changed bool) error {
+			var result any = named{name, dir}
+			if *ifNotExists { // scripts compare the whole object that is printed without the flag
+				result = verb.WithChanged(result, changed)
+			}
+			return r.Show(result, "created the bucket %s", name)
+		}
 		err = s3bucket.Create(ctx, c, r.root, name)
+		if *ifNotExists && errors.Is(err, client.ErrExists) {
+			if err := r.checkExisting(ctx, c, name, command.Flags().Changed, *versioning || *lock, *lock); err != nil {
+				return err
+			}
+			return report(false)
+		}
 		if errors.Is(err, client.ErrNotFound) { // how a path looks to a key that may not see it
 			return dfs.Errorf(dfs.Forbidden, "you may not create the bucket %s; that needs the grant write:%s", name, dir)
 		}
@@ -145,13 +177,37 @@ func (r *run) create() *cobra.Command {
 				return dfs.Errorf(dfs.CodeOf(err), "the bucket %s is created, but without object lock: %w", name, err)
 			}
 		}
-		return r.Show(changed{name, dir}, "created the bucket %s", name)
+		return report(true)
 	})
 	return command
 }
 
+// checkExisting names the difference between a bucket and those flags of create that are given.
+func (r *run) checkExisting(ctx context.Context, c *client.Client, name string, given func(flag string) bool, versioning, lock bool) error {
+	bucket, err := r.find(ctx, c, name)
+	if err != nil {
+		return err
+	}
+	config, err := c.Bucket(bucket.Path).Config(ctx)
+	if err != nil {
+		return err
+	}
+	versioned := config.Versioning == client.VersioningEnabled
+	switch {
+	case lock && !config.ObjectLock:
+		return dfs.Errorf(dfs.Exists, "the bucket %s exists, but without object lock", name)
+	case given("object-lock") && !lock && config.ObjectLock:
+		return dfs.Errorf(dfs.Exists, "the bucket %s exists, but with object lock", name)
+	case versioning && !versioned:
+		return dfs.Errorf(dfs.Exists, "the bucket %s exists, but its versioning is %s; 'dfs bucket versioning %[1]s enable' changes that", name, versioningOf(config))
+	case given("versioning") && !versioning && versioned:
+		return dfs.Errorf(dfs.Exists, "the bucket %s exists, but its versioning is enabled", name)
+	}
+	return nil
+}
+
 func (r *run) rm() *cobra.Command {
-	return &cobra.Command{
+	command := &cobra.Command{
 		Use:     "rm NAME...",
 		Aliases: []string{"rb"},
 		Short:   "Remove empty buckets",
@@ -159,14 +215,23 @@ func (r *run) rm() *cobra.Command {
 A bucket that has objects or versions is refused.`,
 		Example: "  dfs bucket rm scratch",
 		Args:    cobra.MinimumNArgs(1),
-		RunE: r.With(func(ctx context.Context, c *client.Client, args []string) error {
-			return verb.Each(ctx, r.Run, args, func(arg string) error { return r.remove(ctx, c, arg) })
-		}),
 	}
+	ifExists := verb.IfExists(command, "the bucket")
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return verb.Each(ctx, r.Run, args, func(arg string) error { return r.remove(ctx, c, arg, *ifExists) })
+	})
+	return command
 }
 
-func (r *run) remove(ctx context.Context, c *client.Client, arg string) error {
+func (r *run) remove(ctx context.Context, c *client.Client, arg string, ifExists bool) error {
+	name, _ := r.split(arg)
+	report := func(changed bool) error {
+		return r.Show(verb.WithChanged(named{name, path.Join(r.root, name)}, changed), "removed the bucket %s", name)
+	}
 	bucket, err := r.find(ctx, c, arg)
+	if ifExists && dfs.CodeOf(err) == dfs.NotFound {
+		return report(false)
+	}
 	if err != nil {
 		return err
 	}
@@ -178,7 +243,7 @@ func (r *run) remove(ctx context.Context, c *client.Client, arg string) error {
 	case err != nil:
 		return err
 	}
-	return r.Show(changed{bucket.Name, bucket.Path}, "removed the bucket %s", bucket.Name)
+	return report(true)
 }
 
 func (r *run) versioning() *cobra.Command {
@@ -191,13 +256,18 @@ version and a delete adds a marker. Suspending keeps the versions that exist.
 		Example: "  dfs bucket versioning photos enable",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: r.onBucket(func(ctx context.Context, c *client.Client, bucket client.Entry, rest []string) error {
+			var changed bool
 			if len(rest) > 0 {
 				word := strings.ToLower(rest[0])
 				enable := word == "enable" || word == "enabled"
 				if !enable && word != "suspend" && word != "suspended" {
 					return arguments.Errorf("write enable or suspend after the name of the bucket, not %.40q", rest[0])
 				}
-				if err := c.Bucket(bucket.Path).SetVersioning(ctx, enable); err != nil {
+				var err error
+				changed, err = r.Changes(
+					func() (any, error) { return c.Bucket(bucket.Path).Config(ctx) },
+					func() error { return c.Bucket(bucket.Path).SetVersioning(ctx, enable) })
+				if err != nil {
 					return err
 				}
 			}
@@ -206,7 +276,11 @@ version and a delete adds a marker. Suspending keeps the versions that exist.
 				return err
 			}
 			state := versioningOf(config)
-			return r.Show(map[string]string{"name": bucket.Name, "versioning": state}, "versioning of %s is %s", bucket.Name, state)
+			var result any = map[string]string{"name": bucket.Name, "versioning": state}
+			if len(rest) > 0 {
+				result = verb.WithChanged(result, changed)
+			}
+			return r.Show(result, "versioning of %s is %s", bucket.Name, state)
 		}),
 	}
 }

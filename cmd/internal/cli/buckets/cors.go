@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/s3doc"
@@ -20,6 +21,7 @@ import (
 type corsFlags struct {
 	allow, remove, file string
 	readOnly, clear     bool
+	ifExists            *bool
 }
 
 func (r *run) cors() *cobra.Command {
@@ -43,6 +45,7 @@ all rules. It takes the JSON of 'aws s3api put-bucket-cors', which --json prints
 	command.Flags().StringVar(&f.remove, "remove", "", "remove `ORIGIN` from all rules")
 	command.Flags().StringVar(&f.file, "file", "", "replace all rules by those in `FILE`; - for standard input")
 	command.Flags().BoolVar(&f.clear, "clear", false, "remove all rules")
+	f.ifExists = verb.IfExists(command, "the origin of --remove")
 	command.RunE = r.onBucket(func(ctx context.Context, c *client.Client, bucket client.Entry, _ []string) error {
 		changes := count(f.allow != "", f.remove != "", f.file != "", f.clear)
 		switch {
@@ -57,8 +60,16 @@ all rules. It takes the JSON of 'aws s3api put-bucket-cors', which --json prints
 		if err != nil {
 			return err
 		}
-		if err := s3bucket.SetCORS(ctx, c, bucket, rules); err != nil {
+		current := func() (any, error) {
+			entry, err := s3bucket.Stat(ctx, c, bucket.Path)
+			return s3bucket.CORS(entry), err
+		}
+		changed, err := r.Changes(current, func() error { return s3bucket.SetCORS(ctx, c, bucket, rules) })
+		if err != nil {
 			return err
+		}
+		if r.JSON {
+			return r.PrintJSON(verb.WithChanged(corsDocument(rules), changed))
 		}
 		return r.printCORS(bucket.Name, rules)
 	})
@@ -71,7 +82,8 @@ func (r *run) changeCORS(ctx context.Context, rules []s3meta.CORSRule, f corsFla
 	case f.clear:
 		return nil, nil
 	case f.remove != "":
-		if !slices.ContainsFunc(rules, func(rule s3meta.CORSRule) bool { return slices.Contains(rule.Origins, f.remove) }) {
+		known := slices.ContainsFunc(rules, func(rule s3meta.CORSRule) bool { return slices.Contains(rule.Origins, f.remove) })
+		if !known && !*f.ifExists {
 			return nil, dfs.Errorf(dfs.NotFound, "no rule has the origin %.80q; without flags, this command lists them", f.remove)
 		}
 		return withoutOrigin(rules, f.remove), nil
@@ -83,7 +95,12 @@ func (r *run) changeCORS(ctx context.Context, rules []s3meta.CORSRule, f corsFla
 		if f.readOnly {
 			methods = []string{"GET", "HEAD"}
 		}
-		rules = append(withoutOrigin(rules, f.allow), s3doc.AllowOrigins([]string{f.allow}, methods))
+		wanted := s3doc.AllowOrigins([]string{f.allow}, methods)
+		first := slices.IndexFunc(rules, func(rule s3meta.CORSRule) bool { return slices.Contains(rule.Origins, f.allow) })
+		if first >= 0 && s3meta.EncodeCORS(rules[first:first+1]) == s3meta.EncodeCORS([]s3meta.CORSRule{wanted}) {
+			return rules, nil // a repetition does not reorder the rules
+		}
+		rules = append(withoutOrigin(rules, f.allow), wanted)
 		return rules, s3doc.CheckCORS(rules)
 	}
 	text, err := r.readFile(ctx, f.file)
@@ -108,10 +125,14 @@ func withoutOrigin(rules []s3meta.CORSRule, origin string) (kept []s3meta.CORSRu
 	return kept
 }
 
+func corsDocument(rules []s3meta.CORSRule) s3doc.CORSJSON {
+	return s3doc.CORSJSON{Rules: append([]s3meta.CORSRule{}, rules...)}
+}
+
 func (r *run) printCORS(bucket string, rules []s3meta.CORSRule) error {
 	switch origins := r.settings.CORSOrigins(); {
 	case r.JSON:
-		return r.PrintJSON(s3doc.CORSJSON{Rules: append([]s3meta.CORSRule{}, rules...)})
+		return r.PrintJSON(corsDocument(rules))
 	case len(rules) == 0 && origins != "":
 		return r.Say("the bucket %s has no CORS rules, so the setting s3-cors-origins allows %s", bucket, origins)
 	case len(rules) == 0:

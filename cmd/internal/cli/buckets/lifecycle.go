@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/s3doc"
@@ -36,6 +37,7 @@ type lifecycleFlags struct {
 
 	file, remove string
 	clear        bool
+	ifExists     *bool
 }
 
 func (r *run) lifecycle() *cobra.Command {
@@ -65,16 +67,22 @@ which --json prints.`,
 	f.set.StringVar(&f.file, "file", "", "replace all rules by those in `FILE`; - for standard input")
 	f.set.StringVar(&f.remove, "remove", "", "remove the rule with this `ID`")
 	f.set.BoolVar(&f.clear, "clear", false, "remove all rules")
+	f.ifExists = verb.IfExists(command, "the rule of --remove")
 	command.RunE = r.onBucket(func(ctx context.Context, c *client.Client, bucket client.Entry, _ []string) error {
 		change, err := r.changeOfRules(ctx, f)
 		if err != nil {
 			return err
 		}
-		rules := s3bucket.Lifecycle(bucket)
-		if change != nil {
-			if rules, err = s3bucket.ChangeLifecycle(ctx, c, bucket.Path, change); err != nil {
-				return err
-			}
+		before := s3bucket.Lifecycle(bucket)
+		if change == nil {
+			return r.printRules(bucket.Name, before)
+		}
+		rules, err := s3bucket.ChangeLifecycle(ctx, c, bucket.Path, change)
+		if err != nil {
+			return err
+		}
+		if r.JSON {
+			return r.PrintJSON(verb.WithChanged(s3doc.FormatLifecycleJSON(rules), !slices.Equal(rules, before)))
 		}
 		return r.printRules(bucket.Name, rules)
 	})
@@ -175,6 +183,9 @@ func (f *lifecycleFlags) setDays(flag string, value time.Duration, days *uint16)
 
 func (f *lifecycleFlags) removeRule(rules []dfs.LifecycleRule) ([]dfs.LifecycleRule, error) {
 	i := slices.IndexFunc(rules, func(rule dfs.LifecycleRule) bool { return rule.ID == f.remove })
+	if i < 0 && *f.ifExists {
+		return rules, nil
+	}
 	if i < 0 {
 		return nil, dfs.Errorf(dfs.NotFound, "there is no rule %.80q; without flags, this command lists them", f.remove)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3bucket"
@@ -23,6 +24,7 @@ import (
 type policyFlags struct {
 	file, prefix           string
 	public, private, clear bool
+	ifExists               *bool
 }
 
 func (r *run) policy() *cobra.Command {
@@ -45,6 +47,7 @@ takes what 'aws s3api get-bucket-policy' prints.`,
 	command.Flags().StringVar(&f.prefix, "prefix", "", "for the keys that begin with `PREFIX` (default: all)")
 	command.Flags().StringVar(&f.file, "file", "", "replace the policy by that in `FILE`; - for standard input")
 	command.Flags().BoolVar(&f.clear, "clear", false, "remove the policy")
+	f.ifExists = verb.IfExists(command, "what --private or --clear removes")
 	command.RunE = r.onBucket(func(ctx context.Context, c *client.Client, bucket client.Entry, _ []string) error {
 		changes := count(f.public, f.private, f.file != "", f.clear)
 		switch {
@@ -86,18 +89,23 @@ func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.
 	case f.public, f.private:
 		r.doubtPrefix(f.prefix)
 		if policy, err = s3bucket.Policy(ctx, c, bucket.Path); err == nil {
-			policy, err = withPublicRead(policy, bucket.Name, f.prefix, f.public)
+			policy, err = withPublicRead(policy, bucket.Name, f.prefix, f.public, *f.ifExists)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	if err := s3bucket.SetPolicy(ctx, c, bucket.Path, policy); err != nil {
+	changed, err := r.Changes(
+		func() (any, error) { return s3bucket.Policy(ctx, c, bucket.Path) },
+		func() error { return s3bucket.SetPolicy(ctx, c, bucket.Path, policy) })
+	if err != nil {
 		return err
 	}
 	switch {
+	case r.JSON && policy == "" && !*f.ifExists: // scripts expect null for no policy
+		return r.PrintJSON(nil)
 	case r.JSON:
-		return r.PrintJSON(json.RawMessage(cmp.Or(policy, "null")))
+		return r.PrintJSON(verb.WithChanged(json.RawMessage(cmp.Or(policy, "{}")), changed))
 	case policy == "":
 		return r.Say("the bucket %s has no policy now", bucket.Name)
 	case f.public:
@@ -130,7 +138,7 @@ func unwrapPolicy(text string) string {
 
 // withPublicRead adds or removes the statement of --public. The policy is one that the cluster has
 // accepted, or "".
-func withPublicRead(policy, bucket, prefix string, public bool) (string, error) {
+func withPublicRead(policy, bucket, prefix string, public, ifExists bool) (string, error) {
 	document := map[string]any{"Version": "2012-10-17"}
 	if policy != "" {
 		clear(document) // another version reads ${...} differently
@@ -145,8 +153,12 @@ func withPublicRead(policy, bucket, prefix string, public bool) (string, error) 
 		statements = []any{document["Statement"]}
 	}
 	own := s3bucket.PublicRead(bucket, prefix)
+	isOwn := func(statement any) bool { return reflect.DeepEqual(statement, own) }
+	if public && slices.ContainsFunc(statements, isOwn) {
+		return policy, nil // a repetition does not reorder the statements
+	}
 	before := len(statements)
-	statements = slices.DeleteFunc(statements, func(s any) bool { return reflect.DeepEqual(s, own) })
+	statements = slices.DeleteFunc(statements, isOwn)
 	if public {
 		statements = append(statements, own)
 	}
@@ -156,6 +168,8 @@ func withPublicRead(policy, bucket, prefix string, public bool) (string, error) 
 	case public || err != nil:
 	case publishes(string(text), bucket, prefix):
 		return "", dfs.Errorf(dfs.Conflict, "%s/%s* stays public through another statement, so nothing is changed; 'dfs bucket policy %[1]s' shows it; remove that one first", bucket, prefix)
+	case len(statements) == before && ifExists:
+		return policy, nil
 	case len(statements) == before:
 		return "", dfs.Errorf(dfs.NotFound, "the policy has no statement of --public for %s/%s*, so nothing is changed; 'dfs bucket policy %[1]s' shows it", bucket, prefix)
 	case len(statements) == 0:

@@ -49,7 +49,7 @@ removes "mtime", "etag", and attributes that begin with "content-" or "checksum-
 		Args: cobra.ExactArgs(3),
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return eachChange(ctx, r, c, args[:1], func(path string) error { return setAttribute(ctx, c, path, args[1], args[2]) })
+		return eachSetting(ctx, r, c, args[:1], attributesBy(ctx, c.Lstat), func(path string) error { return setAttribute(ctx, c, path, args[1], args[2]) })
 	})
 	return command
 }
@@ -65,7 +65,7 @@ func attrRmCommand(r *verb.Run) *cobra.Command {
 		if slices.Contains(args[1:], "") {
 			return arguments.Errorf("a KEY is empty; name the attributes to remove")
 		}
-		return eachChange(ctx, r, c, args[:1], func(path string) error { return c.SetAttributes(ctx, path, client.AttributeChange{Remove: args[1:]}) })
+		return eachSetting(ctx, r, c, args[:1], attributesBy(ctx, c.Lstat), func(path string) error { return c.SetAttributes(ctx, path, client.AttributeChange{Remove: args[1:]}) })
 	})
 	return command
 }
@@ -87,7 +87,7 @@ func setfattrCommand(r *verb.Run) *cobra.Command {
 		if (*name == "") == (*remove == "") || *remove != "" && f.Changed("value") {
 			return arguments.Errorf("give either -n KEY with -v VALUE, or -x KEY")
 		}
-		return eachChange(ctx, r, c, args, func(path string) error {
+		return eachSetting(ctx, r, c, args, attributesBy(ctx, c.Stat), func(path string) error {
 			path, err := c.RealPath(ctx, path)
 			switch {
 			case err != nil:
@@ -114,6 +114,14 @@ func getfattrCommand(r *verb.Run) *cobra.Command {
 		return eachPath(ctx, r, c, args, func(path dfs.Path) error { return printAttributes(ctx, r, c.Stat, path, *name) })
 	})
 	return command
+}
+
+// attributesBy returns the state that a change of attributes is compared by.
+func attributesBy(ctx context.Context, stat func(context.Context, string) (client.Entry, error)) func(string) (any, error) {
+	return func(path string) (any, error) {
+		entry, err := stat(ctx, path)
+		return entry.Attributes, err
+	}
 }
 
 func setAttribute(ctx context.Context, c *client.Client, path, name, value string) error {

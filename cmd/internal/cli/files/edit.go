@@ -11,6 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -30,6 +31,8 @@ itself, or with a trailing slash its directory.`,
 	}
 	command.Flags().BoolVarP(&symbolic, "symbolic", "s", false, "create a symbolic link")
 	command.Flags().BoolVarP(&options.Overwrite, "force", "f", false, "with -s, atomically replace a file or a link")
+	ifNotExists := verb.IfNotExists(command, "the link")
+	command.MarkFlagsMutuallyExclusive("force", "if-not-exists")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if !symbolic && options.Overwrite {
 			return arguments.Errorf("a hard link replaces nothing; remove PATH first, or give -s")
@@ -43,28 +46,76 @@ itself, or with a trailing slash its directory.`,
 			return err
 		}
 		if !symbolic {
-			return hardLink(ctx, r, c, args[0], path)
+			return hardLink(ctx, r, c, args[0], path, *ifNotExists)
 		}
 		if err := refuseSelfLink(ctx, c, leadsTo(path, args[0]), path); err != nil {
 			return err
 		}
-		if err := hintForce(path, c.Symlink(ctx, args[0], path.String(), options)); err != nil {
-			return err
-		}
-		return printPath(r, path)
+		return symbolicLink(ctx, r, c, args[0], path, options, *ifNotExists)
 	})
 	return command
 }
 
-func hardLink(ctx context.Context, r *verb.Run, c *client.Client, target string, link dfs.Path) error {
-	existing, err := arguments.RemotePath(target)
-	if err == nil {
-		err = c.Link(ctx, existing.String(), link.String(), client.LinkOptions{})
+func symbolicLink(ctx context.Context, r *verb.Run, c *client.Client, target string, link dfs.Path, options client.SymlinkOptions, ifNotExists bool) error {
+	current := func() (any, error) {
+		entry, err := c.Lstat(ctx, link.String())
+		return entry.Target(), err
+	}
+	changed, err := r.Changes(current, func() error { return c.Symlink(ctx, target, link.String(), options) })
+	if ifNotExists && errors.Is(err, client.ErrExists) {
+		changed = false
+		err = checkSymlink(ctx, c, link, target)
+	} else {
+		err = hintForce(link, err)
 	}
 	if err != nil {
 		return err
 	}
-	return printPath(r, link)
+	return printSetUp(r, link, changed)
+}
+
+// checkSymlink names the difference if a path is not a symbolic link to target.
+func checkSymlink(ctx context.Context, c *client.Client, link dfs.Path, target string) error {
+	entry, err := c.Lstat(ctx, link.String())
+	if err != nil {
+		return err
+	}
+	if entry.Type != client.TypeSymlink {
+		return dfs.Errorf(dfs.Exists, "%s exists, but it is a %s", link, entry.Type)
+	}
+	if entry.Target() != target {
+		return dfs.Errorf(dfs.Exists, "%s exists, but it leads to %s; --force replaces it", link, display.Quoted(entry.Target()))
+	}
+	return nil
+}
+
+func hardLink(ctx context.Context, r *verb.Run, c *client.Client, target string, link dfs.Path, ifNotExists bool) error {
+	existing, err := arguments.RemotePath(target)
+	if err != nil {
+		return err
+	}
+	err = c.Link(ctx, existing.String(), link.String(), client.LinkOptions{})
+	changed := err == nil
+	if ifNotExists && errors.Is(err, client.ErrExists) {
+		err = checkHardLink(ctx, c, link, existing)
+	}
+	if err != nil {
+		return err
+	}
+	return printSetUp(r, link, changed)
+}
+
+// checkHardLink names the difference if two paths are not names of one file.
+func checkHardLink(ctx context.Context, c *client.Client, link, target dfs.Path) error {
+	wanted, err := c.Lstat(ctx, target.String())
+	if err != nil {
+		return err
+	}
+	present, err := c.Lstat(ctx, link.String())
+	if err == nil && present.Inode != wanted.Inode {
+		return dfs.Errorf(dfs.Exists, "%s exists, but it is not a name of %s", link, target)
+	}
+	return err
 }
 
 func leadsTo(link dfs.Path, target string) string {

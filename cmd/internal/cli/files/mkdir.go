@@ -2,6 +2,7 @@ package files
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spf13/cobra"
 
@@ -22,23 +23,40 @@ func mkdirCommand(r *verb.Run) *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 	}
 	command.Flags().BoolVarP(&parents, "parents", "p", false, "create missing parents; no error if the directory exists")
+	ifNotExists := verb.IfNotExists(command, "the directory")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		mkdir := c.Mkdir
-		if parents {
-			mkdir = c.MkdirAll
-		}
 		return verb.Each(ctx, r, args, func(arg string) error {
 			path, err := arguments.RemotePath(arg)
 			if err != nil {
 				return err
 			}
-			if err := mkdir(ctx, path.String()); err != nil {
+			changed, err := makeDirectory(ctx, r, c, path.String(), parents, *ifNotExists)
+			if err != nil {
 				return err
 			}
-			return printPath(r, path)
+			return printSetUp(r, path, changed)
 		})
 	})
 	return command
+}
+
+func makeDirectory(ctx context.Context, r *verb.Run, c *client.Client, path string, parents, ifNotExists bool) (changed bool, _ error) {
+	if parents {
+		inode := func() (any, error) {
+			entry, err := c.Stat(ctx, path)
+			return entry.Inode, err
+		}
+		return r.Changes(inode, func() error { return c.MkdirAll(ctx, path) })
+	}
+	err := c.Mkdir(ctx, path)
+	if !ifNotExists || !errors.Is(err, client.ErrExists) {
+		return true, err
+	}
+	entry, err := c.Stat(ctx, path)
+	if err == nil && !entry.IsDir() {
+		return false, dfs.Errorf(dfs.Exists, "%s exists, but it is a %s", path, entry.Type)
+	}
+	return false, err
 }
 
 // printPath reports a change, which prints nothing without --json.

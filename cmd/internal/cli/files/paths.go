@@ -78,6 +78,26 @@ func eachChange(ctx context.Context, r *verb.Run, c *client.Client, args []strin
 	})
 }
 
+// eachSetting is eachChange for a change that can be repeated. It also reports whether the state of
+// the path has changed.
+func eachSetting(ctx context.Context, r *verb.Run, c *client.Client, args []string, state func(path string) (any, error), change func(path string) error) error {
+	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
+		changed, err := r.Changes(func() (any, error) { return state(path.String()) }, func() error { return change(path.String()) })
+		if err != nil {
+			return err
+		}
+		return printSetUp(r, path, changed)
+	})
+}
+
+// printSetUp is printPath for a change that can be repeated.
+func printSetUp(r *verb.Run, path dfs.Path, changed bool) error {
+	if !r.JSON {
+		return nil
+	}
+	return r.PrintJSON(verb.WithChanged(map[string]string{"path": path.String()}, changed))
+}
+
 // orRoot is for subcommands that mean / when they are given nothing.
 func orRoot(args []string) []string {
 	if len(args) == 0 {

@@ -86,8 +86,25 @@ func policyRmCommand(r *verb.Run) *cobra.Command {
 }
 
 func changePolicy(r *verb.Run, change client.PolicyChange) func(*cobra.Command, []string) error {
-	return withPolicy(r, func(ctx context.Context, c *client.Client, path string) (client.Policy, error) {
-		return c.SetPolicy(ctx, path, change)
+	return r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		return eachPath(ctx, r, c, args, func(path dfs.Path) error {
+			current := func() (any, error) {
+				policy, err := c.Policy(ctx, path.String())
+				return policy.Settings, err
+			}
+			var policy client.Policy
+			changed, err := r.Changes(current, func() (err error) {
+				policy, err = c.SetPolicy(ctx, path.String(), change)
+				return err
+			})
+			switch {
+			case err != nil:
+				return err
+			case r.JSON:
+				return r.PrintJSON(verb.WithChanged(policy, changed))
+			}
+			return printPolicy(r, policy)
+		})
 	})
 }
 

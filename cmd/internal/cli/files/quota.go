@@ -43,7 +43,7 @@ a directory above DIR.`,
 			}
 			return old
 		}
-		return eachChange(ctx, r, c, args, func(path string) error {
+		return eachSetting(ctx, r, c, args, quotaOf(ctx, c), func(path string) error {
 			u, err := usageBehind(ctx, c, path)
 			if err != nil {
 				return err
@@ -54,6 +54,14 @@ a directory above DIR.`,
 		})
 	})
 	return command
+}
+
+// quotaOf returns the state that a change of a quota is compared by.
+func quotaOf(ctx context.Context, c *client.Client) func(string) (any, error) {
+	return func(path string) (any, error) {
+		usage, err := usageBehind(ctx, c, path)
+		return usage.Quota, err
+	}
 }
 
 // usageBehind follows a link.
@@ -107,7 +115,7 @@ func quotaRmCommand(r *verb.Run) *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return eachChange(ctx, r, c, args, func(path string) error { return c.SetQuota(ctx, path, client.Quota{}) })
+		return eachSetting(ctx, r, c, args, quotaOf(ctx, c), func(path string) error { return c.SetQuota(ctx, path, client.Quota{}) })
 	})
 	return command
 }

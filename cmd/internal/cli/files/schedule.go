@@ -51,7 +51,11 @@ Without flags, print the schedule.`,
 				return arguments.Errorf("%s", err)
 			}
 		}
-		return eachChange(ctx, r, c, args, func(dir string) error { return c.ScheduleSnapshots(ctx, dir, schedule) })
+		current := func(dir string) (any, error) {
+			settings, err := c.Settings(ctx, dir)
+			return settings.Schedule, err
+		}
+		return eachSetting(ctx, r, c, args, current, func(dir string) error { return c.ScheduleSnapshots(ctx, dir, schedule) })
 	})
 	return command
 }

@@ -46,14 +46,18 @@ The cluster adds or removes replicas in the background; 'dfs fsck' shows the pro
 }
 
 func setReplication(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, replication int) error {
-	err := c.SetReplication(ctx, path.String(), replication)
+	current := func() (any, error) {
+		entry, err := c.Stat(ctx, path.String())
+		return entry.Replication, err
+	}
+	changed, err := r.Changes(current, func() error { return c.SetReplication(ctx, path.String(), replication) })
 	if dfs.CodeOf(err) == dfs.IsDirectory {
 		return dfs.Errorf(dfs.IsDirectory, "%w (-R sets it for all files in it)", err)
 	}
 	if err != nil {
 		return err
 	}
-	return printPath(r, path)
+	return printSetUp(r, path, changed)
 }
 
 // setReplicationBelow goes through a directory tree. A file that disappears

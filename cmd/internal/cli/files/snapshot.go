@@ -3,6 +3,7 @@ package files
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -40,11 +41,19 @@ DIR/.snapshot/NAME, and uses space only for what changes afterwards.`,
   dfs cat /docs/.snapshot/monday/plan.txt`,
 		Args: cobra.ExactArgs(2),
 	}
+	ifNotExists := command.Flags().Bool("if-not-exists", false, "succeed if DIR has a snapshot of this name, and keep that one")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		if _, err := snapshotPaths(args); err != nil {
 			return err
 		}
-		return eachChange(ctx, r, c, args[:1], func(dir string) error { return c.TakeSnapshot(ctx, dir, args[1]) })
+		return eachPath(ctx, r, c, args[:1], func(dir dfs.Path) error {
+			err := c.TakeSnapshot(ctx, dir.String(), args[1])
+			exists := *ifNotExists && errors.Is(err, client.ErrExists)
+			if err != nil && !exists {
+				return err
+			}
+			return printSetUp(r, dir, !exists)
+		})
 	})
 	return command
 }
@@ -218,8 +227,15 @@ func snapshotRmCommand(r *verb.Run) *cobra.Command {
 		Example: `  dfs snapshot rm /docs monday`,
 		Args:    cobra.ExactArgs(2),
 	}
+	ifExists := verb.IfExists(command, "the snapshot")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return eachChange(ctx, r, c, args[:1], func(dir string) error { return c.DeleteSnapshot(ctx, dir, args[1]) })
+		return eachPath(ctx, r, c, args[:1], func(dir dfs.Path) error {
+			changed, err := verb.Removed(c.DeleteSnapshot(ctx, dir.String(), args[1]), *ifExists)
+			if err != nil {
+				return err
+			}
+			return printSetUp(r, dir, changed)
+		})
 	})
 	return command
 }

@@ -35,7 +35,8 @@ write adds a version, and rm adds a delete marker. Versions count toward quotas.
 		command.Long = "Stop making versions in DIR. Those that exist stay, and each write replaces the version null."
 	}
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return eachChange(ctx, r, c, args, func(dir string) error { return c.Bucket(dir).SetVersioning(ctx, enable) })
+		current := func(dir string) (any, error) { return c.Bucket(dir).Config(ctx) }
+		return eachSetting(ctx, r, c, args, current, func(dir string) error { return c.Bucket(dir).SetVersioning(ctx, enable) })
 	})
 	return command
 }

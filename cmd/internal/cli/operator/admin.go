@@ -40,7 +40,7 @@ func adminLeader(run *verb.Run) *cobra.Command {
 		Example: "  dfs admin leader",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			return untilLed(ctx, run, c, func(admin.Group) bool { return true }, "", "there is no leader")
+			return untilLed(ctx, run, c, func(admin.Group) bool { return true }, "there is no leader")
 		}),
 	}
 }
@@ -60,15 +60,19 @@ given here, even if the NameNode advertises others.`,
 			if err != nil {
 				return err
 			}
-			if err := c.Join(ctx, member); err != nil {
-				return err
-			}
-			lacking := "there has been no leader since"
+			lacking := ""
 			votes := func(group admin.Group) bool {
 				lacking = lacks(group, member.ID)
 				return lacking == ""
 			}
-			err = untilLed(ctx, run, c, votes, fmt.Sprintf("%s is a voting member; leader: ", member.ID), fmt.Sprintf("%s was added, but is not a working member yet", member.ID))
+			join := func() error {
+				err := c.Join(ctx, member)
+				if err == nil {
+					lacking = "there has been no leader since"
+				}
+				return err
+			}
+			err = changeMember(ctx, run, c, member.ID, join, votes, fmt.Sprintf("%s is a voting member; leader: ", member.ID), fmt.Sprintf("%s was added, but is not a working member yet", member.ID))
 			if lacking != "" && err != nil {
 				return dfs.Errorf(dfs.CodeOf(err), "%w: %s; see `dfs admin members`", err, lacking)
 			}
@@ -124,11 +128,9 @@ join again with an empty meta-dir. A leader transfers leadership first.`,
 			if err != nil {
 				return err
 			}
-			if err := c.RemoveMember(ctx, id); err != nil {
-				return err
-			}
+			remove := func() error { return c.RemoveMember(ctx, id) }
 			gone := func(group admin.Group) bool { return !isMember(group, id) }
-			return untilLed(ctx, run, c, gone, fmt.Sprintf("%s is removed; leader: ", id), fmt.Sprintf("%s is still in the Raft group; see `dfs admin members`", id))
+			return changeMember(ctx, run, c, id, remove, gone, fmt.Sprintf("%s is removed; leader: ", id), fmt.Sprintf("%s is still in the Raft group; see `dfs admin members`", id))
 		}),
 	}
 }
@@ -165,7 +167,7 @@ func adminTransfer(run *verb.Run) *cobra.Command {
 				}
 				return group.Leader.ID != before.Leader.ID
 			}
-			return untilLed(ctx, run, c, moved, "", fmt.Sprintf("%s is still the leader", before.Leader.ID))
+			return untilLed(ctx, run, c, moved, fmt.Sprintf("%s is still the leader", before.Leader.ID))
 		}),
 	}
 }
@@ -174,9 +176,28 @@ func awaitLeader(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Gro
 	return waitLed(ctx, run, c, func(admin.Group) bool { return true }, "there is no leader")
 }
 
-// untilLed waits until the group is as wanted, and prints that it is and who
-// leads it.
-func untilLed(ctx context.Context, run *verb.Run, c *admin.Client, wanted func(admin.Group) bool, done, otherwise string) error {
+// changeMember adds or removes a NameNode, waits until the group is as wanted, and prints that it is
+// and who leads it.
+func changeMember(ctx context.Context, run *verb.Run, c *admin.Client, id string, change func() error, wanted func(admin.Group) bool, done, otherwise string) error {
+	var group admin.Group
+	changed, err := run.Changes(addressState(ctx, c, id), func() (err error) {
+		if err := change(); err != nil {
+			return err
+		}
+		group, err = waitLed(ctx, run, c, wanted, otherwise)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if run.JSON {
+		return run.PrintJSON(verb.WithChanged(group, changed))
+	}
+	return run.Say("%s%s", done, group.Leader.ID)
+}
+
+// untilLed waits until the group is as wanted, and prints who leads it.
+func untilLed(ctx context.Context, run *verb.Run, c *admin.Client, wanted func(admin.Group) bool, otherwise string) error {
 	group, err := waitLed(ctx, run, c, wanted, otherwise)
 	if err != nil {
 		return err
@@ -184,7 +205,7 @@ func untilLed(ctx context.Context, run *verb.Run, c *admin.Client, wanted func(a
 	if run.JSON {
 		return run.PrintJSON(group)
 	}
-	return run.Say("%s%s", done, group.Leader.ID)
+	return run.Say("%s", group.Leader.ID)
 }
 
 // waitLed asks until a NameNode that leads describes the group as wanted.

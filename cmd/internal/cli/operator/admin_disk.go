@@ -113,12 +113,16 @@ A directory that has failed is tried again.`,
 			if err != nil {
 				return err
 			}
-			disk, err := c.AddDisk(ctx, server, args[1])
+			var disk admin.Disk
+			changed, err := run.Changes(diskCondition(ctx, c, server, args[1]), func() (err error) {
+				disk, err = c.AddDisk(ctx, server, args[1])
+				return err
+			})
 			if err != nil {
 				return err
 			}
 			awaitListed(ctx, c, disk)
-			return run.Show(disk, "%s of %s is in service, as %s", disk.Dir, server, disk.Kind)
+			return run.Show(verb.WithChanged(disk, changed), "%s of %s is in service, as %s", disk.Dir, server, disk.Kind)
 		}),
 	}
 }
@@ -150,18 +154,23 @@ the command refuses, because this disk may hold the last one; --force removes it
 			if reduce {
 				remove = c.RemoveDiskReducingRedundancy
 			}
-			disk, err := remove(ctx, server, args[1], force)
+			var disk admin.Disk
+			changed, err := run.Changes(diskCondition(ctx, c, server, args[1]), func() (err error) {
+				disk, err = remove(ctx, server, args[1], force)
+				if err != nil || noWait && disk.State == admin.DiskDraining {
+					return err
+				}
+				disk, err = awaitRemoved(ctx, run, c, disk, force)
+				return err
+			})
 			if err != nil {
 				return err
 			}
-			if noWait && disk.State == admin.DiskDraining {
-				return run.Show(disk, "%s of %s is draining; `dfs admin disk ls` shows what is left", disk.Dir, server)
-			}
-			if disk, err = awaitRemoved(ctx, run, c, disk, force); err != nil {
-				return err
+			if disk.State == admin.DiskDraining {
+				return run.Show(verb.WithChanged(disk, changed), "%s of %s is draining; `dfs admin disk ls` shows what is left", disk.Dir, server)
 			}
 			awaitListed(ctx, c, disk)
-			return run.Show(disk, "%s of %s is removed", disk.Dir, server)
+			return run.Show(verb.WithChanged(disk, changed), "%s of %s is removed", disk.Dir, server)
 		}),
 	}
 	command.Flags().BoolVar(&noWait, "no-wait", false, "do not wait until the directory is empty")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -41,14 +42,14 @@ The drain continues after Ctrl-C and across restarts; undrain cancels it.`,
 			if force {
 				drain = c.Drain
 			}
-			node, err := drain(ctx, id)
+			node, changed, err := changeService(ctx, run, c, id, drain)
 			if err != nil {
 				return err
 			}
 			if noWait {
-				return printNode(run, node, fmt.Sprintf("%s is draining; `dfs nodes` shows when it is drained", id))
+				return printNode(run, node, changed, fmt.Sprintf("%s is draining; `dfs nodes` shows when it is drained", id))
 			}
-			return waitDrained(ctx, run, c, id)
+			return waitDrained(ctx, run, c, id, changed)
 		}),
 	}
 	command.Flags().BoolVar(&noWait, "no-wait", false, "do not wait until the DataNode is empty")
@@ -68,25 +69,35 @@ func adminUndrain(run *verb.Run) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			node, err := c.Undrain(ctx, id)
+			node, changed, err := changeService(ctx, run, c, id, c.Undrain)
 			if err != nil {
 				return err
 			}
-			return printNode(run, node, fmt.Sprintf("%s is in service", id))
+			return printNode(run, node, changed, fmt.Sprintf("%s is in service", id))
 		}),
 	}
 }
 
-func printNode(run *verb.Run, node admin.Node, sentence string) error {
+// changeService begins or cancels a drain, and tells whether the DataNode was in the other state.
+func changeService(ctx context.Context, run *verb.Run, c *admin.Client, id string, change func(context.Context, string) (admin.Node, error)) (node admin.Node, changed bool, err error) {
+	inService := dataNodeState(ctx, c, id, func(n health.DataNode) any { return n.Service == admin.InService })
+	changed, err = run.Changes(inService, func() (err error) {
+		node, err = change(ctx, id)
+		return err
+	})
+	return node, changed, err
+}
+
+func printNode(run *verb.Run, node admin.Node, changed bool, sentence string) error {
 	if run.JSON {
-		return run.PrintJSON(node)
+		return run.PrintJSON(verb.WithChanged(node, changed))
 	}
 	return run.Say("%s", sentence)
 }
 
 // waitDrained returns when the DataNode is empty, or when what it held is safe
 // without it. Meanwhile it tells how it goes.
-func waitDrained(ctx context.Context, run *verb.Run, c *admin.Client, id string) error {
+func waitDrained(ctx context.Context, run *verb.Run, c *admin.Client, id string, changed bool) error {
 	w := &drainWatch{Run: run, client: c, id: id, left: -1}
 	for {
 		node, done, err := w.look(ctx)
@@ -96,7 +107,7 @@ func waitDrained(ctx context.Context, run *verb.Run, c *admin.Client, id string)
 		case err != nil:
 			return err
 		case done != "":
-			return printNode(run, node, done)
+			return printNode(run, node, changed, done)
 		}
 		select {
 		case <-ctx.Done():
@@ -209,9 +220,11 @@ func whyStalled(report *admin.Report, node *admin.Node) string {
 	return "no chunk is left; uploads that started earlier may still add some"
 }
 
-func chunks(count int64) string {
+func chunks(count int64) string { return plural(count, "chunk") }
+
+func plural(count int64, noun string) string {
 	if count == 1 {
-		return "1 chunk"
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d chunks", count)
+	return fmt.Sprintf("%d %ss", count, noun)
 }

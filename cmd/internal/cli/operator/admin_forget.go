@@ -34,6 +34,7 @@ If the DataNode is started again anyway, it registers as a new one, with its chu
 		Args:    cobra.ExactArgs(1),
 	}
 	command.Flags().Int64Var(&lose, loseFlag, 0, "accept the loss of this many `CHUNKS` that have no other replica")
+	ifExists := verb.IfExists(command, "the DataNode")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		id, err := nodeID(args[0])
 		if err != nil {
@@ -50,11 +51,12 @@ If the DataNode is started again anyway, it registers as a new one, with its chu
 		if lose > 0 {
 			sentence += fmt.Sprintf(", and with it %s that no other DataNode had", chunks(lose))
 		}
-		if err := c.Forget(ctx, id, agreed); err != nil {
+		changed, err := verb.Removed(c.Forget(ctx, id, agreed), *ifExists)
+		if err != nil {
 			return err
 		}
 		if run.JSON {
-			return run.PrintJSON(forgottenRow{ID: id, Lose: agreed})
+			return run.PrintJSON(verb.WithChanged(forgottenRow{ID: id, Lose: agreed}, changed))
 		}
 		return run.Say("%s", sentence)
 	})

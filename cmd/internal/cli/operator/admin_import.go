@@ -101,7 +101,7 @@ func (m *keyImporter) importAll(ctx context.Context, c *admin.Client, data []byt
 	for _, s := range skipped {
 		m.failed = m.failed || s.Fault
 		line := map[string]string{"action": "skip", "name": s.Name, "reason": s.Reason}
-		if err := m.run.Show(line, "skip %s: %s", display.Line(s.Name), display.Line(s.Reason)); err != nil {
+		if err := m.run.Show(verb.WithChanged(line, false), "skip %s: %s", display.Line(s.Name), display.Line(s.Reason)); err != nil {
 			return err
 		}
 	}
@@ -128,13 +128,16 @@ func obstacle(user keyimport.User, exists bool, standsFor map[string]string) str
 }
 
 func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyimport.User, exists bool) error {
+	changed := false
 	for some := range slices.Chunk(user.Credentials, credentialsAtOnce) {
 		if m.dryRun {
 			break
 		}
-		if _, err := c.ImportKey(ctx, admin.KeyImport{ID: user.Key, Create: true, Grants: m.grants, Buckets: m.buckets, Policy: user.Policy, Credentials: some}); err != nil {
+		change, err := c.ImportKey(ctx, admin.KeyImport{ID: user.Key, Create: true, Grants: m.grants, Buckets: m.buckets, Policy: user.Policy, Credentials: some})
+		if err != nil {
 			return err
 		}
+		changed = changed || !change.Unchanged
 	}
 	action, ids, hasPolicy := "create", []string{}, user.Policy != nil && *user.Policy != ""
 	for _, credential := range user.Credentials {
@@ -153,7 +156,7 @@ func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyi
 		note = ", and a policy" + note
 	}
 	line := map[string]any{"action": action, "name": user.Key, "credentials": ids, "policy": hasPolicy}
-	return m.run.Show(line, "%s key %s with the credentials %v%s", action, user.Key, ids, note)
+	return m.run.Show(verb.WithChanged(line, changed), "%s key %s with the credentials %v%s", action, user.Key, ids, note)
 }
 
 func keyPolicy(run *verb.Run) *cobra.Command {
@@ -230,17 +233,23 @@ func adminCredential(run *verb.Run) *cobra.Command {
 		}),
 	}
 	list.Flags().BoolVar(&temporary, "temporary", false, "list logins and the credentials of STS instead; users see their own")
-	return verb.Family("credential", "List and remove imported and temporary credentials", list, &cobra.Command{
+	return verb.Family("credential", "List and remove imported and temporary credentials", list, credentialRemove(run))
+}
+
+func credentialRemove(run *verb.Run) *cobra.Command {
+	command := &cobra.Command{
 		Use:     "rm ACCESS_KEY_ID",
 		Short:   "Remove an imported or a temporary credential",
 		Long:    "Remove a credential. It stops working at once; its key stays. Users may remove their own\ntemporary credentials.",
 		Example: "  dfs admin credential rm AKIAEXAMPLE",
 		Args:    cobra.ExactArgs(1),
-		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			change, err := removeCredential(ctx, c, args[0])
-			return printChange(run, change, err, "credential %s is removed", args[0])
-		}, inquiry.Unannounced),
-	})
+	}
+	ifExists := verb.IfExists(command, "the credential")
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+		change, err := removeCredential(ctx, c, args[0])
+		return printRemoval(run, change, err, *ifExists, "credential %s is removed", args[0])
+	}, inquiry.Unannounced)
+	return command
 }
 
 func printCredentials(run *verb.Run, all []admin.Credential) error {

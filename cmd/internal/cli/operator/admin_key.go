@@ -73,15 +73,14 @@ func keyShow(run *verb.Run) *cobra.Command {
 			if forS3 {
 				return printForS3(ctx, run, c, args[0])
 			}
-			keys, err := c.Keys(ctx)
-			i := slices.IndexFunc(keys, func(k admin.Key) bool { return k.ID == args[0] })
+			key, err := findKey(ctx, c, args[0])
 			switch {
-			case i < 0:
-				return cmp.Or(err, dfs.Errorf(dfs.NotFound, "there is no key %s; 'dfs admin key ls' lists them", args[0]))
+			case err != nil:
+				return err
 			case run.JSON:
-				return run.PrintJSON(keys[i])
+				return run.PrintJSON(key)
 			}
-			return printKeys(run, keys[i])
+			return printKeys(run, key)
 		}),
 	}
 	command.Flags().BoolVar(&forS3, "s3", false, "print AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which is the key itself")
@@ -197,7 +196,9 @@ func printChange(run *verb.Run, change admin.Change, err error, format string, a
 		run.Notice(strings.Join(change.Unreached, ", ") + " could not be reached, and will get the change when back")
 	}
 	if run.JSON {
-		return run.PrintJSON(change)
+		changed := !change.Unchanged
+		change.Unchanged = false // the field "changed" says it
+		return run.PrintJSON(verb.WithChanged(change, changed))
 	}
 	return run.Say(format, args...)
 }
@@ -209,10 +210,11 @@ func nowFlag(command *cobra.Command, now *bool) *cobra.Command {
 
 func keyNew(run *verb.Run) *cobra.Command {
 	var key admin.Key
+	var ifNotExists *bool
 	command := &cobra.Command{
 		Use:     "new NAME",
 		Short:   "Create a key and print it",
-		Long:    "Create a key and print it, once. The directories that it may write to are created too.\n\n" + grantsHelp,
+		Long:    "Create a key and print it. The directories that it may write to are created too.\nWith --if-not-exists, a key that exists is printed again.\n\n" + grantsHelp,
 		Example: "  dfs admin key new alice --grant write:/home/alice --grant read:/pub > alice.key",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -221,11 +223,15 @@ func keyNew(run *verb.Run) *cobra.Command {
 			}
 			key.ID = args[0]
 			change, err := c.AddKey(ctx, key)
+			if *ifNotExists && dfs.CodeOf(err) == dfs.Exists {
+				change, err = existingKey(ctx, c, key, err)
+			}
 			return printChange(run, change, err, "%s", change.Key)
 		}),
 	}
 	command.Flags().StringArrayVar(&key.Grants, "grant", nil, "a `GRANT`, like write:/home/alice; may be repeated")
 	command.Flags().StringVar(&key.Root, "root", "", "`DIRECTORY` that the holder sees as /; grants still use full paths")
+	ifNotExists = verb.IfNotExists(command, "the key")
 	return command
 }
 
@@ -291,7 +297,8 @@ func renewAll(ctx context.Context, run *verb.Run, c *admin.Client, now bool) err
 
 func keyRemove(run *verb.Run) *cobra.Command {
 	var now bool
-	return nowFlag(&cobra.Command{
+	var ifExists *bool
+	command := &cobra.Command{
 		Use:     "rm NAME",
 		Short:   "Remove a key",
 		Long:    "Remove a key, and the keys that it created with own. It waits until the NameNodes\nrefuse the key, and names those that it could not reach. Files stay.",
@@ -302,9 +309,11 @@ func keyRemove(run *verb.Run) *cobra.Command {
 				return err
 			}
 			change, err := c.RemoveKey(ctx, args[0], now)
-			return printChange(run, change, err, "key %s is removed", args[0])
+			return printRemoval(run, change, err, *ifExists, "key %s is removed", args[0])
 		}, inquiry.Unannounced),
-	}, &now)
+	}
+	ifExists = verb.IfExists(command, "the key")
+	return nowFlag(command, &now)
 }
 
 func keyDisable(run *verb.Run) *cobra.Command {
@@ -319,7 +328,7 @@ func keyDisable(run *verb.Run) *cobra.Command {
 			if err := checkKey(args); err != nil {
 				return err
 			}
-			change, err := c.DisableKey(ctx, args[0], now)
+			change, err := observed(run, keyState(ctx, c, args[0]), func() (admin.Change, error) { return c.DisableKey(ctx, args[0], now) })
 			return printChange(run, change, err, "key %s is disabled", args[0])
 		}, inquiry.Unannounced),
 	}, &now)
@@ -335,7 +344,7 @@ func keyEnable(run *verb.Run) *cobra.Command {
 			if err := checkKey(args); err != nil {
 				return err
 			}
-			change, err := c.EnableKey(ctx, args[0])
+			change, err := observed(run, keyState(ctx, c, args[0]), func() (admin.Change, error) { return c.EnableKey(ctx, args[0]) })
 			return printChange(run, change, err, "key %s is enabled", args[0])
 		}),
 	}
@@ -352,7 +361,7 @@ func adminGrant(run *verb.Run) *cobra.Command {
 			if err := cmp.Or(checkKey(args), checkSeparate(args[1:])); err != nil {
 				return err
 			}
-			change, err := c.Grant(ctx, args[0], args[1:]...)
+			change, err := observed(run, keyState(ctx, c, args[0]), func() (admin.Change, error) { return c.Grant(ctx, args[0], args[1:]...) })
 			return printChange(run, change, err, "%s has %s", args[0], strings.Join(args[1:], " "))
 		}),
 	}
@@ -360,7 +369,8 @@ func adminGrant(run *verb.Run) *cobra.Command {
 
 func adminRevoke(run *verb.Run) *cobra.Command {
 	var now bool
-	return nowFlag(&cobra.Command{
+	var ifExists *bool
+	command := &cobra.Command{
 		Use:     "revoke NAME GRANT...",
 		Short:   "Remove grants from a key",
 		Example: "  dfs admin revoke alice read:/reports",
@@ -369,8 +379,10 @@ func adminRevoke(run *verb.Run) *cobra.Command {
 			if err := checkKey(args); err != nil {
 				return err
 			}
-			change, err := c.Revoke(ctx, args[0], now, args[1:]...)
-			return printChange(run, change, err, "%s has lost %s", args[0], strings.Join(args[1:], " "))
+			change, err := revokeHeld(args[1:], *ifExists, func(grants []string) (admin.Change, error) { return c.Revoke(ctx, args[0], now, grants...) })
+			return printRemoval(run, change, err, *ifExists, "%s has lost %s", args[0], strings.Join(args[1:], " "))
 		}, inquiry.Unannounced),
-	}, &now)
+	}
+	ifExists = verb.IfExists(command, "the key or a grant")
+	return nowFlag(command, &now)
 }

@@ -1,9 +1,11 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -44,10 +46,18 @@ The exit code is 1 when a daemon does not respond; the others are still changed.
 		if command.Flags().Changed("for") && (!sets || while <= 0 || while > dfs.MaxLogLevelTime) {
 			return arguments.Errorf("--for needs a LEVEL, and a time above zero and up to %s", dfs.MaxLogLevelTime)
 		}
+		var changed atomic.Bool
 		if sets {
 			level := args[0]
-			ask = func(ctx context.Context, d admin.Server) (admin.LogLevel, error) {
-				return c.SetLogLevel(ctx, d, level, while)
+			ask = func(ctx context.Context, d admin.Server) (result admin.LogLevel, err error) {
+				differs, err := run.Changes(func() (any, error) { return c.LogLevel(ctx, d) }, func() (err error) {
+					result, err = c.SetLogLevel(ctx, d, level, while)
+					return err
+				})
+				if differs {
+					changed.Store(true)
+				}
+				return result, err
 			}
 			args = args[1:]
 		}
@@ -69,10 +79,14 @@ The exit code is 1 when a daemon does not respond; the others are still changed.
 			})
 		}
 		failed := asking.Wait()
-		if err := printLevels(run, rows); err != nil {
-			return err
+		if run.JSON {
+			var result any = map[string]any{"daemons": rows}
+			if sets {
+				result = verb.WithChanged(result, changed.Load())
+			}
+			return cmp.Or(run.PrintJSON(result), failed)
 		}
-		return failed
+		return cmp.Or(printLevels(run, rows), failed)
 	})
 	return command
 }
@@ -92,9 +106,6 @@ func daemonsNamed(ctx context.Context, c *admin.Client, ids []string) ([]admin.S
 }
 
 func printLevels(run *verb.Run, rows []levelRow) error {
-	if run.JSON {
-		return run.PrintJSON(map[string]any{"daemons": rows})
-	}
 	t := display.NewTable(run.Stdout)
 	t.Row("ID", "LEVEL", "NOTE")
 	for _, r := range rows {

@@ -79,8 +79,8 @@ See docs/sign-in.md.`,
 	return command
 }
 
-// ruleCommand completes a command that changes a rule. Its outcome is a format for the rule and the grants.
-func ruleCommand(run *verb.Run, command *cobra.Command, change func(*admin.Client, context.Context, string, admin.Rule) (admin.Change, error), outcome string) *cobra.Command {
+// ruleCommand completes a command that changes a rule of a provider.
+func ruleCommand(run *verb.Run, command *cobra.Command, change func(ctx context.Context, c *admin.Client, provider string, rule admin.Rule) error) *cobra.Command {
 	var rule admin.Rule
 	command.Flags().StringVar(&rule.Group, "group", "", "the `GROUP`, exactly as the provider names it")
 	command.Flags().StringVar(&rule.Subject, "subject", "", "a `PATTERN` for the claim sub, in which * stands for any text")
@@ -93,8 +93,7 @@ func ruleCommand(run *verb.Run, command *cobra.Command, change func(*admin.Clien
 			return err
 		}
 		rule.Grants = args[1:]
-		changed, err := change(c, ctx, args[0], rule)
-		return printChange(run, changed, err, outcome, whom(rule), strings.Join(rule.Grants, " "))
+		return change(ctx, c, args[0], rule)
 	})
 	return command
 }
@@ -117,15 +116,25 @@ from each user's next login.
 ` + grantsHelp,
 		Example: `  dfs admin oidc grant corp --group staff 'write:/home/{user}' read:/pub
   dfs admin oidc grant k8s --subject 'system:serviceaccount:logs:*' write:/s3/logs`,
-	}, (*admin.Client).GrantRule, "%s has %s")
+	}, func(ctx context.Context, c *admin.Client, provider string, rule admin.Rule) error {
+		change, err := observed(run, rulesState(ctx, c, provider), func() (admin.Change, error) { return c.GrantRule(ctx, provider, rule) })
+		return printChange(run, change, err, "%s has %s", whom(rule), strings.Join(rule.Grants, " "))
+	})
 }
 
 func oidcRevoke(run *verb.Run) *cobra.Command {
-	return ruleCommand(run, &cobra.Command{
+	command := &cobra.Command{
 		Use:     "revoke NAME (--group GROUP | --subject PATTERN) GRANT...",
 		Short:   "Take grants from a group or from subjects, at once",
 		Example: "  dfs admin oidc revoke corp --group staff read:/pub",
-	}, (*admin.Client).RevokeRule, "%s has lost %s")
+	}
+	ifExists := verb.IfExists(command, "the provider or a grant")
+	return ruleCommand(run, command, func(ctx context.Context, c *admin.Client, provider string, rule admin.Rule) error {
+		change, err := revokeHeld(rule.Grants, *ifExists, func(grants []string) (admin.Change, error) {
+			return c.RevokeRule(ctx, provider, admin.Rule{Group: rule.Group, Subject: rule.Subject, Grants: grants})
+		})
+		return printRemoval(run, change, err, *ifExists, "%s has lost %s", whom(rule), strings.Join(rule.Grants, " "))
+	})
 }
 
 func oidcList(run *verb.Run) *cobra.Command {
@@ -170,17 +179,19 @@ func printProviders(run *verb.Run, all []admin.Provider) error {
 }
 
 func oidcRemove(run *verb.Run) *cobra.Command {
-	return &cobra.Command{
+	command := &cobra.Command{
 		Use:     "rm NAME",
 		Short:   "Remove a provider and its rules, and end its users' credentials",
 		Long:    "Remove a provider and its rules, and end its users' credentials. Their files stay. So do\ntheir keys, without grants, until 'dfs admin key rm'.",
 		Example: "  dfs admin oidc rm corp",
 		Args:    cobra.ExactArgs(1),
-		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			change, err := c.RemoveProvider(ctx, args[0])
-			return printChange(run, change, err, "provider %s is removed", args[0])
-		}, inquiry.Unannounced),
 	}
+	ifExists := verb.IfExists(command, "the provider")
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+		change, err := c.RemoveProvider(ctx, args[0])
+		return printRemoval(run, change, err, *ifExists, "provider %s is removed", args[0])
+	}, inquiry.Unannounced)
+	return command
 }
 
 func oidcCheck(run *verb.Run) *cobra.Command {

@@ -26,11 +26,12 @@ process that still runs at the old address is rejected.`,
 			if err != nil {
 				return err
 			}
-			if err := c.Readdress(ctx, where); err != nil {
+			changed, err := run.Changes(addressState(ctx, c, where.ID), func() error { return c.Readdress(ctx, where) })
+			if err != nil {
 				return err
 			}
 			if run.JSON {
-				return run.PrintJSON(where)
+				return run.PrintJSON(verb.WithChanged(where, changed))
 			}
 			if where.RaftAddr == "" {
 				return run.Say("DataNode %s is at %s now", where.ID, where.URL)

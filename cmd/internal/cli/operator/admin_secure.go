@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,13 +32,14 @@ func warnIfOpen(ctx context.Context, c *admin.Client) []string {
 // changing runs a change that has one argument, which done has a verb for.
 func changing(run *verb.Run, change func(*admin.Client, context.Context, string) (admin.Change, error), done string) func(*cobra.Command, []string) error {
 	return operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-		changed, err := change(c, ctx, args[0])
+		changed, err := observed(run, securityState(ctx, c), func() (admin.Change, error) { return change(c, ctx, args[0]) })
 		return printChange(run, changed, err, done, args[0])
 	}, inquiry.Unannounced)
 }
 
 func adminNode(run *verb.Run) *cobra.Command {
 	var key string
+	var ifExists bool
 	allow := &cobra.Command{
 		Use:   "allow NODE",
 		Short: "Approve the new key of a DataNode",
@@ -47,10 +49,15 @@ key, and the log of the DataNode shows its own.`,
 		Example: "  dfs admin node allow dn1",
 		Args:    cobra.ExactArgs(1),
 		RunE: changing(run, func(c *admin.Client, ctx context.Context, id string) (admin.Change, error) {
-			return c.AllowNode(ctx, id, key)
+			change, err := c.AllowNode(ctx, id, key)
+			if ifExists && dfs.CodeOf(err) == dfs.NotFound {
+				return change, checkApproved(ctx, c, id, key, err)
+			}
+			return change, err
 		}, "%s is approved with its new key"),
 	}
 	allow.Flags().StringVar(&key, "key", "", "`FINGERPRINT` of the key to approve; required when several are pending")
+	allow.Flags().BoolVar(&ifExists, "if-exists", false, "succeed if no key is pending, and the DataNode is approved already")
 	return verb.Family("node", "Approve and lock out the DataNodes of a secured cluster", allow, &cobra.Command{
 		Use:   "forget NODE",
 		Short: "Lock a DataNode out",
@@ -61,6 +68,19 @@ re-replicates its chunks. If its DataNode token was stolen too, rotate the secre
 		Args:    cobra.ExactArgs(1),
 		RunE:    changing(run, (*admin.Client).RevokeNode, "%s is locked out"),
 	})
+}
+
+// checkApproved returns refusal unless a DataNode is enrolled with a key that begins with these digits.
+func checkApproved(ctx context.Context, c *admin.Client, id, digits string, refusal error) error {
+	security, err := c.Security(ctx)
+	if err != nil {
+		return err
+	}
+	approved := func(n admin.GuardedNode) bool { return n.ID == id && n.Key != "" && strings.HasPrefix(n.Key, digits) }
+	if !slices.ContainsFunc(security.DataNodes, approved) {
+		return refusal
+	}
+	return nil
 }
 
 func adminSecret(run *verb.Run) *cobra.Command {
@@ -106,7 +126,7 @@ func adminSecure(run *verb.Run) *cobra.Command {
 		Example: "  dfs admin secure require",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			change, err := c.RequireCredentials(ctx)
+			change, err := observed(run, securityState(ctx, c), func() (admin.Change, error) { return c.RequireCredentials(ctx) })
 			return printChange(run, change, err, "the cluster is secured")
 		}, inquiry.Unannounced),
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -43,13 +44,15 @@ server may be stopped at all.`,
 			return err
 		}
 		row := maintenanceRow{Name: string(name)}
+		changed := true // a start moves the end of the maintenance
 		switch {
 		case *end && command.Flags().Changed("for"):
 			return arguments.Errorf("--for and --end cannot be given together")
 		case *period < time.Second || *period > dfs.MaxMaintenance:
 			return arguments.Errorf("--for is %s and must be from 1s to 7d", *period)
 		case *end:
-			err = c.EndMaintenance(ctx, row.Name)
+			until := dataNodeState(ctx, c, row.Name, func(n health.DataNode) any { return n.MaintenanceUntil })
+			changed, err = run.Changes(until, func() error { return c.EndMaintenance(ctx, row.Name) })
 		default:
 			row.Until, err = c.StartMaintenance(ctx, row.Name, *period)
 		}
@@ -57,7 +60,7 @@ server may be stopped at all.`,
 		case err != nil:
 			return err
 		case run.JSON:
-			return run.PrintJSON(row)
+			return run.PrintJSON(verb.WithChanged(row, changed))
 		case *end:
 			return run.Say("%s is not in maintenance; repair does not wait for it", name)
 		}

@@ -36,6 +36,7 @@ If the command is interrupted, run it again. Until the drain has ended,
 		Args:    cobra.ExactArgs(1),
 	}
 	lose := command.Flags().Int64(loseFlag, 0, "accept the loss of this many `CHUNKS` that only the dead server has")
+	ifExists := verb.IfExists(command, "the server")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		name, err := arguments.Named("NAME", dfs.ParseNodeID, args[0])
 		if err != nil {
@@ -52,18 +53,35 @@ If the command is interrupted, run it again. Until the drain has ended,
 		if command.Flags().Changed(loseFlag) {
 			r.Lose = lose
 		}
-		voters, err := r.Run(ctx)
+		var voters []string
+		changed, err := run.Changes(addressState(ctx, c, r.Name), func() (err error) {
+			voters, err = r.Run(ctx)
+			if *ifExists && dfs.CodeOf(err) == dfs.NotFound {
+				voters, err = currentVoters(ctx, c)
+			}
+			return err
+		})
 		switch {
 		case ctx.Err() != nil:
 			return dfs.Errorf(dfs.Timeout, "the removal of %s was interrupted; run the command again to finish it", name)
 		case err != nil:
 			return err
 		case run.JSON:
-			return run.PrintJSON(removedRow{Name: r.Name, Voters: voters})
+			return run.PrintJSON(verb.WithChanged(removedRow{Name: r.Name, Voters: voters}, changed))
 		}
 		return run.Say("%s is removed; disable it and empty its directories, which hold the secret of the cluster. Voters: %s", name, strings.Join(voters, ", "))
 	})
 	return command
+}
+
+func currentVoters(ctx context.Context, c *admin.Client) (names []string, _ error) {
+	status, err := c.Status(ctx)
+	for _, server := range status.ServerList() {
+		if server.Votes() {
+			names = append(names, server.Name)
+		}
+	}
+	return names, err
 }
 
 // watchDrain tells how a drain goes, until it has ended or its DataNode is down.

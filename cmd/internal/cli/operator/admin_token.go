@@ -85,25 +85,28 @@ func tokenList(run *verb.Run) *cobra.Command {
 }
 
 func tokenRevoke(run *verb.Run) *cobra.Command {
-	return &cobra.Command{
+	command := &cobra.Command{
 		Use:     "revoke ID | TOKEN",
 		Short:   "Revoke a token",
 		Long:    "Revoke a token. Servers that have joined with it stay in the cluster.",
 		Example: "  dfs admin token revoke \"$(cat /var/lib/dfs/join-token)\"",
 		Args:    cobra.ExactArgs(1),
-		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			id := args[0]
-			if len(id) != tokenIDLength {
-				token, err := credential.ParseToken(id)
-				if err != nil {
-					return arguments.Errorf("the argument is neither an ID from 'dfs admin token ls' nor a token: %s", err)
-				}
-				id = token.Secret.Hash().Short()
-			}
-			if err := c.RevokeToken(ctx, id); err != nil {
-				return err
-			}
-			return run.Show(map[string]string{"id": id}, "token %s is revoked", id)
-		}),
 	}
+	ifExists := verb.IfExists(command, "the token")
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+		id := args[0]
+		if len(id) != tokenIDLength {
+			token, err := credential.ParseToken(id)
+			if err != nil {
+				return arguments.Errorf("the argument is neither an ID from 'dfs admin token ls' nor a token: %s", err)
+			}
+			id = token.Secret.Hash().Short()
+		}
+		changed, err := verb.Removed(c.RevokeToken(ctx, id), *ifExists)
+		if err != nil {
+			return err
+		}
+		return run.Show(verb.WithChanged(map[string]string{"id": id}, changed), "token %s is revoked", id)
+	})
+	return command
 }

@@ -32,7 +32,7 @@ func adminUpgrade(run *verb.Run) *cobra.Command {
 		Example: "  dfs admin upgrade status",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			return showUpgrade(ctx, run, c, c.Upgrade)
+			return showUpgrade(ctx, run, c, false)
 		}, inquiry.Unannounced),
 	}, &cobra.Command{
 		Use:     "finalize",
@@ -41,14 +41,28 @@ func adminUpgrade(run *verb.Run) *cobra.Command {
 		Example: "  dfs admin upgrade finalize",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			return showUpgrade(ctx, run, c, c.Finalize)
+			return showUpgrade(ctx, run, c, true)
 		}, inquiry.Unannounced),
 	})
 	return command
 }
 
-func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, call func(context.Context) (admin.Upgrade, error)) error {
-	reply, err := inquiry.WhileLed(ctx, c, call)
+func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, finalize bool) error {
+	var changed bool
+	reply, err := inquiry.WhileLed(ctx, c, func(ctx context.Context) (reply admin.Upgrade, err error) {
+		if !finalize {
+			return c.Upgrade(ctx)
+		}
+		level := func() (any, error) {
+			upgrade, err := c.Upgrade(ctx)
+			return upgrade.Level, err
+		}
+		changed, err = run.Changes(level, func() (err error) {
+			reply, err = c.Finalize(ctx)
+			return err
+		})
+		return reply, err
+	})
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.NotFound:
 		return dfs.Errorf(code, "the leader runs an earlier version, which has no feature levels: upgrade all NameNodes")
@@ -57,9 +71,12 @@ func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, call func(
 	case err != nil:
 		return err
 	}
-	if run.JSON {
+	switch {
+	case run.JSON && finalize:
+		err = run.PrintJSON(verb.WithChanged(reply, changed))
+	case run.JSON:
 		err = run.PrintJSON(reply)
-	} else {
+	default:
 		err = printUpgrade(run, reply)
 	}
 	if err == nil && !upgraded(reply) {

@@ -46,15 +46,21 @@ func adminWebhook(run *verb.Run) *cobra.Command {
 			}
 			return cmp.Or(t.Flush(), run.PrintLines(notes))
 		}),
-	}, &cobra.Command{
+	}, webhookRemove(run))
+}
+
+func webhookRemove(run *verb.Run) *cobra.Command {
+	command := &cobra.Command{
 		Use:     "rm NAME",
 		Short:   "Remove a webhook and its queued events",
 		Example: "  dfs admin webhook rm thumbnails",
 		Args:    cobra.ExactArgs(1),
-		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			return printChange(run, admin.Change{}, c.RemoveWebhook(ctx, args[0]), "webhook %s is removed", args[0])
-		}),
+	}
+	ifExists := verb.IfExists(command, "the webhook")
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+		return printRemoval(run, admin.Change{}, c.RemoveWebhook(ctx, args[0]), *ifExists, "webhook %s is removed", args[0])
 	})
+	return command
 }
 
 func webhookSkip(run *verb.Run) *cobra.Command {
@@ -98,7 +104,9 @@ Adding a name again changes its URL and token, and keeps its queue.`,
 				return err
 			}
 			if run.JSON {
-				return run.PrintJSON(added)
+				changed := !added.Unchanged
+				added.Unchanged = false // the field "changed" says it
+				return run.PrintJSON(verb.WithChanged(added, changed))
 			}
 			return run.Say("%s", added.ARN)
 		}),

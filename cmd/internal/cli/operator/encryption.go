@@ -3,6 +3,8 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"slices"
 
@@ -38,21 +40,30 @@ has copies of the keys of its data directories.`,
 }
 
 func encryptionKeygen(run *verb.Run) *cobra.Command {
-	return &cobra.Command{
+	command := &cobra.Command{
 		Use:     "keygen FILE",
 		Short:   "Create a key for --master-key",
 		Long:    "Write a new age key to FILE, which must not exist. A key from age-keygen works as well.\nIf the keys of all servers are lost, all files are lost.",
 		Example: "  dfs encryption keygen /etc/dfs/master.key",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			fingerprint, err := encryption.CreateMasterKey(args[0])
-			if err != nil {
-				return dfs.Errorf(dfs.Invalid, "%s cannot be created: %s", args[0], display.SystemReason(err))
-			}
-			run.Notice("keep a copy of " + args[0] + " away from this machine: if the keys of all servers are lost, all files are lost")
-			return run.Show(map[string]string{"file": args[0], "key": fingerprint}, "%s has the master key %s", args[0], fingerprint)
-		},
 	}
+	ifNotExists := command.Flags().Bool("if-not-exists", false, "succeed if FILE has a key already, and keep that one")
+	command.RunE = func(_ *cobra.Command, args []string) error {
+		fingerprint, err := encryption.CreateMasterKey(args[0])
+		exists := *ifNotExists && errors.Is(err, fs.ErrExist)
+		if exists {
+			keyring := encryption.NewKeyring(args[0])
+			if err := keyring.Load(); err != nil {
+				return err
+			}
+			fingerprint = keyring.Master().Fingerprints[0]
+		} else if err != nil {
+			return dfs.Errorf(dfs.Invalid, "%s cannot be created: %s", args[0], display.SystemReason(err))
+		}
+		run.Notice("keep a copy of " + args[0] + " away from this machine: if the keys of all servers are lost, all files are lost")
+		return run.Show(verb.WithChanged(map[string]string{"file": args[0], "key": fingerprint}, !exists), "%s has the master key %s", args[0], fingerprint)
+	}
+	return command
 }
 
 // onDirectories completes a command that does one thing to each of its arguments.
@@ -77,7 +88,7 @@ func onDirectories(run *verb.Run, command *cobra.Command, do func(*encryption.Ke
 		}
 		var failed error
 		for _, dir := range dirs { // a failed disk does not keep the others locked
-			err := do(keyring, dir)
+			changed, err := run.Changes(func() (any, error) { return encryption.StateOf(dir) }, func() error { return do(keyring, dir) })
 			if err == nil && keyring.Report(dir).KeyLost() {
 				err = dfs.Errorf(dfs.Invalid, "%s has lost its key, and cannot be unlocked again once its disk is unmounted; copy it now, as docs/encryption.md describes", dir)
 			}
@@ -90,7 +101,7 @@ func onDirectories(run *verb.Run, command *cobra.Command, do func(*encryption.Ke
 			if report.CopyProblem != "" {
 				run.Notice("the key of " + dir + " has no second copy: " + report.CopyProblem)
 			}
-			if err := run.Show(map[string]any{"dir": dir, "encryption": report}, done, dir); err != nil {
+			if err := run.Show(verb.WithChanged(map[string]any{"dir": dir, "encryption": report}, changed), done, dir); err != nil {
 				return err
 			}
 		}
@@ -138,10 +149,15 @@ This cannot be undone.`,
 		Example: "  dfs admin encryption require",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			if err := c.RequireEncryption(ctx); err != nil {
+			required := func() (any, error) {
+				status, err := c.Status(ctx)
+				return status.EncryptionRequired, err
+			}
+			changed, err := run.Changes(required, func() error { return c.RequireEncryption(ctx) })
+			if err != nil {
 				return err
 			}
-			return run.Show(map[string]bool{"required": true}, "encryption at rest is required")
+			return run.Show(verb.WithChanged(map[string]bool{"required": true}, changed), "encryption at rest is required")
 		}, inquiry.Unannounced),
 	})
 }

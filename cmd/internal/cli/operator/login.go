@@ -93,6 +93,7 @@ func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) er
 	if err != nil {
 		return err
 	}
+	previous := file.Current
 	file.Current = cmp.Or(run.Cluster, defaultCluster)
 	replaced := file.Clusters[file.Current]
 	file.Clusters[file.Current] = logins.Cluster{NameNodes: nameNodes, Key: key.Text()}
@@ -112,7 +113,8 @@ func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) er
 		run.Notice("later commands use this login only where DFS_KEY is not set, or with --cluster " + file.Current)
 	}
 	if run.JSON {
-		return run.PrintJSON(result)
+		changed := previous != file.Current || replaced.Key != key.Text() || !slices.Equal(replaced.NameNodes, nameNodes)
+		return run.PrintJSON(verb.WithChanged(result, changed))
 	}
 	return run.Say("logged in to cluster %q as %s%s", file.Current, who.Key.ID, until)
 }
@@ -172,22 +174,26 @@ func tryKey(ctx context.Context, run *verb.Run, urls []string, key credential.Ke
 }
 
 func logoutCommand(run *verb.Run) *cobra.Command {
-	return &cobra.Command{
+	command := &cobra.Command{
 		Use:     "logout",
 		Short:   "Delete the saved key for a cluster",
 		Long:    "Delete the key that login saved. The key stays valid until 'dfs admin key rm'.\nA credential from --oidc or --token-file is also ended.",
 		Example: "  dfs logout\n  dfs logout --cluster lab",
 		Args:    cobra.NoArgs,
-		RunE: func(command *cobra.Command, _ []string) error {
-			file, err := logins.Read()
-			if err != nil {
-				return err
-			}
-			name := cmp.Or(run.Cluster, file.Current, defaultCluster)
-			saved, err := file.Find(name)
-			if err != nil {
-				return err
-			}
+	}
+	ifExists := verb.IfExists(command, "the login")
+	command.RunE = func(command *cobra.Command, _ []string) error {
+		file, err := logins.Read()
+		if err != nil {
+			return err
+		}
+		name := cmp.Or(run.Cluster, file.Current, defaultCluster)
+		saved, err := file.Find(name)
+		changed, err := verb.Removed(err, *ifExists)
+		if err != nil {
+			return err
+		}
+		if changed {
 			endLogin(command.Context(), run, saved)
 			if delete(file.Clusters, name); file.Current == name {
 				file.Current = ""
@@ -195,12 +201,13 @@ func logoutCommand(run *verb.Run) *cobra.Command {
 			if err := file.Write(); err != nil {
 				return err
 			}
-			if run.JSON {
-				return run.PrintJSON(map[string]string{"cluster": name})
-			}
-			return run.Say("logged out of cluster %q", name)
-		},
+		}
+		if run.JSON {
+			return run.PrintJSON(verb.WithChanged(map[string]string{"cluster": name}, changed))
+		}
+		return run.Say("logged out of cluster %q", name)
 	}
+	return command
 }
 
 func whoamiCommand(run *verb.Run) *cobra.Command {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"strconv"
 	"strings"
@@ -278,22 +279,33 @@ over the source cannot delete. It is safe beside a run.`,
 }
 
 func keygenCommand(r *verb.Run) *cobra.Command {
-	return &cobra.Command{
+	command := &cobra.Command{
 		Use:     "keygen FILE",
 		Short:   "Create a key for --encryption-key",
 		Long:    `Write a new age key to FILE, which must not exist. A key from age-keygen works as well.`,
 		Example: `  dfs offsite keygen offsite.key`,
 		Args:    cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			key, err := archive.NewKey()
-			if err != nil {
+	}
+	ifNotExists := command.Flags().Bool("if-not-exists", false, "succeed if FILE has a key already, and keep that one")
+	command.RunE = func(_ *cobra.Command, args []string) error {
+		key, err := archive.NewKey()
+		if err != nil {
+			return err
+		}
+		err = agekey.Create(args[0], key)
+		exists := *ifNotExists && errors.Is(err, fs.ErrExist)
+		if exists {
+			if _, err := readKey(args[0]); err != nil {
 				return err
 			}
-			if err := agekey.Create(args[0], key); err != nil {
-				return dfs.Errorf(dfs.Invalid, "%s cannot be created: %s", args[0], display.SystemReason(err))
-			}
-			r.Notice("keep a copy of " + args[0] + " away from this site: nothing can be restored without it")
+		} else if err != nil {
+			return dfs.Errorf(dfs.Invalid, "%s cannot be created: %s", args[0], display.SystemReason(err))
+		}
+		r.Notice("keep a copy of " + args[0] + " away from this site: nothing can be restored without it")
+		if !r.JSON {
 			return nil
-		},
+		}
+		return r.PrintJSON(verb.WithChanged(map[string]string{"file": args[0]}, !exists))
 	}
+	return command
 }

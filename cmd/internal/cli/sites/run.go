@@ -193,34 +193,37 @@ func checkApart(ctx context.Context, runner site.Runner, to *opened) error {
 }
 
 func forgetCommand(r *verb.Run) *cobra.Command {
-	return &cobra.Command{
+	command := &cobra.Command{
 		Use:   "forget DIR TARGET",
 		Short: "Remove an off-site copy from 'dfs status'",
 		Long: `Remove a copy from 'dfs status' and the metrics. Stop its runner first. The archive stays as it is.
 The next run accepts a target that has lost restore points.`,
 		Example: `  dfs offsite forget /docs s3://vault/docs`,
 		Args:    cobra.ExactArgs(2),
-		RunE: r.With(func(ctx context.Context, c *client.Client, args []string) error {
-			dir, errDir := arguments.RemotePath(args[0])
-			if errDir != nil {
-				return errDir
-			}
-			target := args[1]
-			if target != health.NoOffsiteTarget {
-				to, err := parsePlace(target)
-				if err != nil {
-					return err
-				}
-				target = to.String()
-			}
-			runner := site.Runner{Client: c, Dir: dir.String(), Target: target, Options: offsite.RunOptions{Warn: warner(r)}}
-			if source, err := c.Stat(ctx, runner.Dir); err == nil { // it may be gone
-				runner.Dir = source.Path
-			}
-			if err := runner.Forget(ctx); err != nil || !r.JSON {
+	}
+	ifExists := verb.IfExists(command, "the copy")
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		dir, errDir := arguments.RemotePath(args[0])
+		if errDir != nil {
+			return errDir
+		}
+		target := args[1]
+		if target != health.NoOffsiteTarget {
+			to, err := parsePlace(target)
+			if err != nil {
 				return err
 			}
-			return r.PrintJSON(map[string]string{"dir": runner.Dir, "target": runner.Target})
-		}),
-	}
+			target = to.String()
+		}
+		runner := site.Runner{Client: c, Dir: dir.String(), Target: target, Options: offsite.RunOptions{Warn: warner(r)}}
+		if source, err := c.Stat(ctx, runner.Dir); err == nil { // it may be gone
+			runner.Dir = source.Path
+		}
+		changed, err := verb.Removed(runner.Forget(ctx), *ifExists)
+		if err != nil || !r.JSON {
+			return err
+		}
+		return r.PrintJSON(verb.WithChanged(map[string]string{"dir": runner.Dir, "target": runner.Target}, changed))
+	})
+	return command
 }
