@@ -70,7 +70,7 @@ func (j *judge) maintenance(n *DataNode) {
 	}
 	why := "is in maintenance"
 	if n.Restarting {
-		why = "was stopped gracefully"
+		why = "has announced a restart"
 	}
 	left := Span(max(0, n.MaintenanceUntil.Sub(j.Time).Seconds()-j.TimeAhead))
 	j.add(Maintenance, Healthy, n.ID, fmt.Sprintf("%s %s, so repair waits for it for %s more, except for chunks with no margin left.", j.ofDataNode(n).name(), why, left),

@@ -50,7 +50,7 @@ const (
 	DataNodeCutOff   Cause = "datanode_cut_off"   // at risk: a DataNode sends heartbeats, but cannot be reached
 	DataNodeDraining Cause = "datanode_draining"  // notice: a DataNode or one of its disks is being drained
 	DataNodeDrained  Cause = "datanode_drained"   // notice: a drained DataNode holds nothing that is needed
-	Maintenance      Cause = "maintenance"        // notice: repair waits for a server that is in maintenance, or was stopped gracefully
+	Maintenance      Cause = "maintenance"        // notice: repair waits for a server that is in maintenance, was stopped gracefully, or has claimed its turn to reboot
 	DiskBroken       Cause = "disk_broken"        // at risk: a disk has failed, or is not mounted
 	DiskSilent       Cause = "disk_silent"        // at risk: a disk hangs
 	DiskReadOnly     Cause = "disk_read_only"     // at risk: a disk is mounted read-only

@@ -16,17 +16,26 @@ func (c *Client) StartMaintenance(ctx context.Context, name string, period time.
 	if period < time.Second || period > dfs.MaxMaintenance {
 		return until, c.session.Outcome(dfs.Errorf(dfs.Invalid, "maintenance lasts from 1s to 7d, not %s", period))
 	}
-	return c.setMaintenance(ctx, name, period)
+	return c.setMaintenance(ctx, name, period, false)
+}
+
+// ExpectRestart is StartMaintenance for a server that is about to restart. The wait also ends with
+// its next start, and a maintenance that the server is in stays as it is.
+func (c *Client) ExpectRestart(ctx context.Context, name string, period time.Duration) (until time.Time, err error) {
+	if period < time.Second || period > dfs.MaxMaintenance {
+		return until, c.session.Outcome(dfs.Errorf(dfs.Invalid, "a restart is expected for 1s to 7d, not %s", period))
+	}
+	return c.setMaintenance(ctx, name, period, true)
 }
 
 // EndMaintenance has repair wait for a server no longer, also after a graceful stop.
 func (c *Client) EndMaintenance(ctx context.Context, name string) error {
-	_, err := c.setMaintenance(ctx, name, 0)
+	_, err := c.setMaintenance(ctx, name, 0, false)
 	return err
 }
 
-func (c *Client) setMaintenance(ctx context.Context, name string, period time.Duration) (time.Time, error) {
-	request := protocol.MaintenanceRequest{ID: dfs.NodeID(name), Seconds: int64(period / time.Second)}
+func (c *Client) setMaintenance(ctx context.Context, name string, period time.Duration, restart bool) (time.Time, error) {
+	request := protocol.MaintenanceRequest{ID: dfs.NodeID(name), Seconds: int64(period / time.Second), Restart: restart}
 	var reply protocol.MaintenanceReply
 	err := c.call(ctx, protocol.SetMaintenance, leader.Call{Body: request, Out: &reply})
 	return reply.Until, err

@@ -28,7 +28,11 @@ type stopVerdict struct {
 	DataNodes []string `json:"datanodes"`
 	Reasons   []string `json:"reasons"`  // why it is not safe
 	Warnings  []string `json:"warnings"` // which leave it safe
-	Outage    bool     `json:"outage"`   // the cluster has too few NameNodes ever to do without these
+	Outage    bool     `json:"outage"`   // the cluster has too few machines ever to do without these
+
+	ClaimedUntil time.Time `json:"claimed_until,omitzero"` // when the turn ends, unless they start again before
+
+	claiming, allowOutage bool // the flags
 }
 
 // adminUpgradeCheck is reboot-check under the name that it had up to 0.7.0.
@@ -40,7 +44,8 @@ func adminUpgradeCheck(run *verb.Run) *cobra.Command {
 }
 
 func adminRebootCheck(run *verb.Run) *cobra.Command {
-	var allowOutage bool
+	var allowOutage, claim bool
+	var period time.Duration
 	command := &cobra.Command{
 		Use:   "reboot-check [ID | HOST]...",
 		Short: "Check whether this machine can be rebooted or stopped now",
@@ -55,24 +60,41 @@ daemons or machines, which are taken to stop together.
 A cluster of one or two servers is unavailable while any of them is down, so the check
 never passes there. --allow-outage accepts that outage; every other reason still fails it.
 
+With --claim, servers take turns: of several that ask at the same moment, one passes.
+Its turn ends when it has started again, after --for, or with 'dfs admin server
+maintenance NAME --end'. Meanwhile repair waits for it, and it may claim again. A claim
+also fails while another server is in maintenance, and if writes would stop.
+
 The exit code is 0 if that is safe or accepted, 1 if not, and 3 if no NameNode responds.`,
-		Example: "  dfs admin reboot-check && systemctl restart dfs\n  dfs admin reboot-check host2\n  dfs admin reboot-check --allow-outage",
-		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			status, err := inquiry.SettledStatus(ctx, c)
-			if err != nil {
-				return err
-			}
-			verdict, err := chooseDaemons(ctx, &status, args)
-			if err != nil {
-				return err
-			}
-			if err := verdict.check(ctx, c, &status); err != nil {
-				return err
-			}
-			return verdict.print(run, allowOutage)
-		}, inquiry.Unannounced),
+		Example: "  dfs admin reboot-check --claim && systemctl reboot\n  dfs admin reboot-check host2\n  dfs admin reboot-check --allow-outage",
 	}
 	command.Flags().BoolVar(&allowOutage, "allow-outage", false, "accept the outage of a cluster that has only one or two NameNodes")
+	command.Flags().BoolVar(&claim, "claim", false, "take the turn to stop, so that the claims of other servers fail meanwhile")
+	command.Flags().DurationVar(&period, "for", defaultTurn, "how long the turn lasts if the server does not stop; from 1m to 7d")
+	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+		if command.Flags().Changed("for") && (!claim || period < time.Minute || period > dfs.MaxMaintenance) {
+			return arguments.Errorf("--for needs --claim, and a time from 1m to 7d")
+		}
+		status, err := inquiry.SettledStatus(ctx, c)
+		if err != nil {
+			return err
+		}
+		verdict, err := chooseDaemons(ctx, &status, args)
+		if err != nil {
+			return err
+		}
+		verdict.claiming = claim
+		verdict.allowOutage = allowOutage
+		if err := verdict.check(ctx, c, &status); err != nil {
+			return err
+		}
+		if claim && verdict.passes() {
+			if err := verdict.claim(ctx, run, c, &status, period); err != nil {
+				return err
+			}
+		}
+		return verdict.print(run)
+	}, inquiry.Unannounced)
 	return command
 }
 
@@ -124,16 +146,39 @@ func isThisMachine(ctx context.Context, host string) bool {
 	})
 }
 
-// check fills in the verdict.
+// refuse adds a reason that --allow-outage does not accept.
+func (v *stopVerdict) refuse(reason string) {
+	v.Reasons = append(v.Reasons, reason)
+	v.Outage = false
+}
+
+func (v *stopVerdict) passes() bool { return len(v.Reasons) == 0 || v.Outage && v.allowOutage }
+
+func (v *stopVerdict) who() string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(slices.Concat(v.NameNodes, v.DataNodes)))), ", ")
+}
+
+// check fills in the verdict anew.
 func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health.Status) error {
+	v.Reasons = []string{}
+	v.Warnings = []string{}
 	obstacle, lasting := status.QuorumWithout(v.NameNodes)
 	if obstacle != "" {
 		v.Reasons = append(v.Reasons, obstacle)
 	}
 	v.Outage = lasting
 	if obstacle := status.LockedOutByReboot(v.NameNodes, v.DataNodes); obstacle != "" {
-		v.Reasons = append(v.Reasons, obstacle)
-		v.Outage = false // --allow-outage does not accept it
+		v.refuse(obstacle)
+	}
+	others := v.markedOthers(status)
+	if v.claiming && len(others) > 0 {
+		v.giveWay(others)
+		return nil
+	}
+	for _, n := range others {
+		if n.State == admin.StateUp {
+			v.Warnings = append(v.Warnings, describeMark(n)+", so it may stop at any moment; --claim waits for that")
+		}
 	}
 	if warning := memoryAfterUpgrade(status); warning != "" {
 		v.Warnings = append(v.Warnings, warning)
@@ -183,7 +228,7 @@ func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *
 		}
 	}
 	if writable < dfs.MinReplicas(dfs.DefaultReplication) {
-		v.Warnings = append(v.Warnings, "fewer than two writable DataNodes would remain, so writes would fail meanwhile")
+		v.noteWritesFail(status)
 	}
 	for _, n := range others {
 		if n.Unreported && !slices.Contains(down, n.ID) { // it may lack replicas that the leader counts
@@ -200,6 +245,20 @@ func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *
 		v.Reasons = append(v.Reasons, chunks(unreadable)+" could not be read from the other DataNodes")
 	}
 	return err
+}
+
+// noteWritesFail is a warning, and for a claim a reason. That is an outage which --allow-outage accepts
+// if the cluster has too few other DataNodes, however well they are.
+func (v *stopVerdict) noteWritesFail(status *health.Status) {
+	const text = "fewer than two writable DataNodes would remain, so writes would fail meanwhile"
+	if !v.claiming {
+		v.Warnings = append(v.Warnings, text)
+		return
+	}
+	if len(v.Reasons) == 0 {
+		v.Outage = len(status.DataNodes)-len(v.DataNodes) < dfs.MinReplicas(dfs.DefaultReplication)
+	}
+	v.Reasons = append(v.Reasons, text)
 }
 
 // checkByFsck does what can be done with a leader before 0.6.0.
@@ -238,17 +297,17 @@ func unresponsive(ctx context.Context, c *admin.Client, nodes []health.DataNode)
 	return ids
 }
 
-func (v *stopVerdict) print(run *verb.Run, allowOutage bool) error {
+func (v *stopVerdict) print(run *verb.Run) error {
 	v.Safe = len(v.Reasons) == 0
 	for _, warning := range v.Warnings {
 		run.Notice("warning: " + warning)
 	}
-	who := strings.Join(slices.Compact(slices.Sorted(slices.Values(slices.Concat(v.NameNodes, v.DataNodes)))), ", ")
+	who := v.who()
 	if v.Safe {
 		return run.Show(v, "%s can be stopped now", who)
 	}
 	why := strings.Join(v.Reasons, "; ")
-	if v.Outage && allowOutage {
+	if v.passes() {
 		return run.Show(v, "%s can be stopped, with an outage until it is back: %s", who, why)
 	}
 	if v.Outage {

@@ -1,0 +1,132 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Servers take turns to reboot by the mark that a graceful stop leaves in the replicated state: "expected
+// back until". It outlasts a change of leader, and ends with the server's next start or with its time.
+//
+// A claim goes through these steps:
+//
+//  1. Check that the server may stop, and that no other server is marked.
+//  2. Mark the server.
+//  3. Read a status that has this mark, and therefore all earlier ones. If no other server is marked, the
+//     turn is won. Of two servers that claim at once, the later one thus always sees the other.
+//  4. Otherwise the server with the first name waits for the others to give way, and those remove their marks.
+//  5. With the turn, check again: the first check may be older than another server's reboot.
+
+const (
+	defaultTurn = 10 * time.Minute // as long as repair waits after a graceful stop
+	// rivalPatience is how long the others get to give way. One that had won before never does.
+	rivalPatience = 10 * time.Second
+)
+
+// markedOthers returns the other DataNodes that have the turn or are in maintenance.
+func (v *stopVerdict) markedOthers(status *health.Status) (others []health.DataNode) {
+	for _, n := range status.DataNodes {
+		if !n.MaintenanceUntil.IsZero() && !slices.Contains(v.DataNodes, n.ID) {
+			others = append(others, n)
+		}
+	}
+	return others
+}
+
+func describeMark(n health.DataNode) string {
+	if n.Restarting {
+		return fmt.Sprintf("%s has the turn until it is back, or until %s", n.ID, display.Time(n.MaintenanceUntil))
+	}
+	return fmt.Sprintf("%s is in maintenance until %s", n.ID, display.Time(n.MaintenanceUntil))
+}
+
+// giveWay refuses the turn because others are marked.
+func (v *stopVerdict) giveWay(others []health.DataNode) {
+	for _, n := range others {
+		v.refuse(describeMark(n))
+	}
+}
+
+// checkClaimable refuses daemons that cannot carry the mark.
+func (v *stopVerdict) checkClaimable(status *health.Status) error {
+	if len(v.DataNodes) == 0 {
+		return dfs.Errorf(dfs.Conflict, "only a machine with a DataNode can claim a turn; check %s without --claim", v.who())
+	}
+	for _, n := range status.DataNodes {
+		if slices.Contains(v.DataNodes, n.ID) && n.Service != admin.InService {
+			return dfs.Errorf(dfs.Conflict, "%s is %s, so it cannot claim a turn; check it without --claim", n.ID, n.Service)
+		}
+	}
+	return nil
+}
+
+// claim follows a check that has passed. It gets the turn, or adds the reasons why not to the verdict.
+func (v *stopVerdict) claim(ctx context.Context, run *verb.Run, c *admin.Client, checked *health.Status, period time.Duration) error {
+	if err := v.checkClaimable(checked); err != nil {
+		return err
+	}
+	until, err := v.contend(ctx, c, period)
+	if err == nil && v.passes() {
+		v.ClaimedUntil = until
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rivalPatience)
+	defer cancel()
+	for _, n := range checked.DataNodes {
+		if !slices.Contains(v.DataNodes, n.ID) || !n.MaintenanceUntil.IsZero() { // an earlier claim or a maintenance stays
+			continue
+		}
+		if err := c.EndMaintenance(ctx, n.ID); err != nil {
+			run.Notice(fmt.Sprintf("the claim of %s may hold up other servers for %s, or until 'dfs admin server maintenance %[1]s --end': %[3]s", n.ID, period, err))
+		}
+	}
+	if inquiry.Silent(err) {
+		return verb.NoAnswer(err)
+	}
+	return err
+}
+
+// contend takes the steps 2 to 5, and returns when the mark ends.
+func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.Duration) (until time.Time, err error) {
+	for _, id := range v.DataNodes {
+		if until, err = c.ExpectRestart(ctx, id, period); err != nil {
+			return until, err
+		}
+	}
+	last := v.DataNodes[len(v.DataNodes)-1]
+	hasMark := func(n health.DataNode) bool {
+		return n.ID == last && !until.IsZero() && !n.MaintenanceUntil.Before(until)
+	}
+	for began := time.Now(); ; {
+		status, err := inquiry.SettledStatus(ctx, c)
+		if err != nil {
+			return until, err
+		}
+		current := status.Leader != "" && slices.ContainsFunc(status.DataNodes, hasMark)
+		others := v.markedOthers(&status)
+		outranked := slices.ContainsFunc(others, func(n health.DataNode) bool { return n.ID < v.DataNodes[0] })
+		late := time.Since(began) > rivalPatience
+		switch {
+		case current && len(others) == 0:
+			return until, v.check(ctx, c, &status)
+		case outranked, late && len(others) > 0:
+			v.giveWay(others)
+			return until, nil
+		case late:
+			v.refuse("no leader has confirmed the claim")
+			return until, nil
+		}
+		if err := dfs.Sleep(ctx, pollInterval); err != nil {
+			return until, err
+		}
+	}
+}
