@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
@@ -18,6 +20,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
+
+// maxAfter is the last generation that a clock can have begun. A generation is a time in Unix
+// milliseconds, and the clock of the kernel ends in the year 2262.
+const maxAfter = math.MaxInt64 / uint64(time.Millisecond)
 
 // RecoverConfig says which NameNode is to go on alone.
 type RecoverConfig struct {
@@ -40,6 +46,9 @@ func Recover(ctx context.Context, config RecoverConfig) (Renewed, error) {
 	r := newRenewal(config.ID, config.MetaDir, config.Reached)
 	if _, err := dfs.ParseNodeID(string(config.ID)); err != nil {
 		return Renewed{}, err
+	}
+	if config.After > maxAfter {
+		return Renewed{}, dfs.Errorf(dfs.Invalid, "-after %d cannot be a generation: that is a time in milliseconds, like %d for now, and it can never be lowered again; copy the number from the NameNode's log; nothing was changed", config.After, time.Now().UnixMilli())
 	}
 	if _, err := os.Stat(r.path(owner.IdentityFile)); err != nil {
 		return Renewed{}, dfs.Errorf(dfs.Invalid, "%s is not the meta-dir of a NameNode: %w", r.dir, err)

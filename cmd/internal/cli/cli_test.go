@@ -207,6 +207,17 @@ func TestEmptyArguments(t *testing.T) {
 	})
 }
 
+func TestRecoverRefusesAnAbsurdGeneration(t *testing.T) {
+	for after, says := range map[string]string{
+		"18446744073709551615": "cannot be a generation", "18000000000000": "cannot be a generation", "4102444800000": "is not the meta-dir",
+	} {
+		got := run(t, cli.Main, "", "namenode", "recover", "-id", "nn1", "-meta-dir", t.TempDir(), "-after", after)
+		if got.code != 1 || !strings.Contains(got.errors, says) {
+			t.Errorf("-after %s: %+v", after, got)
+		}
+	}
+}
+
 func TestClassicCommands(t *testing.T) {
 	for name, program := range map[string]cli.Program{"client": cli.ClientMain, "namenode": cli.NameNodeMain, "datanode": cli.DataNodeMain} {
 		if got := run(t, program, "", "--bogus"); got.code != 2 || !strings.HasPrefix(got.errors, name+": ") {
