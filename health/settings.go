@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // SettingDiffers is the cause of a finding about a setting of the cluster that has several values.
@@ -33,6 +34,11 @@ type Setting struct {
 	Differs bool `json:"differs,omitempty"`
 	// PerServer says that a local value applies on its own node, and nowhere else.
 	PerServer bool `json:"per_server,omitempty"`
+
+	// Earlier is the value before a recent change to one that keeps less. Until SparedUntil, it still
+	// applies to what was stored before that change.
+	Earlier     string    `json:"earlier,omitempty"`
+	SparedUntil time.Time `json:"spared_until,omitzero"`
 }
 
 // LocalSetting is the value that one node has for a Setting.

@@ -1,8 +1,10 @@
 package namenode
 
 import (
+	"cmp"
 	"context"
 	"math"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -33,7 +35,7 @@ func (n *NameNode) openSettings(log *audit.Log) {
 	n.applied = &appliedSettings{config: &n.config, audit: log, keeper: n.keeper}
 	n.settings = settings.New(settings.Config{
 		ID: string(n.config.ID), State: n.proposals, Members: n.memberTargets, Local: n.config.LocalSettings,
-		Leads: n.leads, Behind: n.behind, Check: n.checkSetting, Apply: n.applied.apply, Logger: n.logger,
+		Leads: n.leads, Behind: n.behind, Now: n.clusterTime, Check: n.checkSetting, Apply: n.applied.apply, Logger: n.logger,
 	})
 }
 
@@ -57,9 +59,11 @@ func (a *appliedSettings) apply(v *settings.Values) {
 	// Until the state has caught up, the cluster may want more kept than is known here.
 	keep, auditSize := math.MaxInt, int64(math.MaxInt64)
 	if v.CaughtUp {
-		keep, auditSize = int(v.Number(clusterconfig.BackupKeep)), v.Number(clusterconfig.AuditSize)
+		keep, auditSize = int(v.Number(clusterconfig.BackupKeep)), v.SparingNumber(clusterconfig.AuditSize)
 	}
 	if a.keeper != nil {
+		changed := []time.Time{v.SparedSince(clusterconfig.BackupKeep), v.SparedSince(clusterconfig.BackupInterval)}
+		a.keeper.Spare(slices.MaxFunc(changed, time.Time.Compare))
 		a.keeper.SetSchedule(time.Duration(v.Number(clusterconfig.BackupInterval)), keep)
 	}
 	if v.Number(clusterconfig.Audit) == 1 {
@@ -70,13 +74,17 @@ func (a *appliedSettings) apply(v *settings.Values) {
 
 func (a *appliedSettings) dutiesBy(v *settings.Values) *duties.Config {
 	period := func(key *clusterconfig.Key, zero time.Duration) time.Duration {
-		if d := time.Duration(v.Number(key)); d != 0 {
+		if d := time.Duration(v.SparingNumber(key)); d != 0 {
 			return d
 		}
 		return zero
 	}
 	c := a.config.Config
-	c.TrashExpiry = period(clusterconfig.TrashExpiry, c.TrashExpiry)
+	c.TrashExpiry = cmp.Or(time.Duration(v.Number(clusterconfig.TrashExpiry)), c.TrashExpiry)
+	if trash := v.Setting(clusterconfig.TrashExpiry); trash.Earlier != "" {
+		earlier := time.Duration(clusterconfig.TrashExpiry.Number(trash.Earlier))
+		c.SparedTrash = duties.Sparing{Earlier: earlier, Since: v.SparedSince(clusterconfig.TrashExpiry), Until: trash.SparedUntil}
+	}
 	c.MaxRetention = period(clusterconfig.MaxRetention, c.MaxRetention)
 	c.UploadExpiry = period(clusterconfig.UploadExpiry, c.UploadExpiry)
 	c.TrimDelay = period(clusterconfig.TrimDelay, c.TrimDelay)

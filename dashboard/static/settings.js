@@ -5,7 +5,7 @@ import { h, ask, badge, button, card, name, note, sentence, sub, table, trouble 
 import { Loaded, has, say } from './state.js';
 
 const sources = { default: ['plain', 'default'], cluster: ['accent', 'cluster'], file: ['busy', 'config file'] };
-const warnings = { 'trash-expiry': 'A shorter time deletes older items at once.' };
+const warnings = { 'trash-expiry': 'A shorter time deletes older items after ten minutes, unless you set it back.' };
 
 const capitalized = text => text[0].toUpperCase() + text.slice(1);
 const localValues = setting => (setting.local ?? []).filter(local => !local.overridden);

@@ -32,6 +32,8 @@ type Key struct {
 	most      int64 // the highest count; 0 for maxCount
 	// sticky values become the cluster's when the last node that had them drops them or leaves.
 	sticky bool
+	// keeps ranks the values of a setting by which the cluster destroys something: the highest keeps most.
+	keeps func(number int64) int64
 }
 
 func larger(n int64) int64  { return n }
@@ -55,15 +57,15 @@ var (
 		Help: "whether every NameNode keeps an audit log, in its audit-file or else in the directory of its server; a separate NameNode uses its meta-dir",
 	}
 	AuditSize = &Key{
-		Name: "audit-size", Default: "64MiB", Role: NameNode, kind: size, safety: larger, sticky: true,
+		Name: "audit-size", Default: "64MiB", Role: NameNode, kind: size, safety: larger, sticky: true, keeps: larger,
 		Help: "size at which the audit log of a NameNode is rotated; eight old files are kept",
 	}
 	BackupInterval = &Key{
-		Name: "backup-interval", Default: "1h", Role: NameNode, kind: duration, least: time.Second, zeroIsOff: true,
+		Name: "backup-interval", Default: "1h", Role: NameNode, kind: duration, least: time.Second, zeroIsOff: true, keeps: largerOrNever,
 		Help: "how often each NameNode writes a backup of the namespace; 0 for never",
 	}
 	BackupKeep = &Key{
-		Name: "backup-keep", Default: "24", Role: NameNode, kind: count, safety: larger, sticky: true,
+		Name: "backup-keep", Default: "24", Role: NameNode, kind: count, safety: larger, sticky: true, keeps: larger,
 		Help: "how many backups each NameNode keeps",
 	}
 	Balance = &Key{
@@ -75,11 +77,11 @@ var (
 		Help: "time without a heartbeat after which a DataNode counts as down",
 	}
 	FinalizeAfter = &Key{
-		Name: "finalize-after", Default: "1d", Role: NameNode, kind: duration, safety: largerOrNever, least: time.Second, zeroIsOff: true,
+		Name: "finalize-after", Default: "1d", Role: NameNode, kind: duration, safety: largerOrNever, least: time.Second, zeroIsOff: true, keeps: largerOrNever,
 		Help: "time after an upgrade at which the feature level is raised; 0 for 'dfs admin upgrade finalize' only",
 	}
 	ForgetAfter = &Key{
-		Name: "forget-after", Default: "7d", Role: NameNode, kind: duration, safety: largerOrNever, least: time.Second, zeroIsOff: true,
+		Name: "forget-after", Default: "7d", Role: NameNode, kind: duration, safety: largerOrNever, least: time.Second, zeroIsOff: true, keeps: largerOrNever,
 		Help: "how long a DataNode must be down, with all its chunks re-replicated, before it is forgotten; 0 for never",
 	}
 	GatewayAudit = &Key{
@@ -91,7 +93,7 @@ var (
 		Help: "longest retention that object lock may be asked for",
 	}
 	ReclaimGrace = &Key{
-		Name: "reclaim-grace", Default: "1m", Role: NameNode, kind: duration, safety: larger, zeroIsOff: true,
+		Name: "reclaim-grace", Default: "1m", Role: NameNode, kind: duration, safety: larger, zeroIsOff: true, keeps: larger,
 		Help: "how long chunks of deleted files are kept for open readers; those that a namespace backup needs stay longer while there is space",
 	}
 	RecodeAfter = &Key{
@@ -123,7 +125,7 @@ var (
 		Help: "whether S3 drops the slashes at the start of a key, as MinIO does",
 	}
 	TrashExpiry = &Key{
-		Name: "trash-expiry", Default: "1d", Role: NameNode, kind: duration, safety: larger, least: time.Second, sticky: true,
+		Name: "trash-expiry", Default: "1d", Role: NameNode, kind: duration, safety: larger, least: time.Second, sticky: true, keeps: larger,
 		Help: "how long items in the trash can be restored",
 	}
 	TrimDelay = &Key{

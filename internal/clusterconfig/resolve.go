@@ -33,6 +33,7 @@ func (t Table) Resolve(key *Key) health.Setting {
 			s.OnDefault = append(s.OnDefault, row.Node)
 		}
 	}
+	s.Earlier, s.SparedUntil = t.sparing(key)
 	candidates := candidatesOf(&s)
 	s.Value = key.choose(candidates, s.Cluster)
 	s.Differs = slices.ContainsFunc(candidates, func(value string) bool { return value != s.Value })

@@ -51,6 +51,7 @@ type Keeper struct {
 	newest atomic.Pointer[keptBackup] // that is good; nil for none
 
 	schedule    atomic.Pointer[schedule] // nil for that of KeeperConfig
+	spared      atomic.Int64             // in Unix milliseconds: backups up to this time are not removed; 0 for none
 	rescheduled chan struct{}            // holds a token when the next round should begin at once
 	rotatedTo   atomic.Value             // the fingerprint of the master key that opens all kept backups
 
@@ -79,6 +80,9 @@ func (k *Keeper) SetSchedule(interval time.Duration, keep int) {
 	}
 	k.wake()
 }
+
+// Spare keeps the backups that were made up to a time, and does not count them. The zero time spares none.
+func (k *Keeper) Spare(upTo time.Time) { k.spared.Store(dfs.MillisOf(upTo)) }
 
 func (k *Keeper) wake() {
 	select {
@@ -416,6 +420,9 @@ func Latest(ctx context.Context, shelf Shelf) (string, error) {
 func (k *Keeper) prune(ctx context.Context, kept []keptBackup, spare string) error {
 	sortBackups(kept)
 	_, keep := k.Schedule()
+	if upTo := k.spared.Load(); upTo != 0 {
+		kept = slices.DeleteFunc(kept, func(b keptBackup) bool { return b.created.UnixMilli() <= upTo })
+	}
 	var faults []error
 	for _, old := range kept[:max(len(kept)-keep, 0)] {
 		if old.name != spare {

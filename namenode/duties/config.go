@@ -25,6 +25,9 @@ type Config struct {
 	ReclaimGrace  time.Duration // before what was deleted is taken from DataNodes; AtOnce for none
 	DeleteTimeout time.Duration // then a deletion is ordered anew
 
+	// SparedTrash is the earlier TrashExpiry, for a while after an operator has shortened that.
+	SparedTrash Sparing
+
 	// ExplicitGrace says that ReclaimGrace was set, even if it has the default value. The duties
 	// treat both alike.
 	ExplicitGrace bool

@@ -154,7 +154,8 @@ func (n *Namespace) trashed(c *calls.Call, s *fsm.State, item *fsm.Trashed) prot
 		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots, Expendable: item.Expendable,
 	}
 	if shown.Snapshots == 0 {
-		shown.Expires = shown.Deleted.Add(n.Settings().TrashExpiry)
+		settings := n.Settings()
+		shown.Expires = settings.SparedTrash.Expires(shown.Deleted, settings.TrashExpiry)
 	} else {
 		shown.SnapshotNames = strings.Join(s.TrashedSnapshots(item.ID, namedSnapshots), ", ")
 	}

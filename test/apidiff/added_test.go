@@ -34,6 +34,9 @@ var added = []struct{ pkg, names, reason string }{
 	{"gateway", "UnknownSizeChunk", "WebDAV and SFTP ask for chunks that let an upload of any size finish"},
 
 	{"namenode/backup", "IsNameOf", "a server that has lost its vote sets its own backups aside"},
+	{"namenode/backup", "Keeper.Spare", sparing},
+	{"namenode/duties", "Config.SparedTrash Sparing", sparing},
+	{"namenode", "Config.SparedTrash", sparing},
 	{"namenode/backup", "Keeper.PreviousKey", "a NameNode reports the master key that its backups still need"},
 	{"fsm", "View.Space", "df leaves out holes, and goes by the storage policy"},
 	{"fsm/tree", "Tree.SpaceAt", "df leaves out holes, and goes by the storage policy"},
@@ -58,6 +61,8 @@ var added = []struct{ pkg, names, reason string }{
 	{"datanode/chunkstore/disk", "UnlessReadOnly", "three packages load a read-only disk"},
 	{"datanode/upkeep", "Upkeep.Discard", "the DataNode's handler starts a drain that may give up replicas"},
 }
+
+const sparing = "a setting that keeps less spares what is stored for ten minutes"
 
 const silentSessions = "the leader decides what a silent session loses"
 

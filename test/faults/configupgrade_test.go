@@ -74,7 +74,9 @@ func TestServersWithDifferentFilesAreUpgraded(t *testing.T) {
 	if _, err := operator.SetConfig(t.Context(), "trash-expiry", "1s", true); err != nil {
 		t.Fatal(err)
 	}
-	r.b.WaitUntil("the trash expires once the operator says so", func() bool { return r.trashKeptFor() == 0 })
+	if kept := r.trashKeptFor(); kept < 10*time.Minute || kept > time.Hour {
+		t.Errorf("once the operator has shortened it, the trash is kept for %s", kept)
+	}
 	r.loadGoesOn()
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -77,7 +79,9 @@ func TestALeaderKeepsWhatAnotherNameNodePromised(t *testing.T) {
 		}
 		setConfig(t, c, "trash-expiry", "3s", true)
 		setConfig(t, c, "audit", "true", false)
-		virtual.Eventually(t, "the trash expires", func() bool { return trashKeptFor(t, c) == 0 })
+		if kept := trashKeptFor(t, c); kept < 10*time.Minute || kept > 11*time.Minute {
+			t.Errorf("what was in the trash is kept for %s", kept)
+		}
 		if settingsDiffer(t, c) {
 			t.Error("the finding stays")
 		}
@@ -104,7 +108,7 @@ func TestSettingsApplyWithoutARestart(t *testing.T) {
 			for _, name := range names {
 				seen[name] = true
 			}
-			return len(seen) > 3 && len(names) == 2
+			return len(seen) > 4 && len(names) == 3 // the first one is spared
 		})
 		setConfig(t, c, "backup-interval", "0", false)
 		if status, err := operator.Status(t.Context()); err != nil || !status.Has(health.NoBackups) {
@@ -135,5 +139,73 @@ func TestSettingsApplyWithoutARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		virtual.Eventually(t, "it is down by the default", isDown)
+	})
+}
+
+func TestASlipInASettingCanBeTakenBack(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		dir := t.TempDir()
+		cluster, c := inproc.Run(t, 3, 2, inproc.OnNameNodes(func(config *namenode.Config) { config.BackupDir = filepath.Join(dir, string(config.ID)) }))
+		remove := func(name string) {
+			inproc.Put(t, c, name, nil)
+			if err := c.Delete(t.Context(), name, client.DeleteOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		expectTrash := func(when, want string) {
+			t.Helper()
+			got := ""
+			for item, err := range c.Trash(t.Context(), "/", true) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				got += item.Path
+			}
+			if got != want {
+				t.Errorf("%s the trash has %q, not %q", when, got, want)
+			}
+		}
+		backups := func() []string {
+			names, _ := filepath.Glob(filepath.Join(dir, "*", "*.dfsbackup")) // the pattern is good
+			return names
+		}
+		remove("/old")
+		virtual.Eventually(t, "each NameNode has a backup", func() bool { return len(backups()) == 3 })
+		old := backups()
+		time.Sleep(time.Second)
+
+		setConfig(t, c, "trash-expiry", "1s", false)
+		time.Sleep(5 * time.Second)
+		setConfig(t, c, "trash-expiry", "1d", false)
+		expectTrash("after a slip was taken back,", "/old")
+
+		changed := time.Now()
+		setConfig(t, c, "trash-expiry", "1s", false)
+		setConfig(t, c, "backup-keep", "1", false)
+		setConfig(t, c, "backup-interval", "2m", false)
+		time.Sleep(time.Second)
+		remove("/new")
+		time.Sleep(5 * time.Second)
+		expectTrash("after the change", "/old")
+
+		stopNameNodes(t, cluster)
+		for _, id := range []dfs.NodeID{"nn1", "nn2", "nn3"} {
+			if err := cluster.Start(t.Context(), id); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Until(changed.Add(9*time.Minute + 50*time.Second)))
+		expectTrash("under another leader", "/old")
+		for _, name := range old {
+			if !slices.Contains(backups(), name) {
+				t.Errorf("%s is deleted", name)
+			}
+		}
+		time.Sleep(15 * time.Second)
+		expectTrash("after ten minutes", "")
+		time.Sleep(2 * time.Minute)
+		if left := backups(); len(left) != 3 {
+			t.Errorf("the backups are %s", left)
+		}
 	})
 }

@@ -40,7 +40,8 @@ type Config struct {
 	Members func() ([]protocol.Target, error)
 	Local   func() *health.LocalSettings // of this NameNode; never nil
 	Leads   func() bool
-	Behind  func() bool // the state may lack committed entries
+	Behind  func() bool      // the state may lack committed entries
+	Now     func() time.Time // of the cluster
 	// Check refuses a canonical value that does not fit the settings of this machine, or the nodes of the cluster.
 	Check func(ctx context.Context, key *clusterconfig.Key, value string) error
 	// Apply puts values into force. It is called about once a second, never concurrently.
@@ -62,6 +63,25 @@ type Values struct {
 // Number returns the value that this NameNode works by, as clusterconfig.Key.Number does.
 func (v *Values) Number(key *clusterconfig.Key) int64 {
 	return key.Number(key.ValueOn(v.node, v.local, v.Settings))
+}
+
+// SparingNumber is Number, but for the earlier value while a recent change spares what is stored.
+func (v *Values) SparingNumber(key *clusterconfig.Key) int64 {
+	value := key.ValueOn(v.node, v.local, v.Settings)
+	if earlier := v.Setting(key).Earlier; earlier != "" && key.KeepsLess(value, earlier) {
+		value = earlier
+	}
+	return key.Number(value)
+}
+
+// SparedSince returns when a key was changed to a value that keeps less, or the zero time unless that
+// change still spares what is stored.
+func (v *Values) SparedSince(key *clusterconfig.Key) time.Time {
+	setting := v.Setting(key)
+	if setting.Earlier == "" {
+		return time.Time{}
+	}
+	return setting.SparedUntil.Add(-clusterconfig.SparePeriod)
 }
 
 // Setting returns the one with a key.
@@ -208,7 +228,7 @@ func (s *Settings) look() (v view) {
 	if v.revision == 0 {
 		s.remembered = v.table
 	}
-	v.table = v.table.Inherit(v.stored)
+	v.table = v.table.Inherit(v.stored).EndSparing(s.config.Now())
 	for _, m := range members {
 		if !canStore && !s.heard[string(m.ID)] {
 			v.unheard = append(v.unheard, string(m.ID))
@@ -282,7 +302,9 @@ func (s *Settings) set(c *calls.Call) (calls.Reply, error) {
 	if err := s.config.State.ReadIndex(c.Context()); err != nil { // it may find nothing to propose
 		return calls.Reply{}, err
 	}
-	err = s.store(c.Context(), func(t clusterconfig.Table) clusterconfig.Table { return t.Set(key, value, request.OverrideFiles) })
+	err = s.store(c.Context(), func(t clusterconfig.Table) clusterconfig.Table {
+		return t.Set(key, value, request.OverrideFiles).Spare(key, t, s.config.Now())
+	})
 	if err != nil {
 		return calls.Reply{}, err
 	}

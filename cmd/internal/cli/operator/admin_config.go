@@ -82,8 +82,12 @@ func configSet(run *verb.Run) *cobra.Command {
 		Use:   "set KEY VALUE",
 		Short: "Change a setting for the whole cluster",
 		Long: `Change a setting for the whole cluster. It takes effect within seconds, without a
-restart, and is part of backups and off-site copies. A shorter trash-expiry deletes
-older items at once.
+restart, and is part of backups and off-site copies.
+
+The command says what the value means, and what it deletes or cuts off. If there is
+such a loss, it asks first on a terminal. After a change to a value that keeps less, such
+as a shorter trash-expiry, what is already stored is spared for ten minutes. Set the
+earlier value within that time, and nothing of it is lost.
 
 If the config file of a server has another value, the cluster uses the one that deletes
 less, such as the longer trash-expiry, and 'dfs status' reports the difference. Remove
@@ -92,39 +96,32 @@ the key from that file, or give --override-files.`,
 		Args:    configArguments(2),
 	}
 	override := command.Flags().Bool("override-files", false, "ignore the values that are in config files now; a later edit of a file counts again")
-	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-		config, err := c.SetConfig(ctx, args[0], args[1], *override)
-		s, err := settingIn(config, args[0], err)
-		if err != nil {
-			return err
-		}
-		noteDifference(run, s, s.Cluster)
-		return run.Show(s, "%s is %s", s.Key, s.Value)
+	yes := yesFlag(command)
+	command.RunE = run.With(func(ctx context.Context, c *client.Client, args []string) error {
+		change := settingChange{run: run, client: c, key: args[0], value: args[1], override: *override, yes: *yes}
+		return change.apply(ctx)
 	})
 	return command
 }
 
 func configUnset(run *verb.Run) *cobra.Command {
-	return &cobra.Command{
+	command := &cobra.Command{
 		Use:     "unset KEY",
 		Short:   "Remove the cluster's value of a setting",
-		Long:    "Remove the cluster's value of a setting. Then that of the config files applies, or else the default.",
+		Long:    "Remove the cluster's value of a setting. Then that of the config files applies, or else the default.\nIt explains, asks and spares as 'dfs admin config set' does.",
 		Example: "  dfs admin config unset trash-expiry",
 		Args:    configArguments(1),
-		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			config, err := c.UnsetConfig(ctx, args[0])
-			s, err := settingIn(config, args[0], err)
-			if err != nil {
-				return err
-			}
-			noteDifference(run, s, s.Value)
-			origin := "the default"
-			if s.Source == health.FromFile {
-				origin = "from a config file"
-			}
-			return run.Show(s, "%s is %s, %s", s.Key, s.Value, origin)
-		}),
 	}
+	yes := yesFlag(command)
+	command.RunE = run.With(func(ctx context.Context, c *client.Client, args []string) error {
+		change := settingChange{run: run, client: c, key: args[0], yes: *yes}
+		return change.apply(ctx)
+	})
+	return command
+}
+
+func yesFlag(command *cobra.Command) *bool {
+	return command.Flags().BoolP("yes", "y", false, "do not ask on a terminal")
 }
 
 // configArguments checks a key, and a value if there are two arguments.

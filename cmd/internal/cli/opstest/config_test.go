@@ -18,5 +18,14 @@ func TestAdminConfig(t *testing.T) {
 		s.dfs(1, "longer than suspect-after", "admin", "config", "set", "down-after", "3s")
 		s.dfs(0, "30d", "admin", "config", "get", "trash-expiry")
 		s.dfs(0, "trash-expiry is 1d, the default", "admin", "config", "unset", "trash-expiry")
+
+		s.dfs(0, "", "touch", "/file")
+		s.dfs(0, "", "rm", "/file")
+		if out := s.dfs(0, "longer than 1 minute is deleted for good (1 file, 0 B)", "admin", "config", "set", "trash-expiry", "1m"); out != "trash-expiry is 1m\n" {
+			t.Errorf("a script reads %q", out)
+		}
+		s.dfs(0, "to take the change back: dfs admin config set trash-expiry 30d", "admin", "config", "set", "trash-expiry", "1m")
+		s.dfs(0, "", "bucket", "create", "photos")
+		s.dfs(0, "from the buckets in /s3, whose files stay there (1 bucket)", "admin", "config", "set", "s3-root", "/other", "--json")
 	})
 }

@@ -1,0 +1,174 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
+)
+
+// countTimeout bounds the count of what a new value deletes or cuts off.
+const countTimeout = 3 * time.Second
+
+// settingChange is one run of 'dfs admin config set' or 'unset'.
+type settingChange struct {
+	run           *verb.Run
+	client        *client.Client
+	key           string
+	value         string // "" to unset the key
+	override, yes bool
+}
+
+// changedSetting is its result as JSON.
+type changedSetting struct {
+	*health.Setting
+	Meaning string `json:"meaning"`
+	Loss    string `json:"loss,omitempty"` // what the change deletes or cuts off
+}
+
+func (s *settingChange) apply(ctx context.Context) error {
+	key, err := clusterconfig.Lookup(s.key)
+	if err != nil {
+		return err
+	}
+	operator := admin.New(s.client)
+	config, err := operator.Config(ctx)
+	before, err := settingIn(config, s.key, err)
+	if err != nil {
+		return err
+	}
+	asked, err := s.ask(ctx, key, before)
+	if err != nil {
+		return err
+	}
+	if s.value == "" {
+		config, err = operator.UnsetConfig(ctx, s.key)
+	} else {
+		config, err = operator.SetConfig(ctx, s.key, s.value, s.override)
+	}
+	after, err := settingIn(config, s.key, err)
+	if err != nil {
+		return err
+	}
+	result := changedSetting{Setting: after}
+	if !asked {
+		result.Meaning = key.Meaning(after.Value)
+		result.Loss = s.loss(ctx, key, before.Value, after.Value)
+	}
+	changed := before.Cluster != after.Cluster || !slices.Equal(before.Local, after.Local)
+	return s.print(result, changed)
+}
+
+// ask lets a person confirm a change that deletes or cuts off something. It assumes that no config
+// file keeps the present value in force.
+func (s *settingChange) ask(ctx context.Context, key *clusterconfig.Key, before *health.Setting) (asked bool, err error) {
+	if s.yes || !s.run.Interactive() || s.value == "" && before.Cluster == "" {
+		return false, nil
+	}
+	value := key.Default
+	if s.value != "" {
+		if value, err = key.Parse(s.value); err != nil {
+			return false, err
+		}
+	}
+	loss := s.loss(ctx, key, before.Value, value)
+	if loss == "" {
+		return false, nil
+	}
+	if !s.run.Confirm(ctx, []string{key.Meaning(value), "warning: " + loss}, fmt.Sprintf("Change %s from %s to %s?", s.key, before.Value, value)) {
+		return true, dfs.Errorf(dfs.Conflict, "%s stays %s; nothing was changed", s.key, before.Value)
+	}
+	return true, nil
+}
+
+func (s *settingChange) print(result changedSetting, changed bool) error {
+	setting := result.Setting
+	line := setting.Key + " is " + setting.Value
+	wanted := setting.Cluster
+	if s.value == "" {
+		wanted = setting.Value
+		if setting.Source == health.FromFile {
+			line += ", from a config file"
+		} else {
+			line += ", the default"
+		}
+	}
+	noteDifference(s.run, setting, wanted)
+	if err := s.run.Show(verb.WithChanged(result, changed), "%s", line); err != nil || s.run.JSON {
+		return err
+	}
+	if result.Meaning != "" {
+		s.run.Notice(result.Meaning)
+	}
+	if result.Loss != "" {
+		s.run.Notice("warning: " + result.Loss)
+	}
+	if setting.Earlier != "" {
+		s.run.Notice(fmt.Sprintf("what is already stored is spared for ten minutes, until %s; to take the change back: dfs admin config set %s %s", display.Time(setting.SparedUntil), setting.Key, setting.Earlier))
+	}
+	return nil
+}
+
+// loss is clusterconfig.Key.Loss, with how much is concerned where that can be counted in a moment.
+func (s *settingChange) loss(ctx context.Context, key *clusterconfig.Key, before, after string) string {
+	loss := key.Loss(before, after)
+	if loss == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, countTimeout)
+	defer cancel()
+	var amount string
+	var err error
+	switch key {
+	case clusterconfig.TrashExpiry:
+		amount, err = s.countTrash(ctx, time.Duration(key.Number(after)))
+	case clusterconfig.S3Root:
+		amount, err = s.countBuckets(ctx, before)
+	}
+	switch {
+	case amount == "":
+		return loss
+	case err != nil:
+		return loss + " (at least " + amount + ")"
+	}
+	return loss + " (" + amount + ")"
+}
+
+// countTrash counts what is too old for an expiry once it is spared no more.
+func (s *settingChange) countTrash(ctx context.Context, expiry time.Duration) (amount string, _ error) {
+	var files, size int64
+	for item, err := range s.client.Trash(ctx, "/", true) {
+		if err != nil {
+			return amount, err
+		}
+		if item.Snapshots == 0 && time.Since(item.Deleted)+clusterconfig.SparePeriod > expiry {
+			files += item.Files
+			size += item.Bytes
+			amount = plural(files, "file") + ", " + display.Size(size)
+		}
+	}
+	return amount, nil
+}
+
+func (s *settingChange) countBuckets(ctx context.Context, root string) (amount string, _ error) {
+	var buckets int64
+	for entry, err := range s.client.List(ctx, root) {
+		if err != nil {
+			return amount, err
+		}
+		if entry.IsDir() && s3meta.IsBucketName(entry.Name) {
+			buckets++
+			amount = plural(buckets, "bucket")
+		}
+	}
+	return amount, nil
+}

@@ -1,0 +1,60 @@
+package cli_test
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli"
+)
+
+// onTerminal runs dfs on a pseudo-terminal at which somebody has typed, and returns all that it shows.
+func (s session) onTerminal(typed string, args ...string) (code int, shown string) {
+	s.t.Helper()
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	succeed(s.t, err)
+	defer keyboard.Close()
+	number, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
+	succeed(s.t, err, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
+	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	succeed(s.t, err)
+	_, err = keyboard.WriteString(typed)
+	succeed(s.t, err)
+	code = cli.Main(s.t.Context(), append([]string{"--namenodes", s.names}, args...), terminal, terminal, terminal)
+	succeed(s.t, terminal.Close())
+	screen, _ := io.ReadAll(keyboard) // it ends with EIO once the terminal is closed
+	return code, string(screen)
+}
+
+func TestConfigSetAsksOnATerminal(t *testing.T) {
+	s := newCluster(t, 1, 1)
+	for _, step := range []struct {
+		typed, line string
+		code        int
+		asks        bool
+		value       string
+	}{
+		{"n\n", "set trash-expiry 30d", 0, false, "30d"},
+		{"\n", "set trash-expiry 1m", 1, true, "30d"},
+		{"\x04", "unset trash-expiry", 1, true, "30d"},
+		{"Y\n", "set trash-expiry 7d", 0, true, "7d"},
+		{"n\n", "set trash-expiry 6d --yes", 0, false, "6d"},
+		{"n\n", "set trash-expiry 5d --json", 0, false, "5d"},
+	} {
+		code, shown := s.onTerminal(step.typed, strings.Fields("admin config "+step.line)...)
+		if code != step.code || strings.Contains(shown, "[y/N]") != step.asks || !strings.Contains(shown, "can be restored from the trash for") {
+			t.Errorf("%s: exit %d, %s", step.line, code, shown)
+		}
+		s.equal(step.value+"\n", "admin", "config", "get", "trash-expiry")
+	}
+	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0) // as under cron
+	succeed(t, err)
+	defer null.Close()
+	if code := cli.Main(t.Context(), []string{"--namenodes", s.names, "admin", "config", "set", "trash-expiry", "1h"}, null, null, null); code != 0 {
+		t.Errorf("with the null device: exit %d", code)
+	}
+}
