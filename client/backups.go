@@ -54,6 +54,30 @@ func (c *Client) Settings(ctx context.Context, dir string) (Settings, error) {
 	return Settings{}, outcome(dfs.Errorf(dfs.Internal, "the list of the quotas in %s does not end", dir))
 }
 
+// ScheduledDirectory is a directory that has a snapshot schedule.
+type ScheduledDirectory struct {
+	Path string `json:"path"`
+	Schedule
+	Newest time.Time `json:"newest,omitzero"` // when the schedule took its last snapshot; zero before the first
+}
+
+// Schedules returns the schedules of a directory and of those below it, the shallowest first. It
+// returns at most 500, and sets more if there are others. Errors: ErrConflict from a leader before
+// version 0.9.0.
+func (c *Client) Schedules(ctx context.Context, dir string) (all []ScheduledDirectory, more bool, _ error) {
+	var page protocol.SettingsReply
+	if err := c.about(ctx, protocol.GetSettings, dir, namenodes.FollowLast, &page, url.Values{}); err != nil {
+		return nil, false, err
+	}
+	if page.Schedules == nil {
+		return nil, false, outcome(dfs.Errorf(dfs.Conflict, "the leader runs a version before 0.9.0, which does not list snapshot schedules"))
+	}
+	for _, row := range page.Schedules {
+		all = append(all, ScheduledDirectory{Path: row.Path, Schedule: Schedule(row.Schedule), Newest: row.Newest})
+	}
+	return all, page.MoreSchedules, nil
+}
+
 // AliasKeys returns the S3 keys, from the directory on, of the next few hundred files whose names
 // begin with "~s3~" and come after a name; see Bucket. It also works in a snapshot.
 func (c *Client) AliasKeys(ctx context.Context, dir, after string) (map[string]string, error) {

@@ -96,6 +96,8 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		"GET live":    {d.streams, d.live},
 		"GET fsck":    {d.calls, func(c *call) (any, error) { return c.admin.Fsck(c.ctx) }},
 
+		"GET protection": {d.calls, showProtection},
+
 		"POST server/remove":          {d.streams, removeServer},
 		"POST server/keep":            {d.calls, keepServer},
 		"POST server/maintenance":     {d.calls, startMaintenance},

@@ -11,6 +11,7 @@ import { overview, nodes, problems, events, states } from './cluster.js';
 import { servers } from './servers.js';
 import { server } from './server.js';
 import { settings } from './settings.js';
+import { protection } from './protection.js';
 import { charts } from './charts.js';
 import { files, file, trash, snapshots } from './files.js';
 import { buckets } from './buckets.js';
@@ -27,6 +28,7 @@ const anybody = () => true;
 const views = {
   overview: { title: 'Overview', open: overview, listed: watches, live: true },
   problems: { title: 'Problems', open: problems, listed: watches, live: true },
+  protection: { title: 'Protection', open: protection, listed: watches, live: true },
   servers: { title: 'Servers', open: servers, listed: () => state.servers.length > 0, live: true },
   server: { title: 'Server', open: server, under: 'servers', live: true },
   nodes: { title: 'Nodes', open: nodes, listed: () => Boolean(state.status), live: true },
@@ -49,7 +51,7 @@ const views = {
 // The entries of the menu, by group. The views of one are its tabs, and without a title it has
 // that of the first. The tabs of an entry with byPath stay at the same directory.
 const menu = {
-  Cluster: [{ tabs: ['overview', 'problems'] }, { tabs: ['servers', 'nodes'] }, { title: 'Activity', tabs: ['charts', 'events'] }, { tabs: ['settings'] }],
+  Cluster: [{ tabs: ['overview', 'problems', 'protection'] }, { tabs: ['servers', 'nodes'] }, { title: 'Activity', tabs: ['charts', 'events'] }, { tabs: ['settings'] }],
   Data: [{ tabs: ['files', 'trash'] }, { tabs: ['buckets'] }, { title: 'Storage', tabs: ['storage', 'quotas'], byPath: true }],
   Access: [{ tabs: ['keys', 'credentials'] }],
 };

@@ -31,6 +31,20 @@ type SettingsReply struct {
 	Quotas     []DirectoryQuota `json:"quotas"`
 	Cursor     string           `json:"cursor,omitempty"`
 	Offsite    []KnownCopy      `json:"offsite,omitempty"` // for a caller with the grant backup
+
+	// Schedules are those of the directory and below it, the shallowest first. Only the first page has them.
+	Schedules     []ScheduledDirectory `json:"schedules,omitzero" dfs:"max=500"`
+	MoreSchedules bool                 `json:"more_schedules,omitempty"` // some did not fit
+}
+
+// MaxListedSchedules bounds SettingsReply.Schedules.
+const MaxListedSchedules = 500
+
+// ScheduledDirectory is a directory that has a snapshot schedule.
+type ScheduledDirectory struct {
+	Path     string       `json:"path"`
+	Schedule dfs.Schedule `json:"schedule"`
+	Newest   time.Time    `json:"newest,omitzero"` // of the snapshots that the schedule has taken
 }
 
 // DirectoryQuota is the quota of the directory with an inode.

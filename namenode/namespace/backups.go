@@ -2,7 +2,10 @@ package namespace
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -45,6 +48,9 @@ func (n *Namespace) getSettings(c *calls.Call) (calls.Reply, error) {
 				reply.Offsite = append(reply.Offsite, protocol.KnownCopy{Target: known.Target, Point: known.Point})
 			}
 		}
+		if from == 0 {
+			reply.Schedules, reply.MoreSchedules = schedulesWithin(c, v, s, path)
+		}
 		next, err := v.Quotas(path, from, protocol.DefaultListLimit, func(inode uint64, quota dfs.Quota) {
 			reply.Quotas = append(reply.Quotas, protocol.DirectoryQuota{Inode: inode, Quota: quota})
 		})
@@ -54,6 +60,36 @@ func (n *Namespace) getSettings(c *calls.Call) (calls.Reply, error) {
 		return err
 	})
 	return calls.OK(reply), err
+}
+
+// schedulesWithin returns the schedules in a tree that the caller may read, as far as they fit in a reply.
+func schedulesWithin(c *calls.Call, v fsm.View, s *fsm.State, top dfs.Path) (shown []protocol.ScheduledDirectory, more bool) {
+	const maxPathBytes = 64 << 10
+	all := slices.DeleteFunc(s.Schedules(), func(dir fsm.ScheduledDirectory) bool {
+		return !dir.Path.Within(top) || v.Demand(dfs.RightRead, dir.Path) != nil
+	})
+	slices.SortFunc(all, func(a, b fsm.ScheduledDirectory) int {
+		first := a.Path.String()
+		second := b.Path.String()
+		return cmp.Or(strings.Count(first, "/")-strings.Count(second, "/"), strings.Compare(first, second))
+	})
+	shown = []protocol.ScheduledDirectory{}
+	size := 0
+	for _, dir := range all {
+		size += len(dir.Path.String())
+		if len(shown) == protocol.MaxListedSchedules || size > maxPathBytes {
+			return shown, true
+		}
+		row := protocol.ScheduledDirectory{Path: c.Shown(dir.Path.String()), Schedule: dir.Schedule}
+		for _, name := range slices.Backward(s.SnapshotNames(dir.Inode)) {
+			if taken, err := time.Parse(dfs.ScheduledSnapshotLayout, name); err == nil {
+				row.Newest = taken
+				break
+			}
+		}
+		shown = append(shown, row)
+	}
+	return shown, false
 }
 
 // listAliases returns a page, which is empty at the end.

@@ -1,0 +1,78 @@
+// The view of what is protected: namespace backups, snapshot schedules and off-site copies, and the
+// directories that have none.
+
+import { get } from './api.js';
+import { h, badge, button, card, empty, link, name, note, sentence, sub, table, trouble } from './dom.js';
+import { ago, duration, known, size } from './format.js';
+import { Loaded, state } from './state.js';
+
+const command = text => h('span.block.advice', h('code', name(text)));
+const directory = (view, path) => h('a', { href: link(view, { path }) }, name(path));
+const age = (time, now) => (Date.parse(now) - Date.parse(time)) / 1000;
+
+// isLate is the rule of the status for off-site copies: more than two intervals old.
+const isLate = (seconds, interval) => interval > 0 && seconds > 2 * interval;
+const lateness = (seconds, interval) => isLate(seconds, interval) && [' ', badge('bad', 'late')];
+
+function backups({ namenodes, time }) {
+  const answering = (namenodes ?? []).filter(n => n.reachable);
+  const off = answering.every(n => !n.backup.interval_seconds);
+  const newest = ({ reachable, backup }) => reachable
+    ? [ago(backup.at, time), known(backup.at) && lateness(age(backup.at, time), backup.interval_seconds), trouble(backup.failure)]
+    : 'unknown: it does not respond';
+  return card('Namespace backups', null,
+    table([
+      ['Voter', n => h('strong', n.id), 'lead'],
+      ['Interval', n => n.reachable && (n.backup.interval_seconds ? duration(n.backup.interval_seconds) : 'off')],
+      ['Newest', newest],
+    ], namenodes ?? [], n => n.id),
+    off && note('To turn them on:', command('dfs admin config set backup-interval 1h')),
+    note('They hold names, keys and settings, but no file data.'));
+}
+
+const schedules = (found, time) => [
+  found.schedules?.length ? table([
+    ['Directory', s => directory('snapshots', s.path), 'lead'],
+    ['Interval', s => duration(s.every_seconds)],
+    ['Keeps', s => [String(s.keep), s.keep_daily > 0 && ` and ${s.keep_daily} daily`]],
+    ['Newest', s => [ago(s.newest, time), known(s.newest) && lateness(age(s.newest, time), s.every_seconds)]],
+  ], found.schedules, s => s.path) : empty('No directory has a schedule.'),
+  found.more_schedules && note('There are more schedules, deeper in the tree.'),
+];
+
+function offsite(status) {
+  const copies = (status.offsite ?? []).filter(c => c.target !== '(none)');
+  const newest = c => [
+    c.point ? `${duration(c.lag_seconds)} ago` : `none after ${duration(c.lag_seconds)}`, lateness(c.lag_seconds, c.interval_seconds), trouble(c.problem),
+  ];
+  return card('Off-site copies', null,
+    copies.length ? table([
+      ['Directory', c => directory('files', c.dir), 'lead'],
+      ['Target', c => name(c.target), 'long'],
+      ['Interval', c => c.interval_seconds ? duration(c.interval_seconds) : 'by hand'],
+      ['Newest restore point', newest],
+    ], copies, c => `${c.dir} ${c.target}`) : h('p.trouble', 'There is none: if this site is lost, all files are lost.'),
+    !copies.some(c => c.dir === '/') && note('To copy all files:', command('dfs offsite run / TARGET --every 1h')));
+}
+
+const gaps = found => [
+  found.gaps?.length ? table([
+    ['Name', g => [directory(g.bucket ? 'bucket' : 'files', g.path), sub(g.bucket ? 'bucket' : 'directory', g.size != null && `, ${size(g.size)}`)], 'lead'],
+    ['Snapshots or versions', g => g.schedule ? [badge('busy', 'none'), command(g.schedule)] : badge('good', 'yes'), 'long'],
+    ['Off-site copy', g => g.offsite ? [badge('bad', 'none'), command(g.offsite)] : badge('good', 'yes'), 'long'],
+  ], found.gaps, g => g.path) : empty('No top directory or bucket lacks snapshots or an off-site copy.'),
+  found.more_gaps && note('There are more directories than this page looks at. A schedule and a copy of / cover them all.'),
+  found.gaps?.some(g => g.offsite) && note(sentence('TARGET is `s3://BUCKET/PREFIX`, `dfs://LOGIN/PATH` or a local directory, a different one for each copy. The unit `dfs-offsite@` keeps a copy running.')),
+];
+
+export function protection() {
+  const found = new Loaded(() => get('protection'));
+  found.load();
+  return () => [
+    backups(state.status),
+    // The ages are as of the load, so that a page which stays open does not call a schedule late.
+    card('Snapshot schedules', button('Refresh', () => found.load()), found.show(value => schedules(value, value.time))),
+    offsite(state.status),
+    found.value && card('Not protected', null, gaps(found.value)),
+  ];
+}
