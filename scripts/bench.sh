@@ -19,8 +19,8 @@ Workloads:
   slow           a small GET beside TRANSFERS=1000 slow downloads and uploads on one server, beside MinIO
   database       a file of LARGE_MIB=10240 with OVERWRITES=6000 at random, and pgbench at PG_SCALE=100 for
                  PG_SECONDS=30, on a mount, beside MooseFS
-  held-back      garbage that is held back for a namespace backup in the middle of pgbench at PG_SCALE=100 for
-                 PG_SECONDS=1200; then that backup is restored
+  held-back      garbage that is held back for a namespace backup in the middle of pgbench at PG_SCALE=20 for
+                 PG_SECONDS=1200, with PG_RATE=100 transactions a second; then that backup is restored
   network        objects over shaped links, beside minio; MBITS=200
   waits          round trips and fsyncs that an operation waits for in turn; needs strace
   disk           uploads, beside raw files

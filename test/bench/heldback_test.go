@@ -24,9 +24,10 @@ rm -f pg/postmaster.pid
 pg pg_ctl -s -t 600 -l "$PGHOST/log" -o "-k $PGHOST -h ''" start
 `
 
-// loadWithMiddle runs pgbench for $2 seconds. Halfway, it writes the number of transactions so far to the file $3.
+// loadWithMiddle runs pgbench for $2 seconds, at up to $4 transactions a second. Halfway, it writes the number of
+// transactions so far to the file $3.
 const loadWithMiddle = `
-pg pgbench -n -c 16 -T "$2" | sed -n 's/^tps = /\nwrites /p' &
+pg pgbench -n -c 16 -T "$2" -R "$4" | sed -n 's/^tps = /\nwrites /p' &
 sleep $(($2 / 2))
 pg psql -Atc 'select count(*) from pgbench_history' >"$3.tmp"
 mv "$3.tmp" "$3"
@@ -44,13 +45,15 @@ func holdBackForADatabase(t *turn) {
 		t.Skip("PostgreSQL is not installed")
 	}
 	programs := filepath.Dir(found[0])
-	scale, seconds := t.size("PG_SCALE", 100, 1), t.size("PG_SECONDS", 1200, 40)
+	scale := t.size("PG_SCALE", 20, 1)
+	seconds := t.size("PG_SECONDS", 1200, 40)
+	rate := t.size("PG_RATE", 100, 100)
 	c := t.servers(3)
 	dir, unmount := c.Mount(c.key)
 	t.shell(dir, withPostgres+`pg pgbench -q -i -s "$2"; pg psql -qc checkpoint`, programs, strconv.Itoa(scale))
 
 	middle := c.Path("middle")
-	load := t.command("bash", "-euo", "pipefail", "-c", withPostgres+loadWithMiddle, "bash", programs, strconv.Itoa(seconds), middle)
+	load := t.command("bash", "-euo", "pipefail", "-c", withPostgres+loadWithMiddle, "bash", programs, strconv.Itoa(seconds), middle, strconv.Itoa(rate))
 	load.Dir = dir
 	var printed cost
 	ended := make(chan error, 1)
