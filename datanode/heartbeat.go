@@ -217,7 +217,7 @@ func (h *heartbeater) startAbove(used uint64) time.Duration {
 		return h.failed(err)
 	}
 	h.self.Incarnation = h.store.Identity().Incarnation
-	h.log.Warn("the data directories were rolled back to an earlier state; what they lack is repaired from other DataNodes", "incarnation", h.self.Incarnation)
+	h.log.Warn("the data directories are read-only, or were rolled back to an earlier state; what they lack is repaired from other DataNodes", "incarnation", h.self.Incarnation)
 	return shortestInterval
 }
 
@@ -242,6 +242,12 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 	}
 	if !request.Unwritable && !h.standing.isAccepted() { // it refuses chunks until the response has arrived
 		request.Unwritable, request.Reason, request.Starting = true, string(disk.Reading), true
+	}
+	if !h.standing.wasAccepted() {
+		// Any report that the leader has of this incarnation is from an earlier process, whose start
+		// the disks have not kept. The number 0 shows that, however many heartbeats have failed.
+		request.Starting = true
+		request.Seq = 0
 	}
 	if space, err := h.store.Space(); err == nil { // Writable has said the same
 		request.Capacity, request.Free = space.Capacity, space.Free

@@ -161,7 +161,7 @@ func chunks(ids ...dfs.ChunkID) []dfs.ChunkID { return ids }
 func TestHeartbeatsCarryChanges(t *testing.T) {
 	h, s, st := newTestHeartbeater(t)
 	h.beat(t.Context())
-	checkHeartbeat(t, s.last(), 1, nil, nil)
+	checkHeartbeat(t, s.last(), 0, nil, nil)
 	if first := s.last(); first.ID != "dn1" || first.URL != "http://dn1:9000" || first.Incarnation != 1 || len(first.Instance) != 32 {
 		t.Errorf("%+v", first)
 	}
@@ -283,6 +283,9 @@ func TestHeartbeatRefusals(t *testing.T) {
 			s.answer = yes
 			if pause := h.beat(t.Context()); pause > h.interval || h.standing.check() != nil {
 				t.Errorf("after being accepted: pause %s, %v", pause, h.standing.check())
+			}
+			if name == "no cluster ID" { // the first heartbeat that is accepted only registers the node
+				h.beat(t.Context())
 			}
 			checkHeartbeat(t, s.last(), h.seq, chunks(1), nil, 1) // nothing was taken for told
 			if st.Identity().ClusterID != clusterA {

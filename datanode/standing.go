@@ -39,6 +39,13 @@ func (s *standing) isAccepted() bool {
 	return s.accepted && s.refusal == nil
 }
 
+// wasAccepted tells whether the NameNodes have accepted any heartbeat of this process.
+func (s *standing) wasAccepted() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.accepted
+}
+
 // accept notes an accepted heartbeat, and tells whether that is news.
 func (s *standing) accept() bool {
 	s.mu.Lock()

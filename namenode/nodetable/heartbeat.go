@@ -237,7 +237,8 @@ func (t *Table) usedIncarnation(request *protocol.HeartbeatRequest) uint64 {
 		return 0
 	}
 	repeated := known.Incarnation == request.Incarnation && known.Seq > request.Seq
-	earlier := known.Incarnation > request.Incarnation && known.Liveness != fsm.Up
+	startsReadOnly := request.Starting && request.Reason == "read_only" // its disks have kept none of its last starts
+	earlier := known.Incarnation > request.Incarnation && (known.Liveness != fsm.Up || startsReadOnly)
 	if repeated || earlier {
 		return known.Incarnation
 	}

@@ -1,6 +1,7 @@
 package inproc_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -178,4 +179,41 @@ func TestNoRemovalTrustsAReplicaThatHasJustBeenLost(t *testing.T) {
 			})
 		}
 	}
+}
+
+// Read-only disks cannot count the starts, so each start claims the number of an earlier one.
+func TestEachStartOnReadOnlyDisksIsANewIncarnation(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		var readOnly atomic.Bool
+		cluster, c := inproc.Run(t, 1, 1, inproc.OnDataNodes(func(config *datanode.Config) {
+			config.DiskHook = func(op disk.Op, _ string) error {
+				if op == disk.OpCreate && readOnly.Load() {
+					return syscall.EROFS
+				}
+				return nil
+			}
+		}))
+		b := &diskBed{cluster, t, c, admin.New(c)}
+		_, err := c.Upload(t.Context(), "/f", bytes.NewReader(inproc.Content(1000, 1)), client.UploadOptions{Size: 1000, Replication: new(1)})
+		b.must(err)
+		readOnly.Store(true)
+		incarnation := func() uint64 {
+			nodes, err := b.operator.Nodes(t.Context())
+			b.must(err)
+			return nodes[0].Incarnation
+		}
+		for start, withoutLeader := range []time.Duration{0, time.Minute, 0} {
+			before := incarnation()
+			b.must(b.Stop("dn1"))
+			b.must(b.Stop("nn1"))
+			b.must(b.Start(t.Context(), "dn1"))
+			time.Sleep(withoutLeader)
+			b.must(b.Start(t.Context(), "nn1"))
+			time.Sleep(5 * time.Second)
+			if after := incarnation(); after <= before {
+				t.Errorf("start %d has the incarnation %d, after %d", start+1, after, before)
+			}
+			inproc.Expect(t, c, "/f", inproc.Content(1000, 1))
+		}
+	})
 }
