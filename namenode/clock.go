@@ -72,7 +72,11 @@ func (l *leadership) compareClocks(look func()) {
 		case l.members.Contacts.ClockConfirmed():
 			return clustertime.Confirmed, nil
 		}
-		return clustertime.Unconfirmed, l.members.Contacts.VoterSkews()
+		skews, allRestarted := l.members.Contacts.VoterSkews()
+		if allRestarted {
+			return clustertime.Restarted, skews
+		}
+		return clustertime.Unconfirmed, skews
 	})
 }
 

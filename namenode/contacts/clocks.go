@@ -60,10 +60,12 @@ func (f *NameNodes) ClockConfirmed() bool {
 }
 
 // VoterSkews returns how far the clock of each voter that was last reached is ahead of this one. It
-// returns nil unless those voters, this one included, are a majority.
-func (f *NameNodes) VoterSkews() (skews []time.Duration) {
+// returns nil unless those voters, this one included, are a majority. AllRestarted says that none of
+// their processes has been a member under an earlier leader.
+func (f *NameNodes) VoterSkews() (skews []time.Duration, allRestarted bool) {
 	members, err := f.peers.Members()
 	voters := 0
+	allRestarted = true
 	for _, m := range members {
 		if !m.Voter {
 			continue
@@ -71,12 +73,23 @@ func (f *NameNodes) VoterSkews() (skews []time.Duration) {
 		voters++
 		if skew, known := f.skewOf(m.ID); known {
 			skews = append(skews, skew)
+			allRestarted = allRestarted && f.hasRestarted(m.ID)
 		}
 	}
 	if err != nil || 2*len(skews) <= voters {
-		return nil
+		return nil, false
 	}
-	return skews
+	return skews, allRestarted
+}
+
+// hasRestarted tells whether a member that was reached is another process than the one that the state
+// had when this leadership began.
+func (f *NameNodes) hasRestarted(id dfs.NodeID) bool {
+	nonce := f.of(id).nonce
+	if id == f.ID {
+		nonce = f.Itself().Want.Nonce
+	}
+	return nonce != f.seated[id]
 }
 
 // skewOf returns how far a member's clock is ahead of this one, if it was reached.

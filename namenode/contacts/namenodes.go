@@ -22,6 +22,7 @@ type fellow struct {
 	reached     bool
 	problem     string
 	incarnation uint64
+	nonce       uint64
 	version     string
 	skew        time.Duration
 }
@@ -46,13 +47,21 @@ type NameNodes struct {
 	ctx   context.Context // ends with the leadership
 	peers Peers
 
+	seated map[dfs.NodeID]uint64 // the nonce of each member's process when the leadership began
+
 	mu    sync.Mutex
 	known map[dfs.NodeID]fellow // guarded by mu
 }
 
 // NewNameNodes returns those of a leadership that lasts until ctx ends.
 func NewNameNodes(ctx context.Context, p *Prober, peers Peers) *NameNodes {
-	return &NameNodes{Prober: p, ctx: ctx, peers: peers, known: make(map[dfs.NodeID]fellow)}
+	seated := make(map[dfs.NodeID]uint64)
+	p.Read(func(s *fsm.State) {
+		for _, m := range s.Members() {
+			seated[m.ID] = m.Incarnation.Nonce
+		}
+	})
+	return &NameNodes{Prober: p, ctx: ctx, peers: peers, seated: seated, known: make(map[dfs.NodeID]fellow)}
 }
 
 // LookAround dials the other NameNodes, and has them dial this one: a leader
@@ -100,7 +109,7 @@ func (f *NameNodes) dial(ctx context.Context, id dfs.NodeID) fellow {
 		return fellow{problem: (&Sightings{leader: f.ID, own: problem}).Problem(url)}
 	}
 	f.noteClock(id, f.of(id).skew, answer.Skew)
-	return fellow{reached: true, problem: clockProblem(answer.Skew, f.ID), incarnation: answer.Incarnation, version: answer.Version, skew: answer.Skew}
+	return fellow{reached: true, problem: clockProblem(answer.Skew, f.ID), incarnation: answer.Incarnation, nonce: answer.Nonce, version: answer.Version, skew: answer.Skew}
 }
 
 // of returns what was last seen of a NameNode.
@@ -123,7 +132,7 @@ func (f *NameNodes) AddSkews(skews map[dfs.NodeID]time.Duration) {
 func (f *NameNodes) Joined(id dfs.NodeID, answer probe.Answer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.known[id] = fellow{reached: true, incarnation: answer.Incarnation, version: answer.Version, skew: answer.Skew}
+	f.known[id] = fellow{reached: true, incarnation: answer.Incarnation, nonce: answer.Nonce, version: answer.Version, skew: answer.Skew}
 }
 
 // handOverIfUnreachable hands the leadership to a NameNode that is reached when

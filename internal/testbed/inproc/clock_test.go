@@ -289,6 +289,41 @@ func TestALoneNameNodeWhoseClockHasJumped(t *testing.T) {
 	})
 }
 
+// Two voters of three cannot outvote each other. After an outage of all, the later clock dates new
+// files, since the other may have stood still. While one of them has kept running, it knows better.
+func TestTwoOfThreeClocksDisagree(t *testing.T) {
+	const away = 10 * 24 * time.Hour
+	t.Parallel()
+	for name, test := range map[string]struct {
+		stopped []dfs.NodeID
+		later   dfs.NodeID
+		want    time.Duration
+	}{
+		"the first has stood still":  {[]dfs.NodeID{"nn1", "nn2"}, "nn2", away},
+		"the second has stood still": {[]dfs.NodeID{"nn1", "nn2"}, "nn1", away},
+		"one restarts ahead":         {[]dfs.NodeID{"nn2"}, "nn2", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
+				c := runClocked(t, 3)
+				for _, id := range append(test.stopped, "nn3") {
+					if err := c.Stop(id); err != nil {
+						t.Fatal(err)
+					}
+				}
+				c.SetClock(test.later, away)
+				for _, id := range test.stopped {
+					if err := c.Start(t.Context(), id); err != nil {
+						t.Fatal(err)
+					}
+				}
+				time.Sleep(30 * time.Second)
+				c.expect(test.want, true)
+			})
+		})
+	}
+}
+
 // destroys tells whether the current version of a key in /locked can be deleted for good.
 func (c *clockedCluster) destroys(key string) bool {
 	c.t.Helper()

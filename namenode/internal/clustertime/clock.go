@@ -14,6 +14,9 @@ const (
 	// MaxJump is how far the clock of a lone NameNode may move at once and still be trusted. The
 	// NameNode cannot tell a wrong clock from having been switched off, so this allows for a long weekend.
 	MaxJump = 4 * 24 * time.Hour
+	// maxOutage is the longest outage that is inferred from a clock which others contest. It bounds how
+	// much a wrong clock can add to a default retention, which nobody can shorten again.
+	maxOutage = 180 * 24 * time.Hour
 )
 
 // Vote is what the NameNodes say of the leader's wall clock.
@@ -24,6 +27,7 @@ const (
 	Unconfirmed Vote = iota // no majority has about the same time
 	Confirmed               // a majority has
 	Alone                   // the leader is the only voter
+	Restarted               // as Unconfirmed, and all that respond were started after the last leadership
 )
 
 // Config is what a Clock works with.
@@ -46,6 +50,7 @@ type Clock struct {
 	mu         sync.Mutex
 	vote       Vote
 	voted      moment    // when the vote began
+	settled    bool      // some vote has shown that no outage is missing from the time
 	time       time.Time // the cluster's, as of read
 	read       time.Time // monotonic
 	jumpedFrom time.Time
@@ -79,18 +84,38 @@ func (c *Clock) Compare(vote func() (outcome Vote, skews []time.Duration)) {
 	c.advance() // the time so far went by the previous vote
 	c.vote = outcome
 	c.voted = began
-	if now := c.moment(); outcome == Unconfirmed && !c.stepped(now) {
-		c.catchUp(now.wall, skews)
+	if outcome == Confirmed || outcome == Alone {
+		c.settled = true
+		return
+	}
+	now := c.moment()
+	if c.stepped(now) {
+		return
+	}
+	c.catchUp(now.wall, skews)
+	if outcome == Restarted && !c.settled {
+		c.coverOutage(now.wall, skews)
 	}
 }
 
-// catchUp moves the time to the earliest clock, because the cluster may have been switched off.
+// catchUp moves the time to the earliest clock, because the cluster may have been without a leader.
 // A clock that is far behind the cluster's time has been reset, and does not count.
 func (c *Clock) catchUp(wall time.Time, skews []time.Duration) {
 	for _, skew := range slices.Sorted(slices.Values(skews)) {
 		if clock := wall.Add(skew); c.time.Sub(clock) <= MaxJump {
 			c.time = later(c.time, clock)
 			return
+		}
+	}
+}
+
+// coverOutage moves the time to the latest clock, because the others may have stood still while their
+// machines were off. A date that is too late deletes nothing early, and one that is too early does.
+func (c *Clock) coverOutage(wall time.Time, skews []time.Duration) {
+	limit := c.time.Add(maxOutage)
+	for _, skew := range skews {
+		if clock := wall.Add(skew); clock.Before(limit) {
+			c.time = later(c.time, clock)
 		}
 	}
 }

@@ -141,6 +141,35 @@ func TestClocksThatDisagreeMoveTheTimeToTheEarliest(t *testing.T) {
 	}
 }
 
+func TestAfterAnOutageTheLatestClockDatesChanges(t *testing.T) {
+	const away = 10 * day
+	for name, test := range map[string]struct {
+		wall, other, want time.Duration // off from the true time
+	}{
+		"the leader's has stood still": {-away, 0, 0},
+		"the other has stood still":    {0, -away, 0},
+		"the other has been reset":     {0, -50 * year, 0},
+		"one is a day ahead":           {0, day, day},
+		"one is a year ahead":          {year, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLeader(Unconfirmed, test.wall, -away)
+				l.vote(Restarted, 0, test.other-test.wall)
+				l.expect(t, test.want, false)
+			})
+		})
+	}
+}
+
+func TestAConfirmedClockEndsTheOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLeader(Confirmed, 0, -day)
+		l.vote(Restarted, 0, day)
+		l.expect(t, 0, false)
+	})
+}
+
 func TestAJumpIsRememberedUntilItIsSettled(t *testing.T) {
 	jumped := func(t *testing.T) *leader {
 		l := newLeader(Alone, year, 0)

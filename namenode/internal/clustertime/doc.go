@@ -4,8 +4,12 @@
 //	the leader's clock is            the cluster's time                        things expire
 //	confirmed by a majority          follows it                                yes
 //	not confirmed                    runs on, at least at the earliest clock   no
+//	not confirmed after an outage    runs on, at least at the latest clock     no
 //	the only one                     follows it                                yes
 //	the only one, and has jumped     follows it                                no
+//
+// An outage is assumed if no voter that responds has been running since the previous leadership. It
+// is over when a majority first confirms the clock.
 //
 // A jump is a step forward by more than MaxJump. It is remembered across restarts, until the
 // operator or a majority confirms the clock, or the clock goes back to where it was.
