@@ -35,6 +35,7 @@ type HeldBack struct {
 
 // heldCount is bytes by DataNode.
 type heldCount struct {
+	census   *reclaim.Census
 	held     map[fsm.NodeNum]int64
 	freeable map[fsm.NodeNum]int64 // also the garbage that is about to be deleted anyway
 	released uint64
@@ -81,13 +82,12 @@ func (h *HeldBack) counted() heldCount {
 		return h.count
 	}
 	state := h.Freeze()
-	held := h.hold(state, released).Bytes(state)
-	soon := reclaim.Hold{Since: 1}
+	census := h.hold(state, released).Count(state)
+	held, freeable := census.Bytes(state)
 	if h.settings().ReclaimGrace > defaultGrace { // no upload waits for that long
-		soon = h.hold(state, 0)
+		freeable = h.hold(state, 0).Bytes(state)
 	}
-	freeable := soon.Bytes(state)
-	h.count = heldCount{held, freeable, released, time.Now().Add(max(heldCountAge, heldCountShare*time.Since(began)))}
+	h.count = heldCount{census, held, freeable, released, time.Now().Add(max(heldCountAge, heldCountShare*time.Since(began)))}
 	return h.count
 }
 

@@ -117,6 +117,7 @@ func (d *Duties) NoteBackups() {
 
 // order takes note of what was deleted, and plans more.
 func (d *reclaimer) order(now time.Time, cutoff uint64, state *fsm.State) {
+	d.limits.Census = d.held.counted().census
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if overdue := d.ledger.Settle(now, state); overdue > 0 {

@@ -38,40 +38,80 @@ func (h Hold) priorityOf(s *fsm.State, g *fsm.Garbage) priority {
 	return notHeld
 }
 
-// affords returns the lowest priority of the garbage that a node has space for.
-func affords(n *fsm.Node) priority {
-	switch {
-	case n.Service != fsm.InService || !n.Writable || 4*n.Free < n.Used:
-		return unaffordable
-	case 3*n.Free < n.Used:
-		return newestBackup
-	}
-	return olderBackup
+// Census is the bytes of garbage on each DataNode, by how long a Hold keeps them. Chunks that no
+// file ever had are of unknown size, and count as empty.
+type Census struct {
+	nodes map[fsm.NodeNum]*[unaffordable]int64
 }
 
-// Bytes returns how much the hold keeps on each DataNode that takes commands. Chunks that no file
-// ever had are of unknown size, and count as empty. The time it takes grows with the garbage.
-func (h Hold) Bytes(s *fsm.State) map[fsm.NodeNum]int64 {
-	bytes := make(map[fsm.NodeNum]int64)
-	lowest := make(map[fsm.NodeNum]priority)
+// Count takes a Census. The time it takes grows with the garbage.
+func (h Hold) Count(s *fsm.State) *Census {
+	c := &Census{nodes: make(map[fsm.NodeNum]*[unaffordable]int64)}
 	for _, node := range s.Nodes() {
-		if reliable(&node) && affords(&node) != unaffordable {
-			bytes[node.Num] = 0
-			lowest[node.Num] = affords(&node)
-		}
+		c.nodes[node.Num] = new([unaffordable]int64)
 	}
 	s.GarbageAfter(0, func(g fsm.Garbage) bool {
 		held := h.priorityOf(s, &g)
-		if held == notHeld {
-			return true
-		}
 		chunk, _ := s.Chunk(g.ID)
 		for _, num := range g.Replicas {
-			if least, holds := lowest[num]; holds && held >= least {
-				bytes[num] += chunk.Size
+			if bytes := c.nodes[num]; bytes != nil {
+				bytes[held] += chunk.Size
 			}
 		}
 		return true
 	})
+	return c
+}
+
+// on returns the garbage of a node by its priority. A nil Census knows of none.
+func (c *Census) on(num fsm.NodeNum) (bytes [unaffordable]int64) {
+	if c != nil && c.nodes[num] != nil {
+		bytes = *c.nodes[num]
+	}
 	return bytes
+}
+
+// affords returns the lowest priority of the garbage that a node has space for. Garbage of a lower
+// priority counts as free, because it is deleted after its grace period. Otherwise a burst of
+// scratch files would push out what a backup needs.
+func (c *Census) affords(n *fsm.Node) priority {
+	bytes := c.on(n.Num)
+	leaving := bytes[notHeld]
+	if n.Service != fsm.InService || !n.Writable && leaving == 0 {
+		return unaffordable
+	}
+	if 3*(n.Free+leaving) >= n.Used-leaving {
+		return olderBackup
+	}
+	leaving += bytes[olderBackup]
+	if 4*(n.Free+leaving) >= n.Used-leaving {
+		return newestBackup
+	}
+	return unaffordable
+}
+
+// Bytes returns how much is held back on each DataNode that takes commands and can afford some, and
+// how much garbage those have in all.
+func (c *Census) Bytes(s *fsm.State) (held, all map[fsm.NodeNum]int64) {
+	held = make(map[fsm.NodeNum]int64)
+	all = make(map[fsm.NodeNum]int64)
+	for _, node := range s.Nodes() {
+		lowest := c.affords(&node)
+		if !reliable(&node) || lowest == unaffordable {
+			continue
+		}
+		for level, bytes := range c.on(node.Num) {
+			all[node.Num] += bytes
+			if priority(level) >= lowest {
+				held[node.Num] += bytes
+			}
+		}
+	}
+	return held, all
+}
+
+// Bytes returns how much the hold keeps on each DataNode. The time it takes grows with the garbage.
+func (h Hold) Bytes(s *fsm.State) map[fsm.NodeNum]int64 {
+	held, _ := h.Count(s).Bytes(s)
+	return held
 }

@@ -76,6 +76,13 @@ func TestGarbageIsHeldBack(t *testing.T) {
 			fill(w, 2, 3.5)
 			return orders{2: ids}
 		},
+		"although scratch files have filled the node": func(w *world, _ []dfs.ChunkID) orders {
+			scratch := w.write("/scratch", 3)
+			w.remove("/scratch")
+			w.disks[1].used = 4<<39 + 1 // a fifth is free once they are gone
+			w.report(1, nil, nil)
+			return orders{1: scratch, 2: scratch}
+		},
 	} {
 		for _, level := range []uint64{dfs.HoldLevel, fsm.MaxLevel} {
 			t.Run(fmt.Sprint(name, " at level ", level), func(t *testing.T) {
@@ -88,6 +95,7 @@ func TestGarbageIsHeldBack(t *testing.T) {
 				w.Reload()
 				limits := wide()
 				limits.Hold = w.forBackups()
+				limits.Census = limits.Hold.Count(w.Freeze())
 				wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), want)
 			})
 		}

@@ -13,6 +13,8 @@ type Limits struct {
 	// in the file that they share. 0 means 1.
 	Small int
 	Hold  Hold // what is not deleted yet
+	// Census is a recent count of the Hold. Without it, all garbage counts as used space.
+	Census *Census
 }
 
 // smallChunk is the size in bytes up to which DataNodes pack chunks.
@@ -76,7 +78,7 @@ func newPlanner(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits) *pla
 			continue
 		}
 		p.nodes = append(p.nodes, node.Num)
-		p.affords[node.Num] = affords(&node)
+		p.affords[node.Num] = limits.Census.affords(&node)
 		room := limits.PerNode * p.whole
 		for id := range ledger.nodes[node.Num] {
 			room -= p.cost(id)
