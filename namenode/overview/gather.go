@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/capacity"
@@ -113,10 +114,10 @@ func addClockOffset(s *health.Status, seconds float64) {
 
 // readState fills in the totals, and returns the replication in use.
 func (o *Overview) readState(s *health.Status) (replication int) {
-	var held dfs.Usage
 	o.State.Read(func(state *fsm.State) {
 		names, chunks, uploads := state.Counts()
-		held = state.Held()
+		held := state.Held()
+		replication = averageReplication(state)
 		s.ClusterID, s.Level, s.Servers = string(state.ClusterID()), state.Level(), state.Servers()
 		s.EncryptionRequired = state.RequiresEncryption()
 		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
@@ -141,10 +142,18 @@ func (o *Overview) readState(s *health.Status) (replication int) {
 			s.Webhooks = append(s.Webhooks, shown)
 		}
 	})
-	if held.Bytes <= 0 {
+	return replication
+}
+
+// averageReplication leaves out the holes of files, which have no replicas.
+func averageReplication(state *fsm.State) int {
+	all, _ := state.As(access.Caller{})  // the operator is never refused
+	live, _, _, _ := all.Usage(dfs.Root) // and the root always exists
+	stored := all.Space(dfs.Root, 1).Used
+	if stored <= 0 {
 		return dfs.DefaultReplication
 	}
-	return max(1, int(math.Round(float64(held.Raw)/float64(held.Bytes))))
+	return max(1, int(math.Round(float64(live.Raw)/float64(stored))))
 }
 
 // readFits goes by the redundancy of the root directory, or by the replication in use if none is set there.

@@ -96,8 +96,15 @@ func TestFreeSpaceFollowsPolicyAndQuota(t *testing.T) {
 			t.Errorf("with a hole, under a quota: %+v, %v", room, err)
 		}
 
-		setPolicy("/", map[string]string{"redundancy": "2+1"})
+		inproc.Put(t, c, "/dense", inproc.Content(100_000, 2))
 		status, err := admin.New(c).Status(ctx)
+		must(err)
+		if space := status.Capacity; space.Redundancy != "3" || !near(space.Fits, space.RawFree/3, 1) {
+			t.Errorf("with a hole, the status has %+v", space)
+		}
+
+		setPolicy("/", map[string]string{"redundancy": "2+1"})
+		status, err = admin.New(c).Status(ctx)
 		must(err)
 		if space := status.Capacity; space.Redundancy != "2+1" || !near(space.Fits, space.RawFree/3, 2) {
 			t.Errorf("the status has %+v", space)
