@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -98,8 +99,8 @@ func (k *Keyring) mendDirectory(dir string) error {
 	}
 	report, err := k.describe(d)
 	if unmended != nil {
-		report.CopyProblem = unmended.Error()
-		err = errors.Join(err, fmt.Errorf("the copies of the key of %s are not complete: %w", dir, unmended))
+		report.CopyProblem = strings.ReplaceAll(unmended.Error(), "\n", "; ")
+		err = errors.Join(err, fmt.Errorf("the copies of the key of %s are not complete: %s", dir, report.CopyProblem))
 	}
 	if report.Key != "" && report.KeyFileProblem == "" {
 		report.KeyFileProblem = k.keyFileProblem(report.Key)
