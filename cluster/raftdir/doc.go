@@ -1,7 +1,7 @@
 // Package raftdir keeps what a member of the group must not forget, in its
 // directory:
 //
-//	raft.db         terms and votes at once, entries a second later   store.go, vote.go
+//	raft.db         terms and votes at once, entries seconds later    store.go, vote.go
 //	raft.journal    the newest entries, in front of raft.db           journal.go, cluster/wal
 //	snapshots/      states of the state machine, as raft stores them  snapshots.go
 //	incoming-*.tmp  snapshots that leaders are sending                incoming.go

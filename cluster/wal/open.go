@@ -29,8 +29,12 @@ type settings struct {
 	open     func(path string) (storage, error)
 }
 
+// checkpointDelay is longer than the two seconds within which a leader follows each entry with one
+// that notes it as durable. In a quiet cluster both then share a checkpoint, which costs three fsyncs.
+const checkpointDelay = 3 * time.Second
+
 func defaults() settings {
-	return settings{interval: time.Second, gathered: 1 << 20, read: read, open: openStorage}
+	return settings{interval: checkpointDelay, gathered: 1 << 20, read: read, open: openStorage}
 }
 
 func openStorage(path string) (storage, error) {

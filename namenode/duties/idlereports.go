@@ -46,7 +46,7 @@ func (r *idleReports) mayWait(report *Report, node *fsm.Node, now time.Time) boo
 		return false
 	}
 	// Other programs on the same file system change these all the time.
-	tolerance := min(node.Free, report.Free) / 100
+	tolerance := min(node.Free, report.Free) / 25
 	if distance(node.Free, report.Free) > tolerance || distance(node.Capacity, report.Capacity) > tolerance {
 		return false
 	}

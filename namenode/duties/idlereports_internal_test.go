@@ -46,7 +46,7 @@ func TestNewsIsLoggedAtOnce(t *testing.T) {
 		logged bool
 	}{
 		"nothing":              {func(*fsm.NodeReport) {}, false},
-		"a little less space":  {func(r *fsm.NodeReport) { r.Free -= 5 }, false},
+		"a little less space":  {func(r *fsm.NodeReport) { r.Free -= 30 }, false},
 		"much less space":      {func(r *fsm.NodeReport) { r.Free -= 50 }, true},
 		"another disk":         {func(r *fsm.NodeReport) { r.Capacity *= 2 }, true},
 		"it takes no chunks":   {func(r *fsm.NodeReport) { r.Writable = false }, true},
