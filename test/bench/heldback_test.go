@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	nsbackup "github.com/dfs-go/dfs-go/namenode/backup"
 )
 
 // withPostgres starts a database in the current directory, with the programs in $1, and kills it at
@@ -81,6 +84,8 @@ func holdBackForADatabase(t *turn) {
 	t.must(<-ended)
 	t.record("`pgbench` with writes, 16 clients, per second", field(string(printed.output), "writes "))
 	t.record("size of the database at the backup, MiB", size/mib)
+	named := namedBytes(t, backup)
+	t.record("its chunks, with overwritten bytes that await compaction, MiB", named/mib)
 
 	time.Sleep(2 * time.Minute) // for the garbage that is not held back to go
 	status, err = operator.Status(t.Context())
@@ -88,6 +93,7 @@ func holdBackForADatabase(t *turn) {
 	held := float64(status.Capacity.HeldBack) / float64(status.Capacity.Replication)
 	t.record("held back at the end, for each replica, MiB", held/mib)
 	t.record("that, over the size of the database", held/size, atMost(1))
+	t.record("that, over the size of its chunks", held/named, atMost(1))
 
 	unmount()
 	first := c.Leader()
@@ -104,4 +110,24 @@ func holdBackForADatabase(t *turn) {
 		t.Fatalf("the restored database has %d of %d transactions, or its balances differ: %v", count, committed, err)
 	}
 	t.record("transactions in the restored database", float64(count))
+}
+
+// namedBytes returns the size of the chunks that the files in a namespace backup refer to.
+func namedBytes(t *turn, path string) (bytes float64) {
+	file, err := os.Open(path)
+	t.must(err)
+	defer file.Close()
+	_, state, err := nsbackup.Read(file)
+	t.must(err)
+	counted := make(map[dfs.ChunkID]bool)
+	state.WalkDistinct(func(f *fsm.File) bool {
+		for _, chunk := range f.Contents {
+			if !counted[chunk.ID] {
+				counted[chunk.ID] = true
+				bytes += float64(chunk.Size)
+			}
+		}
+		return true
+	})
+	return bytes
 }
