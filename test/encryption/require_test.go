@@ -110,5 +110,5 @@ func (s *site) migrate(dirs []string) {
 	s.shell("for dir in %s; do test -d $dir; test ! -e $dir.plain; done", all)
 	s.run(block(all))
 	s.run(block(all))
-	s.shell("for dir in %s; do diff -r $dir $dir.plain; rm -r $dir.plain; done", all)
+	s.shell("for dir in %s; do diff -r --no-dereference $dir $dir.plain; rm -r $dir.plain; done", all)
 }
