@@ -155,12 +155,12 @@ func (c *call) preflight() error {
 	if err != nil {
 		return err
 	}
-	forbidden := func(why string) error {
+	forbidden := func(why string) s3err.Error {
 		return s3err.New(http.StatusForbidden, "AccessForbidden", "CORSResponse: "+why).With("Method", r.method).With("ResourceType", c.resource())
 	}
 	switch rules, err := c.corsRules(); {
 	case errors.Is(err, errNoCORS):
-		return forbidden("CORS is not enabled for this bucket. See 'dfs bucket cors', or the setting s3-cors-origins.")
+		return forbidden("CORS is not enabled for this bucket.").With("additionalMessage", "See 'dfs bucket cors', or the setting s3-cors-origins.")
 	case err != nil:
 		return err
 	case !c.out.grantOrigin(rules, r):
