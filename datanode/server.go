@@ -191,9 +191,12 @@ func (s *server) bundles(next http.Handler) http.Handler {
 	})
 }
 
+// unknownPattern stands for all paths that a DataNode does not have.
+const unknownPattern = "unknown"
+
 func (s *server) refuseUnknown(why func(path string) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		s.answer(w, r, endpoint{protocol.Route{Pattern: "unknown"}, refuse(why(r.URL.Path))})
+		s.answer(w, r, endpoint{protocol.Route{Pattern: unknownPattern}, refuse(why(r.URL.Path))})
 	}
 }
 
@@ -282,6 +285,9 @@ func (s *server) guarded(w *recorder, r *http.Request, e endpoint) (err error) {
 		}
 	}()
 	if w.pass, err = s.enrolment.Admit(r, &e.Route); err != nil {
+		if e.Pattern == unknownPattern { // it may be the download of a public object, which has no signature
+			return dfs.Errorf(dfs.CodeOf(err), "%w; %s", err, whereS3Is(s.s3Endpoint))
+		}
 		return err
 	}
 	if err := checkRequest(r, e.Route); err != nil {
