@@ -214,9 +214,9 @@ func (l *listener) left(name string, directory bool) error {
 	switch {
 	case !ok:
 		return nil
-	case key == "":
+	case key == "" && directory:
 		return l.announce(bucketRemoved, b, client.Object{})
-	case directory:
+	case key == "", directory:
 		return nil
 	}
 	key = keysAt(key)[0]

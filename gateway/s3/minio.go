@@ -60,7 +60,8 @@ var adminJobs = []struct{ words, command string }{
 	{"heal", "dfs fsck, or dfs admin scrub"},
 	{"pools rebalance", "dfs admin server"},
 	{"service update", "systemctl, and dfs admin reboot-check"},
-	{"trace log", "dfs admin log-level"},
+	{"trace", "dfs admin log-level"},
+	{"log", "dfs admin events"},
 	{"replication remote tier", "dfs offsite"},
 	{"kms", "dfs admin encryption"},
 	{"speedtest", "dfs bench"},
@@ -70,6 +71,9 @@ var adminJobs = []struct{ words, command string }{
 
 // adminCommand returns our command for a key that is a route of MinIO's admin API, or "".
 func adminCommand(key string) string {
+	if strings.HasPrefix(key, "kms/v1/") { // these routes have a prefix of their own
+		key = "admin/v3/kms"
+	}
 	parts := strings.SplitN(key, "/", 3)
 	if len(parts) < 3 || parts[0] != "admin" || !slices.Contains([]string{"v2", "v3", "v4"}, parts[1]) {
 		return ""

@@ -210,6 +210,7 @@ func TestMcAdminIsRefusedByName(t *testing.T) {
 		} {
 			b.refuses("501 NotImplemented", command, "PUT", "/minio/admin/v3/"+route, nil)
 		}
+		b.refuses("501 NotImplemented", "dfs admin encryption", "GET", "/minio/kms/v1/key/status", nil)
 		b.refuses("501 NotImplemented", "dfs admin;", "PUT", "/minio/admin/v9/new", nil, "User-Agent", "MinIO (linux; amd64) madmin-go/3.0.0")
 		b.want("200", "PUT", "/minio/admin/notes.txt", nil)
 		if keys := b.keys("/minio"); !slices.Equal(keys, []string{"admin/notes.txt"}) {
@@ -222,7 +223,7 @@ func TestListeningForEvents(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		b, ctx := newBed(t, inproc.Config{}), t.Context()
 		listen := func(target string) (expect func(...string)) {
-			r, err := b.Request(ctx, "GET", target+"events=s3:ObjectRemoved:*&events=s3:ObjectCreated:*&events=s3:BucketCreated:*", nil)
+			r, err := b.Request(ctx, "GET", target+"events=s3:ObjectRemoved:*&events=s3:ObjectCreated:*&events=s3:BucketCreated:*&events=s3:BucketRemoved:*", nil)
 			check(t, err)
 			response, err := port.Transport(t).RoundTrip(r)
 			check(t, err)
@@ -282,6 +283,13 @@ func TestListeningForEvents(t *testing.T) {
 			b.want("204", "DELETE", "/box/"+key, nil)
 		}
 		bucket(removed+"box/a 0", removed+"box/b/parts 0", removed+"box/b/x y.jpg 0")
+
+		all = listen("/?")
+		_, err := b.Operator.Upload(ctx, "/s3/stray", bytes.NewReader(nil), client.UploadOptions{})
+		check(t, err)
+		check(t, b.Operator.Delete(ctx, "/s3/stray", client.DeleteOptions{})) // a file is no bucket
+		b.want("204", "DELETE", "/new", nil)
+		all("s3:BucketRemoved:* new/ 0")
 
 		b.want("404 NoSuchBucket", "GET", "/none?events=s3:ObjectCreated:*", nil)
 		b.user("bob", "read:/s3/box/a").want("403 AccessDenied", "GET", "/box?events=s3:ObjectCreated:*", nil)
