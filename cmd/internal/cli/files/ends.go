@@ -2,10 +2,12 @@ package files
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,15 +64,44 @@ func (e *extent) add(command *cobra.Command, signed string) {
 	command.Flags().VarP(extentFlag{e, true}, "bytes", "c", "the same in bytes, like 100 or 4KiB")
 }
 
-// eachFile is eachPath for files that are read.
-func eachFile(ctx context.Context, r *verb.Run, c *client.Client, args []string, read func(dfs.Path, *client.File) error) error {
-	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
-		f, err := c.Open(ctx, path.String())
+const (
+	// glance is how many bytes at either end of a file are expected to have the lines that are asked for.
+	glance = 4 << 20
+	// readAhead is the memory in bytes for a range that is printed.
+	readAhead = 32 << 20
+)
+
+// errBeyondRange says that more of a file is needed than was opened. Nothing has been printed yet.
+var errBeyondRange = errors.New("the lines reach beyond the range that was opened")
+
+// openFile is a file and the bytes of it that can be read.
+type openFile struct {
+	*client.File
+	readable client.Range
+}
+
+func (f openFile) isWhole() bool { return f.readable.Length >= f.Size() }
+
+// eachFile is eachPath for files that are read. It opens the range that likely returns for the size of
+// a file, so that this costs no more in a larger file. After errBeyondRange it opens all of it.
+func eachFile(ctx context.Context, r *verb.Run, c *client.Client, args []string, likely func(size int64) client.Range, read func(openFile) error) error {
+	readRange := func(path dfs.Path, choose func(size int64) client.Range) (err error) {
+		f := openFile{readable: client.Range{Length: math.MaxInt64}}
+		f.File, err = c.OpenWith(ctx, path.String(), client.OpenOptions{Range: func(e client.Entry) client.Range {
+			f.readable = choose(e.Size)
+			return f.readable
+		}})
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		return read(path, f)
+		return read(f)
+	}
+	return eachPath(ctx, r, c, args, func(path dfs.Path) error {
+		if err := readRange(path, likely); !errors.Is(err, errBeyondRange) {
+			return err
+		}
+		return readRange(path, func(int64) client.Range { return client.Range{Length: math.MaxInt64} })
 	})
 }
 
@@ -84,24 +115,51 @@ func headCommand(r *verb.Run) *cobra.Command {
 	}
 	e.add(command, "-N prints all but the last N")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		return eachFile(ctx, r, c, args, func(_ dfs.Path, f *client.File) error {
+		return eachFile(ctx, r, c, args, e.headRange, func(f openFile) error {
 			return e.printHead(r.Stdout, f)
 		})
 	})
 	return command
 }
 
-func (e *extent) printHead(w io.Writer, f *client.File) (err error) {
-	length := e.count
+// headRange returns the bytes that head is likely to read.
+func (e *extent) headRange(size int64) client.Range {
+	switch {
+	case e.sign == '-':
+		return client.Range{Length: size}
+	case e.inBytes:
+		return client.Range{Length: e.count}
+	}
+	return client.Range{Length: glance}
+}
+
+func (e *extent) printHead(w io.Writer, f openFile) (err error) {
+	length := min(e.count, f.Size())
 	switch {
 	case e.sign == '-':
 		length, err = e.lastBegin(f)
-	case !e.inBytes:
+	case !e.inBytes && f.isWhole():
 		return copyLines(w, bufio.NewReader(f), e.count)
+	case !e.inBytes:
+		return printFirstLines(w, f, e.count)
 	}
-	if err == nil {
-		_, err = io.Copy(w, io.LimitReader(f, length))
+	if err != nil {
+		return err
 	}
+	return f.WriteRange(w, 0, length, readAhead)
+}
+
+// printFirstLines prints them only if they end within the bytes that can be read.
+func printFirstLines(w io.Writer, f openFile, count int64) error {
+	var lines bytes.Buffer
+	start := io.NewSectionReader(f, 0, f.readable.Length)
+	if err := copyLines(&lines, bufio.NewReaderSize(start, dfs.BlockSize), count); err != nil {
+		return err
+	}
+	if int64(lines.Len()) == f.readable.Length {
+		return errBeyondRange
+	}
+	_, err := lines.WriteTo(w)
 	return err
 }
 
@@ -137,22 +195,37 @@ func tailCommand(r *verb.Run) *cobra.Command {
 				return arguments.Errorf("-f follows one file; run it once for each")
 			}
 		}
-		return eachFile(ctx, r, c, args, func(_ dfs.Path, f *client.File) error {
+		return eachFile(ctx, r, c, args, e.tailRange, func(f openFile) error {
 			from, err := e.tailOf(f)
 			if err != nil {
 				return err
 			}
-			if err := printFrom(r, f, from); err != nil || !*follow {
+			if err := printFrom(r, f.File, from); err != nil || !*follow {
 				return err
 			}
-			return untilInterrupted(ctx, followFile(ctx, r, c, f.Layout().Entry()))
+			return untilInterrupted(ctx, followFile(ctx, r, c, f.Entry()))
 		})
 	})
 	return command
 }
 
+// tailRange returns the bytes that tail is likely to read.
+func (e *extent) tailRange(size int64) client.Range {
+	length := int64(glance)
+	switch {
+	case e.sign == '+' && e.inBytes:
+		length = max(0, size-max(0, e.count-1))
+	case e.sign == '+':
+		length = size
+	case e.inBytes:
+		length = e.count
+	}
+	length = min(length, size)
+	return client.Range{Offset: size - length, Length: length}
+}
+
 // tailOf returns the offset from which tail prints.
-func (e *extent) tailOf(f *client.File) (int64, error) {
+func (e *extent) tailOf(f openFile) (int64, error) {
 	if e.sign != '+' {
 		return e.lastBegin(f)
 	}
@@ -172,13 +245,16 @@ func (n *byteCounter) Write(p []byte) (int, error) {
 }
 
 // lastBegin returns where the last lines or bytes of a file begin.
-func (e *extent) lastBegin(f *client.File) (int64, error) {
+func (e *extent) lastBegin(f openFile) (int64, error) {
 	if e.inBytes || e.count == 0 {
 		return max(0, f.Size()-e.count), nil
 	}
 	block, left := make([]byte, dfs.BlockSize), e.count
 	for end := f.Size() - 1; end > 0; end -= dfs.BlockSize { // the last byte ends a line in any case
 		begin := max(0, end-dfs.BlockSize)
+		if begin < f.readable.Offset {
+			return 0, errBeyondRange
+		}
 		if _, err := f.ReadAt(block[:end-begin], begin); err != nil {
 			return 0, err
 		}
