@@ -199,6 +199,9 @@ func (g *Gate) Close() {
 	}
 }
 
+// TransferCount returns how many large transfers the gateway serves at a time, which follows from its memory.
+func (g *Gate) TransferCount() int { return g.config.Memory.TransferCount() }
+
 // Keyless tells whether the cluster has no secret. Then everybody is Anonymous, and may do everything.
 func (g *Gate) Keyless() bool { return !g.mode.HasSecret() }
 

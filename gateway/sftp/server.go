@@ -20,11 +20,12 @@ import (
 const (
 	face = "sftp"
 
-	// Of each of these, one address gets three quarters at most.
-	maxLogins      = 128 // connections that have not logged in yet
-	maxConnections = 128
-	maxSessions    = 128 // each can have 2 MiB waiting, which is the window of SSH
-	maxHandles     = 1024
+	// The bounds follow from that of the gateway's transfers. A session counts as several of those, because
+	// it can have 2 MiB waiting, which is the window of SSH. There are as many connections, and as many more
+	// that have not logged in yet. Of each kind, one address gets three quarters at most.
+	transfersPerSession = 4
+	minSessions         = 128
+	minHandles          = 1024
 
 	loginPatience = time.Minute // somebody may be looking for the key
 	lastPatience  = time.Minute // for the requests of a client that has gone
@@ -65,10 +66,12 @@ func New(gate *gateway.Gate, config Config) (*Server, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "--host-key must name a private SSH key without a passphrase, or a path where one can be created: %w", err)
 	}
 	gate.Logger.Info("the host key of SFTP", "fingerprint", ssh.FingerprintSHA256(key.PublicKey()), "file", config.HostKeyFile)
+	sessions := max(minSessions, gate.TransferCount()/transfersPerSession)
+	handles := max(minHandles, gate.TransferCount())
 	return &Server{
 		gate: gate, root: root, hostKey: key, layouts: admission.NewBudget(layoutBytes),
-		logins: admission.NewPlaces("logins", maxLogins), connections: admission.NewPlaces("connections", maxConnections),
-		sessions: admission.NewPlaces("sessions", maxSessions), handles: admission.NewPlaces("open files and directories", maxHandles),
+		logins: admission.NewPlaces("logins", sessions), connections: admission.NewPlaces("connections", sessions),
+		sessions: admission.NewPlaces("sessions", sessions), handles: admission.NewPlaces("open files and directories", handles),
 		reading: client.NewScratch("", 0, readStreams), writing: client.NewScratch("", spoolBytes, writeStreams),
 	}, nil
 }

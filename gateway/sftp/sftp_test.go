@@ -22,6 +22,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
@@ -502,17 +503,37 @@ func TestBounds(t *testing.T) {
 		c, conn := s.connect("alice", s.key)
 		s.put(c, "/file", nil)
 		var err error
-		for i := 0; i <= maxHandles && err == nil; i++ {
+		for i := 0; i <= minHandles && err == nil; i++ {
 			_, err = c.Open("/file")
 		}
 		s.fails(err, nil)
 		err = nil
-		for i := 0; i <= maxSessions && err == nil; i++ {
+		for i := 0; i <= minSessions && err == nil; i++ {
 			_, err = conn.NewSession()
 		}
 		s.fails(err, nil)
 		conn.Close()
 		virtual.Eventually(t, "all is given back", s.idle)
+	})
+}
+
+func TestSessionsFollowFromMemory(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := newSite(t, inproc.Config{}, "")
+		var err error
+		s.server, err = New(s.Gate(func(config *gateway.Config) { config.Memory = 4 << 30 }), Config{HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
+		s.must(err)
+		s.address = s.Listen(s.server.Serve)
+		conn, err := s.dial("alice", s.key)
+		s.must(err)
+		defer conn.Close()
+		sessions := 0
+		for sessions < 1000 && second(conn.NewSession()) == nil {
+			sessions++
+		}
+		if sessions != 512*3/4 {
+			t.Errorf("one address has got %d sessions", sessions)
+		}
 	})
 }
 

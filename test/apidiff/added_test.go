@@ -25,6 +25,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm/access", "Keys.PrepareLogin Keys.PrepareRule", "package fsm makes the directories of a login, once"},
 	{"fsm", "File.FirstChunk", "a copy of a range shares chunks by their numbers, without the whole layout"},
 	{"fsm/tree", "Inode.ChunkIndex", "package fsm fills in File.FirstChunk"},
+	{"gateway", "Gate.TransferCount", "the bounds of SFTP follow from it"},
 	{"gateway", "Gate.TurnedAway", "a server reports that its gateway is full"},
 	{"gateway", "Exchange.Push Exchange.Subscribe", "S3 streams events to the clients of MinIO"},
 	{"gateway", "Exchange.ReceivedHost", "S3 checks signatures also against the host that a proxy has passed on"},
