@@ -40,20 +40,25 @@ type site struct {
 	keys             map[string]string
 }
 
-func newSite(t *testing.T) *site {
+func newSite(t *testing.T, change ...func(*gateway.Config)) *site {
 	s := &site{Bed: gateways.New(t, inproc.Config{}), t: t, keys: make(map[string]string)}
-	s.gate = s.Gate()
+	s.serve(s.Gate(change...))
+	return s
+}
+
+// serve makes a gateway the one that the site's clients use.
+func (s *site) serve(gate *gateway.Gate) {
+	s.gate = gate
 	var err error
 	s.s3Face, err = s3.New(s.gate, s3.Config{})
 	s.must(err)
 	s.davFace, err = webdav.New(s.gate, webdav.Config{})
 	s.must(err)
-	server, err := sftp.New(s.gate, sftp.Config{HostKeyFile: filepath.Join(t.TempDir(), "host-key")})
+	server, err := sftp.New(s.gate, sftp.Config{HostKeyFile: filepath.Join(s.t.TempDir(), "host-key")})
 	s.must(err)
 	s.s3 = s.Serve(s.gate, "s3", s.s3Face)
 	s.webdav = s.Serve(s.gate, "webdav", s.davFace)
 	s.sftp = s.Listen(server.Serve)
-	return s
 }
 
 func (s *site) must(err error) {
@@ -182,6 +187,34 @@ func TestErrorsTellClientsWhatToDo(t *testing.T) {
 		checkRights(s)
 		checkUploads(s)
 		checkCodes(s)
+	})
+}
+
+// It calls the NameNodes with the key of each user, and has to say that it is a gateway.
+func TestAGatewayWithoutTheSecretRefusesToo(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := newSite(t)
+		s.addKey("stage", "write:/s3/data/stage")
+		s.store("/s3/data/prod/state", []byte("x"), client.UploadOptions{})
+		s.serve(s.Gate(func(config *gateway.Config) { config.Client.Credential = s.Key("gateway", "read:/pub") }))
+		refused := outcome{"", "403", "denied"}
+		for _, c := range []struct {
+			action, path string
+			want         outcome
+		}{
+			{"read", "/data/prod/state", refused},
+			{"read", "/data/prod/none", refused},
+			{"stat", "/data/prod/state", refused},
+			{"list", "/data/prod", refused},
+			{"delete", "/data/prod/state", refused},
+			{"read", "/data/stage/none", outcome{"", "404", "missing"}},
+			{"write", "/data/stage/new", outcome{"", "201", "ok"}},
+			{"read", "/data/stage/new", outcome{"", "200", "ok"}},
+		} {
+			if got := s.try("stage", c.action, c.path, c.want); got != c.want {
+				t.Errorf("%s %s: %q; want %q", c.action, c.path, got, c.want)
+			}
+		}
 	})
 }
 

@@ -142,10 +142,17 @@ func (g *Gate) ActFor(ctx context.Context, signer Signer, facts string) (context
 
 // Vouch is ActFor for a user whom Login has returned for a password, or for Anonymous: policies then see
 // the remote address, and whether the connection is encrypted. Only a gateway with the secret or an admin
-// key can vouch; any other returns ctx and user.
+// key can vouch. Any other goes on with the user's own key, and only says that it is a gateway.
 func (g *Gate) Vouch(ctx context.Context, user User, password, remote string, encrypted bool) (context.Context, User, error) {
-	if !g.trusted || g.Keyless() {
+	if g.Keyless() || !g.trusted && user.Name == "" {
 		return ctx, user, nil
+	}
+	if !g.trusted {
+		understood, err := user.HasLevel(ctx, dfs.ConvergenceLevel)
+		if understood {
+			ctx = dfs.OnBehalf(ctx, protocol.Behalf{Key: dfs.KeyID(user.Name)}.String())
+		}
+		return ctx, user, err
 	}
 	facts := string(iam.Connection(remote, encrypted))
 	if user.Name == "" {

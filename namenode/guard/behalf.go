@@ -24,6 +24,11 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *calls.C
 	case iam.Context(behalf.Context).Get(sealer) != "" && (behalf.Key == caller.By.Key || string(behalf.Key) == caller.By.Credential):
 		g.unseal(behalf, caller)
 		return nil
+	case behalf.Key != dfs.Anonymous && behalf == protocol.Behalf{Key: caller.By.Key}: // the gateway has shown its user's own key
+		caller.By.Gateway = access.FileGateway
+		caller.Delegated = true
+		caller.Gateway = caller.By.Key
+		return nil
 	case route.Permission != protocol.Read && route.Permission != protocol.Write && *route != protocol.Whoami:
 		return dfs.Errorf(dfs.Forbidden, "%s %s cannot be called on behalf of another key", route.Method, route.Pattern)
 	}
