@@ -20,6 +20,9 @@ const (
 	uncut = math.MaxInt64
 	// maxChanges is how many ranges a shared draft collects before it commits by itself.
 	maxChanges = dfs.MaxEdits/2 - 2
+	// glance is how many bytes at the start of a file can be read in order without its whole layout.
+	// A reader that goes beyond them fetches that, so that its download survives changes of the file.
+	glance = 4 << 20
 )
 
 // Draft is a file with changes that nobody else sees until they are committed. It is read and
@@ -54,6 +57,7 @@ type Draft struct {
 	failure error
 	layout  *download.Layout // of that version; see draftlayout.go
 	readers map[*draftReader]struct{}
+	partial *download.Version // the part that Edit was given, until the first change; else nil
 
 	// The content is the committed file, cut off or lengthened to cut and lengthened to end, with
 	// the buffer over it. While appending, it is the committed file and then the buffer.
@@ -64,7 +68,9 @@ type Draft struct {
 }
 
 // Edit begins a draft of the version of a file that entry describes. Opened may be nil, or that
-// version, which is the draft's to close unless there is an error.
+// version, which is the draft's to close unless there is an error. If only a range of it is open, the
+// draft fetches the locations of other bytes when it needs them. That fails with ErrConflict if the
+// file was replaced or overwritten by then, unless a versioned bucket has kept it.
 // It works until ctx ends. The caller must call Close.
 func (c *Client) Edit(ctx context.Context, entry Entry, opened *File, scratch *Scratch) (*Draft, error) {
 	return c.newDraft(ctx, entry, opened, scratch, false)
@@ -83,13 +89,17 @@ func (c *Client) newDraft(ctx context.Context, entry Entry, opened *File, scratc
 		return c.uploads.Stage(ctx, d.path, d.uploadOptions())
 	}}
 	d.layout = c.downloads.NewLayout(d.ctx, path, entry.Inode)
-	if opened != nil && opened.v.File.Content() == entry.Version && (shared || !opened.v.Partial()) {
+	if opened != nil && opened.v.File.Content() == entry.Version {
 		v, err := d.layout.VersionOf(opened.v.File, shared)
 		if err != nil {
 			d.layout.Close()
 			return nil, outcome(err)
 		}
 		d.layout.Add(v)
+		if !shared && v.Partial() {
+			d.partial = v
+			d.layout.Forget(glance, uncut)
+		}
 	}
 	d.readers = make(map[*draftReader]struct{})
 	d.own = d.newReader()
@@ -207,6 +217,10 @@ func (d *Draft) change(appends bool) error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.partial != nil { // the commit takes the layout for whole, if it has one
+		d.partial = nil
+		d.layout.Clear()
+	}
 	d.appending, d.changed = appends, true
 	return nil
 }

@@ -97,6 +97,7 @@ type draftRead struct {
 	call     context.Context // ends with the caller's context and with the reader's
 	endCall  func()
 	from, to int64
+	follows  bool // it begins where the last read has ended
 	ahead    bool // it has the cursor
 }
 
@@ -109,7 +110,7 @@ func (r *draftReader) begin(ctx context.Context, from, to int64) *draftRead {
 	}
 	// A program that has several reads under way does its own read-ahead.
 	follows := from == r.cursorAt || from == r.readTo && r.active == 0
-	read := &draftRead{draftReader: r, from: from, to: to}
+	read := &draftRead{draftReader: r, from: from, to: to, follows: follows}
 	if read.ahead = follows && !r.busy && r.d.scratch.reads.Hold(&r.reading); read.ahead {
 		r.busy, r.idle = true, false
 	}
@@ -225,7 +226,8 @@ func (r *draftRead) fill(p []byte) (int, error) {
 			return 0, err
 		}
 		if plan.unknown {
-			if fetched, err = r.fetchWindow(r.call, r.from, r.to, r.ahead); err != nil {
+			inOrder := r.ahead || r.follows && !r.d.shared
+			if fetched, err = r.fetchWindow(r.call, r.from, r.to, inOrder); err != nil {
 				return 0, err
 			}
 			continue
@@ -289,12 +291,16 @@ func (r *draftRead) useCursor(w download.Window, offset int64, do func() error) 
 // fetchWindow asks the NameNode where a range is. A reader that goes on in order asks for more each time.
 func (r *draftReader) fetchWindow(ctx context.Context, from, to int64, inOrder bool) (*download.Version, error) {
 	d := r.d
+	d.mu.Lock()
+	partial := d.partial
+	version, unknown := d.entry.Version, d.layout.NextKnown(to)-from
+	d.mu.Unlock()
+	if partial != nil {
+		return d.layout.FetchMore(ctx, partial, from, to, inOrder)
+	}
 	if !d.shared {
 		return d.layout.FetchWhole(ctx)
 	}
-	d.mu.Lock()
-	version, unknown := d.entry.Version, d.layout.NextKnown(to)-from
-	d.mu.Unlock()
 	limit := int(min(download.WindowExtents, 2+unknown/usualExtent))
 	if inOrder {
 		r.mu.Lock()

@@ -3,14 +3,19 @@ package gateway_test
 import (
 	"bytes"
 	"crypto/rand"
+	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"testing"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -87,6 +92,91 @@ func TestADownloadSurvivesNewVersions(t *testing.T) {
 		s.must(err)
 		endTokens()
 		read(3<<20, len(content))
+	})
+}
+
+// The gateway looks for a noncurrent version with its own credential, which must not outlast the user's right.
+func TestADownloadEndsWithTheRightToRead(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s, ctx := newSite(t), t.Context()
+		s.addKey("user", "read:/s3/data", "add:/s3/data")
+		s.must(s.Operator.MkdirAll(ctx, "/s3/data"))
+		s.must(s.Operator.Bucket("/s3/data").SetVersioning(ctx, true))
+		s.store("/s3/data/file", random(100<<10), client.UploadOptions{ChunkSize: 1 << 10, Replication: new(1)})
+		file, err := s.overSFTP("user").Open("/s3/data/file")
+		s.must(err)
+		_, err = admin.New(s.Operator).Revoke(ctx, "user", false, "read:/s3/data")
+		s.must(err)
+		if _, err := file.ReadAt(make([]byte, 10), 90<<10); err == nil {
+			t.Error("a key that may only upload has read")
+		}
+	})
+}
+
+func TestSFTPFetchesTheLayoutThatItNeeds(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		const chunk = 1 << 10
+		var meter memnet.Meter
+		s := newSite(t, func(config *gateway.Config) {
+			meter.Network = config.Client.Network
+			config.Client.Network = &meter
+		})
+		s.addKey("all", "write:/")
+		c, ctx, options := s.overSFTP("all"), t.Context(), client.UploadOptions{ChunkSize: chunk, Replication: new(1)}
+		wantAt := func(file io.ReaderAt, content []byte, from, to int) {
+			t.Helper()
+			got := make([]byte, to-from)
+			if _, err := file.ReadAt(got, int64(from)); err != nil || !bytes.Equal(got, content[from:to]) {
+				t.Fatalf("bytes %d to %d are wrong: %v", from, to, err)
+			}
+		}
+		cost := func(chunks int) int64 {
+			path, content := fmt.Sprint("/", chunks), random(chunks*chunk)
+			s.store(path, content, options)
+			return meter.During(func() {
+				file, err := c.Open(path)
+				s.must(err)
+				wantAt(file, content, len(content)-10, len(content))
+				s.must(file.Close())
+			})
+		}
+		cost(1) // the connections are made
+		if small, large := cost(80), cost(400); large > small*3/2 {
+			t.Errorf("the end of a file costs %d bytes with 80 chunks, and %d with 400", small, large)
+		}
+
+		content := random(200 * chunk)
+		s.store("/log", content, options)
+		appended, err := c.Open("/log")
+		s.must(err)
+		replaced, err := c.Open("/log")
+		s.must(err)
+		downloading, err := c.Open("/log")
+		s.must(err)
+		_, err = s.Operator.Append(ctx, "/log", bytes.NewReader([]byte("more")), client.UploadOptions{})
+		s.must(err)
+		wantAt(appended, content, 100*chunk, 101*chunk)
+		if got, err := io.ReadAll(struct{ io.Reader }{appended}); err != nil || !bytes.Equal(got, content) {
+			t.Errorf("after an append, %d bytes are read: %v", len(got), err)
+		}
+		for i := range 70 {
+			wantAt(downloading, content, i*chunk, (i+1)*chunk)
+		}
+		s.store("/log", random(200*chunk), options)
+		wantAt(downloading, content, 190*chunk, 200*chunk)
+		if _, err := replaced.ReadAt(make([]byte, 10), 190*chunk); err == nil || os.IsNotExist(err) {
+			t.Errorf("a read of content that is gone: %v", err)
+		}
+
+		s.store("/edited", content, options)
+		edited, err := c.OpenFile("/edited", os.O_RDWR)
+		s.must(err)
+		wantAt(edited, content, 150*chunk, 151*chunk)
+		copy(content[10:], "changed")
+		_, err = edited.WriteAt([]byte("changed"), 10)
+		s.must(err)
+		s.must(edited.Close())
+		inproc.Expect(t, s.Operator, "/edited", content)
 	})
 }
 

@@ -65,7 +65,7 @@ func (u *upload) end() {
 
 // open finds the file, or else may create it. It tells whether it was there.
 func (f *file) open(flags sftp.FileOpenFlags) (existed bool, _ error) {
-	opened, err := f.s.user.Open(f.ctx, f.path)
+	opened, chunks, err := f.openStart()
 	unreadable := errors.Is(err, client.ErrForbidden)
 	if unreadable && !flags.Trunc { // the client may mean to keep what is there
 		f.exclusive = true
@@ -77,7 +77,27 @@ func (f *file) open(flags sftp.FileOpenFlags) (existed bool, _ error) {
 	} else if err != nil {
 		return false, err
 	}
-	return true, f.edit(opened)
+	return true, f.edit(opened, chunks)
+}
+
+// openStart fetches only the start of a long list of chunks. It also returns the length of all of it.
+func (f *file) openStart() (opened *client.File, chunks int, err error) {
+	partial := false
+	opened, err = f.s.user.OpenWith(f.ctx, f.path, client.OpenOptions{Range: func(client.Entry) client.Range {
+		partial = true
+		return client.Range{}
+	}})
+	if err != nil {
+		return nil, 0, err
+	}
+	entry := opened.Entry()
+	if partial {
+		if entry, err = f.s.user.Stat(f.ctx, entry.Path); err != nil {
+			_ = opened.Close() // only read from
+			return nil, 0, err
+		}
+	}
+	return opened, entry.Chunks, nil
 }
 
 // create makes nothing yet, unless one client alone is to succeed: the file may be a lock.
@@ -100,15 +120,15 @@ func (f *file) create() error {
 	return nil
 }
 
-// edit takes a file over.
-func (f *file) edit(opened *client.File) (err error) {
+// edit takes a file over, and reserves the memory for its whole list of so many chunks.
+func (f *file) edit(opened *client.File, chunks int) (err error) {
 	scratch := f.s.reading
 	if f.writable {
 		scratch = f.s.writing
 	}
 	f.entry = opened.Entry()
 	f.path, f.backed = f.entry.Path, f.entry.Size
-	if err = f.layout.TryTake(int64(f.entry.Chunks) * gateway.ChunkRecord); err == nil {
+	if err = f.layout.TryTake(int64(chunks) * gateway.ChunkRecord); err == nil {
 		f.draft, err = f.s.user.Edit(f.ctx, f.entry, opened, scratch)
 	}
 	if f.draft == nil {
@@ -127,7 +147,7 @@ func (f *file) needDraft() error {
 		}
 		f.provisional = true
 	}
-	opened, err := f.s.user.Open(f.ctx, f.path)
+	opened, chunks, err := f.openStart()
 	if err != nil {
 		return f.fail(err)
 	}
@@ -135,7 +155,7 @@ func (f *file) needDraft() error {
 		_ = opened.Close() // only read from
 		return f.fail(dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", f.name))
 	}
-	return f.fail(f.edit(opened))
+	return f.fail(f.edit(opened, chunks))
 }
 
 // fail keeps the first error that is not nil, and returns it.

@@ -155,21 +155,9 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 	}
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	file, err := v.describeAgain(ctx, v.pinned)
-	switch dfs.CodeOf(err) {
-	case "", dfs.NotFound, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict:
-	default:
+	file, exists, err := v.describeContent(ctx, v.describeAgain)
+	if err != nil {
 		return err
-	}
-	if !v.follows && (err != nil || !holdsBytesOf(&file, &v.File)) {
-		noncurrent, found, failure := v.describeNoncurrent(ctx)
-		if failure != nil {
-			return failure
-		}
-		if found {
-			file = noncurrent
-			err = nil
-		}
 	}
 	now := make(map[dfs.ChunkID][]protocol.Target, len(file.Chunks))
 	for _, chunk := range file.Chunks {
@@ -178,7 +166,7 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.refreshes++
-	v.superseded = v.follows && err == nil
+	v.superseded = v.follows && exists
 	for _, chunk := range v.File.Chunks { // also those not read yet: their tickets are as old
 		id := chunk.ID
 		if locations, there := now[id]; there {
@@ -187,7 +175,7 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 			v.gone[id] = true
 		}
 	}
-	if len(v.gone) == 0 || v.successor != nil || err != nil || !holdsBytesOf(&file, &v.File) {
+	if len(v.gone) == 0 || v.successor != nil || !exists || !holdsBytesOf(&file, &v.File) {
 		return nil
 	}
 	v.successor, err = v.sibling(file)

@@ -102,6 +102,25 @@ func (l *Layout) Fetch(ctx context.Context, from, to int64, limit int) (*Version
 	return l.VersionOf(file, true)
 }
 
+// FetchMore returns the content of which v describes a part, for a reader that keeps to that content:
+// all of it if whole is true, and else at least a range. Errors: dfs.Conflict if the content is gone.
+func (l *Layout) FetchMore(ctx context.Context, v *Version, from, to int64, whole bool) (*Version, error) {
+	file, exists, err := v.describeContent(ctx, func(ctx context.Context, inode uint64) (protocol.File, error) {
+		if whole {
+			return l.d.Names.File(ctx, v.currentPath(), inode)
+		}
+		return l.d.Describe(ctx, v.currentPath(), inode, from, to, WindowExtents)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if !exists || !holdsBytesOf(&file, &v.File) {
+		return nil, dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", v.currentPath())
+	}
+	file.ContentVersion = v.File.Content() // the reader does not look at what was appended since
+	return l.VersionOf(file, false)
+}
+
 // VersionOf makes a Version of a description. A reader that follows the file's changes gets NotFound
 // from it as soon as a chunk that cannot be read turns out to have left the file.
 func (l *Layout) VersionOf(file protocol.File, follows bool) (*Version, error) {

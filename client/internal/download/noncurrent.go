@@ -14,16 +14,39 @@ import (
 // Object names a file by its bucket and key. The zero value leaves that to its path.
 type Object struct{ Bucket, Key string }
 
+// describer asks the NameNode for some extents of the file with an inode, or of that at the path if it is 0.
+type describer func(ctx context.Context, inode uint64) (protocol.File, error)
+
+// describeContent returns the file as it is now, or the noncurrent version that has the bytes of v if
+// the file has them no more. It is no error that neither exists.
+func (v *Version) describeContent(ctx context.Context, describe describer) (file protocol.File, exists bool, err error) {
+	file, err = describe(ctx, v.pinned)
+	switch dfs.CodeOf(err) {
+	case "", dfs.NotFound, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink, dfs.Conflict:
+		exists = err == nil
+	default:
+		return file, false, err
+	}
+	if v.follows || exists && holdsBytesOf(&file, &v.File) {
+		return file, exists, nil
+	}
+	noncurrent, found, err := v.describeNoncurrent(ctx, describe)
+	if found {
+		return noncurrent, true, nil
+	}
+	return file, exists, err
+}
+
 // describeNoncurrent returns the noncurrent version that has the content of v, as if it were v's file.
 // An error means that it may be found later.
 //
 // The user of a gateway may have no right to versions, as the readers of a public bucket have not. That
 // user was allowed to begin this download, and still may ask for its path. So the gateway looks with its
-// own credential, and uses nothing but the locations of the bytes that it was sending already.
-func (v *Version) describeNoncurrent(ctx context.Context) (file protocol.File, found bool, err error) {
-	file, found, err = v.findNoncurrent(ctx)
+// own credential, and uses nothing but the locations of the content that it was sending already.
+func (v *Version) describeNoncurrent(ctx context.Context, describe describer) (file protocol.File, found bool, err error) {
+	file, found, err = v.findNoncurrent(ctx, describe)
 	if err != nil && dfs.BehalfIn(ctx) != "" {
-		file, found, err = v.findNoncurrent(dfs.OnBehalf(ctx, ""))
+		file, found, err = v.findNoncurrent(dfs.OnBehalf(ctx, ""), describe)
 	}
 	if err != nil && !isFinal(err) {
 		return file, false, err
@@ -41,7 +64,7 @@ func isFinal(err error) bool {
 	return true
 }
 
-func (v *Version) findNoncurrent(ctx context.Context) (file protocol.File, found bool, err error) {
+func (v *Version) findNoncurrent(ctx context.Context, describe describer) (file protocol.File, found bool, err error) {
 	object, err := v.object(ctx)
 	if err != nil || object.Key == "" {
 		return file, false, err
@@ -53,8 +76,9 @@ func (v *Version) findNoncurrent(ctx context.Context) (file protocol.File, found
 			return file, false, err
 		}
 		for _, o := range page.Objects {
-			if o.Name == object.Key && !o.DeleteMarker && o.Entry.Content() == v.File.Content() {
-				file, err = v.describeAgain(ctx, o.Inode)
+			hidden := o.Latest && o.Inode == v.File.Inode // it was not replaced: the user may read it no more
+			if o.Name == object.Key && !o.DeleteMarker && !hidden && o.Entry.Content() == v.File.Content() {
+				file, err = describe(ctx, o.Inode)
 				return file, true, err
 			}
 		}
