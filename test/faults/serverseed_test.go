@@ -101,14 +101,16 @@ func TestServerInThePlaceOfMinIO(t *testing.T) {
 		}
 	}
 	operator, ready := shellOf(t, b, id), fmt.Sprintf("dfs server ready --dir '%s'", b.Dir(id))
-	curl := "curl -sS --noproxy '*' http://" + b.Address(id)
+	const s3Port = faults.DataNodePort + 1
+	atS3 := fmt.Sprintf("curl -sS --noproxy '*' http://%s:%d", b.Address(id), s3Port)
+	atDataNode := fmt.Sprintf("curl -sS --noproxy '*' http://%s:%d", b.Address(id), faults.DataNodePort)
 	operator.expect(0, "", ready)
 	operator.expect(0, "", "echo logo | dfs put - /s3/assets/logo && echo secret | dfs put - /s3/data/secret")
-	operator.expect(0, "logo", curl+":9100/assets/logo")
-	operator.expect(0, "AccessDenied", curl+":9100/assets")
-	operator.expect(0, "AccessDenied", curl+":9100/data/secret")
-	operator.expect(0, "S3 is on port 9100", curl+":9000/assets/logo")
-	operator.expect(0, "<Code>IncorrectEndpoint</Code>", curl+":9000/data/secret --aws-sigv4 aws:amz:us-east-1:s3 -u root:root-secret -X PUT -d x")
+	operator.expect(0, "logo", atS3+"/assets/logo")
+	operator.expect(0, "AccessDenied", atS3+"/assets")
+	operator.expect(0, "AccessDenied", atS3+"/data/secret")
+	operator.expect(0, fmt.Sprint("S3 is on port ", s3Port), atDataNode+"/assets/logo")
+	operator.expect(0, "<Code>IncorrectEndpoint</Code>", atDataNode+"/data/secret --aws-sigv4 aws:amz:us-east-1:s3 -u root:root-secret -X PUT -d x")
 	operator.expect(0, "no policy now", "dfs bucket policy assets --private")
 	b.Stop(id)
 	operator.expect(1, "does not respond", ready)
