@@ -80,6 +80,7 @@ func mustFail(t *testing.T, m mutants.Mutant) {
 	var run *exec.Cmd
 	if m.Package != "" {
 		run = exec.CommandContext(ctx, "go", "test", "-vet=off", "-overlay", overlay, "-run", "^"+m.Scenario+"$", "-count", "1", "-timeout", mutantPatience.String(), "./"+m.Package)
+		run.Args = append(run.Args, m.Flags...)
 		run.Dir = "../.."
 	} else {
 		run = scenario(ctx, t, m, overlay, dir)

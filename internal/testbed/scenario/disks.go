@@ -14,8 +14,28 @@ func exchangeDisk(r *run) {
 	addDiskOnline(r, id)
 	r.work(10)
 
-	remove := []string{"admin", "disk", "remove", id, old}
-	interrupt(r, id, remove...)
+	interrupt(r, id, "admin", "disk", "remove", id, old)
+	removeDisk(r, id, old)
+}
+
+// removeDiskWithoutRoom takes a failing disk out of a server whose other disks are full.
+func removeDiskWithoutRoom(r *run) {
+	id := pick(r.random, r.bed.Servers())
+	if len(r.bed.Dirs(id)) == 1 {
+		addDiskOnline(r, id)
+		r.settle()
+	}
+	dirs := shuffled(r.random, r.bed.Dirs(id))
+	r.troubled = true
+	for _, dir := range dirs[1:] {
+		r.undo = append(r.undo, r.bed.LeaveRoom(dir, 0))
+	}
+	removeDisk(r, id, dirs[0], "--reduce-redundancy")
+}
+
+// removeDisk accepts a refusal for lack of room.
+func removeDisk(r *run, id, old string, flags ...string) {
+	remove := append([]string{"admin", "disk", "remove", id, old}, flags...)
 	noRoom := false
 	r.insist("remove "+old, func() error {
 		_, err := r.operate(remove...)
@@ -32,7 +52,7 @@ func exchangeDisk(r *run) {
 		r.bed.ForgetDisk(id, old)
 	}
 	r.settle()
-	r.verify(r.cluster, durability, "after the exchange of a disk", r.below(""))
+	r.verify(r.cluster, durability, "after the removal of a disk", r.below(""))
 }
 
 func addDiskOnline(r *run, id string) {

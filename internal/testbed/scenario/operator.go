@@ -31,6 +31,7 @@ var procedures = []row{
 	{"add or drain a server", resize, resizes},
 	{"add a disk", addDisk, 0},
 	{"exchange a disk online", exchangeDisk, 0},
+	{"remove a disk without spare room", removeDiskWithoutRoom, lossy},
 	{"restart the servers one by one", rollingRestart, 0},
 	{"rotate the secret", rotateSecret, 0},
 	{"delete a bucket and create it again", recreateBucket, 0},
@@ -40,6 +41,8 @@ var procedures = []row{
 	{"replace a dead --exclusive mount", replaceExclusiveMount, 0},
 	{"download slowly while the file changes", downloadSlowly, 0},
 	{"end a grant during a job", endGrant, 0},
+	{"run a database", runDatabase, 0},
+	{"kill a server during coding", killDuringCoding, several},
 	{"restore a snapshot", restoreSnapshot, 0},
 	{"restore a namespace backup", restoreBackup, 0},
 	{"restore an off-site point", restoreOffsite, several},
@@ -178,7 +181,7 @@ func resize(r *run) {
 		return
 	}
 	id := pick(r.random, r.bed.Servers())
-	r.insist("delete retained chunks, which a drain waits for", r.deleteRetained)
+	r.insist("delete retained chunks, which a drain waits for", func() error { return r.deleteRetained(r.status()) })
 	r.must("admin", "drain", "--no-wait", id)
 	pick(r.random, []func(*run, []string){kill, cutPower, pause, partition})(r, sample(r.random, r.bed.Servers(), 1))
 	r.work(5)

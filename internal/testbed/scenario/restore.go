@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/health"
 )
 
 // The procedures in this file check invariant 4: a restore gives back all that it promises.
@@ -193,8 +194,8 @@ func (c *cluster) storagePolicy(dir string) (policy client.Policy) {
 }
 
 // deleteRetained deletes the chunks that were written between a backup and its restore.
-func (c *cluster) deleteRetained() error {
-	retained := c.status().Chunks.KeptAside
+func (c *cluster) deleteRetained(status health.Status) error {
+	retained := status.Chunks.KeptAside
 	if retained == 0 {
 		return nil
 	}

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
@@ -16,6 +18,7 @@ var returns = []row{
 	{"cut the power of all while healthy", rebootAll(0), 0},
 	{"switch all off for a night", rebootAll(12 * time.Hour), simulated},
 	{"switch all off for ten days", rebootAll(10 * 24 * time.Hour), simulated},
+	{"delete a directory's key, then cut the power of all", loseKey, encrypted},
 	{"mount a disk late", mountLate, 0},
 	{"bring a disk back read-only", mountReadOnly, 0},
 	{"bring a disk back with old content", mountOldDisk, lossy | simulated},
@@ -56,6 +59,15 @@ func rebootAll(off time.Duration) func(*run) {
 		}
 		r.settleAlone()
 	}
+}
+
+// loseKey deletes the key that an encrypted directory has in an attribute, as 'rsync -X' does.
+func loseKey(r *run) {
+	id := pick(r.random, r.bed.Servers())
+	dir := pick(r.random, append(r.bed.Dirs(id), r.bed.Dir(id)))
+	r.note("operator: %s loses its key", dir)
+	r.check(unix.Removexattr(dir, "user.dfs.key"))
+	rebootAll(0)(r)
 }
 
 // unmount takes the disk of a stopped server away, until the cluster heals.

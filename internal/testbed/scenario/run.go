@@ -39,6 +39,7 @@ const (
 	resizes                     // it adds or removes a server, so it needs the default number of voters
 	simulated                   // it needs a Simulator, or takes too long in real time
 	plain                       // it copies a data directory, which must not be encrypted
+	encrypted                   // it needs encrypted directories
 )
 
 // run is one history. Its steps follow each other; the cluster's background work, the faults and
@@ -119,6 +120,8 @@ func newRun(t *testing.T, seed uint64, driver *Driver) *run {
 	}
 	if driver.Encrypted {
 		ruledOut |= plain
+	} else {
+		ruledOut |= encrypted
 	}
 	r.chooseFeatures(len(site.Machines), driver, ruledOut)
 	if len(r.events) == 0 {

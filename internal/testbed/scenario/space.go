@@ -82,16 +82,16 @@ func checkEmptyCluster(r *run) {
 	emptyTrash(r)
 	released := make(map[string]bool)
 	err := eventually(2*r.Patience, func() error { // sessions, uploads and garbage run out one after the other
+		time.Sleep(r.DownAfter / 2)
 		var status health.Status
 		if err := r.report(&status, "status"); err != nil {
 			return err
 		}
 		_, unreleased := r.operate("admin", "release-garbage") // chunks may be held back for the newest backup
-		refusal := errors.Join(unreleased, r.deleteRetained())
+		refusal := errors.Join(unreleased, r.deleteRetained(status))
 		r.releaseSilentSessions(released)
 		if status.Totals.Chunks > 0 || status.Capacity.RawUsed > 0 {
-			fsck, _ := r.operate("fsck") // it only helps to find the cause
-			return errors.Join(refusal, fmt.Errorf("fsck says %s; the status has %+v, %+v and %+v", fsck, status.Totals, status.Chunks, status.Capacity))
+			return errors.Join(refusal, fmt.Errorf("the status has %+v, %+v and %+v", status.Totals, status.Chunks, status.Capacity))
 		}
 		if left := r.bytesOnDisks("chunks/*/*"); left > 0 {
 			return errors.Join(refusal, fmt.Errorf("the disks have %d bytes of chunk files", left))
@@ -109,7 +109,8 @@ func checkEmptyCluster(r *run) {
 		return nil
 	})
 	if err != nil {
-		r.violate(convergence, "operator", "everything is deleted, but %v", err)
+		fsck, _ := r.operate("fsck") // it only helps to find the cause
+		r.violate(convergence, "operator", "everything is deleted, but %v; fsck says %s", err, fsck)
 	}
 	r.bed.SameState(r.library)
 }

@@ -12,11 +12,12 @@ type Edit struct {
 type Mutant struct {
 	Name     string
 	Edits    []Edit
-	Scenario string // name of the test that must go red; "" when there is none yet
-	Package  string // of that test, from the root of the module; "" for a scenario of test/faults
-	Symptom  string // regular expression for what that test says then
-	Rounds   int    // that the scenario is given to find it
-	Reruns   int    // of a scenario that passed, for a bug that shows only when it wins a race
+	Scenario string   // name of the test that must go red; "" when there is none yet
+	Package  string   // of that test, from the root of the module; "" for a scenario of test/faults
+	Flags    []string // of a test in Package
+	Symptom  string   // regular expression for what that test says then
+	Rounds   int      // that the scenario is given to find it
+	Reruns   int      // of a scenario that passed, for a bug that shows only when it wins a race
 }
 
 // All returns the planted bugs.
@@ -48,6 +49,7 @@ func All() []Mutant {
 		ofFaces(),
 		ofCoding(),
 		ofSimulation(),
+		ofServerSimulation(),
 	)
 }
 

@@ -25,3 +25,35 @@ func ofSimulation() []Mutant {
 		},
 	}
 }
+
+// ofServerSimulation are bugs that random histories of whole servers must find. To save time, each
+// run selects the procedure or fault that meets its bug.
+func ofServerSimulation() []Mutant {
+	const simulation, rejoin, planner = "cmd/internal/simulation", "cmd/internal/server/rejoin.go", "namenode/internal/striping"
+	return []Mutant{
+		{
+			Name: "rejoin-during-a-rollback",
+			Edits: []Edit{
+				{File: rejoin, Old: "err != nil || proof {", New: "err != nil {"},
+				{File: rejoin, Old: " || status.Has(health.RolledBack) {", New: " && status.Has(health.RolledBack) {"},
+			},
+			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=roll machines back", "-servers=3", "-rounds=4", "-seed=2"},
+			Symptom: `after a rollback|which was rolled back`, Reruns: 2,
+		},
+		{
+			Name: "replicas-trimmed-before-the-seal",
+			Edits: []Edit{
+				{File: planner + "/encode.go", Old: "case w.encoder != 0:", New: "case w.encoder != 0 && s.trim(w, stripe, shards, w.keepers):\n\tcase w.encoder != 0:"},
+				{File: planner + "/tasks.go", Old: "stripe.Phase != fsm.Sealed", New: "stripe.Phase == fsm.Dissolving"},
+			},
+			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=during coding", "-servers=3", "-rounds=3", "-seed=2"},
+			Symptom: `without one server, .* cannot be read`, Reruns: 2,
+		},
+		{
+			Name:    "compaction-undoes-a-write",
+			Edits:   []Edit{{File: "fsm/tree/editor.go", Old: "case old.Chunk != 0 && x.InLine(old):", New: "case old.Chunk != 0 && x.Length > 0:"}},
+			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=database", "-servers=3", "-rounds=2", "-seed=2"},
+			Symptom: `after a database has synced its writes`, Reruns: 2,
+		},
+	}
+}

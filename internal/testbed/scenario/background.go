@@ -1,0 +1,88 @@
+package scenario
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+)
+
+// The procedures in this file meet the cluster's background work half way.
+
+// runDatabase syncs small writes all over one file, until the leader compacts it between them.
+func runDatabase(r *run) {
+	const pageSize, pages, writes = 256, 2048, 240
+	r.settle()
+	name := r.newName("/users")
+	content := r.randomBytes(pages * pageSize)
+	if !r.apply(route{cliProtocol, alice}, putting(name, content)) {
+		return
+	}
+	if r.Simulated { // as on hard disks, so that writes and compactions take long enough to overlap
+		for _, id := range r.bed.Servers() {
+			r.simulator().SlowDisks(id, 5*time.Millisecond)
+			defer r.simulator().SlowDisks(id, 0)
+		}
+	}
+	f := r.open(alice, name, os.O_RDWR)
+	if f == nil {
+		return
+	}
+	var err error
+	for left := writes; left > 0 && err == nil; left-- {
+		page := r.randomBytes(pageSize)
+		offset := r.random.IntN(pages) * pageSize
+		content = overlay(content, page, offset)
+		_, err = f.WriteAt([]byte(page), int64(offset))
+		if err == nil {
+			err = f.Sync()
+		}
+	}
+	err = errors.Join(err, f.Close())
+	r.note("alice: %d synced writes into %s: %v", writes, name, outcome(err))
+	if err != nil {
+		r.judgeError(route{mountProtocol, alice}, name, "write into "+name, err)
+		r.giveUp(name)
+		return
+	}
+	r.set(name, content, time.Now())
+	r.verify(r.cluster, durability, "after a database has synced its writes", []string{name})
+}
+
+// killDuringCoding waits until coding has removed a replica of a file, and kills the server that has the other.
+func killDuringCoding(r *run) {
+	const dir = "/users/archive"
+	r.settle()
+	r.must("mkdir", "-p", dir)
+	r.must("policy", "set", dir, "--allow-weaker", "--redundancy", "2+1", "--encode-after", "1h")
+	name := r.newName(dir)
+	if !r.apply(route{cliProtocol, alice}, putting(name, r.randomBytes(200_000))) {
+		return
+	}
+	replicas := r.chunksOf(name)[0].Replicas
+	r.troubled = true
+	if r.Simulated { // so that the steps of a conversion take time
+		delay(r, r.bed.Servers())
+	}
+	r.must("policy", "set", dir, "--encode-after", "0s")
+	isGone := func(replica admin.Replica) bool {
+		_, err := os.Stat(replica.File)
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	for end := time.Now().Add(r.Patience / 2); time.Now().Before(end) && !slices.ContainsFunc(replicas, isGone); {
+		time.Sleep(r.Operation)
+	}
+	remaining := slices.DeleteFunc(replicas, isGone)
+	for _, replica := range sample(r.random, remaining, 1) {
+		r.note("operator: %s dies, with one of the %d replicas that %s has left", replica.Node, len(remaining), name)
+		r.bed.Kill(replica.Node)
+	}
+	time.Sleep(r.DownAfter / 2)
+	r.verify(r.cluster, durability, "without one server", []string{name})
+	r.settle()
+	r.must("rm", "-r", "-f", "--permanent", dir)
+	r.retire(name)
+}
