@@ -106,8 +106,11 @@ if [[ $test == TestMeasure ]]; then
     go build -o "$binary" ../../cmd/dfs
   fi
   if command -v etcd >/dev/null; then go -C etcdload mod download; fi # the namespace has no way out
-  # shellcheck disable=SC2016 # that shell expands it
-  if ((EUID == 0)); then isolate=(unshare --net sh -c 'ip link set lo up && exec "$@"' -); fi
+  if ((EUID == 0)); then
+    # shellcheck disable=SC2016 # that shell expands it
+    isolate=(unshare --net sh -c 'ip link set lo up && exec "$@"' -)
+    isolate+=(setpriv --bounding-set -sys_nice --inh-caps -sys_nice) # the packaged servers lack it too
+  fi
 fi
 export TMPDIR=$home/data PATH=$PATH:/usr/sbin # where Debian has nginx and MooseFS
 list=$(IFS=,; echo "${workloads[*]:-all}")

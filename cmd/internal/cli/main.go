@@ -27,6 +27,7 @@ type Program func(ctx context.Context, args []string, stdin io.Reader, stdout, s
 // context, so that it can stop in good order; the second ends the process. One
 // that was ignored when the process began stays ignored.
 func Execute(program Program) int {
+	relaxTimers()
 	signalled, stop := endingContext(os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	ctx, end := context.WithCancelCause(context.WithValue(context.Background(), ownsProcess{}, true))
@@ -35,7 +36,6 @@ func Execute(program Program) int {
 		stop() // first: whoever sees the program stopping can count on the second signal
 		end(context.Cause(signalled))
 	})
-	relaxTimers()
 	return verb.CloseOutput(os.Stdout, os.Stderr, program(ctx, os.Args[1:], verb.StandardInput(os.Stdin), os.Stdout, os.Stderr))
 }
 
