@@ -47,6 +47,7 @@ func driverOf(t *testing.T, seed uint64) scenario.Driver {
 		Timing: defaults, Simulated: true, Sizes: []int{1, 3, 3, 3, 4, 4, 5, 5},
 		More: func(done int) bool { return done < *rounds },
 	}
+	driver.KeepsFiles = seed%5 >= 2 // the idle minutes until all space is back cost more than the history
 	var template Server
 	if seed%2 == 1 {
 		driver.Day = time.Minute

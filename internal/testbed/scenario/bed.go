@@ -19,8 +19,9 @@ type Driver struct {
 	Only   *regexp.Regexp        // selects procedures and faults by name; nil leaves that to the seed
 	Sizes  []int                 // the numbers of servers that a seed chooses from
 
-	Simulated bool // its beds are Simulators
-	Encrypted bool // its data directories cannot be copied
+	KeepsFiles bool // the history ends without deleting everything and waiting for the space
+	Simulated  bool // its beds are Simulators
+	Encrypted  bool // its data directories cannot be copied
 }
 
 // Timing is the periods that a driver's servers are set to, and what follows from them.

@@ -16,7 +16,12 @@ func Run(t *testing.T, seed uint64, driver Driver) {
 	for number := 0; number == 0 || driver.More(number); number++ {
 		r.round(number)
 	}
-	checkEmptyCluster(r)
+	checkExpiry(r)
+	if !driver.KeepsFiles {
+		checkEmptyCluster(r)
+	}
+	r.killMounts()
+	r.bed.SameState(r.library)
 	if r.acknowledged < 5 {
 		t.Error("the run is void: almost no change was acknowledged")
 	}

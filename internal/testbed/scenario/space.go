@@ -61,8 +61,7 @@ func checkSpaceReports(r *run) {
 	}
 }
 
-// checkEmptyCluster ends a run: what is due expires, and when all else is deleted, the space is
-// back and the NameNodes agree.
+// checkEmptyCluster deletes everything, and waits until the space is back.
 func checkEmptyCluster(r *run) {
 	r.note("== delete everything")
 	if r.Simulated { // the chunk of a refused put stays as long as an open upload, by default an hour
@@ -77,7 +76,6 @@ func checkEmptyCluster(r *run) {
 	r.insist("abort the uploads of the locked bucket", r.abortUploads)
 	r.deleteVersions("")
 	r.must("versions", "rm", "--all", "--permanent", "/s3/"+versionedBucket)
-	checkExpiry(r)
 	r.must(append([]string{"rm", "-r", "-f", "--permanent", "/users", "/s3"}, r.sharedDirs...)...)
 	emptyTrash(r)
 	released := make(map[string]bool)
@@ -112,7 +110,6 @@ func checkEmptyCluster(r *run) {
 		fsck, _ := r.operate("fsck") // it only helps to find the cause
 		r.violate(convergence, "operator", "everything is deleted, but %v; fsck says %s", err, fsck)
 	}
-	r.bed.SameState(r.library)
 }
 
 var silentSession = regexp.MustCompile(`'dfs lock release' ends it: .*lease=(\d+)`)
