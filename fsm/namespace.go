@@ -167,7 +167,7 @@ func (c *Purge) apply(tx *transaction) (Result, error) {
 }
 
 func (c *Rename) permit(v View) error {
-	err := cmp.Or(v.demandRemoval(c.From), v.demandRemoval(c.To))
+	err := cmp.Or(v.demandDeparture(c.From, c.To), v.demandRemoval(c.To))
 	if dir, missing := v.state.tree.Directory(c.From); missing == nil && v.state.level >= GrantsLevel {
 		err = cmp.Or(err, v.demandQuotas(dir, c.To)) // it brings none to where the caller could set none
 	}

@@ -95,14 +95,22 @@ func (v View) demandWrite(path dfs.Path, overwrite bool, terms *dfs.Terms) error
 }
 
 // demandRemoval also keeps a user from getting rid of a quota or of scheduled snapshots along with its directory.
-func (v View) demandRemoval(path dfs.Path) error {
+func (v View) demandRemoval(path dfs.Path) error { return v.demandDeparture(path, dfs.Path{}) }
+
+// demandDeparture is demandRemoval for what moves to another path, or with the zero Path is deleted.
+func (v View) demandDeparture(path, to dfs.Path) error {
 	if err := v.demandDelete(path); err != nil {
 		return err
 	}
-	if dir, err := v.state.tree.Directory(path); err == nil {
-		return cmp.Or(v.demandQuotas(dir, path), v.demandScheduled(dir, path))
+	dir, missing := v.state.tree.Directory(path)
+	if missing != nil {
+		return nil
 	}
-	return nil
+	refusal := v.demandScheduled(dir, path)
+	if refusal != nil && !to.IsZero() && v.keepsScheduledSafe(path, to) {
+		refusal = nil
+	}
+	return cmp.Or(v.demandQuotas(dir, path), refusal)
 }
 
 // demandQuotas judges the quotas that leave or reach a path along with a directory.

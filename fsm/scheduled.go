@@ -9,7 +9,7 @@ import (
 
 // Scheduled snapshots guard a directory against the keys that may write to it. So they belong to
 // whoever may set the schedule: nobody else deletes them, takes one under such a name, which would
-// displace a real one, or moves or deletes their directory.
+// displace a real one, deletes their directory, or moves it to where other keys could do so.
 
 // maxSnapshotSearch is how many names a command looks at for the snapshots below a directory.
 const maxSnapshotSearch = 1024
@@ -39,6 +39,12 @@ func (v View) demandScheduled(top *tree.Inode, path dfs.Path) error {
 		return dfs.Errorf(dfs.Forbidden, "key %s may not move, replace or delete %s, which holds scheduled snapshots; that needs own on a directory above it, or admin", v.Key(), path)
 	}
 	return nil
+}
+
+// keepsScheduledSafe tells whether the same keys control scheduled snapshots after a move of their
+// directory. The leader itself deletes what is in an expired multipart upload.
+func (v View) keepsScheduledSafe(from, to dfs.Path) bool {
+	return v.state.level >= dfs.ConvergenceLevel && !slices.Contains(to.Names(), dfs.MultipartDir) && v.state.keys.SameOwners(from, to)
 }
 
 func (s *tables) hasScheduledSnapshots(dir *tree.Inode) bool {

@@ -37,6 +37,38 @@ func TestAWriterCannotGetRidOfScheduledSnapshots(t *testing.T) {
 	}
 }
 
+func TestAWriterMovesScheduledSnapshotsWhereTheyHaveTheSameOwners(t *testing.T) {
+	for _, test := range []struct {
+		level uint64
+		owner string // the grant of another key
+		to    string
+		want  dfs.Code
+	}{
+		{dfs.ConvergenceLevel - 1, "own:/shared", "/shared/renamed", dfs.Forbidden},
+		{dfs.ConvergenceLevel, "own:/shared", "/shared/renamed", ""},
+		{dfs.ConvergenceLevel, "own:/shared", "/shared/x/moved", ""},
+		{dfs.ConvergenceLevel, "own:/shared/elsewhere", "/shared/x/moved", ""},
+		{dfs.ConvergenceLevel, "own:/shared/x", "/shared/x/moved", dfs.Forbidden},
+		{dfs.ConvergenceLevel, "own:/shared/a", "/shared/x/moved", dfs.Forbidden},
+		{dfs.ConvergenceLevel, "own:/shared/x/moved/c", "/shared/x/moved", dfs.Forbidden},
+		{dfs.ConvergenceLevel, "own:/shared", "/scratch/moved", dfs.Forbidden},
+		{dfs.ConvergenceLevel, "own:/shared", "/shared/x/" + dfs.MultipartDir, dfs.Forbidden},
+	} {
+		t.Run(fmt.Sprint(test), func(t *testing.T) {
+			r, writer := detourRig(t, test.level)
+			r.key("owner", test.owner)
+			r.must(r.empty("/shared/a/b/f", false))
+			r.must(r.empty("/shared/x/f", false))
+			r.must(&TakeSnapshot{r.path("/shared/a/b"), scheduledName})
+			r.as(writer, test.want, &Rename{From: r.path("/shared/a/b"), To: r.path(test.to)})
+			if test.want == "" {
+				r.as(writer, dfs.Forbidden, &DeleteSnapshot{r.path(test.to), scheduledName})
+				r.as(writer, dfs.Forbidden, &TrashExpendable{Path: r.path(test.to)})
+			}
+		})
+	}
+}
+
 func TestScheduledSnapshotsAreFoundInALargeTreeAndInTheTrash(t *testing.T) {
 	r, writer := detourRig(t, dfs.ScheduledLevel-1)
 	for _, dir := range []string{"/shared/trashed", "/shared/large/z"} {

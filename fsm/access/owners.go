@@ -1,0 +1,44 @@
+package access
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// SameOwners tells whether every grant to own, of a key or of a provider's rule, covers both paths
+// or has nothing to do with either.
+func (k *Keys) SameOwners(one, other dfs.Path) bool {
+	var grants []dfs.Grant
+	for _, key := range k.All() {
+		grants = append(grants, key.Grants...)
+	}
+	for _, provider := range k.Providers() {
+		for _, rule := range provider.Rules {
+			grants = append(grants, rule.Grants...)
+		}
+	}
+	shared := commonPrefix(one.Names(), other.Names())
+	return !slices.ContainsFunc(grants, func(g dfs.Grant) bool {
+		owned := g.Path.Names()
+		return g.Right == dfs.RightOwn && len(owned) > shared && (mayOverlap(owned, one.Names()) || mayOverlap(owned, other.Names()))
+	})
+}
+
+func commonPrefix(one, other []string) (length int) {
+	for length < min(len(one), len(other)) && one[length] == other[length] {
+		length++
+	}
+	return length
+}
+
+// mayOverlap tells whether a path can lie in that of a grant, or the other way round.
+func mayOverlap(granted, path []string) bool {
+	for i := range min(len(granted), len(path)) {
+		if granted[i] != path[i] && !strings.Contains(granted[i], userVariable) {
+			return false
+		}
+	}
+	return true
+}
