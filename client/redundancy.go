@@ -38,3 +38,31 @@ func copiedAttributes(ctx context.Context, c *Client, to string, original dfs.At
 	}
 	return original.WithStoragePolicy(own.WithRedundancyOf(nil)), nil
 }
+
+// restoredAttributes returns what a directory gets of its old attributes: no weaker redundancy than it has now.
+func restoredAttributes(ctx context.Context, c *Client, dir string, old, now dfs.Attributes) (dfs.Attributes, error) {
+	was, _ := old.StoragePolicy() // what is no policy has no effect
+	is, _ := now.StoragePolicy()
+	brought := was[SettingRedundancy]
+	if brought == is[SettingRedundancy] {
+		return old, nil
+	}
+	floor, err := RedundancyAt(ctx, c, dir)
+	if err != nil {
+		return old, err
+	}
+	if brought == "" {
+		inherited := PolicySetting{Value: was.Value(SettingRedundancy)}
+		if dir != "/" {
+			inherited, err = RedundancyAt(ctx, c, path.Dir(dir))
+		}
+		if err != nil {
+			return old, err
+		}
+		brought = inherited.Value
+	}
+	if (dfs.StoragePolicy{SettingRedundancy: brought}).Weakens(dfs.StoragePolicy{SettingRedundancy: floor.Value}) {
+		return old.WithStoragePolicy(was.WithRedundancyOf(is)), nil
+	}
+	return old, nil
+}

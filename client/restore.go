@@ -110,7 +110,7 @@ func (c *Client) planTree(ctx context.Context, snapshot string, now Entry) ([]Re
 		if err != nil {
 			return nil, err
 		}
-		if d.onlyInRules() {
+		if d.onlyIn(bucketRules...) {
 			continue
 		}
 		if !strings.HasPrefix(d.Key, subtree) {
@@ -146,8 +146,12 @@ func (c *Client) planDirectory(ctx context.Context, source, dir string) (steps [
 	if err := cmp.Or(errOld, errNow); err != nil {
 		return nil, err
 	}
-	if restorable(old.Attributes) != restorable(now.Attributes) {
-		steps = append(steps, RestoreStep{Path: dir, before: now.Attributes, after: old.Attributes})
+	after, err := restoredAttributes(ctx, c, dir, old.Attributes.packed, now.Attributes.packed)
+	if err != nil {
+		return nil, err
+	}
+	if restorable(Attributes{after}) != restorable(now.Attributes) {
+		steps = append(steps, RestoreStep{Path: dir, before: now.Attributes, after: Attributes{after}})
 	}
 	oldFolder, errOld := c.folderFile(ctx, source)
 	folder, errNow := c.folderFile(ctx, dir)
@@ -202,7 +206,7 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 
 // RestoreSnapshot returns a directory or a file to its state in a snapshot, which FindSnapshot
 // chooses. What was created or changed since moves to the trash, and the rest is left alone. Directories
-// keep their present storage policies, and buckets their settings.
+// get their storage policies back, except for a redundancy that is weaker. Buckets keep their settings.
 //
 // It takes the steps of PlanRestore one by one, and other clients see each. When a step fails or
 // ctx ends, it rolls back the earlier steps. If that fails too, the error says so, and calling it
@@ -303,14 +307,14 @@ func (c *Client) removeCopy(ctx context.Context, source string, copied Entry) er
 	if err != nil {
 		return err
 	}
-	if d, err := c.compare(ctx, original, copied); err != nil || d.Type != "" && !(difference{d, original, copied}).onlyInRules() || original.Type != copied.Type {
+	if d, err := c.compare(ctx, original, copied); err != nil || d.Type != "" && !(difference{d, original, copied}).onlyIn(notCopied...) || original.Type != copied.Type {
 		return cmp.Or(err, changed)
 	}
 	if !copied.IsDir() {
 		return c.Delete(ctx, copied.Path, DeleteOptions{Permanent: true, If: Condition{Version: copied.Version}})
 	}
 	for d, err := range c.diff(ctx, source, copied.Path) {
-		if err != nil || !d.onlyInRules() {
+		if err != nil || !d.onlyIn(notCopied...) {
 			return cmp.Or(err, changed)
 		}
 	}
@@ -326,13 +330,24 @@ func (c *Client) replaceAttributes(ctx context.Context, name string, with Attrib
 	return c.SetAttributes(ctx, name, AttributeChange{Set: with, Remove: slices.Collect(maps.Keys(maps.Collect(restorable(now.Attributes).All())))})
 }
 
-// restorable leaves out the storage policy and the attributes that configure a bucket. They stay as they
-// are: a redundancy that was raised would drop, and a lifecycle rule that was removed would delete again.
-func restorable(a Attributes) Attributes {
-	return Attributes{a.packed.Without(dfs.AttrLifecycle).Without(dfs.AttrCORS).Without(dfs.AttrEncryption).Without(dfs.AttrStorage)}
+var (
+	// bucketRules are attributes that a restore leaves as they are: a lifecycle rule that was removed
+	// would delete again.
+	bucketRules = []string{dfs.AttrLifecycle, dfs.AttrCORS, dfs.AttrEncryption}
+	// notCopied are the attributes in which the copy of a directory may differ from it.
+	notCopied = append([]string{dfs.AttrStorage}, bucketRules...)
+)
+
+func restorable(a Attributes) Attributes { return without(a, bucketRules) }
+
+func without(a Attributes, names []string) Attributes {
+	for _, name := range names {
+		a.packed = a.packed.Without(name)
+	}
+	return a
 }
 
-// onlyInRules tells whether two directories differ in nothing that is restorable.
-func (d difference) onlyInRules() bool {
-	return d.Type == EventAttributes && d.now.IsDir() && restorable(d.old.Attributes) == restorable(d.now.Attributes)
+// onlyIn tells whether two directories differ in nothing but these attributes.
+func (d difference) onlyIn(names ...string) bool {
+	return d.Type == EventAttributes && d.now.IsDir() && without(d.old.Attributes, names) == without(d.now.Attributes, names)
 }

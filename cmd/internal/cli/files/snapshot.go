@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"path"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -148,9 +150,61 @@ With --to, DIR stays as it is, and a copy of the snapshot appears atomically at 
 		case dry:
 			return eachPath(ctx, r, c, args[:1], func(dir dfs.Path) error { return hintQuota(previewRestore(ctx, r, c, dir, args[1])) })
 		}
-		return eachChange(ctx, r, c, args[:1], func(dir string) error { return hintQuota(c.RestoreSnapshot(ctx, dir, args[1])) })
+		return eachChange(ctx, r, c, args[:1], func(dir string) error {
+			if err := c.RestoreSnapshot(ctx, dir, args[1]); err != nil {
+				return hintQuota(err)
+			}
+			if err := noteKeptRedundancies(ctx, r, c, dir, args[1]); err != nil {
+				r.Notice(fmt.Sprintf("%s is restored, but its storage policies could not be compared with those of the snapshot: %v", dir, err))
+			}
+			return nil
+		})
 	})
 	return command
+}
+
+// noteKeptRedundancies names the directories of a restored tree whose redundancy is not that of the snapshot.
+func noteKeptRedundancies(ctx context.Context, r *verb.Run, c *client.Client, dir, name string) error {
+	snapshot, err := client.FindSnapshot(ctx, c, dir, name)
+	if err != nil {
+		return err
+	}
+	if top, err := c.Lstat(ctx, snapshot); err != nil || !top.IsDir() {
+		return err
+	}
+	keys := []string{""}
+	for d, err := range c.Diff(ctx, snapshot, dir) {
+		if err != nil {
+			return err
+		}
+		if d.Type == client.EventAttributes {
+			keys = append(keys, d.Key)
+		}
+	}
+	for _, key := range keys {
+		had, errOld := ownRedundancy(ctx, c, path.Join(snapshot, key))
+		has, errNow := ownRedundancy(ctx, c, path.Join(dir, key))
+		if err := cmp.Or(errOld, errNow); err != nil {
+			return err
+		}
+		if had != has {
+			r.Notice(fmt.Sprintf("%s keeps %s, and had %s; 'dfs policy set --allow-weaker' lowers it", path.Join(dir, key), has, had))
+		}
+	}
+	return nil
+}
+
+func ownRedundancy(ctx context.Context, c *client.Client, dir string) (words string, _ error) {
+	entry, err := c.Stat(ctx, dir)
+	if err != nil {
+		return "", err
+	}
+	text, _ := entry.Attributes.Get(dfs.AttrStorage)
+	policy, _ := dfs.ParseStoragePolicy(text) // what is no policy has no effect
+	if policy[dfs.SettingRedundancy] == "" {
+		return "the redundancy of its parent", nil
+	}
+	return "the redundancy " + policy[dfs.SettingRedundancy], nil
 }
 
 func hintQuota(err error) error {
