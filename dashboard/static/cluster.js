@@ -81,7 +81,7 @@ export const overview = () => () => {
   ];
 };
 
-const natural = new Intl.Collator('en', { numeric: true }).compare;
+export const natural = new Intl.Collator('en', { numeric: true }).compare;
 const byRack = (a, b) => natural(a.rack, b.rack) || natural(a.id, b.id);
 
 export const nodes = () => () => {

@@ -29,10 +29,13 @@ const endMaintenance = server => attempt(async () => {
 });
 
 // Only the pages of members may call the cluster, so this one would be cut off half way.
-const servedThePage = ({ namenode }) => Boolean(namenode) && new URL(namenode.url).host === location.host;
+// The port of a server without a vote is not known, so its host must tell it from the others.
+const servedThePage = ({ namenode, host }) => namenode
+  ? new URL(namenode.url).host === location.host
+  : [host, `[${host}]`].includes(location.hostname) && joinedServers().filter(s => s.host === host).length === 1;
 
 function refuseRemoval(server) {
-  const other = state.status.namenodes.find(n => n.reachable && n.id !== server.namenode.id);
+  const other = state.status.namenodes.find(n => n.reachable && n.id !== server.namenode?.id);
   const address = other && `${location.protocol}//${new URL(other.url).host}/`;
   return ask({
     title: `${server.name} has served this page`, confirm: 'Close',
@@ -145,12 +148,14 @@ export const server = query => () => {
     h('div.tools', found && has('admin') && serverButtons(found)));
   if (!found) return [toolbar, empty('The cluster has no server of that name.')];
   const isAboutIt = ({ subject }) => Boolean(subject) && (subject === found.name || subject === found.namenode?.id);
+  const isAboutItsRack = ({ cause, subject }) => ['rack_down', 'datanode_silent'].includes(cause) && subject === found.rack;
+  const concernsIt = item => isAboutIt(item) || isAboutItsRack(item);
   return [
     toolbar,
     summary(found),
-    findings(state.status.findings?.filter(isAboutIt)),
+    findings(state.status.findings?.filter(concernsIt)),
     diskCard(found),
     serverCharts(found.name),
-    card('Latest events', null, eventList(state.history.events.filter(isAboutIt).slice(-10))),
+    card('Latest events', null, eventList(state.history.events.filter(concernsIt).slice(-10))),
   ];
 };

@@ -100,11 +100,13 @@ function serverTable(shown, inRacks) {
   return list;
 }
 
-// matches tells whether a server has each word of the filter in what its line says of it.
+// matches tells whether a server has each word of the filter in what its line says of it. A word
+// like rack:a names one rack, and not also rack:ab.
 function matches(server, filter) {
   const { name, host, rack, datanode, namenode } = server;
-  const text = [name, host, rack && `rack:${rack}`, datanode?.state, datanode?.reason, datanode?.maintenance_until && 'maintenance', namenode?.role, server.votes && 'voter', version(server)];
-  return filter.toLowerCase().split(/\s+/).every(word => text.some(part => part && part.toLowerCase().includes(word)));
+  const text = [name, host, rack, datanode?.state, datanode?.reason, datanode?.maintenance_until && 'maintenance', namenode?.role, server.votes && 'voter', version(server)];
+  const hasWord = word => word.startsWith('rack:') ? word === 'rack:' || word === `rack:${rack?.toLowerCase()}` : text.some(part => part && part.toLowerCase().includes(word));
+  return filter.toLowerCase().split(/\s+/).every(hasWord);
 }
 
 export const periods = [[900, '15 minutes'], [3600, '1 hour'], [4 * 3600, '4 hours'], [86400, '1 day'], [7 * 86400, '7 days']];
@@ -132,11 +134,11 @@ function tokenCard(tokens) {
   const revoke = ({ id }) => ask({
     title: 'Revoke the token?', text: 'Servers that have joined with it stay in the cluster.', confirm: 'Revoke', danger: true, act: () => post('tokens/revoke', { id }),
   }).then(after(tokens, 'The token is revoked.'));
-  return (tokens.error || tokens.value?.length > 0) && card('Join tokens', null, tokens.show(all => table([
+  return (tokens.error || tokens.value?.length > 0) && card('Join tokens', null, tokens.show(all => h('div.tokens', table([
     ['ID', t => h('code', t.id), 'lead'],
     ['Expires', t => moment(t.expires)],
     ['Actions', t => button('Revoke', () => revoke(t)), 'actions'],
-  ], all, t => t.id)));
+  ], all, t => t.id))));
 }
 
 export function servers() {

@@ -1,6 +1,7 @@
 // The view of the cluster's settings, as `dfs admin config` has them.
 
 import { get, post } from './api.js';
+import { natural } from './cluster.js';
 import { h, ask, badge, button, card, name, note, sentence, sub, table, trouble } from './dom.js';
 import { Loaded, has, say } from './state.js';
 
@@ -10,13 +11,17 @@ const warnings = { 'trash-expiry': 'A shorter time deletes older items after ten
 const capitalized = text => text[0].toUpperCase() + text.slice(1);
 const localValues = setting => (setting.local ?? []).filter(local => !local.overridden);
 
+// byValue has one line for each value, with the nodes that have it.
+const byValue = locals => [...new Set(locals.map(local => local.value))].map(value =>
+  sub(name(value), ` on ${locals.filter(local => local.value === value).map(local => local.node).sort(natural).join(', ')}`));
+
 const source = setting => [
   badge(...sources[setting.source] ?? ['plain', setting.source]),
   setting.differs && [
     trouble(setting.per_server ? 'differs: each server uses its own' : 'differs: the value that deletes least applies'),
     setting.cluster && sub(name(setting.cluster), ' in the cluster'),
   ],
-  localValues(setting).map(local => sub(name(local.value), ` on ${local.node}`)),
+  byValue(localValues(setting)),
 ];
 
 export function settings() {
