@@ -14,6 +14,7 @@ import (
 var damages = []row{
 	{"corrupt one replica", corruptOneReplica, lossy},
 	{"corrupt another block of each replica", corruptScattered, lossy},
+	{"corrupt two shards of a coded file", corruptCodedFile, several},
 	{"corrupt all replicas", corruptAllReplicas, 0},
 	{"empty some chunk files in a crash", emptyChunkFiles, lossy},
 	{"lose a meta-dir", loseMetaDir, several},
@@ -90,6 +91,31 @@ func corruptScattered(r *run) {
 	r.scrub()
 	r.verify(r.cluster, durability, "with a good replica of each block", []string{name})
 	r.insist("delete "+name, func() error { return r.erase(name) })
+	r.retire(name)
+}
+
+// corruptCodedFile damages two shards, each in another block. Their stripe may have only one of parity.
+func corruptCodedFile(r *run) {
+	const dir = "/users/scans"
+	r.settle()
+	r.must("mkdir", "-p", dir)
+	r.must("policy", "set", dir, "--allow-weaker", "--redundancy", "2+1", "--encode-after", "0s")
+	name := r.newName(dir)
+	if !r.apply(route{cliProtocol, alice}, putting(name, r.randomBytes(400_000))) {
+		return
+	}
+	r.must("policy", "wait", dir)
+	chunks := r.chunksOf(name) // a file of this size is cut into shards of more than one block
+	for _, replica := range chunks[0].Replicas {
+		r.corrupt(name, replica, 0)
+	}
+	for _, replica := range chunks[1].Replicas {
+		r.corrupt(name, replica, chunks[1].Size-1)
+	}
+	_ = r.read(route{davProtocol, alice}, name) // an error is right, and wrong bytes are not
+	r.scrub()
+	r.verify(r.cluster, durability, "with enough good shards for each block", []string{name})
+	r.must("rm", "-r", "-f", "--permanent", dir)
 	r.retire(name)
 }
 
