@@ -13,6 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
+	"github.com/dfs-go/dfs-go/internal/localfs/mounts"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
@@ -34,7 +35,7 @@ type Shelf interface {
 // backup itself.
 var ErrUnreachable = errors.New("the backups cannot be reached")
 
-// Directory is a Shelf in a directory, which is made when it is missing.
+// Directory is a Shelf in a directory, which is made when it is missing, unless its disk is not mounted.
 type Directory string
 
 // unfinished is the end of the name of a file that is being written.
@@ -44,6 +45,9 @@ func (d Directory) path(name string) string { return filepath.Join(string(d), na
 
 // List is part of Shelf. It also lists what is left of a Put that was not finished.
 func (d Directory) List(_ context.Context, prefix string) (names []string, err error) {
+	if err := mounts.Tables(os.ReadFile).Check(string(d)); err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return nil, err
 	}
@@ -70,6 +74,9 @@ func (d Directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 
 // Put is part of Shelf. The file gets its name only after the check.
 func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
+	if err := mounts.Tables(os.ReadFile).Check(string(d)); err != nil {
+		return err
+	}
 	temporary := name + unfinished
 	err := durable.Write(d.path(temporary), write)
 	if err == nil {

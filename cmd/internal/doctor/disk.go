@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/mounts"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
+	"github.com/dfs-go/dfs-go/internal/localfs/mounts"
 )
 
 const (

@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
+	"github.com/dfs-go/dfs-go/internal/localfs/mounts"
 )
 
 // Throttle may block before so many bytes are sent.
@@ -33,8 +34,13 @@ func (l Local) failed(err error) error {
 	return dfs.Errorf(dfs.Unavailable, "the target cannot be used: %w", err)
 }
 
-// Create makes the directory, which only its owner can enter.
-func (l Local) Create(context.Context) error { return l.failed(os.MkdirAll(l.Dir, 0o700)) }
+// Create makes the directory, which only its owner can enter. It refuses a disk that is not mounted.
+func (l Local) Create(context.Context) error {
+	if err := mounts.Tables(os.ReadFile).Check(l.Dir); err != nil {
+		return l.failed(err)
+	}
+	return l.failed(os.MkdirAll(l.Dir, 0o700))
+}
 
 // absent tells what is missing in the archive from an archive that is gone, as with its disk.
 func (l Local) absent(err error) bool {

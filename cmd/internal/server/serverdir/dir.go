@@ -10,10 +10,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/mounts"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
+	"github.com/dfs-go/dfs-go/internal/localfs/mounts"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
@@ -77,18 +77,12 @@ func (d *Dir) checkFirstStart() error {
 	if IsServer(d.Path) {
 		return nil
 	}
-	return CheckMounted(d.Path)
+	return checkMounted(d.Path)
 }
 
-// CheckMounted refuses a directory below a mount point of /etc/fstab that is not mounted.
-func CheckMounted(dir string) error {
-	there, wanted, err := mounts.Existing(dir)
-	if err != nil {
+func checkMounted(dir string) error {
+	if err := mounts.Tables(os.ReadFile).Check(dir); err != nil {
 		return unusable(dir, err)
-	}
-	tables := mounts.Tables(os.ReadFile)
-	if point := tables.Unmounted(wanted, tables.Of(there).Point); point != "" {
-		return unusable(dir, fmt.Errorf("/etc/fstab has a disk for %s, which is not mounted; nothing was changed; run: mount %s", point, Quote(point)))
 	}
 	return nil
 }
@@ -134,7 +128,7 @@ func (d *Dir) mkdirAll(path string) error {
 // Prepare makes a directory for a new server, and refuses one that is full or cannot be written,
 // or whose disk is not mounted. With a master key, it encrypts the directory first.
 func (d *Dir) Prepare(dir string) error {
-	if err := CheckMounted(dir); err != nil {
+	if err := checkMounted(dir); err != nil {
 		return err
 	}
 	if err := d.mkdirAll(dir); err != nil {

@@ -2,6 +2,7 @@ package mounts
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -67,4 +68,18 @@ func (t Tables) Unmounted(path, mounted string) string {
 		}
 	}
 	return ""
+}
+
+// Check refuses a directory below a mount point of /etc/fstab that is not mounted. What is written
+// there would fill the system disk, and be hidden once the disk is mounted.
+func (t Tables) Check(dir string) error {
+	there, wanted, err := Existing(dir)
+	if err != nil {
+		return err
+	}
+	point := t.Unmounted(wanted, t.Of(there).Point)
+	if point == "" {
+		return nil
+	}
+	return fmt.Errorf("/etc/fstab has a disk for %s, which is not mounted; nothing was changed; run: mount %s", point, strings.ReplaceAll(point, " ", `\ `))
 }
