@@ -30,7 +30,8 @@ The first start needs one of these, and later ones ignore it:
   --init     create a secured cluster, a key and a bucket, and print how to use them
   --join     join a cluster, with a token from --init or 'dfs admin token'
   --peers    with --secret-file: join the cluster of these servers, or found it with
-             them; it also takes over the directories of separate daemons
+             them. All servers can keep this one line: a wiped one takes its place
+             again. It also takes over the directories of separate daemons
 
 The directory remembers all flags except --master-key, --adopt-secret and those for the
 log. Under systemd, give them with 'dfs server next-start'. DIR/env has the variables

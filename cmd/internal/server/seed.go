@@ -64,7 +64,7 @@ func (s *serverSetup) refuseSecondCluster() error {
 	if err != nil {
 		return fmt.Errorf("$%s: %w", markerVariable, err)
 	}
-	return fmt.Errorf("%s is empty although this machine has had a server, so a second cluster is not founded; mount its disk; if that is lost, start with --join-file; for a new cluster, remove %s", s.dir.Path, marker)
+	return fmt.Errorf("%s is empty although this machine has had a server, so a second cluster is not founded; mount its disk; if that is lost, start with --join-file, or with --peers while the others run; for a new cluster, remove %s", s.dir.Path, marker)
 }
 
 // readSeed reads the variables until the first start of a founder is complete, so that a start

@@ -279,12 +279,9 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 	case !group.Leads() || group.ClusterID == "":
 		return leaderless{dfs.Errorf(dfs.Unavailable, "the cluster has no leader")}
 	case r.ClusterID == "":
-		learnt := *r
-		learnt.ClusterID, learnt.Peers = dfs.ClusterID(group.ClusterID), ""
-		if err := s.dir.Save(&learnt); err != nil {
+		if err := s.learnCluster(ctx, group); err != nil {
 			return err
 		}
-		*r = learnt
 	case group.ClusterID != string(r.ClusterID):
 		return dfs.Errorf(dfs.WrongCluster, "%s is of cluster %s, and this server of %s", group.Leader.URL, group.ClusterID, r.ClusterID)
 	}

@@ -239,8 +239,8 @@ func (s *serverSetup) awaitToken(ctx context.Context) error {
 	return nil
 }
 
-// findCluster returns the cluster to join. It has no leader when this server founds it, or when
-// adopted directories say which it is.
+// findCluster returns the cluster to join. It has no leader when this server may found it, or when
+// an adopted meta-dir says which it is: the quorum may depend on that one.
 func (s *serverSetup) findCluster(ctx context.Context, secrets credential.Secrets) (*entry.Cluster, error) {
 	f, urls := s.flags, s.flags.peerURLs()
 	if f.init {
@@ -255,7 +255,11 @@ func (s *serverSetup) findCluster(ctx context.Context, secrets credential.Secret
 			return nil, fmt.Errorf("this machine cannot join: %w", err)
 		case known != "" && found.ClusterID != "" && found.ClusterID != string(known):
 			return nil, s.otherCluster(dfs.ClusterID(found.ClusterID))
-		case found.Leader != nil, f.token == nil && (known != "" || found.ClusterID == "" && s.isPeer()):
+		case found.Leader != nil:
+			return found, nil
+		case f.token == nil && known != "" && s.record.NameNodeID != "":
+			return found, nil
+		case f.token == nil && known == "" && found.ClusterID == "" && s.isPeer():
 			return found, nil
 		case f.token != nil && time.Since(began) > leaderWait:
 			return nil, errors.New("this machine cannot join: the cluster has no leader; see 'dfs status'")

@@ -146,6 +146,8 @@ func (v *voter) reap() error {
 		err := v.stop()
 		switch code := dfs.CodeOf(failure); {
 		case v.plan.wasRemoved():
+		case v.record.Peers != "" && code == dfs.Conflict: // an older cluster has refused it: see learnCluster
+			v.noteFailure(failure, false)
 		case v.indispensable():
 			v.end(fmt.Errorf("the NameNode: %w", failure))
 		default:
