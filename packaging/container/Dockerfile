@@ -16,6 +16,10 @@ COPY dist/dfs-csi-linux-${TARGETARCH} /usr/bin/dfs-csi
 COPY dist/LICENSES.txt /usr/share/doc/dfs-go/copyright
 # A new volume gets the owner of this directory.
 COPY --chown=65532:65532 packaging/container/state /var/lib/dfs
+# Likewise for compose.yaml, whose first container has the volumes of all servers.
+COPY --chown=65532:65532 packaging/container/state /srv/dfs1
+COPY --chown=65532:65532 packaging/container/state /srv/dfs2
+COPY --chown=65532:65532 packaging/container/state /srv/dfs3
 USER 65532:65532
 WORKDIR /var/lib/dfs
 EXPOSE 7000 8000 9000 9100

@@ -37,18 +37,26 @@ in_container() {
     done' - "$image" "$user" "$work/hosts:/etc/hosts" /dev/null:/dev/null ${options[$1]} -- "$entrypoint" "${@:2}"
 }
 
-# launch NAME DNS_NAME OPTIONS ARG... starts a container, and again when it ends. Options are
-# SOURCE:TARGET of mounts, and VARIABLE=VALUE. As in a real cluster, its name is known only later.
-launch() {
+# connect NAME DNS_NAME OPTIONS gives a container its network, unless it has one. Options are
+# SOURCE:TARGET of mounts, and VARIABLE=VALUE.
+connect() {
   local name=$1 number=$((${#address[@]} + 2))
-  address[$name]=10.99.0.$number options[$name]=$3
+  options[$name]=$3
+  [[ ! ${address[$name]:-} ]] || return 0
+  address[$name]=10.99.0.$number
   ip netns add "$name"
   ip link add "veth$number" master bridge up type veth peer eth0 netns "$name"
   ip -netns "$name" -batch - <<<"address add ${address[$name]}/24 dev eth0"$'\nlink set eth0 up\nlink set lo up'
-  (until in_container "$name" "${@:4}"; do sleep 1; done) >>"$work/$name.log" 2>&1 &
-  supervisor[$name]=$!
-  disown
   echo "${address[$name]} $2" >>"$work/hosts"
+}
+
+# launch NAME DNS_NAME OPTIONS ARG... starts a container, and again when it ends. As in a real
+# cluster, the first ones start before the names of the others are known.
+launch() {
+  connect "${@:1:3}"
+  (until in_container "$1" "${@:4}"; do sleep 1; done) >>"$work/$1.log" 2>&1 &
+  supervisor[$1]=$!
+  disown
 }
 
 # remove NAME ends a container for good.
@@ -85,18 +93,76 @@ seeded() {
     -o /dev/null "http://${address[$1]}:9100/logs" || fail "$1 serves without the first credentials and buckets"
 }
 
+# compose_up FILE starts its services. One that others depend on runs to its end first.
 # shellcheck disable=SC2016 # variables of yq
-compose() {
+compose_up() {
   local name mounts variables command mount settings
   while read -r name mounts variables command; do
     settings=${variables//;/ }
-    for mount in ${mounts//;/ }; do settings+=" $(volume "${mount%%:*}"):${mount#*:}"; done
+    for mount in ${mounts//;/ }; do settings+=" $(compose_volume "${mount%%:*}" "${mount#*:}"):${mount#*:}"; done
     # shellcheck disable=SC2086 # no argument has a space
-    launch "$name" "$name" "$settings" $command
+    if [[ $name == secret ]]; then
+      connect "$name" "$name" "$settings"
+      in_container "$name" $command >/dev/null
+    elif [[ $name != "${without:-}" ]]; then
+      launch "$name" "$name" "$settings" $command
+    fi
   done < <(yq -r --argjson given "$given" '.services | to_entries[] | .value as $s |
-    [.key, ($s.volumes | map(rtrimstr(":ro")) | join(";")), ($s.environment | to_entries | map("\(.key)=\(.value // $given[.key])") | join(";")), $s.command[]] | join(" ")' packaging/container/compose.yaml)
+    [.key, ($s.volumes | map(rtrimstr(":ro")) | join(";")), ($s.environment // {PATH: "/usr/bin"} | to_entries | map("\(.key)=\(.value // $given[.key])") | join(";")), $s.command[]] | join(" ")' "$1")
+}
+
+# compose_volume NAME TARGET prints its directory. A new one is a copy of TARGET in the image, as with Docker.
+compose_volume() {
+  mkdir -p "$work/volumes"
+  [[ -d $work/volumes/$1 ]] || cp -a "$image$2" "$work/volumes/$1"
+  echo "$work/volumes/$1"
+}
+
+whole() { in_container "$1" status --json | jq -e '.state == "healthy" and ([.namenodes[] | select(.role != "nonvoter")] | length) == 3'; }
+
+# lose NAME replaces a volume while all containers are down. S3 must never deny that the file exists.
+lose() {
+  local code deadline=$((SECONDS + 180))
+  remove_all
+  rm -r "${work:?}/volumes/$1"
+  compose_up packaging/container/compose.yaml
+  until [[ -s $work/volumes/$1/env && ${code:-} == 200 ]]; do
+    code=$(curl -s --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user first:first-secret -H x-amz-content-sha256:UNSIGNED-PAYLOAD \
+      -o "$work/read" -w '%{http_code}' "http://${address[dfs1]}:9100/bucket/file") || true
+    [[ $code == @(000|200|503) ]] || fail "without the volume $1, S3 responds with $code"
+    ((SECONDS < deadline)) || fail "$1 has not returned"
+    sleep 1
+  done
+  cmp "$work/read" "$work/file"
+  await whole "$1"
+}
+
+compose() {
+  compose_up packaging/container/compose.yaml
   seeded dfs1
   use dfs1 dfs2
+  await whole dfs1
+  step "it loses the volume dfs1"
+  lose dfs1
+
+  step "two empty volumes found no cluster while the third server is down"
+  remove_all
+  rm -r "$work"/volumes/dfs[12]
+  without=dfs3 compose_up packaging/container/compose.yaml
+  await grep -q "a second cluster is not founded" "$work/dfs2.log"
+  [[ ! -e $work/volumes/dfs2/meta ]] || fail "dfs2 has started a NameNode"
+
+  step "it takes over the volumes of the compose file of 0.8.0"
+  remove_all
+  rm -r "$work"/volumes/dfs[123]
+  git show 4bfdb86f:packaging/container/compose.yaml >"$work/released.yaml"
+  compose_up "$work/released.yaml"
+  use dfs1 dfs2
+  await whole dfs1
+  for name in dfs2 dfs3 dfs1; do
+    step "it loses the volume $name"
+    lose "$name"
+  done
 }
 
 # pod MANIFEST NUMBER does what a kubelet does for one pod of a StatefulSet or Deployment.

@@ -41,7 +41,7 @@ of a NameNode or of the operator.`,
 			}
 			return printPrivate(run, strings.Join(lines, "\n"))
 		},
-	}, secretShow(run))
+	}, secretShow(run), secretShare(run))
 }
 
 func readSecrets(run *verb.Run) (credential.Secrets, error) {
