@@ -18,12 +18,12 @@ can() {
   done
 }
 
-# await COMMAND... tries until it succeeds, for three minutes.
+# await COMMAND... tries until it succeeds, for three minutes or $patience seconds.
 await() {
-  local deadline=$((SECONDS + 180)) said
+  local deadline=$((SECONDS + ${patience:-180})) said
   until said=$("$@" 2>&1); do
     ((SECONDS < deadline)) || fail "waited in vain for: $*: $said"
-    sleep 0.5
+    sleep "${pause:-0.5}"
   done
 }
 
@@ -32,6 +32,30 @@ isolate() {
   (($$ == 1)) || exec unshare --mount --net --uts --pid --fork --kill-child --mount-proc "$0"
   mount -t tmpfs run /run
   ip link set lo up
+}
+
+# make_root DIR mounts the root of a container that boots systemd: an overlay of this machine's root,
+# whose changes stay in DIR.upper. DIR must be in /run, and it comes after isolate.
+make_root() {
+  local root=$1 slow
+  mkdir -p "$root"{,.upper,.scratch}
+  mount -t overlay overlay -o "lowerdir=/,upperdir=$root.upper,workdir=$root.scratch" "$root"
+  # What images for Docker have, to start no service and to unpack no manual; and what would stand in for the package.
+  rm -f "$root"/usr/sbin/policy-rc.d "$root"/etc/dpkg/dpkg.cfg.d/* "$root"/usr/local/bin/dfs "$root"/etc/fstab "$root"/root/.config/dfs/config.yaml
+  rm -rf "$root"/etc/systemd/system/*
+  for slow in ldconfig systemd-journal-catalog-update systemd-hwdb-update systemd-firstboot systemd-binfmt systemd-tmpfiles-setup; do
+    ln -s /dev/null "$root/etc/systemd/system/$slow.service"
+  done
+  : >"$root/var/lib/dpkg/triggers/File" # no index of manuals is to be made
+}
+
+# make_cgroup prints the directory of a new control group, which the caller must remove. It comes after isolate.
+make_cgroup() {
+  local group
+  mount -t cgroup2 cgroup /sys/fs/cgroup
+  group=$(mktemp -d "/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)/dfs-packages.XXXXXX")
+  chmod 755 "$group"
+  echo "$group"
 }
 
 # build_image mounts the root of the image at $image, and sets user and entrypoint. It comes after isolate.

@@ -23,21 +23,11 @@ inside() { nsenter --all --target "$init" env -i PATH=/usr/sbin:/usr/bin:/sbin:/
 find_init() { pgrep --parent "$nspawn" --exact systemd; }
 
 boot() {
-  mkdir -p /run/{upper,scratch} "$root" "$work"/{disk,backup}
-  mount -t overlay overlay -o lowerdir=/,upperdir=/run/upper,workdir=/run/scratch "$root"
-  # What images for Docker have, to start no service and to unpack no manual; and what would stand in for the package.
-  rm -f "$root"/usr/sbin/policy-rc.d "$root"/etc/dpkg/dpkg.cfg.d/* "$root"/usr/local/bin/dfs "$root"/etc/fstab "$root"/root/.config/dfs/config.yaml
-  rm -rf "$root"/etc/systemd/system/*
-  for slow in ldconfig systemd-journal-catalog-update systemd-hwdb-update systemd-firstboot systemd-binfmt systemd-tmpfiles-setup; do
-    ln -s /dev/null "$root/etc/systemd/system/$slow.service"
-  done
-  : >"$root/var/lib/dpkg/triggers/File" # no index of manuals is to be made
+  mkdir -p "$work"/{disk,backup}
+  make_root "$root"
   echo '127.0.0.1 localhost' >"$root/etc/hosts"
 
-  mount -t cgroup2 cgroup /sys/fs/cgroup
-  group=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/self/cgroup)
-  group=$(mktemp -d "$group/dfs-packages.XXXXXX")
-  chmod 755 "$group"
+  group=$(make_cgroup)
   trap halt EXIT
   (
     echo 0 >"$group/cgroup.procs"
