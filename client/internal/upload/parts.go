@@ -21,7 +21,7 @@ func (up *Uploader) Begin(ctx context.Context, path dfs.Path, options Options) (
 // Suits tells whether the chunks of another file may become part of this one.
 func (u *Upload) Suits(file *protocol.File) bool {
 	whole := file.Window == nil || file.Window.FirstChunk != nil
-	return whole && file.ChunkSize <= u.chunkSize && dfs.MinReplicas(file.Replication) >= u.minReplicas
+	return whole && file.ChunkSize <= u.chunkSize && dfs.MinReplicas(file.Replication) >= dfs.MinReplicas(u.replication)
 }
 
 // Adopt has the commit take chunks of another file.
