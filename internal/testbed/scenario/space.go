@@ -162,10 +162,10 @@ func leaveRoom(r *run, least int64) (total int64) {
 	return total
 }
 
-func (r *run) uploadBulk(name string) error {
+func (r *run) uploadBulk(name string, size int) error {
 	ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
 	defer cancel()
-	_, err := r.library.Upload(ctx, name, strings.NewReader(r.randomBytes(bulkSize)), client.UploadOptions{Size: bulkSize, Overwrite: true})
+	_, err := r.library.Upload(ctx, name, strings.NewReader(r.randomBytes(size)), client.UploadOptions{Size: int64(size), Overwrite: true})
 	r.note("upload %s: %v", name, outcome(err))
 	return err
 }
@@ -197,7 +197,7 @@ func fillCluster(r *run) {
 	var names []string
 	upload := func() error {
 		name := r.newName(dir)
-		err := r.uploadBulk(name)
+		err := r.uploadBulk(name, bulkSize)
 		if err == nil {
 			names = append(names, name)
 		}
@@ -205,7 +205,7 @@ func fillCluster(r *run) {
 	}
 	for eventually(r.DownAfter, upload) == nil { // coding makes room by and by
 	}
-	written := int64(len(names)) * bulkSize
+	written := int64(len(names))*bulkSize + fillRemainders(r, dir+"/small")
 	r.note("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
 	if promised > written+bulkSize || promised < written*7/10-bulkSize {
 		r.violate(reports, "operator", "df has said that %d bytes are free with the redundancy %s, and %d could be written", promised, chosen, written)
@@ -223,12 +223,23 @@ func fillCluster(r *run) {
 	r.must("rm", "-r", "-f", "--permanent", dir)
 }
 
+// fillRemainders returns how many bytes of small files fit where no whole chunk does. It deletes them again.
+func fillRemainders(r *run, dir string) (written int64) {
+	const size = bulkSize / 8
+	r.must("mkdir", "-p", dir)
+	for r.uploadBulk(r.newName(dir), size) == nil {
+		written += size
+	}
+	r.must("rm", "-r", "-f", "--permanent", dir)
+	return written
+}
+
 // churn rewrites a scratch file, as a database does, until twice the free space has become garbage.
 func churn(r *run) {
 	const name = "/users/scratch"
 	copies := int64(min(3, len(r.bed.Servers())))
 	for left := 2 * leaveRoom(r, 3*bulkSize) / copies; left > 0; left -= bulkSize {
-		r.insist("rewrite "+name, func() error { return r.uploadBulk(name) })
+		r.insist("rewrite "+name, func() error { return r.uploadBulk(name, bulkSize) })
 	}
 	r.insist("delete "+name, func() error { return r.erase(name) })
 }
