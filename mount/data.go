@@ -3,6 +3,7 @@
 package mount
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -46,8 +47,7 @@ func (fs *fileSystem) usable(h *handle) error {
 
 // pendingWrite is a copy of a request to write, which it may outlast.
 type pendingWrite struct {
-	buffer     *[maxRequest]byte
-	size       int
+	data       []byte
 	offset     int64
 	mapped     bool // the kernel writes back a page
 	appends    bool
@@ -64,16 +64,15 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 	if h == nil {
 		return 0, fuse.EBADF
 	}
+	if in.WriteFlags&fuse.WRITE_CACHE != 0 {
+		return uint32(len(data)), fs.status(fs.writeMapped(h, int64(in.Offset), bytes.Clone(data)))
+	}
+	buffer := buffers.Get().(*[maxRequest]byte)
 	w := &pendingWrite{
-		buffer:     buffers.Get().(*[maxRequest]byte),
+		data:       append(buffer[:0], data...),
 		offset:     int64(in.Offset),
-		mapped:     in.WriteFlags&fuse.WRITE_CACHE != 0,
 		by:         in.Caller,
 		dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
-	}
-	w.size = copy(w.buffer[:], data)
-	if w.mapped {
-		return uint32(w.size), fs.status(fs.writeMapped(h, w))
 	}
 	defer h.refills.reset()
 	w.appends = fs.nodes.Shared() && in.Flags&syscall.O_APPEND != 0
@@ -85,7 +84,10 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 	// After a loss that nobody has asked about, as by a shell, the next writer finds out at once whether the cause remains.
 	commits = commits || !h.saving.Load() && fs.losses.has(fs.nodes.Info(h.node).Inode)
 	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
-		err := fs.inTurn(ctx, h.file, func() error { return fs.write(h, w) })
+		err := fs.inTurn(ctx, h.file, func() error {
+			defer buffers.Put(buffer)
+			return fs.write(h, w)
+		})
 		if err == errLeftRunning && w.decided.Swap(true) {
 			h.overdue.Store(w)
 			if w.appends { // it is accepted: a second try would write it twice
@@ -93,7 +95,7 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 			}
 		}
 		if err == nil && !w.appends {
-			err = fs.dropRefills(ctx, h.file, pagesOf(w.offset, w.size))
+			err = fs.dropRefills(ctx, h.file, pagesOf(w.offset, len(w.data)))
 		}
 		if err != nil || !commits {
 			return err
@@ -107,11 +109,10 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 	if w.appends && status.Ok() && h.direct {
 		fs.dropPages(h.node)
 	}
-	return uint32(w.size), status
+	return uint32(len(w.data)), status
 }
 
 func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
-	defer buffers.Put(w.buffer)
 	defer w.ended.Store(true)
 	if err := h.check(); err != nil {
 		return err
@@ -138,15 +139,15 @@ func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 	}
 	h.noteWrite()
 	h.mapped = h.mapped || w.mapped
-	h.kernelSize = max(h.kernelSize, w.offset+int64(w.size))
+	h.kernelSize = max(h.kernelSize, w.offset+int64(len(w.data)))
 	if w.mapped || !h.direct {
 		fs.nodes.Caching(h.node)
 	}
 	if w.appends {
-		_, err = h.draft.Append(w.buffer[:w.size])
+		_, err = h.draft.Append(w.data)
 		return fs.edited(h.file, inodes.Appended, err)
 	}
-	_, err = h.draft.WriteAt(w.buffer[:w.size], w.offset)
+	_, err = h.draft.WriteAt(w.data, w.offset)
 	return fs.edited(h.file, inodes.Wrote, err)
 }
 

@@ -13,6 +13,7 @@
 //   - inodes.Table (internal/inodes): nodes, their names and attributes, and whether those are current
 //   - file (file.go): the draft and the locks of a node, which one request at a time uses; reads pass it by (read.go)
 //   - refills (refills.go): the pages of a file that a read may have filled without a write that is under way
+//   - backlog (backlog.go): mapped pages that the kernel has written back while the file had no turn for them
 //   - session (session.go): the lease, and the files that it pins
 //   - fence (exclusive.go): whether an exclusive mount has lost its lease
 //   - delegation.Namespace (internal/delegation, delegations.go): the delegation, with what is known of its

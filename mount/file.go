@@ -41,6 +41,7 @@ type file struct {
 	overdue    atomic.Pointer[pendingWrite]         // the last whose caller has not waited for the draft; may be nil
 	handles    handleSet
 	refills    refills
+	backlog    backlog
 
 	draft      *client.Draft // nil unless it is open
 	described  client.Inode  // by the response to the last commit; may be zero

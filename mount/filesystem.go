@@ -65,6 +65,8 @@ type fileSystem struct {
 	stopped  atomic.Bool   // by Config.Stop
 	outages  outage.Monitor
 	running  sync.WaitGroup // work that no request waits for
+
+	backlogged atomic.Int64 // bytes in the backlogs of all files
 }
 
 // newFileSystem asks the cluster until ctx ends. The result works until life ends.

@@ -15,18 +15,6 @@ import (
 // A store to a shared mapping only dirties a page of the kernel. FUSE reports neither the mapping nor the
 // store, and the kernel writes the page back by itself only for msync, munmap, fsync and close, or after half a minute.
 
-// writeMapped takes pages that the kernel writes back. It has no timeout: the kernel would drop the pages
-// after an error, and may drop them after a success, so the draft must have them first.
-func (fs *fileSystem) writeMapped(h *handle, w *pendingWrite) error {
-	h.everMapped.Store(true)
-	done := h.refills.request(pagesOf(w.offset, w.size))
-	defer done()
-	return fs.inTurn(fs.ctx, h.file, func() error {
-		h.refills.overlay(w.offset, w.buffer[:w.size])
-		return fs.write(h, w)
-	})
-}
-
 // collectMapped has the kernel write the dirty pages of a file into its draft. The only way to ask for that is
 // to drop all its pages. The caller has no turn.
 func (fs *fileSystem) collectMapped(ctx context.Context, f *file) error {

@@ -90,9 +90,9 @@ func (w *pendingWrite) growth(size int64) int64 {
 	case w.mapped:
 		return 0
 	case w.appends:
-		return int64(w.size)
+		return int64(len(w.data))
 	}
-	return int64(w.size) - max(0, size-w.offset)
+	return int64(len(w.data)) - max(0, size-w.offset)
 }
 
 // checkQuota refuses growth whose commit would certainly fail: shells do not check close, and a failed commit drops

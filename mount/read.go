@@ -18,7 +18,7 @@ import (
 //
 //   - A handle has a draftread.Reader only while the handle can be used. Whoever makes it unusable
 //     closes the reader before anybody is told.
-//   - A version or an overdue write that the draft has yet to take, and locks that are lost, send the read to the file's lock.
+//   - A version, an overdue write or an overdue backlog that the draft has yet to take, and locks that are lost, send the read to the file's lock.
 //   - The node is marked as cached before the draft is looked at, and the kernel keeps a page locked
 //     until its read is answered. So dropping the pages also drops what a read under way will put there.
 //   - A read may overtake a write that is not acknowledged yet. That write drops the page again: see refills.go.
@@ -61,7 +61,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 // readUnlocked fails with draftread.ErrUseDraft if the read needs the file's lock.
 func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte, offset int64) (fuse.ReadResult, error) {
 	current, view := h.reader.Load(), fs.nodes.View(h.node)
-	if current == nil || view.Behind || fs.locksLost(h.file) {
+	if current == nil || view.Behind || h.backlog.isOverdue() || fs.locksLost(h.file) {
 		return nil, draftread.ErrUseDraft
 	}
 	if w := h.overdue.Load(); w != nil && !w.ended.Load() {

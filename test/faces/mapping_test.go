@@ -168,3 +168,72 @@ m[1] = ord("b")`, writer.dir)
 	check(t, program.Wait())
 	reader.eventuallyShows("/f", "ab")
 }
+
+// mapDuringAnOutage stores "b" through a mapping while the commit of "a" waits for the NameNode, and then runs
+// some Python. The program prints a mark just before that.
+func mapDuringAnOutage(t *testing.T, site *site, dir, last string) *exec.Cmd {
+	need(t, "python3")
+	check(t, os.WriteFile(dir+"/f", []byte(".."), 0o644))
+	program := exec.CommandContext(t.Context(), "python3", "-uc", `import errno, mmap, os, sys, threading, time
+fd = os.open(sys.argv[1] + "/f", os.O_RDWR)
+m = mmap.mmap(fd, 2)
+os.pwrite(fd, b"a", 0)
+m[0]
+input("!")
+threading.Thread(target=os.close, args=[os.dup(fd)], daemon=True).start()
+time.sleep(0.5)
+m[1] = ord("b")
+print("!", end="")
+`+last, dir)
+	input, err := program.StdinPipe()
+	check(t, err)
+	output, err := program.StdoutPipe()
+	check(t, errors.Join(err, program.Start()))
+	_, err = output.Read(make([]byte, 1))
+	check(t, err)
+	site.Pause("nn1")
+	_, err = fmt.Fprintln(input)
+	check(t, err)
+	_, err = output.Read(make([]byte, 1))
+	check(t, err)
+	return program
+}
+
+// endsDuringTheOutage waits for a program, and then ends the outage.
+func endsDuringTheOutage(t *testing.T, site *site, program *exec.Cmd) (err error) {
+	ended := make(chan error, 1)
+	go func() { ended <- program.Wait() }()
+	defer site.Continue("nn1")
+	select {
+	case err = <-ended:
+	case <-time.After(time.Minute):
+		t.Error("the program waits for the end of the outage")
+	}
+	return err
+}
+
+func TestMappedPagesDoNotHoldAProgramThroughAnOutage(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	soft, hard, reader := site.mount("--timeout", "2s", "--commit-interval", "0s"), site.mount("--hard", "--commit-interval", "0s"), site.mount()
+
+	program := mapDuringAnOutage(t, site, soft.dir, `
+def fails(call, *args):
+    try: call(*args)
+    except OSError as e: return e.errno == errno.EIO
+assert fails(m.flush)
+m.madvise(mmap.MADV_DONTNEED)
+os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+assert fails(os.pread, fd, 2, 0) or os.pread(fd, 2, 0) == b"ab"
+assert fails(os.close, fd)`)
+	if err := endsDuringTheOutage(t, site, program); err != nil {
+		t.Errorf("msync and close must fail with EIO, and no read may return the old byte: %v", err)
+	}
+	reader.eventuallyShows("/f", "ab")
+
+	program = mapDuringAnOutage(t, site, hard.dir, "m.flush()")
+	check(t, program.Process.Kill())
+	if endsDuringTheOutage(t, site, program) == nil {
+		t.Error("msync has succeeded during the outage")
+	}
+	reader.eventuallyShows("/f", "ab")
+}

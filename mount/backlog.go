@@ -1,0 +1,126 @@
+//go:build linux
+
+package mount
+
+import (
+	"context"
+	"sync"
+)
+
+// A program cannot be killed while the kernel writes back its mapped pages, and the kernel forgets those pages after
+// an error. So that wait must be short and must not fail, also when a commit keeps the turn of the file through an
+// outage. The pages therefore pass through a backlog, which has three states:
+//
+//   - empty;
+//   - waiting: the kernel waits until the draft has each write;
+//   - overdue: a write has waited for patience. Writes are acknowledged at once, and reads need the turn.
+//     This lasts until the backlog is empty.
+//
+// The first write of an overdue backlog is in line for the turn. So all later requests find the pages in the
+// draft, and it is the fsync or flush after them that waits for the cluster, times out or is interrupted.
+
+// maxBacklog is how many bytes all backlogs of a mount hold before the kernel has to wait for the cluster.
+const maxBacklog = 128 << 20
+
+// mappedWrite is pages that the kernel writes back through a handle.
+type mappedWrite struct {
+	pendingWrite
+	through *handle
+	err     error // of the draft; the turn guards it
+}
+
+// backlog is the mapped writes of one file that its draft has yet to take, oldest first. It needs no turn.
+type backlog struct {
+	mu      sync.Mutex
+	writes  []*mappedWrite
+	overdue bool
+}
+
+// add tells whether the backlog is overdue.
+func (b *backlog) add(w *mappedWrite) (overdue bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.writes = append(b.writes, w)
+	return b.overdue
+}
+
+// oldest returns nil if there is no write.
+func (b *backlog) oldest() *mappedWrite {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.writes) == 0 {
+		return nil
+	}
+	return b.writes[0]
+}
+
+func (b *backlog) removeOldest() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.writes[0] = nil
+	b.writes = b.writes[1:]
+	b.overdue = b.overdue && len(b.writes) > 0
+}
+
+func (b *backlog) setOverdue() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.overdue = len(b.writes) > 0
+}
+
+func (b *backlog) isOverdue() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.overdue
+}
+
+// writeMapped takes pages that the kernel writes back. It takes over data.
+func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
+	h.everMapped.Store(true)
+	done := h.refills.request(pagesOf(offset, len(data)))
+	defer done()
+	h.refills.overlay(offset, data) // that write may have ended when these pages have their turn
+	w := &mappedWrite{pendingWrite: pendingWrite{data: data, offset: offset, mapped: true}, through: h}
+	fits := fs.backlogged.Add(int64(len(data))) <= maxBacklog
+	if overdue := h.backlog.add(w); overdue && fits {
+		return nil
+	}
+	ctx := fs.ctx
+	if fits {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, patience)
+		defer cancel()
+	}
+	err := fs.eventually(ctx, h.file, func() error {
+		fs.writeBacklog(h.file)
+		return w.err
+	})
+	if err != errLeftRunning || fs.ctx.Err() != nil {
+		return err
+	}
+	h.backlog.setOverdue()
+	return nil
+}
+
+// writeBacklog empties the backlog of a file into its draft. The caller has the turn.
+func (fs *fileSystem) writeBacklog(f *file) {
+	for w := f.backlog.oldest(); w != nil; w = f.backlog.oldest() {
+		f.refills.overlay(w.offset, w.data)
+		w.err = fs.write(w.through, &w.pendingWrite)
+		if w.err != nil { // the kernel may have been told of a success
+			fs.loseMapped(f, w.err)
+		}
+		fs.backlogged.Add(-int64(len(w.data)))
+		f.backlog.removeOldest()
+	}
+}
+
+// loseMapped has the next fsync report pages that the draft has refused.
+func (fs *fileSystem) loseMapped(f *file, cause error) {
+	info := fs.nodes.Info(f.node)
+	if !fs.losses.has(info.Inode) {
+		fs.log.Error("writes through a mapping were dropped", "path", info.Path, "error", cause)
+	}
+	fs.losses.record(cause, false, info.Inode)
+	fs.nodes.Rewritten(f.node)
+}
