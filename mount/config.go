@@ -54,6 +54,7 @@ type Config struct {
 	askAfter   int
 	probe      *atomic.Value // unless nil, gets the fileSystem
 	maxNodes   int           // 0 means defaultMaxNodes
+	memory     int64         // bytes; 0 means admission.DefaultMemory
 	byPath     bool          // act as below level 6 at any level
 	counted    *atomic.Int64 // unless nil, gets the number of nodes in each round
 	prefetched *atomic.Int64 // unless nil, counts the reads of prefetched files

@@ -38,3 +38,6 @@ func (c *Config) SetByPath(byPath bool) { c.byPath = byPath }
 
 // CountPrefetched has the mount count the reads that it answers with a prefetched file.
 func (c *Config) CountPrefetched(reads *atomic.Int64) { c.prefetched = reads }
+
+// SetMemory changes how many bytes the mount takes the machine to have for it.
+func (c *Config) SetMemory(bytes int64) { c.memory = bytes }

@@ -24,8 +24,12 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// maxStreams is how many files at once are read ahead, and how many are sent while they are written.
-const maxStreams = 8
+// streamsFor returns how many files at once are read ahead, and how many are sent while they are written.
+// Each takes four chunks, so above the minimum all take an eighth of the memory.
+func streamsFor(memory int64) int {
+	const fewest, most, memoryOfEach = 8, 64, 64 * dfs.DefaultChunkSize
+	return int(min(max(memory/memoryOfEach, fewest), most))
+}
 
 // fileSystem answers the kernel. Its parts own the state that changes.
 type fileSystem struct {
@@ -85,7 +89,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		config:        config,
 		log:           config.Logger,
 		owner:         fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
-		scratch:       client.NewScratch(config.SpoolDir, config.SpoolSize, maxStreams),
+		scratch:       client.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)),
 		generation:    rand.Uint32N(math.MaxInt32) + 1,
 		prefetcher:    newPrefetcher(),
 	}

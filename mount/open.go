@@ -14,12 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-const (
-	// uncachedSize is the size in bytes from which readers pass the kernel's cache by. Such files are
-	// mostly read once; that is faster without a copy, which would also push all others out.
-	uncachedSize = 256 << 20
-	openTries    = 16 // for a name that leads to another file each time it is asked for
-)
+const openTries = 16 // for a name that leads to another file each time it is asked for
 
 // openPath opens what is at a path for as long as the mount lasts, but waits only until ctx ends.
 // It returns neither a file nor an error when something else is there, or nothing.
@@ -259,7 +254,8 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 		fs.exit(f)
 		return err
 	}
-	direct := fs.mapsUncached && f.draft.Size() >= uncachedSize
+	// A file that does not fit into the page cache would only push all others out, and is read faster without the copy.
+	direct := fs.mapsUncached && f.draft.Size() > fs.config.memory
 	if writes(how.flags) {
 		f.draft.BeginSave()
 		// The kernel would put an append at the end that it knows, and split it at a page.

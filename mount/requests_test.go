@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -130,6 +131,8 @@ func TestRequests(t *testing.T) {
 	b.run("stat-after-fsync", statAfterFsyncIsFree)
 	b.run("long-layout", openTakesTheStartOfALongLayout)
 	b.run("read-during-fsync", readsPassAnFsync)
+	b.run("second-pass", secondPassComesFromThePageCache)
+	b.run("many-streams", manyFilesAreReadAhead)
 	b.run("split-direct-io", splitDirectIO)
 }
 
@@ -255,5 +258,85 @@ func statAfterFsyncIsFree(b bed, root string) {
 	}
 	if asked := tap.count("/inodes") - before; asked >= rounds/2 {
 		b.t.Errorf("%d rounds have asked for the inode %d times", rounds, asked)
+	}
+}
+
+// link is TCP that counts what passes.
+type link struct {
+	client.Network
+	sends, received atomic.Int64
+}
+
+type linkConn struct {
+	net.Conn
+	link *link
+}
+
+func (l *link) Dial(ctx context.Context, dialer *net.Dialer, address string) (net.Conn, error) {
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	return linkConn{conn, l}, nil
+}
+
+func (c linkConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.link.received.Add(int64(n))
+	return n, err
+}
+
+func (c linkConn) Write(p []byte) (int, error) {
+	c.link.sends.Add(1)
+	return c.Conn.Write(p)
+}
+
+// linked mounts as on a machine that has so much memory for the mount.
+func (b bed) linked(root string, memory int64) (string, *link) {
+	l := new(link)
+	return b.mount(root, func(s *setup) {
+		s.client.Network = l
+		s.SetMemory(memory)
+	}), l
+}
+
+func secondPassComesFromThePageCache(b bed, root string) {
+	content := random(4 << 20)
+	b.put(root+"/f", content)
+	dir, link := b.linked(root, 1<<30)
+	must(b.t, os.Truncate(dir+"/f", 512<<20))
+	pass := func() (received int64) {
+		before := link.received.Load()
+		f := b.open(dir+"/f", os.O_RDONLY)
+		got := make([]byte, len(content))
+		_, err := f.ReadAt(got, 0)
+		b.same("the start of the file", got, err, content)
+		must(b.t, f.Close())
+		return link.received.Load() - before
+	}
+	if first, second := pass(), pass(); second > first/100 {
+		b.t.Errorf("the first pass has received %d bytes, and the second %d", first, second)
+	}
+}
+
+// manyFilesAreReadAhead reads files side by side. One that is not read ahead costs a request for each read.
+func manyFilesAreReadAhead(b bed, root string) {
+	const files, reads = 24, 32
+	content := random(reads * page)
+	dir, link := b.linked(root, 8<<30)
+	var open []*os.File
+	for i := range files {
+		b.put(fmt.Sprint(root, "/", i), content+strings.Repeat(".", 1<<20))
+		open = append(open, b.open(fmt.Sprint(dir, "/", i), os.O_RDONLY|syscall.O_DIRECT))
+	}
+	before, got := link.sends.Load(), aligned(b.t, content[:page])
+	for offset := 0; offset < len(content); offset += page {
+		for _, f := range open {
+			_, err := f.Read(got)
+			b.same(f.Name(), got, err, content[offset:offset+page])
+		}
+	}
+	if sends := link.sends.Load() - before; sends > files*reads/4 {
+		b.t.Errorf("%d reads have caused %d requests", files*reads, sends)
 	}
 }

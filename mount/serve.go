@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/nokernel"
 )
@@ -188,6 +189,7 @@ func (fs *fileSystem) leave() {
 func (c *Config) prepare() (err error) {
 	c.Root, c.SpoolSize, c.round = cmp.Or(c.Root, "/"), cmp.Or(c.SpoolSize, DefaultSpoolSize), cmp.Or(c.round, defaultRound)
 	c.CommitInterval, c.maxNodes = cmp.Or(c.CommitInterval, DefaultCommitInterval), cmp.Or(c.maxNodes, defaultMaxNodes)
+	c.memory = cmp.Or(c.memory, int64(admission.DefaultMemory()))
 	c.Delegations = c.Delegations || c.Writeback
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
