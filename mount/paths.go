@@ -4,6 +4,7 @@ package mount
 
 import (
 	"context"
+	"errors"
 	"syscall"
 	"time"
 
@@ -132,7 +133,7 @@ func (fs *fileSystem) lookup(ctx context.Context, at name) (*node, error) {
 // claim one job with the same rename.
 func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (*node, error) {
 	info, asked, err := fs.statName(ctx, at)
-	if err == syscall.ESTALE && fs.missingInSuccessor(ctx, at) {
+	if err == syscall.ESTALE && fs.missingByPath(ctx, thread, at) {
 		return nil, syscall.ENOENT
 	}
 	if err != nil {
@@ -154,13 +155,16 @@ func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (
 	return nil, syscall.ESTALE
 }
 
-// missingInSuccessor tells whether a directory that is gone was replaced by one that lacks a name. After ESTALE
-// for the name to be made, the kernel does not repeat mkdir, mknod, symlink or link. It does when their request says it.
-func (fs *fileSystem) missingInSuccessor(ctx context.Context, at name) bool {
+// missingByPath tells whether a name in a directory that is gone is also missing at the path of that directory. After
+// ESTALE for the name to be made, the kernel does not repeat mkdir, mknod, symlink or link. It does when their request says it.
+func (fs *fileSystem) missingByPath(ctx context.Context, thread uint32, at name) bool {
 	if !fs.nodes.Shared() {
 		return false
 	}
 	dir, err := fs.c.Inodes().Stat(ctx, client.Ref{Name: fs.nodes.Info(at.Dir).Path})
+	if errors.Is(err, client.ErrNotFound) { // a cached link on the way may lead elsewhere by now
+		return at.Dir.ID != inodes.RootID && thread != 0 && !fs.retries.trailOf(thread).cachedLink
+	}
 	if err != nil || !dir.IsDir() {
 		return false
 	}

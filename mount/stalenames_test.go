@@ -26,6 +26,8 @@ func TestStaleNames(t *testing.T) {
 	b.runPair("switched-link", changesFollowASwitchedLink)
 	b.runPair("new-name", changesFindAMovedDirectory)
 	b.runPair("recreated-behind-a-link", changesFindARecreatedDirectory)
+	b.runPair("deleted-directory", changesMissADeletedDirectory)
+	b.runPair("deleted-behind-a-link", readFollowsALinkFromADeletedDirectory)
 	b.runPair("claim", oneRenameClaimsAJob)
 	b.runPair("stat-after-lock", statAfterALockIsCurrent)
 	b.runPair("stat-after-lock-unwatched", statAfterALockIsCurrent, func(s *setup) { s.AttrTimeout = 290 * time.Millisecond })
@@ -150,6 +152,28 @@ func changesFindARecreatedDirectory(p pair) {
 			p.t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func changesMissADeletedDirectory(p pair) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	for name, change := range changesIn {
+		p.cachedTree("/" + name)
+		must(p.t, os.RemoveAll(p.two+"/"+name))
+		p.refused(name, change(unix.AT_FDCWD, p.one+"/"+name), syscall.ENOENT)
+	}
+}
+
+// readFollowsALinkFromADeletedDirectory is a deployment that switches a link, and removes the old release.
+func readFollowsALinkFromADeletedDirectory(p pair) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	p.cachedTree("/old")
+	p.cachedTree("/next")
+	must(p.t, writeFile(p.two+"/next/added", "new"), os.Symlink("old", p.two+"/current"), os.Symlink("next", p.two+"/link"))
+	p.stat(p.one + "/current/f")
+	must(p.t, os.Rename(p.two+"/link", p.two+"/current"), os.RemoveAll(p.two+"/old"))
+	p.shows(p.one+"/current/added", "new")
 }
 
 func oneRenameClaimsAJob(p pair) {
