@@ -20,6 +20,9 @@ const (
 	// closeGrace is how long a request that must not block waits all the same. The kernel reports the
 	// close that ends a lock of flock or F_OFD_SETLK only after that close has returned.
 	closeGrace = 50 * time.Millisecond
+	closePoll  = time.Millisecond
+	// recentClose is for how long after a close that report may still be on its way, on a machine that is overloaded.
+	recentClose = time.Second
 )
 
 var errLocksLost = dfs.Errorf(dfs.Conflict, "the locks of the file were lost while the mount was silent, or its session was released")
@@ -193,20 +196,20 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted client.F
 
 // awaitCloses waits until the locks are gone whose handles on this mount may just have had their last close.
 func (fs *fileSystem) awaitCloses(ctx context.Context, f *file, wanted client.FileLock) error {
-	asked := time.Now()
-	for {
+	// The time is counted in polls, so that a pause of the process does not use it up.
+	for waited := time.Duration(0); ; waited += closePoll {
 		if err := f.take(ctx); err != nil {
 			return err
 		}
 		closing := false
 		for holder, held := range f.holders {
-			closing = closing || holder != holderOf(wanted) && time.Since(held.through.flushed) < closeGrace
+			closing = closing || holder != holderOf(wanted) && time.Since(held.through.flushed) < recentClose
 		}
 		f.give()
-		if !closing || time.Since(asked) >= closeGrace {
+		if !closing || waited >= closeGrace {
 			return nil
 		}
-		time.Sleep(time.Millisecond)
+		time.Sleep(closePoll)
 	}
 }
 
