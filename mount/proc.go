@@ -28,6 +28,17 @@ func mountedAt(dir string) (m mounted, ok bool) {
 	return m, ok
 }
 
+// child returns the directory of a mount that lies on this one, as the kernel lists it, or "".
+func (m mounted) child() string {
+	table, _ := os.ReadFile("/proc/self/mountinfo") // without it nothing is known to be mounted
+	for line := range strings.Lines(string(table)) {
+		if fields := strings.Split(line, " "); len(fields) > 4 && fields[1] == m.id {
+			return fields[4]
+		}
+	}
+	return ""
+}
+
 // maxDescriptors is how many of a process are looked at. A shell has few.
 const maxDescriptors = 1024
 

@@ -30,6 +30,9 @@ func beginReplacement(dir, temporary string) (*replacement, error) {
 	if os.Geteuid() != 0 {
 		return nil, dfs.Errorf(dfs.Forbidden, "only root can replace a mount; run `dfs umount --lazy %s`, and mount again", dir)
 	}
+	if m, _ := mountedAt(dir); m.child() != "" {
+		return nil, dfs.Errorf(dfs.Conflict, "the mount at %s cannot be replaced, because that would also unmount %s; unmount that first", dir, m.child())
+	}
 	old, err := unix.Open(dir, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Unavailable, "the mount at %s cannot be replaced: %w", dir, err)

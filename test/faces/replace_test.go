@@ -77,6 +77,19 @@ func TestReplacingAMountLeavesNoGap(t *testing.T) {
 	replace() // where nothing is mounted, it only mounts
 }
 
+func TestReplacingAMountSparesThoseBelowIt(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	m := site.mount()
+	below := m.dir + "/scratch"
+	check(t, errors.Join(os.Mkdir(below, 0o755), syscall.Mount("scratch", below, "tmpfs", 0, "")))
+	replace := site.Command("mount", "--replace", m.dir)
+	replace.Env = append(replace.Env, site.env...)
+	if said, err := replace.CombinedOutput(); err == nil || !strings.Contains(string(said), "would also unmount "+below) {
+		t.Errorf("replacing the mount: %v: %s", err, said)
+	}
+	check(t, syscall.Unmount(below, 0))
+}
+
 // mountsAt returns the lines of the kernel's table.
 func mountsAt(t *testing.T, dir string) (lines []string) {
 	for line := range strings.Lines(string(readFile(t, "/proc/self/mountinfo"))) {
