@@ -3,6 +3,7 @@
 package faces
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"strings"
@@ -15,15 +16,16 @@ import (
 func TestHardMountWaitsThroughAnOutage(t *testing.T) {
 	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
 	hard, soft := site.mount("--hard", "--timeout", "3s"), site.mount("--timeout", "3s")
-	check(t, os.WriteFile(hard.dir+"/old", []byte("old"), 0o644))
+	// Each program has its own directory: Linux may not let one be killed that waits for the directory's lock.
+	check(t, errors.Join(os.WriteFile(hard.dir+"/old", []byte("old"), 0o644), os.Mkdir(hard.dir+"/a", 0o755), os.Mkdir(hard.dir+"/b", 0o755)))
 	start := func(script string) *exec.Cmd {
 		program := exec.CommandContext(t.Context(), "sh", "-c", script, "sh", hard.dir)
 		check(t, program.Start())
 		return program
 	}
 	site.Pause("nn1")
-	patient := start(`mkdir "$1/dir" && cat "$1/old" > "$1/dir/copy"`)
-	killed := start(`exec cat "$1/missing"`)
+	patient := start(`mkdir "$1/a/dir" && cat "$1/old" > "$1/a/dir/copy"`)
+	killed := start(`exec cat "$1/b/missing"`)
 	for range 2 {
 		if _, err := os.Stat(soft.dir + "/missing"); err == nil || os.IsNotExist(err) {
 			t.Errorf("a lookup without a NameNode: %v", err)
@@ -35,5 +37,5 @@ func TestHardMountWaitsThroughAnOutage(t *testing.T) {
 	}
 	site.Continue("nn1")
 	check(t, patient.Wait())
-	hard.shows("/dir/copy", "old")
+	hard.shows("/a/dir/copy", "old")
 }
