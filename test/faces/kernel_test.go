@@ -235,7 +235,7 @@ func (k kernelThread) run(t *testing.T, role []kernelCall, until time.Time) {
 			t.Errorf("%s on %s: %v", c.name, k.dir, err)
 		}
 		k.calls.Add(1)
-		time.Sleep(time.Duration(k.random.IntN(2000)) * time.Microsecond)
+		time.Sleep(time.Duration(k.random.Float64() * float64(*kernelPauseFlag)))
 	}
 }
 
