@@ -25,7 +25,7 @@ const (
 //   - if it is exclusive, when its root is deleted;
 //   - at once, if it has no open files;
 //   - after keepPins, unless it holds a lock and keeps no deleted file;
-//   - when a limit of leases or open files is nearly reached; the longest silent goes first.
+//   - unless it is exclusive, when a limit of leases or open files is nearly reached; the longest silent goes first.
 type leases struct {
 	*group
 	seen map[fsm.ExpireLease]time.Time
@@ -87,8 +87,12 @@ func longestCrowding(s *fsm.State, silent map[uint64]fsm.ExpireLease, seen map[f
 	if len(silent) == 0 {
 		return oldest, false
 	}
+	exclusive := make(map[uint64]bool) // to end one would fence a mount whose directory nobody has asked for
+	for l := range s.Leases {
+		exclusive[l.Token] = l.Root != 0
+	}
 	for _, token := range s.CrowdingLeases() {
-		if sign, isSilent := silent[token]; isSilent && (!found || seen[sign].Before(seen[oldest])) {
+		if sign, isSilent := silent[token]; isSilent && !exclusive[token] && (!found || seen[sign].Before(seen[oldest])) {
 			oldest = sign
 			found = true
 		}

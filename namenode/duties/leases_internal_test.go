@@ -67,13 +67,19 @@ func TestSilentSessionsLeaveRoomForNewOnes(t *testing.T) {
 		f.apply(&fsm.KeepOpen{Session: session, Pin: []dfs.Ref{file}})
 		return session
 	}
+	f.apply(&fsm.Mkdir{Path: pathOf("/db")})
+	exclusive := f.apply(&fsm.OpenExclusiveSession{Path: pathOf("/db"), Seconds: 30}).ID
+	lasts(exclusive, -time.Second)
 	oldest := open()
 	lasts(oldest, 0)
 	var newest uint64
-	for range lease.Max - lease.Max/8 {
+	for range lease.Max - lease.Max/8 - 1 {
 		newest = open()
 	}
 	if !lasts(oldest, time.Second) || lasts(oldest, time.Minute) || !lasts(newest, time.Hour) {
 		t.Error("not exactly the session that was silent for longest has ended")
+	}
+	if !lasts(exclusive, time.Hour) {
+		t.Error("an exclusive session has ended although nobody has asked for its directory")
 	}
 }
