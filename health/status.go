@@ -66,6 +66,8 @@ type Status struct {
 
 	Limits []Limit `json:"limits,omitempty"`
 
+	SilentMounts []SilentMount `json:"silent_mounts,omitempty"` // up to five; known to the leader only
+
 	BackupLoss BackupLoss `json:"backup_loss,omitzero"`
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -104,6 +105,23 @@ func (d *leases) silentSessions() map[uint64]fsm.ExpireLease {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.silent
+}
+
+// SilentMounts returns the oldest of the silent sessions that keep deleted files.
+func (d *Duties) SilentMounts() (mounts []health.SilentMount) {
+	const most = 5
+	silent := d.leases.silentSessions()
+	d.leases.Read(func(s *fsm.State) {
+		for l := range s.Leases {
+			if _, isSilent := silent[l.Token]; !isSilent || len(mounts) == most {
+				continue
+			}
+			if _, _, deleted := s.OpenFilesOf(l); deleted {
+				mounts = append(mounts, health.SilentMount{Lease: l.Token, Owner: l.Owner})
+			}
+		}
+	})
+	return mounts
 }
 
 // EndIfSilent ends those of some sessions that are silent. A failure is only logged: the session is then

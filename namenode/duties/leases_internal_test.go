@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -81,5 +82,27 @@ func TestSilentSessionsLeaveRoomForNewOnes(t *testing.T) {
 	}
 	if !lasts(exclusive, time.Hour) {
 		t.Error("an exclusive session has ended although nobody has asked for its directory")
+	}
+}
+
+func TestSilentMountsAreThoseThatKeepDeletedFiles(t *testing.T) {
+	f := newFakeGroup(t)
+	f.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)})
+	open := func(name string, seconds uint64) uint64 {
+		session := f.apply(&fsm.TakeLease{Seconds: seconds, Owner: name}).ID
+		f.apply(&fsm.MakeNode{At: fsm.RefOf(pathOf(name))})
+		f.apply(&fsm.KeepOpen{Session: session, Pin: []dfs.Ref{fsm.RefOf(pathOf(name))}})
+		return session
+	}
+	open("/kept", 30)
+	open("/alive", 120)
+	dead := open("/dead", 30)
+	f.apply(&fsm.RemoveName{At: fsm.RefOf(pathOf("/alive"))})
+	f.apply(&fsm.RemoveName{At: fsm.RefOf(pathOf("/dead"))})
+	d, began := &Duties{leases: &leases{group: f.group()}}, time.Now()
+	d.leases.expire(func() time.Time { return began })
+	d.leases.expire(func() time.Time { return began.Add(time.Minute) })
+	if got := d.SilentMounts(); !slices.Equal(got, []health.SilentMount{{Lease: dead, Owner: "/dead"}}) {
+		t.Errorf("got %v, want only lease %d", got, dead)
 	}
 }

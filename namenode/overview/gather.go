@@ -93,6 +93,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	if l != nil {
 		s.Capacity.HeldBack = l.Duties.HeldBack.Bytes()
 		o.readFits(s, l.Duties, replication)
+		s.SilentMounts = l.Duties.SilentMounts()
 	}
 	s.Judge()
 	return s, nil

@@ -17,7 +17,7 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 var added = []struct{ pkg, names, reason string }{
 	{"fsm", "ExpireLease.File KeepOpen.Acknowledge State.CrowdingLeases State.ExclusiveInTheWay State.OpenFilesOf State.RevokedLocks", silentSessions},
 	{"fsm/lease", "MaxOfKey", silentSessions},
-	{"namenode/duties", "Duties.Expire Duties.MakeWay Duties.RevokeIfSilent", silentSessions},
+	{"namenode/duties", "Duties.Expire Duties.MakeWay Duties.RevokeIfSilent Duties.SilentMounts", silentSessions},
 	{"namenode/proposals", "Config.MakeWay", silentSessions},
 	{"mount", "Config.InheritOwner Config.Replace Config.Stop", "the flags and signals of the command set them"},
 
