@@ -7,7 +7,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/lease"
-	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -108,7 +107,7 @@ func (d *leases) silentSessions() map[uint64]fsm.ExpireLease {
 }
 
 // SilentMounts returns the oldest of the silent sessions that keep deleted files.
-func (d *Duties) SilentMounts() (mounts []health.SilentMount) {
+func (d *Duties) SilentMounts() (mounts []lease.Lease) {
 	const most = 5
 	silent := d.leases.silentSessions()
 	d.leases.Read(func(s *fsm.State) {
@@ -117,7 +116,7 @@ func (d *Duties) SilentMounts() (mounts []health.SilentMount) {
 				continue
 			}
 			if _, _, deleted := s.OpenFilesOf(l); deleted {
-				mounts = append(mounts, health.SilentMount{Lease: l.Token, Owner: l.Owner})
+				mounts = append(mounts, *l)
 			}
 		}
 	})

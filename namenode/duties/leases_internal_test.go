@@ -7,7 +7,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/lease"
-	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -102,7 +101,7 @@ func TestSilentMountsAreThoseThatKeepDeletedFiles(t *testing.T) {
 	d, began := &Duties{leases: &leases{group: f.group()}}, time.Now()
 	d.leases.expire(func() time.Time { return began })
 	d.leases.expire(func() time.Time { return began.Add(time.Minute) })
-	if got := d.SilentMounts(); !slices.Equal(got, []health.SilentMount{{Lease: dead, Owner: "/dead"}}) {
+	if got := d.SilentMounts(); len(got) != 1 || got[0].Token != dead {
 		t.Errorf("got %v, want only lease %d", got, dead)
 	}
 }

@@ -93,7 +93,9 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	if l != nil {
 		s.Capacity.HeldBack = l.Duties.HeldBack.Bytes()
 		o.readFits(s, l.Duties, replication)
-		s.SilentMounts = l.Duties.SilentMounts()
+		for _, session := range l.Duties.SilentMounts() {
+			s.SilentMounts = append(s.SilentMounts, health.SilentMount{Lease: session.Token, Owner: session.Owner})
+		}
 	}
 	s.Judge()
 	return s, nil
