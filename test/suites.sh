@@ -43,6 +43,9 @@ absolute() {
   if [[ $1 ]]; then realpath "$1"; fi
 }
 
+suite ansible all root ansible-core awscli clevis e2fsprogs keepalived openssh-client openssh-server python3-apt python3-boto3 socat systemd systemd-container tang
+run_ansible() { scripts/ansible/run.sh; }
+
 suite earlier-releases all any
 run_earlier_releases() { process_test ./test/faults -run='^TestEarlierReleasesBuild$'; }
 
