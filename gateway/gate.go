@@ -66,7 +66,7 @@ type Gate struct {
 	users   *lru.Cache[[sha256.Size]byte, User] // by the hash of the key
 	keys    *lru.Cache[string, revealed]        // by name
 	signers *lru.Cache[string, signers]         // by access key ID
-	ended   *lru.Cache[string, time.Time]       // when the ID of a temporary credential was not found
+	missed  *lru.Cache[string, time.Time]       // when an access key ID was not found
 	lookups singleflight.Group
 	strange *semaphore.Weighted // lookups of keys that are not known yet
 
@@ -113,7 +113,7 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 	g.users, _ = lru.NewWithEvict(maxUsers, func(_ [sha256.Size]byte, u User) { u.Close() })
 	g.keys, _ = lru.New[string, revealed](maxUsers)
 	g.signers, _ = lru.New[string, signers](maxSigners)
-	g.ended, _ = lru.New[string, time.Time](maxSigners)
+	g.missed, _ = lru.New[string, time.Time](maxSigners)
 	g.register()
 	if err := g.open(ctx); err != nil {
 		g.Close()

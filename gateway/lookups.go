@@ -46,3 +46,17 @@ func (g *Gate) admitLookup(name string) (done func(error), _ error) {
 		g.strange.Release(1)
 	}, nil
 }
+
+// staysMissing tells whether an access key ID that was not found needs no further lookup. Its program
+// may go on trying, and must neither spend the budget nor be told to try again. A temporary credential
+// never comes back. A key may be made at any moment, so it is looked up while the budget is ample.
+func (g *Gate) staysMissing(accessKey string) bool {
+	at, missed := g.missed.Get(accessKey)
+	if !missed {
+		return false
+	}
+	if dfs.IsTemporaryID(accessKey) {
+		return time.Since(at) < signersFor
+	}
+	return time.Since(at) < time.Second && g.unknownNames.Tokens() < missesAtFirst/2
+}

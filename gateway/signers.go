@@ -78,8 +78,8 @@ func (g *Gate) signersOf(accessKey string, maxAge time.Duration) ([]Signer, erro
 	if err := dfs.CheckAccessKeyID(accessKey); err != nil {
 		return nil, dfs.Errorf(dfs.NotFound, "%w", err)
 	}
-	if at, ended := g.ended.Get(accessKey); ended && time.Since(at) < signersFor {
-		return nil, dfs.Errorf(dfs.NotFound, "there is no temporary credential %s", accessKey)
+	if g.staysMissing(accessKey) {
+		return nil, dfs.Errorf(dfs.NotFound, "there is no key or credential %s", accessKey)
 	}
 	if onBehalf, err := g.OnBehalf(); err != nil {
 		return nil, err
@@ -93,9 +93,7 @@ func (g *Gate) signersOf(accessKey string, maxAge time.Duration) ([]Signer, erro
 			g.signers.Add(accessKey, signers{all, time.Now()})
 		} else if dfs.CodeOf(err) == dfs.NotFound {
 			g.signers.Remove(accessKey)
-			if dfs.IsTemporaryID(accessKey) { // it never comes back, and its program may go on trying
-				g.ended.Add(accessKey, time.Now())
-			}
+			g.missed.Add(accessKey, time.Now())
 		}
 		return all, err
 	})

@@ -298,9 +298,13 @@ func TestOnlyFailedLookupsSpendTheBudget(t *testing.T) {
 		ended := other.Using(fresh())
 		_, err := admin.New(b.Operator).EndTemporaryCredential(t.Context(), ended.Name)
 		check(t, err)
+		removed := newCaller(t, other.URL, "removed", "its secret")
 		check(t, each(400, func(int) error {
 			if a := ended.Do(t.Context(), "GET", "/box", nil); a.Outcome() != "403 InvalidAccessKeyId" {
 				return fmt.Errorf("a credential that was ended: %s", a)
+			}
+			if a := removed.Do(t.Context(), "GET", "/box", nil); a.Outcome() != "403 InvalidAccessKeyId" {
+				return fmt.Errorf("a key that was removed: %s", a)
 			}
 			if a := other.Using(fresh()).Do(t.Context(), "GET", "/box", nil); a.Status != http.StatusOK {
 				return fmt.Errorf("a fresh credential: %s", a)
