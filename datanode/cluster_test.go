@@ -39,6 +39,7 @@ type nameNode struct {
 	cluster     dfs.ClusterID
 	nodes       map[dfs.NodeID]string            // addresses as heartbeats announced them
 	last        map[dfs.NodeID]heartbeat         // newest heartbeat of each node
+	beats       map[dfs.NodeID]int               // how many it has sent; their Seq stays 0 until one is accepted
 	override    map[dfs.NodeID]string            // addresses that the test wants told instead
 	refuse      map[dfs.NodeID]error             // what heartbeats are answered with
 	want        map[dfs.NodeID]bool              // whose inventory is asked for, once
@@ -64,7 +65,7 @@ func succeeds(t testing.TB, err error) {
 
 func newNameNode(t testing.TB) *nameNode {
 	n := &nameNode{
-		cluster: clusterA, nodes: map[dfs.NodeID]string{}, last: map[dfs.NodeID]heartbeat{},
+		cluster: clusterA, nodes: map[dfs.NodeID]string{}, last: map[dfs.NodeID]heartbeat{}, beats: map[dfs.NodeID]int{},
 		override: map[dfs.NodeID]string{}, refuse: map[dfs.NodeID]error{}, want: map[dfs.NodeID]bool{},
 		held: map[dfs.NodeID]map[uint64]bool{}, pages: map[dfs.NodeID][]inventoryResult{},
 		orders: map[dfs.NodeID][]protocol.Order{}, corrupt: map[dfs.NodeID][]dfs.ChunkID{},
@@ -95,6 +96,7 @@ func (n *nameNode) heartbeat(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	n.nodes[h.ID], n.last[h.ID] = h.URL, h
+	n.beats[h.ID]++
 	n.take(h)
 	reply := protocol.HeartbeatReply{
 		ClusterID: n.cluster, Term: n.term, Interval: n.interval, WantInventory: n.want[h.ID], Nodes: n.targets(), Orders: n.orders[h.ID],
@@ -177,9 +179,12 @@ func (n *nameNode) heard(t testing.TB, id dfs.NodeID, what string, wanted func(h
 // order puts orders into the next answer to a node, and waits until it has read them.
 func (n *nameNode) order(t testing.TB, id dfs.NodeID, orders ...protocol.Order) {
 	t.Helper()
-	var seq uint64
-	n.set(func(n *nameNode) { n.orders[id], seq = orders, n.last[id].Seq })
-	n.heard(t, id, "a heartbeat fetches the orders", func(h heartbeat) bool { return h.Seq > seq })
+	var before int
+	n.set(func(n *nameNode) {
+		n.orders[id] = orders
+		before = n.beats[id]
+	})
+	n.heard(t, id, "a heartbeat fetches the orders", func(heartbeat) bool { return n.beats[id] > before })
 	time.Sleep(delivery)
 }
 

@@ -275,7 +275,8 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 		stop(t, d)
 		n.set(func(n *nameNode) { n.term = 4 }) // the old leader is the first to answer
 		d = start(t, c)
-		n.heard(t, "dn1", "the restarted node", func(h heartbeat) bool { return h.Incarnation == 2 && h.Seq > 1 })
+		n.heard(t, "dn1", "the restarted node", func(h heartbeat) bool { return h.Incarnation == 2 })
+		n.order(t, "dn1") // so it has read a response of the old leader
 		replay("after a restart", 4)
 		if metric(t, keeper, `dfs_datanode_confirmations_total{result="confirmed"} 1`) {
 			t.Error("the keeper was asked")
