@@ -23,6 +23,7 @@ var added = []struct{ pkg, names, reason string }{
 
 	{"fsm/access", "Caller.Gateway FileGateway GatewayKind S3Gateway", "the guard tells package fsm that a gateway asks, whose refusals must not look like missing files"},
 	{"fsm/access", "Keys.PrepareLogin Keys.PrepareRule", "package fsm makes the directories of a login, once"},
+	{"fsm/access", "Keys.SameOwners", "package fsm lets scheduled snapshots move where they keep their owners"},
 	{"fsm", "File.FirstChunk", "a copy of a range shares chunks by their numbers, without the whole layout"},
 	{"fsm/tree", "Inode.ChunkIndex", "package fsm fills in File.FirstChunk"},
 	{"gateway", "Gate.TransferCount", "the bounds of SFTP follow from it"},
