@@ -140,6 +140,7 @@ func (s *scene) fill(text string) string {
 // execute runs a command. The bed stands in for systemd, which the machines of a test do not have.
 func (s *scene) execute(machine, command string) (output string, err error) {
 	command = strings.TrimPrefix(command, "runuser -u dfs -- ") // the servers run as the user of the test
+	command = strings.Replace(command, " -o dfs -g dfs", "", 1)
 	words := strings.Fields(command)
 	switch {
 	case command == "systemctl start dfs":
@@ -166,7 +167,7 @@ func (s *scene) execute(machine, command string) (output string, err error) {
 		s.admin = admin.New(s.client)
 	case command == "dfs top":
 		return s.shell(command + " --count 1") // instead of Ctrl-C
-	case slices.Contains([]string{"dfs", "df", "du", "dmesg", "iostat", "quota", "mv"}, words[0]):
+	case slices.Contains([]string{"dfs", "df", "du", "dmesg", "install", "iostat", "quota", "mv"}, words[0]):
 		return s.shell(command)
 	default:
 		s.t.Fatalf("the bed has nothing to run %q with", command)

@@ -35,10 +35,13 @@ func encryptionTroubles() []trouble {
 		finds:  []finding{{health.MasterKeyMissing, health.AtRisk, "cannot unlock"}},
 		remedy: []step{byHand(func(s *scene) { s.do("mv %[1]s.good %[1]s", s.Path("master.key")) })},
 	}, {
-		name:   "the second copy of a key cannot be written",
-		bring:  func(s *scene) { s.blockKeyCopies("s2") },
-		finds:  []finding{{health.KeyNotCopied, health.Healthy, "dfs-keys"}},
-		remedy: []step{byHand(func(s *scene) { s.do("rm %s/../dfs-keys", s.Dir("s2")) })},
+		name:  "the second copy of a key cannot be written",
+		bring: func(s *scene) { s.blockKeyCopies("s2") },
+		finds: []finding{{health.KeyNotCopied, health.Healthy, "dfs-keys"}},
+		remedy: []step{byHand(func(s *scene) {
+			s.words["DIRECTORY"] = filepath.Join(s.Dir("s2"), "../dfs-keys")
+			s.do("rm %s", s.words["DIRECTORY"])
+		}), run("install -d")},
 	}, {
 		name: "an encrypted directory loses its key",
 		bring: func(s *scene) {
