@@ -22,14 +22,15 @@ type Node struct {
 	Free          int64 // its share of a file system that others use too
 }
 
-// Offered returns the DataNodes that take chunks, or would if they had space.
+// Offered returns the DataNodes that take chunks, or would if they had space. Each offers whole
+// chunks only: placement wants room for one, however small the file turns out to be.
 func Offered(nodes []Node) Racks {
 	racks := make(Racks)
 	for _, n := range nodes {
 		switch {
 		case n.State != "up":
 		case n.Writable:
-			racks.Add(n.Rack, max(0, n.Free))
+			racks.Add(n.Rack, max(0, n.Free-n.Free%wholeChunk))
 		case n.Reason == "full" || n.Reason == "inodes" || n.Reason == "quota":
 			racks.Add(n.Rack, 0)
 		}

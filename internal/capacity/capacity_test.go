@@ -81,3 +81,15 @@ func TestWhatIsLeftWithoutRemaindersCanBeWritten(t *testing.T) {
 		}
 	}
 }
+
+// Placement would refuse even a small file here, so nothing may be promised.
+func TestRemaindersOfDataNodesAreNotOffered(t *testing.T) {
+	nodes := slices.Repeat([]Node{{State: "up", Writable: true, Free: 3 << 20}}, 5)
+	if fit := Offered(nodes).Fits(1, 2, NoLimit); fit.Bytes != 0 {
+		t.Errorf("%d bytes are said to fit", fit.Bytes)
+	}
+	nodes = slices.Repeat([]Node{{State: "up", Writable: true, Free: 11 << 20}}, 3)
+	if fit := Offered(nodes).Fits(1, 2, NoLimit); fit.Bytes != 8<<20 {
+		t.Errorf("%d bytes are said to fit, and not two chunks", fit.Bytes)
+	}
+}

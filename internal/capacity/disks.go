@@ -2,12 +2,16 @@ package capacity
 
 import "slices"
 
-// usualChunk is the most that a chunk of the default size, or its parity, takes on a disk.
-const usualChunk = 4<<20 + 16<<10
+const (
+	// wholeChunk is the default size of a chunk.
+	wholeChunk = 4 << 20
+	// usualChunk is the most that such a chunk, or its parity, takes on a disk.
+	usualChunk = wholeChunk + 16<<10
+)
 
 // Remainders returns how much of the free bytes of a DataNode's file systems no chunk of the usual
-// size can use. The emptiest has no remainder, because a smaller chunk goes there. So whenever the
-// rest is as large as such a chunk, or a smaller one, some file system takes it.
+// size can use. The emptiest keeps its remainder, because repair puts smaller chunks there. So
+// whenever the rest is as large as such a chunk, or a smaller one, some file system takes it.
 func Remainders(free []int64) (bytes int64) {
 	sorted := slices.Sorted(slices.Values(free))
 	for i := 0; i+1 < len(sorted); i++ {

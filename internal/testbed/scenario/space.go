@@ -205,7 +205,7 @@ func fillCluster(r *run) {
 	}
 	for eventually(r.DownAfter, upload) == nil { // coding makes room by and by
 	}
-	written := int64(len(names))*bulkSize + fillRemainders(r, dir+"/small")
+	written := int64(len(names)) * bulkSize
 	r.note("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
 	if promised > written+bulkSize || promised < written*7/10-bulkSize {
 		r.violate(reports, "operator", "df has said that %d bytes are free with the redundancy %s, and %d could be written", promised, chosen, written)
@@ -221,17 +221,6 @@ func fillCluster(r *run) {
 	r.must("rm", "-r", "-f", "--permanent", dir+"/*")
 	r.expect(reports, fmt.Sprintf("df shows half of the %d bytes as free again", promised), func() bool { return free() >= promised/2 })
 	r.must("rm", "-r", "-f", "--permanent", dir)
-}
-
-// fillRemainders returns how many bytes of small files fit where no whole chunk does. It deletes them again.
-func fillRemainders(r *run, dir string) (written int64) {
-	const size = bulkSize / 8
-	r.must("mkdir", "-p", dir)
-	for r.uploadBulk(r.newName(dir), size) == nil {
-		written += size
-	}
-	r.must("rm", "-r", "-f", "--permanent", dir)
-	return written
 }
 
 // churn rewrites a scratch file, as a database does, until twice the free space has become garbage.
