@@ -3,7 +3,6 @@ package dashboard
 import (
 	"errors"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 // protection is what the page of that name shows besides the status.
@@ -79,7 +79,7 @@ func findGap(dir string, schedules []client.ScheduledDirectory, copies []health.
 	covers := func(above string) bool { return strings.HasPrefix(dir+"/", strings.TrimSuffix(above, "/")+"/") }
 	row := gap{Path: dir}
 	if !slices.ContainsFunc(schedules, func(s client.ScheduledDirectory) bool { return covers(s.Path) }) {
-		row.Schedule = "dfs snapshot schedule " + shellWord(dir) + " --every 1h --keep 24 --keep-daily 7"
+		row.Schedule = "dfs snapshot schedule " + shell.Quote(dir) + " --every 1h --keep 24 --keep-daily 7"
 		if strings.Contains(dir, "*") {
 			row.Schedule += " --no-glob"
 		}
@@ -87,7 +87,7 @@ func findGap(dir string, schedules []client.ScheduledDirectory, copies []health.
 	if !slices.ContainsFunc(copies, func(c health.Offsite) bool {
 		return covers(c.Dir) && c.Point != "" && c.Target != health.NoOffsiteTarget
 	}) {
-		row.Offsite = "dfs offsite run " + shellWord(dir) + " TARGET --every 1h"
+		row.Offsite = "dfs offsite run " + shell.Quote(dir) + " TARGET --every 1h"
 	}
 	return row
 }
@@ -103,14 +103,4 @@ func (c *call) completeGap(row *gap) error {
 	}
 	row.Size, err = c.sizeOf(row.Path)
 	return err
-}
-
-var plainWord = regexp.MustCompile(`^[\w/.-]+$`)
-
-// shellWord quotes a user's path for a command that an operator may paste.
-func shellWord(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

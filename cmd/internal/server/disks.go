@@ -13,10 +13,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/roles/settings"
-	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
+	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 // diskTimeout is how long a disk may take to show its identity. A sleeping one must spin up.
@@ -292,7 +292,7 @@ func (s *serverSetup) checkDisks(disks []dataDisk, remembered []string) error {
 }
 
 func (s *serverSetup) missingDisk(disk dataDisk, noneLeft bool) error {
-	dir := serverdir.Quote(disk.Dir)
+	dir := shell.Quote(disk.Dir)
 	if errors.Is(disk.fault, fs.ErrPermission) {
 		return fmt.Errorf("the data directory %s cannot be read by this user; nothing was changed; mount its disk, or take it back: chown -R %d %s", disk.Dir, os.Geteuid(), dir)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/roles/settings"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/entry"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
+	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 const nextStartHelp = `Store flags of 'dfs server' for its next start, where a service manager starts it:
@@ -169,7 +170,7 @@ func explainStored(failure error, dir *serverdir.Dir) error {
 		return failure
 	}
 	return fmt.Errorf("%w; this start had the stored flags %s; 'dfs server next-start --cancel --dir %s' removes them",
-		failure, strings.Join(withoutToken(stored), " "), serverdir.Quote(dir.Path))
+		failure, strings.Join(withoutToken(stored), " "), shell.Quote(dir.Path))
 }
 
 func printNextStart(out io.Writer, dir *serverdir.Dir, stored []string) (err error) {

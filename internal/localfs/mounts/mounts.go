@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 // Mount is a line of /proc/self/mountinfo; see proc(5).
@@ -81,5 +83,5 @@ func (t Tables) Check(dir string) error {
 	if point == "" {
 		return nil
 	}
-	return fmt.Errorf("/etc/fstab has a disk for %s, which is not mounted; nothing was changed; run: mount %s", point, strings.ReplaceAll(point, " ", `\ `))
+	return fmt.Errorf("/etc/fstab has a disk for %s, which is not mounted; nothing was changed; run: mount %s", point, shell.Quote(point))
 }

@@ -28,3 +28,11 @@ func TestCheckRefusesABareMountPoint(t *testing.T) {
 		}
 	}
 }
+
+func TestTheAdviceQuotesTheMountPoint(t *testing.T) {
+	files := map[string]string{"/etc/fstab": `/dev/sdb /no\040such;disk ext4 nofail 0 2`, "/proc/self/mountinfo": "1 0 8:1 / / rw - ext4 /dev/sda rw\n"}
+	tables := Tables(func(name string) ([]byte, error) { return []byte(files[name]), nil })
+	if err := tables.Check("/no such;disk/dfs"); err == nil || !strings.HasSuffix(err.Error(), "mount '/no such;disk'") {
+		t.Errorf("the refusal is %v", err)
+	}
+}

@@ -44,11 +44,3 @@ func (t *Text) Get() any { return t.String() }
 
 // Type names the kind of value in the help.
 func (t *Text) Type() string { return "string" }
-
-// Quote makes one word for a shell of any text.
-func Quote(text string) string {
-	if text != "" && strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_./:,") == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
-}

@@ -9,10 +9,10 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 // Names in the directory.
@@ -56,14 +56,11 @@ func (d *Dir) WriteEnv(variables []Variable) error {
 	text := []byte("# For dfs and aws: source this file. 'dfs server' keeps it up to date.\n")
 	for _, v := range variables {
 		if v.Value != "" {
-			text = fmt.Appendf(text, "export %s=%s\n", v.Name, Quote(v.Value))
+			text = fmt.Appendf(text, "export %s=%s\n", v.Name, shell.Quote(v.Value))
 		}
 	}
 	return d.Write(Env, text)
 }
-
-// Quote is arguments.Quote.
-func Quote(text string) string { return arguments.Quote(text) }
 
 // WriteCertificates writes the CAs of all secrets, and a new certificate for the gateway under the first.
 // Its lineage follows the certificate, for clients that trust an earlier CA.

@@ -1,0 +1,2 @@
+// Package shell writes users' text into commands that an operator may paste.
+package shell
