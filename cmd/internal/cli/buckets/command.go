@@ -230,11 +230,12 @@ func (r *run) remove(ctx context.Context, c *client.Client, arg string, ifExists
 		return r.Show(verb.WithChanged(named{name, path.Join(r.root, name)}, changed), "removed the bucket %s", name)
 	}
 	bucket, err := r.find(ctx, c, arg)
-	if ifExists && dfs.CodeOf(err) == dfs.NotFound {
-		return report(false)
-	}
+	found, err := verb.RemovedAt(ctx, c, path.Join(r.root, name), err, ifExists)
 	if err != nil {
 		return err
+	}
+	if !found {
+		return report(false)
 	}
 	switch err := s3bucket.Remove(ctx, c, bucket.Path, nil); {
 	case errors.Is(err, s3bucket.ErrHasObjects):

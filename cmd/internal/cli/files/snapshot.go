@@ -284,7 +284,7 @@ func snapshotRmCommand(r *verb.Run) *cobra.Command {
 	ifExists := verb.IfExists(command, "the snapshot")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		return eachPath(ctx, r, c, args[:1], func(dir dfs.Path) error {
-			changed, err := verb.Removed(c.DeleteSnapshot(ctx, dir.String(), args[1]), *ifExists)
+			changed, err := verb.RemovedAt(ctx, c, dir.String(), c.DeleteSnapshot(ctx, dir.String(), args[1]), *ifExists)
 			if err != nil {
 				return err
 			}

@@ -2,11 +2,13 @@ package verb
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"reflect"
 
 	"github.com/spf13/cobra"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -29,6 +31,20 @@ func Removed(err error, ifExists bool) (changed bool, _ error) {
 		return false, nil
 	}
 	return err == nil, err
+}
+
+// RemovedAt is Removed for what lies at a path. What a key may not see is called missing too, so
+// nothing to remove is a success only if the key may write there.
+func RemovedAt(ctx context.Context, c *client.Client, path string, err error, ifExists bool) (changed bool, _ error) {
+	changed, err = Removed(err, ifExists)
+	if changed || err != nil {
+		return changed, err
+	}
+	err = c.Preflight(ctx).Mkdir(path)
+	if code := dfs.CodeOf(err); code == dfs.Exists || code == dfs.NotFound {
+		return false, nil
+	}
+	return false, err
 }
 
 // Changes runs change, and tells whether the result of state differs afterwards. A state that
