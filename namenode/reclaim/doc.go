@@ -7,6 +7,7 @@
 //   - hold.go: Hold tells what stays for longer, while a DataNode has space
 //   - ledger.go: Ledger keeps what was ordered until it is done or overdue
 //
-// Garbage stays garbage: IDs are never used twice and no command brings a
-// reference back. So a plan that is carried out late does no harm.
+// Garbage stays garbage: a history issues each ID once, and no command brings a
+// reference back. So a plan that is carried out late does no harm. Decision 0010
+// says what protects the chunks after a rollback, which begins another history.
 package reclaim
