@@ -37,6 +37,7 @@ var procedures = []row{
 	{"delete a bucket and create it again", recreateBucket, 0},
 	{"read beside a slow --writeback mount", readBesideSlowMount, 0},
 	{"keep a server in maintenance", maintain, several},
+	{"take back a slip in a setting", takeBackASlip, simulated},
 	{"take snapshots by a schedule", scheduleSnapshots, 0},
 	{"replace a dead --exclusive mount", replaceExclusiveMount, 0},
 	{"download slowly while the file changes", downloadSlowly, 0},

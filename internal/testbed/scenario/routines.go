@@ -36,11 +36,37 @@ func changeSetting(r *run) {
 	}
 }
 
+// takeBackASlip keeps the trash for a second by mistake. What is in it stays, also under another leader.
+func takeBackASlip(r *run) {
+	r.settle()
+	name := r.newName("/users")
+	if !r.apply(route{cliProtocol, alice}, putting(name, r.newContent())) {
+		return
+	}
+	moveToTrash(r, name)
+	r.must("admin", "config", "set", "trash-expiry", "1s")
+	r.restart(r.leader())
+	time.Sleep(90 * time.Second)
+	r.must("admin", "config", "unset", "trash-expiry")
+	r.settle()
+	for len(r.trash) > 0 {
+		restoreFromTrash(r)
+	}
+}
+
 func maintain(r *run) {
 	id := pick(r.random, r.bed.Servers())
-	r.must("admin", "server", "maintenance", id)
+	r.settle()
+	_, refusal := r.operate("admin", "reboot-check", "--claim", id)
+	r.note("operator: claim the reboot of %s: %v", id, outcome(refusal))
+	if refusal != nil {
+		r.must("admin", "server", "maintenance", id)
+	}
 	r.troubled = true
 	r.bed.Stop(id)
+	if refusal == nil { // so all files can be read without it
+		r.verify(r.cluster, reports, "during a reboot that was allowed", r.below(""))
+	}
 	r.work(15)
 	r.workFor(pick(r.random, r.Absences))
 	r.heal()
