@@ -105,6 +105,9 @@ run_compat() {
   (cd test/apidiff && go_test .)
   go_test ./test/compat -parallel=8 -binary="$DFS_BINARY"
   go_test ./cmd/internal/cli -parallel=4 -run=ReleasedScripts -released-scripts
+  # Results of 0.7.0 that no script can reach: they need a dead mount, a full disk, or days.
+  go_test ./internal/testbed/inproc ./namenode/internal/striping ./namenode/reclaim \
+    -run='SilentExclusiveSessionEndsOnlyOnDemand|ALoneNameNodeWhoseClockHasJumped|OnlyTheDefaultOfEncodeAfterYields|HoldAgreesWithTheBackups|KnowsWhichBackupsHaveLostChunks'
 }
 
 suite fuzz rotation any

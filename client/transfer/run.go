@@ -268,7 +268,7 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 	staged = staged && j.to == key
 	switch code := client.CodeOf(err); {
 	case staged && code == client.ErrOverQuota:
-		err = fmt.Errorf("%w (the previous version would stay in the trash; --permanent replaces it for good)", err)
+		err = fmt.Errorf("%w (the previous version would stay in the trash; --permanent replaces it for good, and a snapshot taken before keeps it without counting)", err)
 	case old == nil && code == client.ErrExists && r.target.denied(toStage, key) != nil:
 		err = &dfs.Error{Code: dfs.Exists, Message: r.target.path(key) + " exists; the key needs a read grant to compare it, and a write grant to replace it", Cause: err}
 	}

@@ -46,13 +46,17 @@ func gitOutput(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// TestReleasedScripts runs each release's own scripts against today's program.
+// TestReleasedScripts runs each release's own scripts against today's program. Those in
+// testdata/habits have what users relied on in a release, and none of its scripts had.
 func TestReleasedScripts(t *testing.T) {
 	if !*runReleasedScripts {
 		t.Skip("run by 'make suite NAME=compat'")
 	}
 	dir := t.TempDir()
-	var files []string
+	files, err := filepath.Glob("testdata/habits/*.txtar")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("there are no scripts in testdata/habits: %v", err)
+	}
 	for version, commit := range scriptedReleases {
 		before := len(files)
 		for name := range strings.FieldsSeq(gitOutput(t, "ls-tree", "-r", "--full-tree", "--name-only", commit)) {
