@@ -50,6 +50,9 @@ func TestRecord(t *testing.T) {
 	if hasServers(t, *record) {
 		writers[serverFile] = func() []byte { return writeServer(t, *record) }
 	}
+	if hasEncryption(t, *record) {
+		writers[encryptedFile] = func() []byte { return writeEncrypted(t, *record) }
+	}
 	dir := filepath.Join("testdata", *record)
 	missing := make(map[string][]byte)
 	for name, write := range writers {

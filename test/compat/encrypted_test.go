@@ -1,0 +1,91 @@
+package compat
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// encryptedFile has an ext4 image with the encrypted directory of a server, and the master key,
+// which was made for it alone.
+const encryptedFile = "encrypted.tar.gz"
+
+// clusterSettings are stored by the cluster in that image.
+var clusterSettings = map[string]string{"backup-keep": "7", "s3-region": "eu-2", "balance": "false"}
+
+func hasEncryption(t *testing.T, version string) bool { return levelOf(t, version) >= dfs.ConfigLevel }
+
+// mountImage mounts dir/disk.img at dir/disk. The kernel forgets its keys when it is unmounted.
+func mountImage(t *testing.T, dir string) (unmount func()) {
+	if _, err := os.Stat("/sys/fs/ext4/features/encryption"); err != nil || os.Getuid() != 0 {
+		t.Skip("an encrypted directory needs root, and an ext4 that can encrypt")
+	}
+	point := filepath.Join(dir, "disk")
+	if err := os.MkdirAll(point, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	output(t, exec.Command("mount", "-o", "loop,noinit_itable", point+".img", point))
+	unmount = sync.OnceFunc(func() { output(t, exec.Command("umount", point)) })
+	t.Cleanup(unmount)
+	return unmount
+}
+
+func startEncrypted(t *testing.T, dir string, flags ...string) *cluster {
+	return startServer(t, dir, "disk/server", append(flags, "--master-key", "master.key")...)
+}
+
+// writeEncrypted runs an encrypted server of the binary, and returns its disk and its master key.
+func writeEncrypted(t *testing.T, version string) []byte {
+	dir := t.TempDir()
+	output(t, exec.Command("mkfs.ext4", "-q", "-b", "4096", "-O", "encrypt,^has_journal", filepath.Join(dir, "disk.img"), "400M"))
+	unmount := mountImage(t, dir)
+	offline := cluster{t: t, dir: dir, env: []string{"HOME=" + t.TempDir()}}
+	offline.dfs("encryption", "keygen", "master.key")
+	c := startEncrypted(t, dir, "--init", "--id", "server", "--advertise", "127.0.0.1")
+	c.waitFor("", "admin", "upgrade", "finalize")
+	c.waitFor("data", "ls", "/s3")
+	for key, value := range clusterSettings {
+		c.dfs("admin", "config", "set", key, value)
+	}
+	c.writeHalves(levelOf(t, version))
+	c.kill()
+	unmount()
+	output(t, exec.Command("fallocate", "--dig-holes", filepath.Join(dir, "disk.img")))
+	return pack(t, dir)
+}
+
+// TestEncryptedServer starts the encrypted server that each release wrote, and again after an
+// upgrade and a reboot.
+func TestEncryptedServer(t *testing.T) {
+	needBinary(t)
+	forEachRelease(t, encryptedFile, func(t *testing.T, version, file string) {
+		if !hasEncryption(t, version) {
+			t.Skip("this release has no encryption at rest")
+		}
+		level, dir := levelOf(t, version), t.TempDir()
+		output(t, exec.Command("tar", "-xzf", file, "--no-same-owner", "-C", dir))
+		for _, levelNow := range []uint64{level, fsm.MaxLevel} {
+			unmount := mountImage(t, dir)
+			if _, err := os.Stat(filepath.Join(dir, "disk/server/secret")); err == nil {
+				t.Fatal("the directory can be read without the master key")
+			}
+			c := startEncrypted(t, dir)
+			c.check(level, levelNow)
+			for key, value := range clusterSettings {
+				if got := strings.TrimSpace(c.dfs("admin", "config", "get", key)); got != value {
+					t.Errorf("at level %d, %s is %s; want %s", levelNow, key, got, value)
+				}
+			}
+			c.waitFor("Encryption at rest is required.", "admin", "encryption", "status")
+			c.dfs("admin", "upgrade", "finalize")
+			c.kill()
+			unmount()
+		}
+	})
+}
