@@ -13,7 +13,10 @@ usage: scripts/bench.sh [quick] [WORKLOAD...]   measure these, or all; quick: wi
 
 Workloads:
   s3             objects, beside those of minio, weed and garage that are installed
-  mount          one program on a mount, beside MooseFS
+  mount          one program on a mount, beside CephFS and MooseFS; TREE=. is the part of this project that it unpacks
+  small          one small operation at a time, its processor time, and the same with a round trip of DELAY_MS=2
+                 and beside nine idle mounts; beside CephFS, etcd and MooseFS
+  streams        more and more files of MIB=16 at once, with that delay; a second read of LARGE_MIB=2048
   ranges         ranged GETs and 'aws s3 cp' of an object of LARGE_MIB=10240, beside the same stores; needs aws,
                  and five times that room
   slow           a small GET beside TRANSFERS=1000 slow downloads and uploads on one server, beside MinIO
@@ -49,7 +52,7 @@ Workloads:
 Other systems, mounts and links need root. What cannot run is skipped with a message.
 
   DFS_BINARY      absolute path of the program to measure, instead of this checkout's
-  RUNS=3          turns of each system, where a workload repeats them
+  RUNS=5          turns of each system, where a workload repeats them
   PREVIOUS=REV    also measure that revision
   SECONDS_EACH=5  length of a load that has no end of its own
   SIZE            bytes of a large file (1 GiB)

@@ -23,7 +23,7 @@ const (
 
 var databaseMounts = []system{
 	ours(func(t *turn) { runDatabases(t, t.servers(3).mount().dir) }),
-	peer("MooseFS", func(t *turn) { runDatabases(t, peers.MooseFS(t)) }),
+	peer("MooseFS", func(t *turn) { runDatabases(t, peers.MooseFS(t).Dir) }),
 }
 
 func runDatabases(t *turn, dir string) {

@@ -41,7 +41,7 @@ var modelDiskStores = []system{
 	peer("MooseFS", func(t *turn) {
 		t.need("mfsmaster")
 		hdd := harddisk.New(t)
-		dir, data := peers.MooseFSOn(t, hdd.Dir), noise(t.diskFile())
+		dir, data := peers.MooseFSOn(t, hdd.Dir).Dir, noise(t.diskFile())
 		name := func(i int) string { return filepath.Join(dir, strconv.Itoa(i)) }
 		useDisk(t, hdd,
 			func(_ context.Context, i int) error { return writeDurably(name(i), data, len(data)) },

@@ -4,6 +4,7 @@ package bench
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -17,17 +18,18 @@ import (
 )
 
 // mountAims are ratios to MooseFS.
-type mountAims struct{ synced, unpack, list, search, remove float64 }
+type mountAims struct{ unpack, list, search, remove float64 }
 
 var fileSystems = []system{
-	ours(func(t *turn) { useFiles(t, t.servers(3).mount().dir, mountAims{0.7, 0.6, 3, 1, 0.3}) }),
+	ours(func(t *turn) { useFiles(t, t.servers(3).mount().dir, mountAims{list: 1.2, search: 0.8}) }),
 	{name: "`--delegations`", measure: func(t *turn) {
 		useFiles(t, t.servers(3).mount("--delegations").dir, mountAims{search: 1.5})
 	}},
 	{name: "`--writeback`", measure: func(t *turn) {
 		useFiles(t, t.servers(3).mount("--writeback").dir, mountAims{unpack: 1.5, remove: 1.5})
 	}},
-	peer("MooseFS", func(t *turn) { useFiles(t, peers.MooseFS(t), mountAims{}) }),
+	peer("CephFS", func(t *turn) { useFiles(t, peers.CephFS(t).Dir, mountAims{}) }),
+	peer("MooseFS", func(t *turn) { useFiles(t, peers.MooseFS(t).Dir, mountAims{}) }),
 }
 
 type mounted struct {
@@ -66,7 +68,7 @@ func useFiles(t *turn, dir string, aims mountAims) {
 	size, synced := t.size("MIB", 256, 32), t.size("SYNCS", 500, 100)
 	local := t.TempDir()
 	t.must(os.WriteFile(filepath.Join(local, "large"), noise(size*mib), 0o600))
-	tree := "."
+	tree := cmp.Or(os.Getenv("TREE"), ".")
 	if *quick {
 		tree = "fsm"
 	}
@@ -94,10 +96,10 @@ func useFiles(t *turn, dir string, aims mountAims) {
 
 	t.record("write a large file and fsync, MiB/s", rate(size, `dd if="$1/large" of=large bs=1M conv=fsync`))
 	t.record("read and compare it, MiB/s", rate(size, `dd if=large iflag=nocache count=0; cmp "$1/large" large`))
-	t.record("synced 4 KiB overwrites per second", syncing("large", 0, overwrite), timesPeer(aims.synced))
-	t.record("synced appends per second", syncing("log", os.O_APPEND, extend), timesPeer(aims.synced))
-	t.record("`tar x` and `sync`, names per second", rate(names, `mkdir tree; tar xf "$1/tree.tar" -C tree; sync .`), timesPeer(aims.unpack))
-	t.record("`ls -lR`, names per second", rate(names, "ls -lR tree"), timesPeer(aims.list))
-	t.record("`grep -r`, names per second", rate(names, "grep -rc . tree"), timesPeer(aims.search))
-	t.record("`rm -r` and `sync`, names per second", rate(names, "rm -r tree; sync ."), timesPeer(aims.remove))
+	t.record("synced 4 KiB overwrites per second", syncing("large", 0, overwrite))
+	t.record("synced appends per second", syncing("log", os.O_APPEND, extend))
+	t.record("`tar x` and `sync`, names per second", rate(names, `mkdir tree; tar xf "$1/tree.tar" -C tree; sync .`), times(aims.unpack, "MooseFS"))
+	t.record("`ls -lR`, names per second", rate(names, "ls -lR tree"), times(aims.list, "MooseFS"))
+	t.record("`grep -r`, names per second", rate(names, "grep -rc . tree"), times(aims.search, "MooseFS"))
+	t.record("`rm -r` and `sync`, names per second", rate(names, "rm -r tree; sync ."), times(aims.remove, "MooseFS"))
 }

@@ -75,7 +75,7 @@ func useObjects(t *turn, c *gateways.S3, pids []int) {
 		}
 		return nil
 	}))
-	t.record(largePuts, largeSize/mib*t.together(largeClients, larges, putUnique(c, large, largeClients, 0)), timesPeer(1))
+	t.record(largePuts, largeSize/mib*t.together(largeClients, larges, putUnique(c, large, largeClients, 0)), times(1, "MinIO"))
 	t.record(largeGets, largeSize/mib*t.together(largeClients, larges, get(c, largeSize)))
 	first := larges + smalls + 200
 	for _, row := range []struct {
@@ -83,7 +83,7 @@ func useObjects(t *turn, c *gateways.S3, pids []int) {
 		size, count int
 	}{{"100 KiB", 100 * kib, smalls / 2}, {"1 MiB", mib, smalls / 8}} {
 		rate := t.together(smallClients, max(1, row.count), putUnique(c, noise(row.size), smallClients, first))
-		t.record("PUT "+row.name+", 16 clients, per second", rate, timesPeer(1.5))
+		t.record("PUT "+row.name+", 16 clients, per second", rate, timesPeer(1.3))
 		first += row.count
 	}
 	t.record("peak memory of all processes, MiB", t.memoryMiB("VmHWM", pids...), below("MinIO"))

@@ -26,18 +26,20 @@ func (t *turn) writeNoise(name string, size int) {
 	t.must(err, f.Sync(), f.Close())
 }
 
+// loopbackBytes returns what all processes have sent each other so far.
+func (t *turn) loopbackBytes() float64 {
+	table, err := os.ReadFile("/proc/net/dev")
+	t.must(err)
+	return field(strings.ReplaceAll(string(table), " lo:", "\nlo:"), "lo:")
+}
+
 // kibMoved returns the median of what an operation sends over loopback, between all processes.
 func (t *turn) kibMoved(do func() error) float64 {
-	sent := func() float64 {
-		table, err := os.ReadFile("/proc/net/dev")
-		t.must(err)
-		return field(strings.ReplaceAll(string(table), " lo:", "\nlo:"), "lo:")
-	}
 	costs := make([]float64, 21)
 	for i := range costs {
-		before := sent()
+		before := t.loopbackBytes()
 		t.must(do())
-		costs[i] = (sent() - before) / kib
+		costs[i] = (t.loopbackBytes() - before) / kib
 	}
 	return median(costs)
 }

@@ -94,14 +94,21 @@ func readFromNginx(t *turn) {
 	t.record(small, t.forAWhile(16, serve(4000, smallSize)))
 }
 
-func changeEtcd(t *turn) {
-	members := peers.Etcd(t)
+// startEtcd returns how to measure the rate of "put" or "get" with some clients. The keys for "get" are there.
+func startEtcd(t *turn) (rate func(operation string, clients int) float64, pids []int) {
+	members, pids := peers.Etcd(t)
 	program := filepath.Join(t.TempDir(), "etcdload")
 	t.run(t.command("go", "build", "-C", "etcdload", "-o", program, "."))
-	rate := func(operation string, clients int) float64 {
+	rate = func(operation string, clients int) float64 {
 		printed := t.run(t.command(program, strings.Join(members, ","), operation, strconv.Itoa(clients), t.duration().String())).output
 		return field("\n"+string(printed), "")
 	}
+	rate("fill", 16)
+	return rate, pids
+}
+
+func changeEtcd(t *turn) {
+	rate, _ := startEtcd(t)
 	puts := rate("put", 128)
 	t.record(mkdirRow, puts)
 	t.record(createRow, puts)

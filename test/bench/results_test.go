@@ -29,6 +29,7 @@ type figure struct {
 	Row    string  `json:"row"`
 	Column string  `json:"column"`
 	Peer   bool    `json:"peer,omitempty"`
+	Apart  bool    `json:"apart,omitempty"` // a peer that no ratio refers to
 	Value  float64 `json:"value"`
 	Aim    aim     `json:"aim,omitzero"`
 }
@@ -41,10 +42,11 @@ type aim struct {
 	Less     bool    `json:"less,omitempty"`     // less is better, and the bound is an upper one
 }
 
-func atLeast(bound float64) aim   { return aim{Bound: bound} }
-func atMost(bound float64) aim    { return aim{Bound: bound, Less: true} }
-func timesPeer(ratio float64) aim { return aim{Bound: ratio, Relative: true} }
-func below(peer string) aim       { return aim{Bound: 1, Relative: true, Peer: peer, Less: true} }
+func atLeast(bound float64) aim            { return aim{Bound: bound} }
+func atMost(bound float64) aim             { return aim{Bound: bound, Less: true} }
+func timesPeer(ratio float64) aim          { return aim{Bound: ratio, Relative: true} }
+func times(ratio float64, peer string) aim { return aim{Bound: ratio, Relative: true, Peer: peer} }
+func below(peer string) aim                { return aim{Bound: 1, Relative: true, Peer: peer, Less: true} }
 
 var lessIsBetter = aim{Less: true}
 
@@ -62,17 +64,32 @@ func (r *results) save(dir string) error {
 
 // cell returns a figure whose value is the median of all turns.
 func (r *results) cell(row, column string) (f figure, found bool) {
-	var values []float64
-	for _, one := range r.Figures {
-		if one.Row == row && one.Column == column {
-			f, values = one, append(values, one.Value)
-		}
-	}
+	f, values := r.turnsOf(row, column)
 	if len(values) == 0 {
 		return f, false
 	}
 	f.Value = median(values)
 	return f, true
+}
+
+func (r *results) turnsOf(row, column string) (last figure, values []float64) {
+	for _, one := range r.Figures {
+		if one.Row == row && one.Column == column {
+			last = one
+			values = append(values, one.Value)
+		}
+	}
+	return last, values
+}
+
+// spread returns the least and the greatest value of all turns, or "" if they read the same.
+func (r *results) spread(row, column string) string {
+	_, values := r.turnsOf(row, column)
+	least, greatest := number(slices.Min(values)), number(slices.Max(values))
+	if least == greatest {
+		return ""
+	}
+	return "<br>" + least + "–" + greatest
 }
 
 func median(values []float64) float64 {
@@ -116,7 +133,7 @@ func (r *results) caption(withOrigin bool) string {
 	}
 	text := "One run"
 	if r.Turns > 1 {
-		text = fmt.Sprintf("Medians of %d runs", r.Turns)
+		text = fmt.Sprintf("Medians and ranges of %d runs", r.Turns)
 	}
 	if withOrigin {
 		text += " at " + r.origin()
@@ -131,7 +148,7 @@ func (r *results) caption(withOrigin bool) string {
 func (r *results) cells(row string, columns []string) []string {
 	var peers []float64
 	for _, column := range columns {
-		if f, found := r.cell(row, column); found && f.Peer && f.Value > 0 {
+		if f, found := r.cell(row, column); found && f.Peer && !f.Apart && f.Value > 0 {
 			peers = append(peers, f.Value)
 		}
 	}
@@ -155,7 +172,7 @@ func (r *results) cells(row string, columns []string) []string {
 			}
 			text += fmt.Sprintf(" (%.2f)", ratio)
 		}
-		cells = append(cells, text)
+		cells = append(cells, text+r.spread(row, column))
 		if f.Aim.Peer != "" {
 			ratio = math.NaN()
 			if named, found := r.cell(row, f.Aim.Peer); found {

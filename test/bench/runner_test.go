@@ -39,6 +39,7 @@ type workload struct {
 type system struct {
 	name    string
 	peer    bool // the product is compared with it
+	apart   bool // but it is not as durable, so no ratio in the table refers to it
 	measure func(*turn)
 }
 
@@ -53,6 +54,8 @@ func peer(name string, measure func(*turn)) system {
 var workloads = []workload{
 	{name: "s3", systems: objectStores(useObjects)},
 	{name: "mount", systems: fileSystems},
+	{name: "small", systems: smallSystems},
+	{name: "streams", systems: []system{ours(addStreams)}, once: true},
 	{name: "ranges", systems: objectStores(readRanges)},
 	{name: "slow", systems: slowStores, once: true},
 	{name: "database", systems: databaseMounts},
@@ -125,7 +128,7 @@ func choose(list string) (chosen []workload, err error) {
 func (w workload) run(t *testing.T) {
 	all := &results{Workload: w.name, Time: time.Now().UTC(), Commit: commit(t), Machine: machine(t), Quick: *quick, Turns: 1}
 	if !w.once {
-		all.Turns = countIn(t, "RUNS", 3)
+		all.Turns = countIn(t, "RUNS", 5)
 	}
 	systems := slices.Clone(w.systems)
 	if *previous != "" {
@@ -139,7 +142,7 @@ func (w workload) run(t *testing.T) {
 		for _, s := range systems {
 			syscall.Sync()
 			name := fmt.Sprint(s.name, "-", round) // a repeated name would put a # into paths, which MinIO refuses
-			t.Run(name, func(t *testing.T) { s.measure(&turn{T: t, column: s.name, peer: s.peer, results: all}) })
+			t.Run(name, func(t *testing.T) { s.measure(&turn{T: t, column: s.name, peer: s.peer, apart: s.apart, results: all}) })
 		}
 		slices.Reverse(systems)
 	}

@@ -13,12 +13,13 @@ func TestCells(t *testing.T) {
 		ours, one, of []float64 // the turns of the product and of two peers
 		want          string
 	}{
-		{timesPeer(0.8), []float64{90, 80, 10}, []float64{100, 100}, []float64{5}, "80 (0.80)|100|5|≥ 0.8 ×: met"},
-		{timesPeer(0.8), []float64{90, 68}, []float64{100}, nil, "79 (0.79)|100||≥ 0.8 ×: missed"},
+		{timesPeer(0.8), []float64{90, 80, 10}, []float64{100, 100}, []float64{5}, "80 (0.80)<br>10–90|100|5|≥ 0.8 ×: met"},
+		{timesPeer(0.8), []float64{90, 68}, []float64{100}, nil, "79 (0.79)<br>68–90|100||≥ 0.8 ×: missed"},
 		{timesPeer(2), []float64{1234567.4}, nil, nil, "1,234,567|||≥ 2 ×: no peer"},
 		{below("one"), []float64{300}, []float64{400}, []float64{200}, "300 (1.50)|400|200|≤ 1 × one: met"},
 		{below("other"), []float64{300}, []float64{400}, []float64{200}, "300 (1.50)|400|200|≤ 1 × other: missed"},
 		{below("other"), []float64{300}, []float64{400}, nil, "300 (0.75)|400||≤ 1 × other: no peer"},
+		{times(2, "other"), []float64{300}, []float64{400}, []float64{100}, "300 (0.75)|400|100|≥ 2 × other: met"},
 		{atMost(64), []float64{64}, nil, nil, "64|||≤ 64: met"},
 		{atLeast(0.9), []float64{0.8444}, []float64{0.7}, nil, "0.844 (1.21)|0.7||≥ 0.9: missed"},
 		{lessIsBetter, nil, []float64{0.001}, nil, "|0||"},
@@ -41,8 +42,9 @@ func TestRowsSayHowToReadThem(t *testing.T) {
 		{Row: "size of the file", Column: "peer", Peer: true, Value: 8},
 		{Row: "latency", Column: "ours", Value: 2, Aim: lessIsBetter},
 		{Row: "latency", Column: "peer", Peer: true, Value: 4, Aim: lessIsBetter},
+		{Row: "latency", Column: "not durable", Peer: true, Apart: true, Value: 1, Aim: lessIsBetter},
 	}}
-	const want = "| size of the file | 8 | 8 |\n| latency ↓ | 2 (0.50) | 4 |\n"
+	const want = "| size of the file | 8 | 8 |  |\n| latency ↓ | 2 (0.50) | 4 | 1 |\n"
 	if got := r.table(false, false); !strings.HasSuffix(got, want) {
 		t.Errorf("%q; want it to end in %q", got, want)
 	}
@@ -78,7 +80,7 @@ func TestTablesReplaceTheirPlaces(t *testing.T) {
 	}
 	const table = "\n|  | ours |\n|---|---|\n| speed | 5 |\n<!-- end -->\n"
 	for page, want := range map[string]string{
-		document: "before\n<!-- table: a -->\nMedians of 3 runs at commit abc, on small.\n" + table + "after\n<!-- table: failed -->\n<!-- end -->\n",
+		document: "before\n<!-- table: a -->\nMedians and ranges of 3 runs at commit abc, on small.\n" + table + "after\n<!-- table: failed -->\n<!-- end -->\n",
 		dated:    introduction + "<!-- table: b -->\n" + table,
 	} {
 		if got, err := os.ReadFile(page); err != nil || string(got) != want {

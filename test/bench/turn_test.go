@@ -28,6 +28,7 @@ type turn struct {
 	*testing.T
 	column  string
 	peer    bool
+	apart   bool
 	binary  string // of an earlier revision; "" for the product
 	results *results
 }
@@ -39,7 +40,7 @@ func (t *turn) record(row string, value float64, aims ...aim) {
 		t.Errorf("%s could not be measured", row)
 		return
 	}
-	f := figure{Row: row, Column: t.column, Peer: t.peer, Value: value}
+	f := figure{Row: row, Column: t.column, Peer: t.peer, Apart: t.apart, Value: value}
 	if len(aims) > 0 {
 		f.Aim = aims[0]
 	}

@@ -24,8 +24,6 @@ const (
 	// Garage takes no other form of credentials.
 	peerKey    = "GK0123456789abcdef01234567"
 	peerSecret = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
-	// mooseMaster is added to the namespace, since chunk servers refuse a loopback address.
-	mooseMaster = "192.0.2.1"
 
 	minio = "MINIO_ROOT_USER=" + peerKey + " MINIO_ROOT_PASSWORD=" + peerSecret + " MINIO_CI_CD=1 MINIO_UPDATE=off MINIO_BROWSER=off HOME=$PWD minio server"
 )
@@ -197,33 +195,6 @@ func Garage(b testing.TB) *Store {
 	return p.bucket(peerS3)
 }
 
-// MooseFS has one master and three chunk servers, which are asked to fsync. It returns a mount.
-func MooseFS(b testing.TB) string { return MooseFSOn(b, b.TempDir(), b.TempDir(), b.TempDir()) }
-
-// MooseFSOn is MooseFS with a chunk server and a copy in each of some directories.
-func MooseFSOn(b testing.TB, disks ...string) string {
-	p := newPeer(b, "mfsmaster", "mfschunkserver", "mfsmount", "mfssetgoal")
-	const asRoot = "WORKING_USER = root\nWORKING_GROUP = root"
-	p.run("ip address replace %s/32 dev lo", mooseMaster)
-	p.write("master/metadata.mfs", "MFSM NEW")
-	p.write("exports", "* / rw,admin,maproot=0\n")
-	p.write("master.cfg", asRoot, "DATA_PATH = "+p.dir+"/master", "EXPORTS_FILENAME = "+p.dir+"/exports\n")
-	p.daemon("mfsmaster -f -c master.cfg")
-	p.run(": </dev/tcp/%s/9421", mooseMaster)
-	for i, disk := range disks {
-		p.write(fmt.Sprint(i, "/disks"), disk+"\n")
-		p.write(fmt.Sprint(i, ".cfg"), asRoot, "MASTER_HOST = "+mooseMaster, "HDD_FSYNC_BEFORE_CLOSE = 1",
-			fmt.Sprintf("DATA_PATH = %s/%d\nHDD_CONF_FILENAME = %[1]s/%[2]d/disks\nCSSERV_LISTEN_PORT = %d\n", p.dir, i, 9431+i))
-		p.daemon("mfschunkserver -f -c %d.cfg", i)
-	}
-	dir := b.TempDir()
-	p.daemon("mfsmount -f -H %s -o mfsfsyncmintime=0 %s", mooseMaster, dir)
-	p.run("mountpoint %s", dir)
-	b.Cleanup(func() { check(b, syscall.Unmount(dir, syscall.MNT_DETACH)) })
-	p.run("cd %s; mfssetgoal %d .; rm -f probe; timeout 20 dd if=/dev/zero of=probe count=1 conv=fsync; mfsfileinfo probe | grep 'copy %[2]d'", dir, len(disks))
-	return dir
-}
-
 // Nginx serves a directory, and returns its URL.
 func Nginx(b testing.TB, root string) string {
 	p := newPeer(b, "nginx")
@@ -239,8 +210,8 @@ func Nginx(b testing.TB, root string) string {
 	return "http://127.0.0.1:9180"
 }
 
-// Etcd has three members, as durable as by default. It returns their URLs, before they have a leader.
-func Etcd(b testing.TB) (urls []string) {
+// Etcd has three members, as durable as by default. It returns their URLs and processes, before they have a leader.
+func Etcd(b testing.TB) (urls []string, pids []int) {
 	p := newPeer(b, "etcd")
 	const members = "e0=http://127.0.0.1:9210,e1=http://127.0.0.1:9211,e2=http://127.0.0.1:9212"
 	for i := range 3 {
@@ -248,5 +219,5 @@ func Etcd(b testing.TB) (urls []string) {
 		p.daemon("etcd --name e%d --data-dir e%[1]d --log-level error --initial-cluster %s --listen-client-urls %s --advertise-client-urls %[3]s "+
 			"--listen-peer-urls http://127.0.0.1:921%[1]d --initial-advertise-peer-urls http://127.0.0.1:921%[1]d", i, members, urls[i])
 	}
-	return urls
+	return urls, p.pids
 }

@@ -1,7 +1,7 @@
 // Command etcdload prints how many values of 200 bytes an etcd cluster puts, or gets linearizably,
 // in a second. It uses 16 connections to the leader, which is fastest for etcd.
 //
-//	etcdload URL,URL,URL put|get CLIENTS DURATION
+//	etcdload URL,URL,URL fill|put|get CLIENTS DURATION
 package main
 
 import (
@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// stored is the number of keys that are put before anything counts.
+// stored is the number of keys that fill puts, and get reads.
 const stored = 2000
 
 func main() {
@@ -30,7 +30,7 @@ func main() {
 
 func run(args []string) error {
 	if len(args) != 4 {
-		return errors.New("usage: etcdload URL,URL,URL put|get CLIENTS DURATION")
+		return errors.New("usage: etcdload URL,URL,URL fill|put|get CLIENTS DURATION")
 	}
 	clients, err := strconv.Atoi(args[2])
 	if err != nil {
@@ -57,7 +57,8 @@ func run(args []string) error {
 		_, err := connections[i%16].Put(ctx, fmt.Sprint("/bench/", i), strings.Repeat("x", 200))
 		return err
 	}
-	if _, err := repeat(clients, func(i int64) bool { return i < stored }, work); err != nil {
+	if args[1] == "fill" {
+		_, err := repeat(clients, func(i int64) bool { return i < stored }, work)
 		return err
 	}
 	if args[1] == "get" {
