@@ -219,7 +219,7 @@ run_s3_tests() {
   process_test ./test/faces -run=SuiteOfCeph -s3-tests="$(absolute "$S3_TESTS")" -only="${ONLY:-}"
 }
 
-suite mount-suites manual root perl xfsprogs
+suite mount-suites manual root gawk perl xfsprogs
 run_mount_suites() {
   : "${PJDFSTEST:-${FSX:-${XFSTESTS:?or PJDFSTEST or FSX must name a checkout}}}"
   process_test ./test/faces -timeout=3h -run='Pjdfstest|Fsx|Xfstests' -only="${ONLY:-}" \

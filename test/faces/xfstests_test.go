@@ -49,7 +49,7 @@ func chosenXfstests(t *testing.T, checkout string) []string {
 func TestXfstests(t *testing.T) {
 	checkout := *xfstestsFlag
 	built(t, checkout, "fsstress")
-	need(t, "/dev/fuse", "unshare", "xfs_io")
+	need(t, "/dev/fuse", "gawk", "unshare", "xfs_io")
 	page := readFile(t, "../../docs/testing.md")
 	var listed []string
 	for _, row := range regexp.MustCompile(`(?m)^\| generic/([\d, ]+) \|`).FindAllStringSubmatch(page, -1) {
