@@ -40,11 +40,7 @@ func RemovedAt(ctx context.Context, c *client.Client, path string, err error, if
 	if changed || err != nil {
 		return changed, err
 	}
-	err = c.Preflight(ctx).Mkdir(path)
-	if code := dfs.CodeOf(err); code == dfs.Exists || code == dfs.NotFound {
-		return false, nil
-	}
-	return false, err
+	return false, c.Preflight(ctx).Edit(path)
 }
 
 // Changes runs change, and tells whether the result of state differs afterwards. A state that
