@@ -14,7 +14,7 @@ import (
 
 // runDatabase syncs small writes all over one file, until the leader compacts it between them.
 func runDatabase(r *run) {
-	const pageSize, pages, writes = 256, 2048, 240
+	const pageSize, pages, writes, writesPerSync = 256, 2048, 1200, 10
 	r.settle()
 	name := r.newName("/users")
 	content := r.randomBytes(pages * pageSize)
@@ -23,7 +23,7 @@ func runDatabase(r *run) {
 	}
 	if r.Simulated { // as on hard disks, so that writes and compactions take long enough to overlap
 		for _, id := range r.bed.Servers() {
-			r.simulator().SlowDisks(id, 5*time.Millisecond)
+			r.simulator().SlowDisks(id, 25*time.Millisecond)
 			defer r.simulator().SlowDisks(id, 0)
 		}
 	}
@@ -37,7 +37,7 @@ func runDatabase(r *run) {
 		offset := r.random.IntN(pages) * pageSize
 		content = overlay(content, page, offset)
 		_, err = f.WriteAt([]byte(page), int64(offset))
-		if err == nil {
+		if err == nil && left%writesPerSync == 1 {
 			err = f.Sync()
 		}
 	}
@@ -58,31 +58,41 @@ func killDuringCoding(r *run) {
 	r.settle()
 	r.must("mkdir", "-p", dir)
 	r.must("policy", "set", dir, "--allow-weaker", "--redundancy", "2+1", "--encode-after", "1h")
-	name := r.newName(dir)
-	if !r.apply(route{cliProtocol, alice}, putting(name, r.randomBytes(200_000))) {
-		return
+	names := []string{r.newName(dir), r.newName(dir)} // the data of one stripe
+	chunks := make(map[string][]admin.Replica)
+	for _, name := range names {
+		if !r.apply(route{cliProtocol, alice}, putting(name, r.randomBytes(200_000))) {
+			return
+		}
+		chunks[name] = r.chunksOf(name)[0].Replicas
 	}
-	replicas := r.chunksOf(name)[0].Replicas
 	r.troubled = true
 	if r.Simulated { // so that the steps of a conversion take time
-		delay(r, r.bed.Servers())
+		for _, id := range r.bed.Servers() {
+			r.undo = append(r.undo, r.simulator().Delay(id, 20*time.Millisecond))
+		}
 	}
 	r.must("policy", "set", dir, "--encode-after", "0s")
 	isGone := func(replica admin.Replica) bool {
 		_, err := os.Stat(replica.File)
 		return errors.Is(err, fs.ErrNotExist)
 	}
-	for end := time.Now().Add(r.Patience / 2); time.Now().Before(end) && !slices.ContainsFunc(replicas, isGone); {
+	trimmed := -1
+	for end := time.Now().Add(r.Patience / 2); time.Now().Before(end) && trimmed < 0; {
 		time.Sleep(r.Operation)
+		trimmed = slices.IndexFunc(names, func(name string) bool { return slices.ContainsFunc(chunks[name], isGone) })
 	}
-	remaining := slices.DeleteFunc(replicas, isGone)
+	name := names[max(0, trimmed)] // the servers may have no room for a stripe
+	remaining := slices.DeleteFunc(chunks[name], isGone)
 	for _, replica := range sample(r.random, remaining, 1) {
 		r.note("operator: %s dies, with one of the %d replicas that %s has left", replica.Node, len(remaining), name)
 		r.bed.Kill(replica.Node)
 	}
 	time.Sleep(r.DownAfter / 2)
-	r.verify(r.cluster, durability, "without one server", []string{name})
+	r.verify(r.cluster, durability, "without one server", names)
 	r.settle()
 	r.must("rm", "-r", "-f", "--permanent", dir)
-	r.retire(name)
+	for _, name := range names {
+		r.retire(name)
+	}
 }
