@@ -54,7 +54,7 @@ func ofLeaderSync() []Mutant {
 		{
 			Name:     "changes-during-the-leaders-fsync",
 			Edits:    []Edit{{File: background, Old: "\tgo func() {\n\t\tdefer l.changes.Unlock()\n", New: "\tl.changes.Unlock()\n\tgo func() {\n"}},
-			Scenario: "TestChangesWaitForTheSync", Package: "cluster/wal", Symptom: `written during a sync`,
+			Scenario: "TestChangesWaitForTheSync", Package: "cluster/wal", Symptom: `written during a sync|did not wait for the sync`,
 		},
 		{
 			Name:     "close-during-the-leaders-fsync",

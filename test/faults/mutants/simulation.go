@@ -34,7 +34,7 @@ func ofServerSimulation() []Mutant {
 		{
 			Name: "rejoin-during-a-rollback",
 			Edits: []Edit{
-				{File: rejoin, Old: "err != nil || proof {", New: "err != nil {"},
+				{File: rejoin, Old: "\t\tif proof {\n", New: "\t\tif proof {\n\t\t\terr = errors.Join(v.stop(), v.rejoin(ctx, listed))\n"},
 				{File: rejoin, Old: " || status.Has(health.RolledBack) {", New: " && status.Has(health.RolledBack) {"},
 			},
 			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=roll machines back", "-servers=3", "-rounds=4", "-seed=2"},
@@ -45,6 +45,8 @@ func ofServerSimulation() []Mutant {
 			Edits: []Edit{
 				{File: planner + "/encode.go", Old: "case w.encoder != 0:", New: "case w.encoder != 0 && s.trim(w, stripe, shards, w.keepers):\n\tcase w.encoder != 0:"},
 				{File: planner + "/tasks.go", Old: "stripe.Phase != fsm.Sealed", New: "stripe.Phase == fsm.Dissolving"},
+				// A DataNode would refuse, because parity has no checksum before the seal.
+				{File: "datanode/upkeep/stripes.go", Old: "o.Stripe.Shards {\n\t\tasking.Go(", New: "o.Stripe.Shards[:o.Stripe.Data] {\n\t\tasking.Go("},
 			},
 			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=during coding", "-servers=3", "-rounds=3", "-seed=2"},
 			Symptom: `without one server, .* cannot be read`, Reruns: 2,
