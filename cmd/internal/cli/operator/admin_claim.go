@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -54,6 +55,15 @@ func (v *stopVerdict) giveWay(others []health.DataNode) {
 	for _, n := range others {
 		v.refuse(describeMark(n))
 	}
+}
+
+// describeRivals names servers that were marked during this claim. Any of them may still give way.
+func describeRivals(rivals []health.DataNode) string {
+	var ids []string
+	for _, n := range rivals {
+		ids = append(ids, n.ID)
+	}
+	return strings.Join(ids, " and ") + " asked for the turn at the same time; try again"
 }
 
 // checkClaimable refuses daemons that cannot carry the mark.
@@ -119,7 +129,7 @@ func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.
 		case current && len(others) == 0:
 			return until, v.check(ctx, c, &status)
 		case outranked, late && len(others) > 0:
-			v.giveWay(others)
+			v.refuse(describeRivals(others))
 			return until, nil
 		case late:
 			v.refuse("no leader has confirmed the claim")
