@@ -13,6 +13,10 @@ step "a new cluster needs all hosts"
 if try site.yml --limit host1; then fail "one host has founded a cluster"; fi
 grep -q 'may have one' "$work/play.log" || fail "it does not say why"
 
+step "a misspelt option is refused"
+if try site.yml --extra-vars '{"dfs_buckets": {"contracts": {"object-lock": true}}}'; then fail "the bucket would not be locked"; fi
+grep -q 'dfs_buckets has the unknown option object-lock' "$work/play.log" || fail "it does not say why"
+
 step "the first run"
 play site.yml
 await whole
