@@ -54,7 +54,7 @@ func peer(name string, measure func(*turn)) system {
 var workloads = []workload{
 	{name: "s3", systems: objectStores(useObjects)},
 	{name: "mount", systems: fileSystems},
-	{name: "small", systems: smallSystems},
+	{name: "latency", systems: smallSystems},
 	{name: "streams", systems: []system{ours(addStreams)}, once: true},
 	{name: "ranges", systems: objectStores(readRanges)},
 	{name: "slow", systems: slowStores, once: true},
