@@ -131,6 +131,7 @@ func TestRequests(t *testing.T) {
 	b.run("stat-after-fsync", statAfterFsyncIsFree)
 	b.run("long-layout", openTakesTheStartOfALongLayout)
 	b.run("read-during-fsync", readsPassAnFsync)
+	b.run("no-label", lsStopsAskingForLabels)
 	b.run("second-pass", secondPassComesFromThePageCache)
 	b.run("many-streams", manyFilesAreReadAhead)
 	b.run("split-direct-io", splitDirectIO)
@@ -338,5 +339,22 @@ func manyFilesAreReadAhead(b bed, root string) {
 	}
 	if sends := link.sends.Load() - before; sends > files*reads/4 {
 		b.t.Errorf("%d reads have caused %d requests", files*reads, sends)
+	}
+}
+
+// lsStopsAskingForLabels wants the error after which ls skips a file system. A stored label stays readable.
+func lsStopsAskingForLabels(b bed, root string) {
+	const label = "security.selinux"
+	b.put(root+"/f", "")
+	dir, _ := b.linked(root, 1<<30)
+	value := make([]byte, 100)
+	if _, err := syscall.Getxattr(dir+"/f", label, value); err != syscall.ENOTSUP {
+		b.t.Errorf("a file without a label gives %v", err)
+	}
+	if err := syscall.Setxattr(dir+"/f", label, []byte("system_u:object_r:etc_t:s0"), 0); err != nil {
+		b.t.Skipf("this user cannot set a label: %v", err)
+	}
+	if n, err := syscall.Getxattr(dir+"/f", label, value); err != nil || n == 0 {
+		b.t.Errorf("a stored label gives %d bytes, %v", n, err)
 	}
 }

@@ -95,6 +95,8 @@ func (fs *fileSystem) GetXAttr(interrupted <-chan struct{}, in *fuse.InHeader, n
 		}
 	} else if text, ok := entry.Attributes.Get(attribute); ok {
 		return fill(dest, decodeValue(text))
+	} else if name == "security.selinux" { // ls -l then stops asking, which spares it two of five requests for each name
+		return 0, fuse.ENOTSUP
 	}
 	return 0, fuse.ENOATTR
 }
