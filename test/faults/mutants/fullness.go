@@ -48,7 +48,7 @@ func ofFullness() []Mutant {
 		{
 			Name:     "pipes-are-opened",
 			Edits:    []Edit{{File: "datanode/chunkstore/disk/openfile.go", Old: "f, err := os.OpenFile(path, flag|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)", New: "f, err := os.OpenFile(path, flag, 0)"}, {File: "datanode/chunkstore/disk/openfile.go", Old: "info, err := os.Lstat(path)\n\tif err != nil {\n\t\treturn nil, err\n\t}\n\tif !info.Mode().IsRegular() {", New: "info, err := os.Lstat(path)\n\tif err != nil {\n\t\treturn nil, err\n\t}\n\tif info.IsDir() {"}},
-			Scenario: "TestStrangersInPlaceOfChunks", Package: chunkstore, Symptom: `never: +the`,
+			Scenario: "TestStrangersInPlaceOfChunks", Package: chunkstore, Symptom: `does not respond.*want "corrupt"`,
 		},
 		{
 			Name:     "strangers-stand-in-the-way",

@@ -35,7 +35,7 @@ func ofProgress() []Mutant {
 		{
 			Name:     "crash-waits-for-the-log",
 			Edits:    []Edit{{File: "cmd/internal/daemon/logsink/crash_linux.go", Old: "timer := time.AfterFunc(crashPatience,", New: "timer := time.AfterFunc(1000*crashPatience,"}},
-			Scenario: "TestCrashWaitsForNobody", Package: "cmd/internal/daemon/logsink", Symptom: `it does not end`,
+			Scenario: "TestCrashWaitsForNobody", Package: "cmd/internal/daemon/logsink", Symptom: `stalled: it ends with signal: killed`,
 		},
 		{
 			Name:     "pause-taken-for-a-standstill",
