@@ -91,6 +91,9 @@ func TestWhoseKeysAGatewayKnows(t *testing.T) {
 		newCaller(t, url, "owner", owner).want("200", "GET", "/box", nil)
 		newCaller(t, url, "made", made.Key).want("200", "GET", "/box", nil)
 		newCaller(t, url, "alice", b.S3.Key).want("403 InvalidAccessKeyId", "GET", "/box", nil)
+		if signers, err := admin.New(c).Signers(t.Context(), "alice"); len(signers) > 0 {
+			t.Errorf("the secret of a key that it does not manage is served: %v", err)
+		}
 		if _, err := admin.New(c).RevealKey(t.Context(), "alice"); client.CodeOf(err) != client.ErrNotFound {
 			t.Errorf("a key that it does not manage is revealed: %v", err)
 		}

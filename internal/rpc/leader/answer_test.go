@@ -49,6 +49,10 @@ func TestLongAnswers(t *testing.T) {
 
 // What no NameNode of ours says is not kept in memory first.
 func TestAnswersThatAreTooLong(t *testing.T) {
+	tooMany := strings.NewReader(`{"entries":[{}` + strings.Repeat(",{}", protocol.MaxListLimit) + `]}`)
+	if err := decodeAnswer(tooMany, -1, protocol.List.Answer, new(protocol.Listing)); dfs.CodeOf(err) != dfs.TooLarge {
+		t.Fatalf("one entry too many: got %v", err) // the lists without end would hang
+	}
 	chunk := `{"id":"0000000000000001","size":1,"crc32c":"00000000","locations":[]},`
 	for name, test := range map[string]struct {
 		route protocol.Route
@@ -69,7 +73,6 @@ func TestAnswersThatAreTooLong(t *testing.T) {
 		"nodes without end":             {protocol.ListNodes, new(protocol.NodesReply), io.MultiReader(strings.NewReader(`{"nodes":[{"id":"a"}`), endless(`,{"id":"a"}`)), dfs.TooLarge},
 		"problems without end":          {protocol.Fsck, new(protocol.FsckReply), io.MultiReader(strings.NewReader(`{"problems":[{"kind":"a"}`), endless(`,{"kind":"a"}`)), dfs.TooLarge},
 		"kept chunks without end":       {protocol.ListKept, new(protocol.KeptReply), io.MultiReader(strings.NewReader(`{"chunks":[{"chunk":"0000000000000001"}`), endless(`,{"chunk":"0000000000000001"}`)), dfs.TooLarge},
-		"one entry too many":            {protocol.List, new(protocol.Listing), strings.NewReader(`{"entries":[{}` + strings.Repeat(",{}", protocol.MaxListLimit) + `]}`), dfs.TooLarge},
 		"two lists":                     {protocol.List, new(protocol.Listing), strings.NewReader(`{"entries":[],"entries":[]}`), dfs.Invalid},
 		"a list that is none":           {protocol.List, new(protocol.Listing), strings.NewReader(`{"entries":{"a":[]}}`), dfs.Invalid},
 		"an element that is none":       {protocol.List, new(protocol.Listing), strings.NewReader(`{"entries":[7]}`), dfs.Invalid},

@@ -21,7 +21,7 @@ func ofFaces() []Mutant {
 		in("gateway/s3/internal/signature/verify.go", "gateway/s3", "TestSignatureCoversTheRequest", "want 403",
 			cut{"old-signatures-pass", "now.Sub(at).Abs() > maxSkew", "at.IsZero()"},
 		),
-		in("namenode/security/signers.go", "gateway/s3", "TestWhoseKeysAGatewayKnows", "InvalidAccessKeyId",
+		in("namenode/security/signers.go", "gateway/s3", "TestWhoseKeysAGatewayKnows", "is served",
 			cut{"any-signer-is-served", " || !c.By.Covers(name, credential) && !v.Manages(key)", ""},
 		),
 		in("namenode/security/keys.go", "gateway/s3", "TestWhoseKeysAGatewayKnows", "is revealed",
