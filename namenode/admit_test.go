@@ -193,7 +193,7 @@ func TestQuietConnectionsMakeRoomForCalls(t *testing.T) {
 		config := testConfig(t, "nn1")
 		config.Memory = admission.MinMemory
 		n := lead(t, config)
-		const most = 2048 // what follows from the memory
+		const most = 1024 // what follows from the memory
 		if most != admission.MinMemory.Connections() {
 			t.Fatal("another number of connections")
 		}

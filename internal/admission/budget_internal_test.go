@@ -250,7 +250,7 @@ func TestAvailableMemory(t *testing.T) {
 }
 
 func TestSizesFollowFromTheMemory(t *testing.T) {
-	for memory, want := range map[Memory][2]int64{MinMemory: {32 * mib, 2048}, 512 * mib: {128 * mib, 8192}, 1 << 40: {128 * mib, 10_000}} {
+	for memory, want := range map[Memory][2]int64{MinMemory: {32 * mib, 1024}, 512 * mib: {128 * mib, 7168}, 1 << 40: {128 * mib, 10_000}} {
 		if memory.Bytes() != want[0] || int64(memory.Connections()) != want[1] {
 			t.Errorf("%s: a budget of %d and %d connections", memory, memory.Bytes(), memory.Connections())
 		}

@@ -110,8 +110,12 @@ func (m Memory) AllTransfers() int64 {
 // most, as nobody needs more.
 func (m Memory) Bytes() int64 { return min(int64(m)/4, 128<<20) }
 
-// Connections is how many a process may have. Each takes some 20 KiB.
-func (m Memory) Connections() int { return int(max(512, min(int64(m)/(64<<10), 10_000))) }
+// Connections is how many a process may have. A busy one takes some 40 KiB. The rest of the process
+// is set aside first, or a small one would do little but collect garbage.
+func (m Memory) Connections() int {
+	const rest, each = 64 << 20, 64 << 10
+	return int(max(512, min((int64(m)-rest)/each, 10_000)))
+}
 
 // Times between two returns of memory, and before one: what comes in bursts often comes
 // again at once.

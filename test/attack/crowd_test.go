@@ -3,6 +3,7 @@
 package attack
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -103,10 +105,12 @@ func beCrowd(order string) error {
 	end()
 	h.group.Wait()
 	fmt.Println(h)
-	if most := h.most.Load(); most < connections {
-		return fmt.Errorf("only %d of %d connections were there at a time", most, connections)
+	memory, malformed := admission.ParseMemory(cmp.Or(os.Getenv("DFS_NAMENODE_MEMORY"), admission.DefaultMemory().String()))
+	wanted := min(connections, memory.Connections()) // the leader closes the others
+	if most := h.most.Load(); int(most) < wanted {
+		return fmt.Errorf("only %d of %d connections were there at a time", most, wanted)
 	}
-	return err
+	return cmp.Or(err, malformed)
 }
 
 // everydayCall is the k-th call of client i of a crowd.
