@@ -38,6 +38,7 @@ func rebootAll(off time.Duration) func(*run) {
 		time.Sleep(off)
 		if off > 0 {
 			r.temporary = temporaryCredentials{} // they have expired
+			r.ended = nil
 		}
 		if off > longestNight {
 			r.uploads = nil // and so have these
