@@ -21,7 +21,7 @@ var clusterSettings = map[string]string{"backup-keep": "7", "s3-region": "eu-2",
 
 func hasEncryption(t *testing.T, version string) bool { return levelOf(t, version) >= dfs.ConfigLevel }
 
-// mountImage mounts dir/disk.img at dir/disk. The kernel forgets its keys when it is unmounted.
+// mountImage mounts dir/disk.img at dir/disk. Its next mount is as after a reboot: without keys.
 func mountImage(t *testing.T, dir string) (unmount func()) {
 	if _, err := os.Stat("/sys/fs/ext4/features/encryption"); err != nil || os.Getuid() != 0 {
 		t.Skip("an encrypted directory needs root, and an ext4 that can encrypt")
@@ -31,7 +31,10 @@ func mountImage(t *testing.T, dir string) (unmount func()) {
 		t.Fatal(err)
 	}
 	output(t, exec.Command("mount", "-o", "loop,noinit_itable", point+".img", point))
-	unmount = sync.OnceFunc(func() { output(t, exec.Command("umount", point)) })
+	// A mount namespace that another test has made meanwhile keeps the image mounted, and unlocked. So
+	// a copy takes its place.
+	const script = `sync --file-system "$0"; umount "$0"; cp --sparse=always "$0.img" "$0.copy"; mv "$0.copy" "$0.img"`
+	unmount = sync.OnceFunc(func() { output(t, exec.Command("sh", "-ec", script, point)) })
 	t.Cleanup(unmount)
 	return unmount
 }
