@@ -26,6 +26,7 @@ func TestStaleNames(t *testing.T) {
 	b.runPair("switched-link", changesFollowASwitchedLink)
 	b.runPair("new-name", changesFindAMovedDirectory)
 	b.runPair("recreated-behind-a-link", changesFindARecreatedDirectory)
+	b.run("replaced-during-a-link", linkFindsAReplacedFile)
 	b.runPair("deleted-directory", changesMissADeletedDirectory)
 	b.runPair("deleted-behind-a-link", readFollowsALinkFromADeletedDirectory)
 	b.runPair("claim", oneRenameClaimsAJob)
@@ -151,6 +152,25 @@ func changesFindARecreatedDirectory(p pair) {
 		if err := change(unix.AT_FDCWD, p.one+link); err != nil {
 			p.t.Errorf("%s: %v", name, err)
 		}
+	}
+}
+
+// linkFindsAReplacedFile has the mount learn that the source of a link is deleted while it looks up the new name.
+func linkFindsAReplacedFile(b bed, root string) {
+	var slow cable
+	p := pair{b, root, b.mount(root, slow.carries(b)), b.mount(root)}
+	for round := range 5 {
+		name := fmt.Sprint("/", round)
+		must(p.t, writeFile(p.two+name, "old"), writeFile(p.two+"/next", "new"))
+		p.open(p.two+name, os.O_WRONLY)    // so the cluster still describes it when it is deleted
+		time.Sleep(300 * time.Millisecond) // the first mount waits for the next change
+		p.stat(p.one + name)
+
+		slow.Lock()
+		replaced := os.Rename(p.two+"/next", p.two+name)
+		time.AfterFunc(100*time.Millisecond, slow.Unlock)
+		must(p.t, replaced, os.Link(p.one+name, p.one+name+".link"))
+		p.stored(root+name+".link", "new")
 	}
 }
 

@@ -127,6 +127,11 @@ func (t *Table[F]) View(n *Node[F]) View {
 	if !t.shared && !n.info.IsDir() || n.missing || n.queued {
 		v.Valid = t.timeout
 	}
+	// A call may just have reached the file by a name that now leads to another. With a link count of 0
+	// the kernel would fail link(2) by itself, and not look the name up again.
+	if len(n.names) > 0 && n.edits == nil && !n.info.IsDir() {
+		v.Deleted = false
+	}
 	if v.Behind {
 		v.Valid = 0
 	}
