@@ -3,6 +3,7 @@ package placement
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -191,19 +192,26 @@ func (p *planner) next() []uint32 {
 
 // draw picks a node that is not chosen yet, from the racks with the fewest
 // chosen nodes, by weight. It returns -1 when there is none.
+//
+// Within those racks, a node goes first if it has one replica's share of all room. It takes a
+// replica of every chunk to fill it, so what it misses could not be used once the others are full.
 func (p *planner) draw(chosen []int) int {
-	total, fewest := 0.0, len(chosen)+1
+	share := p.share(chosen)
+	total, best := 0.0, math.MaxInt
 	picked := -1
 	for i := range p.nodes {
 		if slices.Contains(chosen, i) || p.nodes[i].room() < p.request.ChunkSize {
 			continue
 		}
-		sharing := p.sharing(chosen, p.nodes[i].Rack)
-		if sharing > fewest {
+		rank := 2 * p.sharing(chosen, p.nodes[i].Rack)
+		if p.chunks(i) < share {
+			rank++
+		}
+		if rank > best {
 			continue
 		}
-		if sharing < fewest {
-			total, fewest = 0, sharing
+		if rank < best {
+			total, best = 0, rank
 		}
 		// Each candidate replaces the earlier ones with its share of the total
 		// weight: a weighted draw in one pass (Chao 1982, sample of one).
@@ -214,6 +222,22 @@ func (p *planner) draw(chosen []int) int {
 		}
 	}
 	return picked
+}
+
+// chunks returns how many more a node has room for.
+func (p *planner) chunks(i int) float64 {
+	return float64(max(0, p.nodes[i].room()) / max(1, p.request.ChunkSize))
+}
+
+// share divides the room of the nodes that are not chosen, in chunks, by the replicas that are left to place.
+func (p *planner) share(chosen []int) float64 {
+	room := 0.0
+	for i := range p.nodes {
+		if !slices.Contains(chosen, i) {
+			room += p.chunks(i)
+		}
+	}
+	return room / float64(max(1, p.request.Replication-len(chosen)))
 }
 
 // sharing counts the chosen nodes on a rack.

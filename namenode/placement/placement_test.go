@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/placement"
 )
@@ -93,6 +94,36 @@ func TestPlanRunsOutOfRoom(t *testing.T) {
 	}
 	if nodes[0].InFlight != 0 {
 		t.Fatal("Plan changed the caller's nodes")
+	}
+}
+
+// What df calls free must be what can be placed, however unequal the nodes are.
+func TestPlanFillsUnequalNodes(t *testing.T) {
+	const chunk = 4 * mib
+	for seed := range uint64(500) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		replication := 2 + random.IntN(2)
+		var nodes []placement.Node
+		offered := make(capacity.Racks)
+		for num := range uint32(replication + random.IntN(4)) {
+			bytes := (1 + random.Int64N(60)) * chunk
+			nodes = append(nodes, node(num, free(bytes)))
+			offered.Add("", bytes)
+		}
+		var placed int64
+		for {
+			plan, err := placement.Plan(nodes, placement.Request{Chunks: 1, ChunkSize: chunk, Replication: replication}, random)
+			if err != nil || len(plan[0]) < replication {
+				break
+			}
+			for _, num := range plan[0] {
+				nodes[num].Free -= chunk
+			}
+			placed++
+		}
+		if fit := offered.Holds(1, replication-1, capacity.NoLimit) / chunk; placed < fit {
+			t.Errorf("seed %d: %d chunks with %d replicas fit on %v, and %d were placed", seed, fit, replication, offered, placed)
+		}
 	}
 }
 
