@@ -3,8 +3,10 @@
 package faults
 
 import (
+	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -30,6 +32,12 @@ ip rule add pref 0 lookup local
 ip rule del pref 1
 ip rule del pref 2`
 
+// hasNetworkCard is false in a new network namespace, and true on a machine even if that is offline.
+func hasNetworkCard() bool {
+	cards, err := net.Interfaces()
+	return err != nil || slices.ContainsFunc(cards, func(card net.Interface) bool { return len(card.HardwareAddr) > 0 })
+}
+
 // DelayLoopback delays each IPv4 packet between the processes of this network namespace, which must
 // be the test's own, until undo or the end of the test. It needs no netem, and works for any program.
 // The packets pass through this process, which costs processor time.
@@ -45,9 +53,8 @@ func DelayLoopback(t testing.TB, delay time.Duration) (undo func()) {
 			t.Fatalf("change the routes: %v: %s", err, said)
 		}
 	}
-	routes, err := exec.Command("ip", "route", "show", "default").Output()
-	if err != nil || len(routes) > 0 || os.Getuid() != 0 {
-		t.Skip("a delay needs root, ip, and a network namespace without a way out")
+	if _, err := exec.LookPath("ip"); err != nil || os.Getuid() != 0 || hasNetworkCard() {
+		t.Skip("a delay needs root, ip, and a network namespace of its own")
 	}
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	must(err)
