@@ -33,6 +33,15 @@ process_test() {
   go_test -v "$1" -binary="$DFS_BINARY" -faults=20s "${@:2}"
 }
 
+# named_tests PACKAGE TEST... fails if one is missing, which 'go test -run' would pass over.
+named_tests() {
+  local name IFS='|'
+  for name in "${@:2}"; do
+    grep -q "^func $name(" "$1"/*_test.go || { echo "$1 has no $name" >&2; return 1; }
+  done
+  go_test "$1" -run="^(${*:2})\$"
+}
+
 csi_test() {
   "$GO" -C packaging/csi build -o "$PWD/bin/" ./cmd/dfs-csi
   (cd packaging/csi && process_test ./test -driver="$OLDPWD/bin/dfs-csi" "$@")
@@ -106,8 +115,9 @@ run_compat() {
   go_test ./test/compat -parallel=8 -binary="$DFS_BINARY"
   go_test ./cmd/internal/cli -parallel=4 -run=ReleasedScripts -released-scripts
   # Results of 0.7.0 that no script can reach: they need a dead mount, a full disk, or days.
-  go_test ./internal/testbed/inproc ./namenode/internal/striping ./namenode/reclaim \
-    -run='SilentExclusiveSessionEndsOnlyOnDemand|ALoneNameNodeWhoseClockHasJumped|OnlyTheDefaultOfEncodeAfterYields|HoldAgreesWithTheBackups|KnowsWhichBackupsHaveLostChunks'
+  named_tests ./internal/testbed/inproc TestSilentExclusiveSessionEndsOnlyOnDemand TestALoneNameNodeWhoseClockHasJumped
+  named_tests ./namenode/internal/striping TestOnlyTheDefaultOfEncodeAfterYieldsWhenSpaceIsShort
+  named_tests ./namenode/reclaim TestHoldAgreesWithTheBackups TestTheStateKnowsWhichBackupsHaveLostChunks
 }
 
 suite fuzz rotation any
