@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -156,16 +155,7 @@ func weighProcesses(t *turn) {
 	c := t.servers(3)
 	leader, follower := c.PID(c.Leader()), c.PID(c.follower())
 	time.Sleep(t.duration()) // the start is over
-	busy := func(pid int) (seconds float64) {
-		threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", pid))
-		t.must(err)
-		for _, thread := range threads {
-			text, err := os.ReadFile(thread)
-			t.must(err)
-			seconds += field("\n"+string(text), "") / 1e9
-		}
-		return seconds
-	}
+	busy := func(pid int) float64 { return t.processorTime([]int{pid}) }
 	watched, leaderBefore, followerBefore := 3*t.duration(), busy(leader), busy(follower)
 	time.Sleep(watched)
 	t.record("idle leader, percent of a core", 100*(busy(leader)-leaderBefore)/watched.Seconds(), lessIsBetter)
