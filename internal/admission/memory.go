@@ -110,7 +110,7 @@ func (m Memory) AllTransfers() int64 {
 // most, as nobody needs more.
 func (m Memory) Bytes() int64 { return min(int64(m)/4, 128<<20) }
 
-// Connections is how many a process may have. A busy one takes some 40 KiB. The rest of the process
+// Connections is how many a process may have. The rest of the process
 // is set aside first, or a small one would do little but collect garbage.
 func (m Memory) Connections() int {
 	const rest, each = 64 << 20, 64 << 10
