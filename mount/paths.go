@@ -185,8 +185,7 @@ func (fs *fileSystem) lookupAgain(ctx context.Context, thread uint32, r *retry, 
 	switch {
 	case err == nil:
 		r.dirs = append(r.dirs, n)
-	case last && missing(err): // the call may go on to create it
-		r.opens = false
+	case last && missing(err): // the call may go on to create it, or look once more and find it
 		r.absent = at
 	default:
 		r.drop()
