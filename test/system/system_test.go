@@ -10,7 +10,6 @@ import (
 	"log"
 	"math/rand/v2"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -83,9 +82,7 @@ func TestSystem(t *testing.T) {
 				NewBed: func(site scenario.Site) scenario.Bed { return newBed(t, site) },
 				More:   func(int) bool { return time.Now().Before(end) },
 			}
-			if *onlyFlag != "" {
-				driver.Only = regexp.MustCompile(*onlyFlag)
-			}
+			driver.Only = scenario.Selection(t, *onlyFlag)
 			scenario.Run(t, seed, driver)
 		})
 	}

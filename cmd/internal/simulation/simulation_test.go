@@ -4,7 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"testing"
 	"time"
 
@@ -17,7 +16,7 @@ var (
 	seeds     = flag.Int("seeds", 1, "how many histories to run")
 	rounds    = flag.Int("rounds", 2, "how many procedures and faults a history has")
 	only      = flag.String("only", "", "a regular expression that selects procedures and faults by name")
-	sizeFlag  = flag.Int("servers", 0, "how many servers a cluster has; 0 leaves that to the seed")
+	sizeFlag  = flag.Uint("servers", 0, "how many servers a cluster has; 0 leaves that to the seed")
 )
 
 // defaults are the shipped ones.
@@ -59,11 +58,9 @@ func driverOf(t *testing.T, seed uint64) scenario.Driver {
 		driver.Sizes = []int{20}
 	}
 	if *sizeFlag > 0 {
-		driver.Sizes = []int{*sizeFlag}
+		driver.Sizes = []int{int(*sizeFlag)}
 	}
-	if *only != "" {
-		driver.Only = regexp.MustCompile(*only)
-	}
+	driver.Only = scenario.Selection(t, *only)
 	driver.NewBed = func(site scenario.Site) scenario.Bed {
 		server := template
 		if !site.TrueDays {

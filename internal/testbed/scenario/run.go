@@ -3,8 +3,10 @@ package scenario
 import (
 	"cmp"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -91,6 +93,29 @@ func chooseSite(random *rand.Rand, seed uint64, sizes []int) (site Site, voters 
 	return site, voters
 }
 
+func allEvents() []row { return slices.Concat(procedures, outages, returns, damages) }
+
+// Selection returns the Only of a driver for a pattern, or nil for an empty one. It ends the test
+// if the pattern matches no procedure or fault.
+func Selection(t *testing.T, pattern string) *regexp.Regexp {
+	t.Helper()
+	if pattern == "" {
+		return nil
+	}
+	only, err := regexp.Compile(pattern)
+	if err != nil {
+		t.Fatalf("-only: %v", err)
+	}
+	var names []string
+	for _, event := range allEvents() {
+		names = append(names, event.name)
+	}
+	if !slices.ContainsFunc(names, only.MatchString) {
+		t.Fatalf("-only %q matches none of these:\n%s", pattern, strings.Join(names, "\n"))
+	}
+	return only
+}
+
 // chooseFeatures turns on what a seed does, but no row with a trait that is ruled out.
 func (r *run) chooseFeatures(servers int, driver *Driver, ruledOut trait) {
 	r.operations = r.someRows(operations)
@@ -106,7 +131,7 @@ func (r *run) chooseFeatures(servers int, driver *Driver, ruledOut trait) {
 		r.redundancies = append(r.redundancies, redundancy{"1", 0})
 		ruledOut |= lossy
 	}
-	events := filter(slices.Concat(procedures, outages, returns, damages), func(e row) bool { return e.traits&ruledOut == 0 })
+	events := filter(allEvents(), func(e row) bool { return e.traits&ruledOut == 0 })
 	r.events = r.someRows(events)
 	if driver.Only != nil {
 		r.events = shuffled(r.random, filter(events, func(e row) bool { return driver.Only.MatchString(e.name) }))
