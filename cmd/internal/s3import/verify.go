@@ -50,13 +50,17 @@ func (b *bucket) verify(ctx context.Context, s *settings) error {
 			b.fail(differs("s3://%s: %s: %.200q at the source, and %.200q here", b.name, one.name, one.source, one.here))
 		}
 	}
+	remedy := "dfs rm"
+	if b.versioned {
+		remedy = "dfs versions rm --all"
+	}
 	for o, err := range b.to.List(ctx, client.ListObjectsOptions{Versions: b.versioned}) {
 		if err != nil {
 			return err
 		}
 		if !seen.has(o.Key) {
 			seen.add(o.Key) // once for all its versions
-			b.fail(differs("%.300q in %s %s", o.Key, b.dir, onlyHere))
+			b.fail(differs("%.300q in %s %s; '%s' removes it", o.Key, b.dir, onlyHere, remedy))
 		}
 	}
 	return nil

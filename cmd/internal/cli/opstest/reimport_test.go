@@ -84,7 +84,7 @@ func TestImportKeepsWhatWasWrittenHere(t *testing.T) {
 		t.Setenv("AWS_ENDPOINT_URL", s.farS3)
 		s.importing(1, `tags: "a=2" at the source`, "s3://old", "/new", "--verify")
 		s.importing(0, "", "s3://old", "/new", "--overwrite")
-		if result := s.importing(1, `"erased" in /new is only here`, "s3://old", "/new", "--verify"); result.Equal != 5 || result.Failed != 1 {
+		if result := s.importing(1, `"erased" in /new is only here: it was deleted at the source, or written here; 'dfs rm' removes it`, "s3://old", "/new", "--verify"); result.Equal != 5 || result.Failed != 1 {
 			t.Errorf("%+v", result)
 		}
 	})

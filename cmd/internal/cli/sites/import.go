@@ -3,6 +3,7 @@ package sites
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,7 +62,11 @@ up. What was written here since is named and kept, unless --overwrite is given. 
 		progress, stop := showProgress(r, "%d objects seen, %s read")
 		options.Progress = progress
 		result, err := s3import.Import(ctx, c, options)
-		if stop(); err != nil {
+		stop()
+		if err != nil && errors.Is(ctx.Err(), context.Canceled) && !options.Verify && !options.DryRun {
+			return errors.New("interrupted; repeat the command, and it skips what has arrived")
+		}
+		if err != nil {
 			return err
 		}
 		return showImport(r, &options, result)
