@@ -104,14 +104,13 @@ func corruptCodedFile(r *run) {
 	if !r.apply(route{cliProtocol, alice}, putting(name, r.randomBytes(400_000))) {
 		return
 	}
-	r.must("policy", "wait", dir)
+	policy := r.must("policy", "wait", dir)
 	chunks := r.chunksOf(name) // a file of this size is cut into shards of more than one block
-	for _, replica := range chunks[0].Replicas {
-		r.corrupt(name, replica, 0)
+	if len(chunks[0].Replicas) > 1 && !strings.Contains(policy, "they stay replicas, which survive the loss of a rack") {
+		r.violate(reports, name, "'policy wait' has ended, and the file is not coded:\n%s", policy)
 	}
-	for _, replica := range chunks[1].Replicas {
-		r.corrupt(name, replica, chunks[1].Size-1)
-	}
+	r.corrupt(name, chunks[0].Replicas[0], 0)
+	r.corrupt(name, chunks[1].Replicas[0], chunks[1].Size-1)
 	_ = r.read(route{davProtocol, alice}, name) // an error is right, and wrong bytes are not
 	r.scrub()
 	r.verify(r.cluster, durability, "with enough good shards for each block", []string{name})
