@@ -59,7 +59,7 @@ func TestOrdersOfAnEarlierTerm(t *testing.T) {
 	h.b.WaitUntil("they have asked after a restart", func() bool { return asked.Load() >= again+6 })
 	for _, id := range h.b.DataNodes() {
 		beats := func(result string) float64 { return h.metric(id, `dfs_datanode_heartbeats_total{result="`+result+`"}`) }
-		h.b.WaitUntil(id+" has given up a heartbeat", func() bool { return beats("failed") > 0 })
+		h.b.WaitUntil(id+" has ended a heartbeat", func() bool { return beats("failed")+beats("accepted") > 0 })
 		if accepted := beats("accepted"); accepted > 0 {
 			t.Errorf("%s has accepted %v responses with orders of an earlier term", id, accepted)
 		}

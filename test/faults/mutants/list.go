@@ -222,7 +222,7 @@ func ofDeletion() []Mutant {
 				{File: "datanode/heartbeat.go", Old: "era.Before(h.era)", New: "era.Before(h.era) && h.era.Term == 0"},
 				{File: "datanode/chunkstore/identity.go", Old: "case next.Before(raised.Era()):", New: "case next.Before(raised.Era()) && raised.Term == 0:"},
 			},
-			Scenario: "TestOrdersOfAnEarlierTerm", Symptom: `could be read|is not stored on any DataNode`, Rounds: 1,
+			Scenario: "TestOrdersOfAnEarlierTerm", Symptom: `has accepted \d+ responses`, Rounds: 1,
 		},
 		{
 			Name: "trims-without-asking-keepers",
