@@ -47,9 +47,9 @@ func (n *NameNode) timeOfDay() (now time.Time, leads bool) {
 }
 
 // newClock returns the cluster's time for a new leadership.
-func (n *NameNode) newClock() *clustertime.Clock {
+func (n *NameNode) newClock(onlyVoter func() bool) *clustertime.Clock {
 	return clustertime.New(clustertime.Config{
-		Wall: n.config.Now, State: n.stateTime, JumpedFrom: n.meta.Current().ClockJumpedFrom,
+		Wall: n.config.Now, State: n.stateTime, JumpedFrom: n.meta.Current().ClockJumpedFrom, OnlyVoter: onlyVoter,
 		SaveJump: func(from time.Time) error {
 			err := n.meta.SetClockJump(from)
 			if err != nil {

@@ -49,7 +49,8 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 		return err
 	}
 	tasks, ctx := errgroup.WithContext(ctx)
-	l := &leadership{n: n, ctx: ctx, term: term, clock: n.newClock()}
+	l := &leadership{n: n, ctx: ctx, term: term}
+	l.clock = n.newClock(func() bool { return l.members.Contacts.OnlyVoter() })
 	histories := nodetable.NewHistories()
 	led := ledGroup{n.proposals, n}
 	l.prober = led.prober()

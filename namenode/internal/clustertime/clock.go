@@ -39,13 +39,16 @@ type Config struct {
 	JumpedFrom time.Time
 	// SaveJump stores Reading.JumpedFrom durably.
 	SaveJump func(from time.Time) error
+	// OnlyVoter tells whether the vote Alone would still come out. It is asked when the wall clock was stepped.
+	OnlyVoter func() bool
 }
 
 // Clock is the cluster's time during one leadership. It is safe for concurrent use.
 type Clock struct {
-	wall     func() time.Time
-	state    func() time.Time
-	saveJump func(time.Time) error
+	wall      func() time.Time
+	state     func() time.Time
+	saveJump  func(time.Time) error
+	onlyVoter func() bool
 
 	mu         sync.Mutex
 	vote       Vote
@@ -63,7 +66,7 @@ type moment struct{ wall, monotonic time.Time }
 // New returns a Clock that is unconfirmed until Compare.
 func New(config Config) *Clock {
 	c := &Clock{
-		wall: config.Wall, state: config.State, saveJump: config.SaveJump,
+		wall: config.Wall, state: config.State, saveJump: config.SaveJump, onlyVoter: config.OnlyVoter,
 		time: config.State(), read: time.Now(), jumpedFrom: config.JumpedFrom,
 	}
 	if c.time.UnixMilli() == 0 { // the founder's clock is all there is
@@ -164,6 +167,9 @@ func (c *Clock) advance() Reading {
 	now := c.moment()
 	elapsed := now.monotonic.Sub(c.read)
 	expected := c.time.Add(elapsed)
+	if c.vote == Alone && c.stepped(now) && !c.onlyVoter() {
+		c.vote = Unconfirmed
+	}
 	confirmed := c.vote == Confirmed && !c.stepped(now)
 	follows := confirmed || c.vote == Alone
 	switch {

@@ -21,6 +21,7 @@ type leader struct {
 	state     time.Time
 	saved     time.Time
 	saveFails error
+	joined    bool // another voter has, since the last vote
 }
 
 func newLeader(vote Vote, wallOff, stateOff time.Duration) *leader {
@@ -32,6 +33,7 @@ func newLeader(vote Vote, wallOff, stateOff time.Duration) *leader {
 func (l *leader) start(vote Vote) {
 	l.Clock = New(Config{
 		Wall: func() time.Time { return time.Now().Add(l.wallOff) }, State: func() time.Time { return l.state }, JumpedFrom: l.saved,
+		OnlyVoter: func() bool { return !l.joined },
 		SaveJump: func(from time.Time) error {
 			if l.saveFails == nil {
 				l.saved = from
@@ -51,6 +53,17 @@ func (l *leader) expect(t *testing.T, off time.Duration, trusted bool) {
 	r := l.Read()
 	if got := time.Until(r.Time); got != off || r.Trusted() != trusted {
 		t.Errorf("the time is %s off and trusted: %t; want %s and %t", got, r.Trusted(), off, trusted)
+	}
+}
+
+func TestAStepIsNotFollowedOnceAnotherVoterHasJoined(t *testing.T) {
+	for _, step := range []time.Duration{time.Hour, year} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLeader(Alone, 0, 0)
+			l.joined = true
+			l.wallOff = step
+			l.expect(t, 0, false)
+		})
 	}
 }
 
