@@ -53,6 +53,7 @@ func restoreBackup(r *run) {
 	emptyTrash(r)
 	r.settle()
 	r.killMounts() // they may still owe changes that have timed out
+	known := r.voters()
 	backup := r.backUp()
 	saved, backups := r.clone(), r.backups
 	r.startMounts()
@@ -70,7 +71,7 @@ func restoreBackup(r *run) {
 		return
 	}
 
-	first := pick(r.random, r.voters())
+	first := pick(r.random, filter(r.voters(), func(id string) bool { return slices.Contains(known, id) })) // a vote may have moved
 	r.troubled = true
 	r.killMounts()
 	r.bed.Kill()
