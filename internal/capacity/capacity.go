@@ -67,6 +67,23 @@ func (r Racks) Fits(data, parity, perRack int) Fit {
 	return fit
 }
 
+// codingRoom is what coding needs on each DataNode to work in: a chunk is written as replicas first,
+// and those stay until its stripe is complete.
+const codingRoom = 2 * wholeChunk
+
+// Writable is Fits for files that are yet to be written.
+func (r Racks) Writable(data, parity, perRack int) Fit {
+	forStripes := make(Racks)
+	for rack, nodes := range r {
+		for _, bytes := range nodes {
+			forStripes.Add(rack, max(0, bytes-codingRoom))
+		}
+	}
+	fit := forStripes.Fits(data, parity, perRack)
+	fit.Bytes = max(fit.Bytes, r.Fits(1, parity, NoLimit).Bytes)
+	return fit
+}
+
 // Holds returns how many bytes of data fit with a code, if no rack may have more than perRack
 // shards of a stripe.
 //

@@ -82,6 +82,15 @@ func TestWhatIsLeftWithoutRemaindersCanBeWritten(t *testing.T) {
 	}
 }
 
+func TestCodingKeepsRoomToWorkIn(t *testing.T) {
+	for _, test := range []struct{ chunksOfANode, data, want int64 }{{10, 2, 16}, {10, 1, 15}, {2, 2, 3}} {
+		racks := Racks{"": slices.Repeat([]int64{test.chunksOfANode * wholeChunk}, 3)}
+		if fit := racks.Writable(int(test.data), 1, NoLimit); fit != (Fit{test.want * wholeChunk, int(test.data), 1}) {
+			t.Errorf("%+v: %+v", test, fit)
+		}
+	}
+}
+
 // Placement would refuse even a small file here, so nothing may be promised.
 func TestRemaindersOfDataNodesAreNotOffered(t *testing.T) {
 	nodes := slices.Repeat([]Node{{State: "up", Writable: true, Free: 3 << 20}}, 5)

@@ -29,6 +29,6 @@ func (d *Duties) Fits(nodes []capacity.Node, policy dfs.StoragePolicy) (int64, d
 	if wanted.Coded() {
 		perRack = striping.RackLimit(d.Stripes.view(d.Freeze(), time.Now()), wanted.Parity)
 	}
-	fit := capacity.Offered(nodes).Fits(int(wanted.Data), int(wanted.Parity), perRack)
+	fit := capacity.Offered(nodes).Writable(int(wanted.Data), int(wanted.Parity), perRack)
 	return fit.Bytes, dfs.Redundancy{Data: uint8(fit.Data), Parity: uint8(fit.Parity)}
 }
