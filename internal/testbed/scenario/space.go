@@ -203,12 +203,20 @@ func fillCluster(r *run) {
 		}
 		return err
 	}
+	// Once a server is full, files get fewer replicas than the first one. df does not count on those.
+	var replicas int
+	var undegraded int64
 	for eventually(r.DownAfter, upload) == nil { // coding makes room by and by
+		got := len(r.chunksOf(names[len(names)-1])[0].Replicas)
+		replicas = max(replicas, got)
+		if got == replicas {
+			undegraded += bulkSize
+		}
 	}
 	written := int64(len(names)) * bulkSize
 	r.note("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
-	if promised > written+bulkSize || promised < written*7/10-bulkSize {
-		r.violate(reports, "operator", "df has said that %d bytes are free with the redundancy %s, and %d could be written", promised, chosen, written)
+	if promised > written+bulkSize || promised < undegraded*7/10-bulkSize {
+		r.violate(reports, "operator", "df has said that %d bytes are free with the redundancy %s, and %d could be written, %d with all replicas", promised, chosen, written, undegraded)
 	}
 
 	r.work(15)
