@@ -30,13 +30,16 @@ func Offered(nodes []Node) Racks {
 		switch {
 		case n.State != "up":
 		case n.Writable:
-			racks.Add(n.Rack, max(0, n.Free-n.Free%wholeChunk))
+			racks.Add(n.Rack, WholeChunks(n.Free))
 		case n.Reason == "full" || n.Reason == "inodes" || n.Reason == "quota":
 			racks.Add(n.Rack, 0)
 		}
 	}
 	return racks
 }
+
+// WholeChunks rounds free bytes down to chunks of the default size.
+func WholeChunks(bytes int64) int64 { return max(0, bytes-bytes%wholeChunk) }
 
 // Width returns how many shards a stripe can have, with at most perRack on each rack.
 func (r Racks) Width(perRack int) (shards int) {
