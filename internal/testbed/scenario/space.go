@@ -212,6 +212,7 @@ func fillCluster(r *run) {
 		if got == replicas {
 			undegraded += bulkSize
 		}
+		time.Sleep(r.DownAfter / 20) // placement goes by heartbeats, and real disks do not fill up between two
 	}
 	written := int64(len(names)) * bulkSize
 	r.note("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
