@@ -30,7 +30,7 @@ func Offered(nodes []Node) Racks {
 		switch {
 		case n.State != "up":
 		case n.Writable:
-			racks.Add(n.Rack, WholeChunks(n.Free))
+			racks.Add(n.Rack, max(0, n.Free-n.Free%wholeChunk))
 		case n.Reason == "full" || n.Reason == "inodes" || n.Reason == "quota":
 			racks.Add(n.Rack, 0)
 		}
@@ -38,8 +38,8 @@ func Offered(nodes []Node) Racks {
 	return racks
 }
 
-// WholeChunks rounds free bytes down to chunks of the default size.
-func WholeChunks(bytes int64) int64 { return max(0, bytes-bytes%wholeChunk) }
+// WholeChunks returns the content of as many chunks of the default size as fit, with their checksums, into free bytes.
+func WholeChunks(bytes int64) int64 { return max(0, bytes) / usualChunk * wholeChunk }
 
 // Width returns how many shards a stripe can have, with at most perRack on each rack.
 func (r Racks) Width(perRack int) (shards int) {

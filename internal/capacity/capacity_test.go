@@ -91,6 +91,14 @@ func TestCodingKeepsRoomToWorkIn(t *testing.T) {
 	}
 }
 
+func TestAChunkNeedsRoomForItsChecksums(t *testing.T) {
+	for free, want := range map[int64]int64{-1: 0, 4 << 20: 0, 8 << 20: 4 << 20, 11 << 20: 8 << 20} {
+		if got := WholeChunks(free); got != want {
+			t.Errorf("%d free bytes are said to hold %d, want %d", free, got, want)
+		}
+	}
+}
+
 // Placement would refuse even a small file here, so nothing may be promised.
 func TestRemaindersOfDataNodesAreNotOffered(t *testing.T) {
 	nodes := slices.Repeat([]Node{{State: "up", Writable: true, Free: 3 << 20}}, 5)
