@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dfs-go/dfs-go/health"
 )
@@ -131,6 +132,7 @@ func testMargin(r *run) {
 // stopWhatMayStop tests the line "May stop" of the status, if possible while a server is down already.
 func stopWhatMayStop(r *run) {
 	r.troubled = true
+	time.Sleep(r.DownAfter / 2) // the line goes by the last scan of replicas, which must have seen the newest files
 	status := r.status()
 	if r.weakest > 0 {
 		down := pick(r.random, r.bed.Servers())
