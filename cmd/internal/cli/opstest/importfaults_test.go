@@ -2,6 +2,7 @@ package opstest
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -24,6 +25,7 @@ func TestImportFromAFailingSource(t *testing.T) {
 		"each request":  (*sites).failEachRequest,
 		"deleted":       (*sites).deleteDuringImport,
 		"suspended":     (*sites).interruptSuspendedImport,
+		"signal":        (*sites).signalDuringImport,
 		"prefix":        (*sites).importPrefixIntoSuspended,
 		"foreign rules": (*sites).importForeignRules,
 	} {
@@ -114,6 +116,24 @@ func (s *sites) interceptListings() (failSecond func()) {
 		return 0
 	})
 	return func() { listings.Store(1) }
+}
+
+func (s *sites) signalDuringImport() {
+	inproc.Put(s.T, s.far.Operator, "/s3/logs/k", []byte("data"))
+	ctx, signal := context.WithCancel(port.Context(s.T))
+	defer signal()
+	s.interceptSource(func(r *http.Request) int {
+		if r.URL.Path == "/logs/k" {
+			signal()
+		}
+		return 0
+	})
+	var said bytes.Buffer
+	code := cli.ClientMain(ctx, []string{"import", "s3://logs", "/logs"}, new(bytes.Buffer), io.Discard, &said)
+	if code != 1 || !strings.Contains(said.String(), "interrupted; repeat the command") {
+		s.Errorf("exit code %d: %s", code, &said)
+	}
+	s.dfs(0, "1 objects copied", "import", "s3://logs", "/logs")
 }
 
 // An import enables versioning while it copies.
