@@ -148,11 +148,17 @@ func (w *world) slowDisk(id dfs.NodeID) {
 	w.cluster.SlowDisk(id, delay)
 }
 
-const year = 365 * 24 * time.Hour
+const (
+	year = 365 * 24 * time.Hour
+	// clockTolerance is how far a leader's clock may be off, and still be confirmed by the others.
+	clockTolerance = time.Minute
+	// clockInterval is how often a leader compares its clock with the cluster's time.
+	clockInterval = 5 * time.Second
+)
 
 func (w *world) wrongClock(id dfs.NodeID) {
 	if !w.hasWrongClock {
-		w.shiftClock(id, pick(w.random, []time.Duration{-year, -time.Hour, time.Minute, time.Hour, year}))
+		w.shiftClock(id, pick(w.random, []time.Duration{-year, -time.Hour, clockTolerance, time.Hour, year}))
 	}
 }
 
@@ -162,7 +168,8 @@ func (w *world) shiftClock(id dfs.NodeID, offset time.Duration) {
 		return
 	}
 	w.hasWrongClock = true
-	if len(w.nameNodes) == 1 && id == w.nameNodes[0] && offset > 0 && offset < year { // a lone NameNode believes a small jump
+	isLone := len(w.nameNodes) == 1 && id == w.nameNodes[0]
+	if offset > 0 && offset <= clockTolerance || isLone && offset > 0 && offset < year { // a lone NameNode believes a small jump
 		w.timeMayBeAhead = true
 	}
 	w.begin(fmt.Sprint("the clock of ", id, " is off by ", offset), func() {

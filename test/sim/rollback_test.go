@@ -130,11 +130,18 @@ func (r *rollback) strike() {
 	}
 }
 
-// doomedFiles returns the paths of the files with a chunk that only the rolled-back DataNodes have.
+// doomedFiles returns the paths of the files with a chunk that only the rolled-back DataNodes have,
+// or may have once its excess replicas are trimmed, which goes on while the machines are stopped.
 func (r *rollback) doomedFiles() (paths []string) {
-	spared := r.spared(r.w.dataNodes)
 	r.w.must(r.w.admin.Locate(r.w.t.Context(), "/", admin.Current, func(chunk admin.Chunk) error {
-		if !slices.ContainsFunc(chunk.Replicas, func(at admin.Replica) bool { return slices.Contains(spared, dfs.NodeID(at.Node)) }) {
+		var holders []dfs.NodeID
+		for _, at := range chunk.Replicas {
+			if slices.Contains(r.w.dataNodes, dfs.NodeID(at.Node)) {
+				holders = append(holders, dfs.NodeID(at.Node))
+			}
+		}
+		excess := max(0, len(holders)-3)
+		if len(r.spared(holders)) <= excess {
 			paths = append(paths, chunk.Files[0].Path)
 		}
 		return nil

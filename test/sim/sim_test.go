@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/history"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
@@ -210,6 +212,9 @@ func (w *world) expectRightTime() {
 	if inTrash != 1 {
 		w.t.Errorf("safety: the trash holds %d items instead of one that is minutes old", inTrash)
 	}
+	if len(w.nameNodes) == 1 {
+		w.settleLoneClock()
+	}
 	inproc.Put(w.t, w.client, "/now", nil) // empty, since DataNodes that have just started take no chunks yet
 	entry, err := w.client.Stat(w.t.Context(), "/now")
 	w.must(err)
@@ -219,6 +224,21 @@ func (w *world) expectRightTime() {
 	}
 	if off := time.Until(entry.MTime); off.Abs() > limit {
 		w.t.Errorf("safety: the cluster's time is off by %s", off)
+	}
+}
+
+// settleLoneClock lets a lone NameNode notice that its clock was corrected. If the clock was ahead
+// before it jumped, it has not come back to where it jumped from, and the operator has to accept it.
+func (w *world) settleLoneClock() {
+	time.Sleep(clockInterval + time.Second)
+	status, err := w.admin.Status(w.t.Context())
+	w.must(err)
+	asked := slices.ContainsFunc(status.Findings, func(f health.Finding) bool {
+		return strings.Contains(strings.Join(f.Advice, " "), "accept-clock")
+	})
+	if asked && w.timeMayBeAhead {
+		_, _, err := w.admin.AcceptClock(w.t.Context())
+		w.must(err)
 	}
 }
 
