@@ -95,6 +95,9 @@ func (a *allocator) fill(ctx context.Context) error {
 	a.filled = time.Now()
 	a.failures, a.recoveries = a.u.nodes.Counts()
 	chunks, err := a.u.allocate(ctx, count)
+	if count > 1 && dfs.CodeOf(err) == dfs.NoSpace { // the upload may need much less than a batch of full chunks
+		chunks, err = a.u.allocate(ctx, 1)
+	}
 	if err != nil {
 		return err
 	}

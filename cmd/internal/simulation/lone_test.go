@@ -1,10 +1,12 @@
 package simulation
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -24,6 +26,27 @@ func TestALoneServerCopiesAFileThatHasOneReplica(t *testing.T) {
 		b.must(err)
 		if got, err := b.Dfs("cat", "/thrice"); err != nil || got != content {
 			t.Errorf("the copy has %d bytes, %v; want %d", len(got), err, len(content))
+		}
+	})
+}
+
+// A stream asks for chunks in growing batches, of which the last does not fit.
+func TestAStreamOfUnknownLengthCanUseTheFreeSpace(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := New(t, Server{Disks: []int64{reserve + 50<<20}})
+		b.WaitReady()
+		c := b.Client()
+		var free int64
+		virtual.Eventually(t, "the status has the free space", func() bool {
+			status, err := admin.New(c).Status(t.Context())
+			free = status.Capacity.UsableFree
+			return err == nil && free > 0
+		})
+		size := free * 9 / 10
+		stream := bytes.NewReader(make([]byte, size))
+		result, err := c.Upload(t.Context(), "/stream", stream, client.UploadOptions{Size: -1, ChunkSize: 1 << 20})
+		if err != nil || size < 8<<20 || result.Size != size {
+			t.Errorf("%d of %d bytes are stored, with %d free: %v", result.Size, size, free, err)
 		}
 	})
 }
