@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -188,8 +189,20 @@ func resize(r *run) {
 	r.work(5)
 	r.heal()
 	r.work(15)
-	r.must("admin", "server", "remove", id)
+	removeServer(r, id)
 	r.bed.Retire(id)
+}
+
+// removeServer ends a drain, which also waits for the uploads that a killed gateway has abandoned.
+func removeServer(r *run, id string) {
+	r.insist("remove the server "+id, func() error {
+		_, err := r.operate("admin", "server", "remove", id)
+		if errors.Is(err, context.DeadlineExceeded) && strings.Contains(err.Error(), "an abandoned upload ends after upload-expiry") {
+			shortenUploadExpiry(r)
+			_, err = r.operate("admin", "server", "remove", id)
+		}
+		return err
+	})
 }
 
 func addServer(r *run) {

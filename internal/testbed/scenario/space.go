@@ -61,12 +61,17 @@ func checkSpaceReports(r *run) {
 	}
 }
 
+// shortenUploadExpiry spares a history the hour for which abandoned uploads keep their chunks.
+func shortenUploadExpiry(r *run) {
+	r.must("admin", "config", "set", "upload-expiry", "2m")
+	r.restart(r.leader()) // it would keep to the hour that it has promised
+}
+
 // checkEmptyCluster deletes everything, and waits until the space is back.
 func checkEmptyCluster(r *run) {
 	r.note("== delete everything")
-	if r.Simulated { // the chunk of a refused put stays as long as an open upload, by default an hour
-		r.must("admin", "config", "set", "upload-expiry", "2m")
-		r.restart(r.leader()) // it would keep to the hour that it has promised
+	if r.Simulated { // the chunk of a refused put stays as long as an open upload
+		shortenUploadExpiry(r)
 		r.settle()
 	}
 	r.killMounts()

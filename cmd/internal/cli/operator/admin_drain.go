@@ -215,7 +215,7 @@ func whyStalled(report *admin.Report, node *admin.Node) string {
 	case node.Chunks > 0 && report.KeptAside > 0:
 		return chunks(node.Chunks) + " left; chunks that are retained after a restore or a recovery are not moved, and block the drain until you delete them: see dfs admin kept"
 	case node.Chunks > 0:
-		return chunks(node.Chunks) + " left, which belong to deleted files and to unfinished uploads"
+		return chunks(node.Chunks) + " left, which belong to deleted files and to unfinished uploads; an abandoned upload ends after upload-expiry, by default an hour"
 	}
 	return "no chunk is left; uploads that started earlier may still add some"
 }
