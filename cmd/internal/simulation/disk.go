@@ -117,6 +117,16 @@ func (d *disk) setFault(fault error) {
 	d.fault = fault
 }
 
+// isLocked tells whether a DataNode has the directory open.
+func (d *disk) isLocked() bool {
+	lock, err := os.Open(filepath.Join(d.dir, "lock"))
+	if err != nil {
+		return false // it was never used, or is away
+	}
+	defer lock.Close()
+	return syscall.Flock(int(lock.Fd()), syscall.LOCK_SH|syscall.LOCK_NB) == syscall.EWOULDBLOCK
+}
+
 // boot is called before each start of the server, since the test may have changed the files.
 func (d *disk) boot() error {
 	d.mu.Lock()

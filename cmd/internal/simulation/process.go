@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
+	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 	"github.com/dfs-go/dfs-go/cmd/internal/machine"
 	chunkdisk "github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
@@ -176,7 +177,21 @@ func (b *Bed) reap(h *host) {
 	p.plug.pull()
 	h.process = nil
 	if p.image != "" {
+		b.awaitUnlocked(h)
 		b.must(errors.Join(os.RemoveAll(h.dir), os.Rename(p.image, h.dir)))
+	}
+}
+
+// awaitUnlocked waits until a crashed server has closed its data directories. Its command leaves
+// the rest of a slow stop to the exit of the process, which does not happen here.
+func (b *Bed) awaitUnlocked(h *host) {
+	b.t.Helper()
+	deadline := time.Now().Add(daemon.StopTimeout + 5*time.Second)
+	for slices.ContainsFunc(h.disks, (*disk).isLocked) {
+		if time.Now().After(deadline) {
+			b.t.Fatalf("%s has not closed its data directories after a crash", h.id)
+		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 
