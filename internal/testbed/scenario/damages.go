@@ -106,7 +106,9 @@ func corruptCodedFile(r *run) {
 	}
 	policy := r.must("policy", "wait", dir)
 	chunks := r.chunksOf(name) // a file of this size is cut into shards of more than one block
-	if len(chunks[0].Replicas) > 1 && !strings.Contains(policy, "they stay replicas, which survive the loss of a rack") {
+	explained := strings.Contains(policy, "they stay replicas, which survive the loss of a rack") ||
+		strings.Contains(policy, "replication 2 on") && r.racks() == 2 // one shard in each rack leaves no room for a code
+	if len(chunks[0].Replicas) > 1 && !explained {
 		r.violate(reports, name, "'policy wait' has ended, and the file is not coded:\n%s", policy)
 	}
 	r.corrupt(name, chunks[0].Replicas[0], 0)
@@ -116,6 +118,15 @@ func corruptCodedFile(r *run) {
 	r.verify(r.cluster, durability, "with enough good shards for each block", []string{name})
 	r.must("rm", "-r", "-f", "--permanent", dir)
 	r.retire(name)
+}
+
+// racks returns in how many racks the servers stand.
+func (r *run) racks() int {
+	racks := make(map[string]bool)
+	for _, id := range r.bed.Servers() {
+		racks[r.machines[id].Rack] = true
+	}
+	return len(racks)
 }
 
 func corruptAllReplicas(r *run) {
