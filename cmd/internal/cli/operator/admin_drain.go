@@ -191,6 +191,7 @@ func needs(report *admin.Report, id string) bool {
 
 // whyStalled says why a node does not get emptier.
 func whyStalled(report *admin.Report, node *admin.Node) string {
+	const abandoned = "; an abandoned upload ends after upload-expiry, by default an hour"
 	stuck, action := int64(0), ""
 	for i := range report.Problems {
 		p := &report.Problems[i]
@@ -215,9 +216,9 @@ func whyStalled(report *admin.Report, node *admin.Node) string {
 	case node.Chunks > 0 && report.KeptAside > 0:
 		return chunks(node.Chunks) + " left; chunks that are retained after a restore or a recovery are not moved, and block the drain until you delete them: see dfs admin kept"
 	case node.Chunks > 0:
-		return chunks(node.Chunks) + " left, which belong to deleted files and to unfinished uploads; an abandoned upload ends after upload-expiry, by default an hour"
+		return chunks(node.Chunks) + " left, which belong to deleted files and to unfinished uploads" + abandoned
 	}
-	return "no chunk is left; uploads that started earlier may still add some"
+	return "no chunk is left; uploads that started earlier may still add some" + abandoned
 }
 
 func chunks(count int64) string { return plural(count, "chunk") }
