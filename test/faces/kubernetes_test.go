@@ -98,7 +98,7 @@ func renewDuringUpload(t *testing.T, s *site) {
 	}
 
 	provider := stscreds.NewWebIdentityRoleProvider(tokens, role, stscreds.IdentityTokenFile(tokenFile))
-	cache := aws.NewCredentialsCache(provider, func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = time.Hour - 2*time.Second })
+	cache := aws.NewCredentialsCache(provider)
 	sdk := s3.New(s3.Options{BaseEndpoint: new(s.S3URL("s2")), Region: "us-east-1", UsePathStyle: true, HTTPClient: s.GatewayClient(), Credentials: cache})
 	check(t, os.WriteFile(tokenFile, tokenOf("logs", "dfs"), 0o600))
 	bucket, key, content := new("logs"), new("today"), noise(6*mib)
@@ -116,7 +116,7 @@ func renewDuringUpload(t *testing.T, s *site) {
 		old, err := cache.Retrieve(ctx)
 		check(t, err)
 		s.operate(t, "admin", "credential", "rm", old.AccessKeyID)
-		time.Sleep(time.Until(old.Expires)) // which is the start of the window
+		cache.Invalidate() // stands for the hour after which the SDK renews
 	}
 	_, err = sdk.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
 		Bucket: bucket, Key: key, UploadId: upload.UploadId, MultipartUpload: &types.CompletedMultipartUpload{Parts: parts},
