@@ -43,9 +43,11 @@ func rebootAll(off time.Duration) func(*run) {
 		if off > longestNight {
 			r.uploads = nil // and so have these
 		}
+		diskWasLate := false
 		for _, id := range shuffled(r.random, r.bed.Servers()) {
 			if r.random.IntN(4) == 0 {
 				r.unmount(pick(r.random, r.bed.Dirs(id)))
+				diskWasLate = true
 			}
 			r.note("operator: the power of %s is back", id)
 			r.bed.Start(id)
@@ -58,7 +60,11 @@ func rebootAll(off time.Duration) func(*run) {
 			r.settle()
 			return
 		}
-		r.settleAlone()
+		r.converge("without an operator", func(status *health.Status, _ time.Duration) {
+			if diskWasLate && status.Has(health.BackupIncomplete) { // it had the only replica of some garbage
+				r.backUp() // stands for the next scheduled one
+			}
+		})
 	}
 }
 
