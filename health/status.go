@@ -141,6 +141,7 @@ type Chunks struct {
 	RecodeLacks int64 `json:"recode_lacks_bytes,omitempty"` // of free space, to re-encode the stripes that do not fit the cluster or their policy
 	IndexFull   bool  `json:"dedup_index_full,omitempty"`   // new chunks are not found by later uploads
 	BelowPolicy int64 `json:"below_policy_bytes,omitempty"` // of files that are not raised to their policy for lack of space
+	NewlyDown   int   `json:"newly_down,omitempty"`         // DataNodes that have gone down since these counts and the margin were taken
 }
 
 // Queue is work of the leader.

@@ -70,7 +70,7 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 // chunksWithout says why chunks might be unreadable if these DataNodes stopped; "" if none would be.
 // It knows the margin of the last scan, and not which DataNodes hold the chunks that set it.
 func (s *Status) chunksWithout(dataNodes []string) string {
-	stopping, silent := 0, 0
+	stopping, silent := 0, s.Chunks.NewlyDown
 	for _, n := range s.DataNodes {
 		switch {
 		case n.Chunks == 0 || n.State == "down" || n.Service == "drained":

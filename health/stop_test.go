@@ -42,6 +42,7 @@ func TestWhoMayStop(t *testing.T) {
 		"two replicas":       {func(s *Status) { s.Margin = new(1) }, "any one server"},
 		"unconfirmed":        {func(s *Status) { s.Margin, s.DataNodes[3].Unreported = new(1), true }, "one server, but not dn1, dn2 and dn3: some chunks might have no other replica; `dfs admin reboot-check NAME` finds out"},
 		"one replica":        {func(s *Status) { s.Margin = new(0) }, "no server: some chunks might have no other replica; `dfs admin reboot-check NAME` finds out"},
+		"it has just died":   {func(s *Status) { s.Margin, s.Chunks.NewlyDown, s.DataNodes[3].State = new(1), 1, "down" }, "no server: some chunks might have no other replica; `dfs admin reboot-check NAME` finds out"},
 		"the other is quiet": {func(s *Status) { s.Margin, s.DataNodes[3].State = new(1), "suspect" }, "no server: some chunks might have no other replica; `dfs admin reboot-check NAME` finds out"},
 	} {
 		s := well()

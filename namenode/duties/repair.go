@@ -368,6 +368,8 @@ type Outlook struct {
 	Report *repair.Report // of the last survey; nil before the first
 	Stuck  bool           // one of the worst problems needs another replica, and no DataNode can take one
 	Excess int64          // bytes that balancing is still to move
+
+	NewlyDown int // DataNodes that are down, and whose replicas the last survey still counted
 }
 
 // outlookLimit bounds the problems that Outlook looks at.
@@ -379,7 +381,8 @@ func (d *Repair) Outlook() Outlook {
 	defer d.mu.Unlock()
 	d.orders.mu.Lock()
 	defer d.orders.mu.Unlock()
-	outlook := Outlook{Report: d.surveyed.Load(), Excess: d.balancer.Excess()}
+	newlyDown := max(0, countDown(d.group.nodes())-int(d.surveyedDown.Load()))
+	outlook := Outlook{Report: d.surveyed.Load(), Excess: d.balancer.Excess(), NewlyDown: newlyDown}
 	problems := d.report.Problems
 	problems = problems[sort.Search(len(problems), func(i int) bool { return problems[i].Kind != repair.Missing }):]
 	problems = slices.DeleteFunc(slices.Clone(problems), func(p repair.Problem) bool { return p.Delayed })

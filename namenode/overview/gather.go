@@ -193,6 +193,7 @@ func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {
 	s.Chunks = health.Chunks{
 		Surveyed: true, UnderReplicated: r.Under, Missing: r.Missing, Corrupt: r.Corrupt, Misplaced: r.Misplaced, OverReplicated: r.Over,
 		Draining: r.Draining, KeptAside: s.Chunks.KeptAside, Stuck: outlook.Stuck, Partition: r.MassLoss(), Delayed: r.Delayed,
+		NewlyDown: outlook.NewlyDown,
 	}
 	if r.Chunks > 0 {
 		s.Margin = new(r.Margin)
