@@ -221,7 +221,12 @@ func fillCluster(r *run) {
 	}
 	written := int64(len(names)) * bulkSize
 	r.note("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
-	if promised > written+bulkSize || promised < undegraded*7/10-bulkSize {
+	// df adds up the disks of a server. The rest of each, which is less than a chunk, takes only smaller files.
+	var rests int64
+	for _, id := range r.bed.Servers() {
+		rests += int64(len(r.bed.Dirs(id))-1) * bulkSize
+	}
+	if promised > written+max(bulkSize, rests/int64(max(1, replicas))) || promised < undegraded*7/10-bulkSize {
 		r.violate(reports, "operator", "df has said that %d bytes are free with the redundancy %s, and %d could be written, %d with all replicas", promised, chosen, written, undegraded)
 	}
 
