@@ -139,7 +139,12 @@ func mountOldDisk(r *run) {
 	rollBack()
 	r.bed.Start(id)
 	r.work(10)
+	time.Sleep(confirmTime)
 }
+
+// confirmTime is how long the leader may believe in a replica that a DataNode has acknowledged, and
+// has lost before it could report it.
+const confirmTime = time.Minute
 
 // emptyChunkFiles is what the repair of a file system may do after a crash. The cluster must find
 // that out long before its next scrub.
