@@ -54,6 +54,7 @@ func restoreBackup(r *run) {
 	r.settle()
 	r.killMounts() // they may still owe changes that have timed out
 	known := r.voters()
+	began := time.Now()
 	backup := r.backUp()
 	saved, backups := r.clone(), r.backups
 	r.startMounts()
@@ -68,6 +69,10 @@ func restoreBackup(r *run) {
 	r.settle()
 	if r.backups > backups {
 		r.note("operator: restores nothing: the status has asked for a new backup")
+		return
+	}
+	if loss := r.status().BackupLoss; !loss.Until.Before(began.Truncate(time.Millisecond)) { // a scheduled one is the newest
+		r.note("operator: restores nothing: the status calls the backups until %s incomplete", loss.Until.Format(time.StampMilli))
 		return
 	}
 
