@@ -43,6 +43,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm", "View.Space", "df leaves out holes, and goes by the storage policy"},
 	{"fsm/tree", "Tree.SpaceAt", "df leaves out holes, and goes by the storage policy"},
 	{"namenode/duties", "Duties.Fits", "the status and every df ask the leader how much fits"},
+	{"namenode/duties", "Outlook.NewlyDown", "the status allows for DataNodes that the last survey still counted on"},
 	{"namenode/placement", "Node.EmptiestDisk Node.HasDiskFor", "a chunk must fit on one disk"},
 	{"namenode/backup", "Header.ClockJumpedFrom", "a restore keeps the doubt about a clock"},
 	{"namenode/contacts", "NameNodes.VoterSkews", "the cluster's time catches up with clocks that disagree"},
