@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/duties"
@@ -93,7 +94,7 @@ func (v *Values) Setting(key *clusterconfig.Key) *health.Setting {
 type Settings struct {
 	config  Config
 	current atomic.Pointer[Values]
-	writing sync.Mutex // held while a change is proposed
+	writing iolock.Mutex // held while a change is proposed
 
 	mu         sync.Mutex                                   // guards what follows
 	reports    map[clusterconfig.Node]*health.LocalSettings // in the latest status; nil while there is none that counts
