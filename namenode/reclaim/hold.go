@@ -38,6 +38,16 @@ func (h Hold) priorityOf(s *fsm.State, g *fsm.Garbage) priority {
 	return notHeld
 }
 
+// priorityOfOrphan is priorityOf for a chunk that the state does not know. Garbage is forgotten with
+// its last replica, and comes back as an orphan if that replica's disk was only away. A backup
+// can need such an orphan only if it counts as incomplete.
+func (h Hold) priorityOfOrphan(s *fsm.State, o fsm.Orphan) priority {
+	if s.NamespaceBackups().Lost == 0 && !s.IncompleteBackups().After(h.ForBackupsAfter) {
+		return notHeld
+	}
+	return h.priorityOf(s, &fsm.Garbage{ID: o.ID, Since: o.Since})
+}
+
 // Census is the bytes of garbage on each DataNode, by how long a Hold keeps them. Chunks that no
 // file ever had are of unknown size, and count as empty.
 type Census struct {

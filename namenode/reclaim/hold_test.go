@@ -102,6 +102,54 @@ func TestGarbageIsHeldBack(t *testing.T) {
 	}
 }
 
+func TestGarbageThatReturnsWithItsDiskIsHeldBack(t *testing.T) {
+	for name, c := range map[string]struct {
+		then func(*world)
+		held bool
+	}{
+		"for the newest backup":        {func(w *world) { w.pass(2 * storage.GarbageHold) }, true},
+		"for a backup of the last day": {func(w *world) { w.backUp() }, true},
+		"not for an older one":         {func(w *world) { w.backUp(); w.pass(2 * storage.GarbageHold) }, false},
+		"not on a node that drains":    {func(w *world) { w.Apply(&fsm.SetService{Node: 1, Service: fsm.Draining}) }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 3)
+			w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+			named := w.write("/f", 2)
+			w.backUp()
+			scratch := w.write("/scratch", 2)
+			w.remove("/f")
+			w.remove("/scratch")
+			all := slices.Concat(named, scratch)
+			w.report(1, nil, all)
+			w.report(2, nil, all)
+			w.report(1, all, nil)
+			c.then(w)
+			limits := wide()
+			limits.Hold = w.forBackups()
+			want := orders{1: all}
+			if c.held {
+				want = orders{1: scratch}
+			}
+			wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), want)
+		})
+	}
+}
+
+func TestNoOrphanIsHeldBackForBackupsThatAreWhole(t *testing.T) {
+	w := newWorld(t, 3)
+	w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	ids := w.write("/f", 2)
+	w.remove("/f")
+	w.report(1, nil, ids)
+	w.report(2, nil, ids)
+	w.backUp()
+	w.report(1, ids, nil)
+	limits := wide()
+	limits.Hold = w.forBackups()
+	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), orders{1: ids})
+}
+
 // Files come and go between backups. The model keeps what each
 // backup names. While marks need no merging, nothing else may be held back.
 func TestHoldAgreesWithTheBackups(t *testing.T) {

@@ -156,7 +156,7 @@ func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (through bool) {
 		}
 		cursor.orphan = o.ID
 		// Whoever lost the future that an ID comes from may want it back.
-		if o.Issued && o.Since <= p.cutoff {
+		if o.Issued && o.Since <= p.cutoff && p.hold.priorityOfOrphan(p.state, o) < p.affords[num] {
 			p.delete(num, o.ID)
 		}
 		return p.room[num] > 0
