@@ -51,21 +51,28 @@ func (h Hold) priorityOfOrphan(s *fsm.State, o fsm.Orphan) priority {
 // Census is the bytes of garbage on each DataNode, by how long a Hold keeps them. Chunks that no
 // file ever had are of unknown size, and count as empty.
 type Census struct {
-	nodes map[fsm.NodeNum]*[unaffordable]int64
+	nodes map[fsm.NodeNum]*nodeCensus
+}
+
+// nodeCensus is a DataNode and its garbage at one moment. Compared with the free space of a later
+// moment, scratch files that were written and deleted in between would count as data.
+type nodeCensus struct {
+	fsm.Node
+	bytes [unaffordable]int64
 }
 
 // Count takes a Census. The time it takes grows with the garbage.
 func (h Hold) Count(s *fsm.State) *Census {
-	c := &Census{nodes: make(map[fsm.NodeNum]*[unaffordable]int64)}
+	c := &Census{nodes: make(map[fsm.NodeNum]*nodeCensus)}
 	for _, node := range s.Nodes() {
-		c.nodes[node.Num] = new([unaffordable]int64)
+		c.nodes[node.Num] = &nodeCensus{Node: node}
 	}
 	s.GarbageAfter(0, func(g fsm.Garbage) bool {
 		held := h.priorityOf(s, &g)
 		chunk, _ := s.Chunk(g.ID)
 		for _, num := range g.Replicas {
-			if bytes := c.nodes[num]; bytes != nil {
-				bytes[held] += chunk.Size
+			if node := c.nodes[num]; node != nil {
+				node.bytes[held] += chunk.Size
 			}
 		}
 		return true
@@ -73,27 +80,26 @@ func (h Hold) Count(s *fsm.State) *Census {
 	return c
 }
 
-// on returns the garbage of a node by its priority. A nil Census knows of none.
-func (c *Census) on(num fsm.NodeNum) (bytes [unaffordable]int64) {
-	if c != nil && c.nodes[num] != nil {
-		bytes = *c.nodes[num]
+// on returns what was counted of a node. If the Census is nil or older than the node, it has no garbage.
+func (c *Census) on(n *fsm.Node) *nodeCensus {
+	if c != nil && c.nodes[n.Num] != nil {
+		return c.nodes[n.Num]
 	}
-	return bytes
+	return &nodeCensus{Node: *n}
 }
 
 // affords returns the lowest priority of the garbage that a node has space for. Garbage of a lower
 // priority counts as free, because it is deleted after its grace period. Otherwise a burst of
 // scratch files would push out what a backup needs.
-func (c *Census) affords(n *fsm.Node) priority {
-	bytes := c.on(n.Num)
-	leaving := bytes[notHeld]
+func (n *nodeCensus) affords() priority {
+	leaving := n.bytes[notHeld]
 	if n.Service != fsm.InService || !n.Writable && leaving == 0 {
 		return unaffordable
 	}
 	if 3*(n.Free+leaving) >= n.Used-leaving {
 		return olderBackup
 	}
-	leaving += bytes[olderBackup]
+	leaving += n.bytes[olderBackup]
 	if 4*(n.Free+leaving) >= n.Used-leaving {
 		return newestBackup
 	}
@@ -106,11 +112,12 @@ func (c *Census) Bytes(s *fsm.State) (held, all map[fsm.NodeNum]int64) {
 	held = make(map[fsm.NodeNum]int64)
 	all = make(map[fsm.NodeNum]int64)
 	for _, node := range s.Nodes() {
-		lowest := c.affords(&node)
+		counted := c.on(&node)
+		lowest := counted.affords()
 		if !reliable(&node) || lowest == unaffordable {
 			continue
 		}
-		for level, bytes := range c.on(node.Num) {
+		for level, bytes := range counted.bytes {
 			all[node.Num] += bytes
 			if priority(level) >= lowest {
 				held[node.Num] += bytes

@@ -102,6 +102,22 @@ func TestGarbageIsHeldBack(t *testing.T) {
 	}
 }
 
+func TestScratchFilesSinceTheCensusCostABackupNothing(t *testing.T) {
+	w := newWorld(t, 3)
+	w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	w.write("/f", 5)
+	w.backUp()
+	w.remove("/f")
+	limits := wide()
+	limits.Hold = w.forBackups()
+	limits.Census = limits.Hold.Count(w.Freeze())
+	scratch := w.write("/scratch", 3)
+	w.remove("/scratch")
+	w.disks[1].used = 4<<39 + 1 // a fifth is free once they are gone
+	w.report(1, nil, nil)
+	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), orders{1: scratch, 2: scratch})
+}
+
 func TestGarbageThatReturnsWithItsDiskIsHeldBack(t *testing.T) {
 	for name, c := range map[string]struct {
 		then func(*world)
