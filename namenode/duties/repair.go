@@ -323,7 +323,12 @@ func (d *Repair) someoneMissing() bool {
 // imminent tells whether a DataNode may be taken for dead soon, or has been since the last survey.
 func (d *Repair) imminent() bool {
 	nodes := d.group.nodes()
-	return int64(countDown(nodes)) > d.surveyedDown.Load() || slices.ContainsFunc(nodes, func(node fsm.Node) bool { return node.Liveness == fsm.Suspect })
+	return d.newlyDown(nodes) > 0 || slices.ContainsFunc(nodes, func(node fsm.Node) bool { return node.Liveness == fsm.Suspect })
+}
+
+// newlyDown returns how many more DataNodes are down than at the last survey.
+func (d *Repair) newlyDown(nodes []fsm.Node) int {
+	return max(0, countDown(nodes)-int(d.surveyedDown.Load()))
 }
 
 // targets is the DataNodes as repair sees them: those that only know the short
@@ -381,8 +386,7 @@ func (d *Repair) Outlook() Outlook {
 	defer d.mu.Unlock()
 	d.orders.mu.Lock()
 	defer d.orders.mu.Unlock()
-	newlyDown := max(0, countDown(d.group.nodes())-int(d.surveyedDown.Load()))
-	outlook := Outlook{Report: d.surveyed.Load(), Excess: d.balancer.Excess(), NewlyDown: newlyDown}
+	outlook := Outlook{Report: d.surveyed.Load(), Excess: d.balancer.Excess(), NewlyDown: d.newlyDown(d.group.nodes())}
 	problems := d.report.Problems
 	problems = problems[sort.Search(len(problems), func(i int) bool { return problems[i].Kind != repair.Missing }):]
 	problems = slices.DeleteFunc(slices.Clone(problems), func(p repair.Problem) bool { return p.Delayed })

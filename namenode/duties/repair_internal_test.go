@@ -134,6 +134,25 @@ func TestBeatOfSuspicion(t *testing.T) {
 	})
 }
 
+func TestADataNodeIsNewlyDownUntilTheNextSurvey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := lead(t, nil)
+		nodes := l.start("dn1", "dn2", "dn3")
+		l.put("/f", nodes...)
+		l.until("it is surveyed", time.Minute, func() bool { return l.Repair.Outlook().Report != nil })
+		nodes[0].stop()
+		synctest.Wait()
+		l.apply(&fsm.SetLiveness{Nodes: []fsm.NodeLiveness{{Node: l.node("dn1").Num, Liveness: fsm.Down}}})
+		if outlook := l.Repair.Outlook(); outlook.NewlyDown != 1 {
+			t.Errorf("before the survey: %+v", outlook)
+		}
+		l.until("the survey counts it", time.Minute, func() bool {
+			outlook := l.Repair.Outlook()
+			return outlook.NewlyDown == 0 && outlook.Report.Under == 1
+		})
+	})
+}
+
 // An empty DataNode beside full ones gets some of what they hold, unless that is not
 // wanted.
 func TestBalanceMovesChunks(t *testing.T) {
