@@ -213,6 +213,9 @@ func wrongClock(r *run) {
 }
 
 func fillDisks(r *run, victims []string) {
+	// The leader learns of the freed space by heartbeats. The status may not wait for them: while
+	// most data has one replica, full disks are only a notice.
+	r.undo = append(r.undo, func() { time.Sleep(r.DownAfter / 4) })
 	for _, id := range victims {
 		for _, dir := range subset(r.random, r.bed.Dirs(id), 1) {
 			r.undo = append(r.undo, r.bed.FillDisk(dir))
