@@ -59,10 +59,14 @@ func (d *trash) expire(after *string, cutoff int64, spared Sparing) {
 				return
 			}
 			s.TrashAfter(*after, func(item *fsm.Trashed) bool {
-				if future := item.Deleted > s.Clock().UnixMilli(); item.Deleted > cutoff && !future {
+				deleted := time.UnixMilli(item.Deleted)
+				if deleted.After(s.Clock()) {
+					deleted = s.ClockSetAt()
+				}
+				if deleted.UnixMilli() > cutoff {
 					return false
 				}
-				if last = item.ID; item.Usage.Snapshots == 0 && !spared.covers(time.UnixMilli(item.Deleted)) {
+				if last = item.ID; item.Usage.Snapshots == 0 && !spared.covers(deleted) {
 					command.IDs = append(command.IDs, item.ID)
 				}
 				return len(command.IDs) < fsm.MaxEmpty

@@ -50,3 +50,29 @@ func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
 		expectAfter(keep, 0)
 	})
 }
+
+func TestAShorterExpirySparesAnItemThatIsDatedAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newFakeGroup(t)
+		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+		duty := &trash{group: g.group()}
+		g.index++
+		must(g.Apply(g.index, fsm.Encode(&fsm.Purge{}, "", time.Now().AddDate(1, 0, 0))))
+		g.apply(&fsm.Mkdir{Path: pathOf("/d")})
+		g.apply(&fsm.Delete{Path: pathOf("/d"), Terms: &fsm.DeleteTerms{Trash: true}})
+		g.apply(&fsm.SetClock{})
+		time.Sleep(time.Minute)
+		duty.settings().TrashExpiry = time.Second
+		for _, spared := range []Sparing{{Earlier: 24 * time.Hour, Since: time.Now()}, {}} {
+			duty.settings().SparedTrash = spared
+			time.Sleep(time.Minute)
+			g.apply(&fsm.Purge{}) // brings the time
+			duty.round()
+			left := false
+			g.Freeze().TrashAfter("", func(*fsm.Trashed) bool { left = true; return false })
+			if left != (spared.Earlier > 0) {
+				t.Errorf("with %+v, the item is in the trash: %t", spared, left)
+			}
+		}
+	})
+}
