@@ -88,6 +88,14 @@ func (c *Census) on(n *fsm.Node) *nodeCensus {
 	return &nodeCensus{Node: *n}
 }
 
+// affords returns the lowest priority of the garbage that a node keeps. It gives garbage up only if
+// it could not afford it at the Census and cannot now: it may have been starting then.
+func (c *Census) affords(n *fsm.Node) priority {
+	then := c.on(n)
+	now := nodeCensus{Node: *n, bytes: then.bytes}
+	return min(then.affords(), now.affords())
+}
+
 // affords returns the lowest priority of the garbage that a node has space for. Garbage of a lower
 // priority counts as free, because it is deleted after its grace period. Otherwise a burst of
 // scratch files would push out what a backup needs.
@@ -112,12 +120,11 @@ func (c *Census) Bytes(s *fsm.State) (held, all map[fsm.NodeNum]int64) {
 	held = make(map[fsm.NodeNum]int64)
 	all = make(map[fsm.NodeNum]int64)
 	for _, node := range s.Nodes() {
-		counted := c.on(&node)
-		lowest := counted.affords()
+		lowest := c.affords(&node)
 		if !reliable(&node) || lowest == unaffordable {
 			continue
 		}
-		for level, bytes := range counted.bytes {
+		for level, bytes := range c.on(&node).bytes {
 			all[node.Num] += bytes
 			if priority(level) >= lowest {
 				held[node.Num] += bytes

@@ -118,6 +118,37 @@ func TestScratchFilesSinceTheCensusCostABackupNothing(t *testing.T) {
 	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), orders{1: scratch, 2: scratch})
 }
 
+func TestANodeThatHasRecoveredSinceTheCensusKeepsItsGarbage(t *testing.T) {
+	for name, c := range map[string]struct{ before, after func(*world) }{
+		"it was starting": {
+			func(w *world) {
+				d := w.disks[1]
+				d.seq++
+				w.Apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{Node: 1, Incarnation: d.registration.Incarnation, Seq: d.seq}}})
+			},
+			func(w *world) { w.report(1, nil, nil) },
+		},
+		"it was draining": {
+			func(w *world) { w.Apply(&fsm.SetService{Node: 1, Service: fsm.Draining}) },
+			func(w *world) { w.Apply(&fsm.SetService{Node: 1, Service: fsm.InService}) },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 3)
+			w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+			w.write("/f", 5)
+			w.backUp()
+			w.remove("/f")
+			c.before(w)
+			limits := wide()
+			limits.Hold = w.forBackups()
+			limits.Census = limits.Hold.Count(w.Freeze())
+			c.after(w)
+			wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), nil)
+		})
+	}
+}
+
 func TestGarbageThatReturnsWithItsDiskIsHeldBack(t *testing.T) {
 	for name, c := range map[string]struct {
 		then func(*world)

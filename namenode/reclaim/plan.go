@@ -78,7 +78,7 @@ func newPlanner(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits) *pla
 			continue
 		}
 		p.nodes = append(p.nodes, node.Num)
-		p.affords[node.Num] = limits.Census.on(&node).affords()
+		p.affords[node.Num] = limits.Census.affords(&node)
 		room := limits.PerNode * p.whole
 		for id := range ledger.nodes[node.Num] {
 			room -= p.cost(id)
