@@ -57,7 +57,7 @@ func killDuringCoding(r *run) {
 	const dir = "/users/archive"
 	r.settle()
 	r.must("mkdir", "-p", dir)
-	r.must("policy", "set", dir, "--allow-weaker", "--redundancy", "2+1", "--encode-after", "1h")
+	setErasureCode(r, dir, "1h")
 	names := []string{r.newName(dir), r.newName(dir)} // the data of one stripe
 	chunks := make(map[string][]admin.Replica)
 	for _, name := range names {

@@ -99,7 +99,7 @@ func corruptCodedFile(r *run) {
 	const dir = "/users/scans"
 	r.settle()
 	r.must("mkdir", "-p", dir)
-	r.must("policy", "set", dir, "--allow-weaker", "--redundancy", "2+1", "--encode-after", "0s")
+	setErasureCode(r, dir, "0s")
 	name := r.newName(dir)
 	if !r.apply(route{cliProtocol, alice}, putting(name, r.randomBytes(400_000))) {
 		return

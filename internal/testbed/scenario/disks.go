@@ -30,7 +30,20 @@ func removeDiskWithoutRoom(r *run) {
 	for _, dir := range dirs[1:] {
 		r.undo = append(r.undo, r.bed.LeaveRoom(dir, 0))
 	}
+	if r.hadCode {
+		makeRoomForShards(r, id, dirs[0])
+	}
 	removeDisk(r, id, dirs[0], "--reduce-redundancy")
+}
+
+// makeRoomForShards begins the removal, and adds a disk if the command asks for one. A shard has no
+// copy on another server, so it cannot be given up.
+func makeRoomForShards(r *run, id, old string) {
+	r.note("operator: remove %s, which may hold shards", old)
+	_, err := r.operate("--timeout", "10s", "admin", "disk", "remove", id, old, "--reduce-redundancy")
+	if err != nil && strings.Contains(err.Error(), "no other server confirms a copy") {
+		r.must("admin", "disk", "add", id, r.newDisk(id))
+	}
 }
 
 // removeDisk accepts a refusal for lack of room.

@@ -179,7 +179,7 @@ func restoreOffsite(r *run) {
 func makeCodedDirectory(r *run) string {
 	const dir = "/users/coded"
 	r.must("mkdir", "-p", dir)
-	r.must("policy", "set", dir, "--allow-weaker", "--redundancy", "2+1", "--encode-after", "0s")
+	setErasureCode(r, dir, "0s")
 	data := r.randomBytes(2 << 20)
 	r.insist("fill "+dir, func() error { return cliProtocol.put(r.as(root), dir+"/original", data) })
 	r.must("cp", "-f", dir+"/original", dir+"/copy")
