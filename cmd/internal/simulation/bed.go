@@ -49,6 +49,8 @@ type Bed struct {
 	log   *logBook
 	hosts []*host // in the order in which they were added
 	made  int     // hosts, disks and files of keys, for names
+
+	unmounts []func() // of all disks
 }
 
 // host is one machine.
@@ -73,6 +75,7 @@ func New(t *testing.T, servers ...Server) *Bed {
 	}
 	b := &Bed{Net: memnet.New(), t: t, dir: t.TempDir(), leaks: leak.NewWatch(t)}
 	b.log = newLogBook(t, b.leaks)
+	t.Cleanup(b.unmountDisks)
 	for _, server := range servers {
 		b.AddServer(server)
 	}

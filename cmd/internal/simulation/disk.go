@@ -46,11 +46,18 @@ func (b *Bed) mountDisk(name string, free int64) *disk {
 	unmount := simulated.Mount(point, d.space)
 	fileSystem := simulated.Of(point)
 	disks.Store(fileSystem, d)
-	b.t.Cleanup(func() {
+	b.unmounts = append(b.unmounts, func() {
 		disks.Delete(fileSystem)
 		unmount()
 	})
 	return d
+}
+
+// unmountDisks must follow the end of all servers: one may use a disk that was added after its start.
+func (b *Bed) unmountDisks() {
+	for _, unmount := range b.unmounts {
+		unmount()
+	}
 }
 
 // diskOf returns the disk that a path is on.
