@@ -6,9 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/site"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
@@ -177,4 +181,60 @@ func TestRestoredVersionsOfALogShareTheirChunks(t *testing.T) {
 			t.Errorf("%d versions are back", versions)
 		}
 	})
+}
+
+// A user may do this, and so does the restore: an object moves to an alias when a key below it arrives.
+func TestRestoreOutlivesTheFileWhoseChunksItWouldShare(t *testing.T) {
+	changes := map[string]func(*sites) error{
+		"moved to an alias": func(s *sites) error {
+			_, err := s.near.Bucket("/data").Put(s.Context(), "donor//below", strings.NewReader("x"), client.PutObjectOptions{})
+			return err
+		},
+		"deleted": func(s *sites) error {
+			return s.near.Delete(s.Context(), "/data/donor", client.DeleteOptions{})
+		},
+		"appended to": func(s *sites) error {
+			_, err := s.near.Append(s.Context(), "/data/donor", strings.NewReader("x"), client.UploadOptions{})
+			return err
+		},
+	}
+	for name, change := range changes {
+		t.Run(name, func(t *testing.T) {
+			virtual.Run(t, func(t *testing.T) {
+				const half = 100_000
+				s := nearSite(t)
+				content := inproc.Content(2*half, 1)
+				read := func(ranges []archive.Range) offsite.Content {
+					return func(yield func(offsite.Piece, error) bool) {
+						for _, r := range ranges {
+							if !yield(offsite.Piece{At: r.At, Data: content[r.At : r.At+r.Size]}, nil) {
+								return
+							}
+						}
+					}
+				}
+				ranges := []archive.Range{{Size: half}, {At: half, Size: half}}
+				written := time.Now().UTC()
+				donor := &archive.Entry{Path: "donor", Type: archive.File, Size: half, MTime: written, Content: ranges[:1]}
+				longer := &archive.Entry{Path: "longer", Type: archive.File, Size: 2 * half, MTime: written, Content: ranges}
+
+				to := &site.Destination{Client: s.near, Path: "/data", Warn: func(message string) { t.Error(message) }}
+				s.must(to.Start(t.Context(), new(archive.Point), false, func(err error) { t.Error(err) }))
+				_, err := to.Begin(t.Context(), &archive.Entry{Type: archive.Directory})
+				s.must(err)
+				s.must(to.Write(t.Context(), donor, read(donor.Content), false))
+
+				changeAndRead := func(ranges []archive.Range) offsite.Content {
+					if len(ranges) == 1 { // the second half, which is read after the donor was opened
+						if err := change(s); err != nil {
+							t.Error(err)
+						}
+					}
+					return read(ranges)
+				}
+				s.must(to.WriteFrom(t.Context(), longer, offsite.Source{Read: changeAndRead, Origins: []offsite.Origin{{Donor: donor}, {}}}, false))
+				inproc.Expect(t, s.near, "/data/longer", content)
+			})
+		})
+	}
 }

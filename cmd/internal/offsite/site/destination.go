@@ -300,8 +300,12 @@ func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.En
 		default:
 			_, err = d.Client.Compose(ctx, name, shared.parts, options)
 		}
-		if unreadable := shared.close(); shared.parts != nil {
-			return cmp.Or(unreadable, err)
+		if unreadable := shared.close(); unreadable != nil {
+			return unreadable
+		}
+		// After a Conflict, a donor has moved or changed since it was opened. The archive has its bytes, too.
+		if shared.parts != nil && dfs.CodeOf(err) != dfs.Conflict {
+			return err
 		}
 	} else if !byKey {
 		if err := d.writeSparse(ctx, name, e, content, options); err != errDense {
