@@ -73,6 +73,7 @@ func rackTroubles() []trouble {
 			other, err := net.Listen("tcp", s.RaftAddress("s2"))
 			s.must(err)
 			s.later(func() { s.must(other.Close()) })
+			s.t.Cleanup(func() { _ = other.Close() }) // after a failure, the next cluster gets this address
 			s.do("dfs admin config set voters 2")
 		},
 		finds:  []finding{{health.SpareCannotJoin, health.AtRisk, "s2 could not take a vote"}},

@@ -225,7 +225,8 @@ func (v *voter) join(ctx context.Context, group entry.Group) error {
 	if v.node == nil {
 		if err := v.start(ctx); err != nil {
 			v.report(err.Error())
-			return err
+			// A port in use is Unavailable, which a server that has just started would not log.
+			return dfs.Errorf(dfs.Conflict, "%w", err)
 		}
 	}
 	if listed {

@@ -241,3 +241,21 @@ func TestAVoteThatMovesLeavesTheAuditLogAndNoCurrentBackup(t *testing.T) {
 		}
 	})
 }
+
+// The advice points to the log, so that has the cause also in the first seconds of a server.
+func TestASpareThatCannotJoinLogsWhyBeforeTheStatusSaysIt(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		const cause = "cannot listen for other NameNodes"
+		w := watchVotes(t, withVoters("1", ""), withVoters("1", ""))
+		squatter, err := w.Net.Host("s2").Listen(t.Context(), w.Address("s2", RaftPort))
+		w.must(err)
+		w.run("admin", "config", "set", "voters", "2")
+		w.await("the status has the cause", time.Minute, func(s *health.Status) bool {
+			return slices.ContainsFunc(s.Findings, func(f health.Finding) bool { return strings.Contains(f.Reason, cause) })
+		})
+		if lines := strings.Count(w.Log("s2"), cause); lines != 1 {
+			t.Errorf("the log of s2 has the cause %d times", lines)
+		}
+		w.must(squatter.Close())
+	})
+}
