@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
@@ -22,6 +24,26 @@ func Read(file string) (urls []string) {
 	content, _ := owner.ReadFile(file, maxFile)
 	for line := range strings.FieldsSeq(string(content)) {
 		if url, err := dfs.ParseBaseURL(line); err == nil && len(urls) < maxURLs {
+			urls = append(urls, url)
+		}
+	}
+	return urls
+}
+
+// Update returns what to remember of a Raft group. A leader that is still replaying its log after a
+// restart lists the other members without their URLs. The known URLs then stay: they may be the
+// only way back to the cluster if that leader fails next.
+func Update(known []string, group admin.Group) (urls []string) {
+	for _, m := range group.Members {
+		if m.URL != "" {
+			urls = append(urls, m.URL)
+		}
+	}
+	if len(urls) == len(group.Members) {
+		return urls
+	}
+	for _, url := range known {
+		if !slices.Contains(urls, url) {
 			urls = append(urls, url)
 		}
 	}

@@ -285,7 +285,7 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 	case group.ClusterID != string(r.ClusterID):
 		return dfs.Errorf(dfs.WrongCluster, "%s is of cluster %s, and this server of %s", group.Leader.URL, group.ClusterID, r.ClusterID)
 	}
-	urls := urlsOf(group.Group)
+	urls := members.Update(*s.members.Load(), group.Group)
 	s.members.Store(&urls)
 	configErr := s.config.follow(ctx, s.client, group.ConfigVersion()) // before a port is opened
 	s.shareAddresses()

@@ -303,7 +303,7 @@ func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, fo
 	}
 	urls := s.flags.peerURLs()
 	if found.Leader != nil {
-		r.ClusterID, urls = dfs.ClusterID(found.ClusterID), urlsOf(found.Group)
+		r.ClusterID, urls = dfs.ClusterID(found.ClusterID), members.Update(urls, found.Group)
 	}
 	r.Founder = r.ClusterID == ""
 	if err := cmp.Or(s.checkFounding(), s.readSeed()); err != nil {
@@ -321,15 +321,6 @@ func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, fo
 		return err
 	}
 	return s.dir.Save(r)
-}
-
-func urlsOf(group admin.Group) (urls []string) {
-	for _, m := range group.Members {
-		if m.URL != "" {
-			urls = append(urls, m.URL)
-		}
-	}
-	return urls
 }
 
 func (s *serverSetup) chooseHost(found *entry.Cluster) (err error) {

@@ -45,10 +45,7 @@ func (r *Run) remember(ctx context.Context, c *client.Client) {
 	if err != nil || group.Leader == nil {
 		return
 	}
-	var urls []string
-	for _, m := range group.Members {
-		urls = append(urls, m.URL)
-	}
+	urls := members.Update(members.Read(r.membersFile), group)
 	if err := members.Cache(r.membersFile, urls); err != nil && r.Verbose {
 		r.printError("the members of the cluster cannot be remembered: " + err.Error())
 	}
