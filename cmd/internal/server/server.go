@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 	"github.com/dfs-go/dfs-go/cmd/internal/members"
@@ -304,7 +305,7 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 	if placed || r.Welcomed {
 		err = errors.Join(err, s.publish(entry.ByItself(ctx)))
 	}
-	knownHere := s.voter.node == nil || slices.Contains(urls, s.plan.self.URL())
+	knownHere := s.voter.node == nil || slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.URL == s.plan.self.URL() })
 	if placed && r.Welcomed && s.serving && knownHere {
 		err = errors.Join(err, s.next.finish(r))
 	}
