@@ -70,16 +70,19 @@ func (r Racks) Fits(data, parity, perRack int) Fit {
 	return fit
 }
 
-// codingRoom is what coding needs on each DataNode to work in: a chunk is written as replicas first,
-// and those stay until its stripe is complete.
+// codingRoom is what coding needs on each DataNode of a stripe to work in: a chunk is written as
+// replicas first, and those stay until its stripe is complete.
 const codingRoom = 2 * wholeChunk
 
 // Writable is Fits for files that are yet to be written.
 func (r Racks) Writable(data, parity, perRack int) Fit {
+	all := max(1, r.Width(NoLimit))
+	working := min(all, 2*(data+parity)) // one stripe is encoded while the next fills
+	share := codingRoom * int64(working) / int64(all)
 	forStripes := make(Racks)
 	for rack, nodes := range r {
 		for _, bytes := range nodes {
-			forStripes.Add(rack, max(0, bytes-codingRoom))
+			forStripes.Add(rack, max(0, bytes-share))
 		}
 	}
 	fit := forStripes.Fits(data, parity, perRack)

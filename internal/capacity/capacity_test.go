@@ -83,8 +83,11 @@ func TestWhatIsLeftWithoutRemaindersCanBeWritten(t *testing.T) {
 }
 
 func TestCodingKeepsRoomToWorkIn(t *testing.T) {
-	for _, test := range []struct{ chunksOfANode, data, want int64 }{{10, 2, 16}, {10, 1, 15}, {2, 2, 3}} {
-		racks := Racks{"": slices.Repeat([]int64{test.chunksOfANode * wholeChunk}, 3)}
+	for _, test := range []struct{ nodes, chunksOfANode, data, want int64 }{
+		{3, 10, 2, 16}, {3, 10, 1, 15}, {3, 2, 2, 3},
+		{6, 10, 2, 32}, {12, 10, 2, 72}, // more DataNodes than two stripes have keep no more
+	} {
+		racks := Racks{"": slices.Repeat([]int64{test.chunksOfANode * wholeChunk}, int(test.nodes))}
 		if fit := racks.Writable(int(test.data), 1, NoLimit); fit != (Fit{test.want * wholeChunk, int(test.data), 1}) {
 			t.Errorf("%+v: %+v", test, fit)
 		}
