@@ -179,6 +179,49 @@ func TestAgeCountsFromTheArrivalUnderTheKey(t *testing.T) {
 	})
 }
 
+// A future date hides when a file has come: it survives a later move. Counting from the correction
+// of the clock, as the trash does, would delete "moved" on the day of its arrival.
+func TestWhatIsDatedAheadExpiresLateAndNeverEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newFakeGroup(t)
+		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+		put := func(name string) {
+			g.apply(&fsm.PutFile{Path: pathOf(name), Replication: 1, ChunkSize: dfs.DefaultChunkSize})
+		}
+		put("/b/before")
+		rules := dfs.NewLifecycle(must(g.Freeze().Stat(pathOf("/b"))).Inode, []dfs.LifecycleRule{{Days: 2}})
+		g.setAttribute("/b", dfs.AttrLifecycle, string(must(json.Marshal(rules))))
+		duty := &lifecycle{group: g.group(), day: day}
+		expectAfter := func(d time.Duration, want string) {
+			t.Helper()
+			time.Sleep(d)
+			duty.round()
+			var left []string
+			must(g.Freeze().ListObjects(pathOf("/b"), fsm.ObjectQuery{}, func(o fsm.Object) bool {
+				left = append(left, o.Name)
+				return true
+			}))
+			if got := strings.Join(left, " "); got != want {
+				t.Errorf("%q are left; want %q", got, want)
+			}
+		}
+
+		g.index++
+		must(g.Apply(g.index, fsm.Encode(&fsm.Purge{}, "", time.Now().Add(30*day))))
+		put("/b/dir/ahead")
+		put("/outside")
+		g.apply(&fsm.SetClock{})
+		put("/b/after")
+		put("/b/dir/after")
+		expectAfter(3*day, "dir/after dir/ahead")
+
+		g.apply(&fsm.Rename{From: pathOf("/outside"), To: pathOf("/b/moved")})
+		expectAfter(0, "dir/after dir/ahead moved")
+		expectAfter(28*day, "dir/after dir/ahead moved")
+		expectAfter(day+time.Minute, "")
+	})
+}
+
 func TestLifecycleKeepsANumberOfVersionsWithoutDays(t *testing.T) {
 	g, bucket := newFakeGroup(t), pathOf("/b")
 	g.apply(&fsm.RaiseLevel{Level: fsm.ObjectsLevel, Needs: "x"})

@@ -201,7 +201,11 @@ func wrongClock(r *run) {
 	if len(r.bed.Servers()) == 1 {
 		offsets = []time.Duration{-year, year} // it has to believe a small jump
 	}
-	setClock(pick(r.random, offsets))
+	offset := pick(r.random, offsets)
+	if len(r.bed.Servers()) == 1 && offset > 0 && r.datedAhead.IsZero() {
+		r.datedAhead = time.Now()
+	}
+	setClock(offset)
 	for range 3 {
 		r.work(8)
 		ctx, cancel := context.WithTimeout(r.t.Context(), 3*time.Second)

@@ -69,8 +69,9 @@ type run struct {
 	hadLargeFile bool
 	hadCode      bool // a storage policy has had an erasure code
 	rotations    int
-	sharedDirs   []string // of the loads whose calls are checked for linearizability
-	damaged      bool     // replicas were, so that some may be in quarantine
+	sharedDirs   []string  // of the loads whose calls are checked for linearizability
+	damaged      bool      // replicas were, so that some may be in quarantine
+	datedAhead   time.Time // when the clock of a lone server was first set ahead; zero for never
 }
 
 // chooseSite returns the servers of a seed, and how many of them are to vote.

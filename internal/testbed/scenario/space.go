@@ -137,6 +137,9 @@ func checkExpiry(r *run) {
 		return
 	}
 	for _, name := range r.below("/s3/" + expiringBucket) {
+		if r.mayBeDatedAhead(name) {
+			continue
+		}
 		err := eventually(r.Patience, func() error {
 			if _, err := r.download(name); !errors.Is(err, fs.ErrNotExist) {
 				return fmt.Errorf("%s does not expire; reading it: %v", name, outcome(err))
@@ -148,6 +151,13 @@ func checkExpiry(r *run) {
 			return
 		}
 	}
+}
+
+// mayBeDatedAhead tells whether a file came or changed since the clock of a lone server ran ahead.
+// It keeps that date, or gets it from its source or its directory, and lifecycle rules count from there.
+func (r *run) mayBeDatedAhead(name string) bool {
+	f := r.at(name)
+	return !r.datedAhead.IsZero() && (f.doubt != nil || f.written.After(r.datedAhead))
 }
 
 const bulkSize = 4 << 20 // one chunk
