@@ -49,4 +49,6 @@ const (
 	WorkloadsLevel         = 9 // credentials keep the claims of their tokens, and idle workloads are removed
 
 	ConvergenceLevel = 10 // every change that 0.9.0 makes to the state machine
+
+	MendingLevel = 11 // every change that 0.10.0 makes to the state machine
 )
