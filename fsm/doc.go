@@ -7,6 +7,9 @@
 // command by the leader that proposes it. A command that makes no sense in the
 // present state is refused with a typed error, the same on every NameNode.
 //
+// This package has no raft.FSM. That is StateMachine in namenode/metadir/statemachine.go, which
+// hands the committed entries to a Machine, and saves and restores its snapshots.
+//
 // state.go has the replicated data, in type tables. Its parts with rules of their own are the
 // packages tree, storage (with chunk, upload and fleet), lease, event, access, request and
 // roster. Three types work on the tables, which know none of them:
