@@ -23,16 +23,16 @@ const (
 
 var databaseMounts = []system{
 	ours(func(t *turn) { runDatabases(t, t.servers(3).mount().dir) }),
-	peer("MooseFS", func(t *turn) { runDatabases(t, peers.MooseFS(t).Dir) }),
+	{name: "MooseFS", peer: true, apart: true, measure: func(t *turn) { runDatabases(t, peers.MooseFS(t).Dir) }},
 }
 
 func runDatabases(t *turn, dir string) {
 	size := t.size("LARGE_MIB", 10<<10, 256) * mib
-	t.record("size of the file, MiB", float64(size/mib))
+	t.record("size of the file, MiB", float64(size/mib), aim{Check: true})
 	large := newImage(t, filepath.Join(dir, "large"), size)
 	defer large.close(t) // the mount ends before the test's cleanup
 	t.record("4 KiB reads at random, one at a time, per second", t.forAWhile(1, large.read))
-	t.record("the same, 16 at once", t.forAWhile(queueDepth, large.read), timesPeer(1.5))
+	t.record("the same, 16 at once", t.forAWhile(queueDepth, large.read), times(1.5, "MooseFS"))
 	t.record("KiB moved by such a read", t.kibMoved(func() error { return large.read(t.Context(), 0) }), lessIsBetter)
 
 	opening, transaction := large.costs(t)
@@ -40,9 +40,9 @@ func runDatabases(t *turn, dir string) {
 	defer reference.close(t)
 	referenceOpening, referenceTransaction := reference.costs(t)
 	t.record("KiB moved by an `open`", opening, lessIsBetter)
-	t.record("`open`, over that of a file of 64 MiB", opening/referenceOpening, atMost(2))
+	t.record("`open`, over that of a file of 64 MiB", opening/referenceOpening, checkAtMost(2))
 	t.record("KiB moved by 8 reads and a synced write", transaction, lessIsBetter)
-	t.record("those, over the same in a file of 64 MiB", transaction/referenceTransaction, atMost(2))
+	t.record("those, over the same in a file of 64 MiB", transaction/referenceTransaction, checkAtMost(2))
 	runPostgres(t, dir)
 }
 
@@ -130,6 +130,6 @@ func runPostgres(t *turn, dir string) {
 	}
 	scale, seconds := t.size("PG_SCALE", 100, 2), t.size("PG_SECONDS", 30, 3)
 	rates := string(t.shell(dir, pgbench, filepath.Dir(found[0]), strconv.Itoa(scale), strconv.Itoa(seconds)).output)
-	t.record("`pgbench`, read-only, 16 clients, per second", field(rates, "reads "), timesPeer(1))
-	t.record("`pgbench` with writes, 16 clients, per second", field(rates, "writes "), timesPeer(0.5))
+	t.record("`pgbench`, read-only, 16 clients, per second", field(rates, "reads "), times(1, "MooseFS"))
+	t.record("`pgbench` with writes, 16 clients, per second", field(rates, "writes "), times(0.5, "MooseFS"))
 }

@@ -29,7 +29,7 @@ var fileSystems = []system{
 		useFiles(t, t.servers(3).mount("--writeback").dir, mountAims{unpack: 1.5, remove: 1.5})
 	}},
 	peer("CephFS", func(t *turn) { useFiles(t, peers.CephFS(t).Dir, mountAims{}) }),
-	peer("MooseFS", func(t *turn) { useFiles(t, peers.MooseFS(t).Dir, mountAims{}) }),
+	{name: "MooseFS", peer: true, apart: true, measure: func(t *turn) { useFiles(t, peers.MooseFS(t).Dir, mountAims{}) }},
 }
 
 type mounted struct {

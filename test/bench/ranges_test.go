@@ -73,7 +73,7 @@ func readRanges(t *turn, c *gateways.S3, _ []int) {
 	t.writeNoise(filepath.Join(dir, "reference"), referenceSize)
 	t.writeNoise(filepath.Join(dir, "large"), size)
 	copyWithCLI("reference", "s3://box/reference")
-	t.record("size of the object, MiB", float64(size/mib))
+	t.record("size of the object, MiB", float64(size/mib), aim{Check: true})
 	t.record("`aws s3 cp` up, MiB/s", float64(size/mib)/copyWithCLI("large", "s3://box/large"), timesPeer(1.2))
 	t.record("`aws s3 cp` down, MiB/s", float64(size/mib)/copyWithCLI("s3://box/large", "copy"), timesPeer(1.2))
 	t.shell(dir, "cmp large copy; rm copy")
@@ -83,5 +83,5 @@ func readRanges(t *turn, c *gateways.S3, _ []int) {
 	reference := t.kibMoved(func() error { return getRange(t.Context(), "reference", referenceSize, kib) })
 	large := t.kibMoved(func() error { return getRange(t.Context(), "large", size, kib) })
 	t.record("KiB moved by a GET of 1 KiB", large, lessIsBetter)
-	t.record("the same, over that in an object of 64 MiB", large/reference, atMost(2))
+	t.record("the same, over that in an object of 64 MiB", large/reference, checkAtMost(2))
 }

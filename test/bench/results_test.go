@@ -40,6 +40,7 @@ type aim struct {
 	Relative bool    `json:"relative,omitempty"` // the bound is for the ratio to the best peer
 	Peer     string  `json:"peer,omitempty"`     // or to this one
 	Less     bool    `json:"less,omitempty"`     // less is better, and the bound is an upper one
+	Check    bool    `json:"check,omitempty"`    // the row only checks the run, and the manual leaves it out
 }
 
 func atLeast(bound float64) aim            { return aim{Bound: bound} }
@@ -47,6 +48,7 @@ func atMost(bound float64) aim             { return aim{Bound: bound, Less: true
 func timesPeer(ratio float64) aim          { return aim{Bound: ratio, Relative: true} }
 func times(ratio float64, peer string) aim { return aim{Bound: ratio, Relative: true, Peer: peer} }
 func below(peer string) aim                { return aim{Bound: 1, Relative: true, Peer: peer, Less: true} }
+func checkAtMost(bound float64) aim        { return aim{Bound: bound, Less: true, Check: true} }
 
 var lessIsBetter = aim{Less: true}
 
@@ -97,12 +99,15 @@ func median(values []float64) float64 {
 	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
-// table is Markdown, with rows and columns in the order of their first figures. Aims are for
-// whoever measures; the manual has none.
+// table is Markdown, with rows and columns in the order of their first figures. Aims and checks are
+// for whoever measures; the manual has none.
 func (r *results) table(withAims, withOrigin bool) string {
 	var rows, columns []string
 	var hasAims bool
 	for _, f := range r.Figures {
+		if f.Aim.Check && !withAims {
+			continue
+		}
 		if !slices.Contains(rows, f.Row) {
 			rows = append(rows, f.Row)
 		}

@@ -50,6 +50,19 @@ func TestRowsSayHowToReadThem(t *testing.T) {
 	}
 }
 
+func TestChecksStayOutOfTheManual(t *testing.T) {
+	r := results{Figures: []figure{
+		{Row: "speed", Column: "ours", Value: 5},
+		{Row: "growth", Column: "ours", Value: 3, Aim: checkAtMost(2)},
+	}}
+	if got := r.table(false, false); !strings.HasSuffix(got, "| speed | 5 |\n") {
+		t.Errorf("the manual gets %q; want it to end with the speed", got)
+	}
+	if got := r.table(true, false); !strings.HasSuffix(got, "| growth ↓ | 3 | ≤ 2: missed |\n") {
+		t.Errorf("whoever measures gets %q; want it to end with the missed check", got)
+	}
+}
+
 func TestTablesReplaceTheirPlaces(t *testing.T) {
 	dir := t.TempDir()
 	document := filepath.Join(dir, "page.md")
