@@ -106,7 +106,7 @@ func firstPermissions(what newNode, dir client.Entry) map[string]string {
 }
 
 // setACL replaces an ACL, or removes it for nil.
-func (fs *fileSystem) setACL(interrupted <-chan struct{}, in *fuse.InHeader, xattr string, acl dfs.PosixACL) fuse.Status {
+func (fs *fileSystem) setACL(in *fuse.InHeader, xattr string, acl dfs.PosixACL) fuse.Status {
 	f := fs.nodes.FileOf(fs.nodes.Get(in.NodeId))
 	// cp and mv set every mode this way. As a chmod it can go with the commit of the file.
 	if info := fs.nodes.Info(f.node); aclOf(info.Entry, xattr) == nil {
@@ -115,10 +115,10 @@ func (fs *fileSystem) setACL(interrupted <-chan struct{}, in *fuse.InHeader, xat
 		}
 		if xattr == xattrAccessACL && !acl.Extended() {
 			request := fuse.SetAttrInCommon{InHeader: *in, Valid: fuse.FATTR_MODE, Mode: modeWithACL(fs.attrOf(fs.nodes.Get(in.NodeId)), acl, in.Caller)}
-			return fs.SetAttr(interrupted, &fuse.SetAttrIn{SetAttrInCommon: request}, new(fuse.AttrOut))
+			return fs.SetAttr(nil, &fuse.SetAttrIn{SetAttrInCommon: request}, new(fuse.AttrOut))
 		}
 	}
-	return fs.serve(interrupted, in, func(ctx context.Context) error {
+	return fs.serve(in, func(ctx context.Context) error {
 		if err := f.take(ctx); err != nil {
 			return err
 		}

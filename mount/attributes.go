@@ -167,9 +167,9 @@ func (fs *fileSystem) tellEntry(n *node, valid time.Duration, out *fuse.EntryOut
 }
 
 // GetAttr implements fuse.RawFileSystem.
-func (fs *fileSystem) GetAttr(interrupted <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
+func (fs *fileSystem) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
 	n := fs.nodes.Get(in.NodeId)
-	if status := fs.revalidate(interrupted, &in.InHeader); !status.Ok() {
+	if status := fs.revalidate(&in.InHeader); !status.Ok() {
 		return status
 	}
 	v := fs.catchUp(n)
@@ -179,10 +179,10 @@ func (fs *fileSystem) GetAttr(interrupted <-chan struct{}, in *fuse.GetAttrIn, o
 }
 
 // revalidate brings the node of a request up to date. What the cluster does not find any more stays as it was.
-func (fs *fileSystem) revalidate(interrupted <-chan struct{}, in *fuse.InHeader) fuse.Status {
+func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 	n := fs.nodes.Get(in.NodeId)
 	if fs.nodes.Due(n, 0) {
-		status := fs.serve(interrupted, in, func(ctx context.Context) error {
+		status := fs.serve(in, func(ctx context.Context) error {
 			defer fs.files.holdPaths()()
 			return fs.restat(ctx, n)
 		})
@@ -215,7 +215,7 @@ func (fs *fileSystem) restat(ctx context.Context, n *node) error {
 
 // SetAttr implements fuse.RawFileSystem. If the size differs from the one that it knows, the kernel
 // drops its pages by itself.
-func (fs *fileSystem) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
+func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	f, request := fs.nodes.FileOf(fs.nodes.Get(in.NodeId)), *in
 	defer func() {
 		v := fs.nodes.View(f.node)
@@ -229,9 +229,9 @@ func (fs *fileSystem) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, o
 		return fs.inTurn(ctx, f, func() error { return fs.setAttr(ctx, f, t, &request) })
 	}
 	if in.Valid&(fuse.FATTR_SIZE|fuse.FATTR_FH) == fuse.FATTR_SIZE { // only truncate(2) is known to have a path
-		return fs.serveChange(interrupted, &in.InHeader, fs.nodes.LastName(f.node), set)
+		return fs.serveChange(&in.InHeader, fs.nodes.LastName(f.node), set)
 	}
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error { return set(ctx, try{}) })
+	return fs.serve(&in.InHeader, func(ctx context.Context) error { return set(ctx, try{}) })
 }
 
 func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetAttrIn) error {

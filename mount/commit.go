@@ -65,7 +65,7 @@ func (fs *fileSystem) commitIfOpen(f *file) error {
 }
 
 // Flush implements fuse.RawFileSystem. The kernel sends it for each close of a descriptor.
-func (fs *fileSystem) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.Status {
+func (fs *fileSystem) Flush(_ <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	h, thread, closer := fs.handles.get(in.Fh), in.Pid, lockHolder{owner: in.LockOwner}
 	if h == nil {
 		return fuse.EBADF
@@ -73,7 +73,7 @@ func (fs *fileSystem) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.
 	if h.idle() || fs.closeLater(h) {
 		return fuse.OK
 	}
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		return fs.eventually(ctx, h.file, func() (err error) {
 			if !fs.closesAgain(h, thread) {
 				err = fs.flush(h)
@@ -123,7 +123,7 @@ func (fs *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 		})
 		return
 	}
-	_ = fs.await(nil, 0, func(ctx context.Context) error { return fs.release(ctx, id, h) }) // it goes on after a timeout
+	_ = fs.await(0, func(ctx context.Context) error { return fs.release(ctx, id, h) }) // it goes on after a timeout
 }
 
 // release ends a handle. What is left to commit was written through a mapping after the close.
@@ -162,12 +162,12 @@ func (fs *fileSystem) finishSave(f *file) error {
 
 // Fsync implements fuse.RawFileSystem. As on Linux, each handle hears of a loss that happens while it is open,
 // and a later one if no fsync has reported it.
-func (fs *fileSystem) Fsync(interrupted <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+func (fs *fileSystem) Fsync(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	h := fs.handles.get(in.Fh)
 	if h == nil {
 		return fuse.EBADF
 	}
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		kept, err := fs.seize(ctx, h.file, func() error {
 			if err := h.check(); err != nil {
 				return err
@@ -193,8 +193,8 @@ func (fs *fileSystem) endSync(ctx context.Context, err error) error {
 
 // FsyncDir implements fuse.RawFileSystem. The kernel does not pass
 // syncfs(2) on to FUSE, so an fsync of the root stands in for it.
-func (fs *fileSystem) FsyncDir(interrupted <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+func (fs *fileSystem) FsyncDir(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
+	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		switch {
 		case in.NodeId != inodes.RootID:
 			return fs.endSync(ctx, fs.settle(ctx, fs.nodes.Get(in.NodeId)))

@@ -16,11 +16,11 @@ import (
 
 // Create implements fuse.RawFileSystem. The file appears at once, empty, so that O_EXCL holds
 // among all clients. Under a write delegation, that is before anybody else can look.
-func (fs *fileSystem) Create(interrupted <-chan struct{}, in *fuse.CreateIn, text string, out *fuse.CreateOut) fuse.Status {
+func (fs *fileSystem) Create(_ <-chan struct{}, in *fuse.CreateIn, text string, out *fuse.CreateOut) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
 	t := fs.beginTry(in.Pid, at)
 	t.previous.drop()
-	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		for range openTries {
 			err := fs.create(ctx, t, in, text, out)
 			switch {
@@ -97,11 +97,11 @@ func (fs *fileSystem) plainlyAllowed(in *fuse.CreateIn, dir, n *node) bool {
 }
 
 // Tmpfile implements fuse.RawFileSystem.
-func (fs *fileSystem) Tmpfile(interrupted <-chan struct{}, in *fuse.CreateIn, out *fuse.CreateOut) fuse.Status {
+func (fs *fileSystem) Tmpfile(_ <-chan struct{}, in *fuse.CreateIn, out *fuse.CreateOut) fuse.Status {
 	if fs.session.current() == 0 {
 		return fuse.ENOTSUP
 	}
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error { return fs.create(ctx, try{}, in, "", out) })
+	return fs.serve(&in.InHeader, func(ctx context.Context) error { return fs.create(ctx, try{}, in, "", out) })
 }
 
 func (fs *fileSystem) create(ctx context.Context, t try, in *fuse.CreateIn, name string, out *fuse.CreateOut) error {

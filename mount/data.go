@@ -59,7 +59,7 @@ type pendingWrite struct {
 }
 
 // Write implements fuse.RawFileSystem. Below level 6 the kernel has chosen the offset of an append.
-func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
+func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	h := fs.handles.get(in.Fh)
 	if h == nil {
 		return 0, fuse.EBADF
@@ -83,7 +83,7 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 	commits := in.Flags&syscall.O_DSYNC != 0 && (h.direct || in.Flags&syscall.O_DIRECT != 0)
 	// After a loss that nobody has asked about, as by a shell, the next writer finds out at once whether the cause remains.
 	commits = commits || !h.saving.Load() && fs.losses.has(fs.nodes.Info(h.node).Inode)
-	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		err := fs.inTurn(ctx, h.file, func() error {
 			defer buffers.Put(buffer)
 			return fs.write(h, w)
@@ -101,7 +101,7 @@ func (fs *fileSystem) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data 
 			return err
 		}
 		if err = fs.eventually(ctx, h.file, func() error { return fs.flush(h) }); err == errLeftRunning {
-			return syscall.EIO // programs repeat a write after EINTR
+			return syscall.EIO // the write is accepted, but not durable
 		}
 		return err
 	})
@@ -152,13 +152,13 @@ func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 }
 
 // Fallocate implements fuse.RawFileSystem. It reserves nothing.
-func (fs *fileSystem) Fallocate(interrupted <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
+func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.Status {
 	const holes = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_ZERO_RANGE
 	offset, length, mode := int64(in.Offset), int64(in.Length), in.Mode
 	if mode&^(unix.FALLOC_FL_KEEP_SIZE|holes) != 0 {
 		return fuse.Status(syscall.EOPNOTSUPP)
 	}
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		return fs.use(ctx, in.Fh, func(h *handle) (err error) {
 			grows := mode&unix.FALLOC_FL_KEEP_SIZE == 0 && offset+length > h.draft.Size()
 			if !grows && mode&holes == 0 {
@@ -186,9 +186,9 @@ func (fs *fileSystem) Fallocate(interrupted <-chan struct{}, in *fuse.FallocateI
 }
 
 // Lseek implements fuse.RawFileSystem. The kernel asks only for data and holes.
-func (fs *fileSystem) Lseek(interrupted <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
+func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
 	offset, whence := int64(in.Offset), in.Whence
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		var found int64
 		err := fs.use(ctx, in.Fh, func(h *handle) (err error) {
 			seek := h.draft.SeekHole
@@ -214,7 +214,7 @@ func (fs *fileSystem) Lseek(interrupted <-chan struct{}, in *fuse.LseekIn, out *
 const minClone = 256 << 10
 
 // CopyFileRange implements fuse.RawFileSystem. After EOPNOTSUPP the kernel copies the bytes itself.
-func (fs *fileSystem) CopyFileRange(interrupted <-chan struct{}, in *fuse.CopyFileRangeIn) (written uint32, _ fuse.Status) {
+func (fs *fileSystem) CopyFileRange(_ <-chan struct{}, in *fuse.CopyFileRangeIn) (written uint32, _ fuse.Status) {
 	source, target := fs.handles.get(in.FhIn), fs.handles.get(in.FhOut)
 	from, to, length := int64(in.OffIn), int64(in.OffOut), int64(min(in.Len, math.MaxInt32&^(maxRequest-1)))
 	switch {
@@ -227,7 +227,7 @@ func (fs *fileSystem) CopyFileRange(interrupted <-chan struct{}, in *fuse.CopyFi
 	if first.node.ID > second.node.ID {
 		first, second = second, first
 	}
-	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		var copied int64
 		err := fs.inTurn(ctx, first, func() (err error) {
 			if second != first {

@@ -30,7 +30,7 @@
 //   - namespace (namespace.go, bypath.go): the requests to the cluster, by inode or by path
 //
 // Start reading at internal/inodes, paths.go (names), open.go (close-to-open), read.go, data.go (writing) and commit.go.
-// background.go does what no request asks for, and interrupt.go ends waits for signals and timeouts.
+// background.go does what no request asks for, and interrupt.go ends waits for fatal signals and timeouts.
 // Commits and unlocks have no timeout: they keep the turn of their file until the cluster responds.
 //
 // Locks are taken in this order: the turn of a file (two only by the ID of their nodes) or listing.mu,

@@ -60,9 +60,9 @@ func (l *listing) advance(offset uint64) bool {
 
 // OpenDir implements fuse.RawFileSystem. Every listing asks the cluster, or a delegation: that is close-to-open.
 // Programs such as rm -r go on from the descriptor, so the path is checked here, with the first page.
-func (fs *fileSystem) OpenDir(interrupted <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
+func (fs *fileSystem) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	l := &listing{dir: fs.nodes.Get(in.NodeId)}
-	status := fs.serveChange(interrupted, &in.InHeader, fs.nodes.LastName(l.dir), func(ctx context.Context, t try) error {
+	status := fs.serveChange(&in.InHeader, fs.nodes.LastName(l.dir), func(ctx context.Context, t try) error {
 		if expected, err := fs.expect(t, l.dir); expected == nil {
 			return err
 		}
@@ -96,14 +96,14 @@ func (fs *fileSystem) ReleaseDir(in *fuse.ReleaseIn) {
 }
 
 // ReadDir implements fuse.RawFileSystem.
-func (fs *fileSystem) ReadDir(interrupted <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	return fs.list(interrupted, in, func(_ *node, _ listed, entry fuse.DirEntry) bool { return out.AddDirEntry(entry) })
+func (fs *fileSystem) ReadDir(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
+	return fs.list(in, func(_ *node, _ listed, entry fuse.DirEntry) bool { return out.AddDirEntry(entry) })
 }
 
 // ReadDirPlus implements fuse.RawFileSystem. It spares the kernel a lookup of each name, as long
 // as the page is young and this mount has not changed the directory since it was asked for.
-func (fs *fileSystem) ReadDirPlus(interrupted <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
-	return fs.list(interrupted, in, func(dir *node, info listed, entry fuse.DirEntry) bool {
+func (fs *fileSystem) ReadDirPlus(_ <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
+	return fs.list(in, func(dir *node, info listed, entry fuse.DirEntry) bool {
 		place, valid := out.AddDirLookupEntry(entry), fs.config.AttrTimeout-time.Since(info.asked)
 		if place != nil && !info.asked.IsZero() && valid > 0 && fs.nodes.UnchangedSince(dir, info.asked) {
 			fs.tellEntry(fs.nodes.Learn(name{Dir: dir, Name: info.Name}, info.Inode, info.asked), valid, place)
@@ -113,11 +113,11 @@ func (fs *fileSystem) ReadDirPlus(interrupted <-chan struct{}, in *fuse.ReadIn, 
 }
 
 // list gives entries to add until it has no more room.
-func (fs *fileSystem) list(interrupted <-chan struct{}, in *fuse.ReadIn, add func(*node, listed, fuse.DirEntry) bool) fuse.Status {
+func (fs *fileSystem) list(in *fuse.ReadIn, add func(*node, listed, fuse.DirEntry) bool) fuse.Status {
 	l := fs.listings.get(in.Fh)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		defer fs.files.holdPaths()()
 		if err := l.failure; err != nil {
 			l.failure = nil

@@ -75,8 +75,8 @@ func (holder lockHolder) unlock() client.FileLock {
 }
 
 // GetLk implements fuse.RawFileSystem. A process on another machine has the ID 0.
-func (fs *fileSystem) GetLk(interrupted <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.Status {
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+func (fs *fileSystem) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.Status {
+	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		at, wanted := fs.nodes.PlaceOf(fs.nodes.Get(in.NodeId)), lockOf(in)
 		if out.Lk = (fuse.FileLock{Typ: syscall.F_UNLCK}); at.InSnapshot() {
 			return nil
@@ -126,7 +126,7 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 		return fuse.OK
 	}
 	if wanted.Kind == client.LockNone {
-		return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		return fs.serve(&in.InHeader, func(ctx context.Context) error {
 			if h.fence.Load() != 0 && fs.mayBeMapped(h.file, in.Pid) {
 				if err := fs.collectMapped(ctx, h.file); err != nil {
 					return err
@@ -137,7 +137,7 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	}
 	wait := lockPoll
 	var holds, contended bool
-	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) (err error) {
+	status := fs.serve(&in.InHeader, func(ctx context.Context) (err error) {
 		holds, contended, err = fs.beforeLock(ctx, h, wanted, in.Pid)
 		if err != nil || blocks {
 			return err
@@ -152,7 +152,7 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 		return status
 	}
 	for { // each try has its own timeout
-		status = fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+		status = fs.serve(&in.InHeader, func(ctx context.Context) error {
 			err := fs.lock(ctx, h, wanted, wait)
 			if err != nil || holds && !blocks { // a database takes several locks for one transaction
 				return err

@@ -134,7 +134,7 @@ func (fs *fileSystem) commitMappings() {
 		known := make(mappings)
 		for _, n := range fs.nodes.OpenNodes() {
 			if f := fs.nodes.FileOf(n); fs.mayHaveDirtyPages(f, known) {
-				_ = fs.await(nil, 0, func(ctx context.Context) error { return fs.commitMapped(ctx, f) }) // a loss is recorded
+				_ = fs.await(0, func(ctx context.Context) error { return fs.commitMapped(ctx, f) }) // a loss is recorded
 			}
 		}
 	}

@@ -101,27 +101,27 @@ func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.Entr
 	return n, nil
 }
 
-func (fs *fileSystem) serveAdd(interrupted <-chan struct{}, in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) fuse.Status {
-	return fs.serveChange(interrupted, in, name{Dir: fs.nodes.Get(in.NodeId), Name: text}, func(ctx context.Context, t try) error {
+func (fs *fileSystem) serveAdd(in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) fuse.Status {
+	return fs.serveChange(in, name{Dir: fs.nodes.Get(in.NodeId), Name: text}, func(ctx context.Context, t try) error {
 		_, err := fs.add(ctx, t, in, text, what, out)
 		return err
 	})
 }
 
 // Mknod implements fuse.RawFileSystem. The kernel does all that a FIFO, a socket or a device does.
-func (fs *fileSystem) Mknod(interrupted <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
-	return fs.serveAdd(interrupted, &in.InHeader, name, newNode{mode: in.Mode, umask: in.Umask, device: in.Rdev}, out)
+func (fs *fileSystem) Mknod(_ <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
+	return fs.serveAdd(&in.InHeader, name, newNode{mode: in.Mode, umask: in.Umask, device: in.Rdev}, out)
 }
 
 // Mkdir implements fuse.RawFileSystem.
-func (fs *fileSystem) Mkdir(interrupted <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
-	return fs.serveAdd(interrupted, &in.InHeader, name, newNode{mode: syscall.S_IFDIR | in.Mode, umask: in.Umask}, out)
+func (fs *fileSystem) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, out *fuse.EntryOut) fuse.Status {
+	return fs.serveAdd(&in.InHeader, name, newNode{mode: syscall.S_IFDIR | in.Mode, umask: in.Umask}, out)
 }
 
 // Symlink implements fuse.RawFileSystem.
-func (fs *fileSystem) Symlink(interrupted <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
+func (fs *fileSystem) Symlink(_ <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
 	stored, long := escape.Target(target)
-	return fs.serveAdd(interrupted, in, name, newNode{mode: syscall.S_IFLNK | 0o777, target: stored, longTarget: long}, out)
+	return fs.serveAdd(in, name, newNode{mode: syscall.S_IFLNK | 0o777, target: stored, longTarget: long}, out)
 }
 
 // Readlink implements fuse.RawFileSystem.
@@ -130,9 +130,9 @@ func (fs *fileSystem) Readlink(_ <-chan struct{}, in *fuse.InHeader) ([]byte, fu
 }
 
 // Link implements fuse.RawFileSystem. It commits first: programs publish a file by linking it.
-func (fs *fileSystem) Link(interrupted <-chan struct{}, in *fuse.LinkIn, text string, out *fuse.EntryOut) fuse.Status {
+func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out *fuse.EntryOut) fuse.Status {
 	n, at := fs.nodes.Get(in.Oldnodeid), name{Dir: fs.nodes.Get(in.NodeId), Name: text}
-	return fs.serveChange(interrupted, &in.InHeader, at, func(ctx context.Context, t try) (err error) {
+	return fs.serveChange(&in.InHeader, at, func(ctx context.Context, t try) (err error) {
 		if err := fs.settle(ctx, n); err != nil {
 			return neverStale(err)
 		}
@@ -185,9 +185,9 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Ke
 }
 
 // remove does not use the trash: programs delete what they mean to be gone, temporary files above all.
-func (fs *fileSystem) remove(interrupted <-chan struct{}, in *fuse.InHeader, text string, directory bool) fuse.Status {
+func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fuse.Status {
 	at := name{Dir: fs.nodes.Get(in.NodeId), Name: text}
-	return fs.serveChange(interrupted, in, at, func(ctx context.Context, t try) error {
+	return fs.serveChange(in, at, func(ctx context.Context, t try) error {
 		return fs.displace(ctx, at, func(keep client.Keep) (outcome client.Touched, err error) {
 			if err := fs.cluster.BeforeRemove(ctx); err != nil {
 				return outcome, err
@@ -216,23 +216,23 @@ func (fs *fileSystem) failedAt(ctx context.Context, at name, asked time.Time, er
 }
 
 // Unlink implements fuse.RawFileSystem.
-func (fs *fileSystem) Unlink(interrupted <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return fs.remove(interrupted, in, name, false)
+func (fs *fileSystem) Unlink(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	return fs.remove(in, name, false)
 }
 
 // Rmdir implements fuse.RawFileSystem.
-func (fs *fileSystem) Rmdir(interrupted <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	return fs.remove(interrupted, in, name, true)
+func (fs *fileSystem) Rmdir(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+	return fs.remove(in, name, true)
 }
 
 // Rename implements fuse.RawFileSystem. It commits first. Otherwise a program that renames before it
 // closes would put an empty file in the place of a good one.
-func (fs *fileSystem) Rename(interrupted <-chan struct{}, in *fuse.RenameIn, oldName, newName string) fuse.Status {
+func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName string) fuse.Status {
 	if in.Flags&^(unix.RENAME_NOREPLACE|unix.RENAME_EXCHANGE) != 0 {
 		return fuse.EINVAL
 	}
 	from, to := name{Dir: fs.nodes.Get(in.NodeId), Name: oldName}, name{Dir: fs.nodes.Get(in.Newdir), Name: newName}
-	return fs.serveChange(interrupted, &in.InHeader, to, func(ctx context.Context, t try) error {
+	return fs.serveChange(&in.InHeader, to, func(ctx context.Context, t try) error {
 		if in.Flags&unix.RENAME_EXCHANGE != 0 {
 			return fs.exchange(ctx, t, from, to)
 		}

@@ -17,7 +17,7 @@ func (fs *fileSystem) serveDriver(driver nokernel.Driver, end context.CancelFunc
 	fs.kernel = new(fuse.Server) // answers every notification with ENOSYS
 	fs.background()
 	driver(fs.withFence(fs.files.calls()))
-	return fs.await(nil, 0, fs.finish)
+	return fs.await(0, fs.finish)
 }
 
 // leaseClock returns the clock by which delegations run out. The kernel's does not follow virtual time.

@@ -87,12 +87,12 @@ func (fs *fileSystem) lookupToOpen(ctx context.Context, at name, pins bool) (_ *
 }
 
 // Open implements fuse.RawFileSystem. It asks the cluster, unless a delegation covers the file: that is close-to-open.
-func (fs *fileSystem) Open(interrupted <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
+func (fs *fileSystem) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	n := fs.nodes.Get(in.NodeId)
 	t := fs.beginTry(in.Pid, fs.nodes.LastName(n))
 	t.first = t.first && in.Pid != 0 && (t.previous == nil || t.previous.node != n)
 	t.cachedLink = t.cachedLink && writes(in.Flags) // else each open through a link would ask for its whole path
-	status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		if err := fs.checkPath(t, n); err != nil {
 			t.previous.drop()
 			return err

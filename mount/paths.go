@@ -59,10 +59,10 @@ func (fs *fileSystem) checkPath(t try, n *node) error {
 }
 
 // serveChange answers a request that changes a name.
-func (fs *fileSystem) serveChange(interrupted <-chan struct{}, in *fuse.InHeader, at name, change func(context.Context, try) error) fuse.Status {
+func (fs *fileSystem) serveChange(in *fuse.InHeader, at name, change func(context.Context, try) error) fuse.Status {
 	t := fs.beginTry(in.Pid, at)
 	t.previous.drop()
-	status := fs.serve(interrupted, in, func(ctx context.Context) error { return change(ctx, t) })
+	status := fs.serve(in, func(ctx context.Context) error { return change(ctx, t) })
 	if status == fuse.Status(syscall.ESTALE) && t.first {
 		fs.retries.expect(in.Pid, &retry{name: at.Name, dirs: []*node{at.Dir}})
 	}
@@ -70,7 +70,7 @@ func (fs *fileSystem) serveChange(interrupted <-chan struct{}, in *fuse.InHeader
 }
 
 // Lookup implements fuse.RawFileSystem. That a name is missing is never cached.
-func (fs *fileSystem) Lookup(interrupted <-chan struct{}, in *fuse.InHeader, text string, out *fuse.EntryOut) fuse.Status {
+func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, out *fuse.EntryOut) fuse.Status {
 	at, r := name{Dir: fs.nodes.Get(in.NodeId), Name: text}, fs.retries.take(in.Pid)
 	if r != nil && r.absent.Dir != nil && r.absent != at { // that call has ended
 		r.drop()
@@ -82,7 +82,7 @@ func (fs *fileSystem) Lookup(interrupted <-chan struct{}, in *fuse.InHeader, tex
 			return fuse.OK
 		}
 	}
-	return fs.serve(interrupted, in, func(ctx context.Context) (err error) {
+	return fs.serve(in, func(ctx context.Context) (err error) {
 		var n *node
 		asked := time.Now()
 		release := fs.files.holdPaths()

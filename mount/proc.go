@@ -60,15 +60,12 @@ func (m mounted) heldBy(thread uint32, inode uint64) bool {
 	})
 }
 
-// Sets of signals. The kernel turns every signal that kills without a core dump into SIGKILL.
-const (
-	killSignal = 1 << (syscall.SIGKILL - 1)
-	// endingSignals ask a program to end.
-	endingSignals = killSignal | 1<<(syscall.SIGHUP-1) | 1<<(syscall.SIGINT-1) | 1<<(syscall.SIGQUIT-1) | 1<<(syscall.SIGABRT-1) | 1<<(syscall.SIGTERM-1)
-)
+// harmlessSignals do not end a program that has no handler for them; see signal(7).
+const harmlessSignals = 1<<(syscall.SIGCHLD-1) | 1<<(syscall.SIGCONT-1) | 1<<(syscall.SIGURG-1) | 1<<(syscall.SIGWINCH-1) |
+	1<<(syscall.SIGSTOP-1) | 1<<(syscall.SIGTSTP-1) | 1<<(syscall.SIGTTIN-1) | 1<<(syscall.SIGTTOU-1)
 
-// pending tells whether a thread has one of some signals pending.
-func pending(thread uint32, signals uint64) bool {
+// hasFatalSignal tells whether a thread has a signal pending that ends its process as soon as its system call returns.
+func hasFatalSignal(thread uint32) bool {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", thread)) // without it nothing is known to be pending
 	mask := func(name string) uint64 {
 		_, rest, _ := strings.Cut(string(status), "\n"+name+":\t")
@@ -76,7 +73,9 @@ func pending(thread uint32, signals uint64) bool {
 		bits, _ := strconv.ParseUint(digits, 16, 64)
 		return bits
 	}
-	return (mask("SigPnd")|mask("ShdPnd"))&^mask("SigBlk")&signals != 0
+	pending := mask("SigPnd") | mask("ShdPnd")
+	survived := mask("SigBlk") | mask("SigIgn") | mask("SigCgt") | harmlessSignals
+	return pending&^survived != 0
 }
 
 // dying tells whether a thread was killed by a signal, and is closing its files.

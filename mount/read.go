@@ -25,7 +25,7 @@ import (
 
 // Read implements fuse.RawFileSystem. It never returns a result with an error: go-fuse would send
 // the status of the result, and the kernel would take the empty one for the end of the file.
-func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer []byte) (fuse.ReadResult, fuse.Status) {
+func (fs *fileSystem) Read(_ <-chan struct{}, in *fuse.ReadIn, buffer []byte) (fuse.ReadResult, fuse.Status) {
 	h, offset := fs.handles.get(in.Fh), int64(in.Offset)
 	if h == nil {
 		return nil, fuse.EBADF
@@ -38,7 +38,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 	for {
 		var result fuse.ReadResult
 		var unavailable bool
-		status := fs.serve(interrupted, &in.InHeader, func(ctx context.Context) (err error) {
+		status := fs.serve(&in.InHeader, func(ctx context.Context) (err error) {
 			fs.nodes.Caching(h.node) // also a direct handle can be mapped
 			if result, err = fs.readUnlocked(ctx, h, buffer, offset); errors.Is(err, draftread.ErrUseDraft) {
 				result, err = fs.readLocked(ctx, h, len(buffer), offset)
@@ -51,7 +51,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 		}
 		// An error would be SIGBUS, for a page that collectMapped has taken from the program.
 		refaults := unavailable && h.collected.Load() && inPageFault(in.Pid)
-		if !refaults || givesUp(in.Pid, interrupted) || fs.ctx.Err() != nil {
+		if !refaults || givesUp(in.Pid) || fs.ctx.Err() != nil {
 			return nil, status
 		}
 		time.Sleep(signalPoll)

@@ -23,8 +23,8 @@ const (
 // StatFs implements fuse.RawFileSystem. Free is what the quotas and the DataNodes have room for in
 // the directory that is asked about. Used is what lies below the root, or below that directory if
 // it has a tighter quota.
-func (fs *fileSystem) StatFs(interrupted <-chan struct{}, in *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
-	return fs.serve(interrupted, in, func(ctx context.Context) error { return fs.statFs(ctx, fs.nodes.Get(in.NodeId), out) })
+func (fs *fileSystem) StatFs(_ <-chan struct{}, in *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
+	return fs.serve(in, func(ctx context.Context) error { return fs.statFs(ctx, fs.nodes.Get(in.NodeId), out) })
 }
 
 // roomAt returns that of a node's directory. One that is gone, hidden or in a snapshot has that of the root.

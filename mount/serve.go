@@ -145,7 +145,7 @@ func (fs *fileSystem) awaitEnd(ended <-chan error) error {
 
 // awaitLastWrites calls store until it times out.
 func (fs *fileSystem) awaitLastWrites(store func(context.Context) error) error {
-	err := fs.await(nil, 0, store)
+	err := fs.await(0, store)
 	if err == errTimedOut {
 		return dfs.Errorf(dfs.Unavailable, "%s was unmounted while the cluster was unavailable, so its last writes may be lost", fs.config.Dir)
 	}

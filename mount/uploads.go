@@ -59,7 +59,7 @@ func (u *uploader) Create(interrupted <-chan struct{}, in *fuse.CreateIn, text s
 	if status != fuse.EACCES || !canUpload(in.Flags) {
 		return status
 	}
-	return u.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	return u.serve(&in.InHeader, func(ctx context.Context) error {
 		return u.begin(ctx, in, name{Dir: u.nodes.Get(in.NodeId), Name: text}, out)
 	})
 }
@@ -92,8 +92,8 @@ func (u *uploader) begin(ctx context.Context, in *fuse.CreateIn, at name, out *f
 }
 
 // locally calls do, which does not ask the cluster, with the turn of an upload that has not failed.
-func (u *uploader) locally(interrupted <-chan struct{}, in *fuse.InHeader, up *upload, do func() error) fuse.Status {
-	return u.serve(interrupted, in, func(ctx context.Context) error {
+func (u *uploader) locally(in *fuse.InHeader, up *upload, do func() error) fuse.Status {
+	return u.serve(in, func(ctx context.Context) error {
 		if err := up.file.take(ctx); err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func (u *uploader) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data []b
 		return u.fileSystem.Write(interrupted, in, data)
 	}
 	offset := int64(in.Offset)
-	return uint32(len(data)), u.locally(interrupted, &in.InHeader, up, func() error {
+	return uint32(len(data)), u.locally(&in.InHeader, up, func() error {
 		return u.change(up, data, offset, max(up.size, offset+int64(len(data))))
 	})
 }
@@ -159,7 +159,7 @@ func (u *uploader) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, out 
 	if up == nil {
 		return u.fileSystem.SetAttr(interrupted, in, out)
 	}
-	return u.locally(interrupted, &in.InHeader, up, func() error {
+	return u.locally(&in.InHeader, up, func() error {
 		if up.sent {
 			return errUploaded
 		}
@@ -211,19 +211,19 @@ func (u *uploader) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.Sta
 	if held || in.Pid == 0 && attr.Size == 0 {
 		return fuse.OK
 	}
-	return u.serveSend(interrupted, &in.InHeader, up)
+	return u.serveSend(&in.InHeader, up)
 }
 
 // Fsync implements fuse.RawFileSystem.
 func (u *uploader) Fsync(interrupted <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	if up := u.find(in.NodeId); up != nil {
-		return u.serveSend(interrupted, &in.InHeader, up)
+		return u.serveSend(&in.InHeader, up)
 	}
 	return u.fileSystem.Fsync(interrupted, in)
 }
 
-func (u *uploader) serveSend(interrupted <-chan struct{}, in *fuse.InHeader, up *upload) fuse.Status {
-	return u.serve(interrupted, in, func(ctx context.Context) error {
+func (u *uploader) serveSend(in *fuse.InHeader, up *upload) fuse.Status {
+	return u.serve(in, func(ctx context.Context) error {
 		return u.eventually(ctx, up.file, func() error { return u.send(up) })
 	})
 }
@@ -266,5 +266,5 @@ func (u *uploader) Release(interrupted <-chan struct{}, in *fuse.ReleaseIn) {
 		u.nodes.Forget(up.at.Dir.ID, 1)
 		return cmp.Or(err, up.spool.Close())
 	}
-	_ = u.await(nil, 0, func(ctx context.Context) error { return u.eventually(ctx, up.file, end) }) // send has recorded a loss
+	_ = u.await(0, func(ctx context.Context) error { return u.eventually(ctx, up.file, end) }) // send has recorded a loss
 }

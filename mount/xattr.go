@@ -70,9 +70,9 @@ func fill(dest, data []byte) (uint32, fuse.Status) {
 }
 
 // GetXAttr implements fuse.RawFileSystem.
-func (fs *fileSystem) GetXAttr(interrupted <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
+func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
 	if name == drainAttribute && in.NodeId == inodes.RootID {
-		status := fs.serve(interrupted, in, func(ctx context.Context) error { return fs.syncAll(ctx, unmounter) })
+		status := fs.serve(in, func(ctx context.Context) error { return fs.syncAll(ctx, unmounter) })
 		if !status.Ok() && !slices.Contains(drainErrors, error(syscall.Errno(status))) {
 			status = fuse.EIO
 		}
@@ -84,7 +84,7 @@ func (fs *fileSystem) GetXAttr(interrupted <-chan struct{}, in *fuse.InHeader, n
 	}
 	// These two never wait for the cluster. The kernel asks for the first before writes.
 	if name != xattrCapability && name != aliveAttribute {
-		if status := fs.revalidate(interrupted, in); !status.Ok() {
+		if status := fs.revalidate(in); !status.Ok() {
 			return 0, status
 		}
 	}
@@ -102,8 +102,8 @@ func (fs *fileSystem) GetXAttr(interrupted <-chan struct{}, in *fuse.InHeader, n
 }
 
 // ListXAttr implements fuse.RawFileSystem.
-func (fs *fileSystem) ListXAttr(interrupted <-chan struct{}, in *fuse.InHeader, dest []byte) (uint32, fuse.Status) {
-	if status := fs.revalidate(interrupted, in); !status.Ok() {
+func (fs *fileSystem) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byte) (uint32, fuse.Status) {
+	if status := fs.revalidate(in); !status.Ok() {
 		return 0, status
 	}
 	entry := fs.nodes.Info(fs.nodes.Get(in.NodeId)).Entry
@@ -123,27 +123,27 @@ func (fs *fileSystem) ListXAttr(interrupted <-chan struct{}, in *fuse.InHeader, 
 }
 
 // SetXAttr implements fuse.RawFileSystem.
-func (fs *fileSystem) SetXAttr(interrupted <-chan struct{}, in *fuse.SetXAttrIn, name string, data []byte) fuse.Status {
+func (fs *fileSystem) SetXAttr(_ <-chan struct{}, in *fuse.SetXAttrIn, name string, data []byte) fuse.Status {
 	if isACL(name) {
 		acl, valid := decodeACL(data)
 		if !valid {
 			return fuse.EINVAL
 		}
-		return fs.setACL(interrupted, &in.InHeader, name, acl)
+		return fs.setACL(&in.InHeader, name, acl)
 	}
 	attribute, status := attributeOf(name)
 	if !status.Ok() {
 		return status
 	}
-	return fs.serve(interrupted, &in.InHeader, func(ctx context.Context) error {
+	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		return fs.changeXAttr(ctx, in.NodeId, attribute, in.Flags, map[string]string{attribute: encodeValue(data)})
 	})
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
-func (fs *fileSystem) RemoveXAttr(interrupted <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
+func (fs *fileSystem) RemoveXAttr(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
 	if isACL(name) {
-		return fs.setACL(interrupted, in, name, nil)
+		return fs.setACL(in, name, nil)
 	}
 	attribute, status := attributeOf(name)
 	if !status.Ok() {
@@ -153,7 +153,7 @@ func (fs *fileSystem) RemoveXAttr(interrupted <-chan struct{}, in *fuse.InHeader
 	if _, there := fs.nodes.Info(fs.nodes.Get(in.NodeId)).Attributes.Get(attribute); !there {
 		return fuse.ENOATTR
 	}
-	return fs.serve(interrupted, in, func(ctx context.Context) error {
+	return fs.serve(in, func(ctx context.Context) error {
 		return fs.changeXAttr(ctx, in.NodeId, attribute, unix.XATTR_REPLACE, nil, attribute)
 	})
 }
