@@ -103,6 +103,9 @@ func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.Entr
 
 func (fs *fileSystem) serveAdd(in *fuse.InHeader, text string, what newNode, out *fuse.EntryOut) fuse.Status {
 	return fs.serveChange(in, name{Dir: fs.nodes.Get(in.NodeId), Name: text}, func(ctx context.Context, t try) error {
+		if what.mode&syscall.S_IFMT == syscall.S_IFSOCK { // the kernel does not repeat bind(2)
+			t.first = false
+		}
 		_, err := fs.add(ctx, t, in, text, what, out)
 		return err
 	})

@@ -91,7 +91,6 @@ func (fs *fileSystem) Open(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut
 	n := fs.nodes.Get(in.NodeId)
 	t := fs.beginTry(in.Pid, fs.nodes.LastName(n))
 	t.first = t.first && in.Pid != 0 && (t.previous == nil || t.previous.node != n)
-	t.cachedLink = t.cachedLink && writes(in.Flags) // else each open through a link would ask for its whole path
 	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		if err := fs.checkPath(t, n); err != nil {
 			t.previous.drop()

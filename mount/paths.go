@@ -21,6 +21,9 @@ import (
 //
 //  1. The first checks the path from the root of the mount, and says ESTALE if that leads elsewhere.
 //  2. The kernel then resolves the path of the call again, without any cache. The second try checks nothing.
+//
+// No path of inodes shows a symbolic link on the way, so the lookup of a link always asks the cluster. A call that the
+// kernel does not repeat has only a second try.
 
 // try is one of those two.
 type try struct {
@@ -41,8 +44,6 @@ func (fs *fileSystem) expect(t try, n *node) (*inodes.Expected, error) {
 	switch {
 	case !t.first:
 		return nil, nil
-	case t.cachedLink: // the path has gone through it, and no inode shows that
-		return nil, syscall.ESTALE
 	case t.node == n:
 		return fs.nodes.Expect(t.at, n)
 	}
@@ -78,7 +79,7 @@ func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, 
 	}
 	if r == nil && !fs.retries.trailOf(in.Pid).refused && !fs.cluster.Knows(fs.nodes.Info(at.Dir).Inode) {
 		if n, valid := fs.nodes.Cached(at); n != nil {
-			fs.tellFound(in.Pid, at, n, valid, true, out)
+			fs.tellFound(in.Pid, at, n, valid, out)
 			return fuse.OK
 		}
 	}
@@ -92,16 +93,16 @@ func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, 
 			n, err = fs.lookupFirst(ctx, in.Pid, at)
 		}
 		if release(); err == nil {
-			fs.tellFound(in.Pid, at, n, fs.config.AttrTimeout-time.Since(asked), false, out)
+			fs.tellFound(in.Pid, at, n, fs.config.AttrTimeout-time.Since(asked), out)
 		}
 		return err
 	})
 }
 
 // tellFound is tellEntry for a lookup.
-func (fs *fileSystem) tellFound(thread uint32, at name, n *node, valid time.Duration, cached bool, out *fuse.EntryOut) {
+func (fs *fileSystem) tellFound(thread uint32, at name, n *node, valid time.Duration, out *fuse.EntryOut) {
 	if fs.tellEntry(n, valid, out); !out.IsDir() {
-		fs.retries.found(thread, at, n, cached && out.IsSymlink())
+		fs.retries.found(thread, at, n)
 	}
 }
 
@@ -133,7 +134,7 @@ func (fs *fileSystem) lookup(ctx context.Context, at name) (*node, error) {
 // claim one job with the same rename.
 func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (*node, error) {
 	info, asked, err := fs.statName(ctx, at)
-	if err == syscall.ESTALE && fs.missingByPath(ctx, thread, at) {
+	if err == syscall.ESTALE && fs.missingByPath(ctx, at) {
 		return nil, syscall.ENOENT
 	}
 	if err != nil {
@@ -157,13 +158,13 @@ func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (
 
 // missingByPath tells whether a name in a directory that is gone is also missing at the path of that directory. After
 // ESTALE for the name to be made, the kernel does not repeat mkdir, mknod, symlink or link. It does when their request says it.
-func (fs *fileSystem) missingByPath(ctx context.Context, thread uint32, at name) bool {
+func (fs *fileSystem) missingByPath(ctx context.Context, at name) bool {
 	if !fs.nodes.Shared() {
 		return false
 	}
 	dir, err := fs.c.Inodes().Stat(ctx, client.Ref{Name: fs.nodes.Info(at.Dir).Path})
-	if errors.Is(err, client.ErrNotFound) { // a cached link on the way may lead elsewhere by now
-		return at.Dir.ID != inodes.RootID && thread != 0 && !fs.retries.trailOf(thread).cachedLink
+	if errors.Is(err, client.ErrNotFound) {
+		return at.Dir.ID != inodes.RootID
 	}
 	if err != nil || !dir.IsDir() {
 		return false

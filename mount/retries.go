@@ -44,11 +44,10 @@ func (r *retry) repeats(at name) bool {
 
 // trail is what the lookups of a thread have found since its last open or change.
 type trail struct {
-	at         name // of the last lookup that has found something other than a directory
-	node       *node
-	cachedLink bool // one has answered with a symbolic link from the cache
-	refused    bool // one has said ESTALE, so the call has no try left
-	since      time.Time
+	at      name // of the last lookup that has found something other than a directory
+	node    *node
+	refused bool // one has said ESTALE, so the call has no try left
+	since   time.Time
 }
 
 // retries are those under way, and the trails of all threads. Thread 0 stands for all threads that have no number
@@ -97,7 +96,7 @@ func (s *retries) mayRepeat(thread uint32) bool {
 }
 
 // found notes that a lookup has found something other than a directory.
-func (s *retries) found(thread uint32, at name, n *node, cachedLink bool) {
+func (s *retries) found(thread uint32, at name, n *node) {
 	if thread == 0 {
 		return
 	}
@@ -109,7 +108,6 @@ func (s *retries) found(thread uint32, at name, n *node, cachedLink bool) {
 	t := s.trails[thread]
 	t.at = at
 	t.node = n
-	t.cachedLink = t.cachedLink || cachedLink
 	if !t.refused {
 		t.since = time.Now()
 	}

@@ -28,6 +28,9 @@ func (t *Table[F]) Cached(at Name[F]) (*Node[F], time.Duration) {
 	if n == nil || !t.shared || t.believed(n) {
 		return nil, 0
 	}
+	if n.info.Type == client.TypeSymlink { // a change behind it could not tell that it has been switched
+		return nil, 0
+	}
 	valid := t.confirms(at, n)
 	if valid == 0 {
 		return nil, 0
