@@ -8,9 +8,6 @@ import (
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
-
-	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
@@ -19,8 +16,6 @@ const (
 	appendInterval  = 750 * time.Millisecond // with a round, a second
 	restRounds      = 40                     // after which the memory of a file that nobody reads is freed
 	maxTending      = 64                     // files that are committed or refreshed at once
-	minPoll         = 100 * time.Millisecond // of the cluster's changes
-	pollPause       = 250 * time.Millisecond // from a poll that has found changes to the next
 )
 
 // background starts what no request of the kernel asks for. Each task has a goroutine, so that none
@@ -61,54 +56,6 @@ func (fs *fileSystem) every(task func(round int)) {
 			}
 		}
 	})
-}
-
-// watch takes in what changes below the root. A response confirms the moment of its request, so three
-// polls fit into the timeout. While that fails, attributes expire and the cluster is asked for each.
-func (fs *fileSystem) watch() {
-	var top, since uint64
-	for fs.ctx.Err() == nil {
-		if root := fs.nodes.Info(fs.nodes.Root()).Inode; root != top {
-			top, since = root, 0
-			fs.watched.Store(0)
-		}
-		asked := time.Now()
-		next, changed, err := fs.takeChanges(fs.ctx, top, since, fs.config.AttrTimeout/3)
-		if err != nil {
-			fs.log.Debug("the changes of the cluster are not known, so nothing is cached for long", "error", err)
-			pause := time.Second
-			if !unanswered(err) { // the key may not read the root, or that is gone
-				pause, since = 10*time.Second, 0
-				fs.watched.Store(0)
-			}
-			select {
-			case <-fs.ctx.Done():
-			case <-time.After(pause):
-			}
-			continue
-		}
-		since = next
-		fs.watched.Store(since)
-		if changed { // else each change of a busy mount would cost every mount a poll
-			_ = dfs.Sleep(fs.ctx, time.Until(asked.Add(min(pollPause, fs.config.AttrTimeout/3)))) // the loop ends with the mount
-		}
-	}
-}
-
-// takeChanges takes in what has changed below a directory after a log index, and returns the index to go on from.
-func (fs *fileSystem) takeChanges(ctx context.Context, top, since uint64, wait time.Duration) (next uint64, changed bool, _ error) {
-	asked := time.Now()
-	changes, next, err := fs.c.Inodes().Changes(ctx, top, since, wait)
-	if err != nil {
-		return 0, false, err
-	}
-	if since != 0 && slices.ContainsFunc(changes, func(c client.Invalidation) bool { return c.Inode == 0 }) {
-		fs.expireAll()
-	}
-	for _, id := range fs.nodes.Invalidate(changes, asked) {
-		fs.dropAttributes(id)
-	}
-	return next, len(changes) > 0, nil
 }
 
 // pinReaders pins the files that have been open for some time. To pin each at its open would cost an entry

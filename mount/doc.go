@@ -23,6 +23,7 @@
 //   - quotas (quota.go): how much fits into directories
 //   - registry (registry.go): open files and listings by their handles
 //   - retries (retries.go): what each thread has looked up, and the calls that the kernel is about to repeat
+//   - pacer (watch.go): whether the polls for the changes of the cluster are pausing
 //   - offsetCache (offsets.go): which name each offset of a directory stands for
 //   - prefetcher (prefetch.go): small files that a program is about to read
 //   - orphans (orphans.go): deleted files that can still be opened

@@ -65,6 +65,7 @@ type fileSystem struct {
 	retries  retries
 	quotas   quotas
 	losses   losses
+	pacer    pacer
 	watched  atomic.Uint64 // the log index up to which changes were taken in; 0 for none
 	stopped  atomic.Bool   // by Config.Stop
 	outages  outage.Monitor
@@ -92,6 +93,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		scratch:       client.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)),
 		generation:    rand.Uint32N(math.MaxInt32) + 1,
 		prefetcher:    newPrefetcher(),
+		pacer:         pacer{wake: make(chan struct{}, 1)},
 	}
 	root, err := c.Inodes().Stat(ctx, client.Ref{Name: entry.Path})
 	if config.byPath {

@@ -78,7 +78,7 @@ func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, 
 		r = nil
 	}
 	if r == nil && !fs.retries.trailOf(in.Pid).refused && !fs.cluster.Knows(fs.nodes.Info(at.Dir).Inode) {
-		if n, valid := fs.nodes.Cached(at); n != nil {
+		if n, valid := fs.nodes.Cached(at, fs.pacer.behind.Load()); n != nil {
 			fs.tellFound(in.Pid, at, n, valid, out)
 			return fuse.OK
 		}
@@ -103,6 +103,7 @@ func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, 
 func (fs *fileSystem) tellFound(thread uint32, at name, n *node, valid time.Duration, out *fuse.EntryOut) {
 	if fs.tellEntry(n, valid, out); !out.IsDir() {
 		fs.retries.found(thread, at, n)
+		fs.pacer.noteUse()
 	}
 }
 

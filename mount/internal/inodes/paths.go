@@ -16,7 +16,8 @@ import (
 
 // Cached counts a lookup of the node of a name, and returns it with the time for which the name may be
 // believed. It returns nil unless the node and its directory are current, and their paths agree with the name.
-func (t *Table[F]) Cached(at Name[F]) (*Node[F], time.Duration) {
+// Behind says that recent invalidations may be missing; then it returns only directories, whose names the kernel caches anyway.
+func (t *Table[F]) Cached(at Name[F], behind bool) (*Node[F], time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := at.Dir.children[at.Name]
@@ -26,6 +27,9 @@ func (t *Table[F]) Cached(at Name[F]) (*Node[F], time.Duration) {
 	}
 	// The kernel asks for a name that it still believes only to create, to replace, or after ESTALE.
 	if n == nil || !t.shared || t.believed(n) {
+		return nil, 0
+	}
+	if behind && !n.info.IsDir() {
 		return nil, 0
 	}
 	if n.info.Type == client.TypeSymlink { // a change behind it could not tell that it has been switched
