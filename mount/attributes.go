@@ -8,7 +8,6 @@ import (
 	"errors"
 	"hash/crc32"
 	"maps"
-	"path"
 	"strconv"
 	"syscall"
 	"time"
@@ -55,8 +54,8 @@ func (fs *fileSystem) attrIn(v inodes.View) fuse.Attr {
 		Size:    uint64(entry.Size),
 		Blocks:  uint64(entry.Size-entry.Holes+511) / 512,
 		Blksize: maxRequest,
-		Mode:    inodes.TypeOf(entry) | modeOf(entry),
-		Owner:   fuse.Owner{Uid: parseNumber(v.UID, 10, fs.owner.Uid), Gid: parseNumber(v.GID, 10, fs.owner.Gid)},
+		Mode:    inodes.TypeOf(entry) | shownMode(v),
+		Owner:   fs.shownOwner(v),
 		Rdev:    uint32(unix.Mkdev(special.Major, special.Minor)),
 		Nlink:   uint32(max(1, entry.Links)), // of a directory, 1 tells find that subdirectories are not counted
 	}
@@ -77,28 +76,6 @@ func (fs *fileSystem) attrIn(v inodes.View) fuse.Attr {
 	}
 	attr.SetTimes(&atime, &entry.MTime, &info.CTime)
 	return attr
-}
-
-// ownerAbove returns what the root of a mount inherits from the directories above it that its key can see.
-func (fs *fileSystem) ownerAbove(ctx context.Context, root string) (fuse.Owner, error) {
-	var uid, gid string
-	for dir := root; dir != "/" && (uid == "" || gid == ""); {
-		dir = path.Dir(dir)
-		entry, err := fs.c.Stat(ctx, dir)
-		if errors.Is(err, client.ErrForbidden) || missing(err) {
-			continue
-		}
-		if err != nil {
-			return fuse.Owner{}, err
-		}
-		if uid == "" {
-			uid, _ = entry.Attributes.Get(dfs.AttrUID)
-		}
-		if gid == "" {
-			gid, _ = entry.Attributes.Get(dfs.AttrGID)
-		}
-	}
-	return fuse.Owner{Uid: parseNumber(uid, 10, fs.owner.Uid), Gid: parseNumber(gid, 10, fs.owner.Gid)}, nil
 }
 
 func decimal(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
@@ -326,6 +303,9 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 		return syscall.EROFS
 	}
 	keepATime(set, info)
+	if changesRights(set) {
+		set = fs.withInherited(n, set)
+	}
 	checked, err := client.NewAttributes(set)
 	if err != nil {
 		return err

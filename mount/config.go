@@ -35,7 +35,8 @@ type Config struct {
 	// the mounted directory, through any client, can then become root on this machine.
 	AllowDevices, AllowSetID bool
 	// InheritOwner shows what has no owner or group, such as an upload, with those of the nearest directory above
-	// it that has them. Without it, that belongs to whoever has mounted.
+	// it that has them. Without it, that belongs to whoever has mounted. A set-group-ID directory also gives
+	// its group the rights of the owner. What was shown is stored at a chmod, a chown, or a move to another directory.
 	InheritOwner bool
 	// Replace puts the mount in the place of one that is at Dir, with no moment between. That one serves its open
 	// files, and then ends. It needs root and Linux 6.5.

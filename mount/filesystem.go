@@ -39,7 +39,7 @@ type fileSystem struct {
 	ctx     context.Context // ends with the mount
 	config  Config
 	log     hclog.Logger
-	owner   fuse.Owner // of all that names none
+	owner   fuse.Owner // of all that has none, and inherits none
 	files   fileAccess
 	scratch *client.Scratch
 	fenced  <-chan struct{} // closed when an exclusive mount has lost its lease
@@ -116,7 +116,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 	fs.nodes = inodes.NewTable(root, err == nil, config.AttrTimeout, newFile)
 	if config.InheritOwner {
 		fs.nodes.InheritOwner = true
-		if fs.owner, err = fs.ownerAbove(ctx, entry.Path); err != nil {
+		if fs.nodes.AboveRoot, err = fs.ownershipAbove(ctx, entry.Path); err != nil {
 			return nil, err
 		}
 	}

@@ -148,6 +148,9 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 				return err
 			}
 		}
+		if err := fs.storeInherited(ctx, n, at.Dir); err != nil {
+			return err
+		}
 		if err := fs.storeLongName(ctx, n, text); err != nil {
 			return err
 		}
@@ -253,6 +256,9 @@ func (fs *fileSystem) prepareMove(ctx context.Context, from, to name) error {
 	}
 	if fs.nodes.LostAt(from) {
 		return syscall.EIO
+	}
+	if err := fs.storeInherited(ctx, fs.nodes.Child(from), to.Dir); err != nil {
+		return err
 	}
 	return fs.storeLongName(ctx, fs.nodes.Child(from), to.Name)
 }

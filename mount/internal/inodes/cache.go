@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // maxRecent is how many changes a stream remembers at least, for responses that they overtake.
@@ -110,8 +109,8 @@ func (t *Table[F]) Due(n *Node[F], ahead time.Duration) bool {
 // View is what the kernel is told of a node.
 type View struct {
 	client.Inode
-	Ino      uint64 // unless 0, its st_ino
-	UID, GID string // as stored, or else inherited; "" for none
+	Ino      uint64    // unless 0, its st_ino
+	Above    Ownership // with InheritOwner, what the directories above it have
 	Valid    time.Duration
 	Outdated uint64 // unless 0, the kernel's pages must be dropped first; for pagesDropped
 	Behind   bool   // its draft has yet to follow a newer version
@@ -122,8 +121,9 @@ func (t *Table[F]) View(n *Node[F]) View {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := View{Inode: n.info, Ino: n.ino, Valid: t.validFor(n), Behind: n.edits != nil && n.edits.newer != nil}
-	v.UID = t.inherited(n, dfs.AttrUID)
-	v.GID = t.inherited(n, dfs.AttrGID)
+	if t.InheritOwner {
+		v.Above = t.ownershipAbove(n)
+	}
 	if !t.shared && !n.info.IsDir() || n.missing || n.queued {
 		v.Valid = t.timeout
 	}
@@ -139,18 +139,6 @@ func (t *Table[F]) View(n *Node[F]) View {
 		v.Outdated = n.pages.outdated
 	}
 	return v
-}
-
-// inherited returns an attribute of a node or, with InheritOwner, of the nearest directory above it that has it.
-// The caller holds mu.
-func (t *Table[F]) inherited(n *Node[F], attribute string) string {
-	for depth := 0; n != nil && depth <= dfs.MaxPathDepth; depth++ { // renames elsewhere can make a ring of old names
-		if value, has := n.info.Attributes.Get(attribute); has || !t.InheritOwner {
-			return value
-		}
-		n = n.last.Dir
-	}
-	return ""
 }
 
 // TakeResized tells, once, whether the kernel may know an outdated size. The caller has the turn.

@@ -28,7 +28,9 @@ const RootID = 1
 //   - A response never replaces a newer one, nor the size and the times of changes that are not committed.
 //   - A node that has lost changes has no name and is not in byInode, so the next lookup makes another.
 type Table[F any] struct {
-	InheritOwner bool // see View; it is set before the first use
+	// These are set before the first use; see View.
+	InheritOwner bool
+	AboveRoot    Ownership
 
 	shared  bool // a node is an inode; else it is a version under one name
 	timeout time.Duration
