@@ -38,7 +38,7 @@ type Config struct {
 	Parallelism  int           // chunks in flight in each transfer, 1 to 64; 0 means 4
 	Timeout      time.Duration // of one metadata call with all its retries; 0 means 60 s
 	StallTimeout time.Duration // how long a DataNode may make no progress; 0 means 10 s. A replica that lags behind the others gets a tenth of it, and at least 1 s
-	Patience     time.Duration // how long a transfer waits for a chunk that nobody can give, or a DataNode that is busy; 0 means 30 s
+	Patience     time.Duration // how long a transfer waits for a chunk that nobody can give, or a DataNode that is busy; 0 means 30 s, and a damaged chunk gets no more
 	CacheSize    int64         // bytes of memory for blocks that were read; 0 means no cache
 	HedgeAfter   time.Duration // at the earliest, a read that lags behind others also asks another replica; 0 means 0.5 s, negative never
 	Logger       hclog.Logger  // nil logs nothing

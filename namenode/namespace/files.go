@@ -3,6 +3,7 @@ package namespace
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -356,7 +357,8 @@ func (n *Namespace) getFile(c *calls.Call) (calls.Reply, error) {
 	return calls.OK(locate.file(c, &file)), nil
 }
 
-// getFiles leaves large files, those with extents, and what comes after batchChunks chunks, to plain calls.
+// getFiles leaves these to plain calls: large files, those with extents or with a chunk that has no replica,
+// and what comes after batchChunks chunks.
 func (n *Namespace) getFiles(_ *calls.Call, items []calls.Item[string, protocol.File]) error {
 	locate := newLocator(nil)
 	left := batchChunks
@@ -368,6 +370,9 @@ func (n *Namespace) getFiles(_ *calls.Call, items []calls.Item[string, protocol.
 			file, err = n.fileUpTo(&item.Call, fsm.Target{Path: path}, min(left, frame.MaxLocated), locate)
 		}
 		if item.Err = err; len(file.Contents) < file.Chunks || file.Extents != nil || hasDigests(&file) || len(file.Attributes) > batchAttributes {
+			item.Err = frame.ErrAlone
+		}
+		if slices.ContainsFunc(file.Contents, hasNoReplica) {
 			item.Err = frame.ErrAlone
 		}
 		item.Answer, left = locate.file(&item.Call, &file), left-len(file.Contents)

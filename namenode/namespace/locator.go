@@ -33,6 +33,11 @@ func newLocator(nodes []fsm.Node) locator {
 
 // add looks up the DataNodes of a file.
 func (l locator) add(s *fsm.State, file *fsm.File) {
+	if slices.ContainsFunc(file.Contents, hasNoReplica) { // any DataNode may hold a shard of its stripe
+		for _, node := range s.Nodes() {
+			l.nodes[node.Num] = node
+		}
+	}
 	for i := range file.Contents {
 		for _, num := range append(file.Contents[i].Replicas, file.Contents[i].Parity...) {
 			if _, known := l.nodes[num]; !known {
@@ -40,6 +45,18 @@ func (l locator) add(s *fsm.State, file *fsm.File) {
 			}
 		}
 	}
+}
+
+func hasNoReplica(c fsm.Chunk) bool { return len(c.Replicas) == 0 }
+
+// allUp tells whether every DataNode that the locator knows is up.
+func (l locator) allUp() bool {
+	for _, node := range l.nodes {
+		if node.URL != "" && node.Liveness != fsm.Up {
+			return false
+		}
+	}
+	return true
 }
 
 // replicas returns where a chunk can be read: live nodes, then suspect ones. Nodes that are
@@ -86,6 +103,7 @@ func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.Loc
 		locations = append(locations, tickets.Decoders(l.replicas(decoders), c.ID)...)
 	}
 	located := protocol.LocatedChunk{Locations: locations, Extent: extentOf(file, i)}
+	located.NoReplica = hasNoReplica(*c) && (len(c.Parity) == 0 || l.allUp())
 	if located.ID, located.Size, located.CRC32C = c.ToRead(); c.Content != nil {
 		located.SHA256 = c.Content.Digest
 	}

@@ -20,6 +20,9 @@ const (
 	firstFetchPause   = 100 * time.Millisecond
 	longestFetchPause = 3 * time.Second
 	noticeAfter       = 2 * time.Second
+	// damagePatience bounds the patience with a chunk that no absent DataNode could give. It is long
+	// enough for the leader to notice a DataNode that has just stopped.
+	damagePatience = 30 * time.Second
 )
 
 // fetch fills buffer with a piece from whichever replica is good. When none is,
@@ -55,10 +58,15 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (succ
 				return nil, err
 			}
 		}
-		if err := v.refresh(ctx, refreshes, until); dfs.CodeOf(err) == dfs.Unauthenticated {
+		err = v.refresh(ctx, refreshes, until)
+		if dfs.CodeOf(err) == dfs.Unauthenticated {
 			return nil, err
-		} else if err != nil {
+		}
+		if err != nil {
 			v.d.Log.Debug("cannot ask where a chunk lies", "chunk", p.ID, "error", err)
+		}
+		if v.noteDamage(p.ID, err == nil && v.isDamaged(p.ID, failures)) > damagePatience {
+			return nil, v.unreadable(p.ID, failures)
 		}
 		gone, superseded := v.isGone(p.ID)
 		if gone && v.successorFor(p.ID) == nil && (superseded || failures.Only(dfs.NotFound, dfs.Unauthenticated)) {
@@ -113,9 +121,34 @@ func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p piece
 	return err
 }
 
+// isDamaged tells whether a chunk that could not be read is not merely on DataNodes that do not answer.
+func (v *Version) isDamaged(id dfs.ChunkID, failures datanodes.Failures) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.noReplica[id] || len(failures) > 0 && failures.Only(dfs.Corrupt)
+}
+
+// noteDamage returns for how long a chunk has been found damaged. All readers of the version share that
+// time, since the kernel repeats a read of a mount that has failed.
+func (v *Version) noteDamage(id dfs.ChunkID, damaged bool) time.Duration {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !damaged {
+		delete(v.damaged, id)
+		return 0
+	}
+	if v.damaged == nil {
+		v.damaged = make(map[dfs.ChunkID]time.Time)
+	}
+	if v.damaged[id].IsZero() {
+		v.damaged[id] = time.Now()
+	}
+	return time.Since(v.damaged[id])
+}
+
 func (v *Version) unreadable(id dfs.ChunkID, failures datanodes.Failures) error {
 	code := dfs.Unavailable
-	if len(failures) > 0 && failures.Only(dfs.Corrupt) {
+	if v.isDamaged(id, failures) {
 		code = dfs.Corrupt
 	}
 	if len(failures) == 0 {
@@ -160,11 +193,16 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 		return err
 	}
 	now := make(map[dfs.ChunkID][]protocol.Target, len(file.Chunks))
+	noReplica := make(map[dfs.ChunkID]bool)
 	for _, chunk := range file.Chunks {
 		now[chunk.ID] = chunk.Locations
+		if chunk.NoReplica {
+			noReplica[chunk.ID] = true
+		}
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.noReplica = noReplica
 	v.refreshes++
 	v.superseded = v.follows && exists
 	for _, chunk := range v.File.Chunks { // also those not read yet: their tickets are as old

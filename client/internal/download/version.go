@@ -38,6 +38,8 @@ type Version struct {
 	mu         sync.Mutex                        // never held during a call
 	locations  map[dfs.ChunkID][]protocol.Target // of the chunks that were read; guarded by mu
 	gone       map[dfs.ChunkID]bool              // no longer part of the file; guarded by mu
+	noReplica  map[dfs.ChunkID]bool              // as of the last refresh; see protocol.LocatedChunk; guarded by mu
+	damaged    map[dfs.ChunkID]time.Time         // since when; guarded by mu
 	successor  *Version                          // has the same bytes in place of those that are gone, or nil; guarded by mu
 	superseded bool                              // the file was there at the last refresh, and its reader follows it; guarded by mu
 	refreshes  int                               // guarded by mu
