@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/draftread"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -62,4 +63,11 @@ func (m forMount) Renew(ctx context.Context, session, acknowledge uint64) (revok
 	request := protocol.KeepOpenRequest{Session: session, Acknowledge: acknowledge}
 	err := m.c.names.Call(ctx, protocol.KeepOpen, leader.Call{Body: request, Out: &reply})
 	return reply.Revoked, outcome(err)
+}
+
+// Locks is Client.Locks with the renewals of each holder.
+func (m forMount) Locks(ctx context.Context, name string) ([]protocol.Lock, error) {
+	var reply protocol.LocksReply
+	err := m.c.about(ctx, protocol.ListLocks, name, namenodes.FollowLast, &reply, nil)
+	return reply.Locks, err
 }

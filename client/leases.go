@@ -114,7 +114,7 @@ func (c *Client) Locks(ctx context.Context, name string) ([]HeldLock, error) {
 	err := c.about(ctx, protocol.ListLocks, name, namenodes.KeepLast, &reply, nil)
 	locks := make([]HeldLock, len(reply.Locks))
 	for i, l := range reply.Locks {
-		locks[i] = HeldLock(l)
+		locks[i] = HeldLock{Token: l.Token, Path: l.Path, Key: l.Key, Owner: l.Owner, Deep: l.Deep, Shared: l.Shared, Seconds: l.Seconds}
 	}
 	return locks, err
 }

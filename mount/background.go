@@ -3,7 +3,6 @@
 package mount
 
 import (
-	"context"
 	"slices"
 	"time"
 

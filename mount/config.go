@@ -39,7 +39,8 @@ type Config struct {
 	// its group the rights of the owner. What was shown is stored at a chmod, a chown, or a move to another directory.
 	InheritOwner bool
 	// Replace puts the mount in the place of one that is at Dir, with no moment between. That one serves its open
-	// files, and then ends. It needs root and Linux 6.5.
+	// files, and then ends. It needs root and Linux 6.5. It fails with client.ErrConflict if the old mount has another
+	// Root, or if a program has more than plain open files there, such as a lock or its working directory.
 	Replace bool
 	// Stop, unless nil, is closed after the context of Serve has ended, to end a mount that is still in use. The mount
 	// then refuses writes, commits those that it has accepted, and Serve returns. The process must exit after that.

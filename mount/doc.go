@@ -15,6 +15,7 @@
 //   - refills (refills.go): the pages of a file that a read may have filled without a write that is under way
 //   - backlog (backlog.go): mapped pages that the kernel has written back while the file had no turn for them
 //   - session (session.go): the lease, and the files that it pins
+//   - doubts (predecessors.go): the sessions that may belong to dead mounts of this machine
 //   - fence (exclusive.go): whether an exclusive mount has lost its lease
 //   - delegation.Namespace (internal/delegation, delegations.go): the delegation, with what is known of its
 //     subtree and the operations that are not stored yet

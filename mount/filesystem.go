@@ -58,6 +58,7 @@ type fileSystem struct {
 	cluster  delegation.Namespace
 	nodes    *inodes.Table[file]
 	session  *session
+	doubts   doubts
 	handles  registry[handle]
 	listings registry[listing]
 	offsets  offsetCache
@@ -112,7 +113,6 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 	default:
 		return nil, err
 	}
-	host, _ := os.Hostname() // it is only for people
 	fs.nodes = inodes.NewTable(root, err == nil, config.AttrTimeout, newFile)
 	if config.InheritOwner {
 		fs.nodes.InheritOwner = true
@@ -121,8 +121,12 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		}
 	}
 	fs.cluster = withDelegations(fs, direct)
-	fs.session = newSession(c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, ttl), fmt.Sprintf("%.64s:%.200s", host, config.Dir))
+	fs.session = newSession(c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, ttl), fmt.Sprintf("%s%.200s", hostLabel(), config.Dir))
 	fs.session.byPath = !fs.nodes.Shared()
+	fs.session.files = sessionFilesOf(config)
+	if err := fs.meetPredecessors(ctx); err != nil {
+		return nil, err
+	}
 	if err := fs.openSession(ctx); err != nil {
 		return nil, err
 	}

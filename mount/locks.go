@@ -87,6 +87,9 @@ func (fs *fileSystem) GetLk(_ <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) f
 		if err := fs.cluster.Flush(ctx); err != nil {
 			return err
 		}
+		if err := fs.awaitDoubts(ctx, at.Ref, wanted); err != nil {
+			return err
+		}
 		wanted.Session = fs.session.current()
 		other, err := fs.c.Inodes().TestLock(ctx, at.Ref, wanted)
 		if other.Kind != client.LockNone && other.Session != wanted.Session {
@@ -145,6 +148,9 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 		wait = closeGrace
 		if contended && !wanted.Flock { // databases probe the locks of their other processes all the time
 			wait = 0
+		}
+		if err := fs.awaitDoubts(ctx, fs.nodes.PlaceOf(h.node).Ref, wanted); err != nil {
+			return err
 		}
 		return fs.awaitCloses(ctx, h.file, wanted)
 	})

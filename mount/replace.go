@@ -3,9 +3,11 @@
 package mount
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -19,26 +21,33 @@ const moveMountBeneath = 0x200
 
 // replacement puts a new mount in the place of an old one. The new one begins at a staging directory. A clone of it
 // is attached beneath the old one, which is then detached. So every path leads into one of the two.
-// All methods but clone may be called on nil.
+// Programs that have the old one in use stay there, and to them the new one is like another machine.
+// So it refuses unless they have only plain open files; see users.go. All methods but clone may be called on nil.
 type replacement struct {
 	dir, staging string
+	replaced     mounted
 	old          *os.File // keeps the old mount alive, so that a service manager hears of the new process first
 	tree         *os.File // the clone; nil before there is one
 }
 
-func beginReplacement(dir, temporary string) (*replacement, error) {
+func beginReplacement(config *Config) (*replacement, error) {
+	dir := config.Dir
 	if os.Geteuid() != 0 {
-		return nil, dfs.Errorf(dfs.Forbidden, "only root can replace a mount; run `dfs umount --lazy %s`, and mount again", dir)
+		return nil, dfs.Errorf(dfs.Forbidden, "only root can replace a mount; stop its programs, run `dfs umount %s`, and mount again", dir)
 	}
-	if m, _ := mountedAt(dir); m.child() != "" {
+	m, _ := mountedAt(dir)
+	if m.child() != "" {
 		return nil, dfs.Errorf(dfs.Conflict, "the mount at %s cannot be replaced, because that would also unmount %s; unmount that first", dir, m.child())
+	}
+	if root := m.root(); path.Join("/", root) != path.Join("/", config.Root) {
+		return nil, dfs.Errorf(dfs.Conflict, "the mount at %s was not replaced, because it shows %q of the cluster, and the new one would show %q; give the same --root, or unmount first", dir, root, config.Root)
 	}
 	old, err := unix.Open(dir, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Unavailable, "the mount at %s cannot be replaced: %w", dir, err)
 	}
-	r := &replacement{dir: dir, old: os.NewFile(uintptr(old), dir)}
-	if r.staging, err = os.MkdirTemp(temporary, "dfs-mount-"); err != nil {
+	r := &replacement{dir: dir, replaced: m, old: os.NewFile(uintptr(old), dir)}
+	if r.staging, err = os.MkdirTemp(config.SpoolDir, "dfs-mount-"); err != nil {
 		r.close()
 		return nil, dfs.Errorf(dfs.Invalid, "the new mount cannot be prepared (%w); choose a directory with --spool-dir", err)
 	}
@@ -62,17 +71,53 @@ func (r *replacement) clone() (id string, _ error) {
 }
 
 // complete swaps the mounts. The old one first commits all, so that programs find in the new one what they have written.
-func (r *replacement) complete() error {
+func (r *replacement) complete(lockHolders func() ([]string, error)) error {
 	if r == nil {
 		return nil
 	}
 	if _, err := unix.Getxattr(r.dir, drainAttribute, nil); slices.Contains(drainErrors, err) && !isFenced(r.dir) {
 		return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w); the log of its mount says why. It was not replaced. A loss is reported once; repeat the command", r.dir, err)
 	}
+	if err := r.checkUsers(lockHolders); err != nil { // last, since programs come and go
+		return err
+	}
 	if err := unix.MoveMount(int(r.tree.Fd()), "", unix.AT_FDCWD, r.dir, unix.MOVE_MOUNT_F_EMPTY_PATH|moveMountBeneath); err != nil {
 		return r.refusal(err)
 	}
 	return unmount(r.dir, true)
+}
+
+// checkUsers refuses if a program would be harmed. A mount that is dead or fenced is of no use to any.
+func (r *replacement) checkUsers(lockHolders func() ([]string, error)) error {
+	const mostNamed = 10
+	if _, err := unix.Getxattr(r.dir, aliveAttribute, nil); errors.Is(err, unix.ENOTCONN) || isFenced(r.dir) {
+		return nil
+	}
+	holders, err := lockHolders()
+	if err != nil {
+		return dfs.Errorf(dfs.Unavailable, "the mount at %s was not replaced, because its locks are not known: %w", r.dir, err)
+	}
+	uses := append(r.replaced.harmed(r.dir), holders...)
+	if len(uses) == 0 {
+		return nil
+	}
+	if len(uses) > mostNamed {
+		uses = append(uses[:mostNamed], fmt.Sprintf("and %d more", len(uses)-mostNamed))
+	}
+	return dfs.Errorf(dfs.Conflict, "the mount at %s was not replaced, because that would harm programs: %s. It goes on working, also with newer servers. To change it, stop those programs and restart it",
+		r.dir, strings.Join(uses, "; "))
+}
+
+// lockHolders describes the processes that hold locks through the other mount at this one's directory.
+func (fs *fileSystem) lockHolders(ctx context.Context) (holders []string, _ error) {
+	locks, err := fs.session.extra.Locks(ctx, fs.config.Root)
+	for _, l := range locks {
+		if label, pid, ofFile := labelOf(l); ofFile && label == fs.session.label {
+			holders = append(holders, describeUse(pid, fmt.Sprintf("has locked %q", l.Path)))
+		}
+	}
+	slices.Sort(holders)
+	return slices.Compact(holders), err
 }
 
 // isFenced tells whether an exclusive mount has lost its lease, so that it can store nothing any more.
@@ -82,7 +127,7 @@ func isFenced(dir string) bool {
 }
 
 func (r *replacement) refusal(cause error) error {
-	return dfs.Errorf(dfs.Unavailable, "the mount at %s cannot be replaced (%w), which needs Linux 6.5; run `dfs umount --lazy %[1]s`, and mount again", r.dir, cause)
+	return dfs.Errorf(dfs.Unavailable, "the mount at %s cannot be replaced (%w), which needs Linux 6.5; stop its programs, run `dfs umount %[1]s`, and mount again", r.dir, cause)
 }
 
 // close may be repeated. A new mount that has not taken the place of the old one ends with it.

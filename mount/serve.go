@@ -82,7 +82,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	}
 	if err == nil {
 		widenReadAhead(fs.mounted.device)
-		err = swap.complete()
+		err = swap.complete(func() ([]string, error) { return fs.lockHolders(ctx) })
 	}
 	if err == nil {
 		ready()
@@ -104,7 +104,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 func (fs *fileSystem) attach() (swap *replacement, err error) {
 	config, point := &fs.config, fs.config.Dir
 	if _, occupied := mountedAt(config.Dir); occupied && config.Replace {
-		if swap, err = beginReplacement(config.Dir, config.SpoolDir); err != nil {
+		if swap, err = beginReplacement(config); err != nil {
 			return nil, err
 		}
 		point = swap.staging
@@ -203,7 +203,7 @@ func (c *Config) prepare() (err error) {
 	c.Dir, c.SpoolDir = resolve(c.Dir), resolve(cmp.Or(c.SpoolDir, os.TempDir()))
 	_, occupied := mountedAt(c.Dir)
 	if occupied && !c.Replace {
-		return dfs.Errorf(dfs.Exists, "%s is mounted already, or its mount has died; run `dfs umount %[1]s` first, or add --replace", c.Dir)
+		return dfs.Errorf(dfs.Exists, "%s is mounted already, or its mount has died; run `dfs umount %[1]s` first", c.Dir)
 	}
 	if !occupied && !isDirectory(c.Dir) {
 		return dfs.Errorf(dfs.NotFound, "there is no local directory %s to mount on; make it first", c.Dir)
@@ -211,7 +211,7 @@ func (c *Config) prepare() (err error) {
 	if c.ReadOnly && !occupied {
 		return nil
 	}
-	if strings.HasPrefix(c.SpoolDir+"/", c.Dir+"/") {
+	if c.spoolsInside() {
 		return dfs.Errorf(dfs.Invalid, "the spool %s would be inside the mount itself; choose another with --spool-dir", c.SpoolDir)
 	}
 	if err := unix.Access(c.SpoolDir+"/.", unix.W_OK); err != nil {
@@ -219,6 +219,8 @@ func (c *Config) prepare() (err error) {
 	}
 	return nil
 }
+
+func (c *Config) spoolsInside() bool { return strings.HasPrefix(c.SpoolDir+"/", c.Dir+"/") }
 
 func isDirectory(name string) bool {
 	info, err := os.Stat(name)

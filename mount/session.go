@@ -5,6 +5,7 @@ package mount
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/draftread"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 )
 
@@ -35,13 +37,15 @@ type session struct {
 	ttl    time.Duration
 	label  string
 	byPath bool // the cluster is below level 6
+	files  sessionFiles
 
 	cluster delegation.Namespace // whose queue may have files to pin
 
 	calls chan struct{} // held while the lease is renewed or replaced
 
 	mu      sync.Mutex
-	token   uint64 // 0 while there is none
+	token   uint64   // 0 while there is none
+	file    *os.File // of the token; nil if it has none
 	renewed time.Time
 	pins    map[uint64]*pin // by inode
 	revoked []uint64        // the inodes whose locks are lost, as of the last renewal; sorted
@@ -151,10 +155,35 @@ func (s *session) set(token uint64, renewed time.Time) {
 	s.mu.Lock()
 	if token != s.token {
 		s.revoked = nil
+		s.closeFile(true)
+		s.createFile(token)
 	}
 	s.token, s.renewed = token, renewed
 	s.mu.Unlock()
 	s.cluster.SetSession(token)
+}
+
+// createFile and closeFile are called with mu held.
+func (s *session) createFile(token uint64) {
+	if token == 0 {
+		return
+	}
+	var err error
+	if s.file, err = s.files.create(s.label, token); err != nil {
+		s.log.Warn("after a crash of this mount, its locks will hold up the next one for half a minute; choose another --spool-dir", "error", err)
+	}
+}
+
+// closeFile leaves the file to the next mount unless the session has ended.
+func (s *session) closeFile(ended bool) {
+	if s.file == nil {
+		return
+	}
+	if ended {
+		_ = os.Remove(s.files.path(s.label, s.token)) // else the next mount does it
+	}
+	_ = s.file.Close() // it matters only while it is locked
+	s.file = nil
 }
 
 // with calls do with the token, and once more if the session was over or has lost locks.
@@ -250,6 +279,7 @@ func (s *session) pin(ctx context.Context, refs ...client.Ref) (all bool, err er
 // clientCalls are those that package client has only for a mount; see client/formount.go.
 type clientCalls interface {
 	NewReader(*client.Draft) draftread.Reader
+	Locks(ctx context.Context, name string) ([]protocol.Lock, error)
 	Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error)
 	OpenToEdit(ctx context.Context, session uint64, name string, at client.Ref, pinned bool) (*client.File, *client.Room, error)
 }
@@ -340,9 +370,14 @@ func (s *session) pickIdle() (token uint64, inodes []uint64, leaving chan struct
 
 // close ends the lease, with all its pins and locks.
 func (s *session) close(ctx context.Context) {
-	if token := s.current(); token != 0 {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell)
-		defer cancel()
-		_ = s.c.Release(ctx, token) // else it expires
+	token := s.current()
+	if token == 0 {
+		return
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewell)
+	defer cancel()
+	err := s.c.Release(ctx, token) // else it expires, or the next mount ends it
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closeFile(err == nil)
 }

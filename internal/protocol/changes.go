@@ -141,6 +141,8 @@ type Lock struct {
 	Deep    bool   `json:"deep,omitempty"`
 	Shared  bool   `json:"shared,omitempty"`
 	Seconds int    `json:"seconds"`
+	// Renewals rises while the holder is alive. It is nil from a leader before 0.10.0.
+	Renewals *uint64 `json:"renewals,omitempty"`
 }
 
 // LocksReply answers GET /locks with those that cover the path or lie below it.

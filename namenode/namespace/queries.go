@@ -184,6 +184,7 @@ func (n *Namespace) listLocks(c *calls.Call) (calls.Reply, error) {
 			l := found[i]
 			return protocol.Lock{
 				Token: l.Token, Path: cmp.Or(c.Shown(l.Path.String()), "/"), Key: string(l.Key), Owner: l.Owner, Deep: l.Deep, Shared: l.Shared, Seconds: l.Seconds,
+				Renewals: &l.Renewals,
 			}
 		})
 	}}), err

@@ -3,8 +3,11 @@
 package faces
 
 import (
+	"bufio"
 	"errors"
+	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -88,6 +91,57 @@ func TestReplacingAMountSparesThoseBelowIt(t *testing.T) {
 		t.Errorf("replacing the mount: %v: %s", err, said)
 	}
 	check(t, syscall.Unmount(below, 0))
+}
+
+// holder starts a Python program that gets a directory as d, and returns when it has run some statements.
+func holder(t *testing.T, dir, statements string) *exec.Cmd {
+	program := exec.CommandContext(t.Context(), "python3", "-uc", "import ctypes, fcntl, mmap, os, signal, socket, sys\nd = sys.argv[1]\n"+statements+"\nprint('ready')\nsignal.pause()", dir)
+	program.Stderr = os.Stderr
+	output, err := program.StdoutPipe()
+	check(t, errors.Join(err, program.Start()))
+	if said, err := bufio.NewReader(output).ReadString('\n'); said != "ready\n" {
+		t.Fatalf("%s: %q, %v", statements, said, err)
+	}
+	return program
+}
+
+func TestAReplacementThatWouldHarmChangesNothing(t *testing.T) {
+	need(t, "python3")
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	m := site.mount()
+	check(t, errors.Join(os.WriteFile(m.dir+"/f", []byte("text"), 0o644), os.Mkdir(m.dir+"/sub", 0o755), syscall.Mkfifo(m.dir+"/fifo", 0o644)))
+	before := mountsAt(t, m.dir)
+	refused := func(reason string, flags ...string) {
+		t.Helper()
+		said, err := site.Command(append([]string{"mount", "--replace", m.dir}, flags...)...).CombinedOutput()
+		if err == nil || !strings.Contains(string(said), reason) {
+			t.Errorf("a replacement: %v: %s; want %q", err, said, reason)
+		}
+		if now := mountsAt(t, m.dir); !slices.Equal(now, before) {
+			t.Fatalf("%s: the mounts are %q, want %q", reason, now, before)
+		}
+	}
+	for statements, reason := range map[string]string{
+		`os.chdir(d + '/sub')`:                                                        "has its working directory there",
+		`os.open(d + '/sub', os.O_RDONLY)`:                                            fmt.Sprintf("has %q open", m.dir+"/sub"),
+		`os.open(d + '/fifo', os.O_RDWR)`:                                             fmt.Sprintf("has %q open", m.dir+"/fifo"),
+		`fcntl.flock(os.open(d + '/f', os.O_RDONLY), fcntl.LOCK_SH)`:                  `has locked "/f"`,
+		`fcntl.lockf(os.open(d + '/f', os.O_RDWR), fcntl.LOCK_EX, 1)`:                 `has locked "/f"`,
+		`m = mmap.mmap(os.open(d + '/f', os.O_RDWR), 0)`:                              "has a shared mapping",
+		`s = socket.socket(socket.AF_UNIX); s.bind(d + '/sub/s')`:                     "has bound a socket",
+		`c = ctypes.CDLL(None); c.inotify_add_watch(c.inotify_init(), d.encode(), 2)`: "watches files",
+	} {
+		program := holder(t, m.dir, statements)
+		refused(fmt.Sprintf("(pid %d) %s", program.Process.Pid, reason))
+		check(t, program.Process.Kill())
+		_ = program.Wait() // it ends by that signal
+	}
+	refused("give the same --root", "--root", "/sub")
+
+	bound := t.TempDir()
+	check(t, syscall.Mount(m.dir+"/sub", bound, "", syscall.MS_BIND, ""))
+	refused("sees it at " + bound)
+	check(t, syscall.Unmount(bound, 0))
 }
 
 // mountsAt returns the lines of the kernel's table.

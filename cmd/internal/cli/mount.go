@@ -88,7 +88,7 @@ system calls wait for --timeout and then fail with EIO, unless the mount has --h
 See docs/connect/mount.md.`,
 		Example: `  dfs mount /mnt/dfs
   dfs mount --root /photos --read-only ~/photos
-  dfs mount --replace --hard /mnt/dfs`,
+  dfs mount --hard --allow-other /mnt/dfs`,
 		Args: cobra.ExactArgs(1),
 	}
 	var m mountFlags
@@ -103,7 +103,7 @@ See docs/connect/mount.md.`,
 	f.BoolVar(&m.InheritOwner, "inherit-owner", false, "show what has no owner, such as an upload, with the owner and group of the nearest directory that has them")
 	f.BoolVar(&m.AllowDevices, "allow-devices", false, "let device nodes work; whoever can write to the directory can then become root here")
 	f.BoolVar(&m.AllowSetID, "allow-setid", false, "honor set-ID bits and file capabilities, at the same risk")
-	f.BoolVar(&m.Replace, "replace", false, "take the place of the mount at DIR without a gap; that one serves its open files and then ends")
+	f.BoolVar(&m.Replace, "replace", false, "take the place of the mount at DIR without a gap; refused if a program has more than plain open files there")
 	f.BoolVar(&m.remount, "remount", false, "apply --read-only and --noexec, or their absence, to the existing mount at DIR")
 	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may return cached attributes; open always fetches them")
 	f.DurationVar(&m.CommitInterval, "commit-interval", mount.DefaultCommitInterval, "commit writes to a file that stays open after this time; 0s waits for close or fsync")

@@ -1,0 +1,156 @@
+//go:build linux
+
+package mount
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// A program that finds a lock takes its holder for alive. SQLite then trusts the holder's shared memory and skips
+// its recovery, which damages the database if the holder has died with an earlier mount of this machine. So before
+// a mount serves, it looks at the sessions that hold locks below its root:
+//
+//   - It ends a session whose process has provably died; see sessionFiles.
+//   - It doubts one that has the name of this host or a session file here, and that is not known to run. That is a
+//     predecessor from before a reboot, or a mount of a clone or a container. A program that meets a lock of such a
+//     session waits until the session shows a sign of life, or has been silent for long enough to lose the lock.
+
+// doubtTTLs is for how many times the length of a session a doubt lasts at most. Each new leader gives a silent
+// session its full time again.
+const doubtTTLs = 10
+
+// doubts are the sessions that may be dead predecessors.
+type doubts struct {
+	mu       sync.Mutex
+	renewals map[uint64]uint64 // by token, as they were at the start
+	until    time.Time
+}
+
+func (d *doubts) any() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.renewals) > 0 && time.Now().Before(d.until)
+}
+
+func (d *doubts) has(token uint64) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_, doubted := d.renewals[token]
+	return doubted && time.Now().Before(d.until)
+}
+
+// resolve keeps only the sessions that still hold a lock, and have not been renewed.
+func (d *doubts) resolve(locks []protocol.Lock) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	left := make(map[uint64]uint64)
+	for _, l := range locks {
+		if before, doubted := d.renewals[l.Token]; doubted && l.Renewals != nil && *l.Renewals == before {
+			left[l.Token] = before
+		}
+	}
+	d.renewals = left
+}
+
+// hostLabel begins the label of every session of this machine.
+func hostLabel() string {
+	host, _ := os.Hostname() // without it the label has only the directory
+	return fmt.Sprintf("%.64s:", host)
+}
+
+// fileLockOwner is how the cluster describes the lock of a file: the label of its session, the process, and the kind.
+var fileLockOwner = regexp.MustCompile(`(?s)^(.*), pid (\d+), (?:flock|fcntl [a-z0-9 ]+)$`)
+
+// labelOf returns the label of the session that holds a lock. The lock of a file also has a process.
+func labelOf(l protocol.Lock) (label string, pid uint32, ofFile bool) {
+	match := fileLockOwner.FindStringSubmatch(l.Owner)
+	if match == nil {
+		return l.Owner, 0, false
+	}
+	return match[1], parseNumber(match[2], 10, 0), true
+}
+
+// meetPredecessors comes before the first session of the mount.
+func (fs *fileSystem) meetPredecessors(ctx context.Context) error {
+	locks, err := fs.session.extra.Locks(ctx, fs.config.Root)
+	if unanswered(err) || ctx.Err() != nil {
+		return err
+	}
+	if err != nil {
+		fs.log.Debug("the locks of earlier mounts are not known", "error", err)
+		return nil
+	}
+	fs.doubts.renewals = make(map[uint64]uint64)
+	fs.doubts.until = time.Now().Add(doubtTTLs * fs.session.ttl)
+	seen := make(map[uint64]bool)
+	for _, l := range locks {
+		if seen[l.Token] {
+			continue
+		}
+		seen[l.Token] = true
+		if err := fs.meetHolder(ctx, l); err != nil {
+			return err
+		}
+	}
+	fs.session.files.removeStale(fs.session.label)
+	return nil
+}
+
+func (fs *fileSystem) meetHolder(ctx context.Context, l protocol.Lock) error {
+	label, _, ofFile := labelOf(l)
+	switch fs.session.files.livenessOf(label, l.Token) {
+	case running:
+		if ofFile && label == fs.session.label && !fs.config.Replace {
+			fs.log.Warn("an earlier mount at this directory still serves a program that holds a lock; to that program this mount is another machine, so they must not share a database in WAL mode", "path", l.Path, "owner", l.Owner)
+		}
+		return nil
+	case unrecorded:
+		if !strings.HasPrefix(label, hostLabel()) {
+			return nil
+		}
+	case died:
+		err := fs.c.Release(ctx, l.Token)
+		if err == nil {
+			fs.log.Info("ended the session of an earlier mount of this machine, which has died", "lease", l.Token, "owner", label)
+			return nil
+		}
+		if !errors.Is(err, client.ErrConflict) { // else it has just ended, or belongs to another key
+			return err
+		}
+	}
+	if l.Renewals != nil {
+		fs.doubts.renewals[l.Token] = *l.Renewals
+	}
+	return nil
+}
+
+// awaitDoubts returns when no lock of a doubted session is in the way. To ask for a lock takes it from a silent session.
+func (fs *fileSystem) awaitDoubts(ctx context.Context, at client.Ref, wanted client.FileLock) error {
+	for fs.doubts.any() {
+		locks, err := fs.session.extra.Locks(ctx, fs.nodes.Info(fs.nodes.Root()).Path)
+		if err != nil {
+			return err
+		}
+		fs.doubts.resolve(locks)
+		wanted.Session = fs.session.current()
+		other, err := fs.c.Inodes().TestLock(ctx, at, wanted)
+		if err != nil || other.Kind == client.LockNone || !fs.doubts.has(other.Session) {
+			return err
+		}
+		if err := dfs.Sleep(ctx, lockPoll); err != nil {
+			return err
+		}
+	}
+	return nil
+}
