@@ -128,6 +128,7 @@ func TestRequests(t *testing.T) {
 	b := newSerialBed(t, inproc.Config{NameNodes: 1, DataNodes: 2, Open: true})
 	b.run("open-to-write", oneRequestOpensToWrite)
 	b.run("polls", ownChangesCostFewPolls)
+	b.run("paced-stat", statIsCurrentWhileOthersWrite)
 	b.run("stat-after-fsync", statAfterFsyncIsFree)
 	b.run("long-layout", openTakesTheStartOfALongLayout)
 	b.run("read-during-fsync", readsPassAnFsync)
@@ -357,4 +358,24 @@ func lsStopsAskingForLabels(b bed, root string) {
 	if n, err := syscall.Getxattr(dir+"/f", label, value); err != nil || n == 0 {
 		b.t.Errorf("a stored label gives %d bytes, %v", n, err)
 	}
+}
+
+// statIsCurrentWhileOthersWrite wants a mount to trust its cache only while a poll is under way.
+func statIsCurrentWhileOthersWrite(b bed, root string) {
+	b.put(root+"/result", "old")
+	dir, tap := b.tapped(root)
+	b.stat(dir + "/result")
+	virtual.Eventually(b.t, "a mount that pauses asks the cluster", func() bool {
+		time.Sleep(1200 * time.Millisecond) // after which the mount is idle
+		b.put(root+"/log", "step")
+		time.Sleep(50 * time.Millisecond) // for the poll; if this is too short, the mount does not pause
+		asked, _ := tap.during(func() { b.stat(dir + "/result") })
+		return len(asked) > 0
+	})
+	virtual.Eventually(b.t, "a mount in use answers from its cache", func() bool {
+		b.put(root+"/log", "step")
+		time.Sleep(50 * time.Millisecond)
+		asked, _ := tap.during(func() { b.stat(dir + "/result") })
+		return len(asked) == 0
+	})
 }

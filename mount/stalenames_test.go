@@ -24,6 +24,7 @@ func TestStaleNames(t *testing.T) {
 	b.runPair("working-directory", workingDirectoryGoesOn)
 	b.runPair("rotated-file", changesSpareARotatedFile)
 	b.runPair("switched-link", changesFollowASwitchedLink)
+	b.runPair("sockets", bindNeverSaysStale)
 	b.runPair("new-name", changesFindAMovedDirectory)
 	b.runPair("recreated-behind-a-link", changesFindARecreatedDirectory)
 	b.run("replaced-during-a-link", linkFindsAReplacedFile)
@@ -130,6 +131,27 @@ func changesFollowASwitchedLink(p pair) {
 		must(p.t, os.Rename(p.two+"/link", p.two+current), change(unix.AT_FDCWD, p.one+current))
 		p.untouched(old)
 	}
+}
+
+// bindNeverSaysStale has the call that the kernel does not repeat.
+func bindNeverSaysStale(p pair) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	p.cachedTree("/dir")
+	must(p.t, os.Symlink("dir", p.one+"/link"))
+	top, dir := p.open(p.one, os.O_RDONLY), p.open(p.one+"/dir", os.O_RDONLY)
+	bind := func(start *os.File, name string) error { // the path of a socket is short
+		socket, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+		must(p.t, err)
+		defer unix.Close(socket)
+		return unix.Bind(socket, &unix.SockaddrUnix{Name: fmt.Sprintf("/proc/self/fd/%d/%s", start.Fd(), name)})
+	}
+	for _, name := range []string{"a", "b"} {
+		p.stat(p.one + "/link")
+		must(p.t, bind(top, "link/"+name))
+	}
+	must(p.t, os.Rename(p.two+"/dir", p.two+"/moved"), bind(dir, "c"))
+	p.lists(p.two+"/moved", "a", "b", "c", "f", "sub")
 }
 
 func changesFindAMovedDirectory(p pair) {

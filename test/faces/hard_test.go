@@ -3,11 +3,14 @@
 package faces
 
 import (
+	"bufio"
 	"errors"
 	"os"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
@@ -38,4 +41,51 @@ func TestHardMountWaitsThroughAnOutage(t *testing.T) {
 	site.Continue("nn1")
 	check(t, patient.Wait())
 	hard.shows("/a/dir/copy", "old")
+}
+
+// TestOnlyASignalThatKillsEndsAWait has programs sync while the cluster pauses.
+func TestOnlyASignalThatKillsEndsAWait(t *testing.T) {
+	need(t, "python3")
+	const script = `
+import ctypes, os, resource, signal, sys
+resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+signal.signal(signal.SIGQUIT, signal.SIG_DFL)
+for number in sys.argv[2:]: signal.signal(int(number), lambda *_: None)
+libc = ctypes.CDLL(None, use_errno=True) # os.fsync would hide EINTR
+file = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
+os.write(file, b'record'); print('written'); input(); print('syncing')
+print(os.strerror(ctypes.get_errno()) if libc.fsync(file) else 'stored')`
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	m := site.mount("--hard", "--commit-interval", "0s")
+	start := func(args ...string) (_ *exec.Cmd, said *bufio.Scanner, sync func()) {
+		program := exec.CommandContext(t.Context(), "python3", append([]string{"-uc", script}, args...)...)
+		input, err := program.StdinPipe()
+		output, other := program.StdoutPipe()
+		check(t, errors.Join(err, other, program.Start()))
+		said = bufio.NewScanner(output)
+		said.Scan()
+		return program, said, func() {
+			_, err := input.Write([]byte("\n"))
+			check(t, err)
+			said.Scan()
+		}
+	}
+	daemon, said, syncDaemon := start(m.dir+"/daemon", "1", "2", "3", "6", "15")
+	plain, _, syncPlain := start(m.dir + "/plain")
+	site.Pause("nn1")
+	syncDaemon()
+	syncPlain()
+	time.Sleep(200 * time.Millisecond) // if the signals come before the calls, the test shows nothing
+	for _, signal := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGABRT, syscall.SIGTERM} {
+		check(t, daemon.Process.Signal(signal))
+	}
+	check(t, plain.Process.Signal(syscall.SIGQUIT))
+	if err := plain.Wait(); err == nil || !strings.Contains(err.Error(), "quit") {
+		t.Errorf("the program without a handler: %v", err)
+	}
+	site.Continue("nn1")
+	if said.Scan(); said.Text() != "stored" {
+		t.Errorf("the fsync of the program with handlers: %q", said.Text())
+	}
+	check(t, daemon.Wait())
 }
