@@ -58,7 +58,7 @@ run_ansible() { scripts/ansible/run.sh; }
 suite earlier-releases all any
 run_earlier_releases() { process_test ./test/faults -run='^TestEarlierReleasesBuild$'; }
 
-suite mount-programs all root sqlite3 postgresql python3
+suite mount-programs all root inotify-tools openssh-client postgresql python3 rsync sqlite3
 run_mount_programs() { process_test ./test/faces -parallel=1 -run=TestProgram -programs; }
 
 suite race rotation any gcc libc6-dev
@@ -208,7 +208,7 @@ run_encryption() {
   process_test ./test/system -timeout=0 -faults="${TIME:-1m}" -seeds="${SEED:-821}" -encrypted
 }
 
-suite faces rotation root awscli davfs2 fio openssh-client python3-boto3 rclone restic rsync s3cmd s3fs samba samba-vfs-modules smbclient sshfs conda:etcd conda:kubernetes-client conda:kubernetes-server
+suite faces rotation root awscli davfs2 fio openssh-client python3 python3-boto3 rclone restic rsync s3cmd s3fs samba samba-vfs-modules smbclient sshfs conda:etcd conda:kubernetes-client conda:kubernetes-server
 run_faces() { process_test ./test/faces -parallel=3 -rounds=20; }
 
 suite browser rotation root chromium fonts-dejavu-core nginx npm prometheus quota sysstat

@@ -9,7 +9,7 @@ import (
 
 // These ask for tests that take minutes, or that need more than Debian's packages.
 var (
-	programsFlag    = flag.Bool("programs", false, "run git, Go, SQLite and PostgreSQL on mounts")
+	programsFlag    = flag.Bool("programs", false, "run git, Go, SQLite, PostgreSQL and others on mounts")
 	kernelFlag      = flag.Bool("kernel", false, "make random calls on two mounts, for as long as -faults says")
 	kernelPauseFlag = flag.Duration("kernel-pause", 2*time.Millisecond, "the longest pause between two calls of a thread in TestThroughTheKernel")
 	s3ClientsFlag   = flag.Bool("s3-clients", false, "run mc, OpenTofu, pgBackRest and the Docker registry")
