@@ -3,25 +3,34 @@ GO ?= go
 SEEDS ?= 200
 RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 MODULES = . packaging/csi test/summary test/apidiff test/outside test/browser test/suites test/bench/etcdload
-# These take longest, so they begin first.
-SLOW_PACKAGES = ./internal/testbed/inproc ./namenode ./fsm ./datanode ./cmd/internal/cli ./cluster ./mount
+# 'make test' leaves these to the suite clusters: they run whole clusters, or skip most of their tests outside a suite.
+# In both lists, those that take longest begin first.
+CLUSTER_PACKAGES = ./internal/testbed/inproc ./cmd/internal/simulation ./cmd/internal/cli ./mount ./test/sim \
+	./cmd/internal/cli/opstest ./cmd/internal/cli/synctest ./internal/testbed/faults \
+	$(addprefix ./test/,attack bench compat disks encryption faces faults outage system troubles)
+OTHER_PACKAGES = ./namenode ./fsm ./datanode ./cluster \
+	$(filter-out $(CLUSTER_PACKAGES),$(patsubst $(shell $(GO) list -m)/%,./%,$(shell $(GO) list -e ./...)))
+# 'make test' shows the core on whole clusters with these tests of internal/testbed/inproc.
+CORE_TESTS = FilesOfManySizes LeaderEndsDuringUpload DataNodeEndsDuringUploadAndDownload FirstCommitWins \
+	GrowAndShrinkUnderLoad LostDataNode DamagedChunk RestartOfEverything CallsAreLinearizable
 export GO
 
 # All checks compile with these flags, so that one build cache serves every step and every checkout.
 # Data for debuggers would take a third of the time of compiler and linker.
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-w
-test sim suite lint bin/dfs reference: export GOFLAGS := $(CHECK_FLAGS)
+test test-clusters sim suite lint bin/dfs reference: export GOFLAGS := $(CHECK_FLAGS)
 # The compiler then spends less time collecting garbage.
-test sim lint bin/dfs: export GOGC ?= 400
+test test-clusters sim lint bin/dfs: export GOGC ?= 400
 
 # The suites test the program DFS_BINARY. Unless that is given, it is built first.
 DFS_BINARY ?= $(DFS_FAULT_BINARY)
 PROGRAM = $(if $(DFS_BINARY),,bin/dfs)
 RUN_SUITE = DFS_BINARY='$(abspath $(or $(DFS_BINARY),bin/dfs))' scripts/suite.sh
 SIMULATE = $(GO) test -vet=off -count=1 -timeout 0 -run TestSimulation
+RUN_TESTS = cd test/summary && $(GO) run . $(GO) -C "$(CURDIR)" test -json -vet=off -p 5 -parallel 4 -timeout 20m
 SUITE_NAMES := $(shell awk '$$1 == "suite" { print $$2 }' test/suites.sh)
 
-.PHONY: all help build lint test sim suite bench release clean bin/dfs reference compat-record
+.PHONY: all help build lint test test-clusters sim suite bench release clean bin/dfs reference compat-record
 
 all: lint test
 
@@ -35,9 +44,15 @@ build: ## build bin/dfs and the three classic commands
 lint: ## gofmt, go build, go vet and staticcheck, on every module with its tests
 	scripts/lint.sh $(MODULES)
 
-test: ## every test that needs no second process, and a list of what was skipped; TEST_FLAGS go to 'go test'
+test: ## the packages' own tests, and the core on whole clusters; TEST_FLAGS go to 'go test'
 	cd test/summary && $(GO) test -vet=off .
-	cd test/summary && $(GO) run . $(GO) -C "$(CURDIR)" test -json -vet=off -p 5 -parallel 4 -timeout 20m $(SLOW_PACKAGES) ./... $(TEST_FLAGS)
+	@$(RUN_TESTS) $(OTHER_PACKAGES) $(TEST_FLAGS)
+	@$(RUN_TESTS) ./internal/testbed/inproc -run "^Test($$(echo $(CORE_TESTS) | tr ' ' '|'))$$" $(TEST_FLAGS)
+	@echo "Left out: the other tests of whole clusters, the command line and the mount. Run them with 'make suite NAME=clusters'."
+
+# The suite clusters runs this.
+test-clusters:
+	$(RUN_TESTS) $(CLUSTER_PACKAGES) $(TEST_FLAGS)
 
 sim: ## SEEDS=200 random histories in virtual time, a quarter on separate daemons; fresh ones, or from SEED on
 	$(SIMULATE) ./test/sim -seeds $$((($(SEEDS) + 3) / 4)) -seed $(or $(SEED),0) $(FLAGS)

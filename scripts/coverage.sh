@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 suites=("$@")
-((${#suites[@]})) || suites=(test faults faces posix outages csi system compat tutorial drills browser attack)
+((${#suites[@]})) || suites=(test clusters faults faces posix outages csi system compat tutorial drills browser attack)
 
 # Some tests run the program as another user.
 work=$(mktemp -d)

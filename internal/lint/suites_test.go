@@ -2,6 +2,7 @@ package lint
 
 import (
 	"maps"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -40,5 +41,23 @@ func TestSuitesAreDocumented(t *testing.T) {
 	}
 	if len(declared) == 0 || !maps.Equal(declared, documented) {
 		t.Errorf("test/suites.sh has %v\ndocs/testing.md has %v", declared, documented)
+	}
+}
+
+// TestCoreTestsExist is needed because 'go test -run' passes over a name that matches nothing.
+func TestCoreTestsExist(t *testing.T) {
+	list := regexp.MustCompile(`(?m)^CORE_TESTS = ((?:.*\\\n)*.*)`).FindStringSubmatch(readText(t, "../../Makefile"))
+	files, err := filepath.Glob("../testbed/inproc/*_test.go")
+	if list == nil || err != nil {
+		t.Fatalf("the Makefile has no CORE_TESTS, or there are no tests: %v", err)
+	}
+	var source strings.Builder
+	for _, file := range files {
+		source.WriteString(readText(t, file))
+	}
+	for _, name := range regexp.MustCompile(`\w+`).FindAllString(list[1], -1) {
+		if !strings.Contains(source.String(), "\nfunc Test"+name+"(") {
+			t.Errorf("internal/testbed/inproc has no Test%s", name)
+		}
 	}
 }
