@@ -363,19 +363,20 @@ func lsStopsAskingForLabels(b bed, root string) {
 // statIsCurrentWhileOthersWrite wants a mount to trust its cache only while a poll is under way.
 func statIsCurrentWhileOthersWrite(b bed, root string) {
 	b.put(root+"/result", "old")
+	b.put(root+"/other/log", "") // its changes leave the directory of the result alone
 	dir, tap := b.tapped(root)
 	b.stat(dir + "/result")
-	virtual.Eventually(b.t, "a mount that pauses asks the cluster", func() bool {
-		time.Sleep(1200 * time.Millisecond) // after which the mount is idle
-		b.put(root+"/log", "step")
-		time.Sleep(50 * time.Millisecond) // for the poll; if this is too short, the mount does not pause
+	statAsks := func() bool {
+		for range 2 { // the second ends a poll soon after its start, which an idle mount follows with a pause
+			b.put(root+"/other/log", "step")
+			time.Sleep(30 * time.Millisecond)
+		}
 		asked, _ := tap.during(func() { b.stat(dir + "/result") })
 		return len(asked) > 0
+	}
+	virtual.Eventually(b.t, "a mount that pauses asks the cluster", func() bool {
+		time.Sleep(1200 * time.Millisecond) // after which the mount is idle
+		return statAsks()
 	})
-	virtual.Eventually(b.t, "a mount in use answers from its cache", func() bool {
-		b.put(root+"/log", "step")
-		time.Sleep(50 * time.Millisecond)
-		asked, _ := tap.during(func() { b.stat(dir + "/result") })
-		return len(asked) == 0
-	})
+	virtual.Eventually(b.t, "a mount in use answers from its cache", func() bool { return !statAsks() })
 }

@@ -51,6 +51,7 @@ func TestPatienceIsForDataNodesThatAreAway(t *testing.T) {
 						t.Errorf("the read that %s: %v", when, err)
 					}
 				}
+				clear(k.files) // which the end of the test would read
 			})
 		})
 	}
