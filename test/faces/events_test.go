@@ -68,8 +68,8 @@ func (p *program) fail(t *testing.T) {
 	t.Fatalf("%s: %v: %s%s", p.name, p.cmd.ProcessState, &p.output, log[max(0, len(log)-2000):])
 }
 
-// machine has three servers on disks whose power can be cut, a mount as the manual advises it for services, and programs on that.
-type machine struct {
+// workplace has three servers on disks whose power can be cut, a mount as the manual advises it for services, and programs on that.
+type workplace struct {
 	*site
 	t        *testing.T
 	mount    *mount
@@ -77,76 +77,76 @@ type machine struct {
 	programs []*program
 }
 
-func newMachine(t *testing.T) *machine {
+func newWorkplace(t *testing.T) *workplace {
 	server := faults.Server{SystemDisk: faults.Disk{Kind: faults.Ext4, Size: 4 << 30}}
-	m := &machine{site: newSite(t, faults.Options{Servers: slices.Repeat([]faults.Server{server}, 3)}), t: t, spool: t.TempDir()}
-	m.mount = m.openMount("--hard", "--spool-dir", m.spool)
+	w := &workplace{site: newSite(t, faults.Options{Servers: slices.Repeat([]faults.Server{server}, 3)}), t: t, spool: t.TempDir()}
+	w.mount = w.openMount("--hard", "--spool-dir", w.spool)
 	for _, name := range []string{"sqlite", "postgresql", "git", "make", "rsync", "ssh-agent", "watcher"} {
-		p := &program{name: name, dir: m.mount.dir + "/" + name, state: t.TempDir()}
+		p := &program{name: name, dir: w.mount.dir + "/" + name, state: t.TempDir()}
 		if said, err := p.command(t, "prepare").CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v: %s", name, err, said)
 		}
-		m.programs = append(m.programs, p)
+		w.programs = append(w.programs, p)
 	}
-	return m
+	return w
 }
 
-func (m *machine) startPrograms() {
-	for _, p := range m.programs {
-		p.start(m.t)
+func (w *workplace) startPrograms() {
+	for _, p := range w.programs {
+		p.start(w.t)
 	}
 }
 
 // goOn returns when every program has made three further steps.
-func (m *machine) goOn() {
-	for _, p := range m.programs {
-		before := p.steps(m.t)
-		m.WaitUntil(p.name+" goes on", func() bool { return p.hasEnded() || p.steps(m.t) >= before+3 })
+func (w *workplace) goOn() {
+	for _, p := range w.programs {
+		before := p.steps(w.t)
+		w.WaitUntil(p.name+" goes on", func() bool { return p.hasEnded() || p.steps(w.t) >= before+3 })
 		if p.hasEnded() {
-			p.fail(m.t)
+			p.fail(w.t)
 		}
 	}
 }
 
 // restart ends the programs of a mount that has died, mounts at once, and starts them again.
-func (m *machine) restart() {
-	for _, p := range m.programs {
+func (w *workplace) restart() {
+	for _, p := range w.programs {
 		_ = p.cmd.Process.Kill() // an error of the mount may have ended it
 		<-p.ended
 	}
-	m.mount.start()
-	m.startPrograms()
+	w.mount.start()
+	w.startPrograms()
 }
 
-func (m *machine) failover() {
-	leader := m.Leader()
-	m.Pause(leader) // it closes no connection, so calls wait for longer than after a crash
-	m.LeaderAmong(m.Others(leader)...)
-	m.goOn()
-	m.Kill(leader)
-	m.Start(leader)
+func (w *workplace) failover() {
+	leader := w.Leader()
+	w.Pause(leader) // it closes no connection, so calls wait for longer than after a crash
+	w.LeaderAmong(w.Others(leader)...)
+	w.goOn()
+	w.Kill(leader)
+	w.Start(leader)
 }
 
-func (m *machine) crash() {
-	m.mount.kill()
-	m.restart()
+func (w *workplace) crash() {
+	w.mount.kill()
+	w.restart()
 }
 
-func (m *machine) reload() {
-	said, err := m.Command("mount", "--replace", "--hard", "--allow-other", m.mount.dir).CombinedOutput()
+func (w *workplace) reload() {
+	said, err := w.Command("mount", "--replace", "--hard", "--allow-other", w.mount.dir).CombinedOutput()
 	if err == nil || !strings.Contains(string(said), "would harm programs") {
-		m.t.Fatalf("a replacement of the mount: %v: %s", err, said)
+		w.t.Fatalf("a replacement of the mount: %v: %s", err, said)
 	}
 }
 
-func (m *machine) powerCut() {
-	m.PauseProcess(m.mount.cmd.Process.Pid)
-	m.PowerCut()
-	m.mount.kill()
-	check(m.t, errors.Join(os.RemoveAll(m.spool), os.Mkdir(m.spool, 0o700))) // after a reboot nothing there proves that the mount has died
-	m.StartAll()
-	m.WaitReady()
-	m.restart()
+func (w *workplace) powerCut() {
+	w.PauseProcess(w.mount.cmd.Process.Pid)
+	w.PowerCut()
+	w.mount.kill()
+	check(w.t, errors.Join(os.RemoveAll(w.spool), os.Mkdir(w.spool, 0o700))) // after a reboot nothing there proves that the mount has died
+	w.StartAll()
+	w.WaitReady()
+	w.restart()
 }
 
 // TestProgramsAgainstEvents wants no program to notice a failover or a reload. After a crash of the mount or a
@@ -154,26 +154,26 @@ func (m *machine) powerCut() {
 func TestProgramsAgainstEvents(t *testing.T) {
 	skipUnlessPrograms(t)
 	need(t, "sqlite3", "psql", "git", "make", "rsync", "ssh-agent", "inotifywait")
-	m := newMachine(t)
+	w := newWorkplace(t)
 	random := faults.Random(t)
-	m.startPrograms()
-	m.goOn()
+	w.startPrograms()
+	w.goOn()
 	for _, event := range []struct {
 		name   string
 		happen func()
 	}{
-		{"a failover", m.failover}, {"a reload", m.reload}, {"a crash of the mount", m.crash}, {"a power cut", m.powerCut},
+		{"a failover", w.failover}, {"a reload", w.reload}, {"a crash of the mount", w.crash}, {"a power cut", w.powerCut},
 	} {
 		time.Sleep(time.Duration(random.IntN(500)) * time.Millisecond)
 		t.Log(event.name)
 		event.happen()
-		m.goOn()
+		w.goOn()
 	}
-	for _, p := range m.programs {
+	for _, p := range w.programs {
 		check(t, os.WriteFile(p.state+"/stop", nil, 0o644))
 	}
-	for _, p := range m.programs {
-		m.WaitUntil(p.name+" has ended", p.hasEnded)
+	for _, p := range w.programs {
+		w.WaitUntil(p.name+" has ended", p.hasEnded)
 		if !p.cmd.ProcessState.Success() {
 			p.fail(t)
 		}
