@@ -55,9 +55,7 @@ func (s *server) removeDisk(ctx context.Context, request protocol.RemoveDiskRequ
 	switch {
 	case request.ReportOnly:
 	case request.ReduceRedundancy:
-		err = s.store.ShedDir(ctx, dir, request.Abandon, func(ctx context.Context, chunks []chunkstore.Info) {
-			s.upkeep.Discard(ctx, chunks, s.forward.nodes.others(s.id))
-		})
+		err = s.store.RemoveDirWith(ctx, dir, request.Abandon, drainPeers{s})
 	default:
 		err = s.store.RemoveDir(ctx, dir, request.Abandon)
 	}

@@ -1,6 +1,10 @@
 package chunkstore
 
-import "github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+)
 
 // Types that have moved.
 //
@@ -33,3 +37,19 @@ const (
 //
 // Deprecated: Use disk.IsUnreadable.
 func IsUnreadable(err error) bool { return disk.IsUnreadable(err) }
+
+// ShedDir is RemoveDirWith for peers that are taken to have a copy of every chunk.
+//
+// Deprecated: it gives up replicas even if the drain cannot end. Use RemoveDirWith.
+func (s *Store) ShedDir(ctx context.Context, dir string, abandon bool, discard func(context.Context, []Info)) error {
+	if discard == nil {
+		return s.RemoveDir(ctx, dir, abandon)
+	}
+	return s.RemoveDirWith(ctx, dir, abandon, trustedPeers(discard))
+}
+
+type trustedPeers func(context.Context, []Info)
+
+func (trustedPeers) Lacking(context.Context, []Info) []Info { return nil }
+
+func (discard trustedPeers) Discard(ctx context.Context, chunks []Info) { discard(ctx, chunks) }

@@ -20,8 +20,8 @@
 // served already (early.go). Probe finds disks that are in trouble (probe.go). Whatever touches a disk is a disk.Task, and who
 // began it gives up waiting when the disk hangs; the task goes on by itself and
 // cleans up when it has ended. Directories are added and removed while the store is open
-// (manage.go); one that is removed is drained first (drain.go, move.go). One that is out of service is
-// taken back when its disk returns (reattach.go), and its second copies are deleted (spares.go).
+// (manage.go); one that is removed is drained first (drain.go, move.go, shed.go). One that is out of service is
+// taken back when its disk returns (reattach.go). Of two copies of a chunk, one is deleted (spares.go).
 //
 // # A data directory
 //

@@ -33,16 +33,12 @@ type drainState struct {
 	unreadable map[dfs.ChunkID]bool // chunks that the disk has refused once
 	problem    atomic.Value         // string: why the last step has failed
 
-	discard   func(context.Context, []Info) // see ShedDir; may be nil
-	lacksRoom bool                          // this pass has called discard
-	progress  bool                          // this pass has moved or discarded a chunk
-	stuck     error                         // says that the last pass has lacked room and made no progress
+	shedState
 }
 
 func (d *drainState) reset() {
 	d.after, d.unreadable = 0, make(map[dfs.ChunkID]bool)
-	d.discard = nil
-	d.stuck = nil
+	d.shedState = shedState{}
 	d.problem.Store("")
 }
 
@@ -95,17 +91,13 @@ func (s *Store) drainStep(ctx context.Context, v *volume) bool {
 		err = errors.New("its disk does not respond")
 	case len(chunks) > 0:
 		err = s.moveOrShed(ctx, v, chunks)
-	case v.Steady() == nil && !s.settleSpares(ctx, v): // one of them may turn out to be needed
+	case !s.settleSpares(ctx, v): // one of them may turn out to be needed
 		return false
 	case v.Load().Writers == 0 && s.sealIfEmpty(v.Index):
 		err = s.finishDrain(ctx, v)
 	default: // chunks were still being written, or could not be moved
 		v.drain.after = 0
-		if v.drain.lacksRoom && !v.drain.progress {
-			v.drain.stuck = dfs.Errorf(dfs.Conflict, "%d chunks do not fit on the other disks, and no other server confirms a copy of them; add a disk", s.tally(v.Index).Count)
-		}
-		v.drain.lacksRoom = false
-		v.drain.progress = false
+		v.drain.endPass(s.tally(v.Index).Count)
 		return false
 	}
 	problem := ""
@@ -128,17 +120,11 @@ func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error
 		v.drain.after = chunks[len(chunks)-1].id
 		err = s.moveOff(v, chunks)
 	}
-	if v.drain.discard != nil && isNoRoom(err) {
-		var left []Info
-		for _, chunk := range chunks {
-			if !s.hasLeft(chunk.id, v.Index) {
-				left = append(left, chunk.Info(chunk.id))
-			}
-		}
-		v.drain.after = chunks[len(chunks)-1].id
-		v.drain.discard(ctx, left)
-		v.drain.lacksRoom = true
-		err = nil
+	if v.drain.peers != nil && isNoRoom(err) {
+		err = s.shed(ctx, v, chunks)
+	}
+	if s.staysOnItsDisk(v) && v.Steady() == nil {
+		s.compact(ctx, v) // or packed chunks would take their space twice until the drain ends
 	}
 	if s.tally(v.Index).Count < before {
 		v.drain.progress = true

@@ -9,14 +9,9 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
 )
 
-// settleDuplicates leaves each chunk in one place, and returns the inventory of
-// them all. A directory that was out of service may come back with chunks that were
-// copied to another meanwhile, and a segment that was being compacted has some
-// that are in another already. The first volume keeps the chunk, and the newest
-// record on it, unless they differ: then the one does that is good, and the others
-// go into quarantine. An equal copy becomes a spare (spares.go), except for what a drain or
-// compacting has left: see settleCopy.
-func (set *volumeSet) settleDuplicates(ctx context.Context, contents []volumeContent) (*inventory.Inventory, error) {
+// inventoryOf returns the chunks that were found, each in one place. It reads none of them: the other
+// copies become spares, and settleSpare decides later which copy stays.
+func (set *volumeSet) inventoryOf(ctx context.Context, contents []volumeContent) (*inventory.Inventory, error) {
 	var lists [][]found
 	for i := range contents {
 		lists = append(lists, contents[i].packed, contents[i].files)
@@ -25,20 +20,21 @@ func (set *volumeSet) settleDuplicates(ctx context.Context, contents []volumeCon
 	var keeper found
 	held := false
 	for next := range merged(lists) {
-		err := ctx.Err()
-		switch {
-		case err != nil:
-		case !held:
-			keeper, held = next, true
-		case next.id != keeper.id:
-			kept.Load(keeper.id, keeper.Entry)
-			keeper = next
-		default:
-			keeper, held, err = set.settleDuplicate(contents, keeper, next)
-		}
-		if err != nil {
+		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
+		if held && next.id == keeper.id {
+			var spare found
+			keeper, spare = set.rank(keeper, next)
+			v := set.volumes()[spare.Volume]
+			v.spare.spares = append(v.spare.spares, spare)
+			continue
+		}
+		if held {
+			kept.Load(keeper.id, keeper.Entry)
+		}
+		keeper = next
+		held = true
 	}
 	if held {
 		kept.Load(keeper.id, keeper.Entry)
@@ -65,73 +61,29 @@ func merged(lists [][]found) iter.Seq[found] {
 	}
 }
 
-// settleDuplicate returns which of two is to be kept, if one is: not when both
-// are damaged.
-func (set *volumeSet) settleDuplicate(contents []volumeContent, first, second found) (keeper found, held bool, err error) {
-	good, spare := first, second
-	if first.Info(first.id) != second.Info(second.id) {
-		damagedFirst, err := set.damaged(first)
-		if err != nil {
-			return found{}, false, err
-		}
-		damagedSecond, err := set.damaged(second)
-		if err != nil {
-			return found{}, false, err
-		}
-		if damagedFirst {
-			good, spare = second, first
-		}
-		if damagedFirst && damagedSecond {
-			content := &contents[first.Volume]
-			content.lost = append(content.lost, first.id)
-			set.drop(first, "it is damaged, and so is another that is here")
-			set.drop(second, "it is damaged, and so is another that is here")
-			return found{}, false, nil
-		}
-		set.drop(spare, "it differs from the copy in "+set.volumes()[good.Volume].Dir)
-		return good, true, nil
+// rank orders two copies of a chunk by which should stay if both are intact: that on a disk that
+// works, then that on one which is not draining, then that on the emptier disk. Of two copies with
+// different content, the first is preferred.
+func (set *volumeSet) rank(first, second found) (preferred, other found) {
+	a, b := set.volumes()[first.Volume], set.volumes()[second.Volume]
+	onA, onB := a.Status(), b.Status()
+	var swap bool
+	switch {
+	case first.Info(first.id) != second.Info(second.id):
+	case (onA.Failure == nil) != (onB.Failure == nil):
+		swap = onB.Failure == nil
+	case a.Draining() != b.Draining():
+		swap = a.Draining()
+	case a != b && !sameFileSystem(onA, onB):
+		swap = onB.Free > onA.Free
 	}
-	from, to := set.volumes()[first.Volume], set.volumes()[second.Volume]
-	if from.Draining() && !to.Draining() {
-		good, spare = second, first
+	if swap {
+		return second, first
 	}
-	if from.Draining() != to.Draining() || first.Packed() && second.Packed() && from == to {
-		keeper, err = set.settleCopy(good, spare)
-		return keeper, true, err
-	}
-	to.spare.spares = append(to.spare.spares, spare)
-	return good, true, nil
+	return first, second
 }
 
-// settleCopy ends a move that was interrupted, and returns the copy that is kept. It deletes the
-// original only after it has read the new copy.
-func (set *volumeSet) settleCopy(moved, original found) (keeper found, err error) {
-	intact := func(f found) (bool, error) {
-		if !set.volumes()[f.Volume].Reads() { // one wait for a disk that hangs is enough
-			return false, nil
-		}
-		damaged, err := set.damaged(f)
-		return !damaged, err
-	}
-	good, err := intact(moved)
-	if err != nil {
-		return found{}, err
-	}
-	if good {
-		set.dropCopy(original)
-		return moved, nil
-	}
-	good, err = intact(original)
-	if err != nil {
-		return found{}, err
-	}
-	if good {
-		set.drop(moved, "it cannot be read, and the copy that it was made from can")
-		return original, nil
-	}
-	set.drop(original, "it cannot be read, and neither can the copy that was made from it")
-	return moved, nil // a reader or the scrubber tells whether it is lost
-}
+func sameFileSystem(a, b disk.Status) bool { return a.FileSystem != "" && a.FileSystem == b.FileSystem }
 
 // dropCopy deletes a copy that is not held, after the held one was found good.
 func (set *volumeSet) dropCopy(f found) {

@@ -411,6 +411,7 @@ func TestSettlingDuplicatesHangs(t *testing.T) {
 		if err := s.WaitLoaded(ctx); err != nil {
 			t.Error(err)
 		}
+		s.Compact(t.Context())
 		checkStalled(t, s, true)
 		h.release()
 		checkStalled(t, s, false)

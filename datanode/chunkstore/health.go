@@ -11,10 +11,8 @@ import (
 // An error means that no directory serves.
 func (set *volumeSet) Space() (disk.Space, error) {
 	space, err := disk.SpaceOf(set.disks())
-	for _, v := range set.volumes() {
-		if v.Draining() {
-			space.Free = max(0, space.Free-set.chunks.tally(v.Index).Used)
-		}
+	for _, v := range set.leavingTheirDisks(nil) {
+		space.Free = max(0, space.Free-set.chunks.tally(v.Index).Used)
 	}
 	return space, err
 }

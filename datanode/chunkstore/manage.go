@@ -150,17 +150,13 @@ func (s *Store) announceDirs() {
 // set, and else left alone. RemoveDir fails with Conflict when the others cannot take the chunks,
 // and else like Dir and Ready.
 func (s *Store) RemoveDir(ctx context.Context, dir string, abandon bool) error {
-	return s.removeDir(ctx, dir, abandon, nil)
+	return s.RemoveDirWith(ctx, dir, abandon, nil)
 }
 
-// ShedDir is RemoveDir for a directory whose chunks may not fit on the others. While they do not, the
-// drain passes chunks to discard, which must Remove those that are safe on other DataNodes. After a
-// restart, the drain goes on without discard.
-func (s *Store) ShedDir(ctx context.Context, dir string, abandon bool, discard func(context.Context, []Info)) error {
-	return s.removeDir(ctx, dir, abandon, discard)
-}
-
-func (s *Store) removeDir(ctx context.Context, dir string, abandon bool, discard func(context.Context, []Info)) error {
+// RemoveDirWith is RemoveDir for a directory whose chunks may not fit on the others. While they do not,
+// the drain has the peers discard chunks, but only if those that the peers lack would fit. After a
+// restart, the drain goes on without peers.
+func (s *Store) RemoveDirWith(ctx context.Context, dir string, abandon bool, peers Peers) error {
 	end, err := s.beginChange(ctx)
 	if err != nil {
 		return err
@@ -171,21 +167,21 @@ func (s *Store) removeDir(ctx context.Context, dir string, abandon bool, discard
 	case v == nil:
 		_, _, err := s.Dir(ctx, dir)
 		return err
-	case v.Serves() && v.Draining() && discard == nil, !v.Serves() && !abandon:
+	case v.Serves() && v.Draining() && peers == nil, !v.Serves() && !abandon:
 		return nil
 	case len(s.listed()) == 1:
 		return dfs.Errorf(dfs.Conflict, "%s is the only data directory; add another one first", dir)
 	case !v.Serves():
 		return s.abandon(ctx, v)
 	}
-	if err := s.checkRoomFor(v); err != nil && (discard == nil || !isNoRoom(err)) {
+	if err := s.checkRoomFor(v); err != nil && (peers == nil || !isNoRoom(err)) {
 		return err
 	}
 	if err := s.config.Registry.Drain(ctx, dir); err != nil {
 		return err
 	}
-	v.Log.Info("the data directory is being drained", "may_reduce_redundancy", discard != nil)
-	v.drain.discard = discard
+	v.Log.Info("the data directory is being drained", "may_reduce_redundancy", peers != nil)
+	v.drain.peers = peers
 	v.SetDraining(true)
 	s.wakeDrain()
 	s.Hurry()
@@ -215,30 +211,49 @@ func (s *Store) retire(v *volume) <-chan struct{} {
 
 // checkRoomFor refuses a drain that could not end, or would leave no room for new chunks.
 func (s *Store) checkRoomFor(leaving *volume) error {
-	var others []*disk.Disk
+	room, err := s.roomBeside(leaving)
+	if err != nil || s.staysOnItsDisk(leaving) {
+		return err
+	}
 	var needed int64
+	for _, v := range s.leavingTheirDisks(leaving) {
+		needed += s.tally(v.Index).Used
+	}
+	if room < needed {
+		return noRoomError{dfs.Errorf(dfs.Conflict, "%s of chunks would have to move, and the other disks have room for %s before they are too full for uploads; add a disk first, or remove this one with --reduce-redundancy, which gives up replicas that have a verified copy on another server",
+			health.Size(needed), health.Size(room))}
+	}
+	return nil
+}
+
+// roomBeside returns how many bytes a drain may put into the directories that stay.
+func (s *Store) roomBeside(leaving *volume) (int64, error) {
+	var others []*disk.Disk
 	for _, v := range s.listed() {
-		switch {
-		case v == leaving || v.Draining():
-			needed += s.tally(v.Index).Used
-		case v.Steady() == nil && v.Within(disk.HangTimeout, "measure the free space", v.Measure) == nil:
+		if v != leaving && !v.Draining() && v.Steady() == nil && v.Within(disk.HangTimeout, "measure the free space", v.Measure) == nil {
 			others = append(others, v.Disk)
 		}
 	}
 	if len(others) == 0 {
-		return dfs.Errorf(dfs.Conflict, "no other data directory works and could take the chunks of %s; add one first", leaving.Dir)
-	}
-	own := leaving.Status().FileSystem
-	if own != "" && slices.ContainsFunc(others, func(d *disk.Disk) bool { return d.Status().FileSystem == own }) {
-		return nil // what is moved frees as much as it takes
+		return 0, dfs.Errorf(dfs.Conflict, "no other data directory works and could take the chunks of %s; add one first", leaving.Dir)
 	}
 	space, err := disk.SpaceOf(others)
-	room := max(0, space.Free-min(drainSpareBytes, space.Capacity/100*drainSparePercent))
-	if err == nil && room < needed {
-		err = noRoomError{dfs.Errorf(dfs.Conflict, "%s of chunks would have to move, and the other disks have room for %s before they are too full for uploads; add a disk first, or remove this one with --reduce-redundancy, which gives up replicas that have a verified copy on another server",
-			health.Size(needed), health.Size(room))}
-	}
-	return err
+	return max(0, space.Free-min(drainSpareBytes, space.Capacity/100*drainSparePercent)), err
+}
+
+// leavingTheirDisks returns the volumes whose chunks need room on other disks: those that are
+// draining, and one that is about to, which may be nil.
+func (set *volumeSet) leavingTheirDisks(next *volume) []*volume {
+	return slices.DeleteFunc(set.listed(), func(v *volume) bool { return v != next && !v.Draining() || set.staysOnItsDisk(v) })
+}
+
+// staysOnItsDisk tells whether another directory on the file system of a volume takes chunks. A drain
+// then frees as much space as it takes.
+func (set *volumeSet) staysOnItsDisk(leaving *volume) bool {
+	own := leaving.Status()
+	return slices.ContainsFunc(set.listed(), func(v *volume) bool {
+		return v != leaving && !v.Draining() && v.Steady() == nil && sameFileSystem(own, v.Status())
+	})
 }
 
 // noRoomError says that the chunks of a directory do not fit on the others.

@@ -15,7 +15,7 @@ import (
 
 // A chunk moves between volumes in three steps: a verified copy becomes durable, the catalog
 // points to it, and the old bytes are deleted. The NameNodes hear nothing of that. After a crash
-// in between, loading finds both and keeps one.
+// in between, loading finds both, and one becomes a spare.
 
 // movesAtATime lets one file be read while another is written.
 const movesAtATime = 2

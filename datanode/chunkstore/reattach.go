@@ -177,13 +177,11 @@ func (s *Store) loadReturned(ctx context.Context, v, old *volume) (volumeContent
 // already become spares.
 func (s *Store) holdReturned(ctx context.Context, content volumeContent) error {
 	v := content.volume
-	contents := make([]volumeContent, v.Index+1)
-	contents[v.Index] = content
-	kept, err := s.settleDuplicates(ctx, contents)
+	kept, err := s.inventoryOf(ctx, []volumeContent{content})
 	if err != nil {
 		return err
 	}
-	s.quarantined.Add(int64(len(contents[v.Index].lost)))
+	s.quarantined.Add(int64(len(content.lost)))
 	kept.Ascend(0, func(id dfs.ChunkID, e inventory.Entry) bool {
 		if !s.addIfUnknown(id, e, v.Disk) {
 			v.spare.spares = append(v.spare.spares, found{id, e})

@@ -173,17 +173,18 @@ func TestSecondCopiesThatEarlierReleasesQuarantinedAreFreed(t *testing.T) {
 		quarantine(2) // an equal copy is held
 		quarantine(4) // the held copy is lost
 		m.must(m.Remove(4))
-		needed := quarantine(6) // the held copy is damaged
+		quarantine(6) // the held copy is damaged
 		m.spoil(6)
 		m.spoil(8)
 		damaged := quarantine(8)
 		m.must(m.Quarantine(10, "it is not the chunk that the namespace knows"))
 		m.restart()
 		m.tidy()
-		if left := m.glob("b/quarantine/*"); !slices.Equal(left, []string{needed, damaged}) {
+		if left := m.glob("b/quarantine/*"); !slices.Equal(left, []string{damaged}) {
 			t.Errorf("the quarantine has %q", left)
 		}
 		m.must(m.read(4))
+		m.must(m.read(6))
 		m.refused(m.read(10), dfs.NotFound, "not on this DataNode")
 	})
 }
@@ -219,12 +220,12 @@ func TestDiskLeavesWithoutRoomOnlyWithWhatIsSafeElsewhere(t *testing.T) {
 			m.must(target.Measure())
 			discard := func(_ context.Context, chunks []Info) {
 				for _, chunk := range chunks {
-					if chunk.ID > 2 { // the others are nowhere else
+					if chunk.ID > 2 { // the copies of the others turn out to be damaged
 						m.must(m.Remove(chunk.ID))
 					}
 				}
 			}
-			m.must(m.ShedDir(t.Context(), m.path("a"), false, discard))
+			m.must(m.RemoveDirWith(t.Context(), m.path("a"), false, trustedPeers(discard)))
 			time.Sleep(5 * drainRetry)
 			if status := m.Volumes()[0]; status.Chunks != 2 || !strings.Contains(status.DrainProblem, "2 chunks do not fit") {
 				t.Fatalf("%+v", status)

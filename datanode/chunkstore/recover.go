@@ -65,7 +65,7 @@ func (set *volumeSet) load(ctx context.Context) {
 	var held *inventory.Inventory
 	contents, err := set.examineAll(ctx)
 	if err == nil {
-		held, err = set.settleDuplicates(ctx, contents)
+		held, err = set.inventoryOf(ctx, contents)
 	}
 	if err != nil {
 		set.chunks.failLoading(err)

@@ -541,7 +541,12 @@ func TestInterruptedCompaction(t *testing.T) {
 		if err := errors.Join(err, file.Close()); err != nil {
 			t.Fatal(err)
 		}
-		checkBytes(t, openPackedIn(t, nil, 0, 10_000, image), 7, 1000)
+		restarted := openPackedIn(t, nil, 0, 10_000, image)
+		if restarted.Verify(7) == nil { // a reader may come before the copies are compared
+			t.Error("the record has not rotted")
+		}
+		restarted.Compact(t.Context())
+		checkBytes(t, restarted, 7, 1000)
 	})
 	for range 2 {
 		shutdown(t, s)
@@ -999,6 +1004,7 @@ func TestPackedDuplicates(t *testing.T) {
 		}
 	}
 	s := openPackedIn(t, nil, 0, segmentSize, dirs...)
+	s.Compact(t.Context())
 	for _, id := range ids(1, 2, 3) {
 		checkBytes(t, s, id, 100)
 	}
@@ -1006,7 +1012,7 @@ func TestPackedDuplicates(t *testing.T) {
 	if r := s.Report(100); r.Count != 4 || len(r.Corrupt) > 0 {
 		t.Errorf("%+v", r)
 	}
-	for i, want := range []int{1, 0} { // the damaged 9; the second 1 is deleted later
+	for i, want := range []int{1, 0} { // the damaged 9
 		if kept, err := os.ReadDir(s.volumes()[i].files.QuarantineDir()); err != nil || len(kept) != want {
 			t.Errorf("%s: %v, %v", dirs[i], kept, err)
 		}

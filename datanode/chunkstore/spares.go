@@ -11,9 +11,10 @@ import (
 )
 
 // A spare is a second copy of a chunk on this node, which is not in the catalog. A disk that returns
-// has one for each chunk that was repaired onto another disk meanwhile. It is deleted after the held
-// copy has been read and found good. That may take hours for a whole disk, so it is done in the
-// background, as the first part of compaction. A start finds the remaining spares again.
+// has one for each chunk that was repaired onto another disk meanwhile, and a crash leaves some of a
+// drain or a compaction. One copy is deleted after the other has been read and found good. That may take
+// hours for a whole disk, so it is done in the background, as the first part of compaction. A start finds
+// the remaining spares again.
 
 // sparesSpell is how long one volume settles spares before the others get their turn.
 const sparesSpell = 10 * time.Second
@@ -48,7 +49,8 @@ func (set *volumeSet) settleSpares(ctx context.Context, v *volume) bool {
 	v.compacting.Lock()
 	defer v.compacting.Unlock()
 	for began := time.Now(); !v.spare.settled(); {
-		if ctx.Err() != nil || v.Steady() != nil || time.Since(began) > sparesSpell {
+		usable := v.Steady() == nil || v.Draining() && v.Answers() // a read-only disk must not leave with a copy that is needed
+		if ctx.Err() != nil || !usable || time.Since(began) > sparesSpell {
 			return false
 		}
 		if err := set.settleNext(v); err != nil {
@@ -85,15 +87,20 @@ func (set *volumeSet) settleNext(v *volume) error {
 	return nil
 }
 
-// settleSpare deletes a spare, or holds it if the other copy is gone or cannot be relied on. Then the
-// NameNodes decide whether the chunk is still needed.
+// settleSpare keeps one of a spare and the held copy of its chunk. If the chunk is not held any more,
+// the spare is, and the NameNodes decide whether it is still needed.
 func (set *volumeSet) settleSpare(spare found) error {
 	release, err := set.chunks.claim(spare.id)
 	if err != nil {
 		return err
 	}
 	defer release()
-	v := set.volumes()[spare.Volume]
+	return set.settleClaimed(spare)
+}
+
+// settleClaimed is settleSpare for a caller who has claimed the chunk. It is the only place that
+// chooses between two copies for good.
+func (set *volumeSet) settleClaimed(spare found) error {
 	held, isHeld, err := set.heldCopy(spare.id)
 	if err != nil {
 		return err
@@ -101,37 +108,51 @@ func (set *volumeSet) settleSpare(spare found) error {
 	if isHeld && held.Volume == spare.Volume && !held.Packed() && !spare.Packed() {
 		return nil // a writer has replaced the file
 	}
-	heldIsSteady := isHeld && set.volumes()[held.Volume].Steady() == nil
-	heldIsDamaged := false
-	if heldIsSteady {
-		if heldIsDamaged, err = set.damaged(held); err != nil {
-			return err
-		}
+	copies := []found{spare}
+	if isHeld {
+		preferred, other := set.rank(held, spare)
+		copies = []found{preferred, other}
 	}
-	switch {
-	case !isHeld || heldIsDamaged:
-	case held.Info(held.id) != spare.Info(spare.id):
-		set.drop(spare, "it differs from the copy in "+set.volumes()[held.Volume].Dir)
-		return nil
-	case heldIsSteady:
-		set.dropCopy(spare)
-		return nil
-	}
-	spareIsDamaged, err := set.damaged(spare)
+	intact, err := set.firstIntact(copies)
 	if err != nil {
 		return err
 	}
-	if spareIsDamaged {
+	if intact < 0 { // a reader or the scrubber reports the held copy
 		set.drop(spare, "it is damaged")
 		return nil
 	}
-	if err := set.chunks.add(spare.id, spare.Entry, v.Disk); err != nil {
-		return err
+	keeper := copies[intact]
+	if keeper == spare {
+		if err := set.chunks.add(spare.id, spare.Entry, set.disks()[spare.Volume]); err != nil {
+			return err
+		}
 	}
-	if heldIsDamaged {
-		set.drop(held, "it is damaged, and the copy in "+v.Dir+" is not")
+	keptIn := set.volumes()[keeper.Volume].Dir
+	for i, other := range copies {
+		switch {
+		case i == intact:
+		case i < intact:
+			set.drop(other, "it is damaged, and the copy in "+keptIn+" is not")
+		case other.Info(other.id) != keeper.Info(keeper.id):
+			set.drop(other, "it differs from the copy in "+keptIn)
+		default:
+			set.dropCopy(other)
+		}
 	}
 	return nil
+}
+
+// firstIntact reads copies until one is good, and returns its index, or -1.
+func (set *volumeSet) firstIntact(copies []found) (int, error) {
+	for i, f := range copies {
+		if !set.volumes()[f.Volume].Reads() {
+			return -1, disk.Unanswered(f.id)
+		}
+		if damaged, err := set.damaged(f); err != nil || !damaged {
+			return i, err
+		}
+	}
+	return -1, nil
 }
 
 // heldCopy returns the copy of a chunk that is in the catalog, if there is one.
@@ -160,8 +181,8 @@ func (v *volume) listOldQuarantine() ([]string, error) {
 	return names, nil
 }
 
-// settleQuarantined is settleSpare for a file that an earlier release has put into quarantine. One
-// that is damaged, or differs from the held copy, stays there.
+// settleQuarantined turns a file that an earlier release has put into quarantine into a spare. One
+// that is damaged, differs from the held copy, or lies beside the held file, stays there.
 func (set *volumeSet) settleQuarantined(v *volume, name string) error {
 	path := filepath.Join(v.files.QuarantineDir(), name)
 	var info Info
@@ -181,34 +202,19 @@ func (set *volumeSet) settleQuarantined(v *volume, name string) error {
 	if err != nil {
 		return err
 	}
-	if !isHeld {
-		set.holdQuarantined(v, path, info)
+	pathIsTaken := held.Volume == v.Index && !held.Packed()
+	if isHeld && (held.Info(held.id) != info || pathIsTaken) {
 		return nil
 	}
-	if held.Info(held.id) != info || set.volumes()[held.Volume].Steady() != nil {
-		return nil
-	}
-	if damaged, err := set.damaged(held); damaged {
-		return err
-	}
-	if err := v.settling("delete a second copy", func() error { return v.Remove(path) }); err != nil {
-		v.Log.Warn("a second copy of a chunk stays in quarantine", "path", path, "error", err)
-	}
-	return nil
-}
-
-// holdQuarantined takes an intact file out of quarantine. Its chunk is claimed, and not held.
-func (set *volumeSet) holdQuarantined(v *volume, path string, info Info) {
-	err := v.settling("take a chunk out of quarantine", func() error {
+	err = v.settling("take a chunk out of quarantine", func() error {
 		if err := v.Place(path, v.files.Path(info.ID)); err != nil {
 			return err
 		}
 		return v.SyncDir(v.files.ShardOf(info.ID))
 	})
-	if err == nil {
-		err = set.chunks.add(info.ID, set.chunks.fileEntry(info, v.Disk), v.Disk)
-	}
 	if err != nil {
-		v.Log.Warn("an intact chunk in quarantine is not offered until the next start", "path", path, "error", err)
+		v.Log.Warn("an intact chunk in quarantine is not used until the next start", "path", path, "error", err)
+		return nil
 	}
+	return set.settleClaimed(found{info.ID, set.chunks.fileEntry(info, v.Disk)})
 }

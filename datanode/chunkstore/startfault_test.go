@@ -85,6 +85,7 @@ func TestStartFailsAtEachOperation(t *testing.T) {
 func checkTidied(t *testing.T, dir string) {
 	t.Helper()
 	s := openPackedIn(t, nil, testKeep, segmentSize, dir)
+	s.Compact(t.Context())
 	for _, id := range ids(1, 2, 5, 6) {
 		checkBytes(t, s, id, 1000)
 	}

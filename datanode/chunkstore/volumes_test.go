@@ -408,7 +408,11 @@ func TestDuplicates(t *testing.T) {
 				}
 			}
 			s := open(t, both)
+			s.Compact(t.Context())
 			if c.want == nil {
+				if err := s.Verify(1); dfs.CodeOf(err) != dfs.Corrupt {
+					t.Errorf("the scrubber finds %v", err)
+				}
 				checkHeldNot(t, s, 1)
 			} else {
 				checkHolds(t, s, 1, c.want)

@@ -137,8 +137,9 @@ serves reads and gets no new chunks. This is refused if the other disks have no 
 The drain continues after Ctrl-C and across restarts; 'dfs admin disk add' cancels it.
 
 With --reduce-redundancy, the server gives up the replicas that do not fit, each after
-another server has read its own copy. They are re-replicated when there is room. If the
-server restarts meanwhile, repeat the command.
+another server has read its own copy. They are re-replicated when there is room. It gives
+up none while the chunks without a copy elsewhere would not fit. If the server restarts
+meanwhile, repeat the command.
 
 A disk that has failed cannot be drained. It is removed at once, and its files are not
 touched. If some chunks have no live replica, or only one on a disk that does not respond,

@@ -1,0 +1,95 @@
+package chunkstore
+
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Peers is the other DataNodes, for a drain whose chunks may not fit on the other disks.
+type Peers interface {
+	// Lacking returns those of the chunks of which no peer says that it has a copy. It gets at most
+	// dfs.MaxChunksPerReport at a time.
+	Lacking(context.Context, []Info) []Info
+	// Discard must Remove those of the chunks whose copy a peer has read again.
+	Discard(context.Context, []Info)
+}
+
+// shedState is what a drain that may give up replicas knows. Store.managing guards it.
+type shedState struct {
+	peers    Peers // nil if the drain gives up none
+	shedding bool  // this pass has found that the drain can end, and gives replicas up
+	progress bool  // this pass has moved or discarded a chunk
+	stuck    error // says that the last pass has lacked room and made no progress
+}
+
+// endPass takes note that a pass has left some chunks behind.
+func (d *shedState) endPass(left int64) {
+	if d.shedding && !d.progress {
+		d.stuck = dfs.Errorf(dfs.Conflict, "%d chunks do not fit on the other disks, and no other server confirms a copy of them; add a disk", left)
+	}
+	d.shedding = false
+	d.progress = false
+}
+
+// shed gives up those of the chunks that are still on a volume, if that lets its drain end.
+func (s *Store) shed(ctx context.Context, v *volume, chunks []found) error {
+	if !v.drain.shedding {
+		if err := s.checkRoomForLastCopies(ctx, v); err != nil {
+			return err
+		}
+		v.drain.shedding = true
+	}
+	var left []Info
+	for _, chunk := range chunks {
+		if !s.hasLeft(chunk.id, v.Index) {
+			left = append(left, chunk.Info(chunk.id))
+		}
+	}
+	v.drain.after = chunks[len(chunks)-1].id
+	v.drain.peers.Discard(ctx, left)
+	return nil
+}
+
+// checkRoomForLastCopies fails if the chunks that cannot be given up do not fit on the other disks.
+func (s *Store) checkRoomForLastCopies(ctx context.Context, leaving *volume) error {
+	room, err := s.roomBeside(leaving)
+	if err != nil {
+		return err
+	}
+	var needed int64
+	for _, v := range s.leavingTheirDisks(leaving) {
+		needed += s.bytesToKeep(ctx, v, room-needed)
+	}
+	if needed > room {
+		return dfs.Errorf(dfs.Conflict, "no other server confirms a copy of at least %s of chunks, and only %s fit on the other disks, so no replica is given up; add a disk", health.Size(needed), health.Size(room))
+	}
+	return nil
+}
+
+// bytesToKeep returns the size of the chunks of a volume that cannot be given up. It stops counting
+// once that exceeds a limit.
+func (s *Store) bytesToKeep(ctx context.Context, v *volume, limit int64) (bytes int64) {
+	if v.drain.peers == nil {
+		return s.tally(v.Index).Used
+	}
+	var batch []Info
+	count := func() {
+		for _, chunk := range v.drain.peers.Lacking(ctx, batch) {
+			bytes += chunk.Size
+		}
+		batch = nil
+	}
+	for chunk := range s.chunksOn(v.Index, 0) {
+		batch = append(batch, chunk.Info(chunk.id))
+		if len(batch) == dfs.MaxChunksPerReport {
+			count()
+		}
+		if bytes > limit {
+			return bytes
+		}
+	}
+	count()
+	return bytes
+}
