@@ -237,9 +237,14 @@ func TestEachCauseIsTested(t *testing.T) {
 	}
 }
 
+// withChecksums returns what so many bytes of whole chunks take on a disk.
+func withChecksums(bytes int64) int64 { return plus(bytes, bytes/256) }
+
 func TestCapacity(t *testing.T) {
 	const gib = 1 << 30
-	up := func(used, free int64) DataNode { return DataNode{State: "up", Writable: true, Used: used, Free: free} }
+	up := func(used, free int64) DataNode {
+		return DataNode{State: "up", Writable: true, Used: used, Free: withChecksums(free)}
+	}
 	full := DataNode{State: "up", Reason: "full", Used: gib}
 	for name, c := range map[string]struct {
 		nodes       []DataNode
@@ -255,6 +260,7 @@ func TestCapacity(t *testing.T) {
 		"one of four is full":      {[]DataNode{up(0, gib), up(0, gib), up(0, gib), full}, 3, gib, Roomy},
 		"just below the threshold": {[]DataNode{up(84*gib, 16*gib)}, 1, 16 * gib, Roomy},
 		"just above":               {[]DataNode{up(86*gib, 14*gib)}, 1, 14 * gib, NearFull},
+		"no room for checksums":    {[]DataNode{{State: "up", Writable: true, Free: 4 << 20}}, 1, 0, Full},
 		"all are starting":         {[]DataNode{{State: "up", Reason: "reading"}}, 3, 0, Roomy},
 		"liars":                    {[]DataNode{up(0, math.MaxInt64), up(0, math.MaxInt64)}, 1, math.MaxInt64, Roomy},
 	} {
@@ -265,7 +271,7 @@ func TestCapacity(t *testing.T) {
 }
 
 func TestPace(t *testing.T) {
-	nodes := []DataNode{{State: "up", Writable: true, Free: 2400 << 20}}
+	nodes := []DataNode{{State: "up", Writable: true, Free: withChecksums(2400 << 20)}}
 	week := func(perHour int64) (usage []Usage) {
 		for hour := range int64(168) {
 			usage = append(usage, Usage{Time: noon.Add(time.Duration(hour-168) * time.Hour), RawUsed: 1<<40 + hour*perHour})

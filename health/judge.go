@@ -69,7 +69,7 @@ const (
 	RecodeStuck      Cause = "recode_stuck"       // at risk: there is no space to re-encode stripes
 	DedupIndexFull   Cause = "dedup_index_full"   // notice: the dedup index is full, so new chunks are not deduplicated
 	KeptAside        Cause = "kept_aside"         // notice: chunks are retained after a restore
-	ClusterFull      Cause = "cluster_full"       // at risk: no 4 MiB chunk fits
+	ClusterFull      Cause = "cluster_full"       // at risk: no 4 MiB chunk fits with the redundancy of `/`
 	ClusterNearFull  Cause = "cluster_near_full"  // at risk: 85 % of the capacity is used
 	ClusterFilling   Cause = "cluster_filling"    // notice: the cluster will be full within 14 days
 	ClusterOpen      Cause = "cluster_open"       // notice: separate daemons run with `-insecure`

@@ -103,7 +103,7 @@ func (j *judge) room() {
 	}
 	switch {
 	case c.Fullness == Full:
-		j.add(ClusterFull, AtRisk, "", fmt.Sprintf("The cluster is full: no new file fits with %s.", counted(c.Replication, "replica", "replicas")), advice...)
+		j.add(ClusterFull, AtRisk, "", fmt.Sprintf("The cluster is full: no new file fits %s.", c.form("with")), advice...)
 	case c.Fullness == NearFull:
 		j.add(ClusterNearFull, AtRisk, "", fmt.Sprintf("The cluster is nearly full: it has %s.", c.Room()), advice...)
 	case !c.FullAt.IsZero() && c.FullAt.Sub(j.Time) < fillsSoon:
@@ -113,14 +113,20 @@ func (j *judge) room() {
 
 // Room says how much fits, like "1.2 TiB free at 3 replicas" or "2.4 TiB free as 2+1".
 func (c *Capacity) Room() string {
-	bytes, redundancy := c.Usable()
-	switch {
+	bytes, _ := c.Usable()
+	return Size(bytes) + " free " + c.form("at")
+}
+
+// form names the redundancy of new files, like "at 3 replicas" or "as 2+1".
+func (c *Capacity) form(preposition string) string {
+	switch _, redundancy := c.Usable(); {
 	case strings.Contains(redundancy, "+"):
-		return fmt.Sprintf("%s free as %s", Size(bytes), redundancy)
+		return "as " + redundancy
 	case redundancy == "1":
-		return Size(bytes) + " free at 1 replica"
+		return preposition + " 1 replica"
+	default:
+		return preposition + " " + redundancy + " replicas"
 	}
-	return fmt.Sprintf("%s free at %s replicas", Size(bytes), redundancy)
 }
 
 // Usable returns Fits and Redundancy, or what stands for them in a status that lacks them.

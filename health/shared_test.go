@@ -6,7 +6,8 @@ import (
 )
 
 func TestSharedDisksCountOnce(t *testing.T) {
-	const size, free = 1000 << 20, 600 << 20
+	const size, content = 1000 << 20, 600 << 20
+	free := withChecksums(content)
 	node := func(state string, fileSystems ...string) DataNode {
 		n := DataNode{State: state, Writable: true}
 		seen := make(map[string]bool)
@@ -22,11 +23,11 @@ func TestSharedDisksCountOnce(t *testing.T) {
 		nodes             []DataNode
 		raw, free, usable int64
 	}{
-		"a disk each":           {[]DataNode{node("up", "a"), node("up", "b"), node("up", "c")}, 3 * size, 3 * free, free},
-		"one disk for all":      {[]DataNode{node("up", "a"), node("up", "a", "a"), node("up", "a")}, size, free, free / 3},
-		"one shared, one own":   {[]DataNode{node("up", "a", "b"), node("up", "a", "c"), node("up", "a", "d")}, 4 * size, 4 * free, 4 * free / 3},
-		"the other one is down": {[]DataNode{node("down", "a"), node("up", "a"), node("up", "b"), node("up", "c")}, 3 * size, 3 * free, free},
-		"an earlier version":    {[]DataNode{node("up", ""), node("up", ""), node("up", "")}, 3 * size, 3 * free, free},
+		"a disk each":           {[]DataNode{node("up", "a"), node("up", "b"), node("up", "c")}, 3 * size, 3 * free, content},
+		"one disk for all":      {[]DataNode{node("up", "a"), node("up", "a", "a"), node("up", "a")}, size, free, content / 3},
+		"one shared, one own":   {[]DataNode{node("up", "a", "b"), node("up", "a", "c"), node("up", "a", "d")}, 4 * size, 4 * free, 4 * content / 3},
+		"the other one is down": {[]DataNode{node("down", "a"), node("up", "a"), node("up", "b"), node("up", "c")}, 3 * size, 3 * free, content},
+		"an earlier version":    {[]DataNode{node("up", ""), node("up", ""), node("up", "")}, 3 * size, 3 * free, content},
 	} {
 		if got := CapacityOf(c.nodes, 3, nil, time.Time{}); got.Raw != c.raw || got.RawFree != c.free || got.UsableFree != c.usable {
 			t.Errorf("%s: %+v", name, got)

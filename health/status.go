@@ -93,15 +93,15 @@ type Capacity struct {
 	RawFree     int64  `json:"raw_free"`    // on those that take chunks
 	UsableFree  int64  `json:"usable_free"` // bytes of files that still fit, with Replication copies
 	Replication int    `json:"replication"` // in use: the mean over what is stored, or as many as DataNodes can take
-	Fullness    string `json:"fullness"`    // Roomy, NearFull or Full
+	Fullness    string `json:"fullness"`    // Roomy, NearFull or Full, for new files in the root directory
 
 	// Fits is how many bytes of files can still be written, if they are stored with Redundancy. That is
-	// a number of replicas or a code like "2+1": the one set for the root directory, or else Replication.
+	// a number of replicas or a code like "2+1": the one that new files get in the root directory.
 	// Garbage that gives way to an upload counts as free. Only a leader from 0.9.0 on sets the two.
 	Fits       int64  `json:"fits"`
 	Redundancy string `json:"redundancy,omitempty"`
 
-	// HeldBack is the part of RawUsed that is garbage, and stays for namespace backups while there is space.
+	// HeldBack is the part of RawUsed that is garbage, and stays for namespace backups and downloads while there is space.
 	HeldBack int64 `json:"held_back"`
 
 	// RawPerDay is by how much RawUsed has grown each day of the last week; 0 in the first hour.

@@ -20,6 +20,7 @@ type Node struct {
 	State, Reason string
 	Writable      bool
 	Free          int64 // its share of a file system that others use too
+	Garbage       int64 // bytes that count as free
 }
 
 // Offered returns the DataNodes that take chunks, or would if they had space. Each offers whole
@@ -29,8 +30,8 @@ func Offered(nodes []Node) Racks {
 	for _, n := range nodes {
 		switch {
 		case n.State != "up":
-		case n.Writable:
-			racks.Add(n.Rack, max(0, n.Free-n.Free%wholeChunk))
+		case n.Writable: // garbage may lie on another disk than the free bytes, so their remainders do not add up
+			racks.Add(n.Rack, wholeChunks(n.Free)+wholeChunks(n.Garbage))
 		case n.Reason == "full" || n.Reason == "inodes" || n.Reason == "quota":
 			racks.Add(n.Rack, 0)
 		}
@@ -38,8 +39,8 @@ func Offered(nodes []Node) Racks {
 	return racks
 }
 
-// WholeChunks returns the content of as many chunks of the default size as fit, with their checksums, into free bytes.
-func WholeChunks(bytes int64) int64 { return max(0, bytes) / usualChunk * wholeChunk }
+// wholeChunks returns the content of as many chunks of the default size as fit, with their checksums, into free bytes.
+func wholeChunks(bytes int64) int64 { return max(0, bytes) / usualChunk * wholeChunk }
 
 // Width returns how many shards a stripe can have, with at most perRack on each rack.
 func (r Racks) Width(perRack int) (shards int) {

@@ -96,7 +96,7 @@ func TestCodingKeepsRoomToWorkIn(t *testing.T) {
 
 func TestAChunkNeedsRoomForItsChecksums(t *testing.T) {
 	for free, want := range map[int64]int64{-1: 0, 4 << 20: 0, 8 << 20: 4 << 20, 11 << 20: 8 << 20} {
-		if got := WholeChunks(free); got != want {
+		if got := wholeChunks(free); got != want {
 			t.Errorf("%d free bytes are said to hold %d, want %d", free, got, want)
 		}
 	}

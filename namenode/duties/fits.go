@@ -18,8 +18,7 @@ func (d *Duties) Fits(nodes []capacity.Node, policy dfs.StoragePolicy) (int64, d
 	d.Read(func(s *fsm.State) {
 		for i := range nodes {
 			node, _ := s.Node(dfs.NodeID(nodes[i].ID))
-			// Garbage may lie on another disk than the free bytes, so their remainders do not add up.
-			nodes[i].Free = capacity.WholeChunks(nodes[i].Free) + capacity.WholeChunks(garbage[node.Num])
+			nodes[i].Garbage = garbage[node.Num]
 		}
 	})
 	wanted := policy.Redundancy()

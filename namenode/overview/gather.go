@@ -63,7 +63,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	s.Time = o.timeOfDay()
 	ownOffset := o.Now().Sub(s.Time)
 	s.Rotating = o.Rotating != nil && o.Rotating()
-	replication := o.readState(s)
+	replication, policy := o.readState(s)
 	if s.ClusterID == "" { // after a start, no entry is applied until there is a leader
 		s.Servers = o.InServer
 	}
@@ -90,9 +90,12 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	var usage []health.Usage
 	usage, s.Elections = o.history.trends(s.Time)
 	s.Capacity = health.CapacityOf(s.DataNodes, replication, usage, s.Time)
+	forNewFiles := health.CapacityOf(s.DataNodes, policy.Redundancy().Replication(), usage, s.Time)
+	s.Capacity.Fullness = forNewFiles.Fullness
+	s.Capacity.FullAt = forNewFiles.FullAt
 	if l != nil {
 		s.Capacity.HeldBack = l.Duties.HeldBack.Bytes()
-		o.readFits(s, l.Duties, replication)
+		readFits(s, l.Duties, policy)
 		for _, session := range l.Duties.SilentMounts() {
 			s.SilentMounts = append(s.SilentMounts, health.SilentMount{Lease: session.Token, Owner: session.Owner})
 		}
@@ -115,12 +118,13 @@ func addClockOffset(s *health.Status, seconds float64) {
 	}
 }
 
-// readState fills in the totals, and returns the replication in use.
-func (o *Overview) readState(s *health.Status) (replication int) {
+// readState fills in the totals, and returns the replication in use and the storage policy of the root directory.
+func (o *Overview) readState(s *health.Status) (replication int, policy dfs.StoragePolicy) {
 	o.State.Read(func(state *fsm.State) {
 		names, chunks, uploads := state.Counts()
 		held := state.Held()
 		replication = averageReplication(state)
+		policy = state.PolicyAt(dfs.Root)
 		s.ClusterID, s.Level, s.Servers = string(state.ClusterID()), state.Level(), state.Servers()
 		s.EncryptionRequired = state.RequiresEncryption()
 		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
@@ -145,7 +149,7 @@ func (o *Overview) readState(s *health.Status) (replication int) {
 			s.Webhooks = append(s.Webhooks, shown)
 		}
 	})
-	return replication
+	return replication, policy
 }
 
 // averageReplication leaves out the holes of files, which have no replicas.
@@ -159,10 +163,7 @@ func averageReplication(state *fsm.State) int {
 	return max(1, int(math.Round(float64(live.Raw)/float64(stored))))
 }
 
-// readFits goes by the redundancy of the root directory, or by the replication in use if none is set there.
-func (o *Overview) readFits(s *health.Status, d *duties.Duties, replication int) {
-	policy := dfs.StoragePolicy{dfs.SettingRedundancy: dfs.Copies(min(replication, dfs.MaxReplication)).String()}
-	o.State.Read(func(state *fsm.State) { policy = state.PolicyAt(dfs.Root).Over(policy) })
+func readFits(s *health.Status, d *duties.Duties, policy dfs.StoragePolicy) {
 	nodes := make([]capacity.Node, len(s.DataNodes))
 	for i, free := range health.FreeShares(s.DataNodes) {
 		n := &s.DataNodes[i]

@@ -14,13 +14,13 @@ func TestFirstScreen(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := newCluster(t, 1, 3)
 		s.ok("upload", "--replication", "2", "-", "/f")
-		s.waitFor(0, []string{"HEALTHY: Every file", "3 of 3 up", "19 B; files and directories: 1;", "at 2 replicas", "Notices", "-backup-dir"}, "status")
+		s.waitFor(0, []string{"HEALTHY: Every file", "3 of 3 up", "19 B; files and directories: 1;", "at 3 replicas", "Notices", "-backup-dir"}, "status")
 		var status health.Status
 		decode(t, s.run("status", "--json"), &status)
 		if status.State != health.Healthy || status.Capacity.UsableFree <= 0 || status.Capacity.RawFree < 2*status.Capacity.UsableFree {
 			t.Errorf("%+v", status)
 		}
-		s.waitFor(0, []string{"COPIES", " 2 ", "roomy"}, "df")
+		s.waitFor(0, []string{"COPIES", " 3 ", "roomy"}, "df")
 		s.waitFor(0, []string{`"usable_free"`, `"capacity"`, `"replication": 2`}, "df", "--json")
 
 		for i := range int64(5) {

@@ -108,11 +108,11 @@ func dfCommand(r *verb.Run) *cobra.Command {
 		Use:   "df",
 		Short: "Show the capacity and free space of the cluster",
 		Long: `Show the capacity of all DataNodes together. USABLE is how many bytes of files still
-fit within the quota of /, with the redundancy under COPIES: that of the storage policy
-of /, or else as many replicas as the stored files have on average. FULLNESS is near_full
-from 85 %, and full when no chunk of 4 MiB fits. PER DAY is how the used bytes have
-grown over the last week, and FULL when they reach the limit at that pace.
-USED includes deleted data that is held back for backups; USABLE counts it as free.
+fit within the quota of /, with the redundancy that new files get there, under COPIES.
+FULLNESS is near_full from 85 %, and full when no chunk of 4 MiB fits with that
+redundancy. PER DAY is how the used bytes have grown over the last week, and FULL when
+they reach the limit at that pace. USED includes deleted data that is held back for
+backups and downloads; USABLE counts it as free.
 With erasure codes, a second table shows the size of all files and what coding saves.
 It needs the metrics grant; 'dfs quota show' needs none.`,
 		Example: `  dfs df -h`,
@@ -158,7 +158,7 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 			return err
 		}
 		if space.HeldBack > 0 {
-			fmt.Fprintf(r.Stdout, "\nOf USED, %v is deleted data that is held back for namespace backups; 'dfs admin release-garbage' frees it.\n", size(space.HeldBack))
+			fmt.Fprintf(r.Stdout, "\nOf USED, %v is deleted data that is held back for namespace backups and downloads; 'dfs admin release-garbage' frees it.\n", size(space.HeldBack))
 		}
 		if status.Totals.Coded+status.Totals.SavedByCompression+status.Totals.SavedByDedup == 0 {
 			return nil

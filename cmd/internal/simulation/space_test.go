@@ -1,0 +1,48 @@
+package simulation
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+)
+
+// Most bytes have one replica, and would still fit on the one server that has space.
+func TestTheStatusJudgesTheSpaceByWhatANewFileNeeds(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		server := Server{Disks: []int64{reserve + 100<<20}}
+		b := New(t, server, server, server)
+		b.WaitReady()
+		c := b.Client()
+		upload := func(name string, options client.UploadOptions) error {
+			options.Size = 1 << 20
+			_, err := c.Upload(t.Context(), name, bytes.NewReader(make([]byte, options.Size)), options)
+			return err
+		}
+		await := func(fullness, redundancy string) {
+			virtual.Eventually(t, "the cluster is "+fullness, func() bool {
+				status, err := admin.New(c).Status(t.Context())
+				space := status.Capacity
+				isFull := fullness == health.Full
+				return err == nil && space.Fullness == fullness && space.Redundancy == redundancy && space.Replication == 1 &&
+					status.Has(health.ClusterFull) == isFull && (space.Fits == 0) == isFull
+			})
+		}
+		b.must(upload("/scratch", client.UploadOptions{Replication: new(1)}))
+		for _, id := range b.Servers()[1:] {
+			b.FillDisk(b.Dirs(id)[0], reserve)
+		}
+		await(health.Full, "3")
+		if err := upload("/report", client.UploadOptions{}); !errors.Is(err, client.ErrNoSpace) {
+			t.Errorf("a write with the defaults: %v", err)
+		}
+		_, err := c.SetPolicy(t.Context(), "/", client.PolicyChange{Set: map[string]string{"redundancy": "1"}, AllowWeaker: true})
+		b.must(err)
+		await(health.Roomy, "1")
+		b.must(upload("/report", client.UploadOptions{}))
+	})
+}
