@@ -94,7 +94,7 @@ func newFakeCluster(t *testing.T, nodes int) *fakeCluster {
 	for route, handler := range map[*protocol.Route]http.HandlerFunc{
 		&protocol.CreateFile: f.create, &protocol.PutFile: f.put, &protocol.AddChunks: f.addChunks, &protocol.CommitUpload: f.commit,
 		&protocol.AbortUpload: f.abort, &protocol.GetFile: f.getFile, &protocol.FindHolders: f.findHolders,
-		&protocol.GetLevel: unknownRoute, &protocol.GetBucket: unknownRoute,
+		&protocol.GetLevel: unknownRoute, &protocol.GetBucket: unknownRoute, &protocol.Relocate: unknownRoute,
 	} {
 		mux.HandleFunc(route.Method+" "+route.Pattern, handler)
 	}

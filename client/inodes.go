@@ -238,8 +238,14 @@ func (i Inodes) SetAttributes(ctx context.Context, at Ref, set Attributes, remov
 }
 
 // NewSession is Client.NewSession with a label, which Client.Locks shows with the locks of the session.
+// From then on the Client is taken to pin what it reads: for a file that it has not pinned, the cluster
+// keeps the chunks only for reclaim-grace after a deletion.
 func (i Inodes) NewSession(ctx context.Context, ttl time.Duration, label string) (Lease, error) {
-	return i.c.lease(ctx, ttl, protocol.LeaseRequest{Owner: label})
+	lease, err := i.c.lease(ctx, ttl, protocol.LeaseRequest{Owner: label})
+	if err == nil {
+		i.c.session.NameNodes.PinsOpenFiles()
+	}
+	return lease, err
 }
 
 // KeepOpen renews a session, unpins up to 512 files, which ends its locks on them, and pins up to

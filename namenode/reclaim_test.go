@@ -181,7 +181,8 @@ func TestWhoIsNotTold(t *testing.T) {
 // and followers order nothing.
 func TestNewLeaderWaitsForTheGrace(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes, leader := group(t)
+		const grace = grace - time.Second // with the default, a new leader also holds garbage back for downloads
+		nodes, leader := group(t, func(config *namenode.Config) { config.ReclaimGrace = grace })
 		f := newFleet(leader, "dn1", "dn2")
 		chunk, _ := f.upload("/f")
 		leader.must(http.MethodDelete, "/files?path=/f", nil, nil)

@@ -138,10 +138,12 @@ func (r Reader) NewestBackupMayHave(g *Garbage) bool {
 
 // RecentBackupMayHave tells whether a namespace backup that was begun after a time may refer to some
 // garbage. Below level 10 it knows only that the garbage is younger, and older than the newest backup.
+// An orphan has no date there, so it counts as younger.
 func (r Reader) RecentBackupMayHave(g *Garbage, after time.Time) bool {
 	t := &r.ledger.backups
 	if !t.marked {
-		return g.ID < t.NextChunk && g.Since >= r.YoungGarbage(after.Add(GarbageHold))
+		_, dated := r.ledger.Garbage.Get(g.ID)
+		return g.ID < t.NextChunk && (!dated || g.Since >= r.YoungGarbage(after.Add(GarbageHold)))
 	}
 	mark, named := t.markNaming(g.ID, g.Since)
 	return named && mark.noted > after.UnixMilli()

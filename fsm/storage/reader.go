@@ -76,6 +76,9 @@ func (r Reader) Chunk(id dfs.ChunkID) (Chunk, bool) {
 	return ChunkOf(id, &c, c.Replicas()), true
 }
 
+// NextChunk returns the lowest chunk ID that was not issued yet.
+func (r Reader) NextChunk() dfs.ChunkID { return r.ledger.NextChunk }
+
 // Reported tells whether the node itself reported that it holds the chunk.
 func (r Reader) Reported(num chunk.NodeNum, id dfs.ChunkID) bool {
 	if c, ok := r.ledger.Chunks.Get(id); ok {

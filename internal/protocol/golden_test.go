@@ -44,7 +44,7 @@ var sent = []any{
 	protocol.AccessReply{}, protocol.EnrollRequest{}, protocol.EnrollReply{}, protocol.NodeKeyRequest{}, protocol.SecretRequest{},
 	protocol.SecurityReply{},
 	protocol.DeleteRequest{}, protocol.CopyRequest{}, protocol.CopyReply{}, protocol.AttributesRequest{}, protocol.SymlinkRequest{},
-	protocol.PreflightRequest{}, protocol.PreflightReply{},
+	protocol.PreflightRequest{}, protocol.PreflightReply{}, protocol.RelocateRequest{}, protocol.RelocateReply{},
 	protocol.QuotaRequest{}, protocol.UsageReply{}, protocol.DirSnapshotRequest{}, protocol.TrashReply{}, protocol.RestoreRequest{},
 	protocol.EmptyTrashRequest{}, protocol.LeaseRequest{}, protocol.Token{}, protocol.LocksReply{}, protocol.PinRequest{},
 	protocol.Pinned{}, protocol.EventPage{},

@@ -43,6 +43,7 @@ var (
 	CreateFile     = add(Route{post, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Short | Harmless})
 	PutFile        = add(Route{put, "/files", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Slow})
 	GetFile        = add(Route{get, "/files", nameNode, Read, Linearizable, ClientClass, noBody, Answer{256 << 20, "chunks", dfs.MaxExtents}, Parameters{QueryPath, QueryInode, QueryOffset, QueryLimit, QueryConsistency}, 0})
+	Relocate       = add(Route{post, "/files/relocate", nameNode, Read, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Harmless})
 	DeleteFile     = add(Route{remove, "/files", nameNode, Write, LeaderOnly, ClientClass, noBody, usualAnswer, Parameters{QueryPath, QueryRecursive}, Short})
 	AddChunks      = add(Route{post, "/uploads/{id}/chunks", nameNode, Write, LeaderOnly, ClientClass, smallBody, largeAnswer, noQuery, Harmless})
 	CommitUpload   = add(Route{post, "/uploads/{id}/commit", nameNode, Write, LeaderOnly, ClientClass, commitBody, usualAnswer, noQuery, Slow})

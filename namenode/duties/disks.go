@@ -22,6 +22,9 @@ type diskReport struct {
 	reserve      int64     // see protocol.HeartbeatRequest.Reserve
 	emptiest     int64     // see placement.Node.EmptiestDisk
 	failingSince time.Time // zero while a disk works, however full it is
+
+	// These are the bytes on failing disks by this heartbeat, and by the one before.
+	onFailing, onFailingBefore int64
 }
 
 // diskFailures are the reasons for being unwritable that deleting files does not end.
@@ -41,10 +44,32 @@ func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now 
 			report.failingSince = now
 		}
 	}
+	report.onFailing = bytesOnFailing(heartbeat)
+	report.onFailingBefore = d.nodes[num].onFailing
 	if d.nodes == nil {
 		d.nodes = make(map[fsm.NodeNum]diskReport)
 	}
 	d.nodes[num] = report
+}
+
+func bytesOnFailing(heartbeat *protocol.HeartbeatRequest) (bytes int64) {
+	if heartbeat.Vitals == nil {
+		return 0
+	}
+	for _, disk := range heartbeat.Vitals.Disks {
+		if slices.Contains(diskFailures, disk.Reason) {
+			bytes += max(0, disk.Used)
+		}
+	}
+	return bytes
+}
+
+// BytesOnFailing returns how many bytes of chunks a DataNode has on disks that hang or have failed.
+// A disk that has recovered counts for one more heartbeat, until its free space is in the state.
+func (d *Disks) BytesOnFailing(num fsm.NodeNum) int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return max(d.nodes[num].onFailing, d.nodes[num].onFailingBefore)
 }
 
 func (d *Disks) reports() map[fsm.NodeNum]diskReport {

@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/runclock"
 	"github.com/dfs-go/dfs-go/namenode/internal/dedup"
+	"github.com/dfs-go/dfs-go/namenode/internal/downloads"
 )
 
 // tickInterval is how often the leader notes that it is running.
@@ -123,6 +124,7 @@ type Duties struct {
 	leases   *leases
 
 	Delegations *Delegations
+	Downloads   *downloads.Table
 	PlainCopies *PlainCopies
 	compactor   *compactor
 }
@@ -133,7 +135,7 @@ func New(ctx context.Context, o Options) *Duties {
 	liveness := newLiveness(g, o.Config, o.Down)
 	held := newHeldBack(g, &o)
 	d := &Duties{
-		group: g, config: o.Config, Disks: new(Disks),
+		group: g, config: o.Config, Disks: held.disks, Downloads: held.downloads,
 		Reports: newReports(g, liveness, o.Config.HeartbeatInterval), Liveness: liveness, Stock: newStock(g, o.Config.UploadExpiry/2),
 		uploads: newUploads(g), healed: newHealed(g), HeldBack: held, reclaim: newReclaimer(g, o.Config, held, o.Deleting), progress: &progress{group: g, members: o.Members},
 	}

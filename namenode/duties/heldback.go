@@ -6,12 +6,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/storage"
+	"github.com/dfs-go/dfs-go/namenode/internal/downloads"
 	"github.com/dfs-go/dfs-go/namenode/reclaim"
 )
 
 const (
 	// These are the parts of its memory that the namespace may take while garbage is held back for
-	// older backups, and for the newest. Both are below the share at which the status gives notice.
+	// older backups and downloads, and for the newest backup. Both are below the share at which the
+	// status gives notice.
 	olderMemoryShare  = 0.6
 	newestMemoryShare = 0.7
 
@@ -19,12 +21,14 @@ const (
 	heldCountShare = 50          // counting takes at most one part in so many of the time
 )
 
-// HeldBack decides what garbage is held back from deletion, so that a restored namespace backup
-// finds its chunks: what the newest backup, or any of the last day, may refer to. A release lasts as
-// long as the leadership, which is enough to carry it out.
+// HeldBack decides what garbage is held back from deletion: what the newest namespace backup, or any
+// of the last day, may refer to, and what a download may still need. A release lasts as long as the
+// leadership, which is enough to carry it out.
 type HeldBack struct {
 	*group
 	stateBytes int64 // 0 for no limit
+	disks      *Disks
+	downloads  *downloads.Table
 
 	mu       sync.Mutex
 	released uint64 // the log index up to which nothing is held back
@@ -43,7 +47,9 @@ type heldCount struct {
 }
 
 func newHeldBack(g *group, o *Options) *HeldBack {
-	return &HeldBack{group: g, stateBytes: o.StateBytes}
+	h := &HeldBack{group: g, stateBytes: o.StateBytes, disks: new(Disks)}
+	g.Read(func(s *fsm.State) { h.downloads = downloads.New(s.NextChunk()) })
+	return h
 }
 
 // hold returns what is held back in a state, if a log index is the last that was released.
@@ -52,19 +58,25 @@ func (h *HeldBack) hold(s *fsm.State, released uint64) reclaim.Hold {
 	if h.stateBytes > 0 {
 		memoryShare = float64(s.Weight()) / float64(h.stateBytes)
 	}
-	switch {
-	case memoryShare > newestMemoryShare:
+	if memoryShare > newestMemoryShare {
 		return reclaim.Hold{}
-	case !h.knowsSettings(): // a NameNode that has not reported may have promised a longer grace period
-		return reclaim.Hold{Since: released + 1}
-	case memoryShare > olderMemoryShare:
-		return reclaim.Hold{Since: released + 1, ForNewestBackup: true}
 	}
-	after := time.UnixMilli(0) // no backup gets old while the time is in doubt
+	hold := reclaim.Hold{Since: released + 1, Disks: h.disks}
+	if !h.knowsSettings() { // a NameNode that has not reported may have promised a longer grace period
+		return hold
+	}
+	hold.ForNewestBackup = true
+	if memoryShare > olderMemoryShare {
+		return hold
+	}
+	hold.ForBackupsAfter = time.UnixMilli(0) // no backup gets old while the time is in doubt
 	if now, known := h.timeOfExpiry(); known {
-		after = now.Add(-storage.GarbageHold)
+		hold.ForBackupsAfter = now.Add(-storage.GarbageHold)
 	}
-	return reclaim.Hold{Since: released + 1, ForNewestBackup: true, ForBackupsAfter: after}
+	if h.settings().ReclaimGrace >= defaultGrace { // whoever shortens it wants no chunks kept for readers
+		hold.ForDownloads = h.downloads
+	}
+	return hold
 }
 
 func (h *HeldBack) lastReleased() uint64 {

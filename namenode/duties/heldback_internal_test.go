@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/placement"
 )
 
@@ -84,6 +86,30 @@ func TestNoBackupGetsOldWhileTheTimeIsInDoubt(t *testing.T) {
 		after := newHeldBack(leader, new(Options)).hold(g.Freeze(), 0).ForBackupsAfter
 		if after.IsZero() || (time.Since(after) < 25*time.Hour) != timely {
 			t.Errorf("the time is confirmed: %t; garbage is held back for the backups after %s", timely, after)
+		}
+	}
+}
+
+func TestAShorterGraceHoldsNothingBackForDownloads(t *testing.T) {
+	g := newFakeGroup(t)
+	for grace, holds := range map[time.Duration]bool{AtOnce: false, time.Second: false, defaultGrace: true, time.Hour: true} {
+		leader := g.group()
+		leader.settings = func() *Config { return &Config{ReclaimGrace: grace} }
+		if got := newHeldBack(leader, new(Options)).hold(g.Freeze(), 0).ForDownloads != nil; got != holds {
+			t.Errorf("with a grace of %s, chunks are held back for downloads: %t", grace, got)
+		}
+	}
+}
+
+func TestADiskCountsAsFailingUntilItsFreeSpaceIsKnown(t *testing.T) {
+	var disks Disks
+	for i, step := range []struct {
+		reason string
+		want   int64
+	}{{"", 0}, {"full", 0}, {"silent", 7}, {"", 7}, {"", 0}} {
+		disks.Note(1, &protocol.HeartbeatRequest{Vitals: &health.Vitals{Disks: []health.Disk{{Used: 100}, {Used: 7, Reason: step.reason}}}}, time.Now())
+		if got := disks.BytesOnFailing(1); got != step.want {
+			t.Errorf("after heartbeat %d, %d bytes are on failing disks, want %d", i, got, step.want)
 		}
 	}
 }

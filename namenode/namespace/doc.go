@@ -4,6 +4,7 @@
 //
 //   - namespace.go: what the handlers need, and the table of their routes
 //   - files.go: directories, listings, and where a file lies
+//   - downloads.go: what lets a download outlast the replacement of its file
 //   - changes.go: the calls that are one command each; queries.go: trees, usage, trash and locks
 //   - events.go: watching
 //   - uploads.go: a file from its first chunk to the commit; putfile.go: a small one

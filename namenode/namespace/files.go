@@ -354,6 +354,7 @@ func (n *Namespace) getFile(c *calls.Call) (calls.Reply, error) {
 	if file.Chunks > min(fewChunks, wanted.limit) || file.Extents != nil && !knowsExtents(c) {
 		return n.getLargeFile(c, target, wanted, min(file.Chunks, wanted.limit))
 	}
+	n.noteDownload(c, &file)
 	return calls.OK(locate.file(c, &file)), nil
 }
 
@@ -375,6 +376,7 @@ func (n *Namespace) getFiles(_ *calls.Call, items []calls.Item[string, protocol.
 		if slices.ContainsFunc(file.Contents, hasNoReplica) {
 			item.Err = frame.ErrAlone
 		}
+		n.noteDownload(&item.Call, &file)
 		item.Answer, left = locate.file(&item.Call, &file), left-len(file.Contents)
 	}
 	return nil
@@ -424,6 +426,7 @@ func (n *Namespace) getLargeFile(c *calls.Call, target fsm.Target, wanted part, 
 	if more := len(file.Contents) - chunks; more > 0 { // it was replaced by a larger one meanwhile
 		c.Account.Owe(int64(more) * bytesPerChunk)
 	}
+	n.noteDownload(c, &file)
 	return calls.OK(&calls.Stream{Write: func(e *calls.Encoder) error {
 		locate := newLocator(nodes)
 		return e.Object(describeFile(c, &file), "chunks", len(file.Contents), func(i int) any { return locate.chunk(&file, i, c.Tickets) })

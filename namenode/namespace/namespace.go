@@ -75,6 +75,7 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.CreateFile, Serve: n.createFile},
 		{Route: protocol.PutFile, Serve: n.putFile},
 		{Route: protocol.GetFile, Serve: n.getFile},
+		{Route: protocol.Relocate, Serve: n.relocate},
 		{Route: protocol.DeleteFile, Serve: n.deleteFile},
 		{Route: protocol.AddChunks, Serve: n.addChunks},
 		{Route: protocol.CommitUpload, Serve: n.commitUpload},

@@ -156,6 +156,7 @@ func (n *Namespace) object(c *calls.Call, wanted *frame.WantedObject, chunks int
 	found.Path = c.Shown(found.Path)
 	object := objectOf(&found)
 	if file.Path != "" && file.Extents == nil {
+		n.noteDownload(c, &file)
 		object.Content = new(locate.file(c, &file))
 		object.Content.Attributes = ""
 	}

@@ -4,28 +4,36 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Hold says what garbage stays on DataNodes that have space, so that namespace backups can be
-// restored with their files. The zero value holds nothing back.
+// restored with their files, and downloads can end. The zero value holds nothing back.
 type Hold struct {
 	Since uint64 // the log index from which on garbage is held back
 	// ForNewestBackup holds back only what the newest backup may refer to.
 	ForNewestBackup bool
 	// ForBackupsAfter adds to that what any backup after this time may refer to, unless it is zero.
 	ForBackupsAfter time.Time
+	// ForDownloads adds the chunks that a download may still need, unless it is nil.
+	ForDownloads interface{ MayNeed(dfs.ChunkID) bool }
+	// Disks tells how many bytes a DataNode has on disks that hang or have failed. It may be nil.
+	Disks interface{ BytesOnFailing(fsm.NodeNum) int64 }
 }
 
-// priority orders garbage by how long a DataNode that fills up keeps it.
+// priority is the order in which a DataNode gives garbage up when less than a fifth of its space is
+// free. The newest backup comes last: a day of a database's older backups would otherwise push it out.
 type priority int
 
 const (
 	notHeld      priority = iota
-	olderBackup           // stays while a quarter of the space is free
-	newestBackup          // stays while a fifth is free
+	recentUse             // held for an older backup, or for a download
+	newestBackup          // held for the newest backup
 	unaffordable          // no garbage has it
 )
 
+// priorityOf also takes an orphan, as garbage since it was reported. A chunk is forgotten with its last
+// replica, and comes back as an orphan if the disk of that replica was only away.
 func (h Hold) priorityOf(s *fsm.State, g *fsm.Garbage) priority {
 	switch {
 	case h.Since == 0 || g.Since < h.Since:
@@ -33,24 +41,31 @@ func (h Hold) priorityOf(s *fsm.State, g *fsm.Garbage) priority {
 	case !h.ForNewestBackup || s.NewestBackupMayHave(g):
 		return newestBackup
 	case !h.ForBackupsAfter.IsZero() && s.RecentBackupMayHave(g, h.ForBackupsAfter):
-		return olderBackup
+		return recentUse
+	case h.ForDownloads != nil && h.ForDownloads.MayNeed(g.ID) && wasInFile(s, g.ID):
+		return recentUse
 	}
 	return notHeld
 }
 
-// priorityOfOrphan is priorityOf for a chunk that the state does not know. Garbage is forgotten with
-// its last replica, and comes back as an orphan if that replica's disk was only away. A backup
-// can need such an orphan only if it counts as incomplete.
-func (h Hold) priorityOfOrphan(s *fsm.State, o fsm.Orphan) priority {
-	if s.NamespaceBackups().Lost == 0 && !s.IncompleteBackups().After(h.ForBackupsAfter) {
-		return notHeld
+func wasInFile(s *fsm.State, id dfs.ChunkID) bool {
+	chunk, _ := s.Chunk(id)
+	return chunk.Size > 0
+}
+
+// working returns a node without the bytes on its failing disks. Such a disk reports no free space,
+// but it is not full.
+func (h Hold) working(n fsm.Node) fsm.Node {
+	if h.Disks != nil {
+		n.Used -= h.Disks.BytesOnFailing(n.Num)
 	}
-	return h.priorityOf(s, &fsm.Garbage{ID: o.ID, Since: o.Since})
+	return n
 }
 
 // Census is the bytes of garbage on each DataNode, by how long a Hold keeps them. Chunks that no
 // file ever had are of unknown size, and count as empty.
 type Census struct {
+	hold  Hold
 	nodes map[fsm.NodeNum]*nodeCensus
 }
 
@@ -63,16 +78,16 @@ type nodeCensus struct {
 
 // Count takes a Census. The time it takes grows with the garbage.
 func (h Hold) Count(s *fsm.State) *Census {
-	c := &Census{nodes: make(map[fsm.NodeNum]*nodeCensus)}
+	c := &Census{hold: h, nodes: make(map[fsm.NodeNum]*nodeCensus)}
 	for _, node := range s.Nodes() {
-		c.nodes[node.Num] = &nodeCensus{Node: node}
+		c.nodes[node.Num] = &nodeCensus{Node: h.working(node)}
 	}
 	s.GarbageAfter(0, func(g fsm.Garbage) bool {
-		held := h.priorityOf(s, &g)
+		level := h.priorityOf(s, &g)
 		chunk, _ := s.Chunk(g.ID)
 		for _, num := range g.Replicas {
 			if node := c.nodes[num]; node != nil {
-				node.bytes[held] += chunk.Size
+				node.bytes[level] += chunk.Size
 			}
 		}
 		return true
@@ -80,36 +95,31 @@ func (h Hold) Count(s *fsm.State) *Census {
 	return c
 }
 
-// on returns what was counted of a node. If the Census is nil or older than the node, it has no garbage.
-func (c *Census) on(n *fsm.Node) *nodeCensus {
-	if c != nil && c.nodes[n.Num] != nil {
-		return c.nodes[n.Num]
-	}
-	return &nodeCensus{Node: *n}
-}
-
 // affords returns the lowest priority of the garbage that a node keeps. It gives garbage up only if
 // it could not afford it at the Census and cannot now: it may have been starting then.
 func (c *Census) affords(n *fsm.Node) priority {
-	then := c.on(n)
-	now := nodeCensus{Node: *n, bytes: then.bytes}
+	now := nodeCensus{Node: c.hold.working(*n)}
+	then := c.nodes[n.Num]
+	if then == nil { // the node is newer than the Census
+		return now.affords()
+	}
+	now.bytes = then.bytes
 	return min(then.affords(), now.affords())
 }
 
-// affords returns the lowest priority of the garbage that a node has space for. Garbage of a lower
-// priority counts as free, because it is deleted after its grace period. Otherwise a burst of
-// scratch files would push out what a backup needs.
+// affords returns the lowest priority of the garbage that a node can keep with a fifth of its space
+// free. Garbage of a lower priority counts as free, because it is deleted after its grace period.
+// Otherwise a burst of scratch files would push out what a backup needs.
 func (n *nodeCensus) affords() priority {
-	leaving := n.bytes[notHeld]
-	if n.Service != fsm.InService || !n.Writable && leaving == 0 {
+	if n.Service != fsm.InService {
 		return unaffordable
 	}
-	if 3*(n.Free+leaving) >= n.Used-leaving {
-		return olderBackup
-	}
-	leaving += n.bytes[olderBackup]
-	if 4*(n.Free+leaving) >= n.Used-leaving {
-		return newestBackup
+	var leaving int64
+	for lowest := recentUse; lowest < unaffordable; lowest++ {
+		leaving += n.bytes[lowest-1]
+		if 4*(n.Free+leaving) >= n.Used-leaving {
+			return lowest
+		}
 	}
 	return unaffordable
 }
@@ -119,12 +129,15 @@ func (n *nodeCensus) affords() priority {
 func (c *Census) Bytes(s *fsm.State) (held, all map[fsm.NodeNum]int64) {
 	held = make(map[fsm.NodeNum]int64)
 	all = make(map[fsm.NodeNum]int64)
+	if c == nil {
+		return held, all
+	}
 	for _, node := range s.Nodes() {
-		lowest := c.affords(&node)
-		if !reliable(&node) || lowest == unaffordable {
+		counted, lowest := c.nodes[node.Num], c.affords(&node)
+		if counted == nil || !reliable(&node) || lowest == unaffordable {
 			continue
 		}
-		for level, bytes := range c.on(&node).bytes {
+		for level, bytes := range counted.bytes {
 			all[node.Num] += bytes
 			if priority(level) >= lowest {
 				held[node.Num] += bytes

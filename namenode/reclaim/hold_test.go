@@ -70,11 +70,19 @@ func TestGarbageIsHeldBack(t *testing.T) {
 			fill(w, 2, 4.5)
 			return orders{2: ids}
 		},
-		"for an older backup down to a quarter": func(w *world, ids []dfs.ChunkID) orders {
+		"for an older backup likewise": func(w *world, ids []dfs.ChunkID) orders {
 			w.backUp()
-			fill(w, 1, 2.5)
-			fill(w, 2, 3.5)
+			fill(w, 1, 3.5)
+			fill(w, 2, 4.5)
 			return orders{2: ids}
+		},
+		"for the newest backup, although older ones have filled the node": func(w *world, older []dfs.ChunkID) orders {
+			w.write("/next", 5)
+			w.backUp()
+			w.remove("/next")
+			w.disks[1].used = 4<<39 + 1 // a fifth is free without the older garbage
+			w.report(1, nil, nil)
+			return orders{1: older}
 		},
 		"although scratch files have filled the node": func(w *world, _ []dfs.ChunkID) orders {
 			scratch := w.write("/scratch", 3)
@@ -159,42 +167,99 @@ func TestGarbageThatReturnsWithItsDiskIsHeldBack(t *testing.T) {
 		"not for an older one":         {func(w *world) { w.backUp(); w.pass(2 * storage.GarbageHold) }, false},
 		"not on a node that drains":    {func(w *world) { w.Apply(&fsm.SetService{Node: 1, Service: fsm.Draining}) }, false},
 	} {
+		for _, level := range []uint64{dfs.HoldLevel, fsm.MaxLevel} {
+			for _, awayFirst := range []bool{false, true} {
+				t.Run(fmt.Sprint(name, " at level ", level, ", away before the deletion: ", awayFirst), func(t *testing.T) {
+					w := newWorld(t, 3)
+					w.Apply(&fsm.RaiseLevel{Level: level, Needs: "x"})
+					named := w.write("/f", 2)
+					w.backUp()
+					scratch := w.write("/scratch", 2)
+					all := slices.Concat(named, scratch)
+					leave := func() {
+						w.report(1, nil, all)
+						w.report(2, nil, all)
+					}
+					if awayFirst {
+						leave()
+					}
+					w.remove("/f")
+					w.remove("/scratch")
+					leave()
+					w.report(1, all, nil)
+					c.then(w)
+					limits := wide()
+					limits.Hold = w.forBackups()
+					planned := byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor)))[1]
+					held := c.held || level == dfs.HoldLevel && name == "not for an older one" // that level cannot date an orphan
+					if slices.Contains(planned, named[0]) == held || level == fsm.MaxLevel && !slices.Contains(planned, scratch[0]) {
+						t.Errorf("%v are deleted; the backup names %v", planned, named)
+					}
+				})
+			}
+		}
+	}
+}
+
+// failing is the bytes on failing disks.
+type failing map[fsm.NodeNum]int64
+
+func (f failing) BytesOnFailing(num fsm.NodeNum) int64 { return f[num] }
+
+func TestADiskThatHangsIsNotFull(t *testing.T) {
+	const used = 1 << 30
+	for name, c := range map[string]struct {
+		onFailing, free int64
+		writable, held  bool
+	}{
+		"the only disk hangs":          {onFailing: used, held: true},
+		"the larger disk hangs":        {onFailing: used * 7 / 8, free: used / 8, writable: true, held: true},
+		"the process stands still":     {free: used, held: true},
+		"one hangs, the other is full": {onFailing: used / 2},
+		"the only disk is full":        {},
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 3)
 			w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
-			named := w.write("/f", 2)
+			id := w.write("/f", 1)[0]
 			w.backUp()
-			scratch := w.write("/scratch", 2)
 			w.remove("/f")
-			w.remove("/scratch")
-			all := slices.Concat(named, scratch)
-			w.report(1, nil, all)
-			w.report(2, nil, all)
-			w.report(1, all, nil)
-			c.then(w)
+			d := w.disks[1]
+			w.Apply(&fsm.Heartbeats{Reports: []fsm.NodeReport{{
+				Node: 1, Incarnation: d.registration.Incarnation, Seq: d.seq + 1, Used: used, Free: c.free, Writable: c.writable,
+				Count: 1, Digest: dfs.Digest(0).Add(id),
+			}}})
 			limits := wide()
 			limits.Hold = w.forBackups()
-			want := orders{1: all}
-			if c.held {
-				want = orders{1: scratch}
+			limits.Hold.Disks = failing{1: c.onFailing}
+			limits.Census = limits.Hold.Count(w.Freeze())
+			if planned := Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor)); (len(planned) == 0) != c.held {
+				t.Errorf("the plan is %v", planned)
 			}
-			wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), want)
 		})
 	}
 }
 
-func TestNoOrphanIsHeldBackForBackupsThatAreWhole(t *testing.T) {
+// downloaded is the chunks that downloads need.
+type downloaded []dfs.ChunkID
+
+func (d downloaded) MayNeed(id dfs.ChunkID) bool { return slices.Contains(d, id) }
+
+func TestADownloadGivesWayToTheNewestBackup(t *testing.T) {
 	w := newWorld(t, 3)
 	w.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
-	ids := w.write("/f", 2)
-	w.remove("/f")
-	w.report(1, nil, ids)
-	w.report(2, nil, ids)
+	w.write("/f", 5)
 	w.backUp()
-	w.report(1, ids, nil)
+	read := w.write("/read", 3)
+	w.remove("/f")
+	w.remove("/read")
+	w.disks[1].used = 4<<39 + 1 // a fifth is free without the download
+	w.report(1, nil, nil)
 	limits := wide()
 	limits.Hold = w.forBackups()
-	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), orders{1: ids})
+	limits.Hold.ForDownloads = downloaded(read)
+	limits.Census = limits.Hold.Count(w.Freeze())
+	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), orders{1: read})
 }
 
 // Files come and go between backups. The model keeps what each

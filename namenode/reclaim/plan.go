@@ -73,12 +73,16 @@ func newPlanner(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits) *pla
 		state: s, cutoff: cutoff, ledger: ledger, hold: limits.Hold, whole: max(1, limits.Small),
 		room: make(map[fsm.NodeNum]int), planned: make(map[fsm.NodeNum][]dfs.ChunkID), affords: make(map[fsm.NodeNum]priority),
 	}
+	census := limits.Census
+	if census == nil {
+		census = &Census{hold: limits.Hold}
+	}
 	for _, node := range s.Nodes() {
 		if !reliable(&node) {
 			continue
 		}
 		p.nodes = append(p.nodes, node.Num)
-		p.affords[node.Num] = limits.Census.affords(&node)
+		p.affords[node.Num] = census.affords(&node)
 		room := limits.PerNode * p.whole
 		for id := range ledger.nodes[node.Num] {
 			room -= p.cost(id)
@@ -156,7 +160,7 @@ func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (through bool) {
 		}
 		cursor.orphan = o.ID
 		// Whoever lost the future that an ID comes from may want it back.
-		if o.Issued && o.Since <= p.cutoff && p.hold.priorityOfOrphan(p.state, o) < p.affords[num] {
+		if o.Issued && o.Since <= p.cutoff && p.hold.priorityOf(p.state, &fsm.Garbage{ID: o.ID, Since: o.Since}) < p.affords[num] {
 			p.delete(num, o.ID)
 		}
 		return p.room[num] > 0

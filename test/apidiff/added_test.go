@@ -14,7 +14,12 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
-var added = []struct{ pkg, names, reason string }{}
+var added = []struct{ pkg, names, reason string }{
+	{"datanode/chunkstore", "Peers Store.RemoveDirWith", "a drain asks the DataNode which chunks have no copy elsewhere"},
+	{"fsm/storage", "Reader.NextChunk", "a new leader holds back the chunks that an earlier one may have located"},
+	{"namenode/duties", "Disks.BytesOnFailing Duties.Downloads", "package reclaim and the handlers of files use what the leader has heard"},
+	{"namenode/reclaim", "Hold.Disks Hold.ForDownloads", "the leader tells the planner what only it knows"},
+}
 
 // additions returns the new exported names outside the packages for users, like "fsm: Tree.Walk".
 func additions(before, after *version) []string {

@@ -260,6 +260,8 @@ func (d *dealer) body(route protocol.Route) any {
 			chunks = append(chunks, d.committed())
 		}
 		return map[string]any{"chunks": chunks}
+	case protocol.Relocate:
+		return map[string]any{"path": d.path(), "chunks": []dfs.ChunkID{d.wanted().ID, d.wanted().ID}}
 	case protocol.Mkdir:
 		return map[string]any{"path": d.path(), "parents": d.IntN(2) > 0}
 	case protocol.Rename:

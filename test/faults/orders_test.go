@@ -127,7 +127,7 @@ func (h *healing) setReplication(count int) {
 // though it is deleted meanwhile, as long as the grace lasts.
 func TestSlowReaderOfDeletedFile(t *testing.T) {
 	h := newHealing(t, 3, func(o *faults.Options) {
-		o.NameNodeFlags = append(o.NameNodeFlags, "-reclaim-grace", "60s")
+		o.NameNodeFlags = append(o.NameNodeFlags, "-reclaim-grace", "59s") // from a minute on, chunks are also held back for downloads
 		o.DataNodeFlags = append(o.DataNodeFlags, "-trash-keep", "0")
 		o.Patience = time.Second
 	})

@@ -176,10 +176,10 @@ func (v *Version) isGone(id dfs.ChunkID) (gone, superseded bool) {
 }
 
 // refresh asks the NameNode for the locations anew, unless another chunk's
-// trouble has made that happen since. Chunks that the file no longer has keep
-// their old locations, because deleted chunks are kept for a while. If compaction
-// has moved their bytes, the file as it is now becomes the successor. If a versioned
-// bucket has kept them, the locations are those of that noncurrent version.
+// trouble has made that happen since. If compaction has moved the bytes of chunks, the
+// file as it is now becomes the successor. If a versioned bucket has kept them, the
+// locations are those of that noncurrent version. Other chunks that the file no longer
+// has are relocated, or keep their old locations, because deleted chunks are kept for a while.
 func (v *Version) refresh(ctx context.Context, since int, until time.Time) error {
 	v.refreshing.Lock()
 	defer v.refreshing.Unlock()
@@ -200,6 +200,12 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 			noReplica[chunk.ID] = true
 		}
 	}
+	sameBytes := exists && holdsBytesOf(&file, &v.File)
+	if !sameBytes && !v.follows {
+		if err := v.relocate(ctx, now); err != nil {
+			return err
+		}
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.noReplica = noReplica
@@ -213,11 +219,35 @@ func (v *Version) refresh(ctx context.Context, since int, until time.Time) error
 			v.gone[id] = true
 		}
 	}
-	if len(v.gone) == 0 || v.successor != nil || !exists || !holdsBytesOf(&file, &v.File) {
+	if len(v.gone) == 0 || v.successor != nil || !sameBytes {
 		return nil
 	}
 	v.successor, err = v.sibling(file)
 	return err
+}
+
+// relocate adds the chunks of the version that are not located yet, as far as the leader still gives them
+// to this reader. An error means that it may do so later.
+func (v *Version) relocate(ctx context.Context, located map[dfs.ChunkID][]protocol.Target) error {
+	var missing []dfs.ChunkID
+	for _, chunk := range v.File.Chunks {
+		if _, there := located[chunk.ID]; !there {
+			missing = append(missing, chunk.ID)
+		}
+	}
+	for some := range slices.Chunk(missing, protocol.MaxRelocated) {
+		chunks, err := v.d.Names.Relocate(ctx, v.File.Path, some)
+		if err != nil && isFinal(err) { // the right is gone, or the NameNode is of 0.9.0 or earlier
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		for _, chunk := range chunks {
+			located[chunk.ID] = chunk.Locations
+		}
+	}
+	return nil
 }
 
 // describeAgain returns the file with an inode as it is now, as far as the version describes it.

@@ -57,6 +57,13 @@ func (c *Caller) FilePart(ctx context.Context, path dfs.Path, inode uint64, offs
 	return file, err
 }
 
+// Relocate returns those chunks of a download that can still be read, although its file has left the path.
+func (c *Caller) Relocate(ctx context.Context, path string, chunks []dfs.ChunkID) ([]protocol.LocatedChunk, error) {
+	var reply protocol.RelocateReply
+	err := c.Call(ctx, protocol.Relocate, leader.Call{Body: protocol.RelocateRequest{Path: path, Chunks: chunks}, Out: &reply})
+	return reply.Chunks, err
+}
+
 // List returns the page of a directory that follows a cursor.
 func (c *Caller) List(ctx context.Context, path dfs.Path, cursor string) (protocol.Listing, error) {
 	return ask(ctx, c, c.lists, frame.Page{Path: path.String(), Cursor: cursor}, func() leader.Call {

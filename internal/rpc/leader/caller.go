@@ -93,6 +93,7 @@ type Caller struct {
 	notice     func(reason string)
 	relayed    bool
 	session    ownSession
+	pins       atomic.Bool // see PinsOpenFiles
 	probes     probes
 	// failing is since when no call has got its answer; nil while they do.
 	failing atomic.Pointer[time.Time]

@@ -29,6 +29,9 @@ func (c *Caller) SetSession(session dfs.Session) (fenced <-chan struct{}, ok boo
 	return s.fenced, true
 }
 
+// PinsOpenFiles has all later tries send protocol.HeaderPins.
+func (c *Caller) PinsOpenFiles() { c.pins.Store(true) }
+
 // Session returns what SetSession has set.
 func (c *Caller) Session() dfs.Session {
 	c.session.mu.Lock()

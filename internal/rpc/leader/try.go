@@ -50,6 +50,9 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	if session := c.Session(); session.Token != 0 {
 		x.Header.Set(protocol.HeaderSession, session.String())
 	}
+	if c.pins.Load() {
+		x.Header.Set(protocol.HeaderPins, "1")
+	}
 	response, err := x.Send()
 	if err != nil {
 		v := c.noAnswer(ctx, t, baseURL, x, err)

@@ -2,6 +2,7 @@ package inproc_test
 
 import (
 	"cmp"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -33,7 +34,7 @@ type denial struct {
 	*rand.Rand
 	t             *testing.T
 	operator, bob *client.Client
-	get           func(target string) string // from the NameNode, as bob
+	send          func(method, target, body string) string // to the NameNode, as bob
 	top           string
 	marks         []string // the content, and the IDs of its chunks: a ticket comes with each
 }
@@ -133,8 +134,9 @@ func (d *denial) ask(e client.Entry, version string) map[string]string {
 				query.Set(name, values[name])
 			}
 		}
-		answers[route.Pattern] = d.get(route.Pattern + "?" + query.Encode())
+		answers[route.Pattern] = d.send(http.MethodGet, route.Pattern+"?"+query.Encode(), "")
 	}
+	answers[protocol.Relocate.Pattern] = d.send(http.MethodPost, protocol.Relocate.Pattern, guessedChunks(d.t, e.Path))
 	if layout, err := d.bob.Layout(ctx, e.Path); err == nil {
 		answers[protocol.BatchGet.Pattern] = d.chunksOf(layout)
 	}
@@ -143,6 +145,17 @@ func (d *denial) ask(e client.Entry, version string) map[string]string {
 		must(d.t, file.Close())
 	}
 	return answers
+}
+
+// guessedChunks is a request to relocate the chunks with the lowest IDs, as if a file had had them.
+func guessedChunks(t *testing.T, name string) string {
+	request := protocol.RelocateRequest{Path: name}
+	for id := range dfs.ChunkID(protocol.MaxRelocated) {
+		request.Chunks = append(request.Chunks, id+1)
+	}
+	body, err := json.Marshal(request)
+	must(t, err)
+	return string(body)
 }
 
 func (d *denial) search(known []client.Entry) {
@@ -178,8 +191,8 @@ func TestNoRouteGivesDeniedContent(t *testing.T) {
 		key := inproc.NewKey(t, operator, "bob", "write:/")
 		d := &denial{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, operator: operator, bob: inproc.ClientWith(t, cluster, key), top: "/control"}
 		transport := visitor{}.transport(t)
-		d.get = func(target string) string {
-			r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, cluster.URLs()[0]+target, nil)
+		d.send = func(method, target, content string) string {
+			r, err := http.NewRequestWithContext(t.Context(), method, cluster.URLs()[0]+target, strings.NewReader(content))
 			must(t, err)
 			r.Header.Set("Authorization", "Bearer "+key)
 			response, err := transport.RoundTrip(r)

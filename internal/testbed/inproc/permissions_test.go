@@ -202,7 +202,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 			"/inodes/move /inodes/attributes /inodes/open /inodes/lock":                              admins + users,
 			"/inodes/delegation /inodes/operations":                                                  admins + users,
 			"/leases /leases/renew /leases/end /locks /pins /pins/remove":                            admins + users,
-			"/write /link /preflight":                                                                admins + users,
+			"/write /link /preflight /files/relocate":                                                admins + users,
 			"/keys /keys/renew /keys/remove /keys/grants /keys/{id}/secret":                          admins + "own",
 			"/metrics GET/cluster/upgrade /nodes/{id}/metrics /nodes/{id}/health":                    admins + "metrics",
 			"/status /events/cluster":                                                                admins + "metrics",

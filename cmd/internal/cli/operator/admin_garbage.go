@@ -15,12 +15,12 @@ func adminReleaseGarbage(run *verb.Run) *cobra.Command {
 		Use:   "release-garbage",
 		Short: "Free the space of deleted files now",
 		Long: `Free the space of deleted and replaced files now. Chunks that the newest namespace
-backup, or any of the last day, may need are held back while there is space. 'dfs df'
-shows how much that is.
+backup, any of the last day, or a download may need are held back while there is space.
+'dfs df' shows how much that is.
 
-Earlier backups then no longer bring those files back, and 'dfs status' says so until
-there is a new one. The space returns after reclaim-grace. If the leader changes before
-that, run the command again.`,
+Downloads of those files then fail. Earlier backups no longer bring them back, and
+'dfs status' says so until there is a new one. The space returns after reclaim-grace.
+If the leader changes before that, run the command again.`,
 		Example: "  dfs admin release-garbage",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
