@@ -36,12 +36,13 @@ func removeDiskWithoutRoom(r *run) {
 	removeDisk(r, id, dirs[0], "--reduce-redundancy")
 }
 
-// makeRoomForShards begins the removal, and adds a disk if the command asks for one. A shard has no
-// copy on another server, so it cannot be given up.
+// makeRoomForShards begins the removal, and adds a disk if chunks that no other server has do not fit:
+// "Chunks without a copy elsewhere, such as erasure-coded ones, must still fit" (docs/runbooks/disks.md).
+// A replica that another server has, and that is not given up, gets no disk.
 func makeRoomForShards(r *run, id, old string) {
 	r.note("operator: remove %s, which may hold shards", old)
 	_, err := r.operate("--timeout", "10s", "admin", "disk", "remove", id, old, "--reduce-redundancy")
-	if err != nil && strings.Contains(err.Error(), "no other server confirms a copy") {
+	if err != nil && strings.Contains(err.Error(), "so no replica is given up") && r.status().Totals.Coded > 0 {
 		r.must("admin", "disk", "add", id, r.newDisk(id))
 	}
 }

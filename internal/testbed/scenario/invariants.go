@@ -18,6 +18,7 @@ import (
 // read), and each procedure that restores something checks invariant 4.
 var invariants = []row{
 	{"the cluster converges", (*run).settle, 0},
+	{"when the status says HEALTHY, a write with the defaults succeeds", checkWriteWhenHealthy, 0},
 	{"what was acknowledged stays", checkDurability, 0},
 	{"all protocols agree", checkProtocolsAgree, 0},
 	{"concurrent writes leave one whole file", checkConcurrentCallers, 0},
@@ -25,6 +26,23 @@ var invariants = []row{
 	{"temporary credentials keep their limits", checkTemporaryCredentials, 0},
 	{"new files have the right time", checkTime, 0},
 	{"the reports of space are true", checkSpaceReports, 0},
+}
+
+// probeFile has no storage policy and no quota above it.
+const probeFile = "/users/probe"
+
+// writeWithDefaults tries once. The file is too large to be sent with its commit.
+func (r *run) writeWithDefaults() error {
+	err := cliProtocol.put(r.as(root), probeFile, strings.Repeat("probe\n", 20_000))
+	r.note("write %s: %v", probeFile, outcome(err))
+	return err
+}
+
+func checkWriteWhenHealthy(r *run) {
+	if err := r.writeWithDefaults(); err != nil {
+		r.violate(reports, "operator", "the cluster has converged, and a write with the defaults fails: %v", err)
+	}
+	r.insist("delete "+probeFile, func() error { return r.erase(probeFile) })
 }
 
 func checkDurability(r *run) {

@@ -97,12 +97,29 @@ func checkStatusDuringOutage(r *run) {
 	if len(voters) < min(r.wantedVoters, len(r.bed.Servers())) {
 		r.violate(convergence, "fault", "the Raft group has shrunk to %d voters by itself, and the status is %s", len(voters), status.State)
 	}
+	if status.State == health.Healthy {
+		checkWriteDuringOutage(r)
+	}
 	for _, n := range status.DataNodes {
 		isAlive := func(other health.DataNode) bool { return other.Rack == n.Rack && other.State != "down" }
 		if len(r.rackOf(n.ID)) > 1 && !slices.ContainsFunc(status.DataNodes, isAlive) && status.State == health.Healthy {
 			r.violate(reports, "fault", "all servers of rack %s are down, and the status is healthy", n.Rack)
 			return
 		}
+	}
+}
+
+// checkWriteDuringOutage is for a status that says HEALTHY. A write may then fail only if the status
+// changes: a DataNode counts as silent only when it "has sent no heartbeat for 6 seconds" (docs/reference/findings.md).
+func checkWriteDuringOutage(r *run) {
+	err := r.writeWithDefaults()
+	if err == nil {
+		return
+	}
+	time.Sleep(r.DownAfter / 2)
+	var status health.Status
+	if r.report(&status, "status") == nil && status.State == health.Healthy {
+		r.violate(reports, "fault", "the status says HEALTHY before and after a write with the defaults, which fails: %v", err)
 	}
 }
 
@@ -217,9 +234,6 @@ func wrongClock(r *run) {
 }
 
 func fillDisks(r *run, victims []string) {
-	// The leader learns of the freed space by heartbeats. The status may not wait for them: while
-	// most data has one replica, full disks are only a notice.
-	r.undo = append(r.undo, func() { time.Sleep(r.DownAfter / 4) })
 	for _, id := range victims {
 		for _, dir := range subset(r.random, r.bed.Dirs(id), 1) {
 			r.undo = append(r.undo, r.bed.FillDisk(dir))

@@ -31,6 +31,9 @@ const longestNight = 24 * time.Hour
 // rebootAll cuts the power at a healthy moment. Servers and disks come back in any order.
 func rebootAll(off time.Duration) func(*run) {
 	return func(r *run) {
+		// A late disk may have the only replica of some garbage. The newest backup then counts as
+		// incomplete "until the next backup" (docs/runbooks/backups.md).
+		r.must("admin", "config", "set", "backup-interval", (r.Patience / 4).String())
 		r.settle()
 		r.troubled = true
 		cutPower(r, r.bed.Servers())
@@ -43,11 +46,9 @@ func rebootAll(off time.Duration) func(*run) {
 		if off > longestNight {
 			r.uploads = nil // and so have these
 		}
-		diskWasLate := false
 		for _, id := range shuffled(r.random, r.bed.Servers()) {
 			if r.random.IntN(4) == 0 {
 				r.unmount(pick(r.random, r.bed.Dirs(id)))
-				diskWasLate = true
 			}
 			r.note("operator: the power of %s is back", id)
 			r.bed.Start(id)
@@ -58,13 +59,10 @@ func rebootAll(off time.Duration) func(*run) {
 			r.heal()
 			checkTime(r) // before the operator looks at the status
 			r.settle()
-			return
+		} else {
+			r.settleAlone()
 		}
-		r.converge("without an operator", func(status *health.Status, _ time.Duration) {
-			if diskWasLate && status.Has(health.BackupIncomplete) { // it had the only replica of some garbage
-				r.backUp() // stands for the next scheduled one
-			}
-		})
+		r.must("admin", "config", "unset", "backup-interval")
 	}
 }
 

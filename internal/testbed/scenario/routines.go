@@ -145,10 +145,14 @@ func downloadSlowly(r *run) {
 	}
 	defer response.Body.Close()
 	r.apply(route{s3Protocol, alice}, putting(name, r.newContent()))
+	length := r.DownAfter / 2 // with a short reclaim-grace, a download has no more than that
+	if r.Simulated {
+		length = 3 * time.Minute
+	}
 	var got strings.Builder
 	for err == nil {
 		_, err = io.CopyN(&got, response.Body, pieceSize)
-		time.Sleep(r.DownAfter / 2 / pieces) // within the grace period of its chunks
+		time.Sleep(length / pieces)
 	}
 	if err != io.EOF || got.String() != content {
 		r.violate(rightBytes, name, "a slow download of %s ends with %v after %s, want %s", name, err, describe(got.String()), describe(content))
