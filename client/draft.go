@@ -21,8 +21,8 @@ const (
 	// maxChanges is how many ranges a shared draft collects before it commits by itself.
 	maxChanges = dfs.MaxEdits/2 - 2
 	// glance is how many bytes at the start of a file can be read in order without its whole layout.
-	// A reader that goes beyond them fetches that, so that its download survives changes of the file.
-	glance = 4 << 20
+	// It is less than one request of a program that downloads over SFTP.
+	glance = 16 << 10
 )
 
 // Draft is a file with changes that nobody else sees until they are committed. It is read and
@@ -69,8 +69,9 @@ type Draft struct {
 
 // Edit begins a draft of the version of a file that entry describes. Opened may be nil, or that
 // version, which is the draft's to close unless there is an error. If only a range of it is open, the
-// draft fetches the locations of other bytes when it needs them. That fails with ErrConflict if the
-// file was replaced or overwritten by then, unless a versioned bucket has kept it.
+// draft fetches the locations of other bytes when it needs them, and all of them once it is read in
+// order. That fails with ErrConflict if the file was moved, replaced or overwritten by then, unless a
+// versioned bucket has kept it.
 // It works until ctx ends. The caller must call Close.
 func (c *Client) Edit(ctx context.Context, entry Entry, opened *File, scratch *Scratch) (*Draft, error) {
 	return c.newDraft(ctx, entry, opened, scratch, false)
@@ -98,7 +99,6 @@ func (c *Client) newDraft(ctx context.Context, entry Entry, opened *File, scratc
 		d.layout.Add(v)
 		if !shared && v.Partial() {
 			d.partial = v
-			d.layout.Forget(glance, uncut)
 		}
 	}
 	d.readers = make(map[*draftReader]struct{})

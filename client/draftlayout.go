@@ -139,6 +139,13 @@ func (d *Draft) knownWindow(offset int64) (download.Window, bool) {
 	return download.Window{}, false
 }
 
+// lacksLayoutFrom tells whether a draft that was begun with a part of the layout lacks any of it from an offset on.
+func (d *Draft) lacksLayoutFrom(offset int64) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.partial != nil && offset < d.entry.Size && d.layout.Find(offset, d.entry.Size) == nil
+}
+
 // windowAt returns the window of an offset, or one without a Version if no committed byte is kept there.
 // It is for the owner.
 func (d *Draft) windowAt(offset int64) (download.Window, error) {

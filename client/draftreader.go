@@ -220,6 +220,13 @@ func (r *draftReader) Return() { r.lending.Unlock() }
 // fill returns how many bytes the draft has for p.
 func (r *draftRead) fill(p []byte) (int, error) {
 	var fetched *download.Version
+	// A download gets the whole layout as it begins, so that it survives a rename or a replacement of the file.
+	if r.follows && r.to > glance && r.d.lacksLayoutFrom(r.from) {
+		var err error
+		if fetched, err = r.fetchWindow(r.call, r.from, r.to, true); err != nil {
+			return 0, err
+		}
+	}
 	for range 2 * maxRereads { // each may take a round to fetch the layout, and one to read
 		plan, err := r.d.plan(p, r.from, fetched, r.owner)
 		if fetched = nil; err != nil {

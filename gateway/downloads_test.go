@@ -113,6 +113,37 @@ func TestADownloadEndsWithTheRightToRead(t *testing.T) {
 	})
 }
 
+func TestAnSFTPDownloadOutlivesARename(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		const request = 32 << 10 // bytes that common clients ask for at once
+		s, content := newSite(t), random(2<<20)
+		s.addKey("partner", "read:/out")
+		s.store("/out/export", content, client.UploadOptions{ChunkSize: 8 << 10, Replication: new(1)})
+		c := s.overSFTP("partner")
+		downloads := []struct {
+			start, before int // where it begins, and how many bytes it reads before the rename
+			file          io.ReadSeeker
+		}{{start: 0, before: request}, {start: 512 << 10, before: 2 * request}}
+		for i, d := range downloads {
+			file, err := c.Open("/out/export")
+			s.must(err)
+			_, err = file.Seek(int64(d.start), io.SeekStart)
+			s.must(err)
+			for range d.before / request {
+				_, err = io.ReadFull(file, make([]byte, request))
+				s.must(err)
+			}
+			downloads[i].file = file
+		}
+		s.must(s.Operator.Rename(t.Context(), "/out/export", "/out/sent"))
+		for _, d := range downloads {
+			if rest, err := io.ReadAll(d.file); err != nil || !bytes.Equal(rest, content[d.start+d.before:]) {
+				t.Errorf("the download from byte %d has got %d more bytes: %v", d.start, len(rest), err)
+			}
+		}
+	})
+}
+
 func TestSFTPFetchesTheLayoutThatItNeeds(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		const chunk = 1 << 10
