@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"iter"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
@@ -62,6 +63,11 @@ func (s *State) Clock() time.Time { return time.UnixMilli(s.clock) }
 
 // Held returns what all files take, those in the trash included. Copies count in full.
 func (s *State) Held() dfs.Usage { return s.tree.Held() }
+
+// BucketUsages yields what each directory in root holds, by name.
+func (s *State) BucketUsages(root dfs.Path) iter.Seq[tree.BucketUsage] {
+	return s.tree.BucketUsages(root)
+}
 
 // Counts returns how many names (the root not counted), chunks and open
 // uploads there are. Chunks in pools are not counted: they are IDs in stock.

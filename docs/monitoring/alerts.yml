@@ -122,6 +122,13 @@ groups:
         annotations:
           summary: "The cluster is full, and refuses new files."
           description: "Delete files or add disks; see docs/runbooks/storage.md."
+      - alert: DFSBucketQuotaNearlyFull
+        expr: max by (bucket) (dfs_bucket_quota_used_ratio) > 0.85
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Bucket {{ $labels.bucket }} uses more than 85 % of its quota."
+          description: "`dfs quota show` on its directory says what counts. Delete objects or old versions, or raise the quota."
       - alert: DFSRolledBack
         expr: max by (subject) (dfs_cluster_finding{cause="rolled_back"})
         for: 1m

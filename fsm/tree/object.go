@@ -137,26 +137,34 @@ type keyIndex struct {
 	marked   keySet // all whose name begins with aliasMark, by directory and rest
 	versions keySet // noncurrent versions and delete markers, by bucket and whole key
 	nulls    keySet // those of them that have dfs.NullVersion
+	counts   versionCounts
 }
 
 func newKeyIndex() keyIndex {
-	return keyIndex{keySet{ordered.NewSet(keyed.less)}, keySet{ordered.NewSet(keyed.less)}, keySet{ordered.NewSet(keyed.less)}}
+	return keyIndex{keySet{ordered.NewSet(keyed.less)}, keySet{ordered.NewSet(keyed.less)}, keySet{ordered.NewSet(keyed.less)}, newVersionCounts()}
 }
 
 func (k keyIndex) copy() keyIndex {
-	return keyIndex{keySet{k.marked.Copy()}, keySet{k.versions.Copy()}, keySet{k.nulls.Copy()}}
+	return keyIndex{keySet{k.marked.Copy()}, keySet{k.versions.Copy()}, keySet{k.nulls.Copy()}, versionCounts{k.counts.Copy()}}
 }
 
 func (k *keyIndex) bytes() int64 { return 64 * int64(k.marked.Len()+k.versions.Len()+k.nulls.Len()) }
 
-func (k *keyIndex) add(n *Inode)  { k.each(n, ordered.Set[keyed].Set) }
+func (k *keyIndex) add(n *Inode) {
+	k.each(n, ordered.Set[keyed].Set)
+	k.counts.add(n, 1)
+}
+
 func (k *keyIndex) drop(n *Inode) { k.each(n, ordered.Set[keyed].Delete) }
 
 // each calls change for the sets that n belongs into.
 func (k *keyIndex) each(n *Inode, change func(ordered.Set[keyed], keyed) (keyed, bool)) {
 	if v := n.asNoncurrent(); v != nil {
 		entry := keyed{v.bucket, v.key, n.getObject().serial, n}
-		if change(k.versions.Set, entry); n.VersionID() == dfs.NullVersion {
+		if old, found := change(k.versions.Set, entry); found {
+			k.counts.add(old.Inode, -1)
+		}
+		if n.VersionID() == dfs.NullVersion {
 			change(k.nulls.Set, entry)
 		}
 	} else if strings.HasPrefix(n.Name, aliasMark) {

@@ -100,7 +100,7 @@ func metricsPage(t *testing.T) string {
 	metrics := declaredMetrics(t)
 	var page strings.Builder
 	page.WriteString("# Metrics\n\n[Monitoring](../monitoring.md#metrics) says where they are served. " +
-		"Only the leader has `dfs_cluster_*`, so take `max by (...)` over all NameNodes.\n\n| name and labels | type | meaning |\n|---|---|---|\n")
+		"Only the leader has `dfs_cluster_*` and `dfs_bucket_*`, so take `max by (...)` over all NameNodes.\n\n| name and labels | type | meaning |\n|---|---|---|\n")
 	for _, name := range slices.Sorted(maps.Keys(metrics)) {
 		m := metrics[name]
 		if len(m.labels) > 0 {

@@ -10,7 +10,7 @@
 //   - findings.go, changes.go: findings and the calls of admins, as events
 //   - history.go: events and samples, merged and bounded, and their file
 //   - meters.go: rates of queues and of traffic
-//   - metrics.go: the same facts for Prometheus
+//   - metrics.go: the same facts for Prometheus; bucketmetrics.go: the size and quota of each bucket
 //
 // Overview.gathering is held while the other NameNodes are queried, for two seconds at most. Under
 // it the state, the locks of packages duties and contacts, and history.mu (a leaf) are taken one at a time.

@@ -27,16 +27,18 @@ func flag(is bool) float64 {
 	return 0
 }
 
-// collector shows how this NameNode is, and while it leads, the status that it gathered last.
+// collector shows how this NameNode is, and while it leads, the status that it gathered last
+// and the buckets.
 type collector struct {
 	*Overview
 	own     []gauge[*health.NameNode]
 	cluster []gauge[*health.Status]
+	buckets []gauge[bucketCensus]
 }
 
 // Collector returns the metrics of the overview. It asks no other daemon.
 func (o *Overview) Collector() prometheus.Collector {
-	return &collector{Overview: o, own: o.ownGauges(), cluster: slices.Concat(clusterGauges(), daemonGauges(), serverGauges())}
+	return &collector{Overview: o, own: o.ownGauges(), cluster: slices.Concat(clusterGauges(), daemonGauges(), serverGauges()), buckets: bucketGauges()}
 }
 
 func (o *Overview) ownGauges() []gauge[*health.NameNode] {
@@ -165,6 +167,9 @@ func (c *collector) Describe(out chan<- *prometheus.Desc) {
 	for _, g := range c.cluster {
 		out <- g.desc
 	}
+	for _, g := range c.buckets {
+		out <- g.desc
+	}
 }
 
 // Collect implements prometheus.Collector.
@@ -172,6 +177,7 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	collect(out, c.own, new(c.Self()))
 	if status := c.latest.Load(); status != nil && status.Leader != "" && c.Leading() != nil {
 		collect(out, c.cluster, status)
+		collect(out, c.buckets, countBuckets(c.State.Freeze()))
 	}
 }
 

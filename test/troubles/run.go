@@ -87,6 +87,10 @@ func (s *scene) suffer(tr *trouble) {
 	if tr.bring != nil {
 		tr.bring(s)
 	}
+	if tr.finds == nil { // only an alert tells of it
+		s.checkAlerts(s.well, tr.alerts)
+		return
+	}
 	var found []health.Finding
 	s.waitForStatus(tr.name+": the cluster knows", func(status *health.Status) bool {
 		found = s.match(tr, status.Findings)

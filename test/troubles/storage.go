@@ -227,3 +227,14 @@ func roomTroubles() []trouble {
 		remedy: addMachine(spare("DFS_DATANODE_RACK=b")),
 	}}
 }
+
+func quotaTroubles() []trouble {
+	return []trouble{{
+		name: "a bucket has nearly filled its quota",
+		bring: func(s *scene) {
+			s.store("/s3/photos/large", 900<<10, 2)
+			s.do("dfs quota set /s3/photos --bytes 1MiB")
+		},
+		alerts: []string{"DFSBucketQuotaNearlyFull"},
+	}}
+}

@@ -92,6 +92,7 @@ func allSeries() []series {
 		{name: "rollback", options: thrice(voter(patient)), troubles: rollbackTroubles()},
 		{name: "rotation", options: servers(voter(), spare()), troubles: rotationTroubles()},
 		{name: "encryption", options: servers(withDisks(voter(patient), 0), withDisks(spare(patient), 0)), troubles: encryptionTroubles()},
+		{name: "quota", options: servers(voter(), spare()), troubles: quotaTroubles()},
 		{name: "upgrade", options: servers(voter(), spare()), binary: func(t testing.TB) string { return faults.Earlier(t, previousRelease) }, troubles: upgradeTroubles()},
 		{name: "open", options: faults.Options{NameNodes: 1, DataNodes: 2, Open: true}, page: true, troubles: openTroubles()}, // a server never is
 	}

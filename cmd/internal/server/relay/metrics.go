@@ -15,7 +15,7 @@ import (
 // clusterGauges are the prefixes of the metrics that describe the cluster. Those about the
 // leader's own process are not passed on: they would count once for each server that is scraped.
 var clusterGauges = []string{
-	"dfs_cluster_", "dfs_offsite_",
+	"dfs_cluster_", "dfs_offsite_", "dfs_bucket_",
 	"dfs_namenode_leads", "dfs_namenode_has_leader", "dfs_namenode_chunks", "dfs_namenode_datanodes", "dfs_namenode_state_",
 }
 
