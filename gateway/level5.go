@@ -9,5 +9,5 @@ func (g *Gate) formsOf(name string) (all []Signer, _ error) {
 	for form := 0; err == nil && form < g.KeyForms(); form++ {
 		all = append(all, Signer{Key: name, secret: g.KeyForm(text, form), login: g.KeyForm(text, 0)}) // an old form trusts an old CA
 	}
-	return all, err
+	return withShortSecret(all), err
 }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/subtle"
+	"slices"
 	"strings"
 	"time"
 
@@ -113,7 +114,19 @@ func (g *Gate) askSigners(accessKey string, known bool) (all []Signer, err error
 		person := audit.Person{Credential: s.Credential, Issuer: s.Issuer, Sub: s.Subject, SessionName: s.SessionName}
 		all = append(all, Signer{Key: s.Key, secret: s.Secret, behalf: s.OnBehalf, token: s.Token, person: person})
 	}
-	return all, err
+	return withShortSecret(all), err
+}
+
+// withShortSecret lets a key also sign with the secret that 'dfs admin key show --short' prints. That
+// is the same for all forms of the key. A login gets none: it would be its S3 secret without the session token.
+func withShortSecret(all []Signer) []Signer {
+	for i, signer := range all {
+		if key, err := credential.ParseKey(signer.secret); err == nil && signer.person.Credential == "" {
+			signer.secret = key.S3Secret()
+			return slices.Insert(all, i+1, signer) // before the forms of earlier rotations, which few clients have
+		}
+	}
+	return all
 }
 
 var nobody = protocol.Behalf{Key: dfs.Anonymous}.String()

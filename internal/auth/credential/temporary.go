@@ -30,7 +30,8 @@ func (k Key) Temporary(id dfs.TemporaryID, generation uint64) Key {
 	return Key{ID: dfs.KeyID(id.String()), Secret: secret, CA: k.CA, Generation: generation}
 }
 
-// S3Secret returns the secret access key of a temporary credential: 40 characters, as at AWS.
+// S3Secret returns a secret access key of 40 characters, as at AWS. It is that of a temporary
+// credential, and the short one of a key. The key cannot be computed from it.
 func (k Key) S3Secret() string {
 	secret := k.Secret.derive("s3 secret")
 	return digits.EncodeToString(secret[:25])

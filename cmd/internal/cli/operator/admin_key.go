@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -53,25 +54,28 @@ func adminKey(run *verb.Run) *cobra.Command {
 }
 
 func keyShow(run *verb.Run) *cobra.Command {
-	var forS3, asEnv bool
+	var forS3, asEnv, short bool
 	var endpoint string
 	command := &cobra.Command{
 		Use:     "show NAME",
 		Short:   "Show a key, or print the credentials for its holder",
-		Example: "  dfs admin key show alice\n  dfs admin key show alice --env > alice.env    then, on her machine: . ./alice.env\n  dfs admin key show alice --s3",
+		Example: "  dfs admin key show alice\n  dfs admin key show alice --env > alice.env    then, on her machine: . ./alice.env\n  dfs admin key show alice --s3\n  dfs admin key show mariadb --s3 --short",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 			if err := checkKey(args); err != nil {
 				return err
 			}
 			if asEnv {
-				return printEnv(ctx, run, c, args[0], endpoint)
+				return printEnv(ctx, run, c, args[0], endpoint, short)
 			}
 			if endpoint != "" {
 				return arguments.Errorf("--endpoint has no effect without --env")
 			}
 			if forS3 {
-				return printForS3(ctx, run, c, args[0])
+				return printForS3(ctx, run, c, args[0], short)
+			}
+			if short {
+				return arguments.Errorf("--short has no effect without --s3 or --env")
 			}
 			key, err := findKey(ctx, c, args[0])
 			switch {
@@ -85,20 +89,37 @@ func keyShow(run *verb.Run) *cobra.Command {
 	}
 	command.Flags().BoolVar(&forS3, "s3", false, "print AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which is the key itself")
 	command.Flags().BoolVar(&asEnv, "env", false, "print a file for a shell to source, with addresses, CA and credentials for dfs and aws")
+	command.Flags().BoolVar(&short, "short", false, "with --s3 or --env, print an S3 secret of 40 characters, for clients that cut longer ones; it works only for S3")
 	command.Flags().StringVar(&endpoint, "endpoint", "", "`URL` of S3 for --env, such as a load balancer's (default: a server's)")
 	command.MarkFlagsMutuallyExclusive("s3", "env")
 	return command
 }
 
-func printForS3(ctx context.Context, run *verb.Run, c *admin.Client, name string) error {
+func printForS3(ctx context.Context, run *verb.Run, c *admin.Client, name string, short bool) error {
 	key, err := c.RevealKey(ctx, name)
+	if err != nil {
+		return err
+	}
+	secret, err := s3Secret(key, short)
 	if err := cmp.Or(err, run.MakeOutputPrivate()); err != nil {
 		return err
 	}
 	if run.JSON {
-		return run.PrintJSON(map[string]string{"access_key_id": name, "secret_access_key": key})
+		return run.PrintJSON(map[string]string{"access_key_id": name, "secret_access_key": secret})
 	}
-	return run.PrintLines([]string{"AWS_ACCESS_KEY_ID=" + name, "AWS_SECRET_ACCESS_KEY=" + key})
+	return run.PrintLines([]string{"AWS_ACCESS_KEY_ID=" + name, "AWS_SECRET_ACCESS_KEY=" + secret})
+}
+
+// s3Secret returns the secret access key of a key, given its text.
+func s3Secret(text string, short bool) (string, error) {
+	if !short {
+		return text, nil
+	}
+	key, err := credential.ParseKey(text)
+	if err != nil {
+		return "", err
+	}
+	return key.S3Secret(), nil
 }
 
 func printKeys(run *verb.Run, keys ...admin.Key) error {

@@ -21,19 +21,23 @@ import (
 type userAccess struct {
 	NameNodes []string `json:"namenodes"`
 	Name      string   `json:"access_key_id"`
-	Key       string   `json:"secret_access_key"`
+	Key       string   `json:"-"`
+	Secret    string   `json:"secret_access_key"` // the key, unless the short secret is asked for
 	Endpoint  string   `json:"endpoint,omitempty"`
 	Region    string   `json:"region"`
 	CA        string   `json:"ca,omitempty"` // PEM; "" unless S3 has a certificate of the cluster
 }
 
-func printEnv(ctx context.Context, run *verb.Run, c *admin.Client, name, endpoint string) error {
+func printEnv(ctx context.Context, run *verb.Run, c *admin.Client, name, endpoint string, short bool) error {
 	parsed, err := url.Parse(endpoint)
 	if endpoint != "" && (err != nil || parsed.Host == "" || parsed.Scheme != "http" && parsed.Scheme != "https") {
 		return arguments.Errorf("--endpoint is %.200q and must be a URL, like https://s3.example.com", endpoint)
 	}
 	access, err := findAccess(ctx, c, name)
 	if err != nil {
+		return err
+	}
+	if access.Secret, err = s3Secret(access.Key, short); err != nil {
 		return err
 	}
 	access.Endpoint = cmp.Or(endpoint, access.Endpoint)
@@ -86,7 +90,7 @@ func (a userAccess) script() string {
 	text.WriteString("# Older versions of aws need: aws --endpoint-url \"$AWS_ENDPOINT_URL\" s3 ls\n")
 	export("AWS_ENDPOINT_URL", a.Endpoint)
 	export("AWS_ACCESS_KEY_ID", a.Name)
-	export("AWS_SECRET_ACCESS_KEY", a.Key)
+	export("AWS_SECRET_ACCESS_KEY", a.Secret)
 	export("AWS_REGION", a.Region)
 	export("AWS_DEFAULT_REGION", a.Region)
 	text.WriteString("unset AWS_SESSION_TOKEN AWS_SECURITY_TOKEN\n")

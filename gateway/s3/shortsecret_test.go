@@ -1,0 +1,49 @@
+package s3
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/testbed/idp"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+)
+
+func TestAShortSecretSignsForItsKey(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		operator := admin.New(b.Operator)
+		short := func(name, text string) *caller {
+			key, err := credential.ParseKey(text)
+			check(t, err)
+			return newCaller(t, b.URL, name, key.S3Secret())
+		}
+		text := b.Bed.Key("database", "write:/s3/box")
+		database := short("database", text)
+		database.works()
+		database.want("403 AccessDenied", "PUT", "/other", nil)
+		short("alice", text).want("403 SignatureDoesNotMatch", "GET", "/box/k", nil)
+		newCaller(t, b.URL, "database", text[:128]).refuses("403 SignatureDoesNotMatch", "--s3 --short", "GET", "/box/k", nil)
+
+		b.Rotate(database.works)
+		newCaller(t, b.gateway(), database.Name, database.Key).works()
+
+		renewed, err := operator.RenewKey(t.Context(), "database", false)
+		check(t, err)
+		if a := database.Do(t.Context(), "GET", "/box/k", nil); a.Status != http.StatusForbidden {
+			t.Errorf("after a renewal: %s", a)
+		}
+		database = short("database", renewed.Key)
+		database.works()
+		_, err = operator.RemoveKey(t.Context(), "database", false)
+		check(t, err)
+		database.want("403 InvalidAccessKeyId", "GET", "/box/k", nil)
+
+		// The same derivation gives the S3 secret of a login, which must go on needing its session token.
+		login, err := operator.LoginWithToken(t.Context(), b.trust().Token(idp.Claims{"sub": "job-1"}), 0)
+		check(t, err)
+		short(login.ID, login.Text).want("400 InvalidToken", "GET", "/box/k", nil)
+	})
+}
