@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -171,29 +170,6 @@ func checkKeyText(key string) error {
 		return s3err.New(http.StatusBadRequest, "KeyTooLongError", "Your key is too long.").With("Size", len(key)).With("MaxSizeAllowed", maxKey)
 	case !utf8.ValidString(key):
 		return s3err.ErrInvalidURI
-	}
-	return nil
-}
-
-// unsupportedHeaders change what a request means, at Amazon or MinIO.
-var unsupportedHeaders = map[string]bool{
-	"X-Amz-Write-Offset-Bytes": true, "X-Amz-Rename-Source": true, "X-Amz-Meta-Snowball-Auto-Extract": true,
-	"X-Minio-Force-Delete": true, "X-Minio-Force-Create": true, "X-Minio-Extract": true, "X-Minio-Fanout-List": true,
-	"X-Minio-Source-Mtime": true, "X-Minio-Source-Etag": true, "X-Minio-Source-Deletemarker": true, "X-Minio-Source-Replication-Request": true,
-}
-
-// checkFeatures refuses a request for a promise that is not kept here. To ignore it would mislead.
-func (c *call) checkFeatures() error {
-	if c.op.handle == nil {
-		return s3err.ErrNotImplemented.With("additionalMessage", c.op.name+" is not supported by DFS-Go")
-	}
-	for name, values := range c.header {
-		switch {
-		case name == "X-Amz-Storage-Class" && !slices.Contains([]string{"", storageClass, "REDUCED_REDUNDANCY"}, values[0]):
-			return s3err.ErrInvalidStorageClass
-		case unsupportedHeaders[name] && values[0] != "false":
-			return s3err.NotImplemented("The header " + name)
-		}
 	}
 	return nil
 }

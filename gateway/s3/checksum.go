@@ -11,6 +11,9 @@ import (
 
 const checksumPrefix = "x-amz-checksum-"
 
+// checksumMD5 is the algorithm whose checksum Amazon's JavaScript SDK sends as Content-MD5.
+const checksumMD5 digest.Algorithm = "MD5"
+
 func badChecksum(s s3meta.Checksum) s3err.Error {
 	return s3err.New(http.StatusBadRequest, "BadDigest", "The "+string(s.Algorithm)+" you specified did not match the calculated checksum.")
 }
@@ -74,6 +77,8 @@ func (c *call) promised() (s3meta.Checksum, error) {
 		return given, err
 	case trailer != "" && given.Algorithm != "":
 		return given, errTwoChecksums
+	case strings.EqualFold(trailer, "Content-MD5") && c.signed.Payload.Chunked():
+		given.Algorithm = checksumMD5
 	case trailer != "":
 		name, prefixed := strings.CutPrefix(strings.ToLower(trailer), checksumPrefix)
 		if given.Algorithm, _ = digest.Parse(name); !prefixed || given.Algorithm == "" || !c.signed.Payload.Chunked() {
@@ -81,6 +86,8 @@ func (c *call) promised() (s3meta.Checksum, error) {
 		}
 	case given.Algorithm != "" && !given.Algorithm.Valid(given.Value):
 		return given, badChecksum(given)
+	case given.Algorithm == "" && named == checksumMD5 && c.header.Get("Content-Md5") != "":
+		given = s3meta.Checksum{Algorithm: checksumMD5, Value: c.header.Get("Content-Md5")}
 	}
 	switch {
 	case named == "" || named == given.Algorithm:

@@ -135,7 +135,11 @@ func (c *call) complete(q *completion) (out client.Object, _ error) {
 	if err != nil {
 		return out, err
 	}
-	to, err := c.prepare(lock)
+	match, noneMatch := writeConditions(c.header)
+	if match == "" && noneMatch == "" {
+		match, noneMatch = attribute(u.Entry, attrIfMatch), attribute(u.Entry, attrIfNoneMatch)
+	}
+	to, err := c.prepareIf(lock, match, noneMatch)
 	if err != nil {
 		return out, err
 	}

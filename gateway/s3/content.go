@@ -85,7 +85,7 @@ func newContent(r io.Reader, size int64, promised s3meta.Checksum) *content {
 func (c *call) verified(r io.Reader, size int64, promised s3meta.Checksum) (*content, error) {
 	body := newContent(r, size, promised)
 	if values := c.header["Content-Md5"]; values != nil {
-		if body.wantMD5 = strings.Join(values, ","); !digest.Algorithm("MD5").Valid(body.wantMD5) {
+		if body.wantMD5 = strings.Join(values, ","); !checksumMD5.Valid(body.wantMD5) {
 			return nil, s3err.New(http.StatusBadRequest, "InvalidDigest", "The Content-Md5 you specified is not valid.").With("Content-MD5", body.wantMD5)
 		}
 	}

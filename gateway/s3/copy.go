@@ -176,7 +176,8 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 		return out, err
 	}
 	if q.source == (copySource{bucket: c.bucket.name, key: c.key}) || q.source == (copySource{c.bucket.name, c.key, nullVersion}) && from.VersionID == "" {
-		if !q.replaceMetadata && c.header.Get(encryptionHeader) == "" {
+		namesOtherClass := cmp.Or(c.header.Get("X-Amz-Storage-Class"), storageClass) != storageClass
+		if !q.replaceMetadata && !q.replaceTags && !namesOtherClass && c.header.Get(encryptionHeader) == "" {
 			return out, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 		}
 		to.Match.Version = from.Version // or it could undo a write

@@ -7,7 +7,7 @@
 //   - server.go, call.go: the request and its bounds
 //   - minio.go, listen.go: what clients of MinIO expect beyond S3
 //   - sts.go, internal/sts: requests for temporary credentials, which share the port
-//   - operations.go: which operation it is
+//   - operations.go, features.go: which operation it is, and whether it can do all that is asked
 //   - internal/signature: who has signed it
 //   - identity.go: from an access key to the key on whose behalf the calls are made
 //   - access.go, acl.go: policies, ownership, ACLs and notifications, which the NameNodes enforce; level5.go: without those

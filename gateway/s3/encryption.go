@@ -108,19 +108,12 @@ func (c *call) putBucketEncryption(document s3xml.EncryptionConfiguration) error
 }
 
 func (c *call) getBucketEncryption() error {
-	if err := c.needEncryption(s3err.ErrNotImplemented.With("additionalMessage", errNotEncrypted.Message)); err != nil {
+	none := s3err.New(http.StatusNotFound, "ServerSideEncryptionConfigurationNotFoundError", "The server side encryption configuration was not found")
+	if _, err := c.bucket.setting(s3meta.AttrEncryption, none); err != nil {
 		return err
 	}
-	_, err := c.bucket.setting(s3meta.AttrEncryption, s3err.New(http.StatusNotFound, "ServerSideEncryptionConfigurationNotFoundError", "The server side encryption configuration was not found"))
-	if err != nil {
+	if err := c.needEncryption(none); err != nil { // the bucket may come from a cluster that has it
 		return err
 	}
 	return c.out.replyXML(s3xml.EncryptionConfiguration{Rules: []s3xml.EncryptionRule{{Algorithm: aes256}}})
-}
-
-func (c *call) deleteBucketEncryption() error {
-	if err := c.needEncryption(s3err.ErrNotImplemented.With("additionalMessage", errNotEncrypted.Message)); err != nil {
-		return err
-	}
-	return c.bucket.configure(s3meta.AttrEncryption, "")
 }

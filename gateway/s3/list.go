@@ -99,6 +99,14 @@ func (b bucket) list(l listing, options client.ListObjectsOptions) (out page, _ 
 	return out, nil
 }
 
+// hasAny returns a function that tells whether a listing has an entry.
+func (b bucket) hasAny(options client.ListObjectsOptions) func(listing) (bool, error) {
+	return func(l listing) (bool, error) {
+		p, err := b.list(l, options)
+		return p.count() > 0, err
+	}
+}
+
 // unlisted puts the outcome of a listing into the words of S3.
 func (b bucket) unlisted(prefix string, err error) error {
 	refusal := b.notFound(client.Object{}, "", b.denied(err))
@@ -128,14 +136,22 @@ func (c *call) listObjects() error {
 	if err != nil {
 		return err
 	}
-	second, after, owner := c.query.Get("list-type") == "2", c.query.Get("marker"), nameOf(c.user)
-	token := c.query.Get("continuation-token")
+	second, marker, owner := c.query.Get("list-type") == "2", c.query.Get("marker"), nameOf(c.user)
 	if second {
 		c.Operation = "ListObjectsV2"
-		if after, err = url.PathUnescape(token); err != nil {
+		marker = c.query.Get("start-after")
+	}
+	after, err := c.face.marker(l, marker, c.bucket.hasAny(client.ListObjectsOptions{}))
+	if err != nil {
+		return err
+	}
+	token := c.query.Get("continuation-token")
+	if second {
+		last, err := url.PathUnescape(token)
+		if err != nil {
 			return s3err.InvalidArgument("The continuation token provided is incorrect", "continuation-token", token)
 		}
-		if after = max(after, c.query.Get("start-after")); !strings.EqualFold(c.query.Get("fetch-owner"), "true") {
+		if after = max(after, last); !strings.EqualFold(c.query.Get("fetch-owner"), "true") {
 			owner = ""
 		}
 	}
@@ -151,10 +167,10 @@ func (c *call) listObjects() error {
 			w.Text("ContinuationToken", token)
 		}
 		w.Optional("NextContinuationToken", signature.EscapePath(p.next))
-		w.Optional("StartAfter", l.shown(c.query.Get("start-after")))
+		w.Optional("StartAfter", l.shown(marker))
 		w.Number("KeyCount", int64(p.count()))
 	} else {
-		w.Text("Marker", l.shown(after))
+		w.Text("Marker", l.shown(marker))
 		w.Optional("NextMarker", l.shown(p.next))
 	}
 	w.Number("MaxKeys", int64(l.limit))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // This file has what clients of MinIO expect beyond S3; listen.go has their stream of events.
@@ -22,6 +23,21 @@ func (f *Face) keyPrefix(given string) string {
 
 // objectKey is keyPrefix for a key. One of only slashes stays: without it, the request would be for the bucket.
 func (f *Face) objectKey(given string) string { return cmp.Or(f.keyPrefix(given), given) }
+
+// marker is objectKey for the key after which a listing begins. A listing without a prefix also shows keys
+// that were stored with a slash at their start. If hasAny finds one, the marker may be such a key, and
+// stays as it is: trimmed, it would skip the keys in between.
+func (f *Face) marker(l listing, given string, hasAny func(listing) (bool, error)) (string, error) {
+	trimmed := f.objectKey(given)
+	if trimmed == given || l.prefix != "" {
+		return trimmed, nil
+	}
+	found, err := hasAny(listing{prefix: "/", limit: 1})
+	if found || dfs.CodeOf(err) == dfs.Forbidden { // the listing itself says whether it is allowed
+		return given, nil
+	}
+	return trimmed, err
+}
 
 // isHealthProbe recognizes MinIO's paths, which load balancers and 'mc ready' ask for. A signed
 // request is for an object of a bucket with that name.

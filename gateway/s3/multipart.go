@@ -24,6 +24,13 @@ import (
 // maxPartChunk bounds the memory of a part on its way, in bytes, and so an object to 2 TiB.
 const maxPartChunk = 16 << 20
 
+// These attributes of an upload keep the conditions of its first request for its completion, unless that
+// has its own. MinIO judges them at the start, so its clients may send them only there.
+const (
+	attrIfMatch     = "if-match"
+	attrIfNoneMatch = "if-none-match"
+)
+
 // upload is the directory of a multipart upload. Its name is the ID, its attributes are those of
 // the object to come, and its files are the parts.
 type upload struct{ client.Entry }
@@ -115,6 +122,7 @@ func (c *call) createUpload() error {
 	now := time.Now()
 	m[dfs.AttrUploadKey], m[s3meta.AttrCreated], m[s3meta.AttrChecksumAlgorithm], m[s3meta.AttrChecksumType] = c.key, dfs.FormatTime(now), string(algorithm), kind
 	m[dfs.AttrInitiator] = nameOf(c.user)
+	m[attrIfMatch], m[attrIfNoneMatch] = writeConditions(c.header)
 	attributes, err := client.NewAttributes(m.Stored())
 	if err != nil {
 		return err
@@ -246,7 +254,14 @@ func (c *call) listUploads() error {
 	if _, err := c.bucket.entry(); err != nil {
 		return err
 	}
-	first, err := c.bucket.firstUploads(l, marker)
+	after, err := c.face.marker(l, marker.key, func(l listing) (bool, error) {
+		first, err := c.bucket.firstUploads(l, listedUpload{})
+		return len(first) > 0, err
+	})
+	if err != nil {
+		return err
+	}
+	first, err := c.bucket.firstUploads(l, listedUpload{key: after, id: marker.id})
 	if err != nil {
 		return err
 	}

@@ -5,11 +5,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // resource is what a URL names.
@@ -79,7 +82,7 @@ var operations = []operation{
 
 	{"GetBucketEncryption", "GET", onBucket, "encryption", (*call).getBucketEncryption, 0},
 	{"PutBucketEncryption", "PUT", onBucket, "encryption", withXML((*call).putBucketEncryption), 0},
-	{"DeleteBucketEncryption", "DELETE", onBucket, "encryption", (*call).deleteBucketEncryption, noContent},
+	{"DeleteBucketEncryption", "DELETE", onBucket, "encryption", unset(s3meta.AttrEncryption), noContent},
 
 	{"ListObjectVersions", "GET", onBucket, "versions", (*call).listObjectVersions, 0},
 	{"GetBucketVersioning", "GET", onBucket, "versioning", (*call).getBucketVersioning, 0},
@@ -113,6 +116,12 @@ var operations = []operation{
 	{"ListenBucketNotification", "GET", onBucket, "events", (*call).listen, 0},
 	{"ListenNotification", "GET", onService, "events", (*call).listen, anyRegion},
 
+	{"GetBucketReplication", "GET", onBucket, "replication", lacks("ReplicationConfigurationNotFoundError", "The bucket has no replication configuration."), 0},
+	{"GetBucketWebsite", "GET", onBucket, "website", lacks("NoSuchWebsiteConfiguration", "The bucket has no website configuration."), 0},
+	{"GetBucketLogging", "GET", onBucket, "logging", fixed("BucketLoggingStatus", "", ""), 0},
+	{"GetBucketAccelerateConfiguration", "GET", onBucket, "accelerate", fixed("AccelerateConfiguration", "", ""), 0},
+	{"GetBucketRequestPayment", "GET", onBucket, "requestPayment", fixed("RequestPaymentConfiguration", "Payer", "BucketOwner"), 0},
+
 	{"BucketAbac", "", onBucket, "abac", nil, 0},
 	{"BucketAccelerateConfiguration", "", onBucket, "accelerate", nil, 0},
 	{"BucketAnalyticsConfiguration", "", onBucket, "analytics", nil, 0},
@@ -131,6 +140,12 @@ var operations = []operation{
 	{"RestoreObject", "", onObject, "restore", nil, 0},
 	{"SelectObjectContent", "", onObject, "select", nil, 0},
 	{"UpdateObjectEncryption", "PUT", onObject, "encryption", nil, 0},
+
+	// These are MinIO's.
+	{"GetObjectLambda", "", onObject, "lambdaArn", nil, 0},
+	{"BucketReplicationCheck", "", onBucket, "replication-check", nil, 0},
+	{"BucketReplicationMetrics", "", onBucket, "replication-metrics", nil, 0},
+	{"BucketReplicationResetStatus", "", onBucket, "replication-reset-status", nil, 0},
 }
 
 // with returns a handler that first loads what the operation is about.
@@ -163,6 +178,23 @@ func unset(attribute string) func(*call) error {
 	return func(c *call) error { return c.bucket.configure(attribute, "") }
 }
 
+// lacks returns the handler for a configuration that no bucket has here.
+func lacks(code, message string) func(*call) error {
+	return with((*call).bucketEntry, func(c *call, _ client.Entry) error {
+		return s3err.New(http.StatusNotFound, code, message).With("BucketName", c.bucket.name)
+	})
+}
+
+// fixed returns the handler for a configuration that is the same for all buckets here. It has one
+// element, or none if the value is "".
+func fixed(root, element, value string) func(*call) error {
+	return with((*call).bucketEntry, func(c *call, _ client.Entry) error {
+		w := s3xml.NewDocument(root, 256)
+		w.Optional(element, value)
+		return c.out.reply(w, root)
+	})
+}
+
 // subresources are the parameters that select an operation.
 var subresources = func() map[string]bool {
 	all := make(map[string]bool)
@@ -193,7 +225,7 @@ func (c *call) route() (*operation, error) {
 		case strings.EqualFold(name, "X-Amz-Copy-Source") && signature.IsPresigned(c.query):
 			source = values[0]
 		case !subresources[name]:
-			if values[0] == "" && method != http.MethodGet && method != http.MethodHead && name != "versionId" && !signature.IsAmzName(name) && !slices.Contains(signature.SignedByV2, name) {
+			if values[0] == "" && isUnservedSubresource(method, name) {
 				return nil, s3err.NotImplemented("The subresource ?" + name)
 			}
 		case sub != "":
@@ -215,6 +247,16 @@ func (c *call) route() (*operation, error) {
 		on = onService // as Amazon says it
 	}
 	return nil, s3err.ErrMethodNotAllowed.With("Method", method).With("ResourceType", on)
+}
+
+// isUnservedSubresource judges a parameter without a value that selects no operation. In a read, an
+// unknown one may only defeat a cache, so there S3's own are listed. With a value, as in ?part=2, they
+// are parameters of a web page.
+func isUnservedSubresource(method, name string) bool {
+	if method == http.MethodGet || method == http.MethodHead {
+		return slices.Contains([]string{"annotation", "default-storage-class", "part"}, name)
+	}
+	return name != "versionId" && !signature.IsAmzName(name) && !slices.Contains(signature.SignedByV2, name)
 }
 
 // checkMisuse names the mistakes for which S3 has a better answer than MethodNotAllowed.

@@ -42,7 +42,11 @@ func (c *call) listObjectVersions() error {
 	if key == "" && version != "" {
 		return s3err.InvalidArgument("A version-id marker cannot be specified without a key marker.", "version-id-marker", version)
 	}
-	p, err := c.bucket.list(l, client.ListObjectsOptions{After: key, AfterVersion: version, Versions: true})
+	after, err := c.face.marker(l, key, c.bucket.hasAny(client.ListObjectsOptions{Versions: true}))
+	if err != nil {
+		return err
+	}
+	p, err := c.bucket.list(l, client.ListObjectsOptions{After: after, AfterVersion: version, Versions: true})
 	if err != nil {
 		return err
 	}

@@ -33,8 +33,17 @@ type commit struct {
 }
 
 // prepare turns the conditions of a write into those that the NameNodes judge with the commit.
-func (c *call) prepare(lock client.ObjectLock) (out commit, err error) {
-	match, noneMatch := strings.Join(c.header["If-Match"], ","), strings.Join(c.header["If-None-Match"], ",")
+func (c *call) prepare(lock client.ObjectLock) (commit, error) {
+	match, noneMatch := writeConditions(c.header)
+	return c.prepareIf(lock, match, noneMatch)
+}
+
+func writeConditions(h http.Header) (match, noneMatch string) {
+	return strings.Join(h["If-Match"], ","), strings.Join(h["If-None-Match"], ",")
+}
+
+// prepareIf is prepare for given values of If-Match and If-None-Match.
+func (c *call) prepareIf(lock client.ObjectLock, match, noneMatch string) (out commit, err error) {
 	out.key = c.key
 	out.Lock = lock
 	out.Overwrite = unquote(noneMatch) != "*"

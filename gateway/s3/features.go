@@ -1,0 +1,119 @@
+package s3
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
+)
+
+// A request that asks for protection, a condition or another resource is served or refused: to ignore
+// that would mislead. Other headers and parameters that are unknown here are ignored, as at Amazon.
+// TestEveryFeatureOfTheSDKIsServedOrRefused compares these tables with the model of the AWS SDK.
+
+var (
+	makeObjects  = []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}
+	writeObjects = append(slices.Clip(makeObjects), "CompleteMultipartUpload")
+	// A client may send the conditions of a multipart copy also with its first request.
+	copyObjects = []string{"CopyObject", "UploadPartCopy", "CreateMultipartUpload"}
+)
+
+// bindingHeaders has the headers that must not be ignored, with the operations that change something
+// and serve them. Any other change is refused with such a header.
+var bindingHeaders = map[string][]string{
+	"If-Match":                          append(slices.Clip(writeObjects), "DeleteObject"),
+	"If-None-Match":                     writeObjects,
+	"If-Unmodified-Since":               {},
+	"X-Amz-If-Match-Last-Modified-Time": {"DeleteObject"},
+	"X-Amz-If-Match-Size":               {"DeleteObject"},
+	"X-Amz-If-Match-Initiated-Time":     {"AbortMultipartUpload"},
+
+	"X-Amz-Copy-Source-If-Match":            copyObjects,
+	"X-Amz-Copy-Source-If-None-Match":       copyObjects,
+	"X-Amz-Copy-Source-If-Modified-Since":   copyObjects,
+	"X-Amz-Copy-Source-If-Unmodified-Since": copyObjects,
+	"X-Amz-Copy-Source-Range":               {"UploadPartCopy"},
+
+	"X-Amz-Object-Lock-Mode":              makeObjects,
+	"X-Amz-Object-Lock-Retain-Until-Date": makeObjects,
+	"X-Amz-Object-Lock-Legal-Hold":        makeObjects,
+}
+
+// unsupportedHeaders change what a request means, at Amazon or MinIO.
+var unsupportedHeaders = map[string]bool{
+	"X-Amz-Write-Offset-Bytes": true, "X-Amz-Rename-Source": true, "X-Amz-Meta-Snowball-Auto-Extract": true,
+	"X-Minio-Force-Delete": true, "X-Minio-Force-Create": true, "X-Minio-Extract": true, "X-Minio-Fanout-List": true,
+	"X-Minio-Source-Mtime": true, "X-Minio-Source-Etag": true, "X-Minio-Source-Deletemarker": true, "X-Minio-Source-Replication-Request": true,
+}
+
+// isLockOrCondition recognizes such a header of S3 by its name, so also one that Amazon adds later.
+func isLockOrCondition(name string) bool {
+	if !strings.HasPrefix(name, "X-Amz-") || strings.HasPrefix(name, "X-Amz-Meta-") {
+		return false
+	}
+	return strings.HasPrefix(name, "X-Amz-Object-Lock-") || strings.Contains(name, "-If-")
+}
+
+// refusesHeader tells whether a header asks for something that the operation would not do.
+func (op *operation) refusesHeader(name, value string) bool {
+	servedBy, known := bindingHeaders[name]
+	switch {
+	case unsupportedHeaders[name]:
+		return value != "false"
+	case value == "", value == "OFF" && strings.HasSuffix(name, "-Hold"):
+		return false
+	case !known:
+		return isLockOrCondition(name) && value != "false"
+	case op.method == http.MethodGet, op.method == http.MethodHead:
+		return false
+	case op.sub == "uploadId" && slices.Contains(servedBy, "CreateMultipartUpload"): // clients repeat the headers of an upload
+		return false
+	}
+	return !slices.Contains(servedBy, op.name)
+}
+
+// checkFeatures refuses a request for a promise that is not kept here.
+func (c *call) checkFeatures() error {
+	if c.op.handle == nil {
+		return s3err.ErrNotImplemented.With("additionalMessage", c.op.name+" is not supported by DFS-Go")
+	}
+	for name, values := range c.header {
+		switch {
+		case name == "X-Amz-Storage-Class" && !slices.Contains([]string{"", storageClass, "REDUCED_REDUNDANCY"}, values[0]):
+			return s3err.ErrInvalidStorageClass
+		case c.op.refusesHeader(name, strings.Join(values, ",")):
+			return s3err.NotImplemented("The header " + name + " in " + c.op.name)
+		}
+	}
+	return c.checkParameters()
+}
+
+// checkParameters refuses a query that asks for more than the operation does. Amazon reads an x-amz-
+// parameter as a header. Here it becomes one only in a presigned URL.
+func (c *call) checkParameters() error {
+	if id := c.query.Get("x-id"); isUnservedRead(id) {
+		return s3err.NotImplemented(id)
+	}
+	for parameter, values := range c.query {
+		if !signature.IsAmzName(parameter) {
+			continue
+		}
+		name := http.CanonicalHeaderKey(parameter)
+		binds := isLockOrCondition(name) || unsupportedHeaders[name] || strings.HasPrefix(name, encryptionHeader) || strings.HasPrefix(name, "X-Amz-Copy-Source")
+		if binds && values[0] != "" && c.header[name] == nil {
+			return s3err.NotImplemented("The parameter " + parameter + " outside a presigned URL")
+		}
+	}
+	return nil
+}
+
+// isUnservedRead judges the parameter x-id, by which SDKs name the operation. It reveals a read of a new
+// subresource, which otherwise looks like a parameter that only defeats a cache.
+func isUnservedRead(id string) bool {
+	if !strings.HasPrefix(id, "Get") && !strings.HasPrefix(id, "List") || id == "ListObjectsV2" {
+		return false
+	}
+	return !slices.ContainsFunc(operations, func(op operation) bool { return op.name == id })
+}
