@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
@@ -59,8 +60,11 @@ type importer struct {
 	s3      *s3.Client
 	cluster *client.Client
 
-	mu     sync.Mutex // guards result, and the calls of the Options' functions
-	result Result
+	encrypts bool // the cluster requires encryption at rest
+
+	mu                sync.Mutex // guards what follows, and the calls of the Options' functions
+	result            Result
+	warnedOfPlainText map[string]bool // by bucket
 }
 
 // bucket is one whose objects are being imported.
@@ -71,6 +75,7 @@ type bucket struct {
 	before           client.BucketConfig // here, when the import began
 	versioned, locks bool                // versions and locks are imported
 
+	left                          sync.Map // the texts that are in Result.LeftBehind
 	locksDenied, checksumsMissing sync.Once
 	tagsProbed                    atomic.Bool
 	sourceFailures                atomic.Int64 // in a row
@@ -84,11 +89,14 @@ func Import(ctx context.Context, cluster *client.Client, options Options) (Resul
 	if err != nil {
 		return Result{}, err
 	}
-	m := &importer{Options: options, s3: source, cluster: cluster, result: Result{LeftBehind: []string{}}}
+	m := &importer{Options: options, s3: source, cluster: cluster, result: Result{LeftBehind: []string{}}, warnedOfPlainText: make(map[string]bool)}
 	if err := m.refuseItself(ctx); err != nil {
 		return m.result, err
 	}
+	group, err := admin.New(cluster).Leader(ctx)
+	m.encrypts = err == nil && group.EncryptionRequired // in doubt it warns; the next call reports a cluster that is down
 	if m.Bucket != "" {
+		m.warnOfEncrypted(ctx, m.Bucket)
 		err = m.importBucket(ctx, m.Bucket, m.Dir, "")
 	} else {
 		err = m.importAll(ctx)
@@ -139,6 +147,7 @@ func (m *importer) importAll(ctx context.Context) error {
 	if len(names) == 0 {
 		return dfs.Errorf(dfs.NotFound, "the source lists no bucket for this key; name one as s3://BUCKET")
 	}
+	m.warnOfEncrypted(ctx, names...)
 	for _, name := range names {
 		err := m.importBucket(ctx, name, path.Join(m.Dir, name), created[name])
 		if err == nil {

@@ -111,6 +111,7 @@ func (b *bucket) copy(ctx context.Context, v s3client.Version, how client.PutObj
 	if err != nil {
 		return err
 	}
+	b.nameUnimportedOf(r.response)
 	all, err := r.describe(reading)
 	if err != nil {
 		return err

@@ -29,11 +29,6 @@ type settings struct {
 	lifecycle  []dfs.LifecycleRule
 }
 
-func (b *bucket) leave(format string, args ...any) {
-	text := "s3://" + b.name + ": " + fmt.Sprintf(format, args...)
-	b.count(func(r *Result) { r.LeftBehind = append(r.LeftBehind, text) })
-}
-
 // readSettings also makes sure that there is something to import, before anything is made here.
 func (b *bucket) readSettings(ctx context.Context, created string) (*settings, error) {
 	s := &settings{attributes: make(s3meta.Metadata)}
@@ -48,7 +43,7 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 	}{
 		{"versioning", b.Versions, false, b.readVersioning}, {"object lock", b.Versions, false, b.readLock},
 		{"tags", false, true, b.readTags}, {"CORS rules", false, true, b.readCORS}, {"lifecycle rules", false, true, b.readLifecycle},
-		{"policy", false, true, b.readPolicy}, {"notifications", false, true, b.readNotifications},
+		{"policy", false, true, b.readPolicy},
 	} {
 		if reader.ofBucket && b.Prefix != "" {
 			continue
@@ -63,6 +58,9 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 		default:
 			return nil, sourceError(fmt.Sprintf("the settings of s3://%s cannot be read", b.name), err)
 		}
+	}
+	if b.Prefix == "" {
+		b.nameUnimported(ctx)
 	}
 	if s.versioning != "" && !b.Versions {
 		b.leave("versioning, noncurrent versions and object locks; --versions brings them")
@@ -180,14 +178,6 @@ func (b *bucket) readPolicy(ctx context.Context, _ *settings) error {
 	_, err := b.s3.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &b.name})
 	if err == nil {
 		b.leave("its bucket policy; review it, and set it with 'dfs bucket policy'")
-	}
-	return err
-}
-
-func (b *bucket) readNotifications(ctx context.Context, _ *settings) error {
-	found, err := b.s3.GetBucketNotificationConfiguration(ctx, &s3.GetBucketNotificationConfigurationInput{Bucket: &b.name})
-	if err == nil && len(found.QueueConfigurations)+len(found.TopicConfigurations)+len(found.LambdaFunctionConfigurations) > 0 {
-		b.leave("its notifications")
 	}
 	return err
 }

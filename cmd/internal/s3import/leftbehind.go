@@ -1,0 +1,211 @@
+package s3import
+
+import (
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+)
+
+// element is one of any XML document.
+type element struct {
+	XMLName  xml.Name
+	Text     string    `xml:",chardata"`
+	Children []element `xml:",any"`
+}
+
+// texts returns the text of each element below e that has a name.
+func (e element) texts(name string) (all []string) {
+	for _, child := range e.Children {
+		if child.XMLName.Local == name {
+			all = append(all, strings.TrimSpace(child.Text))
+		}
+		all = append(all, child.texts(name)...)
+	}
+	return all
+}
+
+func has(name string) func(element) bool {
+	return func(e element) bool { return len(e.texts(name)) > 0 }
+}
+
+func says(name, value string) func(element) bool {
+	return func(e element) bool { return slices.Contains(e.texts(name), value) }
+}
+
+func differsFrom(name, usual string) func(element) bool {
+	return func(e element) bool {
+		return slices.ContainsFunc(e.texts(name), func(text string) bool { return text != usual && text != "" })
+	}
+}
+
+// grantsToOthers tells whether an ACL names anybody but the bucket's owner, who is the first ID in it.
+func grantsToOthers(acl element) bool {
+	return has("URI")(acl) || has("EmailAddress")(acl) || len(slices.Compact(acl.texts("ID"))) > 1
+}
+
+func blocksPublicAccess(block element) bool {
+	return slices.ContainsFunc(block.Children, func(e element) bool { return strings.TrimSpace(e.Text) == "true" })
+}
+
+// unimported has the settings of a bucket, at Amazon or MinIO, that an import only names. Rows with the same
+// subresource follow each other. TestImportNamesWhatItLeavesBehind holds them to the model of the AWS SDK.
+var unimported = []struct {
+	subresource string
+	isSet       func(element) bool
+	what        string
+}{
+	{"encryption", has("SSEAlgorithm"), "its default encryption"},
+	{"replication", has("Rule"), "its replication rules"},
+	{"website", func(e element) bool { return len(e.Children) > 0 }, "its website configuration"},
+	{"logging", has("LoggingEnabled"), "its access logging"},
+	{"acl", grantsToOthers, "the grants in its ACL"},
+	{"ownershipControls", differsFrom("ObjectOwnership", "BucketOwnerEnforced"), "its ownership controls, and the ACLs of its objects"},
+	{"publicAccessBlock", blocksPublicAccess, "its public access block"},
+	{"abac", says("Status", "Enabled"), "its access control by tags (ABAC)"},
+	{"accelerate", says("Status", "Enabled"), "its transfer acceleration"},
+	{"requestPayment", says("Payer", "Requester"), "its setting that the requester pays"},
+	{"default-storage-class", differsFrom("DefaultStorageClass", "STANDARD"), "its default storage class"},
+	{"intelligent-tiering", has("IntelligentTieringConfiguration"), "its intelligent tiering"},
+	{"inventory", has("InventoryConfiguration"), "its inventory reports"},
+	{"analytics", has("AnalyticsConfiguration"), "its storage class analytics"},
+	{"metrics", has("MetricsConfiguration"), "its request metrics"},
+	{"metadataConfiguration", has("MetadataConfigurationResult"), "its metadata tables"},
+	{"metadataTable", has("MetadataTableConfigurationResult"), "its metadata table"},
+	{"notification", func(e element) bool { return len(e.Children) > 0 }, "its notifications"},
+	{"versioning", says("MfaDelete", "Enabled"), "its MFA delete"},
+	{"versioning", has("ExcludedPrefixes"), "the prefixes that it excludes from versioning"},
+	{"versioning", says("ExcludeFolders", "true"), "its exclusion of folders from versioning"},
+	{"object-lock", has("DefaultEventHold"), "its default event hold"},
+	{"lifecycle", says("ExpiredObjectAllVersions", "true"), "the expiry of all versions at once in its lifecycle rules"},
+	{"lifecycle", has("DelMarkerExpiration"), "the expiry of deleted objects with all their versions in its lifecycle rules"},
+}
+
+func (b *bucket) leave(format string, args ...any) {
+	text := "s3://" + b.name + ": " + fmt.Sprintf(format, args...)
+	if _, repeated := b.left.LoadOrStore(text, true); !repeated {
+		b.count(func(r *Result) { r.LeftBehind = append(r.LeftBehind, text) })
+	}
+}
+
+// nameUnimported names the settings that stay at the source. One that cannot be read is named as
+// that, and does not fail the import.
+func (b *bucket) nameUnimported(ctx context.Context) {
+	var document element
+	var reasons []string
+	unread := make(map[string][]string) // subresources, by reason
+	note := func(what string, err error) {
+		if err == nil {
+			return
+		}
+		reason := "which cannot be read: " + s3client.Reason(err)
+		if s3client.Status(err) == http.StatusForbidden {
+			reason = "which the key may not read"
+		}
+		if unread[reason] == nil {
+			reasons = append(reasons, reason)
+		}
+		unread[reason] = append(unread[reason], what)
+	}
+	for i, setting := range unimported {
+		if i == 0 || setting.subresource != unimported[i-1].subresource {
+			var err error
+			document, err = b.readDocument(ctx, b.name, setting.subresource)
+			note(setting.subresource, err)
+		}
+		if setting.isSet(document) {
+			b.leave("%s", setting.what)
+		}
+	}
+	note("quota", b.nameQuota(ctx))
+	for _, reason := range reasons {
+		b.leave("its settings for %s, if any, %s", strings.Join(unread[reason], ", "), reason)
+	}
+}
+
+// isUnknown tells whether a store has responded that it has no such setting, or knows none of that kind.
+func isUnknown(err error) bool {
+	return slices.Contains([]int{http.StatusBadRequest, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, s3client.Status(err))
+}
+
+// readDocument returns the zero element for a setting that the bucket does not have.
+func (m *importer) readDocument(ctx context.Context, bucket, subresource string) (document element, _ error) {
+	text, err := s3client.Document(ctx, m.s3, bucket, subresource)
+	switch {
+	case isUnknown(err):
+		return element{}, nil
+	case err != nil, strings.TrimSpace(text) == "":
+		return element{}, err
+	}
+	err = xml.Unmarshal([]byte(text), &document)
+	if document.XMLName.Local == "ListBucketResult" { // the store has ignored a subresource that it does not know
+		return element{}, nil
+	}
+	return document, err
+}
+
+// nameQuota asks as MinIO's admin API does, since S3 knows no quotas. It also asks an endpoint that is
+// not known to be MinIO, since a proxy may hide that.
+func (b *bucket) nameQuota(ctx context.Context) error {
+	if b.s3.Options().BaseEndpoint == nil { // it is Amazon
+		return nil
+	}
+	var limits struct{ Quota, Size int64 } // MinIO has renamed the field
+	text, err := s3client.MinIOQuota(ctx, b.s3, b.name)
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &limits)
+	}
+	if bytes := max(limits.Quota, limits.Size); err == nil && bytes > 0 {
+		b.leave("its quota of %d bytes; set it with 'dfs quota set %s --bytes %[1]d'", bytes, b.dir)
+	}
+	if !b.result.FromMinIO || isUnknown(err) {
+		return nil
+	}
+	return err
+}
+
+// nameUnimportedOf names what a version has at the source and will not have here, once for each bucket.
+func (b *bucket) nameUnimportedOf(o *s3.GetObjectOutput) {
+	if o.ServerSideEncryption != "" {
+		b.warnOfPlainText(b.name)
+		b.leave("the server-side encryption of its objects")
+	}
+	if o.ObjectLockEventHold == types.ObjectLockEventHoldOn {
+		b.leave("the event holds of its objects")
+	}
+	if o.StorageClass != "" && o.StorageClass != types.StorageClassStandard {
+		b.leave("the storage classes of its objects")
+	}
+}
+
+// warnOfEncrypted warns of each bucket with default encryption, before any object is copied. If that
+// setting cannot be read, the first encrypted object brings the warning.
+func (m *importer) warnOfEncrypted(ctx context.Context, buckets ...string) {
+	if m.Verify || m.encrypts {
+		return
+	}
+	for _, name := range buckets {
+		if document, err := m.readDocument(ctx, name, "encryption"); err == nil && has("SSEAlgorithm")(document) {
+			m.warnOfPlainText(name)
+		}
+	}
+}
+
+// warnOfPlainText warns once for each bucket. No caller returns before the warning is out.
+func (m *importer) warnOfPlainText(bucket string) {
+	m.count(func(*Result) {
+		if !m.encrypts && !m.warnedOfPlainText[bucket] {
+			m.warnedOfPlainText[bucket] = true
+			m.Warn("s3://" + bucket + " is encrypted at the source, and this cluster does not require encryption at rest: " +
+				"its objects will lie here in plain text, unless the disks are encrypted in another way; see docs/encryption.md")
+		}
+	})
+}

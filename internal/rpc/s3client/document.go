@@ -1,0 +1,67 @@
+package s3client
+
+import (
+	"context"
+	"io"
+	"net/url"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+)
+
+const (
+	maxDocument = 1 << 20 // bytes that are read of one
+	// documentAttempts is low since callers go on without a document, and some stores fail on one that they do not know.
+	documentAttempts = 3
+)
+
+// Document returns the start of a bucket's subresource, such as "website", as the store has sent it. The
+// SDK's own operations drop the elements that other stores than Amazon add.
+func Document(ctx context.Context, c *s3.Client, bucket, subresource string) (string, error) {
+	return getText(ctx, c, bucket, "", url.Values{subresource: {""}})
+}
+
+// MinIOQuota returns the JSON in which MinIO's admin API describes the quota of a bucket. Any other
+// store takes the request for one for an object in a bucket named minio.
+func MinIOQuota(ctx context.Context, c *s3.Client, bucket string) (string, error) {
+	return getText(ctx, c, "minio", "/admin/v3/get-bucket-quota", url.Values{"bucket": {bucket}})
+}
+
+// getText borrows GetBucketPolicy, the one operation that returns its response as text.
+func getText(ctx context.Context, c *s3.Client, bucket, path string, query url.Values) (string, error) {
+	redirect := middleware.FinalizeMiddlewareFunc("Redirect", func(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
+		target := in.Request.(*smithyhttp.Request).URL
+		target.RawQuery = query.Encode()
+		if path != "" {
+			*target = *target.JoinPath(path)
+		}
+		return next.HandleFinalize(ctx, in)
+	})
+	limit := middleware.DeserializeMiddlewareFunc("Limit", func(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (middleware.DeserializeOutput, middleware.Metadata, error) {
+		out, metadata, err := next.HandleDeserialize(ctx, in)
+		if response, ok := out.RawResponse.(*smithyhttp.Response); ok && err == nil {
+			response.Body = limitedBody{io.LimitReader(response.Body, maxDocument), response.Body}
+		}
+		return out, metadata, err
+	})
+	found, err := c.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &bucket}, func(o *s3.Options) {
+		o.RetryMaxAttempts = documentAttempts
+		o.APIOptions = append(o.APIOptions, func(stack *middleware.Stack) error {
+			if err := stack.Finalize.Insert(redirect, "Signing", middleware.Before); err != nil {
+				return err
+			}
+			return stack.Deserialize.Add(limit, middleware.After)
+		})
+	})
+	if err != nil {
+		return "", err
+	}
+	return aws.ToString(found.Policy), nil
+}
+
+type limitedBody struct {
+	io.Reader
+	io.Closer
+}
