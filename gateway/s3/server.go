@@ -67,7 +67,9 @@ func (f *Face) Serve(x *gateway.Exchange) error {
 	c.out.values = c.out.firstValues[:0]
 	c.out.set("X-Amz-Request-Id", x.ID)
 	c.out.set("X-Amz-Id-2", x.ID)
-	c.out.set("Vary", "Origin") // else a cache would give a response without the headers of CORS to a page that needs them
+	if x.Request.Method == http.MethodGet || x.Request.Method == http.MethodHead {
+		c.out.set("Vary", "Origin") // else a cache would give a response without the headers of CORS to a page that needs them
+	}
 	if c.header[dfs.HeaderIdentity] != nil {
 		c.out.set(dfs.HeaderIdentity, f.gate.Own.ClusterID()+" "+f.root.String())
 	}

@@ -175,10 +175,11 @@ func (r *Request) CheckChunked(streams bool) error {
 	return nil
 }
 
-// mismatch shows what was to be signed, which is how authors of clients find their mistake.
+// mismatch shows what was to be signed, which is how authors of clients find their mistake. The
+// message stays Amazon's, since programs compare it.
 func mismatch(accessKey, toSign, given string) s3err.Error {
-	return s3err.New(http.StatusForbidden, "SignatureDoesNotMatch", "The request signature we calculated does not match the signature you provided. Check your key and signing method."+
-		" If your client cuts long secrets short, give it the one that 'dfs admin key show NAME --s3 --short' prints.").
+	return s3err.New(http.StatusForbidden, "SignatureDoesNotMatch", "The request signature we calculated does not match the signature you provided. Check your key and signing method.").
+		With("additionalMessage", "If your client cuts long secrets short, give it the one that 'dfs admin key show NAME --s3 --short' prints.").
 		With("AWSAccessKeyId", accessKey).With("StringToSign", toSign).With("SignatureProvided", given).With("StringToSignBytes", fmt.Sprintf("% x", toSign))
 }
 
