@@ -15,6 +15,8 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
+	{"fsm", "State.BucketUsages", "the leader reports each bucket as metrics"},
+	{"fsm/tree", "BucketUsage Tree.BucketUsages", "the leader reports each bucket as metrics"},
 	{"datanode/chunkstore", "Peers Store.RemoveDirWith", "a drain asks the DataNode which chunks have no copy elsewhere"},
 	{"fsm/storage", "Reader.NextChunk", "a new leader holds back the chunks that an earlier one may have located"},
 	{"namenode/duties", "Disks.BytesOnFailing Duties.Downloads", "package reclaim and the handlers of files use what the leader has heard"},
