@@ -98,6 +98,9 @@ type Config struct {
 	Generation func() uint64
 	Level      func() uint64
 	Known      func(id dfs.NodeID) (member.Known, bool)
+	// Memory tells how many bytes the state takes, and at how many this member would refuse writes
+	// as the leader. It is asked at handshakes and must be quick. Optional.
+	Memory func() (used, limit int64)
 	// Foresee is told, before this node talks to others, of each entry of the log
 	// that the newest snapshot does not contain, in order. It is not known then
 	// which of them are committed. Optional.
@@ -134,7 +137,7 @@ type Config struct {
 	// asked every second, and before each snapshot; an error, or no answer within DiskTimeout, is reported
 	// to Fatal. Optional.
 	Check func() error
-	// Moved is told of each piece of a snapshot that was written or verified: what is
+	// Moved is told of each piece of a snapshot that was received, verified or written: what is
 	// received of one keeps raft's main loop from anything else. It must be quick. Optional.
 	Moved func()
 	// Synced is told how long each fsync of the log took. It must be quick. Optional.
@@ -191,6 +194,9 @@ func (c Config) prepared() (Config, error) {
 	}
 	if c.Known == nil {
 		c.Known = func(dfs.NodeID) (member.Known, bool) { return member.Known{}, false }
+	}
+	if c.Memory == nil {
+		c.Memory = func() (int64, int64) { return 0, 0 }
 	}
 	if c.Refused == nil {
 		c.Refused = func(error) {}

@@ -30,10 +30,11 @@
 //	raftState          read-only queries of raft                      state.go
 //	identity           which process acts as each member              identity.go
 //	electionTimeouts   raft's timeouts and their backoff              elections.go
+//	fitnessWatch       whether each member could lead                 fitness.go
 //	leadership         the current reign, leadership transfer         lead.go, transfer.go, writegate.go
 //	leaderLease        when a leader steps down                       silence.go
 //	readIndex          leadership confirmation for reads              read.go
-//	spaceWatch         the reaction to a full disk                    room.go
+//	succession         a leader that is not fit hands over            succession.go
 //	snapshotter        when a snapshot is taken                       snapshot.go
 //	membershipChanges  join, remove, promote, readdress               members.go, promote.go
 //
@@ -77,6 +78,7 @@
 //     grace periods in silence.go.
 //   - What a NameNode says of itself to others: member.Info, wire/preamble.go, and
 //     introduction in view.go.
+//   - Which member may get a vote or the leadership: internal/fitness.
 //   - What the leader does for the group itself: Group.lead.
 //
 // A node that can no longer trust its disk, or whose disk hangs, reports it to

@@ -20,8 +20,14 @@ type stateMachine struct {
 	report func(error)
 
 	configIndex atomic.Uint64 // of the last configuration committed
+	lastCommand atomic.Uint64 // the index of the last one that was applied
+	restored    atomic.Uint64 // the index of the last snapshot that was
 	growth      logGrowth
 }
+
+// applied returns how far the state machine has really come. Raft counts an entry as applied as
+// soon as it is queued.
+func (m *stateMachine) applied() uint64 { return max(m.lastCommand.Load(), m.restored.Load()) }
 
 // Apply is part of raft.FSM; raft calls ApplyBatch instead.
 func (m *stateMachine) Apply(entry *raft.Log) any {
@@ -45,6 +51,9 @@ func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
 	}
 	for i, answer := range m.applyCommands(commands) {
 		answers[places[i]] = answer
+	}
+	if len(commands) > 0 {
+		m.lastCommand.Store(commands[len(commands)-1].Index)
 	}
 	m.growth.add(bytes)
 	m.checkHalted()
@@ -110,6 +119,7 @@ func (m *stateMachine) restore(r io.ReadCloser) error {
 		return err
 	}
 	m.configIndex.Store(meta.ConfigurationIndex)
+	m.restored.Store(meta.Index)
 	m.growth.begin()(meta.Size)
 	return nil
 }

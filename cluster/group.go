@@ -26,10 +26,11 @@ type Group struct {
 	*raftState         // read-only queries
 	*conflict          // committed entries that the others have lost
 	*identity          // which process acts as each member
+	*fitnessWatch      // whether each member could lead
 	*leadership        // the current reign, leadership transfer
 	*leaderLease       // when a leader steps down
 	*readIndex         // leadership confirmation for reads
-	*spaceWatch        // a full disk
+	*succession        // a leader that is not fit
 	*snapshotter       // when snapshots are taken
 	*membershipChanges // join, remove, promote, readdress
 
@@ -100,6 +101,10 @@ func (g *Group) open(ctx context.Context) error {
 		syncTime: func() time.Duration { return g.dir.Stats().SyncMedian },
 	}
 	machine := &stateMachine{inner: g.cfg.FSM, log: g.dir.Log, report: g.fatal}
+	g.fitnessWatch = &fitnessWatch{
+		state: g.raftState, dir: g.dir, machine: machine, memory: g.cfg.Memory, port: g.port, transport: g.transport,
+		reached: make(map[raft.ServerID]sighting),
+	}
 	notify := make(chan bool, notifyBuffer)
 	if err := g.openRaft(machine, notify); err != nil {
 		g.transport.Close()
@@ -180,13 +185,13 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 		life: life, state: state, raft: g.raft, port: g.port, view: view,
 		instance: c.Instance, incarnation: c.Incarnation, generation: c.Generation, address: g.address, addressSaid: c.addressSaid(),
 	}
-	g.leadership = &leadership{life: life, state: state, raft: g.raft, port: g.port, transport: g.transport, timeouts: g.timeouts, logger: c.Logger, closing: c.closing}
+	g.leadership = &leadership{life: life, state: state, raft: g.raft, fitness: g.fitnessWatch, transport: g.transport, timeouts: g.timeouts, logger: c.Logger, closing: c.closing}
 	g.leaderLease = &leaderLease{state: state, raft: g.raft, transport: g.transport, length: c.Timing.LeaderLease, logger: quiet(c.Logger, c.closing)}
 	g.readIndex = newReadIndex(c.ID, life, g.leadership, g.raft, g.transport)
-	g.spaceWatch = &spaceWatch{state: state, leader: g.leadership, port: g.port, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
+	g.succession = &succession{state: state, leader: g.leadership, fitness: g.fitnessWatch, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
 	g.snapshotter = &snapshotter{life: life, raft: g.raft, dir: g.dir, growth: &machine.growth, threshold: c.SnapshotThreshold, interval: c.SnapshotInterval}
 	g.membershipChanges = &membershipChanges{
-		state: state, leader: g.leadership, reads: g.readIndex, identity: g.identity, space: g.spaceWatch,
+		state: state, leader: g.leadership, reads: g.readIndex, identity: g.identity, space: g.succession, fitness: g.fitnessWatch,
 		raft: g.raft, port: g.port, transport: g.transport, dir: g.dir, machine: machine,
 		logger: c.Logger, level: c.Level, version: c.Version, changes: make(chan struct{}, 1),
 	}
@@ -196,7 +201,8 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 func (g *Group) start(notify <-chan bool) {
 	g.adopt(g.raft, g.transport, g.port, g.dir)
 	g.tasks.Go(func() { g.watchLeadership(notify, g) })
-	g.tasks.Go(func() { g.watchRoom(g.ctx) })
+	g.tasks.Go(func() { g.watchSelf(g.ctx) })
+	g.tasks.Go(func() { g.watchLinks(g.ctx) })
 	g.tasks.Go(func() {
 		if err := g.dir.Watch(g.ctx); err != nil {
 			g.fatal(err)

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -46,6 +47,8 @@ type journal struct {
 	mu    sync.Mutex
 	state journalState
 	fail  bool // refuse to restore
+
+	applyTime *atomic.Int64 // the time.Duration of each entry; may be nil
 }
 
 type journalState struct {
@@ -54,6 +57,9 @@ type journalState struct {
 }
 
 func (j *journal) Apply(entry *raft.Log) any {
+	if j.applyTime != nil {
+		time.Sleep(time.Duration(j.applyTime.Load()))
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	text := string(entry.Data)
@@ -123,6 +129,8 @@ type node struct {
 	machine *journal
 	fatal   chan error
 	disk    atomic.Pointer[logsync.Hook] // runs before each fsync of the log
+
+	applyTime atomic.Int64 // see journal
 }
 
 // newNode prepares a member with the shipped timeouts, not started yet. On the test's
@@ -171,7 +179,7 @@ func (l *lockedBuffer) String() string {
 
 // open starts the member with an empty state machine.
 func (n *node) open() error {
-	n.machine = &journal{}
+	n.machine = &journal{applyTime: &n.applyTime}
 	n.cfg.FSM = n.machine
 	n.cfg.ClusterID = n.machine.clusterID
 	if n.cfg.Lead == nil {

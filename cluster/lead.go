@@ -24,7 +24,7 @@ type leadership struct {
 	life      *lifecycle
 	state     *raftState
 	raft      *raft.Raft
-	port      *raftport.Port
+	fitness   *fitnessWatch
 	transport *raftport.Transport
 	timeouts  *electionTimeouts
 	logger    hclog.Logger

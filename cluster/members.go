@@ -29,7 +29,8 @@ type membershipChanges struct {
 	leader    *leadership
 	reads     *readIndex
 	identity  *identity
-	space     *spaceWatch
+	space     *succession
+	fitness   *fitnessWatch
 	raft      *raft.Raft
 	port      *raftport.Port
 	transport *raftport.Transport
@@ -42,8 +43,8 @@ type membershipChanges struct {
 	changes chan struct{} // one token, held for the length of a change
 }
 
-// Join makes a node a member, at first without a vote; it gets one when it has
-// caught up. Only the leader can. The node must run, be reachable at raftAddr
+// Join makes a node a member, at first without a vote; it gets one when it is
+// fit. Only the leader can. The node must run, be reachable at raftAddr
 // from here and belong to no other cluster. Joining a member again at its
 // address is no error.
 func (m *membershipChanges) Join(ctx context.Context, id dfs.NodeID, raftAddr string) error {

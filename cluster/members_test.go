@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -87,12 +88,9 @@ func TestMemberThatIsBehindGetsNoVote(t *testing.T) {
 		if err := leader.Join(ctx, "nn2", joiner.RaftAddr()); err != nil {
 			t.Fatal(err)
 		}
-		var looks map[raft.ServerID]int
-		for range promoteLooks + 1 {
-			looks = leader.promoteCaughtUp(ctx, looks)
-		}
-		if m, ok := memberOf(t, leader, "nn2"); !ok || m.Voter || looks["nn2"] > 0 {
-			t.Errorf("a member that holds nothing yet is %+v (%v), found to have caught up %d times", m, ok, looks["nn2"])
+		time.Sleep(10 * promoteInterval)
+		if m, ok := memberOf(t, leader, "nn2"); !ok || m.Voter {
+			t.Errorf("a member that holds nothing yet is %+v (%v)", m, ok)
 		}
 		close(admit)
 		awaitVoter(t, leader, "nn2")

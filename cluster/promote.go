@@ -8,47 +8,43 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/fitness"
 )
 
 const (
 	promoteInterval = 500 * time.Millisecond
-	promoteWithin   = 64 // entries behind the leader that count as caught up
-	promoteLooks    = 2  // in a row at which a member must have caught up
+	promoteWithin   = 64 // entries that a member which reports no facts may be behind
 )
 
-// promoteNonvoters gives a vote to each member that has caught up. One that has
-// not would only make it harder to find a majority.
+// promoteNonvoters gives a vote to each member that is fit, and has applied all that this leader had
+// at its previous look. Any other would only make it harder to find a majority.
 func (m *membershipChanges) promoteNonvoters(ctx context.Context) {
-	var caughtUp map[raft.ServerID]int
-	for dfs.Sleep(ctx, promoteInterval) == nil {
-		caughtUp = m.promoteCaughtUp(ctx, caughtUp)
+	for {
+		applied := m.machine.lastCommand.Load()
+		if dfs.Sleep(ctx, promoteInterval) != nil {
+			return
+		}
+		for _, s := range m.state.servers() {
+			if s.Suffrage != raft.Voter && m.mayVote(ctx, s, applied) {
+				m.promote(ctx, s)
+			}
+		}
 	}
 }
 
-// promoteCaughtUp looks once at all members without a vote. before says at how
-// many looks in a row each of them was found to have caught up; the new counts
-// are returned.
-func (m *membershipChanges) promoteCaughtUp(ctx context.Context, before map[raft.ServerID]int) map[raft.ServerID]int {
-	now := make(map[raft.ServerID]int)
-	for _, s := range m.state.servers() {
-		if s.Suffrage == raft.Voter || !m.hasCaughtUp(ctx, s) {
-			continue
-		}
-		now[s.ID] = before[s.ID] + 1
-		if now[s.ID] >= promoteLooks {
-			m.promote(ctx, s)
-		}
-	}
-	return now
-}
-
-// hasCaughtUp tells whether the node follows this leader and holds nearly all of
-// the log. One that does not take part yet has another term, and a vote would
-// raise the quorum by somebody who never answers.
-func (m *membershipChanges) hasCaughtUp(ctx context.Context, s raft.Server) bool {
+// mayVote tells whether the node follows this leader and is fit. One that does not take part yet has
+// another term, and a vote would raise the quorum by somebody who never answers.
+func (m *membershipChanges) mayVote(ctx context.Context, s raft.Server, applied uint64) bool {
 	info, err := m.port.Probe(ctx, string(s.Address), dfs.NodeID(s.ID))
-	behind := min(info.AppliedIndex, info.LastIndex)+promoteWithin < m.raft.CommitIndex()
-	return err == nil && info.Term == m.raft.CurrentTerm() && info.LastIndex > 0 && !behind
+	if err != nil || info.Term != m.raft.CurrentTerm() || info.LastIndex == 0 {
+		return false
+	}
+	if info.Facts == nil {
+		return min(info.AppliedIndex, info.LastIndex)+promoteWithin >= m.raft.CommitIndex()
+	}
+	needs := m.fitness.needs()
+	needs.Applied = max(needs.Applied, applied)
+	return needs.Lack(judged(info)) == fitness.Nothing
 }
 
 func (m *membershipChanges) promote(ctx context.Context, s raft.Server) {

@@ -4,24 +4,26 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/fitness"
 )
 
 const (
 	catchUpTimeout = 2 * time.Second        // for the target of a transfer, while writes go on
 	drainTimeout   = 200 * time.Millisecond // for the writes in flight; a stalled state machine never finishes them
+	fitnessPoll    = 100 * time.Millisecond
 	transferPoll   = 2 * time.Millisecond
 )
 
-// Transfer hands the leadership to another voter. When id is empty, that is the most
-// up-to-date one that responds, one with room on its disk if there is any. It returns nil
-// when this node no longer leads.
+// Transfer hands the leadership to another voter, which must be fit. When id is empty, it tries the
+// fit ones in turn, the most up-to-date first. It returns nil when this node no longer leads.
 //
 // Writes are paused only once the target has responded and caught up, and then for about
 // two election timeouts at most.
@@ -41,12 +43,31 @@ func (l *leadership) Transfer(ctx context.Context, id dfs.NodeID) error {
 	if err != nil {
 		return err
 	}
-	target, err := l.probe(ctx, term, candidates)
-	if termLed(l.raft) != term {
-		return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
+	targets, err := l.awaitFit(ctx, term, candidates)
+	for _, target := range targets {
+		if err = l.transferTo(ctx, term, target); err == nil || termLed(l.raft) != term {
+			return err
+		}
 	}
-	if err != nil {
-		return err
+	if termLed(l.raft) != term {
+		return errNoLongerLeader()
+	}
+	return err
+}
+
+func errNoLongerLeader() error {
+	return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
+}
+
+// transferTo first waits until target holds the entries that this node holds now. Writes go on meanwhile.
+func (l *leadership) transferTo(ctx context.Context, term uint64, target raft.Server) error {
+	last := l.raft.LastIndex()
+	holdsLog := l.waitInTerm(ctx, term, max(catchUpTimeout, l.electionTimeout()), func() bool { return l.transport.Replicated(target.ID, term) >= last })
+	if termLed(l.raft) != term {
+		return errNoLongerLeader()
+	}
+	if !holdsLog {
+		return dfs.Errorf(dfs.Unavailable, "%s cannot become the leader: it has not caught up with the log; try again", target.ID)
 	}
 	if !l.writes.pause() {
 		return dfs.Errorf(dfs.Unavailable, "another transfer of the leadership is in progress; try again")
@@ -81,43 +102,57 @@ func (l *leadership) candidates(id dfs.NodeID) ([]raft.Server, error) {
 	case id != "":
 		return nil, dfs.Errorf(dfs.NotFound, "%s is not a voting member of the Raft group", id)
 	}
-	return nil, errNoSuccessor()
+	return nil, dfs.Errorf(dfs.Unavailable, "there is no other voting member that could become the leader")
 }
 
-func errNoSuccessor() error {
-	return dfs.Errorf(dfs.Unavailable, "there is no other voting member that is reachable and could become the leader")
-}
-
-// probe returns the best of the candidates that respond, once it holds the entries that
-// this node holds now. Writes go on meanwhile.
-func (l *leadership) probe(ctx context.Context, term uint64, candidates []raft.Server) (raft.Server, error) {
-	answers := l.port.ProbeAll(ctx, candidates)
-	best := -1
-	for i, answer := range answers {
-		if answer.Err == nil && (best < 0 || better(answer.Info, answers[best].Info)) {
-			best = i
+// awaitFit returns the candidates that are fit, the best first. While there is none, it waits a
+// little for those that lack only what passes by itself, as after a start.
+func (l *leadership) awaitFit(ctx context.Context, term uint64, candidates []raft.Server) ([]raft.Server, error) {
+	for deadline := time.Now().Add(catchUpTimeout); ; {
+		fit, passing, refusal := l.judge(ctx, candidates)
+		if len(fit) > 0 {
+			return fit, nil
+		}
+		if !passing || time.Now().After(deadline) || termLed(l.raft) != term || dfs.Sleep(ctx, fitnessPoll) != nil {
+			return nil, refusal
 		}
 	}
-	if best < 0 && len(candidates) == 1 {
-		return raft.Server{}, dfs.Errorf(dfs.Unavailable, "%s cannot become the leader: it is not reachable%w", candidates[0].ID, dfs.Private(answers[0].Err, ""))
-	}
-	if best < 0 {
-		return raft.Server{}, errNoSuccessor()
-	}
-	target, last := candidates[best], l.raft.LastIndex()
-	caughtUp := func() bool { return l.transport.Replicated(target.ID, term) >= last }
-	if !l.waitInTerm(ctx, term, max(catchUpTimeout, l.electionTimeout()), caughtUp) {
-		return raft.Server{}, dfs.Errorf(dfs.Unavailable, "%s cannot become the leader: it has not caught up with the log; try again", target.ID)
-	}
-	return target, nil
 }
 
-// better tells whether one member is to be preferred to another as leader.
-func better(one, other member.Info) bool {
-	if one.Full != other.Full {
-		return other.Full
+// judge asks the candidates once. Refusal says what the others than the fit ones lack.
+func (l *leadership) judge(ctx context.Context, candidates []raft.Server) (fit []raft.Server, passing bool, refusal error) {
+	answers := l.fitness.probe(ctx, candidates)
+	needs := l.fitness.needs()
+	applied := make(map[raft.ServerID]uint64)
+	var reasons []string
+	var silence error
+	for i, answer := range answers {
+		id, member := candidates[i].ID, judged(answer.Info)
+		switch lack := needs.Lack(member); {
+		case answer.Err != nil:
+			silence = answer.Err
+			reasons = append(reasons, fmt.Sprintf("%s cannot become the leader: it is not reachable", id))
+		case lack != fitness.Nothing:
+			passing = passing || lack == fitness.Progress || lack == fitness.Link
+			reasons = append(reasons, fmt.Sprintf("%s cannot become the leader: %s", id, needs.Explain(member)))
+		case member.Facts == nil:
+			fit = append(fit, candidates[i])
+			applied[id] = answer.Info.AppliedIndex
+		default:
+			fit = append(fit, candidates[i])
+			applied[id] = member.Facts.Applied
+		}
 	}
-	return one.LastIndex > other.LastIndex
+	slices.SortStableFunc(fit, func(a, b raft.Server) int { return cmp.Compare(applied[b.ID], applied[a.ID]) })
+	switch why := strings.Join(reasons, "; "); {
+	case silence != nil:
+		refusal = dfs.Errorf(dfs.Unavailable, "%s%w", why, dfs.Private(silence, ""))
+	case passing:
+		refusal = dfs.Errorf(dfs.Unavailable, "%s", why)
+	default:
+		refusal = dfs.Errorf(dfs.Conflict, "%s", why)
+	}
+	return fit, passing, refusal
 }
 
 // handOver has target stand for election with the whole log, and waits until that has

@@ -64,6 +64,7 @@ func (g *Group) introduction() member.Info {
 		me.Term, me.LastIndex, me.AppliedIndex = r.CurrentTerm(), r.LastIndex(), r.AppliedIndex()
 		me.LastTerm = lastTerm(r)
 		me.HasState = g.HasState()
+		me.Facts = g.Facts()
 		me.Ready = g.formation.ready.Load()
 	}
 	return me

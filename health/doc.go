@@ -15,6 +15,7 @@ package health
 //   - server.go, servers.go: what a server reports, and which nodes make up each one
 //   - judge.go: the causes, and how findings become a verdict
 //   - namenodes.go, datanodes.go, chunks.go, gateways.go: the findings about each
+//   - fitness.go: which voters count, and what the others lack
 //   - advice.go: the words for a server, and for a separate daemon
 //   - stop.go: which machines may be stopped now
 //   - room.go: how much still fits, and for how long

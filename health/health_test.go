@@ -68,6 +68,8 @@ var cases = []struct {
 	{NameNodeCutOff, AtRisk, func(s *Status) { s.NameNodes[1].Follows = "" }, "host2:7000"},
 	{NameNodeStalled, AtRisk, func(s *Status) { s.NameNodes[1].Problem = "applying" }, "On host2"},
 	{NameNodeBehind, Repairing, func(s *Status) { s.NameNodes[1].Lag = maxLag + 1 }, "10001 log entries"},
+	{NameNodeUnfit, AtRisk, func(s *Status) { reporting(s); s.NameNodes[1].Fitness.StateLimit = 1 << 20 }, "On host2, raise -memory"},
+	{NameNodeUnfit, AtRisk, func(s *Status) { reporting(s); s.NameNodes[1].Fitness.Reaches = []string{"nn1"} }, "from host2 to host3:7000"},
 	{NameNodeJoining, Healthy, func(s *Status) { s.NameNodes[1].Role = "nonvoter" }, "not a voter"},
 	{FewNameNodes, Healthy, func(s *Status) { s.NameNodes = s.NameNodes[:1] }, "1 voting NameNode,"},
 	{MetaDirFull, AtRisk, func(s *Status) { s.NameNodes[2].MetaFull = true }, "On host3"},
@@ -215,7 +217,7 @@ func TestNoAdviceToDeleteChunksDuringARollback(t *testing.T) {
 
 func TestEachCauseIsTested(t *testing.T) {
 	var source []byte
-	for _, file := range []string{"judge.go", "gateways.go", "settings.go"} {
+	for _, file := range []string{"judge.go", "fitness.go", "gateways.go", "settings.go"} {
 		more, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

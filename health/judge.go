@@ -19,8 +19,8 @@ const (
 	NameNodeDown     Cause = "namenode_down"      // at risk: a NameNode does not respond, or its server runs without it
 	NameNodeCutOff   Cause = "namenode_cut_off"   // at risk: a NameNode runs, but does not hear the leader
 	NameNodeStalled  Cause = "namenode_stalled"   // at risk: a NameNode has stopped applying the log
-	NameNodeBehind   Cause = "namenode_behind"    // repairing: a NameNode is 10,000 log entries behind
-	NameNodeJoining  Cause = "namenode_joining"   // notice: a new NameNode has no vote yet
+	NameNodeBehind   Cause = "namenode_behind"    // repairing: a voter has not applied what another had applied three seconds ago, or a new NameNode is 10,000 log entries behind
+	NameNodeJoining  Cause = "namenode_joining"   // notice: a new NameNode has no vote yet, or is not fit for one
 	FewNameNodes     Cause = "few_namenodes"      // notice: there are fewer than three voters, or fewer than the setting `voters`
 	MetaDirFull      Cause = "meta_dir_full"      // at risk: there is no room for the Raft log
 	MetaDirLow       Cause = "meta_dir_low"       // notice: under 256 MiB are left for the Raft log

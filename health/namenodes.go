@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	maxLag       = 10_000    // log entries that a NameNode may be behind
+	maxLag       = 10_000    // log entries that a NameNode may be behind if it reports no Fitness
 	lowMetaFree  = 256 << 20 // bytes: room for the log, and for a snapshot of a modest namespace
 	slowFsync    = 0.05      // seconds, typically; an idle hard disk takes 0.01 to 0.03
 	stalledFsync = 1.0       // seconds, once
@@ -92,7 +92,7 @@ func (j *judge) spareVotes() int {
 	for i := range j.NameNodes {
 		if n := &j.NameNodes[i]; n.Role != "nonvoter" {
 			voters++
-			if j.carries(n) {
+			if j.isFit(n) {
 				carrying++
 			}
 		}
@@ -158,14 +158,10 @@ func (j *judge) nameNode(n *NameNode) {
 	case n.Follows != j.Leader:
 		j.add(NameNodeCutOff, AtRisk, n.ID, fmt.Sprintf("NameNode %s is running, but gets no heartbeats from the leader %s.", n.ID, j.Leader),
 			fmt.Sprintf("Check that the other NameNodes can reach it at %s; `dfs admin members` shows the view of each.", n.RaftAddr))
-	case n.Lag > maxLag:
-		j.add(NameNodeBehind, Repairing, n.ID, fmt.Sprintf("NameNode %s is %d log entries behind.", n.ID, n.Lag),
-			fmt.Sprintf("It catches up by itself. If the lag in `dfs admin members` does not shrink, check the disk and the network of %s.", host))
-	case n.Role == "nonvoter":
-		j.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s is not a voter yet.", n.ID),
-			"It gets its vote when it has caught up; `dfs admin members` shows its lag.")
+	default:
+		j.unfit(n)
 	}
-	free := fmt.Sprintf("On %s, free some space on the disk that %s shows; delete nothing in the meta-dir.", host, df("-h", n.MetaDir))
+	free := p.freeMetaDir(n)
 	switch {
 	case n.MetaFull:
 		j.add(MetaDirFull, AtRisk, n.ID, fmt.Sprintf("The disk of NameNode %s is full, so it cannot be the leader.", n.ID), free)

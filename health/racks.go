@@ -58,7 +58,7 @@ func (j *judge) rack(name string, servers []*ServerStatus) Rack {
 		rack.Servers = append(rack.Servers, s.Name)
 		if s.Votes() {
 			rack.Votes++
-			if j.carries(s.NameNode) {
+			if j.isFit(s.NameNode) {
 				carrying++
 			}
 		}

@@ -17,6 +17,9 @@ type Server struct {
 	Voters int `json:"voters,omitempty"`
 	// Level is the highest feature level that its version supports; 0 before 0.9.0.
 	Level uint64 `json:"level,omitempty"`
+	// StateLimit and Free are what its NameNode would report in Fitness; 0 up to 0.9.0.
+	StateLimit int64 `json:"state_limit,omitempty"`
+	Free       int64 `json:"free,omitempty"`
 
 	Settings *LocalSettings `json:"settings,omitempty"` // nil before 0.8.0
 

@@ -180,6 +180,9 @@ type NameNode struct {
 
 	Settings *LocalSettings `json:"settings,omitempty"` // nil before 0.8.0
 
+	Fitness *Fitness `json:"fitness,omitempty"` // nil up to 0.9.0
+	Steps   uint64   `json:"steps,omitempty"`   // grows while it receives a snapshot or applies the log
+
 	// Conflict says that it has committed entries which a leader has lost. It stays set while the NameNode is down.
 	Conflict bool `json:"conflict,omitempty"`
 

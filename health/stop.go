@@ -14,14 +14,9 @@ type Machine struct {
 	Obstacle string `json:"obstacle,omitempty"` // why not
 }
 
-// carries tells whether a NameNode can be counted on for the next commit.
-func (s *Status) carries(n *NameNode) bool {
-	cutOff := n.Term > 0 && n.Follows != s.Leader
-	return n.Reachable && n.Problem == "" && !n.MetaFull && n.Lag <= maxLag && !cutOff
-}
-
 // QuorumWithout says why the cluster would have no quorum if these NameNodes stopped; "" if it
-// would have one. With lasting, it has too few members for that even when all of them vote and are well.
+// would have one. Only voters that are fit to lead count. With lasting, it has too few members for that
+// even when all of them vote and are fit.
 func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting bool) {
 	if s.Leader == "" {
 		return "there is no leader", false
@@ -33,7 +28,15 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 		return "the cluster was rolled back, and must be recovered", false
 	}
 	var voters, stopping, remaining int
-	var unfit, joining []string
+	var absent, unfit, joining []string
+	needs := s.needs(nameNodes)
+	stopsFitVoter := func(n NameNode) bool { return slices.Contains(nameNodes, n.ID) && n.Role != "nonvoter" && s.isFit(&n) }
+	if !slices.ContainsFunc(s.NameNodes, stopsFitVoter) {
+		// Whoever could lead stays, so the others only have to commit. Or else two voters that are too
+		// small could not be restarted with more.
+		needs.StateBytes = 0
+		needs.SnapshotBytes = 0
+	}
 	for i := range s.NameNodes {
 		n := &s.NameNodes[i]
 		stops := slices.Contains(nameNodes, n.ID)
@@ -44,22 +47,25 @@ func (s *Status) QuorumWithout(nameNodes []string) (obstacle string, lasting boo
 			continue
 		}
 		voters++
-		switch {
+		switch lack := s.lacks(needs, n); {
 		case stops:
 			stopping++
-		case s.carries(n):
+		case lack == "":
 			remaining++
+		case !s.follows(n) || n.MetaFull || n.Fitness == nil:
+			absent = append(absent, n.ID)
 		default:
-			unfit = append(unfit, n.ID)
+			unfit = append(unfit, fmt.Sprintf("; %s does not count: %s", n.ID, lack))
 		}
 	}
 	if stopping == 0 || remaining > voters/2 {
 		return "", false
 	}
 	obstacle = fmt.Sprintf("%d of %d voting NameNodes would remain, and a majority is %d", remaining, voters, voters/2+1)
-	if len(unfit) > 0 {
-		obstacle += "; down or behind: " + strings.Join(unfit, ", ")
+	if len(absent) > 0 {
+		obstacle += "; down or behind: " + strings.Join(absent, ", ")
 	}
+	obstacle += strings.Join(unfit, "")
 	if len(joining) > 0 {
 		obstacle += "; no vote yet: " + strings.Join(joining, ", ")
 	}

@@ -172,7 +172,7 @@ func (c *Config) setDefaults() {
 	if c.Memory == 0 {
 		c.Memory = admission.DefaultMemory()
 	}
-	set(&c.StateBytes, int64(c.Memory)/2)
+	c.StateBytes = c.StateLimit()
 	if c.DroppedLogLines == nil {
 		c.DroppedLogLines = func() uint64 { return 0 }
 	}
@@ -325,4 +325,16 @@ func (c *Config) checkLoopbackPeers() error {
 		}
 	}
 	return nil
+}
+
+// StateLimit returns StateBytes, or its default.
+func (c *Config) StateLimit() int64 {
+	if c.StateBytes != 0 {
+		return c.StateBytes
+	}
+	memory := c.Memory
+	if memory == 0 {
+		memory = admission.DefaultMemory()
+	}
+	return int64(memory) / 2
 }

@@ -174,7 +174,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if n.group, err = n.openGroup(ctx); err != nil {
 		return err
 	}
-	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateBytes: n.config.StateBytes, Now: n.clusterTime, Check: n.checkTime, MakeWay: n.makeWay, Recall: n.recall})
+	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateBytes: n.config.StateBytes, Now: n.clusterTime, Check: n.checkTime, MakeWay: n.makeWay, Recall: n.recall, HandsOver: n.group.HandsOver})
 	n.openSettings(auditLog)
 	n.openHandlers()
 	close(n.opened)
@@ -257,6 +257,7 @@ func (n *NameNode) openGroup(ctx context.Context) (*cluster.Group, error) {
 		Generation:        n.generation,
 		Level:             n.level,
 		Known:             n.knownMember,
+		Memory:            n.memory,
 		Foresee:           n.foresight.Read,
 		Refused:           n.membership.noteOutcast,
 		NewLeader:         n.membership.doubts.add,

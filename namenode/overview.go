@@ -20,6 +20,7 @@ func (n *NameNode) newOverview() *overview.Overview {
 		TimeOfDay:     n.guard.Time,
 		LastCommitted: func() protocol.LastCommitted { return n.describeCommitted(n.group.LastCommitted()) },
 		ConflictWith:  n.members.ConflictWith,
+		RetryLinks:    n.group.RetryLinks,
 		InServer:      n.config.Server,
 		Providers:     n.security.ProviderHealth,
 		Settings:      n.settings.Observe,
@@ -50,6 +51,8 @@ func (n *NameNode) vitals() health.NameNode {
 	disk := n.group.Disk()
 	v.MetaFree, v.MetaFull, v.Unsaved, v.SnapshotOverdue = disk.Free, n.log().Room() != nil, disk.Unsaved, disk.SnapshotOverdue
 	v.FsyncMedian, v.FsyncLongest = disk.SyncMedian.Seconds(), disk.SyncLongest.Seconds()
+	v.Fitness = (*health.Fitness)(n.group.Facts())
+	v.Steps = n.progress.steps()
 	v.SnapshotAt = n.meta.SnapshotTime()
 	own := n.ownBackups()
 	v.Backup.BegunIndex, v.Backup.CompleteIndex = own.Begun, own.Complete

@@ -57,9 +57,14 @@ func newProgress(n *self, background *sync.WaitGroup) *progress {
 // it answers nobody, and while that is restored it waits.
 func (p *progress) lookAtLoop() (mark uint64, underWay bool) {
 	mark, underWay = p.loop.Look()
+	return mark + p.steps(), underWay
+}
+
+// steps grows while a snapshot is received or restored, and while entries are applied.
+func (p *progress) steps() uint64 {
 	received, _ := p.received.Look()
 	applied, _ := p.applies.Look()
-	return mark + received + applied, underWay
+	return received + applied
 }
 
 // standstill returns what does not go on, nil while everything does.

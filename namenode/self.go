@@ -58,6 +58,12 @@ func (n *self) generation() (generation uint64) {
 	return generation
 }
 
+// memory returns how many bytes the state takes, and how many it may.
+func (n *self) memory() (used, limit int64) {
+	n.machine.Read(func(s *fsm.State) { used = s.Weight() })
+	return used, n.config.StateBytes
+}
+
 // alone tells whether this NameNode is the only one with a vote.
 func (n *self) alone() bool {
 	members, err := n.group.Members()

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/fitness"
 )
 
 // Info is what a node tells anyone who connects to its Raft port.
@@ -21,6 +22,8 @@ type Info struct {
 	Full         bool // its disk has no room for more log
 	PeersDigest  dfs.Checksum
 	Standing
+
+	Facts *fitness.Facts // only in a welcome; nil of a version up to 0.9.0
 }
 
 // Standing is what version 2 adds: which process it is, of which history of the

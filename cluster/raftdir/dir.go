@@ -30,7 +30,7 @@ type Config struct {
 	Leads   func() bool   // whether this member leads
 
 	Check   func() error                          // whether Path is still the directory that was opened
-	Moved   func()                                // told of each piece of a snapshot that is written or verified; nil for nobody
+	Moved   func()                                // told of each piece of a snapshot that is received, verified or written; nil for nobody
 	Verify  func(io.Reader) error                 // whether a state can be read from a snapshot
 	Foresee func(index uint64, data []byte)       // told of each command behind the newest snapshot, in order
 	Free    func(directory string) (int64, error) // bytes; default: what the disk says
@@ -80,6 +80,9 @@ func Open(c Config) (*Dir, error) {
 	d := &Dir{Store: store, path: c.Path, check: c.Check}
 	d.Incoming = NewIncoming(c.Path)
 	d.Incoming.free, d.Incoming.full, d.Incoming.verify = store.room.free, store.room.full.Load, c.Verify
+	if c.Moved != nil {
+		d.Incoming.moved = c.Moved
+	}
 	if err := d.read(c); err != nil {
 		d.Close() // why it cannot be used has been found before
 		return nil, err

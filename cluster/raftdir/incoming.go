@@ -31,6 +31,7 @@ type Incoming struct {
 	free   func(dir string) (int64, error) // bytes
 	full   func() bool                     // no room for more log
 	verify func(io.Reader) error           // whether a state can be read from it
+	moved  func()                          // told of each piece that is received or verified
 
 	reading  sync.Mutex // of one snapshot at a time: that takes as much memory as the state
 	mu       sync.Mutex
@@ -52,7 +53,7 @@ type Arrival struct {
 func NewIncoming(dir string) *Incoming {
 	return &Incoming{
 		dir: dir, free: freeBytes, full: func() bool { return false }, verify: func(io.Reader) error { return nil },
-		byMember: make(map[dfs.NodeID]*Arrival),
+		moved: func() {}, byMember: make(map[dfs.NodeID]*Arrival),
 	}
 }
 
@@ -133,7 +134,7 @@ func (a *Arrival) Receive(r io.Reader) error {
 	// Gigabytes of dirty pages would hold up the fsyncs of the log.
 	file := durable.Steady(a.file, a.file.Sync)
 	for a.left > 0 {
-		n, err := io.CopyN(file, r, min(a.left, roomEvery))
+		n, err := io.CopyN(file, movingReader{r, a.in.moved}, min(a.left, roomEvery))
 		a.left -= n
 		if isFull(err) {
 			return dfs.Errorf(dfs.NoSpace, "there is no space for the snapshot: %w", err)
@@ -155,7 +156,7 @@ func (a *Arrival) Verify() error {
 	if _, err := a.file.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	if err := a.in.verify(bufio.NewReaderSize(a.file, verifyBuffer)); err != nil {
+	if err := a.in.verify(bufio.NewReaderSize(movingReader{a.file, a.in.moved}, verifyBuffer)); err != nil {
 		return err
 	}
 	_, err := a.file.Seek(0, io.SeekStart)
@@ -171,4 +172,19 @@ func (a *Arrival) End() {
 	a.file.Close() // was only read, or is given up
 	os.Remove(a.file.Name())
 	a.in.leave(a)
+}
+
+// movingReader tells of each piece that is read.
+type movingReader struct {
+	io.Reader
+	moved func()
+}
+
+// Read is part of io.Reader.
+func (r movingReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if n > 0 {
+		r.moved()
+	}
+	return n, err
 }

@@ -51,6 +51,14 @@ func (t *Transport) LeaderContact() time.Time {
 	return c.leader
 }
 
+// FollowerContact returns when a member last responded to this node as its leader.
+func (t *Transport) FollowerContact(id raft.ServerID) time.Time {
+	c := &t.receiver.contacts
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.followers[id]
+}
+
 // QuorumContact returns the latest time since which enough of the other voters have
 // responded to make a majority with this node.
 func (t *Transport) QuorumContact(otherVoters []raft.Server) time.Time {

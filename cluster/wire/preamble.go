@@ -6,6 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/fitness"
 )
 
 // Every connection to a Raft port begins with one frame each way, before any
@@ -26,12 +27,13 @@ const (
 	PreambleFirst   = 1 // version
 	PreambleVersion = 2
 	frameHeader     = len(preambleMagic) + 1 + 2
-	maxFrameBody    = 4096 // bytes; the longest welcome is about a sixth of it
+	maxFrameBody    = 4096 // bytes; the longest welcome fits
 	MaxInstance     = 64   // bytes
 	MaxVersion      = 64   // bytes
 	maxAddress      = 255  // bytes
 	maxReasonFirst  = 200  // bytes, in version 1
 	maxReason       = 255  // bytes
+	maxReaches      = 48   // members that the facts name
 )
 
 // Kind says what the dialler wants.
@@ -80,11 +82,12 @@ const (
 )
 
 // Flags at the end of the standing, which version 2 adds to both; unknown ones are
-// ignored. The last two are for a welcome.
+// ignored. The last three are for a welcome.
 const (
 	flagReady   byte = 1 << iota
 	flagAnswers      // it says whether it knows the node that was asked about
 	flagMember       // it does, as a member
+	flagFacts        // its facts follow
 )
 
 // Code is what a refusal means to the dialler.
@@ -214,7 +217,11 @@ func (w Welcome) Marshal() []byte {
 		if w.IsMember {
 			flags |= flagMember
 		}
+		if w.Info.Facts != nil {
+			flags |= flagFacts
+		}
 		b = appendStanding(b, w.Info.Standing, flags)
+		b = appendFacts(b, w.Info.Facts)
 	}
 	return Frame(w.Version, b)
 }
@@ -246,7 +253,38 @@ func ParseWelcome(version byte, body []byte) (Welcome, error) {
 	}
 	w.Info.Standing, flags = d.standing()
 	w.Answers, w.IsMember = flags&flagAnswers != 0, flags&flagMember != 0
+	if flags&flagFacts != 0 {
+		w.Info.Facts = d.facts()
+	}
 	return w, d.err
+}
+
+func appendFacts(b []byte, f *fitness.Facts) []byte {
+	if f == nil {
+		return b
+	}
+	for _, v := range []uint64{f.Applied, f.Settled, uint64(f.StateBytes), uint64(f.StateLimit), uint64(f.SnapshotBytes), uint64(f.Free)} {
+		b = binary.BigEndian.AppendUint64(b, v)
+	}
+	reaches := f.Reaches[:min(len(f.Reaches), maxReaches)]
+	b = append(b, byte(len(reaches)))
+	for _, id := range reaches {
+		b = appendString(b, id)
+	}
+	return b
+}
+
+func (d *decoder) facts() *fitness.Facts {
+	f := new(fitness.Facts)
+	f.Applied = d.uint64()
+	f.Settled = d.uint64()
+	for _, size := range []*int64{&f.StateBytes, &f.StateLimit, &f.SnapshotBytes, &f.Free} {
+		*size = int64(min(d.uint64(), MaxIndex)) // so that sums cannot overflow
+	}
+	for range min(d.byte(), maxReaches) {
+		f.Reaches = append(f.Reaches, string(d.nodeID()))
+	}
+	return f
 }
 
 func appendStanding(b []byte, s member.Standing, flags byte) []byte {

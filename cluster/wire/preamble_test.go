@@ -2,11 +2,14 @@ package wire
 
 import (
 	"bytes"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/fitness"
 )
 
 var clusterA = dfs.ClusterID(strings.Repeat("a", 32))
@@ -220,4 +223,27 @@ func FuzzPreamble(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestFactsFollowAWelcome(t *testing.T) {
+	w := someWelcome.saying(someStanding)
+	plain := w.Marshal()[frameHeader:]
+	w.Info.Facts = &fitness.Facts{Applied: 1, Settled: 2, StateBytes: 3, StateLimit: 4, SnapshotBytes: 5, Free: 6, Reaches: []string{"nn1", "nn2"}}
+	body := w.Marshal()[frameHeader:]
+	if got, err := ParseWelcome(PreambleVersion, body); err != nil || !reflect.DeepEqual(got, w) {
+		t.Errorf("%+v, %v", got, err)
+	}
+	if last := len(plain) - 1; !bytes.Equal(body[:last], plain[:last]) || body[last] != plain[last]|flagFacts {
+		t.Error("an earlier version would read something else")
+	}
+	for end := len(plain); end < len(body); end++ {
+		if _, err := ParseWelcome(PreambleVersion, body[:end]); err == nil {
+			t.Errorf("facts that end after %d bytes are accepted", end)
+		}
+	}
+	w.Reason = strings.Repeat("r", maxReason)
+	w.Info.Facts.Reaches = slices.Repeat([]string{strings.Repeat("n", dfs.MaxNodeIDLength)}, 2*maxReaches)
+	if size := len(w.Marshal()) + dfs.MaxNodeIDLength + MaxInstance + MaxVersion; size > maxFrameBody {
+		t.Errorf("the longest welcome has up to %d bytes", size)
+	}
 }

@@ -28,7 +28,7 @@ var importRules = []importRule{
 		instead: "the vocabulary stands on nothing: move what needs the import to the package that uses it",
 	},
 	{
-		of: []string{"health", "internal/capacity"}, only: []string{"health", "internal/capacity"}, stdlib: true, nor: []string{"net/http/...", "os/..."},
+		of: []string{"health", "internal/capacity", "internal/fitness"}, only: []string{"health", "internal/capacity", "internal/fitness"}, stdlib: true, nor: []string{"net/http/...", "os/..."},
 		instead: "a judgement is a pure function of the facts: let namenode/overview gather them",
 	},
 	{
@@ -66,7 +66,7 @@ var importRules = []importRule{
 		instead: "cluster is given a raft.FSM and moves bytes: let namenode translate",
 	},
 	{
-		of: []string{"cluster/member", "cluster/wire", "cluster/seat"}, only: []string{"cluster/member", "cluster/wire", "internal/dfs"},
+		of: []string{"cluster/member", "cluster/wire", "cluster/seat"}, only: []string{"cluster/member", "cluster/wire", "internal/dfs", "internal/fitness"},
 		nor:     []string{"net/...", "os/..."},
 		instead: "words, their encoding and the judging of who is who need no connection and no disk: let cluster/raftport ask and tell",
 	},

@@ -28,6 +28,7 @@ const (
 	// sharedFor is how long one gathering answers all who ask, however many pages are open.
 	sharedFor       = 250 * time.Millisecond
 	askTimeout      = 2 * time.Second // for another NameNode to say how it is
+	retryTimeout    = askTimeout / 4  // of that, for it to try the members that it does not reach
 	lastSaveTimeout = 2 * time.Second // that the stop of a NameNode waits for the history
 	relayTimeout    = 2 * askTimeout  // for the leader, which asks the others first
 )
@@ -51,6 +52,9 @@ type Config struct {
 	// LastCommitted is that of this NameNode, and ConflictWith that of members.Members. Both may be nil.
 	LastCommitted func() protocol.LastCommitted
 	ConflictWith  func(context.Context, dfs.NodeID, protocol.LastCommitted) (string, error)
+
+	// RetryLinks is called before another NameNode is told how this one is. It may be nil.
+	RetryLinks func(context.Context)
 
 	Ask func(ctx context.Context, call peer.Call, question, answer any) error
 	// Load and Store keep the history over a restart. Load returns nil when there is none.
@@ -167,6 +171,11 @@ func (o *Overview) isAdmin(c *calls.Call) (is bool) {
 }
 
 func (o *Overview) memberStatus(c *calls.Call) (calls.Reply, error) {
+	if o.RetryLinks != nil {
+		ctx, cancel := context.WithTimeout(c.Context(), retryTimeout)
+		defer cancel()
+		o.RetryLinks(ctx)
+	}
 	since, err := sinceOf(c)
 	reply := protocol.MemberStatusReply{History: o.history.after(since), NameNode: o.Self()}
 	if o.LastCommitted != nil && reply.NameNode.Problem == "" { // else the state may stand still

@@ -41,6 +41,8 @@ type Config struct {
 	MakeWay func(fsm.Command, fsm.Asked)
 	// Recall returns when delegations have ended. With nil, a command that conflicts with one is refused.
 	Recall func(ctx context.Context, tokens []uint64) error
+	// HandsOver tells whether a NameNode that is fitter than this one is about to lead. It may be nil.
+	HandsOver func() bool
 }
 
 // Proposer is the way of every change into the log, and what has to be known of
@@ -274,6 +276,9 @@ func (p *Proposer) memory(weight int64) error {
 	limit := p.config.StateBytes
 	if weight < limit {
 		return nil
+	}
+	if p.config.HandsOver != nil && p.config.HandsOver() {
+		return dfs.Errorf(dfs.Unavailable, "the leader has too little memory for the namespace; another will lead in a moment")
 	}
 	code := dfs.NoSpace
 	p.Read(func(s *fsm.State) {

@@ -212,6 +212,15 @@ func networkTroubles() []trouble {
 		finds:  []finding{{health.NameNodeCutOff, health.AtRisk, "s3"}},
 		remedy: []step{look("dfs admin members", "s3 follows no leader"), removeCause},
 	}, {
+		name: "it closes that port to the other follower",
+		bring: func(s *scene) {
+			s.lead("s1")
+			s.later(s.ClosePortTo("s3", faults.RaftPort, "s2"))
+		},
+		finds:   []finding{{health.NameNodeUnfit, health.AtRisk, "s2 is not fit to lead: it cannot reach s3"}},
+		mayStop: "one server, but not s1: 1 of 3 voting NameNodes would remain, and a majority is 2; s2 does not count",
+		remedy:  []step{removeCause},
+	}, {
 		name:   "it closes all Raft ports",
 		bring:  closePort(faults.RaftPort, "s1", "s2", "s3"),
 		finds:  []finding{{health.NoElection, health.NoQuorum, "3 of 3"}},

@@ -31,7 +31,7 @@ var lowThresholds = []struct{ file, pattern, value string }{
 	{"namenode/internal/dedup/index.go", `(MaxEntries = ).*`, "4"},
 	{"namenode/overview/history.go", `(usageInterval += ).*`, "time.Second"},
 	{"namenode/overview/history.go", `(usageSpan += ).*`, "25 * time.Second"},
-	{"namenode/config.go", `(&c.StateBytes, int64\(c.Memory\)/)2`, "2048"},
+	{"namenode/config.go", `(return int64\(memory\) / )2`, "2048"},
 	{"health/limits.go", `(memoryForecast = ).*`, "70"}, // remembered requests alone can take a quarter of so little memory
 	{"namenode/progress.go", `(limit := )max\(standstillAfter.*`, "n.config.DiskTimeout / 100"},
 	{"namenode/progress.go", `(endAfter = ).*`, "time.Hour"},

@@ -20,6 +20,8 @@ type Machine struct {
 	DiskHook disk.Hook        // sees each operation on a data directory
 	LogSync  logsync.Hook     // sees each fsync of the Raft log
 	Day      time.Duration    // the length of a day for lifecycle rules; 0 for a true one
+
+	StateBytes int64 // of memory for the namespace, below what the setting memory allows; 0 to go by that
 }
 
 type contextKey struct{}
@@ -53,6 +55,7 @@ func (m *Machine) PlaceNameNode(config *namenode.Config) {
 	}
 	config.Network = m.Network
 	config.Now = m.Now
+	config.StateBytes = m.StateBytes
 	if m.Day > 0 {
 		ShortenDay(config, m.Day)
 	}

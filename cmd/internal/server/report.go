@@ -77,6 +77,8 @@ func (r *reporter) run(ctx context.Context) {
 func (r *reporter) report(problem string) {
 	report := &health.Server{Dir: r.dir.Path, Certificates: r.certificates(), Encryption: r.dir.Keyring.Report(r.dir.Path), Settings: r.plan.local.Load()}
 	report.Level = fsm.MaxLevel
+	report.StateLimit = r.plan.nameNode.StateLimit()
+	report.Free = r.dir.FreeForMeta()
 	if r.voter.running.Load() != nil {
 		report.NameNode = r.nameNodeID
 	}

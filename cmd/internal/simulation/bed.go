@@ -36,6 +36,8 @@ type Server struct {
 	Rack     string        // "" for none
 	NameNode string        // settings in YAML, like "snapshot-threshold: 100, trailing-logs: 100"
 	Day      time.Duration // the length of a day for lifecycle rules; 0 for a true one
+
+	StateBytes int64 // of memory for the namespace; 0 for the default
 }
 
 // Bed is a cluster of simulated machines s1, s2 and so on. Its methods are for the goroutine of
@@ -207,3 +209,6 @@ func (b *Bed) SetClock(id string, offset time.Duration) { b.host(id).clockOffset
 
 // SlowDisks adds this time to each fsync of a machine's data disks and Raft log.
 func (b *Bed) SlowDisks(id string, delay time.Duration) { b.host(id).syncDelay.Store(int64(delay)) }
+
+// LimitNamespace sets Server.StateBytes for the next start of a server.
+func (b *Bed) LimitNamespace(id string, bytes int64) { b.host(id).StateBytes = bytes }

@@ -93,7 +93,7 @@ func (b *Bed) StartServer(id string, args ...string) {
 func (b *Bed) machineOf(h *host, p *process) *machine.Machine {
 	sync := func() { time.Sleep(syncTime + time.Duration(h.syncDelay.Load())) }
 	return &machine.Machine{
-		Name: h.id, Network: p.plug, Now: h.now, Day: h.Day,
+		Name: h.id, Network: p.plug, Now: h.now, Day: h.Day, StateBytes: h.StateBytes,
 		DiskHook: func(op chunkdisk.Op, path string) error {
 			if op == chunkdisk.OpSyncFile || op == chunkdisk.OpSyncData || op == chunkdisk.OpSyncDir {
 				sync()

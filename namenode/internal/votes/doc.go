@@ -1,7 +1,7 @@
 // Package votes is how the leader decides which servers are members of the Raft group.
 //
 // A vote moves in one order: the leader invites a spare, the spare joins without a vote, package
-// cluster gives it one when it has caught up, and only then is the old member removed. So a spare
+// cluster gives it one when it is fit, and only then is the old member removed. So a spare
 // that cannot join costs nothing, and no step lowers the number of voters that may fail.
 //
 // The plan is in the leader's memory only. A new leader derives it again from the status.

@@ -49,6 +49,7 @@ type Keeper struct {
 	observed    time.Time
 	silentSince map[string]time.Time // by the ID of a member
 	unwellSince map[string]time.Time
+	steps       map[string]uint64 // of each member at the last status
 	wanted      int
 	invitation  invitation
 	failures    map[string]failure // by the name of a server
@@ -91,7 +92,7 @@ func (k *Keeper) Observe(status *health.Status) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	now, servers := time.Now(), status.ServerList()
-	k.noteFailures(servers, now)
+	k.noteFailures(status, servers, now)
 	g := k.describe(status, servers, now)
 	next := g.next()
 	if next.invite != k.invitation.server {
@@ -113,10 +114,13 @@ func (k *Keeper) Observe(status *health.Status) {
 	for _, name := range slices.Sorted(maps.Keys(k.failures)) {
 		status.Votes.Failures = append(status.Votes.Failures, health.JoinFailure{Server: name, Problem: k.failures[name].problem})
 	}
+	if g.wellVoters() < g.wanted {
+		status.Votes.Failures = append(status.Votes.Failures, g.unfitSpares...)
+	}
 }
 
 // noteFailures finds out that the invited spare cannot join, and forgets the failures that are over.
-func (k *Keeper) noteFailures(servers []health.ServerStatus, now time.Time) {
+func (k *Keeper) noteFailures(status *health.Status, servers []health.ServerStatus, now time.Time) {
 	before := k.failures
 	k.failures = make(map[string]failure)
 	for _, s := range servers {
@@ -127,7 +131,7 @@ func (k *Keeper) noteFailures(servers []health.ServerStatus, now time.Time) {
 		if failed && f.incarnation == s.DataNode.Incarnation {
 			k.failures[s.Name] = f
 		}
-		if problem := k.joinProblem(&s, now); problem != "" && !now.Before(k.failures[s.Name].retryAt) {
+		if problem := k.joinProblem(status, &s, now); problem != "" && !now.Before(k.failures[s.Name].retryAt) {
 			f = failure{problem: problem, count: k.failures[s.Name].count + 1, incarnation: s.DataNode.Incarnation}
 			f.retryAt = now.Add(min(firstRetry<<min(f.count-1, 10), longestRetry))
 			k.failures[s.Name] = f
@@ -137,12 +141,12 @@ func (k *Keeper) noteFailures(servers []health.ServerStatus, now time.Time) {
 }
 
 // joinProblem says why a server that is on its way to a vote will not get there; "" while it may.
-func (k *Keeper) joinProblem(s *health.ServerStatus, now time.Time) string {
+func (k *Keeper) joinProblem(status *health.Status, s *health.ServerStatus, now time.Time) string {
 	if s.NameNode != nil {
 		if since, unwell := k.unwellSince[s.NameNode.ID]; !unwell || now.Sub(since) < joinTimeout {
 			return ""
 		}
-		return cmp.Or(s.Report.NameNodeProblem, s.NameNode.Problem, "its NameNode does not catch up with the leader")
+		return cmp.Or(s.Report.NameNodeProblem, s.NameNode.Problem, status.Lacks(s), "its NameNode does not catch up with the leader")
 	}
 	switch {
 	case s.Name != k.invitation.server:
@@ -168,6 +172,8 @@ func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, 
 	k.observed = now
 	k.silentSince = make(map[string]time.Time)
 	k.unwellSince = make(map[string]time.Time)
+	stepsBefore := k.steps
+	k.steps = make(map[string]uint64)
 	k.spares = nil
 
 	setting := k.config.Voters()
@@ -176,15 +182,21 @@ func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, 
 		n := s.NameNode
 		if n == nil {
 			k.spares = append(k.spares, cmp.Or(s.Report.NameNode, s.Name))
-			if k.mayInvite(&s, setting, len(status.NameNodes), now) {
+			switch lack := status.Lacks(&s); {
+			case !k.mayInvite(&s, setting, len(status.NameNodes), now):
+			case lack != "":
+				delete(k.failures, s.Name) // this says it better
+				g.unfitSpares = append(g.unfitSpares, health.JoinFailure{Server: s.Name, Problem: lack})
+			default:
 				outdated := s.Report.Level < dfs.ConvergenceLevel
 				g.spares = append(g.spares, spare{name: s.Name, rack: s.DataNode.Rack, failures: k.failures[s.Name].count, outdated: outdated})
 			}
 			continue
 		}
 		m := member{id: n.ID, server: s.Name, votes: s.Votes(), leads: n.ID == status.Leader}
-		m.well = n.Reachable && n.Problem == "" && !n.MetaFull && !n.Conflict && n.Follows == status.Leader
-		if !m.well {
+		m.well = status.Lacks(&s) == "" && !n.Conflict
+		k.steps[m.id] = n.Steps
+		if !m.well && (m.votes || !catchesUp(status, n, stepsBefore[m.id])) {
 			k.unwellSince[m.id] = cmp.Or(unwellBefore[m.id], now)
 			m.unwell = now.Sub(k.unwellSince[m.id])
 		}
@@ -203,6 +215,21 @@ func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, 
 	// Below that level the state cannot tell a running server that it was not an operator who removed it.
 	g.mayMove = g.mayReplace && status.Level >= dfs.ConvergenceLevel
 	return g
+}
+
+// catchesUp tells whether a member is behind the leader, and has made progress since it had so many
+// steps. A large snapshot takes minutes. Of a version that reports no progress, it is assumed.
+func catchesUp(status *health.Status, n *health.NameNode, stepsBefore uint64) bool {
+	if !n.Reachable || n.Follows != status.Leader || n.MetaFull || n.Conflict {
+		return false
+	}
+	if n.Fitness == nil {
+		return n.Problem == ""
+	}
+	behind := slices.ContainsFunc(status.NameNodes, func(other health.NameNode) bool {
+		return other.ID == status.Leader && other.Fitness != nil && other.Fitness.Settled > n.Fitness.Applied
+	})
+	return behind && n.Steps > stepsBefore
 }
 
 // wanted returns the number of voters to keep. A group that is larger than the flags of its servers

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/dfs-go/dfs-go/health"
 )
 
 const (
@@ -12,7 +14,7 @@ const (
 	goneAfter = 5 * time.Minute
 	// surplusAfter is how long a voter is unwell before it leaves a group that has one too many.
 	surplusAfter = 30 * time.Second
-	// joinTimeout is how long an invited spare has to join, and how long it may be unwell while it catches up.
+	// joinTimeout is how long an invited spare has to join, and how long it may then be unfit without progress.
 	joinTimeout = 30 * time.Second
 )
 
@@ -25,7 +27,7 @@ type member struct {
 	leads    bool
 	expected bool // its server is in maintenance, or restarting
 
-	well   bool          // it responds, and follows the leader
+	well   bool          // it follows the leader, and is fit
 	unwell time.Duration // for how long it has not been well
 	silent time.Duration // for how long it has not responded
 }
@@ -44,6 +46,8 @@ type group struct {
 	spares  []spare
 	wanted  int // voters
 
+	unfitSpares []health.JoinFailure // that could be invited otherwise
+
 	mayReplace bool // members that are not well may be removed
 	mayMove    bool // members that are well may be removed, too
 }
@@ -59,7 +63,7 @@ type step struct {
 func (g *group) next() step {
 	if i := slices.IndexFunc(g.members, func(m member) bool { return !m.votes }); i >= 0 {
 		if joining := g.members[i]; g.mayReplace && joining.unwell >= joinTimeout {
-			return step{remove: joining, why: "it does not catch up"}
+			return step{remove: joining, why: "it does not become fit for a vote"}
 		}
 		return step{}
 	}
@@ -80,6 +84,15 @@ func (m member) isGone() bool { return m.silent >= goneAfter && !m.expected }
 
 func (g *group) settled() bool {
 	return !slices.ContainsFunc(g.members, func(m member) bool { return !m.well })
+}
+
+func (g *group) wellVoters() (count int) {
+	for _, m := range g.members {
+		if m.votes && m.well {
+			count++
+		}
+	}
+	return count
 }
 
 // inRack counts the members of a rack that are not gone.
@@ -135,7 +148,7 @@ func (g *group) shrink() step {
 	case worst.silent >= surplusAfter:
 		return step{remove: worst, why: "it does not respond"}
 	case worst.silent == 0 && worst.unwell >= surplusAfter:
-		return step{remove: worst, why: "it does not follow the leader"}
+		return step{remove: worst, why: "it is not fit to lead"}
 	case !g.mayMove || !g.settled():
 		return step{}
 	}

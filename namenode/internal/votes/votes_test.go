@@ -23,6 +23,7 @@ type machine struct {
 	name, rack        string
 	up, member, votes bool
 	cannotJoin        bool
+	staysBehind       bool
 }
 
 // world is a model of servers and of Raft, with the real Keeper as its leader. It leaves out
@@ -132,7 +133,7 @@ func (w *world) step() {
 		switch {
 		case !m.up || w.rng.IntN(3) == 0:
 		case m.member:
-			m.votes = true // it has caught up
+			m.votes = m.votes || !m.staysBehind
 		case !w.keeper.Invites(m.name, size):
 		case m.cannotJoin:
 			w.keeper.Refused(m.name, dfs.Errorf(dfs.Unavailable, "its port is closed"))
@@ -318,6 +319,65 @@ func TestADeadVoterLeavesBeforeOneThatStillResponds(t *testing.T) {
 		dead.up = false
 		if w.run(goneAfter + time.Minute); dead.member || !full.member || w.changes != 2 {
 			t.Errorf("the group is %s, after %d changes", w.group(), w.changes)
+		}
+	})
+}
+
+// report gives every member the facts of a fit one, and then lets change have the status.
+func (w *world) report(change func(*health.Status)) {
+	w.change = func(s *health.Status) {
+		var all []string
+		for _, n := range s.NameNodes {
+			all = append(all, n.ID)
+		}
+		for i := range s.NameNodes {
+			s.NameNodes[i].Fitness = &health.Fitness{Applied: 9, Settled: 9, StateBytes: 100 << 20, StateLimit: 1 << 30, SnapshotBytes: 50 << 20, Reaches: all}
+		}
+		change(s)
+	}
+}
+
+func TestOnlyAFitSpareIsInvited(t *testing.T) {
+	for want, report := range map[string]health.Server{"of memory": {StateLimit: 64 << 20}, "two snapshots": {Free: 100 << 20}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1, 3).with("abc", 2)
+			w.report(func(s *health.Status) {
+				s.DataNodes[2].Server.StateLimit = report.StateLimit
+				s.DataNodes[2].Server.Free = report.Free
+			})
+			w.run(time.Minute)
+			if failures := w.last.Votes.Failures; w.changes > 0 || len(failures) != 1 || !strings.Contains(failures[0].Problem, want) {
+				t.Errorf("the group is %s, and the failures are %v", w.group(), failures)
+			}
+			if w.with("d", 0).run(time.Minute); w.group() != "abd" {
+				t.Errorf("with another spare, the group is %s", w.group())
+			}
+		})
+	}
+}
+
+func TestAJoinerKeepsItsPlaceWhileItMakesProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 3).with("abcd", 2)
+		w.machines[2].staysBehind = true
+		steps, moves := uint64(0), true
+		w.report(func(s *health.Status) {
+			if moves {
+				steps++
+			}
+			for i := range s.NameNodes {
+				if n := &s.NameNodes[i]; n.ID == "s02" {
+					n.Fitness.Applied = 0
+					n.Steps = steps
+				}
+			}
+		})
+		if w.run(10 * time.Minute); !w.machines[2].member || w.changes != 1 {
+			t.Fatalf("the group is %s, after %d changes", w.group(), w.changes)
+		}
+		moves = false
+		if w.run(time.Minute); w.group() != "abd" {
+			t.Errorf("after it has come to a halt, the group is %s", w.group())
 		}
 	})
 }

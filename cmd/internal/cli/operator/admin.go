@@ -91,7 +91,7 @@ func lacks(group admin.Group, id string) string {
 	case group.Members[i].Problem != "" && group.Members[i].Version == "": // with one it was reached, and it is its clock
 		return group.Members[i].Problem
 	case group.Members[i].Role == admin.RoleNonvoter:
-		return "it is still catching up and is not a voter yet"
+		return "it is still catching up and is not a voter yet, or `dfs status` says what it lacks"
 	}
 	return ""
 }
@@ -141,9 +141,10 @@ func isMember(group admin.Group, id string) bool {
 
 func adminTransfer(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
-		Use:     "transfer [ID]",
-		Short:   "Transfer leadership",
-		Long:    "Transfer leadership to ID, or to any other voter, and print the new leader.",
+		Use:   "transfer [ID]",
+		Short: "Transfer leadership",
+		Long: `Transfer leadership to ID, or to any other voter, and print the new leader. It goes only
+to a voter that is fit to lead; a refusal says what the others lack.`,
 		Example: "  dfs admin transfer nn2",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {

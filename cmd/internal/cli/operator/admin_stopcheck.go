@@ -49,9 +49,9 @@ func adminRebootCheck(run *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "reboot-check [ID | HOST]...",
 		Short: "Check whether this machine can be rebooted or stopped now",
-		Long: `Check whether this machine can be stopped now: a majority of the NameNodes remains,
-every chunk that can be read now can still be read, and the machine's encrypted
-directories can be unlocked again.
+		Long: `Check whether this machine can be stopped now: a majority of the NameNodes remains
+and is fit to lead, every chunk that can be read now can still be read, and the
+machine's encrypted directories can be unlocked again.
 
 Without arguments it checks the server of $` + arguments.ServerIDVariable + `, which the env file of a
 server sets, or else all daemons with an address of this machine. Arguments name other

@@ -1,0 +1,166 @@
+package cluster
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/cluster/raftdir"
+	"github.com/dfs-go/dfs-go/cluster/raftport"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/fitness"
+)
+
+const (
+	linkInterval = 500 * time.Millisecond // between probes of a member that was not reached
+	linkLife     = 4 * time.Second        // after which a member that was reached is probed again
+	followsFor   = time.Second            // after its last response, a voter counts as following this leader
+	settleMarks  = 3                      // one for each second: what was applied before them, all members should have
+)
+
+// fitnessWatch owns the facts of this member, and what it has last heard of the others. Package
+// fitness has the rule.
+type fitnessWatch struct {
+	state     *raftState
+	dir       *raftdir.Dir
+	machine   *stateMachine
+	memory    func() (used, limit int64) // Config.Memory
+	port      *raftport.Port
+	transport *raftport.Transport
+
+	mu      sync.Mutex
+	reached map[raft.ServerID]sighting // those whose last probe succeeded
+	marks   [settleMarks]uint64        // the applied index in each of the last seconds, the oldest first
+}
+
+// sighting is the response of another member to a probe.
+type sighting struct {
+	info member.Info
+	at   time.Time
+}
+
+// Facts returns what this member reports about itself. It waits for no other member.
+func (w *fitnessWatch) Facts() *fitness.Facts {
+	f := &fitness.Facts{Applied: w.machine.applied(), Free: w.dir.Free()}
+	f.StateBytes, f.StateLimit = w.memory()
+	_, f.SnapshotBytes = w.machine.growth.sinceSnapshot()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f.Settled = w.marks[0]
+	for _, id := range slices.Sorted(maps.Keys(w.reached)) {
+		f.Reaches = append(f.Reaches, string(id))
+	}
+	return f
+}
+
+// mark is called once a second.
+func (w *fitnessWatch) mark() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	copy(w.marks[:], w.marks[1:])
+	w.marks[settleMarks-1] = w.machine.lastCommand.Load()
+}
+
+// watchLinks keeps probing the other members until ctx ends. Followers do not talk to each other
+// otherwise, so a cut link between them would show only when the leader is gone.
+func (w *fitnessWatch) watchLinks(ctx context.Context) {
+	for dfs.Sleep(ctx, linkInterval) == nil {
+		w.probe(ctx, w.notReachedSince(time.Now().Add(-linkLife)))
+	}
+}
+
+// RetryLinks probes the members that this one does not reach, so that Facts knows of a repaired link.
+func (w *fitnessWatch) RetryLinks(ctx context.Context) {
+	w.probe(ctx, w.notReachedSince(time.Time{}))
+}
+
+// notReachedSince returns other members. It also forgets those that have left the group.
+func (w *fitnessWatch) notReachedSince(since time.Time) (due []raft.Server) {
+	group := membership{servers: w.state.servers()}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.reached, func(id raft.ServerID, _ sighting) bool {
+		_, listed := group.find(id)
+		return !listed
+	})
+	for _, s := range group.servers {
+		if s.ID != raft.ServerID(w.state.id) && !w.reached[s.ID].at.After(since) {
+			due = append(due, s)
+		}
+	}
+	return due
+}
+
+// probe asks members at once, and notes each response as it comes.
+func (w *fitnessWatch) probe(ctx context.Context, servers []raft.Server) []raftport.Answer {
+	answers := make([]raftport.Answer, len(servers))
+	var probes sync.WaitGroup
+	for i, s := range servers {
+		probes.Go(func() {
+			began := time.Now()
+			info, err := w.port.Probe(ctx, string(s.Address), dfs.NodeID(s.ID))
+			answers[i] = raftport.Answer{Info: info, Err: err}
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			switch {
+			case err == nil:
+				w.reached[s.ID] = sighting{info: info, at: time.Now()}
+			case ctx.Err() == nil && !w.reached[s.ID].at.After(began): // a later probe knows better
+				delete(w.reached, s.ID)
+			}
+		})
+	}
+	probes.Wait()
+	return answers
+}
+
+// followers returns the other voters that have just responded to this node as their leader.
+func (w *fitnessWatch) followers() []raft.Server {
+	return slices.DeleteFunc(w.state.otherVoters(""), func(s raft.Server) bool {
+		return time.Since(w.transport.FollowerContact(s.ID)) > followsFor
+	})
+}
+
+// needs returns what this leader asks of a member.
+func (w *fitnessWatch) needs() fitness.Needs {
+	needs := fitness.Needs{Voters: []string{string(w.state.id)}}
+	needs.Include(w.Facts())
+	followers := w.followers()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, s := range followers {
+		needs.Voters = append(needs.Voters, string(s.ID))
+		needs.Include(w.reached[s.ID].info.Facts)
+	}
+	return needs
+}
+
+// ownLack says why this leader is not fit; "" if it is. It reaches those that follow it.
+func (w *fitnessWatch) ownLack() string {
+	needs := w.needs()
+	needs.Voters = nil
+	return needs.Explain(fitness.Member{Full: w.dir.Full(), Facts: w.Facts()})
+}
+
+// hasSuccessor tells whether another voter had the memory and the space to lead when it last responded.
+// What it said of its progress and its links may be outdated.
+func (w *fitnessWatch) hasSuccessor() bool {
+	needs, followers := w.needs(), w.followers()
+	needs.Applied = 0
+	needs.Voters = nil
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(followers, func(s raft.Server) bool {
+		seen, reached := w.reached[s.ID]
+		return reached && needs.Lack(judged(seen.info)) == fitness.Nothing
+	})
+}
+
+func judged(info member.Info) fitness.Member {
+	return fitness.Member{ID: string(info.ID), Full: info.Full, Facts: info.Facts}
+}

@@ -1,0 +1,96 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/cluster/raftdir"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	roomInterval   = time.Second
+	handoverPeriod = 30 * time.Second // from letting another member lead to doing it again
+	handoverRetry  = 2 * time.Second  // after an attempt that failed
+)
+
+// succession owns the reaction to becoming unfit: it looks at this member every second, and has a
+// leader that is not fit transfer the leadership.
+type succession struct {
+	state          *raftState
+	leader         *leadership
+	fitness        *fitnessWatch
+	dir            *raftdir.Dir
+	logger         hclog.Logger
+	beforeHandOver func() error // for tests; may be nil
+}
+
+// Room returns nil while this member has room for more log. Otherwise it says
+// what to do: Unavailable while another member is about to take over the
+// leadership, NoSpace when there is no other.
+func (s *succession) Room() error {
+	switch {
+	case !s.dir.Full():
+		return nil
+	case s.state.leads() && !s.HandsOver():
+		return dfs.Errorf(dfs.NoSpace, "the disk of NameNode %s is full, and no other can lead: free some space on the disk of its meta-dir", s.state.id)
+	}
+	return dfs.Errorf(dfs.Unavailable, "the disk of NameNode %s is full; another will lead in a moment", s.state.id)
+}
+
+// HandsOver tells whether this leader is not fit while another voter is, which will lead in a moment.
+func (s *succession) HandsOver() bool { return s.fitness.ownLack() != "" && s.fitness.hasSuccessor() }
+
+// watchSelf runs until ctx ends.
+func (s *succession) watchSelf(ctx context.Context) {
+	var next time.Time // attempt to hand over, at the earliest
+	for dfs.Sleep(ctx, roomInterval) == nil {
+		s.fitness.mark()
+		if s.lookForRoom() {
+			next = time.Time{} // a disk that fills up anew is another matter
+		}
+		// It does not wait for the barrier: a leader that still replays its log serves nobody.
+		if !s.state.leads() {
+			continue
+		}
+		lack := s.fitness.ownLack()
+		if lack == "" {
+			continue
+		}
+		s.fitness.probe(ctx, s.fitness.followers())
+		if !s.HandsOver() || time.Now().Before(next) {
+			continue
+		}
+		s.logger.Warn("this NameNode is not fit to lead, and transfers leadership", "reason", lack)
+		next = time.Now().Add(handoverPeriod)
+		if err := s.handOver(ctx); err != nil {
+			next = time.Now().Add(handoverRetry)
+			s.logger.Warn("leadership could not be transferred; trying again", "error", err)
+		}
+	}
+}
+
+// lookForRoom tells whether a full disk has got free space.
+func (s *succession) lookForRoom() (freed bool) {
+	before := s.dir.Full()
+	now := s.dir.LookForRoom()
+	switch {
+	case now && !before:
+		s.logger.Error("the disk of the meta-dir is full; free some space")
+	case before && !now:
+		s.logger.Info("the disk of the meta-dir has free space again")
+	}
+	return before && !now
+}
+
+// handOver lets whoever is fit for it lead.
+func (s *succession) handOver(ctx context.Context) error {
+	if s.beforeHandOver != nil {
+		if err := s.beforeHandOver(); err != nil {
+			return err
+		}
+	}
+	return s.leader.Transfer(ctx, "")
+}

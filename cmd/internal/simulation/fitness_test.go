@@ -1,0 +1,56 @@
+package simulation
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+)
+
+// awaitFinding waits for one of a cause whose reason has these words.
+func (w *voteWatch) awaitFinding(cause health.Cause, words string) *health.Status {
+	w.t.Helper()
+	return w.await("the status says: "+words, time.Minute, func(s *health.Status) bool {
+		return slices.ContainsFunc(s.Findings, func(f health.Finding) bool { return f.Cause == cause && strings.Contains(f.Reason, words) })
+	})
+}
+
+func TestALeaderThatIsOutgrownHandsOverAndRefusesNothing(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		small := Server{StateBytes: 500_000}
+		w := watchVotes(t, small, Server{}, Server{})
+		w.awaitVoters("s1", "s2", "s3")
+		w.run("admin", "transfer", "s1")
+		for _, name := range strings.Split("abcdefghijkl", "") {
+			w.run("touch", "/"+name)
+			w.run("attr", "set", "/"+name, "note", strings.Repeat("x", 60_000))
+		}
+		status := w.awaitFinding(health.NameNodeUnfit, "s1 is not fit to lead: it has 0.5 MiB of memory")
+		if status.Leader == "s1" || status.Has(health.LimitReached) {
+			t.Errorf("%s leads, and the findings are %+v", status.Leader, status.Findings)
+		}
+		w.refusesClaim("s1 does not count", "s2")
+		w.awaitClaim("s1")
+
+		// A spare that is as small is not invited, and the status says why.
+		w.AddServer(small)
+		w.awaitFinding(health.SpareCannotJoin, "s4 could not take a vote: it has 0.5 MiB of memory")
+	})
+}
+
+func TestACutLinkBetweenFollowersHoldsBackTheRebootOfTheLeader(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, Server{}, Server{}, Server{})
+		w.awaitVoters("s1", "s2", "s3")
+		w.run("admin", "transfer", "s1")
+		w.Net.Cut("s2", "s3")
+		w.awaitFinding(health.NameNodeUnfit, "s2 is not fit to lead: it cannot reach s3")
+		w.refusesClaim("it cannot reach s3", "s1")
+		w.run("admin", "reboot-check", "s2")
+		w.Net.Heal()
+		w.awaitClaim("s1")
+	})
+}

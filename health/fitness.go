@@ -1,0 +1,120 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/internal/fitness"
+)
+
+// NameNodeUnfit is the cause of a finding about a voter that runs, and does not count.
+const NameNodeUnfit Cause = "namenode_unfit" // at risk: a voter could not lead: it lacks memory for the namespace, space for two snapshots, or a link to another voter
+
+// Fitness is what a NameNode reports so that it can be judged as the next leader.
+type Fitness struct {
+	Applied       uint64   `json:"applied_index"`  // of the last log entry that has changed its state
+	Settled       uint64   `json:"settled_index"`  // the same, two to three seconds ago; all members should have come that far
+	StateBytes    int64    `json:"state_bytes"`    // of memory that its namespace takes
+	StateLimit    int64    `json:"state_limit"`    // at which it refuses writes as the leader; 0 if unknown
+	SnapshotBytes int64    `json:"snapshot_bytes"` // of its last Raft snapshot
+	Free          int64    `json:"free"`           // on the disk of its meta-dir; 0 if unknown
+	Reaches       []string `json:"reaches"`        // the other members whose Raft ports have responded to it in the last seconds
+}
+
+// Lacks says why a server could not be the next leader, in words that begin with "it". It returns ""
+// for a fit one. Of a server without a NameNode, it judges only the memory and the free space.
+func (s *Status) Lacks(server *ServerStatus) string {
+	needs := s.needs(nil)
+	if server.NameNode != nil {
+		return s.lacks(needs, server.NameNode)
+	}
+	needs.Applied = 0
+	needs.Voters = nil
+	return needs.Explain(fitness.Member{Facts: &fitness.Facts{StateLimit: server.Report.StateLimit, Free: server.Report.Free}})
+}
+
+// follows tells whether a NameNode works, and is the leader or hears it.
+func (s *Status) follows(n *NameNode) bool {
+	cutOff := n.Term > 0 && n.Follows != s.Leader
+	return n.Reachable && n.Problem == "" && !cutOff
+}
+
+// needs returns what the group asks of a member once these NameNodes have stopped.
+func (s *Status) needs(stopping []string) (needs fitness.Needs) {
+	for i := range s.NameNodes {
+		n := &s.NameNodes[i]
+		if n.Role == "nonvoter" || !s.follows(n) || n.Conflict {
+			continue
+		}
+		needs.Include((*fitness.Facts)(n.Fitness))
+		if !slices.Contains(stopping, n.ID) {
+			needs.Voters = append(needs.Voters, n.ID)
+		}
+	}
+	return needs
+}
+
+// judged returns a NameNode as the rule sees it. The leader reaches all that follow it.
+func (s *Status) judged(needs fitness.Needs, n *NameNode) (fitness.Needs, fitness.Member) {
+	if n.ID == s.Leader {
+		needs.Voters = nil
+	}
+	return needs, fitness.Member{ID: n.ID, Full: n.MetaFull, Facts: (*fitness.Facts)(n.Fitness)}
+}
+
+// lacks says why a NameNode cannot be counted on; "" if it can.
+func (s *Status) lacks(needs fitness.Needs, n *NameNode) string {
+	switch {
+	case !n.Reachable:
+		return "it does not respond"
+	case !s.follows(n):
+		return "it does not follow the leader"
+	case n.Fitness == nil && n.Lag > maxLag:
+		return fmt.Sprintf("it is %d log entries behind", n.Lag)
+	}
+	needs, member := s.judged(needs, n)
+	return needs.Explain(member)
+}
+
+func (s *Status) isFit(n *NameNode) bool { return s.lacks(s.needs(nil), n) == "" }
+
+// unfit reports what a NameNode lacks that follows the leader.
+func (j *judge) unfit(n *NameNode) {
+	p := j.ofNameNode(n)
+	needs, member := j.judged(j.needs(nil), n)
+	lack := needs.Lack(member)
+	var advice string
+	switch lack {
+	case fitness.Memory:
+		advice = fmt.Sprintf("On %s, raise %s, and run %s.", p.host, p.setting("memory"), p.systemctl("restart"))
+	case fitness.SnapshotRoom:
+		advice = p.freeMetaDir(n)
+	case fitness.Link:
+		advice = fmt.Sprintf("They all run. Check the network and the firewall from %s to %s.", p.host, listed(j.raftAddrs(needs.Unreached(member))))
+	}
+	switch {
+	case lack == fitness.Progress && n.Role != "nonvoter", n.Lag > maxLag && (n.Fitness == nil || lack == fitness.Progress):
+		j.add(NameNodeBehind, Repairing, n.ID, fmt.Sprintf("NameNode %s is %d log entries behind.", n.ID, n.Lag),
+			fmt.Sprintf("It catches up by itself. If the lag in `dfs admin members` does not shrink, check the disk and the network of %s.", p.host))
+	case n.Role == "nonvoter" && advice != "":
+		j.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s gets no vote: %s.", n.ID, needs.Explain(member)), advice)
+	case n.Role == "nonvoter":
+		j.add(NameNodeJoining, Healthy, n.ID, fmt.Sprintf("NameNode %s is not a voter yet.", n.ID),
+			"It gets its vote when it has caught up; `dfs admin members` shows its lag.")
+	case advice != "":
+		j.add(NameNodeUnfit, AtRisk, n.ID, fmt.Sprintf("NameNode %s is not fit to lead: %s.", n.ID, needs.Explain(member)), advice)
+	}
+}
+
+func (s *Status) raftAddrs(ids []string) (addresses []string) {
+	for _, n := range s.NameNodes {
+		if slices.Contains(ids, n.ID) {
+			addresses = append(addresses, n.RaftAddr)
+		}
+	}
+	return addresses
+}
+
+func (p process) freeMetaDir(n *NameNode) string {
+	return fmt.Sprintf("On %s, free some space on the disk that %s shows; delete nothing in the meta-dir.", p.host, df("-h", n.MetaDir))
+}

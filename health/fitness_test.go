@@ -1,0 +1,63 @@
+package health
+
+import (
+	"strings"
+	"testing"
+)
+
+// reporting makes all NameNodes report that they are fit.
+func reporting(s *Status) {
+	for i := range s.NameNodes {
+		s.NameNodes[i].Fitness = &Fitness{
+			Applied: 100, Settled: 90, StateBytes: 70 << 20, StateLimit: 1 << 30, SnapshotBytes: 300 << 20, Free: 1 << 40, Reaches: []string{"nn1", "nn2", "nn3"},
+		}
+	}
+}
+
+func TestOnlyFitVotersCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		change  func(second, third *Fitness)
+		state   State
+		says    string
+		mayStop string
+	}{
+		"all are fit": {func(_, _ *Fitness) {}, Healthy, "", "nn1 nn2 nn3"},
+		"replay":      {func(f, _ *Fitness) { f.Applied = 89 }, Repairing, "up to entry 89 of 90", "nn2"},
+		"memory":      {func(f, _ *Fitness) { f.StateLimit = 64 << 20 }, AtRisk, "64.0 MiB of memory", "nn2"},
+		"space":       {func(f, _ *Fitness) { f.Free = 500 << 20 }, AtRisk, "608.0 MiB for two snapshots", "nn2"},
+		"two are small": {func(second, third *Fitness) {
+			second.StateLimit = 64 << 20
+			third.StateLimit = 64 << 20
+		}, AtRisk, "nn3 does not count", "nn2 nn3"},
+		"a cut link": {func(second, third *Fitness) {
+			second.Reaches = []string{"nn1"}
+			third.Reaches = []string{"nn1"}
+		}, AtRisk, "it cannot reach nn3", "nn2 nn3"},
+	} {
+		s := well()
+		reporting(s)
+		c.change(s.NameNodes[1].Fitness, s.NameNodes[2].Fitness)
+		s.Judge()
+		var mayStop []string
+		for _, n := range s.NameNodes {
+			if obstacle, _ := s.QuorumWithout([]string{n.ID}); obstacle == "" {
+				mayStop = append(mayStop, n.ID)
+			}
+		}
+		obstacle, lasting := s.QuorumWithout([]string{"nn1"})
+		if s.State != c.state || strings.Join(mayStop, " ") != c.mayStop || !strings.Contains(obstacle, c.says) || lasting {
+			t.Errorf("%s: the state is %s, %v may stop, and the leader may not because %q", name, s.State, mayStop, obstacle)
+		}
+	}
+}
+
+func TestNobodyHasToReachAVoterThatIsDown(t *testing.T) {
+	s := well()
+	reporting(s)
+	s.NameNodes[2] = NameNode{ID: "nn3", Role: "voter"}
+	s.NameNodes[0].Fitness.Reaches = []string{"nn2"}
+	s.NameNodes[1].Fitness.Reaches = []string{"nn1"}
+	if s.Judge(); s.Has(NameNodeUnfit) {
+		t.Errorf("%+v", s.Findings)
+	}
+}

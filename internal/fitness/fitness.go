@@ -1,0 +1,93 @@
+package fitness
+
+import "slices"
+
+// Headroom is how many bytes must stay free beside the snapshots, for the log.
+const Headroom = 8 << 20
+
+// Facts is what a member reports about itself. health.Fitness has the same fields, and explains them.
+type Facts struct {
+	Applied       uint64
+	Settled       uint64
+	StateBytes    int64
+	StateLimit    int64
+	SnapshotBytes int64
+	Free          int64
+	Reaches       []string
+}
+
+// Member is one that is to be judged.
+type Member struct {
+	ID    string
+	Full  bool   // its disk has no room for more log
+	Facts *Facts // nil for a version that reports none; only Full then counts
+}
+
+// Needs is what the group asks of a member. The zero value asks only for room for the log.
+type Needs struct {
+	Applied       uint64   // the log index that it must have applied
+	StateBytes    int64    // of memory that the state takes
+	StateLimit    int64    // the largest that any member has
+	SnapshotBytes int64    // of one snapshot
+	Voters        []string // that run, and that it must reach
+}
+
+// Lack is why a member is not fit.
+type Lack int
+
+// The lacks. Of several, the first one here is named: those that pass by themselves come last.
+const (
+	Nothing      Lack = iota
+	LogRoom           // its disk is full
+	Memory            // as the leader, it would refuse writes that another member would take
+	SnapshotRoom      // it could neither receive a snapshot nor write one
+	Progress          // it has not applied what was committed
+	Link              // it does not reach a voter that runs
+)
+
+// Include raises the needs by the facts of a member that follows the leader, or is the leader.
+// They may be nil.
+func (n *Needs) Include(f *Facts) {
+	if f == nil {
+		return
+	}
+	n.Applied = max(n.Applied, f.Settled)
+	n.StateBytes = max(n.StateBytes, f.StateBytes)
+	n.StateLimit = max(n.StateLimit, f.StateLimit)
+	n.SnapshotBytes = max(n.SnapshotBytes, f.SnapshotBytes)
+}
+
+// Room returns how many bytes a member must have free. A snapshot is on the disk twice while it
+// is received or written.
+func (n Needs) Room() int64 { return 2*n.SnapshotBytes + Headroom }
+
+// Lack is the rule. A namespace that is too large for every member makes none of them unfit, so
+// that a full cluster can still replace a voter, and be restarted with more memory.
+func (n Needs) Lack(m Member) Lack {
+	f := m.Facts
+	switch {
+	case m.Full:
+		return LogRoom
+	case f == nil:
+		return Nothing
+	case f.StateLimit > 0 && f.StateLimit <= n.StateBytes && f.StateLimit < n.StateLimit:
+		return Memory
+	case f.Free > 0 && n.SnapshotBytes > 0 && f.Free < n.Room():
+		return SnapshotRoom
+	case f.Applied < n.Applied:
+		return Progress
+	case len(n.Unreached(m)) > 0:
+		return Link
+	}
+	return Nothing
+}
+
+// Unreached returns the voters that a member with facts must reach, and does not.
+func (n Needs) Unreached(m Member) (ids []string) {
+	for _, id := range n.Voters {
+		if id != m.ID && !slices.Contains(m.Facts.Reaches, id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
