@@ -113,6 +113,7 @@ type Simulator interface {
 	CutOneWay(from, to string) // Heal ends it
 	Delay(id string, delay time.Duration) (undo func())
 	SlowDisks(id string, delay time.Duration)
+	LimitNamespace(id string, bytes int64)  // of memory, from its next start on; 0 for the default
 	BlockRaftPort(id string) (undo func())  // another program takes it, if it is free
 	Image(dirs ...string) (rollBack func()) // copies directories at one instant; their servers must be down for rollBack
 }

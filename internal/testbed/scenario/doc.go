@@ -14,11 +14,11 @@
 //     that they promise. An off-site point fits equal disks, with its keys and policies.
 //  5. Reports. The losses that status and policy claim to survive are survived, while a quorum remains.
 //     What "May stop" names can stop. df agrees with the disks, and what it calls free can be written.
-//     When the status says HEALTHY, a write with the defaults succeeds.
+//     When the status says HEALTHY, a write with the defaults succeeds. So does one during an allowed reboot.
 //  6. Convergence. A healthy cluster returns from a power cut without an operator. After any other
 //     fault, the advice of the status is enough. The Raft group never shrinks by itself. When all is
 //     deleted, the space is back and the NameNodes' states are equal.
 //
 // Start reading at run.round. The tables are operations, settings, procedures, outages, returns,
-// damages and invariants. A new feature is a row in one of them, and changes what each seed does.
+// damages, groupFaults and invariants. A new feature is a row in one of them, and changes what each seed does.
 package scenario

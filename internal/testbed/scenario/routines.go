@@ -66,6 +66,7 @@ func maintain(r *run) {
 	r.bed.Stop(id)
 	if refusal == nil { // so all files can be read without it
 		r.verify(r.cluster, reports, "during a reboot that was allowed", r.below(""))
+		r.expectWritesWithout(id)
 	}
 	r.work(15)
 	r.workFor(pick(r.random, r.Absences))

@@ -95,7 +95,7 @@ func chooseSite(random *rand.Rand, seed uint64, sizes []int) (site Site, voters 
 	return site, voters
 }
 
-func allEvents() []row { return slices.Concat(procedures, outages, returns, damages) }
+func allEvents() []row { return slices.Concat(procedures, outages, returns, damages, groupFaults) }
 
 // Selection returns the Only of a driver for a pattern, or nil for an empty one. It ends the test
 // if the pattern matches no procedure or fault.
