@@ -133,6 +133,8 @@ type Config struct {
 	// with the leadership, and Lead must then return soon. An error while
 	// still leading hands the leadership to another member. Optional.
 	Lead func(ctx context.Context, g *Group) error
+	// HoldsBack tells a leader not to give a fit member its vote yet. Optional.
+	HoldsBack func(id dfs.NodeID) bool
 	// Check tells whether the directory is still the one that was opened. It is
 	// asked every second, and before each snapshot; an error, or no answer within DiskTimeout, is reported
 	// to Fatal. Optional.
@@ -197,6 +199,9 @@ func (c Config) prepared() (Config, error) {
 	}
 	if c.Memory == nil {
 		c.Memory = func() (int64, int64) { return 0, 0 }
+	}
+	if c.HoldsBack == nil {
+		c.HoldsBack = func(dfs.NodeID) bool { return false }
 	}
 	if c.Refused == nil {
 		c.Refused = func(error) {}

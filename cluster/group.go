@@ -193,7 +193,7 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 	g.membershipChanges = &membershipChanges{
 		state: state, leader: g.leadership, reads: g.readIndex, identity: g.identity, space: g.succession, fitness: g.fitnessWatch,
 		raft: g.raft, port: g.port, transport: g.transport, dir: g.dir, machine: machine,
-		logger: c.Logger, level: c.Level, version: c.Version, changes: make(chan struct{}, 1),
+		logger: c.Logger, level: c.Level, version: c.Version, holdsBack: c.HoldsBack, changes: make(chan struct{}, 1),
 	}
 }
 

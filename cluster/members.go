@@ -37,8 +37,9 @@ type membershipChanges struct {
 	dir       *raftdir.Dir
 	machine   *stateMachine
 	logger    hclog.Logger
-	level     func() uint64 // Config.Level
-	version   string        // Config.Version
+	level     func() uint64         // Config.Level
+	version   string                // Config.Version
+	holdsBack func(dfs.NodeID) bool // Config.HoldsBack
 
 	changes chan struct{} // one token, held for the length of a change
 }

@@ -25,7 +25,7 @@ func (m *membershipChanges) promoteNonvoters(ctx context.Context) {
 			return
 		}
 		for _, s := range m.state.servers() {
-			if s.Suffrage != raft.Voter && m.mayVote(ctx, s, applied) {
+			if s.Suffrage != raft.Voter && !m.holdsBack(dfs.NodeID(s.ID)) && m.mayVote(ctx, s, applied) {
 				m.promote(ctx, s)
 			}
 		}

@@ -200,5 +200,11 @@ func (n *NameNode) leadingMembers() *members.Leadership {
 	return nil
 }
 
+// holdsBack tells whether the NameNode of a server has to wait for its vote.
+func (n *NameNode) holdsBack(id dfs.NodeID) bool {
+	l := n.leadingMembers()
+	return l == nil || l.Votes.HoldsBack(string(id))
+}
+
 // leads tells whether this NameNode has the duties of a leader.
 func (n *NameNode) leads() bool { return n.lead.Load() != nil }

@@ -269,6 +269,7 @@ func (n *NameNode) openGroup(ctx context.Context) (*cluster.Group, error) {
 		ClusterID:         n.clusterID,
 		Admit:             n.askForAdmission,
 		Lead:              n.leadGroup,
+		HoldsBack:         n.holdsBack,
 		Check:             n.meta.Check,
 		Timing:            n.config.Timing,
 		SnapshotThreshold: n.config.SnapshotThreshold,

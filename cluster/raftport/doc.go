@@ -10,6 +10,7 @@
 //	greet.go        it says who it is; welcome.go, vouch.go and cluster/seat decide
 //	receive.go      its messages are read, within pace.go's time
 //	judge.go        and judged, together with terms.go
+//	candidates.go   a candidate counts although this node has missed its joining
 //	heartbeat.go    a heartbeat does not wait for a main loop that is busy
 //	install.go      a snapshot is received into a file first
 //	                then raft gets them from Transport.Consumer

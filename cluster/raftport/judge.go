@@ -50,8 +50,10 @@ func (rc *receiver) judge(m wire.Message, from *sender) error {
 		}
 		return err
 	case *raft.RequestVoteRequest:
+		rc.passAsVoter(&q.RPCHeader, q.LastLogTerm, q.LastLogIndex)
 		return judgeEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
 	case *raft.RequestPreVoteRequest:
+		rc.passAsVoter(&q.RPCHeader, q.LastLogTerm, q.LastLogIndex)
 		return judgeEnd(q.Term, q.LastLogIndex, q.LastLogTerm)
 	case *raft.InstallSnapshotRequest:
 		if err := rc.judgeLeader(reign{from.id, q.Term}); err != nil {

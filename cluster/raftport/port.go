@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/cluster/seat"
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -114,6 +115,7 @@ func New(c Config) *Port {
 	p.Seats = seat.New(seat.Config{
 		Address: c.View.AddressOf, Known: c.View.Known, TermLed: c.View.TermLed,
 		Ask: p.whoIsAt, HangUp: p.connections.hangUp, Spawn: p.spawn,
+		Ahead: func(they member.Info) bool { return c.View.Leader() == "" && isAhead(they, c.View.Self()) },
 	})
 	return p
 }

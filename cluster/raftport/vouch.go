@@ -93,6 +93,8 @@ func (p *Port) isVouchedFor(ctx context.Context, h wire.Hello, others []raft.Ser
 			switch {
 			case w.IsMember:
 				return true
+			case w.Answers && p.view.Leader() == "" && isAhead(h.Info(), w.Info):
+				// It may have missed the same change as this node, so its denial does not count.
 			case w.Answers:
 				reached, answered = reached+1, answered+1
 			case w.Info.ID != "":

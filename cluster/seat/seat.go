@@ -45,6 +45,9 @@ type Config struct {
 	Ask     func(addr string) (member.Info, error)
 	HangUp  func(id dfs.NodeID, but uint64) // closes raft's connections with all processes but one
 	Spawn   func(func()) bool               // runs a function in the background, unless shutting down
+
+	// Ahead tells whether this node has no leader, and an older log than another node. It may be nil.
+	Ahead func(member.Info) bool
 }
 
 // seat is guarded by the mu of its seats.
@@ -98,7 +101,7 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 	if addr == "" {
 		return wire.StatusOK, "" // there is no seat to take
 	}
-	said := t.said(c.ID)
+	said := t.saidOf(c)
 	t.mu.Lock()
 	s := t.seat(c.ID)
 	verdict, reason, sure := s.look(c, said, t.TermLed())
@@ -123,7 +126,7 @@ func (t *Table) Decide(ctx context.Context, c Claim, take bool) (wire.Status, st
 	case <-check.done:
 	case <-ctx.Done():
 	}
-	said = t.said(c.ID)
+	said = t.saidOf(c)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s.waiting--
@@ -348,6 +351,16 @@ func (t *Table) said(id dfs.NodeID) member.Known {
 	k, ok := t.Known(id)
 	if !ok || k.Removed {
 		return member.Known{}
+	}
+	return k
+}
+
+// saidOf is said, without a meta-dir that is outdated. Only a leader gives a new meta-dir a log, and
+// only after the old one was removed. So one that is ahead of this node has joined while this was away.
+func (t *Table) saidOf(c Claim) member.Known {
+	k := t.said(c.ID)
+	if k.Instance != "" && k.Instance != c.Instance && t.Ahead != nil && t.Ahead(c.Info) {
+		k.Instance = ""
 	}
 	return k
 }

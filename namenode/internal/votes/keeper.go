@@ -54,6 +54,7 @@ type Keeper struct {
 	invitation  invitation
 	failures    map[string]failure // by the name of a server
 	spares      []string           // the NameNode IDs of all servers that are no members
+	heldBack    []string           // those of the servers that get no vote now
 }
 
 type removal struct {
@@ -110,6 +111,12 @@ func (k *Keeper) Observe(status *health.Status) {
 		k.removals <- removal{next, slices.Clone(status.NameNodes)}
 	}
 	k.wanted = g.wanted
+	k.heldBack = nil
+	for _, s := range servers {
+		if g.missesOneThatStays() && s.DataNode != nil && s.DataNode.Server != nil {
+			k.heldBack = append(k.heldBack, cmp.Or(s.Report.NameNode, s.Name))
+		}
+	}
 	status.Votes = &health.Votes{Wanted: g.wanted, Invited: next.invite, Replaceable: g.mayReplace && len(g.spares) > 0}
 	for _, name := range slices.Sorted(maps.Keys(k.failures)) {
 		status.Votes.Failures = append(status.Votes.Failures, health.JoinFailure{Server: name, Problem: k.failures[name].problem})
@@ -194,6 +201,7 @@ func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, 
 			continue
 		}
 		m := member{id: n.ID, server: s.Name, votes: s.Votes(), leads: n.ID == status.Leader}
+		m.follows = n.Reachable && n.Follows == status.Leader
 		m.well = status.Lacks(&s) == "" && !n.Conflict
 		k.steps[m.id] = n.Steps
 		if !m.well && (m.votes || !catchesUp(status, n, stepsBefore[m.id])) {
@@ -278,6 +286,14 @@ func (k *Keeper) Invites(nameNode string, size int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.invitation.isFor(nameNode) && size <= k.invitation.size
+}
+
+// HoldsBack tells whether the NameNode of a server has to wait for its vote, because a voter has become
+// unreachable since it was invited. A separate NameNode is added by an operator, and never waits.
+func (k *Keeper) HoldsBack(nameNode string) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.Contains(k.heldBack, nameNode)
 }
 
 // Refused takes note of why an invited NameNode was not added.

@@ -27,9 +27,10 @@ type member struct {
 	leads    bool
 	expected bool // its server is in maintenance, or restarting
 
-	well   bool          // it follows the leader, and is fit
-	unwell time.Duration // for how long it has not been well
-	silent time.Duration // for how long it has not responded
+	follows bool          // it responds, and hears the leader
+	well    bool          // it follows the leader, and is fit
+	unwell  time.Duration // for how long it has not been well
+	silent  time.Duration // for how long it has not responded
 }
 
 // spare is a server that may be invited now.
@@ -69,15 +70,29 @@ func (g *group) next() step {
 	}
 	switch size := len(g.members); {
 	case size < g.wanted:
-		return step{invite: g.bestSpare().name}
+		return g.grow()
 	case !g.mayReplace:
 		return step{}
 	case size > g.wanted:
 		return g.shrink()
 	case slices.ContainsFunc(g.members, member.isGone):
-		return step{invite: g.bestSpare().name}
+		return g.grow()
 	}
 	return g.spread()
+}
+
+// grow invites a spare, unless a voter would miss that.
+func (g *group) grow() step {
+	if g.missesOneThatStays() {
+		return step{}
+	}
+	return step{invite: g.bestSpare().name}
+}
+
+// missesOneThatStays tells whether a voter is unreachable that is not about to be replaced. One more
+// voter could raise the quorum while that one is away, and up to 0.9.0 it would not vote for the new one.
+func (g *group) missesOneThatStays() bool {
+	return slices.ContainsFunc(g.members, func(m member) bool { return m.votes && !m.follows && !(g.mayReplace && m.isGone()) })
 }
 
 func (m member) isGone() bool { return m.silent >= goneAfter && !m.expected }

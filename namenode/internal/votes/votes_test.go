@@ -381,3 +381,17 @@ func TestAJoinerKeepsItsPlaceWhileItMakesProgress(t *testing.T) {
 		}
 	})
 }
+
+func TestNoVoterIsAddedWhileOneThatStaysIsAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1, 5).with("abcde", 3)
+		w.machines[1].up = false
+		if w.run(goneAfter - time.Minute); w.changes > 0 || !w.keeper.HoldsBack("s03") || w.keeper.HoldsBack("a daemon") {
+			t.Errorf("the group is %s, after %d changes", w.group(), w.changes)
+		}
+		w.machines[1].up = true
+		if w.run(time.Minute); w.group() != "abcde" || w.keeper.HoldsBack("s03") {
+			t.Errorf("with all voters back, the group is %s", w.group())
+		}
+	})
+}
