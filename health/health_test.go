@@ -71,6 +71,11 @@ var cases = []struct {
 	{NameNodeUnfit, AtRisk, func(s *Status) { reporting(s); s.NameNodes[1].Fitness.StateLimit = 1 << 20 }, "On host2, raise -memory"},
 	{NameNodeUnfit, AtRisk, func(s *Status) { reporting(s); s.NameNodes[1].Fitness.Reaches = []string{"nn1"} }, "from host2 to host3:7000"},
 	{NameNodeJoining, Healthy, func(s *Status) { s.NameNodes[1].Role = "nonvoter" }, "not a voter"},
+	{ServerKeptOut, AtRisk, func(s *Status) { s.Votes, s.DataNodes[3].Server = &Votes{Wanted: 5}, &Server{KeptOut: true} }, "`dfs admin join dn4`"},
+	{ServerKeptOut, Healthy, func(s *Status) { s.Votes, s.DataNodes[3].Server = &Votes{Wanted: 3}, &Server{KeptOut: true} }, "dn4 takes no vote"},
+	{VoteUnwanted, Healthy, func(s *Status) {
+		s.Votes, s.DataNodes[1].Server = &Votes{Wanted: 3}, &Server{NameNode: "nn2", Level: 11}
+	}, "dn2 has --voters 0"},
 	{FewNameNodes, Healthy, func(s *Status) { s.NameNodes = s.NameNodes[:1] }, "1 voting NameNode,"},
 	{MetaDirFull, AtRisk, func(s *Status) { s.NameNodes[2].MetaFull = true }, "On host3"},
 	{MetaDirLow, Healthy, func(s *Status) { s.NameNodes[2].MetaFree = 100 << 20 }, "100.0 MiB"},

@@ -15,6 +15,9 @@ type Server struct {
 	NameNodeProblem string `json:"namenode_problem,omitempty"`
 	// Voters is its --voters; 0 also while an operator keeps it out of the Raft group, and before 0.8.0.
 	Voters int `json:"voters,omitempty"`
+	// KeptOut says that it would take a vote, but was removed from the Raft group by an operator, a
+	// recovery or a restore. It is false up to 0.9.0.
+	KeptOut bool `json:"kept_out,omitempty"`
 	// Level is the highest feature level that its version supports; 0 before 0.9.0.
 	Level uint64 `json:"level,omitempty"`
 	// StateLimit and Free are what its NameNode would report in Fitness; 0 up to 0.9.0.

@@ -21,6 +21,12 @@ type ServerStatus struct {
 // Votes tells whether the server counts for the quorum.
 func (s *ServerStatus) Votes() bool { return s.NameNode != nil && s.NameNode.Role != "nonvoter" }
 
+// GivesUpVote tells whether the server is a member, and was started with --voters 0. Before 0.9.0, that
+// flag cannot be told from a server that reports none.
+func (s *ServerStatus) GivesUpVote() bool {
+	return s.NameNode != nil && s.Report.NameNode != "" && s.Report.Level > 0 && s.Report.Voters == 0 && !s.Report.KeptOut
+}
+
 // ServerList joins DataNodes and NameNodes into servers, by name. Each is in exactly one.
 // It says nothing useful of separate daemons: see Status.Servers.
 func (s *Status) ServerList() []ServerStatus {

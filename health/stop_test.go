@@ -90,7 +90,7 @@ func TestAdviceForServersIsNotForDaemons(t *testing.T) {
 		asServers(s)
 		s.Judge()
 		for _, advice := range s.Advice {
-			if ofDaemons.MatchString(advice) && !strings.Contains(advice, "a separate NameNode") {
+			if ofDaemons.MatchString(advice) && !strings.Contains(advice, "a separate NameNode") && c.cause != ServerKeptOut && c.cause != VoteUnwanted { // these two change the vote of a server
 				t.Errorf("%s: %s", c.cause, advice)
 			}
 		}

@@ -2,8 +2,12 @@ package health
 
 import "fmt"
 
-// SpareCannotJoin is the cause of a finding about a server that the leader has invited to take a vote.
-const SpareCannotJoin Cause = "spare_cannot_join" // at risk: a spare server could not take a vote; a notice while no voter is missing
+// The causes about the vote of a server.
+const (
+	SpareCannotJoin Cause = "spare_cannot_join" // at risk: a spare server could not take a vote; a notice while no voter is missing
+	ServerKeptOut   Cause = "server_kept_out"   // at risk: a server runs, but was removed from the Raft group by an operator, a recovery or a restore; a notice while no voter is missing
+	VoteUnwanted    Cause = "vote_unwanted"     // notice: a voter was started with `--voters 0`, and no spare has taken its vote yet
+)
 
 // Votes is how the leader keeps the Raft group of a cluster of servers complete.
 type Votes struct {
@@ -26,6 +30,8 @@ func (j *judge) votes() {
 	if j.Votes != nil {
 		wanted = j.Votes.Wanted
 		j.failedSpares(all-len(down) < wanted)
+		j.keptOut(all-len(down) < wanted)
+		j.unwantedVotes()
 	}
 	switch {
 	case all < 3:
@@ -36,7 +42,7 @@ func (j *judge) votes() {
 		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The Raft group has %s, so the loss of one machine stops the cluster.", counted(all, "voting NameNode", "voting NameNodes")), advice)
 	case all < wanted:
 		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The Raft group has %d of %d voters.", all, wanted), addMachine,
-			"A server takes no vote with `--voters 0`, nor after `dfs admin remove` until its meta-dir is deleted. `dfs admin config set voters N` changes the number.")
+			"A server takes no vote with --voters 0, nor while a voter is unreachable. `dfs admin config set voters N` changes the number.")
 	}
 }
 
@@ -53,6 +59,30 @@ func (j *judge) failedSpares(needed bool) {
 			p := j.ofDataNode(s.DataNode)
 			j.add(SpareCannotJoin, state, s.Name, fmt.Sprintf("Server %s could not take a vote: %s.", s.Name, quoted(failure.Problem)),
 				fmt.Sprintf("On %s, find the cause with %s. The leader tries again while it needs a voter, and at once after %s.", p.host, p.log(), p.systemctl("restart")))
+		}
+	}
+}
+
+// keptOut names the servers that wait for an operator before they vote again.
+func (j *judge) keptOut(needed bool) {
+	state := Healthy
+	if needed {
+		state = AtRisk
+	}
+	for _, s := range j.servers {
+		if !s.Report.KeptOut || s.NameNode != nil || !s.DataNode.answers() || s.DataNode.Service != "in_service" {
+			continue
+		}
+		j.add(ServerKeptOut, state, s.Name, fmt.Sprintf("Server %s takes no vote: it was removed from the Raft group, or the cluster was recovered or restored without it.", s.Name),
+			fmt.Sprintf("Run `dfs admin join %s`; the server keeps its old meta-dir as meta.old-TIME. If it is never to vote, start it with --voters 0.", s.Name))
+	}
+}
+
+func (j *judge) unwantedVotes() {
+	for i := range j.servers {
+		if s := &j.servers[i]; s.GivesUpVote() {
+			j.add(VoteUnwanted, Healthy, s.Name, fmt.Sprintf("Server %s has --voters 0, and keeps its vote until a spare server has taken it.", s.Name),
+				fmt.Sprintf("That needs a fit spare, fit voters and a finalized upgrade. To go on with one voter fewer, run `dfs admin remove %s`.", s.NameNode.ID))
 		}
 	}
 }

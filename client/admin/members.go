@@ -32,7 +32,8 @@ func groupOf(reply protocol.LeaderReply) Group {
 	return group
 }
 
-// Join lets a waiting NameNode into the group, first as a non-voter.
+// Join lets a waiting NameNode into the group, first as a non-voter. For a server that is kept out
+// of the group, only the ID is needed: it sets its old meta-dir aside, and becomes a spare.
 func (c *Client) Join(ctx context.Context, member Address) error {
 	return c.call(ctx, protocol.JoinCluster, leader.Call{
 		Body: protocol.JoinRequest{ID: dfs.NodeID(member.ID), RaftAddr: member.RaftAddr, URL: member.URL},

@@ -234,6 +234,8 @@ type ServerPlan struct {
 	Voters   int          `json:"voters"`             // how many the group should have; 0 until that is known
 	Invited  dfs.NodeID   `json:"invited,omitempty"`  // the server that is to start a NameNode and join
 	Replaced []dfs.NodeID `json:"replaced,omitempty"` // the NameNodes that the leader has removed, and no operator
+	// Readmitted are servers that were kept out, and that an operator lets vote again.
+	Readmitted []dfs.NodeID `json:"readmitted,omitempty"`
 	// Config changes whenever the settings of the cluster do. It is "" if they must be fetched to know.
 	Config string `json:"config,omitempty"`
 }
@@ -244,8 +246,8 @@ func (r *LeaderReply) Leads() bool { return r.Leader != nil && r.Leader.ID == r.
 // JoinRequest is the body of POST /cluster/join.
 type JoinRequest struct {
 	ID       dfs.NodeID `json:"id" dfs:"required"`
-	RaftAddr string     `json:"raft_addr" dfs:"required"`
-	URL      string     `json:"url" dfs:"required"`
+	RaftAddr string     `json:"raft_addr"` // these two are not needed for a server that is kept out
+	URL      string     `json:"url"`
 	// Limit, when above 0, refuses a new member of a group that has so many already. A server
 	// always sends it, and is refused unless the leader has invited it.
 	Limit int `json:"limit,omitempty"`

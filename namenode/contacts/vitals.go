@@ -68,6 +68,7 @@ func cleanServer(said *health.Server) *health.Server {
 	clean := &health.Server{Dir: printable(said.Dir, maxDir), Encryption: cleanEncryption(said.Encryption)}
 	clean.NameNodeProblem, clean.Voters = printable(said.NameNodeProblem, maxSentence), max(0, said.Voters)
 	clean.Level = said.Level
+	clean.KeptOut = said.KeptOut
 	clean.StateLimit = max(0, said.StateLimit)
 	clean.Free = max(0, said.Free)
 	if _, err := dfs.ParseNodeID(said.NameNode); err == nil {

@@ -22,14 +22,23 @@ func (m *Members) joinCluster(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
-	command, err := memberCommand(request.ID, request.RaftAddr, request.URL)
-	if err != nil {
+	if _, err := dfs.ParseNodeID(string(request.ID)); err != nil {
 		return calls.Reply{}, err
 	}
 	c.Subject = string(request.ID)
 	l := m.Leading()
 	if l == nil {
 		return calls.Reply{}, calls.NotLeader()
+	}
+	if request.Limit == 0 && l.Votes != nil && l.Votes.Readmit(string(request.ID)) {
+		return calls.OK(protocol.Empty{}), nil
+	}
+	if request.RaftAddr == "" && request.URL == "" {
+		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "%s is no server that is kept out of the Raft group; a separate NameNode needs its Raft address and its URL", request.ID)
+	}
+	command, err := memberCommand(request.ID, request.RaftAddr, request.URL)
+	if err != nil {
+		return calls.Reply{}, err
 	}
 	m.resizing.Lock()
 	defer m.resizing.Unlock()

@@ -21,6 +21,9 @@ func (m *Members) serverPlan() *protocol.ServerPlan {
 	}
 	wanted, invited := l.Votes.Plan()
 	plan := &protocol.ServerPlan{Voters: wanted, Invited: dfs.NodeID(invited)}
+	for _, name := range l.Votes.Readmitted() {
+		plan.Readmitted = append(plan.Readmitted, dfs.NodeID(name))
+	}
 	term := m.Group.Term()
 	m.State.Read(func(s *fsm.State) {
 		for _, record := range s.Members() {

@@ -3,7 +3,11 @@
 package troubles
 
 import (
+	"errors"
+	"io/fs"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -38,6 +42,17 @@ func voteTroubles() []trouble {
 		alerts:  []string{"DFSNoLeader"},
 		remedy:  []step{run("systemctl start dfs")},
 	}, {
+		name: "a server is removed from the Raft group",
+		bring: func(s *scene) {
+			s.WaitUntil("s2 has seen itself in the group", func() bool { // or else it would return by itself
+				_, err := os.Stat(filepath.Join(s.Dir("s2"), "may-rejoin"))
+				return errors.Is(err, fs.ErrNotExist)
+			})
+			s.do("dfs admin remove s2")
+		},
+		finds:  []finding{{health.ServerKeptOut, health.AtRisk, "s2 takes no vote"}},
+		remedy: []step{run("dfs admin join")},
+	}, {
 		name:    "the clock of the leader is wrong",
 		bring:   func(s *scene) { s.setClock("s3", "-30s"); s.lead("s3") },
 		finds:   []finding{{health.ClockWrong, health.AtRisk, "seconds behind the others"}},
@@ -57,6 +72,11 @@ func voteTroubles() []trouble {
 		finds:  []finding{{health.ClusterTimeOff, health.AtRisk, "ahead of the clock of"}},
 		alerts: []string{"DFSClusterTimeOff"},
 		remedy: []step{run("dfs admin accept-clock")},
+	}, {
+		name:   "a voter is told not to vote, and there is no spare",
+		bring:  func(s *scene) { s.restart("s3", "--voters", "0") },
+		finds:  []finding{{health.VoteUnwanted, health.Healthy, "s3 has --voters 0"}},
+		remedy: []step{run("dfs admin remove")},
 	}}
 }
 

@@ -98,7 +98,7 @@ func TestWrongCommandLines(t *testing.T) {
 		{"setrep 0 a", "1 to 16"},
 		{"setrep 17 a", "1 to 16"},
 		{"version a", "unknown command"},
-		{"admin join nn4", "accepts 3 arg"},
+		{"admin join nn4 h:1", "the ID, RAFT_ADDR and HTTP_URL"},
 		{"admin remove", "accepts 1 arg"},
 		{"admin transfer a b", "at most 1"},
 		{"admin drain", "accepts 1 arg"},

@@ -28,7 +28,7 @@ import (
 //	member     runs      yes     it gets its vote from the leader when it has caught up
 //	failed     no        either  as it was, damaged or lost; the status shows voter.trouble
 //	removed    no        no      marked as removed
-//	kept out   no        no      marked as removed; the server reports that it takes no vote
+//	kept out   no        no      marked as removed, or of an earlier generation; the status names the server
 //	witness    either    either  has commits that the group has lost in a rollback; it is never touched
 //
 //	spare    -> invited   the leader names this server
@@ -40,7 +40,7 @@ import (
 //	member   -> removed   the leader tells the NameNode that it is no member
 //	removed  -> spare     the leader has replaced it, or mayRejoinFile exists; the meta-dir is set aside
 //	removed  -> kept out  otherwise: an operator has removed it, or the group is of a later generation
-//	kept out -> spare     an operator deletes the meta-dir
+//	kept out -> spare     an operator runs 'dfs admin join', which sets the meta-dir aside, or deletes it
 
 // rejoinPause keeps a disk that damages every meta-dir from being filled with them.
 const rejoinPause = time.Hour
@@ -86,7 +86,8 @@ func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, e
 	// After a restore or a recovery, an earlier member may have changes that the new group never had.
 	sameHistory := meta.ClusterID == "" || string(meta.ClusterID) == group.ClusterID && meta.Generation == group.Generation
 	mayReturn := sameHistory && (group.HasReplaced(v.record.NameNodeID) || v.mayRejoin())
-	v.staysOut.Store(!listed && (meta.Removed || v.node != nil && meta.ClusterID != "") && !mayReturn)
+	isFormer := meta.Removed || !sameHistory || v.node != nil && meta.ClusterID != ""
+	v.staysOut.Store(!listed && isFormer && !mayReturn)
 	lost := errors.Is(unread, fs.ErrNotExist) && v.node == nil
 	switch {
 	case lost && !listed:
@@ -96,6 +97,8 @@ func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, e
 	case lost && v.record.Welcomed:
 		v.report("its meta-dir is lost")
 		return false, v.rejoin(ctx, listed)
+	case v.staysOut.Load() && group.Readmits(v.record.DataNodeID):
+		return false, v.comeBack()
 	case meta.Removed && (v.node != nil || listed):
 		return false, nil // it is just ending, or the group is of before that
 	case meta.Removed && mayReturn:
@@ -141,8 +144,22 @@ func (v *voter) stayOut() {
 	v.clearFailure()
 	if !v.toldStaysOut {
 		v.toldStaysOut = true
-		v.logger.Info("this server continues without a NameNode; it can get a new one once the meta-dir is deleted", "meta_dir", v.plan.nameNode.MetaDir)
+		v.logger.Info("this server continues without a NameNode; to let it vote again, run 'dfs admin join "+string(v.record.DataNodeID)+"'", "meta_dir", v.plan.nameNode.MetaDir)
 	}
+}
+
+// comeBack makes a server that was kept out a spare.
+func (v *voter) comeBack() error {
+	if err := v.stop(); err != nil {
+		return err
+	}
+	if err := v.setAside(); err != nil {
+		v.report(err.Error())
+		return err
+	}
+	v.clearFailure()
+	v.toldStaysOut = false
+	return nil
 }
 
 // rejoin gives up the state and the place of this member, which leaves a vacancy. A leader that was

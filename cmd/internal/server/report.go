@@ -82,7 +82,9 @@ func (r *reporter) report(problem string) {
 	if r.voter.running.Load() != nil {
 		report.NameNode = r.nameNodeID
 	}
-	if !r.voter.staysOut.Load() {
+	if r.voter.staysOut.Load() {
+		report.KeptOut = r.voters > 0
+	} else {
 		report.Voters = r.voters
 	}
 	if failure := r.voter.problem.Load(); failure != nil {

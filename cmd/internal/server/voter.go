@@ -49,7 +49,7 @@ type voter struct {
 	retired      bool // its backups were moved aside since it last had a NameNode
 
 	running  atomic.Pointer[namenode.NameNode] // node, for those without the lock
-	staysOut atomic.Bool                       // an operator has removed it from the group
+	staysOut atomic.Bool                       // an operator, a recovery or a restore has removed it from the group
 	problem  atomic.Pointer[string]            // for the status; nil for none
 }
 

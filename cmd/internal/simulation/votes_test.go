@@ -185,6 +185,56 @@ func TestARemovalByAnOperatorLastsWhateverTheServerSees(t *testing.T) {
 	})
 }
 
+func TestAServerThatIsKeptOutIsNamedAndComesBackByOneCommand(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, Server{}, Server{}, Server{})
+		w.awaitVoters("s1", "s2", "s3")
+		w.run("touch", "/file")
+		time.Sleep(5 * time.Second)
+		w.run("admin", "remove", "s3")
+		if status := w.awaitFinding(health.ServerKeptOut, "s3 takes no vote"); status.State != health.AtRisk {
+			t.Errorf("with two voters on three servers, the cluster is %s", status.State)
+		}
+		w.run("admin", "join", "s3", w.Address("s3", RaftPort), "https://"+w.Address("s3", NameNodePort))
+		w.awaitVoters("s1", "s2", "s3")
+
+		w.Kill()
+		w.run("namenode", "recover", "-dir", w.Dir("s1"))
+		w.Start()
+		for _, id := range []string{"s2", "s3"} {
+			w.awaitFinding(health.ServerKeptOut, id+" takes no vote")
+			if got := w.run("admin", "join", id); !strings.Contains(got, id+" is a voting member") {
+				t.Errorf("dfs admin join says %q", got)
+			}
+		}
+		w.awaitVoters("s1", "s2", "s3")
+		w.run("stat", "/file")
+		if old := w.glob("s2", "meta.old-*"); len(old) != 1 {
+			t.Errorf("s2 has kept %v", old)
+		}
+		if _, err := w.Dfs("admin", "join", "s9"); err == nil || !strings.Contains(err.Error(), "there is no server s9") {
+			t.Errorf("an unknown name: %v", err)
+		}
+	})
+}
+
+func TestAVoterWithVoters0GivesUpItsVoteToASpare(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, Server{}, Server{}, Server{})
+		w.awaitVoters("s1", "s2", "s3")
+		checkMargin := w.keepMargin(3)
+		w.Stop("s2")
+		w.StartServer("s2", "--voters", "0")
+		w.awaitFinding(health.VoteUnwanted, "s2 has --voters 0")
+		w.run("admin", "transfer", "s2")
+		w.AddServer(Server{})
+		w.awaitVoters("s1", "s3", "s4")
+		checkMargin()
+		time.Sleep(10 * time.Second)
+		w.await("nothing is left to say", time.Minute, func(s *health.Status) bool { return !s.Has(health.VoteUnwanted) && !s.Has(health.ServerKeptOut) })
+	})
+}
+
 func TestTheNumberOfVotersBelongsToTheCluster(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		all := []string{"s1", "s2", "s3", "s4", "s5"}

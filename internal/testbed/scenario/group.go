@@ -3,16 +3,19 @@ package scenario
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/health"
 )
 
-// groupFaults leave every server running, and make some voters unfit to lead.
+// groupFaults make some voters unfit to lead, or ignorant of the group.
 var groupFaults = []row{
 	{"leave voters too little memory, then reboot", shrinkVoters, several | simulated},
 	{"cut the link between two followers, then reboot", cutFollowers, several},
+	{"change the group while a voter is off", changeGroupWithoutOne, several | resizes | simulated},
 }
 
 const (
@@ -52,6 +55,47 @@ func cutFollowers(r *run) {
 	r.bed.Cut(pair[0], pair[1])
 	r.undo = append(r.undo, func() { r.bed.Heal(pair[0], pair[1]) })
 	rebootWhatMayStop(r)
+}
+
+// changeGroupWithoutOne adds voters and removes one while a third is off. When the leader then dies, the
+// one that was off is needed for a majority, and has never heard of the other voters that are left.
+func changeGroupWithoutOne(r *run) {
+	const goneAfter = 5 * time.Minute
+	if len(r.bed.Servers()) == r.wantedVoters {
+		addServer(r)
+	}
+	r.settle()
+	r.expect(convergence, "no vote is moving", func() bool {
+		status := r.status()
+		return len(status.NameNodes) == r.wantedVoters && status.Votes != nil && status.Votes.Invited == ""
+	})
+	leader := r.leader()
+	followers := shuffled(r.random, filter(r.voters(), func(id string) bool { return id != leader }))
+	off, removed := followers[0], followers[1]
+	r.note("== the fault hits %s; the leader is %s", off, leader)
+	r.troubled = true
+	r.bed.Kill(off)
+	time.Sleep(noticed)
+	r.must("admin", "config", "set", "voters", "7")
+	r.workFor(goneAfter / 2)
+	if voters := r.voters(); len(voters) > r.wantedVoters {
+		r.violate(convergence, "fault", "while %s is off, the group has grown to %v", off, voters)
+	}
+	r.workFor(goneAfter / 2)
+	r.expect(convergence, "the spares vote", func() bool {
+		voters := filter(r.status().NameNodes, func(n health.NameNode) bool { return n.Role != admin.RoleNonvoter })
+		return len(voters) == min(7, len(r.bed.Servers()))
+	})
+	r.must("admin", "remove", removed)
+	r.note("== the fault hits %s, and %s returns", leader, off)
+	r.bed.Kill(leader)
+	r.bed.Start(off)
+	r.note("== %s is elected", r.leader())
+	r.heal()
+	r.must("admin", "config", "set", "voters", strconv.Itoa(r.wantedVoters))
+	r.must("admin", "join", removed)
+	r.settle()
+	r.must("admin", "config", "unset", "voters")
 }
 
 // rebootWhatMayStop reboots each server that gets the turn.

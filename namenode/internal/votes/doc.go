@@ -7,5 +7,6 @@
 // The plan is in the leader's memory only. A new leader derives it again from the status.
 //
 // plan.go has the rule, as a pure function. keeper.go feeds it with statuses and carries it out.
+// readmit.go has an operator's orders for servers that are kept out.
 // The states of a server's vote are listed in cmd/internal/server/rejoin.go.
 package votes

@@ -55,6 +55,7 @@ type Keeper struct {
 	failures    map[string]failure // by the name of a server
 	spares      []string           // the NameNode IDs of all servers that are no members
 	heldBack    []string           // those of the servers that get no vote now
+	keptOut     map[string]bool    // by the name of such a server: whether an operator has readmitted it
 }
 
 type removal struct {
@@ -94,6 +95,7 @@ func (k *Keeper) Observe(status *health.Status) {
 	defer k.mu.Unlock()
 	now, servers := time.Now(), status.ServerList()
 	k.noteFailures(status, servers, now)
+	k.noteKeptOut(servers)
 	g := k.describe(status, servers, now)
 	next := g.next()
 	if next.invite != k.invitation.server {
@@ -200,7 +202,7 @@ func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, 
 			}
 			continue
 		}
-		m := member{id: n.ID, server: s.Name, votes: s.Votes(), leads: n.ID == status.Leader}
+		m := member{id: n.ID, server: s.Name, votes: s.Votes(), leads: n.ID == status.Leader, leaves: s.GivesUpVote()}
 		m.follows = n.Reachable && n.Follows == status.Leader
 		m.well = status.Lacks(&s) == "" && !n.Conflict
 		k.steps[m.id] = n.Steps

@@ -25,6 +25,7 @@ type member struct {
 	rack     string
 	votes    bool
 	leads    bool
+	leaves   bool // its server has --voters 0
 	expected bool // its server is in maintenance, or restarting
 
 	follows bool          // it responds, and hears the leader
@@ -77,6 +78,8 @@ func (g *group) next() step {
 		return g.shrink()
 	case slices.ContainsFunc(g.members, member.isGone):
 		return g.grow()
+	case g.mayMove && g.leaver() != nil:
+		return g.grow()
 	}
 	return g.spread()
 }
@@ -99,6 +102,16 @@ func (m member) isGone() bool { return m.silent >= goneAfter && !m.expected }
 
 func (g *group) settled() bool {
 	return !slices.ContainsFunc(g.members, func(m member) bool { return !m.well })
+}
+
+// leaver returns a member that gives up its vote, or nil. It waits while one that stays is not well. If
+// it leads, its removal makes it hand over, and the next leader removes it.
+func (g *group) leaver() *member {
+	at := slices.IndexFunc(g.members, func(m member) bool { return m.leaves })
+	if at < 0 || slices.ContainsFunc(g.members, func(m member) bool { return !m.well && !m.leaves }) {
+		return nil
+	}
+	return &g.members[at]
 }
 
 func (g *group) wellVoters() (count int) {
@@ -162,6 +175,8 @@ func (g *group) shrink() step {
 	switch {
 	case worst.silent >= surplusAfter:
 		return step{remove: worst, why: "it does not respond"}
+	case g.mayMove && g.leaver() != nil:
+		return step{remove: *g.leaver(), why: "it was started with --voters 0"}
 	case worst.silent == 0 && worst.unwell >= surplusAfter:
 		return step{remove: worst, why: "it is not fit to lead"}
 	case !g.mayMove || !g.settled():

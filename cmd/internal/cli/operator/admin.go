@@ -45,70 +45,6 @@ func adminLeader(run *verb.Run) *cobra.Command {
 	}
 }
 
-func adminJoin(run *verb.Run) *cobra.Command {
-	return &cobra.Command{
-		Use:   "join ID RAFT_ADDR HTTP_URL",
-		Short: "Add a waiting NameNode to the Raft group",
-		Long: `Add a NameNode that was started with -join to the Raft group. It catches up and then
-becomes a voter. The command returns when it is a voter and the leader reaches it at
-HTTP_URL, or reports after --timeout what is missing. The group uses the addresses
-given here, even if the NameNode advertises others.`,
-		Example: "  dfs admin join nn4 10.0.0.4:7000 http://10.0.0.4:8000",
-		Args:    cobra.ExactArgs(3),
-		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			member, err := parseJoin(args)
-			if err != nil {
-				return err
-			}
-			lacking := ""
-			votes := func(group admin.Group) bool {
-				lacking = lacks(group, member.ID)
-				return lacking == ""
-			}
-			join := func() error {
-				err := c.Join(ctx, member)
-				if err == nil {
-					lacking = "there has been no leader since"
-				}
-				return err
-			}
-			err = changeMember(ctx, run, c, member.ID, join, votes, fmt.Sprintf("%s is a voting member; leader: ", member.ID), fmt.Sprintf("%s was added, but is not a working member yet", member.ID))
-			if lacking != "" && err != nil {
-				return dfs.Errorf(dfs.CodeOf(err), "%w: %s; see `dfs admin members`", err, lacking)
-			}
-			return err
-		}),
-	}
-}
-
-// lacks tells what keeps a NameNode that was let in from being a voter that is
-// reached, as the leader knows it; "" for nothing.
-func lacks(group admin.Group, id string) string {
-	i := slices.IndexFunc(group.Members, func(m admin.Member) bool { return m.ID == id })
-	switch {
-	case i < 0:
-		return "it is no longer in the Raft group"
-	case group.Members[i].Problem != "" && group.Members[i].Version == "": // with one it was reached, and it is its clock
-		return group.Members[i].Problem
-	case group.Members[i].Role == admin.RoleNonvoter:
-		return "it is still catching up and is not a voter yet, or `dfs status` says what it lacks"
-	}
-	return ""
-}
-
-func parseJoin(args []string) (admin.Address, error) {
-	id, err := nodeID(args[0])
-	if err != nil {
-		return admin.Address{}, err
-	}
-	raftAddr, err := arguments.Named("RAFT_ADDR", dfs.ParseHostPort, args[1])
-	if err != nil {
-		return admin.Address{}, err
-	}
-	url, err := arguments.Named("HTTP_URL", dfs.ParseBaseURL, args[2])
-	return admin.Address{ID: id, RaftAddr: raftAddr, URL: url}, err
-}
-
 // nodeID reads the ID of a daemon from the command line.
 func nodeID(text string) (string, error) {
 	id, err := arguments.Named("ID", dfs.ParseNodeID, text)
@@ -119,8 +55,9 @@ func adminRemove(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove ID",
 		Short: "Remove a NameNode from the Raft group",
-		Long: `Remove a NameNode from the Raft group permanently. Its process exits, and it can only
-join again with an empty meta-dir. A leader transfers leadership first.`,
+		Long: `Remove a NameNode from the Raft group permanently. A separate one exits, and can only join
+again with an empty meta-dir. A server goes on without a vote until 'dfs admin join NAME'.
+A leader transfers leadership first.`,
 		Example: "  dfs admin remove nn2",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {

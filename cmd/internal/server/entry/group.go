@@ -35,6 +35,11 @@ func (g Group) HasReplaced(id dfs.NodeID) bool {
 	return g.Plan != nil && slices.Contains(g.Plan.Replaced, id)
 }
 
+// Readmits tells whether an operator lets a server vote again that is kept out.
+func (g Group) Readmits(server dfs.NodeID) bool {
+	return g.Plan != nil && slices.Contains(g.Plan.Readmitted, server)
+}
+
 // ConfigVersion changes with the settings of the cluster. It is "" if they must be fetched to know.
 func (g Group) ConfigVersion() string {
 	if g.Plan == nil {

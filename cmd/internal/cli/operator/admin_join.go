@@ -1,0 +1,149 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func adminJoin(run *verb.Run) *cobra.Command {
+	return &cobra.Command{
+		Use:   "join ID [RAFT_ADDR HTTP_URL]",
+		Short: "Add a waiting NameNode to the Raft group, or let a server vote again",
+		Long: `Add a NameNode that was started with -join to the Raft group. It catches up and then
+becomes a voter. The command returns when it is a voter and the leader reaches it at
+HTTP_URL, or reports after --timeout what is missing. The group uses the addresses
+given here, even if the NameNode advertises others.
+
+A server needs only its name. One that 'dfs admin remove', a recovery or a restore has
+put out of the group renames its meta-dir to meta.old-TIME, and becomes a spare. If a
+vote is vacant, the command returns when that is taken.`,
+		Example: "  dfs admin join host3\n  dfs admin join nn4 10.0.0.4:7000 http://10.0.0.4:8000",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 && len(args) != 3 {
+				return arguments.Errorf("give the name of a server, or the ID, RAFT_ADDR and HTTP_URL of a NameNode")
+			}
+			return nil
+		},
+		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
+			member, err := parseJoin(args)
+			if err != nil {
+				return err
+			}
+			status, err := c.Status(ctx)
+			if len(args) == 1 && err != nil {
+				return err
+			}
+			// A leader that gives no status may still add a separate NameNode.
+			if server := serverNamed(&status, member.ID); len(args) == 1 || server != nil && server.Report.KeptOut {
+				return joinServer(ctx, run, c, member.ID)
+			}
+			return joinNameNode(ctx, run, c, member)
+		}),
+	}
+}
+
+func parseJoin(args []string) (admin.Address, error) {
+	id, err := nodeID(args[0])
+	if err != nil || len(args) == 1 {
+		return admin.Address{ID: id}, err
+	}
+	raftAddr, err := arguments.Named("RAFT_ADDR", dfs.ParseHostPort, args[1])
+	if err != nil {
+		return admin.Address{}, err
+	}
+	url, err := arguments.Named("HTTP_URL", dfs.ParseBaseURL, args[2])
+	return admin.Address{ID: id, RaftAddr: raftAddr, URL: url}, err
+}
+
+func joinNameNode(ctx context.Context, run *verb.Run, c *admin.Client, member admin.Address) error {
+	lacking := ""
+	votes := func(group admin.Group) bool {
+		lacking = lacks(group, member.ID)
+		return lacking == ""
+	}
+	join := func() error {
+		err := c.Join(ctx, member)
+		if err == nil {
+			lacking = "there has been no leader since"
+		}
+		return err
+	}
+	err := changeMember(ctx, run, c, member.ID, join, votes, fmt.Sprintf("%s is a voting member; leader: ", member.ID), fmt.Sprintf("%s was added, but is not a working member yet", member.ID))
+	if lacking != "" && err != nil {
+		return dfs.Errorf(dfs.CodeOf(err), "%w: %s; see `dfs admin members`", err, lacking)
+	}
+	return err
+}
+
+// lacks tells what keeps a NameNode that was let in from being a voter that is
+// reached, as the leader knows it; "" for nothing.
+func lacks(group admin.Group, id string) string {
+	i := slices.IndexFunc(group.Members, func(m admin.Member) bool { return m.ID == id })
+	switch {
+	case i < 0:
+		return "it is no longer in the Raft group"
+	case group.Members[i].Problem != "" && group.Members[i].Version == "": // with one it was reached, and it is its clock
+		return group.Members[i].Problem
+	case group.Members[i].Role == admin.RoleNonvoter:
+		return "it is still catching up and is not a voter yet, or `dfs status` says what it lacks"
+	}
+	return ""
+}
+
+func serverNamed(status *health.Status, name string) *health.ServerStatus {
+	servers := status.ServerList()
+	at := slices.IndexFunc(servers, func(s health.ServerStatus) bool { return s.Name == name && s.DataNode != nil })
+	if at < 0 || !status.Servers && servers[at].DataNode.Server == nil {
+		return nil
+	}
+	return &servers[at]
+}
+
+// joinServer lets a server vote again. It repeats the order, which a leader keeps only in memory.
+func joinServer(ctx context.Context, run *verb.Run, c *admin.Client, name string) error {
+	waiting, cancel := context.WithTimeout(ctx, run.Timeout)
+	defer cancel()
+	changed, outcome := false, ""
+	for outcome == "" {
+		status, err := c.Status(waiting)
+		server := serverNamed(&status, name)
+		switch {
+		case err != nil && waiting.Err() == nil && !inquiry.Silent(err):
+			return err
+		case err != nil || status.Leader == "":
+		case server == nil:
+			return dfs.Errorf(dfs.NotFound, "there is no server %s; a separate NameNode needs its RAFT_ADDR and HTTP_URL", name)
+		case server.Votes():
+			outcome = "is a voting member"
+		case server.DataNode.Server == nil: // this leader has not heard of it yet
+		case server.Report.KeptOut:
+			changed = true
+			// Invalid says that it has just become a spare.
+			if err := c.Join(waiting, admin.Address{ID: name}); err != nil && dfs.CodeOf(err) != dfs.Invalid && !inquiry.Silent(err) {
+				return err
+			}
+		case server.Report.Voters == 0 && server.NameNode == nil:
+			return dfs.Errorf(dfs.Conflict, "%s takes no vote: it was started with --voters 0; or it runs 0.9.0 or earlier, and its meta-dir must be moved away", name)
+		case server.NameNode == nil && status.Votes != nil && len(status.NameNodes) >= status.Votes.Wanted && status.Votes.Invited != name:
+			outcome = "is a spare, and takes a vote when one is vacant"
+		}
+		if outcome == "" && dfs.Sleep(waiting, pollInterval) != nil {
+			return dfs.Errorf(dfs.Timeout, "%s does not vote yet; 'dfs status' says why, and this command can be repeated", name)
+		}
+	}
+	group, err := awaitLeader(ctx, run, c)
+	if err != nil {
+		return err
+	}
+	return run.Show(verb.WithChanged(group, changed), "%s %s; leader: %s", name, outcome, group.Leader.ID)
+}
