@@ -208,7 +208,7 @@ func (s *server) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			logged = ""
-		case ctx.Err() == nil && (late || !inquiry.Silent(err)) && err.Error() != logged:
+		case ctx.Err() == nil && (late || !isSilentPeer(err)) && err.Error() != logged:
 			logged = err.Error()
 			s.logRetry(err)
 		}
@@ -250,6 +250,14 @@ func (s *server) logRetry(err error) {
 type leaderless struct{ error }
 
 func (l leaderless) Unwrap() error { return l.error }
+
+// localFailure is a failure on this machine. Its code may be that of a silent peer, as for a port in use.
+type localFailure struct{ error }
+
+func (l localFailure) Unwrap() error { return l.error }
+
+// isSilentPeer tells whether a round has only waited in vain for other servers, which may be starting too.
+func isSilentPeer(err error) bool { return inquiry.Silent(err) && !errors.As(err, new(localFailure)) }
 
 // round returns the time until the next one.
 func (s *server) round(ctx context.Context) (time.Duration, error) {

@@ -225,8 +225,7 @@ func (v *voter) join(ctx context.Context, group entry.Group) error {
 	if v.node == nil {
 		if err := v.start(ctx); err != nil {
 			v.report(err.Error())
-			// A port in use is Unavailable, which a server that has just started would not log.
-			return dfs.Errorf(dfs.Conflict, "%w", err)
+			return localFailure{err}
 		}
 	}
 	if listed {
