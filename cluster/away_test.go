@@ -111,7 +111,9 @@ func TestAMemberThatIsHeldBackGetsItsVoteLater(t *testing.T) {
 		if m, _ := memberOf(t, leader, "nn2"); m.Voter {
 			t.Error("it has got a vote")
 		}
+		receive(t, "the join is announced", leader.MembersChanged())
 		free.Store(true)
 		awaitVoter(t, leader, "nn2")
+		receive(t, "the vote is announced", leader.MembersChanged())
 	})
 }

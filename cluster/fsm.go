@@ -23,6 +23,7 @@ type stateMachine struct {
 	lastCommand atomic.Uint64 // the index of the last one that was applied
 	restored    atomic.Uint64 // the index of the last snapshot that was
 	growth      logGrowth
+	configured  chan struct{} // has a token after a configuration was committed
 }
 
 // applied returns how far the state machine has really come. Raft counts an entry as applied as
@@ -45,6 +46,10 @@ func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
 		switch entry.Type {
 		case raft.LogConfiguration:
 			m.configIndex.Store(entry.Index)
+			select {
+			case m.configured <- struct{}{}:
+			default: // the last one was not taken yet
+			}
 		case raft.LogCommand:
 			commands, places = append(commands, entry), append(places, i)
 		}

@@ -100,7 +100,7 @@ func (g *Group) open(ctx context.Context) error {
 		state: g.raftState, configured: g.cfg.Timing, limit: g.cfg.DiskTimeout, logger: g.cfg.Logger,
 		syncTime: func() time.Duration { return g.dir.Stats().SyncMedian },
 	}
-	machine := &stateMachine{inner: g.cfg.FSM, log: g.dir.Log, report: g.fatal}
+	machine := &stateMachine{inner: g.cfg.FSM, log: g.dir.Log, report: g.fatal, configured: make(chan struct{}, 1)}
 	g.fitnessWatch = &fitnessWatch{
 		state: g.raftState, dir: g.dir, machine: machine, memory: g.cfg.Memory, port: g.port, transport: g.transport,
 		reached: make(map[raft.ServerID]sighting),

@@ -264,6 +264,9 @@ func (m *membershipChanges) checkRemaining(ctx context.Context, c membership, id
 	return nil
 }
 
+// MembersChanged returns a channel for one receiver. It has a token after a change of the members.
+func (m *membershipChanges) MembersChanged() <-chan struct{} { return m.machine.configured }
+
 // Steady calls f while nobody joins, leaves or moves, and with the latest list of
 // members known to this node. Only the leader can. What f finds out about all
 // members then still holds of all of them when it acts on it.

@@ -47,9 +47,9 @@ func (n *NameNode) timeOfDay() (now time.Time, leads bool) {
 }
 
 // newClock returns the cluster's time for a new leadership.
-func (n *NameNode) newClock(onlyVoter func() bool) *clustertime.Clock {
+func (n *NameNode) newClock() *clustertime.Clock {
 	return clustertime.New(clustertime.Config{
-		Wall: n.config.Now, State: n.stateTime, JumpedFrom: n.meta.Current().ClockJumpedFrom, OnlyVoter: onlyVoter,
+		Wall: n.config.Now, State: n.stateTime, JumpedFrom: n.meta.Current().ClockJumpedFrom,
 		SaveJump: func(from time.Time) error {
 			err := n.meta.SetClockJump(from)
 			if err != nil {
@@ -78,6 +78,24 @@ func (l *leadership) compareClocks(look func()) {
 		}
 		return clustertime.Unconfirmed, skews
 	})
+}
+
+// watchClocks compares the clocks regularly, and at once when the members have changed.
+func (l *leadership) watchClocks() error {
+	ticker := time.NewTicker(l.n.config.ReachInterval / 2)
+	defer ticker.Stop()
+	for look := l.members.Contacts.LookAround; ; {
+		l.compareClocks(look)
+		l.undoJump()
+		select {
+		case <-l.ctx.Done():
+			return l.ctx.Err()
+		case <-ticker.C:
+			look = l.members.Contacts.LookAround
+		case <-l.n.group.MembersChanged():
+			look = l.members.Contacts.DialForClock
+		}
+	}
 }
 
 // undoJump takes the cluster's time back once a clock that had jumped ahead is corrected.

@@ -50,7 +50,7 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 	}
 	tasks, ctx := errgroup.WithContext(ctx)
 	l := &leadership{n: n, ctx: ctx, term: term}
-	l.clock = n.newClock(func() bool { return l.members.Contacts.OnlyVoter() })
+	l.clock = n.newClock()
 	histories := nodetable.NewHistories()
 	led := ledGroup{n.proposals, n}
 	l.prober = led.prober()
@@ -116,10 +116,7 @@ func (l *leadership) run(tasks *errgroup.Group) {
 		tasks.Go(func() error { round(); return duties.Every(l.ctx, interval, round) })
 	}
 	look(l.n.config.ReachInterval, l.dataNodes.Round)
-	look(l.n.config.ReachInterval/2, func() {
-		l.compareClocks(l.members.Contacts.LookAround)
-		l.undoJump()
-	})
+	tasks.Go(l.watchClocks)
 	if l.n.config.Server {
 		look(time.Second, l.markServers)
 	}

@@ -39,16 +39,13 @@ type Config struct {
 	JumpedFrom time.Time
 	// SaveJump stores Reading.JumpedFrom durably.
 	SaveJump func(from time.Time) error
-	// OnlyVoter tells whether the vote Alone would still come out. It is asked when the wall clock was stepped.
-	OnlyVoter func() bool
 }
 
 // Clock is the cluster's time during one leadership. It is safe for concurrent use.
 type Clock struct {
-	wall      func() time.Time
-	state     func() time.Time
-	saveJump  func(time.Time) error
-	onlyVoter func() bool
+	wall     func() time.Time
+	state    func() time.Time
+	saveJump func(time.Time) error
 
 	mu         sync.Mutex
 	vote       Vote
@@ -66,7 +63,7 @@ type moment struct{ wall, monotonic time.Time }
 // New returns a Clock that is unconfirmed until Compare.
 func New(config Config) *Clock {
 	c := &Clock{
-		wall: config.Wall, state: config.State, saveJump: config.SaveJump, onlyVoter: config.OnlyVoter,
+		wall: config.Wall, state: config.State, saveJump: config.SaveJump,
 		time: config.State(), read: time.Now(), jumpedFrom: config.JumpedFrom,
 	}
 	if c.time.UnixMilli() == 0 { // the founder's clock is all there is
@@ -77,7 +74,8 @@ func New(config Config) *Clock {
 
 func (c *Clock) moment() moment { return moment{c.wall().Round(0), time.Now()} }
 
-// Compare takes in a new vote. It lasts until the next one, or until the wall clock is stepped.
+// Compare takes in a new vote. It lasts until the next one, or until the wall clock is stepped. Alone
+// outlasts such a step, so the caller must take a new vote when the voters change.
 // Skews is how far the clock of each voter is ahead of the wall clock, if a majority has responded.
 func (c *Clock) Compare(vote func() (outcome Vote, skews []time.Duration)) {
 	began := c.moment()
@@ -167,9 +165,6 @@ func (c *Clock) advance() Reading {
 	now := c.moment()
 	elapsed := now.monotonic.Sub(c.read)
 	expected := c.time.Add(elapsed)
-	if c.vote == Alone && c.stepped(now) && !c.onlyVoter() {
-		c.vote = Unconfirmed
-	}
 	confirmed := c.vote == Confirmed && !c.stepped(now)
 	follows := confirmed || c.vote == Alone
 	switch {

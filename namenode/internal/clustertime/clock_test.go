@@ -21,7 +21,6 @@ type leader struct {
 	state     time.Time
 	saved     time.Time
 	saveFails error
-	joined    bool // another voter has, since the last vote
 }
 
 func newLeader(vote Vote, wallOff, stateOff time.Duration) *leader {
@@ -33,7 +32,6 @@ func newLeader(vote Vote, wallOff, stateOff time.Duration) *leader {
 func (l *leader) start(vote Vote) {
 	l.Clock = New(Config{
 		Wall: func() time.Time { return time.Now().Add(l.wallOff) }, State: func() time.Time { return l.state }, JumpedFrom: l.saved,
-		OnlyVoter: func() bool { return !l.joined },
 		SaveJump: func(from time.Time) error {
 			if l.saveFails == nil {
 				l.saved = from
@@ -60,7 +58,7 @@ func TestAStepIsNotFollowedOnceAnotherVoterHasJoined(t *testing.T) {
 	for _, step := range []time.Duration{time.Hour, year} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLeader(Alone, 0, 0)
-			l.joined = true
+			l.vote(Confirmed) // as the leader does when the members have changed
 			l.wallOff = step
 			l.expect(t, 0, false)
 		})
