@@ -25,6 +25,8 @@ type process struct {
 	host   string
 	server string // its name; "" for a separate daemon
 	dir    string // of the server; "" if unknown
+
+	silence silence // of the NameNode on its machine
 }
 
 func (j *judge) ofDataNode(n *DataNode) process {
@@ -34,11 +36,16 @@ func (j *judge) ofDataNode(n *DataNode) process {
 	} else if j.Servers && !j.runsApart(n) {
 		p.server = n.ID
 	}
+	for _, s := range j.servers {
+		if s.DataNode == n && p.server != "" {
+			p.silence = j.silenceOf(s.NameNode)
+		}
+	}
 	return p
 }
 
 func (j *judge) ofNameNode(n *NameNode) process {
-	p := process{role: "namenode", id: n.ID, host: hostOf(n.ID, n.URL)}
+	p := process{role: "namenode", id: n.ID, host: hostOf(n.ID, n.URL), silence: j.silenceOf(n)}
 	for _, s := range j.servers {
 		switch {
 		case s.NameNode != n:
@@ -84,8 +91,12 @@ func (p process) log() string { return "`journalctl -u " + p.unit() + " -n 20`" 
 
 func (p process) systemctl(verb string) string { return "`systemctl " + verb + " " + p.unit() + "`" }
 
+// start is the advice for one that does not respond.
 func (p process) start() string {
-	return fmt.Sprintf("On %s, find the cause with %s, and start it with %s.", p.host, p.log(), p.systemctl("start"))
+	if p.silence.advice != "" {
+		return p.silence.advice
+	}
+	return fmt.Sprintf("On %s, find the cause with %s. If it has stopped, run %s; otherwise check its network.", p.host, p.log(), p.systemctl("start"))
 }
 
 // setting names one of the node's settings, and where it is written.

@@ -59,7 +59,9 @@ func (f *Finding) include(part *Finding, withReason bool) {
 
 func (j *judge) deathOf(s *ServerStatus) string {
 	reason := fmt.Sprintf("Server %s is down.", s.Name)
-	switch {
+	switch silence := j.silenceOf(s.NameNode); {
+	case silence.what != "":
+		reason = fmt.Sprintf("Server %s %s", s.Name, silence.what)
 	case s.DataNode.State == "suspect":
 		reason = fmt.Sprintf("Server %s does not respond.", s.Name)
 	case s.DataNode.Healed:

@@ -16,6 +16,7 @@ package health
 //   - judge.go: the causes, and how findings become a verdict
 //   - namenodes.go, datanodes.go, chunks.go, gateways.go: the findings about each
 //   - fitness.go: which voters count, and what the others lack
+//   - silence.go: a name that does not resolve, and a link that is cut
 //   - advice.go: the words for a server, and for a separate daemon
 //   - stop.go: which machines may be stopped now
 //   - room.go: how much still fits, and for how long

@@ -65,6 +65,9 @@ var cases = []struct {
 	{RolledBack, NoQuorum, func(s *Status) {
 		s.Leader, s.NameNodes[0].Reachable, s.NameNodes[2].Conflict = "", false, true
 	}, "Without a response from nn1 it is not known which has the changes"},
+	{NameNodeDown, AtRisk, func(s *Status) { s.NameNodes[1].Reachable, s.NameNodes[1].ReachedBy = false, "nn3" }, "its link to nn1 is cut"},
+	{NameNodeDown, AtRisk, func(s *Status) { s.NameNodes[1].Reachable, s.NameNodes[1].Unresolved = false, true }, "does not resolve the name host2"},
+	{NameUnresolved, Healthy, reports(Server{Unresolved: []string{"host3"}}), "does not resolve host3 on dn2"},
 	{NameNodeCutOff, AtRisk, func(s *Status) { s.NameNodes[1].Follows = "" }, "host2:7000"},
 	{NameNodeStalled, AtRisk, func(s *Status) { s.NameNodes[1].Problem = "applying" }, "On host2"},
 	{NameNodeBehind, Repairing, func(s *Status) { s.NameNodes[1].Lag = maxLag + 1 }, "10001 log entries"},

@@ -61,11 +61,19 @@ func (j *judge) quorum() {
 		return
 	}
 	var ids, advice []string
+	known := ""
 	for _, n := range down {
-		ids, advice = append(ids, n.ID), append(advice, j.ofNameNode(n).start())
+		p := j.ofNameNode(n)
+		ids = append(ids, n.ID)
+		advice = append(advice, p.start())
+		if p.silence.what != "" {
+			known += " " + n.ID + " " + p.silence.what
+		}
 	}
-	advice = append(advice, j.recovery())
-	j.add(MajorityDown, NoQuorum, "", fmt.Sprintf("There is no leader: %s cannot be reached, which leaves %d of %d. Nothing can be changed.", listed(ids), all-len(down), all), advice...)
+	if known == "" { // or else they may all run, and a recovery would fork the cluster
+		advice = append(advice, j.recovery())
+	}
+	j.add(MajorityDown, NoQuorum, "", fmt.Sprintf("There is no leader: %s cannot be reached, which leaves %d of %d. Nothing can be changed.%s", listed(ids), all-len(down), all, known), advice...)
 }
 
 // recovery is the advice to go on from the NameNode that answers.
@@ -134,6 +142,7 @@ func (j *judge) nameNodes() {
 		}
 	}
 	j.votes()
+	j.unresolvedNames()
 	if j.Elections > maxElections {
 		j.add(LeaderUnstable, Healthy, "", fmt.Sprintf("The leader has changed %d times in the last ten minutes.", j.Elections),
 			"`dfs admin events` shows when. Look for a busy disk under a meta-dir, or for a network that loses packets.")
@@ -145,6 +154,9 @@ func (j *judge) nameNode(n *NameNode) {
 	host := p.host
 	switch {
 	case n.Conflict: // the advice for one that is down or cut off would destroy what it has
+		return
+	case p.silence.what != "":
+		j.add(NameNodeDown, AtRisk, n.ID, fmt.Sprintf("NameNode %s %s %s", n.ID, p.silence.what, j.voteMargin()), p.start())
 		return
 	case !n.Reachable:
 		j.add(NameNodeDown, AtRisk, n.ID, fmt.Sprintf("NameNode %s does not respond. %s", n.ID, j.voteMargin()), p.start(),

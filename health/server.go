@@ -24,6 +24,9 @@ type Server struct {
 	StateLimit int64 `json:"state_limit,omitempty"`
 	Free       int64 `json:"free,omitempty"`
 
+	// Unresolved are names of servers that DNS does not resolve for it. It dials the addresses that they had.
+	Unresolved []string `json:"unresolved,omitempty" dfs:"max=8"`
+
 	Settings *LocalSettings `json:"settings,omitempty"` // nil before 0.8.0
 
 	S3 *Requests `json:"s3,omitempty"` // nil until its gateway has started, and before version 0.8.0
@@ -32,6 +35,9 @@ type Server struct {
 	// five minutes without one.
 	TurnedAway int64 `json:"turned_away,omitempty"`
 }
+
+// MaxUnresolved bounds Server.Unresolved.
+const MaxUnresolved = 8
 
 // Requests counts those that a gateway has answered since it started.
 type Requests struct {

@@ -162,6 +162,10 @@ type NameNode struct {
 	Problem   string `json:"problem,omitempty"` // why it is not reachable, or is ill
 	Lag       uint64 `json:"lag"`               // log entries behind the leader
 
+	// Of one that is not reachable, these two rule out that it has merely stopped.
+	Unresolved bool   `json:"unresolved,omitempty"` // DNS does not resolve its name
+	ReachedBy  string `json:"reached_by,omitempty"` // another NameNode that reaches it
+
 	Term            uint64    `json:"term"`
 	Follows         string    `json:"follows"` // whom it takes for the leader
 	AppliedIndex    uint64    `json:"applied_index"`

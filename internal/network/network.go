@@ -25,7 +25,7 @@ type Conn interface {
 // Dial connects to host:port over n, or over TCP if n is nil.
 func Dial(ctx context.Context, n Network, dialer *net.Dialer, address string) (net.Conn, error) {
 	if n == nil {
-		return dialer.DialContext(ctx, "tcp", address)
+		return ServerNames.dial(ctx, dialer, address)
 	}
 	return n.Dial(ctx, dialer, address)
 }

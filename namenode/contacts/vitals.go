@@ -74,6 +74,9 @@ func cleanServer(said *health.Server) *health.Server {
 	if _, err := dfs.ParseNodeID(said.NameNode); err == nil {
 		clean.NameNode = strings.Clone(said.NameNode)
 	}
+	for _, host := range said.Unresolved {
+		clean.Unresolved = append(clean.Unresolved, printable(host, maxSentence))
+	}
 	clean.TurnedAway = max(0, said.TurnedAway)
 	if s3 := said.S3; s3 != nil {
 		clean.S3 = &health.Requests{Latency: slices.Clone(s3.Latency), ClientErrors: s3.ClientErrors, ServerErrors: s3.ServerErrors}

@@ -2,7 +2,9 @@ package overview
 
 import (
 	"context"
+	"errors"
 	"math"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -291,7 +293,32 @@ func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []h
 			n.Conflict = slices.Contains(o.conflicts(), n.ID)
 		}
 	}
+	o.noteWitnesses(nodes)
 	return nodes
+}
+
+// noteWitnesses finds out which of the silent members another one reaches. What others say of one that
+// has just stopped is outdated, so it waits for that to pass.
+func (o *Overview) noteWitnesses(nodes []health.NameNode) {
+	before := o.silentSince
+	o.silentSince = make(map[string]time.Time)
+	for i := range nodes {
+		n := &nodes[i]
+		if n.Reachable {
+			continue
+		}
+		since, wasSilent := before[n.ID]
+		if !wasSilent {
+			since = time.Now()
+		}
+		o.silentSince[n.ID] = since
+		witness := slices.IndexFunc(nodes, func(other health.NameNode) bool {
+			return other.ID != string(o.ID) && other.Fitness != nil && slices.Contains(other.Fitness.Reaches, n.ID)
+		})
+		if witness >= 0 && time.Since(since) > linkNews {
+			n.ReachedBy = nodes[witness].ID
+		}
+	}
 }
 
 // conflicts returns the members that had health.NameNode.Conflict when they were last heard.
@@ -328,7 +355,7 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	case dfs.CodeOf(err) == dfs.NotFound: // an earlier version
 		return health.NameNode{Reachable: true, Version: m.Version}, time.Time{}
 	case err != nil:
-		return health.NameNode{Problem: dfs.MessageOf(err)}, time.Time{}
+		return health.NameNode{Problem: dfs.MessageOf(err), Unresolved: errors.As(err, new(*net.DNSError))}, time.Time{}
 	}
 	if !reply.NameNode.Conflict && o.ConflictWith != nil && o.Leading() != nil { // the member itself needs a moment to find it
 		conflict, err := o.ConflictWith(ctx, m.ID, reply.LastCommitted)

@@ -29,6 +29,7 @@ const (
 	sharedFor       = 250 * time.Millisecond
 	askTimeout      = 2 * time.Second // for another NameNode to say how it is
 	retryTimeout    = askTimeout / 4  // of that, for it to try the members that it does not reach
+	linkNews        = 7 * time.Second // within which a NameNode notices that it no longer reaches another
 	lastSaveTimeout = 2 * time.Second // that the stop of a NameNode waits for the history
 	relayTimeout    = 2 * askTimeout  // for the leader, which asks the others first
 )
@@ -93,6 +94,8 @@ type Overview struct {
 	applied   uint64                   // the log index by then
 	cursors   map[dfs.NodeID]time.Time // up to when the history of each other NameNode is known
 	queues    queues
+
+	silentSince map[string]time.Time // by the ID of a NameNode that does not respond
 
 	// Of Run alone.
 	term     uint64 // in which this NameNode has noted its election

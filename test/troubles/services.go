@@ -5,6 +5,7 @@ package troubles
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -188,6 +189,25 @@ func rotationTroubles() []trouble {
 		},
 		finds:  []finding{{health.RotationOpen, health.Healthy, "not finished"}},
 		remedy: []step{run("dfs admin secret rotate")},
+	}}
+}
+
+// nameTroubles befall a voter and a spare. Go resolves no name below .onion, and asks no DNS server for it.
+func nameTroubles() []trouble {
+	var address string
+	return []trouble{{
+		name: "the name of a server no longer resolves",
+		bring: func(s *scene) {
+			address, _, _ = net.SplitHostPort(s.RaftAddress("s2"))
+			for _, id := range s.Servers() {
+				s.stop(id)
+				s.must(os.WriteFile(filepath.Join(s.Dir(id), "addresses.json"), []byte(`{"s2.onion": ["`+address+`"]}`), 0o600))
+			}
+			s.Start("s1")
+			s.StartServer("s2", "--advertise", "s2.onion")
+		},
+		finds:  []finding{{health.NameUnresolved, health.Healthy, "s2.onion"}},
+		remedy: []step{byHand(func(s *scene) { s.restart("s2", "--advertise", address) })},
 	}}
 }
 

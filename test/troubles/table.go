@@ -91,6 +91,7 @@ func allSeries() []series {
 		{name: "growth", options: servers(voter()), troubles: growthTroubles()},
 		{name: "rollback", options: thrice(voter(patient)), troubles: rollbackTroubles()},
 		{name: "rotation", options: servers(voter(), spare()), troubles: rotationTroubles()},
+		{name: "names", options: servers(voter(patient), spare(patient)), troubles: nameTroubles()},
 		{name: "encryption", options: servers(withDisks(voter(patient), 0), withDisks(spare(patient), 0)), troubles: encryptionTroubles()},
 		{name: "quota", options: servers(voter(), spare()), troubles: quotaTroubles()},
 		{name: "upgrade", options: servers(voter(), spare()), binary: func(t testing.TB) string { return faults.Earlier(t, previousRelease) }, troubles: upgradeTroubles()},

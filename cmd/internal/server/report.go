@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/network"
 )
 
 const (
@@ -78,6 +79,8 @@ func (r *reporter) report(problem string) {
 	report := &health.Server{Dir: r.dir.Path, Certificates: r.certificates(), Encryption: r.dir.Keyring.Report(r.dir.Path), Settings: r.plan.local.Load()}
 	report.Level = fsm.MaxLevel
 	report.StateLimit = r.plan.nameNode.StateLimit()
+	unresolved := network.ServerNames.Unresolved()
+	report.Unresolved = unresolved[:min(len(unresolved), health.MaxUnresolved)]
 	report.Free = r.dir.FreeForMeta()
 	if r.voter.running.Load() != nil {
 		report.NameNode = r.nameNodeID

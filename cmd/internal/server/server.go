@@ -64,7 +64,7 @@ type server struct {
 
 	stopRounds context.CancelFunc
 	woken      chan struct{}  // ends the pause between two rounds; set by Open
-	tasks      sync.WaitGroup // rounds, reports and watchdog
+	tasks      sync.WaitGroup // rounds, reports, names and watchdog
 	watchers   sync.WaitGroup // one for each role
 	ending     sync.Once
 	done       chan struct{} // closed by end
@@ -82,6 +82,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	tlsNames := s.record.TLSNames
 	s.plan.nameNode.TLSNames = func() []string { return slices.Concat(tlsNames, s.config.Addresses()) }
 	s.shareAddresses()
+	s.restoreNames()
 	s.leader.Store(new(""))
 	s.relay = portRelay{
 		dir: s.dir, plan: s.plan, logger: s.logger.Named("relay"),
@@ -93,6 +94,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	ctx, s.stopRounds = context.WithCancel(context.WithoutCancel(ctx))
 	s.tasks.Go(func() { s.run(ctx) })
 	s.tasks.Go(func() { s.reporter.run(ctx) })
+	s.tasks.Go(func() { s.keepNames(ctx) })
 	if within := sdnotify.Watchdog(); within > 0 {
 		s.tasks.Go(func() { s.keepAlive(ctx, within) })
 	}

@@ -54,3 +54,23 @@ func TestACutLinkBetweenFollowersHoldsBackTheRebootOfTheLeader(t *testing.T) {
 		w.awaitClaim("s1")
 	})
 }
+
+func TestTheStatusTellsACutLinkFromAStoppedServer(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, Server{}, Server{}, Server{})
+		w.awaitVoters("s1", "s2", "s3")
+		w.run("admin", "transfer", "s1")
+		w.Net.Cut("s1", "s3")
+		status := w.awaitFinding(health.NameNodeDown, "s3 runs, and s2 reaches it, but its link to s1 is cut")
+		if advice := strings.Join(status.Advice, " "); strings.Contains(advice, "systemctl start") {
+			t.Errorf("the advice is: %s", advice)
+		}
+		w.Net.Heal()
+		w.await("all is well", time.Minute, func(s *health.Status) bool { return s.State == health.Healthy })
+		w.PowerCut("s3")
+		for range 10 {
+			w.await("s3 is never said to run", 0, func(s *health.Status) bool { return !strings.Contains(s.Reason, "runs") })
+			time.Sleep(time.Second)
+		}
+	})
+}

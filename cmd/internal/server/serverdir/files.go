@@ -23,6 +23,7 @@ const (
 	Data          = "data"
 	Backups       = "backups"
 	Members       = "members"
+	Addresses     = "addresses.json"
 	Env           = "env"
 	JoinToken     = "join-token"
 	CA            = "ca.pem"

@@ -1,0 +1,151 @@
+package network
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	nameLife      = 30 * time.Second // after which a name is looked up again
+	lookupTimeout = 2 * time.Second
+	lookupsAtOnce = 16
+	maxAddresses  = 4 // that are remembered of one name
+)
+
+// ServerNames are the names of the servers of this process's cluster. Only a server fills them in.
+var ServerNames = &Names{Lookup: net.DefaultResolver.LookupHost}
+
+// Names remembers the addresses of some host names, and dials those while DNS fails. That is safe
+// only for daemons of the cluster, which prove who they are. It is safe for concurrent use.
+type Names struct {
+	Lookup func(ctx context.Context, host string) ([]string, error)
+
+	mu    sync.Mutex
+	known map[string]name
+}
+
+type name struct {
+	addresses []string
+	resolved  time.Time // zero while its lookups fail, and after Restore
+	fails     bool
+}
+
+// Restore takes in what Addresses has returned in an earlier process.
+func (n *Names) Restore(addresses map[string][]string) {
+	for host, list := range addresses {
+		list = slices.DeleteFunc(slices.Clone(list), func(ip string) bool { return net.ParseIP(ip) == nil })
+		n.update(host, func(known *name) { known.addresses = list[:min(len(list), maxAddresses)] })
+	}
+}
+
+func (n *Names) update(host string, change func(*name)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.known == nil {
+		n.known = make(map[string]name)
+	}
+	known := n.known[host]
+	change(&known)
+	n.known[host] = known
+}
+
+func (n *Names) get(host string) name {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.known[host]
+}
+
+// Refresh looks up those of the hosts that are new, have failed, or were not looked up for a while.
+func (n *Names) Refresh(ctx context.Context, hosts []string) {
+	var lookups errgroup.Group
+	lookups.SetLimit(lookupsAtOnce)
+	for _, host := range hosts {
+		if time.Since(n.get(host).resolved) >= nameLife {
+			lookups.Go(func() error {
+				n.resolve(ctx, host)
+				return nil
+			})
+		}
+	}
+	_ = lookups.Wait() // failures are in the table
+}
+
+func (n *Names) resolve(ctx context.Context, host string) {
+	lookup, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	addresses, err := n.Lookup(lookup, host)
+	switch {
+	case err == nil:
+		slices.Sort(addresses) // so that a rotating answer is no change
+		n.update(host, func(known *name) {
+			*known = name{addresses: addresses[:min(len(addresses), maxAddresses)], resolved: time.Now()}
+		})
+	case ctx.Err() == nil:
+		n.noteFailure(host)
+	}
+}
+
+func (n *Names) noteFailure(host string) {
+	n.update(host, func(known *name) { *known = name{addresses: known.addresses, fails: true} })
+}
+
+// Retain forgets all other names.
+func (n *Names) Retain(hosts []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.known, func(host string, _ name) bool { return !slices.Contains(hosts, host) })
+}
+
+// Addresses returns what each name has last resolved to.
+func (n *Names) Addresses() map[string][]string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	all := make(map[string][]string)
+	for host, known := range n.known {
+		if len(known.addresses) > 0 {
+			all[host] = known.addresses
+		}
+	}
+	return all
+}
+
+// Unresolved returns the names whose last lookup has failed, in order.
+func (n *Names) Unresolved() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(n.known)), func(host string) bool { return !n.known[host].fails })
+}
+
+// dial asks DNS as usual, unless that is known to fail: a DNS server that is silent would take all the
+// time that a connection has.
+func (n *Names) dial(ctx context.Context, dialer *net.Dialer, address string) (net.Conn, error) {
+	host, port, _ := net.SplitHostPort(address) // the dialer explains a malformed one
+	known := n.get(host)
+	if len(known.addresses) == 0 {
+		return dialer.DialContext(ctx, "tcp", address)
+	}
+	if !known.fails {
+		conn, err := dialer.DialContext(ctx, "tcp", address)
+		if !errors.As(err, new(*net.DNSError)) || errors.Is(ctx.Err(), context.Canceled) {
+			return conn, err
+		}
+		n.noteFailure(host)
+	}
+	var failure error
+	for _, ip := range known.addresses {
+		conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(ip, port))
+		if err == nil {
+			return conn, nil
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return nil, failure
+}
