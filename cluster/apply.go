@@ -19,8 +19,8 @@ const enqueueTimeout = 5 * time.Second
 // this node has applied it and returns its answer; an answer that is an error
 // comes back as err. Other errors:
 //
-//   - dfs.NotLeader, dfs.Unavailable, dfs.Timeout, dfs.TooLarge: the entry never
-//     entered the log and will not take effect;
+//   - dfs.NotLeader, dfs.Unavailable, dfs.Timeout, dfs.TooLarge, dfs.NoSpace: the entry
+//     never entered the log and will not take effect;
 //   - dfs.UnknownOutcome: it may or may not take effect, now or later.
 //
 // Concurrent callers share disk writes and messages.
@@ -30,6 +30,9 @@ func (g *Group) Apply(ctx context.Context, entry []byte) (response any, err erro
 	}
 	if ctx.Err() != nil {
 		return nil, dfs.Errorf(dfs.Timeout, "the request timed out before it started: %w", ctx.Err())
+	}
+	if err := g.dir.AdmitCommands(); err != nil && g.leads() {
+		return nil, err
 	}
 	var future raft.ApplyFuture
 	err = g.appendToLog(ctx, func() raft.Future {

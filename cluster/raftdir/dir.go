@@ -185,6 +185,9 @@ func (d *Dir) checkInTime() error {
 // Full tells whether the disk had no room for more log at the last look.
 func (d *Dir) Full() bool { return d.Store.room.full.Load() }
 
+// AdmitCommands returns NoSpace when a leader must append no more commands, so that it can stay in office.
+func (d *Dir) AdmitCommands() error { return d.Store.room.admitCommands() }
+
 // Free is how many bytes were free at the last look for room.
 func (d *Dir) Free() int64 { return d.Store.room.left.Load() }
 

@@ -49,12 +49,12 @@ type monitor struct {
 }
 
 // Write is part of wal.Monitor.
-func (m monitor) Write(write func() error) error { return m.store.watch("log entries", write) }
+func (m monitor) Write(write func() error) error { return m.store.watchNeeded("log entries", write) }
 
 // Sync is part of wal.Monitor.
 func (m monitor) Sync(sync func() error) error {
 	began := time.Now()
-	err := m.Write(func() error {
+	err := m.store.watch("log entries", func() error {
 		if m.beforeSync != nil {
 			m.beforeSync()
 		}
@@ -75,12 +75,12 @@ type monitoredStore struct {
 
 // StoreLogs is part of raft.LogStore.
 func (s monitoredStore) StoreLogs(entries []*raft.Log) error {
-	return s.disk.Write(func() error { return s.LogStore.StoreLogs(entries) })
+	return s.disk.store.watch("log entries", func() error { return s.LogStore.StoreLogs(entries) })
 }
 
 // DeleteRange is part of raft.LogStore.
 func (s monitoredStore) DeleteRange(first, last uint64) error {
-	return s.disk.Write(func() error { return s.LogStore.DeleteRange(first, last) })
+	return s.disk.store.watch("log entries", func() error { return s.LogStore.DeleteRange(first, last) })
 }
 
 func journalID(path string, bolt *raftboltdb.BoltStore) (wal.ID, error) {

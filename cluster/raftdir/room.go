@@ -26,6 +26,7 @@ type room struct {
 	reserve int64  // bytes
 	take    func(path string, length int64) error
 	free    func(dir string) (int64, error) // bytes
+	ballast *ballast                        // takes the place of take on a copy-on-write file system; nil on others
 
 	taken atomic.Int64 // how far, in bytes from its beginning, the file has its blocks
 	full  atomic.Bool
@@ -40,6 +41,9 @@ func (r *room) look() bool {
 }
 
 func (r *room) short() bool {
+	if r.ballast != nil {
+		return r.shortOfBallast()
+	}
 	info, err := os.Stat(r.path)
 	if err != nil {
 		return r.full.Load() // the store itself will notice
@@ -59,11 +63,37 @@ func (r *room) short() bool {
 	return err == nil && free < roomLeft
 }
 
+func (r *room) shortOfBallast() bool {
+	free, err := r.free(filepath.Dir(r.path))
+	if err != nil {
+		return r.full.Load() // says nothing of the room
+	}
+	r.left.Store(free)
+	return free < roomLeft || isFull(r.ballast.fill(free))
+}
+
+// spendOn runs a write that Raft cannot do without, and that may be repeated.
+func (r *room) spendOn(write func() error) error {
+	if r.ballast == nil {
+		return write() // it has its blocks
+	}
+	return r.ballast.spendOn(write)
+}
+
+// admitCommands refuses commands once the rest of the ballast is needed to keep a leader, which reads
+// depend on.
+func (r *room) admitCommands() error {
+	if r.ballast != nil && r.full.Load() && r.ballast.isLow() {
+		return dfs.Errorf(dfs.NoSpace, "the disk of the meta-dir is full: free some space")
+	}
+	return nil
+}
+
 // admit refuses new entries when the log file has grown beyond what was taken for
 // it, or will when it gets the pending bytes that are still in the journal: what
 // is left is for terms and votes, without which raft ends with a panic.
 func (r *room) admit(pending int64) error {
-	if !r.full.Load() {
+	if !r.full.Load() || r.ballast != nil {
 		return nil
 	}
 	info, err := os.Stat(r.path)

@@ -16,6 +16,19 @@ func takeBlocks(path string, length int64) error {
 	return errors.Join(unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, length), f.Close())
 }
 
+// zfsMagic is the type that statfs(2) gives for ZFS, which is not part of the kernel.
+const zfsMagic = 0x2fc12fc1
+
+// copiesOnWrite tells whether the file system of dir needs new blocks for every write.
+func copiesOnWrite(dir string) bool {
+	var stat unix.Statfs_t
+	if unix.Statfs(dir, &stat) != nil {
+		return false
+	}
+	kind := uint32(stat.Type)
+	return kind == unix.BTRFS_SUPER_MAGIC || kind == unix.BCACHEFS_SUPER_MAGIC || kind == zfsMagic
+}
+
 // freeBytes returns what this user may still write to the disk of dir.
 func freeBytes(dir string) (int64, error) {
 	var stat unix.Statfs_t

@@ -9,3 +9,6 @@ func takeBlocks(string, int64) error { return errors.ErrUnsupported }
 
 // freeBytes does not know.
 func freeBytes(string) (int64, error) { return 0, errors.ErrUnsupported }
+
+// copiesOnWrite does not know.
+func copiesOnWrite(string) bool { return false }

@@ -94,6 +94,9 @@ func openStore(dir string, timeout time.Duration, report func(error), disk monit
 		return nil, openFailure(path, err)
 	}
 	taken := &room{path: path, reserve: roomReserve, take: takeBlocks, free: freeBytes}
+	if copiesOnWrite(dir) {
+		taken.ballast = openBallast(dir)
+	}
 	s := &Store{bolt: bolt, timeout: timeout, report: report, room: taken}
 	if s.votes, err = openVotes(bolt, s.write); err != nil {
 		return nil, errors.Join(openFailure(path, err), bolt.Close())
@@ -254,7 +257,12 @@ func (s *Store) fail(err error) error {
 
 // write runs a single write under the watchdog.
 func (s *Store) write(what string, f func() error) error {
-	return s.attempt(what, func() error { return s.watch(what, f) })
+	return s.attempt(what, func() error { return s.watchNeeded(what, f) })
+}
+
+// watchNeeded is watch for a write that the reserve of the disk is kept for.
+func (s *Store) watchNeeded(what string, f func() error) error {
+	return s.room.spendOn(func() error { return s.watch(what, f) })
 }
 
 // watch reports a write that hangs. Raft would go on sending heartbeats for a leader
@@ -327,9 +335,17 @@ func (s *Store) StoreLogs(entries []*raft.Log) error {
 
 func isConfiguration(entry *raft.Log) bool { return entry.Type == raft.LogConfiguration }
 
+func isCommand(entry *raft.Log) bool { return entry.Type == raft.LogCommand }
+
 func (s *Store) storeLogs(entries []*raft.Log) error {
 	if err := s.room.admit(s.log.Pending()); err != nil {
 		return err
+	}
+	// A leader asks before it appends, because raft would step down for a refusal here.
+	if leads := s.leads != nil && s.leads(); !leads && slices.ContainsFunc(entries, isCommand) {
+		if err := s.room.admitCommands(); err != nil {
+			return err
+		}
 	}
 	sealed := make([]*raft.Log, len(entries))
 	for i, entry := range entries {
