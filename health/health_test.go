@@ -102,6 +102,9 @@ var cases = []struct {
 	{SettingDiffers, Healthy, func(s *Status) {
 		s.Settings = []Setting{{Key: "trash-expiry", Value: "30d", Cluster: "30d", Local: []LocalSetting{{Node: "nn1", Value: "7d"}}}}
 	}, "`dfs admin config set trash-expiry 30d --override-files`"},
+	{SettingSpared, Healthy, func(s *Status) {
+		s.Spared = []SparedSetting{{Key: "trash-expiry", Value: "1m", Earlier: "7d", Until: noon.Add(9 * time.Minute), Loss: "the trash goes"}}
+	}, "spared for 9 minutes more. Then the trash goes.To take the change back, run `dfs admin config set trash-expiry 7d`"},
 	{LeaderUnstable, Healthy, func(s *Status) { s.Elections = 6 }, "6 times"},
 	{ClusterTimeOff, AtRisk, func(s *Status) { s.TimeAhead = -10 * 86400 }, "10 days behind the clock of"},
 	{ClusterTimeOff, AtRisk, func(s *Status) { s.ClockJumpedFrom = s.Time.AddDate(0, 0, -10) }, "dfs admin accept-clock"},

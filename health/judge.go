@@ -103,6 +103,7 @@ func (s *Status) Judge() {
 		j.offsite()
 		j.versions()
 		j.settings()
+		j.sparedSettings()
 		j.rotation()
 		j.keyProblems()
 		j.encryption()

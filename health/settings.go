@@ -11,6 +11,19 @@ import (
 // Its subject is the key.
 const SettingDiffers Cause = "setting_differs" // notice: a setting of the cluster has several values; the subject is its key
 
+// SettingSpared is the cause of a finding about a SparedSetting. Its subject is the key.
+const SettingSpared Cause = "setting_spared" // notice: a setting was changed to a value that keeps less, and for ten minutes that can be taken back without a loss
+
+// SparedSetting is a recent change to a value that keeps less. Until a time, the earlier value still
+// applies to what was stored before.
+type SparedSetting struct {
+	Key     string    `json:"key"`
+	Value   string    `json:"value"`
+	Earlier string    `json:"earlier"`
+	Until   time.Time `json:"until"`
+	Loss    string    `json:"loss,omitempty"` // what happens then, in the words of `dfs admin config set`
+}
+
 // The sources of the value of a Setting.
 const (
 	FromDefault = "default"
@@ -110,6 +123,18 @@ func (j *judge) settings() {
 			advice = fmt.Sprintf("Once the upgrade is finalized, run `%s`, or that with another value, to give the whole cluster one.", s.CommandFor(s.Value))
 		}
 		j.add(SettingDiffers, Healthy, s.Key, fmt.Sprintf("The setting %s differs: %s. %s", s.Key, s.Difference(), effect), advice)
+	}
+}
+
+// sparedSettings gives notice of each change that can still be taken back.
+func (j *judge) sparedSettings() {
+	for _, s := range j.Spared {
+		left := Span(max(0, s.Until.Sub(j.Time).Seconds()))
+		reason := fmt.Sprintf("The setting %s was changed from %s to %s. What is already stored is spared for %s more.", s.Key, s.Earlier, s.Value, left)
+		if s.Loss != "" {
+			reason += " Then " + s.Loss + "."
+		}
+		j.add(SettingSpared, Healthy, s.Key, reason, fmt.Sprintf("To take the change back, run `dfs admin config set %s %s`.", s.Key, shellWord(s.Earlier)))
 	}
 }
 

@@ -64,6 +64,8 @@ type Status struct {
 
 	Settings []Setting `json:"settings,omitempty"` // of the cluster: only those that differ between nodes
 
+	Spared []SparedSetting `json:"spared,omitempty"` // the changes of settings that can still be taken back
+
 	Limits []Limit `json:"limits,omitempty"`
 
 	SilentMounts []SilentMount `json:"silent_mounts,omitempty"` // up to five; known to the leader only

@@ -104,6 +104,11 @@ func backupTroubles() []trouble {
 		finds:  []finding{{health.BackupIncomplete, health.AtRisk, "1 chunk"}},
 		remedy: []step{run("dfs admin backup")},
 	}, {
+		name:   "a setting keeps less by mistake",
+		bring:  func(s *scene) { s.do("dfs admin config set backup-keep 2") },
+		finds:  []finding{{health.SettingSpared, health.Healthy, "backup-keep was changed"}},
+		remedy: []step{run("dfs admin config set backup-keep")},
+	}, {
 		name: "the config files differ",
 		bring: func(s *scene) {
 			s.reconfigure("s1", "namenode: {trash-expiry: 30d}")

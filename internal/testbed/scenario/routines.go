@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/dfs-go/dfs-go/health"
 )
 
 // The procedures in this file are the small jobs of an ordinary week.
@@ -47,6 +49,9 @@ func takeBackASlip(r *run) {
 	r.must("admin", "config", "set", "trash-expiry", "1s")
 	r.restart(r.leader())
 	time.Sleep(90 * time.Second)
+	if status := r.status(); !status.Has(health.SettingSpared) {
+		r.violate(reports, "config", "the status does not say that the trash is about to be emptied")
+	}
 	r.must("admin", "config", "unset", "trash-expiry")
 	r.settle()
 	for len(r.trash) > 0 {

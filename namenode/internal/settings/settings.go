@@ -148,7 +148,7 @@ func (s *Settings) Lead() {
 	s.refresh()
 }
 
-// Observe takes in what the nodes of a status have reported, and adds the settings that differ to it.
+// Observe takes in what the nodes of a status have reported, and adds to it the settings that differ or are spared.
 func (s *Settings) Observe(status *health.Status) {
 	reports := make(map[clusterconfig.Node]*health.LocalSettings)
 	for _, n := range status.NameNodes {
@@ -178,6 +178,11 @@ func (s *Settings) Observe(status *health.Status) {
 	for _, setting := range values.Settings {
 		if setting.Differs {
 			status.Settings = append(status.Settings, setting)
+		}
+		if key, err := clusterconfig.Lookup(setting.Key); err == nil && setting.Earlier != "" {
+			status.Spared = append(status.Spared, health.SparedSetting{
+				Key: setting.Key, Value: setting.Value, Earlier: setting.Earlier, Until: setting.SparedUntil, Loss: key.Loss(setting.Earlier, setting.Value),
+			})
 		}
 	}
 }
