@@ -17,6 +17,12 @@ step "a misspelt option is refused"
 if try site.yml --extra-vars '{"dfs_buckets": {"contracts": {"object-lock": true}}}'; then fail "the bucket would not be locked"; fi
 grep -q 'dfs_buckets has the unknown option object-lock' "$work/play.log" || fail "it does not say why"
 
+step "so are a misspelt variable, and a value that would be misread"
+if try site.yml --extra-vars '{"dfs_bukets": {}}'; then fail "the variable is ignored"; fi
+grep -q 'does not know dfs_bukets' "$work/play.log" || fail "it does not say why"
+if try site.yml --extra-vars '{"dfs_buckets": {"contracts": {"object_lock": "false"}}}'; then fail "the bucket is locked for good"; fi
+grep -q 'would count as true' "$work/play.log" || fail "it does not say why"
+
 step "the first run"
 play site.yml
 await whole
@@ -63,6 +69,12 @@ await holds '[.datanodes[].rack] | sort == ["hall-2", "hall-3", "room-1"]'
 [[ $(dfs_on host1 admin disk ls | grep -c ' /disk2/dfs ') == 3 ]] || fail "the new disks are not in use"
 await by_s3 data
 sed -i 's|, /disk2||' inventory.yml
+
+step "a grant is cut, and the trash is kept for less"
+sed -i 's|, "read:/s3/data"||; s|trash-expiry: 7d|trash-expiry: 2d|' inventory.yml
+play site.yml
+[[ $(dfs_on host1 admin key show shop) != */s3/data* ]] || fail "the key has kept the grant"
+grep -q 'deleted for good.*dfs admin config set trash-expiry' "$work/play.log" || fail "it does not tell of the loss"
 
 step "the secret is rotated"
 dfs_on host1 admin secret rotate >/dev/null 2>&1

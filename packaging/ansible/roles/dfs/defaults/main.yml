@@ -1,6 +1,7 @@
 # docs/automate.md describes these. dfs_package is required, and dfs_host defaults to ansible_host.
 
 dfs_group: dfs
+dfs_own_variables: []
 dfs_credentials_dir: "{{ inventory_dir }}/credentials"
 
 # Of each host.
@@ -12,6 +13,7 @@ dfs_config: {}
 dfs_settings: {}
 dfs_buckets: {}
 dfs_keys: {}
+dfs_revoke_grants: true
 dfs_snapshots: {}
 
 dfs_address: ""

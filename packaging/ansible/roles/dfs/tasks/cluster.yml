@@ -7,6 +7,16 @@
   register: dfs_result
   changed_when: &changed dfs_result.rc == 0 and (dfs_result.stdout | from_json).changed
 
+- name: Say what a setting deletes or cuts off
+  ansible.builtin.debug:
+    msg: >-
+      WARNING: {{ item.key }} is now {{ item.value }}: {{ item.meaning }}; {{ item.loss }}.
+      {% if 'earlier' in item %}What is already stored is spared for ten minutes, until {{ item.spared_until }}.
+      To take the change back, correct the inventory, and run: dfs admin config set {{ item.key }} {{ item.earlier }}{% endif %}
+  loop: "{{ dfs_result.results | selectattr('changed') | map(attribute='stdout') | map('from_json') | selectattr('loss', 'defined') | list }}"
+  loop_control:
+    label: "{{ item.key }}"
+
 - name: Create the buckets
   ansible.builtin.command:
     argv: "{{ dfs_command + ['bucket', 'create', '--json', '--if-not-exists', item.key] + (['--object-lock'] if item.value.object_lock | default(false) else []) }}"
@@ -28,7 +38,11 @@
     set -e
     . /var/lib/dfs/env
     if dfs admin key show {{ item.key | quote }} >/dev/null 2>&1; then
+    {% if item.value %}
       dfs admin grant --json {{ item.key | quote }} {{ item.value | map('quote') | join(' ') }}
+    {% else %}
+      echo '{"changed": false}'
+    {% endif %}
     else
       dfs admin key new --if-not-exists {{ item.key | quote }} {{ item.value | map('quote') | map('regex_replace', '^', '--grant ') | join(' ') }} >/dev/null
       echo '{"changed": true}'
@@ -36,6 +50,25 @@
   loop: "{{ dfs_keys | dict2items }}"
   register: dfs_result
   changed_when: *changed
+
+- name: Read the grants of the keys
+  ansible.builtin.command:
+    argv: "{{ dfs_command + ['admin', 'key', 'show', '--json', item] }}"
+  loop: "{{ dfs_keys | list if dfs_revoke_grants else [] }}"
+  register: dfs_held
+  changed_when: false
+
+# The cluster writes a path without doubled and trailing slashes.
+- name: Revoke the grants that the inventory does not list
+  ansible.builtin.command:
+    argv: "{{ dfs_command + ['admin', 'revoke', item.item] + dfs_surplus }}"
+  vars:
+    dfs_listed: "{{ dfs_keys[item.item] | map('regex_replace', '/+', '/') | map('regex_replace', '(?<!:)/$', '') | list }}"
+    dfs_surplus: "{{ (item.stdout | default('{}', true) | from_json).grants | default([], true) | difference(dfs_listed) }}"
+  loop: "{{ dfs_held.results }}"
+  loop_control:
+    label: "{{ item.item }}: {{ dfs_surplus | join(' ') or 'none' }}"
+  when: dfs_surplus | length > 0
 
 - name: Read the credentials of the keys
   ansible.builtin.command:

@@ -1,17 +1,5 @@
-# A misspelt object_lock must not leave a bucket unprotected.
-- name: Check the options of buckets and snapshots
-  ansible.builtin.assert:
-    that: dfs_unknown | length == 0
-    fail_msg: "{{ item.of }} has the unknown option {{ dfs_unknown | join(', ') }}; choose among {{ item.known | join(', ') }}"
-    quiet: true
-  vars:
-    dfs_unknown: "{{ item.given.values() | select | map('list') | flatten | difference(item.known) }}"
-  loop:
-    - {of: dfs_buckets, given: "{{ dfs_buckets }}", known: [versioning, object_lock]}
-    - {of: dfs_snapshots, given: "{{ dfs_snapshots }}", known: [every, keep, keep_daily]}
-  loop_control:
-    label: "{{ item.of }}"
-  run_once: true
+- name: Check the inventory
+  ansible.builtin.import_tasks: check.yml
 
 - name: Inspect the host
   ansible.builtin.import_tasks: inspect.yml
