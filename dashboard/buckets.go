@@ -28,6 +28,7 @@ type bucketRow struct {
 	Name   string               `json:"name"`
 	Config *client.BucketConfig `json:"config"` // nil if the viewer may not know
 	Size   *int64               `json:"size"`   // likewise
+	Public bool                 `json:"public"` // false also if the viewer may not know
 }
 
 // listBuckets returns a page of the buckets in a directory, which need not exist yet. The default
@@ -55,6 +56,9 @@ func listBuckets(c *call) (any, error) {
 		} else if !refused(err) {
 			return err
 		}
+		if row.Public, err = c.isPublic(dir); err != nil {
+			return err
+		}
 		row.Size, err = c.sizeOf(dir)
 		return err
 	})
@@ -69,6 +73,31 @@ func listBuckets(c *call) (any, error) {
 		Path      string `json:"path"`
 	}{buckets, mayCreate, c.path()}, checks.failure()
 }
+
+// isPublic tells whether the policy or the ACL of a bucket allows something to everybody, as S3's
+// GetBucketPolicyStatus does. It returns false if the viewer may not know.
+func (c *call) isPublic(dir string) (bool, error) {
+	policy, err := s3bucket.Policy(c.ctx, c.client, dir)
+	if iam.IsPublicPolicy(policy) {
+		return true, nil
+	}
+	if err != nil && !isHidden(err) {
+		return false, err
+	}
+	access, err := c.admin.BucketAccess(c.ctx, dir, string(iam.SettingACL))
+	if isHidden(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	acl, err := iam.ParseACL(access.Value)
+	return acl.Public(), err
+}
+
+// isHidden tells whether an error only says that a bucket's access settings are not shown, to this viewer or
+// at this feature level.
+func isHidden(err error) bool { return refused(err) || errors.Is(err, client.ErrConflict) }
 
 // sizeOf returns the bytes in a directory, earlier versions included; nil if the viewer may not know.
 func (c *call) sizeOf(dir string) (*int64, error) {
@@ -90,6 +119,7 @@ func bucketSettings(c *call) (any, error) {
 		Lifecycle []dfs.LifecycleRule          `json:"lifecycle"`
 		Policy    string                       `json:"policy"`
 		NoPolicy  string                       `json:"no_policy,omitempty"` // why it is not shown
+		Public    bool                         `json:"public"`
 		May       map[client.BucketChange]bool `json:"may"`
 	}
 	bucket, err := s3bucket.Stat(c.ctx, c.client, c.path())
@@ -101,8 +131,11 @@ func bucketSettings(c *call) (any, error) {
 		return nil, err
 	}
 	settings.Policy, err = s3bucket.Policy(c.ctx, c.client, c.path())
-	if refused(err) || errors.Is(err, client.ErrConflict) { // the latter below its feature level
+	if isHidden(err) {
 		settings.NoPolicy, err = dfs.MessageOf(err), nil
+	}
+	if err == nil {
+		settings.Public, err = c.isPublic(c.path())
 	}
 	checks := c.checks()
 	settings.May = make(map[client.BucketChange]bool)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway/s3"
+	"github.com/dfs-go/dfs-go/internal/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -87,5 +88,18 @@ func TestPoliciesSeeTheViewersAddress(t *testing.T) {
 			s.expect(status, "", "PUT content?path=/s3/team/"+operator, strings.NewReader("x"), writer)
 			s.expect(200, "", "GET fsck", nil, boss)
 		}
+	})
+}
+
+func TestPublicBucketsAreMarked(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 1})
+		boss := s.key("boss", "admin")
+		must(t, s.operator.MkdirAll(t.Context(), "/s3/site"))
+		s.expect(200, `"public":false`, "GET buckets", nil, boss)
+		must(t, s3bucket.Publish(t.Context(), s.operator, "/s3/site"))
+		s.expect(200, `"public":true`, "GET buckets", nil, boss)
+		s.expect(200, `"public":true`, "GET bucket?path=/s3/site", nil, boss)
+		s.expect(200, `"name":"site"`, "GET buckets", nil, s.key("reader", "read:/s3"))
 	})
 }

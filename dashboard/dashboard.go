@@ -106,6 +106,7 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		"POST disks/remove":           {d.calls, removeDisk},
 
 		"GET settings":        {d.calls, listSettings},
+		"GET settings/effect": {d.calls, settingEffect},
 		"POST settings":       {d.calls, setSetting},
 		"POST settings/unset": {d.calls, unsetSetting},
 		"GET tokens":          {d.calls, listTokens},

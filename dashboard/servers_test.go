@@ -33,6 +33,10 @@ func TestOnlyAnAdministratorActsOnTheCluster(t *testing.T) {
 			{"POST server/remove?name=dn1&lose=-1", 400, "whole number"},
 			{"POST server/remove?name=dn1", 200, "not run by 'dfs server'"},
 			{"POST settings?key=trash-expiry&value=30d", 200, `"cluster":"30d"`},
+			{"GET settings/effect?key=trash-expiry&value=1m", 200, `for 1 minute","loss":"what has been in the trash for longer than 1 minute is deleted for good"`},
+			{"GET settings/effect?key=trash-expiry", 200, "longer than 1 day"},
+			{"GET settings/effect?key=trash-expiry&value=90d", 200, `"loss":""`},
+			{"GET settings/effect?key=trash-expiry&value=soon", 400, "trash-expiry"},
 			{"POST settings?key=trash-expiry", 400, "trash-expiry"},
 			{"POST settings?key=nonsense&value=1", 400, "nonsense"},
 		} {

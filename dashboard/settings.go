@@ -1,9 +1,11 @@
 package dashboard
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -13,6 +15,29 @@ func listSettings(c *call) (any, error) {
 		return nil, dfs.Errorf(dfs.Conflict, "the leader runs a version before 0.8.0, which has its settings in config files only; upgrade it")
 	}
 	return config, err
+}
+
+// settingEffect says of a value what 'dfs admin config set' says before it asks. Without one, it is the default.
+func settingEffect(c *call) (any, error) {
+	key, err := clusterconfig.Lookup(c.query.Get("key"))
+	if err != nil {
+		return nil, err
+	}
+	value, err := key.Parse(cmp.Or(c.query.Get("value"), key.Default))
+	if err != nil {
+		return nil, err
+	}
+	config, err := c.admin.Config(c.ctx)
+	effect := struct {
+		Meaning string `json:"meaning"`
+		Loss    string `json:"loss"`
+	}{Meaning: key.Meaning(value)}
+	for _, setting := range config.Settings {
+		if setting.Key == key.Name {
+			effect.Loss = key.Loss(setting.Value, value)
+		}
+	}
+	return effect, err
 }
 
 func setSetting(c *call) (any, error) {

@@ -27,7 +27,7 @@ export function buckets(query) {
     act: values => { location.hash = link('buckets', values); },
   });
   return () => card(dir() ? `In ${dir()}` : 'Buckets', [button('Other directory', elsewhere), pages.value?.may_create && button('New bucket', create, '.primary')], pages.rows('There is no bucket that your key may see.', rows => table([
-    ['Name', b => h('a.entry', { href: link('bucket', { path: join(dir(), b.name) }), 'data-type': 'directory' }, icon('buckets'), name(b.name)), 'lead'],
+    ['Name', b => h('a.entry', { href: link('bucket', { path: join(dir(), b.name) }), 'data-type': 'directory' }, icon('buckets'), name(b.name), b.public && badge('bad', 'public')), 'lead'],
     ['Size', b => b.size === null ? '–' : size(b.size), 'number'],
     ['Versioning', b => b.config ? versioning(b.config) : '–'],
     ['Object lock', b => b.config ? objectLock(b.config) : '–'],
@@ -82,12 +82,12 @@ export function settingsOf(path, changed) {
     act: values => put('bucket/policy', { path }, values.policy),
   });
   settings.load();
-  return () => settings.show(({ config, lifecycle, policy, no_policy, may }) => [
+  return () => settings.show(({ config, lifecycle, policy, no_policy, may, public: isPublic }) => [
     card('Protection', [
       config.versioning !== 'enabled' && may['enable-versioning'] && button('Enable versioning', switchVersioning(true)),
       config.versioning === 'enabled' && !config.object_lock && may['suspend-versioning'] && button('Suspend versioning', switchVersioning(false)),
       config.versioning === 'enabled' && may['set-object-lock'] && button('Set object lock', lock(config)),
-    ], facts([['Versioning', versioning(config)], ['Object lock', objectLock(config)]])),
+    ], facts([['Versioning', versioning(config)], ['Object lock', objectLock(config)], ...(isPublic ? [['Access', [badge('bad', 'public'), sub('Its policy or ACL lets in everybody.')]]] : [])])),
     card('Lifecycle', may['set-lifecycle'] && button('New rule', addRule), lifecycle?.length ? table([
       ['Rule', r => [h('strong', name(r.id ?? 'unnamed')), r.disabled && [' ', badge('plain', 'disabled')]], 'lead'],
       ['For', scope],

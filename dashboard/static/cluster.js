@@ -21,7 +21,7 @@ export function findings(all) {
   const shown = (all ?? []).filter(f => !f.part_of);
   return shown.length > 0 && card('What to do', null, h('ul.findings', shown.map(f => {
     const { word, tone } = f.state === 'healthy' ? { word: 'Notice', tone: 'plain' } : states[f.state];
-    return h('li', { 'data-key': `${f.cause} ${f.subject}`, 'data-cause': f.cause, 'data-subject': f.subject },
+    return h('li', { 'data-key': `${f.cause} ${f.subject}`, 'data-cause': f.cause, 'data-subject': f.subject, 'data-headline': f.reason === state.news?.status?.reason },
       badge(tone, word),
       h('div', h('p.reason', sentence(f.reason)), f.advice?.map(advice => h('p.advice', sentence(advice)))));
   })), !has('admin') && note('This advice is for an administrator: your key does not have the admin grant. Pass it on to whoever runs the cluster.'));
@@ -40,10 +40,12 @@ function room({ capacity: c, time }) {
     note(`Chunks take ${size(c.raw_used)} of ${size(c.raw)} on the disks; ${size(c.raw_free)} are free. ${pace}`));
 }
 
-function backup({ namenodes, time }) {
-  const backups = (namenodes ?? []).map(n => n.backup);
-  const newest = backups.map(b => b.at).filter(known).sort((a, b) => Date.parse(a) - Date.parse(b)).at(-1);
-  return newest ? `Last backup ${ago(newest, time)}` : backups.some(b => b.interval_seconds) ? 'No backup yet' : 'Backups are off';
+// offsiteCopy says whether file data would survive the loss of the site. Namespace backups hold none.
+function offsiteCopy({ offsite }) {
+  const copies = (offsite ?? []).filter(c => c.point && c.target !== '(none)');
+  const whole = copies.filter(c => c.dir === '/').map(c => c.lag_seconds);
+  if (whole.length) return `Off-site copy ${duration(Math.min(...whole))} old`;
+  return copies.length ? 'Off-site copy of some directories only' : 'No off-site copy of file data';
 }
 
 const offsite = ({ offsite }) => offsite?.length > 0 && card('Off-site copies', null, table([
@@ -69,9 +71,9 @@ export const overview = () => () => {
     findings(status.findings),
     h('div.tiles',
       room(status),
-      tile('Stored', size(status.totals.bytes), note(plural(status.totals.names, 'name'), h('br'), plural(status.totals.chunks, 'chunk'))),
+      tile('Stored', size(status.totals.bytes), note(plural(status.totals.names, 'name'), h('br'), plural(status.totals.chunks, 'chunk'), h('br'), more('protection', offsiteCopy(status)))),
       tile(servers.length ? 'Voters' : 'NameNodes', of(deciding.filter(n => n.reachable), deciding), dots(deciding, n => n.reachable ? 'good' : 'bad'),
-        note(status.leader ? `${leader} is the leader` : 'No leader', h('br'), backup(status))),
+        note(status.leader ? `${leader} is the leader` : 'No leader')),
       tile(servers.length ? 'Servers' : 'DataNodes', of(dataNodes.filter(n => n.state !== 'down' && n.state !== 'suspect'), dataNodes), dots(machines, dataNodeTone),
         note(`${count(dataNodes.filter(n => n.writable && n.state === 'up').length)} accept writes`))),
     busy.length > 0 && queues(busy),

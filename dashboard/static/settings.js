@@ -3,12 +3,13 @@
 import { get, post } from './api.js';
 import { natural } from './cluster.js';
 import { h, ask, badge, button, card, name, note, sentence, sub, table, trouble } from './dom.js';
+import { clock } from './format.js';
 import { Loaded, has, say } from './state.js';
 
 const sources = { default: ['plain', 'default'], cluster: ['accent', 'cluster'], file: ['busy', 'config file'] };
-const warnings = { 'trash-expiry': 'A shorter time deletes older items after ten minutes, unless you set it back.' };
 
 const capitalized = text => text[0].toUpperCase() + text.slice(1);
+const explained = ({ meaning, loss }) => `${capitalized(meaning)}.${loss && ` Warning: ${loss}.`}`;
 const localValues = setting => (setting.local ?? []).filter(local => !local.overridden);
 
 // byValue has one line for each value, with the nodes that have it.
@@ -35,26 +36,36 @@ export function settings() {
     config.load();
   };
   const override = { name: 'override', label: 'Values in config files', options: [['', 'Let them count'], ['true', 'Override them, each until it changes']] };
+  const set = (s, value, override) => post('settings', { key: s.key, value, override });
+  // A value that deletes or cuts off something is confirmed in a second dialog, as on a terminal.
   const edit = s => ask({
-    title: `Change ${s.key}`, text: `${capitalized(s.help)}. ${warnings[s.key] ?? ''}`, confirm: 'Set it',
+    title: `Change ${s.key}`, text: `${capitalized(s.help)}.`, confirm: 'Set it',
     fields: [
       { name: 'value', label: 'Value', value: s.cluster ?? s.value, required: true, hint: `The default is ${s.default}.`, options: ['true', 'false'].includes(s.default) && [['true', 'true'], ['false', 'false']] },
       ...(localValues(s).length ? [override] : []),
     ],
-    act: values => post('settings', { key: s.key, value: values.value.trim(), override: values.override }),
-  }).then(changed(s.key));
-  const unset = s => ask({
-    title: `Unset ${s.key}?`, text: `Config files count again, and without them the default of ${s.default}. ${warnings[s.key] ?? ''}`, confirm: 'Unset it',
+    act: async values => {
+      const value = values.value.trim();
+      const effect = await get('settings/effect', { key: s.key, value });
+      return effect.loss ? { ...values, value, effect } : set(s, value, values.override);
+    },
+  }).then(reply => !reply.effect ? reply : ask({
+    title: `Change ${s.key} from ${s.value} to ${reply.value}?`, text: explained(reply.effect), confirm: 'Change it', danger: true,
+    act: () => set(s, reply.value, reply.override),
+  })).then(changed(s.key));
+  const unset = s => get('settings/effect', { key: s.key }).then(effect => ask({
+    title: `Unset ${s.key}?`, text: `Config files count again, and without them the default of ${s.default}. ${explained(effect)}`, confirm: 'Unset it', danger: Boolean(effect.loss),
     act: () => post('settings/unset', { key: s.key }),
-  }).then(changed(s.key));
-  const actions = s => [s.cluster && button('Unset', () => unset(s)), button('Change', () => edit(s))];
+  })).then(changed(s.key), error => say(error.message, 'bad'));
+  const takeBack = s => set(s, s.earlier).then(changed(s.key), error => say(error.message, 'bad'));
+  const actions = s => [s.earlier && button('Take back', () => takeBack(s)), s.cluster && button('Unset', () => unset(s)), button('Change', () => edit(s))];
 
   config.load();
   return () => card('Settings of the cluster', null, config.show(({ settings: all, unheard }) => [
     unheard?.length > 0 && h('p.trouble', `The trash does not expire until these NameNodes are upgraded and have reported their settings: ${unheard.join(', ')}.`),
     table([
       ['Setting', s => [h('strong', s.key), sub(capitalized(s.help))], 'lead'],
-      ['Value', s => h('code', name(s.value))],
+      ['Value', s => [h('code', name(s.value)), trouble(s.earlier && `${s.earlier} still applies to what was stored before, until ${clock(s.spared_until)}`)]],
       ['Source', source],
       ...(has('admin') ? [['Actions', actions, 'actions']] : []),
     ], all, s => s.key),

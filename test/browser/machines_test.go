@@ -122,10 +122,14 @@ func (p *person) changesSettings() {
 
 	p.click(trash, "Change")
 	p.answer("Set it", "value", "7d")
+	p.waitFor("dialog", "longer than 7 days is deleted for good")
+	p.answer("Change it")
 	p.done("trash-expiry is 30d; its values still differ")
 	p.click(trash, "Change")
 	eval[string](p.Tab, `document.querySelector('dialog [name=override]').value = 'true'`)
 	p.answer("Set it")
+	p.waitFor("dialog", "from 30d to 7d")
+	p.answer("Change it")
 	p.done("trash-expiry is 7d.")
 	p.waitFor(trash+" [data-label=Source]", "cluster")
 
@@ -133,8 +137,11 @@ func (p *person) changesSettings() {
 	p.answer("Set it", "value", " 48 ")
 	p.done("backup-keep is 48.")
 	p.click(row("backup-keep"), "Unset")
+	p.waitFor("dialog", "deletes all backups but the newest 24")
 	p.answer("Unset it")
 	p.done("backup-keep is 24.")
+	p.click(row("backup-keep"), "Take back")
+	p.done("backup-keep is 48.")
 }
 
 func (p *person) startsMaintenance() {
