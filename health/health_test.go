@@ -74,6 +74,7 @@ var cases = []struct {
 	{NameNodeUnfit, AtRisk, func(s *Status) { reporting(s); s.NameNodes[1].Fitness.StateLimit = 1 << 20 }, "On host2, raise -memory"},
 	{NameNodeUnfit, AtRisk, func(s *Status) { reporting(s); s.NameNodes[1].Fitness.Reaches = []string{"nn1"} }, "from host2 to host3:7000"},
 	{NameNodeJoining, Healthy, func(s *Status) { s.NameNodes[1].Role = "nonvoter" }, "not a voter"},
+	{SpareCannotJoin, AtRisk, func(s *Status) { s.Votes = &Votes{Wanted: 5, Failures: []JoinFailure{{"dn4", "it is small"}}} }, "it is small"},
 	{ServerKeptOut, AtRisk, func(s *Status) { s.Votes, s.DataNodes[3].Server = &Votes{Wanted: 5}, &Server{KeptOut: true} }, "`dfs admin join dn4`"},
 	{ServerKeptOut, Healthy, func(s *Status) { s.Votes, s.DataNodes[3].Server = &Votes{Wanted: 3}, &Server{KeptOut: true} }, "dn4 takes no vote"},
 	{VoteUnwanted, Healthy, func(s *Status) {
@@ -228,7 +229,7 @@ func TestNoAdviceToDeleteChunksDuringARollback(t *testing.T) {
 
 func TestEachCauseIsTested(t *testing.T) {
 	var source []byte
-	for _, file := range []string{"judge.go", "fitness.go", "gateways.go", "settings.go"} {
+	for _, file := range []string{"judge.go", "fitness.go", "gateways.go", "settings.go", "silence.go", "votes.go"} {
 		more, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -248,6 +248,9 @@ func TestVouching(t *testing.T) {
 		dialler, _ := newTestPort(t, me)
 		h := impostor.Greeting(wire.PreambleVersion, "nn9", clusterA, dialler.Addr().String())
 		h.Incarnation.Nonce = 99
+		ahead := h
+		h.LastIndex = 0
+		h.LastTerm = 0
 		elsewhere, silent := h, h
 		elsewhere.Incarnation.Nonce, silent.Address = 98, "127.0.0.1:1"
 		for name, c := range map[string]struct {
@@ -256,6 +259,7 @@ func TestVouching(t *testing.T) {
 			want   bool
 		}{
 			"another member says no":              {other.Addr().String(), h, false},
+			"one with an older log says no":       {other.Addr().String(), ahead, true},
 			"nobody can be asked, and it answers": {"127.0.0.1:1", h, true},
 			"another process answers":             {"127.0.0.1:1", elsewhere, false},
 			"nobody answers":                      {"127.0.0.1:1", silent, false},

@@ -241,14 +241,18 @@ func TestTheNumberOfVotersBelongsToTheCluster(t *testing.T) {
 		w := watchVotes(t, Server{}, Server{}, Server{}, Server{}, Server{Flags: []string{"--voters", "5"}})
 		w.awaitVoters(all...)
 
-		// A server without the flag gets its vote back, also from a leader that has never heard the flag.
+		// A server without the flag gets its vote back, and a leader that has never heard the flag wants five.
 		w.Kill()
 		w.must(os.RemoveAll(filepath.Join(w.Dir("s2"), "meta")))
 		w.Start(all[:4]...)
-		w.await("s2 votes again", time.Minute, func(s *health.Status) bool {
-			return slices.Equal(votersIn(s), all) && s.NameNodes[1].Reachable && s.Votes.Wanted == 5
-		})
+		waits := func(s *health.Status) bool {
+			return len(s.NameNodes) == 4 && s.Votes.Wanted == 5 && s.Votes.Invited == ""
+		}
+		w.await("s2 has left the group", time.Minute, waits)
+		time.Sleep(10 * time.Second)
+		w.await("s2 waits for s5, which would miss its joining", 0, waits)
 		w.Start("s5")
+		w.awaitVoters(all...)
 		w.run("admin", "config", "set", "voters", "3", "--override-files")
 		w.await("three are left", time.Minute, func(s *health.Status) bool { return len(s.NameNodes) == 3 })
 		w.run("admin", "config", "set", "voters", "7", "--override-files")
