@@ -91,7 +91,13 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 	// They fail only for a size below 1.
 	d.clients, _ = lru.NewWithEvict(maxClients, func(_ [sha256.Size]byte, c *client.Client) { c.Close() })
 	d.tickets, _ = lru.New[string, *ticket](maxTickets)
-	d.routes = map[string]route{
+	d.routes = d.allRoutes()
+	return d
+}
+
+// allRoutes returns the handlers of the page's requests, by method and path.
+func (d *Dashboard) allRoutes() map[string]route {
+	return map[string]route{
 		"GET session": {d.calls, d.session},
 		"GET live":    {d.streams, d.live},
 		"GET fsck":    {d.calls, func(c *call) (any, error) { return c.admin.Fsck(c.ctx) }},
@@ -179,7 +185,6 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		"POST keys/grant":         {d.calls, grant},
 		"POST keys/revoke":        {d.calls, revoke},
 	}
-	return d
 }
 
 // Close waits for the requests under way, and closes the connections of all viewers.

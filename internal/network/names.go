@@ -9,8 +9,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 )
 
 const (
@@ -65,17 +63,18 @@ func (n *Names) get(host string) name {
 
 // Refresh looks up those of the hosts that are new, have failed, or were not looked up for a while.
 func (n *Names) Refresh(ctx context.Context, hosts []string) {
-	var lookups errgroup.Group
-	lookups.SetLimit(lookupsAtOnce)
+	var lookups sync.WaitGroup
+	places := make(chan struct{}, lookupsAtOnce)
 	for _, host := range hosts {
 		if time.Since(n.get(host).resolved) >= nameLife {
-			lookups.Go(func() error {
+			places <- struct{}{}
+			lookups.Go(func() {
 				n.resolve(ctx, host)
-				return nil
+				<-places
 			})
 		}
 	}
-	_ = lookups.Wait() // failures are in the table
+	lookups.Wait()
 }
 
 func (n *Names) resolve(ctx context.Context, host string) {
