@@ -21,7 +21,19 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm/storage", "Reader.NextChunk", "a new leader holds back the chunks that an earlier one may have located"},
 	{"namenode/duties", "Disks.BytesOnFailing Duties.Downloads", "package reclaim and the handlers of files use what the leader has heard"},
 	{"namenode/reclaim", "Hold.Disks Hold.ForDownloads", "the leader tells the planner what only it knows"},
+	{"cluster", "Config.Memory Group.Facts Group.HandsOver Group.RetryLinks", fitMembers},
+	{"cluster/member", "Info.Facts", fitMembers},
+	{"cluster/raftport", "Transport.FollowerContact", fitMembers},
+	{"namenode", "Config.StateLimit", fitMembers},
+	{"namenode/overview", "Config.RetryLinks", fitMembers},
+	{"namenode/proposals", "Config.HandsOver", fitMembers},
+	{"cluster", "Config.HoldsBack", "no server gets a vote while a voter is away"},
+	{"cluster", "Group.MembersChanged", "the leader compares the clocks anew"},
+	{"cluster/raftdir", "Dir.AdmitCommands", "a leader on a full copy-on-write disk stays in office"},
+	{"cluster/seat", "Config.Ahead", "a member that was away accepts one that has joined anew"},
 }
+
+const fitMembers = "members report what they could lead with, and only a fit one gets a vote or the leadership"
 
 // additions returns the new exported names outside the packages for users, like "fsm: Tree.Walk".
 func additions(before, after *version) []string {
