@@ -18,6 +18,9 @@ func Unmount(string, bool) error { return notLinux() }
 // Remount refuses: this is not Linux.
 func Remount(Config) error { return notLinux() }
 
+// AddPlaceholder refuses: this is not Linux.
+func AddPlaceholder(string) error { return notLinux() }
+
 func notLinux() error {
 	return dfs.Errorf(dfs.Invalid, "a cluster can be mounted only on Linux; here, connect to the WebDAV of `dfs gateway`")
 }

@@ -17,12 +17,15 @@ import (
 type mounted struct{ id, device string }
 
 // mountedAt tells whether what shows at a resolved directory is the mount of a cluster.
-func mountedAt(dir string) (m mounted, ok bool) {
+func mountedAt(dir string) (m mounted, ok bool) { return mountOfType(dir, typeName) }
+
+// mountOfType tells whether what shows at a resolved directory is a mount of FUSE with this subtype.
+func mountOfType(dir, subtype string) (m mounted, ok bool) {
 	table, _ := os.ReadFile("/proc/self/mountinfo") // without it nothing is known to be mounted
 	escaped := strings.NewReplacer(" ", `\040`, "\t", `\011`, "\n", `\012`, `\`, `\134`).Replace(dir)
 	for line := range strings.Lines(string(table)) {
 		if fields := strings.Split(line, " "); len(fields) > 4 && fields[4] == escaped {
-			m, ok = mounted{id: fields[0], device: fields[2]}, strings.Contains(line, " - fuse."+typeName+" ")
+			m, ok = mounted{id: fields[0], device: fields[2]}, strings.Contains(line, " - fuse."+subtype+" ")
 		}
 	}
 	return m, ok

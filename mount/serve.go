@@ -109,7 +109,7 @@ func (fs *fileSystem) attach() (swap *replacement, err error) {
 		}
 		point = swap.staging
 	}
-	fs.kernel, err = fuse.NewServer(fs.withFence(fs.files.calls()), point, config.options(fs.nodes.Shared() && fs.session.current() != 0))
+	fs.kernel, err = newServer(fs.withFence(fs.files.calls()), point, config.options(fs.nodes.Shared() && fs.session.current() != 0))
 	if err != nil {
 		swap.close()
 		return nil, notMounted(config.Dir, err, tryDevice())
@@ -205,7 +205,11 @@ func (c *Config) prepare() (err error) {
 	if occupied && !c.Replace {
 		return dfs.Errorf(dfs.Exists, "%s is mounted already, or its mount has died; run `dfs umount %[1]s` first", c.Dir)
 	}
-	if !occupied && !isDirectory(c.Dir) {
+	onPlaceholder := showsPlaceholder(c.Dir)
+	if onPlaceholder && !c.Standalone { // the library could not turn off polling
+		return dfs.Errorf(dfs.Exists, "%s has a placeholder, on which only a standalone mount works; run `umount %[1]s` first", c.Dir)
+	}
+	if !occupied && !onPlaceholder && !isDirectory(c.Dir) {
 		return dfs.Errorf(dfs.NotFound, "there is no local directory %s to mount on; make it first", c.Dir)
 	}
 	if c.ReadOnly && !occupied {

@@ -15,6 +15,7 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
+	{"mount", "AddPlaceholder", "the flag --placeholder of the command calls it"},
 	{"fsm", "State.BucketUsages", "the leader reports each bucket as metrics"},
 	{"fsm/tree", "BucketUsage Tree.BucketUsages", "the leader reports each bucket as metrics"},
 	{"datanode/chunkstore", "Peers Store.RemoveDirWith", "a drain asks the DataNode which chunks have no copy elsewhere"},

@@ -69,6 +69,7 @@ type mountFlags struct {
 	mount.Config
 	foreground       bool
 	remount          bool
+	placeholder      bool
 	hard             bool
 	keyFile, logFile string
 	cacheSize        arguments.Size
@@ -105,6 +106,7 @@ See docs/connect/mount.md.`,
 	f.BoolVar(&m.AllowSetID, "allow-setid", false, "honor set-ID bits and file capabilities, at the same risk")
 	f.BoolVar(&m.Replace, "replace", false, "take the place of the mount at DIR without a gap; refused if a program has more than plain open files there")
 	f.BoolVar(&m.remount, "remount", false, "apply --read-only and --noexec, or their absence, to the existing mount at DIR")
+	f.BoolVar(&m.placeholder, "placeholder", false, "mount no cluster, but a placeholder that fails all calls whenever no mount lies on top of it; needs root")
 	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may return cached attributes; open always fetches them")
 	f.DurationVar(&m.CommitInterval, "commit-interval", mount.DefaultCommitInterval, "commit writes to a file that stays open after this time; 0s waits for close or fsync")
 	f.BoolVar(&m.Delegations, "delegations", false, "look up, list and open files without asking the cluster, in a subtree that nobody else changes")
@@ -129,11 +131,16 @@ See docs/connect/mount.md.`,
 		if m.remount && m.Replace {
 			return arguments.Errorf("--remount and --replace cannot be used together")
 		}
+		if m.placeholder && (m.remount || m.Replace) {
+			return arguments.Errorf("--placeholder cannot be used together with --remount or --replace")
+		}
 		if m.keyFile != "" && a.SecretFile != "" {
 			return arguments.Errorf("--key-file and --secret-file cannot be used together")
 		}
 		m.Dir, a.SecretFile = args[0], cmp.Or(m.keyFile, a.SecretFile)
 		switch {
+		case m.placeholder:
+			return mount.AddPlaceholder(m.Dir)
 		case m.remount:
 			return a.remount(command, m)
 		case m.foreground:

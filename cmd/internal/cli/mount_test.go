@@ -13,6 +13,7 @@ func TestMountRefusesBadFlags(t *testing.T) {
 		"mount --attr-timeout -1s dir":                            "--attr-timeout",
 		"mount --spool-size much dir":                             "is not a size",
 		"mount --remount --replace dir":                           "cannot be used together",
+		"mount --placeholder --remount dir":                       "cannot be used together",
 		"mount -f --log-file log dir":                             "--log-file",
 		"dfs:/ dir -o ro=0":                                       "--ro",
 		"dfs:/ dir -o key_file=":                                  "--key-file is empty",
