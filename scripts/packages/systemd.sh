@@ -82,7 +82,7 @@ boot
 step "to install starts nothing"
 install_package
 [[ $(state ActiveState) == "inactive inactive inactive" && $(state UnitFileState) == "disabled disabled disabled" ]] || fail "$(state ActiveState), $(state UnitFileState)"
-said=$(inside systemd-analyze verify --man=no "${units[@]/%/.service}" dfs.service dfs-mount@photos.service dfs-offsite@vault.service 2>&1) || fail "$said"
+said=$(inside systemd-analyze verify --man=no "${units[@]/%/.service}" dfs.service dfs-{mount,placeholder}@photos.service dfs-offsite@vault.service 2>&1) || fail "$said"
 [[ $said != *dfs-* ]] || fail "$said"
 manual=$(inside zcat /usr/share/man/man1/dfs-namenode.1.gz)
 [[ $manual == *meta-dir* ]] || fail "the manual of dfs namenode has no flags"
