@@ -21,7 +21,7 @@ import (
 // output is empty when the mount works, and otherwise says why not.
 const backgroundVariable = "DFS_MOUNT_BACKGROUND"
 
-// startInBackground runs this program again in a session of its own, and waits for its word.
+// startInBackground runs this program again, and waits for its word.
 func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string) error {
 	expires, err := a.checkMountRoot(ctx, m) // here the user is told what is waited for
 	if err != nil {
@@ -37,7 +37,8 @@ func (a *app) startInBackground(ctx context.Context, m mountFlags, args []string
 	defer logFile.Close() // the child has its own
 	program, err := os.Executable()
 	child := exec.Command(program, args...)
-	child.Env, child.Stderr, child.SysProcAttr = append(os.Environ(), backgroundVariable+"=1"), logFile, &syscall.SysProcAttr{Setsid: true}
+	child.Env = append(os.Environ(), backgroundVariable+"=1")
+	child.Stderr = logFile
 	word, bad := child.StdoutPipe()
 	if err = cmp.Or(err, bad); err == nil {
 		err = child.Start()
@@ -72,9 +73,12 @@ func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {
 		told = true
 		return err
 	}
-	announce := func() (err error) {
+	announce := func() error {
+		// The process leaves its group only now: until an automount is complete, the kernel
+		// makes all but the group of the automounter wait at the mount point.
+		_, err := syscall.Setsid()
 		if m.Replace && os.Getenv("MAINPID") != "" { // the reload of a unit
-			err = notifySystemd(fmt.Sprint("MAINPID=", os.Getpid()))
+			err = errors.Join(err, notifySystemd(fmt.Sprint("MAINPID=", os.Getpid())))
 		}
 		return errors.Join(err, tell(""))
 	}
