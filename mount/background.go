@@ -96,7 +96,7 @@ func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 			defer f.tending.Store(false)
 			switch {
 			case commits:
-				_ = fs.inTurn(fs.ctx, f, func() error { return fs.commitIfOpen(f) }) // a loss is recorded
+				_ = fs.commitBetweenAppends(f) // a loss is recorded
 			case locksLost:
 				_ = fs.inTurn(fs.ctx, f, func() error { return fs.checkLocks(f) }) // its next use is told
 			case refreshes:

@@ -144,6 +144,7 @@ func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 		fs.nodes.Caching(h.node)
 	}
 	if w.appends {
+		h.noteAppend(w)
 		_, err = h.draft.Append(w.data)
 		return fs.edited(h.file, inodes.Appended, err)
 	}

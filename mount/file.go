@@ -52,6 +52,8 @@ type file struct {
 	kernelSize int64 // the kernel takes it to be at least this long
 	failure    error // why no handle can use it any more
 
+	splitAt time.Time // of the last append, if that may be the first part of a write; else zero
+
 	holders          map[lockHolder]*holding // that may have locks
 	lockedIn         uint64                  // its directory when the first of those came
 	lossesBeforeLock int                     // losses.queuedIn of that directory then

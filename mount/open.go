@@ -257,8 +257,7 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 	direct := fs.mapsUncached && f.draft.Size() > fs.config.memory
 	if writes(how.flags) {
 		f.draft.BeginSave()
-		// The kernel would put an append at the end that it knows, and split it at a page.
-		direct = fs.nodes.Shared() && how.flags&syscall.O_APPEND != 0
+		direct = fs.appendsDirectly(how.flags)
 	}
 	h := f.newHandle(how.by.Pid, how.flags, direct)
 	fs.resetReader(h)

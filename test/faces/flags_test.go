@@ -12,6 +12,7 @@ var (
 	programsFlag    = flag.Bool("programs", false, "run git, Go, SQLite, PostgreSQL and others on mounts")
 	kernelFlag      = flag.Bool("kernel", false, "make random calls on two mounts, for as long as -faults says")
 	kernelPauseFlag = flag.Duration("kernel-pause", 2*time.Millisecond, "the longest pause between two calls of a thread in TestThroughTheKernel")
+	mountsFlag      = flag.String("mounts", "", "three mounts of one directory, with commas between, for the tests of the suite guest")
 	s3ClientsFlag   = flag.Bool("s3-clients", false, "run mc, OpenTofu, pgBackRest and the Docker registry")
 	otherStoresFlag = flag.Bool("other-stores", false, "import from MinIO, SeaweedFS and Garage, and compare with MinIO")
 	s3TestsFlag     = flag.String("s3-tests", "", "a checkout of ceph/s3-tests")

@@ -129,7 +129,11 @@ func (k kernelThread) load() error {
 func (k kernelThread) sync() error {
 	s := pick(k.random, k.slots)
 	version := s.written.Load()
-	err := pick(k.random, []*os.File{k.file, k.top, k.top}).Sync()
+	through := pick(k.random, []*os.File{k.file, k.top, k.top})
+	err := through.Sync()
+	if through == k.top && needsMsync() {
+		return err
+	}
 	s.synced.Store(version)
 	return err
 }
@@ -277,17 +281,47 @@ func TestThroughTheKernel(t *testing.T) {
 		t.Skip("the suite mount-kernel runs this")
 	}
 	need(t, "/dev/fuse")
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(3 * len(kernelRoles))) // a thread keeps its processor during a page fault
 	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 3, Network: faults.Namespaces})
+	first, second := site.mount(), site.mount()
+	unlimit := site.LimitClients(20e6)
+	verify := callAtRandom(t, first.dir, second.dir, func(random *rand.Rand) {
+		time.Sleep(time.Duration(5000+random.IntN(10000)) * time.Millisecond)
+		leader := site.Leader()
+		site.Pause(leader)
+		time.Sleep(time.Duration(500+random.IntN(4000)) * time.Millisecond)
+		site.Continue(leader)
+		t.Log("the leader has hung")
+	})
+	unlimit()
+	if !t.Failed() {
+		verify(site.mount().dir)
+	}
+}
+
+// TestThroughTheKernelOfGivenMounts makes the same calls where the cluster and its faults are somebody else's.
+func TestThroughTheKernelOfGivenMounts(t *testing.T) {
+	dirs := givenMounts(t)
+	if dirs == nil {
+		t.Skip("the suite guest runs this")
+	}
+	verify := callAtRandom(t, dirs[0], dirs[1], func(*rand.Rand) { time.Sleep(time.Second) })
+	if !t.Failed() {
+		verify(dirs[2])
+	}
+}
+
+// callAtRandom runs the threads on one directory in two mounts for -faults, and repeats meanwhile until then.
+// The result checks what a third mount shows.
+func callAtRandom(t *testing.T, first, second string, meanwhile func(*rand.Rand)) (verify func(dir string)) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(3 * len(kernelRoles))) // a thread keeps its processor during a page fault
 	random := faults.Random(t)
-	one, two := newMachine(site.mount().dir, 0), newMachine(site.mount().dir, 1)
+	one, two := newMachine(first, 0), newMachine(second, 1)
 	one.other, two.other = two, one
 	slots, initial := append(one.slots, two.slots...), make([]byte, kernelFileSize)
 	for _, s := range slots {
 		copy(initial[s.offset:], s.content(0))
 	}
 	check(t, errors.Join(os.WriteFile(one.dir+"/shared", initial, 0o644), os.WriteFile(one.dir+"/counter", []byte("0"), 0o644)))
-	unlimit := site.LimitClients(20e6)
 	check(t, errors.Join(one.begin(), two.begin()))
 
 	var past history
@@ -302,31 +336,27 @@ func TestThroughTheKernel(t *testing.T) {
 			threads.Go(func() { k.run(t, role, until) })
 		}
 	}
-	hangs := 0
-	for ; time.Now().Before(until) && !t.Failed(); hangs++ {
-		time.Sleep(time.Duration(5000+random.IntN(10000)) * time.Millisecond)
-		leader := site.Leader()
-		site.Pause(leader)
-		time.Sleep(time.Duration(500+random.IntN(4000)) * time.Millisecond)
-		site.Continue(leader)
+	for time.Now().Before(until) && !t.Failed() {
+		meanwhile(random)
 	}
 	threads.Wait()
 	check(t, errors.Join(one.end(), two.end()))
-	unlimit()
-	t.Logf("%d calls, %d updates under the lock, %d hangs of the leader", past.calls.Load(), past.count.Load(), hangs)
-	if t.Failed() {
-		return
-	}
+	t.Logf("%d calls, %d updates under the lock", past.calls.Load(), past.count.Load())
+	return func(dir string) { past.verify(t, dir, slots) }
+}
 
-	fresh := site.mount()
-	fresh.shows("/counter", fmt.Sprint(past.count.Load()))
-	stored := readFile(t, fresh.dir+"/shared")
+// verify compares the files with what the threads have done.
+func (past *history) verify(t *testing.T, dir string, slots []*slot) {
+	if got, want := readFile(t, dir+"/counter"), fmt.Sprint(past.count.Load()); got != want {
+		t.Errorf("the counter is %s in the end, want %s", got, want)
+	}
+	stored := readFile(t, dir+"/shared")
 	for _, s := range slots {
 		if want := s.content(s.written.Load()); stored[s.offset:s.offset+s.size] != string(want) {
 			t.Errorf("offset %d has %x in the end, want %x", s.offset, stored[s.offset:s.offset+8], want[:8])
 		}
 	}
-	lines, distinct := strings.Fields(readFile(t, fresh.dir+"/log")), make(map[string]bool)
+	lines, distinct := strings.Fields(readFile(t, dir+"/log")), make(map[string]bool)
 	for _, line := range lines {
 		distinct[line] = true
 	}

@@ -1,0 +1,55 @@
+//go:build linux
+
+package mount
+
+import (
+	"syscall"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// An append goes to the end of the file in the cluster, wherever the kernel takes that end to be. So it should
+// bypass the kernel's pages, which would hold it at the wrong offset, and which split it: if its first page is not
+// cached, the bytes up to the end of that page come in a request of their own. A commit between the two
+// requests lets another machine append in the middle of the write.
+
+const (
+	// restWait is how long the timer of commits waits for the rest of an append. If the writer gets no
+	// processor for longer, the parts are committed separately.
+	restWait = 250 * time.Millisecond
+	restPoll = time.Millisecond
+)
+
+// appendsDirectly tells whether a handle with these flags of open(2) bypasses the kernel's pages. Before
+// Linux 6.6 it could then not be mapped, so there only a handle does that no program can map.
+func (fs *fileSystem) appendsDirectly(flags uint32) bool {
+	mayBypass := fs.mapsUncached || flags&syscall.O_ACCMODE == syscall.O_WRONLY
+	return fs.nodes.Shared() && flags&syscall.O_APPEND != 0 && mayBypass
+}
+
+// noteAppend records whether the kernel may have more of the same write. The caller has the turn.
+func (h *handle) noteAppend(w *pendingWrite) {
+	start := w.offset % pageSize
+	h.splitAt = time.Time{}
+	if !h.direct && start != 0 && start+int64(len(w.data)) == pageSize {
+		h.splitAt = time.Now()
+	}
+}
+
+// commitBetweenAppends is the commit of the timer. The kernel itself keeps close and fsync out of a write.
+func (fs *fileSystem) commitBetweenAppends(f *file) error {
+	for {
+		if err := f.take(fs.ctx); err != nil {
+			return err
+		}
+		if time.Since(f.splitAt) >= restWait {
+			defer f.give()
+			return fs.commitIfOpen(f)
+		}
+		f.give()
+		if err := dfs.Sleep(fs.ctx, restPoll); err != nil {
+			return err
+		}
+	}
+}
