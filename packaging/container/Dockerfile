@@ -10,9 +10,10 @@ ARG TARGETARCH
 LABEL org.opencontainers.image.title="DFS-Go" \
       org.opencontainers.image.source="https://github.com/dfs-go/dfs-go" \
       org.opencontainers.image.licenses="MIT"
-COPY dist/dfs-linux-${TARGETARCH} /usr/bin/dfs
+# Only BuildKit sets TARGETARCH, and a default in ARG would override its value.
+COPY dist/dfs-linux-${TARGETARCH:-amd64} /usr/bin/dfs
 # The CSI driver. It runs as root, and so mounts without fusermount3.
-COPY dist/dfs-csi-linux-${TARGETARCH} /usr/bin/dfs-csi
+COPY dist/dfs-csi-linux-${TARGETARCH:-amd64} /usr/bin/dfs-csi
 COPY dist/LICENSES.txt /usr/share/doc/dfs-go/copyright
 # A new volume gets the owner of this directory.
 COPY --chown=65532:65532 packaging/container/state /var/lib/dfs
