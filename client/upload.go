@@ -20,6 +20,11 @@ type UploadOptions struct {
 	// share a budget. It must not block, and returns nil to refuse. GiveBack is called as soon as one
 	// of the upload's chunks is stored.
 	Borrow func(bytes int64) (giveBack func())
+	// AwaitBuffer, when set, takes the place of Borrow in Upload and Create, and is asked for the memory of
+	// every chunk. It may block, and its error gives the upload up. The upload then owns only 256 KiB, and
+	// gives each buffer back within seconds, however slow its source is: the bytes of a slow source wait on
+	// DataNodes until they fill a chunk, and so are written twice. A Journal then spares nothing.
+	AwaitBuffer func(ctx context.Context, bytes int64) (giveBack func(), err error)
 	// BeforeSending, when set, is called by Compose before it takes memory for bytes that it cannot
 	// share. It may block. Its error gives the upload up.
 	BeforeSending func() error
@@ -67,7 +72,7 @@ func (o *UploadOptions) editing(file Entry) {
 func (o *UploadOptions) inside() upload.Options {
 	options := upload.Options{
 		Size: o.Size, Replication: o.Replication, ChunkSize: o.ChunkSize, Overwrite: o.Overwrite, Buffers: o.Buffers, Borrow: o.Borrow,
-		Check: o.Check, Progress: o.Progress, Throttle: o.Throttle, Journal: o.Journal,
+		AwaitBuffer: o.AwaitBuffer, Check: o.Check, Progress: o.Progress, Throttle: o.Throttle, Journal: o.Journal,
 		Late: o.Late, If: dfs.Condition(o.If), Attributes: o.Attributes.packed, Inode: o.Inode,
 		Implicit: o.Implicit, Consume: o.Consume, Anchor: o.Anchor, Append: o.appends, Object: o.object,
 	}

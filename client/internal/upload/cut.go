@@ -44,11 +44,19 @@ func (u *Upload) Cut(ctx context.Context, r io.Reader) ([]protocol.CommittedChun
 	if err != io.EOF {
 		return nil, err
 	}
+	return valuesOf(sent), nil
+}
+
+func valuesOf(sent []*protocol.CommittedChunk) []protocol.CommittedChunk {
 	chunks := make([]protocol.CommittedChunk, len(sent))
 	for i := range sent {
 		chunks[i] = *sent[i]
 	}
-	return chunks, nil
+	return chunks
+}
+
+func (u *Upload) tooManyChunks() error {
+	return dfs.Errorf(dfs.TooLarge, "the file has more than %d chunks of %d bytes: choose a larger chunk size", dfs.MaxChunksPerFile, u.chunkSize)
 }
 
 // chunkReader fills a buffer with a chunk. It may already allocate next for it, and begin its stream.
@@ -76,7 +84,7 @@ func (u *Upload) cutOne(ctx context.Context, read chunkReader, buffers *memory.B
 		return sent, io.EOF
 	}
 	if len(sent) == dfs.MaxChunksPerFile {
-		return sent, dfs.Errorf(dfs.TooLarge, "the file has more than %d chunks of %d bytes: choose a larger chunk size", dfs.MaxChunksPerFile, u.chunkSize)
+		return sent, u.tooManyChunks()
 	}
 	position := len(sent)
 	if safe := u.journal.safe(position, (*buffer)[:n]); safe != nil {
@@ -131,10 +139,13 @@ func (u *Upload) readChunk(ctx context.Context, r io.Reader, buffer *[]byte) (in
 // returns when ctx ends, and leaves a Read that blocks (a terminal, a pipe) to
 // end by itself: there is no way to interrupt one.
 func readFull(ctx context.Context, r io.Reader, buffer []byte) (int, error) {
-	return waiting.Interruptibly(ctx, r, func() (n int, err error) {
-		for more := 0; n < len(buffer) && err == nil; n += more {
-			more, err = r.Read(buffer[n:])
-		}
-		return n, err
-	})
+	return waiting.Interruptibly(ctx, r, func() (int, error) { return fillFrom(r, buffer) })
+}
+
+// fillFrom is readFull without a context.
+func fillFrom(r io.Reader, buffer []byte) (n int, err error) {
+	for more := 0; n < len(buffer) && err == nil; n += more {
+		more, err = r.Read(buffer[n:])
+	}
+	return n, err
 }

@@ -7,7 +7,7 @@
 // early.go are the shorter way of small files, journal.go lets an upload resume, and parts.go and
 // staging.go are for files that are put together of others and of drafts. write.go ends an
 // upload with edits of a file, and reduce.go compresses and deduplicates. stream.go sends a chunk
-// while it is read.
+// while it is read. spool.go and scratch.go make large chunks of a slow source with little memory.
 //
 // # The three paths
 //
@@ -45,6 +45,9 @@
 //	              announced size gives the chunk at least dfs.LargeChunk (1 MiB). Compression,
 //	              dedup, a journal or a throttle rules that out, and so does an earlier stream
 //	              of the upload that was slow or failed (streamLength).
+//	spool         With Options.AwaitBuffer, run borrows the buffer of each chunk, and the bytes of
+//	              a slow source wait on DataNodes (cutSpooled). That rules out storeOneChunk
+//	              and streams.
 //	commit early  The commit leaves together with a chunk from a pool, if Config.Warm is set,
 //	              the chunk has at most Uploader.FanOut (16 KiB), no other small put is under
 //	              way, and no target is slow. After a refusal, commits follow their chunks for

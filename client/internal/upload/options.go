@@ -17,6 +17,7 @@ type Options struct {
 	Overwrite   bool
 	Buffers     int // chunks in memory at most
 	Borrow      memory.Lender
+	AwaitBuffer BufferWaiter // see spool.go
 	Check       func() error
 	Progress    func(bytes int64)
 	Throttle    Throttle
@@ -37,6 +38,9 @@ type Options struct {
 	Editing bool   // the chunks are for a file that exists, and no policy is to change their replication
 	Write   *Write // nil for a file of its own
 }
+
+// BufferWaiter blocks until it can grant so many bytes of memory. They are granted until giveBack is called.
+type BufferWaiter func(ctx context.Context, bytes int64) (giveBack func(), err error)
 
 // Throttle blocks until so many bytes may be sent. It may be nil.
 type Throttle func(ctx context.Context, bytes int64) error

@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/memory"
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
@@ -94,7 +95,7 @@ func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, optio
 	}
 	defer give()
 	// A put that is refused starts over, and would then replace what another writer has committed.
-	if options.Size > MaxSmall && options.Size <= orDefaultSize(options.ChunkSize) && !options.replacesPlainly() {
+	if options.Size > MaxSmall && options.Size <= orDefaultSize(options.ChunkSize) && !options.replacesPlainly() && options.AwaitBuffer == nil {
 		return up.storeOneChunk(ctx, path, r, options)
 	}
 	u := up.newUpload(path, options)
@@ -102,6 +103,9 @@ func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, optio
 	defer u.journal.close()
 	if err := u.open(ctx, options); err != nil {
 		return Result{}, NotStored(ctx, path, err)
+	}
+	if options.AwaitBuffer != nil {
+		return u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) { return u.cutSpooled(ctx, r, options) })
 	}
 	return u.run(ctx, r)
 }
