@@ -17,7 +17,8 @@ import (
 //   - Downloads get only the first half of the reserve.
 //   - The first half of the shared memory serves all, also the buffers that only add speed.
 //   - Its third quarter serves the one whole chunk of each upload.
-//   - Its last quarter is for uploads that cannot do with chunks of mediumBytes.
+//   - Its last quarter is never held for long, however slow clients are. It serves copies, and uploads that
+//     need larger chunks than they can own. Those borrow the buffer of each chunk in turn.
 const (
 	leanBytes         = admission.TransferBuffer
 	mediumBytes       = 1 << 20
@@ -36,11 +37,17 @@ type Allowance struct {
 	Chunks    int
 	ChunkSize int64 // bytes
 
-	lender *sharedMemory // of further buffers; may be nil
+	lender     *sharedMemory // of further buffers; may be nil
+	borrowsAll bool          // it owns only leanBytes
 }
 
 // Bytes returns all of it, without what the upload may borrow.
-func (a Allowance) Bytes() int64 { return int64(a.Chunks) * a.ChunkSize }
+func (a Allowance) Bytes() int64 {
+	if a.borrowsAll {
+		return leanBytes
+	}
+	return int64(a.Chunks) * a.ChunkSize
+}
 
 // Shape keeps an upload within the allowance.
 func (a Allowance) Shape(options *client.UploadOptions) {
@@ -48,11 +55,14 @@ func (a Allowance) Shape(options *client.UploadOptions) {
 	if a.lender != nil {
 		options.Buffers, options.Borrow = maxBuffers, a.lender.lend
 	}
+	if a.borrowsAll {
+		options.AwaitBuffer = a.lender.awaitInTurn
+	}
 }
 
 // Allowance returns the memory for an upload of size bytes, -1 for unknown, until the exchange ends.
-// That is one whole chunk. When none is left it is a smaller one, so nobody waits for slow clients,
-// unless least says that chunks must be larger. Errors: dfs.OverLimit.
+// That is one chunk of the default size, or a smaller one when none is left, so nobody waits for slow
+// clients. If least says that chunks must be larger, the upload borrows them. Errors: dfs.OverLimit.
 func (x *Exchange) Allowance(size, least int64) (Allowance, error) {
 	return x.gate.Allowance(x.Context, x.Address, size, least, x.Defer)
 }
@@ -75,29 +85,53 @@ func (g *Gate) Allowance(ctx context.Context, remote string, size, least int64, 
 	if buffer <= leanBytes {
 		return whole, nil
 	}
-	reserved := min(buffer, mediumBytes) - leanBytes
-	if least > leanBytes {
-		if !g.reserve.await(ctx, reserved) {
-			return Allowance{}, errNoMemory
-		}
-	} else if !g.reserve.takeAny(reserved) {
-		return Allowance{Chunks: 1, ChunkSize: leanBytes}, nil
-	}
-	later(func() { g.reserve.release(reserved) })
-	if buffer <= mediumBytes {
+	own := g.ownChunk(ctx, buffer, least, later)
+	switch {
+	case own == buffer && buffer <= mediumBytes:
 		return whole, nil
+	case own < buffer && own >= least:
+		return Allowance{Chunks: 1, ChunkSize: own}, nil
 	}
-	needed := buffer - mediumBytes
-	if least > mediumBytes {
-		if !g.shared.await(ctx, needed) {
-			return Allowance{}, errNoMemory
-		}
-	} else if !g.shared.takeBeforeLoans(ctx, needed) {
-		return Allowance{Chunks: 1, ChunkSize: mediumBytes}, nil
-	}
-	later(func() { g.shared.release(needed) })
 	whole.lender = g.shared
+	whole.borrowsAll = own < buffer
 	return whole, nil
+}
+
+// ownChunk returns how many bytes an upload that wants a buffer gets to keep: all, mediumBytes or leanBytes.
+// It takes nothing for chunks that would be smaller than least.
+func (g *Gate) ownChunk(ctx context.Context, buffer, least int64, later func(undo func())) int64 {
+	medium := min(buffer, mediumBytes)
+	if buffer > dfs.DefaultChunkSize || !g.reserve.takeAny(medium-leanBytes) {
+		return leanBytes
+	}
+	giveReserve := func() { g.reserve.release(medium - leanBytes) }
+	switch {
+	case buffer == medium:
+	case g.shared.takeBeforeLoans(ctx, buffer-medium):
+		later(func() { g.shared.release(buffer - medium) })
+	case least > medium:
+		giveReserve()
+		return leanBytes
+	default:
+		buffer = medium
+	}
+	later(giveReserve)
+	return buffer
+}
+
+// ReserveCopy takes the memory for a copy within the cluster, until the exchange ends. Errors: dfs.OverLimit.
+func (x *Exchange) ReserveCopy(bytes int64) error {
+	if bytes <= dfs.BlockSize {
+		return nil
+	}
+	if err := x.gate.admitTransfer(x.Context, x.Address, x.Defer); err != nil || bytes <= leanBytes {
+		return err
+	}
+	giveBack, err := x.gate.shared.awaitInTurn(x.Context, bytes-leanBytes)
+	if err == nil {
+		x.Defer(giveBack)
+	}
+	return err
 }
 
 // borrowForDownload returns how many bytes a download of size bytes may hold until giveBack is called.
@@ -138,6 +172,7 @@ func (g *Gate) admitTransfer(ctx context.Context, remote string, later func(undo
 // sharedMemory counts the bytes that transfers hold beyond their own.
 type sharedMemory struct {
 	size int64
+	turn chan struct{} // is full while a caller of awaitInTurn is next
 
 	mu       sync.Mutex // guards what follows
 	used     int64
@@ -146,7 +181,7 @@ type sharedMemory struct {
 }
 
 func newSharedMemory(size int64) *sharedMemory {
-	return &sharedMemory{size: size, released: make(chan struct{})}
+	return &sharedMemory{size: size, turn: make(chan struct{}, 1), released: make(chan struct{})}
 }
 
 // takeSpare takes bytes from the first half.
@@ -188,6 +223,22 @@ func (m *sharedMemory) takeBeforeLoans(ctx context.Context, bytes int64) bool {
 // await takes bytes as soon as they are free.
 func (m *sharedMemory) await(ctx context.Context, bytes int64) bool {
 	return m.take(ctx, allowancePatience, m.size, bytes, func() bool { return true })
+}
+
+// awaitInTurn is await in the order of the calls, for work at the speed of the cluster. Errors: dfs.OverLimit.
+func (m *sharedMemory) awaitInTurn(ctx context.Context, bytes int64) (giveBack func(), _ error) {
+	ctx, cancel := context.WithTimeout(ctx, allowancePatience)
+	defer cancel()
+	select {
+	case m.turn <- struct{}{}:
+		defer func() { <-m.turn }()
+	case <-ctx.Done():
+		return nil, errNoMemory
+	}
+	if !m.await(ctx, bytes) {
+		return nil, errNoMemory
+	}
+	return func() { m.release(bytes) }, nil
 }
 
 // take tries for as long as worthWaiting, which is called with mu held, says.

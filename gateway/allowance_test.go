@@ -84,11 +84,34 @@ func TestUploadsGetWholeChunks(t *testing.T) {
 				}
 			}
 			large := all.upload(16 << 20)
-			held += large.ChunkSize
-			if whole != c.whole || large.ChunkSize != 16<<20 || held > c.memory.Transfers()+int64(all.count)*mediumBytes || time.Since(began) > 0 {
+			if whole != c.whole || large.ChunkSize != 16<<20 || large.AwaitBuffer == nil || held > c.memory.Transfers()+int64(all.count)*mediumBytes || time.Since(began) > 0 {
 				t.Errorf("%+v: %d whole chunks and one of %d bytes; %d bytes are held after %s", c, whole, large.ChunkSize, held, time.Since(began))
 			}
 		})
+	}
+}
+
+// However many uploads never end, and whatever chunks they need, the largest chunk of a part can be borrowed at once.
+func TestSlowUploadsLeaveMemoryToBorrow(t *testing.T) {
+	for _, memory := range []admission.Memory{0, 4 << 30} {
+		for _, least := range []int64{300 << 10, 2 << 20, 5 << 20, 16 << 20} {
+			synctest.Test(t, func(t *testing.T) {
+				all, began := newTransfers(t, memory), time.Now()
+				var held int64
+				for range memory.TransferCount() - 1 {
+					allowance, err := all.Allowance(t.Context(), all.address(), 1<<30, least, all.later)
+					if err != nil || allowance.ChunkSize < least || allowance.Bytes() > dfs.DefaultChunkSize {
+						t.Fatalf("for chunks of %d bytes: %+v, %v", least, allowance, err)
+					}
+					held += allowance.Bytes()
+				}
+				giveBack, err := all.upload(16<<20).AwaitBuffer(t.Context(), 16<<20)
+				if err != nil || held > memory.AllTransfers() || time.Since(began) > 0 {
+					t.Fatalf("beside chunks of %d bytes: %v; %d bytes are held after %s", least, err, held, time.Since(began))
+				}
+				giveBack()
+			})
+		}
 	}
 }
 

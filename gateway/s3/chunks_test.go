@@ -1,11 +1,15 @@
 package s3
 
 import (
+	"context"
+	"crypto/md5"
 	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -38,6 +42,44 @@ func TestParallelUploadsAreStoredInWholeChunks(t *testing.T) {
 			entry, err := b.Operator.Stat(t.Context(), fmt.Sprint("/s3/box/", i))
 			if check(t, err); entry.Chunks != 1 {
 				t.Errorf("object %d has %d chunks", i, entry.Chunks)
+			}
+		}
+	})
+}
+
+// Parts over 13 MiB need chunks of more than 1 MiB. The gateway has 18 of those to give away.
+func TestSlowPartsStopNoOtherUpload(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		content, resume, upload := random(14<<20), make(chan struct{}), b.begin("/box/slow")
+		stalled, end := context.WithCancel(t.Context())
+		var uploads sync.WaitGroup
+		for i := range 30 {
+			r, err := b.Request(stalled, "PUT", fmt.Sprint(upload, "&partNumber=", i+2), nil)
+			check(t, err)
+			r.ContentLength = []int64{14 << 20, 256 << 20}[i%5/4]
+			r.Body = pausing(content[:1<<10], 512, func() { <-stalled.Done() })
+			uploads.Go(func() { b.Send(r, nil) }) // it is given up
+		}
+		synctest.Wait()
+		var slow sync.WaitGroup
+		slow.Go(func() { b.putWithPause(upload+"&partNumber=1", content, 1<<20, resume) })
+		time.Sleep(10 * time.Second)
+		began := time.Now()
+		b.multipart("/box/fast", content)
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("another upload has taken %s", took)
+		}
+		close(resume)
+		slow.Wait()
+		end()
+		uploads.Wait()
+		b.want("200", "POST", upload, gateways.Completion(fmt.Sprintf("%x", md5.Sum(content))))
+		for _, key := range []string{"fast", "slow"} {
+			b.holds("/box/"+key, content)
+			entry, err := b.Operator.Stat(t.Context(), "/s3/box/"+key)
+			if check(t, err); entry.Chunks != 4 {
+				t.Errorf("%s has %d chunks", key, entry.Chunks)
 			}
 		}
 	})

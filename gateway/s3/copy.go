@@ -97,7 +97,7 @@ func digestOf(o object, offset, length int64, algorithm digest.Algorithm) (out *
 // reserve takes the memory for what a copy has to read, or cannot share and has to write anew: one chunk.
 func (c *call) reserve(size, chunkSize int64) (err error) {
 	if !c.reserved {
-		_, err = c.Allowance(min(size, chunkSize), chunkSize)
+		err = c.ReserveCopy(min(size, chunkSize))
 	}
 	c.reserved = true
 	return err

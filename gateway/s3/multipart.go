@@ -21,7 +21,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
-// maxPartChunk bounds the memory of a part on its way, in bytes, and so an object to 2 TiB.
+// maxPartChunk bounds the chunks of a part, in bytes, and so an object to 2 TiB.
 const maxPartChunk = 16 << 20
 
 // These attributes of an upload keep the conditions of its first request for its completion, unless that
