@@ -39,7 +39,7 @@
 //     preflights3.go. Unlike policy.go, policies.go is about access policies, as are
 //     policypermit.go, sessionpolicy.go, origins.go, bucketaccess.go and objectacl.go.
 //   - S3 objects: objects.go, objectquery.go, objectpermit.go, objectlock.go, folders.go,
-//     multipart.go, saves.go, notify.go, reads.go.
+//     multipart.go, saves.go, notify.go, reads.go, listen.go.
 //   - Mounts and locks: nodes.go (the commands by inode), posix.go, leases.go, sessions.go,
 //     exclusive.go, invalidations.go, delegations.go, footprints.go, revocation.go.
 //   - The cluster: node.go (DataNodes), member.go (NameNodes), servers.go, maintenance.go,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/envelope"
+	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -26,8 +27,9 @@ type Machine struct {
 	policy atomic.Pointer[access.Policy] // that of state
 	news   chan struct{}                 // guarded by mu
 
-	invalidations invalidations // guarded by mu
-	unlocks       chan struct{} // guarded by mu; nil while nobody waits
+	invalidations invalidations  // guarded by mu
+	history       outbox.History // guarded by mu
+	unlocks       chan struct{}  // guarded by mu; nil while nobody waits
 }
 
 // New returns a machine in the state before the first entry. onHalt (may be
@@ -80,13 +82,16 @@ func (m *Machine) ApplyGroup(index uint64, data []byte) ([]Outcome, error) {
 	defer m.mu.Unlock()
 	m.state.applied = index
 	events := m.state.events.Last()
+	m.history.Advance(index)
 	outcomes := make([]Outcome, len(entries))
 	for i := range entries {
 		outcomes[i].Result, outcomes[i].Err = m.execute(index, entries[i])
 	}
 	m.policy.Store(m.state.policy)
 	m.invalidations.publish(index)
-	if m.state.events.Last() != events {
+	notified := m.history.End().Count > 0
+	m.history.Advance(index + 1)
+	if m.state.events.Last() != events || notified {
 		close(m.news)
 		m.news = make(chan struct{})
 	}
@@ -159,7 +164,7 @@ func (m *Machine) apply(e *entry) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	m.tx = transaction{tables: &s.tables, acting: view, stamp: e.Stamp}
+	m.tx = transaction{tables: &s.tables, acting: view, stamp: e.Stamp, history: &m.history}
 	if s.level >= GrantsLevel {
 		m.tx.invalidated = &m.invalidations.pending
 		m.tx.stampInodesWith(s.clock)
@@ -242,10 +247,11 @@ func (m *Machine) Replace(state *State) {
 	defer m.mu.Unlock()
 	m.state = state
 	m.invalidations.all, m.invalidations.forgotten = nil, state.applied
+	m.history = outbox.NewHistory(state.generation, state.applied)
 	m.policy.Store(state.policy)
 }
 
-// News returns a channel that is closed when Apply next adds an event.
+// News returns a channel that is closed when Apply next adds an event, for watchers or for listeners.
 func (m *Machine) News() <-chan struct{} {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -72,7 +72,7 @@ func (c *AcknowledgeEvents) apply(tx *transaction) (Result, error) {
 
 // notifyCreated tells of the file that has just come to a path, or got new content.
 func (tx *transaction) notifyCreated(path dfs.Path) {
-	if tx.buckets.Notifying == 0 || path.IsZero() {
+	if path.IsZero() {
 		return
 	}
 	if n, err := tx.tree.File(path); err == nil {
@@ -82,14 +82,11 @@ func (tx *transaction) notifyCreated(path dfs.Path) {
 
 // notifyPut tells of a record that is the object with a key in dir.
 func (tx *transaction) notifyPut(dir dfs.Path, key string, n *tree.Inode) {
-	if tx.buckets.Notifying == 0 {
-		return
-	}
 	e := tx.eventAbout(cmp.Or(tx.acting.operation().Event, iam.ObjectPut), n)
 	if tx.tree.Versioned(n.Parent) {
 		e.VersionID = n.VersionID().String()
 	}
-	tx.notify(dir, key, e)
+	tx.notify(dir, key, e, n)
 }
 
 // maxEventMetadata bounds the attributes in an event, in bytes. Those that S3 can set fit.
@@ -109,28 +106,38 @@ func (s *tables) eventAbout(name string, n *tree.Inode) Notification {
 	return e
 }
 
-// notifyBelow calls tell for the entries of a directory that comes to or leaves a path in a bucket
-// with rules. A command is bounded, so there are no events for a tree beyond maxAnnounced names.
-func (tx *transaction) notifyBelow(path dfs.Path, dir *tree.Inode, tell func(dfs.Path, *tree.Inode)) {
-	hasRules := func(s access.Scope) bool { return len(s.Bucket.Rules) > 0 }
-	if tx.buckets.Notifying == 0 || isUploadDir(path) || !slices.ContainsFunc(tx.scopesOf(path.Parent()), hasRules) {
+// notifyBelow calls tell for the entries of a directory that comes to or leaves a path. Webhooks are told
+// only if that is in a bucket with rules. A command is bounded, so a tree beyond maxAnnounced names
+// has no events: the listeners for events like the given one are cut off.
+func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode, tell func(dfs.Path, *tree.Inode)) {
+	if isUploadDir(path) {
 		return
 	}
 	if inside, _ := tx.tree.Usage(dir); inside.Files+inside.Directories > maxAnnounced {
+		tx.recordGap(event, path)
 		return
 	}
+	before := tx.onlyListeners
+	tx.onlyListeners = before || !tx.hasRules(path.Parent())
 	tx.tree.Children(dir.ID, "", func(child *tree.Inode) bool {
 		if below, err := path.Join(child.Name); err == nil { // else no path leads there
 			tell(below, child)
 		}
 		return true
 	})
+	tx.onlyListeners = before
+}
+
+// hasRules tells whether a path is or lies in a bucket with notification rules.
+func (s *tables) hasRules(path dfs.Path) bool {
+	return s.buckets.Notifying > 0 && slices.ContainsFunc(s.scopesOf(path), func(s access.Scope) bool { return len(s.Bucket.Rules) > 0 })
 }
 
 // notifyArrived is notifyCreated for a file or a tree.
 func (tx *transaction) notifyArrived(path dfs.Path, n *tree.Inode) {
 	if n.Directory {
-		tx.notifyBelow(path, n, tx.notifyArrived)
+		tx.recordDirectory(iam.BucketCreated, path)
+		tx.notifyBelow(iam.ObjectPut, path, n, tx.notifyArrived)
 	} else {
 		tx.notifyCreated(path)
 	}
@@ -138,11 +145,17 @@ func (tx *transaction) notifyArrived(path dfs.Path, n *tree.Inode) {
 
 // notifyRemoved tells of a file or a tree that has just left a path.
 func (tx *transaction) notifyRemoved(path dfs.Path, n *tree.Inode) {
-	if tx.buckets.Notifying == 0 || n.Symlink {
+	if n.Symlink {
 		return
 	}
 	if n.Directory {
-		tx.notifyBelow(path, n, tx.notifyRemoved)
+		before := tx.departed
+		if b := tx.buckets.Get(n.ID); b != nil {
+			tx.departed = append(tx.departed, access.Scope{Dir: path, Bucket: b})
+		}
+		tx.notifyBelow(iam.ObjectDeleted, path, n, tx.notifyRemoved)
+		tx.recordDirectory(iam.BucketRemoved, path)
+		tx.departed = before
 		return
 	}
 	key, result := tx.tree.KeyOf(n.Parent, n), Result{}
@@ -155,23 +168,61 @@ func (tx *transaction) notifyRemoved(path dfs.Path, n *tree.Inode) {
 }
 
 func (tx *transaction) notifyDeleted(dir dfs.Path, key string, version dfs.VersionID, marked bool) {
-	if tx.buckets.Notifying == 0 {
-		return
-	}
 	e := Notification{Name: iam.ObjectDeleted, VersionID: version.String()}
 	if marked {
 		e.Name = iam.DeleteMarkerCreated
 	}
-	tx.notify(dir, key, e)
+	tx.notify(dir, key, e, nil)
 }
 
-// notify queues an event about a key in dir for each rule that wants it, of each bucket above.
-func (tx *transaction) notify(dir dfs.Path, key string, e Notification) {
+// notify announces what the caller has done to a key in dir. Made is the new object, or nil.
+func (tx *transaction) notify(dir dfs.Path, key string, e Notification, made *tree.Inode) {
 	if isUploadDir(dir) {
 		return
 	}
-	e.Time, e.Principal, e.Address = tx.clock, string(tx.acting.Key()), strings.Clone(tx.acting.Context().Get(iam.Address))
-	tx.routeEvent(dir, key, e, tx.outbox.Add)
+	e = tx.byCaller(e)
+	r := outbox.Record{Event: e}
+	if made != nil {
+		tags, _ := made.Attributes().Get(dfs.AttrTags)
+		r.Tags = strings.Clone(tags)
+		r.TagsKnown = true
+		r.Name = tx.acting.Context().Event() // 0.9.0 reads no brief context, so the outbox must not
+	}
+	tx.announce(dir, key, e, r)
+}
+
+// byCaller adds to an event when, by whom and from where it was caused.
+func (tx *transaction) byCaller(e Notification) Notification {
+	e.Time = tx.clock
+	e.Principal = string(tx.acting.Key())
+	e.Address = strings.Clone(tx.acting.Context().Get(iam.Address))
+	return e
+}
+
+// announce is the one source of events. It queues e for each rule that wants it, of each bucket above,
+// and keeps its record for listeners.
+func (tx *transaction) announce(dir dfs.Path, key string, e Notification, r outbox.Record) {
+	if tx.buckets.Notifying > 0 && !tx.onlyListeners {
+		tx.routeEvent(dir, key, e, tx.outbox.Add)
+	}
+	r.Key = strings.TrimSuffix(dir.String(), "/") + "/" + key
+	tx.record(dfs.KeyPath(dir, key), r)
+}
+
+// recordDirectory tells listeners of a directory. Only they know whether it is a bucket.
+func (tx *transaction) recordDirectory(event string, dir dfs.Path) {
+	tx.record(dir, outbox.Record{Event: tx.byCaller(Notification{Name: event, Key: dir.String()})})
+}
+
+func (tx *transaction) recordGap(event string, dir dfs.Path) {
+	tx.history.Add(outbox.Record{Event: Notification{Name: event, Key: dir.String()}, Gap: true})
+}
+
+func (tx *transaction) record(path dfs.Path, r outbox.Record) {
+	if tx.buckets.Denies() {
+		r.Above = append(tx.scopesOf(path), tx.departed...)
+	}
+	tx.history.Add(r)
 }
 
 // routeEvent calls send for each rule that wants an event, with the event as that rule's bucket sees it.

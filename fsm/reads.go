@@ -1,12 +1,13 @@
 package fsm
 
 import (
+	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// ObjectRead is a read by key that a notification rule wants to hear of. It describes the object
+// ObjectRead is a read by key that a rule or a listener wants to hear of. It describes the object
 // itself, which may have changed before the read is in the log.
 type ObjectRead struct {
 	ref   ObjectRef
@@ -24,26 +25,30 @@ func (r *ObjectRead) code(x *codec.Coder) {
 }
 
 // ReadOf returns what AnnounceReads needs for a version that the caller has just read, with or
-// without its content; nil if no rule wants that.
-func (v View) ReadOf(ref ObjectRef, found *Object, content bool) (read *ObjectRead) {
-	if v.state.buckets.Notifying == 0 || found.Marker {
-		return nil
-	}
-	if operation := v.Context().Get(iam.Operation); operation != "" && operation != "GetObject" && operation != "HeadObject" {
-		return nil
-	}
+// without its content; nil if no rule and no listener wants that.
+func (v View) ReadOf(ref ObjectRef, found *Object, content bool) *ObjectRead {
 	name := iam.ObjectInspected
 	if content {
 		name = iam.ObjectRead
 	}
+	wanted := v.hasListener(name, dfs.KeyPath(ref.Bucket, ref.Key))
+	if v.state.buckets.Notifying > 0 {
+		v.state.routeEvent(ref.Bucket, ref.Key, Notification{Name: name}, func(string, Notification) { wanted = true })
+	}
+	if !wanted || found.Marker {
+		return nil
+	}
+	if operation := v.Context().Cause(); operation != "" && operation != "GetObject" && operation != "HeadObject" {
+		return nil
+	}
 	ref.Version = found.VersionID
-	v.state.routeEvent(ref.Bucket, ref.Key, Notification{Name: name}, func(string, Notification) {
-		if n := v.versionOf(&ref); n != nil {
-			read = &ObjectRead{ref, v.state.eventAbout(name, n)}
-			read.event.Principal = string(v.Key())
-			read.event.Address = v.Context().Get(iam.Address)
-		}
-	})
+	n := v.versionOf(&ref)
+	if n == nil {
+		return nil
+	}
+	read := &ObjectRead{ref, v.state.eventAbout(name, n)}
+	read.event.Principal = string(v.Key())
+	read.event.Address = v.Context().Get(iam.Address)
 	return read
 }
 
@@ -56,7 +61,7 @@ func (c *AnnounceReads) apply(tx *transaction) (Result, error) {
 	for _, read := range c.Reads {
 		read.event.Time = tx.clock
 		read.event.VersionID = read.ref.Version.String()
-		tx.routeEvent(read.ref.Bucket, read.ref.Key, read.event, tx.outbox.Add)
+		tx.announce(read.ref.Bucket, read.ref.Key, read.event, outbox.Record{Event: read.event})
 	}
 	return Result{}, nil
 }

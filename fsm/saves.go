@@ -2,10 +2,8 @@ package fsm
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
-	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
@@ -16,7 +14,7 @@ import (
 // S3 stores an object in one step. A file system saves a file in many: it makes or empties it, writes,
 // closes, and then sets owner and times. This file makes one object of those steps.
 
-// Unfinished marks a command after which its file is still open for writing. Webhooks are not told, and
+// Unfinished marks a command after which its file is still open for writing. No event is made, and
 // an empty file gets no default retention, so that its content can replace it. FinishSave makes up for both.
 type Unfinished struct{}
 
@@ -84,8 +82,7 @@ func (v View) AwaitsFinish(t Target) bool {
 	if err != nil || path.IsZero() {
 		return false
 	}
-	hasRules := func(s access.Scope) bool { return len(s.Bucket.Rules) > 0 }
-	notifies := v.state.buckets.Notifying > 0 && slices.ContainsFunc(v.state.scopesOf(path), hasRules)
+	notifies := v.state.hasRules(path) || v.hasListener(iam.ObjectPut, path)
 	return notifies || found.Size == 0 && v.state.tree.RetainsByDefault(found.Inode)
 }
 

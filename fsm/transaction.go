@@ -3,9 +3,12 @@ package fsm
 import (
 	"cmp"
 
+	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // transaction is one command being applied: it knows the caller, checks the caller's conditions,
@@ -18,6 +21,10 @@ type transaction struct {
 	unlocked bool  // a lock of a file may have been released
 
 	invalidated *[]tree.Change // collects the inodes that it changes, from level 6 on
+
+	history       *outbox.History
+	onlyListeners bool           // the events are of a tree that no rule covers as a whole
+	departed      []access.Scope // the directories with settings that the events are below, and that have left their paths
 }
 
 // checkCondition judges a change of n, which is at path or nil; deep when all below it changes, too.
@@ -82,6 +89,7 @@ func (tx *transaction) emitParents(dir dfs.Path, count int) {
 	if count > 0 {
 		tx.emitParents(dir.Parent(), count-1)
 		tx.emit(event.Event{Type: event.Mkdir, Path: dir})
+		tx.recordDirectory(iam.BucketCreated, dir)
 	}
 }
 
@@ -104,7 +112,10 @@ func (tx *transaction) emitArrival(path dfs.Path, n, old *tree.Inode) {
 	}
 	inside, _ := tx.tree.Usage(n)
 	large := inside.Files+inside.Directories > maxAnnounced
-	if tx.emit(event.Event{Type: event.Mkdir, Path: path, Tree: large}); large {
+	tx.emit(event.Event{Type: event.Mkdir, Path: path, Tree: large})
+	tx.recordDirectory(iam.BucketCreated, path)
+	if large {
+		tx.recordGap(iam.ObjectPut, path)
 		return
 	}
 	tx.tree.Children(n.ID, "", func(child *tree.Inode) bool {

@@ -16,6 +16,8 @@ type View struct {
 	access.Rights
 	state   *State
 	gateway access.GatewayKind // always zero in Apply
+
+	listened func(event string, path dfs.Path) bool // see WithListeners
 }
 
 // As returns the view of a caller. Errors: dfs.Unauthenticated.

@@ -204,6 +204,7 @@ func FuzzRequest(f *testing.F) {
 	add(protocol.Fsck, "", "", "")
 	add(protocol.GetLeader, "", "", "")
 	add(protocol.NextEvents, "", "path=/g&since=0", "")
+	add(protocol.NextRecords, "", "path=/&bucket=g&events=s3:ObjectRemoved:*&since=0.1.0", "")
 	for _, route := range routes {
 		add(route, first, "", "")
 		add(route, first, "path=/g", `{"path":"/g"}`)

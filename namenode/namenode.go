@@ -205,13 +205,13 @@ func (n *NameNode) openHandlers() {
 		DashboardURL: n.config.DashboardURL, AllowLinkLocal: n.config.AllowLinkLocal, Network: n.config.Network,
 	})
 	n.webhooks = webhooks.New(webhooks.Config{
-		State: n.proposals, Keyring: n.guard.Keyring, Leads: n.leads, Logger: n.logger,
+		State: n.proposals, Machine: n.machine, Keyring: n.guard.Keyring, Leads: n.leads, Logger: n.logger,
 		AllowLinkLocal: n.config.AllowLinkLocal, Network: n.config.Network,
 	})
 	n.namespace = namespace.New(namespace.Config{
 		State: n.proposals, Duties: n.leading, Holds: n.statChunks, Awaits: n.awaitChunk, Contents: n.chunkContents, Settings: n.applied.duties.Load, Surveys: n.surveys, Logger: n.logger,
 		Now: n.clusterTime, UploadLife: func(stored bool) time.Duration { return n.applied.duties.Load().UploadLife(stored) },
-		NoteRead: n.webhooks.NoteRead, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
+		NoteRead: n.webhooks.NoteRead, Listened: n.webhooks.Listened, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
 	})
 	n.nodes = nodetable.New(nodetable.Config{
 		ID: n.config.ID, MetaDir: n.config.MetaDir, ClusterID: n.clusterID, State: n.proposals, Leading: n.leadingNodes, Alone: n.alone,

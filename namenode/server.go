@@ -66,7 +66,7 @@ func (n *NameNode) makeWay(command fsm.Command, request fsm.Asked) {
 // observe measures a call that is over. Those that wait for events say nothing of how fast others are.
 func (n *NameNode) observe(route *protocol.Route, status int, took time.Duration) {
 	n.metrics.observe(route, status, took)
-	if route.Class == protocol.ClientClass && route.Pattern != protocol.Events.Pattern && route.Pattern != protocol.NextEvents.Pattern &&
+	if route.Class == protocol.ClientClass && route.Pattern != protocol.Events.Pattern && route.Pattern != protocol.NextEvents.Pattern && route.Pattern != protocol.NextRecords.Pattern &&
 		route.Pattern != protocol.Invalidations.Pattern && route.Pattern != protocol.LockFile.Pattern && route.Pattern != protocol.RenewDelegation.Pattern {
 		n.overview.Called(took)
 	}

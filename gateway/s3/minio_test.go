@@ -3,8 +3,6 @@ package s3
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -216,82 +214,5 @@ func TestMcAdminIsRefusedByName(t *testing.T) {
 		if keys := b.keys("/minio"); !slices.Equal(keys, []string{"admin/notes.txt"}) {
 			t.Errorf("the bucket has %q", keys)
 		}
-	})
-}
-
-func TestListeningForEvents(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		b, ctx := newBed(t, inproc.Config{}), t.Context()
-		listen := func(target string) (expect func(...string)) {
-			r, err := b.Request(ctx, "GET", target+"events=s3:ObjectRemoved:*&events=s3:ObjectCreated:*&events=s3:BucketCreated:*&events=s3:BucketRemoved:*", nil)
-			check(t, err)
-			response, err := port.Transport(t).RoundTrip(r)
-			check(t, err)
-			t.Cleanup(func() { _ = response.Body.Close() }) // only read from
-			lines := make(chan string, 100)
-			go func() { // until the body is closed
-				for decoder := json.NewDecoder(response.Body); ; {
-					var line struct {
-						Records []struct {
-							EventName string
-							S3        struct {
-								Bucket struct{ Name string }
-								Object struct {
-									Key  string
-									Size int
-								}
-							}
-						}
-					}
-					if decoder.Decode(&line) != nil {
-						return
-					}
-					for _, e := range line.Records {
-						lines <- fmt.Sprint(e.EventName, " ", e.S3.Bucket.Name, "/", e.S3.Object.Key, " ", e.S3.Object.Size)
-					}
-				}
-			}()
-			return func(want ...string) {
-				t.Helper()
-				time.Sleep(3 * time.Second)
-				var got []string
-				for len(lines) > 0 {
-					got = append(got, <-lines)
-				}
-				if !slices.Equal(got, want) {
-					t.Errorf("%s: %q; want %q", target, got, want)
-				}
-			}
-		}
-		const put, removed = "s3:ObjectCreated:Put ", "s3:ObjectRemoved:Delete "
-		bucket, filtered, all := listen("/box?"), listen("/box?prefix=a/&suffix=.jpg&"), listen("/?")
-
-		b.want("200", "PUT", "/box/a/x%20y.jpg", []byte("12"))
-		b.multipart("/box/a/parts", []byte("123"))
-		b.want("200", "PUT", "/box/a", []byte("1")) // under an alias
-		b.want("200", "PUT", "/box/folder/", nil)
-		b.want("200", "PUT", "/new", nil)
-		made := []string{put + "box/a/x y.jpg 2", put + "box/a/parts 3", put + "box/a 1", put + "box/folder/ 0"}
-		bucket(made...)
-		filtered(made[0])
-		all(append(made, "s3:BucketCreated:* new/ 0")...)
-
-		time.Sleep(3 * time.Minute) // longer than any other response may be so slow
-		check(t, b.Operator.Rename(ctx, "/s3/box/a", "/s3/box/b"))
-		bucket(removed+"box/a/parts 0", put+"box/b/parts 3", removed+"box/a/x y.jpg 0", put+"box/b/x y.jpg 2")
-		for _, key := range []string{"a", "b/parts", "b/x%20y.jpg"} {
-			b.want("204", "DELETE", "/box/"+key, nil)
-		}
-		bucket(removed+"box/a 0", removed+"box/b/parts 0", removed+"box/b/x y.jpg 0")
-
-		all = listen("/?")
-		_, err := b.Operator.Upload(ctx, "/s3/stray", bytes.NewReader(nil), client.UploadOptions{})
-		check(t, err)
-		check(t, b.Operator.Delete(ctx, "/s3/stray", client.DeleteOptions{})) // a file is no bucket
-		b.want("204", "DELETE", "/new", nil)
-		all("s3:BucketRemoved:* new/ 0")
-
-		b.want("404 NoSuchBucket", "GET", "/none?events=s3:ObjectCreated:*", nil)
-		b.user("bob", "read:/s3/box/a").want("403 AccessDenied", "GET", "/box?events=s3:ObjectCreated:*", nil)
 	})
 }

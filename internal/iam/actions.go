@@ -27,6 +27,7 @@ const (
 	DeleteObjectVersion              = "s3:DeleteObjectVersion"
 	GetBucketVersioning              = "s3:GetBucketVersioning"
 	ListMultipartUploadParts         = "s3:ListMultipartUploadParts"
+	ListenBucketNotification         = "s3:ListenBucketNotification"
 	PutBucketCORS                    = "s3:PutBucketCORS"
 	PutBucketObjectLockConfiguration = "s3:PutBucketObjectLockConfiguration"
 	PutBucketTagging                 = "s3:PutBucketTagging"

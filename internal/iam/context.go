@@ -1,6 +1,7 @@
 package iam
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -25,6 +26,7 @@ const (
 	Time      = "time"      // Unix seconds; see At
 	Revision  = "v"         // "2" from a gateway that tells the facts of feature level 8
 	Truncated = "truncated" // the facts of an S3 request did not fit
+	cause     = "cause"     // the operation in a Brief context
 
 	BucketLock = "bucket-lock" // "true" when CreateBucket asks for object lock
 
@@ -69,6 +71,14 @@ func (c Context) Within(limit int) Context {
 	}
 	return Context("").With(Address, fmt.Sprintf("%.64s", c.Get(Address))).With(Secure, fmt.Sprintf("%.5s", c.Get(Secure))).With(Truncated, "true")
 }
+
+// Brief returns what the events of an S3 request need to know of it. To a condition, all other facts are unknown.
+func (c Context) Brief() Context {
+	return Context("").With(Address, fmt.Sprintf("%.64s", c.Get(Address))).With(Truncated, "true").With(cause, fmt.Sprintf("%.64s", c.Get(Operation)))
+}
+
+// Cause returns the S3 operation, also of a Brief context.
+func (c Context) Cause() string { return cmp.Or(c.Get(Operation), c.Get(cause)) }
 
 // Basic returns the facts as levels 6 and 7 read them, whatever a gateway has sent.
 func (c Context) Basic() Context {

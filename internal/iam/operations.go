@@ -1,5 +1,7 @@
 package iam
 
+import "cmp"
+
 // Meaning is what the state machine must know of an S3 operation. Most have the zero Meaning.
 type Meaning struct {
 	ObjectRead   string // the action that it needs in place of GetObject: it reads only attributes
@@ -35,3 +37,6 @@ var operations = map[string]Meaning{
 
 // Meaning returns that of the request's operation.
 func (c Context) Meaning() Meaning { return operations[c.Get(Operation)] }
+
+// Event returns the name that listeners hear for an object that the request makes.
+func (c Context) Event() string { return cmp.Or(operations[c.Cause()].Event, ObjectPut) }

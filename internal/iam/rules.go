@@ -21,6 +21,29 @@ const (
 	ObjectInspected     = "ObjectAccessed:Head"
 )
 
+// The events of buckets themselves. Only listeners get them.
+const (
+	BucketCreated = "BucketCreated:*"
+	BucketRemoved = "BucketRemoved:*"
+)
+
+// EventsLike returns the events that match one of the patterns, like "s3:ObjectCreated:*".
+func EventsLike(patterns []string) []string {
+	all := []string{ObjectPut, ObjectPosted, ObjectCopied, ObjectCompleted, ObjectDeleted, DeleteMarkerCreated, ObjectRead, ObjectInspected, BucketCreated, BucketRemoved}
+	return slices.DeleteFunc(all, func(event string) bool {
+		kind, _, _ := strings.Cut(event, ":")
+		return !slices.Contains(patterns, "s3:"+event) && !slices.Contains(patterns, "s3:"+kind+":*")
+	})
+}
+
+// IsRead tells whether an event is that of a read.
+func IsRead(event string) bool { return event == ObjectRead || event == ObjectInspected }
+
+// DescribesObject tells whether an event has the size, the ETag and the metadata of an object.
+func DescribesObject(event string) bool {
+	return strings.HasPrefix(event, "ObjectCreated:") || IsRead(event)
+}
+
 // basicEvents are those of feature levels 6 and 7.
 var basicEvents = []string{"ObjectCreated:*", ObjectPut, ObjectPosted, ObjectCopied, ObjectCompleted, "ObjectRemoved:*", ObjectDeleted, DeleteMarkerCreated}
 

@@ -59,7 +59,7 @@ var sent = []any{
 	protocol.KeepOpenRequest{}, protocol.KeepOpenReply{}, protocol.LockFileRequest{}, protocol.InvalidationPage{},
 	protocol.DelegateRequest{}, protocol.Delegation{}, protocol.DelegationState{}, protocol.Operations{}, protocol.OperationsReply{},
 	protocol.CreateBucketRequest{}, protocol.BucketAccessRequest{}, protocol.BucketAccessReply{}, protocol.ImportRequest{}, protocol.KeyPolicyReply{}, protocol.CredentialsReply{},
-	protocol.NameRequest{}, protocol.SignersReply{}, protocol.WebhookRequest{}, protocol.WebhooksReply{}, protocol.SkipEventRequest{},
+	protocol.NameRequest{}, protocol.SignersReply{}, protocol.WebhookRequest{}, protocol.WebhooksReply{}, protocol.SkipEventRequest{}, protocol.RecordPage{},
 	protocol.Session{}, protocol.TemporaryReply{}, protocol.Issued{}, protocol.LoginOptions{}, protocol.AuthorizeRequest{}, protocol.AuthorizeReply{}, protocol.CodeRequest{},
 	protocol.JWTRequest{}, protocol.ProviderRequest{}, protocol.ProvidersReply{}, protocol.RuleRequest{}, protocol.CheckRequest{}, protocol.CheckReply{},
 	protocol.TokenRequest{}, protocol.TokensReply{}, protocol.RevokeTokenRequest{}, protocol.RedeemRequest{}, protocol.RedeemReply{}, protocol.StopCheckReply{},

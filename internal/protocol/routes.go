@@ -113,6 +113,8 @@ var (
 	// Events is a stream of server-sent events. NextEvents is the same in pages, and waits a second for one.
 	Events     = add(Route{get, "/events", nameNode, Read, LeaderOnly, ClientClass, noBody, rawAnswer, Parameters{QueryPath, QuerySince}, 0})
 	NextEvents = add(Route{get, "/events/page", nameNode, Read, LeaderOnly, ClientClass, noBody, Answer{8 << 20, "events", MaxEvents}, Events.Query, 0})
+	// NextRecords is NextEvents for the events of S3.
+	NextRecords = add(Route{get, "/events/s3", nameNode, Read, LeaderOnly, ClientClass, noBody, Answer{8 << 20, "records", MaxEvents}, Parameters{QueryPath, QueryBucket, QueryPrefix, QuerySuffix, QueryEvents, QuerySince}, 0})
 	// These serve mounts. They name things by the inode of a directory.
 	GetInode      = add(Route{get, "/inodes", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryDir, QueryPath, QueryInode, QueryConsistency}, 0})
 	ListInodes    = add(Route{get, "/inodes/list", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "inodes", MaxListLimit}, Parameters{QueryDir, QueryPath, QueryCursor, QueryConsistency}, 0})

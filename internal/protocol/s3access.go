@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"encoding/json"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,13 @@ import (
 const (
 	QuerySetting   = "setting"
 	QueryAccessKey = "access_key"
+)
+
+// The query parameters of NextRecords.
+const (
+	QueryBucket = "bucket"
+	QuerySuffix = "suffix"
+	QueryEvents = "events" // like s3:ObjectCreated:*, comma separated
 )
 
 const (
@@ -170,6 +178,12 @@ type WebhookEvent struct {
 // WebhooksReply answers GET /webhooks.
 type WebhooksReply struct {
 	Webhooks []Webhook `json:"webhooks"`
+}
+
+// RecordPage answers GET /events/s3. Position is the since of the next request.
+type RecordPage struct {
+	Records  []json.RawMessage `json:"records"`
+	Position string            `json:"position"`
 }
 
 // SkipEventRequest is the body of POST /webhooks/skip.

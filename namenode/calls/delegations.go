@@ -30,7 +30,7 @@ var reaches = map[protocol.Route]reach{
 	protocol.GetUsage: reachesTree, protocol.GetSettings: reachesTree, protocol.Export: reachesTree, protocol.GetPolicy: reachesTree,
 	protocol.Fsck: reachesTree, protocol.ListReplicas: reachesTree,
 
-	protocol.Invalidations: reachesNothing, protocol.RenewDelegation: reachesNothing, protocol.Events: reachesNothing, protocol.NextEvents: reachesNothing,
+	protocol.Invalidations: reachesNothing, protocol.RenewDelegation: reachesNothing, protocol.Events: reachesNothing, protocol.NextEvents: reachesNothing, protocol.NextRecords: reachesNothing,
 	protocol.ListTrash: reachesNothing, protocol.ListLocks: reachesNothing, protocol.ExportAccess: reachesNothing, protocol.ReportUnreachable: reachesNothing,
 	protocol.Relocate: reachesNothing,
 }

@@ -66,13 +66,17 @@ func actFor(s *fsm.State, behalf protocol.Behalf, caller *calls.Caller, at reque
 	if _, err := viewOf(s, &calls.Caller{By: by}, at); err != nil {
 		return err
 	}
-	// Whoever has own can make a key and be its gateway, and could claim any address for it.
-	if gateway.Admin() && s.NeedsContext() {
-		by.Context = iam.Context(strings.Clone(behalf.Context))
-	}
+	facts := iam.Context(behalf.Context)
 	by.Gateway = access.FileGateway
-	if facts := iam.Context(behalf.Context); facts.Get(iam.Operation) != "" || facts.Get(iam.Truncated) != "" {
+	if facts.Get(iam.Operation) != "" || facts.Get(iam.Truncated) != "" {
 		by.Gateway = access.S3Gateway
+	}
+	switch {
+	case !gateway.Admin(): // whoever has own can make a key and be its gateway, and could claim any address for it
+	case s.NeedsContext():
+		by.Context = iam.Context(strings.Clone(behalf.Context))
+	case by.Gateway == access.S3Gateway: // for listeners, of which the state knows nothing
+		by.Context = facts.Brief()
 	}
 	*caller = calls.Caller{By: by, Delegated: true, Gateway: caller.By.Key, Mode: caller.Mode, Tickets: caller.Tickets}
 	if key != nil && !key.Root.IsRoot() {

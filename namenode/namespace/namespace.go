@@ -30,8 +30,10 @@ type Config struct {
 	Awaits func(ctx context.Context, node fsm.Node, id dfs.ChunkID) (Holding, error)
 	// Contents has a DataNode read chunks. It ends in bounded time.
 	Contents func(context.Context, fsm.Node, protocol.ContentRequest) (protocol.ContentReply, error)
-	// NoteRead is told of reads that a notification rule wants. It may be nil.
+	// NoteRead is told of reads that a notification rule or a listener wants. It may be nil.
 	NoteRead func(context.Context, *fsm.ObjectRead)
+	// Listened tells whether an event at a path has a listener. It may be nil.
+	Listened func(event string, path dfs.Path) bool
 
 	UploadLife   func(stored bool) time.Duration // without a sign of life
 	Surveys      chan struct{}                   // one place for whoever has all chunks looked at

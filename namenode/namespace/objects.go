@@ -139,7 +139,7 @@ func (n *Namespace) object(c *calls.Call, wanted *frame.WantedObject, chunks int
 		if found, err = v.Object(ref); err != nil {
 			return err
 		}
-		read = v.ReadOf(ref, &found, wanted.Content)
+		read = v.WithListeners(n.Listened).ReadOf(ref, &found, wanted.Content)
 		if wanted.Content && !found.Directory && !found.Marker && found.Chunks <= chunks {
 			file, err = s.Content(&found)
 			locate.add(s, &file)

@@ -15,6 +15,9 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
+	{"fsm", "Listener Machine.Listen View.WithListeners", "the leader serves the listeners of S3"},
+	{"namenode/namespace", "Config.Listened", "reads and saves get events only where somebody listens"},
+	{"gateway", "Exchange.ReserveCopy", "a copy of S3 needs a whole chunk, which an upload no longer owns"},
 	{"mount", "AddPlaceholder", "the flag --placeholder of the command calls it"},
 	{"fsm", "State.BucketUsages", "the leader reports each bucket as metrics"},
 	{"fsm/tree", "BucketUsage Tree.BucketUsages", "the leader reports each bucket as metrics"},

@@ -122,7 +122,7 @@ func TestBounds(t *testing.T) {
 		protocol.FindHolders: new(protocol.Holders), protocol.ListKeys: new(protocol.KeysReply),
 		protocol.ListTree: new(protocol.Listing), protocol.ListTrash: new(protocol.TrashReply),
 		protocol.ListInodes: new(protocol.Inodes), protocol.Invalidations: new(protocol.InvalidationPage),
-		protocol.ListLocks: new(protocol.LocksReply), protocol.NextEvents: new(protocol.EventPage),
+		protocol.ListLocks: new(protocol.LocksReply), protocol.NextEvents: new(protocol.EventPage), protocol.NextRecords: new(protocol.RecordPage),
 		protocol.ListObjects: new(protocol.ObjectPage), protocol.ListCredentials: new(protocol.CredentialsReply),
 		protocol.GetSettings: new(protocol.SettingsReply), protocol.ListAliases: new(protocol.AliasesReply),
 		protocol.ListTemporary: new(protocol.TemporaryReply),

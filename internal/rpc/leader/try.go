@@ -264,7 +264,7 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (
 		t.target += "?" + call.Query.Encode()
 	}
 	t.stale = call.Query.Get(protocol.QueryConsistency) == protocol.Stale
-	if call.Query.Has(protocol.QueryWait) || route == protocol.NextEvents {
+	if call.Query.Has(protocol.QueryWait) || route == protocol.NextEvents || route == protocol.NextRecords {
 		t.longPoll = longPoll
 	}
 	if call.Body != nil {

@@ -197,7 +197,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 			"/export /export/access /offsite/outcome":                                                admins + users,
 			"/uploads/{id}/examine /uploads/{id}/claim":                                              admins + users,
 			"/delete /copy /attributes /symlink /quota /snapshots /snapshots/remove":                 admins + users,
-			"/trash /trash/restore /trash/empty /tree /usage /events /events/page":                   admins + users,
+			"/trash /trash/restore /trash/empty /tree /usage /events /events/page /events/s3":        admins + users,
 			"/inodes /inodes/list /inodes/changes /inodes/make /inodes/link /inodes/remove":          admins + users,
 			"/inodes/move /inodes/attributes /inodes/open /inodes/lock":                              admins + users,
 			"/inodes/delegation /inodes/operations":                                                  admins + users,

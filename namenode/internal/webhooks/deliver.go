@@ -17,7 +17,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/s3meta"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/guard"
 )
@@ -38,8 +37,10 @@ func (w *Webhooks) Run(ctx context.Context) {
 	running.Go(func() { w.announceReads(ctx) })
 	_ = duties.Every(ctx, pollInterval, func() { // ends only with ctx
 		if !w.Leads() {
+			w.listeners.follow(w.bucketsDir())
 			return
 		}
+		w.listeners.expire()
 		for _, hook := range w.all() {
 			if len(hook.Events) == 0 {
 				continue
@@ -146,31 +147,4 @@ func (w *Webhooks) post(ctx context.Context, to, token string, e *fsm.Notificati
 		return fmt.Errorf("it responded %s", protocol.StatusText(response.StatusCode))
 	}
 	return nil
-}
-
-type object = map[string]any
-
-// messageOf makes Amazon's JSON. EventName and Key beside it are what receivers know from MinIO.
-func messageOf(e *fsm.Notification) object {
-	about := object{"key": strings.ReplaceAll(url.QueryEscape(e.Key), "%2F", "/"), "sequencer": fmt.Sprintf("%016X", e.Sequence)}
-	if !strings.HasPrefix(e.Name, "ObjectRemoved:") {
-		about["size"], about["eTag"] = e.Size, e.ETag
-		metadata := s3meta.EventMetadata(e.Key, e.Metadata)
-		about["contentType"] = metadata[s3meta.AttrType]
-		about["userMetadata"] = metadata
-	}
-	if e.VersionID != "" {
-		about["versionId"] = e.VersionID
-	}
-	return object{"EventName": "s3:" + e.Name, "Key": e.Bucket + "/" + e.Key, "Records": []object{{
-		"eventVersion": "2.1", "eventSource": "aws:s3", "awsRegion": "", "eventName": e.Name,
-		"eventTime":         time.UnixMilli(e.Time).UTC().Format("2006-01-02T15:04:05.000Z"),
-		"userIdentity":      object{"principalId": e.Principal},
-		"requestParameters": object{"sourceIPAddress": e.Address},
-		"responseElements":  object{},
-		"s3": object{
-			"s3SchemaVersion": "1.0", "configurationId": e.Rule, "object": about,
-			"bucket": object{"name": e.Bucket, "arn": "arn:aws:s3:::" + e.Bucket, "ownerIdentity": object{"principalId": e.Owner}},
-		},
-	}}}
 }

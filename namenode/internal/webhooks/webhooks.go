@@ -31,7 +31,7 @@ const (
 
 // State is the replicated state.
 type State interface {
-	Read(look func(*fsm.State))
+	ReadIndex(ctx context.Context) error
 	Propose(ctx context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error)
 	Remembered(asked fsm.Asked, command fsm.Command) (fsm.Result, error, bool)
 }
@@ -39,6 +39,7 @@ type State interface {
 // Config is a NameNode, as far as its webhooks need it.
 type Config struct {
 	State          State
+	Machine        *fsm.Machine // under the State
 	Keyring        func() *guard.Keyring
 	Leads          func() bool
 	AllowLinkLocal bool
@@ -52,6 +53,8 @@ type Webhooks struct {
 	client *http.Client
 	reads  chan *fsm.ObjectRead
 
+	listeners listeners
+
 	busy     sync.Map // the names that a goroutine delivers to
 	problems sync.Map // by name, the failure of the last delivery
 }
@@ -62,7 +65,7 @@ func New(config Config) *Webhooks {
 	if !config.AllowLinkLocal {
 		dialer.Control = peer.RefuseLinkLocal
 	}
-	return &Webhooks{Config: config, reads: make(chan *fsm.ObjectRead, queuedReads), client: &http.Client{
+	w := &Webhooks{Config: config, reads: make(chan *fsm.ObjectRead, queuedReads), client: &http.Client{
 		// No proxy: it would dial what the dialer refuses.
 		Transport: &http.Transport{
 			DialContext: network.DialFunc(config.Network, dialer), IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxResponse, DisableCompression: true,
@@ -70,16 +73,18 @@ func New(config Config) *Webhooks {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Timeout:       deliveryTimeout,
 	}}
+	w.listeners.follow(w.bucketsDir())
+	return w
 }
 
 // Endpoints says which requests are answered here.
 func (w *Webhooks) Endpoints() []calls.Endpoint {
 	return []calls.Endpoint{{Route: protocol.ListWebhooks, Serve: w.list}, {Route: protocol.SetWebhook, Serve: w.set}, {Route: protocol.RemoveWebhook, Serve: w.remove},
-		{Route: protocol.SkipEvent, Serve: w.skip}}
+		{Route: protocol.SkipEvent, Serve: w.skip}, {Route: protocol.NextRecords, Serve: w.listen}}
 }
 
 func (w *Webhooks) all() (all []fsm.Webhook) {
-	w.State.Read(func(s *fsm.State) { all = s.Webhooks() })
+	w.Machine.Read(func(s *fsm.State) { all = s.Webhooks() })
 	return all
 }
 

@@ -1,0 +1,48 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"maps"
+	"net/url"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// ListenOptions say which events Listen yields.
+type ListenOptions struct {
+	Buckets        string   // the directory of the buckets; "" means /s3
+	Bucket         string   // the name of one; "" means all
+	Prefix, Suffix string   // of the keys
+	Events         []string // like "s3:ObjectCreated:*"
+}
+
+// Listen yields the events that a webhook would get, as records in the JSON of MinIO's listeners: each
+// once and in order, also when leaders change. It yields an empty batch as soon as it listens, and after
+// each second without events. The caller needs the grant read, or the action s3:ListenBucketNotification.
+//
+// It ends with an error: that of ctx, client.ErrTooLate if the caller would miss events, or
+// client.ErrNotFound while the leader has version 0.9.0 or an earlier one.
+func (c *Client) Listen(ctx context.Context, options ListenOptions) iter.Seq2[[]json.RawMessage, error] {
+	return func(yield func([]json.RawMessage, error) bool) {
+		query := url.Values{
+			protocol.QueryPath: {options.Buckets}, protocol.QueryBucket: {options.Bucket}, protocol.QueryPrefix: {options.Prefix},
+			protocol.QuerySuffix: {options.Suffix}, protocol.QueryEvents: {strings.Join(options.Events, ",")},
+		}
+		maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
+		for {
+			var page protocol.RecordPage
+			if err := c.call(ctx, protocol.NextRecords, leader.Call{Query: query, Out: &page}); err != nil {
+				yield(nil, err)
+				return
+			}
+			if !yield(page.Records, nil) {
+				return
+			}
+			query.Set(protocol.QuerySince, page.Position)
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package webhooks
+
+import (
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+const (
+	// listenerMemory is how long a listener counts after its last request. One that comes back later is cut off.
+	listenerMemory = time.Minute
+	maxInterests   = 4096
+)
+
+// onDemand are the events that take a log entry of their own, and so are made only if somebody wants
+// them: reads, and the end of a save through a mount.
+var onDemand = []string{iam.ObjectPut, iam.ObjectRead, iam.ObjectInspected}
+
+// interest is an event that is wanted below a directory.
+type interest struct {
+	event string
+	dir   dfs.Path
+}
+
+// listeners is what the leader knows of those who listen. It is safe for concurrent use.
+type listeners struct {
+	mu    sync.RWMutex
+	until map[interest]time.Time
+}
+
+// follow is called while this NameNode does not lead. A new leader does not know the listeners of the
+// old one, so it takes the saves in all buckets for wanted until they have had time to come back.
+func (l *listeners) follow(buckets dfs.Path) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.until = map[interest]time.Time{{iam.ObjectPut, buckets}: time.Now().Add(listenerMemory)}
+}
+
+// expire forgets the listeners that have gone.
+func (l *listeners) expire() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	for i, until := range l.until {
+		if now.After(until) {
+			delete(l.until, i)
+		}
+	}
+}
+
+// note renews an interest. Errors: dfs.OverLimit.
+func (l *listeners) note(i interest) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, known := l.until[i]; !known && len(l.until) >= maxInterests {
+		return dfs.Errorf(dfs.OverLimit, "too many buckets have listeners; try again later, or listen to all buckets at once")
+	}
+	l.until[i] = time.Now().Add(listenerMemory)
+	return nil
+}
+
+// want tells whether an event at a path has a listener.
+func (l *listeners) want(event string, path dfs.Path) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for dir := path; len(l.until) > 0; dir = dir.Parent() {
+		if _, found := l.until[interest{event, dir}]; found {
+			return true
+		}
+		if dir.IsRoot() {
+			break
+		}
+	}
+	return false
+}
