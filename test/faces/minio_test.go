@@ -111,14 +111,15 @@ const (
 	commonSecret = "the-same-secret"
 	setUpMinIO   = `
 mc admin policy create old limited limited.json
-for user in good limited granted removed disabled; do mc admin user add old $user $SECRET; done
+mc admin policy create old listening listening.json
+for user in good limited listening granted removed disabled; do mc admin user add old $user $SECRET; done
 for user in limited granted; do mc admin policy attach old limited --user $user; done
+mc admin policy attach old listening --user listening
 for user in good removed disabled; do mc admin policy attach old readwrite --user $user; done`
 	setUpDFS = `
 for user in good removed disabled; do echo $user $SECRET; done | dfs admin key import --grant own:/s3
 echo granted $SECRET | dfs admin key import --grant write:/s3/box/stage
-echo limited $SECRET | dfs admin key import
-dfs admin key policy limited limited.json
+for user in limited listening; do echo $user $SECRET | dfs admin key import; dfs admin key policy $user $user.json; done
 dfs admin config set s3-cors-origins '*'
 dfs admin config set s3-trim-leading-slash true`
 	revokeKeys = `
@@ -160,24 +161,36 @@ func knownDifferences(t *testing.T) (explains func(request, theirs, ours string)
 	}
 }
 
+// killLeader returns when a server that has not led serves a caller again.
+func killLeader(s *site, gateway string, c *gateways.S3) {
+	for s.Leader() == gateway { // it has been elected meanwhile
+		check(s.t, s.Command("admin", "transfer", s.Others(gateway)[0]).Run())
+	}
+	s.Kill(s.Leader())
+	s.WaitUntil("another server leads", func() bool { return c.Do(s.t.Context(), "HEAD", "/box/kept", nil).OK() == nil })
+}
+
 // TestSameResponsesAsMinIO sends the same random requests to both stores, directly and through nginx.
-// Each difference in status or error code must be in the table of docs/migrate.md.
+// Each difference in status or error code must be in the table of docs/migrate.md. Listeners must
+// hear the same events at both, although our leader is killed halfway.
 func TestSameResponsesAsMinIO(t *testing.T) {
 	if !*otherStoresFlag {
 		t.Skip("run by 'make suite NAME=import-stores', in a network namespace of its own")
 	}
 	need(t, "minio", "mc", "nginx")
 	minio := peers.MinIOOn(t, t.TempDir())
-	s := &site{Bed: faults.New(t, faults.Options{Servers: make([]faults.Server, 1)}), t: t}
+	s := &site{Bed: faults.New(t, faults.Options{Servers: make([]faults.Server, 3)}), t: t}
 	home := t.TempDir()
 	check(t, os.WriteFile(filepath.Join(home, "limited.json"), []byte(limitedPolicy), 0o600))
+	check(t, os.WriteFile(filepath.Join(home, "listening.json"), []byte(listeningPolicy), 0o600))
 	check(t, os.Symlink(s.Command().Path, filepath.Join(home, "dfs")))
 	operate := func(script string) {
 		alias := "MC_HOST_old=" + strings.Replace(minio.URL, "//", "//"+minio.Name+":"+minio.Key+"@", 1)
 		run(t, home, append(s.Command().Env, "HOME="+home, "PATH="+home+":"+os.Getenv("PATH"), "SECRET="+commonSecret, alias), "bash", "-euc", script)
 	}
 	operate(setUpMinIO + setUpDFS)
-	ours := strings.Replace(s.S3URL("s1"), "https:", "http:", 1)
+	gateway := s.Others(s.Leader())[0]
+	ours := strings.Replace(s.S3URL(gateway), "https:", "http:", 1)
 	routes := [][2]string{{minio.URL, ours}, {behindNginx(t, minio.URL), behindNginx(t, ours)}}
 	keys := []string{"stage/a", "stage/b c+ü", "/stage/slash", "prod/a", "prod/b"}
 	for _, url := range slices.Concat(routes[0][:], routes[1][:]) {
@@ -202,16 +215,27 @@ func TestSameResponsesAsMinIO(t *testing.T) {
 	users := []string{"good", "good", "good", "limited", "limited", "granted", "granted", "removed", "disabled", "unknown", "good with a wrong secret", ""}
 	random, explains := faults.Random(t), knownDifferences(t)
 	differences, outcomes := make(map[string]int), make(map[string]bool)
-	for range faults.Rounds(6000) {
+	rounds, heard := faults.Rounds(6000), listenAtBoth(s, routes[0])
+	for round := range rounds {
+		if round == rounds/2 {
+			heard.causeOtherEvents()
+			killLeader(s, gateway, caller(ours, "good"))
+			heard.causeOtherEvents()
+		}
 		r, user, key, route := pick(random, s3Requests), pick(random, users), pick(random, keys), pick(random, routes)
 		bucket, presigned := pick(random, []string{"box", "box", "box", "none"}), random.IntN(4) == 0
+		idle := r.name == "DeleteObjects" && caller(minio.URL, "good").Do(t.Context(), "HEAD", "/box/"+gateways.Escape(key), nil).Status == 404
 		theirs := r.send(t, caller(route[0], user), bucket, key, presigned)
 		got := r.send(t, caller(route[1], user), bucket, key, presigned)
 		outcomes[got] = true
+		if idle && theirs == "200" {
+			heard.idleDeletes[strings.TrimLeft(key, "/")]++
+		}
 		if got != theirs && !explains(r.name, theirs, got) {
 			differences[fmt.Sprintf("%s: MinIO says %s, and we say %s (bucket %s, key %q)", r.name, theirs, got, bucket, user)]++
 		}
 	}
+	heard.compare()
 	for _, difference := range slices.Sorted(maps.Keys(differences)) {
 		t.Errorf("%d times: %s", differences[difference], difference)
 	}
