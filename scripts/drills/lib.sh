@@ -368,6 +368,7 @@ launch() {
   if runs "$host" "$role"; then fail "the $role on $host runs already"; fi
   if [[ $role == dfs ]]; then launch_server; return; fi
   if [[ $role == offsite@* ]]; then launch_offsite; return; fi
+  if [[ $role == mirror ]]; then launch_mirror; return; fi # of the drill standby
   command=$(sed -n 's/^ExecStart=//p' "$work/$host/etc/systemd/system/dfs-$role.service")
   flags=$(<"$work/$host/etc/dfs/$role.flags")
   translate "${command/\$FLAGS/${flags#FLAGS=}}"
