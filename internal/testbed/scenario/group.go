@@ -14,7 +14,7 @@ import (
 // groupFaults make some voters unfit to lead, or ignorant of the group.
 var groupFaults = []row{
 	{"leave voters too little memory, then reboot", shrinkVoters, several | simulated},
-	{"cut the link between two followers, then reboot", cutFollowers, several},
+	{"cut the link between two followers, then reboot", cutFollowers, several | simulated},
 	{"change the group while a voter is off", changeGroupWithoutOne, several | resizes | simulated},
 }
 
@@ -131,7 +131,11 @@ func (c *cluster) expectWritesWithout(gone string) {
 // expectWrite makes one attempt, which the client repeats only for errors that it takes to pass.
 func (c *cluster) expectWrite(when string) {
 	const name = "/written-meanwhile"
-	ctx, cancel := context.WithTimeout(c.t.Context(), failover)
+	limit := c.Patience
+	if c.Simulated { // in real time, a failover also depends on the machine's load
+		limit = failover
+	}
+	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
 	defer cancel()
 	if _, stderr, err := c.bed.Command("", "put", "-q", "-", name)(ctx, "content"); err != nil {
 		c.abort(reports, "the cluster takes no write %s: %v: %s", when, err, strings.TrimSpace(stderr))
