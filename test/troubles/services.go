@@ -208,8 +208,10 @@ func nameTroubles() []trouble {
 				s.stop(id)
 				s.must(os.WriteFile(filepath.Join(s.Dir(id), "addresses.json"), []byte(`{"s2.onion": ["`+address+`"]}`), 0o600))
 			}
+			// A new --advertise or --bind is checked by name, so both are put where the server remembers its flags.
+			s.do(`sed -i 's/"advertise": "[^"]*"/"advertise": "s2.onion", "bind": "%s"/' %s`, address, filepath.Join(s.Dir("s2"), "server.json"))
 			s.Start("s1")
-			s.StartServer("s2", "--advertise", "s2.onion")
+			s.Start("s2")
 		},
 		finds:  []finding{{health.NameUnresolved, health.Healthy, "s2.onion"}},
 		remedy: []step{byHand(func(s *scene) { s.restart("s2", "--advertise", address) })},
