@@ -84,11 +84,17 @@ func (m mounted) heldBy(thread uint32, inode uint64) bool {
 	names, _ := dir.Readdirnames(maxDescriptors) // the thread may have ended
 	return slices.ContainsFunc(names, func(name string) bool {
 		text, _ := os.ReadFile(dir.Name() + "/" + name) // it may have been closed
-		_, rest, _ := strings.Cut(string(text), "\nflags:\t")
-		octal, rest, _ := strings.Cut(rest, "\n")
-		flags, _ := strconv.ParseUint(octal, 8, 32)
-		return flags&syscall.O_ACCMODE != syscall.O_RDONLY && strings.HasPrefix(rest, fmt.Sprintf("mnt_id:\t%s\nino:\t%d\n", m.id, inode))
+		writable := openFlags(string(text))&syscall.O_ACCMODE != syscall.O_RDONLY
+		return writable && strings.Contains(string(text), fmt.Sprintf("\nmnt_id:\t%s\nino:\t%d\n", m.id, inode))
 	})
+}
+
+// openFlags parses a file of /proc/PID/fdinfo.
+func openFlags(fdinfo string) uint64 {
+	_, rest, _ := strings.Cut(fdinfo, "\nflags:\t")
+	octal, _, _ := strings.Cut(rest, "\n")
+	flags, _ := strconv.ParseUint(octal, 8, 32)
+	return flags
 }
 
 // harmlessSignals do not end a program that has no handler for them; see signal(7).

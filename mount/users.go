@@ -5,7 +5,6 @@ package mount
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -20,22 +19,21 @@ import (
 type users struct {
 	dir        string
 	device     uint64
-	namespaces map[string]bool              // of mounts, that were looked at
-	sockets    map[string]map[string]string // by network namespace and inode, the paths that are bound
+	namespaces map[string]bool // of mounts, that were looked at
 }
 
 // harmed describes each such process, like "bash (pid 7) has its working directory there".
 func (m mounted) harmed(dir string) (all []string) {
 	var major, minor uint32
 	_, _ = fmt.Sscanf(m.device, "%d:%d", &major, &minor) // the kernel has written it
-	u := users{dir: dir, device: unix.Mkdev(major, minor), namespaces: make(map[string]bool), sockets: make(map[string]map[string]string)}
+	u := users{dir: dir, device: unix.Mkdev(major, minor), namespaces: make(map[string]bool)}
 	entries, _ := os.ReadDir("/proc")
 	for _, entry := range entries {
 		pid, err := strconv.ParseUint(entry.Name(), 10, 32)
 		if err != nil || int(pid) == os.Getpid() {
 			continue
 		}
-		if use := u.useOf("/proc/"+entry.Name(), m); use != "" {
+		if use := u.useOf(int(pid), m); use != "" {
 			all = append(all, describeUse(uint32(pid), use))
 		}
 	}
@@ -46,8 +44,9 @@ func describeUse(pid uint32, use string) string {
 	return fmt.Sprintf("%q (pid %d) %s", programOf(pid), pid, use)
 }
 
-// useOf returns the first use by the process of a directory in /proc, or "".
-func (u *users) useOf(process string, m mounted) string {
+// useOf returns the first use by a process, or "".
+func (u *users) useOf(pid int, m mounted) string {
+	process := fmt.Sprint("/proc/", pid)
 	if _, there := u.typeAt(process + "/cwd"); there {
 		return "has its working directory there"
 	}
@@ -59,7 +58,7 @@ func (u *users) useOf(process string, m mounted) string {
 	}
 	descriptors, _ := os.ReadDir(process + "/fd")
 	for _, descriptor := range descriptors {
-		if use := u.useOfDescriptor(process, descriptor.Name()); use != "" {
+		if use := u.useOfDescriptor(pid, descriptor.Name()); use != "" {
 			return use
 		}
 	}
@@ -101,64 +100,65 @@ func (u *users) mapsShared(process string) bool {
 	return false
 }
 
-func (u *users) useOfDescriptor(process, number string) string {
-	link := process + "/fd/" + number
+func (u *users) useOfDescriptor(pid int, number string) string {
+	link := fmt.Sprintf("/proc/%d/fd/%s", pid, number)
+	info := func() string {
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/fdinfo/%s", pid, number))
+		return string(text)
+	}
 	target, _ := os.Readlink(link)
-	if inode, isSocket := strings.CutPrefix(target, "socket:"); isSocket {
-		if u.isBound(process, strings.Trim(inode, "[]")) {
+	if strings.HasPrefix(target, "socket:") {
+		if isUnixSocket(link) && u.isBound(pid, number) {
 			return "has bound a socket there"
 		}
 		return ""
 	}
 	if target == "anon_inode:inotify" || target == "anon_inode:[fanotify]" {
 		const minorBits = 20 // the kernel's own encoding of a device
-		info, _ := os.ReadFile(process + "/fdinfo/" + number)
-		if strings.Contains(string(info), fmt.Sprintf(" sdev:%x ", unix.Major(u.device)<<minorBits|unix.Minor(u.device))) {
+		if strings.Contains(info(), fmt.Sprintf(" sdev:%x ", unix.Major(u.device)<<minorBits|unix.Minor(u.device))) {
 			return "watches files there"
 		}
 		return ""
 	}
 	kind, there := u.typeAt(link)
-	if !there {
+	switch {
+	case !there:
 		return ""
-	}
-	if kind != unix.S_IFREG {
+	case kind != unix.S_IFREG:
 		return fmt.Sprintf("has %q open, which is no regular file", target)
-	}
-	if info, _ := os.ReadFile(process + "/fdinfo/" + number); strings.Contains(string(info), "\nlock:") { // one that the kernel keeps
+	case strings.Contains(info(), "\nlock:"): // one that the kernel keeps
 		return fmt.Sprintf("has locked %q", target)
+	case openFlags(info())&unix.O_TMPFILE == unix.O_TMPFILE: // link(2) does not cross mounts
+		return "has a file of O_TMPFILE there"
 	}
 	return ""
 }
 
-// isBound goes by the path that the process has given to bind(2). It looks at the directory, since ssh renames its sockets.
-func (u *users) isBound(process, inode string) bool {
-	namespace, _ := os.Readlink(process + "/ns/net")
-	if u.sockets[namespace] == nil {
-		u.sockets[namespace] = boundSockets(process)
-	}
-	path := u.sockets[namespace][inode]
-	if path == "" {
-		return false
-	}
-	start := "/cwd/"
-	if filepath.IsAbs(path) {
-		start = "/root"
-	}
-	dir, _ := filepath.Split(path)
-	_, there := u.typeAt(process + start + dir)
-	return there
+func isUnixSocket(link string) bool {
+	protocol := make([]byte, 32)
+	_, err := unix.Getxattr(link, "system.sockprotoname", protocol)
+	return err == nil && strings.HasPrefix(string(protocol), "UNIX")
 }
 
-func boundSockets(process string) map[string]string {
-	const inodeField, pathField = 6, 7
-	paths := make(map[string]string)
-	table, _ := os.ReadFile(process + "/net/unix")
-	for line := range strings.Lines(string(table)) {
-		fields := strings.Fields(line)
-		if len(fields) > pathField && !strings.HasPrefix(fields[pathField], "@") { // an abstract name is in no directory
-			paths[fields[inodeField]] = strings.Join(fields[pathField:], " ")
-		}
+// isBound asks a copy of the descriptor for its file. The name that was given to bind(2) may be relative, or outdated.
+func (u *users) isBound(pid int, number string) bool {
+	const openSocketFile = unix.SIOCPROTOPRIVATE // SIOCUNIXFILE of linux/un.h
+	descriptor, _ := strconv.Atoi(number)
+	process, err := unix.PidfdOpen(pid, 0)
+	if err != nil {
+		return false
 	}
-	return paths
+	defer unix.Close(process)
+	socket, err := unix.PidfdGetfd(process, descriptor, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(socket)
+	file, err := unix.IoctlRetInt(socket, openSocketFile)
+	if err != nil { // it has no file
+		return false
+	}
+	defer unix.Close(file)
+	_, there := u.typeAt(fmt.Sprint("/proc/self/fd/", file))
+	return there
 }

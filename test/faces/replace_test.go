@@ -129,6 +129,8 @@ func TestAReplacementThatWouldHarmChangesNothing(t *testing.T) {
 		`fcntl.lockf(os.open(d + '/f', os.O_RDWR), fcntl.LOCK_EX, 1)`:                 `has locked "/f"`,
 		`m = mmap.mmap(os.open(d + '/f', os.O_RDWR), 0)`:                              "has a shared mapping",
 		`s = socket.socket(socket.AF_UNIX); s.bind(d + '/sub/s')`:                     "has bound a socket",
+		`os.chdir(d); s = socket.socket(socket.AF_UNIX); s.bind('s'); os.chdir('/')`:  "has bound a socket",
+		`os.open(d, os.O_TMPFILE | os.O_RDWR)`:                                        "has a file of O_TMPFILE",
 		`c = ctypes.CDLL(None); c.inotify_add_watch(c.inotify_init(), d.encode(), 2)`: "watches files",
 	} {
 		program := holder(t, m.dir, statements)
