@@ -82,7 +82,7 @@ func (n *Names) resolve(ctx context.Context, host string) {
 	defer cancel()
 	addresses, err := n.Lookup(lookup, host)
 	switch {
-	case err == nil:
+	case err == nil && len(addresses) > 0:
 		slices.Sort(addresses) // so that a rotating answer is no change
 		n.update(host, func(known *name) {
 			*known = name{addresses: addresses[:min(len(addresses), maxAddresses)], resolved: time.Now()}

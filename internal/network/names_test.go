@@ -49,6 +49,8 @@ func TestAServerIsDialledAtItsLastAddressWhileDNSFails(t *testing.T) {
 	if _, err := names.dial(t.Context(), withoutDNS(&attempts), "stranger.test:"+port); !errors.As(err, new(*net.DNSError)) {
 		t.Errorf("another name: %v", err)
 	}
+	names.Lookup = func(context.Context, string) ([]string, error) { return nil, nil } // an empty answer is a failure too
+	names.Refresh(t.Context(), []string{"server.test"})
 	if got := names.Unresolved(); !slices.Equal(got, []string{"server.test"}) {
 		t.Errorf("unresolved: %v", got)
 	}
