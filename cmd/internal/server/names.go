@@ -19,7 +19,8 @@ import (
 
 const (
 	namesPause   = 5 * time.Second
-	maxNamesFile = 1 << 20 // bytes
+	namesGrace   = 30 * time.Second // after a start, for servers to register before their names are forgotten
+	maxNamesFile = 1 << 20          // bytes
 )
 
 // restoreNames lets a server that starts during an outage of DNS find the others.
@@ -41,6 +42,7 @@ func (s *server) keepNames(ctx context.Context) {
 	names := network.ServerNames
 	var others []string // the URLs of all DataNodes, as last heard
 	saved := ""
+	began := time.Now()
 	for ok := true; ok; ok = dfs.Sleep(ctx, namesPause) == nil {
 		voters := namesIn(append(slices.Clone(*s.members.Load()), s.plan.self.URL()))
 		if len(voters)+len(names.Addresses())+len(names.Unresolved()) == 0 {
@@ -52,7 +54,9 @@ func (s *server) keepNames(ctx context.Context) {
 			for _, n := range nodes {
 				others = append(others, n.URL)
 			}
-			names.Retain(slices.Concat(voters, namesIn(others)))
+			if time.Since(began) > namesGrace {
+				names.Retain(slices.Concat(voters, namesIn(others)))
+			}
 		}
 		names.Refresh(ctx, slices.Compact(slices.Sorted(slices.Values(slices.Concat(voters, namesIn(others))))))
 		content, err := json.Marshal(names.Addresses())
