@@ -29,8 +29,8 @@ const (
 	AttrEncryption = "s3-encryption" // of a bucket: its default encryption
 )
 
-// boundToContent tells whether an attribute is wrong once the content has changed.
-func boundToContent(name string) bool {
+// BoundToContent tells whether an attribute is wrong once the content has changed.
+func BoundToContent(name string) bool {
 	return name == AttrMTime || name == "etag" || strings.HasPrefix(name, "content-") || strings.HasPrefix(name, "checksum-")
 }
 
@@ -158,7 +158,7 @@ func (a Attributes) Change(set Attributes, remove []string) (Attributes, error) 
 // OfContent returns the names of the attributes that a change of the content removes.
 func (a Attributes) OfContent() (names []string) {
 	for name := range a.All() {
-		if boundToContent(name) {
+		if BoundToContent(name) {
 			names = append(names, name)
 		}
 	}

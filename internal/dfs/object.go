@@ -86,12 +86,18 @@ func (a Attributes) ETag(version uint64) string {
 	return fmt.Sprintf("%032x-1", version)
 }
 
+// IsVersionETag tells whether ETag has made an ETag of a content version. A version fills at most
+// half of the digits, and an MD5 has those zeros once in 2^64 times.
+func IsVersionETag(tag string) bool {
+	return len(tag) == 34 && strings.HasPrefix(tag, "0000000000000000") && strings.HasSuffix(tag, "-1")
+}
+
 // OfObject returns the names of the attributes that a new object does not inherit from a
 // directory that stood for its key.
 func (a Attributes) OfObject() (names []string) {
 	for name := range a.All() {
 		given := name == AttrTags || name == "cache-control" || name == "expires" || name == "s3-redirect" || name == AttrACL
-		if given || boundToContent(name) || strings.HasPrefix(name, "x-amz-meta-") || strings.HasPrefix(name, "s3-meta-") {
+		if given || BoundToContent(name) || strings.HasPrefix(name, "x-amz-meta-") || strings.HasPrefix(name, "s3-meta-") {
 			names = append(names, name)
 		}
 	}

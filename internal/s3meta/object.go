@@ -94,10 +94,11 @@ func UserHeader(attribute, stored string) (name, value string, ok bool) {
 	return attribute, stored, strings.HasPrefix(attribute, UserPrefix)
 }
 
-// ContentType returns that of a file. For one that did not come through S3 it goes by the name.
+// ContentType returns that of a file. For one that did not come through S3 it goes by the name,
+// also when a restore has kept its former ETag as an attribute.
 func ContentType(name string, attributes Attributes) string {
 	stored, _ := attributes.Get(AttrType)
-	if _, fromS3 := attributes.Get(dfs.AttrETag); !fromS3 && stored == "" {
+	if tag, has := attributes.Get(dfs.AttrETag); stored == "" && (!has || dfs.IsVersionETag(tag)) {
 		stored = mime.TypeByExtension(path.Ext(name))
 	}
 	return cmp.Or(stored, DefaultType)
