@@ -66,7 +66,7 @@ func (s *State) walk(distinct bool, fn func(*File) bool) {
 		}
 		file = File{
 			Entry: h.Entry(h.Path), Contents: file.Contents[:0], Hidden: h.Path[0] != '/',
-			Under: policies.home(h.Inode, h.Died), Names: s.tree.AppendNames(file.Names[:0], h), OwnReplication: h.OwnReplication(),
+			Under: policies.home(h.Inode, h.Died), Names: s.tree.AppendNames(file.Names[:0], h), OwnReplication: h.OwnReplication(), GrownFrom: h.GrownFrom(),
 		}
 		if h.Mapped() && !distinct {
 			h.Extents(0, s.chunkSize, func(x dfs.Extent) bool {

@@ -66,6 +66,7 @@ var sent = []any{
 	protocol.MaintenanceRequest{}, protocol.MaintenanceReply{},
 	protocol.RotateRequest{}, protocol.RotateReply{}, protocol.SyncSecretRequest{}, protocol.SyncSecretReply{},
 	protocol.AddDiskRequest{}, protocol.RemoveDiskRequest{}, protocol.DiskReply{},
+	protocol.LostReply{}, protocol.MendReply{},
 	health.Status{}, health.History{},
 }
 

@@ -96,6 +96,8 @@ var (
 	RestoreVersion  = add(Route{post, "/restore/version", nameNode, Admin, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})
 	RestoreSettings = add(Route{post, "/restore/settings", nameNode, Admin, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})
 	RestoreKey      = add(Route{post, "/restore/key", nameNode, Admin, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})
+	ListLost        = add(Route{get, "/chunks/lost", nameNode, Admin, Linearizable, WaitingClass, noBody, Answer{Bytes: 32 << 20}, Parameters{QueryCursor, QueryConsistency}, Slow})
+	MendChunk       = add(Route{post, "/chunks/mend", nameNode, Admin, LeaderOnly, ClientClass, smallBody, smallAnswer, noQuery, Harmless})
 
 	// These are for access to buckets, S3 credentials and webhooks.
 	CreateBucket     = add(Route{post, "/buckets/create", nameNode, Write, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})

@@ -149,6 +149,8 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.ApplyOperations, Serve: n.applyOperations},
 		{Route: protocol.Fsck, Serve: n.fsck},
 		{Route: protocol.ListReplicas, Serve: n.listReplicas},
+		{Route: protocol.ListLost, Serve: n.listLost},
+		{Route: protocol.MendChunk, Serve: n.mendChunk},
 		{Route: protocol.ListKept, Serve: n.listKept},
 		{Route: protocol.DropKept, Serve: n.dropKept},
 		{Route: protocol.ReleaseGarbage, Serve: n.releaseGarbage},

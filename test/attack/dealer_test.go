@@ -486,6 +486,7 @@ func (d *dealer) change(route protocol.Route) map[string]any {
 		protocol.ReportOffsite:   {"path": path, "target": d.of("t", "", "\x01"), "taken_ms": d.IntN(3) - 1, "forget": yes},
 		protocol.ReportOutcome:   {"path": path, "target": "t", "problem": d.of("", "\x01")},
 		protocol.RestoreVersion:  {"path": path, "key": d.of("k", ""), "version": map[string]any{"serial": d.IntN(9), "delete_marker": yes, "noncurrent_ms": d.IntN(2)}},
+		protocol.MendChunk:       {"id": d.chunk(), "size": d.IntN(3) - 1, "crc32c": "00000000"},
 		protocol.RestoreSettings: {"path": path, "modified_ms": d.IntN(3) - 1},
 		protocol.Restore:         {"id": id, "to": path},
 		protocol.EmptyTrash:      {"ids": []string{id, ""}},

@@ -83,11 +83,12 @@ type Chunk struct {
 	Stream *Stream
 }
 
-// putOptions are for the requests of a hedged or streamed write.
+// putOptions are for the requests of a hedged, streamed or presigned write.
 type putOptions struct {
 	hedged   bool
 	progress *progress // is told when the connection takes a piece; may be nil
 	stream   *Stream   // makes the body, and checks the reply; may be nil
+	grant    string    // the signature that a NameNode has made, for a target without a ticket
 }
 
 // put sends a chunk to the first of targets, which forwards it to the others.
@@ -110,6 +111,9 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	} else {
 		x.SetBody(&moving{guard: x.Guard, data: c.Data, progress: options.progress}, int64(len(c.Data)))
 		x.Header.Set(protocol.HeaderChecksum, c.Sum.String())
+	}
+	if options.grant != "" {
+		x.Header.Set(protocol.HeaderGrant, options.grant)
 	}
 	if options.hedged {
 		x.Header.Set(protocol.HeaderHedged, "1")
@@ -140,6 +144,13 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 		return reply, nil
 	}
 	return reply, checkReply(reply, c.ID, targets, c.Data, c.Sum)
+}
+
+// PutSigned sends a chunk to one DataNode with a request that a NameNode has signed. The caller cannot
+// check the signature of the response, so only the NameNode can confirm the replica.
+func (d *Caller) PutSigned(ctx context.Context, c Chunk, to protocol.MendTarget) error {
+	_, err := d.put(ctx, c, []protocol.Target{to.Target}, putOptions{grant: to.Grant})
+	return err
 }
 
 // BusyError is a refusal for lack of a free slot. The same request will do

@@ -1,6 +1,8 @@
 package ticket
 
 import (
+	"net/http"
+	"net/url"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -67,6 +69,15 @@ func (m *Mint) Targets(targets []protocol.Target, scope Scope) []protocol.Target
 		}
 	}
 	return signed
+}
+
+// SignPut returns the protocol.HeaderGrant of a request that stores a chunk with this size and checksum
+// on a DataNode. Unlike a ticket, it allows no other request. It is "" where no ticket is needed.
+func (m *Mint) SignPut(node dfs.NodeID, chunk protocol.ChunkInfo) string {
+	r := &http.Request{Method: protocol.PutChunk.Method, URL: &url.URL{Path: protocol.PutChunk.Path(chunk.ID.String())}, ContentLength: chunk.Size, Header: make(http.Header)}
+	r.Header.Set(protocol.HeaderChecksum, chunk.CRC32C.String())
+	entry, _ := entryFor(r, m.Ticket(node, Scope{Operation: Write, Chunk: chunk.ID, MaxSize: chunk.Size}))
+	return entry
 }
 
 // Claim proves that a chunk of a pool was handed out to a key: such IDs can be guessed.

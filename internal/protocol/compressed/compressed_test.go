@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -80,6 +81,18 @@ func TestGoldenChunk(t *testing.T) {
 	}
 	if content, _, err := decompress(chunk); err != nil || !bytes.Equal(content, text(dfs.BlockSize+3)) {
 		t.Fatalf("%d bytes, %v; today's chunk is %x", len(content), err, Compress(text(dfs.BlockSize+3)))
+	}
+}
+
+// A lost chunk is rebuilt from its content, by compressing that again. If a new version of the library
+// gives other bytes, the snapshots and versions that earlier releases have compressed cannot be mended.
+func TestCompressionGivesTheBytesOfEarlierReleases(t *testing.T) {
+	var content []byte
+	for i := range 30_000 {
+		content = fmt.Appendf(content, "line %d: %x\n", i, i*i*i)
+	}
+	if chunk := Compress(content); len(chunk) != 229250 || dfs.ChecksumOf(chunk).String() != "1d17b7ea" {
+		t.Errorf("the chunk has %d bytes with the checksum %s", len(chunk), dfs.ChecksumOf(chunk))
 	}
 }
 

@@ -21,6 +21,9 @@ type Session struct {
 	HasLevel func(ctx context.Context, level uint64) (bool, error)
 	// Metrics asks the daemon at a base URL what it measures of itself.
 	Metrics func(ctx context.Context, baseURL string) (string, error)
+	// MendChunk stores a lost chunk again, as an admin. The bytes must have the size and the checksum
+	// that the namespace knows. The leader counts the replica after the DataNode's next heartbeat.
+	MendChunk func(ctx context.Context, chunk protocol.ChunkInfo, stored []byte) error
 	// Mount has the calls that only a mount needs. Their types are those of package client.
 	Mount any
 }

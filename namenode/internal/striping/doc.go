@@ -10,7 +10,7 @@
 //   - planner.go: the work that is under way; tasks.go: its orders
 //   - encode.go: from replicas to a sealed stripe; mend.go: rebuilding and trimming
 //   - dissolve.go: back to replicas; replace.go: new parity without the deleted chunks
-//   - salvage.go: what is left of lost chunks
+//   - lost.go: which chunks are lost, and who can take them again; salvage.go: what is left of them
 //   - balance.go: moving shards to emptier DataNodes
 //
 // Safety does not rest on the planner alone: Apply checks every seal and drop, and a DataNode gives

@@ -7,7 +7,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/placement"
 )
 
 // maxLost bounds the lost chunks that one call of Salvages takes up.
@@ -24,22 +23,11 @@ type Salvage struct {
 // replicas or shards are left, or another chunk with the same digest. Able tells whether a DataNode
 // can take the order.
 func Salvages(state *fsm.State, able func(n *fsm.Node, size int64) bool) (all []Salvage) {
-	never := func(*fsm.Node) bool { return false }
-	s := newSite(&View{State: state, Gone: never, Steady: never})
+	s := plainSite(state)
 	lost, twins := s.lostChunks()
 	for _, id := range slices.Sorted(maps.Keys(lost)) {
 		c, _ := state.Chunk(id)
-		salvage := Salvage{Orders: s.salvageOrders(&c, twins[digestOf(&c)])}
-		for _, n := range s.all {
-			if n.up() && able(&n.Node, c.Size) {
-				salvage.Targets = append(salvage.Targets, n.Num)
-			}
-		}
-		salvage.Targets = placement.ByLot(salvage.Targets, uint64(id))
-		// A node that had the chunk holds no other shard of its stripe.
-		if at := slices.IndexFunc(salvage.Targets, func(num fsm.NodeNum) bool { return slices.Contains(c.Damaged, num) }); at > 0 {
-			slices.Reverse(salvage.Targets[:at+1])
-		}
+		salvage := Salvage{Orders: s.salvageOrders(&c, twins[digestOf(&c)]), Targets: s.homesFor(&c, able)}
 		if len(salvage.Orders) > 0 && len(salvage.Targets) > 0 {
 			all = append(all, salvage)
 		}
@@ -65,13 +53,10 @@ func (s *site) lostChunks() (lost map[dfs.ChunkID]bool, twins map[dfs.SHA256]dfs
 	for file := range s.State.WalkDistinct {
 		for i := range file.Contents {
 			c := &file.Contents[i]
-			if len(lost) == maxLost || s.hasLiveReplica(c) {
+			if len(lost) == maxLost || !s.isLost(c) {
 				continue
 			}
-			stripe, shards := s.protection(c)
-			if stripe != nil && obtainable(s.holders(shards, (*node).live), slices.Index(stripe.Data, c.ID), stripe) {
-				continue
-			}
+			_, shards := s.protection(c)
 			if digest := digestOf(c); !digest.IsZero() {
 				twins[digest] = 0
 			} else if !slices.ContainsFunc(shards, damaged) {

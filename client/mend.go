@@ -1,0 +1,28 @@
+package client
+
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/client/internal/datanodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// mendChunk is session.Session.MendChunk.
+func (c *Client) mendChunk(ctx context.Context, offer protocol.ChunkInfo, stored []byte) error {
+	chunk := datanodes.Chunk{ID: offer.ID, Data: stored, Sum: offer.CRC32C}
+	var reply protocol.MendReply
+	if err := c.session.Call(ctx, protocol.MendChunk, leader.Call{Body: offer, Out: &reply}); err != nil || len(reply.Targets) == 0 {
+		return outcome(err)
+	}
+	failures := make(datanodes.Failures)
+	for _, target := range reply.Targets {
+		err := c.data.PutSigned(ctx, chunk, target)
+		if err == nil || ctx.Err() != nil {
+			return outcome(err)
+		}
+		failures[target.ID] = err
+	}
+	return outcome(dfs.Errorf(dfs.Unavailable, "no DataNode has taken chunk %s (%s)", offer.ID, failures))
+}

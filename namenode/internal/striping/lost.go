@@ -1,0 +1,176 @@
+package striping
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/placement"
+)
+
+// useBytes is about how many bytes a lost chunk, or a use without its path, takes in a response.
+const useBytes = 200
+
+// plainSite returns a site for questions that need no knowledge of the leader.
+func plainSite(state *fsm.State) *site {
+	never := func(*fsm.Node) bool { return false }
+	return newSite(&View{State: state, Gone: never, Steady: never})
+}
+
+// isLost tells whether a chunk can be neither copied nor decoded.
+func (s *site) isLost(c *fsm.Chunk) bool {
+	if s.hasLiveReplica(c) {
+		return false
+	}
+	stripe, shards := s.protection(c)
+	return stripe == nil || !obtainable(s.holders(shards, (*node).live), slices.Index(stripe.Data, c.ID), stripe)
+}
+
+// homesFor returns the DataNodes that can store a lost chunk again, the best first.
+func (s *site) homesFor(c *fsm.Chunk, able func(n *fsm.Node, size int64) bool) (nums []fsm.NodeNum) {
+	for _, n := range s.all {
+		if n.up() && able(&n.Node, c.Size) {
+			nums = append(nums, n.Num)
+		}
+	}
+	_, shards := s.protection(c)
+	rank := func(num fsm.NodeNum) int {
+		switch {
+		case slices.Contains(c.Damaged, num): // it holds no other shard of the stripe
+			return 0
+		case !s.nodes[num].serving():
+			return 3
+		case slices.ContainsFunc(shards, func(shard fsm.Chunk) bool { return slices.Contains(shard.Replicas, num) }):
+			return 2
+		}
+		return 1
+	}
+	nums = placement.ByLot(nums, uint64(c.ID))
+	slices.SortStableFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(rank(a), rank(b)) })
+	return nums
+}
+
+// Takers returns the DataNodes to which a client may send a chunk, the best first. It returns none
+// for a chunk that has a live replica. Errors: dfs.NoSpace, dfs.Unavailable.
+func Takers(state *fsm.State, c *fsm.Chunk) ([]protocol.Target, error) {
+	s := plainSite(state)
+	if s.hasLiveReplica(c) {
+		return nil, nil
+	}
+	if !slices.ContainsFunc(s.all, (*node).up) {
+		return nil, dfs.Errorf(dfs.Unavailable, "no DataNode is up to take chunk %s; 'dfs status' says what to do", c.ID)
+	}
+	var all []protocol.Target
+	for _, num := range s.homesFor(c, func(n *fsm.Node, size int64) bool { return n.Writable && n.Free > size }) {
+		all = append(all, protocol.Target{ID: s.nodes[num].ID, URL: s.nodes[num].URL})
+	}
+	if len(all) == 0 {
+		return nil, dfs.Errorf(dfs.NoSpace, "no DataNode has a working disk with %d free bytes for chunk %s; add a disk, or delete files", c.Size, c.ID)
+	}
+	return all, nil
+}
+
+// Lost returns the lost chunks behind an ID with their uses, until they take about so many bytes.
+// It walks all files twice, because the state does not lead from a chunk to its files.
+func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
+	s := plainSite(state)
+	found := make(map[dfs.ChunkID]bool)
+	for file := range state.WalkDistinct {
+		for i := range file.Contents {
+			if c := &file.Contents[i]; c.ID > after && !found[c.ID] && s.isLost(c) {
+				found[c.ID] = true
+			}
+		}
+	}
+	ids := slices.Sorted(maps.Keys(found))
+	page := &lostPage{byID: make(map[dfs.ChunkID]*protocol.LostChunk), room: bytes}
+	for _, id := range ids[:min(len(ids), max(1, bytes/useBytes))] {
+		page.ids = append(page.ids, id)
+		page.byID[id] = s.describeLost(id)
+		page.room -= useBytes
+	}
+	if len(ids) > 0 {
+		state.Walk(page.addUses)
+	}
+	reply := protocol.LostReply{Chunks: []protocol.LostChunk{}}
+	for _, id := range page.ids {
+		reply.Chunks = append(reply.Chunks, *page.byID[id])
+	}
+	if len(page.ids) < len(ids) {
+		reply.Cursor = page.ids[len(page.ids)-1].String()
+	}
+	return reply
+}
+
+func (s *site) describeLost(id dfs.ChunkID) *protocol.LostChunk {
+	c, _ := s.State.Chunk(id)
+	_, length, sum := c.ToRead()
+	lost := &protocol.LostChunk{
+		ChunkInfo: protocol.ChunkInfo{ID: id, Size: c.Size, CRC32C: c.Checksum},
+		Content:   dfs.Content{Length: int32(length), Checksum: sum, Digest: digestOf(&c)},
+	}
+	if stripe, shards := s.protection(&c); stripe != nil {
+		gone := slices.DeleteFunc(shards, func(shard fsm.Chunk) bool { return s.hasLiveReplica(&shard) })
+		lost.Stripe = stripe.Data[0]
+		lost.Lacks = len(gone) - int(stripe.Parity)
+	}
+	return lost
+}
+
+// lostPage gives up its last chunks when the uses of the others need the room.
+type lostPage struct {
+	ids  []dfs.ChunkID // in order
+	byID map[dfs.ChunkID]*protocol.LostChunk
+	room int // bytes
+}
+
+func (p *lostPage) addUses(file *fsm.File) bool {
+	paths := []string{file.Path}
+	if file.Links > 1 && len(file.Names) > 0 {
+		paths = file.Names
+	}
+	var extent protocol.Extent
+	for i := range file.Contents {
+		c := &file.Contents[i]
+		extent = protocol.Extent{Offset: extent.Offset + extent.Length, Length: c.Length()}
+		if file.Extents != nil {
+			x := file.Extents[i]
+			extent = protocol.Extent{Offset: x.Offset, Length: int64(x.Length), Skip: int64(x.Skip)}
+		}
+		if p.byID[c.ID] == nil {
+			continue
+		}
+		for _, path := range paths {
+			p.add(c.ID, protocol.LostUse{
+				Path: path, Inode: file.Inode, Version: file.Version, GrownFrom: file.GrownFrom,
+				Size: file.Size, MTime: file.Attributes.MTime(file.MTime), Extent: extent,
+			})
+		}
+	}
+	return true
+}
+
+func (p *lostPage) add(id dfs.ChunkID, use protocol.LostUse) {
+	c := p.byID[id]
+	if c == nil {
+		return
+	}
+	if len(c.Uses) == protocol.MaxLostUses {
+		c.MoreUses++
+		return
+	}
+	c.Uses = append(c.Uses, use)
+	p.room -= useBytes + len(use.Path)
+	for p.room < 0 && len(p.ids) > 1 {
+		last := p.ids[len(p.ids)-1]
+		p.room += useBytes
+		for _, use := range p.byID[last].Uses {
+			p.room += useBytes + len(use.Path)
+		}
+		p.ids = p.ids[:len(p.ids)-1]
+		delete(p.byID, last)
+	}
+}
