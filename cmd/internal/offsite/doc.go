@@ -5,7 +5,8 @@
 //
 //   - run.go, send.go: a run, in three walks of one snapshot. index.go is what it knows of the archive.
 //   - census.go: the deletion check, for runs and prunes
-//   - restore.go, local.go: a restore, and a local Destination
+//   - restore.go, local.go: a restore, and a local Destination; existing.go: what is in the place of a file
+//   - mend.go: lost chunks of a cluster; finder.go finds their bytes, and lostchunk.go joins them
 //   - sharing.go: which restored files share chunks
 //   - omissions.go, versions.go: what a run cannot read; what a restore brings besides files
 //   - verify.go, notes.go: finding and recording damage

@@ -22,8 +22,9 @@ import (
 // Local is a Destination on this machine. Of the attributes it keeps mode and time, and the owner
 // when it runs as root.
 type Local struct {
-	Path string
-	Warn func(message string)
+	Path   string
+	Warn   func(message string)
+	DryRun bool // make no directory
 
 	root *os.Root // which no path and no symbolic link can leave
 	top  string   // the name of the first entry in it
@@ -65,15 +66,17 @@ func createMode(e *archive.Entry, usual fs.FileMode) fs.FileMode {
 // Begin is part of Destination.
 func (l *Local) Begin(_ context.Context, top *archive.Entry) (empty bool, err error) {
 	dir := filepath.Clean(l.Path)
-	if err = os.MkdirAll(filepath.Dir(dir), 0o777); err != nil {
-		return false, localError(err)
+	if !l.DryRun {
+		if err := makeTop(dir, top); err != nil {
+			return false, localError(err)
+		}
 	}
 	if l.top = "."; top.Type != archive.Directory {
 		dir, l.top = filepath.Dir(dir), filepath.Base(dir)
-	} else if err = os.Mkdir(dir, createMode(top, 0o777)); err != nil && !errors.Is(err, fs.ErrExist) {
-		return false, localError(err)
 	}
-	if l.root, err = os.OpenRoot(dir); err != nil {
+	if l.root, err = os.OpenRoot(dir); l.DryRun && errors.Is(err, fs.ErrNotExist) {
+		return true, nil
+	} else if err != nil {
 		return false, localError(err)
 	}
 	opened, err := l.root.Open(".")
@@ -83,6 +86,16 @@ func (l *Local) Begin(_ context.Context, top *archive.Entry) (empty bool, err er
 	defer opened.Close() // only read from
 	_, err = opened.Readdirnames(1)
 	return err == io.EOF, nil // anything else only costs lookups
+}
+
+func makeTop(dir string, top *archive.Entry) error {
+	if err := os.MkdirAll(filepath.Dir(dir), 0o777); err != nil || top.Type != archive.Directory {
+		return err
+	}
+	if err := os.Mkdir(dir, createMode(top, 0o777)); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return nil
 }
 
 // Mkdir is part of Destination.
@@ -118,6 +131,8 @@ func (l *Local) Find(_ context.Context, e *archive.Entry) (*Existing, error) {
 		return file, localError(err)
 	}}
 	switch info.Mode().Type() {
+	case fs.ModeDir:
+		there.Type = archive.Directory
 	case 0:
 		there.Type = archive.File
 	case fs.ModeSymlink:
@@ -128,12 +143,12 @@ func (l *Local) Find(_ context.Context, e *archive.Entry) (*Existing, error) {
 }
 
 // Write is part of Destination.
-func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, replace bool) error {
+func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how Replacing) error {
 	if node, special := e.Attributes.Node(); special && e.Size == 0 {
 		l.Warn(fmt.Sprintf("%.300q is left out: a special file (%s) is restored only into a cluster", e.Path, node))
 		return nil
 	}
-	return l.place(e, replace, func(partial string) error {
+	return l.place(e, how != Keep, func(partial string) error {
 		if target, ok := e.Attributes.Get(dfs.AttrTarget); ok {
 			if err := l.root.Symlink(target, partial); err != nil {
 				return err
@@ -168,8 +183,8 @@ func fill(file *os.File, e *archive.Entry, content Content) error {
 }
 
 // Link is part of Destination.
-func (l *Local) Link(_ context.Context, e *archive.Entry, to string, replace bool) error {
-	return l.place(e, replace, func(partial string) error { return l.root.Link(to, partial) })
+func (l *Local) Link(_ context.Context, e *archive.Entry, to string, how Replacing) error {
+	return l.place(e, how != Keep, func(partial string) error { return l.root.Link(to, partial) })
 }
 
 // place has create make an entry under another name, and then moves it.

@@ -1,19 +1,16 @@
 package offsite
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -28,23 +25,18 @@ type Piece struct {
 // Content yields the data of a file in order. An error is the last thing it yields.
 type Content = iter.Seq2[Piece, error]
 
-// Existing is what stands at a path of a Destination.
-type Existing struct {
-	Type   string
-	Size   int64
-	MTime  time.Time
-	Target string // of a symbolic link
-	Open   func() (ReaderAtCloser, error)
-}
+// Replacing says what becomes of a file that is in the way.
+type Replacing int
 
-// ReaderAtCloser is a file that is open for reading.
-type ReaderAtCloser interface {
-	io.ReaderAt
-	io.Closer
-}
+const (
+	Keep    Replacing = iota // the write fails
+	ForGood                  // nothing is lost with the file, or it stays as a version
+	ToTrash                  // for good where there is no trash
+)
 
 // Destination is where a restore writes. Paths are relative to it, so that the first entry has "".
 // It follows no symbolic link out of itself, and is safe for concurrent use after Begin.
+// A dry run calls only Begin and Find, of a Destination that was told to change nothing.
 type Destination interface {
 	// Begin makes the top directory, or the one above a single file. It tells whether it is empty.
 	Begin(ctx context.Context, top *archive.Entry) (empty bool, err error)
@@ -53,9 +45,9 @@ type Destination interface {
 	// Find returns nil when the place of an entry is free.
 	Find(ctx context.Context, e *archive.Entry) (*Existing, error)
 	// Write makes a file or a symbolic link appear whole, with its attributes.
-	Write(ctx context.Context, e *archive.Entry, content Content, replace bool) error
+	Write(ctx context.Context, e *archive.Entry, content Content, how Replacing) error
 	// Link makes a hard link to what was written.
-	Link(ctx context.Context, e *archive.Entry, to string, replace bool) error
+	Link(ctx context.Context, e *archive.Entry, to string, how Replacing) error
 	// Finish gives a directory its attributes, after all that is in it.
 	Finish(ctx context.Context, dir *archive.Entry, replace bool) error
 }
@@ -69,10 +61,13 @@ func Partial(name string) string {
 
 // RestoreOptions are for Restore.
 type RestoreOptions struct {
-	Point    string          // the beginning of an ID; "" for the newest
-	Path     string          // relative to the point, without a slash at either end; "" for all of it
-	Force    bool            // replace what is in the way
-	Failed   func(err error) // is told of each file that is left out, by one goroutine at a time
+	Point    string // the beginning of an ID; "" for the newest
+	Path     string // relative to the point, without a slash at either end; "" for all of it
+	Force    bool   // replace what is in the way
+	MendOnly bool   // of a cluster: mend what has lost chunks, and change nothing else
+	DryRun   bool
+	Planned  func(action, path string) // is told of each file that a dry run would restore, replace or rewrite, like Failed
+	Failed   func(err error)           // is told of each file that is left out, by one goroutine at a time
 	Progress *Progress
 }
 
@@ -86,6 +81,9 @@ type Restored struct {
 
 	Versions int64    `json:"versions"` // noncurrent ones and delete markers that were written
 	LeftOut  []string `json:"left_out"` // kinds of things
+
+	Mended  []string       `json:"mended,omitempty"` // as 'dfs fsck' names them
+	Damaged []StillDamaged `json:"still_damaged,omitempty"`
 }
 
 // task is an entry that others wait for: a directory, or the first name of a linked file.
@@ -102,15 +100,18 @@ func (t *task) succeeded() bool {
 
 type restore struct {
 	RestoreOptions
-	reader  *archive.Reader
-	to      Destination
-	cluster Cluster // to, if it is one
-	workers *Workers
+	reader      *archive.Reader
+	to          Destination
+	cluster     Cluster // to, if it is one
+	workers     *Workers
+	mender      *mender // nil unless the destination lets its chunks be mended
+	sameCluster bool    // the point is of that cluster
 
 	begun, empty bool
 	above        []*task          // the directories above the entry that comes next
 	linked       map[uint64]*task // by inode
 	dirs         map[int][]*task  // by depth
+	absent       sync.Map         // in a dry run, the paths of the directories that would be made
 	aliases      []func() error   // come last, or one could take the name of a directory
 
 	sharing      *sharing // with a cluster
@@ -122,8 +123,8 @@ type restore struct {
 	Restored
 }
 
-// Restore writes a point, or a part of it. It goes on after a damaged file or one that is in the
-// way, and stops at any other error. Repeating it resumes.
+// Restore writes a point, or a part of it, after it has mended the lost chunks of a cluster. It goes on
+// after a damaged file or one that is in the way, and stops at any other error. Repeating it resumes.
 func Restore(ctx context.Context, a *archive.Archive, to Destination, options RestoreOptions) (Restored, error) {
 	objects, err := choosePoints(ctx, a, options.Point)
 	if err != nil {
@@ -147,34 +148,55 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 	r := &restore{RestoreOptions: options, to: to, linked: make(map[uint64]*task), dirs: make(map[int][]*task), Restored: Restored{Point: point.ID}}
 	r.damaged = make(map[archive.Hash]bool)
 	r.cluster, _ = to.(Cluster)
+	r.reader = a.NewReader(ctx, packs)
 	if r.cluster != nil {
-		if r.sharing, err = findShared(a.ReadPages(ctx, pages, pagesWith(point.Pages, options.Path))); err != nil {
-			return r.Restored, err
+		r.mender = newMender(r, a, objects, pages, point.Dir)
+		err = r.mender.round(ctx)
+		r.sameCluster = point.Cluster == r.cluster.ID()
+	}
+	if errors.As(err, new(CannotMend)) && !r.MendOnly {
+		r.mender = nil
+		err = nil
+	}
+	if err == nil && !r.MendOnly {
+		err = r.writePoint(ctx, a, point, pages, packs)
+	}
+	if err == nil && r.mender != nil {
+		err = r.mender.report(ctx)
+	}
+	if err == nil && len(r.damaged) > 0 && !r.DryRun {
+		_ = noteDamage(ctx, a, slices.Collect(maps.Keys(r.damaged)), nil) // a restore needs no right to write to the target
+	}
+	return r.Restored, err
+}
+
+func (r *restore) writePoint(ctx context.Context, a *archive.Archive, point *archive.Point, pages, packs archive.Listing) (err error) {
+	if r.cluster != nil {
+		if r.sharing, err = findShared(a.ReadPages(ctx, pages, pagesWith(point.Pages, r.Path))); err != nil {
+			return err
 		}
-		if err := r.cluster.Start(ctx, point, options.Path == "", r.fail); err != nil {
-			return r.Restored, err
+		if err := r.cluster.Start(ctx, point, r.Path == "", r.fail); err != nil {
+			return err
 		}
 	}
 	r.failOmissions(point)
 	var writing context.Context
 	r.workers, writing = NewWorkers(ctx)
-	r.reader = a.NewReader(writing, packs)
-	err = r.writeAll(writing, point, a.ReadPages(writing, pages, pagesWith(point.Pages, options.Path)))
+	defer func(outer *archive.Reader) { r.reader = outer }(r.reader)
+	r.reader = a.NewReader(writing, packs) // when a worker fails, the others do not wait for the target
+	err = r.writeAll(writing, point, a.ReadPages(writing, pages, pagesWith(point.Pages, r.Path)))
 	if err == nil {
 		err = r.writeVersions(writing, point, a.ReadPages(writing, pages, r.versionPages))
 	}
 	err = r.workers.Wait(err)
 	r.LeftOut = r.leftOut(point)
-	if err == nil && len(r.damaged) > 0 {
-		_ = noteDamage(ctx, a, slices.Collect(maps.Keys(r.damaged)), nil) // a restore needs no right to write to the target
-	}
 	if err == nil && !r.begun && r.Restored.Failed == 0 {
-		err = dfs.Errorf(dfs.NotFound, "point %s has no %.200q; --path is relative to %.200q", point.ID, options.Path, point.Dir)
+		err = dfs.Errorf(dfs.NotFound, "point %s has no %.200q; --path is relative to %.200q", point.ID, r.Path, point.Dir)
 	}
-	if err == nil {
-		err = r.finish(ctx)
+	if err != nil || r.DryRun {
+		return err
 	}
-	return r.Restored, err
+	return r.finish(ctx)
 }
 
 // pagesWith returns the pages that may have a path, or what is below it.
@@ -310,21 +332,28 @@ func (r *restore) outcome(e *archive.Entry, err error) error {
 	if err == nil {
 		return nil
 	}
-	path := strings.TrimPrefix(r.Path+"/"+e.Label(), "/")
-	if e.Path == "" {
-		path = r.Path
-	}
-	code := dfs.CodeOf(err)
-	err = dfs.Errorf(code, "%.300q is not restored: %w", path, err)
-	local := []dfs.Code{
-		dfs.Corrupt, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Invalid, dfs.TooLarge,
-		dfs.Forbidden, dfs.Retained, dfs.OverQuota, dfs.Conflict, dfs.ACLsDisabled,
-	}
-	if errors.As(err, new(unreadable)) || !slices.Contains(local, code) {
+	err = dfs.Errorf(dfs.CodeOf(err), "%.300q is not restored: %w", r.nameOf(e), err)
+	if !concernsOneEntry(err) {
 		return err
 	}
 	r.fail(err)
 	return nil
+}
+
+// nameOf returns the path of an entry in its point.
+func (r *restore) nameOf(e *archive.Entry) string {
+	if e.Path == "" {
+		return r.Path
+	}
+	return strings.TrimPrefix(r.Path+"/"+e.Label(), "/")
+}
+
+func concernsOneEntry(err error) bool {
+	local := []dfs.Code{
+		dfs.Corrupt, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Invalid, dfs.TooLarge,
+		dfs.Forbidden, dfs.Retained, dfs.OverQuota, dfs.Conflict, dfs.ACLsDisabled,
+	}
+	return slices.Contains(local, dfs.CodeOf(err)) && !errors.As(err, new(unreadable))
 }
 
 func (r *restore) fail(err error) {
@@ -336,24 +365,24 @@ func (r *restore) fail(err error) {
 
 func (r *restore) write(ctx context.Context, e *archive.Entry, first *task) (err error) {
 	if e.Type == archive.Directory {
-		return r.to.Mkdir(ctx, e, r.Force)
+		return r.mkdir(ctx, e)
 	}
-	present := false
-	// A version is never written twice. One that was superseded during its run is listed twice.
-	if e.Noncurrent() || !r.empty && (!r.Force || r.versioned(e)) {
-		present, err = r.isPresent(ctx, e)
-	}
+	found, err := r.examine(ctx, e)
+	present := found.present
 	switch {
+	case err != nil:
+	case r.DryRun:
+		r.plan(e, found)
 	case present && r.cluster != nil:
 		r.sharing.offer(e)
 		err = r.cluster.Complete(ctx, e)
-	case err != nil || present:
+	case present:
 	case first != nil && first.succeeded() && first.entry.Version == e.Version:
-		err = r.to.Link(ctx, e, first.entry.Path, r.Force)
+		err = r.to.Link(ctx, e, first.entry.Path, found.how)
 	case r.cluster != nil:
-		err = r.writeSharing(ctx, e)
+		err = r.writeSharing(ctx, e, found.how)
 	default:
-		err = r.to.Write(ctx, e, r.content(e, e.Content), r.Force)
+		err = r.to.Write(ctx, e, r.content(e, e.Content), found.how)
 	}
 	if err != nil {
 		return err
@@ -371,62 +400,63 @@ func (r *restore) write(ctx context.Context, e *archive.Entry, first *task) (err
 	return nil
 }
 
+func (r *restore) mkdir(ctx context.Context, dir *archive.Entry) error {
+	if !r.DryRun {
+		return r.to.Mkdir(ctx, dir, r.Force)
+	}
+	there, err := r.find(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if there != nil && there.Type != archive.Directory {
+		if !r.Force {
+			return dfs.Errorf(dfs.Exists, "a file or a link is in its place; give --force to replace that")
+		}
+		r.plan(dir, finding{taken: true})
+	}
+	if there == nil || there.Type != archive.Directory {
+		r.absent.Store(dir.Path, true)
+	}
+	if r.cluster != nil {
+		r.cluster.Foresee(dir)
+	}
+	return nil
+}
+
+// plan tells what a dry run would do.
+func (r *restore) plan(e *archive.Entry, found finding) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case found.present:
+	case found.redundant:
+		r.Planned("rewrite", r.nameOf(e))
+	case found.taken:
+		r.Planned("replace", r.nameOf(e))
+	default:
+		r.Planned("restore", r.nameOf(e))
+	}
+}
+
 func (r *restore) content(e *archive.Entry, ranges []archive.Range) Content {
 	return archive.Ahead(depthFor(e), ranges, func(part archive.Range) (Piece, error) {
-		data, err := r.reader.Read(part)
-		if archive.IsDamage(err) {
-			r.mu.Lock()
-			r.damaged[part.Pack] = true
-			r.mu.Unlock()
-		} else if err != nil {
-			err = unreadable{err}
-		}
-		r.Progress.Bytes.Add(int64(len(data)))
+		data, err := r.readRange(part)
 		return Piece{part.At, data}, err
 	})
 }
 
-// isPresent tells whether an earlier restore has written an entry. Anything else in its place is
-// an error, unless Write has to judge that.
-func (r *restore) isPresent(ctx context.Context, e *archive.Entry) (bool, error) {
-	there, err := r.to.Find(ctx, e)
-	if err != nil || there == nil {
-		return false, err
+// readRange also notes the packs that are damaged.
+func (r *restore) readRange(part archive.Range) ([]byte, error) {
+	data, err := r.reader.Read(part)
+	if archive.IsDamage(err) {
+		r.mu.Lock()
+		r.damaged[part.Pack] = true
+		r.mu.Unlock()
+	} else if err != nil {
+		err = unreadable{err}
 	}
-	target, _ := e.Attributes.Get(dfs.AttrTarget)
-	same := there.Type == e.Type && there.Target == target
-	if same && e.Type == archive.File {
-		// Some file systems keep times to two seconds.
-		if same = there.Size == e.Size && there.MTime.Sub(e.MTime).Abs() <= 2*time.Second; same && len(e.Content) > 0 {
-			same, err = r.hasContent(there, e)
-		}
-	}
-	if err == nil && !same && !r.Force && !e.Noncurrent() {
-		err = dfs.Errorf(dfs.Exists, "something else is in its place; give --force to replace that")
-	}
-	return same, err
-}
-
-func (r *restore) hasContent(there *Existing, e *archive.Entry) (bool, error) {
-	file, err := there.Open()
-	if err != nil {
-		return false, err
-	}
-	defer file.Close() // only read from
-	for _, part := range e.Content {
-		data := make([]byte, part.Size)
-		if _, err := io.ReadFull(io.NewSectionReader(file, part.At, part.Size), data); err != nil {
-			return false, err
-		}
-		if part.Size == part.Bytes {
-			if sha256.Sum256(data) != part.SHA256 {
-				return false, nil
-			}
-		} else if wanted, err := r.reader.Read(part); err != nil || !bytes.Equal(data, wanted) {
-			return false, err
-		}
-	}
-	return true, nil
+	r.Progress.Bytes.Add(int64(len(data)))
+	return data, err
 }
 
 // finish begins with the deepest directories, since the mode of one may close those below it.

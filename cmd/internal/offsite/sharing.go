@@ -125,7 +125,7 @@ func (s *sharing) register(own *task) []donation {
 }
 
 // writeSharing writes a file into a cluster, once its donors are there.
-func (r *restore) writeSharing(ctx context.Context, e *archive.Entry) error {
+func (r *restore) writeSharing(ctx context.Context, e *archive.Entry, how Replacing) error {
 	own := &task{entry: e, done: make(chan struct{})}
 	defer close(own.done)
 	donations := r.sharing.register(own)
@@ -142,7 +142,7 @@ func (r *restore) writeSharing(ctx context.Context, e *archive.Entry) error {
 		}
 	}
 	read := func(ranges []archive.Range) Content { return r.content(e, ranges) }
-	err := r.cluster.WriteFrom(ctx, e, Source{read, origins}, r.Force)
+	err := r.cluster.WriteFrom(ctx, e, Source{read, origins}, how)
 	own.ok = err == nil
 	return err
 }

@@ -17,12 +17,24 @@ type Cluster interface {
 	// are left out.
 	Start(ctx context.Context, point *archive.Point, whole bool, failed func(error)) error
 	// WriteFrom is Write that shares chunks with files that are restored already.
-	WriteFrom(ctx context.Context, e *archive.Entry, source Source, replace bool) error
+	WriteFrom(ctx context.Context, e *archive.Entry, source Source, how Replacing) error
 	// Versioned tells whether a file or a noncurrent version gets its version ID and its lock. Its
 	// bucket has been made. Find and Write take a noncurrent version only then.
 	Versioned(e *archive.Entry) bool
 	// Complete gives a file that is present the lock and the ACL that it lacks.
 	Complete(ctx context.Context, e *archive.Entry) error
+	// Foresee takes the place of Mkdir in a dry run.
+	Foresee(dir *archive.Entry)
+
+	// Losses may come before Start. Errors: CannotMend.
+	Losses(ctx context.Context) (Losses, error)
+	// ID returns that of the cluster, after Losses.
+	ID() string
+	// MendChunk stores a lost chunk again under its ID.
+	MendChunk(ctx context.Context, id dfs.ChunkID, stored []byte) error
+	// Rewrite puts bytes that a file has already into new chunks, unless it has another version by
+	// now. The file keeps its identity, its time and its attributes.
+	Rewrite(ctx context.Context, path string, version uint64, content Content) error
 }
 
 func (r *restore) versioned(e *archive.Entry) bool { return r.cluster != nil && r.cluster.Versioned(e) }

@@ -51,9 +51,11 @@ func noSites(t *testing.T) *sites {
 	return &sites{T: t}
 }
 
-func nearSite(t *testing.T) *sites {
+func nearSite(t *testing.T) *sites { return nearSiteOf(t, 2) }
+
+func nearSiteOf(t *testing.T, dataNodes int, changes ...func(*inproc.Config)) *sites {
 	s := noSites(t)
-	s.cluster, s.near = inproc.Run(t, 1, 2)
+	s.cluster, s.near = inproc.Run(t, 1, dataNodes, changes...)
 	s.secret = s.cluster.Credential()
 	t.Setenv("DFS_NAMENODES", s.cluster.URLs()[0])
 	t.Setenv("DFS_KEY", s.secret)

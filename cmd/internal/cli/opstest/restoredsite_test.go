@@ -222,7 +222,7 @@ func TestRestoreOutlivesTheFileWhoseChunksItWouldShare(t *testing.T) {
 				s.must(to.Start(t.Context(), new(archive.Point), false, func(err error) { t.Error(err) }))
 				_, err := to.Begin(t.Context(), &archive.Entry{Type: archive.Directory})
 				s.must(err)
-				s.must(to.Write(t.Context(), donor, read(donor.Content), false))
+				s.must(to.Write(t.Context(), donor, read(donor.Content), offsite.Keep))
 
 				changeAndRead := func(ranges []archive.Range) offsite.Content {
 					if len(ranges) == 1 { // the second half, which is read after the donor was opened
@@ -232,7 +232,7 @@ func TestRestoreOutlivesTheFileWhoseChunksItWouldShare(t *testing.T) {
 					}
 					return read(ranges)
 				}
-				s.must(to.WriteFrom(t.Context(), longer, offsite.Source{Read: changeAndRead, Origins: []offsite.Origin{{Donor: donor}, {}}}, false))
+				s.must(to.WriteFrom(t.Context(), longer, offsite.Source{Read: changeAndRead, Origins: []offsite.Origin{{Donor: donor}, {}}}, offsite.Keep))
 				inproc.Expect(t, s.near, "/data/longer", content)
 			})
 		})

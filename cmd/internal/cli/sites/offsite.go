@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -18,7 +17,6 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/site"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -159,79 +157,6 @@ source still has it; older points stay damaged.`,
 		return err
 	})
 	return command
-}
-
-func restoreCommand(r *verb.Run) *cobra.Command {
-	command := &cobra.Command{
-		Use:   "restore TARGET DST",
-		Short: "Restore a point into a cluster or a local directory",
-		Long: `Make DST, which is dfs:/path or local, the restore point, or the file or directory that
---path names in it. Every byte is checked, and each file appears whole. Nothing is deleted,
-and nothing is replaced without --force. After an interruption, run it again.
-
-A cluster gets all attributes, replication, quotas and snapshot schedules. With the grant admin
-it also gets bucket settings, versions and object locks, and at dfs:/ the keys of the point.
-A local directory gets mode and time, and the owner if you are root.`,
-		Example: `  dfs offsite restore s3://vault/dfs dfs:/
-  dfs offsite restore /mnt/usb/docs plan.txt --path 2030/plan.txt --point 20300131T12`,
-		Args: cobra.ExactArgs(2),
-	}
-	var options offsite.RestoreOptions
-	command.Flags().StringVar(&options.Point, "point", "", "the point whose `ID` begins like this (default: the newest)")
-	command.Flags().StringVar(&options.Path, "path", "", "restore only this `PATH`, relative to the archived directory")
-	command.Flags().BoolVar(&options.Force, "force", false, "replace files and settings that are in the way")
-	cluster := new(site.Destination)
-	command.Flags().BoolVar(&cluster.FilesOnly, "files-only", false, "leave out keys, bucket settings, versions, locks and schedules, as for a trial")
-	command.Flags().BoolVar(&cluster.AllowWeaker, "allow-weaker", false, "restore storage policies even if their redundancy is lower than that of DST")
-	addReplicationFlag(command, &cluster.Replication, "in a cluster, give all files `N` replicas (default: what they had)")
-	command.RunE = addTargetFlags(command).with(r, func(ctx context.Context, a *archive.Archive, args []string) error {
-		if options.Path = path.Clean(strings.TrimLeft(options.Path, "/")); options.Path == "." {
-			options.Path = ""
-		} else if _, err := dfs.ParsePath(options.Path); err != nil {
-			return arguments.Errorf("--path: %s", err)
-		}
-		cluster.Force = options.Force
-		to, done, err := destination(r, args[0], cluster)
-		if err != nil {
-			return err
-		}
-		defer done()
-		progress, stop := showProgress(r, "%d files restored, %s read")
-		options.Progress, options.Failed = progress, r.Complain
-		result, err := offsite.Restore(ctx, a, to, options)
-		if stop(); err != nil {
-			return err
-		}
-		r.Notice("not restored: " + strings.Join(result.LeftOut, "; "))
-		err = r.Show(result, "point %s: %d files restored (%s), %d already there, %d failed%s", result.Point, result.Files, health.Size(result.Bytes), result.Present, result.Failed, andVersions(result.Versions))
-		if result.Failed > 0 {
-			return cmp.Or(err, verb.ErrReported)
-		}
-		return err
-	})
-	return command
-}
-
-func destination(r *verb.Run, text string, cluster *site.Destination) (to offsite.Destination, done func(), err error) {
-	if first, _, _ := strings.Cut(text, "/"); !strings.Contains(first, ":") {
-		local := &offsite.Local{Path: text, Warn: warner(r)}
-		return local, local.Close, nil
-	}
-	if !strings.HasPrefix(text, "dfs:/") || strings.HasPrefix(text, "dfs://") {
-		return nil, nil, arguments.Errorf("DST is dfs:/path, in the cluster that --cluster or --namenodes names, or a local path")
-	}
-	dir, err := arguments.RemotePath(text)
-	if err != nil {
-		return nil, nil, err
-	}
-	c, err := r.Client()
-	if err != nil {
-		return nil, nil, err
-	}
-	cluster.Client = c
-	cluster.Path = dir.String()
-	cluster.Warn = warner(r)
-	return cluster, c.Close, nil
 }
 
 func pruneCommand(r *verb.Run) *cobra.Command {

@@ -90,6 +90,18 @@ func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry
 	return err
 }
 
+// Foresee is part of offsite.Cluster. It notes only what Find needs to know.
+func (d *Destination) Foresee(e *archive.Entry) {
+	dir, name := d.homeOf(e), path.Join(d.Path, e.Path)
+	if !e.Implicit || e.Bucket != nil {
+		dir.anchor = name
+	}
+	if e.Bucket != nil && e.Bucket.Config.Versioning != "" && d.limited == "" && name != "/" {
+		dir.bucket = name
+	}
+	d.dirs.Store(e.Path, dir)
+}
+
 func (d *Destination) makeStage(ctx context.Context, dir *directory) error {
 	policy := dir.stagedPolicy.String()
 	dir.stage = path.Join(dir.bucket, dfs.MultipartDir, fmt.Sprintf("%s%.8x", stagePrefix, sha256.Sum256([]byte(policy))))

@@ -13,11 +13,14 @@ import (
 	"strings"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -28,7 +31,8 @@ type Destination struct {
 	Path        string
 	Replication *int // of all files; nil for their own
 	FilesOnly   bool // no keys, bucket settings, versions, locks or schedules
-	Force       bool // replace settings
+	Force       bool // replace settings, and make room in the trash
+	DryRun      bool // Start and Begin change nothing
 	AllowWeaker bool // lower the redundancy that is set at Path
 	Warn        func(message string)
 
@@ -43,6 +47,9 @@ type Destination struct {
 	dirs    sync.Map // of directory, by Entry.Path
 	refused sync.Map // the replication factors for which the cluster has too few DataNodes
 	lost    sync.Map // the bucket and key of each current version that could not be written
+
+	writers *semaphore.Weighted // see put
+	trashed sync.Map            // the paths whose files this restore has moved to the trash
 }
 
 func (d *Destination) findLimits(ctx context.Context) error {
@@ -65,10 +72,11 @@ func (d *Destination) findLimits(ctx context.Context) error {
 // Start is part of offsite.Cluster.
 func (d *Destination) Start(ctx context.Context, point *archive.Point, whole bool, failed func(error)) error {
 	d.point = point
+	d.writers = semaphore.NewWeighted(allWriters)
 	if err := d.warnIfPlain(ctx, point); err != nil {
 		return err
 	}
-	if err := d.findLimits(ctx); err != nil || !whole {
+	if err := d.findLimits(ctx); err != nil || !whole || d.DryRun {
 		return err
 	}
 	if d.Path == "/" && d.limited == "" && d.Client.ClusterID() != point.Cluster {
@@ -116,11 +124,15 @@ func (d *Destination) Begin(ctx context.Context, top *archive.Entry) (empty bool
 	d.top = d.Path
 	explicit := *top
 	explicit.Implicit = false
-	if err := d.prepare(ctx, d.Path, &explicit); err != nil {
+	if d.DryRun {
+		d.Foresee(&explicit)
+	} else if err := d.prepare(ctx, d.Path, &explicit); err != nil {
 		return false, err
 	}
 	for _, err := range d.Client.List(ctx, d.Path) {
-		return false, err
+		if !d.DryRun || dfs.CodeOf(err) != dfs.NotFound {
+			return false, err
+		}
 	}
 	d.empty = true
 	return true, nil
@@ -142,7 +154,7 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 			}
 		}
 	}
-	return d.prepare(ctx, name, dir)
+	return d.put(ctx, dir, offsite.Keep, func(string, bool) error { return d.prepare(ctx, name, dir) })
 }
 
 // mkdir brings the storage policy at once, since it says how the files are written.
@@ -186,7 +198,14 @@ func (d *Destination) Find(ctx context.Context, e *archive.Entry) (*offsite.Exis
 		return nil, err
 	}
 	open := func() (offsite.ReaderAtCloser, error) { return d.Client.Open(ctx, name) }
-	return &offsite.Existing{Type: there.Type, Size: there.Size, MTime: there.MTime, Target: there.Target(), Open: open}, nil
+	return existing(there, open), nil
+}
+
+func existing(e client.Entry, open func() (offsite.ReaderAtCloser, error)) *offsite.Existing {
+	return &offsite.Existing{
+		Type: e.Type, Size: e.Size, MTime: e.MTime, Target: e.Target(), Open: open,
+		Path: e.Path, Inode: e.Inode, Version: e.Version, Attributes: packed(e.Attributes),
+	}
 }
 
 // attributesOf keeps as attributes what follows from the commit of a file, and cannot be chosen:
@@ -200,7 +219,7 @@ func (d *Destination) attributesOf(e *archive.Entry) map[string]string {
 		}
 	}
 	keep(dfs.AttrMTime, dfs.FormatTime(e.MTime))
-	if d.Versioned(e) || e.Type == archive.File && strings.HasPrefix(path.Join(d.Path, e.Path), dfs.BucketsDir+"/") {
+	if d.Versioned(e) || e.Type == archive.File && d.inBuckets(path.Join(d.Path, e.Path)) {
 		keep(dfs.AttrETag, e.Attributes.ETag(e.Version))
 	}
 	delete(all, dfs.AttrTarget)
@@ -210,22 +229,28 @@ func (d *Destination) attributesOf(e *archive.Entry) map[string]string {
 	return all
 }
 
+// inBuckets tells whether a path lies where the archived cluster had its buckets, or where they are by default.
+func (d *Destination) inBuckets(name string) bool {
+	root := cmp.Or(d.point.Config[clusterconfig.S3Root.Name], dfs.BucketsDir)
+	return strings.HasPrefix(name, strings.TrimSuffix(root, "/")+"/") || strings.HasPrefix(name, dfs.BucketsDir+"/")
+}
+
 // Write is part of offsite.Destination.
-func (d *Destination) Write(ctx context.Context, e *archive.Entry, content offsite.Content, replace bool) error {
-	return d.WriteFrom(ctx, e, offsite.Source{Read: func([]archive.Range) offsite.Content { return content }}, replace)
+func (d *Destination) Write(ctx context.Context, e *archive.Entry, content offsite.Content, how offsite.Replacing) error {
+	return d.WriteFrom(ctx, e, offsite.Source{Read: func([]archive.Range) offsite.Content { return content }}, how)
 }
 
 // WriteFrom is part of offsite.Cluster.
-func (d *Destination) WriteFrom(ctx context.Context, e *archive.Entry, source offsite.Source, replace bool) error {
-	ctx, name := d.at(ctx, e)
+func (d *Destination) WriteFrom(ctx context.Context, e *archive.Entry, source offsite.Source, how offsite.Replacing) error {
+	ctx, _ = d.at(ctx, e)
 	if err := d.admit(ctx, ownBytes(e, source), d.homeOf(e).policy); err != nil {
 		return err
 	}
 	defer d.pacer.writing.Done()
 	if d.Versioned(e) {
-		return d.noteStale(ctx, e, d.writeVersion(ctx, e, source, replace))
+		return d.noteStale(ctx, e, d.put(ctx, e, how, func(_ string, replace bool) error { return d.writeVersion(ctx, e, source, replace) }))
 	}
-	if err := d.upload(ctx, name, e, source, replace); err != nil {
+	if err := d.put(ctx, e, how, func(name string, replace bool) error { return d.upload(ctx, name, e, source, replace) }); err != nil {
 		return err
 	}
 	return d.Complete(ctx, e)

@@ -23,15 +23,15 @@ func hasHoles(e *archive.Entry) bool {
 	return data < e.Size
 }
 
-// place has create make a file under another name, and then moves it.
-func (d *Destination) place(ctx context.Context, name string, replace bool, create func(partial string) error) error {
+// place has create make a file under another name, and then has move give it its own.
+func (d *Destination) place(ctx context.Context, name string, create, move func(partial string) error) error {
 	partial := offsite.Partial(name)
 	if !d.empty {
 		_ = d.Client.Remove(ctx, partial) // mostly there is none, and else create fails
 	}
 	err := create(partial)
 	if err == nil {
-		err = d.Client.RenameWith(ctx, partial, name, client.Placing{Replace: replace})
+		err = move(partial)
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
@@ -41,8 +41,15 @@ func (d *Destination) place(ctx context.Context, name string, replace bool, crea
 	return err
 }
 
+// renaming returns the usual move for place.
+func (d *Destination) renaming(ctx context.Context, name string, replace bool) func(partial string) error {
+	return func(partial string) error {
+		return d.Client.RenameWith(ctx, partial, name, client.Placing{Replace: replace})
+	}
+}
+
 func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.Entry, content offsite.Content, options client.UploadOptions) error {
-	return d.place(ctx, name, options.Overwrite, func(partial string) error {
+	return d.place(ctx, name, func(partial string) error {
 		options.Size = 0
 		if _, err := d.Client.Upload(ctx, partial, strings.NewReader(""), options); err != nil {
 			return err
@@ -70,7 +77,7 @@ func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.E
 			}
 		}
 		return draft.Merge(options.Attributes)
-	})
+	}, d.renaming(ctx, name, options.Overwrite))
 }
 
 // unsupported tells whether the cluster's level, the key or the place allows no edit or hard link.
@@ -80,8 +87,8 @@ func unsupported(err error) bool {
 }
 
 // Link is part of offsite.Destination.
-func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, replace bool) error {
-	ctx, name := d.at(ctx, e)
+func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, how offsite.Replacing) error {
+	ctx, _ = d.at(ctx, e)
 	to = path.Join(d.Path, to)
 	link := func(name string) error {
 		err := d.Client.Link(ctx, to, name, client.LinkOptions{})
@@ -94,8 +101,10 @@ func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, rep
 		}
 		return err
 	}
-	if replace {
-		return d.place(ctx, name, true, link)
-	}
-	return link(name)
+	return d.put(ctx, e, how, func(name string, replace bool) error {
+		if replace {
+			return d.place(ctx, name, link, d.renaming(ctx, name, true))
+		}
+		return link(name)
+	})
 }

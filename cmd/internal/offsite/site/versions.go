@@ -124,13 +124,13 @@ func (d *Destination) findObject(ctx context.Context, e *archive.Entry) (*offsit
 	if there.IsDir() && !d.Versioned(e) && e.Size > 0 {
 		return nil, nil // the directory that holds the object
 	}
-	return &offsite.Existing{Type: there.Type, Size: there.Size, MTime: there.MTime, Open: func() (offsite.ReaderAtCloser, error) {
+	return existing(there.Entry, func() (offsite.ReaderAtCloser, error) {
 		file, _, err := bucket.Open(ctx, there.Key, there.VersionID)
 		if err == nil && file == nil {
 			err = dfs.Errorf(dfs.IsDirectory, "it has become a directory")
 		}
 		return file, err
-	}}, err
+	}), err
 }
 
 // Complete is part of offsite.Cluster.

@@ -1,0 +1,149 @@
+package sites
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/site"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func restoreCommand(r *verb.Run) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "restore TARGET DST",
+		Short: "Restore a point into a cluster or a local directory, or mend damaged files",
+		Long: `Make DST, which is dfs:/path or local, the restore point, or the file or directory that
+--path names in it. Every byte is checked, and each file appears whole. Nothing is deleted,
+and nothing is replaced without --force. In a cluster, what --force replaces goes to the trash,
+as far as quotas and free space allow. After an interruption, run it again.
+
+In a cluster it first mends the files at DST that have lost chunks, from any point that has their
+bytes. With the grant admin, that also makes their snapshots, versions and hard links whole. It
+ends by naming the files that are still damaged. --mend-only does nothing else, so it brings back
+no file that was deleted or renamed since, and gives exit code 1 if any file stays damaged.
+
+A cluster gets all attributes, replication, quotas and snapshot schedules. With the grant admin
+it also gets bucket settings, versions and object locks, and at dfs:/ the keys of the point.
+A local directory gets mode and time, and the owner if you are root.`,
+		Example: `  dfs offsite restore s3://vault/dfs dfs:/
+  dfs offsite restore s3://vault/dfs dfs:/ --mend-only --dry-run
+  dfs offsite restore /mnt/usb/docs plan.txt --path 2030/plan.txt --point 20300131T12`,
+		Args: cobra.ExactArgs(2),
+	}
+	var options offsite.RestoreOptions
+	command.Flags().StringVar(&options.Point, "point", "", "the point whose `ID` begins like this (default: the newest)")
+	command.Flags().StringVar(&options.Path, "path", "", "restore only this `PATH`, relative to the archived directory")
+	command.Flags().BoolVar(&options.Force, "force", false, "replace files and settings that are in the way")
+	command.Flags().BoolVar(&options.MendOnly, "mend-only", false, "only mend the files that have lost chunks; needs the grant admin")
+	command.Flags().BoolVarP(&options.DryRun, "dry-run", "n", false, "only print which files would be mended, restored or replaced")
+	cluster := new(site.Destination)
+	command.Flags().BoolVar(&cluster.FilesOnly, "files-only", false, "leave out keys, bucket settings, versions, locks and schedules, as for a trial")
+	command.Flags().BoolVar(&cluster.AllowWeaker, "allow-weaker", false, "restore storage policies even if their redundancy is lower than that of DST")
+	addReplicationFlag(command, &cluster.Replication, "in a cluster, give all files `N` replicas (default: what they had)")
+	command.RunE = addTargetFlags(command).with(r, func(ctx context.Context, a *archive.Archive, args []string) error {
+		if options.Path = path.Clean(strings.TrimLeft(options.Path, "/")); options.Path == "." {
+			options.Path = ""
+		} else if _, err := dfs.ParsePath(options.Path); err != nil {
+			return arguments.Errorf("--path: %s", err)
+		}
+		if options.MendOnly && (options.Force || !strings.HasPrefix(args[0], "dfs:")) {
+			return arguments.Errorf("--mend-only needs a DST in the cluster, such as dfs:/, and does not go with --force")
+		}
+		cluster.Force = options.Force
+		cluster.DryRun = options.DryRun
+		to, done, err := destination(r, args[0], cluster)
+		if err != nil {
+			return err
+		}
+		defer done()
+		progress, stop := showProgress(r, "%d files restored, %s read")
+		options.Progress, options.Failed = progress, r.Complain
+		var planned []plannedFile
+		options.Planned = func(action, path string) {
+			if r.JSON {
+				planned = append(planned, plannedFile{action, path})
+			} else {
+				_ = r.Say("would %s %s", action, display.Quoted(path)) // the run fails by itself when its output does
+			}
+		}
+		result, err := offsite.Restore(ctx, a, to, options)
+		if stop(); err != nil {
+			return err
+		}
+		return showRestored(r, &options, shownRestore{result, planned})
+	})
+	return command
+}
+
+type plannedFile struct {
+	Action string `json:"action"` // restore; replace; or rewrite, for a file that equals the archived one
+	Path   string `json:"path"`
+}
+
+type shownRestore struct {
+	offsite.Restored
+	Planned []plannedFile `json:"planned,omitempty"`
+}
+
+func showRestored(r *verb.Run, options *offsite.RestoreOptions, result shownRestore) (err error) {
+	mend, be, stay := "mended", "", "is still"
+	if options.DryRun {
+		mend, be, stay = "would mend", "would be ", "would stay"
+	}
+	for i := 0; i < len(result.Mended) && !r.JSON; i++ {
+		err = cmp.Or(err, r.Say("%s %s", mend, display.Quoted(result.Mended[i])))
+	}
+	if !options.MendOnly {
+		r.Notice("not restored: " + strings.Join(result.LeftOut, "; "))
+	}
+	for _, file := range result.Damaged {
+		r.Complain(dfs.Errorf(dfs.Corrupt, "%.300q %s damaged: %s", file.Path, stay, file.Reason))
+	}
+	summary := fmt.Sprintf("%d files %smended, %d still damaged", len(result.Mended), be, len(result.Damaged))
+	restored := fmt.Sprintf("point %s: %d files %srestored (%s), %d already there, %d failed%s", result.Point, result.Files, be, health.Size(result.Bytes), result.Present, result.Failed, andVersions(result.Versions))
+	switch {
+	case options.MendOnly:
+	case len(result.Mended)+len(result.Damaged) > 0:
+		summary = restored + "; " + summary
+	default:
+		summary = restored
+	}
+	err = cmp.Or(err, r.Show(result, "%s", summary))
+	if result.Failed > 0 || options.MendOnly && len(result.Damaged) > 0 {
+		return cmp.Or(err, verb.ErrReported)
+	}
+	return err
+}
+
+func destination(r *verb.Run, text string, cluster *site.Destination) (to offsite.Destination, done func(), err error) {
+	if first, _, _ := strings.Cut(text, "/"); !strings.Contains(first, ":") {
+		local := &offsite.Local{Path: text, Warn: warner(r), DryRun: cluster.DryRun}
+		return local, local.Close, nil
+	}
+	if !strings.HasPrefix(text, "dfs:/") || strings.HasPrefix(text, "dfs://") {
+		return nil, nil, arguments.Errorf("DST is dfs:/path, in the cluster that --cluster or --namenodes names, or a local path")
+	}
+	dir, err := arguments.RemotePath(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := r.Client()
+	if err != nil {
+		return nil, nil, err
+	}
+	cluster.Client = c
+	cluster.Path = dir.String()
+	cluster.Warn = warner(r)
+	return cluster, c.Close, nil
+}
