@@ -19,11 +19,17 @@ func (j *judge) lostChunks() {
 	}
 	reason := counted(j.Chunks.Missing, "chunk has", "chunks have") + " no reachable replica, so some files cannot be read."
 	if absent := j.absent(); len(absent) > 0 {
-		j.add(ChunksMissing, AtRisk, "", reason, fmt.Sprintf("Bring back %s; do not %s in the meantime. `dfs fsck` names the files.", listed(absent), j.either("wipe or remove any server", "wipe or forget any DataNode")))
-	} else {
-		j.add(ChunksMissing, AtRisk, "", reason, "`dfs fsck` names the files and what happened to their replicas.",
-			"If a disk is not mounted or was dropped, bring it back first: it may still have them. Otherwise restore the files from another copy, or delete them.")
+		back := fmt.Sprintf("Bring back %s; do not %s in the meantime. `dfs fsck` names the files.", listed(absent), j.either("wipe or remove any server", "wipe or forget any DataNode"))
+		j.add(ChunksMissing, AtRisk, "", reason, append([]string{back}, j.mending()...)...)
+		return
 	}
+	advice := []string{"`dfs fsck` names the files and what happened to their replicas.", "If a disk is not mounted or was dropped, bring it back first: it may still have them."}
+	if mending := j.mending(); len(mending) > 0 {
+		advice = append(advice, mending...)
+	} else {
+		advice[1] += " Otherwise restore the files from another copy, or delete them."
+	}
+	j.add(ChunksMissing, AtRisk, "", reason, advice...)
 }
 
 func (j *judge) repair() {

@@ -161,6 +161,10 @@ var cases = []struct {
 		s.Chunks.Missing, s.Chunks.UnderReplicated, s.Chunks.Partition = 1, 9, true
 	}, "Bring back dn1 and dn3"},
 	{ChunksMissing, AtRisk, func(s *Status) { s.Chunks.Missing, s.Chunks.UnderReplicated = 2, 2 }, "from another copy"},
+	{ChunksMissing, AtRisk, func(s *Status) {
+		s.Chunks.Missing, s.Chunks.UnderReplicated = 2, 2
+		s.Offsite = []Offsite{{Dir: "/a", Target: "/never"}, {Dir: "/my files", Target: "s3://vault/dfs", Point: "p"}}
+	}, "off-site copy: `dfs offsite restore s3://vault/dfs 'dfs:/my files' --mend-only`."},
 	{Partition, AtRisk, func(s *Status) { down(s, 0, 2); s.Chunks.UnderReplicated, s.Chunks.Partition = 9, true }, "dn1 and dn3 are down at once"},
 	{RepairStuck, AtRisk, func(s *Status) { down(s, 1); s.Chunks.UnderReplicated, s.Chunks.Stuck = 9, true }, "With dn2 down, 9 chunks lack"},
 	{RecodeStuck, AtRisk, func(s *Status) { s.Chunks.RecodeLacks = 1 << 30 }, "free space"},

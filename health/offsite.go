@@ -8,6 +8,9 @@ import (
 // lateOffsite is how many intervals an off-site copy may lag.
 const lateOffsite = 2
 
+// maxMendCommands bounds the off-site copies that one finding names.
+const maxMendCommands = 8
+
 // NoOffsiteTarget is the target of the copy that a restore of a site reports, so that the status says
 // that the new cluster has none. No real target has this name.
 const NoOffsiteTarget = "(none)"
@@ -53,6 +56,21 @@ func (j *judge) offsite() {
 				fmt.Sprintf("Check that its runner, the unit dfs-offsite@NAME, is running, and read its log. If the copy is no longer wanted, run `dfs offsite forget %s`.", subject))
 		}
 	}
+}
+
+// mending returns the advice to mend lost chunks from the off-site copies, if any has a restore point.
+func (j *judge) mending() []string {
+	var commands []string
+	for _, c := range j.Offsite {
+		if c.Point != "" && len(commands) < maxMendCommands {
+			commands = append(commands, fmt.Sprintf("`dfs offsite restore %s %s --mend-only`", shellWord(c.Target), shellWord("dfs:"+c.Dir)))
+		}
+	}
+	if len(commands) == 0 {
+		return nil
+	}
+	return []string{"If the replicas are lost for good, mend the files from the off-site copy: " + strings.Join(commands, ", then ") +
+		". That changes nothing else, and names what it cannot mend. Add --encryption-key FILE for an encrypted archive."}
 }
 
 // shellWord quotes a user's text for a command that an operator may paste. Backticks, which end a
