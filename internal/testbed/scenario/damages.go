@@ -16,6 +16,7 @@ var damages = []row{
 	{"corrupt another block of each replica", corruptScattered, lossy},
 	{"corrupt two shards of a coded file", corruptCodedFile, several},
 	{"corrupt all replicas", corruptAllReplicas, 0},
+	{"corrupt all replicas, and mend them from off site", mendFromOffsite, 0},
 	{"empty some chunk files in a crash", emptyChunkFiles, lossy},
 	{"lose a meta-dir", loseMetaDir, several},
 	{"break and replace a disk", breakDisk, lossy | resizes},

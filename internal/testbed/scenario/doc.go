@@ -11,7 +11,8 @@
 //     denied, or refused for space, has changed nothing. New data is not dated in the past.
 //  3. Access. No key can do what it is denied, and none is refused what it is allowed.
 //  4. Restores. A snapshot, an off-site point and a backup that the status calls good give back all
-//     that they promise. An off-site point fits equal disks, with its keys and policies.
+//     that they promise. An off-site point fits equal disks, with its keys and policies, and it
+//     mends lost chunks without undoing later work.
 //  5. Reports. The losses that status and policy claim to survive are survived, while a quorum remains.
 //     What "May stop" names can stop. df agrees with the disks, and what it calls free can be written.
 //     When the status says HEALTHY, a write with the defaults succeeds. So does one during an allowed reboot.

@@ -103,12 +103,9 @@ func (c *cluster) backUp() string {
 	return backup
 }
 
-// restoreOffsite adds a point to the run's archive, and restores it with its keys into a new cluster
-// with equal disks. A server of that dies meanwhile.
-func restoreOffsite(r *run) {
-	coded := makeCodedDirectory(r)
-	stored := r.storedBytes(coded)
-	archive, key := r.bed.Path("archive"), r.bed.Path("archive.key")
+// addOffsitePoint returns the run's archive and the file of its key.
+func addOffsitePoint(r *run) (archive, key string) {
+	archive, key = r.bed.Path("archive"), r.bed.Path("archive.key")
 	if _, err := os.Stat(key); err != nil {
 		r.must("offsite", "keygen", key)
 	}
@@ -119,6 +116,15 @@ func restoreOffsite(r *run) {
 		c.limit = r.Patience
 		return errorOf(c.dfs("", args...))
 	})
+	return archive, key
+}
+
+// restoreOffsite adds a point to the run's archive, and restores it with its keys into a new cluster
+// with equal disks. A server of that dies meanwhile.
+func restoreOffsite(r *run) {
+	coded := makeCodedDirectory(r)
+	stored := r.storedBytes(coded)
+	archive, key := addOffsitePoint(r)
 	r.must("offsite", "verify", archive, "--encryption-key", key, "--read-data")
 
 	equal := Site{TrueDays: true} // so that nothing expires there
