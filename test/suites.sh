@@ -106,6 +106,9 @@ run_drills() {
 suite packages rotation root awscli buildah docker-compose lintian shellcheck systemd systemd-container yq gcc libc6-dev conda:etcd conda:kubernetes-client conda:kubernetes-helm conda:kubernetes-server
 run_packages() { scripts/packages/run.sh "${RELEASE:-}"; }
 
+suite guest rotation root mmdebstrap qemu-system-x86 openssh-client gcc libc6-dev
+run_guest() { scripts/guest/run.sh; }
+
 suite drills-daemons rotation any systemd zstd
 run_drills_daemons() {
   # Other ports than those of the suite drills, which may run beside it.

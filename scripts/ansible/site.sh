@@ -20,14 +20,6 @@ on() { nsenter --all --target "${init[$1]}" env -i PATH=/usr/sbin:/usr/bin:/sbin
 # dfs_on HOST ARG... runs dfs with the credentials of that server.
 dfs_on() { on "$1" ". /var/lib/dfs/env; dfs ${*:2}"; }
 
-# block PAGE WORDS prints the block of code that has the words.
-block() {
-  awk -v words="$2" '
-    /^ *```/ { if (inside && index(text, words)) { printf "%s", text; found = 1 }; inside = !inside; text = ""; indent = index($0, "`"); next }
-    inside { text = text substr($0, indent) "\n" }
-    END { exit !found }' "$1" || fail "$1 has no block with: $2"
-}
-
 start_key_server() {
   socat TCP-LISTEN:80,reuseaddr,fork,bind=10.0.0.254 "EXEC:/usr/libexec/tangd $work/tang" 2>/dev/null &
   service[key_server]=$!

@@ -27,6 +27,22 @@ await() {
   done
 }
 
+# block PAGE WORDS prints the block of code that has the words.
+block() {
+  awk -v words="$2" '
+    /^ *```/ { if (inside && index(text, words)) { printf "%s", text; found = 1 }; inside = !inside; text = ""; indent = index($0, "`"); next }
+    inside { text = text substr($0, indent) "\n" }
+    END { exit !found }' "$1" || fail "$1 has no block with: $2"
+}
+
+# build_static MODULE PACKAGE FILE links a program without libraries, from Go's ordinary cache.
+build_static() {
+  local flags='-s -w' said
+  [[ $("$GO" env CGO_ENABLED) == 0 ]] || flags+=' -linkmode external -extldflags -static'
+  # The linker warns of names that a static glibc cannot look up; Go looks them up itself.
+  said=$("$GO" -C "$1" build -ldflags "$flags" -o "$3" "$2" 2>&1) || fail "$said"
+}
+
 # isolate runs this script again where its mounts, its network and its processes end with it.
 isolate() {
   (($$ == 1)) || exec unshare --mount --net --uts --pid --fork --kill-child --mount-proc "$0"

@@ -29,11 +29,8 @@ if [[ $dist ]]; then
 else
   step "build"
   dist=$work/dist
-  flags='-s -w'
-  [[ $("$GO" env CGO_ENABLED) == 0 ]] || flags+=' -linkmode external -extldflags -static'
-  # The linker warns of names that a static glibc cannot look up; Go looks them up itself.
-  said=$("$GO" build -ldflags "$flags" -o "$dist/dfs-linux-$arch" ./cmd/dfs 2>&1) || fail "$said"
-  said=$("$GO" -C packaging/csi build -ldflags "$flags" -o "$dist/dfs-csi-linux-$arch" ./cmd/dfs-csi 2>&1) || fail "$said"
+  build_static . ./cmd/dfs "$dist/dfs-linux-$arch"
+  build_static packaging/csi ./cmd/dfs-csi "$dist/dfs-csi-linux-$arch"
   licenses "$dist"/dfs{,-csi}-linux-"$arch" >"$dist/LICENSES.txt"
   COMPRESSION=1 deb "$dist" "$arch" "$dist/dfs-linux-$arch"
 fi
