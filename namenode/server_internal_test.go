@@ -42,7 +42,7 @@ func TestClasses(t *testing.T) {
 	}
 	for _, name := range []string{
 		"GET /level", "GET /cluster/tokens", "GET /keys/{id}/policy", "GET /credentials", "GET /credentials/signers", "GET /webhooks", "POST /webhooks", "POST /webhooks/remove", "POST /webhooks/skip",
-		"POST /restore/version", "POST /restore/settings", "POST /restore/key",
+		"POST /restore/version", "POST /restore/settings", "POST /restore/key", "POST /chunks/mend",
 		"GET /credentials/temporary", "GET /oidc/providers", "POST /oidc/check", "GET /login", "POST /login/authorize", "POST /login/code", "POST /login/token",
 	} {
 		want[name] = protocol.ClientClass
@@ -55,7 +55,7 @@ func TestClasses(t *testing.T) {
 	for _, name := range []string{"POST /nodes/{id}/scrubs", "DELETE /nodes/{id}/scrubs", "GET /nodes/{id}/scrubs/{name}", "POST /nodes/{id}/places"} {
 		want[name] = protocol.WaitingClass
 	}
-	for _, name := range []string{"GET /cluster/config", "POST /cluster/config", "POST /nodes/{id}/disks/add", "POST /nodes/{id}/disks/remove"} {
+	for _, name := range []string{"GET /chunks/lost", "GET /cluster/config", "POST /cluster/config", "POST /nodes/{id}/disks/add", "POST /nodes/{id}/disks/remove"} {
 		want[name] = protocol.WaitingClass
 	}
 	for _, e := range new(NameNode).endpoints() {

@@ -30,8 +30,8 @@ func TestResultsAreThoseOfTheProtocol(t *testing.T) {
 }
 
 // translated are the fields that the library does not pass on as they are: the content version
-// becomes the Version, a Window becomes Mapped, and GrownFrom is for drafts.
-var translated = []string{"ContentVersion", "Window", "Mapped", "GrownFrom"}
+// becomes the Version, a Window becomes Mapped, GrownFrom is for drafts, and NoReplica for downloads.
+var translated = []string{"ContentVersion", "Window", "Mapped", "GrownFrom", "NoReplica"}
 
 func fieldsOf(of reflect.Type) []reflect.StructField {
 	return slices.DeleteFunc(reflect.VisibleFields(of), func(f reflect.StructField) bool { return f.Anonymous || slices.Contains(translated, f.Name) })
