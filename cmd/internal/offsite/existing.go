@@ -70,6 +70,9 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 		return found, err
 	}
 	found.taken = true
+	if writesAnyway && r.DryRun && r.cluster != nil && e.Key == nil && there.Type == archive.Directory { // as the write would say
+		return found, dfs.Errorf(dfs.IsDirectory, "a directory is in its place")
+	}
 	if writesAnyway {
 		found.redundant = r.cluster != nil && r.isRedundant(there, e)
 		if !found.redundant && there.Type != archive.Directory {

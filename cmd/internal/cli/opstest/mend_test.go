@@ -393,6 +393,7 @@ func TestWhatAForcedRestoreReplacesGoesToTheTrash(t *testing.T) {
 		before := s.names("/data")
 		s.dfs(0, "would replace edited", "offsite", "restore", vault, "dfs:/data", "--force", "--dry-run")
 		s.dfs(1, `"edited" is not restored`, "offsite", "restore", vault, "dfs:/data", "--dry-run")
+		s.dfs(1, "a directory is in its place", "offsite", "restore", vault, "dfs:/data", "--path", "edited", "--force", "--dry-run")
 		if after := s.names("/data"); after != before {
 			t.Errorf("a dry run has changed\n%sto\n%s", before, after)
 		}
@@ -440,6 +441,7 @@ func TestTheTrashMakesNoForcedRestoreFailUnderAQuota(t *testing.T) {
 					files[name] = s.store(name, inproc.Content(size, uint64(i)))
 				}
 				s.must(s.near.SetQuota(t.Context(), "/d", c.quota))
+				s.dfs(0, "has a quota", "offsite", "restore", vault, "dfs:/d", "--force", "--dry-run")
 				s.dfs(0, "restore point", "offsite", "run", "/d", vault)
 				for night := range 3 {
 					for i := range 4 {

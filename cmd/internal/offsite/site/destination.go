@@ -110,6 +110,9 @@ func (d *Destination) at(ctx context.Context, e *archive.Entry) (context.Context
 
 // Begin is part of offsite.Destination.
 func (d *Destination) Begin(ctx context.Context, top *archive.Entry) (empty bool, err error) {
+	if d.DryRun && d.Force {
+		d.warnOfQuota(ctx, top)
+	}
 	if top.Type != archive.Directory {
 		if d.top, err = d.Client.RealPath(ctx, path.Dir(d.Path)); err != nil {
 			return false, err

@@ -3,6 +3,7 @@ package site
 import (
 	"context"
 	"fmt"
+	"math"
 	"path"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -36,6 +37,21 @@ type placement struct {
 func lacksRoom(err error) bool {
 	code := dfs.CodeOf(err)
 	return code == dfs.OverQuota || code == dfs.NoSpace
+}
+
+// warnOfQuota is for a dry run, which cannot tell which entries will fit.
+func (d *Destination) warnOfQuota(ctx context.Context, top *archive.Entry) {
+	dir := d.Path
+	if top.Type != archive.Directory {
+		dir = path.Dir(dir)
+	}
+	room, err := d.Client.Room(ctx, dir)
+	if err != nil { // a directory that is missing has nothing to replace, and other errors end the run at its next request
+		return
+	}
+	if room.QuotaBytes < math.MaxInt64 || room.QuotaFiles < math.MaxInt64 {
+		d.Warn(fmt.Sprintf("%.300q has a quota; a file that is replaced is deleted for good if the trash has no room for it", dir))
+	}
 }
 
 // put has write make an entry, at its own name or at one from which it is then moved there.
