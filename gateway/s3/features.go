@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -62,6 +63,8 @@ func (op *operation) refusesHeader(name, value string) bool {
 	switch {
 	case unsupportedHeaders[name]:
 		return value != "false"
+	case name == "Content-Range": // the part would replace the whole object
+		return op.name == "PutObject" && isPartial(value)
 	case value == "", value == "OFF" && strings.HasSuffix(name, "-Hold"):
 		return false
 	case !known:
@@ -72,6 +75,13 @@ func (op *operation) refusesHeader(name, value string) bool {
 		return false
 	}
 	return !slices.Contains(servedBy, op.name)
+}
+
+// isPartial tells whether a Content-Range names less than the whole of something.
+func isPartial(contentRange string) bool {
+	var first, last, size int64
+	parsed, _ := fmt.Sscanf(contentRange, "bytes %d-%d/%d", &first, &last, &size) // the size may be "*"
+	return parsed >= 2 && first > 0 || parsed == 3 && last+1 < size
 }
 
 // checkFeatures refuses a request for a promise that is not kept here.

@@ -219,6 +219,12 @@ func TestRequestsThatAskForMoreAreRefused(t *testing.T) {
 			{"PUT", "/box/k?x-amz-object-lock-legal-hold=ON"},
 			{"PUT", "/box/k?x-amz-server-side-encryption=aws%3Akms"},
 			{"PUT", "/box/k?x-amz-copy-source=box%2Fother"},
+			{"PUT", "/box/k", "Content-Range", "bytes 1-1/4"},
+			{"PUT", "/box/k", "Content-Range", "bytes 0-1/4"},
+			{"PUT", "/box/k?annotation=a"},
+			{"DELETE", "/box/k?annotationName=a"},
+			{"DELETE", "/box/k?part=1"},
+			{"DELETE", "/box/k?partNumber=1"},
 			{"GET", "/box/k?annotation&annotationName=a"},
 			{"GET", "/box/k?part&partNumber=1&uploadId=1"},
 			{"GET", "/box/k?lambdaArn=redact"},
@@ -238,6 +244,7 @@ func TestRequestsThatAskForMoreAreRefused(t *testing.T) {
 		for _, query := range []string{"1700000000", "download", "part=2", "x-id=GetObject", "x-id=7"} {
 			b.holds("/box/k?"+query, []byte("kept"))
 		}
+		b.want("200", "PUT", "/box/k?tracking=1", []byte("kept"), "Content-Range", "bytes 0-3/4")
 		b.want("200", "PUT", "/box/k", nil, hold, "OFF", "X-Amz-Request-Payer", "requester", "X-Amz-Meta-What-If-Not", "1", "X-Amz-Tomorrow", "1", "If-Modified-Since", date)
 	})
 }

@@ -225,7 +225,7 @@ func (c *call) route() (*operation, error) {
 		case strings.EqualFold(name, "X-Amz-Copy-Source") && signature.IsPresigned(c.query):
 			source = values[0]
 		case !subresources[name]:
-			if values[0] == "" && isUnservedSubresource(method, name) {
+			if isUnservedSubresource(method, name, values[0]) {
 				return nil, s3err.NotImplemented("The subresource ?" + name)
 			}
 		case sub != "":
@@ -249,14 +249,18 @@ func (c *call) route() (*operation, error) {
 	return nil, s3err.ErrMethodNotAllowed.With("Method", method).With("ResourceType", on)
 }
 
-// isUnservedSubresource judges a parameter without a value that selects no operation. In a read, an
-// unknown one may only defeat a cache, so there S3's own are listed. With a value, as in ?part=2, they
-// are parameters of a web page.
-func isUnservedSubresource(method, name string) bool {
-	if method == http.MethodGet || method == http.MethodHead {
-		return slices.Contains([]string{"annotation", "default-storage-class", "part"}, name)
+// isUnservedSubresource judges a parameter that selects no operation. In a read, an unknown one may only
+// defeat a cache, so there S3's own are listed; with a value, as in ?part=2, they are parameters of a web page.
+// A change is refused with one of S3's own, and with any other that has no value.
+func isUnservedSubresource(method, name, value string) bool {
+	ofS3 := slices.Contains([]string{"annotation", "default-storage-class", "part"}, name)
+	switch {
+	case method == http.MethodGet || method == http.MethodHead:
+		return ofS3 && value == ""
+	case ofS3 || name == "annotationName" || name == "partNumber" && method == http.MethodDelete:
+		return true
 	}
-	return name != "versionId" && !signature.IsAmzName(name) && !slices.Contains(signature.SignedByV2, name)
+	return value == "" && name != "versionId" && !signature.IsAmzName(name) && !slices.Contains(signature.SignedByV2, name)
 }
 
 // checkMisuse names the mistakes for which S3 has a better answer than MethodNotAllowed.

@@ -206,7 +206,7 @@ func requests() []struct {
 		{protocol.StatChunksRequest{}, `{"ids":["0000000000000001"],"verify":true}`, nil},
 		{protocol.AnnounceRequest{}, `{"id":"nn1","instance":"i","url":"http://nn1:8000","raft_addr":"nn1:7000","nonce":"7","incarnation":2}`, []string{"id", "instance", "url", "raft_addr"}},
 		{protocol.ReachRequest{}, `{"id":"dn1","role":"datanode","instance":"i","nonce":"7","url":"http://dn1:9000"}`, []string{"id", "role"}},
-		{protocol.JoinRequest{}, `{"id":"nn1","raft_addr":"nn1:7000","url":"http://nn1:8000"}`, []string{"id", "raft_addr", "url"}},
+		{protocol.JoinRequest{}, `{"id":"nn1","raft_addr":"nn1:7000","url":"http://nn1:8000"}`, []string{"id"}}, // a server that is kept out has only its name
 		{protocol.ReaddressRequest{}, `{"id":"nn1","raft_addr":"nn1:7000","url":"http://nn1:8000"}`, []string{"id", "url"}},
 		{protocol.DrainRequest{}, `{"id":"dn1"}`, []string{"id"}},
 		{protocol.ForgetRequest{}, `{"id":"dn1","lose":3}`, []string{"id"}},
