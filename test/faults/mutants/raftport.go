@@ -146,7 +146,7 @@ func ofRaftTransfers() []Mutant {
 			Scenario: "TestPausedSender", Package: "cluster", Symptom: `waited in vain`,
 		},
 		raftBug("raft-snapshot-unread", "raftdir/incoming.go",
-			"if err := a.in.verify(bufio.NewReaderSize(a.file, verifyBuffer)); err != nil {", "if err := a.in.verify(bufio.NewReaderSize(a.file, verifyBuffer)); err != nil && a.in.full() {",
+			"if err := a.in.verify(bufio.NewReaderSize(movingReader{a.file, a.in.moved}, verifyBuffer)); err != nil {", "if err := a.in.verify(bufio.NewReaderSize(movingReader{a.file, a.in.moved}, verifyBuffer)); err != nil && a.in.full() {",
 			"TestImpostor", `waited in vain|keeps \d snapshots|cannot start`),
 		raftBug("raft-snapshot-without-room", "raftdir/incoming.go",
 			"free < a.left+a.size+roomLeft {", "free < a.left+roomLeft {",

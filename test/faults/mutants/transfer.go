@@ -4,8 +4,11 @@ package mutants
 func ofTransfers() []Mutant {
 	return []Mutant{
 		{
-			Name:     "transfer-without-a-probe",
-			Edits:    []Edit{{File: "cluster/transfer.go", Old: "l.probe(ctx, term, candidates)", New: "candidates[0], error(nil)"}},
+			Name: "transfer-without-a-probe",
+			Edits: []Edit{
+				{File: "cluster/transfer.go", Old: "l.awaitFit(ctx, term, candidates)", New: "candidates, error(nil)"},
+				{File: "cluster/transfer.go", Old: "if !holdsLog {", New: "if !holdsLog && false {"},
+			},
 			Scenario: "TestTransferToAnUnfitMemberDelaysNoWrite", Package: "cluster", Symptom: `a write waited`,
 		},
 		{
