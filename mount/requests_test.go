@@ -142,7 +142,8 @@ func oneRequestOpensToWrite(b bed, root string) {
 	b.put(root+"/old/f", "old")
 	dir, tap := b.tapped(root)
 	b.stat(dir + "/old/f")
-	for name, want := range map[string]string{"/old/f": "/inodes/open", "/new": "/inodes/make"} {
+	for _, open := range [][2]string{{"/old/f", "/inodes/open"}, {"/new", "/inodes/make"}} { // after a change, an idle mount would look /old/f up
+		name, want := open[0], open[1]
 		var f *os.File
 		paths, _ := tap.during(func() {
 			f = b.open(dir+name, os.O_RDWR|os.O_CREATE)

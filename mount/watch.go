@@ -107,5 +107,5 @@ func (fs *fileSystem) takeChanges(ctx context.Context, top, since uint64, wait t
 	for _, id := range fs.nodes.Invalidate(changes, asked) {
 		fs.dropAttributes(id)
 	}
-	return next, len(changes) > 0, nil
+	return next, since != 0 && len(changes) > 0, nil // the first response only says where to begin
 }
