@@ -189,10 +189,10 @@ func (v View) deniedThenOrNow(q *access.Request, r *outbox.Record) bool {
 // WithListeners returns a view in which ReadOf and AwaitsFinish count listeners like rules. The function
 // wanted tells whether a listener wants an event at a path.
 func (v View) WithListeners(wanted func(event string, path dfs.Path) bool) View {
-	v.listened = wanted
+	v.listened = &wanted
 	return v
 }
 
 func (v View) hasListener(event string, path dfs.Path) bool {
-	return v.listened != nil && v.listened(event, path)
+	return v.listened != nil && *v.listened != nil && (*v.listened)(event, path)
 }

@@ -17,7 +17,7 @@ type View struct {
 	state   *State
 	gateway access.GatewayKind // always zero in Apply
 
-	listened func(event string, path dfs.Path) bool // see WithListeners
+	listened *func(event string, path dfs.Path) bool // see WithListeners; a pointer keeps a View comparable
 }
 
 // As returns the view of a caller. Errors: dfs.Unauthenticated.

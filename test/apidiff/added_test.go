@@ -16,7 +16,7 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
 	{"fsm", "Listener Machine.Listen View.WithListeners", "the leader serves the listeners of S3"},
-	{"namenode/namespace", "Config.Listened", "reads and saves get events only where somebody listens"},
+	{"namenode/namespace", "Config.Listened Namespace.Listened", "reads and saves get events only where somebody listens"},
 	{"gateway", "Exchange.ReserveCopy", "a copy of S3 needs a whole chunk, which an upload no longer owns"},
 	{"mount", "AddPlaceholder", "the flag --placeholder of the command calls it"},
 	{"fsm", "State.BucketUsages", "the leader reports each bucket as metrics"},
@@ -24,17 +24,19 @@ var added = []struct{ pkg, names, reason string }{
 	{"datanode/chunkstore", "Peers Store.RemoveDirWith", "a drain asks the DataNode which chunks have no copy elsewhere"},
 	{"fsm/storage", "Reader.NextChunk", "a new leader holds back the chunks that an earlier one may have located"},
 	{"namenode/duties", "Disks.BytesOnFailing Duties.Downloads", "package reclaim and the handlers of files use what the leader has heard"},
+	{"namenode/nodetable", "Leadership.Downloads", "it embeds the duties"},
 	{"namenode/reclaim", "Hold.Disks Hold.ForDownloads", "the leader tells the planner what only it knows"},
-	{"cluster", "Config.Memory Group.Facts Group.HandsOver Group.RetryLinks", fitMembers},
+	{"cluster", "Config.Memory fitnessWatch.Facts fitnessWatch.RetryLinks succession.HandsOver", fitMembers},
 	{"cluster/member", "Info.Facts", fitMembers},
+	{"cluster/seat", "Claim.Facts", fitMembers},
 	{"cluster/raftport", "Transport.FollowerContact", fitMembers},
 	{"namenode", "Config.StateLimit", fitMembers},
-	{"namenode/overview", "Config.RetryLinks", fitMembers},
+	{"namenode/overview", "Config.RetryLinks Overview.RetryLinks", fitMembers},
 	{"namenode/proposals", "Config.HandsOver", fitMembers},
 	{"cluster", "Config.HoldsBack", "no server gets a vote while a voter is away"},
-	{"cluster", "Group.MembersChanged", "the leader compares the clocks anew"},
+	{"cluster", "membershipChanges.MembersChanged", "the leader compares the clocks anew"},
 	{"cluster/raftdir", "Dir.AdmitCommands", "a leader on a full copy-on-write disk stays in office"},
-	{"cluster/seat", "Config.Ahead", "a member that was away accepts one that has joined anew"},
+	{"cluster/seat", "Config.Ahead Table.Ahead", "a member that was away accepts one that has joined anew"},
 }
 
 const fitMembers = "members report what they could lead with, and only a fit one gets a vote or the leadership"

@@ -51,7 +51,7 @@ func TestPatienceIsForDataNodesThatAreAway(t *testing.T) {
 						t.Errorf("the read that %s: %v", when, err)
 					}
 				}
-				clear(k.files) // which the end of the test would read
+				must(t, k.c.Delete(t.Context(), "/c", client.DeleteOptions{Recursive: true, Permanent: true})) // the end of the test reads all files
 			})
 		})
 	}
