@@ -77,4 +77,5 @@ cut_power() {
 show_logs() {
   tail -n 20 "$work/console" "$work/outside.log" || true
   there 'journalctl --no-pager --lines 60' || true
+  [[ ! -s $work/container ]] || there "docker logs --tail 30 $(<"$work/container")" || true
 }
