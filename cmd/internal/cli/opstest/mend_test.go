@@ -441,8 +441,8 @@ func TestTheTrashMakesNoForcedRestoreFailUnderAQuota(t *testing.T) {
 					files[name] = s.store(name, inproc.Content(size, uint64(i)))
 				}
 				s.must(s.near.SetQuota(t.Context(), "/d", c.quota))
-				s.dfs(0, "has a quota", "offsite", "restore", vault, "dfs:/d", "--force", "--dry-run")
 				s.dfs(0, "restore point", "offsite", "run", "/d", vault)
+				s.dfs(0, "has a quota", "offsite", "restore", vault, "dfs:/d", "--force", "--dry-run")
 				for night := range 3 {
 					for i := range 4 {
 						s.store(fmt.Sprint("/d/f", i), inproc.Content(size, uint64(10+night)))
