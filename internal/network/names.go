@@ -133,7 +133,8 @@ func (n *Names) dial(ctx context.Context, dialer *net.Dialer, address string) (n
 	}
 	if !known.fails {
 		conn, err := dialer.DialContext(ctx, "tcp", address)
-		if !errors.As(err, new(*net.DNSError)) || errors.Is(ctx.Err(), context.Canceled) {
+		unresolved := errors.As(err, new(*net.DNSError)) || errors.As(err, new(*net.AddrError)) // the second is for an empty answer
+		if !unresolved || errors.Is(ctx.Err(), context.Canceled) {
 			return conn, err
 		}
 		n.noteFailure(host)
