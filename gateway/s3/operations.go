@@ -257,7 +257,7 @@ func isUnservedSubresource(method, name, value string) bool {
 	switch {
 	case method == http.MethodGet || method == http.MethodHead:
 		return ofS3 && value == ""
-	case ofS3 || name == "annotationName" || name == "partNumber" && method == http.MethodDelete:
+	case ofS3 || name == "annotationName":
 		return true
 	}
 	return value == "" && name != "versionId" && !signature.IsAmzName(name) && !slices.Contains(signature.SignedByV2, name)
@@ -272,6 +272,8 @@ func (c *call) checkMisuse(sub, source string) error {
 		return s3err.InvalidArgument("You can only specify a copy source header for copy requests.", "x-amz-copy-source", source)
 	case put && sub == "" && c.query.Has("partNumber"):
 		return s3err.InvalidArgument("This operation does not accept partNumber without uploadId", "partNumber", "partNumber")
+	case method == http.MethodDelete && sub == "" && c.query.Has("partNumber"): // the whole object would go
+		return s3err.NotImplemented("The subresource ?partNumber")
 	case put && sub == "uploadId" && !c.query.Has("partNumber"):
 		return s3err.ErrMethodNotAllowed.With("Method", method).With("ResourceType", "UPLOAD").WithHeader("Allow", "DELETE, POST, GET")
 	case method == http.MethodGet && on == onObject && sub == "uploads":
