@@ -6,10 +6,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,6 +16,11 @@ import (
 )
 
 var leisure = admission.Pace{Idle: time.Hour, Grace: time.Hour, Rate: 1}
+
+// NewHandler returns one with room for all that the tests send.
+func NewHandler(pace admission.Pace, next http.HandlerFunc) *Handler {
+	return &Handler{Next: next, Pace: pace, Places: admission.NewPlaces("bundles", 8), Budget: admission.NewBudget(1 << 30)}
+}
 
 // bundleOf makes a bundle of so many requests for a path.
 func bundleOf(t *testing.T, count int, path string) *http.Request {
@@ -52,7 +55,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		answer int
-		budget int64 // 0 for none
+		budget int64 // 0 for plenty
 		most   int   // of bytes in all
 		all    bool  // all have room
 	}{
@@ -62,13 +65,13 @@ func TestAnswersAreBounded(t *testing.T) {
 		{"small, little memory", 4000, 1 << 10, maxAnswers, true},
 		{"much memory", 100_000, 1 << 30, maxAnswers, true},
 	} {
-		h := &Handler{Pace: leisure, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := NewHandler(leisure, func(w http.ResponseWriter, r *http.Request) {
 			for range 4 {
 				if _, err := io.WriteString(w, strings.Repeat("x", test.answer/4)); err != nil {
 					return
 				}
 			}
-		})}
+		})
 		if test.budget > 0 {
 			h.Budget = admission.NewBudget(test.budget)
 		}
@@ -80,7 +83,7 @@ func TestAnswersAreBounded(t *testing.T) {
 		if size > test.most || count[200]+count[statusTooLong] != MaxParts || (count[200] == MaxParts) != test.all || count[200] == 0 {
 			t.Errorf("%s: %v with %d bytes", test.name, count, size)
 		}
-		if h.Budget != nil && h.Budget.Taken() != 0 {
+		if h.Budget.Taken() != 0 {
 			t.Errorf("%s: %d bytes are left in the budget", test.name, h.Budget.Taken())
 		}
 	}
@@ -91,10 +94,11 @@ func TestAnswersAreBounded(t *testing.T) {
 func TestPlacesOfBundles(t *testing.T) {
 	places := admission.NewPlaces("bundles", 1)
 	inside, finish := make(chan struct{}), make(chan struct{})
-	h := &Handler{Pace: leisure, Places: places, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h := NewHandler(leisure, func(w http.ResponseWriter, r *http.Request) {
 		inside <- struct{}{}
 		<-finish
-	})}
+	})
+	h.Places = places
 	taken := make(chan int, 1)
 	ended := make(chan error, 1)
 	go func() {
@@ -129,45 +133,34 @@ func (s *slowTaker) Write(p []byte) (int, error) {
 	return s.ResponseRecorder.Write(p)
 }
 
-// TestWorkOfReadsIsBounded: while the reads of one bundle take all goroutines, another has one at a
-// time, and none once it has made as many bytes as it may send. Answers that are too long count.
+// TestWorkOfReadsIsBounded: after an answer that is too long, changes are still served, but no reads.
 func TestWorkOfReadsIsBounded(t *testing.T) {
-	inside, finish := make(chan struct{}), make(chan struct{})
-	var begun, running atomic.Int32
-	h := &Handler{Pace: leisure, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/held" {
-			inside <- struct{}{}
-			<-finish
-			return
+	var served []string
+	h := NewHandler(leisure, func(w http.ResponseWriter, r *http.Request) {
+		served = append(served, r.URL.Path)
+		if r.URL.Path == "/long" {
+			_, _ = w.Write(make([]byte, 2*maxAnswer)) // it is refused
 		}
-		begun.Add(1)
-		defer running.Add(-1)
-		if running.Add(1) > 1 {
-			t.Error("more than one read at a time")
-		}
-		runtime.Gosched()
-		_, _ = w.Write(make([]byte, 2*maxAnswer)) // it is refused
-	})}
-	ended, held := make(chan error, 1), bundleOf(t, maxReads, "/held")
-	go func() { ended <- h.Serve(httptest.NewRecorder(), held) }()
-	for range maxReads {
-		<-inside
+	})
+	var data []byte
+	for _, request := range [][2]string{{"GET", "/first"}, {"GET", "/long"}, {"GET", "/later"}, {"PUT", "/change"}} {
+		data = append(data, encoded(t, httptest.NewRequest(request[0], request[1], nil), "")...)
 	}
+	r := httptest.NewRequest(http.MethodPost, "/bundle", bytes.NewReader(data))
+	r.Header.Set("Content-Type", ContentType)
 	w := httptest.NewRecorder()
-	err := h.Serve(w, bundleOf(t, MaxParts, "/long"))
-	close(finish)
-	if err := errors.Join(err, <-ended); err != nil {
+	if err := h.Serve(w, r); err != nil {
 		t.Fatal(err)
 	}
-	if count, _ := statuses(t, w.Body); count[statusTooLong] != MaxParts || begun.Load() != maxAnswers/(2*maxAnswer)+1 {
-		t.Errorf("%d reads were begun, and the answers are %v", begun.Load(), count)
+	if count, _ := statuses(t, w.Body); count[200] != 2 || count[statusTooLong] != 2 || strings.Join(served, " ") != "/first /long /change" {
+		t.Errorf("%v were served, and the answers are %v", served, count)
 	}
 }
 
 // TestAnnouncedAnswersGetRoomAtOnce: no answer is begun that has no room for its end.
 func TestAnnouncedAnswersGetRoomAtOnce(t *testing.T) {
 	const piece, pieces = 10_000, 50
-	h := &Handler{Pace: leisure, Budget: admission.NewBudget(4 << 20), Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h := NewHandler(leisure, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Length", strconv.Itoa(piece*pieces))
 		for i := range pieces {
 			if _, err := w.Write(make([]byte, piece)); err != nil {
@@ -177,7 +170,8 @@ func TestAnnouncedAnswersGetRoomAtOnce(t *testing.T) {
 				return
 			}
 		}
-	})}
+	})
+	h.Budget = admission.NewBudget(4 << 20)
 	w := httptest.NewRecorder()
 	if err := h.Serve(w, bundleOf(t, MaxParts, "/x")); err != nil {
 		t.Fatal(err)

@@ -132,29 +132,8 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// TestSlowRequestDelaysNoOther: the response to the second request comes while the first is served.
-func TestSlowRequestDelaysNoOther(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		finish := make(chan struct{})
-		server := serveBundles(t, func(_ http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/slow" {
-				<-finish
-			}
-		})
-		responses := post(t, server, append(encoded(t, httptest.NewRequest("GET", "/slow", nil), ""), encoded(t, httptest.NewRequest("GET", "/fast", nil), "")...))
-		first, err := readAnswer(responses)
-		close(finish)
-		if err != nil || first.index != 1 {
-			t.Fatalf("%+v, %v", first, err)
-		}
-		if second, err := readAnswer(responses); err != nil || second.index != 0 {
-			t.Errorf("%+v, %v", second, err)
-		}
-	})
-}
-
 func serveBundles(t *testing.T, next http.HandlerFunc) *httptest.Server {
-	h := &Handler{Next: next, Pace: leisure}
+	h := NewHandler(leisure, next)
 	return memnet.For(t).Host("test").Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/bundle" {
 			next(w, r)

@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -84,7 +82,7 @@ func TestRefusedBundles(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
 				var served atomic.Int64
-				handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served.Add(1) })}
+				handler := bundle.NewHandler(patient, func(http.ResponseWriter, *http.Request) { served.Add(1) })
 				if test.stalls {
 					handler.Pace.Idle = 20 * time.Millisecond
 				}
@@ -119,44 +117,24 @@ func TestRefusedBundles(t *testing.T) {
 	}
 }
 
-// TestWaitsForHandlers: when Serve returns, nobody uses what belongs to its caller.
-func TestWaitsForHandlers(t *testing.T) {
+// TestCallerHangsUp: the requests that have not begun by then are not served.
+func TestCallerHangsUp(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
-		var inside atomic.Int64
-		arrived, finish := make(chan struct{}, 3), make(chan struct{})
-		handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			inside.Add(1)
-			defer inside.Add(-1)
-			arrived <- struct{}{}
-			<-r.Context().Done() // the caller has hung up
-			if r.URL.Path == "/slow" {
-				<-finish
-			}
-			io.WriteString(w, "nobody reads this")
-		})}
-		returned := make(chan int64, 1)
-		server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if err := handler.Serve(w, r); err != nil {
-				t.Error(err)
-			}
-			returned <- inside.Load()
-		}))
+		arrived := make(chan string, 3)
+		handler := bundle.NewHandler(patient, func(w http.ResponseWriter, r *http.Request) {
+			arrived <- r.URL.Path
+			<-r.Context().Done()
+		})
+		returned := make(chan error, 1)
+		server := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { returned <- handler.Serve(w, r) }))
 		conn := port.Dial(t, server.Listener.Addr().String())
-		body := partOf("GET", "/x", "") + partOf("GET", "/slow", "") + partOf("PUT", "/x", "body")
+		body := partOf("GET", "/slow", "") + partOf("GET", "/x", "") + partOf("PUT", "/x", "body")
 		fmt.Fprintf(conn, "POST /bundle HTTP/1.1\r\nHost: x\r\nContent-Type: %s\r\nContent-Length: %d\r\n\r\n%s", bundle.ContentType, len(body), body)
-		for range 3 {
-			receive(t, "all are served at once", arrived)
-		}
+		first := receive(t, "a request is served", arrived)
 		conn.Close()
-		virtual.Eventually(t, "only the slow one is left", func() bool { return inside.Load() == 1 })
-		select {
-		case <-returned:
-			t.Error("Serve did not wait")
-		default:
-		}
-		close(finish)
-		if left := receive(t, "Serve returns", returned); left != 0 {
-			t.Errorf("%d handlers go on", left)
+		err := receive(t, "Serve returns", returned)
+		if err != nil || first != "/slow" || len(arrived) > 0 || handler.Places.Taken() > 0 {
+			t.Errorf("%v; %s and %d more were served, and %d places are held", err, first, len(arrived), handler.Places.Taken())
 		}
 	})
 }
@@ -174,8 +152,6 @@ func (d *deadlines) SetReadDeadline(at time.Time) error {
 
 func (d *deadlines) SetWriteDeadline(time.Time) error { return nil }
 
-func (d *deadlines) FlushError() error { return nil }
-
 // TestDeadlineEnds: requests may take longer than their bundle may take to come. A
 // deadline that stays would end their context: the server reads on.
 func TestDeadlineEnds(t *testing.T) {
@@ -183,12 +159,12 @@ func TestDeadlineEnds(t *testing.T) {
 	r := httptest.NewRequest("POST", "/bundle", strings.NewReader(partOf("GET", "/x", "")))
 	r.Header.Set("Content-Type", bundle.ContentType)
 	served := false
-	handler := &bundle.Handler{Pace: admission.Pace{Idle: time.Minute, Grace: time.Minute, Rate: 1}, Next: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+	handler := bundle.NewHandler(admission.Pace{Idle: time.Minute, Grace: time.Minute, Rate: 1}, func(http.ResponseWriter, *http.Request) {
 		served = true
 		if n := len(w.reading); n < 2 || w.reading[0].IsZero() || !w.reading[n-1].IsZero() {
 			t.Errorf("deadlines: %v", w.reading)
 		}
-	})}
+	})
 	if err := handler.Serve(w, r); err != nil || !served {
 		t.Fatal(served, err)
 	}
@@ -200,7 +176,7 @@ func TestPanic(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		var lines strings.Builder
 		logged := log.New(&lines, "", 0)
-		handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler := bundle.NewHandler(patient, func(w http.ResponseWriter, r *http.Request) {
 			io.WriteString(w, r.URL.Path)
 			if r.URL.Path == "/oh" {
 				panic("my fault")
@@ -208,7 +184,7 @@ func TestPanic(t *testing.T) {
 			if r.URL.Path == "/cut" {
 				panic(http.ErrAbortHandler)
 			}
-		})}
+		})
 		serve := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if err := handler.Serve(w, r); err != nil {
 				t.Error(err)
@@ -235,34 +211,6 @@ func TestPanic(t *testing.T) {
 		server.Close()
 		if n := strings.Count(lines.String(), "my fault"); n != 2 || strings.Contains(lines.String(), "abort") {
 			t.Errorf("%d panics in the log: %s", n, lines.String())
-		}
-	})
-}
-
-// deaf takes no answer.
-type deaf struct{ deadlines }
-
-func (d *deaf) Write([]byte) (int, error) { return 0, net.ErrClosed }
-
-// TestWaitsUnheard: an answer that cannot be sent ends nothing early.
-func TestWaitsUnheard(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		finish := map[string]chan struct{}{"/0": make(chan struct{}), "/1": make(chan struct{}), "/2": make(chan struct{})}
-		returned := make(chan error, 1)
-		handler := &bundle.Handler{Pace: patient, Next: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { <-finish[r.URL.Path] })}
-		w := &deaf{deadlines{ResponseWriter: httptest.NewRecorder()}}
-		r := httptest.NewRequest("POST", "/bundle", strings.NewReader(partOf("GET", "/0", "")+partOf("GET", "/1", "")+partOf("GET", "/2", "")))
-		r.Header.Set("Content-Type", bundle.ContentType)
-		go func() { returned <- handler.Serve(w, r) }()
-		for i := range 3 {
-			synctest.Wait()
-			if len(returned) > 0 {
-				t.Errorf("it returns after %d of 3", i)
-			}
-			close(finish[fmt.Sprint("/", i)])
-		}
-		if err := <-returned; err != nil {
-			t.Error(err)
 		}
 	})
 }

@@ -191,28 +191,23 @@ func ofPaces() []Mutant {
 		{
 			Name: "answers-of-a-bundle-unbounded",
 			Edits: []Edit{{
-				File: "internal/serve/bundle/handler.go",
-				Old:  "\tif !small && t.answers+bytes > maxAnswers {\n",
-				New:  "\tif !small && t.answers+bytes < 0 {\n",
+				File: "internal/serve/bundle/recorder.go",
+				Old:  "t.answers+bytes > maxAnswers:",
+				New:  "t.answers+bytes < 0:",
 			}},
 			Scenario: "TestAnswersAreBounded", Package: bundle, Symptom: `large: map`,
 		},
 		{
-			Name:     "reads-of-bundles-all-at-once",
-			Edits:    []Edit{{File: "internal/serve/bundle/handler.go", Old: "h.reads.Add(1) > maxReads", New: "h.reads.Add(1) < 0"}},
-			Scenario: "TestWorkOfReadsIsBounded", Package: bundle, Symptom: `more than one read`,
-		},
-		{
 			Name:     "reads-of-a-spent-bundle",
-			Edits:    []Edit{{File: "internal/serve/bundle/handler.go", Old: "held.spent = spent", New: "held.spent = func() {}"}},
-			Scenario: "TestWorkOfReadsIsBounded", Package: bundle, Symptom: `64 reads were begun`,
+			Edits:    []Edit{{File: "internal/serve/bundle/recorder.go", Old: "r.held.spent = true", New: "r.held.spent = false"}},
+			Scenario: "TestWorkOfReadsIsBounded", Package: bundle, Symptom: `/later /change\] were served`,
 		},
 		{
 			Name: "bundles-hold-places-while-answers-are-sent",
 			Edits: []Edit{{
 				File: "internal/serve/bundle/handler.go",
-				Old:  "leave = func() { h.Places.Give(address) }",
-				New:  "defer h.Places.Give(address)",
+				Old:  "\th.Places.Give(address)",
+				New:  "\tdefer h.Places.Give(address)",
 			}},
 			Scenario: "TestPlacesOfBundles", Package: bundle, Symptom: `are held while the answers are sent`,
 		},
@@ -239,7 +234,7 @@ func ofUnreadAnswers() []Mutant {
 		},
 		{
 			Name:     "answers-grow-piece-by-piece",
-			Edits:    []Edit{{File: "internal/serve/bundle/handler.go", Old: "r.grow(max(size, r.announced()))", New: "r.grow(size)"}},
+			Edits:    []Edit{{File: "internal/serve/bundle/recorder.go", Old: "r.grow(max(size, r.announced()))", New: "r.grow(size)"}},
 			Scenario: "TestAnnouncedAnswersGetRoomAtOnce", Package: "internal/serve/bundle", Symptom: `made in vain`,
 		},
 	}...)
