@@ -12,17 +12,18 @@ import (
 )
 
 const (
-	// revokeAfter is how long a holder must be silent. It relies on a delegation for two seconds from when it has
-	// sent a renewal; the third is for clocks that run at different rates.
+	// revokeAfter is how long a holder must have gone without a renewal. It relies on a delegation for two seconds from
+	// when it has sent one; the third is for clocks that run at different rates.
 	revokeAfter = 3 * time.Second
-	// returnWithin is how long a holder that still asks may go without storing any of its queue.
+	// returnWithin is how long the holder of a write delegation that still asks may go without storing any of its queue.
 	returnWithin = 10 * time.Second
 	// longestReturn bounds a recall, or a holder could keep others out by storing something now and then.
 	longestReturn = 5 * time.Minute
 	// abandonedAfter ends the delegation of a silent holder that is in nobody's way.
 	abandonedAfter = time.Hour
-	// coolDown is how long a subtree that was recalled is not granted, nor one above it.
-	coolDown = time.Minute
+	// coolDown is how long a subtree that was recalled from a writer is not granted, nor one above it. After a read
+	// delegation it is coolDownFactor times what the recall has taken, so that recalls take a fiftieth of a writer's time.
+	coolDown, shortestCoolDown, coolDownFactor = time.Minute, time.Second, 50
 	// recallLead is the time that a request has for its next try, before new delegations can be in its way.
 	recallLead = 250 * time.Millisecond
 	// maxRecalling is how many requests may wait, so that holders find a concurrency slot.
@@ -38,8 +39,8 @@ type Delegations struct {
 	elected time.Time
 
 	mu       sync.Mutex
-	holders  map[uint64]*holder // by token
-	cooling  map[dfs.Path]time.Time
+	holders  map[uint64]*holder     // by token
+	cooling  map[dfs.Path]time.Time // until when
 	waiting  int
 	lastWait time.Time
 }
@@ -70,14 +71,15 @@ func (d *Delegations) holderOf(token uint64) *holder {
 
 // Admit refuses a subtree that others have just wanted. Errors: dfs.Locked.
 func (d *Delegations) Admit(dir dfs.Path) error {
+	now := d.running.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.waiting > 0 || time.Since(d.lastWait) < recallLead {
 		return dfs.Errorf(dfs.Unavailable, "%s is not delegated while a request waits for a recall", dir)
 	}
-	for recalled := range d.cooling {
-		if recalled.Within(dir) {
-			return dfs.Errorf(dfs.Locked, "%s is not delegated: it was recalled within the last minute", dir)
+	for recalled, until := range d.cooling {
+		if recalled.Within(dir) && now.Before(until) {
+			return dfs.Errorf(dfs.Locked, "%s is not delegated: another client has just needed it", dir)
 		}
 	}
 	return nil
@@ -106,10 +108,12 @@ func (d *Delegations) Progress(token uint64) {
 // Recall asks for delegations back, and waits until they have ended.
 func (d *Delegations) Recall(ctx context.Context, tokens []uint64) error {
 	wanted := func(delegation fsm.Delegation) bool { return slices.Contains(tokens, delegation.Token) }
-	if err := d.beginRecall(wanted); err != nil {
+	recalled := slices.DeleteFunc(slices.Clone(d.all()), func(delegation fsm.Delegation) bool { return !wanted(delegation) })
+	began := d.running.Now()
+	if err := d.beginRecall(recalled); err != nil {
 		return err
 	}
-	defer d.endRecall()
+	defer d.endRecall(recalled, began)
 	for pause := time.Millisecond; slices.ContainsFunc(d.all(), wanted); pause = min(2*pause, delegationInterval/4) {
 		select {
 		case <-time.After(pause):
@@ -122,15 +126,12 @@ func (d *Delegations) Recall(ctx context.Context, tokens []uint64) error {
 	return nil
 }
 
-func (d *Delegations) beginRecall(wanted func(fsm.Delegation) bool) error {
-	all, now := d.all(), d.running.Now()
+func (d *Delegations) beginRecall(recalled []fsm.Delegation) error {
+	now := d.running.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, delegation := range all {
-		if wanted(delegation) {
-			d.holderOf(delegation.Token).recall(now)
-			d.cooling[delegation.Dir] = now
-		}
+	for _, delegation := range recalled {
+		d.holderOf(delegation.Token).recall(now)
 	}
 	if d.waiting >= maxRecalling {
 		return dfs.Errorf(dfs.OverLimit, "%d requests wait for mounts to return their delegations; try again", d.waiting)
@@ -139,11 +140,21 @@ func (d *Delegations) beginRecall(wanted func(fsm.Delegation) bool) error {
 	return nil
 }
 
-func (d *Delegations) endRecall() {
+func (d *Delegations) endRecall(recalled []fsm.Delegation, began time.Time) {
+	now := d.running.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.waiting--
 	d.lastWait = time.Now()
+	for _, delegation := range recalled {
+		length := coolDown
+		if !delegation.Write {
+			length = min(max(coolDownFactor*now.Sub(began), shortestCoolDown), coolDown)
+		}
+		if until := now.Add(length); until.After(d.cooling[delegation.Dir]) {
+			d.cooling[delegation.Dir] = until
+		}
+	}
 }
 
 func (h *holder) recall(now time.Time) {
@@ -153,11 +164,14 @@ func (h *holder) recall(now time.Time) {
 	}
 }
 
-func (h *holder) overdue(now time.Time) bool {
+func (h *holder) overdue(now time.Time, write bool) bool {
 	if h.recalled.IsZero() {
 		return false
 	}
 	silent := now.Sub(h.heard) > revokeAfter
+	if !write { // it has no queue to store, and nothing was renewed after the recall
+		return silent || now.Sub(h.recalled) > revokeAfter
+	}
 	stuck := now.Sub(h.recalled) > returnWithin && now.Sub(h.stored) > returnWithin
 	return silent || stuck || now.Sub(h.recalled) > longestReturn
 }
@@ -196,11 +210,11 @@ func (d *Delegations) overdue(now time.Time) (over []fsm.Delegation) {
 		if now.Sub(h.heard) > abandonedAfter {
 			h.recall(now)
 		}
-		if h.overdue(now) {
+		if h.overdue(now, delegation.Write) {
 			over = append(over, delegation)
 		}
 	}
 	d.holders = kept
-	maps.DeleteFunc(d.cooling, func(_ dfs.Path, since time.Time) bool { return now.Sub(since) > coolDown })
+	maps.DeleteFunc(d.cooling, func(_ dfs.Path, until time.Time) bool { return now.After(until) })
 	return over
 }

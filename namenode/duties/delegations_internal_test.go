@@ -3,6 +3,7 @@ package duties
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -10,17 +11,45 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func TestWhenADelegationIsRevoked(t *testing.T) {
-	f := newFakeGroup(t)
+// delegated returns a group in which /a is delegated, and /a/b exists.
+func delegated(t *testing.T, write bool) (f *fakeGroup, dir, below dfs.Path, granted fsm.Result) {
+	f = newFakeGroup(t)
 	f.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)})
-	dir, _ := dfs.Root.Join("a")
-	below, _ := dir.Join("b")
+	dir, _ = dfs.Root.Join("a")
+	below, _ = dir.Join("b")
 	f.apply(&fsm.Mkdir{Path: below, Parents: true})
 	holder := access.Caller{Session: dfs.Session{Token: f.apply(&fsm.TakeLease{Seconds: 1}).ID}}
-	granted, err := f.Propose(t.Context(), &fsm.Delegate{Dir: dir}, fsm.Asked{By: holder})
+	granted, err := f.Propose(t.Context(), &fsm.Delegate{Dir: dir, Write: write}, fsm.Asked{By: holder})
 	if err != nil {
 		t.Fatal(err)
 	}
+	return f, dir, below, granted
+}
+
+func TestRecallOfAReadDelegation(t *testing.T) {
+	for took, want := range map[time.Duration]time.Duration{time.Millisecond: time.Second, 100 * time.Millisecond: 5 * time.Second, 2 * time.Second: time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			f, dir, _, granted := delegated(t, false)
+			d := newDelegations(f.group())
+			ctx, cancel := context.WithTimeout(t.Context(), took)
+			defer cancel()
+			if err := d.Recall(ctx, []uint64{granted.ID}); dfs.CodeOf(err) != dfs.Timeout {
+				t.Errorf("a recall that nobody answers: %v", err)
+			}
+			if got := d.cooling[dir].Sub(d.running.Now()); got != want {
+				t.Errorf("after a recall of %s the subtree is refused for %s, want %s", took, got, want)
+			}
+			h := d.holders[granted.ID]
+			h.heard = h.recalled.Add(revokeAfter)
+			if len(d.overdue(h.heard)) > 0 || len(d.overdue(h.heard.Add(1))) == 0 {
+				t.Errorf("a holder that still asks must lose its delegation %s after the recall", revokeAfter)
+			}
+		})
+	}
+}
+
+func TestWhenADelegationIsRevoked(t *testing.T) {
+	f, dir, below, granted := delegated(t, true)
 	var d *Delegations
 	revoked := func(when string, now time.Time, want bool) {
 		t.Helper()
@@ -61,7 +90,7 @@ func TestWhenADelegationIsRevoked(t *testing.T) {
 	if d.Admit(dir) == nil || d.Admit(dfs.Root) == nil || d.Admit(below) != nil {
 		t.Error("after a recall, exactly the subtree and those above it must be refused")
 	}
-	d.overdue(h.recalled.Add(coolDown + 1))
+	d.overdue(h.recalled.Add(coolDown + time.Second))
 	if err := d.Admit(dir); err != nil {
 		t.Error(err)
 	}

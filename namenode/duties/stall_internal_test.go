@@ -41,7 +41,7 @@ func TestStallCountsAgainstNobody(t *testing.T) {
 			if _, err := f.Propose(t.Context(), &fsm.Delegate{Dir: pathOf("/a")}, fsm.Asked{By: holder}); err != nil {
 				t.Fatal(err)
 			}
-			if err := d.Delegations.beginRecall(func(fsm.Delegation) bool { return true }); err != nil {
+			if err := d.Delegations.beginRecall(d.Delegations.all()); err != nil {
 				t.Fatal(err)
 			}
 			return d.Delegations.round, func() bool { return len(d.Delegations.all()) == 0 }
