@@ -33,17 +33,42 @@ type Delegation struct {
 	Replay     bool   // Operations.Replay may be set
 }
 
+// UnlessAudited returns an Inodes whose delegations hide no open from an audit log. While the leader writes such a log,
+// and below feature level 11, Delegate fails with ErrConflict. RenewDelegation reports a recall once the log is on.
+func (i Inodes) UnlessAudited() Inodes {
+	i.unlessAudited = true
+	return i
+}
+
+func (i Inodes) delegationQuery() url.Values {
+	query := make(url.Values)
+	if i.unlessAudited {
+		query.Set(protocol.QueryUnlessAudited, "true")
+	}
+	return query
+}
+
 // Delegate asks for a delegation for the session of ActAs. One for writing reserves so many inode numbers.
 // It needs feature level 8. Errors: ErrLocked where none is granted, ErrUnavailable if none is just now.
 func (i Inodes) Delegate(ctx context.Context, dir string, write bool, inodes int) (Delegation, error) {
+	if i.unlessAudited {
+		reached, err := i.c.names.Reached(ctx, dfs.MendingLevel)
+		if err != nil {
+			return Delegation{}, outcome(err)
+		}
+		if !reached {
+			return Delegation{}, outcome(dfs.Errorf(dfs.Conflict, "%s is not delegated: below feature level %d, the leader may write an audit log", dir, dfs.MendingLevel))
+		}
+	}
 	var reply protocol.Delegation
-	err := i.c.names.Call(ctx, protocol.Delegate, leader.Call{Body: protocol.DelegateRequest{Path: dir, Write: write, Inodes: inodes}, Out: &reply})
+	request := protocol.DelegateRequest{Path: dir, Write: write, Inodes: inodes}
+	err := i.c.names.Call(ctx, protocol.Delegate, leader.Call{Query: i.delegationQuery(), Body: request, Out: &reply})
 	return Delegation(reply), outcome(err)
 }
 
 // RenewDelegation renews one, and waits up to a second for its recall. Errors: ErrConflict when it has ended.
 func (i Inodes) RenewDelegation(ctx context.Context, token uint64, wait time.Duration) (recalled bool, _ error) {
-	query := make(url.Values)
+	query := i.delegationQuery()
 	setNumber(query, protocol.QueryDelegation, token)
 	setNumber(query, protocol.QueryWait, uint64(max(0, wait.Milliseconds())))
 	var reply protocol.DelegationState

@@ -19,8 +19,9 @@ import (
 //
 // ErrConflict otherwise says that a directory, an inode or a session is gone.
 type Inodes struct {
-	c        *Client
-	expected *[]Ref // may be nil
+	c             *Client
+	expected      *[]Ref // may be nil
+	unlessAudited bool
 }
 
 // Inodes returns the requests that name things by inode.
@@ -29,7 +30,10 @@ func (c *Client) Inodes() Inodes { return Inodes{c: c} }
 // Expecting returns an Inodes whose Make, Link, Remove, Move and Exchange fail with ErrConflict unless one or two
 // paths still lead to their inodes. The Name of each Ref is a path relative to its Dir. This costs no request.
 // Below feature level 10 nothing is checked.
-func (i Inodes) Expecting(paths ...Ref) Inodes { return Inodes{c: i.c, expected: &paths} }
+func (i Inodes) Expecting(paths ...Ref) Inodes {
+	i.expected = &paths
+	return i
+}
 
 // expectations returns those that the cluster can check.
 func (i Inodes) expectations(ctx context.Context) (paths []dfs.Ref, _ error) {

@@ -211,7 +211,7 @@ func (n *NameNode) openHandlers() {
 	n.namespace = namespace.New(namespace.Config{
 		State: n.proposals, Duties: n.leading, Holds: n.statChunks, Awaits: n.awaitChunk, Contents: n.chunkContents, Settings: n.applied.duties.Load, Surveys: n.surveys, Logger: n.logger,
 		Now: n.clusterTime, UploadLife: func(stored bool) time.Duration { return n.applied.duties.Load().UploadLife(stored) },
-		NoteRead: n.webhooks.NoteRead, Listened: n.webhooks.Listened, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
+		NoteRead: n.webhooks.NoteRead, Listened: n.webhooks.Listened, Audited: n.applied.audit.On, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
 	})
 	n.nodes = nodetable.New(nodetable.Config{
 		ID: n.config.ID, MetaDir: n.config.MetaDir, ClusterID: n.clusterID, State: n.proposals, Leading: n.leadingNodes, Alone: n.alone,

@@ -2,8 +2,13 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// QueryDelegation is the token of a delegation.
-const QueryDelegation = "delegation"
+const (
+	// QueryDelegation is the token of a delegation.
+	QueryDelegation = "delegation"
+	// QueryUnlessAudited is true if a leader that writes an audit log is to refuse or recall the delegation.
+	// NameNodes know it from level 11 on.
+	QueryUnlessAudited = "unless_audited"
+)
 
 // DelegateRequest is the body of POST /inodes/delegation. The header HeaderSession names the holder.
 type DelegateRequest struct {

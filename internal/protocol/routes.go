@@ -129,8 +129,8 @@ var (
 	KeepOpen      = add(Route{post, "/inodes/open", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualAnswer, noQuery, 0})
 	LockFile      = add(Route{post, "/inodes/lock", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0})
 	// These serve mounts with delegations.
-	Delegate        = add(Route{post, "/inodes/delegation", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0})
-	RenewDelegation = add(Route{get, "/inodes/delegation", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryDelegation, QueryWait, QueryConsistency}, 0})
+	Delegate        = add(Route{post, "/inodes/delegation", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, Parameters{QueryUnlessAudited}, 0})
+	RenewDelegation = add(Route{get, "/inodes/delegation", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, Parameters{QueryDelegation, QueryWait, QueryUnlessAudited, QueryConsistency}, 0})
 	ApplyOperations = add(Route{post, "/inodes/operations", nameNode, Write, LeaderOnly, ClientClass, batchBody, usualAnswer, noQuery, 0})
 	// ReportUnreachable is a client's word that it cannot reach DataNodes.
 	ReportUnreachable = add(Route{post, "/nodes/unreachable", nameNode, Read, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0})

@@ -17,8 +17,9 @@ func (n *Namespace) delegate(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	dir, err := c.ParsePath(r.Path)
+	audited, bad := n.yieldsToAudit(c)
 	command := &fsm.Delegate{Dir: dir, Write: r.Write, Inodes: r.Inodes}
-	if err := cmp.Or(err, n.State.Permitted(command)); err != nil {
+	if err := cmp.Or(err, bad, n.State.Permitted(command)); err != nil {
 		return calls.Reply{}, err
 	}
 	l := n.Duties()
@@ -27,6 +28,9 @@ func (n *Namespace) delegate(c *calls.Call) (calls.Reply, error) {
 	}
 	result, err, known := n.State.Remembered(c.Asked(), command)
 	if !known {
+		if audited {
+			return calls.Reply{}, dfs.Errorf(dfs.Conflict, "%s is not delegated: the audit log would lack its opens; mount with --delegations to accept that", dir)
+		}
 		if err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.MayDelegate(command) }); err != nil {
 			return calls.Reply{}, err
 		}
@@ -53,6 +57,12 @@ func (n *Namespace) delegate(c *calls.Call) (calls.Reply, error) {
 	return calls.OK(reply), err
 }
 
+// yieldsToAudit tells whether the audit log is on, and the caller wants no delegation in that case.
+func (n *Namespace) yieldsToAudit(c *calls.Call) (bool, error) {
+	yields, err := c.Flag(protocol.QueryUnlessAudited)
+	return yields && n.Audited != nil && n.Audited(), err
+}
+
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
@@ -74,11 +84,15 @@ func (n *Namespace) operationsApplied(c *calls.Call, token uint64) (applied uint
 func (n *Namespace) renewDelegation(c *calls.Call) (calls.Reply, error) {
 	token, err := c.Index(protocol.QueryDelegation)
 	wait, bad := c.Index(protocol.QueryWait)
-	if err := cmp.Or(err, bad); err != nil {
+	audited, badFlag := n.yieldsToAudit(c)
+	if err := cmp.Or(err, bad, badFlag); err != nil {
 		return calls.Reply{}, err
 	}
 	if _, err := n.operationsApplied(c, token); err != nil {
 		return calls.Reply{}, err
+	}
+	if audited {
+		return calls.OK(protocol.DelegationState{Recalled: true}), nil
 	}
 	l := n.Duties()
 	if l == nil {

@@ -34,6 +34,8 @@ type Config struct {
 	NoteRead func(context.Context, *fsm.ObjectRead)
 	// Listened tells whether an event at a path has a listener. It may be nil.
 	Listened func(event string, path dfs.Path) bool
+	// Audited tells whether this NameNode writes an audit log now. It may be nil.
+	Audited func() bool
 
 	UploadLife   func(stored bool) time.Duration // without a sign of life
 	Surveys      chan struct{}                   // one place for whoever has all chunks looked at
