@@ -50,7 +50,7 @@ func (fs *fileSystem) commit(f *file) error {
 		h.emptied = false
 	}
 	fs.nodes.EndCommit(f.node, fs.stateOf(f))
-	if f.described.Inode != 0 && !fs.config.Delegations { // a delegation has taken it in, and may know better by now
+	if f.described.Inode != 0 && !fs.config.Writeback { // a queue may know better by now
 		fs.nodes.Touched(client.Touched{Inodes: []client.Inode{f.described}}, asked)
 	}
 	return nil

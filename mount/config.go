@@ -22,9 +22,11 @@ type Config struct {
 	// CommitInterval is how long changes of a file that stays open wait for their commit; 0 means
 	// DefaultCommitInterval, and a negative one until close or fsync.
 	CommitInterval time.Duration
-	// Delegations lets the mount hold a subtree that nobody else changes, and look up, list and open files there
-	// without asking the cluster. Every change is still committed when its call returns.
-	Delegations bool
+	// A mount holds delegations of subtrees that nobody else changes, and looks up, lists and opens files there
+	// without asking the cluster. Every change is still committed when its call returns. It takes none with
+	// NoDelegations, if AttrTimeout is 0, while the leader writes an audit log, or below feature level 11.
+	// With Delegations it takes them in all these cases.
+	Delegations, NoDelegations bool
 	// Writeback implies Delegations. In a subtree that nobody else uses, it also queues changes of names and
 	// attributes, and lets close return before a small new file is stored. See docs/connect/mount.md for what can be lost.
 	Writeback bool

@@ -14,14 +14,20 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// withDelegations returns the namespace of a mount whose Config may ask for them.
-func withDelegations(fs *fileSystem, direct inodes.Namespace) delegation.Namespace {
-	c := &fs.config
-	if !c.Delegations {
-		return delegation.PassThrough(direct)
+// takesDelegations tells whether a mount does, where the cluster grants them.
+func (c *Config) takesDelegations() bool {
+	return c.Delegations || c.Writeback || !c.NoDelegations && c.AttrTimeout > 0
+}
+
+// newDelegator returns the namespace of a mount.
+func newDelegator(fs *fileSystem, direct inodes.Namespace) *delegation.Delegator {
+	c, requests := &fs.config, fs.c.Inodes()
+	if !c.Delegations && !c.Writeback {
+		requests = requests.UnlessAudited()
 	}
-	return delegation.New(fs.ctx, grantor{direct, fs.c.Inodes(), fs.c}, holder{fs}, delegation.Config{
-		Log: fs.log, Go: fs.running.Go, Clock: leaseClock(fs.ctx), Outages: &fs.outages, Writeback: c.Writeback,
+	return delegation.New(fs.ctx, grantor{direct, requests, fs.c}, holder{fs}, delegation.Config{
+		Log: fs.log, Go: fs.running.Go, Clock: leaseClock(fs.ctx), Outages: &fs.outages,
+		Off: !c.takesDelegations() || !fs.nodes.Shared(), Writeback: c.Writeback,
 		AskAfter: c.askAfter, QueueDelay: c.queueDelay, DelegationTime: c.delegationTime, RoomWait: c.roomWait,
 	})
 }

@@ -17,8 +17,8 @@
 //   - session (session.go): the lease, and the files that it pins
 //   - doubts (predecessors.go): the sessions that may belong to dead mounts of this machine
 //   - fence (exclusive.go): whether an exclusive mount has lost its lease
-//   - delegation.Namespace (internal/delegation, delegations.go): the delegation, with what is known of its
-//     subtree and the operations that are not stored yet
+//   - delegation.Delegator (internal/delegation, delegations.go): the delegations, with what is known of their
+//     subtrees and the operations that are not stored yet
 //   - uploader (uploads.go): new files of a key that may upload but not edit
 //   - losses (losses.go): write-back errors that are not reported yet
 //   - quotas (quota.go): how much fits into directories

@@ -55,7 +55,7 @@ type fileSystem struct {
 
 	prefetcher *prefetcher
 
-	cluster  delegation.Namespace
+	cluster  *delegation.Delegator
 	nodes    *inodes.Table[file]
 	session  *session
 	doubts   doubts
@@ -109,7 +109,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		fs.log.Warn("the cluster is below feature level 6, so this mount shares no locks or open files with others; mount again after the upgrade is finalized")
 		root, ttl, direct = inodes.Plain(entry), pathSessionTTL, byPath{c, life}
 		fs.files = &pathFiles{fs: fs}
-		fs.config.Delegations, fs.config.Writeback = false, false
+		fs.config.Writeback = false
 	default:
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 			return nil, err
 		}
 	}
-	fs.cluster = withDelegations(fs, direct)
+	fs.cluster = newDelegator(fs, direct)
 	fs.session = newSession(c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, ttl), fmt.Sprintf("%s%.200s", hostLabel(), config.Dir))
 	fs.session.byPath = !fs.nodes.Shared()
 	fs.session.files = sessionFilesOf(config)

@@ -310,7 +310,7 @@ func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bo
 // moveUnder calls move for a node, which may be nil, when a delegation allows that.
 func (fs *fileSystem) moveUnder(ctx context.Context, n *node, move func() error) error {
 	switch {
-	case !fs.config.Delegations || n == nil:
+	case !fs.config.takesDelegations() || !fs.nodes.Shared() || n == nil:
 	case fs.nodes.Info(n).IsDir():
 		return fs.cluster.Alone(ctx, move)
 	case fs.nodes.IsOpen(n): // its reader may have yet to ask for the layout

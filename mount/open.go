@@ -151,7 +151,7 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 // If not, the result has no File, and the separate requests find out why.
 func (fs *fileSystem) askToWrite(ctx context.Context, n *node) (editable, error) {
 	at := fs.nodes.PlaceOf(n)
-	if fs.nodes.Shared() && !fs.config.Delegations && at.Attached && !at.InSnapshot() && !fs.orphans.has(n) {
+	if fs.nodes.Shared() && !fs.config.Writeback && at.Attached && !at.InSnapshot() && !fs.orphans.has(n) {
 		granted, err := fs.session.openToEdit(ctx, at)
 		if granted.File != nil || unanswered(err) || err != nil && ctx.Err() != nil {
 			return granted, err

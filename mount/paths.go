@@ -22,8 +22,8 @@ import (
 //  1. The first checks the path from the root of the mount, and says ESTALE if that leads elsewhere.
 //  2. The kernel then resolves the path of the call again, without any cache. The second try checks nothing.
 //
-// No path of inodes shows a symbolic link on the way, so the lookup of a link always asks the cluster. A call that the
-// kernel does not repeat has only a second try.
+// No path of inodes shows a symbolic link on the way, so the lookup of a link always asks the cluster, or a
+// delegation. A call that the kernel does not repeat has only a second try.
 
 // try is one of those two.
 type try struct {

@@ -18,7 +18,7 @@ type Probe struct{ fs atomic.Value }
 func (c *Config) SetProbe(p *Probe) { c.probe = &p.fs }
 
 func (p *Probe) status() delegation.Status {
-	return p.fs.Load().(*fileSystem).cluster.(*delegation.Delegator).Status()
+	return p.fs.Load().(*fileSystem).cluster.Status()
 }
 
 // Covers tells whether the mount relies on a delegation for a path of the cluster.

@@ -41,7 +41,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	if err := config.prepare(); err != nil {
 		return err
 	}
-	if config.Delegations && !config.Exclusive { // other uses of the client must not count as the holder's
+	if config.takesDelegations() && !config.Exclusive { // other uses of the client must not count as the holder's
 		own, err := c.Fork()
 		if err != nil {
 			return err
@@ -190,7 +190,6 @@ func (c *Config) prepare() (err error) {
 	c.Root, c.SpoolSize, c.round = cmp.Or(c.Root, "/"), cmp.Or(c.SpoolSize, DefaultSpoolSize), cmp.Or(c.round, defaultRound)
 	c.CommitInterval, c.maxNodes = cmp.Or(c.CommitInterval, DefaultCommitInterval), cmp.Or(c.maxNodes, defaultMaxNodes)
 	c.memory = cmp.Or(c.memory, int64(admission.DefaultMemory()))
-	c.Delegations = c.Delegations || c.Writeback
 	if c.Logger == nil {
 		c.Logger = hclog.NewNullLogger()
 	}

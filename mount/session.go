@@ -39,7 +39,7 @@ type session struct {
 	byPath bool // the cluster is below level 6
 	files  sessionFiles
 
-	cluster delegation.Namespace // whose queue may have files to pin
+	cluster *delegation.Delegator // whose queue may have files to pin
 
 	calls chan struct{} // held while the lease is renewed or replaced
 
@@ -60,7 +60,7 @@ type pin struct {
 	leaving chan struct{} // not nil while it is being unpinned; closed then
 }
 
-func newSession(c *client.Client, cluster delegation.Namespace, log hclog.Logger, ttl time.Duration, label string) *session {
+func newSession(c *client.Client, cluster *delegation.Delegator, log hclog.Logger, ttl time.Duration, label string) *session {
 	extra := c.Session().(interface{ ForMount() any }).ForMount().(clientCalls)
 	return &session{c: c, extra: extra, cluster: cluster, log: log, ttl: ttl, label: label, calls: make(chan struct{}, 1), pins: make(map[uint64]*pin)}
 }

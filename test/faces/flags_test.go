@@ -25,7 +25,7 @@ var (
 	onlyFlag            = flag.String("only", "", "a pytest expression for s3-tests, or numbers of xfstests")
 	pythonFlag          = flag.String("python", "/usr/bin/python3", "the interpreter for s3-tests")
 	policyFlag          = flag.String("policy", "", "flags of 'dfs policy set' for the root of every cluster, with commas between")
-	delegationsFlag     = flag.Bool("delegations", false, "give the mount of pjdfstest delegations")
+	delegationsFlag     = flag.Bool("delegations", true, "let the mount of pjdfstest take delegations")
 	treesFlag           = flag.String("trees", "", "more local directories for TestRsyncOfATree")
 	fsxOperationsFlag   = flag.Int("fsx-operations", 20000, "operations of each run of fsx")
 	xfstestsSecondsFlag = flag.Int("xfstests-seconds", 300, "time limit of each test of xfstests")

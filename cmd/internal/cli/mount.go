@@ -107,10 +107,10 @@ See docs/connect/mount.md.`,
 	f.BoolVar(&m.Replace, "replace", false, "take the place of the mount at DIR without a gap; refused if a program has more than plain open files there")
 	f.BoolVar(&m.remount, "remount", false, "apply --read-only and --noexec, or their absence, to the existing mount at DIR")
 	f.BoolVar(&m.placeholder, "placeholder", false, "mount no cluster, but a placeholder that fails all calls whenever no mount lies on top of it; needs root")
-	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may return cached attributes; open always fetches them")
+	f.DurationVar(&m.AttrTimeout, "attr-timeout", time.Second, "how long stat may return cached attributes; open never does. 0s also turns --delegations off")
 	f.DurationVar(&m.CommitInterval, "commit-interval", mount.DefaultCommitInterval, "commit writes to a file that stays open after this time; 0s waits for close or fsync")
-	f.BoolVar(&m.Delegations, "delegations", false, "look up, list and open files without asking the cluster, in a subtree that nobody else changes")
-	f.BoolVar(&m.Writeback, "writeback", false, "like --delegations, and queue deletions and small new files; for unpacking and building")
+	f.BoolVar(&m.Delegations, "delegations", true, "look up, list and open files without asking the cluster, in subtrees that nobody else changes; name it to keep that while the audit log is on")
+	f.BoolVar(&m.Writeback, "writeback", false, "queue deletions and small new files, in a subtree that nobody else uses; for unpacking and building")
 	f.Var(&m.cacheSize, "cache-size", "memory for caching blocks that were read, in addition to the kernel's cache (default none)")
 	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` that buffers non-sequential writes (default $TMPDIR or /tmp)")
 	verb.Overridable(f.Lookup("spool-dir")) // the systemd unit sets it before the user's flags
@@ -125,6 +125,8 @@ See docs/connect/mount.md.`,
 			return arguments.Errorf("--commit-interval cannot be negative; 0s turns the timer off")
 		}
 		m.CommitInterval = cmp.Or(m.CommitInterval, -1)
+		m.NoDelegations = !m.Delegations
+		m.Delegations = m.Delegations && f.Changed("delegations")
 		if m.foreground && m.logFile != "" {
 			return arguments.Errorf("with --foreground the log goes to standard error; leave out --log-file")
 		}

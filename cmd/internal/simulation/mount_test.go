@@ -30,7 +30,7 @@ func (b *scenarioBed) Mount(key string, options scenario.MountOptions) (scenario
 	c := b.NewClient(access)
 	config := mount.Config{
 		Dir: b.t.TempDir(), SpoolDir: b.t.TempDir(), Root: options.Root, AttrTimeout: time.Second, Logger: logger,
-		Delegations: options.Mode == "--delegations", Writeback: options.Mode == "--writeback", Exclusive: options.Mode == "--exclusive",
+		NoDelegations: options.Mode == "--delegations=false", Writeback: options.Mode == "--writeback", Exclusive: options.Mode == "--exclusive",
 	}
 
 	mounted, ended := make(chan *kernel), make(chan error, 1)

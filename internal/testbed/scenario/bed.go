@@ -127,7 +127,7 @@ type Gateways struct{ S3, WebDAV, SFTP string }
 // MountOptions is the flags of a mount.
 type MountOptions struct {
 	Root   string // "" for /
-	Mode   string // --delegations, --writeback, --exclusive, or "" for none of them
+	Mode   string // --delegations=false, --writeback, --exclusive, or "" for none of them
 	Uplink int    // the bits per second that it can send; 0 for no limit
 }
 

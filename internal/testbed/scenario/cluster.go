@@ -58,7 +58,7 @@ type cluster struct {
 	temporary temporaryCredentials
 	ended     *gateways.Answer // a temporary credential from before the last restore
 
-	mountMode string // --delegations, --writeback, or "" for neither
+	mountMode string // --delegations=false, --writeback, or "" for neither
 
 	troubled bool     // a fault is active, or the cluster has not converged since
 	undo     []func() // ends the active faults

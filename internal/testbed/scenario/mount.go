@@ -90,9 +90,6 @@ func reopened(m FileSystem, name string) string {
 
 // workIn makes enough calls in the directory of a file for a mount to ask for a delegation.
 func (c caller) workIn(m FileSystem, name string) {
-	if c.mountMode == "" {
-		return
-	}
 	for range 7 {
 		_ = m.Access(path.Dir(name) + "/probe") // there is none
 	}

@@ -163,7 +163,7 @@ func newRun(t *testing.T, seed uint64, driver *Driver) *run {
 	h.note("operator: sets up %+v, with days of %s", site.Machines, r.day)
 	r.cluster = newCluster(h, driver, site)
 	r.wantedVoters = voters
-	r.mountMode = pick(r.random, []string{"", "", "--delegations", "--writeback"})
+	r.mountMode = pick(r.random, []string{"", "", "--delegations=false", "--writeback"})
 	createUsersAndAreas(r)
 	r.settle()
 	renewTemporaryCredentials(r)

@@ -87,8 +87,8 @@ func (c *closeGroup) start() {
 func (d *Delegator) BeginClose(at client.Ref, size int64, changed time.Time) *LateClose {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g := d.usable()
-	if g == nil || !g.write || g.Quota || size > maxLateSize || len(g.closing) >= maxLateCloses || len(g.operations) >= maxQueued {
+	g := d.writer()
+	if !d.usable(g) || g.Quota || size > maxLateSize || len(g.closing) >= maxLateCloses || len(g.operations) >= maxQueued {
 		return nil
 	}
 	info, covered, _ := g.find(at)
@@ -169,7 +169,7 @@ func (d *Delegator) BeforeRemove(ctx context.Context) error {
 // storeCloses waits for the commits that no close has waited for, and tells whether one of them has failed.
 func (d *Delegator) storeCloses(ctx context.Context) (failed bool, _ error) {
 	d.mu.Lock()
-	g := d.held
+	g := d.writer()
 	if g == nil {
 		d.mu.Unlock()
 		return false, nil

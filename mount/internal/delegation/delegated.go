@@ -3,6 +3,7 @@
 package delegation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -18,7 +19,6 @@ import (
 )
 
 // These methods make the Delegator an inodes.Namespace. They queue only what the cluster is certain to accept.
-// What they answer themselves is current, so it gets the highest index that the mount knows.
 
 const (
 	maxQueuedAttributes = 1 << 10 // bytes of one operation, so that a batch fits into a request
@@ -27,12 +27,6 @@ const (
 
 // queuedAttributes are those that a queued setattr may have.
 var queuedAttributes = []string{dfs.AttrMode, dfs.AttrUID, dfs.AttrGID, dfs.AttrMTime, dfs.AttrATime}
-
-func (d *Delegator) fillAround(ctx context.Context, at inodes.Place) {
-	if at.Name != "" && !at.InSnapshot() {
-		d.fill(ctx, at.Dir, path.Dir(at.Path))
-	}
-}
 
 func (d *Delegator) Stat(ctx context.Context, at inodes.Place) (client.Inode, error) {
 	lookup := at.Inode == 0
@@ -45,7 +39,8 @@ func (d *Delegator) Stat(ctx context.Context, at inodes.Place) (client.Inode, er
 			info, err = d.cluster.Stat(ctx, at)
 		}
 	}
-	if lookup && errors.Is(err, client.ErrNotFound) {
+	// A directory that is found may only lie on the way to the work.
+	if lookup && (errors.Is(err, client.ErrNotFound) || err == nil && !info.IsDir()) {
 		d.note(at, false)
 	}
 	return info, err
@@ -55,18 +50,36 @@ func (d *Delegator) statLocally(at inodes.Place) (info client.Inode, found bool,
 	latest := d.mount.LatestIndex() // first, so that a change which follows never has a lower one
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if g := d.usable(); g != nil && !at.InSnapshot() {
+	if g := d.knowing(at.Dir); g != nil && !at.InSnapshot() {
 		info, found, err = g.find(at.Ref)
-		info.Index = max(latest, g.index)
+		info.Index = d.indexOf(g, info, latest)
 	}
 	return info, found, err
+}
+
+// knowing returns the delegation that can be relied on for a directory, or nil. The caller holds mu.
+func (d *Delegator) knowing(dir uint64) *delegation {
+	return d.reliable(func(g *delegation) bool {
+		_, known := g.inodes[dir]
+		return known || g.dirs[dir] != nil
+	})
+}
+
+// indexOf returns the log index of an answer from a subtree. That is current, so it gets the highest index that the
+// mount knows. But that may be the index of a change that is under way, whose outcome must not look older than the
+// answer. Under a write delegation the outcome is dated for that. The caller holds mu.
+func (d *Delegator) indexOf(g *delegation, info client.Inode, latest uint64) uint64 {
+	if d.underWay > 0 && !g.write {
+		return info.Index
+	}
+	return max(latest, g.index)
 }
 
 // Knows tells whether all names of a directory can be answered without the cluster.
 func (d *Delegator) Knows(dir uint64) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g := d.usable()
+	g := d.knowing(dir)
 	return g != nil && g.dirs[dir] != nil
 }
 
@@ -80,7 +93,7 @@ func (d *Delegator) Open(ctx context.Context, at inodes.Place) (_ client.Entry, 
 	d.fillAround(ctx, at)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g := d.usable()
+	g := d.knowing(at.Dir)
 	if g == nil || d.changing[at.Dir] > 0 {
 		return client.Entry{}, nil
 	}
@@ -96,8 +109,8 @@ func (d *Delegator) Open(ctx context.Context, at inodes.Place) (_ client.Entry, 
 func (d *Delegator) Writable(inode uint64) (covered, quota bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g := d.usable()
-	if g == nil || !g.write {
+	g := d.writer()
+	if !d.usable(g) {
 		return false, false
 	}
 	_, covered = g.inode(inode)
@@ -105,6 +118,9 @@ func (d *Delegator) Writable(inode uint64) (covered, quota bool) {
 }
 
 func (d *Delegator) List(dir inodes.Place, after string) inodes.Pager {
+	if d.config.Off {
+		return d.cluster.List(dir, after)
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.worked.add(dir.Path, false)
@@ -139,19 +155,19 @@ func (d *Delegator) listLocally(dir inodes.Place, after string) (page client.Ino
 	latest := d.mount.LatestIndex()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g := d.usable()
+	g := d.knowing(dir.Dir)
 	if g == nil || dir.InSnapshot() {
 		return page, false
 	}
 	page, known = g.page(dir.Dir, after)
-	page.Dir.Index = max(latest, g.index)
-	for i := range page.Inodes {
-		page.Inodes[i].Index = page.Dir.Index
+	page.Dir.Index = d.indexOf(g, page.Dir, latest)
+	for i, info := range page.Inodes {
+		page.Inodes[i].Index = d.indexOf(g, info, latest)
 	}
 	return page, known
 }
 
-// dated raises the indexes of an outcome to those of all answers before it.
+// dated raises the indexes of an outcome under a write delegation to those of all answers before it.
 func (d *Delegator) dated(outcome client.Touched, index uint64) client.Touched {
 	index = max(index, d.mount.LatestIndex())
 	for i := range outcome.Inodes {
@@ -165,14 +181,15 @@ func (d *Delegator) tryQueue(ctx context.Context, at inodes.Place, plan func(*de
 	d.note(at, true)
 	d.fillAround(ctx, at)
 	d.mu.Lock()
-	g := d.usable()
+	g := d.writer()
+	usable := d.usable(g)
 	d.mu.Unlock()
-	if g == nil || !g.write || d.await(ctx, g, func() bool { return len(g.operations) < maxQueued }) != nil {
+	if !usable || d.await(ctx, g, func() bool { return len(g.operations) < maxQueued }) != nil {
 		return client.Touched{}, false
 	}
 	var outcome client.Touched
 	d.mu.Lock()
-	if d.usable() == g && g.fulfils(at) {
+	if d.usable(g) && g.fulfils(at) {
 		outcome = plan(g)
 		d.schedule(g)
 	}
@@ -187,11 +204,12 @@ func (g *delegation) fulfils(at inodes.Place) bool {
 	return at.Expected == nil || dir != nil && dir.path == at.Expected.Path
 }
 
-// change makes one in the cluster, after all that is queued. Then follow changes the names of the subtree, in
+// change makes one in the cluster, after all that is queued. Then follow changes the names of each subtree, in
 // some directories. The kernel lets no other change of names happen in those meanwhile.
 func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (client.Touched, error), follow func(*delegation, client.Touched)) (client.Touched, error) {
 	d.mu.Lock()
 	d.countChanges(dirs, 1)
+	writer := d.writer()
 	d.mu.Unlock()
 	if err := d.Flush(ctx); err != nil {
 		d.mu.Lock()
@@ -200,32 +218,39 @@ func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (client
 		return client.Touched{}, err
 	}
 	outcome, err := do()
-	var index uint64
 	d.mu.Lock()
 	d.countChanges(dirs, -1)
 	d.doubt(ctx, err)
-	switch g := d.held; {
-	case g == nil || err != nil:
+	switch {
+	case err != nil:
 	case len(outcome.Inodes) == 0: // it is not known what has become of them
-		d.retire(g)
+		d.retireAll()
 	default:
-		follow(g, outcome)
-		g.absorb(outcome.Inodes...)
-		index = g.index
+		for _, g := range d.held {
+			follow(g, outcome)
+			g.absorb(outcome.Inodes...)
+		}
+		d.boundMemory()
 	}
+	if writer = cmp.Or(d.writer(), writer); writer == nil { // others may have changed the inodes since
+		d.mu.Unlock()
+		return outcome, err
+	}
+	index := writer.index
 	d.mu.Unlock()
 	return d.dated(outcome, index), err
 }
 
 func (d *Delegator) countChanges(dirs []uint64, by int) {
+	d.underWay += by
 	for _, id := range dirs {
 		d.changing[id] += by
 		if d.changing[id] == 0 {
 			delete(d.changing, id)
 		}
 	}
-	if d.held != nil {
-		d.held.spoil(dirs)
+	for _, g := range d.held {
+		g.spoil(dirs)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -14,29 +13,26 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 const (
-	defaultAskAfter = 8                // operations in a row that no delegation covers
-	demandGap       = time.Second      // after which operations are not in a row any more
-	refusedFor      = 10 * time.Second // until a subtree is asked for again
-	idleFor         = 10 * time.Second // after which a delegation is returned
-	farewell        = 2 * time.Second  // for returning one when the mount ends
-	renewalWait     = 500 * time.Millisecond
-	renewalPause    = 100 * time.Millisecond
+	maxHeld      = 8                // delegations of a mount that only reads under them
+	idleFor      = 10 * time.Second // after which a delegation is returned
+	farewell     = 2 * time.Second  // for returning one when the mount ends
+	renewalWait  = 500 * time.Millisecond
+	renewalPause = 100 * time.Millisecond
 	// doubtFor is how long a change may still happen after its caller has given it up.
 	doubtFor = time.Minute
 
 	firstReservation, maxReservation = 1 << 10, 1 << 16 // inode numbers
 )
 
-// Delegator is the Namespace of a mount that takes delegations. It holds one at a time, and answers from what it
-// knows of that subtree. All else it passes on, once its queue is stored.
+// Delegator is the cluster as a mount sees it. It holds up to maxHeld delegations, and answers from what it knows
+// of their subtrees. With Config.Writeback it holds one, so there is one queue. All else it passes on, once that queue is stored.
 //
 // Invariants:
 //   - It answers by itself only while the last renewal is younger than Config.DelegationTime.
-//   - The subtree is what the cluster has, with the queue applied.
+//   - A subtree is what the cluster has, with the queue applied. No two that are in use overlap.
 //   - The cluster holds a prefix of the queue. An operation leaves the queue when it is stored, or when the
 //     cluster has refused it for good; then it is reported to Mount.Lost.
 //   - No other request for names or attributes overtakes the queue.
@@ -49,7 +45,9 @@ type Delegator struct {
 	wishes  chan demand
 
 	mu          sync.Mutex
-	held        *delegation    // until its queue is empty for good; may be nil
+	held        []*delegation  // each until its queue is empty for good; the newest is last
+	underWay    int            // changes that were sent, and that the subtrees have yet to follow
+	listable    int            // names that may be listed for the sake of a lookup; see fillAround
 	changing    map[uint64]int // requests under way that change names, by directory
 	suspended   int            // changes under way that a subtree cannot follow
 	doubted     time.Time      // when the outcome of a change was last unknown
@@ -72,26 +70,12 @@ type delegation struct {
 	closing map[*LateClose]bool
 	group   *closeGroup // that the next late close joins; may be nil
 
-	until    time.Duration // of bootTime
+	renewed  moment // when the request was sent that has granted or last renewed it
 	used     time.Time
 	retiring bool
 	users    sync.WaitGroup // opens and closes that rely on it
 	retired  chan struct{}  // closed when it is no longer held
 	returned chan struct{}
-}
-
-// wish is a delegation to ask for.
-type wish struct {
-	top   string
-	write bool
-}
-
-// demand is the latest operations that no delegation has covered.
-type demand struct {
-	wish
-	count         int
-	dir           string // of the last
-	began, latest time.Time
 }
 
 // New returns a Delegator that works until life ends. It takes no delegation unless Run is running.
@@ -101,7 +85,7 @@ func New(life context.Context, cluster Cluster, mount Mount, config Config) *Del
 	config.DelegationTime = cmp.Or(config.DelegationTime, client.DelegationTime)
 	config.RoomWait = cmp.Or(config.RoomWait, defaultRoomWait)
 	return &Delegator{
-		life: life, config: config, cluster: cluster, mount: mount, wishes: make(chan demand, 1), reservation: firstReservation,
+		life: life, config: config, cluster: cluster, mount: mount, wishes: make(chan demand, 1), reservation: firstReservation, listable: maxListable,
 		changing: make(map[uint64]int), lostInodes: make(map[uint64]bool),
 	}
 }
@@ -119,140 +103,87 @@ func within(name, top string) bool {
 	return top == "/" || name == top || strings.HasPrefix(name, top+"/")
 }
 
-func commonAncestor(a, b string) string {
-	for !within(b, a) {
-		a = path.Dir(a)
-	}
-	return a
+// moment is a time on two clocks. The monotonic clock of a virtual machine stands still during a pause, after
+// which many hypervisors advance its wall clock. The wall clock alone would not do: it can be set back.
+type moment struct {
+	boot time.Duration // of Config.Clock
+	wall time.Time     // without a monotonic reading
 }
 
-// usable returns the delegation if it can be relied on now, else nil. The caller holds mu.
-func (d *Delegator) usable() *delegation {
-	if g := d.held; g != nil && !g.retiring && d.config.Clock() < g.until {
-		return g
+func (d *Delegator) now() moment { return moment{d.config.Clock(), time.Now().Round(0)} }
+
+// usable tells whether a delegation, which may be nil, can be relied on now. The caller holds mu, as for the next three.
+func (d *Delegator) usable(g *delegation) bool {
+	if g == nil || g.retiring {
+		return false
+	}
+	now := d.now()
+	return max(now.boot-g.renewed.boot, now.wall.Sub(g.renewed.wall)) < d.config.DelegationTime
+}
+
+// reliable returns a delegation that matches and can be relied on now, or nil.
+func (d *Delegator) reliable(match func(*delegation) bool) *delegation {
+	for _, g := range d.held {
+		if match(g) && d.usable(g) {
+			return g
+		}
 	}
 	return nil
 }
 
-// note counts an operation that a delegation would make faster.
-func (d *Delegator) note(at inodes.Place, write bool) {
-	write = write && d.config.Writeback
-	dir, now := at.Path, time.Now()
-	if at.Name != "" {
-		dir = path.Dir(dir)
+// writer returns the write delegation, also if it is being returned, or nil.
+func (d *Delegator) writer() *delegation {
+	if i := slices.IndexFunc(d.held, func(g *delegation) bool { return g.write }); i >= 0 {
+		return d.held[i]
 	}
-	if !at.Attached || at.InSnapshot() || !path.IsAbs(dir) {
-		return
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.worked.add(dir, write)
-	if g := d.held; g != nil && !g.retiring && within(dir, g.top) {
-		g.used = now
-		if g.write || !write {
-			return
-		}
-	}
-	m := &d.demand
-	if m.count == 0 || now.Sub(m.latest) > demandGap {
-		*m = demand{began: now}
-	}
-	if m.count <= d.config.AskAfter/2 { // the first ones often lead to where the work is
-		m.top = dir
-	}
-	m.top, m.write, m.dir, m.latest = commonAncestor(m.top, dir), m.write || write, dir, now
-	m.count++
-	if m.count == d.config.AskAfter {
-		select {
-		case d.wishes <- *m:
-		default:
-		}
-		m.count = 0
-	}
+	return nil
 }
 
-// choices returns what to ask for, the best first.
-func (d *Delegator) choices(m demand) []wish {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.DeleteFunc(d.candidates(m), func(w wish) bool { return w.top != m.dir && !d.worked.justifies(w) })
+// retireAll is retire for all that are held, and returns those.
+func (d *Delegator) retireAll() []*delegation {
+	for _, g := range d.held {
+		d.retire(g)
+	}
+	return slices.Clone(d.held)
 }
 
-// candidates widens the delegation when work moves on. The caller holds mu.
-func (d *Delegator) candidates(m demand) (all []wish) {
-	if d.suspended > 0 || time.Since(d.doubted) < doubtFor {
+// makeWay retires the delegations whose place a new one takes, and returns them. The caller holds mu.
+func (d *Delegator) makeWay(w wish) (old []*delegation) {
+	if d.config.Writeback {
+		return d.retireAll()
+	}
+	for _, g := range d.held {
+		if within(g.top, w.top) || within(w.top, g.top) {
+			d.retire(g)
+			old = append(old, g)
+		}
+	}
+	if g := d.displaced(); g != nil {
+		d.retire(g)
+	}
+	return old
+}
+
+// displaced returns the delegation that must go before another is held, or nil if there is room. The caller holds mu.
+func (d *Delegator) displaced() *delegation {
+	inUse := slices.DeleteFunc(slices.Clone(d.held), func(g *delegation) bool { return g.retiring })
+	if len(inUse) == 0 || len(inUse) < maxHeld && !d.config.Writeback {
 		return nil
 	}
-	if g := d.held; g != nil && !g.retiring {
-		if within(m.top, g.top) && (g.write || !m.write) {
-			return nil
-		}
-		if time.Since(g.used) < demandGap {
-			all = append(all, wish{commonAncestor(g.top, m.top), g.write || m.write})
-		}
-		switch inUse := g.used.After(m.began); {
-		case inUse && m.write && !g.write:
-			return append(all, m.wish, wish{m.dir, true})
-		case inUse:
-			return all
-		}
-	}
-	return append(all, m.wish, wish{m.dir, m.write}, wish{m.top, false}, wish{m.dir, false})
+	return slices.MinFunc(inUse, func(a, b *delegation) int { return a.used.Compare(b.used) })
 }
 
-// Run asks for delegations until the mount ends.
-func (d *Delegator) Run() {
-	refused := make(map[wish]time.Time)
-	for {
-		select {
-		case <-d.life.Done():
-			return
-		case m := <-d.wishes:
-			if d.askForOne(d.choices(m), refused) {
-				continue
-			}
-			_ = dfs.Sleep(d.life, demandGap)
-			for w, since := range refused {
-				if time.Since(since) > refusedFor {
-					delete(refused, w)
-				}
-			}
-		}
-	}
-}
-
-// askForOne returns false if the cluster has granted none of some choices.
-func (d *Delegator) askForOne(choices []wish, refused map[wish]time.Time) bool {
-	asked := false
-	for _, w := range choices {
-		if time.Since(refused[w]) < refusedFor {
-			continue
-		}
-		asked = true
-		err := d.ask(w)
-		if err == nil {
-			return true
-		}
-		d.config.Log.Debug("a delegation was not granted", "path", w.top, "write", w.write, "error", err)
-		if Unanswered(err) {
-			break
-		}
-		refused[w] = time.Now()
-	}
-	return !asked
-}
-
-// ask replaces the delegation that is held by a new one.
+// ask gets a delegation.
 func (d *Delegator) ask(w wish) error {
 	d.mu.Lock()
-	if d.acting != d.session {
+	if d.acting != d.session || d.session == 0 {
 		d.mu.Unlock()
 		return nil // the next demand asks, for the new session
 	}
 	reserved := d.reservation
 	d.outstanding++
 	d.mu.Unlock()
-	sent := d.config.Clock()
+	sent := d.now()
 	granted, err := d.cluster.Delegate(d.life, w.top, w.write, reserved)
 	if err != nil {
 		d.settle()
@@ -260,13 +191,13 @@ func (d *Delegator) ask(w wish) error {
 	}
 	g := &delegation{
 		Delegation: granted, wish: w, subtree: newSubtree(granted.Index), queue: newQueue(granted.FirstInode, reserved),
-		closing: make(map[*LateClose]bool), until: sent + d.config.DelegationTime, used: time.Now(), retired: make(chan struct{}), returned: make(chan struct{}),
+		closing: make(map[*LateClose]bool), renewed: sent, used: time.Now(), retired: make(chan struct{}), returned: make(chan struct{}),
 	}
 	d.config.Go(func() { d.renew(g) })
 	d.mu.Lock()
-	old := d.retire(d.held)
+	replaced := d.makeWay(w)
 	d.mu.Unlock()
-	if old != nil {
+	for _, old := range replaced {
 		<-old.retired
 	}
 	d.mu.Lock()
@@ -275,7 +206,7 @@ func (d *Delegator) ask(w wish) error {
 		d.retire(g)
 		return nil
 	}
-	d.held = g
+	d.held = append(d.held, g)
 	d.config.Log.Debug("a delegation was granted", "path", w.top, "write", w.write)
 	if g.write {
 		d.config.Go(func() { d.send(g) })
@@ -286,12 +217,12 @@ func (d *Delegator) ask(w wish) error {
 // renew goes on while a delegation is being returned: the leader waits longer for a holder that it hears from.
 func (d *Delegator) renew(g *delegation) {
 	for d.life.Err() == nil && !isClosed(g.returned) {
-		sent := d.config.Clock()
+		sent := d.now()
 		recalled, err := d.cluster.RenewDelegation(d.life, g.Token, renewalWait)
 		ended := err != nil && !passing(err)
 		d.mu.Lock()
 		if err == nil && !recalled {
-			g.until = sent + d.config.DelegationTime
+			g.renewed = sent
 		}
 		if recalled || ended || time.Since(g.used) > idleFor {
 			d.retire(g)
@@ -314,10 +245,10 @@ func Unanswered(err error) bool {
 // passing tells whether the same request may succeed later.
 func passing(err error) bool { return Unanswered(err) || errors.Is(err, client.ErrOverLimit) }
 
-// retire stops all use of a delegation, which may be nil, and begins to return it. The caller holds mu.
-func (d *Delegator) retire(g *delegation) *delegation {
-	if g == nil || g.retiring {
-		return g
+// retire stops all use of a delegation, and begins to return it. The caller holds mu.
+func (d *Delegator) retire(g *delegation) {
+	if g.retiring {
+		return
 	}
 	g.retiring = true
 	g.kick()
@@ -330,16 +261,13 @@ func (d *Delegator) retire(g *delegation) *delegation {
 			stored = d.await(d.life, g, func() bool { return len(g.operations) == 0 }) == nil
 		}
 		d.mu.Lock()
-		if d.held == g {
-			d.held = nil
-		}
+		d.held = slices.DeleteFunc(d.held, func(other *delegation) bool { return other == g })
 		d.mu.Unlock()
 		d.mount.PinReaders() // files that were opened without asking have no layout yet
 		close(g.retired)
 		d.release(g)
 		d.settle()
 	})
-	return g
 }
 
 // release returns a delegation. That goes on for a moment after the mount has ended.
@@ -364,6 +292,9 @@ func (d *Delegator) settle() {
 
 // SetSession is told of the mount's session, or of 0 for none.
 func (d *Delegator) SetSession(token uint64) {
+	if d.config.Off { // the client may have other users
+		return
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.session = token
@@ -378,14 +309,14 @@ func (d *Delegator) followSession() {
 		return
 	}
 	if d.outstanding > 0 {
-		d.retire(d.held)
+		d.retireAll()
 		return
 	}
 	d.acting = d.session
 	d.cluster.ActAs(d.session)
 }
 
-// Suspend returns the delegation, and takes none until resume is called. It comes before a change that a
+// Suspend returns all delegations, and takes none until resume is called. It comes before a change that a
 // subtree cannot follow.
 func (d *Delegator) Suspend(ctx context.Context) (resume func(), _ error) {
 	resume = func() {
@@ -395,16 +326,16 @@ func (d *Delegator) Suspend(ctx context.Context) (resume func(), _ error) {
 	}
 	d.mu.Lock()
 	d.suspended++
-	g := d.retire(d.held)
-	if g == nil {
-		d.mu.Unlock()
-		return resume, nil
-	}
-	lasting := g.refusals.lasting
+	all := d.retireAll()
 	d.mu.Unlock()
-	if err := d.waitFor(ctx, g, g.retired, lasting); err != nil {
-		resume()
-		return nil, err
+	for _, g := range all {
+		d.mu.Lock()
+		lasting := g.refusals.lasting
+		d.mu.Unlock()
+		if err := d.waitFor(ctx, g, g.retired, lasting); err != nil {
+			resume()
+			return nil, err
+		}
 	}
 	return resume, nil
 }
@@ -414,7 +345,7 @@ func (d *Delegator) Suspend(ctx context.Context) (resume func(), _ error) {
 func (d *Delegator) doubt(ctx context.Context, err error) {
 	if err != nil && (Unanswered(err) || ctx.Err() != nil || errors.Is(err, client.ErrInternal)) {
 		d.doubted = time.Now()
-		d.retire(d.held)
+		d.retireAll()
 	}
 }
 
@@ -435,29 +366,34 @@ func (d *Delegator) Alone(ctx context.Context, change func() error) error {
 // Status is the state of a Delegator at one moment, for tests.
 type Status struct {
 	Session uint64 // that requests name
-	Token   uint64 // of the delegation that is held; 0 for none
+	Token   uint64 // of the newest delegation that is held; 0 for none
 	Top     string
 	Write   bool
 	Usable  bool
 	Queue   []client.Operation
 	Closing int // late closes
+
+	reliable []wish // of all delegations
 }
 
 // Covers tells whether a path of the cluster is under a delegation that can be relied on.
 func (s Status) Covers(name string, write bool) bool {
-	return s.Usable && within(name, s.Top) && (s.Write || !write)
+	return slices.ContainsFunc(s.reliable, func(w wish) bool { return w.covers(wish{name, write}) })
 }
 
 // Status returns the present one.
 func (d *Delegator) Status() Status {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	g := d.held
-	if g == nil {
-		return Status{Session: d.acting}
+	status := Status{Session: d.acting}
+	for _, g := range d.held {
+		status = Status{
+			Session: d.acting, Token: g.Token, Top: g.top, Write: g.write, Usable: d.usable(g),
+			Queue: slices.Clone(g.operations), Closing: len(g.closing), reliable: status.reliable,
+		}
+		if status.Usable {
+			status.reliable = append(status.reliable, g.wish)
+		}
 	}
-	return Status{
-		Session: d.acting, Token: g.Token, Top: g.top, Write: g.write, Usable: d.usable() != nil,
-		Queue: slices.Clone(g.operations), Closing: len(g.closing),
-	}
+	return status
 }

@@ -20,6 +20,7 @@ type Config struct {
 	Clock   func() time.Duration // monotonic; it must count while the machine is suspended
 	Outages *outage.Monitor      // hears of batches that have outlasted their timeout
 
+	Off       bool // take no delegation, and pass all calls on
 	Writeback bool // take write delegations too
 
 	// For tests; 0 means the default.
@@ -47,26 +48,4 @@ type Mount interface {
 	PinReaders()
 	// Lost is told of an operation that was dropped, and whether that was to make the inode. It must not call the Delegator.
 	Lost(at client.Ref, made bool)
-}
-
-// Namespace is the cluster as a mount sees it: through a Delegator, which documents the methods, or a PassThrough.
-type Namespace interface {
-	inodes.Namespace
-	Run()
-	SetSession(token uint64)
-
-	Knows(dir uint64) bool
-	Open(ctx context.Context, at inodes.Place) (_ client.Entry, done func())
-	Writable(inode uint64) (covered, quota bool)
-
-	Commit(ctx context.Context, inode uint64, send func(client.Operations) (client.Committed, error)) error
-	BeginClose(at client.Ref, size int64, changed time.Time) *LateClose
-	Alone(ctx context.Context, change func() error) error
-	Suspend(ctx context.Context) (resume func(), _ error)
-
-	Flush(ctx context.Context) error
-	FlushInode(ctx context.Context, inode uint64) error
-	Drain(ctx context.Context) error
-	BeforeRemove(ctx context.Context) error
-	WasLost(inode uint64) bool
 }

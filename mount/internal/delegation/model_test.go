@@ -46,7 +46,9 @@ type world struct {
 }
 
 // inWorld runs a test in virtual time, with the shipped defaults.
-func inWorld(t *testing.T, seed uint64, test func(*world)) {
+func inWorld(t *testing.T, seed uint64, test func(*world)) { inWorldWith(t, seed, true, test) }
+
+func inWorldWith(t *testing.T, seed uint64, writeback bool, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, end := context.WithCancel(t.Context())
 		c := &fakeCluster{t: t, random: rand.New(rand.NewPCG(seed, 1)), tree: newTree(), lastID: topInode, leases: make(map[uint64]*fakeLease), replays: true}
@@ -54,7 +56,7 @@ func inWorld(t *testing.T, seed uint64, test func(*world)) {
 		w.counts = make(map[string]int)
 		began := time.Now()
 		clock := func() time.Duration { return time.Since(began) }
-		w.Delegator = New(ctx, c, c, Config{Log: hclog.NewNullLogger(), Go: w.running.Go, Clock: clock, Outages: new(outage.Monitor), Writeback: true})
+		w.Delegator = New(ctx, c, c, Config{Log: hclog.NewNullLogger(), Go: w.running.Go, Clock: clock, Outages: new(outage.Monitor), Writeback: writeback})
 		w.SetSession(w.session)
 		w.running.Go(w.Run)
 		defer w.running.Wait()
@@ -401,8 +403,12 @@ func TestModel(t *testing.T) {
 	counts := make(map[string]int)
 	for seed := first; seed < first+uint64(*seedsFlag); seed++ {
 		passed := t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) {
-			inWorld(t, seed, func(w *world) {
+			inWorldWith(t, seed, seed%3 > 0, func(w *world) {
 				w.counts = counts
+				if !w.config.Writeback { // no delegation widens to the root of the cluster
+					w.existing(0, "second")
+					w.existing(0, "third")
+				}
 				for step := 0; step < 150 && !w.t.Failed(); step++ {
 					w.step()
 				}
@@ -414,7 +420,7 @@ func TestModel(t *testing.T) {
 		}
 	}
 	t.Logf("from seed %d: %v", first, counts)
-	for _, what := range []string{"queued", "late closes", "refusals", "losses"} {
+	for _, what := range []string{"queued", "late closes", "refusals", "losses", "several delegations"} {
 		if *seedsFlag >= 100 && counts[what] == 0 {
 			t.Errorf("no seed has had %s", what)
 		}
@@ -433,6 +439,9 @@ func (w *world) step() {
 	}
 	if len(w.Status().Queue) > 0 {
 		w.counts["queued"]++
+	}
+	if len(w.Status().reliable) > 1 {
+		w.counts["several delegations"]++
 	}
 	c := w.cluster
 	c.locked(func() {

@@ -207,7 +207,7 @@ func (d *Delegator) FlushInode(ctx context.Context, inode uint64) error {
 
 func (d *Delegator) flushSome(ctx context.Context, count func(*delegation) int) error {
 	d.mu.Lock()
-	g := d.held
+	g := d.writer()
 	if g == nil {
 		d.mu.Unlock()
 		return nil
@@ -242,23 +242,30 @@ func (d *Delegator) Commit(ctx context.Context, inode uint64, send func(client.O
 	return d.sendCommit(ctx, inode, nil, client.Operations{}, send)
 }
 
-// sendCommit has the subtree follow a commit. The batch is of the delegation carrying, which is nil without one.
+// sendCommit has the subtrees follow a commit. The batch is of the delegation carrying, which is nil without one.
 func (d *Delegator) sendCommit(ctx context.Context, inode uint64, carrying *delegation, batch client.Operations, send func(client.Operations) (client.Committed, error)) error {
+	d.mu.Lock()
+	d.underWay++
+	d.mu.Unlock()
 	committed, err := send(batch)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.underWay--
 	if carrying != nil {
 		carrying.finish(committed.Applied)
 	}
 	d.doubt(ctx, err)
-	switch g := d.held; {
-	case g == nil || err != nil:
-	case committed.File.Inode == 0 || g.concerning(inode) > 0: // the subtree cannot follow
-		d.retire(g)
-	default:
-		g.absorb(committed.File)
+	if err != nil {
+		return err
 	}
-	return err
+	for _, g := range d.held {
+		if committed.File.Inode == 0 || g.concerning(inode) > 0 { // the subtree cannot follow
+			d.retire(g)
+		} else {
+			g.absorb(committed.File)
+		}
+	}
+	return nil
 }
 
 // attach returns the operations that the commit of an inode is to carry, and their delegation; or none, when all of
@@ -267,7 +274,7 @@ func (d *Delegator) attach(ctx context.Context, inode uint64) (*delegation, clie
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for {
-		g := d.held
+		g := d.writer()
 		switch {
 		case d.lostInodes[inode]:
 			return nil, client.Operations{}, ErrLost

@@ -17,7 +17,9 @@ import (
 
 const (
 	maxListedPages   = 16      // of one directory; a longer one is left to the cluster
-	maxSubtreeInodes = 1 << 17 // after which the delegation is returned
+	maxSubtreeInodes = 1 << 17 // of all subtrees; then the delegation of the largest is returned
+	// A call earns the listing of so many names, which costs less than the request that the call would take.
+	listablePerCall, maxListable = 16, 1 << 15
 )
 
 // errNoName is what the cluster would say.
@@ -144,13 +146,30 @@ func (s *subtree) spoil(dirs []uint64) {
 	}
 }
 
-// fill has the subtree learn a directory, if that is in it. After a failure the caller asks the cluster, and is told.
-func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) {
+// fillAround is fill for a call that needs one name of a directory. It lists only as much as calls have earned:
+// a program that picks single files from many long directories is served faster by the cluster.
+func (d *Delegator) fillAround(ctx context.Context, at inodes.Place) {
 	d.mu.Lock()
-	g := d.usable()
-	if g == nil || !within(dirPath, g.top) || inodes.SnapshotOf(dirPath) != "" || d.changing[id] > 0 {
-		d.mu.Unlock()
+	earned := d.listable > 0
+	d.mu.Unlock()
+	if !earned || at.Name == "" || at.InSnapshot() {
 		return
+	}
+	if listed := d.fill(ctx, at.Dir, path.Dir(at.Path)); listed > 0 {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.listable -= listed
+	}
+}
+
+// fill has a subtree learn a directory, if that is in one, and returns how many names it has listed for that.
+// After a failure the caller asks the cluster, and is told.
+func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) (listed int) {
+	d.mu.Lock()
+	g := d.reliable(func(g *delegation) bool { return within(dirPath, g.top) })
+	if g == nil || inodes.SnapshotOf(dirPath) != "" || d.changing[id] > 0 {
+		d.mu.Unlock()
+		return 0
 	}
 	_, known := g.dirs[id]
 	f, begun := g.listing[id]
@@ -175,9 +194,20 @@ func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) {
 		if err == nil && !f.spoiled {
 			g.learn(id, all)
 		}
-		if len(g.inodes) > maxSubtreeInodes {
-			d.retire(g)
-		}
+		d.boundMemory()
+		listed = len(all.Inodes)
+	}
+	return listed
+}
+
+// boundMemory follows the growth of a subtree. The caller holds mu.
+func (d *Delegator) boundMemory() {
+	total := 0
+	for _, g := range d.held {
+		total += len(g.inodes)
+	}
+	if total > maxSubtreeInodes {
+		d.retire(slices.MaxFunc(d.held, func(a, b *delegation) int { return len(a.inodes) - len(b.inodes) }))
 	}
 }
 

@@ -19,12 +19,13 @@ var valued = []string{"attr-timeout", "commit-interval", "cache-size", "spool-si
 
 // Mount says how a volume is mounted. It travels to the mounter and is stored there, so its fields keep their meaning.
 type Mount struct {
-	ReadOnly    bool              `json:"read_only,omitempty"`
-	NoExec      bool              `json:"noexec,omitempty"`
-	Exclusive   bool              `json:"exclusive,omitempty"`
-	Delegations bool              `json:"delegations,omitempty"`
-	Writeback   bool              `json:"writeback,omitempty"`
-	Values      map[string]string `json:"values,omitempty"` // by the names in valued
+	ReadOnly      bool              `json:"read_only,omitempty"`
+	NoExec        bool              `json:"noexec,omitempty"`
+	Exclusive     bool              `json:"exclusive,omitempty"`
+	Delegations   bool              `json:"delegations,omitempty"`
+	NoDelegations bool              `json:"no_delegations,omitempty"`
+	Writeback     bool              `json:"writeback,omitempty"`
+	Values        map[string]string `json:"values,omitempty"` // by the names in valued
 }
 
 // Capability is a parsed csi.VolumeCapability.
@@ -74,6 +75,10 @@ func (m *Mount) add(option string) error {
 	if option == "" || fstab.Ignores(name) {
 		return nil
 	}
+	if option == "delegations=false" {
+		m.Delegations, m.NoDelegations = false, true
+		return nil
+	}
 	name = strings.ReplaceAll(name, "_", "-")
 	set, isSwitch := map[string]func(){
 		"ro":          func() { m.ReadOnly = true },
@@ -81,7 +86,7 @@ func (m *Mount) add(option string) error {
 		"rw":          func() { m.ReadOnly = false },
 		"noexec":      func() { m.NoExec = true },
 		"exec":        func() { m.NoExec = false },
-		"delegations": func() { m.Delegations = true },
+		"delegations": func() { m.Delegations, m.NoDelegations = true, false },
 		"writeback":   func() { m.Writeback = true },
 		"allow-other": func() {}, // every volume has it
 	}[name]
@@ -91,7 +96,7 @@ func (m *Mount) add(option string) error {
 	case isSwitch:
 		set()
 	case !slices.Contains(valued, name):
-		return plugin.Invalid("unknown mount option %.80q; there are ro, noexec, delegations, writeback, %s", name, strings.Join(valued, ", "))
+		return plugin.Invalid("unknown mount option %.80q; there are ro, noexec, delegations, delegations=false, writeback, %s", name, strings.Join(valued, ", "))
 	case value == "":
 		return plugin.Invalid("the mount option %s needs a value: %[1]s=VALUE", name)
 	case m.Values == nil:
@@ -104,7 +109,10 @@ func (m *Mount) add(option string) error {
 
 // Flags returns those of 'dfs mount'.
 func (m Mount) Flags() (flags []string, err error) {
-	for flag, set := range map[string]bool{"--read-only": m.ReadOnly, "--noexec": m.NoExec, "--exclusive": m.Exclusive, "--delegations": m.Delegations, "--writeback": m.Writeback} {
+	for flag, set := range map[string]bool{
+		"--read-only": m.ReadOnly, "--noexec": m.NoExec, "--exclusive": m.Exclusive,
+		"--delegations": m.Delegations, "--delegations=false": m.NoDelegations, "--writeback": m.Writeback,
+	} {
 		if set {
 			flags = append(flags, flag)
 		}

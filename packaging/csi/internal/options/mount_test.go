@@ -16,7 +16,9 @@ func TestOptionsOfFstab(t *testing.T) {
 		"read-only,delegations,attr_timeout=0s":         "--attr-timeout=0s --delegations --read-only --timeout=10m",
 		"allow_setid":                                   "refused",
 		"exclusive":                                     "refused",
-		"delegations=false":                             "refused",
+		"writeback=false":                               "refused",
+		"delegations,delegations=false":                 "--delegations=false --timeout=10m",
+		"delegations=false,delegations":                 "--delegations --timeout=10m",
 	} {
 		capability, err := ParseCapability(&csi.VolumeCapability{
 			AccessType: &csi.VolumeCapability_Mount{Mount: &csi.VolumeCapability_MountVolume{MountFlags: []string{options}}},

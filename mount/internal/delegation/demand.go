@@ -1,0 +1,160 @@
+//go:build linux
+
+package delegation
+
+import (
+	"errors"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+)
+
+const (
+	defaultAskAfter = 8           // operations in a row that no delegation covers
+	demandGap       = time.Second // after which operations are not in a row any more
+	// A subtree that was refused is asked for again after these times. A refusal costs no log entry.
+	readRefusedFor, writeRefusedFor = time.Second, 10 * time.Second
+)
+
+// wish is a delegation to ask for.
+type wish struct {
+	top   string
+	write bool
+}
+
+func (w wish) covers(other wish) bool { return within(other.top, w.top) && (w.write || !other.write) }
+
+// demand is the latest operations that no delegation has covered.
+type demand struct {
+	wish
+	count         int
+	dir           string // of the last
+	began, latest time.Time
+}
+
+func commonAncestor(a, b string) string {
+	for !within(b, a) {
+		a = path.Dir(a)
+	}
+	return a
+}
+
+// holds tells whether a wish is fulfilled. The caller holds mu.
+func (d *Delegator) holds(w wish) bool {
+	return slices.ContainsFunc(d.held, func(g *delegation) bool { return !g.retiring && g.covers(w) })
+}
+
+// note counts an operation that a delegation would make faster.
+func (d *Delegator) note(at inodes.Place, write bool) {
+	write = write && d.config.Writeback
+	dir, now := at.Path, time.Now()
+	if at.Name != "" {
+		dir = path.Dir(dir)
+	}
+	if d.config.Off || !at.Attached || at.InSnapshot() || !path.IsAbs(dir) {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.worked.add(dir, write)
+	d.listable = min(d.listable+listablePerCall, maxListable)
+	for _, g := range d.held {
+		if within(dir, g.top) {
+			g.used = now
+		}
+	}
+	if d.holds(wish{dir, write}) {
+		return
+	}
+	m := &d.demand
+	if m.count == 0 || now.Sub(m.latest) > demandGap {
+		*m = demand{began: now}
+	}
+	if m.count <= d.config.AskAfter/2 { // the first ones often lead to where the work is
+		m.top = dir
+	}
+	m.top, m.write, m.dir, m.latest = commonAncestor(m.top, dir), m.write || write, dir, now
+	m.count++
+	if m.count == d.config.AskAfter {
+		select {
+		case d.wishes <- *m:
+		default:
+		}
+		m.count = 0
+	}
+}
+
+// choices returns what to ask for, the best first.
+func (d *Delegator) choices(m demand) []wish {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.DeleteFunc(d.candidates(m), func(w wish) bool { return w.top != m.dir && !d.worked.justifies(w) || d.holds(w) })
+}
+
+// candidates widens a delegation when work moves on. The caller holds mu.
+func (d *Delegator) candidates(m demand) (all []wish) {
+	if d.suspended > 0 || time.Since(d.doubted) < doubtFor || d.holds(m.wish) {
+		return nil
+	}
+	for _, g := range d.held {
+		if !g.retiring && time.Since(g.used) < demandGap {
+			all = append(all, wish{commonAncestor(g.top, m.top), g.write || m.write})
+		}
+	}
+	if g := d.displaced(); g != nil {
+		// A reader who goes from directory to directory would cost two log entries for each.
+		inUse := g.used.After(m.began) || !d.config.Writeback && time.Since(g.used) < demandGap
+		switch {
+		case inUse && m.write && !g.write:
+			return append(all, m.wish, wish{m.dir, true})
+		case inUse:
+			return all
+		}
+	}
+	return append(all, m.wish, wish{m.dir, m.write}, wish{m.top, false}, wish{m.dir, false})
+}
+
+// Run asks for delegations until the mount ends.
+func (d *Delegator) Run() {
+	refused := make(map[wish]time.Time) // until when
+	for {
+		select {
+		case <-d.life.Done():
+			return
+		case m := <-d.wishes:
+			maps.DeleteFunc(refused, func(_ wish, until time.Time) bool { return !time.Now().Before(until) })
+			if !d.askForOne(d.choices(m), refused) {
+				_ = dfs.Sleep(d.life, demandGap)
+			}
+		}
+	}
+}
+
+// askForOne returns false if the cluster has granted none of some choices.
+func (d *Delegator) askForOne(choices []wish, refused map[wish]time.Time) bool {
+	asked := false
+	for _, w := range choices {
+		if _, waits := refused[w]; waits {
+			continue
+		}
+		asked = true
+		err := d.ask(w)
+		if err == nil {
+			return true
+		}
+		d.config.Log.Debug("a delegation was not granted", "path", w.top, "write", w.write, "error", err)
+		if Unanswered(err) || errors.Is(err, client.ErrConflict) { // no other choice would fare better
+			break
+		}
+		refused[w] = time.Now().Add(readRefusedFor)
+		if w.write {
+			refused[w] = time.Now().Add(writeRefusedFor)
+		}
+	}
+	return !asked
+}

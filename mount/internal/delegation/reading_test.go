@@ -1,0 +1,175 @@
+//go:build linux
+
+package delegation
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+)
+
+// inDefaultWorld is inWorld for a mount that takes only read delegations.
+func inDefaultWorld(t *testing.T, test func(*world)) {
+	inWorldWith(t, 1, false, test)
+}
+
+// searchIn looks for a missing name in some directories in turn, for long enough to earn delegations.
+func (w *world) searchIn(dirs ...uint64) {
+	for range 4 * defaultAskAfter {
+		for _, dir := range dirs {
+			if _, err := w.Stat(w.ctx, w.place(dir, "missing")); client.CodeOf(err) != client.ErrNotFound {
+				w.t.Fatalf("a missing name: %v", err)
+			}
+			synctest.Wait()
+		}
+	}
+}
+
+func (w *world) covered(dirs []uint64) (count int) {
+	for _, dir := range dirs {
+		if w.Status().Covers(w.model.path(dir), false) {
+			count++
+		}
+	}
+	return count
+}
+
+func TestReaderHoldsEightSubtrees(t *testing.T) {
+	inDefaultWorld(t, func(w *world) {
+		var trees []uint64
+		for i := range maxHeld + 3 {
+			trees = append(trees, w.existing(topInode, fmt.Sprint(i)))
+		}
+		w.searchIn(trees[:2]...)
+		if w.covered(trees) != 2 {
+			w.t.Errorf("of two trees in use, %d are delegated", w.covered(trees))
+		}
+		w.searchIn(trees...)
+		newest := w.Status().Token
+		w.searchIn(trees...)
+		if w.covered(trees) != maxHeld || w.Status().Token != newest {
+			w.t.Errorf("of too many trees, %d are delegated, or they displace each other", w.covered(trees))
+		}
+		time.Sleep(demandGap)
+		late := w.existing(topInode, "late")
+		w.searchIn(late)
+		if w.covered([]uint64{late}) != 1 || w.covered(trees) != maxHeld-1 {
+			w.t.Error("a new tree has not taken the place of one that is idle")
+		}
+		w.searchIn(topInode, late, trees[0])
+		if held := w.Status().reliable; len(held) != 1 || held[0].top != "/top" {
+			w.t.Errorf("with work in their parent, the delegations are %v", held)
+		}
+	})
+}
+
+func TestDelegationEndsByEitherClock(t *testing.T) {
+	for name, pass := range map[string]func(*world){
+		"the wall clock": func(w *world) {
+			stopped := w.config.Clock()
+			w.mu.Lock()
+			w.config.Clock = func() time.Duration { return stopped }
+			w.mu.Unlock()
+			time.Sleep(client.DelegationTime)
+		},
+		"the monotonic clock": func(w *world) {
+			later := w.config.Clock() + client.DelegationTime
+			w.mu.Lock()
+			w.config.Clock = func() time.Duration { return later }
+			w.mu.Unlock()
+		},
+	} {
+		inDefaultWorld(t, func(w *world) {
+			w.searchIn(topInode)
+			w.cluster.locked(func() { w.cluster.cutUntil = time.Now().Add(time.Hour) })
+			if !w.Knows(topInode) {
+				w.t.Fatal("there is no delegation")
+			}
+			if pass(w); w.Knows(topInode) {
+				w.t.Errorf("the delegation is relied on after its time has passed on %s", name)
+			}
+		})
+	}
+}
+
+// informed is a mount that has heard of a log index.
+type informed struct {
+	Mount
+	latest uint64
+}
+
+func (m informed) LatestIndex() uint64 { return m.latest }
+
+// The node table keeps the answer with the higher index, and takes it to include all changes up to that.
+func TestIndexesClaimNoMoreThanIsKnown(t *testing.T) {
+	const latest = 1 << 30
+	inDefaultWorld(t, func(w *world) {
+		w.mount = informed{w.mount, latest}
+		top := w.placeOf(topInode)
+		outcome, err := w.SetAttributes(w.ctx, top, withMode("1"), nil)
+		if err != nil || outcome.Inodes[0].Index >= latest {
+			w.t.Errorf("without a delegation, an outcome would hide later changes of others: %+v, %v", outcome, err)
+		}
+		w.searchIn(topInode)
+		w.cluster.locked(func() { w.cluster.cutUntil = time.Now().Add(time.Second) })
+		var during client.Inode
+		w.running.Go(func() {
+			time.Sleep(time.Millisecond)
+			during, _ = w.Stat(w.ctx, top)
+		})
+		outcome, err = w.SetAttributes(w.ctx, top, withMode("2"), nil)
+		if err != nil || during.Inode != topInode || during.Index >= outcome.Inodes[0].Index {
+			w.t.Errorf("the answer %+v would hide the outcome %+v: %v", during, outcome, err)
+		}
+	})
+}
+
+// longDirectories counts the names that it lists, and has a thousand more in each directory.
+type longDirectories struct {
+	Cluster
+	listed *int
+}
+
+func (c longDirectories) List(dir inodes.Place, after string) inodes.Pager {
+	return longPager{c.Cluster.List(dir, after), c.listed}
+}
+
+type longPager struct {
+	inodes.Pager
+	listed *int
+}
+
+func (p longPager) Next(ctx context.Context) (client.InodePage, error) {
+	page, err := p.Pager.Next(ctx)
+	for i := range 1000 {
+		*p.listed++
+		page.Inodes = append(page.Inodes, client.Inode{Entry: client.Entry{Name: fmt.Sprint(i), Inode: uint64(1<<20 + *p.listed)}})
+	}
+	return page, err
+}
+
+func TestSingleLookupsListLittle(t *testing.T) {
+	const dirs = 200
+	inDefaultWorld(t, func(w *world) {
+		listed := 0
+		w.Delegator.cluster = longDirectories{w.cluster, &listed}
+		var all []uint64
+		for i := range dirs {
+			all = append(all, w.existing(topInode, fmt.Sprint("d", i)))
+		}
+		w.searchIn(topInode)
+		for _, dir := range all {
+			if _, err := w.Stat(w.ctx, w.place(dir, "missing")); client.CodeOf(err) != client.ErrNotFound {
+				w.t.Fatalf("a missing name: %v", err)
+			}
+		}
+		if most := maxListable + dirs*listablePerCall + 2000; listed > most || !w.Knows(all[0]) {
+			w.t.Errorf("%d lookups have listed %d names, want some and at most %d", dirs, listed, most)
+		}
+	})
+}
