@@ -6,7 +6,8 @@
 // changes nothing, and calls are linearizable. While a quorum is undisturbed, and after the faults,
 // it checks liveness: writes succeed within a bound, and repair ends.
 //
-// Every fourth history has readers beside a --writeback mount on a slow link (mount_test.go). Each
+// Every fourth history has readers beside a --writeback mount on a slow link (mount_test.go), and
+// another fourth a default mount that searches what another client changes (searcher_test.go). Each
 // ends with a disaster: machines are rolled back (rollback_test.go), or a namespace backup is
 // restored (restore_test.go). files_test.go has the model of what a file held at what time.
 //

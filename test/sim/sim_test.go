@@ -143,6 +143,11 @@ func (w *world) run() {
 		users.Go(func() { m.run(ctx, sync.OnceFunc(func() { close(hasBegun) })) })
 		<-hasBegun
 	}
+	if w.seed%4 == 1 {
+		s, hasBegun := w.newSearcher(), make(chan struct{})
+		users.Go(func() { s.run(ctx, sync.OnceFunc(func() { close(hasBegun) })) })
+		<-hasBegun
+	}
 	users.Go(func() { load.Run(ctx) })
 	for _, o := range []*owner{w.newOwner(1), w.newOwner(2)} {
 		users.Go(func() { o.run(ctx) })

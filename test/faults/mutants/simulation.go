@@ -14,6 +14,11 @@ func ofSimulation() []Mutant {
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `the trash holds 0 items|the cluster's time is off`,
 		},
 		{
+			Name:     "delegation-is-revoked-early",
+			Edits:    []Edit{{File: "namenode/duties/delegations.go", Old: "revokeAfter = 3 * time.Second", New: "revokeAfter = time.Second"}},
+			Scenario: "TestSimulation", Package: "test/sim", Symptom: `is older than a change that was acknowledged before it`,
+		},
+		{
 			Name:     "a-past-is-believed",
 			Edits:    []Edit{{File: "namenode/membership.go", Old: "return generation == n.meta.Current().Generation && n.group.Lacks(entry)", New: "return false"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `the cluster serves its past|which was rolled back`,
