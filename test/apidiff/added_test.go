@@ -19,6 +19,8 @@ var added = []struct{ pkg, names, reason string }{
 	{"namenode/namespace", "Config.Listened Namespace.Listened", "reads and saves get events only where somebody listens"},
 	{"gateway", "Exchange.ReserveCopy", "a copy of S3 needs a whole chunk, which an upload no longer owns"},
 	{"mount", "AddPlaceholder", "the flag --placeholder of the command calls it"},
+	{"mount", "Config.NoDelegations", "the flag --delegations=false of the command sets it"},
+	{"namenode/namespace", "Config.Audited Namespace.Audited", "a leader that writes an audit log grants a default mount no delegation"},
 	{"fsm", "State.BucketUsages", "the leader reports each bucket as metrics"},
 	{"fsm/tree", "BucketUsage Tree.BucketUsages", "the leader reports each bucket as metrics"},
 	{"datanode/chunkstore", "Peers Store.RemoveDirWith", "a drain asks the DataNode which chunks have no copy elsewhere"},
