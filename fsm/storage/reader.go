@@ -116,6 +116,22 @@ func (r Reader) ReportedBetween(num chunk.NodeNum, after, through dfs.ChunkID, f
 	})
 }
 
+// UnreportedBytes returns the size of a node's replicas that are known only from a commit. The free space
+// that the node has last reported may still include them. It looks at no more than so many replicas.
+func (r Reader) UnreportedBytes(num chunk.NodeNum, most int) (bytes int64) {
+	r.ledger.Unconfirmed.Ascend(Replica{Node: num}, func(waiting Replica) bool {
+		if waiting.Node != num || most == 0 {
+			return false
+		}
+		most--
+		if c, ok := r.ledger.Chunks.Get(waiting.Chunk); ok {
+			bytes += int64(c.Size)
+		}
+		return true
+	})
+	return bytes
+}
+
 // Empty tells whether nothing lies on the node: nothing that it reported itself,
 // and nothing that a commit named.
 func (r Reader) Empty(num chunk.NodeNum) bool {

@@ -3,6 +3,7 @@ package duties
 import (
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -25,6 +26,8 @@ type Flights struct {
 	orders  *orders   // copies take room, too
 	held    *HeldBack // may be nil
 	disks   *Disks
+
+	placedSinceRefresh atomic.Bool
 
 	mu       sync.Mutex
 	inFlight map[fsm.NodeNum]flight // guarded by mu, as are all below
@@ -50,6 +53,10 @@ func (f *Flights) forget(num fsm.NodeNum) {
 // So it is for a short time while erasure coding frees space.
 func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum, error) {
 	targets, err := f.place(request, moving)
+	if dfs.CodeOf(err) == dfs.NoSpace && f.placedSinceRefresh.Load() {
+		f.refresh() // what has arrived counts twice until then
+		targets, err = f.place(request, moving)
+	}
 	if dfs.CodeOf(err) != dfs.NoSpace || len(request.Exclude) > 0 {
 		return targets, err
 	}
@@ -109,6 +116,7 @@ func (f *Flights) place(request placement.Request, moving bool) ([][]fsm.NodeNum
 		return nil, err
 	}
 	f.fullAt = time.Time{}
+	f.placedSinceRefresh.Store(true)
 	targets := make([][]fsm.NodeNum, len(plan))
 	for i, nodes := range plan {
 		for _, num := range nodes {
@@ -151,19 +159,30 @@ func (f *Flights) view(shards map[fsm.NodeNum]int64) []placement.Node {
 	var nodes []placement.Node
 	f.Read(func(s *fsm.State) {
 		for _, node := range s.Nodes() {
+			free := freeNow(s, &node)
 			nodes = append(nodes, placement.Node{
 				Num: uint32(node.Num), ID: node.ID, Rack: node.Rack,
 				Live:     node.Liveness == fsm.Up,
 				Serving:  node.Service == fsm.InService,
 				Writable: node.Writable && node.URL != "",
-				Free:     node.Free,
-				InFlight: f.inFlight[node.Num].with(true, shards[node.Num]).kept(node.Free, ordered.stillToCopy(&node, s.Chunk)),
+				Free:     free,
+				InFlight: f.inFlight[node.Num].with(true, shards[node.Num]).kept(free, ordered.stillToCopy(&node, s.Chunk)),
 
 				EmptiestDisk: disks[node.Num].emptiest,
 			})
 		}
 	})
 	return nodes
+}
+
+// freeNow takes off what was committed since the last heartbeat, if a DataNode is nearly full. The last
+// chunks of a cluster fit only if the emptiest nodes get their share, and a burst can use up the others.
+func freeNow(s *fsm.State, node *fsm.Node) int64 {
+	const lastChunks = 256
+	if node.Free > lastChunks*dfs.DefaultChunkSize {
+		return node.Free
+	}
+	return max(0, node.Free-s.UnreportedBytes(node.Num, lastChunks))
 }
 
 // flight is what is on its way to a DataNode, in bytes: from uploads that store chunks,
@@ -181,6 +200,7 @@ func (f flight) kept(free, copying int64) int64 {
 
 // refresh counts anew what is on its way to each DataNode.
 func (f *Flights) refresh() {
+	f.placedSinceRefresh.Store(false)
 	now, running := time.Now(), f.running.Now()
 	inFlight := make(map[fsm.NodeNum]flight)
 	// Uploads may be many, and Apply must not wait.

@@ -224,9 +224,9 @@ func (p *planner) draw(chosen []int) int {
 	return picked
 }
 
-// chunks returns how many more a node has room for.
+// chunks returns how many more a node has room for. The chunk of a small file may turn out to be a whole one.
 func (p *planner) chunks(i int) float64 {
-	return float64(max(0, p.nodes[i].room()) / max(1, p.request.ChunkSize))
+	return float64(max(0, p.nodes[i].room()) / max(dfs.DefaultChunkSize, p.request.ChunkSize))
 }
 
 // share divides the room of the nodes that are not chosen, in chunks, by the replicas that are left to place.

@@ -25,6 +25,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm/tree", "BucketUsage Tree.BucketUsages", "the leader reports each bucket as metrics"},
 	{"datanode/chunkstore", "Peers Store.RemoveDirWith", "a drain asks the DataNode which chunks have no copy elsewhere"},
 	{"fsm/storage", "Reader.NextChunk", "a new leader holds back the chunks that an earlier one may have located"},
+	{"fsm/storage", "Reader.UnreportedBytes", "placement counts what was stored since the last heartbeat"},
 	{"namenode/duties", "Disks.BytesOnFailing Duties.Downloads", "package reclaim and the handlers of files use what the leader has heard"},
 	{"namenode/nodetable", "Leadership.Downloads", "it embeds the duties"},
 	{"namenode/reclaim", "Hold.Disks Hold.ForDownloads", "the leader tells the planner what only it knows"},

@@ -3,7 +3,9 @@ package simulation
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -44,5 +46,27 @@ func TestTheStatusJudgesTheSpaceByWhatANewFileNeeds(t *testing.T) {
 		b.must(err)
 		await(health.Roomy, "1")
 		b.must(upload("/report", client.UploadOptions{}))
+	})
+}
+
+// TestABurstFillsUnequalServers: all uploads come between two heartbeats, and each needs the largest server.
+func TestABurstFillsUnequalServers(t *testing.T) {
+	const chunk, files = 4 << 20, 12
+	virtual.Parallel(t, func(t *testing.T) {
+		server := Server{Disks: []int64{300 << 20}}
+		b := New(t, server, server, server, server)
+		b.WaitReady()
+		for i, chunks := range []int64{files, files / 3, files / 3, files / 3} {
+			b.FillDisk(b.Dirs(b.Servers()[i])[0], reserve+chunks*chunk+chunk/2)
+		}
+		time.Sleep(10 * time.Second) // for the heartbeats
+		c := b.Client()
+		content := make([]byte, chunk)
+		for i := range files {
+			_, err := c.Upload(t.Context(), fmt.Sprint("/", i), bytes.NewReader(content), client.UploadOptions{Size: chunk, Replication: new(2)})
+			if err != nil {
+				t.Fatalf("file %d of %d: %v", i+1, files, err)
+			}
+		}
 	})
 }
