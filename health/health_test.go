@@ -178,10 +178,7 @@ var cases = []struct {
 	{KeptAside, Healthy, func(s *Status) { s.Chunks.KeptAside = 2 }, "dfs admin kept"},
 	{ClusterFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Chunks.UnderReplicated, s.Chunks.Stuck = Full, 1, true }, "dfs trash empty"},
 	{ClusterNearFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Capacity.UsableFree = NearFull, 1<<40 }, "1.0 TiB free at 3 replicas"},
-	{ClusterNearFull, AtRisk, func(s *Status) {
-		s.Capacity.Fullness = NearFull
-		s.SilentMounts = []SilentMount{{Lease: 7, Owner: "host:/`rm`"}}
-	}, "\"host:/'rm'\" is silent, and keeps deleted files. If it will not come back, `dfs lock release 7`"},
+	{MountSilent, Healthy, func(s *Status) { s.SilentMounts = []SilentMount{{Lease: 7, Owner: "host:/`rm`"}} }, "\"host:/'rm'\" is silent"},
 	{ClusterFilling, Healthy, func(s *Status) { s.Capacity.FullAt = noon.Add(5 * day) }, "in 5 days"},
 	{GatewayFull, Healthy, reports(Server{TurnedAway: 3}), "dn2 is full, and has turned clients away 3 times"},
 	{GatewayDown, AtRisk, reports(Server{Gateways: []Gateway{{URL: "https://host2:9100", Problem: "no `secret`"}, {URL: "sftp://host2:22"}}}), "dn2 does not serve https://host2:9100: no 'secret'."},

@@ -72,6 +72,7 @@ const (
 	ClusterFull      Cause = "cluster_full"       // at risk: no 4 MiB chunk fits with the redundancy of `/`
 	ClusterNearFull  Cause = "cluster_near_full"  // at risk: 85 % of the capacity is used
 	ClusterFilling   Cause = "cluster_filling"    // notice: the cluster will be full within 14 days
+	MountSilent      Cause = "mount_silent"       // notice: a mount that is dead or cut off keeps the space of deleted files
 	ClusterOpen      Cause = "cluster_open"       // notice: separate daemons run with `-insecure`
 )
 
@@ -91,6 +92,7 @@ func (s *Status) Judge() {
 		j.dataNodes()
 		j.gateways()
 		j.room()
+		j.silentMounts()
 		j.limits()
 		j.repair()
 		j.belowPolicy()

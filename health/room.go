@@ -96,18 +96,22 @@ type SilentMount struct {
 
 func (j *judge) room() {
 	c := &j.Capacity
-	advice := []string{"Add a " + j.either("machine", "DataNode") + " or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty --all` frees what all users have deleted, for good."}
-	for _, m := range j.SilentMounts {
-		owner := strings.ReplaceAll(m.Owner, "`", "'") // backticks mark commands
-		advice = append(advice, fmt.Sprintf("The mount %.100q is silent, and keeps deleted files. If it will not come back, `dfs lock release %d` frees them.", owner, m.Lease))
-	}
+	advice := "Add a " + j.either("machine", "DataNode") + " or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty --all` frees what all users have deleted, for good."
 	switch {
 	case c.Fullness == Full:
-		j.add(ClusterFull, AtRisk, "", fmt.Sprintf("The cluster is full: no new file fits %s.", c.form("with")), advice...)
+		j.add(ClusterFull, AtRisk, "", fmt.Sprintf("The cluster is full: no new file fits %s.", c.form("with")), advice)
 	case c.Fullness == NearFull:
-		j.add(ClusterNearFull, AtRisk, "", fmt.Sprintf("The cluster is nearly full: it has %s.", c.Room()), advice...)
+		j.add(ClusterNearFull, AtRisk, "", fmt.Sprintf("The cluster is nearly full: it has %s.", c.Room()), advice)
 	case !c.FullAt.IsZero() && c.FullAt.Sub(j.Time) < fillsSoon:
-		j.add(ClusterFilling, Healthy, "", fmt.Sprintf("At last week's rate of growth, the cluster is full in %s.", Span(c.FullAt.Sub(j.Time).Seconds())), advice...)
+		j.add(ClusterFilling, Healthy, "", fmt.Sprintf("At last week's rate of growth, the cluster is full in %s.", Span(c.FullAt.Sub(j.Time).Seconds())), advice)
+	}
+}
+
+func (j *judge) silentMounts() {
+	for _, m := range j.SilentMounts {
+		owner := strings.ReplaceAll(m.Owner, "`", "'") // backticks mark commands
+		j.add(MountSilent, Healthy, "", fmt.Sprintf("The mount %.100q is silent, and keeps the space of deleted files that it had open.", owner),
+			fmt.Sprintf("If it will not come back, `dfs lock release %d` frees that space.", m.Lease))
 	}
 }
 

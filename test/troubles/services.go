@@ -320,6 +320,19 @@ func boundTroubles() []trouble {
 		finds:  []finding{{health.DedupIndexFull, health.Healthy, "dedup"}},
 		remedy: []step{look("dfs policy show", "/unique"), run("dfs policy set")},
 	}, {
+		name: "a mount dies with a deleted file open",
+		bring: func(s *scene) {
+			s.store("/scratch", 1<<20, 1)
+			dir, kill := s.Mount(s.Key("mounter", "write:/"))
+			f, err := os.Open(filepath.Join(dir, "scratch"))
+			s.must(err)
+			s.must(os.Remove(f.Name()))
+			kill()
+			_ = f.Close() // its mount is gone
+		},
+		finds:  []finding{{health.MountSilent, health.Healthy, "keeps the space of deleted files"}},
+		remedy: []step{run("dfs lock release")},
+	}, {
 		name: "files grow fast",
 		bring: func(s *scene) {
 			s.waitForStatus("the growth is seen", func(status *health.Status) bool {
