@@ -82,6 +82,9 @@ run_system() {
 suite clusters always any openssh-client postgresql rsync zstd
 run_clusters() { env -u DFS_BINARY -u MAKEFLAGS make -s test-clusters TEST_FLAGS="${TEST_FLAGS:-} ${FLAGS:-}"; }
 
+suite sim-dealt always any
+run_sim_dealt() { GOGC=400 go_test ./cmd/internal/simulation -run=TestEveryProcedureAndFault -deal -seed="${SEED:-1}"; }
+
 suite sim-daemons always any
 run_sim_daemons() { go_test ./test/sim -run=TestSimulation -seeds=50; }
 

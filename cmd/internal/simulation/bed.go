@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -38,6 +39,7 @@ type Server struct {
 	Day      time.Duration // the length of a day for lifecycle rules; 0 for a true one
 
 	StateBytes int64 // of memory for the namespace; 0 for the default
+	SystemDisk int64 // the free bytes of the disk of --dir; 0 for plenty
 }
 
 // Bed is a cluster of simulated machines s1, s2 and so on. Its methods are for the goroutine of
@@ -62,7 +64,8 @@ type host struct {
 	number  int
 	dir     string  // --dir
 	system  *disk   // that dir is on
-	disks   []*disk // for chunks
+	disks   []*disk // for chunks alone
+	hasData bool    // it keeps chunks in dir, too
 	process *process
 
 	clockOffset atomic.Int64 // a time.Duration
@@ -98,8 +101,8 @@ func (b *Bed) NewServer(server Server) string {
 	for b.exists(fmt.Sprint("s", number)) {
 		number++
 	}
-	h := &host{Server: server, id: fmt.Sprint("s", number), number: number}
-	h.system = b.mountDisk(h.id, systemDiskFree)
+	h := &host{Server: server, id: fmt.Sprint("s", number), number: number, hasData: len(server.Disks) == 0}
+	h.system = b.mountDisk(h.id, cmp.Or(server.SystemDisk, systemDiskFree))
 	h.dir = h.system.dir
 	b.hosts = append(b.hosts, h)
 	for _, free := range server.Disks {

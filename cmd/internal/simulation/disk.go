@@ -82,11 +82,18 @@ func (b *Bed) ForgetDisk(id, dir string) {
 	b.must(os.RemoveAll(dir))
 	h := b.host(id)
 	h.disks = slices.DeleteFunc(h.disks, func(d *disk) bool { return d.dir == dir })
+	if filepath.Dir(dir) == h.dir {
+		h.hasData = false
+	}
 }
 
-// Dirs returns the directories on the data disks of a server.
+// Dirs returns the data directories of a server.
 func (b *Bed) Dirs(id string) (dirs []string) {
-	for _, d := range b.host(id).disks {
+	h := b.host(id)
+	if h.hasData {
+		dirs = append(dirs, filepath.Join(h.dir, "data"))
+	}
+	for _, d := range h.disks {
 		dirs = append(dirs, d.dir)
 	}
 	return dirs
@@ -124,9 +131,9 @@ func (d *disk) setFault(fault error) {
 	d.fault = fault
 }
 
-// isLocked tells whether a DataNode has the directory open.
-func (d *disk) isLocked() bool {
-	lock, err := os.Open(filepath.Join(d.dir, "lock"))
+// isLocked tells whether a DataNode has a directory open.
+func isLocked(dir string) bool {
+	lock, err := os.Open(filepath.Join(dir, "lock"))
 	if err != nil {
 		return false // it was never used, or is away
 	}

@@ -39,7 +39,11 @@ func (b *scenarioBed) Join(machine scenario.Machine) string {
 	server.Rack = machine.Rack
 	server.Flags = machine.Flags
 	for _, room := range machine.Rooms {
-		server.Disks = append(server.Disks, reserve+room)
+		if machine.DefaultLayout {
+			server.SystemDisk = reserve + room
+		} else {
+			server.Disks = append(server.Disks, reserve+room)
+		}
 	}
 	return b.AddServer(server)
 }

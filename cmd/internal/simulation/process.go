@@ -68,6 +68,7 @@ func (b *Bed) StartServer(id string, args ...string) {
 	}
 	h := b.host(id)
 	b.reap(h)
+	b.must(h.system.boot())
 	for _, d := range h.disks {
 		b.must(d.boot())
 	}
@@ -187,7 +188,7 @@ func (b *Bed) reap(h *host) {
 func (b *Bed) awaitUnlocked(h *host) {
 	b.t.Helper()
 	deadline := time.Now().Add(daemon.StopTimeout + 5*time.Second)
-	for slices.ContainsFunc(h.disks, (*disk).isLocked) {
+	for slices.ContainsFunc(b.Dirs(h.id), isLocked) {
 		if time.Now().After(deadline) {
 			b.t.Fatalf("%s has not closed its data directories after a crash", h.id)
 		}

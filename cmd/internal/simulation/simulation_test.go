@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -17,6 +18,8 @@ var (
 	rounds    = flag.Int("rounds", 2, "how many procedures and faults a history has")
 	only      = flag.String("only", "", "a regular expression that selects procedures and faults by name")
 	sizeFlag  = flag.Uint("servers", 0, "how many servers a cluster has; 0 leaves that to the seed")
+	restores  = flag.Bool("restores", false, "every round ends with the restore of its backup")
+	deal      = flag.Bool("deal", false, "run TestEveryProcedureAndFault")
 )
 
 // defaults are the shipped ones.
@@ -27,14 +30,46 @@ var defaults = scenario.Timing{
 	Absences:  []time.Duration{0, 7 * time.Second, 30 * time.Second, 30 * time.Second, 90 * time.Second},
 }
 
+// chooseFirstSeed returns that of the flag, or a fresh one.
+func chooseFirstSeed() uint64 { return cmp.Or(*firstSeed, 1+rand.Uint64N(1e12)) }
+
 func TestSimulation(t *testing.T) {
-	first := *firstSeed
-	if first == 0 {
-		first = 1 + rand.Uint64N(1e12)
-	}
+	first := chooseFirstSeed()
 	for seed := first; seed < first+uint64(*seeds); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			virtual.Parallel(t, func(t *testing.T) { scenario.Run(t, seed, driverOf(t, seed)) })
+		})
+	}
+}
+
+// TestEveryProcedureAndFault deals them to histories, so that each runs once. Hardly any hand can be
+// played on a lone server, so one more history has that, and draws.
+func TestEveryProcedureAndFault(t *testing.T) {
+	const roundsOfAHand = 5
+	if !*deal {
+		t.Skip("the suite sim-dealt runs it")
+	}
+	first := chooseFirstSeed()
+	t.Log("dealt by -seed ", first)
+	deck := scenario.Deal(first, roundsOfAHand)
+	t.Cleanup(func() {
+		if missed := deck.Missed(); len(missed) > 0 {
+			t.Errorf("these did not run: %q", missed)
+		}
+	})
+	for i, hand := range append(deck.Hands, nil) {
+		seed := first + uint64(i)
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
+				driver := driverOf(t, seed)
+				if hand == nil {
+					driver.Sizes = []int{1}
+				} else {
+					driver.Hand = hand
+					driver.More = func(done int) bool { return done < hand.Rounds() }
+				}
+				scenario.Run(t, seed, driver)
+			})
 		})
 	}
 }
@@ -46,6 +81,7 @@ func driverOf(t *testing.T, seed uint64) scenario.Driver {
 		Timing: defaults, Simulated: true, Sizes: []int{1, 3, 3, 3, 4, 4, 5, 5},
 		More: func(done int) bool { return done < *rounds },
 	}
+	driver.AlwaysRestores = *restores
 	driver.KeepsFiles = seed%5 >= 2 // the idle minutes until all space is back cost more than the history
 	var template Server
 	if seed%2 == 1 {

@@ -17,11 +17,13 @@ type Driver struct {
 	NewBed func(Site) Bed
 	More   func(rounds int) bool // whether a history goes on after so many rounds
 	Only   *regexp.Regexp        // selects procedures and faults by name; nil leaves that to the seed
+	Hand   *Hand                 // gives them one by one, in place of Only
 	Sizes  []int                 // the numbers of servers that a seed chooses from
 
-	KeepsFiles bool // the history ends without deleting everything and waiting for the space
-	Simulated  bool // its beds are Simulators
-	Encrypted  bool // its data directories cannot be copied
+	AlwaysRestores bool // every round ends with the restore of its backup
+	KeepsFiles     bool // the history ends without deleting everything and waiting for the space
+	Simulated      bool // its beds are Simulators
+	Encrypted      bool // its data directories cannot be copied
 }
 
 // Timing is the periods that a driver's servers are set to, and what follows from them.
@@ -47,6 +49,10 @@ type Machine struct {
 	Rooms []int64 // about how many bytes of chunks fit on each of its data disks
 	Rack  string
 	Flags []string // of its first start
+
+	// DefaultLayout has the chunks in data/ on the system disk, which is then the only one of Rooms.
+	// Only Simulators are asked for it.
+	DefaultLayout bool
 }
 
 // Bed is a running cluster of 'dfs server'. Its methods are for the goroutine of the test, and fail
@@ -82,7 +88,7 @@ type Machines interface {
 	SameState(*client.Client)                 // fails unless the NameNodes' states are equal
 }
 
-// Disks adds and harms data disks. Each is named by its data directory.
+// Disks adds and harms the disks that hold chunks. Each is named by its data directory.
 type Disks interface {
 	Dirs(id string) []string
 	NewDisk(id string, room int64) (dir string) // the directory is empty, and the server is not told

@@ -24,9 +24,12 @@ const pollPause = 300 * time.Millisecond
 func randomRoom(random *rand.Rand) int64 { return (130 + random.Int64N(4)*30) << 20 }
 
 // randomMachine returns the server with a number. Each letter of racks is the rack of one, in turn.
-func randomMachine(random *rand.Rand, racks string, number int) (machine Machine) {
+func randomMachine(random *rand.Rand, racks string, number int, driver *Driver) (machine Machine) {
 	for range pick(random, []int{1, 2, 2, 3}) {
 		machine.Rooms = append(machine.Rooms, randomRoom(random))
+	}
+	if len(machine.Rooms) == 1 && driver.Simulated {
+		machine.DefaultLayout = random.IntN(4) > 0
 	}
 	if racks != "" {
 		machine.Rack = string(racks[number%len(racks)])

@@ -2,9 +2,26 @@ package scenario
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 )
+
+// dataDisks returns the data directories of a server that are not on its system disk.
+func (c *cluster) dataDisks(id string) []string {
+	return filter(c.bed.Dirs(id), func(dir string) bool { return filepath.Dir(dir) != c.bed.Dir(id) })
+}
+
+// pickDataDisk returns a disk that can go away while its server stays. A server without one gets one.
+func pickDataDisk(r *run) (id, dir string) {
+	id = pick(r.random, r.bed.Servers())
+	if len(r.dataDisks(id)) == 0 {
+		r.must("admin", "disk", "add", id, r.newDisk(id))
+		r.work(12)
+		r.settle()
+	}
+	return id, pick(r.random, r.dataDisks(id))
+}
 
 // exchangeDisk gives a running server a new disk, and removes one of its others. That destroys
 // no replica, so it also befalls files that have only one.
@@ -103,8 +120,7 @@ func addDisk(r *run) {
 }
 
 func breakDisk(r *run) {
-	id := pick(r.random, r.bed.Servers())
-	dir := pick(r.random, r.bed.Dirs(id))
+	id, dir := pickDataDisk(r)
 	r.note("operator: the disk of %s breaks", dir)
 	r.troubled = true
 	r.bed.BreakDisk(dir)

@@ -57,6 +57,15 @@ func cutFollowers(r *run) {
 	rebootWhatMayStop(r)
 }
 
+// settleVotes is settle, and waits until the voters are those that stay.
+func (r *run) settleVotes() {
+	r.settle()
+	r.expect(convergence, "no vote is moving", func() bool {
+		status := r.status()
+		return len(status.NameNodes) == r.wantedVoters && status.Votes != nil && status.Votes.Invited == ""
+	})
+}
+
 // changeGroupWithoutOne adds voters and removes one while a third is off. When the leader then dies, the
 // one that was off is needed for a majority, and has never heard of the other voters that are left.
 func changeGroupWithoutOne(r *run) {
@@ -64,11 +73,7 @@ func changeGroupWithoutOne(r *run) {
 	if len(r.bed.Servers()) == r.wantedVoters {
 		addServer(r)
 	}
-	r.settle()
-	r.expect(convergence, "no vote is moving", func() bool {
-		status := r.status()
-		return len(status.NameNodes) == r.wantedVoters && status.Votes != nil && status.Votes.Invited == ""
-	})
+	r.settleVotes()
 	leader := r.leader()
 	followers := shuffled(r.random, filter(r.voters(), func(id string) bool { return id != leader }))
 	off, removed := followers[0], followers[1]

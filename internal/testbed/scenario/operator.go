@@ -46,7 +46,7 @@ var procedures = []row{
 	{"run a database", runDatabase, 0},
 	{"kill a server during coding", killDuringCoding, several},
 	{"restore a snapshot", restoreSnapshot, 0},
-	{"restore a namespace backup", restoreBackup, 0},
+	{restoreRow, wearOutBackup, 0},
 	{"restore an off-site point", restoreOffsite, several},
 	{"take away as many servers as the status allows", testMargin, several},
 	{"take away as many servers as a policy allows", testPolicy, several},
@@ -219,7 +219,7 @@ func removeServer(r *run, id string) {
 }
 
 func addServer(r *run) {
-	machine := randomMachine(r.random, "", 0)
+	machine := randomMachine(r.random, "", 0, r.Driver)
 	machine.Rack = r.machines[pick(r.random, r.bed.Servers())].Rack
 	id := r.bed.Join(machine)
 	r.noteMachine(id, machine)

@@ -28,6 +28,7 @@ var outages = []row{
 	{"partition, then kill", outage(partition, kill), several},
 	{"cut links one way, then kill", outage(cutOneWay, kill), several | simulated},
 	{"slow down disks and links, then cut the power", outage(slowDisks, delay, cutPower), simulated},
+	{"let three faults overlap", overlapFaults, several | simulated},
 	{"keep a voter away for minutes", keepVoterAway, several | simulated},
 }
 
@@ -219,8 +220,8 @@ func wrongClock(r *run) {
 		offsets = []time.Duration{-year, year} // it has to believe a small jump
 	}
 	offset := pick(r.random, offsets)
-	if len(r.bed.Servers()) == 1 && offset > 0 && r.datedAhead.IsZero() {
-		r.datedAhead = time.Now()
+	if len(r.bed.Servers()) == 1 && offset > 0 {
+		r.clockRanAhead = true
 	}
 	setClock(offset)
 	for range 3 {

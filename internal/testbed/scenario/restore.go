@@ -2,11 +2,9 @@ package scenario
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,65 +40,6 @@ func restoreSnapshot(r *run) {
 		}
 	}
 	r.verify(r.cluster, restores, "after the restore of a snapshot", names)
-}
-
-// restoreBackup loses all NameNodes some time after a backup. Whatever users have done meanwhile,
-// every file must come back as it was.
-func restoreBackup(r *run) {
-	if r.expiring {
-		switchLifecycle(r)
-	}
-	emptyTrash(r)
-	r.settle()
-	r.killMounts() // they may still owe changes that have timed out
-	known := r.voters()
-	began := time.Now()
-	backup := r.backUp()
-	saved, backups := r.clone(), r.backups
-	r.startMounts()
-	for _, dir := range r.areas {
-		setStoragePolicyOf(r, dir)
-	}
-	r.work(25)
-	if r.random.IntN(2) == 0 {
-		churn(r)
-	}
-	time.Sleep(max(r.Day/2, 4*r.DownAfter)) // for compaction, coding and garbage collection
-	r.settle()
-	if r.backups > backups {
-		r.note("operator: restores nothing: the status has asked for a new backup")
-		return
-	}
-	if loss := r.status().BackupLoss; !loss.Until.Before(began.Truncate(time.Millisecond)) { // a scheduled one is the newest
-		r.note("operator: restores nothing: the status calls the backups until %s incomplete", loss.Until.Format(time.StampMilli))
-		return
-	}
-
-	first := pick(r.random, filter(r.voters(), func(id string) bool { return slices.Contains(known, id) })) // a vote may have moved
-	r.troubled = true
-	r.killMounts()
-	r.bed.Kill()
-	for _, id := range r.bed.Servers() {
-		r.check(os.RemoveAll(r.metaDir(id)))
-	}
-	r.must("namenode", "restore", "-id", first, "-meta-dir", r.metaDir(first), backup)
-	r.model = saved
-	r.endTemporaryCredentials()
-	others := filter(r.bed.Servers(), func(id string) bool { return id != first })
-	started := append(sample(r.random, others, len(others)-min(len(others), r.weakest, r.random.IntN(2))), first)
-	r.bed.Start(started...)
-	r.reconnect()
-	r.verify(r.cluster, restores, fmt.Sprintf("after the restore of a backup, with %d of %d servers", len(started), len(others)+1), r.below(""))
-}
-
-func (c *cluster) metaDir(id string) string { return filepath.Join(c.bed.Dir(id), "meta") }
-
-// backUp returns the file of a new namespace backup.
-func (c *cluster) backUp() string {
-	c.backups++
-	backup := c.bed.Path(fmt.Sprintf("%d.dfsbackup", c.backups))
-	c.must("admin", "backup", backup)
-	return backup
 }
 
 // addOffsitePoint returns the run's archive and the file of its key.

@@ -48,7 +48,9 @@ func rebootAll(off time.Duration) func(*run) {
 		}
 		for _, id := range shuffled(r.random, r.bed.Servers()) {
 			if r.random.IntN(4) == 0 {
-				r.unmount(pick(r.random, r.bed.Dirs(id)))
+				for _, dir := range sample(r.random, r.dataDisks(id), 1) {
+					r.unmount(dir)
+				}
 			}
 			r.note("operator: the power of %s is back", id)
 			r.bed.Start(id)
@@ -92,7 +94,7 @@ func (c *cluster) unmount(dir string) {
 
 // takeDown stops a server in one way or another, and returns it with one of its disks.
 func takeDown(r *run) (id, dir string) {
-	id = pick(r.random, r.bed.Servers())
+	id, dir = pickDataDisk(r)
 	r.troubled = true
 	if r.random.IntN(2) == 0 {
 		r.note("operator: stop %s", id)
@@ -101,7 +103,7 @@ func takeDown(r *run) (id, dir string) {
 		r.note("operator: %s loses its power", id)
 		cutPower(r, []string{id})
 	}
-	return id, pick(r.random, r.bed.Dirs(id))
+	return id, dir
 }
 
 func mountLate(r *run) {
@@ -126,8 +128,7 @@ func mountReadOnly(r *run) {
 }
 
 func mountOldDisk(r *run) {
-	id := pick(r.random, r.bed.Servers())
-	dir := pick(r.random, r.bed.Dirs(id))
+	id, dir := pickDataDisk(r)
 	rollBack := r.simulator().Image(dir)
 	r.work(25)
 	r.settle()
@@ -187,7 +188,13 @@ func loseMetaDir(r *run) {
 func rollBack(r *run) {
 	r.settle()
 	voters := r.voters()
-	victims := sample(r.random, voters, 1+r.random.IntN(len(voters)-1))
+	// Chunks on a system disk go back with it. The policies say how many servers may lose theirs.
+	withChunks := filter(voters, func(id string) bool { return len(r.dataDisks(id)) < len(r.bed.Dirs(id)) })
+	spared := sample(r.random, withChunks, max(0, len(withChunks)-r.weakest))
+	victims := sample(r.random, filter(voters, func(id string) bool { return !slices.Contains(spared, id) }), 1+r.random.IntN(len(voters)-1))
+	if len(victims) == 0 {
+		return
+	}
 	survivors := filter(voters, func(id string) bool { return !slices.Contains(victims, id) })
 	var dirs []string
 	for _, id := range victims {
@@ -202,7 +209,9 @@ func rollBack(r *run) {
 	r.note("operator: %v are rolled back, and %v are not", victims, survivors)
 	r.bed.PowerCut(victims...)
 	restoreImages()
+	defer time.Sleep(confirmTime)
 	if len(victims) < len(survivors) {
+		r.heal()
 		return
 	}
 	partition(r, survivors)

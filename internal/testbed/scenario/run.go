@@ -3,10 +3,7 @@ package scenario
 import (
 	"cmp"
 	"math/rand/v2"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 )
@@ -62,100 +59,21 @@ type run struct {
 	protocols                    []protocol
 	redundancies                 []redundancy
 
-	names        int    // that were given so far; none is given twice
-	focus        string // the file of the last operation, which the next one prefers
-	weakest      int    // the fewest losses that any storage policy so far has promised to survive
-	acknowledged int    // changes
-	hadLargeFile bool
-	hadCode      bool // a storage policy has had an erasure code
-	rotations    int
-	sharedDirs   []string  // of the loads whose calls are checked for linearizability
-	damaged      bool      // replicas were, so that some may be in quarantine
-	datedAhead   time.Time // when the clock of a lone server was first set ahead; zero for never
-}
-
-// chooseSite returns the servers of a seed, and how many of them are to vote.
-func chooseSite(random *rand.Rand, seed uint64, sizes []int) (site Site, voters int) {
-	count := pick(random, sizes)
-	racks := pick(random, []string{"", "", "abc", "aaabc"})
-	voters = 3
-	if count >= 5 && random.IntN(3) == 0 {
-		voters = 5
-	}
-	for i := range count {
-		machine := randomMachine(random, racks, i)
-		if i >= 3 && voters > 3 {
-			machine.Flags = []string{"--voters", strconv.Itoa(voters)}
-		}
-		site.Machines = append(site.Machines, machine)
-	}
-	if seed%3 == 0 { // the first server alone is told; the others learn it
-		site.Machines[0].Flags = []string{"--encrypt-traffic"}
-	}
-	return site, voters
-}
-
-func allEvents() []row { return slices.Concat(procedures, outages, returns, damages, groupFaults) }
-
-// Selection returns the Only of a driver for a pattern, or nil for an empty one. It ends the test
-// if the pattern matches no procedure or fault.
-func Selection(t *testing.T, pattern string) *regexp.Regexp {
-	t.Helper()
-	if pattern == "" {
-		return nil
-	}
-	only, err := regexp.Compile(pattern)
-	if err != nil {
-		t.Fatalf("-only: %v", err)
-	}
-	var names []string
-	for _, event := range allEvents() {
-		names = append(names, event.name)
-	}
-	if !slices.ContainsFunc(names, only.MatchString) {
-		t.Fatalf("-only %q matches none of these:\n%s", pattern, strings.Join(names, "\n"))
-	}
-	return only
-}
-
-// chooseFeatures turns on what a seed does, but no row with a trait that is ruled out.
-func (r *run) chooseFeatures(servers int, driver *Driver, ruledOut trait) {
-	r.operations = r.someRows(operations)
-	r.settings = r.someRows(settings)
-	r.areas = subset(r.random, areas, 3)
-	r.protocols = subset(r.random, protocols, 3)
-	r.redundancies = subset(r.random, redundancies, 2)
-	if servers == 1 {
-		r.redundancies = nil
-		ruledOut |= several | resizes
-	}
-	if servers == 1 || r.random.IntN(4) == 0 {
-		r.redundancies = append(r.redundancies, redundancy{"1", 0})
-		ruledOut |= lossy
-	}
-	events := filter(allEvents(), func(e row) bool { return e.traits&ruledOut == 0 })
-	r.events = r.someRows(events)
-	if driver.Only != nil {
-		r.events = shuffled(r.random, filter(events, func(e row) bool { return driver.Only.MatchString(e.name) }))
-	}
+	names         int    // that were given so far; none is given twice
+	focus         string // the file of the last operation, which the next one prefers
+	weakest       int    // the fewest losses that any storage policy so far has promised to survive
+	acknowledged  int    // changes
+	hadLargeFile  bool
+	hadCode       bool // a storage policy has had an erasure code
+	rotations     int
+	sharedDirs    []string // of the loads whose calls are checked for linearizability
+	damaged       bool     // replicas were, so that some may be in quarantine
+	clockRanAhead bool     // of a lone server
 }
 
 func newRun(t *testing.T, seed uint64, driver *Driver) *run {
 	r := &run{model: newModel(cmp.Or(driver.Day, 24*time.Hour)), random: rand.New(rand.NewPCG(seed, 0)), weakest: 2}
-	site, voters := chooseSite(r.random, seed, driver.Sizes)
-	var ruledOut trait
-	if voters != 3 {
-		ruledOut |= resizes
-	}
-	if !driver.Simulated {
-		ruledOut |= simulated
-	}
-	if driver.Encrypted {
-		ruledOut |= plain
-	} else {
-		ruledOut |= encrypted
-	}
-	r.chooseFeatures(len(site.Machines), driver, ruledOut)
+	site, voters := r.chooseSiteAndFeatures(seed, driver)
 	if len(r.events) == 0 {
 		t.Skip("nothing that this seed allows is selected")
 	}
@@ -170,16 +88,22 @@ func newRun(t *testing.T, seed uint64, driver *Driver) *run {
 	return r
 }
 
-// round has users work, first in peace and then through one procedure or fault. When the cluster
-// has converged, it checks the invariants.
+// round takes a backup, and has users work, first in peace and then through one procedure or fault.
+// When the cluster has converged, it checks the invariants. Last, it may restore the backup.
 func (r *run) round(number int) {
 	// Timing decides which calls fail, and so how many random numbers a round takes.
 	r.random = rand.New(rand.NewPCG(r.seed, uint64(number)+1))
+	event := r.events[number%len(r.events)]
+	var backup *roundBackup
+	if r.random.IntN(restoreOneIn) == 0 || event.name == restoreRow || r.AlwaysRestores {
+		backup = backUpForRestore(r)
+	} else {
+		r.backUp()
+	}
 	for range 3 {
 		r.step(pick(r.random, r.settings))
 		r.work(12)
 	}
-	event := r.events[number%len(r.events)]
 	if event.traits&lossy != 0 {
 		r.settle()
 	}
@@ -187,6 +111,14 @@ func (r *run) round(number int) {
 	r.step(event)
 	for _, invariant := range invariants {
 		r.step(invariant)
+	}
+	if event.name == restoreRow {
+		restoreBackup(r, backup, min(r.weakest, r.random.IntN(2)))
+	} else {
+		r.ran(event.name)
+		if backup != nil {
+			restoreBackup(r, backup, 0) // "Held-back data is not re-replicated" after a fault (docs/runbooks/backups.md)
+		}
 	}
 	tidy(r)
 }

@@ -83,7 +83,6 @@ func checkEmptyCluster(r *run) {
 	r.must("versions", "rm", "--all", "--permanent", "/s3/"+versionedBucket)
 	r.must(append([]string{"rm", "-r", "-f", "--permanent", "/users", "/s3"}, r.sharedDirs...)...)
 	emptyTrash(r)
-	released := make(map[string]bool)
 	err := eventually(2*r.Patience, func() error { // sessions, uploads and garbage run out one after the other
 		time.Sleep(r.DownAfter / 2)
 		var status health.Status
@@ -92,7 +91,7 @@ func checkEmptyCluster(r *run) {
 		}
 		_, unreleased := r.operate("admin", "release-garbage") // chunks may be held back for the newest backup
 		refusal := errors.Join(unreleased, r.deleteRetained(status))
-		r.releaseSilentSessions(released)
+		r.releaseSilentMounts(status)
 		if status.Totals.Chunks > 0 || status.Capacity.RawUsed > 0 {
 			return errors.Join(refusal, fmt.Errorf("the status has %+v, %+v and %+v", status.Totals, status.Chunks, status.Capacity))
 		}
@@ -117,18 +116,13 @@ func checkEmptyCluster(r *run) {
 	}
 }
 
-var silentSession = regexp.MustCompile(`'dfs lock release' ends it: .*lease=(\d+)`)
+var releaseAdvice = regexp.MustCompile("`dfs lock release ([0-9]+)`")
 
-// releaseSilentSessions follows the leaders' logs: a mount that was killed keeps its open files for hours.
-func (c *cluster) releaseSilentSessions(released map[string]bool) {
-	for _, id := range c.bed.Servers() {
-		for _, match := range silentSession.FindAllStringSubmatch(c.bed.Log(id), -1) {
-			if token := match[1]; !released[token] {
-				_, err := c.operate("--verbose", "lock", "release", token)
-				c.note("operator: as the log advises, dfs lock release %s: %v", token, outcome(err))
-				released[token] = err == nil || errors.Is(err, fs.ErrNotExist)
-			}
-		}
+// releaseSilentMounts follows the advice of the status: a mount that was killed keeps its open files for hours.
+func (c *cluster) releaseSilentMounts(status health.Status) {
+	for _, match := range releaseAdvice.FindAllStringSubmatch(strings.Join(status.Advice, " "), -1) {
+		_, err := c.operate("lock", "release", match[1])
+		c.note("operator: as the status advises, dfs lock release %s: %v", match[1], outcome(err))
 	}
 }
 
@@ -137,7 +131,7 @@ func checkExpiry(r *run) {
 		return
 	}
 	for _, name := range r.below("/s3/" + expiringBucket) {
-		if r.mayBeDatedAhead(name) {
+		if r.isDatedAhead(name) {
 			continue
 		}
 		err := eventually(r.Patience, func() error {
@@ -153,11 +147,21 @@ func checkExpiry(r *run) {
 	}
 }
 
-// mayBeDatedAhead tells whether a file came or changed since the clock of a lone server ran ahead.
-// It keeps that date, or gets it from its source or its directory, and lifecycle rules count from there.
-func (r *run) mayBeDatedAhead(name string) bool {
-	f := r.at(name)
-	return !r.datedAhead.IsZero() && (f.doubt != nil || f.written.After(r.datedAhead))
+// isDatedAhead is true for some files of a lone server whose clock ran ahead: "lifecycle rules are late
+// for a file with a future date" (docs/runbooks/clocks.md). No directory of that bucket is made or moved meanwhile.
+func (r *run) isDatedAhead(name string) bool {
+	if !r.clockRanAhead {
+		return false
+	}
+	var entry client.Entry
+	r.insist("see the date of "+name, func() (err error) {
+		entry, err = r.library.Stat(r.t.Context(), name)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
+	return time.Until(entry.MTime) > r.day
 }
 
 const bulkSize = 4 << 20 // one chunk
@@ -227,7 +231,6 @@ func fillCluster(r *run) {
 		if got == replicas {
 			undegraded += bulkSize
 		}
-		time.Sleep(r.DownAfter / 20) // placement goes by heartbeats, and real disks do not fill up between two
 	}
 	written := int64(len(names)) * bulkSize
 	r.note("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
