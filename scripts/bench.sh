@@ -13,7 +13,8 @@ usage: scripts/bench.sh [quick] [WORKLOAD...]   measure these, or all; quick: wi
 
 Workloads:
   s3             objects, beside those of minio, weed and garage that are installed
-  mount          one program on a mount, beside CephFS and MooseFS; TREE=. is the part of this project that it unpacks
+  mount          one program on a new mount, also with a round trip of DELAY_MS=2, and a writer beside ten searching
+                 mounts; beside CephFS and MooseFS. TREE=. is the part of this project that it unpacks; needs gcc and python3
   latency        one small operation at a time, its processor time, and the same with a round trip of DELAY_MS=2
                  and beside nine idle mounts; beside CephFS, etcd and MooseFS
   streams        more and more files of MIB=16 at once, with that delay; a second read of LARGE_MIB=2048

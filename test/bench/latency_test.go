@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -114,12 +113,7 @@ func useOneAtATime(t *turn, top string, pids []int, mountAgain func() string) {
 			return t.forAWhile(1, func(_ context.Context, i int) error { return do(dir, filepath.Join(name, strconv.Itoa(i))) })
 		}
 	}
-	lookUp := inNewDirectory(func(_ *os.File, name string) error {
-		if _, err := os.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s is not missing: %v", name, err)
-		}
-		return nil
-	})
+	lookUp := inNewDirectory(func(_ *os.File, name string) error { return expectMissing(name) })
 	commit := inNewDirectory(func(dir *os.File, name string) error { return errors.Join(os.Mkdir(name, 0o755), dir.Sync()) })
 	create := inNewDirectory(func(_ *os.File, name string) error { return writeDurably(name, page, len(page)) })
 	write := func() float64 {

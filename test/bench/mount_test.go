@@ -7,34 +7,49 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/internal/testbed/peers"
 )
 
-// mountAims are ratios to MooseFS.
-type mountAims struct{ unpack, list, search, remove float64 }
+// mountAims are ratios to CephFS, and for the last one to a writer who is alone.
+type mountAims struct{ unpack, search, missing, build, importing, beside float64 }
+
+// sharedFiles is a file system with one mount to begin with.
+type sharedFiles struct {
+	dir     string
+	remount func()        // gives dir a mount that has nothing in its caches
+	another func() string // mounts it once more
+}
 
 var fileSystems = []system{
-	ours(func(t *turn) { useFiles(t, t.servers(3).mount().dir, mountAims{list: 1.2, search: 0.8}) }),
-	{name: "`--delegations`", measure: func(t *turn) {
-		useFiles(t, t.servers(3).mount("--delegations").dir, mountAims{search: 1.5})
-	}},
-	{name: "`--writeback`", measure: func(t *turn) {
-		useFiles(t, t.servers(3).mount("--writeback").dir, mountAims{unpack: 1.5, remove: 1.5})
-	}},
-	peer("CephFS", func(t *turn) { useFiles(t, peers.CephFS(t).Dir, mountAims{}) }),
-	{name: "MooseFS", peer: true, apart: true, measure: func(t *turn) { useFiles(t, peers.MooseFS(t).Dir, mountAims{}) }},
+	ours(func(t *turn) {
+		useFiles(t, t.servers(3).files(), mountAims{unpack: 0.75, search: 1.4, missing: 1.5, build: 2, importing: 2, beside: 0.9})
+	}),
+	{name: "`--writeback`", measure: func(t *turn) { useFiles(t, t.servers(3).files("--writeback"), mountAims{unpack: 2}) }},
+	peer("CephFS", func(t *turn) { useFiles(t, filesOf(peers.CephFS(t)), mountAims{}) }),
+	{name: "MooseFS", peer: true, apart: true, measure: func(t *turn) { useFiles(t, filesOf(peers.MooseFS(t)), mountAims{}) }},
+}
+
+func filesOf(f *peers.FileSystem) sharedFiles { return sharedFiles{f.Dir, f.Remount, f.Mount} }
+
+// files has the flags only on the first mount.
+func (c *cluster) files(flags ...string) sharedFiles {
+	first := c.mount(flags...)
+	return sharedFiles{first.dir, first.remount, func() string { return c.mount().dir }}
 }
 
 type mounted struct {
-	dir string
-	pid int
+	dir     string
+	pid     int // of its first process
+	remount func()
 }
 
 func (c *cluster) mount(flags ...string) mounted {
@@ -47,24 +62,39 @@ func (c *cluster) mountOn(place func(*exec.Cmd), flags ...string) mounted {
 		c.t.Skip("a mount needs root and /dev/fuse")
 	}
 	dir := c.t.TempDir()
-	cmd := c.dfs(append([]string{"mount", "--foreground", dir}, flags...)...)
-	cmd.Env = append(cmd.Env, "XDG_CACHE_HOME="+c.t.TempDir())
-	cmd.Stderr = c.t.Output()
-	place(cmd)
-	c.t.must(cmd.Start())
+	var cmd *exec.Cmd
+	start := func() {
+		cmd = c.dfs(append([]string{"mount", "--foreground", dir}, flags...)...)
+		cmd.Env = append(cmd.Env, "XDG_CACHE_HOME="+c.t.TempDir())
+		cmd.Stderr = c.t.Output()
+		place(cmd)
+		c.t.must(cmd.Start())
+		c.WaitUntil("it is mounted", func() bool {
+			var fs unix.Statfs_t
+			return unix.Statfs(dir, &fs) == nil && fs.Type == unix.FUSE_SUPER_MAGIC
+		})
+	}
+	start()
 	c.t.Cleanup(func() {
 		_ = cmd.Wait() // it is killed
 		c.t.must(unix.Unmount(dir, unix.MNT_DETACH))
 	})
-	c.WaitUntil("it is mounted", func() bool {
-		var fs unix.Statfs_t
-		return unix.Statfs(dir, &fs) == nil && fs.Type == unix.FUSE_SUPER_MAGIC
-	})
-	return mounted{dir, cmd.Process.Pid}
+	return mounted{dir, cmd.Process.Pid, func() {
+		c.t.run(c.dfs("umount", dir))
+		c.t.must(cmd.Wait())
+		start()
+	}}
+}
+
+// rate runs a script on a new mount, and returns an amount over its seconds.
+func (f sharedFiles) rate(t *turn, amount int, script string, args ...string) float64 {
+	f.remount()
+	return float64(amount) / t.shell(f.dir, script, args...).seconds
 }
 
 // useFiles is one program at a time, with a large file and the source tree of this project.
-func useFiles(t *turn, dir string, aims mountAims) {
+func useFiles(t *turn, f sharedFiles, aims mountAims) {
+	t.need("gcc", "git", "python3")
 	size, synced := t.size("MIB", 256, 32), t.size("SYNCS", 500, 100)
 	local := t.TempDir()
 	t.must(os.WriteFile(filepath.Join(local, "large"), noise(size*mib), 0o600))
@@ -76,16 +106,16 @@ func useFiles(t *turn, dir string, aims mountAims) {
 	names := bytes.Count(listed.output, []byte("\n"))
 
 	rate := func(amount int, script string) float64 {
-		t.shell(dir, "sync; echo 2 >/proc/sys/vm/drop_caches") // the inodes of a mount go with their pages
-		return float64(amount) / t.shell(dir, script, local).seconds
+		syscall.Sync()
+		return f.rate(t, amount, script, local)
 	}
 	syncing := func(name string, flags int, write func(*os.File) (int, error)) float64 {
-		f, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_WRONLY|flags, 0o600)
+		file, err := os.OpenFile(filepath.Join(f.dir, name), os.O_CREATE|os.O_WRONLY|flags, 0o600)
 		t.must(err)
-		defer func() { t.must(f.Close()) }()
+		defer func() { t.must(file.Close()) }()
 		return t.together(1, synced, func(context.Context, int) error {
-			_, err := write(f)
-			return errors.Join(err, f.Sync())
+			_, err := write(file)
+			return errors.Join(err, file.Sync())
 		})
 	}
 	page, places := noise(4*kib), rand.New(rand.NewPCG(1, 1))
@@ -95,11 +125,13 @@ func useFiles(t *turn, dir string, aims mountAims) {
 	extend := func(f *os.File) (int, error) { return f.Write(page[:200]) }
 
 	t.record("write a large file and fsync, MiB/s", rate(size, `dd if="$1/large" of=large bs=1M conv=fsync`))
-	t.record("read and compare it, MiB/s", rate(size, `dd if=large iflag=nocache count=0; cmp "$1/large" large`))
+	t.record("read and compare it, MiB/s", rate(size, `cmp "$1/large" large`))
 	t.record("synced 4 KiB overwrites per second", syncing("large", 0, overwrite))
 	t.record("synced appends per second", syncing("log", os.O_APPEND, extend))
-	t.record("`tar x` and `sync`, names per second", rate(names, `mkdir tree; tar xf "$1/tree.tar" -C tree; sync .`), times(aims.unpack, "MooseFS"))
-	t.record("`ls -lR`, names per second", rate(names, "ls -lR tree"), times(aims.list, "MooseFS"))
-	t.record("`grep -r`, names per second", rate(names, "grep -rc . tree"), times(aims.search, "MooseFS"))
-	t.record("`rm -r` and `sync`, names per second", rate(names, "rm -r tree; sync ."), times(aims.remove, "MooseFS"))
+	t.record("`tar x` and `sync`, names per second", rate(names, `mkdir tree; tar xf "$1/tree.tar" -C tree; sync .`), times(aims.unpack, "CephFS"))
+	t.record("`ls -lR`, names per second", rate(names, "ls -lR tree"))
+	t.record("`grep -r`, names per second", rate(names, "grep -rc . tree"), times(aims.search, "CephFS"))
+	t.record("`rm -r` and `sync`, names per second", rate(names, "rm -r tree; sync ."))
+	develop(t, f, aims)
+	t.record(fmt.Sprintf("creating files beside %d mounts that search the tree, over alone", searchers), writeBesideSearchers(t, f), atLeast(aims.beside))
 }

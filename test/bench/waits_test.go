@@ -26,7 +26,7 @@ const (
 
 var waitingMounts = []system{
 	ours(func(t *turn) { countWaits(t) }),
-	{name: "`--delegations`", measure: func(t *turn) { countWaits(t, "--delegations") }},
+	{name: "`--delegations=false`", measure: func(t *turn) { countWaits(t, "--delegations=false") }},
 }
 
 // operation is tried with a new number each time. Each finds what those before it have left under that number.

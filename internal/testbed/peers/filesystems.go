@@ -16,7 +16,8 @@ type FileSystem struct {
 	Dir string // of that mount
 
 	peer    *peer
-	mounter string // the command that mounts in the foreground, without the directory
+	mounter string         // the command that mounts in the foreground, without the directory
+	pids    map[string]int // of its mounts, by directory
 }
 
 // PIDs returns all its processes, those of its mounts included.
@@ -26,10 +27,23 @@ func (f *FileSystem) PIDs() []int { return f.peer.pids }
 func (f *FileSystem) Mount() (dir string) {
 	p := f.peer
 	dir = p.b.TempDir()
-	p.daemon("%s %s", f.mounter, dir)
-	p.run("mountpoint %s", dir)
+	f.mountAt(dir)
 	p.b.Cleanup(func() { check(p.b, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 	return dir
+}
+
+func (f *FileSystem) mountAt(dir string) {
+	p := f.peer
+	p.daemon("%s %s", f.mounter, dir)
+	f.pids[dir] = p.pids[len(p.pids)-1]
+	p.run("mountpoint %s", dir)
+}
+
+// Remount replaces the mount at Dir by one that has nothing in its caches.
+func (f *FileSystem) Remount() {
+	f.peer.run("umount %s", f.Dir)
+	f.peer.run("grep '^State:.Z' /proc/%d/status", f.pids[f.Dir]) // its process has ended
+	f.mountAt(f.Dir)
 }
 
 // MooseFS has one master and three chunk servers, which are asked to fsync.
@@ -51,7 +65,7 @@ func MooseFSOn(b testing.TB, disks ...string) *FileSystem {
 			fmt.Sprintf("DATA_PATH = %s/%d\nHDD_CONF_FILENAME = %[1]s/%[2]d/disks\nCSSERV_LISTEN_PORT = %d\n", p.dir, i, 9431+i))
 		p.daemon("mfschunkserver -f -c %d.cfg", i)
 	}
-	f := &FileSystem{peer: p, mounter: "mfsmount -f -o mfsfsyncmintime=0 -H " + mooseMaster}
+	f := &FileSystem{peer: p, pids: make(map[string]int), mounter: "mfsmount -f -o mfsfsyncmintime=0 -H " + mooseMaster}
 	f.Dir = f.Mount()
 	p.run("cd %s; mfssetgoal %d .; rm -f probe; timeout 20 dd if=/dev/zero of=probe count=1 conv=fsync; mfsfileinfo probe | grep 'copy %[2]d'", f.Dir, len(disks))
 	return f
@@ -80,7 +94,7 @@ func CephFS(b testing.TB) *FileSystem {
 	for _, command := range []string{"osd pool create meta 8", "osd pool create data 8", "fs new bench meta data", "osd stat | grep '3 up'", "mds stat | grep up:active"} {
 		p.run("ceph -c ceph.conf %s", command)
 	}
-	f := &FileSystem{peer: p, mounter: "ceph-fuse -c ceph.conf -f"}
+	f := &FileSystem{peer: p, pids: make(map[string]int), mounter: "ceph-fuse -c ceph.conf -f"}
 	f.Dir = f.Mount()
 	p.run("dd if=/dev/zero of=%s/probe count=1 conv=fsync", f.Dir)
 	return f
