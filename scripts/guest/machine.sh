@@ -32,14 +32,18 @@ put() { there "cat >$1"; }
 # power_on returns when the guest takes logins of root. Its process ends at a reboot.
 # The kernel's check of its timer would panic where this machine is busy.
 power_on() {
+  [[ -p /run/monitor.in ]] || mkfifo /run/monitor.{in,out}
   qemu-system-x86_64 -accel tcg -cpu Westmere -smp 1 -m 2048 -nodefaults -display none -no-reboot -kernel "$system/vmlinuz" \
     -append 'root=/dev/nvme0n1 rootwait rw console=ttyS0 net.ifnames=0 mitigations=off no_timer_check cryptomgr.notests quiet' \
     -drive "file=$work/disk,format=raw,if=none,id=disk,cache=unsafe" -device nvme,serial=1,drive=disk -device virtio-rng-pci \
     -nic tap,ifname=guest,script=no,downscript=no,model=virtio-net-pci -serial "file:$work/console" \
-    -daemonize -pidfile /run/qemu.pid
+    -monitor pipe:/run/monitor -daemonize -pidfile /run/qemu.pid
   qemu=$(</run/qemu.pid)
   patience=600 await there true
 }
+
+# monitor COMMAND is one of QEMU's. The clocks of the guest stand still from stop to cont.
+monitor() { echo "$1" >/run/monitor.in; }
 
 hang_up() { connect -O exit root@10.8.0.2 2>/dev/null || true; }
 

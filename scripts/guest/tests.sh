@@ -40,6 +40,48 @@ test_kernel() {
   there 'for name in a b c; do dfs umount /mnt/$name; done'
 }
 
+revocations() { grep -c 'its delegation, which is revoked' "$work/outside.log" || true; }
+
+# opens_across NAME BOUND PAUSE RESUME replaces a file while the guest, which opens it all the time, is paused. The
+# server then hangs, so only its clocks tell the guest. No open that begins BOUND seconds later may find the old file.
+opens_across() {
+  local name=$1 bound=$2 before resumed last ask told
+  echo old | dfs_outside upload --no-progress --replication 1 - "/photos/$name/file" >/dev/null
+  put /run/open.sh <<END
+while read -r now _ </proc/uptime && read -r found </mnt/paused/$name/file; do echo "\$now \$found" >>/run/$name; sleep 0.1; done
+END
+  there 'systemd-run --quiet --unit opens bash /run/open.sh'
+  await there "grep 'delegation was granted: path=/photos/$name' /run/paused.log && ((\$(wc -l </run/$name) > 20))"
+  coproc clock { there 'for _ in before after; do read -r; read -r now _ </proc/uptime; echo "$now"; done'; } # a new login would take a second
+  exec {ask}>&"${clock[1]}" {told}<&"${clock[0]}"
+  echo >&"$ask"
+  read -r -u "$told"
+  before=$(revocations)
+  $3
+  echo new | dfs_outside upload --no-progress --replication 1 --overwrite - "/photos/$name/file" >/dev/null
+  kill -STOP "$outside"
+  $4
+  echo >&"$ask"
+  read -r -u "$told" resumed
+  exec {ask}>&- {told}<&-
+  there 'sleep 5'
+  kill -CONT "$outside"
+  (($(revocations) > before)) || fail "the guest has held no delegation"
+  await there "grep -q new /run/$name"
+  last=$(there "systemctl stop opens; grep old /run/$name | tail -n 1" | awk -v resumed="$resumed" '{ print $1 - resumed }')
+  echo "the last open of the old file began $last s after the guest went on"
+  awk -v last="$last" -v bound="$bound" 'BEGIN { exit last >= bound }' || fail "the bound is $bound s"
+}
+
+test_pause() {
+  there 'mkdir /mnt/paused; dfs mount --verbose --log-file /run/paused.log --namenodes https://10.8.0.1:8000 --key-file /etc/dfs/photos.key --root /photos /mnt/paused'
+  step "another client replaces a file while the guest and its clocks stand still"
+  opens_across stopped 2 'monitor stop' 'monitor cont'
+  step "the same while its clocks go on"
+  opens_across frozen 0 "kill -STOP $qemu" "kill -CONT $qemu"
+  there 'dfs umount /mnt/paused'
+}
+
 test_unit() {
   step "a restart with a shell and an open file in the mount"
   mount_unit busy
@@ -138,4 +180,4 @@ start_outside
 power_on
 dfs_outside mkdir /photos
 dfs_outside admin key new photos --grant write:/photos 2>/dev/null | there 'umask 077; cat >/etc/dfs/photos.key'
-for part in ${PARTS:-kernel unit boots docker}; do "test_$part"; done
+for part in ${PARTS:-kernel pause unit boots docker}; do "test_$part"; done
