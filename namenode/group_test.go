@@ -52,6 +52,39 @@ func TestFollowersRedirect(t *testing.T) {
 	})
 }
 
+func TestAFollowerShowsItsNodesBesideTheRedirect(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		nodes, leader := group(t)
+		follower := others(nodes, leader)[0]
+		var ids []dfs.NodeID
+		// Clients read no more than 64 KiB of a refusal, so a longer table is left out.
+		for _, c := range []struct{ registered, shown int }{{2, 2}, {400, 0}} {
+			known := len(ids)
+			for len(ids) < c.registered {
+				ids = append(ids, dfs.NodeID(fmt.Sprint("dn", len(ids))))
+			}
+			register(t, leader, ids[known:]...)
+			var reply protocol.NodesReply
+			virtual.Eventually(t, "the follower knows the DataNodes", func() bool {
+				follower.must(http.MethodGet, "/nodes?consistency=stale", nil, &reply)
+				return len(reply.Nodes) == c.registered
+			})
+			response, body := follower.raw(http.MethodGet, "/nodes", nil)
+			var got struct {
+				protocol.NodesReply
+				protocol.ErrorReply
+			}
+			if err := json.Unmarshal(body, &got); err != nil {
+				t.Fatal(err)
+			}
+			if response.StatusCode != http.StatusTemporaryRedirect || response.Header.Get("Location") != leader.URL()+"/nodes" ||
+				got.Error.Code != dfs.NotLeader || len(got.Nodes) != c.shown {
+				t.Fatalf("of %d DataNodes: %s %v %.300s", c.registered, response.Status, response.Header, body)
+			}
+		}
+	})
+}
+
 func TestExactlyOnceAcrossLeaders(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		nodes, leader := group(t)

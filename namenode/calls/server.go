@@ -264,6 +264,9 @@ func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Cl
 	defer cancel()
 	c.Request = c.WithContext(ctx)
 	if err := s.checkLead(c, route); err != nil {
+		if *route == protocol.ListNodes && dfs.CodeOf(err) == dfs.NotLeader && s.Well() {
+			return s.redirectWithNodes(c, serve)
+		}
 		return Reply{}, err
 	}
 	if err := s.CheckAge(c.requestID, c.Header.Get(protocol.HeaderRequestAge)); err != nil {
