@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"net/netip"
 	"path"
 	"slices"
 )
@@ -87,14 +88,35 @@ func (p process) name() string {
 
 func (p process) unit() string { return p.either("dfs", "dfs-"+p.role) }
 
-func (p process) log() string { return "`journalctl -u " + p.unit() + " -n 20`" }
+// mayLackUnit tells whether it is a separate daemon that only its own machine reaches. Such a daemon
+// is usually started by hand or by a script, so no advice about it names systemd.
+func (p process) mayLackUnit() bool {
+	ip, _ := netip.ParseAddr(p.host) // a name gives the zero address, which is no loopback address
+	return p.server == "" && (p.host == "localhost" || ip.IsLoopback())
+}
 
-func (p process) systemctl(verb string) string { return "`systemctl " + verb + " " + p.unit() + "`" }
+func (p process) log() string {
+	if p.mayLackUnit() {
+		return "the log of " + p.id
+	}
+	return "`journalctl -u " + p.unit() + " -n 20`"
+}
+
+// systemctl is the command to start, stop or restart the process.
+func (p process) systemctl(verb string) string {
+	if p.mayLackUnit() {
+		return "the command that " + verb + "s " + p.id
+	}
+	return "`systemctl " + verb + " " + p.unit() + "`"
+}
 
 // start is the advice for one that does not respond.
 func (p process) start() string {
 	if p.silence.advice != "" {
 		return p.silence.advice
+	}
+	if p.mayLackUnit() {
+		return fmt.Sprintf("Find the cause in %s. If it has stopped, start it again with the same flags.", p.log())
 	}
 	return fmt.Sprintf("On %s, find the cause with %s. If it has stopped, run %s; otherwise check its network.", p.host, p.log(), p.systemctl("start"))
 }

@@ -120,7 +120,7 @@ var cases = []struct {
 	}, "NameNode nn1 is 30 seconds ahead"},
 	{MixedVersions, Healthy, func(s *Status) { s.DataNodes[0].Version = "2" }, "1 and 2"},
 	{UpgradeOpen, Healthy, func(s *Status) { s.Level = 4 }, "dfs admin upgrade finalize"},
-	{NoDataNodes, AtRisk, func(s *Status) { s.DataNodes = nil }, "systemctl start dfs-datanode"},
+	{NoDataNodes, AtRisk, func(s *Status) { s.DataNodes = nil }, "Start `dfs datanode`"},
 	{FewDataNodes, Healthy, func(s *Status) { s.DataNodes = s.DataNodes[:2] }, "2 DataNodes"},
 	{DataNodeSilent, Repairing, func(s *Status) { s.DataNodes[1].State = "suspect" }, "On host2"},
 	{Maintenance, Healthy, func(s *Status) { s.DataNodes[1].MaintenanceUntil = noon.Add(time.Hour) }, "dn2 is in maintenance, so repair waits for it for 60 minutes"},

@@ -129,6 +129,9 @@ func (j *judge) machines() (machines []Machine) {
 			continue
 		}
 		obstacle := j.LockedOutByReboot(m.nameNodes, m.dataNodes)
+		if count := len(m.nameNodes); obstacle == "" && j.Leader != "" && count > 1 && count == len(j.NameNodes) {
+			obstacle = fmt.Sprintf("all %d NameNodes are on %s", count, name)
+		}
 		if obstacle == "" {
 			obstacle, _ = j.QuorumWithout(m.nameNodes)
 		}

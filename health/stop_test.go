@@ -64,6 +64,36 @@ func TestDaemonsOfOneHostStopTogether(t *testing.T) {
 	}
 }
 
+func TestDaemonsOnLoopbackGetAdviceWithoutSystemd(t *testing.T) {
+	for _, host := range []string{"localhost", "127.0.0.1", "[::1]"} {
+		for _, c := range []struct {
+			change change
+			says   string
+		}{
+			{func(s *Status) { s.NameNodes[2].Reachable = false }, "the log of nn3"},
+			{func(s *Status) { down(s, 2) }, "the log of dn3"},
+			{disk("broken"), "the command that restarts dn2"},
+		} {
+			s := well()
+			for i := range s.NameNodes {
+				s.NameNodes[i].URL = fmt.Sprintf("http://%s:%d", host, 8000+i)
+			}
+			for i := range s.DataNodes {
+				s.DataNodes[i].URL = fmt.Sprintf("http://%s:%d", host, 9000+i)
+			}
+			c.change(s)
+			s.Judge()
+			advice := strings.Join(s.Advice, " ")
+			if !strings.Contains(advice, c.says) || strings.Contains(advice, "ctl ") {
+				t.Errorf("on %s the advice is: %s", host, advice)
+			}
+			if got := s.MayStop(); got != "no machine: all 3 NameNodes are on "+strings.Trim(host, "[]") {
+				t.Errorf("may stop: %s", got)
+			}
+		}
+	}
+}
+
 func TestOnlyTooFewMembersLast(t *testing.T) {
 	for name, c := range map[string]struct {
 		change  change
