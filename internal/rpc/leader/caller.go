@@ -241,7 +241,7 @@ func (c *Caller) watch(t *task) (stop func()) {
 	told := make(chan struct{})
 	timer := time.AfterFunc(noticeAfter-time.Since(t.begun), func() {
 		defer close(told)
-		c.notice(t.lastReason())
+		c.notice(t.reasonsSoFar())
 	})
 	return func() {
 		if !timer.Stop() {

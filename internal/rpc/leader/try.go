@@ -229,8 +229,7 @@ type task struct {
 	refusedAt time.Time     // when the first one came
 	revisable *Call         // nil unless it has Revise
 
-	mu   sync.Mutex
-	last string // why the last try failed, for the notice; guarded by mu
+	mu sync.Mutex // is held to change failures, and by the notice to read them
 }
 
 type failure struct {
@@ -246,13 +245,11 @@ func (f failure) reason() string {
 	return f.baseURL + ": " + f.err.Error()
 }
 
-func (t *task) lastReason() string {
+// reasonsSoFar may be called while the task is under way.
+func (t *task) reasonsSoFar() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.last == "" {
-		return "no response yet"
-	}
-	return t.last
+	return cmp.Or(t.reasons(), "no response yet")
 }
 
 func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (*task, error) {
@@ -412,18 +409,16 @@ func (t *task) failed(baseURL string, v verdict) {
 		}
 		t.refusal = v.err
 	}
-	f := failure{baseURL, v}
 	t.mu.Lock()
-	t.last = f.reason()
-	t.mu.Unlock()
+	defer t.mu.Unlock()
 	for i := range t.failures {
 		if t.failures[i].baseURL != baseURL {
 			continue
 		}
 		if !v.over { // or what it said before tells more
-			t.failures[i] = f
+			t.failures[i].verdict = v
 		}
 		return
 	}
-	t.failures = append(t.failures, f)
+	t.failures = append(t.failures, failure{baseURL, v})
 }

@@ -58,7 +58,8 @@ func (r *Run) PrintLines(lines []string) error {
 // Notice tells, on one line, something that is no failure.
 func (r *Run) Notice(message string) {
 	if !r.Quiet {
-		r.printError(r.withLoginAdvice(display.Sentence(message)))
+		all := len(arguments.SplitList(r.NameNodes)) // one that is not named may be about to respond
+		r.printError(r.withLoginAdvice(display.Sentence(message), all))
 	}
 }
 
@@ -68,13 +69,19 @@ func (r *Run) Complain(err error) {
 	if r.Verbose && dfs.CodeOf(err) != "" {
 		code = fmt.Sprintf(" (%s)", display.Line(string(dfs.CodeOf(err))))
 	}
-	r.printError(r.withLoginAdvice(fullAdvice(plainTime(display.Sentence(err.Error())))) + code)
+	r.printError(r.withLoginAdvice(fullAdvice(plainTime(display.Sentence(err.Error()))), 1) + code)
 }
 
-// withLoginAdvice completes a failure to reach the default NameNodes, which is what a user sees
-// who has named no cluster.
-func (r *Run) withLoginAdvice(text string) string {
-	if r.NameNodes != arguments.DefaultNameNodes || !strings.Contains(text, "(http://localhost:800") {
+// withLoginAdvice completes a failure to find a NameNode at the default addresses, which is what a
+// user sees who has named no cluster. During a failover some of those addresses have a NameNode. So
+// the text must say of all that it names, and of at least so many, that nobody is there.
+func (r *Run) withLoginAdvice(text string, least int) string {
+	named, empty := 0, 0
+	for _, address := range arguments.SplitList(arguments.DefaultNameNodes) {
+		named += strings.Count(text, address)
+		empty += strings.Count(text, address+": connection refused") + strings.Count(text, address+" is not a NameNode")
+	}
+	if r.NameNodes != arguments.DefaultNameNodes || empty < named || empty < least {
 		return text
 	}
 	return text + "; if the cluster is elsewhere, run 'dfs login https://HOST:8000' first"

@@ -50,12 +50,18 @@ func TestPlainTime(t *testing.T) {
 }
 
 func TestOneWhoNamesNoClusterIsToldToLogIn(t *testing.T) {
-	const refused = "the NameNode did not respond (http://localhost:8000: connection refused)"
+	const (
+		first   = "http://localhost:8000: connection refused"
+		others  = "http://localhost:8001: connection refused; http://localhost:8002: connection refused"
+		refused = "no NameNode responded in time (" + first + "; " + others + ")"
+	)
 	for _, c := range []struct {
 		nameNodes, failure string
 		advised            bool
 	}{
 		{arguments.DefaultNameNodes, refused, true},
+		{arguments.DefaultNameNodes, "(http://localhost:8000 is not a NameNode (it responded 404 Not Found); " + others + ")", true},
+		{arguments.DefaultNameNodes, "(http://localhost:8000: no NameNode is the leader at the moment; " + others + ")", false},
 		{"http://localhost:8000", refused, false},
 		{arguments.DefaultNameNodes, "the NameNode did not respond (https://host1:8000: connection refused)", false}, // of a login
 		{arguments.DefaultNameNodes, "/a does not exist", false},
@@ -67,5 +73,16 @@ func TestOneWhoNamesNoClusterIsToldToLogIn(t *testing.T) {
 		if n := strings.Count(printed.String(), "dfs login"); c.advised && n != 2 || !c.advised && n != 0 {
 			t.Errorf("%+v: %s", c, &printed)
 		}
+	}
+
+	var printed strings.Builder
+	r := Run{NameNodes: arguments.DefaultNameNodes, Stderr: &printed}
+	r.Notice("no NameNode responds yet (" + first + ")")
+	if strings.Contains(printed.String(), "dfs login") {
+		t.Errorf("while a new leader replays its log: %s", &printed)
+	}
+	r.Complain(errors.New("the NameNode did not respond (" + first + ")"))
+	if !strings.Contains(printed.String(), "dfs login") {
+		t.Errorf("after 'dfs status', which names only its first failure: %s", &printed)
 	}
 }
