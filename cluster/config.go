@@ -293,7 +293,7 @@ func (c Config) advertised(listening net.Addr) (string, error) {
 	}
 	if err != nil || !reachableHost(host) {
 		if c.Join {
-			return "", dfs.Errorf(dfs.Invalid, "other nodes cannot connect to %q: set an advertised address at which they can reach this node", c.RaftAddr)
+			return "", dfs.Errorf(dfs.Invalid, "other NameNodes cannot connect to %q: with -join, set -raft-advertise to the HOST:PORT that they should use", c.RaftAddr)
 		}
 		host = "127.0.0.1" // a group of one
 	}

@@ -27,7 +27,7 @@ func (n *NameNode) Check() error {
 	}
 	host, _, _ := net.SplitHostPort(c.RaftAddr) // an address without a host is none that others can dial
 	if len(c.Join) > 0 && c.RaftAdvertise == "" && c.RaftListener == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
-		return dfs.Errorf(dfs.Invalid, "other NameNodes cannot connect to %q: with -join, set -raft-advertise to the address that they should use", c.RaftAddr)
+		return dfs.Errorf(dfs.Invalid, "other NameNodes cannot connect to %q: with -join, set -raft-advertise to the HOST:PORT that they should use", c.RaftAddr)
 	}
 	return nil
 }

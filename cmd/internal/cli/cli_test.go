@@ -218,6 +218,31 @@ func TestRecoverRefusesAnAbsurdGeneration(t *testing.T) {
 	}
 }
 
+func TestJoinWithoutARaftHostNamesTheFlag(t *testing.T) {
+	got := run(t, cli.Main, "", "namenode", "-id", "nn4", "-meta-dir", t.TempDir(), "-addr", "127.0.0.1:0", "-raft-addr", ":0", "-join", "http://127.0.0.1:1")
+	if got.code != 1 || !strings.Contains(got.errors, "set -raft-advertise") {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestTheClientHasItsOwnNameInExamples(t *testing.T) {
+	for command, want := range map[string]string{
+		"":                "\n  client help upload ",
+		"admin join":      "\n  client admin join nn4 ",
+		"append":          "date | client append - ",
+		"lock acquire":    "$(client lock acquire ",
+		"sync":            " dfs:/",
+		"offsite restore": "\n  client offsite restore ",
+	} {
+		got := run(t, cli.ClientMain, "", append(strings.Fields(command), "--help")...)
+		_, examples, _ := strings.Cut(got.out, "\nExamples:")
+		examples, _, _ = strings.Cut(examples, "\n\n")
+		if !strings.Contains(examples, want) || strings.Contains(examples, " dfs ") {
+			t.Errorf("client %s --help has the examples: %s", command, examples)
+		}
+	}
+}
+
 func TestClassicCommands(t *testing.T) {
 	for name, program := range map[string]cli.Program{"client": cli.ClientMain, "namenode": cli.NameNodeMain, "datanode": cli.DataNodeMain} {
 		if got := run(t, program, "", "--bogus"); got.code != 2 || !strings.HasPrefix(got.errors, name+": ") {

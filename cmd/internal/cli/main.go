@@ -69,6 +69,7 @@ func ClientMain(ctx context.Context, args []string, stdin io.Reader, stdout, std
 	a := newApp("client", stdin, stdout, stderr)
 	root := a.root("The client of DFS-Go", "client moves files to and from a DFS-Go cluster, and administers it.")
 	a.addClientVerbs(root)
+	verb.RenameExamples(root)
 	return a.run(ctx, root, args)
 }
 

@@ -41,7 +41,7 @@ key, and ends early when that key is renewed or removed, or loses the right to r
 	flags := command.Flags()
 	flags.DurationVar(&p.valid, "expire", time.Hour, "`TIME` for which the URL works, up to 7d")
 	flags.StringVar(&p.link.Version, "version-id", "", "`ID` of a version (default: the current one at the time of the download)")
-	flags.StringVar(&p.link.Endpoint, "endpoint", "", "`URL` of S3 as the recipient reaches it (default: that of a server, or else $AWS_ENDPOINT_URL)")
+	flags.StringVar(&p.link.Endpoint, "endpoint", "", "`URL` of S3 as the recipient reaches it (default: the cluster's shared address, or a server's, or else $AWS_ENDPOINT_URL)")
 	flags.StringVar(&p.link.Region, "region", "", "`REGION` of the servers, if they have one (default: their s3-region, or else $AWS_REGION)")
 	flags.StringVar(&p.keyID, "key", "", "sign with the key of this `NAME`, which you must be allowed to reveal")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {

@@ -90,7 +90,7 @@ func keyShow(run *verb.Run) *cobra.Command {
 	command.Flags().BoolVar(&forS3, "s3", false, "print AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, which is the key itself")
 	command.Flags().BoolVar(&asEnv, "env", false, "print a file for a shell to source, with addresses, CA and credentials for dfs and aws")
 	command.Flags().BoolVar(&short, "short", false, "with --s3 or --env, print an S3 secret of 40 characters, for clients that cut longer ones; it works only for S3")
-	command.Flags().StringVar(&endpoint, "endpoint", "", "`URL` of S3 for --env, such as a load balancer's (default: a server's)")
+	command.Flags().StringVar(&endpoint, "endpoint", "", "`URL` of S3 for --env, such as a load balancer's (default: the cluster's shared address, or else a server's)")
 	command.MarkFlagsMutuallyExclusive("s3", "env")
 	return command
 }

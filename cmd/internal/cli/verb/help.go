@@ -2,6 +2,7 @@ package verb
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -82,6 +83,30 @@ func SetHelp(root *cobra.Command) {
 	}
 	help.Flags().BoolVar(&all, "all", false, "also list the commands for separate daemons, and alternatives to other commands")
 	root.SetHelpCommand(help)
+}
+
+// exampleCommand matches the program dfs in an example, and the word behind it.
+var exampleCommand = regexp.MustCompile(`[\s(]dfs [a-z-]+`)
+
+// RenameExamples puts the name of a program in the place of dfs in all its examples. An example
+// of a command that the program lacks, such as a daemon, still names dfs.
+func RenameExamples(root *cobra.Command) {
+	rename := func(match string) string {
+		before, word, _ := strings.Cut(match, "dfs ")
+		isOurs := slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return c.Name() == word || c.HasAlias(word) })
+		if isOurs || word == "help" || strings.HasPrefix(word, "--") {
+			return before + root.Name() + " " + word
+		}
+		return match
+	}
+	var walk func(*cobra.Command)
+	walk = func(command *cobra.Command) {
+		command.Example = exampleCommand.ReplaceAllStringFunc(command.Example, rename)
+		for _, sub := range command.Commands() {
+			walk(sub)
+		}
+	}
+	walk(root)
 }
 
 func unlistedOf(parent *cobra.Command) []*cobra.Command {
