@@ -18,6 +18,7 @@ Workloads:
   latency        one small operation at a time, its processor time, and the same with a round trip of DELAY_MS=2
                  and beside nine idle mounts; beside CephFS, etcd and MooseFS
   streams        more and more files of MIB=16 at once, with that delay; a second read of LARGE_MIB=2048
+  large-read     passes over a file of LARGE_MIB=512 on a mount, beside release 0.8.0, which it builds
   ranges         ranged GETs and 'aws s3 cp' of an object of LARGE_MIB=10240, beside the same stores; needs aws,
                  and five times that room
   slow           a small GET beside TRANSFERS=1000 slow downloads and uploads on one server, beside MinIO

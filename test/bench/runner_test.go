@@ -56,6 +56,7 @@ var workloads = []workload{
 	{name: "mount", systems: fileSystems},
 	{name: "latency", systems: smallSystems},
 	{name: "streams", systems: []system{ours(addStreams)}, once: true},
+	{name: "large-read", systems: largeReaders},
 	{name: "ranges", systems: objectStores(readRanges)},
 	{name: "slow", systems: slowStores, once: true},
 	{name: "database", systems: databaseMounts},
