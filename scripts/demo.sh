@@ -41,16 +41,13 @@ await() {
 if [[ ${DFS_BINARY:-} ]]; then
   ln -s "$(realpath "$DFS_BINARY")" "$work/dfs"
 else
-  command -v go >/dev/null || { echo "demo.sh: Go is not installed; see https://go.dev/dl" >&2; exit 1; }
-  echo "Building dfs; the first time takes a few minutes."
-  command -v make >/dev/null || { echo "demo.sh: make is not installed" >&2; exit 1; }
-  # With the flags of 'make test', which then finds all this in the build cache.
-  make -s -C "$(dirname "${BASH_SOURCE[0]}")/.." bin/dfs BUILD_FLAGS="-o '$work/dfs'"
+  "$(dirname "${BASH_SOURCE[0]}")/build.sh" "$work"
 fi
 cd "$work"
 unset "${!DFS_@}" "${!XDG_@}" # no settings or logins of another cluster
 export HOME=$work PATH=$work:$PATH
 
+echo "Starting three servers. The rest takes about ten seconds."
 start s1 8110 --init
 start s2 8120 --join-file s1/join-token
 start s3 8130 --join-file s1/join-token

@@ -14,12 +14,10 @@ sum() {
   if command -v sha256sum >/dev/null; then sha256sum <"$1"; else shasum -a 256 <"$1"; fi | cut -d' ' -f1
 }
 
-command -v go >/dev/null || { echo "quickstart.sh: Go is not installed; see https://go.dev/dl" >&2; exit 1; }
-
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-say "Starting three NameNodes and three DataNodes (the first time, Go builds them)"
+say "Starting three NameNodes and three DataNodes"
 "$quorum" start >"$work/start.txt"
 head -n 1 "$work/start.txt"
 eval "$("$quorum" env)"

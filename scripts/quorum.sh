@@ -32,13 +32,13 @@ usage() {
   cat <<EOF
 usage: scripts/quorum.sh COMMAND
 
-  start         build, start what is not running, wait for a leader and all DataNodes
+  start         build dfs and client, start what is not running, wait for a leader and all DataNodes
   stop          stop all nodes
   status        show which nodes are running and which is the leader
   leader        print the ID of the leader
   kill-leader   kill the leader with SIGKILL and print its ID
   kill ID       kill one node with SIGKILL
-  start-one ID  start one node again
+  start-one ID  start one node again; a new NameNode, like nn$((namenodes + 1)), waits for 'dfs admin join'
   env           print the environment variables for dfs
 
 Data, logs and pid files are in \$DFS_HOME (now $home).
@@ -64,23 +64,33 @@ check_number DFS_RAFT_BASE "$raft_base" 1 65400
 check_number DFS_DATA_BASE "$data_base" 1 65400
 check_number DFS_PATIENCE "$patience" 1 86400
 
+# namenode_ids lists the founders of the Raft group, and the NameNodes that start-one has added.
+namenode_ids() {
+  local i
+  for ((i = 1; i <= 9; i++)); do
+    if ((i <= namenodes)) || [[ -e $home/nn$i.joins ]]; then echo "nn$i"; fi
+  done
+}
+
 ids() {
   local i
-  for ((i = 1; i <= namenodes; i++)); do echo "nn$i"; done
+  namenode_ids
   for ((i = 1; i <= datanodes; i++)); do echo "dn$i"; done
 }
 
+url_of() { echo "$scheme://localhost:$((http_base + ${1#nn} - 1))"; }
+
+raft_of() { echo "localhost:$((raft_base + ${1#nn} - 1))"; }
+
 urls() {
-  local list="" i
-  for ((i = 0; i < namenodes; i++)); do list+="${list:+,}$scheme://localhost:$((http_base + i))"; done
+  local list="" id
+  for id in $(namenode_ids); do list+="${list:+,}$(url_of "$id")"; done
   echo "$list"
 }
 
 peers() {
   local list="" i
-  for ((i = 0; i < namenodes; i++)); do
-    list+="${list:+,}nn$((i + 1))=localhost:$((raft_base + i))@$scheme://localhost:$((http_base + i))"
-  done
+  for ((i = 1; i <= namenodes; i++)); do list+="${list:+,}nn$i=$(raft_of "nn$i")@$(url_of "nn$i")"; done
   echo "$list"
 }
 
@@ -106,7 +116,7 @@ check_id() {
 
 build() {
   mkdir -p "$home"
-  (cd "$root" && go build -o "$dfs" ./cmd/dfs)
+  "$root/scripts/build.sh" "$home" ./cmd/client
   if [[ $scheme == https ]]; then
     [[ -s $home/secret ]] || "$dfs" secret new >"$home/secret"
     "$dfs" secret join >"$home/join"
@@ -119,14 +129,49 @@ start_one() {
   i=$((${id:2} - 1))
   local -a args
   case $id in
-    nn*) args=(namenode -id "$id" -addr ":$((http_base + i))" -raft-addr ":$((raft_base + i))" -meta-dir "$home/$id") 
-         if ((namenodes > 1)); then args+=(-peers "$(peers)"); fi
+    nn*) args=(namenode -id "$id" -addr ":$((http_base + i))" -raft-addr ":$((raft_base + i))" -meta-dir "$home/$id")
+         if ((i >= namenodes)); then
+           args+=(-join "$(urls)" -raft-advertise "$(raft_of "$id")" -advertise "$(url_of "$id")")
+         elif ((namenodes > 1)); then
+           args+=(-peers "$(peers)")
+         fi
          args+=("${namenode_flags[@]}") ;;
     dn*) args=(datanode -id "$id" -addr ":$((data_base + i))" -self "$chunk_scheme://localhost:$((data_base + i))" -namenode "$(urls)" -data-dir "$home/$id" "${datanode_flags[@]}") ;;
   esac
   # In a session of its own, so that Ctrl-C here does not reach it.
   setsid "$dfs" "${args[@]}" </dev/null >>"$home/$id.log" 2>&1 &
   echo $! >"$home/$id.pid"
+}
+
+# add_namenode ID starts a NameNode that is no founder, and waits until it can be joined.
+add_namenode() {
+  local deadline=$((SECONDS + patience))
+  touch "$home/$1.joins"
+  start_one "$1"
+  until { : <>"/dev/tcp/localhost/$((http_base + ${1#nn} - 1))"; } 2>/dev/null; do
+    if ! kill -0 "$(<"$home/$1.pid")" 2>/dev/null; then
+      rm "$home/$1.joins"
+      fail_with_log "$1"
+    fi
+    ((SECONDS < deadline)) || die "$1 does not listen after $patience seconds; see $home/$1.log"
+    sleep 0.1
+  done
+  echo "$1 waits for: dfs admin join $1 $(raft_of "$1") $(url_of "$1")"
+}
+
+fail_with_log() {
+  tail -n 5 "$home/$1.log" >&2
+  die "$1 has exited; see $home/$1.log"
+}
+
+# was_removed ID tells whether a NameNode has exited because of 'dfs admin remove'.
+was_removed() { [[ $(tail -n 1 "$home/$1.log" 2>/dev/null) == *"was removed from the Raft group"* ]]; }
+
+# members lists the Raft group, and nobody while no NameNode responds.
+members() {
+  local table
+  table=$("$dfs" --namenodes "$(urls)" --timeout 5s admin members 2>/dev/null) || true # it also fails when one is not well
+  awk '$2 ~ /^(leader|voter|nonvoter)$/ { print $1 }' <<<"$table"
 }
 
 leader() {
@@ -144,7 +189,7 @@ wait_ready() {
   local deadline=$((SECONDS + patience)) id
   until leader >/dev/null && (($(nodes_up) >= datanodes)); do
     for id in $(ids); do
-      pid_of "$id" >/dev/null || { tail -n 5 "$home/$id.log" >&2; die "$id has exited; see $home/$id.log"; }
+      pid_of "$id" >/dev/null || was_removed "$id" || fail_with_log "$id"
     done
     ((SECONDS < deadline)) || die "no leader with $datanodes DataNodes after $patience seconds; see $home/*.log"
     sleep 0.2
@@ -165,8 +210,18 @@ start() {
     fi
     exit 1
   fi
+  local group running=() outside=()
+  group=$(members)
+  for id in $(namenode_ids); do
+    if ! grep -qx "$id" <<<"$group"; then
+      outside+=("$id")
+    elif pid_of "$id" >/dev/null; then
+      running+=("$id")
+    fi
+  done
+  echo "${#running[@]} NameNodes and $datanodes DataNodes are running; the leader is $(leader). Logs and data: $home"
+  if ((${#outside[@]} > 0)); then echo "Not in the Raft group: ${outside[*]}"; fi
   cat <<EOF
-$namenodes NameNodes and $datanodes DataNodes are running; the leader is $(leader). Logs and data: $home
 
 Try next:
   eval "\$(scripts/quorum.sh env)"
@@ -236,7 +291,15 @@ case ${1:-} in
     kill_one "$id"
     echo "$id" ;;
   kill) check_id "${2:-}"; kill_one "$2" ;;
-  start-one) check_id "${2:-}"; [[ -x $dfs ]] || build; start_one "$2" ;;
+  start-one)
+    start=start_one
+    if [[ ${2:-} == nn[1-9] ]] && ((${2#nn} > namenodes)) && [[ ! -e $home/$2.joins ]]; then
+      start=add_namenode
+    else
+      check_id "${2:-}"
+    fi
+    [[ -x $dfs ]] || build
+    "$start" "$2" ;;
   env)
     echo "export DFS_NAMENODES=$(urls)"
     if [[ $scheme == https ]]; then printf 'export DFS_SECRET_FILE=%q\n' "$DFS_SECRET_FILE"; fi ;;

@@ -166,6 +166,7 @@ suite quickstart always any
 run_quickstart() {
   local secure code=0
   DFS_BINARY='' scripts/demo.sh || code=$? # builds, as for a new user
+  scripts/readme.sh || code=$?
   export DFS_HOME DFS_HTTP_BASE=18000 DFS_RAFT_BASE=17000 DFS_DATA_BASE=19000
   DFS_HOME=$(mktemp -d)
   for secure in 0 1; do
