@@ -3,11 +3,7 @@
 package troubles
 
 import (
-	"errors"
-	"io/fs"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -42,14 +38,8 @@ func voteTroubles() []trouble {
 		alerts:  []string{"DFSNoLeader"},
 		remedy:  []step{run("systemctl start dfs")},
 	}, {
-		name: "a server is removed from the Raft group",
-		bring: func(s *scene) {
-			s.WaitUntil("s2 has seen itself in the group", func() bool { // or else it would return by itself
-				_, err := os.Stat(filepath.Join(s.Dir("s2"), "may-rejoin"))
-				return errors.Is(err, fs.ErrNotExist)
-			})
-			s.do("dfs admin remove s2")
-		},
+		name:   "a server is removed from the Raft group",
+		bring:  func(s *scene) { s.do("dfs admin remove s2") },
 		finds:  []finding{{health.ServerKeptOut, health.AtRisk, "s2 takes no vote"}},
 		remedy: []step{run("dfs admin join")},
 	}, {

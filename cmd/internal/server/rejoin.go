@@ -38,7 +38,7 @@ import (
 //	failed   -> member    a start succeeds; one is tried every restartPause
 //	failed   -> spare     its state is outdated, damaged or lost, and the group has a leader: see rejoin
 //	member   -> removed   the leader tells the NameNode that it is no member
-//	removed  -> spare     the leader has replaced it, or mayRejoinFile exists; the meta-dir is set aside
+//	removed  -> spare     the leader has replaced it (see wasReplaced); the meta-dir is set aside
 //	removed  -> kept out  otherwise: an operator has removed it, or the group is of a later generation
 //	kept out -> spare     an operator runs 'dfs admin join', which sets the meta-dir aside, or deletes it
 
@@ -57,7 +57,7 @@ func (v *voter) noteFailure(failure error, unusable bool) {
 	v.trouble.failure, v.trouble.at, v.trouble.unusable = failure, time.Now(), unusable
 	v.logger.Error("this server continues without its NameNode, and retries", "error", failure)
 	v.report(failure.Error())
-	v.setMayRejoin(true)
+	v.away = true
 }
 
 func (v *voter) clearFailure() {
@@ -74,7 +74,7 @@ func (v *voter) report(problem string) {
 func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, err error) {
 	dir, listed := v.plan.nameNode.MetaDir, v.isListed(group)
 	if listed && v.node != nil {
-		v.setMayRejoin(false)
+		v.away = false
 	}
 	if proof, err := cluster.HoldsConflict(filepath.Join(dir, "raft")); err != nil || proof {
 		if proof {
@@ -85,13 +85,17 @@ func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, e
 	meta, unread := metadir.ReadIdentity(dir)
 	// After a restore or a recovery, an earlier member may have changes that the new group never had.
 	sameHistory := meta.ClusterID == "" || string(meta.ClusterID) == group.ClusterID && meta.Generation == group.Generation
-	mayReturn := sameHistory && (group.HasReplaced(v.record.NameNodeID) || v.mayRejoin())
+	replaced, err := v.wasReplaced(ctx, group)
+	if err != nil {
+		return false, err
+	}
+	mayReturn := sameHistory && replaced
 	isFormer := meta.Removed || !sameHistory || v.node != nil && meta.ClusterID != ""
 	v.staysOut.Store(!listed && isFormer && !mayReturn)
 	lost := errors.Is(unread, fs.ErrNotExist) && v.node == nil
 	switch {
 	case lost && !listed:
-		v.setMayRejoin(false)
+		v.away = false
 		v.clearFailure()
 		return true, nil
 	case lost && v.record.Welcomed:
@@ -115,29 +119,15 @@ func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, e
 	return false, nil
 }
 
-// mayRejoinFile exists from a start of the server, and from a failure of its NameNode, until the
-// running NameNode is seen in the group. A NameNode that was removed in that time may return, whoever
-// removed it.
-const mayRejoinFile = "may-rejoin"
-
-func (v *voter) mayRejoin() bool {
-	_, err := os.Lstat(v.dir.File(mayRejoinFile))
-	return err == nil
-}
-
-// setMayRejoin only logs a failure: a full disk must not keep the NameNode from voting.
-func (v *voter) setMayRejoin(may bool) {
-	var err error
-	switch {
-	case may == v.mayRejoin():
-	case may:
-		err = durable.Replace(v.dir.File(mayRejoinFile), nil)
-	default:
-		err = durable.Remove(v.dir.File(mayRejoinFile))
+// wasReplaced tells whether it was the cluster that removed this NameNode, and no operator. Below
+// dfs.ConvergenceLevel the state does not record that, so any removal while it was away counts.
+func (v *voter) wasReplaced(ctx context.Context, group entry.Group) (bool, error) {
+	recorded := group.HasReplaced(v.record.NameNodeID)
+	if recorded || !v.away || v.isListed(group) {
+		return recorded, nil
 	}
-	if err != nil {
-		v.logger.Warn("the next start may misjudge a removal from the Raft group", "error", err)
-	}
+	records, err := v.client.HasLevel(ctx, dfs.ConvergenceLevel)
+	return !records, err
 }
 
 func (v *voter) stayOut() {

@@ -45,6 +45,7 @@ type voter struct {
 	watching sync.WaitGroup
 
 	trouble      trouble
+	away         bool // its NameNode has not been seen in the group since the server started, or since it failed
 	toldStaysOut bool // the log says that it stays out
 	retired      bool // its backups were moved aside since it last had a NameNode
 
@@ -56,7 +57,7 @@ type voter struct {
 // open starts the NameNode with the server. A damaged meta-dir does not keep the other roles from
 // starting; a wrong setting does.
 func (v *voter) open(ctx context.Context) error {
-	v.staysOut.Store(v.plan.wasRemoved() && !v.mayRejoin())
+	v.staysOut.Store(v.plan.wasRemoved())
 	if !v.plan.hasNameNode(v.record) {
 		v.rescueAuditLogs()
 		if v.plan.wasRemoved() {
@@ -64,7 +65,7 @@ func (v *voter) open(ctx context.Context) error {
 		}
 		return nil
 	}
-	v.setMayRejoin(v.record.Welcomed) // it may have been removed while it was away
+	v.away = v.record.Welcomed
 	err := v.start(ctx)
 	if dfs.CodeOf(err) != dfs.Corrupt || v.indispensable() {
 		return err
