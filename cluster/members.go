@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -131,17 +132,16 @@ func (m *membershipChanges) Remove(ctx context.Context, id dfs.NodeID) error {
 		if !ok {
 			return nil, dfs.Errorf(dfs.NotFound, "%s is not a member of the Raft group", id)
 		}
-		switch {
-		case id != m.state.id:
-		case len(m.state.otherVoters("")) == 0:
+		if id == m.state.id && len(m.state.otherVoters("")) == 0 {
 			return nil, dfs.Errorf(dfs.Conflict, "%s is the only NameNode with a vote: without it the cluster would be gone; let another one join first", id)
-		default:
-			return nil, errRemoveSelf
 		}
 		if s.Suffrage == raft.Voter {
-			if err := m.checkRemaining(ctx, c, s.ID); err != nil {
+			if err := m.checkRemaining(ctx, id); err != nil {
 				return nil, err
 			}
+		}
+		if id == m.state.id {
+			return nil, errRemoveSelf
 		}
 		return func() raft.Future { return m.raft.RemoveServer(s.ID, c.index, changeTimeout) }, nil
 	})
@@ -248,18 +248,20 @@ func (m *membershipChanges) checkReachable(ctx context.Context, id dfs.NodeID, r
 }
 
 // checkRemaining refuses to remove id when too few of the other voters answer.
-func (m *membershipChanges) checkRemaining(ctx context.Context, c membership, id raft.ServerID) error {
-	others := m.state.otherVoters(id)
-	reachable, silent := 1, []raft.ServerID(nil) // this node can be reached
+func (m *membershipChanges) checkRemaining(ctx context.Context, id dfs.NodeID) error {
+	others := m.state.otherVoters(raft.ServerID(id))
+	var silent []string
 	for i, answer := range m.port.ProbeAll(ctx, others) {
-		if answer.Err == nil {
-			reachable++
-		} else {
-			silent = append(silent, others[i].ID)
+		if answer.Err != nil {
+			silent = append(silent, string(others[i].ID))
 		}
 	}
-	if voters := len(others) + 1; reachable <= voters/2 {
-		return dfs.Errorf(dfs.Unavailable, "without %s only %d of %d voters can be reached, fewer than a majority: first bring back %v", id, reachable, voters, silent)
+	voters := len(others)
+	if id != m.state.id {
+		voters++ // this node stays, and can be reached
+	}
+	if reachable := voters - len(silent); reachable <= voters/2 {
+		return dfs.Errorf(dfs.Conflict, "%s is not removed: without it only %d of %d voters can be reached, fewer than a majority; first bring back %s", id, reachable, voters, strings.Join(silent, ", "))
 	}
 	return nil
 }

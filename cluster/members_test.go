@@ -176,7 +176,8 @@ func TestRemoveRefusedWithoutMajority(t *testing.T) {
 		rest := others(nodes, leader)
 		rest[0].stop()
 		ctx := testContext(t)
-		wantCode(t, leader.Remove(ctx, rest[1].cfg.ID), dfs.Unavailable)
+		wantCode(t, leader.Remove(ctx, rest[1].cfg.ID), dfs.Conflict)
+		wantCode(t, leader.Remove(ctx, leader.cfg.ID), dfs.Conflict)
 		if err := leader.Remove(ctx, rest[0].cfg.ID); err != nil {
 			t.Errorf("the dead one cannot be removed: %v", err)
 		}
