@@ -26,14 +26,15 @@ type JoinFailure struct {
 // votes reports a Raft group that is too small, and the spares that could not complete it.
 func (j *judge) votes() {
 	all, down := j.voters()
-	wanted := 0
+	wanted, keptOut := 0, 0
 	if j.Votes != nil {
 		wanted = j.Votes.Wanted
 		j.failedSpares(all-len(down) < wanted)
-		j.keptOut(all-len(down) < wanted)
+		keptOut = j.keptOut(all-len(down) < wanted)
 		j.unwantedVotes()
 	}
 	switch {
+	case keptOut > 0 && all+keptOut >= max(wanted, 3): // no machine is missing, and their findings have the advice
 	case all < 3:
 		advice := j.either(addMachine, "Start NameNodes with -join until there are three, and add each with `dfs admin join`.")
 		if len(j.NameNodes) >= 3 {
@@ -63,8 +64,8 @@ func (j *judge) failedSpares(needed bool) {
 	}
 }
 
-// keptOut names the servers that wait for an operator before they vote again.
-func (j *judge) keptOut(needed bool) {
+// keptOut names the servers that wait for an operator before they vote again, and returns how many they are.
+func (j *judge) keptOut(needed bool) (count int) {
 	state := Healthy
 	if needed {
 		state = AtRisk
@@ -75,7 +76,9 @@ func (j *judge) keptOut(needed bool) {
 		}
 		j.add(ServerKeptOut, state, s.Name, fmt.Sprintf("Server %s takes no vote: it was removed from the Raft group, or the cluster was recovered or restored without it.", s.Name),
 			fmt.Sprintf("Run `dfs admin join %s`; the server keeps its old meta-dir as meta.old-TIME. If it is never to vote, start it with --voters 0.", s.Name))
+		count++
 	}
+	return count
 }
 
 func (j *judge) unwantedVotes() {

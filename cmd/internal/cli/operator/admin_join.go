@@ -133,7 +133,7 @@ func joinServer(ctx context.Context, run *verb.Run, c *admin.Client, name string
 				return err
 			}
 		case server.Report.Voters == 0 && server.NameNode == nil:
-			return dfs.Errorf(dfs.Conflict, "%s takes no vote: it was started with --voters 0; or it runs 0.9.0 or earlier, and its meta-dir must be moved away", name)
+			return takesNoVote(server)
 		case server.NameNode == nil && status.Votes != nil && len(status.NameNodes) >= status.Votes.Wanted && status.Votes.Invited != name:
 			outcome = "is a spare, and takes a vote when one is vacant"
 		}
@@ -146,4 +146,12 @@ func joinServer(ctx context.Context, run *verb.Run, c *admin.Client, name string
 		return err
 	}
 	return run.Show(verb.WithChanged(group, changed), "%s %s; leader: %s", name, outcome, group.Leader.ID)
+}
+
+// takesNoVote explains a server that asks for no vote. One of 0.9.0 or earlier does so also when it was removed.
+func takesNoVote(server *health.ServerStatus) error {
+	if server.Report.Level < dfs.MendingLevel {
+		return dfs.Errorf(dfs.Conflict, "%s takes no vote: it was started with --voters 0, or it was removed and its version cannot return by this command; upgrade it, or move its meta-dir away", server.Name)
+	}
+	return dfs.Errorf(dfs.Conflict, "%s takes no vote, because it was started with --voters 0; restart it without that flag", server.Name)
 }
