@@ -55,6 +55,9 @@ func (l *leadership) Transfer(ctx context.Context, id dfs.NodeID) error {
 	return err
 }
 
+// WasHandedOver tells whether this node got its leadership of a term by a transfer.
+func (l *leadership) WasHandedOver(term uint64) bool { return l.transport.WasHandedOver(term) }
+
 func errNoLongerLeader() error {
 	return dfs.Errorf(dfs.NotLeader, "this NameNode is no longer the leader")
 }

@@ -32,7 +32,7 @@ const (
 	OffsiteFailed    Cause = "offsite_failed"     // at risk: the last off-site run failed; a notice if it has no `--every`
 	NoOffsite        Cause = "no_offsite"         // notice: the site was restored, and has no off-site copy yet
 	NoBackups        Cause = "no_backups"         // notice: no NameNode writes backups
-	LeaderUnstable   Cause = "leader_unstable"    // notice: over five elections in ten minutes
+	LeaderUnstable   Cause = "leader_unstable"    // notice: over five elections in ten minutes, not counting transfers of the leadership
 	ClockWrong       Cause = "clock_wrong"        // at risk: a machine's clock is a second from the median
 	ClusterTimeOff   Cause = "cluster_time_off"   // at risk: the cluster's time and the leader's clock differ by `time_ahead_seconds`, or the only NameNode's clock has jumped by four days; repairing if it is at most an hour ahead
 	MixedVersions    Cause = "mixed_versions"     // notice: the nodes run different versions

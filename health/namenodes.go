@@ -16,7 +16,7 @@ const (
 	slowFsync    = 0.05      // seconds, typically; an idle hard disk takes 0.01 to 0.03
 	stalledFsync = 1.0       // seconds, once
 	maxOffset    = 1.0       // seconds that a clock may be off
-	maxElections = 5         // within ElectionWindow; a rolling restart takes up to three
+	maxElections = 5         // within ElectionWindow; a power cut takes a few
 	oldBackup    = 3         // intervals
 )
 
@@ -144,7 +144,7 @@ func (j *judge) nameNodes() {
 	j.votes()
 	j.unresolvedNames()
 	if j.Elections > maxElections {
-		j.add(LeaderUnstable, Healthy, "", fmt.Sprintf("The leader has changed %d times in the last ten minutes.", j.Elections),
+		j.add(LeaderUnstable, Healthy, "", fmt.Sprintf("The leader has changed %d times in the last ten minutes, without a handover.", j.Elections),
 			"`dfs admin events` shows when. Look for a busy disk under a meta-dir, or for a network that loses packets.")
 	}
 }

@@ -30,7 +30,7 @@ type Status struct {
 	AnsweredBy string    `json:"answered_by"`
 	Leader     string    `json:"leader"`            // "" while there is none; then all else may be old
 	Level      uint64    `json:"level"`             // of the formats in use
-	Elections  int       `json:"elections"`         // within the last ElectionWindow
+	Elections  int       `json:"elections"`         // within the last ElectionWindow, not counting transfers of the leadership
 	Servers    bool      `json:"servers,omitempty"` // the cluster is run by `dfs server`
 
 	Rotating bool `json:"rotating,omitempty"` // it accepts more than one secret

@@ -28,7 +28,7 @@ func (n *NameNode) newOverview() *overview.Overview {
 			if l := n.lead.Load(); l != nil {
 				return &overview.Leadership{
 					Duties: l.Duties, DataNodes: l.dataNodes, Term: l.term, TimeAhead: l.timeAhead(), ClockJumpedFrom: l.clock.Read().JumpedFrom,
-					Histories: l.nodes.Histories, Votes: l.members.Votes,
+					Histories: l.nodes.Histories, Votes: l.members.Votes, HandedOver: n.group.WasHandedOver(l.term),
 				}
 			}
 			return nil

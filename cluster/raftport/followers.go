@@ -81,6 +81,9 @@ func (t *Transport) awaitReachable(id raft.ServerID, term uint64) error {
 	return outdated
 }
 
+// WasHandedOver tells whether a leader has told this node to stand for election in a term.
+func (t *Transport) WasHandedOver(term uint64) bool { return t.receiver.handedOver.Load() == term }
+
 // StartElection tells a follower to stand for election at once. It returns when the
 // follower has confirmed that, or when ctx ends.
 func (t *Transport) StartElection(ctx context.Context, follower raft.Server) error {

@@ -64,6 +64,7 @@ func (rc *receiver) judge(m wire.Message, from *sender) error {
 		if leader := rc.view.Leader(); leader != "" && leader != from.id {
 			return dfs.Errorf(dfs.Conflict, "%s cannot transfer leadership: the leader is %s", from.id, leader)
 		}
+		rc.handedOver.Store(rc.view.Term() + 1)
 	}
 	return nil
 }

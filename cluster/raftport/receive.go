@@ -35,17 +35,18 @@ const (
 // It has no goroutine besides that of the connection, which waits for raft's
 // answer and writes it.
 type receiver struct {
-	consume  chan raft.RPC
-	ctx      context.Context // ends with the port
-	view     *View
-	header   raft.RPCHeader // of this node
-	terms    *terms
-	contacts contacts
-	boycott  atomic.Pointer[boycott] // the latest; nil for none
-	reign    atomic.Pointer[reign]   // of the last message of a leader; nil for none
-	incoming *raftdir.Incoming
-	large    chan struct{} // one token for each message beyond MaxMessage
-	logger   hclog.Logger
+	consume    chan raft.RPC
+	ctx        context.Context // ends with the port
+	view       *View
+	header     raft.RPCHeader // of this node
+	terms      *terms
+	contacts   contacts
+	boycott    atomic.Pointer[boycott] // the latest; nil for none
+	reign      atomic.Pointer[reign]   // of the last message of a leader; nil for none
+	handedOver atomic.Uint64           // the last term for which a leader has told this node to stand
+	incoming   *raftdir.Incoming
+	large      chan struct{} // one token for each message beyond MaxMessage
+	logger     hclog.Logger
 }
 
 func newReceiver(p *Port, in *raftdir.Incoming, logger hclog.Logger) *receiver {

@@ -80,6 +80,7 @@ type Leadership struct {
 	Votes     interface{ Observe(*health.Status) } // adds Votes to a status; may be nil
 
 	ClockJumpedFrom time.Time // see health.Status.ClockJumpedFrom
+	HandedOver      bool      // the last leader has transferred the leadership
 }
 
 // Overview answers how the cluster is. It is safe for concurrent use.
@@ -276,7 +277,11 @@ func (o *Overview) round(ctx context.Context) {
 	}
 	if o.term != l.Term {
 		o.term, previous = l.Term, nil
-		o.note(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: fmt.Sprintf("NameNode %s leads in term %d.", o.ID, l.Term)})
+		message := fmt.Sprintf("NameNode %s leads in term %d.", o.ID, l.Term)
+		if l.HandedOver {
+			message += handedOver
+		}
+		o.note(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: message})
 	}
 	if sample, servers, ok := o.traffic.sample(status); ok {
 		o.history.sample(sample, status.Capacity.RawUsed, servers...)

@@ -277,10 +277,11 @@ func slowNameNodeTroubles() []trouble {
 		name: "the leader changes again and again",
 		bring: func(s *scene) {
 			for range 2 {
-				next := s.Others(s.Leader())[0]
+				leader := s.Leader()
 				since := time.Now()
-				s.lead(next)
-				s.WaitUntil("it has noted its election", func() bool {
+				s.Kill(leader)
+				s.Start(leader)
+				s.WaitUntil("the next leader has noted its election", func() bool {
 					history, err := s.admin.History(s.t.Context(), since)
 					time.Sleep(statusPause)
 					return err == nil && slices.ContainsFunc(history.Events, func(e health.Event) bool { return e.Kind == health.Elected })

@@ -63,7 +63,7 @@ func (e *exam) cluster(ctx context.Context) {
 		check, well string
 		causes      []health.Cause
 	}{
-		{"leadership", fmt.Sprintf("%s is the leader. Elections in the last ten minutes: %d.", s.Leader, s.Elections), []health.Cause{health.MajorityDown, health.NoElection, health.LeaderUnstable}},
+		{"leadership", fmt.Sprintf("%s is the leader. Unplanned elections in the last ten minutes: %d.", s.Leader, s.Elections), []health.Cause{health.MajorityDown, health.NoElection, health.LeaderUnstable}},
 		{"clocks", "The clocks of all daemons agree within a second.", []health.Cause{health.ClockWrong}},
 		{"versions", fmt.Sprintf("All daemons run the same version, at feature level %d.", s.Level), []health.Cause{health.MixedVersions, health.UpgradeOpen}},
 		{"latency", "No NameNode reports slow fsyncs of its Raft log.", []health.Cause{health.MetaDirSlow}},

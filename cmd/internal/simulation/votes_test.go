@@ -185,6 +185,77 @@ func TestARemovalByAnOperatorLastsWhateverTheServerSees(t *testing.T) {
 	})
 }
 
+func TestARemovalByAnOperatorOutlastsARestart(t *testing.T) {
+	for name, steps := range map[string]string{"at once": "remove stop start", "while stopped": "stop remove start", "after a crash": "kill remove start"} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
+				w := watchVotes(t, Server{}, Server{}, Server{})
+				w.awaitVoters("s1", "s2", "s3")
+				do := map[string]func(...string){
+					"remove": func(ids ...string) { w.run("admin", "remove", ids[0]) }, "stop": w.Stop, "kill": w.Kill, "start": w.Start,
+				}
+				for step := range strings.FieldsSeq(steps) {
+					do[step]("s3")
+				}
+				time.Sleep(time.Minute)
+				w.awaitVoters("s1", "s2")
+				if status := w.awaitFinding(health.ServerKeptOut, "s3 takes no vote"); status.Has(health.FewNameNodes) {
+					t.Errorf("the status also asks for another machine: %v", status.Findings)
+				}
+				w.run("admin", "join", "s3")
+				w.awaitVoters("s1", "s2", "s3")
+			})
+		})
+	}
+}
+
+func TestRefusalsOfJoinAndRemoveNameTheirCause(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, Server{}, Server{}, Server{}, withVoters("0", ""))
+		w.awaitVoters("s1", "s2", "s3")
+		if _, err := w.Dfs("admin", "join", "s4"); err == nil || !strings.Contains(err.Error(), "--voters 0; restart it") {
+			t.Errorf("the join of a server that wants no vote: %v", err)
+		}
+		w.run("admin", "transfer", "s1")
+		w.Kill("s3")
+		for _, id := range []string{"s1", "s2"} {
+			_, err := w.Dfs("admin", "remove", id)
+			if err == nil || !strings.Contains(err.Error(), "first bring back s3") || strings.Contains(err.Error(), "no NameNode") {
+				t.Errorf("the removal of %s: %v", id, err)
+			}
+		}
+		if leader := w.run("admin", "leader"); !strings.HasPrefix(leader, "s1") {
+			t.Errorf("after the refusals, the leader is %s", leader)
+		}
+	})
+}
+
+func TestOnlyUnplannedElectionsAreCounted(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, Server{}, Server{}, Server{})
+		w.awaitVoters("s1", "s2", "s3")
+		settled := func() *health.Status {
+			time.Sleep(15 * time.Second)
+			return w.await("all is well", time.Minute, func(s *health.Status) bool { return s.State == health.Healthy })
+		}
+		before := settled().Elections
+		for _, step := range []struct {
+			name    string
+			depose  func(leader string)
+			counted int
+		}{
+			{"a transfer", func(string) { w.run("admin", "transfer") }, 0},
+			{"a restart", func(leader string) { w.Stop(leader); w.Start(leader) }, 0},
+			{"a crash", func(leader string) { w.Kill(leader); w.Start(leader) }, 1},
+		} {
+			step.depose(settled().Leader)
+			if got := settled().Elections - before; got != step.counted {
+				t.Errorf("after %s, %d elections are counted", step.name, got)
+			}
+		}
+	})
+}
+
 func TestAServerThatIsKeptOutIsNamedAndComesBackByOneCommand(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		w := watchVotes(t, Server{}, Server{}, Server{})
