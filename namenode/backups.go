@@ -60,6 +60,14 @@ func (b *backups) backupCluster(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
+	compressed, err := c.Flag(protocol.QueryCompressed)
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	write := backup.Write
+	if compressed {
+		write = backup.WriteCompressed
+	}
 	if byLeader {
 		if b.leading() == nil {
 			return calls.Reply{}, calls.NotLeader()
@@ -85,7 +93,7 @@ func (b *backups) backupCluster(c *calls.Call) (calls.Reply, error) {
 	}
 	name := backup.Name(header.ClusterID, b.config.ID, state.AppliedIndex())
 	return calls.OK(&calls.File{Name: name, Close: leave, Write: func(w io.Writer) error {
-		_, err := backup.Write(w, state, header)
+		_, err := write(w, state, header)
 		if err == nil {
 			b.sent.Store(state.AppliedIndex())
 		}

@@ -21,13 +21,25 @@ const backupPatience = 90 * time.Second
 // at this base URL, which may be a little behind. Only the first is tried again,
 // and only as long as nothing was read.
 func (c *Client) Backup(ctx context.Context, from string, read func(io.Reader) error) error {
+	return c.backup(ctx, from, url.Values{}, read)
+}
+
+// BackupCompressed is Backup in a format of about a fifth of the size, which 0.10.0 and later can
+// restore. Below feature level 11 the backup is not compressed. A NameNode of 0.9.0 or earlier
+// refuses it with client.ErrInvalid.
+func (c *Client) BackupCompressed(ctx context.Context, from string, read func(io.Reader) error) error {
+	return c.backup(ctx, from, url.Values{protocol.QueryCompressed: {strconv.FormatBool(true)}}, read)
+}
+
+func (c *Client) backup(ctx context.Context, from string, query url.Values, read func(io.Reader) error) error {
 	if from != "" {
-		return c.backupFrom(ctx, from, leader.Call{Setting: "--from", Read: read})
+		return c.backupFrom(ctx, from, leader.Call{Setting: "--from", Query: query, Read: read})
 	}
+	query.Set(protocol.QueryLeader, strconv.FormatBool(true))
 	deadline := time.Now().Add(c.session.Timeout)
 	for {
 		begun := false
-		err := c.backupOfLeader(ctx, func(r io.Reader) error {
+		err := c.backupOfLeader(ctx, query, func(r io.Reader) error {
 			begun = true
 			return read(r)
 		})
@@ -47,7 +59,7 @@ func (c *Client) Backup(ctx context.Context, from string, read func(io.Reader) e
 
 const leaderPause = 200 * time.Millisecond // before the leader is looked for again
 
-func (c *Client) backupOfLeader(ctx context.Context, read func(io.Reader) error) error {
+func (c *Client) backupOfLeader(ctx context.Context, query url.Values, read func(io.Reader) error) error {
 	group, err := c.Leader(ctx)
 	if err != nil {
 		return err
@@ -55,7 +67,7 @@ func (c *Client) backupOfLeader(ctx context.Context, read func(io.Reader) error)
 	if group.Leader == nil || group.Leader.URL == "" {
 		return c.session.Outcome(dfs.Errorf(dfs.Unavailable, "no NameNode is the leader; use --from URL to back up a follower"))
 	}
-	return c.backupFrom(ctx, group.Leader.URL, leader.Call{Query: url.Values{protocol.QueryLeader: {strconv.FormatBool(true)}}, Read: read})
+	return c.backupFrom(ctx, group.Leader.URL, leader.Call{Query: query, Read: read})
 }
 
 func (c *Client) backupFrom(ctx context.Context, baseURL string, call leader.Call) error {

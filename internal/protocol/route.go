@@ -155,8 +155,9 @@ const (
 	QuerySeconds     = "seconds" // of a profile, like debug: as 'go tool pprof' sends them
 	QueryDebug       = "debug"
 	QueryGC          = "gc"
-	QueryAtLeast     = "at_least" // a log index that the answer must not be behind
-	QueryLeader      = "leader"   // true: only the leader answers, after it has made sure that it leads
+	QueryAtLeast     = "at_least"   // a log index that the answer must not be behind
+	QueryCompressed  = "compressed" // true: a backup may have format 2, and never a later one
+	QueryLeader      = "leader"     // true: only the leader answers, after it has made sure that it leads
 )
 
 // Headers, spelt as net/http keeps them: to look up any other spelling takes an

@@ -166,7 +166,7 @@ var (
 	GetConfig      = add(Route{get, "/cluster/config", nameNode, Known, LeaderOnly, WaitingClass, noBody, usualAnswer, noQuery, 0})
 	SetConfig      = add(Route{post, "/cluster/config", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, 0})
 	TakeSnapshot   = add(Route{post, "/cluster/snapshot", nameNode, Admin, AnyNode, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
-	BackupCluster  = add(Route{get, "/cluster/backup", nameNode, Admin, AnyNode, WaitingClass, noBody, rawAnswer, Parameters{QueryAtLeast, QueryLeader}, 0})
+	BackupCluster  = add(Route{get, "/cluster/backup", nameNode, Admin, AnyNode, WaitingClass, noBody, rawAnswer, Parameters{QueryAtLeast, QueryLeader, QueryCompressed}, 0})
 
 	RequireEncryption = add(Route{post, "/cluster/encryption/require", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
 

@@ -22,6 +22,9 @@ const (
 // in this order. The two in the middle are those of a snapshot, with checksums of
 // their own; end.json has one of everything before it, and by being there says
 // that nothing is missing.
+//
+// In compressedFormat, only the two in the middle are compressed. A release that cannot read them
+// still reads the header, and says so. If it took the backup for damaged, it would restore an older one.
 
 // end is end.json.
 type end struct {
@@ -34,26 +37,39 @@ const MaxSize = 1 << 42
 
 // Write writes a backup of a state that does not change. The state is gone
 // through twice, as the archive needs the sizes first; next to no memory is taken.
-func Write(w io.Writer, s *fsm.State, h Header) (Header, error) {
-	h.describe(s)
-	var err error
-	if h.FilesSize, err = sizeOf(s.WriteFiles); err != nil {
+// Every release from 0.9.0 on can verify the backup, whatever its feature level.
+func Write(w io.Writer, s *fsm.State, h Header) (Header, error) { return write(w, s, h, plainFormat) }
+
+// WriteCompressed is Write with compression. It is Write itself while the feature level
+// allows a downgrade to a release that could not restore the backup.
+func WriteCompressed(w io.Writer, s *fsm.State, h Header) (Header, error) {
+	if s.Level() < dfs.MendingLevel {
+		return Write(w, s, h)
+	}
+	return write(w, s, h, compressedFormat)
+}
+
+func write(w io.Writer, s *fsm.State, h Header, format uint64) (Header, error) {
+	h.describe(s, format)
+	files, err := measure(snapshot.Files, s.WriteFiles, format)
+	if err != nil {
 		return h, err
 	}
-	if h.NodesSize, err = sizeOf(s.WriteNodes); err != nil {
+	nodes, err := measure(snapshot.Nodes, s.WriteNodes, format)
+	if err != nil {
 		return h, err
 	}
+	h.FilesSize, h.NodesSize = files.size, nodes.size
 	buffered := bufio.NewWriterSize(w, bufferSize)
 	passed := &tally{w: buffered}
 	archive := tar.NewWriter(passed)
-	if err := addJSON(archive, headerDocument, h); err != nil {
+	if err := addJSON(archive, headerDocument, h.stored()); err != nil {
 		return h, err
 	}
-	if err := add(archive, snapshot.Files, h.FilesSize, s.WriteFiles); err != nil {
-		return h, err
-	}
-	if err := add(archive, snapshot.Nodes, h.NodesSize, s.WriteNodes); err != nil {
-		return h, err
+	for _, d := range []document{files, nodes} {
+		if err := add(archive, d.name, d.storedSize, d.write); err != nil {
+			return h, err
+		}
 	}
 	if err := archive.Flush(); err != nil { // up to the next entry
 		return h, err
@@ -62,12 +78,6 @@ func Write(w io.Writer, s *fsm.State, h Header) (Header, error) {
 		return h, err
 	}
 	return h, errors.Join(archive.Close(), buffered.Flush())
-}
-
-func sizeOf(write func(io.Writer) error) (int64, error) {
-	var counted tally
-	err := write(&counted)
-	return counted.count, err
 }
 
 func add(archive *tar.Writer, name string, size int64, write func(io.Writer) error) error {
@@ -96,11 +106,14 @@ func Read(r io.Reader) (Header, *fsm.State, error) {
 	if err != nil {
 		return Header{}, nil, err
 	}
+	if b.header.Level > fsm.MaxLevel {
+		return Header{}, nil, unusable(b.header.tooNew())
+	}
 	nodes := &lazyEntry{b: b, name: snapshot.Nodes, size: b.header.NodesSize}
-	err = b.next(snapshot.Files, b.header.FilesSize)
+	files, err := b.next(snapshot.Files, b.header.FilesSize)
 	var state *fsm.State
 	if err == nil {
-		state, err = fsm.ReadDocuments(b.archive, b.header.FilesSize, nodes, b.header.NodesSize)
+		state, err = fsm.ReadDocuments(files, b.header.FilesSize, nodes, b.header.NodesSize)
 	}
 	if err == nil {
 		err = b.finish()
@@ -115,25 +128,26 @@ func Read(r io.Reader) (Header, *fsm.State, error) {
 }
 
 // Verify reads a backup to its end and makes sure that it is whole and as it was
-// written, in bounded memory.
+// written, in bounded memory. That needs no knowledge of its feature level, so a program can
+// take backups of clusters that are newer than itself.
 func Verify(r io.Reader) (Header, error) {
 	b, err := open(r)
 	if err != nil {
 		return Header{}, err
 	}
-	for _, document := range []struct {
+	for _, d := range []struct {
 		name string
 		size int64
 	}{
 		{snapshot.Files, b.header.FilesSize},
 		{snapshot.Nodes, b.header.NodesSize},
 	} {
-		err := b.next(document.name, document.size)
+		content, err := b.next(d.name, d.size)
 		if err == nil {
-			err = snapshot.VerifyDocument(b.archive, document.size)
+			err = snapshot.VerifyDocument(content, d.size)
 		}
 		if err != nil {
-			return Header{}, unusable(dfs.Errorf(dfs.CodeOf(err), "%s: %w", document.name, err))
+			return Header{}, unusable(dfs.Errorf(dfs.CodeOf(err), "%s: %w", d.name, err))
 		}
 	}
 	if err := b.finish(); err != nil {
@@ -183,16 +197,20 @@ func open(r io.Reader) (*opened, error) {
 	return b, nil
 }
 
-// next goes on to the entry called name, of size bytes.
-func (b *opened) next(name string, size int64) error {
+// next goes on to the document called name, of size bytes, and returns its content.
+func (b *opened) next(name string, size int64) (io.Reader, error) {
 	entry, err := b.archive.Next()
-	if err == nil && isSparse(entry) {
-		return dfs.Errorf(dfs.Corrupt, "%s is a sparse file, which no backup contains", name)
+	switch compressed := b.header.Format == compressedFormat; {
+	case err != nil:
+		return nil, err
+	case isSparse(entry):
+		return nil, dfs.Errorf(dfs.Corrupt, "%s is a sparse file, which no backup contains", name)
+	case compressed && entry.Name == name+compressedSuffix:
+		return decompress(b.archive, size)
+	case !compressed && entry.Name == name && entry.Size == size:
+		return b.archive, nil
 	}
-	if err == nil && (entry.Name != name || entry.Size != size) {
-		err = dfs.Errorf(dfs.Corrupt, "it holds %.80q with %d bytes where %s with %d was expected", entry.Name, entry.Size, name, size)
-	}
-	return err
+	return nil, dfs.Errorf(dfs.Corrupt, "it holds %.80q with %d bytes where %s with %d was expected", entry.Name, entry.Size, name, size)
 }
 
 // isSparse tells whether an entry is one with holes: it says to be long, and next
@@ -246,20 +264,19 @@ func (b *opened) finish() error {
 // lazyEntry goes on to an entry of the archive when it is first read: what comes
 // before has to be read first.
 type lazyEntry struct {
-	b     *opened
-	name  string
-	size  int64
-	begun bool
-	err   error
+	b       *opened
+	name    string
+	size    int64
+	content io.Reader // nil until it is first read
+	err     error
 }
 
 func (e *lazyEntry) Read(p []byte) (int, error) {
-	if !e.begun {
-		e.begun = true
-		e.err = e.b.next(e.name, e.size)
+	if e.content == nil && e.err == nil {
+		e.content, e.err = e.b.next(e.name, e.size)
 	}
 	if e.err != nil {
 		return 0, e.err
 	}
-	return e.b.archive.Read(p)
+	return e.content.Read(p)
 }

@@ -9,8 +9,11 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// format is raised when a reader of the earlier one would go wrong.
-const format = 1
+// A new format is needed when a reader of the earlier one would go wrong.
+const (
+	plainFormat      = 1
+	compressedFormat = 2
+)
 
 const (
 	maxHeaderSize  = 1 << 20 // bytes of backup.json
@@ -54,8 +57,24 @@ type Header struct {
 	NodesSize int64 `json:"nodes_size"`
 }
 
+// storedHeader is a Header as backup.json has it.
+type storedHeader struct {
+	Header
+	// StateLevel is the feature level, if Level is not. 'dfs admin backup' of 0.9.0 refuses to store
+	// a backup whose Level it does not know. Its restore refuses the documents themselves.
+	StateLevel uint64 `json:"state_level,omitempty"`
+}
+
+func (h Header) stored() storedHeader {
+	stored := storedHeader{Header: h}
+	if h.Format == plainFormat && h.Level > dfs.ConvergenceLevel {
+		stored.Level, stored.StateLevel = dfs.ConvergenceLevel, h.Level
+	}
+	return stored
+}
+
 // describe fills in what the state says.
-func (h *Header) describe(s *fsm.State) {
+func (h *Header) describe(s *fsm.State, format uint64) {
 	h.Format, h.Version = format, dfs.Version
 	h.ClusterID, h.Generation, h.Level, h.Index = s.ClusterID(), s.Generation(), s.Level(), s.AppliedIndex()
 	h.Needs = fsm.FirstVersionOf(h.Level)
@@ -93,22 +112,31 @@ func readHeader(r io.Reader, size int64) (h Header, err error) {
 	if err != nil {
 		return h, err
 	}
-	if err := json.Unmarshal(data, &h); err != nil {
+	var stored storedHeader
+	if err := json.Unmarshal(data, &stored); err != nil {
 		return h, dfs.Errorf(dfs.Corrupt, "it cannot be read: %w", err)
 	}
+	h = stored.Header
+	h.Level = max(h.Level, stored.StateLevel)
 	return h, h.check()
 }
 
-// check refuses what this version cannot read, with the name of the version
-// that can, and what nobody has written.
+// tooNew names the version that can read the backup.
+func (h *Header) tooNew() error {
+	return dfs.Errorf(dfs.Invalid, "it has format %d and feature level %d, which needs version %.*s; this is version %s", h.Format, h.Level, maxTextLength, h.Needs, dfs.Version)
+}
+
+// check refuses a format that this version cannot read, and what nobody has written.
 func (h *Header) check() error {
 	switch {
-	case h.Format > format || h.Level > fsm.MaxLevel:
-		return dfs.Errorf(dfs.Invalid, "it has format %d and feature level %d, which needs version %.*s; this is version %s", h.Format, h.Level, maxTextLength, h.Needs, dfs.Version)
-	case h.Format < 1 || h.Level < fsm.MinLevel:
+	case h.Format > compressedFormat:
+		return h.tooNew()
+	case h.Format < plainFormat || h.Level < fsm.MinLevel:
 		return dfs.Errorf(dfs.Corrupt, "it has format %d and feature level %d", h.Format, h.Level)
 	case h.FilesSize < 0 || h.NodesSize < 0 || h.Files < 0 || h.Chunks < 0:
 		return dfs.Errorf(dfs.Corrupt, "a size in it is negative")
+	case max(h.FilesSize, h.NodesSize) > MaxSize:
+		return dfs.Errorf(dfs.Corrupt, "a document in it has more than %d bytes", int64(MaxSize))
 	case len(h.Members) > maxMembers:
 		return dfs.Errorf(dfs.Corrupt, "it lists %d NameNodes", len(h.Members))
 	}

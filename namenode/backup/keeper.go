@@ -22,7 +22,7 @@ import (
 
 const (
 	retryAfter   = 5 * time.Minute  // after a failure, if the interval is not shorter
-	writeTimeout = 10 * time.Minute // for one backup, before the disk is taken to hang
+	writeTimeout = 10 * time.Minute // without progress, before the disk is taken to hang
 	stopTimeout  = 2 * time.Second  // that the stop of a NameNode waits for one
 	clusterPoll  = time.Second      // until there is anything to back up
 	staleRetry   = 10 * time.Second // while the NameNode is cut off, so that even a new backup is old
@@ -50,6 +50,8 @@ type Keeper struct {
 	KeeperConfig
 	newest atomic.Pointer[keptBackup] // that is good; nil for none
 
+	progress *progress // of Shelf
+
 	schedule    atomic.Pointer[schedule] // nil for that of KeeperConfig
 	spared      atomic.Int64             // in Unix milliseconds: backups up to this time are not removed; 0 for none
 	rescheduled chan struct{}            // holds a token when the next round should begin at once
@@ -61,10 +63,12 @@ type Keeper struct {
 
 // NewKeeper returns a Keeper; Run makes it work.
 func NewKeeper(config KeeperConfig) *Keeper {
+	watched := &progress{Shelf: config.Shelf}
+	config.Shelf = watched
 	if config.Key != nil {
 		config.Shelf = WithKey(config.Shelf, config.Key)
 	}
-	return &Keeper{KeeperConfig: config, rescheduled: make(chan struct{}, 1)}
+	return &Keeper{KeeperConfig: config, progress: watched, rescheduled: make(chan struct{}, 1)}
 }
 
 type schedule struct {
@@ -177,7 +181,11 @@ func (k *Keeper) await(ctx context.Context, done <-chan error) bool {
 			k.note(ctx, err)
 			return ctx.Err() == nil
 		case <-patience.C:
-			k.note(ctx, dfs.Errorf(dfs.Timeout, "it is not written after %s: the disk or the network may hang", writeTimeout))
+			if left := writeTimeout - k.progress.idle(); left > 0 {
+				patience.Reset(left)
+				continue
+			}
+			k.note(ctx, dfs.Errorf(dfs.Timeout, "it has made no progress for %s: the disk or the network may hang", writeTimeout))
 		case <-ctx.Done():
 			select {
 			case <-done:
@@ -270,7 +278,7 @@ func (k *Keeper) write(ctx context.Context) error {
 		written.name = encryptedName(header.ClusterID, k.ID, written.generation, written.index)
 	}
 	write := func(w io.Writer) error {
-		_, err := Write(endingWriter{ctx, w}, state, header)
+		_, err := WriteCompressed(endingWriter{ctx, w}, state, header)
 		return err
 	}
 	if err := k.Shelf.Put(ctx, written.name, write, verify); err != nil {

@@ -39,6 +39,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"cluster", "leadership.WasHandedOver", "the status counts only unplanned elections"},
 	{"cluster/raftport", "Transport.WasHandedOver", "the status counts only unplanned elections"},
 	{"namenode/overview", "Leadership.HandedOver", "the status counts only unplanned elections"},
+	{"namenode/backup", "WriteCompressed", "Write keeps the format that released programs verify"},
 	{"cluster", "Config.HoldsBack", "no server gets a vote while a voter is away"},
 	{"cluster", "membershipChanges.MembersChanged", "the leader compares the clocks anew"},
 	{"cluster/raftdir", "Dir.AdmitCommands", "a leader on a full copy-on-write disk stays in office"},

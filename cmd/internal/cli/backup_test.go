@@ -66,6 +66,12 @@ func TestBackup(t *testing.T) {
 		if _, err := backup.Verify(strings.NewReader(piped.out)); err != nil || piped.code != 0 || !strings.HasPrefix(piped.errors, "dfs: index ") {
 			t.Fatalf("%v, %d, %s", err, piped.code, piped.errors)
 		}
+		for format, flag := range map[uint64]string{1: "--compress=false", 2: "--compress"} {
+			got, err := backup.Verify(strings.NewReader(s.run("admin", "backup", flag, "-").out))
+			if err != nil || got.Format != format {
+				t.Errorf("with %s: %+v, %v", flag, got, err)
+			}
+		}
 		s.ok("admin", "backup", "--from", s.names, file)
 		other := port.Serve(t, http.NotFoundHandler())
 		if got := s.run("admin", "backup", "--from", other.URL, file); got.code != 1 || !strings.Contains(got.errors, "is not a NameNode") || !strings.Contains(got.errors, "check --from") {

@@ -26,11 +26,10 @@ import (
 const (
 	scheme = "s3://"
 
-	callTimeout     = time.Minute      // for a listing or a removal
-	transferTimeout = 30 * time.Minute // for a whole backup, one way
-	abortTimeout    = 2 * time.Second  // for giving up the parts of an upload that failed
-	partBytes       = 8 << 20          // of which a few lie in memory; S3 takes 10,000
-	maxPages        = 100              // of a listing, each of 1000 names
+	callTimeout  = time.Minute     // for a listing or a removal
+	abortTimeout = 2 * time.Second // for giving up the parts of an upload that failed
+	partBytes    = 8 << 20         // of which a few lie in memory; S3 takes 10,000
+	maxPages     = 100             // of a listing, each of 1000 names
 )
 
 // Bucket is a backup.Shelf below a prefix in a bucket. It is safe for concurrent use.
@@ -82,6 +81,7 @@ func (o Options) open(ctx context.Context, url string, settings ...func(*config.
 	if err != nil {
 		return nil, err
 	}
+	client = s3.New(client.Options(), func(o *s3.Options) { o.HTTPClient = pacedClient{o.HTTPClient} })
 	return &Bucket{client, name, prefix}, nil
 }
 
@@ -129,19 +129,16 @@ func (b *Bucket) List(ctx context.Context, prefix string) (names []string, err e
 
 // Open is part of backup.Shelf.
 func (b *Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
-	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	object, err := b.client.GetObject(ctx, &s3.GetObjectInput{Bucket: &b.name, Key: new(b.prefix + name)})
 	if err != nil {
-		cancel()
 		return nil, b.failed("read", name, err)
 	}
-	return &download{object.Body, cancel, b, name}, nil
+	return &download{object.Body, b, name}, nil
 }
 
 // download is the content of an object.
 type download struct {
 	body   io.ReadCloser
-	cancel context.CancelFunc
 	bucket *Bucket
 	name   string
 }
@@ -154,10 +151,7 @@ func (d *download) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (d *download) Close() error {
-	defer d.cancel()
-	return d.body.Close()
-}
+func (d *download) Close() error { return d.body.Close() }
 
 // Put is part of backup.Shelf. S3 shows an object only when all of it is there, but cannot
 // rename: so it has its name while it is checked, and is removed unless it is found right.
@@ -178,8 +172,6 @@ func (b *Bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 }
 
 func (b *Bucket) upload(ctx context.Context, name string, write func(io.Writer) error) error {
-	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
-	defer cancel()
 	content, into := io.Pipe()
 	var writing sync.WaitGroup
 	defer writing.Wait()

@@ -32,6 +32,7 @@ type backupRow struct {
 
 func adminBackup(run *verb.Run) *cobra.Command {
 	var from string
+	var compress bool
 	command := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write a backup of the namespace",
@@ -40,12 +41,14 @@ they are stored. With it and the DataNodes, you can restore a cluster that has l
 its NameNodes: see 'dfs namenode restore -help'. FILE "-" is standard output.
 
 The backup holds every change acknowledged before it. It is verified as it arrives,
-and replaces FILE only when it is complete.`,
+and replaces FILE only when it is complete. With --compress it has about a fifth of
+the size, like the scheduled backups, once the upgrade to 0.10.0 is finalized.`,
 		Example: `  dfs admin backup /mnt/safe/dfs.dfsbackup
   dfs admin backup --from http://host2:8000 - | ssh safe 'cat > dfs.dfsbackup'`,
 		Args: cobra.ExactArgs(1),
 	}
 	command.Flags().StringVar(&from, "from", "", "base `URL` of the NameNode to take it from, leader or not; it may lag a little")
+	command.Flags().BoolVar(&compress, "compress", false, "compress it with zstd; a restore reads it as it is")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		if command.Flags().Changed("from") {
 			var err error
@@ -53,7 +56,12 @@ and replaces FILE only when it is complete.`,
 				return arguments.Errorf("--from: %s", err)
 			}
 		}
-		if err := takeBackup(ctx, run, c, from, args[0]); err != nil {
+		request := c.Backup
+		if compress {
+			request = c.BackupCompressed
+		}
+		fetch := func(read func(io.Reader) error) error { return request(ctx, from, read) }
+		if err := takeBackup(ctx, run, fetch, args[0]); err != nil {
 			return err
 		}
 		if inquiry.RequiresEncryption(ctx, c) {
@@ -66,10 +74,10 @@ and replaces FILE only when it is complete.`,
 	return command
 }
 
-func takeBackup(ctx context.Context, run *verb.Run, c *admin.Client, from, path string) error {
+func takeBackup(ctx context.Context, run *verb.Run, fetch func(read func(io.Reader) error) error, path string) error {
 	row := backupRow{Path: path}
 	take := func(w io.Writer) error {
-		return c.Backup(ctx, from, func(r io.Reader) error {
+		return fetch(func(r io.Reader) error {
 			counted := &countingWriter{w: w}
 			header, err := backup.Verify(io.TeeReader(r, counted))
 			if counted.err != nil {

@@ -1,6 +1,7 @@
 package serverdir
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +21,8 @@ import (
 
 const (
 	backupShare = 20 // the backups take a twentieth of their disk at most, or else only the newest stays
-	// raftRoom is left to the Raft log, besides room for two snapshots, which are as large as a
-	// backup. It is below the reserve of a DataNode, so a disk full of chunks still takes backups.
+	// raftRoom is left to the Raft log, besides room for two snapshots, which are as large as an
+	// uncompressed backup. It is below the reserve of a DataNode, so a disk full of chunks still takes backups.
 	raftRoom = 64 << 20
 )
 
@@ -70,21 +71,31 @@ func diskSpace(dir string) (free, size int64, err error) {
 
 // Put is part of backup.Shelf. It fails rather than fill the disk.
 func (s boundedShelf) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
-	room, err := s.prune(ctx, "")
+	var snapshot int64
+	bounded := &boundedWriter{room: func(first []byte) (int64, error) {
+		if header, err := backup.ReadHeader(bytes.NewReader(first)); err == nil { // an encrypted one does not tell
+			snapshot = header.FilesSize + header.NodesSize
+		}
+		return s.prune(ctx, "", snapshot)
+	}}
+	if _, err := s.prune(ctx, "", 0); err != nil { // even an empty file needs room
+		return err
+	}
+	err := s.Directory.Put(ctx, name, func(w io.Writer) error {
+		bounded.w = w
+		return write(bounded)
+	}, check)
 	if err != nil {
 		return err
 	}
-	bounded := func(w io.Writer) error { return write(&boundedWriter{w: w, limit: room}) }
-	if err := s.Directory.Put(ctx, name, bounded, check); err != nil {
-		return err
-	}
-	_, err = s.prune(ctx, name)
+	_, err = s.prune(ctx, name, snapshot)
 	return err
 }
 
 // prune removes the oldest backups until the others are within their share, and there is room for
 // one of twice the size of the newest. That one always stays. It returns how large the next may be.
-func (s boundedShelf) prune(ctx context.Context, newest string) (room int64, err error) {
+// Snapshot is the size of one in bytes, or 0 if that is not known.
+func (s boundedShelf) prune(ctx context.Context, newest string, snapshot int64) (room int64, err error) {
 	files, total, err := s.files(ctx, newest)
 	if err != nil {
 		return 0, err
@@ -94,7 +105,7 @@ func (s boundedShelf) prune(ctx context.Context, newest string) (room int64, err
 		return 0, err
 	}
 	for {
-		room = max(free-raftRoom, 0) / 3
+		room = max(min((free-raftRoom)/3, free-raftRoom-2*snapshot), 0)
 		if len(files) <= 1 || total <= size/backupShare && room >= 2*files[len(files)-1].Size() {
 			return room, nil
 		}
@@ -139,10 +150,16 @@ func (s boundedShelf) files(ctx context.Context, newest string) (files []fs.File
 
 type boundedWriter struct {
 	w              io.Writer
+	room           func(first []byte) (int64, error) // gives the limit, from the first bytes
 	written, limit int64
 }
 
-func (b *boundedWriter) Write(p []byte) (int, error) {
+func (b *boundedWriter) Write(p []byte) (_ int, err error) {
+	if b.written == 0 {
+		if b.limit, err = b.room(p); err != nil {
+			return 0, err
+		}
+	}
 	b.written += int64(len(p))
 	if b.written > b.limit {
 		return 0, fmt.Errorf("the disk has no room for a backup of more than %s; free some space, or set backup-dir", health.Size(b.limit))

@@ -1,6 +1,8 @@
 package serverdir
 
 import (
+	"archive/tar"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -86,6 +88,27 @@ func TestBackupsAreBounded(t *testing.T) {
 		}
 		if got, err := shelf.List(t.Context(), ""); err != nil || !slices.Equal(got, want) {
 			t.Fatalf("after backup %d there are %q, %v; want %q", i, got, err, want)
+		}
+	}
+}
+
+func TestACompressedBackupLeavesRoomForTwoSnapshots(t *testing.T) {
+	const snapshot = 1_000_000
+	var content bytes.Buffer
+	archive := tar.NewWriter(&content)
+	header := fmt.Appendf(nil, `{"format": 2, "level": 11, "files_size": %d}`, snapshot)
+	err := archive.WriteHeader(&tar.Header{Name: "backup.json", Size: int64(len(header))})
+	if _, failed := archive.Write(header); err != nil || failed != nil {
+		t.Fatal(err, failed)
+	}
+	for spare, fits := range map[int64]bool{2 * snapshot: false, 2*snapshot + int64(content.Len()): true} {
+		shelf := boundedShelf{backup.Directory(t.TempDir()), func(string) (free, size int64, err error) { return raftRoom + spare, 1 << 30, nil }}
+		err := shelf.Put(t.Context(), backup.Name("c", "n", 1), func(w io.Writer) error {
+			_, err := w.Write(content.Bytes())
+			return err
+		}, func(io.Reader) error { return nil })
+		if (err == nil) != fits {
+			t.Errorf("with %d bytes to spare: %v", spare, err)
 		}
 	}
 }
