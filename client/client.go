@@ -159,7 +159,7 @@ func newClient(config Config) (*Client, error) {
 	}
 	c.uploads = upload.New(upload.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Start: c.crew.Start,
-		Parallelism: parallelism, Timeout: timeout, Patience: patience, Warm: longRunning, Streams: config.Relayed,
+		Parallelism: parallelism, Timeout: timeout, Patience: patience, Warm: longRunning, Streams: config.Relayed, ChunkSize: names.ChunkSize,
 	})
 	c.downloads = download.New(download.Config{
 		Names: c.names, Data: c.data, Buffers: &c.buffers, Log: log, Notice: config.Notice,
@@ -183,6 +183,10 @@ func (c *Client) Close() {
 	c.data.Close() // which may be calling the NameNodes
 	c.session.NameNodes.Close()
 }
+
+// ChunkSize returns the size in bytes that the cluster gives to the chunks of large files, as of its
+// last response to this client. It asks nobody, and returns 4 MiB before the first response.
+func (c *Client) ChunkSize() int64 { return c.session.NameNodes.ChunkSize() }
 
 // Session is for the other packages of this module that work with the same
 // connections, like client/admin. Nobody else can do anything with it.

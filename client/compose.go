@@ -115,7 +115,7 @@ func (c *Client) Compose(ctx context.Context, name string, parts []Part, options
 	}
 	options.ChunkSize = cmp.Or(options.ChunkSize, largest)
 	prepared := options.inside()
-	if err := cmp.Or(err, prepared.Prepare()); err != nil {
+	if err := cmp.Or(err, prepared.Prepare(c.ChunkSize())); err != nil {
 		return UploadResult{}, outcome(err)
 	}
 	u, err := c.uploads.Begin(ctx, path, prepared)

@@ -85,9 +85,15 @@ func (c *Client) newDraft(ctx context.Context, entry Entry, opened *File, scratc
 	if err != nil {
 		return nil, outcome(err)
 	}
+	chunkSize := entry.ChunkSize
+	if scratch.clusterChunks && entry.ChunkSize == dfs.DefaultChunkSize && entry.Size <= entry.ChunkSize {
+		chunkSize = c.ChunkSize()
+	}
 	d := &Draft{c: c, ctx: outage.Bounded(ctx), sending: ctx, scratch: scratch, entry: entry, path: path, opened: opened, shared: shared, cut: uncut}
-	d.buffer = writeBuffer{c: c, mu: &d.mu, scratch: scratch, chunkSize: entry.ChunkSize, spool: spool.New(scratch.disk), begin: func() (*upload.Staging, error) {
-		return c.uploads.Stage(ctx, d.path, d.uploadOptions())
+	d.buffer = writeBuffer{c: c, mu: &d.mu, scratch: scratch, chunkSize: chunkSize, spool: spool.New(scratch.disk), begin: func() (*upload.Staging, error) {
+		options := d.uploadOptions()
+		options.ChunkSize = chunkSize // the commit of these chunks raises that of the file
+		return c.uploads.Stage(ctx, d.path, options)
 	}}
 	d.layout = c.downloads.NewLayout(d.ctx, path, entry.Inode)
 	if opened != nil && opened.v.File.Content() == entry.Version {
@@ -119,7 +125,7 @@ func (c *Client) EditShared(ctx context.Context, entry Entry, opened *File, scra
 func (d *Draft) uploadOptions() upload.Options {
 	var options UploadOptions
 	options.editing(d.entry)
-	return upload.Options{Late: true, Overwrite: true, ChunkSize: d.buffer.chunkSize, Replication: options.Replication, Editing: true}
+	return upload.Options{Late: true, Overwrite: true, ChunkSize: min(d.entry.ChunkSize, d.buffer.chunkSize), Replication: options.Replication, Editing: true}
 }
 
 // Size returns how many bytes the draft has. Appends may end up behind those of others.

@@ -45,6 +45,9 @@ func (d *Draft) Commit(attributes Attributes) error {
 	}
 	entry := d.entry
 	entry.Version, entry.Size, entry.Holes = result.Version, size, 0
+	if size > upload.MaxSmall { // it was staged
+		entry.ChunkSize = d.buffer.chunkSize
+	}
 	d.committed(entry, nil)
 	return nil
 }

@@ -69,7 +69,7 @@ func (d *Draft) editNow(edit dfs.Edit, source *protocol.FileRef, attributes Attr
 	if err := d.c.uploads.SendWrite(d.ctx, write); err != nil {
 		return outcome(err)
 	}
-	d.written(write)
+	d.written(write, 0)
 	return nil
 }
 
@@ -99,6 +99,7 @@ func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err e
 	write.Request.If = condition
 	options := d.uploadOptions()
 	options.Size, options.Write = rest.size, write
+	var staged int64 // the chunk size of the staging, which the file has from now on
 	if b.staging == nil {
 		_, err = d.c.uploads.Store(d.sending, d.path, rest, options, d.scratch.commits)
 	} else {
@@ -114,17 +115,19 @@ func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err e
 			return append(chunks, last...), err
 		})
 		b.staging = nil // it has ended in any case
+		staged = b.chunkSize
 	}
 	if err == nil {
-		d.written(write)
+		d.written(write, staged)
 	}
 	return err
 }
 
-// written goes on from the outcome of a write.
-func (d *Draft) written(write *upload.Write) {
+// written goes on from the outcome of a write, which has raised the file's chunk size to at least chunkSize.
+func (d *Draft) written(write *upload.Write, chunkSize int64) {
 	reply, entry, foreign := &write.Reply, d.entry, write.Reply.Foreign
 	entry.Version, entry.Size = reply.Version, reply.Size
+	entry.ChunkSize = max(entry.ChunkSize, chunkSize)
 	if e := reply.Entry; e != nil && (d.shared || e.Content() == reply.Version) {
 		entry = entryOf(*e)
 		foreign = foreign || e.Content() != reply.Version

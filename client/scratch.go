@@ -12,6 +12,8 @@ type Scratch struct {
 	reads   waiting.Turns  // to read ahead
 	writes  waiting.Turns  // to send what is written at once
 	commits *upload.Budget // of drafts that do not stream
+
+	clusterChunks bool
 }
 
 // The drafts that send their changes from the disk share a budget of memory. A large one takes four chunks of it.
@@ -28,4 +30,12 @@ func NewScratch(dir string, bytes int64, streams int) *Scratch {
 		disk: spool.NewDisk(dir, bytes), reads: make(waiting.Turns, streams), writes: make(waiting.Turns, streams),
 		commits: upload.NewBudget(commitBytes, fewestCommits, mostCommits),
 	}
+}
+
+// WithClusterChunks returns a Scratch with the same memory and disk, whose drafts give chunks of
+// Client.ChunkSize to a file that has the default size of chunks, and no more than one of them yet.
+func (s *Scratch) WithClusterChunks() *Scratch {
+	other := *s
+	other.clusterChunks = true
+	return &other
 }

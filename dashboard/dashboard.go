@@ -29,7 +29,7 @@ const (
 	maxCalls     = 32
 	maxSignIns   = 16 // apart from calls, which a slow provider must not hold up
 	maxStreams   = 64
-	maxTransfers = 6   // of transferBytes each
+	maxTransfers = 6   // of transferBytes each, or of one chunk where the cluster's are larger
 	maxClients   = 64  // keys that keep their connections
 	maxTickets   = 256 // each may hold a selection of maxSelection bytes
 

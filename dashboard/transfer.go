@@ -22,7 +22,8 @@ const (
 )
 
 func (c *call) uploadOptions() client.UploadOptions {
-	return client.UploadOptions{Size: c.r.ContentLength, Overwrite: c.query.Has("overwrite"), ChunkSize: dfs.DefaultChunkSize, Buffers: transferChunks}
+	chunk := c.client.ChunkSize()
+	return client.UploadOptions{Size: c.r.ContentLength, Overwrite: c.query.Has("overwrite"), ChunkSize: chunk, Buffers: int(max(1, transferBytes/chunk))}
 }
 
 // upload stores the body as a file, which appears only when all of it has come.

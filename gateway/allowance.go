@@ -15,7 +15,8 @@ import (
 // file keeps small chunks for good, so the chunks of uploads shrink last:
 //
 //   - Downloads get only the first half of the reserve.
-//   - The first half of the shared memory serves all, also the buffers that only add speed.
+//   - The first half of the shared memory serves all, also the buffers that only add speed, and chunks
+//     of the cluster's chunk-size where that is above the default.
 //   - Its third quarter serves the one whole chunk of each upload.
 //   - Its last quarter is never held for long, however slow clients are. It serves copies, and uploads that
 //     need larger chunks than they can own. Those borrow the buffer of each chunk in turn.
@@ -60,16 +61,26 @@ func (a Allowance) Shape(options *client.UploadOptions) {
 	}
 }
 
-// Allowance returns the memory for an upload of size bytes, -1 for unknown, until the exchange ends.
-// That is one chunk of the default size, or a smaller one when none is left, so nobody waits for slow
-// clients. If least says that chunks must be larger, the upload borrows them. Errors: dfs.OverLimit.
+// Allowance is AllowanceFor with the gateway's own client.
 func (x *Exchange) Allowance(size, least int64) (Allowance, error) {
-	return x.gate.Allowance(x.Context, x.Address, size, least, x.Defer)
+	return x.AllowanceFor(x.gate.Own, size, least)
 }
 
-// Allowance is Exchange.Allowance for a face without HTTP. What later is given must be called when the
-// transfer is over, also after an error.
+// AllowanceFor returns the memory for a user's upload of size bytes, -1 for unknown, until the exchange ends.
+// That is one chunk of the cluster's size, or a smaller one when none is left, so nobody waits for slow
+// clients. If least says that chunks must be larger, the upload borrows them. Errors: dfs.OverLimit.
+func (x *Exchange) AllowanceFor(user User, size, least int64) (Allowance, error) {
+	return x.gate.AllowanceFor(x.Context, user, x.Address, size, least, x.Defer)
+}
+
+// Allowance is AllowanceFor with the gateway's own client.
 func (g *Gate) Allowance(ctx context.Context, remote string, size, least int64, later func(undo func())) (Allowance, error) {
+	return g.AllowanceFor(ctx, g.Own, remote, size, least, later)
+}
+
+// AllowanceFor is Exchange.AllowanceFor for a face without HTTP. What later is given must be called when the
+// transfer is over, also after an error.
+func (g *Gate) AllowanceFor(ctx context.Context, user User, remote string, size, least int64, later func(undo func())) (Allowance, error) {
 	chunk := max(dfs.DefaultChunkSize, (least+mediumBytes-1)/mediumBytes*mediumBytes)
 	whole := Allowance{Chunks: 1, ChunkSize: chunk}
 	if size >= 0 && size <= dfs.BlockSize {
@@ -85,6 +96,9 @@ func (g *Gate) Allowance(ctx context.Context, remote string, size, least int64, 
 	if buffer <= leanBytes {
 		return whole, nil
 	}
+	if large := user.chunkSize(); large > chunk && g.ownLargeChunk(ctx, large, size, later) {
+		return Allowance{Chunks: 1, ChunkSize: large, lender: g.shared}, nil
+	}
 	own := g.ownChunk(ctx, buffer, least, later)
 	switch {
 	case own == buffer && buffer <= mediumBytes:
@@ -97,6 +111,18 @@ func (g *Gate) Allowance(ctx context.Context, remote string, size, least int64, 
 	return whole, nil
 }
 
+// ownLargeChunk tells whether an upload of size bytes gets to keep a chunk above the default size.
+func (g *Gate) ownLargeChunk(ctx context.Context, chunk, size int64, later func(undo func())) bool {
+	if size >= 0 {
+		chunk = min(chunk, size)
+	}
+	if chunk <= dfs.DefaultChunkSize || !g.shared.takeBeforeLoans(ctx, g.shared.size/2, chunk) {
+		return false
+	}
+	later(func() { g.shared.release(chunk) })
+	return true
+}
+
 // ownChunk returns how many bytes an upload that wants a buffer gets to keep: all, mediumBytes or leanBytes.
 // It takes nothing for chunks that would be smaller than least.
 func (g *Gate) ownChunk(ctx context.Context, buffer, least int64, later func(undo func())) int64 {
@@ -107,7 +133,7 @@ func (g *Gate) ownChunk(ctx context.Context, buffer, least int64, later func(und
 	giveReserve := func() { g.reserve.release(medium - leanBytes) }
 	switch {
 	case buffer == medium:
-	case g.shared.takeBeforeLoans(ctx, buffer-medium):
+	case g.shared.takeBeforeLoans(ctx, g.shared.size/4*3, buffer-medium):
 		later(func() { g.shared.release(buffer - medium) })
 	case least > medium:
 		giveReserve()
@@ -214,9 +240,8 @@ func (m *sharedMemory) lend(bytes int64) (giveBack func()) {
 	}
 }
 
-// takeBeforeLoans takes bytes from the first three quarters, and waits if loans are in the way.
-func (m *sharedMemory) takeBeforeLoans(ctx context.Context, bytes int64) bool {
-	limit := m.size / 4 * 3
+// takeBeforeLoans takes bytes from below a limit, and waits if loans are in the way.
+func (m *sharedMemory) takeBeforeLoans(ctx context.Context, limit, bytes int64) bool {
 	return m.take(ctx, loanPatience, limit, bytes, func() bool { return m.used-m.lent+bytes <= limit })
 }
 

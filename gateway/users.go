@@ -29,6 +29,14 @@ type User struct {
 	Person audit.Person // what else the audit log says of the user
 }
 
+// chunkSize returns the cluster's setting, as far as the client of this user has heard of it.
+func (u User) chunkSize() int64 {
+	if u.Client == nil {
+		return dfs.DefaultChunkSize
+	}
+	return u.ChunkSize()
+}
+
 func (g *Gate) newUser(name, proof string) (User, error) {
 	config := g.config.Client
 	config.Credential = proof

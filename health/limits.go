@@ -82,8 +82,18 @@ func (j *judge) memory(l Limit, cause Cause, state State) {
 	if cause == LimitReached {
 		reason = fmt.Sprintf("The namespace is full: it takes all its %s of memory, and writes fail.", Size(l.Max))
 	}
-	j.add(cause, state, l.Name, reason, "Delete files, versions or snapshots, and run `dfs trash empty --all`.",
-		j.either("Or raise memory under namenode in the config.yaml of each server, and restart them one at a time.", "Or raise -memory of each NameNode, and restart them one at a time."))
+	j.add(cause, state, l.Name, reason, j.withChunkSize("Delete files, versions or snapshots, and run `dfs trash empty --all`.",
+		j.either("Or raise memory under namenode in the config.yaml of each server, and restart them one at a time.", "Or raise -memory of each NameNode, and restart them one at a time."))...)
+}
+
+// withChunkSize adds to the advice on the namespace's memory, if larger chunks would save much of it.
+func (j *judge) withChunkSize(advice ...string) []string {
+	const chunksPerName, usualChunk = 4, 4 << 20
+	chunks := int64(j.Totals.Chunks)
+	if chunks <= chunksPerName*int64(j.Totals.Names) || j.Totals.Bytes > chunks*usualChunk {
+		return advice
+	}
+	return append(advice, "Most of that memory holds the chunks of large files. After `dfs admin config set chunk-size 16MiB`, new ones have a quarter as many; docs/plan.md says what that costs.")
 }
 
 // memoryBeforeDisks gives a notice if, at the present mix of files, the namespace will be full
@@ -100,7 +110,7 @@ func (j *judge) memoryBeforeDisks(l Limit) {
 		return
 	}
 	reason := fmt.Sprintf("With files like the present ones, the namespace will fill its %s of memory when the disks are %.0f %% full.", Size(l.Max), 100*shareThen)
-	j.add(LimitNear, Healthy, l.Name, reason, "Plan more memory for the NameNodes; docs/limits.md has the sizing.")
+	j.add(LimitNear, Healthy, l.Name, reason, j.withChunkSize("Plan more memory for the NameNodes; docs/limits.md has the sizing.")...)
 }
 
 func (j *judge) belowPolicy() {

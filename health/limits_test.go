@@ -46,3 +46,20 @@ func TestMemoryThatLastsAsLongAsTheDisksIsNoFinding(t *testing.T) {
 		}
 	}
 }
+
+func TestLargerChunksAreAdvisedWhereTheyWouldHelp(t *testing.T) {
+	for name, test := range map[string]struct {
+		totals  Totals
+		advised bool
+	}{
+		"large files":       {Totals{Names: 1000, Chunks: 250_000, Bytes: 250_000 * 4 << 20}, true},
+		"small files":       {Totals{Names: 1000, Chunks: 1000, Bytes: 1000 << 10}, false},
+		"with large chunks": {Totals{Names: 1000, Chunks: 250_000, Bytes: 250_000 * 16 << 20}, false},
+	} {
+		s := well()
+		s.Limits, s.Totals = []Limit{{NamespaceMemory, 80, 100}}, test.totals
+		if s.Judge(); len(s.Findings) != 1 || strings.Contains(strings.Join(s.Findings[0].Advice, " "), "chunk-size 16MiB") != test.advised {
+			t.Errorf("%s: %+v", name, s.Findings)
+		}
+	}
+}

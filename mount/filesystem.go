@@ -91,7 +91,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		config:        config,
 		log:           config.Logger,
 		owner:         fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
-		scratch:       client.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)),
+		scratch:       client.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)).WithClusterChunks(),
 		generation:    rand.Uint32N(math.MaxInt32) + 1,
 		prefetcher:    newPrefetcher(),
 		pacer:         pacer{wake: make(chan struct{}, 1)},

@@ -57,6 +57,8 @@ type NameNode struct {
 	backups   *backups
 	keeper    *backup.Keeper // nil when none are kept
 
+	chunkSize atomic.Int64 // the setting; 0 until it is known
+
 	progress   *progress
 	inspection *inspection.Inspection
 
@@ -212,6 +214,7 @@ func (n *NameNode) openHandlers() {
 		State: n.proposals, Duties: n.leading, Holds: n.statChunks, Awaits: n.awaitChunk, Contents: n.chunkContents, Settings: n.applied.duties.Load, Surveys: n.surveys, Logger: n.logger,
 		Now: n.clusterTime, UploadLife: func(stored bool) time.Duration { return n.applied.duties.Load().UploadLife(stored) },
 		NoteRead: n.webhooks.NoteRead, Listened: n.webhooks.Listened, Audited: n.applied.audit.On, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
+		ChunkSize: n.chunkSize.Load,
 	})
 	n.nodes = nodetable.New(nodetable.Config{
 		ID: n.config.ID, MetaDir: n.config.MetaDir, ClusterID: n.clusterID, State: n.proposals, Leading: n.leadingNodes, Alone: n.alone,

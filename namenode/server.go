@@ -32,7 +32,7 @@ func (n *NameNode) endpoints() []calls.Endpoint {
 
 func (n *NameNode) newCalls() *calls.Server {
 	return calls.New(calls.Config{
-		ID: n.config.ID, ClusterID: n.clusterID, AppliedIndex: n.appliedIndex,
+		ID: n.config.ID, ClusterID: n.clusterID, AppliedIndex: n.appliedIndex, ChunkSize: n.chunkSize.Load,
 		Well:      func() bool { return n.progress.standstill() == nil && !n.hasFailed() },
 		Leads:     n.leads,
 		Leader:    n.leader,

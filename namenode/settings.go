@@ -23,16 +23,17 @@ const auditLinger = 5 * time.Second
 
 // appliedSettings hands the settings of the cluster to the parts of a NameNode that work by them.
 type appliedSettings struct {
-	config *Config
-	audit  *audit.Log
-	keeper *backup.Keeper // may be nil
+	config    *Config
+	audit     *audit.Log
+	keeper    *backup.Keeper // may be nil
+	chunkSize *atomic.Int64
 
 	duties    atomic.Pointer[duties.Config]
 	auditedAt time.Time // when audit was last on; of apply alone
 }
 
 func (n *NameNode) openSettings(log *audit.Log) {
-	n.applied = &appliedSettings{config: &n.config, audit: log, keeper: n.keeper}
+	n.applied = &appliedSettings{config: &n.config, audit: log, keeper: n.keeper, chunkSize: &n.chunkSize}
 	n.settings = settings.New(settings.Config{
 		ID: string(n.config.ID), State: n.proposals, Members: n.memberTargets, Local: n.config.LocalSettings,
 		Leads: n.leads, Behind: n.behind, Now: n.clusterTime, Check: n.checkSetting, Apply: n.applied.apply, Logger: n.logger,
@@ -55,6 +56,7 @@ func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, val
 
 func (a *appliedSettings) apply(v *settings.Values) {
 	a.duties.Store(a.dutiesBy(v))
+	a.chunkSize.Store(v.Number(clusterconfig.ChunkSize))
 
 	// Until the state has caught up, the cluster may want more kept than is known here.
 	keep, auditSize := math.MaxInt, int64(math.MaxInt64)

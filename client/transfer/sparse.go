@@ -20,7 +20,7 @@ func (t *remote) uploadSparse(ctx context.Context, key string, file *client.Sour
 	if t.denied(toEdit, staged) != nil || t.denied(toStage, staged) != nil || t.denied(toStage, key) != nil {
 		return 0, errDense
 	}
-	empty := client.UploadOptions{Size: options.Size, Replication: options.Replication, ChunkSize: options.ChunkSize, Overwrite: true, Attributes: options.Attributes}
+	empty := client.UploadOptions{Size: options.Size, Replication: options.Replication, ChunkSize: cmp.Or(options.ChunkSize, t.c.ChunkSize()), Overwrite: true, Attributes: options.Attributes}
 	if _, err := t.c.Upload(ctx, t.path(staged), strings.NewReader(""), empty); err != nil {
 		return 0, err
 	}

@@ -150,7 +150,7 @@ func (c *call) receive(to commit, body *content, m s3meta.Metadata, least int64)
 	if sent := c.Request.ContentLength; bound < 0 && sent <= dfs.BlockSize {
 		bound = sent // of a form
 	}
-	allowance, err := c.Allowance(bound, least)
+	allowance, err := c.AllowanceFor(c.user, bound, least)
 	if err != nil {
 		return made, err
 	}

@@ -221,7 +221,7 @@ func (f *file) send(p []byte) error {
 		}
 		var err error
 		if u.allowance.Chunks == 0 {
-			u.allowance, err = f.s.gate.Allowance(f.ctx, f.s.remote, -1, gateway.UnknownSizeChunk, func(undo func()) { u.undo = append(u.undo, undo) })
+			u.allowance, err = f.s.gate.AllowanceFor(f.ctx, f.s.user, f.s.remote, -1, gateway.UnknownSizeChunk, func(undo func()) { u.undo = append(u.undo, undo) })
 			if err != nil {
 				return err
 			}

@@ -36,7 +36,7 @@ func (c *call) put() error {
 	if size < 0 {
 		least = gateway.UnknownSizeChunk
 	}
-	allowance, err := c.Allowance(size, least)
+	allowance, err := c.AllowanceFor(c.user, size, least)
 	if err != nil {
 		return err
 	}

@@ -72,6 +72,10 @@ var (
 		Name: "balance", Default: "true", Role: NameNode, kind: boolean, safety: smaller,
 		Help: "whether chunks move from fuller DataNodes to emptier ones",
 	}
+	ChunkSize = &Key{
+		Name: "chunk-size", Default: formatSize(dfs.DefaultChunkSize), Role: NameNode, kind: size,
+		Help: "size of the chunks of new large files, from 4MiB to 32MiB; larger ones need less memory on the NameNodes",
+	}
 	DownAfter = &Key{
 		Name: "down-after", Default: "20s", Role: NameNode, kind: duration, safety: larger, least: time.Second,
 		Help: "time without a heartbeat after which a DataNode counts as down",
@@ -144,8 +148,8 @@ var (
 
 // Keys are all settings of the cluster, by name.
 var Keys = []*Key{
-	Address, Audit, AuditSize, BackupInterval, BackupKeep, Balance, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit, MaxRetention,
-	ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, TrashExpiry, TrimDelay, UploadExpiry, Voters,
+	Address, Audit, AuditSize, BackupInterval, BackupKeep, Balance, ChunkSize, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit,
+	MaxRetention, ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, TrashExpiry, TrimDelay, UploadExpiry, Voters,
 }
 
 // OfMachine are the other settings, by the section of the config file. They name addresses, files

@@ -50,6 +50,8 @@ func (k *Key) Parse(text string) (string, error) {
 	switch n := k.Number(value); {
 	case k.kind == duration && time.Duration(n) < k.least && (n != 0 || !k.zeroIsOff):
 		problem = "it must be at least " + formatDuration(k.least)
+	case k == ChunkSize && !dfs.IsClusterChunkSize(n):
+		problem = "it must be whole MiB, from " + formatSize(dfs.DefaultChunkSize) + " to " + formatSize(dfs.MaxClusterChunkSize)
 	case k.kind == size && n < minAuditSize:
 		problem = "it must be at least " + formatSize(minAuditSize)
 	case k.kind == count && (n < 1 || n > cmp.Or(k.most, maxCount)):

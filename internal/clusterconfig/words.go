@@ -30,6 +30,8 @@ func (k *Key) Meaning(value string) string {
 		return "each NameNode keeps " + counted(n, "backup") + " of the namespace"
 	case Balance:
 		return either(n == 1, "chunks move from fuller servers to emptier ones", "chunks stay where they are, however full their servers get")
+	case ChunkSize:
+		return "new large files get chunks of " + value + "; existing files keep theirs"
 	case DownAfter:
 		return "a server that is silent for " + period + " counts as down, and its chunks are re-replicated"
 	case FinalizeAfter:

@@ -38,6 +38,15 @@ func CheckReplication(replication int) error {
 	return nil
 }
 
+// MaxClusterChunkSize bounds the setting chunk-size, in bytes. Chunks of MaxChunkSize could not be coded.
+const MaxClusterChunkSize = 32 << 20
+
+// IsClusterChunkSize tells whether the setting chunk-size can have a value. It is never below
+// DefaultChunkSize, which released clients take for the least that they get.
+func IsClusterChunkSize(size int64) bool {
+	return DefaultChunkSize <= size && size <= MaxClusterChunkSize && size%(1<<20) == 0
+}
+
 // CheckChunkSize tells whether size, in bytes, is one a file can have.
 func CheckChunkSize(size int64) error {
 	if size < MinChunkSize || size > MaxChunkSize {

@@ -168,6 +168,7 @@ const (
 	HeaderTrace         = "X-Dfs-Trace"         // the trace ID, which only logs look at; see dfs.ParseTrace
 	HeaderLeader        = "X-Dfs-Leader"        // base URL of the leader, with a not_leader answer
 	HeaderAppliedIndex  = "X-Dfs-Applied-Index" // the log index that the answering NameNode had applied
+	HeaderChunkSize     = "X-Dfs-Chunk-Size"    // from NameNodes: the setting chunk-size in bytes, unless it is the default
 	HeaderClusterID     = "X-Dfs-Cluster-Id"    // both ways; a mismatch is refused as wrong_cluster
 	HeaderNodeID        = "X-Dfs-Node-Id"       // both ways, to DataNodes: who is meant, who answers
 	HeaderChecksum      = "X-Dfs-Crc32c"        // of a whole chunk: required with PUT, sent with GET

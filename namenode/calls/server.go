@@ -87,7 +87,8 @@ type Config struct {
 	ID           dfs.NodeID
 	ClusterID    func() dfs.ClusterID // "" while it is not known
 	AppliedIndex func() uint64
-	Well         func() bool // that its work goes on: else what would be asked may be what stands still
+	ChunkSize    func() int64 // the setting of that name; may be nil
+	Well         func() bool  // that its work goes on: else what would be asked may be what stands still
 	Leads        func() bool
 	Leader       func() (protocol.Target, bool) // as far as it is known
 	ReadIndex    func(context.Context) error    // nil when the state is not stale
@@ -371,6 +372,12 @@ func (s *Server) setIdentity(w http.ResponseWriter) {
 		h.Set(protocol.HeaderClusterID, string(id))
 	}
 	h.Set(protocol.HeaderAppliedIndex, strconv.FormatUint(s.AppliedIndex(), 10))
+	if s.ChunkSize == nil {
+		return
+	}
+	if size := s.ChunkSize(); size > dfs.DefaultChunkSize {
+		h.Set(protocol.HeaderChunkSize, strconv.FormatInt(size, 10))
+	}
 }
 
 // fail is the one place where an error becomes an answer.

@@ -45,6 +45,8 @@ type Config struct {
 	MaxRetention time.Duration // 0 for what the state machine allows
 	// Settings returns those in force now. It replaces the two above, unless it is nil.
 	Settings func() *duties.Config
+	// ChunkSize returns the setting of that name, or 0 before that is known. It may be nil.
+	ChunkSize func() int64
 }
 
 // Namespace answers the calls for files, directories, and the chunks in them.

@@ -21,6 +21,7 @@ func (n *Namespace) createFile(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
+	n.applyChunkSize(&request)
 	command, err := beginCommand(c, &request)
 	if err := cmp.Or(err, n.checkLock(request.Terms)); err != nil {
 		return calls.Reply{}, err
@@ -51,6 +52,20 @@ func (n *Namespace) createFile(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	return n.allocation(c, result)
+}
+
+// applyChunkSize gives the setting chunk-size to a file that may be large, and whose client has
+// chosen no size. That client has counted chunks of the default size, and needs fewer now.
+func (n *Namespace) applyChunkSize(request *protocol.CreateRequest) {
+	if n.ChunkSize == nil || request.ChunkSize != nil || request.Single || request.NumChunks == 1 {
+		return
+	}
+	size := n.ChunkSize()
+	if size <= dfs.DefaultChunkSize || checkCount(request.NumChunks, request.Exclude) != nil {
+		return
+	}
+	request.ChunkSize = &size
+	request.NumChunks = (request.NumChunks*dfs.DefaultChunkSize + size - 1) / size
 }
 
 // mayBegin refuses an upload that the caller may not begin, before room is kept for it.

@@ -57,15 +57,15 @@ type Describer interface {
 	Describe() (dfs.Attributes, error)
 }
 
-// Prepare checks the options, and chooses a chunk size if it has to.
-func (o *Options) Prepare() error {
+// Prepare checks the options. If it has to choose a chunk size, that is at least the cluster's.
+func (o *Options) Prepare(clusterChunkSize int64) error {
 	if _, err := dfs.ParsePath(cmp.Or(o.Consume, "/")); err != nil {
 		return err
 	}
 	if len(o.If.Tokens) > dfs.MaxTokens { // that would spoil a batch that others share
 		return dfs.Errorf(dfs.TooLarge, "a condition may name %d locks, not %d", dfs.MaxTokens, len(o.If.Tokens))
 	}
-	return fitChunkSize(o)
+	return fitChunkSize(o, clusterChunkSize)
 }
 
 // edits tells whether the path names what exists: a file that gets the content, or a bucket. Then a
@@ -90,7 +90,7 @@ func (o *Options) terms() *dfs.Terms {
 
 // fitChunkSize makes sure that a file of a known size has no more chunks than a
 // file may have. A chunk size that was asked for is not changed.
-func fitChunkSize(options *Options) error {
+func fitChunkSize(options *Options, clusterChunkSize int64) error {
 	if chunksOf(options.Size, orDefaultSize(options.ChunkSize)) <= dfs.MaxChunksPerFile {
 		return nil
 	}
@@ -102,7 +102,7 @@ func fitChunkSize(options *Options) error {
 	case options.ChunkSize > 0:
 		return dfs.Errorf(dfs.TooLarge, "%d bytes would be more than %d chunks of %d bytes: choose a chunk size of at least %d KiB", options.Size, dfs.MaxChunksPerFile, options.ChunkSize, needed>>10)
 	}
-	options.ChunkSize = needed
+	options.ChunkSize = max(needed, clusterChunkSize)
 	return nil
 }
 

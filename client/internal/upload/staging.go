@@ -41,13 +41,17 @@ type Staging struct {
 // Stage begins without a condition. The commit brings those: the file may move until then.
 // Of the options, only the chunk size and the replication count. The caller must call Commit or Abort.
 func (up *Uploader) Stage(ctx context.Context, path dfs.Path, file Options) (*Staging, error) {
-	options := Options{Late: true, Overwrite: true, Buffers: stagingBuffers, ChunkSize: file.ChunkSize, Replication: file.Replication, Editing: true}
+	buffers := stagingBuffers
+	if file.ChunkSize >= 2*dfs.DefaultChunkSize {
+		buffers = 2 // one is filled while the other is sent
+	}
+	options := Options{Late: true, Overwrite: true, Buffers: buffers, ChunkSize: file.ChunkSize, Replication: file.Replication, Editing: true}
 	s := &Staging{u: up.newUpload(path, options)}
 	s.begin = func() error { return s.open(ctx, options) }
 	if err := s.begin(); err != nil {
 		return nil, err
 	}
-	s.buffers = up.Buffers.Limit(stagingBuffers, s.u.chunkSize).Hoard(stagingBuffers)
+	s.buffers = up.Buffers.Limit(buffers, s.u.chunkSize).Hoard(buffers)
 	return s, nil
 }
 

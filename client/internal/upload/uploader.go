@@ -31,6 +31,7 @@ type Config struct {
 	Timeout     time.Duration     // of one metadata call with all its retries
 	Patience    time.Duration     // with a DataNode that is busy
 	Warm        bool              // for a program that runs for long: keep chunks in stock through pauses, and commit early
+	ChunkSize   func() int64      // of the cluster, as last heard
 	Streams     bool              // for sources on the network: send chunks while they arrive
 }
 
@@ -73,7 +74,7 @@ type Result struct {
 // Store stores what r gives, to its end, as a file. It takes one of the turns for a file that
 // is not small.
 func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, options Options, large *Budget) (Result, error) {
-	if err := options.Prepare(); err != nil {
+	if err := options.Prepare(up.ChunkSize()); err != nil {
 		return Result{}, NotStored(ctx, path, err)
 	}
 	if limit := min(MaxSmall, orDefaultSize(options.ChunkSize)); options.Size <= limit {

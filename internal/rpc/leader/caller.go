@@ -93,7 +93,8 @@ type Caller struct {
 	notice     func(reason string)
 	relayed    bool
 	session    ownSession
-	pins       atomic.Bool // see PinsOpenFiles
+	pins       atomic.Bool  // see PinsOpenFiles
+	chunkSize  atomic.Int64 // see ChunkSize
 	probes     probes
 	// failing is since when no call has got its answer; nil while they do.
 	failing atomic.Pointer[time.Time]

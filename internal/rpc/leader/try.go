@@ -77,6 +77,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 		}
 		return v
 	}
+	c.noteChunkSize(response.Header.Get(protocol.HeaderChunkSize))
 	body := &watchedBody{r: x.Guard.Paced(response.Body, pace)}
 	err = t.decode(body, response.ContentLength)
 	switch {
