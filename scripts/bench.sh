@@ -24,6 +24,7 @@ Workloads:
   slow           a small GET beside TRANSFERS=1000 slow downloads and uploads on one server, beside MinIO
   database       a file of LARGE_MIB=10240 with OVERWRITES=6000 at random, and pgbench at PG_SCALE=100 for
                  PG_SECONDS=30, on a mount, beside MooseFS
+  chunk-size     what chunks of 16 MiB cost: memory, small reads, OVERWRITES=1500 on a mount, and repair
   held-back      garbage that is held back for a namespace backup in the middle of pgbench at PG_SCALE=20 for
                  PG_SECONDS=1200, with PG_RATE=100 transactions a second; then that backup is restored
   network        objects over shaped links, beside minio; MBITS=200

@@ -60,6 +60,7 @@ var workloads = []workload{
 	{name: "ranges", systems: objectStores(readRanges)},
 	{name: "slow", systems: slowStores, once: true},
 	{name: "database", systems: databaseMounts},
+	{name: "chunk-size", systems: chunkSizes},
 	{name: "held-back", systems: []system{ours(holdBackForADatabase)}, once: true},
 	{name: "network", systems: shapedStores},
 	{name: "waits", systems: waitingMounts, once: true},
