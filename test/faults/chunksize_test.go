@@ -25,7 +25,7 @@ func TestEveryProtocolGivesLargeFilesTheChunkSizeOfTheCluster(t *testing.T) {
 	const chunk = 8 << 20
 	b := faults.New(t, faults.Options{Servers: make([]faults.Server, 1)})
 	o, c, key := shellOf(t, b, "s1"), b.Client(), b.Key("alice", "admin")
-	o.expect(1, "whole MiB, from 4MiB to 32MiB", "dfs admin config set chunk-size 1MiB")
+	o.expect(2, "whole MiB, from 4MiB to 32MiB", "dfs admin config set chunk-size 1MiB")
 	o.expect(0, "8MiB", "dfs admin config set chunk-size 8MiB && dfs mkdir -p /s3/box")
 	data := make([]byte, 2*chunk+1000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data) // never fails
