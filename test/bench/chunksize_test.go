@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"path/filepath"
 )
 
@@ -23,11 +24,15 @@ func weighChunkSize(t *turn, setting string) {
 	s3, objects := c.s3(gateway), t.size("LARGE_OBJECTS", 8, 4)
 	t.record("PUT 64 MiB, 8 clients, MiB/s", largeSize/mib*t.together(uploaders, objects, putUnique(s3, noise(largeSize), uploaders, 0)))
 	t.record("peak memory of that server, MiB", t.memoryMiB("VmHWM", c.PID(gateway)), lessIsBetter)
-	t.record("chunks of an object", chunksOf(c, "/s3/box/1"), lessIsBetter)
+	t.record("chunks of an object, on average", meanChunks(c, objects), lessIsBetter)
 	t.record(largeGets, largeSize/mib*t.together(largeClients, objects, get(s3, largeSize)))
 	getRange := func(ctx context.Context, _ int) error {
 		offset := rand.IntN(largeSize - pageSize)
-		return s3.Do(ctx, "GET", fmt.Sprint("/box/", 1+rand.IntN(objects)), nil, "Range", fmt.Sprintf("bytes=%d-%d", offset, offset+pageSize-1)).OK()
+		a := s3.Do(ctx, "GET", fmt.Sprint("/box/", 1+rand.IntN(objects)), nil, "Range", fmt.Sprintf("bytes=%d-%d", offset, offset+pageSize-1))
+		if a.Status != http.StatusPartialContent || len(a.Body) != pageSize {
+			return fmt.Errorf("not %d bytes: %s", pageSize, a)
+		}
+		return nil
 	}
 	t.record("GET of 4 KiB at random, 16 clients, per second", t.forAWhile(smallClients, getRange))
 	t.record("KiB moved by such a GET", t.kibMoved(func() error { return getRange(t.Context(), 0) }), lessIsBetter)
@@ -39,10 +44,14 @@ func weighChunkSize(t *turn, setting string) {
 	t.record("repair after losing one server of four, MiB/s", repair.mibRate())
 }
 
-func chunksOf(c *cluster, path string) float64 {
-	entry, err := c.Client().Stat(c.t.Context(), path)
-	c.t.must(err)
-	return float64(entry.Chunks)
+func meanChunks(c *cluster, objects int) float64 {
+	operator, chunks := c.Client(), 0
+	for i := range objects {
+		entry, err := operator.Stat(c.t.Context(), fmt.Sprint("/s3/box/", 1+i))
+		c.t.must(err)
+		chunks += entry.Chunks
+	}
+	return float64(chunks) / float64(objects)
 }
 
 // editImage overwrites pages of a large file on a mount.
