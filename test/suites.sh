@@ -212,7 +212,7 @@ run_faults() { process_test ./test/faults -parallel=6; }
 suite floods all root
 run_floods() { process_test ./test/faults -run='^TestLeaderStaysThroughFloods$' -floods=3; }
 
-suite encryption all root age clevis curl socat strace tang
+suite encryption all root age clevis curl socat strace tang zstd
 run_encryption() {
   process_test ./test/encryption -parallel=3
   process_test ./test/system -timeout=0 -faults="${TIME:-1m}" -seeds="${SEED:-821}" -encrypted

@@ -187,11 +187,11 @@ func TestBackupsThatALinkLeadsOutOfTheDirectoryAreEncrypted(t *testing.T) {
 	s.start(id)
 	s.awaitFile(outside + "/*.dfsbackup.age")
 	s.Stop(id)
-	s.shell("! grep -rq precious %s", outside)
+	s.shell("! grep -rq -e precious -e files.json %s", outside) // compression alone would hide the first
 }
 
 func TestBackupOpensWithAgeAndRestoresOnAnEmptyMachine(t *testing.T) {
-	s := newSite(t, faults.Options{}, "age")
+	s := newSite(t, faults.Options{}, "age", "zstd")
 	shelf := s.Path("backups")
 	id := s.found(server(1, "DFS_NAMENODE_BACKUP_DIR="+shelf, "DFS_NAMENODE_BACKUP_INTERVAL=1s"))
 	s.store()
@@ -202,12 +202,12 @@ func TestBackupOpensWithAgeAndRestoresOnAnEmptyMachine(t *testing.T) {
 		t.Errorf("offsite run says %q", said)
 	}
 	const committed = `"name":"precious","type":"file"` // an open upload has the name too
-	search := fmt.Sprintf("for f in %s/*.dfsbackup.age; do age -d -i %s $f; done | grep -q '%s'", shelf, s.MasterKey(), committed)
+	search := fmt.Sprintf("for f in %s/*.dfsbackup.age; do age -d -i %s $f | tar xOf - files.json.zst | zstd -dq; done | grep -q '%s'", shelf, s.MasterKey(), committed)
 	s.WaitUntil("age finds the file in a backup", func() bool {
 		return exec.Command("sh", "-c", search).Run() == nil
 	})
 	s.Stop(id)
-	s.shell("! grep -rq precious %s", shelf)
+	s.shell("! grep -rq -e precious -e files.json %s", shelf)
 
 	s.shell("cp -p %[1]s/secret %[2]s && rm -r %[1]s && mkdir %[1]s", s.Dir(id), s.Path("kept-secret"))
 	restore := func(args ...string) *exec.Cmd {
