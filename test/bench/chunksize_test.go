@@ -37,7 +37,7 @@ func weighChunkSize(t *turn, setting string) {
 	t.record("GET of 4 KiB at random, 16 clients, per second", t.forAWhile(smallClients, getRange))
 	t.record("KiB moved by such a GET", t.kibMoved(func() error { return getRange(t.Context(), 0) }), lessIsBetter)
 
-	t.part("mount", func(t *turn) { editImage(t, &cluster{c.Bed, t, c.key}) })
+	editImage(t, c)
 
 	stored := t.size("REPAIR_SIZE", 256*mib, 128*mib)
 	repair := c.benchWithFaults("recover", "--node", "s4", "--count", fmt.Sprint(stored/largeSize), "--size", fmt.Sprint(largeSize))["recover"]
