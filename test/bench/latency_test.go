@@ -30,7 +30,7 @@ const (
 var smallSystems = []system{
 	ours(func(t *turn) {
 		c := t.servers(3)
-		first := c.mount()
+		first := c.mount("--delegations=false") // each lookup is then a read of the leader, like a get of etcd
 		useOneAtATime(t, first.dir, append(c.pids(), first.pid), func() string { return c.mount().dir })
 	}),
 	peer("CephFS", func(t *turn) {
