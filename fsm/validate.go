@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -20,12 +21,12 @@ func (s snapshotCodec) validate(progress func()) error {
 	if err := s.validateHeader(); err != nil {
 		return err
 	}
-	if err := s.validateInodes(progress); err != nil {
-		return err
-	}
+	ofStore := make(chan error, 1)
+	go func() { ofStore <- s.store.Validate(s.now()) }() // both only read
+	ofInodes := s.validateInodes(progress)
 	progress()
 	defer progress()
-	return s.store.Validate(s.now())
+	return cmp.Or(ofInodes, <-ofStore)
 }
 
 func (s snapshotCodec) validateHeader() error {

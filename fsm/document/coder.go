@@ -301,23 +301,33 @@ func (x *Coder) nextKey() {
 
 // at tells whether the next field that is read is called name, and if so goes on to its
 // value. In a document as it is written, the names need not be read to know.
-func (x *Coder) at(name string) bool {
+func (x *Coder) at(name string) bool { return !x.done && x.atNext(name) }
+
+func (x *Coder) atNext(name string) bool {
 	end := x.pos + len(name) + len(`"":`)
-	if x.done || x.key != nil || end > x.end {
+	if x.key != nil || end > x.end {
 		x.nextKey()
 		return string(x.key) == name
 	}
 	next := x.buf[x.pos:end]
-	if string(next[1:len(name)+1]) != name || next[0] != '"' || next[len(name)+1] != '"' || next[len(name)+2] != ':' {
+	if next[len(name)+1] != '"' || next[0] != '"' || next[len(name)+2] != ':' || string(next[1:len(name)+1]) != name {
 		return false
 	}
 	x.pos = end
 	return true
 }
 
+// More tells whether the record may have further fields. With it, a reader need not ask for each of
+// many fields that few records have.
+func (x *Coder) More() bool { return !x.done }
+
 // read ends a field that was read.
 func (x *Coder) read() {
 	x.taken, x.key = true, nil
+	if x.pos < x.end && x.buf[x.pos] == ',' {
+		x.pos++
+		return
+	}
 	if x.done = x.skip('}'); !x.done {
 		x.expect(',')
 	}

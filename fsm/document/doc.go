@@ -16,6 +16,7 @@
 //
 //   - coder.go: a document, its sections and its records
 //   - fields.go: one function for each kind of field
+//   - pipeline.go: large sections, which are read on two processor cores
 //   - read.go, write.go: the JSON that they are made of
 //
 // It knows nothing of what the records mean, and does no I/O but through the reader or

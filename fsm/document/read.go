@@ -2,11 +2,14 @@ package document
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"math"
+	"math/bits"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -22,6 +25,8 @@ type reader struct {
 	end  int   // of what was read into buf
 	base int64 // bytes before buf
 	err  error
+
+	plain []byte // the last string that had escapes
 }
 
 const bufferSize = 1 << 16
@@ -80,6 +85,13 @@ func (d *reader) peek() byte {
 
 // skip skips white space and a byte, if it is the next, and tells whether it was.
 func (d *reader) skip(c byte) bool {
+	if d.pos < d.end && d.buf[d.pos] > ' ' { // after a fault nothing is left in buf
+		if d.buf[d.pos] != c {
+			return false
+		}
+		d.pos++
+		return true
+	}
 	if d.peek() != c || d.err != nil {
 		return false
 	}
@@ -110,7 +122,7 @@ func (d *reader) text() []byte {
 	d.expect('"')
 	var escaped, wide bool
 	for i := d.pos; ; i++ {
-		if i == d.end {
+		if i += ordinaryBytes(d.buf[i:d.end]); i == d.end {
 			seen := i - d.pos
 			if !d.more() {
 				return nil
@@ -141,6 +153,21 @@ func (d *reader) text() []byte {
 	}
 }
 
+// ordinaryBytes returns how many bytes at the beginning of s are printable ASCII, and neither a
+// quote nor a backslash. It looks at eight at a time, and leaves the last seven to the caller.
+func ordinaryBytes(s []byte) (n int) {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	for ; len(s)-n >= 8; n += 8 {
+		word := binary.LittleEndian.Uint64(s[n:])
+		// A subtraction sets the high bit of a byte that was too small. Its borrow reaches only later bytes.
+		special := (word | (word - ' '*ones) | ((word ^ '"'*ones) - ones) | ((word ^ '\\'*ones) - ones)) & highBits
+		if special != 0 {
+			return n + bits.TrailingZeros64(special)/8
+		}
+	}
+	return n
+}
+
 // unescape returns what s, between its quotes, says.
 func (d *reader) unescape(s []byte, escaped, wide bool) []byte {
 	if wide && !utf8.Valid(s) {
@@ -150,6 +177,9 @@ func (d *reader) unescape(s []byte, escaped, wide bool) []byte {
 	if !escaped {
 		return s
 	}
+	if d.unescapeUsual(s) {
+		return d.plain
+	}
 	var plain string
 	if err := json.Unmarshal(append(append([]byte{'"'}, s...), '"'), &plain); err != nil {
 		d.fail(err)
@@ -157,10 +187,38 @@ func (d *reader) unescape(s []byte, escaped, wide bool) []byte {
 	return []byte(plain)
 }
 
+// unescapeUsual puts what s says into d.plain, and tells whether it could. It knows only the escapes
+// that most files have: the NULs between their attributes, and quotes.
+func (d *reader) unescapeUsual(s []byte) bool {
+	d.plain = d.plain[:0]
+	for {
+		at := bytes.IndexByte(s, '\\')
+		if at < 0 {
+			d.plain = append(d.plain, s...)
+			return true
+		}
+		d.plain = append(d.plain, s[:at]...)
+		switch s = s[at:]; {
+		case len(s) >= 6 && string(s[:6]) == `\u0000`:
+			d.plain = append(d.plain, 0)
+			s = s[6:]
+		case len(s) >= 2 && s[1] == '"':
+			d.plain = append(d.plain, '"')
+			s = s[2:]
+		default:
+			return false
+		}
+	}
+}
+
 func (d *reader) string() string { return string(d.text()) }
 
 // uint reads a number from 0 to limit.
 func (d *reader) uint(limit uint64) uint64 {
+	if v, digits := shortNumber(d.buf[d.pos:d.end]); digits > 0 && v <= limit {
+		d.pos += digits
+		return v
+	}
 	c := d.peek()
 	if c < '0' || c > '9' {
 		d.failf("%q where a number was expected", c)
@@ -181,6 +239,23 @@ func (d *reader) uint(limit uint64) uint64 {
 		digits++
 	}
 	return v
+}
+
+// shortNumber returns the number that s begins with. Digits is 0 unless that number is well formed,
+// ends within s, and is too short to overflow.
+func shortNumber(s []byte) (v uint64, digits int) {
+	const maxDigits = 19
+	for i, c := range s {
+		if c -= '0'; c <= 9 {
+			v = v*10 + uint64(c)
+			continue
+		}
+		if i > maxDigits || i > 1 && s[0] == '0' {
+			break
+		}
+		return v, i
+	}
+	return 0, 0
 }
 
 // int reads a number that fits an int64.
@@ -213,24 +288,41 @@ func (d *reader) bool() bool {
 	return value
 }
 
+// hexValues has the value of each lower-case hexadecimal digit, and notHex for all other bytes.
+var hexValues = func() (values [256]byte) {
+	for c := range values {
+		values[c] = byte(strings.IndexByte("0123456789abcdef", byte(c)))
+	}
+	return values
+}()
+
+const notHex = 0xff
+
+func parseHex(s []byte) (v uint64, ok bool) {
+	var all byte
+	for _, c := range s {
+		all |= hexValues[c]
+		v = v<<4 | uint64(hexValues[c])
+	}
+	return v, all != notHex
+}
+
 // hex reads a string of so many lower-case hexadecimal digits.
 func (d *reader) hex(digits int) uint64 {
+	if next := d.buf[d.pos:d.end]; len(next) > digits+1 && next[0] == '"' && next[digits+1] == '"' {
+		if v, ok := parseHex(next[1 : digits+1]); ok {
+			d.pos += digits + 2
+			return v
+		}
+	}
 	s := d.text()
 	if d.err != nil {
 		return 0
 	}
-	v := uint64(0)
-	for _, c := range s {
-		switch {
-		case c >= '0' && c <= '9':
-			c -= '0'
-		case c >= 'a' && c <= 'f':
-			c -= 'a' - 10
-		default:
-			d.failf("%.40q where hexadecimal digits were expected", s)
-			return 0
-		}
-		v = v<<4 | uint64(c)
+	v, ok := parseHex(s)
+	if !ok {
+		d.failf("%.40q where hexadecimal digits were expected", s)
+		return 0
 	}
 	if len(s) != digits {
 		d.failf("%.40q where %d hexadecimal digits were expected", s, digits)

@@ -13,15 +13,15 @@ import (
 // CodeChunks writes the chunks into a snapshot, or reads them into an empty Ledger.
 func (l *Ledger) CodeChunks(x *document.Coder) {
 	r := new(chunkRecord) // for one after the other
-	x.Section("chunks", func() {
+	document.Pipelined(x, "chunks", func() {
 		l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
 			r.of(l, id, c).code(x)
 			return x.Good()
 		})
-	}, func() error {
+	}, func(r *chunkRecord) {
 		*r = chunkRecord{replicas: r.replicas[:0]}
-		return read(x, l, r)
-	})
+		r.code(x)
+	}, func(r *chunkRecord) error { return r.take(l) })
 }
 
 // CodeLost is CodeChunks for the IDs of histories that were given up.
@@ -107,6 +107,9 @@ func (r *chunkRecord) code(x *document.Coder) {
 		document.Number(x, "refs", &r.chunk.Refs, math.MaxUint32)
 		document.Number(x, "upload", &r.chunk.Upload, math.MaxUint64)
 		nodeNums(x, "replicas", &r.replicas)
+		if !x.More() {
+			continue
+		}
 		nodeNums(x, "damaged", &r.damaged)
 		document.SomeNumber(x, "garbage_since", &r.since, math.MaxUint64)
 		document.SomeNumber(x, "length", &r.content.Length, dfs.MaxChunkSize)

@@ -92,12 +92,12 @@ func (t *stripeTable) of(id dfs.ChunkID) *Stripe {
 }
 
 func (t *stripeTable) set(s *Stripe) {
-	_, known := t.byID.Set(s.ID, s)
+	_, known := t.byID.Load(s.ID, s)
 	if s.Replaces != 0 {
 		t.replacement.Set(s.Replaces, s.ID)
 	} else if !known {
 		for _, id := range s.Data {
-			t.byData.Set(id, s.ID)
+			t.byData.Load(id, s.ID)
 		}
 	}
 	if s.Phase == Encoding {

@@ -10,7 +10,19 @@ import (
 
 // CodeStripes is CodeChunks for the stripes. It comes after the chunks.
 func (l *Ledger) CodeStripes(x *document.Coder) {
-	document.Records(x, "stripes", l.Reader().Stripes, (*Stripe).code, l.takeStripe)
+	document.Pipelined(x, "stripes", func() {
+		l.Reader().Stripes(func(s *Stripe) bool {
+			s.code(x)
+			return x.Good()
+		})
+	}, func(s *Stripe) {
+		*s = Stripe{Data: s.Data[:0]}
+		s.code(x)
+	}, func(s *Stripe) error {
+		kept := *s
+		kept.Data = slices.Clone(s.Data)
+		return l.takeStripe(&kept)
+	})
 }
 
 func (s *Stripe) code(x *document.Coder) {
@@ -22,6 +34,16 @@ func (s *Stripe) code(x *document.Coder) {
 		document.SomeInt(x, "unused_ms", &s.Unused)
 		document.SomeHex(x, "replaces", &s.Replaces, 16)
 	}
+}
+
+// hasShard tells whether a chunk with so many references is in a stripe that was read before.
+// takeStripe admits no parity chunk that has one.
+func (t *stripeTable) hasShard(id dfs.ChunkID, refs uint32) bool {
+	if refs == 0 {
+		return t.of(id) != nil
+	}
+	_, isData := t.byData.Get(id)
+	return isData
 }
 
 func (l *Ledger) takeStripe(s *Stripe) error {
@@ -41,7 +63,7 @@ func (l *Ledger) takeStripe(s *Stripe) error {
 		case !known || garbage || c.Size == 0 || i >= len(s.Data) && c.Refs > 0:
 			return fmt.Errorf("chunk %s cannot be a shard of stripe %s", id, s.ID)
 		case s.Replaces != 0 && i < len(s.Data):
-		case l.stripes.of(id) != nil || slices.Contains(shards[:i], id):
+		case l.stripes.hasShard(id, c.Refs) || slices.Contains(shards[:i], id):
 			return fmt.Errorf("chunk %s is a shard twice", id)
 		}
 	}

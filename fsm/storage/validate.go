@@ -14,7 +14,7 @@ import (
 // FindGarbage takes up the garbage that an older snapshot does not mark as such.
 func (l *Ledger) FindGarbage(now Moment) {
 	l.Chunks.Scan(func(id dfs.ChunkID, c *chunk.Chunk) bool {
-		if c.ReplicaCount() > 0 {
+		if c.Refs == 0 && c.ReplicaCount() > 0 {
 			l.settle(now, id, c)
 		}
 		return true

@@ -72,6 +72,8 @@ func (r *record) code(x *document.Coder) {
 			document.SomeNumber(x, "version", &r.version, math.MaxUint64)
 			document.SomeBool(x, "implicit", &r.Implicit)
 			document.SomeText(x, "attributes", &r.attributes)
+		}
+		if r.rich && x.More() {
 			document.SomeNumber(x, "born", &r.born, maxEpoch)
 			document.SomeNumber(x, "died", &r.died, maxEpoch)
 			r.content.code(x)
@@ -97,8 +99,11 @@ func (r *record) complete() error {
 	if len(chunks) > 1 {
 		chunks = slices.Clone(chunks) // to stay
 	}
-	r.setRare(rare{attributes: r.attributes, version: r.version})
 	r.SetChunks(chunks)
+	more := r.getRare()
+	more.attributes = r.attributes
+	more.version = r.version
+	r.setRare(more)
 	r.SetOwnReplication(r.ownReplication)
 	r.Directory, r.Symlink = r.kind == typeDirectory, r.kind == typeSymlink
 	err := cmp.Or(r.content.complete(r.Inode), r.object.complete(r.Inode))
@@ -115,17 +120,17 @@ func (t *Tree) Code(x *document.Coder, measured bool) {
 		t.measured = measured
 	}
 	pages := t.pages.code(x)
-	r := &record{rich: t.Reserved, pages: pages} // for one after the other
-	x.Section("inodes", func() {
+	rich := t.Reserved
+	r := &record{rich: rich, pages: pages} // for one after the other
+	document.Pipelined(x, "inodes", func() {
 		t.Scan(func(n *Inode) bool {
 			r.of(n).code(x)
 			return x.Good()
 		})
-	}, func() error {
-		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: r.rich, pages: pages}
-		if r.code(x); !x.Good() {
-			return nil // x has the fault
-		}
+	}, func(r *record) {
+		*r = record{Inode: new(Inode), ids: r.ids[:0], rich: rich, pages: pages}
+		r.code(x)
+	}, func(r *record) error {
 		if err := r.complete(); err != nil {
 			return err
 		}

@@ -1,0 +1,129 @@
+package document
+
+import (
+	"fmt"
+	"sync/atomic"
+)
+
+const (
+	batchRecords = 512 // that go from the parser to the other goroutine at once
+	batchCount   = 8   // that are in use at most
+)
+
+// batch is consecutive records of a section.
+type batch[T any] struct {
+	records [batchRecords]T
+	ends    [batchRecords]int64 // the byte behind each record
+	first   uint64              // the number of records[0] in the section
+	count   int
+}
+
+// Pipelined is a Section that may have millions of records. While parse reads one record, take is
+// given earlier ones in their order on another goroutine, so the two must share nothing else. The
+// memory of a record is reused: parse must reset it, and take must not keep it. The fault that is
+// reported is the first in the document, as with Section.
+func Pipelined[T any](x *Coder, name string, write func(), parse func(*T), take func(*T) error) {
+	if !x.reads {
+		x.Section(name, write, nil)
+		return
+	}
+	p := &pipeline[T]{name: name, take: take}
+	x.Section(name, nil, func() error {
+		if parse(p.next()); x.Good() {
+			p.add(x.base + int64(x.pos))
+		}
+		if fault := p.fault.Load(); fault != nil {
+			return *fault
+		}
+		return nil
+	})
+	if fault := p.finish(); fault != nil {
+		x.fail(fault)
+		x.err = fault // the parser may have met a later one
+	}
+}
+
+// pipeline carries batches from the parser to take. A section of one batch needs no goroutine.
+type pipeline[T any] struct {
+	name  string
+	take  func(*T) error
+	fault atomic.Pointer[error] // the first of take
+
+	// These belong to the parser.
+	filling    *batch[T]
+	parsed     uint64         // records in full batches
+	made       int            // batches
+	full, free chan *batch[T] // nil until the first batch is full
+	ended      chan struct{}
+}
+
+// next returns the place of the next record.
+func (p *pipeline[T]) next() *T {
+	if p.filling == nil {
+		if p.made < batchCount {
+			p.made++
+			p.filling = new(batch[T])
+		} else {
+			p.filling = <-p.free
+		}
+		p.filling.first = p.parsed
+		p.filling.count = 0
+	}
+	return &p.filling.records[p.filling.count]
+}
+
+// add counts the record that next has returned, which ends at that byte.
+func (p *pipeline[T]) add(end int64) {
+	b := p.filling
+	b.ends[b.count] = end
+	b.count++
+	if b.count < batchRecords {
+		return
+	}
+	if p.full == nil {
+		p.start()
+	}
+	p.parsed += batchRecords
+	p.full <- b
+	p.filling = nil
+}
+
+func (p *pipeline[T]) start() {
+	p.full = make(chan *batch[T], batchCount)
+	p.free = make(chan *batch[T], batchCount)
+	p.ended = make(chan struct{})
+	go func() { // finish waits for it
+		defer close(p.ended)
+		for b := range p.full {
+			p.takeAll(b)
+			p.free <- b
+		}
+	}()
+}
+
+func (p *pipeline[T]) takeAll(b *batch[T]) {
+	if p.fault.Load() != nil {
+		return
+	}
+	for i := range b.count {
+		if err := p.take(&b.records[i]); err != nil {
+			p.fault.Store(new(fmt.Errorf("%s, record %d: at byte %d: %w", p.name, b.first+uint64(i), b.ends[i], err)))
+			return
+		}
+	}
+}
+
+// finish returns when all records are taken, or one was refused.
+func (p *pipeline[T]) finish() error {
+	if p.full != nil {
+		close(p.full)
+		<-p.ended
+	}
+	if p.filling != nil {
+		p.takeAll(p.filling)
+	}
+	if fault := p.fault.Load(); fault != nil {
+		return *fault
+	}
+	return nil
+}
