@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -73,6 +74,13 @@ func readScalar(i int, data []byte) (any, error) {
 func checkScalar(t *testing.T, i int, data []byte) (accepted bool) {
 	t.Helper()
 	got, err := readScalar(i, data)
+	// With all of it in the buffer, the reader takes its shortcuts.
+	whole := &Coder{reads: true, reader: newReader(bytes.NewReader(slices.Concat(data, []byte("        "))))}
+	whole.more()
+	atOnce := scalars[i].read(whole)
+	if whole.rest(); (whole.err == nil) != (err == nil) || err == nil && !reflect.DeepEqual(atOnce, got) {
+		t.Fatalf("%q is read as %s %v, %v at once, and as %v, %v in pieces", data, scalars[i].name, atOnce, whole.err, got, err)
+	}
 	if err != nil {
 		return false
 	}
@@ -133,6 +141,22 @@ func TestScalars(t *testing.T) {
 		for _, text := range test.refused {
 			if checkScalar(t, i, []byte(text)) {
 				t.Errorf("%s %q was accepted", test.name, text)
+			}
+		}
+	}
+}
+
+// Each byte, at each place of the words that a string is scanned in, and beside the usual escapes.
+func TestEveryByteInAString(t *testing.T) {
+	i := slices.IndexFunc(scalars, func(s scalar) bool { return s.name == "string" })
+	for _, plain := range []string{`"0123456789abcdefg"`, `"a\u0000b\"c\\u0000\u0000"`} {
+		for at := 1; at < len(plain)-1; at++ {
+			for c := range 256 {
+				text := []byte(plain)
+				text[at] = byte(c)
+				if accepted := checkScalar(t, i, text); accepted != (json.Valid(text) && utf8.Valid(text)) {
+					t.Errorf("%q is accepted: %t", text, accepted)
+				}
 			}
 		}
 	}
