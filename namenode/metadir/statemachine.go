@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -26,6 +27,8 @@ type StateMachine struct {
 	Saved   func()                                    // told of each snapshot that was written; may be nil
 	Steps   *watchdog.Steps                           // of what Raft waits for
 	cluster dfs.ClusterID
+
+	received atomic.Pointer[received] // nil for none
 }
 
 var _ raft.BatchingFSM = (*StateMachine)(nil)
@@ -38,6 +41,7 @@ func (s *StateMachine) Apply(l *raft.Log) any {
 	}
 	s.Steps.Begin()
 	defer s.Steps.End()
+	s.received.Store(nil)
 	outcomes, err := s.Machine.ApplyGroup(l.Index, l.Data)
 	s.noteCluster()
 	if err != nil {
@@ -73,7 +77,7 @@ func (s *StateMachine) noteCluster() {
 func (s *StateMachine) Restore(r io.ReadCloser) error {
 	s.Steps.Begin()
 	defer s.Steps.End()
-	state, err := fsm.ReadSnapshotWithProgress(countedReader{r, s.Steps}, s.Steps.Moved)
+	state, err := s.read(countedReader{r, s.Steps})
 	if err := errors.Join(err, r.Close()); err != nil {
 		if fsm.Newer(err) { // Raft would go on from an older snapshot
 			s.Machine.Refuse(err)
