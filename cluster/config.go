@@ -142,6 +142,9 @@ type Config struct {
 	// Moved is told of each piece of a snapshot that was received, verified or written: what is
 	// received of one keeps raft's main loop from anything else. It must be quick. Optional.
 	Moved func()
+	// Loading is told how many bytes of a snapshot Open has read so far. An error ends Open, and nothing
+	// is changed. It must be quick. Optional.
+	Loading func(read, size int64) error
 	// Synced is told how long each fsync of the log took. It must be quick. Optional.
 	Synced func(time.Duration)
 	// Fatal is called at most once, when the node cannot go on: the disk
@@ -151,7 +154,7 @@ type Config struct {
 	Fatal func(error)
 
 	Timing            Timing        // default DefaultTiming
-	SnapshotThreshold uint64        // entries between two snapshots; default: as many as take as long to replay as the last one takes to load
+	SnapshotThreshold uint64        // entries between two snapshots; default: as many as take as long to replay as the last one took to load or to write
 	SnapshotInterval  time.Duration // how often to look whether one is due; default 30s
 	TrailingLogs      uint64        // entries kept behind a snapshot, >= SnapshotThreshold; default 10240, and without a threshold all since the previous one
 	BootstrapWait     time.Duration // for silent peers, before a majority of empty ones begins; default 10s

@@ -48,7 +48,7 @@ type sighting struct {
 func (w *fitnessWatch) Facts() *fitness.Facts {
 	f := &fitness.Facts{Applied: w.machine.applied(), Free: w.dir.Free()}
 	f.StateBytes, f.StateLimit = w.memory()
-	_, f.SnapshotBytes = w.machine.growth.sinceSnapshot()
+	f.SnapshotBytes = w.machine.growth.sinceSnapshot().snapshotSize
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f.Settled = w.marks[0]

@@ -3,6 +3,7 @@ package cluster
 import (
 	"io"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -18,6 +19,9 @@ type stateMachine struct {
 	inner  raft.FSM
 	log    *raftdir.Log
 	report func(error)
+
+	loading  func(read, size int64) error // Config.Loading during Open, then nil
+	verified atomic.Int64                 // nanoseconds that the last snapshot of a leader took to verify
 
 	configIndex atomic.Uint64 // of the last configuration committed
 	lastCommand atomic.Uint64 // the index of the last one that was applied
@@ -37,6 +41,7 @@ func (m *stateMachine) Apply(entry *raft.Log) any {
 
 // ApplyBatch is part of raft.BatchingFSM. Only commands are passed on.
 func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
+	began := time.Now()
 	answers := make([]any, len(entries))
 	commands := make([]*raft.Log, 0, len(entries))
 	places := make([]int, 0, len(entries))
@@ -60,7 +65,7 @@ func (m *stateMachine) ApplyBatch(entries []*raft.Log) []any {
 	if len(commands) > 0 {
 		m.lastCommand.Store(commands[len(commands)-1].Index)
 	}
-	m.growth.add(bytes)
+	m.growth.add(bytes, time.Since(began))
 	m.checkHalted()
 	return answers
 }
@@ -117,6 +122,10 @@ func (m *stateMachine) restore(r io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
+	began := time.Now()
+	if m.loading != nil {
+		r = &loadReader{ReadCloser: r, size: meta.Size, tell: m.loading}
+	}
 	if err := m.inner.Restore(r); err != nil {
 		return err
 	}
@@ -125,6 +134,23 @@ func (m *stateMachine) restore(r io.ReadCloser) error {
 	}
 	m.configIndex.Store(meta.ConfigurationIndex)
 	m.restored.Store(meta.Index)
-	m.growth.begin()(meta.Size)
+	m.growth.loaded(meta.Size, time.Since(began)+time.Duration(m.verified.Swap(0)))
 	return nil
+}
+
+// loadReader tells how much of a snapshot was read.
+type loadReader struct {
+	io.ReadCloser
+	read, size int64
+	tell       func(read, size int64) error
+}
+
+// Read is part of io.Reader.
+func (r *loadReader) Read(p []byte) (int, error) {
+	n, err := r.ReadCloser.Read(p)
+	r.read += int64(n)
+	if stop := r.tell(r.read, r.size); stop != nil {
+		return 0, stop
+	}
+	return n, err
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"io"
 	"strings"
 	"sync"
 	"time"
@@ -42,6 +43,7 @@ type Group struct {
 	raft      *raft.Raft
 	formation *formation
 	timeouts  *electionTimeouts
+	machine   *stateMachine
 
 	closeOnce sync.Once
 	closeErr  error
@@ -101,6 +103,7 @@ func (g *Group) open(ctx context.Context) error {
 		syncTime: func() time.Duration { return g.dir.Stats().SyncMedian },
 	}
 	machine := &stateMachine{inner: g.cfg.FSM, log: g.dir.Log, report: g.fatal, configured: make(chan struct{}, 1)}
+	g.machine = machine
 	g.fitnessWatch = &fitnessWatch{
 		state: g.raftState, dir: g.dir, machine: machine, memory: g.cfg.Memory, port: g.port, transport: g.transport,
 		reached: make(map[raft.ServerID]sighting),
@@ -120,7 +123,7 @@ func (g *Group) open(ctx context.Context) error {
 func (g *Group) dirConfig(hook logsync.Hook) raftdir.Config {
 	c := raftdir.Config{
 		Path: g.cfg.Dir, Timeout: g.cfg.DiskTimeout, Report: g.fatal, Leads: g.leads,
-		Check: g.cfg.Check, Moved: g.cfg.Moved, Verify: g.cfg.VerifySnapshot, Foresee: g.cfg.Foresee, Free: g.cfg.freeBytes,
+		Check: g.cfg.Check, Moved: g.cfg.Moved, Verify: g.verifySnapshot, Foresee: g.cfg.Foresee, Free: g.cfg.freeBytes,
 		Synced: g.cfg.Synced, KeepLog: g.cfg.keepLog, Replicates: g.replicates,
 		Logger: quiet(g.cfg.Logger.Named("snapshots"), g.cfg.closing),
 	}
@@ -128,6 +131,14 @@ func (g *Group) dirConfig(hook logsync.Hook) raftdir.Config {
 		c.BeforeSync = func() { hook(g.committedEarly) }
 	}
 	return c
+}
+
+// verifySnapshot counts its time for the load, since FSM may restore the state that was read here.
+func (g *Group) verifySnapshot(r io.Reader) error {
+	began := time.Now()
+	err := g.cfg.VerifySnapshot(r)
+	g.machine.verified.Store(int64(time.Since(began)))
+	return err
 }
 
 // committedEarly tells whether the commit index has passed what is durable on this node.
@@ -146,7 +157,9 @@ func (g *Group) committedEarly() bool {
 func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) (err error) {
 	defer raftdir.DamageAsError(&err)()
 	transport := newPatientTransport(g.ctx, g.transport)
+	machine.loading = g.cfg.Loading
 	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, countingTerms{g.dir.Store, g.timeouts}, g.dir.Snapshots, transport)
+	machine.loading = nil // no leader's snapshot arrives before the port is served
 	if err == nil && g.dir.Broken() {
 		err = dfs.Errorf(dfs.Internal, "the Raft log failed while it was read")
 		r.Shutdown()

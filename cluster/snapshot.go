@@ -18,9 +18,7 @@ const (
 	// A snapshot of a small state is not worth its fsyncs before the log has grown by one of these.
 	minSnapshotEntries = 8192
 	minSnapshotBytes   = 64 << 20
-
-	// replayCost is about how many bytes of a snapshot load in the time that one byte of log takes to apply.
-	replayCost = 11
+	minSnapshotReplay  = time.Second
 
 	// overdueAfter is how long a snapshot may be due, beyond the longest wait between two
 	// checks and the time to write it at slowestSnapshot, before that is taken for a failure.
@@ -37,6 +35,9 @@ type Disk struct {
 	LogBytes      int64 // appended since Open
 	SnapshotBytes int64 // written since Open
 
+	SnapshotSize int64         // bytes of the last one
+	LoadTime     time.Duration // of the last snapshot that was restored; 0 for none
+
 	// Of the log's fsyncs in the last five minutes; zero when there were none.
 	SyncMedian  time.Duration // of the last few
 	SyncLongest time.Duration
@@ -48,7 +49,7 @@ type snapshotter struct {
 	raft      *raft.Raft
 	dir       *raftdir.Dir
 	growth    *logGrowth
-	threshold uint64 // entries; 0 to go by bytes
+	threshold uint64 // entries; 0 to go by time
 	interval  time.Duration
 
 	mu    sync.Mutex
@@ -61,23 +62,28 @@ type backlog struct {
 	after        uint64 // the index of the last snapshot
 	entries      uint64
 	bytes        int64
+	replay       time.Duration // that it took to apply
 	snapshotSize int64
+	snapshotTime time.Duration // that the last snapshot took to load, or else to write
 }
 
 // due tells whether it is time for a snapshot. Without a threshold, that is when the log
-// would take as long to replay as the last snapshot takes to load. So a restart at the worst
-// moment takes about twice as long as one at the best, for a state of any size.
+// would take as long to replay as the last snapshot took. So a restart at the worst moment
+// takes about twice as long as one at the best, for a state of any size. Entries that cost
+// next to no time are bounded by their room on the disk.
 func (b backlog) due(threshold uint64) bool {
 	if threshold > 0 {
 		return b.entries >= threshold
 	}
-	return b.bytes >= b.snapshotSize/replayCost && (b.entries >= minSnapshotEntries || b.bytes >= minSnapshotBytes)
+	worthwhile := b.entries >= minSnapshotEntries || b.bytes >= minSnapshotBytes || b.replay >= minSnapshotReplay
+	return worthwhile && (b.replay > b.snapshotTime || b.bytes >= b.snapshotSize)
 }
 
 func (s *snapshotter) backlog() backlog {
 	last, _ := strconv.ParseUint(s.raft.Stats()["last_snapshot_index"], 10, 64) // Raft has formatted it
-	b := backlog{after: last, entries: max(s.raft.AppliedIndex(), last) - last}
-	b.bytes, b.snapshotSize = s.growth.sinceSnapshot()
+	b := s.growth.sinceSnapshot()
+	b.after = last
+	b.entries = max(s.raft.AppliedIndex(), last) - last
 	return b
 }
 
@@ -98,6 +104,7 @@ func (s *snapshotter) Disk() Disk {
 	d := Disk{
 		Free: s.dir.Free(), Unsaved: b.entries, LogBytes: stats.LogBytes, SnapshotBytes: stats.SnapshotBytes,
 		SyncMedian: stats.SyncMedian, SyncLongest: stats.SyncLongest,
+		SnapshotSize: b.snapshotSize, LoadTime: s.growth.lastLoad(),
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,50 +138,79 @@ func (s *snapshotter) Snapshot(ctx context.Context) (uint64, error) {
 	return index, nil
 }
 
-// logGrowth counts the bytes applied since the last snapshot. A restart replays
-// them, and so counts them again.
+// logGrowth counts the bytes applied since the last snapshot, and the time that they took.
+// A restart replays them, and so counts them again.
 type logGrowth struct {
 	mu           sync.Mutex
-	applied      int64 // bytes of all entries since Open
-	covered      int64 // applied when the last snapshot was begun
+	applied      logCost // of all entries since Open
+	covered      logCost // applied when the last snapshot was begun
 	snapshotSize int64
+	snapshotTime time.Duration
+	loadTime     time.Duration
 }
 
-func (g *logGrowth) add(bytes int64) {
+type logCost struct {
+	bytes int64
+	time  time.Duration
+}
+
+func (g *logGrowth) add(bytes int64, took time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.applied += bytes
+	g.applied.bytes += bytes
+	g.applied.time += took
 }
 
 // begin is called between two entries. The function it returns says that a snapshot
 // of the state at this point is stored.
-func (g *logGrowth) begin() (stored func(size int64)) {
+func (g *logGrowth) begin() (stored func(size int64, took time.Duration)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	at := g.applied
-	return func(size int64) {
+	return func(size int64, took time.Duration) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if at >= g.covered { // a leader's snapshot may have been installed meanwhile
-			g.covered, g.snapshotSize = at, size
+		if at.bytes >= g.covered.bytes { // a leader's snapshot may have been installed meanwhile
+			g.covered = at
+			g.snapshotSize = size
+			g.snapshotTime = took
 		}
 	}
 }
 
-func (g *logGrowth) sinceSnapshot() (bytes, snapshotSize int64) {
+// loaded says that a snapshot has replaced the state.
+func (g *logGrowth) loaded(size int64, took time.Duration) {
+	g.begin()(size, took)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.applied - g.covered, g.snapshotSize
+	g.loadTime = took
 }
 
-// measuredSnapshot reports its size once it is stored.
+func (g *logGrowth) lastLoad() time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.loadTime
+}
+
+// sinceSnapshot leaves out the indexes, which raft knows.
+func (g *logGrowth) sinceSnapshot() backlog {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return backlog{
+		bytes: g.applied.bytes - g.covered.bytes, replay: g.applied.time - g.covered.time,
+		snapshotSize: g.snapshotSize, snapshotTime: g.snapshotTime,
+	}
+}
+
+// measuredSnapshot reports its size and its time once it is stored.
 type measuredSnapshot struct {
 	raft.FSMSnapshot
-	stored func(size int64)
+	stored func(size int64, took time.Duration)
 }
 
 // Persist is part of raft.FSMSnapshot.
 func (m measuredSnapshot) Persist(sink raft.SnapshotSink) error {
+	began := time.Now()
 	counted := &countingSink{SnapshotSink: sink}
 	if err := m.FSMSnapshot.Persist(counted); err != nil {
 		return err
@@ -182,7 +218,7 @@ func (m measuredSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := sink.Close(); err != nil { // may be called more than once
 		return err
 	}
-	m.stored(counted.bytes)
+	m.stored(counted.bytes, time.Since(began))
 	return nil
 }
 

@@ -47,7 +47,7 @@ func (c *Loader) LoadNameNode(from Source) (namenode.Config, *settings.Flags, er
 	f.StringVar(&join, "join", "", "comma-separated `URLs` of the NameNodes of an existing Raft group; this one waits until 'dfs admin join' adds it")
 	f.DurationVar(&timing.HeartbeatTimeout, "heartbeat-timeout", timing.HeartbeatTimeout, "time without contact with the leader after which an election starts")
 	f.DurationVar(&timing.ElectionTimeout, "election-timeout", timing.ElectionTimeout, "how long a candidate waits for votes")
-	f.Uint64Var(&config.SnapshotThreshold, "snapshot-threshold", 0, "log entries between two snapshots (default: take one when the log has grown by an eleventh of the last)")
+	f.Uint64Var(&config.SnapshotThreshold, "snapshot-threshold", 0, "log entries between two snapshots (default: take one when the log has taken as long to apply as the last took to load or write)")
 	f.DurationVar(&config.SnapshotInterval, "snapshot-interval", 30*time.Second, "how often to check whether a snapshot is due")
 	f.Uint64Var(&config.TrailingLogs, "trailing-logs", 0, "log entries kept after a snapshot (default: all since the previous snapshot; with -snapshot-threshold, 5/4 of it and at least 10240)")
 	f.DurationVar(&config.DiskTimeout, "disk-timeout", 10*time.Second, "the NameNode exits if a disk write takes longer than this")
