@@ -48,6 +48,9 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	// Secured says that the cluster is secured, and that Client has its secret. Open then needs no quorum.
 	Secured bool
+	// Starting tells whether another role of this server still starts; nil for never. The gateway serves
+	// meanwhile, but its health checks fail, so that a rolling restart does not go on to the next server.
+	Starting func() bool
 	// Memory is that of the process. It sets how many transfers there may be, and how much they share; 0 gives the minimum.
 	Memory admission.Memory
 }

@@ -26,10 +26,10 @@ type healthCheck struct {
 	problem string // "" for none
 }
 
-// serveHealth responds with 503 while no leader responds, or the gateway's credential is refused.
+// serveHealth responds with 503 unless the gateway is Ready.
 func (g *Gate) serveHealth(w http.ResponseWriter, _ *http.Request) {
 	body, status := map[string]string{"status": "ok"}, http.StatusOK
-	if problem := g.currentProblem(); problem != "" {
+	if problem := g.notReady(); problem != "" {
 		body, status = map[string]string{"status": "unavailable", "problem": problem}, http.StatusServiceUnavailable
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -37,8 +37,16 @@ func (g *Gate) serveHealth(w http.ResponseWriter, _ *http.Request) {
 	_ = json.NewEncoder(w).Encode(body) // there is nobody else to tell
 }
 
-// Ready tells whether a leader with a quorum responds, and accepts the gateway's credential.
-func (g *Gate) Ready() bool { return g.currentProblem() == "" }
+// Ready tells whether a leader with a quorum responds, and accepts the gateway's credential,
+// and whether the server of the gateway has finished its start.
+func (g *Gate) Ready() bool { return g.notReady() == "" }
+
+func (g *Gate) notReady() string {
+	if g.config.Starting != nil && g.config.Starting() {
+		return "the NameNode of this server still loads its namespace; see 'dfs status'"
+	}
+	return g.currentProblem()
+}
 
 // Problem says why the gateway cannot serve, in a sentence that everybody may read; "" if it can.
 func (g *Gate) Problem() string { return g.currentProblem() }

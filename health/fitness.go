@@ -67,6 +67,8 @@ func (s *Status) lacks(needs fitness.Needs, n *NameNode) string {
 	switch {
 	case !n.Reachable:
 		return "it does not respond"
+	case n.Loading:
+		return n.Problem
 	case !s.follows(n):
 		return "it does not follow the leader"
 	case n.Fitness == nil && n.Lag > maxLag:

@@ -70,6 +70,11 @@ var cases = []struct {
 	{NameUnresolved, Healthy, reports(Server{Unresolved: []string{"host3"}}), "does not resolve host3 on dn2"},
 	{NameNodeCutOff, AtRisk, func(s *Status) { s.NameNodes[1].Follows = "" }, "host2:7000"},
 	{NameNodeStalled, AtRisk, func(s *Status) { s.NameNodes[1].Problem = "applying" }, "On host2"},
+	{NameNodeBehind, Repairing, func(s *Status) { s.NameNodes[1].Loading, s.NameNodes[1].Problem = true, "it is at 42%" }, "nn2 is starting: it is at 42%. No more may fail."},
+	{NoElection, NoQuorum, func(s *Status) {
+		s.Leader, s.NameNodes[2].Reachable = "", false
+		s.NameNodes[1].Loading, s.NameNodes[1].Problem = true, "it is at 42%"
+	}, "nn2 is starting: it is at 42%."},
 	{NameNodeBehind, Repairing, func(s *Status) { s.NameNodes[1].Lag = maxLag + 1 }, "10001 log entries"},
 	{NameNodeUnfit, AtRisk, func(s *Status) { reporting(s); s.NameNodes[1].Fitness.StateLimit = 1 << 20 }, "On host2, raise -memory"},
 	{NameNodeUnfit, AtRisk, func(s *Status) { reporting(s); s.NameNodes[1].Fitness.Reaches = []string{"nn1"} }, "from host2 to host3:7000"},

@@ -14,12 +14,12 @@ const (
 	RolledBack       Cause = "rolled_back"        // at risk: a node has proof that most NameNodes have lost committed changes; see docs/runbooks/recovery.md
 	KeyLost          Cause = "key_lost"           // at risk: an encrypted directory has lost its key, and the next reboot destroys it; see docs/encryption.md
 	MajorityDown     Cause = "majority_down"      // no quorum: most voters do not respond
-	NoElection       Cause = "no_election"        // no quorum: most voters respond, but elect no leader
+	NoElection       Cause = "no_election"        // no quorum: most voters respond, but elect no leader, or still load their namespace
 	LeaderMute       Cause = "leader_mute"        // at risk: the leader does not answer the request for the status
 	NameNodeDown     Cause = "namenode_down"      // at risk: a NameNode does not respond, or its server runs without it
 	NameNodeCutOff   Cause = "namenode_cut_off"   // at risk: a NameNode runs, but does not hear the leader
 	NameNodeStalled  Cause = "namenode_stalled"   // at risk: a NameNode has stopped applying the log
-	NameNodeBehind   Cause = "namenode_behind"    // repairing: a voter has not applied what another had applied three seconds ago, or a new NameNode is 10,000 log entries behind
+	NameNodeBehind   Cause = "namenode_behind"    // repairing: a NameNode still loads its namespace, a voter has not applied what another had applied three seconds ago, or a new NameNode is 10,000 log entries behind
 	NameNodeJoining  Cause = "namenode_joining"   // notice: a new NameNode has no vote yet, or is not fit for one
 	FewNameNodes     Cause = "few_namenodes"      // notice: there are fewer than three voters, or fewer than the setting `voters`
 	MetaDirFull      Cause = "meta_dir_full"      // at risk: there is no room for the Raft log

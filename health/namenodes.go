@@ -20,6 +20,8 @@ const (
 	oldBackup    = 3         // intervals
 )
 
+const waitForLoad = "Wait: a restart would begin the load again."
+
 // ElectionWindow is the time for which Status.Elections is counted.
 const ElectionWindow = 10 * time.Minute
 
@@ -50,6 +52,17 @@ func (j *judge) quorum() {
 				"Try again in a moment. If this lasts, check that the others reach its URL, and use `dfs admin members`, `dfs nodes` and `dfs fsck`.")
 			return
 		}
+	}
+	loading, progress := 0, ""
+	for _, n := range j.NameNodes {
+		if n.Loading && n.Role != "nonvoter" {
+			loading++
+			progress += fmt.Sprintf(" NameNode %s is starting: %s.", n.ID, n.Problem)
+		}
+	}
+	if running := all - len(down); running > all/2 && running-loading <= all/2 {
+		j.add(NoElection, NoQuorum, "", "There is no leader yet. Nothing can be changed."+progress, waitForLoad)
+		return
 	}
 	if all-len(down) > all/2 {
 		var addresses []string
@@ -163,6 +176,8 @@ func (j *judge) nameNode(n *NameNode) {
 			p.either(p.replaceServer(),
 				fmt.Sprintf("If its meta-dir is lost, remove it with %s, start it empty with -join, and add it with `dfs admin join %s %s %s`.", p.removal(), n.ID, n.RaftAddr, n.URL)))
 		return
+	case n.Loading:
+		j.add(NameNodeBehind, Repairing, n.ID, fmt.Sprintf("NameNode %s is starting: %s. %s", n.ID, n.Problem, j.voteMargin()), waitForLoad)
 	case n.Problem != "":
 		j.add(NameNodeStalled, AtRisk, n.ID, fmt.Sprintf("NameNode %s is stalled: %s.", n.ID, n.Problem),
 			fmt.Sprintf("It exits if this lasts. On %s, check its disk and %s.", host, p.log()))

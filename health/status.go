@@ -164,6 +164,10 @@ type NameNode struct {
 	Problem   string `json:"problem,omitempty"` // why it is not reachable, or is ill
 	Lag       uint64 `json:"lag"`               // log entries behind the leader
 
+	// Loading says that it has started, and still reads its namespace. Problem then says how far it is,
+	// and of the fields below only Version, Level and ClockOffset are known.
+	Loading bool `json:"loading,omitempty"`
+
 	// Of one that is not reachable, these two rule out that it has merely stopped.
 	Unresolved bool   `json:"unresolved,omitempty"` // DNS does not resolve its name
 	ReachedBy  string `json:"reached_by,omitempty"` // another NameNode that reaches it

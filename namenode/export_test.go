@@ -2,6 +2,7 @@ package namenode
 
 import (
 	"context"
+	"io"
 	"net/http"
 	"time"
 
@@ -121,4 +122,29 @@ func (s stallable) ApplyBatch(logs []*raft.Log) []any {
 // StallWith keeps entries from being applied while the lock is held.
 func (c *Config) StallWith(stall *iolock.Mutex) {
 	c.wrapFSM = func(s *metadir.StateMachine) raft.FSM { return stallable{s, stall} }
+}
+
+// slowlyRestored is a state machine that takes its time for each piece of a snapshot.
+type slowlyRestored struct {
+	*metadir.StateMachine
+	each time.Duration
+}
+
+func (s slowlyRestored) Restore(r io.ReadCloser) error {
+	return s.StateMachine.Restore(slowReader{r, s.each})
+}
+
+type slowReader struct {
+	io.ReadCloser
+	each time.Duration
+}
+
+func (r slowReader) Read(p []byte) (int, error) {
+	time.Sleep(r.each)
+	return r.ReadCloser.Read(p[:min(len(p), 4096)])
+}
+
+// SlowRestore has each 4 KiB of a snapshot take that long to load.
+func (c *Config) SlowRestore(each time.Duration) {
+	c.wrapFSM = func(s *metadir.StateMachine) raft.FSM { return slowlyRestored{s, each} }
 }

@@ -59,7 +59,7 @@ func (n *NameNode) openGuard() (log *audit.Log, err error) {
 // ReloadSecrets reads the secret file again. After an error all stays as it was.
 func (n *NameNode) ReloadSecrets() error {
 	select {
-	case <-n.opened:
+	case <-n.guarded:
 		return n.guard.Reload()
 	default:
 		return dfs.Errorf(dfs.Unavailable, "this NameNode is still starting; send the signal again")

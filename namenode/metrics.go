@@ -71,6 +71,14 @@ func newMetrics(n *NameNode) *metrics {
 			Name: "dfs_namenode_raft_snapshot_bytes_total",
 			Help: "Bytes of Raft snapshots taken or installed.",
 		}, func() float64 { return float64(n.group.Disk().SnapshotBytes) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "dfs_namenode_raft_snapshot_size_bytes",
+			Help: "Size of the newest Raft snapshot; 0 before the first.",
+		}, func() float64 { return float64(n.group.Disk().SnapshotSize) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "dfs_namenode_raft_snapshot_load_seconds",
+			Help: "Time of the last load of a Raft snapshot, at the start or from the leader; 0 if there was none.",
+		}, func() float64 { return n.group.Disk().LoadTime.Seconds() }),
 	)
 	n.progress.register(m.registry)
 	return m
@@ -108,7 +116,7 @@ type stateCollector struct {
 	weight, mostWeight                                 *prometheus.Desc
 	garbage, orphans, kept, backupAge                  *prometheus.Desc
 	under, missing, draining, over, copies, trims      *prometheus.Desc // of the leader only
-	unreachable, skew                                  *prometheus.Desc // likewise
+	unreachable, skew, scan                            *prometheus.Desc // likewise
 }
 
 func newStateCollector(n *NameNode) *stateCollector {
@@ -134,6 +142,7 @@ func newStateCollector(n *NameNode) *stateCollector {
 		copies:      describe("dfs_namenode_copies_under_way", "Copies that the leader has scheduled and that are not reported yet."),
 		unreachable: describe("dfs_namenode_datanodes_unreachable", "DataNodes that send heartbeats but are unreachable at their URL."),
 		skew:        describe("dfs_namenode_clock_skew_seconds", "How far the clock of another daemon is ahead of the leader's, beyond the measurement error.", "id"),
+		scan:        describe("dfs_namenode_scan_seconds", "Time of the leader's last scan of all chunks, by kind: replication or stripes.", "kind"),
 		garbage:     describe("dfs_namenode_chunks_garbage", "Chunks that no file and no upload uses and that DataNodes still hold."),
 		orphans:     describe("dfs_namenode_replicas_orphaned", "Replicas on DataNodes of chunks that the namespace does not know."),
 		kept:        describe("dfs_namenode_chunks_kept_aside", "Unreferenced chunks retained after a restore or recovery."),
@@ -143,7 +152,7 @@ func newStateCollector(n *NameNode) *stateCollector {
 
 // Describe implements prometheus.Collector.
 func (s *stateCollector) Describe(descriptions chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{s.leads, s.term, s.applied, s.inodes, s.chunks, s.uploads, s.weight, s.mostWeight, s.dns, s.garbage, s.orphans, s.kept, s.backupAge, s.under, s.missing, s.draining, s.over, s.copies, s.trims, s.unreachable, s.skew} {
+	for _, d := range []*prometheus.Desc{s.leads, s.term, s.applied, s.inodes, s.chunks, s.uploads, s.weight, s.mostWeight, s.dns, s.garbage, s.orphans, s.kept, s.backupAge, s.under, s.missing, s.draining, s.over, s.copies, s.trims, s.unreachable, s.skew, s.scan} {
 		descriptions <- d
 	}
 }
@@ -176,6 +185,11 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 		gauge(s.unreachable, float64(unreachable))
 		for id, skew := range skews {
 			gauge(s.skew, skew.Seconds(), string(id))
+		}
+		for kind, took := range map[string]time.Duration{"replication": l.Repair.ScanTime(), "stripes": l.Stripes.ScanTime()} {
+			if took > 0 {
+				gauge(s.scan, took.Seconds(), kind)
+			}
 		}
 		// After a restore, zeros would say that all is well before the DataNodes have reported.
 		if report := l.Repair.Surveyed(); report != nil && (len(report.Unreported) == 0 || report.Under > 0) {

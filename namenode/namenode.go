@@ -3,6 +3,7 @@ package namenode
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -62,6 +63,8 @@ type NameNode struct {
 	progress   *progress
 	inspection *inspection.Inspection
 
+	guarded chan struct{} // closed when the guard is open, which is before the namespace loads
+
 	began  time.Time
 	server *http.Server
 	page   Page // nil for none
@@ -102,6 +105,7 @@ func New(config Config) (*NameNode, error) {
 	n := &NameNode{
 		self:    &self{config: config, logger: config.Logger.Named("namenode"), opened: make(chan struct{})},
 		began:   time.Now(),
+		guarded: make(chan struct{}),
 		failed:  make(chan struct{}),
 		surveys: make(chan struct{}, 1),
 	}
@@ -138,8 +142,9 @@ func New(config Config) (*NameNode, error) {
 }
 
 // Open takes the meta-dir and the ports, starts Raft, and then serves. It
-// returns when the server answers; there may be no leader yet. On an error
-// nothing is left open.
+// returns when the server answers; there may be no leader yet. While a large
+// namespace loads, callers are told how far it is, and the end of ctx ends the load.
+// On an error nothing is left open.
 func (n *NameNode) Open(ctx context.Context) (err error) {
 	var cleanup []func() error
 	defer func() {
@@ -167,20 +172,33 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	close(n.guarded)
 	listener, err := n.listen(ctx)
 	if err != nil {
 		return err
 	}
-	cleanup = append(cleanup, listener.Close)
 	n.guessedURL = guessedURL(listener.Addr(), n.guard.Party().Mode)
-	if n.group, err = n.openGroup(ctx); err != nil {
+	load := newLoading(n.self, n.progress.steps, n.fatal)
+	n.serveHTTP(listener, load)
+	watching, endWatch := context.WithCancel(n.ctx)
+	defer endWatch()
+	n.background.Go(func() { load.watch(watching) })
+	n.background.Go(func() { load.log(watching) })
+	cleanup = append(cleanup, func() error {
+		defer n.background.Wait()
+		return n.server.Close()
+	})
+	if n.group, err = n.openGroup(ctx, load); err != nil {
+		if ctx.Err() != nil { // the snapshot is not to blame
+			return fmt.Errorf("the NameNode was stopped while it loaded its namespace: %w", ctx.Err())
+		}
 		return err
 	}
 	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateBytes: n.config.StateBytes, Now: n.clusterTime, Check: n.checkTime, MakeWay: n.makeWay, Recall: n.recall, HandsOver: n.group.HandsOver})
 	n.openSettings(auditLog)
 	n.openHandlers()
 	close(n.opened)
-	n.serveHTTP(listener)
+	load.finish(n.withPage(n.calls.Routes(n.endpoints(), n.metrics.handler())))
 	n.background.Go(func() { n.membership.run(n.ctx) })
 	n.background.Go(func() { n.progress.run(n.ctx) })
 	n.background.Go(func() { n.proposals.Recollect(n.ctx) })
@@ -242,7 +260,8 @@ func (n *NameNode) listen(ctx context.Context) (net.Listener, error) {
 	return listener, nil
 }
 
-func (n *NameNode) openGroup(ctx context.Context) (*cluster.Group, error) {
+func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group, error) {
+	machine := &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.meta.Check, OnState: n.learnCluster, Saved: n.meta.NoteSnapshot, Steps: &n.progress.applies}
 	return cluster.Open(ctx, cluster.Config{
 		ID:                n.config.ID,
 		Instance:          n.meta.Current().Instance,
@@ -266,8 +285,9 @@ func (n *NameNode) openGroup(ctx context.Context) (*cluster.Group, error) {
 		NewLeader:         n.membership.doubts.add,
 		DoubtsLeader:      n.membership.doubts.any,
 		Join:              len(n.config.Join) > 0,
-		FSM:               n.stateMachine(),
-		VerifySnapshot:    n.verifySnapshot,
+		FSM:               n.wrapped(machine),
+		VerifySnapshot:    func(r io.Reader) error { return machine.Verify(r, n.clusterID(), n.progress.received.Moved) },
+		Loading:           func(read, size int64) error { return load.note(ctx, read, size) },
 		CheckEntry:        fsm.CheckGroup,
 		ClusterID:         n.clusterID,
 		Admit:             n.askForAdmission,
@@ -311,27 +331,14 @@ func (n *NameNode) learnCluster(id dfs.ClusterID, generation uint64) {
 	}
 }
 
-// verifySnapshot tells whether a snapshot of another NameNode is one of this
-// cluster that this version can read. It reads the whole state, and forgets it.
-func (n *NameNode) verifySnapshot(r io.Reader) error {
-	state, err := fsm.ReadSnapshot(r)
-	if err != nil {
-		return err
-	}
-	if known := n.clusterID(); known != "" && state.ClusterID() != known {
-		return dfs.Errorf(dfs.WrongCluster, "it is of cluster %q, this NameNode of %s", state.ClusterID(), known)
-	}
-	return nil
-}
-
-func (n *NameNode) serveHTTP(listener net.Listener) {
+func (n *NameNode) serveHTTP(listener net.Listener, handler http.Handler) {
 	if n.config.SecretFile != "" {
 		listener = edge.Listen(listener, n.tlsConfig())
 	}
 	if n.certificate != nil {
 		n.background.Go(func() { n.certificate.Run(n.ctx, n.logger) })
 	}
-	n.server, listener = n.calls.HTTPServer(n.ctx, listener, n.behindProxies(n.withPage(n.calls.Routes(n.endpoints(), n.metrics.handler()))))
+	n.server, listener = n.calls.HTTPServer(n.ctx, listener, n.behindProxies(handler))
 	n.background.Go(func() {
 		if err := n.server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			n.fatal(dfs.Errorf(dfs.Internal, "the HTTP server stopped: %w", err))
@@ -402,8 +409,7 @@ func (n *NameNode) Close(ctx context.Context) error {
 	return errors.Join(err, n.meta.Close())
 }
 
-func (n *NameNode) stateMachine() raft.FSM {
-	machine := &metadir.StateMachine{Machine: n.machine, Dir: n.config.MetaDir, Check: n.meta.Check, OnState: n.learnCluster, Saved: n.meta.NoteSnapshot, Steps: &n.progress.applies}
+func (n *NameNode) wrapped(machine *metadir.StateMachine) raft.FSM {
 	if n.config.wrapFSM != nil {
 		return n.config.wrapFSM(machine)
 	}

@@ -37,6 +37,7 @@ type Repair struct {
 	outdated     atomic.Bool                   // a replication has changed since the last survey began
 	surveyed     atomic.Pointer[repair.Report] // the last; nil before the first
 	surveyedDown atomic.Int64                  // DataNodes that were down then
+	scanTime     atomic.Int64                  // nanoseconds
 
 	// Of the duty alone.
 	began      time.Time
@@ -75,6 +76,9 @@ func (d *Repair) ReplicationChanged() {
 	d.outdated.Store(true)
 	d.Unsettle()
 }
+
+// ScanTime returns how long the last survey of all chunks took; 0 before the first.
+func (d *Repair) ScanTime() time.Duration { return time.Duration(d.scanTime.Load()) }
 
 // Surveyed is what was found when all chunks were looked at last, nil before that.
 func (d *Repair) Surveyed() *repair.Report { return d.surveyed.Load() }
@@ -213,6 +217,7 @@ func (d *Repair) survey(now time.Time) {
 	began := time.Now()
 	report, backlog := repair.SurveyBacklog(view, surveyLimit, d.random, &d.backlog, began)
 	took := time.Since(began)
+	d.scanTime.Store(int64(took))
 	d.heal(view.Nodes, report)
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -30,6 +30,7 @@ type Stripes struct {
 	outdated    atomic.Bool // a replication or a policy has changed since the last scan began
 	busy        atomic.Bool
 	missingRoom atomic.Int64
+	scanTime    atomic.Int64 // nanoseconds
 
 	// Of the duty alone.
 	inUse       bool           // the last scan met codes or stripes
@@ -55,6 +56,9 @@ func (d *Stripes) Changed() {
 
 // MissingRoom returns about how many bytes of free space are lacking to re-encode what must be.
 func (d *Stripes) MissingRoom() int64 { return d.missingRoom.Load() }
+
+// ScanTime returns how long the last scan of all files took; 0 before the first.
+func (d *Stripes) ScanTime() time.Duration { return time.Duration(d.scanTime.Load()) }
 
 func (d *Stripes) round() {
 	now, surveyed := time.Now(), d.repair.Surveyed()
@@ -99,6 +103,7 @@ func (d *Stripes) scan() {
 	view := d.view(d.Freeze(), began)
 	findings := striping.Scan(view)
 	took := time.Since(began)
+	d.scanTime.Store(int64(took))
 	d.inUse = view.State.StripeCount() > 0 || view.State.HasCodes()
 	d.pause = began.Add(max(d.config.SurveyPause, surveyShare*took))
 	d.rest = began.Add(max(d.config.SurveyCalm, surveyShare*surveyShare*took))

@@ -357,6 +357,11 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	case err != nil:
 		return health.NameNode{Problem: dfs.MessageOf(err), Unresolved: errors.As(err, new(*net.DNSError))}, time.Time{}
 	}
+	reply.NameNode.Reachable = true
+	reply.NameNode.ClockOffset = probe.Skew(reply.Time, asked, answered).Seconds()
+	if reply.NameNode.Loading {
+		return reply.NameNode, time.Time{}
+	}
 	if !reply.NameNode.Conflict && o.ConflictWith != nil && o.Leading() != nil { // the member itself needs a moment to find it
 		conflict, err := o.ConflictWith(ctx, m.ID, reply.LastCommitted)
 		if err != nil { // no quorum confirms this leader, so the member may rightly be ahead
@@ -366,7 +371,6 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	}
 	now := o.timeOfDay()
 	o.history.merge(reply.History, now)
-	reply.NameNode.Reachable, reply.NameNode.ClockOffset = true, probe.Skew(reply.Time, asked, answered).Seconds()
 	known := reply.Time
 	if known.After(now) { // its events may be dated by a better time than its clock
 		known = now

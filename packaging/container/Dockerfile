@@ -24,5 +24,6 @@ COPY --chown=65532:65532 packaging/container/state /srv/dfs3
 USER 65532:65532
 WORKDIR /var/lib/dfs
 EXPOSE 7000 8000 9000 9100
-HEALTHCHECK --interval=10s --timeout=10s --start-period=2m CMD ["/usr/bin/dfs", "server", "ready", "--if-running"]
+# The start period ends with the first success. A load of the namespace that stalls ends the process.
+HEALTHCHECK --interval=10s --timeout=10s --start-period=24h CMD ["/usr/bin/dfs", "server", "ready", "--if-running"]
 ENTRYPOINT ["/usr/bin/dfs"]

@@ -67,7 +67,7 @@ spec:
           ports:
             - {name: https, containerPort: 8000}
             - {name: raft, containerPort: 7000}
-          startupProbe: # a large namespace takes a while to read
+          startupProbe: # it passes while the namespace loads
             httpGet: {scheme: HTTPS, port: 8000, path: /health}
             periodSeconds: 2
             failureThreshold: 300

@@ -49,5 +49,9 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 		reload = n.ReloadSecrets
 	}
 	defer HeedSignals(ctx, config.Logger, reload, config.Keyring)()
-	return Serve(ctx, n, config.Logger)
+	err = Serve(ctx, n, config.Logger)
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) { // it was stopped while it loaded
+		return nil
+	}
+	return err
 }

@@ -123,7 +123,7 @@ func (s *server) serveFront(ctx context.Context, failure error) error {
 
 // startRelay answers on the port of the NameNode if that does not run.
 func (s *server) startRelay(ctx context.Context) error {
-	if s.voter.node != nil {
+	if s.voter.hasNameNode() {
 		return nil
 	}
 	return s.relay.start(ctx)

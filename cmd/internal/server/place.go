@@ -130,7 +130,7 @@ func (s *server) replaceDataNode(ctx context.Context, old *admin.Node, key strin
 // replaceNameNode takes the NameNode of the lost server out of the Raft group, which leaves a vacancy.
 func (s *server) replaceNameNode(ctx context.Context, group admin.Group) error {
 	for _, m := range group.Members {
-		if m.ID != string(s.record.NameNodeID) || s.voter.node != nil {
+		if m.ID != string(s.record.NameNodeID) || s.voter.hasNameNode() {
 			continue
 		}
 		operator := admin.New(s.client)

@@ -25,9 +25,9 @@ func readyCommand(c *daemon.Console) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "ready",
 		Short: "Tell whether the server on this machine serves S3",
-		Long: `Exit with 0 if the server on this machine serves S3 and its cluster has a quorum, and with 1
-if not. Unlike 'dfs status' it needs no key, and does not judge the redundancy, so one
-server passes. It is the health check of the image.`,
+		Long: `Exit with 0 if the server on this machine serves S3, has loaded its namespace, and its
+cluster has a quorum; with 1 if not. Unlike 'dfs status' it needs no key, and does not judge
+the redundancy, so one server passes. It is the health check of the image.`,
 		Example: "  dfs server ready\n  dfs server ready --dir /srv/dfs",
 		Args:    cobra.NoArgs,
 	}

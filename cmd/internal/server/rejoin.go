@@ -20,7 +20,7 @@ import (
 
 // The states of a server's vote. The leader decides who votes (namenode/internal/votes); a server
 // derives its state in each round from its meta-dir and from the Raft group. In every state without
-// a NameNode, the relay answers on its port.
+// a NameNode, the relay answers on its port. While a NameNode loads, the state does not change.
 //
 //	state      NameNode  listed  meta-dir
 //	spare      no        no      none, or one without state

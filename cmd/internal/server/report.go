@@ -82,7 +82,7 @@ func (r *reporter) report(problem string) {
 	unresolved := network.ServerNames.Unresolved()
 	report.Unresolved = unresolved[:min(len(unresolved), health.MaxUnresolved)]
 	report.Free = r.dir.FreeForMeta()
-	if r.voter.running.Load() != nil {
+	if r.voter.loading.Load() || r.voter.running.Load() != nil {
 		report.NameNode = r.nameNodeID
 	}
 	if r.voter.staysOut.Load() {

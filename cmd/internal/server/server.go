@@ -207,6 +207,7 @@ func (s *server) run(ctx context.Context) {
 	for {
 		wait, err := s.round(ctx)
 		late := time.Since(began) > readyAfter
+		loading := s.voter.loading.Load()
 		switch {
 		case err == nil:
 			logged = ""
@@ -214,7 +215,11 @@ func (s *server) run(ctx context.Context) {
 			logged = err.Error()
 			s.logRetry(err)
 		}
-		if !ready && (wait > startingPause || late) {
+		switch {
+		case ready:
+		case loading: // whoever restarts one server after another relies on its vote; the NameNode ends a load that stalls
+			s.notify(sdnotify.Extend)
+		case wait > startingPause || late:
 			ready = true
 			s.notify(sdnotify.Ready)
 		}
@@ -263,6 +268,9 @@ func isSilentPeer(err error) bool { return inquiry.Silent(err) && !errors.As(err
 
 // round returns the time until the next one.
 func (s *server) round(ctx context.Context) (time.Duration, error) {
+	s.mu.Lock()
+	s.voter.reapLoad() // before the wait for a leader
+	s.mu.Unlock()
 	group, err := entry.AskLeader(ctx, s.client, *s.leader.Load())
 	s.leader.Store(new(group.LeaderURL()))
 	if inquiry.Silent(err) {
@@ -308,14 +316,14 @@ func (s *server) follow(ctx context.Context, group entry.Group) error {
 	err = errors.Join(err,
 		s.dir.Write(serverdir.Members, members.Format(urls)),
 		s.followRequirement(group.Group),
-		s.secret.follow(ctx, r, s.voter.node),
+		s.secret.follow(ctx, r, s.voter.current()),
 		configErr,
 		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gate.Load()),
 		s.startGateway(ctx, true))
 	if placed || r.Welcomed {
 		err = errors.Join(err, s.publish(entry.ByItself(ctx)))
 	}
-	knownHere := s.voter.node == nil || slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.URL == s.plan.self.URL() })
+	knownHere := !s.voter.hasNameNode() || slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.URL == s.plan.self.URL() })
 	if placed && r.Welcomed && s.serving && knownHere {
 		err = errors.Join(err, s.next.finish(r))
 	}
@@ -339,6 +347,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	}
 	gateway := s.plan.gateway
 	gateway.Gate.Secured = !hasLeader
+	gateway.Gate.Starting = s.voter.loading.Load
 	gateway.Gate.Client.LocalDataNode = string(s.record.DataNodeID)
 	if gateway.Gate.CertFile == "" {
 		gateway.Gate.CertFile, gateway.Gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
@@ -371,8 +380,8 @@ func (s *server) reload() error {
 	if err := s.rereadLocal(); err != nil {
 		s.logger.Error("the config file could not be reloaded; its earlier values stay in use", "error", err)
 	}
-	if s.voter.node != nil {
-		return s.voter.node.ReloadSecrets()
+	if node := s.voter.current(); node != nil {
+		return node.ReloadSecrets()
 	}
 	_, err := credential.ReadSecrets(s.plan.secretFile)
 	return err

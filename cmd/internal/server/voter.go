@@ -24,7 +24,10 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
-const restartPause = 15 * time.Second // before a NameNode that has failed is started again
+const (
+	restartPause = 15 * time.Second // before a NameNode that has failed is started again
+	loadPatience = time.Second      // for which a start of the NameNode holds up the rest of the server
+)
 
 // voter owns the NameNode of a server: it starts and stops it, and has it join the Raft
 // group when the leader invites it. rejoin.go lists its states. The server's lock guards all but the atomic fields.
@@ -39,6 +42,7 @@ type voter struct {
 	end      func(error)     // the whole server
 	wake     func()          // has the next round begin at once
 
+	load     *pendingLoad       // nil unless a NameNode is being opened; node is nil then
 	node     *namenode.NameNode // nil while this machine has none
 	close    func() error       // of node; it may be called again
 	ended    chan error         // gets why node has ended, once it is closed
@@ -50,6 +54,7 @@ type voter struct {
 	retired      bool // its backups were moved aside since it last had a NameNode
 
 	running  atomic.Pointer[namenode.NameNode] // node, for those without the lock
+	loading  atomic.Bool                       // there is a load
 	staysOut atomic.Bool                       // an operator, a recovery or a restore has removed it from the group
 	problem  atomic.Pointer[string]            // for the status; nil for none
 }
@@ -67,10 +72,18 @@ func (v *voter) open(ctx context.Context) error {
 	}
 	v.away = v.record.Welcomed
 	err := v.start(ctx)
-	if dfs.CodeOf(err) != dfs.Corrupt || v.indispensable() {
-		return err
+	if v.load != nil {
+		v.load.first = true
 	}
-	v.noteFailure(err, true)
+	return v.judgeStart(err)
+}
+
+// judgeStart returns the failure of the first start if the server must end for it.
+func (v *voter) judgeStart(failure error) error {
+	if dfs.CodeOf(failure) != dfs.Corrupt || v.indispensable() {
+		return failure
+	}
+	v.noteFailure(failure, true)
 	return nil
 }
 
@@ -79,18 +92,42 @@ func (v *voter) indispensable() bool {
 	return !v.record.Welcomed || slices.Equal(v.members(), []string{v.plan.self.URL()})
 }
 
+// start returns nil also while the NameNode still loads. Then reap takes the outcome.
 func (v *voter) start(ctx context.Context) error {
 	if err := v.freePort(); err != nil {
 		return err
 	}
 	v.rescueAuditLogs()
 	node, err := v.plan.newNameNode(v.record, v.members())
-	if err == nil {
-		err = node.Open(ctx)
-	}
 	if err != nil {
 		return fmt.Errorf("start the NameNode: %w", err)
 	}
+	v.load = beginLoad(ctx, node, v.end, v.wake)
+	v.loading.Store(true)
+	select {
+	case <-v.load.done:
+		return v.finishLoad()
+	case <-time.After(loadPatience):
+		v.problem.Store(nil)
+		return nil
+	}
+}
+
+// finishLoad waits for the load, and takes over its NameNode.
+func (v *voter) finishLoad() error {
+	load := v.load
+	<-load.done
+	v.load = nil
+	defer v.loading.Store(false)
+	if load.err != nil {
+		return fmt.Errorf("start the NameNode: %w", load.err)
+	}
+	v.adopt(load.ctx, load.node)
+	return nil
+}
+
+// adopt takes over a NameNode that is open.
+func (v *voter) adopt(ctx context.Context, node *namenode.NameNode) {
 	v.linkAuditLog()
 	closeOnce := sync.OnceValue(func() error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), daemon.StopTimeout)
@@ -120,16 +157,25 @@ func (v *voter) start(ctx context.Context) error {
 		ended <- failure
 		v.wake() // nobody answers on its port until a round has started the relay
 	})
-	return nil
 }
 
-// doubtsLeader is datanode.Config.DoubtsLeader.
+// doubtsLeader is datanode.Config.DoubtsLeader. A NameNode that loads has not compared its log with
+// the leader's yet.
 func (v *voter) doubtsLeader() bool {
+	if v.loading.Load() {
+		return true
+	}
 	node := v.running.Load()
 	return node != nil && node.DoubtsLeader()
 }
 
 func (v *voter) stop() error {
+	if v.load != nil {
+		v.load.cancel()
+		if err := v.finishLoad(); err != nil && !errors.Is(err, context.Canceled) {
+			return err
+		}
+	}
 	if v.node == nil {
 		return nil
 	}
@@ -138,6 +184,22 @@ func (v *voter) stop() error {
 	v.node, v.ended = nil, nil
 	v.running.Store(nil)
 	return err
+}
+
+// reapLoad takes note of a load that has ended.
+func (v *voter) reapLoad() {
+	if v.load == nil || !v.load.hasEnded() {
+		return
+	}
+	first := v.load.first
+	err := v.finishLoad()
+	switch {
+	case err == nil, errors.Is(err, context.Canceled): // the server stops
+	case !first:
+		v.noteFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
+	case v.judgeStart(err) != nil:
+		v.end(err)
+	}
 }
 
 // reap takes note of a NameNode that has ended by itself. It needs no leader.
@@ -162,7 +224,7 @@ func (v *voter) reap() error {
 
 // restart tries a NameNode again that has failed. It needs no leader, as the quorum may depend on it.
 func (v *voter) restart(ctx context.Context) {
-	if v.trouble.failure == nil || time.Since(v.trouble.at) < restartPause || !v.plan.hasNameNode(v.record) {
+	if v.load != nil || v.trouble.failure == nil || time.Since(v.trouble.at) < restartPause || !v.plan.hasNameNode(v.record) {
 		return
 	}
 	if err := v.start(ctx); err != nil {
@@ -183,6 +245,16 @@ func (v *voter) linkAuditLog() {
 	}
 }
 
+// current returns the NameNode that runs or loads; nil for none.
+func (v *voter) current() *namenode.NameNode {
+	if v.load != nil {
+		return v.load.node
+	}
+	return v.node
+}
+
+func (v *voter) hasNameNode() bool { return v.current() != nil }
+
 func (v *voter) isListed(group entry.Group) bool {
 	return slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.ID == string(v.record.NameNodeID) })
 }
@@ -202,11 +274,14 @@ func (v *voter) expectsChange(group entry.Group) bool {
 
 // follow acts on the Raft group as its leader describes it.
 func (v *voter) follow(ctx context.Context, group entry.Group) error {
+	if v.load != nil {
+		return nil
+	}
 	ready, err := v.tendState(ctx, group)
 	if ready {
 		err = v.join(ctx, group)
 	}
-	if v.node == nil && !v.isListed(group) {
+	if !v.hasNameNode() && !v.isListed(group) {
 		err = errors.Join(err, v.retireBackups())
 	}
 	return err
@@ -229,7 +304,7 @@ func (v *voter) join(ctx context.Context, group entry.Group) error {
 			return localFailure{err}
 		}
 	}
-	if listed {
+	if listed || v.load != nil {
 		return nil
 	}
 	self := admin.Address{ID: string(v.record.NameNodeID), RaftAddr: v.plan.nameNode.RaftAdvertise, URL: v.plan.self.URL()}

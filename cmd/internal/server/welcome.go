@@ -70,7 +70,7 @@ func (s *server) works(status *health.Status) error {
 	switch {
 	case !slices.ContainsFunc(status.DataNodes, stores):
 		return dfs.Errorf(dfs.Unavailable, "the DataNode is not in service yet")
-	case s.voter.node != nil && !slices.ContainsFunc(status.NameNodes, votes):
+	case s.voter.hasNameNode() && !slices.ContainsFunc(status.NameNodes, votes):
 		return dfs.Errorf(dfs.Unavailable, "the NameNode is not a voter yet")
 	case r.Voters > 0 && !slices.ContainsFunc(status.NameNodes, votes) && isFillingVacancy(status):
 		return dfs.Errorf(dfs.Unavailable, "the leader is still choosing its voters")

@@ -70,6 +70,7 @@ type host struct {
 
 	clockOffset atomic.Int64 // a time.Duration
 	syncDelay   atomic.Int64 // a time.Duration
+	loadDelay   atomic.Int64 // a time.Duration
 }
 
 // New founds a cluster on the first server and joins the others in turn. The test's end takes it down.

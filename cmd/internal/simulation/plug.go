@@ -16,6 +16,8 @@ type plug struct {
 	net  *memnet.Net
 	host string
 
+	beforeListen func(ctx context.Context, address string) error
+
 	mu        sync.Mutex
 	pulled    bool           // guarded by mu
 	listeners []net.Listener // guarded by mu
@@ -38,6 +40,9 @@ func (p *plug) Dial(ctx context.Context, dialer *net.Dialer, address string) (ne
 
 // Listen implements network.Network.
 func (p *plug) Listen(ctx context.Context, address string) (net.Listener, error) {
+	if err := p.beforeListen(ctx, address); err != nil {
+		return nil, err
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.pulled {

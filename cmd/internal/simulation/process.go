@@ -3,10 +3,12 @@ package simulation
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing/synctest"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 	"github.com/dfs-go/dfs-go/cmd/internal/machine"
 	chunkdisk "github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
 )
 
@@ -73,7 +76,7 @@ func (b *Bed) StartServer(id string, args ...string) {
 		b.must(d.boot())
 	}
 	b.Net.Plug(id)
-	p := &process{plug: &plug{net: b.Net, host: id}, ended: make(chan struct{})}
+	p := &process{plug: &plug{net: b.Net, host: id, beforeListen: h.loadHook()}, ended: make(chan struct{})}
 	ctx := machine.NewContext(context.Background(), b.machineOf(h, p))
 	ctx, p.stop = context.WithCancel(ctx)
 	h.process = p
@@ -89,6 +92,22 @@ func (b *Bed) StartServer(id string, args ...string) {
 			<-p.ended
 		}
 	})
+}
+
+// SlowLoad has each start of a server's NameNode take that long, as with a large namespace.
+func (b *Bed) SlowLoad(id string, delay time.Duration) { b.host(id).loadDelay.Store(int64(delay)) }
+
+// loadHook holds up the Raft port of a process, which a NameNode opens at the beginning of its load.
+// Before that, the server opens it once to see that it is free.
+func (h *host) loadHook() func(ctx context.Context, address string) error {
+	var opened atomic.Int64
+	return func(ctx context.Context, address string) error {
+		delay := time.Duration(h.loadDelay.Load())
+		if delay > 0 && strings.HasSuffix(address, fmt.Sprint(":", h.port(RaftPort))) && opened.Add(1) > 1 {
+			return dfs.Sleep(ctx, delay)
+		}
+		return nil
+	}
 }
 
 func (b *Bed) machineOf(h *host, p *process) *machine.Machine {

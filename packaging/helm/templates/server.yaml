@@ -91,7 +91,7 @@ spec:
             - {name: namenode, containerPort: 8000}
             - {name: datanode, containerPort: 9000}
             - {name: s3, containerPort: 9100}
-          startupProbe: # a large namespace takes a while to read
+          startupProbe: # the DataNode does not wait for the namespace to load
             tcpSocket: {port: 9000}
             periodSeconds: 2
             failureThreshold: 300
@@ -99,7 +99,7 @@ spec:
             tcpSocket: {port: 9000}
             timeoutSeconds: 5
             failureThreshold: 6
-          readinessProbe: # the gateway reaches a leader
+          readinessProbe: # the namespace is loaded, and the gateway reaches a leader
             httpGet: {port: 9109, path: /health}
             periodSeconds: 5
             timeoutSeconds: 5

@@ -145,7 +145,7 @@ func (s *Screen) summary(status *health.Status) {
 func nameNodes(status *health.Status) string {
 	answer, leads := 0, "no leader"
 	for _, n := range status.NameNodes {
-		if n.Reachable {
+		if n.Reachable && !n.Loading {
 			answer++
 		}
 		if n.ID == status.Leader {
@@ -227,9 +227,12 @@ func (s *Screen) Top(status *health.Status, history *health.History) {
 	s.traffic(history.Traffic[max(0, len(history.Traffic)-sparkWidth):])
 	rows := [][]string{{"NAMENODE", "ROLE", "TERM", "APPLIED", "LAG", "VERSION", "DISK FREE"}}
 	for _, n := range status.NameNodes {
-		if n.Reachable {
+		switch {
+		case n.Loading:
+			rows = append(rows, []string{n.ID, "loading", "", "", "", n.Version, ""})
+		case n.Reachable:
 			rows = append(rows, []string{n.ID, n.Role, fmt.Sprint(n.Term), fmt.Sprint(n.AppliedIndex), fmt.Sprint(n.Lag), n.Version, health.Size(n.MetaFree)})
-		} else {
+		default:
 			rows = append(rows, []string{n.ID, "no response", "", "", "", "", ""})
 		}
 	}

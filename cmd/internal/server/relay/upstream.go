@@ -54,11 +54,14 @@ func (r *Relay) newUpstream(w way) *httputil.ReverseProxy {
 				askForText(request.Out.Header)
 			}
 		},
-		Transport: transport, ModifyResponse: modifyResponse, ErrorHandler: r.fail, ErrorLog: r.server.ErrorLog,
+		Transport: transport, ModifyResponse: r.modifyResponse, ErrorHandler: r.fail, ErrorLog: r.server.ErrorLog,
 	}
 }
 
-func modifyResponse(response *http.Response) error {
+func (r *Relay) modifyResponse(response *http.Response) error {
+	if leader := r.config.Leader(); leader != "" && response.StatusCode == http.StatusServiceUnavailable {
+		r.responded.Store(&leader) // the NameNode may be loading, which takes minutes
+	}
 	if response.StatusCode != http.StatusOK {
 		return nil
 	}

@@ -13,6 +13,7 @@ const (
 	Ready    = "READY=1"
 	Stopping = "STOPPING=1"
 	Alive    = "WATCHDOG=1"
+	Extend   = "EXTEND_TIMEOUT_USEC=600000000" // the start may take ten minutes from now
 )
 
 // Send sends a message. Outside a unit of Type=notify it does nothing.

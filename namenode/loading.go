@@ -1,0 +1,144 @@
+package namenode
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	// briefLoad is how long a start may take before it shows: until then requests wait for its end.
+	briefLoad = time.Second
+	// loadLogPause is the time between two lines of the log about a load.
+	loadLogPause = 10 * time.Second
+	// loadStandstill is how long a load may make no progress before the NameNode fails. The Raft log
+	// is read without any sign of progress, so a shorter time could end a start on a slow disk.
+	loadStandstill = 10 * time.Minute
+)
+
+// loading is a NameNode from the opening of its port until it has read its snapshot and its log.
+// It tells callers how far it is, so that they neither wait for it nor take it for dead.
+type loading struct {
+	*self
+	steps func() uint64 // grows while the load makes progress
+	fail  func(error)
+
+	read, size atomic.Int64 // bytes of the snapshot; 0 until its checksum is verified
+	stalled    atomic.Bool
+	slow       chan struct{} // closed after briefLoad
+
+	handler http.Handler // of the open NameNode; set before done is closed
+	done    chan struct{}
+}
+
+func newLoading(n *self, steps func() uint64, fail func(error)) *loading {
+	return &loading{self: n, steps: steps, fail: fail, slow: make(chan struct{}), done: make(chan struct{})}
+}
+
+// note takes the progress. It ends a load that is no longer brief when ctx has ended.
+func (l *loading) note(ctx context.Context, read, size int64) error {
+	l.read.Store(read)
+	l.size.Store(size)
+	select {
+	case <-l.slow:
+		return ctx.Err()
+	default:
+		return nil
+	}
+}
+
+// finish hands all requests to the handler from now on.
+func (l *loading) finish(handler http.Handler) {
+	l.handler = handler
+	close(l.done)
+}
+
+// describe completes a sentence about this NameNode.
+func (l *loading) describe() string {
+	read, size := l.read.Load(), l.size.Load()
+	switch {
+	case size == 0:
+		return "is loading its namespace: it checks its snapshot and its log"
+	case read < size:
+		return fmt.Sprintf("is loading its namespace: %d%% of %s", 100*read/size, health.Size(size))
+	}
+	return fmt.Sprintf("is loading its namespace: it has read %s, and validates it", health.Size(size))
+}
+
+// watch fails the NameNode when the load makes no progress. It returns when ctx ends.
+func (l *loading) watch(ctx context.Context) {
+	work := watchdog.Work{Name: "loading the namespace", Limit: loadStandstill, Look: func() (uint64, bool) { return l.steps(), true }}
+	watchdog.NewWatch(work).Run(ctx, func(still error) {
+		if still != nil {
+			l.stalled.Store(true)
+			l.fail(dfs.Errorf(dfs.Internal, "this NameNode is stalled (%w); check the disk of %s", still, l.config.MetaDir))
+		}
+	})
+}
+
+// log writes the progress into the log until ctx ends.
+func (l *loading) log(ctx context.Context) {
+	if dfs.Sleep(ctx, briefLoad) != nil {
+		return
+	}
+	close(l.slow)
+	for ok := true; ok; ok = dfs.Sleep(ctx, loadLogPause) == nil {
+		l.logger.Info("this NameNode " + l.describe())
+	}
+}
+
+// ServeHTTP implements http.Handler.
+func (l *loading) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	slow := l.slow
+	if r.URL.Path == protocol.Identity.Pattern {
+		slow = nil // a refusal would say that another process has this address
+	}
+	select {
+	case <-l.done:
+	case <-slow:
+	case <-r.Context().Done():
+		panic(http.ErrAbortHandler) // a return would be a success
+	}
+	select {
+	case <-l.done:
+		l.handler.ServeHTTP(w, r)
+	default:
+		l.respond(w, r)
+	}
+}
+
+// respond cannot know who asks, because the keys are not loaded yet. So it tells only the progress,
+// the time and the version.
+func (l *loading) respond(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set(protocol.HeaderNodeID, string(l.config.ID))
+	w.Header().Set(protocol.HeaderAppliedIndex, "0")
+	if id := l.clusterID(); id != "" {
+		w.Header().Set(protocol.HeaderClusterID, string(id))
+	}
+	var body any
+	switch {
+	case l.stalled.Load():
+		protocol.WriteError(w, dfs.Errorf(dfs.NotLeader, "NameNode %s has stalled while it loaded its namespace", l.config.ID))
+		return
+	case r.URL.Path == protocol.Health.Pattern:
+		body = protocol.BareHealth(true)
+	case r.URL.Path == protocol.MemberStatus.Pattern:
+		// The problem keeps a leader of 0.9.0 from counting on this member.
+		own := health.NameNode{Loading: true, Problem: "it " + l.describe(), Version: dfs.Version, Level: fsm.MaxLevel}
+		body = protocol.MemberStatusReply{NameNode: own, Time: l.config.Now()}
+	default:
+		protocol.WriteError(w, dfs.Errorf(dfs.NotLeader, "NameNode %s %s", l.config.ID, l.describe()))
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(body) // it fails only when the caller has left
+}
