@@ -34,7 +34,7 @@ build() {
 }
 
 exec >&2
-echo "Building dfs. The first time, Go downloads and compiles its libraries: about two minutes on two cores."
+echo "Building dfs. The first time, Go downloads and compiles its libraries: about three minutes on two cores."
 total=$(go list -deps ./cmd/dfs | wc -l)
 build "$@" 2>&1 | progress "$((total))"
 echo "Built in ${SECONDS}s."
