@@ -43,9 +43,9 @@ test_kernel() {
 revocations() { grep -c 'its delegation, which is revoked' "$work/outside.log" || true; }
 
 # opens_across NAME BOUND PAUSE RESUME replaces a file while the guest, which opens it all the time, is paused. The
-# server then hangs, so only its clocks tell the guest. No open that begins BOUND seconds later may find the old file.
+# recall is lost, so only its clocks tell the guest. No open that begins BOUND seconds later may find the old file.
 opens_across() {
-  local name=$1 bound=$2 before resumed last ask told
+  local name=$1 bound=$2 before resumed last ask told unheard=(to 10.8.0.2 ipproto tcp sport 8000 blackhole)
   echo old | dfs_outside upload --no-progress --replication 1 - "/photos/$name/file" >/dev/null
   put /run/open.sh <<END
 while read -r now _ </proc/uptime && read -r found </mnt/paused/$name/file; do echo "\$now \$found" >>/run/$name; sleep 0.1; done
@@ -58,14 +58,14 @@ END
   read -r -u "$told"
   before=$(revocations)
   $3
+  ip rule add "${unheard[@]}"
   echo new | dfs_outside upload --no-progress --replication 1 --overwrite - "/photos/$name/file" >/dev/null
-  kill -STOP "$outside"
   $4
   echo >&"$ask"
   read -r -u "$told" resumed
   exec {ask}>&- {told}<&-
   there 'sleep 5'
-  kill -CONT "$outside"
+  ip rule delete "${unheard[@]}"
   (($(revocations) > before)) || fail "the guest has held no delegation"
   await there "grep -q new /run/$name"
   last=$(there "systemctl stop opens; grep old /run/$name | tail -n 1" | awk -v resumed="$resumed" '{ print $1 - resumed }')
