@@ -206,9 +206,10 @@ func (m *millions) keepUp() {
 	leader := m.Leader()
 	before := m.metric(leader, term)
 	m.writes.longestPause()
-	took := m.t.run(m.Command("--timeout", "30m", "admin", "snapshot")).seconds
-	m.t.record("snapshots of all voters, s", took)
 	began := time.Now()
+	m.snapshotAll()
+	m.t.record("snapshots of all voters, s", time.Since(began).Seconds())
+	began = time.Now()
 	m.t.together(2, 2, func(ctx context.Context, i int) error {
 		if i == 1 {
 			return m.operator.Backup(ctx, "", func(r io.Reader) error {
@@ -225,6 +226,26 @@ func (m *millions) keepUp() {
 	m.t.record("backup beside fsck, s", time.Since(began).Seconds())
 	m.t.record("longest pause of writes during these, s", m.writes.longestPause())
 	m.t.record("elections during these", m.metric(m.Leader(), term)-before, lessIsBetter)
+}
+
+// snapshotAll watches the metrics, because a large snapshot outlasts the request for it.
+func (m *millions) snapshotAll() {
+	const size = "dfs_namenode_raft_snapshot_size_bytes"
+	ids := m.Servers()
+	before := make(map[string]float64)
+	for _, id := range ids {
+		before[id] = m.metric(id, size)
+	}
+	m.t.together(len(ids), len(ids), func(ctx context.Context, i int) error {
+		_, err := m.operator.Snapshot(ctx, m.URL(ids[i-1]), 0)
+		if code := dfs.CodeOf(err); code == dfs.UnknownOutcome || code == dfs.Timeout {
+			return nil
+		}
+		return err
+	})
+	for _, id := range ids {
+		m.until(id+" has its snapshot", func() bool { return m.metric(id, size) > before[id] })
+	}
 }
 
 // restartInTurn restarts each server as soon as the one before is fit again.
