@@ -211,6 +211,7 @@ func (s *server) run(ctx context.Context) {
 		switch {
 		case err == nil:
 			logged = ""
+		case loading && isSilentPeer(err): // the NameNode logs its progress, and a leader may depend on it
 		case ctx.Err() == nil && (late || !isSilentPeer(err)) && err.Error() != logged:
 			logged = err.Error()
 			s.logRetry(err)

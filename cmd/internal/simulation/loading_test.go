@@ -1,7 +1,9 @@
 package simulation
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"slices"
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -86,4 +89,33 @@ func TestTheStatusShowsTheLoadAfterAPowerCut(t *testing.T) {
 			t.Errorf("its meta-dir was set aside: %v", aside)
 		}
 	})
+}
+
+// TestAWaitingUploadFollowsTheEndOfTheLoad tries loads that end at different moments between two heartbeats.
+func TestAWaitingUploadFollowsTheEndOfTheLoad(t *testing.T) {
+	const election = 15 * time.Second
+	for _, count := range []int{1, 3} {
+		t.Run(fmt.Sprint("servers=", count), func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
+				b := New(t, make([]Server, count)...)
+				b.WaitReady()
+				c := b.Client()
+				for round := range 8 {
+					load := 3*time.Second + time.Duration(round)*2300*time.Millisecond
+					b.Kill()
+					for _, id := range b.Servers() {
+						b.SlowLoad(id, load)
+					}
+					began := time.Now()
+					b.Start()
+					options := client.UploadOptions{Size: 1024, Overwrite: true, Replication: &count}
+					_, err := c.Upload(t.Context(), "/first", bytes.NewReader(make([]byte, 1024)), options)
+					if waited := time.Since(began) - load; err != nil || waited > election {
+						t.Errorf("%s after a load of %s: %v", waited, load, err)
+					}
+					b.WaitReady()
+				}
+			})
+		})
+	}
 }
