@@ -195,6 +195,7 @@ func (p *planner) next() []uint32 {
 //
 // Within those racks, a node goes first if it has one replica's share of all room. It takes a
 // replica of every chunk to fill it, so what it misses could not be used once the others are full.
+// A node goes last if it has room only for a small chunk, because the size of a small file is not known here.
 func (p *planner) draw(chosen []int) int {
 	share := p.share(chosen)
 	total, best := 0.0, math.MaxInt
@@ -203,8 +204,11 @@ func (p *planner) draw(chosen []int) int {
 		if slices.Contains(chosen, i) || p.nodes[i].room() < p.request.ChunkSize {
 			continue
 		}
-		rank := 2 * p.sharing(chosen, p.nodes[i].Rack)
+		rank := 3 * p.sharing(chosen, p.nodes[i].Rack)
 		if p.chunks(i) < share {
+			rank++
+		}
+		if p.chunks(i) == 0 {
 			rank++
 		}
 		if rank > best {
