@@ -92,6 +92,19 @@ func TestSmallFileTakesOneEntry(t *testing.T) {
 	})
 }
 
+// A client that has excluded a DataNode is not made to wait for one that has room, but takes no chunks.
+func TestAnExclusionWaitsForNoDataNode(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		n := single(t)
+		nodes := register(t, n, "dn1", "dn2")
+		nodes["dn2"].beat(n, func(h *protocol.HeartbeatRequest) { h.Unwritable = true })
+		response, body := n.raw(http.MethodPost, "/files", []byte(`{"path":"/a","num_chunks":1,"replication":1,"exclude":["dn1"]}`))
+		if retry := response.Header.Get("Retry-After"); response.StatusCode != http.StatusServiceUnavailable || retry != "" {
+			t.Errorf("%s %s, with Retry-After %q; want a final refusal", response.Status, body, retry)
+		}
+	})
+}
+
 // Refusals of a hand-out are those of an upload, and take nothing from the log.
 func TestHandOutRefusals(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {

@@ -136,7 +136,8 @@ func (n *Namespace) place(ctx context.Context, request placement.Request, explic
 		if request.Chunks > 0 {
 			var failed error
 			targets, failed = n.placeAroundSlow(l, request, moving)
-			if errors.Is(failed, placement.ErrNotReady) {
+			// A caller that excludes DataNodes asks again without that, which is quicker than to wait for others.
+			if errors.Is(failed, placement.ErrNotReady) && len(request.Exclude) == 0 {
 				return failed // it passes
 			}
 			if failed != nil {
