@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -95,7 +96,12 @@ const (
 	// Private calls are answered for another machine only when it shows credentials, also in a
 	// cluster that is open to all.
 	Private
+	// Scans marks the calls that go through the whole namespace. They may take ScanTimeout.
+	Scans
 )
+
+// ScanTimeout bounds a call with the trait Scans. Its caller usually has a shorter timeout.
+const ScanTimeout = time.Hour
 
 // Route is one call, and all that is to be known of it. It is comparable.
 type Route struct {

@@ -96,7 +96,7 @@ var (
 	RestoreVersion  = add(Route{post, "/restore/version", nameNode, Admin, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})
 	RestoreSettings = add(Route{post, "/restore/settings", nameNode, Admin, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})
 	RestoreKey      = add(Route{post, "/restore/key", nameNode, Admin, LeaderOnly, ClientClass, attributeBody, usualAnswer, noQuery, 0})
-	ListLost        = add(Route{get, "/chunks/lost", nameNode, Admin, Linearizable, WaitingClass, noBody, Answer{Bytes: 32 << 20}, Parameters{QueryCursor, QueryConsistency}, Slow})
+	ListLost        = add(Route{get, "/chunks/lost", nameNode, Admin, Linearizable, WaitingClass, noBody, Answer{Bytes: 32 << 20}, Parameters{QueryCursor, QueryConsistency}, Slow | Scans})
 	MendChunk       = add(Route{post, "/chunks/mend", nameNode, Admin, LeaderOnly, ClientClass, smallBody, smallAnswer, noQuery, Harmless})
 
 	// These are for access to buckets, S3 credentials and webhooks.
@@ -135,7 +135,7 @@ var (
 	// ReportUnreachable is a client's word that it cannot reach DataNodes.
 	ReportUnreachable = add(Route{post, "/nodes/unreachable", nameNode, Read, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, 0})
 	ListKept          = add(Route{get, "/cluster/kept", nameNode, Admin, Linearizable, ClientClass, noBody, Answer{32 << 20, "chunks", MaxKept}, Parameters{QueryCursor, QueryLimit, QueryConsistency}, 0})
-	Fsck              = add(Route{get, "/fsck", nameNode, Admin, Linearizable, WaitingClass, noBody, Answer{32 << 20, "problems", MaxProblems}, staleQuery, 0})
+	Fsck              = add(Route{get, "/fsck", nameNode, Admin, Linearizable, WaitingClass, noBody, Answer{32 << 20, "problems", MaxProblems}, staleQuery, Slow | Scans})
 	GetLeader         = add(Route{get, "/leader", nameNode, Known, AnyNode, ProbeClass, noBody, usualAnswer, noQuery, 0})
 
 	GetStatus    = add(Route{get, "/status", nameNode, Monitor, AnyNode, WaitingClass, noBody, longAnswer, Parameters{QueryOwn}, Slow})
@@ -146,8 +146,8 @@ var (
 	Announce  = add(Route{post, "/cluster/announce", nameNode, NameNode, LeaderOnly, NodeClass, smallBody, usualAnswer, noQuery, Lenient})
 
 	// The policy routes look at all files. FindStripe is for a DataNode that reconstructs a chunk for a reader.
-	GetPolicy  = add(Route{get, "/policy", nameNode, Read, LeaderOnly, WaitingClass, noBody, usualAnswer, Parameters{QueryPath}, Slow})
-	SetPolicy  = add(Route{post, "/policy", nameNode, Write, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
+	GetPolicy  = add(Route{get, "/policy", nameNode, Read, LeaderOnly, WaitingClass, noBody, usualAnswer, Parameters{QueryPath}, Slow | Scans})
+	SetPolicy  = add(Route{post, "/policy", nameNode, Write, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow | Scans})
 	FindStripe = add(Route{post, "/stripes", nameNode, DataNode, LeaderOnly, NodeClass, smallBody, usualAnswer, noQuery, Lenient | Harmless})
 
 	DrainNode      = add(Route{post, "/nodes/drain", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0})
@@ -165,7 +165,7 @@ var (
 	AcceptClock    = add(Route{post, "/cluster/clock", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, 0})
 	GetConfig      = add(Route{get, "/cluster/config", nameNode, Known, LeaderOnly, WaitingClass, noBody, usualAnswer, noQuery, 0})
 	SetConfig      = add(Route{post, "/cluster/config", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, 0})
-	TakeSnapshot   = add(Route{post, "/cluster/snapshot", nameNode, Admin, AnyNode, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
+	TakeSnapshot   = add(Route{post, "/cluster/snapshot", nameNode, Admin, AnyNode, WaitingClass, smallBody, usualAnswer, noQuery, Slow | Scans})
 	BackupCluster  = add(Route{get, "/cluster/backup", nameNode, Admin, AnyNode, WaitingClass, noBody, rawAnswer, Parameters{QueryAtLeast, QueryLeader, QueryCompressed}, 0})
 
 	RequireEncryption = add(Route{post, "/cluster/encryption/require", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
@@ -210,7 +210,7 @@ var (
 	RevokeToken    = add(Route{post, "/cluster/tokens/revoke", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0})
 	// RedeemToken is authorized by its handler, by the token in its body.
 	RedeemToken = add(Route{post, "/cluster/tokens/redeem", nameNode, Public, LeaderOnly, WaitingClass, 1 << 10, usualAnswer, noQuery, Lenient | Harmless})
-	CheckStop   = add(Route{get, "/cluster/stop-check", nameNode, Admin, Linearizable, WaitingClass, noBody, usualAnswer, Parameters{QueryNodes, QueryDown, QueryConsistency}, Slow})
+	CheckStop   = add(Route{get, "/cluster/stop-check", nameNode, Admin, Linearizable, WaitingClass, noBody, usualAnswer, Parameters{QueryNodes, QueryDown, QueryConsistency}, Slow | Scans})
 	// NodeMetrics and NodeHealth ask a DataNode for the holder of a key: DataNodes know no keys.
 	NodeMetrics = add(Route{get, "/nodes/{id}/metrics", nameNode, Monitor, AnyNode, WaitingClass, noBody, Answer{Bytes: 4 << 20}, noQuery, 0})
 	NodeHealth  = add(Route{get, "/nodes/{id}/health", nameNode, Monitor, AnyNode, WaitingClass, noBody, smallAnswer, noQuery, 0})
@@ -253,7 +253,7 @@ var (
 	BatchRead   = add(Route{post, "/batch/read/{id}", dataNode, Read, AnyNode, ClientClass, smallBody, Answer{Bytes: batchBody}, noQuery, Framed})
 
 	// With these an operator looks inside a daemon: see docs/troubleshooting.md.
-	ListReplicas = add(Route{get, "/replicas", nameNode, Admin, Linearizable, WaitingClass, noBody, Answer{Bytes: 32 << 20}, Parameters{QueryPath, QueryChunks, QueryCursor, QueryConsistency}, Slow})
+	ListReplicas = add(Route{get, "/replicas", nameNode, Admin, Linearizable, WaitingClass, noBody, Answer{Bytes: 32 << 20}, Parameters{QueryPath, QueryChunks, QueryCursor, QueryConsistency}, Slow | Scans})
 	GetLogLevel  = add(Route{get, "/debug/log-level", everyone, Admin, AnyNode, WaitingClass, noBody, smallAnswer, noQuery, Proven})
 	SetLogLevel  = add(Route{post, "/debug/log-level", everyone, Admin, AnyNode, WaitingClass, smallBody, smallAnswer, noQuery, Harmless | Proven})
 	About        = add(Route{get, "/debug/about", everyone, Admin, AnyNode, WaitingClass, noBody, usualAnswer, noQuery, Proven})

@@ -261,7 +261,11 @@ func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Cl
 		}
 		defer s.entrance.shares[class].give(key)
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), callTimeout)
+	timeout := callTimeout
+	if route.Is(protocol.Scans) {
+		timeout = protocol.ScanTimeout
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), timeout)
 	defer cancel()
 	c.Request = c.WithContext(ctx)
 	if err := s.checkLead(c, route); err != nil {

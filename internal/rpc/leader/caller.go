@@ -44,7 +44,7 @@ type Config struct {
 	Logger     hclog.Logger             // nil logs nothing
 	Party      func() *credential.Party // as in peer.Config
 	// TryTimeout is how long one NameNode may be silent before the next is
-	// tried; 0 means 3 s. Routes that work for long get 30 s in any case.
+	// tried; 0 means 3 s. Routes that work for long get at least 30 s.
 	// A try ends earlier when another NameNode has become the leader.
 	TryTimeout time.Duration
 	// Setting is what the one who gave the Endpoints knows them by, for sentences

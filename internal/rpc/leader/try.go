@@ -299,6 +299,9 @@ func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (
 
 // timeoutOf is how long one NameNode may be silent.
 func (c *Caller) timeoutOf(route protocol.Route) time.Duration {
+	if route.Is(protocol.Scans) { // another try would only begin the scan again
+		return protocol.ScanTimeout
+	}
 	if route.Is(protocol.Slow) {
 		return max(c.tryTimeout, slowTryTimeout)
 	}
