@@ -79,7 +79,10 @@ type millions struct {
 func newMillions(t *turn, servers int, files content) *millions {
 	c := t.servers(servers)
 	m := &millions{run: newRun(c), servers: servers, files: files, simulated: c.simulateNodes(), client: c.Client()}
-	m.operator = admin.New(m.client)
+	patient, err := client.New(client.Config{NameNodes: c.urls(), Credential: c.key, Timeout: patience}) // as with --timeout
+	t.must(err)
+	t.Cleanup(patient.Close)
+	m.operator = admin.New(patient)
 	// This path is as deep and as long as the seeded ones, which the directories above must know.
 	t.must(m.client.MkdirAll(t.Context(), path.Join(seededBucket, "written0", path.Base(files.key(0)))))
 	if _, coded := files.(codedFiles); coded {
@@ -228,24 +231,12 @@ func (m *millions) keepUp() {
 	m.t.record("elections during these", m.metric(m.Leader(), term)-before, lessIsBetter)
 }
 
-// snapshotAll watches the metrics, because a large snapshot outlasts the request for it.
 func (m *millions) snapshotAll() {
-	const size = "dfs_namenode_raft_snapshot_size_bytes"
 	ids := m.Servers()
-	before := make(map[string]float64)
-	for _, id := range ids {
-		before[id] = m.metric(id, size)
-	}
 	m.t.together(len(ids), len(ids), func(ctx context.Context, i int) error {
 		_, err := m.operator.Snapshot(ctx, m.URL(ids[i-1]), 0)
-		if code := dfs.CodeOf(err); code == dfs.UnknownOutcome || code == dfs.Timeout {
-			return nil
-		}
 		return err
 	})
-	for _, id := range ids {
-		m.until(id+" has its snapshot", func() bool { return m.metric(id, size) > before[id] })
-	}
 }
 
 // restartInTurn restarts each server as soon as the one before is fit again.
@@ -267,7 +258,7 @@ func (m *millions) restartInTurn() {
 // addSpare takes the vote from a follower, and stops that one to free its memory.
 func (m *millions) addSpare() {
 	leaving := m.Others(m.Leader())[0]
-	m.AddServer(faults.Server{})
+	spare := m.AddServer(faults.Server{})
 	m.writes.longestPause()
 	began := time.Now()
 	m.notePeak(leaving)
@@ -276,6 +267,10 @@ func (m *millions) addSpare() {
 	m.awaitVoters()
 	m.t.record("a spare gets its snapshot and its vote, s", time.Since(began).Seconds())
 	m.t.record("longest pause of writes meanwhile, s", m.writes.longestPause(), atMost(2))
+	const stateBytes = "dfs_namenode_state_bytes"
+	if has, want := m.metric(spare, stateBytes), m.metric(m.Leader(), stateBytes); !(has > 0.99*want) {
+		m.t.Errorf("the spare has a state of %.0f bytes, and the leader one of %.0f", has, want)
+	}
 }
 
 // lightLoad is a client that uploads a small file and looks at another, 20 times a second.

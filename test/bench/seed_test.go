@@ -203,7 +203,8 @@ func (c *cluster) lastState(voters []string) (state *fsm.State, newest raftgroup
 	return state, newest
 }
 
-// storeSnapshot returns the directory of a new snapshot that covers the whole log.
+// storeSnapshot returns the directory of a new snapshot that covers the whole log. It ends one entry beyond
+// the log, so a NameNode drops the log, and a new member needs the snapshot.
 func storeSnapshot(raftDir string, log raftgroup.Remains, documents []snapshot.Document) (string, error) {
 	store, err := raft.NewFileSnapshotStoreWithLogger(raftDir, 2, hclog.NewNullLogger())
 	if err != nil {
@@ -215,7 +216,7 @@ func storeSnapshot(raftDir string, log raftgroup.Remains, documents []snapshot.D
 	}
 	_, addresses := raft.NewInmemTransport("") // it only spells them
 	defer addresses.Close()
-	sink, err := store.Create(raft.SnapshotVersionMax, log.Index, log.Term, group, log.Index, addresses)
+	sink, err := store.Create(raft.SnapshotVersionMax, log.Index+1, log.Term, group, log.Index, addresses)
 	if err != nil {
 		return "", err
 	}

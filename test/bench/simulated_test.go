@@ -40,14 +40,17 @@ type holding struct {
 	digest dfs.Digest
 }
 
+func (c *cluster) urls() (urls []string) {
+	for _, id := range c.Servers() {
+		urls = append(urls, c.URL(id))
+	}
+	return urls
+}
+
 // simulateNodes adds DataNodes that run until the turn ends.
 func (c *cluster) simulateNodes() (nodes []*simulatedNode) {
 	secrets, err := credential.ReadSecrets(filepath.Join(c.Dir("s1"), "secret"))
 	c.t.must(err)
-	var urls []string
-	for _, id := range c.Servers() {
-		urls = append(urls, c.URL(id))
-	}
 	var running sync.WaitGroup
 	c.t.Cleanup(running.Wait) // the context of the turn has ended by then
 	for i := range simulatedNodes {
@@ -55,7 +58,7 @@ func (c *cluster) simulateNodes() (nodes []*simulatedNode) {
 		n.held.Store(new(holding))
 		n.enrolment, err = enrolment.Open(enrolment.Config{ID: n.id, Secrets: secrets, Keep: func(dfs.Trust) error { return nil }, Logger: hclog.NewNullLogger()})
 		c.t.must(err)
-		caller, err := leader.New(leader.Config{Endpoints: urls, Party: n.enrolment.Party, Logger: hclog.NewNullLogger()})
+		caller, err := leader.New(leader.Config{Endpoints: c.urls(), Party: n.enrolment.Party, Logger: hclog.NewNullLogger()})
 		c.t.must(err)
 		listener, err := net.Listen("tcp", net.JoinHostPort(c.Address("s1"), "0"))
 		c.t.must(err)
