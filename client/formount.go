@@ -18,6 +18,10 @@ type forMount struct{ c *Client }
 // NewReader returns a reader of a draft. Only the draft's owner may call it.
 func (forMount) NewReader(d *Draft) draftread.Reader { return d.newReader() }
 
+// BindToGeneration has every call of the Client fail with ErrFenced once the namespace was restored or
+// recovered. The result is closed when a call first fails with that error, whatever its cause.
+func (m forMount) BindToGeneration() <-chan struct{} { return m.c.session.NameNodes.BindToGeneration() }
+
 // OpenToEdit is Preflight.Edit, KeepOpen, Client.Open and Client.Room in one request. Name is the whole
 // path of the file at the Ref. Pinned says that the session has it already, which spares a commit.
 // The File is for Client.EditShared: of a long layout it has only the start, so do not read from it.

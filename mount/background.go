@@ -35,9 +35,7 @@ func (fs *fileSystem) background() {
 	slots := make(chan struct{}, maxTending)
 	fs.every(func(round int) { fs.tend(slots, round%restRounds == 0) })
 	fs.every(func(int) { fs.prune() })
-	if fs.config.Exclusive {
-		fs.running.Go(fs.awaitFence)
-	}
+	fs.running.Go(fs.awaitFence)
 	fs.running.Go(fs.cluster.Run)
 	fs.files.background()
 }

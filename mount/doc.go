@@ -16,7 +16,7 @@
 //   - backlog (backlog.go): mapped pages that the kernel has written back while the file had no turn for them
 //   - session (session.go): the lease, and the files that it pins
 //   - doubts (predecessors.go): the sessions that may belong to dead mounts of this machine
-//   - fence (exclusive.go): whether an exclusive mount has lost its lease
+//   - fence (fence.go): whether the cluster refuses the mount for good
 //   - delegation.Delegator (internal/delegation, delegations.go): the delegations, with what is known of their
 //     subtrees and the operations that are not stored yet
 //   - uploader (uploads.go): new files of a key that may upload but not edit

@@ -42,7 +42,7 @@ type fileSystem struct {
 	owner   fuse.Owner // of all that has none, and inherits none
 	files   fileAccess
 	scratch *client.Scratch
-	fenced  <-chan struct{} // closed when an exclusive mount has lost its lease
+	fenced  <-chan struct{} // closed when the cluster refuses the mount for good; see fence.go
 
 	// generation is part of each handle of name_to_handle_at(2). Node IDs count from 1 in every mount, so without
 	// it a handle would open some other file in the next one. The kernel keeps 32 bits.
@@ -77,6 +77,7 @@ type fileSystem struct {
 
 // newFileSystem asks the cluster until ctx ends. The result works until life ends.
 func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (*fileSystem, error) {
+	fenced := callsOf(c).BindToGeneration() // before the first response, on which all else builds
 	entry, err := c.Stat(ctx, config.Root)
 	if err != nil {
 		return nil, err
@@ -89,6 +90,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		c:             c,
 		ctx:           life,
 		config:        config,
+		fenced:        fenced,
 		log:           config.Logger,
 		owner:         fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
 		scratch:       client.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)).WithClusterChunks(),

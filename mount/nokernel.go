@@ -16,7 +16,7 @@ func (fs *fileSystem) serveDriver(driver nokernel.Driver, end context.CancelFunc
 	defer end()
 	fs.kernel = new(fuse.Server) // answers every notification with ENOSYS
 	fs.background()
-	driver(fs.withFence(fs.files.calls()))
+	driver(fs.calls())
 	return fs.await(0, fs.finish)
 }
 

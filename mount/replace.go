@@ -120,7 +120,7 @@ func (fs *fileSystem) lockHolders(ctx context.Context) (holders []string, _ erro
 	return slices.Compact(holders), err
 }
 
-// isFenced tells whether an exclusive mount has lost its lease, so that it can store nothing any more.
+// isFenced tells whether the cluster refuses a mount for good, so that it can store nothing any more.
 func isFenced(dir string) bool {
 	_, err := unix.Getxattr(dir, aliveAttribute, nil)
 	return errors.Is(err, unix.EIO)

@@ -41,7 +41,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	if err := config.prepare(); err != nil {
 		return err
 	}
-	if config.takesDelegations() && !config.Exclusive { // other uses of the client must not count as the holder's
+	if !config.Exclusive { // other uses of the client must not share the mount's session and generation
 		own, err := c.Fork()
 		if err != nil {
 			return err
@@ -109,7 +109,7 @@ func (fs *fileSystem) attach() (swap *replacement, err error) {
 		}
 		point = swap.staging
 	}
-	fs.kernel, err = newServer(fs.withFence(fs.files.calls()), point, config.options(fs.nodes.Shared() && fs.session.current() != 0))
+	fs.kernel, err = newServer(fs.calls(), point, config.options(fs.nodes.Shared() && fs.session.current() != 0))
 	if err != nil {
 		swap.close()
 		return nil, notMounted(config.Dir, err, tryDevice())

@@ -61,8 +61,7 @@ type pin struct {
 }
 
 func newSession(c *client.Client, cluster *delegation.Delegator, log hclog.Logger, ttl time.Duration, label string) *session {
-	extra := c.Session().(interface{ ForMount() any }).ForMount().(clientCalls)
-	return &session{c: c, extra: extra, cluster: cluster, log: log, ttl: ttl, label: label, calls: make(chan struct{}, 1), pins: make(map[uint64]*pin)}
+	return &session{c: c, extra: callsOf(c), cluster: cluster, log: log, ttl: ttl, label: label, calls: make(chan struct{}, 1), pins: make(map[uint64]*pin)}
 }
 
 // current returns the token, or 0.
@@ -278,10 +277,15 @@ func (s *session) pin(ctx context.Context, refs ...client.Ref) (all bool, err er
 
 // clientCalls are those that package client has only for a mount; see client/formount.go.
 type clientCalls interface {
+	BindToGeneration() (fenced <-chan struct{})
 	NewReader(*client.Draft) draftread.Reader
 	Locks(ctx context.Context, name string) ([]protocol.Lock, error)
 	Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error)
 	OpenToEdit(ctx context.Context, session uint64, name string, at client.Ref, pinned bool) (*client.File, *client.Room, error)
+}
+
+func callsOf(c *client.Client) clientCalls {
+	return c.Session().(interface{ ForMount() any }).ForMount().(clientCalls)
 }
 
 // editable is a file that is pinned and may be written, with the room of its directory if that is known.

@@ -33,12 +33,13 @@ func (n *NameNode) endpoints() []calls.Endpoint {
 func (n *NameNode) newCalls() *calls.Server {
 	return calls.New(calls.Config{
 		ID: n.config.ID, ClusterID: n.clusterID, AppliedIndex: n.appliedIndex, ChunkSize: n.chunkSize.Load,
-		Well:      func() bool { return n.progress.standstill() == nil && !n.hasFailed() },
-		Leads:     n.leads,
-		Leader:    n.leader,
-		ReadIndex: func(ctx context.Context) error { return n.group.ReadIndex(ctx) },
-		CheckAge:  func(request dfs.RequestID, age string) error { return n.proposals.CheckAge(request, age) },
-		Memory:    n.config.Memory, Serving: n.serving, Guard: n.guard, Logger: n.logger,
+		Generation: func() uint64 { return n.meta.Current().Generation },
+		Well:       func() bool { return n.progress.standstill() == nil && !n.hasFailed() },
+		Leads:      n.leads,
+		Leader:     n.leader,
+		ReadIndex:  func(ctx context.Context) error { return n.group.ReadIndex(ctx) },
+		CheckAge:   func(request dfs.RequestID, age string) error { return n.proposals.CheckAge(request, age) },
+		Memory:     n.config.Memory, Serving: n.serving, Guard: n.guard, Logger: n.logger,
 		Observe: n.observe, Delegations: n.delegations, Recall: n.recall,
 	})
 }

@@ -12,11 +12,15 @@ const headerRange = "Range"
 // HeaderSession names the session of the mount that makes a request. It is the text of a dfs.Session.
 const HeaderSession = "X-Dfs-Session"
 
+// HeaderGeneration is the generation of the cluster, in decimal. NameNodes send it with each response.
+// A request that has it is refused as dfs.Fenced by a NameNode of a later generation.
+const HeaderGeneration = "X-Dfs-Generation"
+
 // ofRequests are the headers of a request that say what is meant. Of the others
 // that begin like ours none is known here: a later version may send them.
 var ofRequests = [...]string{
 	HeaderRequestID, HeaderRequestAge, HeaderClusterID, HeaderNodeID, HeaderChecksum, HeaderPipeline, HeaderWantBlocks, headerRange,
-	HeaderGrant, HeaderDigest, HeaderAuthorization, HeaderOnBehalf, HeaderSession, HeaderExactRange,
+	HeaderGrant, HeaderDigest, HeaderAuthorization, HeaderOnBehalf, HeaderSession, HeaderGeneration, HeaderExactRange,
 }
 
 // CheckHeader refuses a header with two values, of which one reader would take the first

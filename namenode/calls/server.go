@@ -87,8 +87,9 @@ type Config struct {
 	ID           dfs.NodeID
 	ClusterID    func() dfs.ClusterID // "" while it is not known
 	AppliedIndex func() uint64
-	ChunkSize    func() int64 // the setting of that name; may be nil
-	Well         func() bool  // that its work goes on: else what would be asked may be what stands still
+	Generation   func() uint64 // as far as it is known; may be nil
+	ChunkSize    func() int64  // the setting of that name; may be nil
+	Well         func() bool   // that its work goes on: else what would be asked may be what stands still
 	Leads        func() bool
 	Leader       func() (protocol.Target, bool) // as far as it is known
 	ReadIndex    func(context.Context) error    // nil when the state is not stale
@@ -299,6 +300,9 @@ func (s *Server) admit(c *Call, route *protocol.Route) (err error) {
 			return dfs.Errorf(dfs.WrongCluster, "this NameNode belongs to cluster %s, you to %.64q; check the addresses of the NameNodes", ours, theirs)
 		}
 	}
+	if err := s.checkGeneration(c.Header.Get(protocol.HeaderGeneration)); err != nil {
+		return err
+	}
 	if route.MaxBody > 0 && c.Header.Get("Content-Encoding") != "" {
 		return dfs.Errorf(dfs.Invalid, "bodies are taken as plain JSON, without Content-Encoding")
 	}
@@ -313,6 +317,21 @@ func (s *Server) admit(c *Call, route *protocol.Route) (err error) {
 	c.requestID, err = dfs.ParseRequestID(given)
 	c.given = err == nil
 	return err
+}
+
+// checkGeneration refuses a caller that relies on a history which the cluster has given up.
+func (s *Server) checkGeneration(header string) error {
+	if header == "" || s.Generation == nil {
+		return nil
+	}
+	theirs, err := strconv.ParseUint(header, 10, 64)
+	if err != nil {
+		return dfs.Errorf(dfs.Invalid, "the header %s is %.40q, which is no number", protocol.HeaderGeneration, header)
+	}
+	if theirs < s.Generation() {
+		return dfs.Errorf(dfs.Fenced, "the namespace was restored or recovered after this mount had started; mount again")
+	}
+	return nil
 }
 
 // checkLead applies the route's leader rule.
@@ -376,6 +395,9 @@ func (s *Server) setIdentity(w http.ResponseWriter) {
 		h.Set(protocol.HeaderClusterID, string(id))
 	}
 	h.Set(protocol.HeaderAppliedIndex, strconv.FormatUint(s.AppliedIndex(), 10))
+	if s.Generation != nil {
+		h.Set(protocol.HeaderGeneration, strconv.FormatUint(s.Generation(), 10))
+	}
 	if s.ChunkSize == nil {
 		return
 	}

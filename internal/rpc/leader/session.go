@@ -1,16 +1,58 @@
 package leader
 
 import (
+	"net/http"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// ownSession is the session that all calls of a Caller name.
+// ownSession is the session and the generation that all calls of a Caller name.
 type ownSession struct {
-	mu     sync.Mutex
-	named  dfs.Session
-	fenced chan struct{} // of an exclusive one; nil once it is closed
+	mu         sync.Mutex
+	named      dfs.Session
+	bound      bool          // to a generation
+	generation string        // "" until a leader has told it
+	fenced     chan struct{} // of an exclusive session or a generation; nil once it is closed
+}
+
+// BindToGeneration has all later tries name the generation that a leader reports next. After a restore or
+// a recovery of the namespace every call fails with dfs.Fenced, and fenced is closed at the first.
+func (c *Caller) BindToGeneration() (fenced <-chan struct{}) {
+	s := &c.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bound = true
+	return s.fence()
+}
+
+// fence is called with mu held.
+func (s *ownSession) fence() chan struct{} {
+	if s.fenced == nil {
+		s.fenced = make(chan struct{})
+	}
+	return s.fenced
+}
+
+// noteGeneration takes the header of a leader's response. Releases before 0.10.0 send none.
+func (s *ownSession) noteGeneration(text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.bound && s.generation == "" {
+		s.generation = text
+	}
+}
+
+func (s *ownSession) setHeaders(header http.Header) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.named.Token != 0 {
+		header.Set(protocol.HeaderSession, s.named.String())
+	}
+	if s.generation != "" {
+		header.Set(protocol.HeaderGeneration, s.generation)
+	}
 }
 
 // SetSession has all later tries name a session. An exclusive one stays for good, and fenced is closed when a
@@ -24,9 +66,9 @@ func (c *Caller) SetSession(session dfs.Session) (fenced <-chan struct{}, ok boo
 	}
 	s.named = session
 	if session.Exclusive {
-		s.fenced = make(chan struct{})
+		fenced = s.fence()
 	}
-	return s.fenced, true
+	return fenced, true
 }
 
 // PinsOpenFiles has all later tries send protocol.HeaderPins.

@@ -47,9 +47,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	}
 	watch := c.watchFailover(t, baseURL, x)
 	defer watch.stop()
-	if session := c.Session(); session.Token != 0 {
-		x.Header.Set(protocol.HeaderSession, session.String())
-	}
+	c.session.setHeaders(x.Header)
 	if c.pins.Load() {
 		x.Header.Set(protocol.HeaderPins, "1")
 	}
@@ -78,6 +76,9 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 		return v
 	}
 	c.noteChunkSize(response.Header.Get(protocol.HeaderChunkSize))
+	if t.answeredByLeader() {
+		c.session.noteGeneration(response.Header.Get(protocol.HeaderGeneration))
+	}
 	body := &watchedBody{r: x.Guard.Paced(response.Body, pace)}
 	err = t.decode(body, response.ContentLength)
 	switch {

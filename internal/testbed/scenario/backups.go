@@ -86,7 +86,8 @@ func restoreBackup(r *run, b *roundBackup, stayOff int) {
 	r.t.Log("restores the backup of this round")
 	first := pick(r.random, filter(r.voters(), func(id string) bool { return slices.Contains(b.voters, id) })) // a vote may have moved
 	r.troubled = true
-	r.killMounts()
+	forgotten := r.mounts // nobody has unmounted them
+	r.mounts = make(map[user]mountPoint)
 	r.bed.Kill()
 	for _, id := range r.bed.Servers() {
 		r.check(os.RemoveAll(r.metaDir(id)))
@@ -102,9 +103,26 @@ func restoreBackup(r *run, b *roundBackup, stayOff int) {
 	r.bed.Start(started...)
 	r.reconnect()
 	r.verify(r.cluster, restores, fmt.Sprintf("after the restore of a backup, with %d of %d servers", len(started), len(others)+1), r.below(""))
+	checkFenced(r, forgotten)
 	r.settle()
 	r.verifyVersions(r.cluster, restores)
 	checkWriteWhenHealthy(r)
 	checkTemporaryCredentials(r)
 	r.ran(restoreRow)
+}
+
+// checkFenced checks that the mounts from before a restore change nothing, and then kills them.
+func checkFenced(r *run, mounts map[user]mountPoint) {
+	for _, u := range mountUsers {
+		m, runs := mounts[u]
+		if !runs {
+			continue
+		}
+		r.mounts[u] = m
+		name := r.newName(r.areas[0])
+		if err := r.as(u).mounted(func(m FileSystem) error { return writeWhole(m, name, "late") }); err == nil {
+			r.violate(restores, name, "the mount of %s, which is from before the restore, has written %s", u, name)
+		}
+		r.killMount(u)
+	}
 }

@@ -13,7 +13,7 @@
 //  3. Access. No key can do what it is denied, and none is refused what it is allowed.
 //  4. Restores. A snapshot, an off-site point and a backup that the status calls good give back all
 //     that they promise. An off-site point fits equal disks, with its keys and policies, and it
-//     mends lost chunks without undoing later work.
+//     mends lost chunks without undoing later work. A mount from before the restore of a backup changes nothing.
 //  5. Reports. The losses that status and policy claim to survive are survived, while a quorum remains.
 //     What "May stop" names can stop. df agrees with the disks, and what it calls free can be written.
 //     When the status says HEALTHY, a write with the defaults succeeds. So does one during an allowed reboot.

@@ -20,8 +20,8 @@ const (
 var (
 	// ErrDead says that the process of a mount has ended.
 	ErrDead = errors.New("the mount has died")
-	// ErrFenced says that an exclusive mount has lost its lease, and will never work again.
-	ErrFenced = errors.New("the exclusive mount has lost its lease")
+	// ErrFenced says that a mount will never work again.
+	ErrFenced = errors.New("the exclusive mount has lost its lease, or the namespace was restored")
 	// ErrSilent says that a mount has not responded in time.
 	ErrSilent = fmt.Errorf("the mount has not responded for %s", patience)
 )
