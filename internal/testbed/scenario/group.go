@@ -40,7 +40,7 @@ func shrinkVoters(r *run) {
 		r.bed.WaitReady()
 		r.expectWrite("after " + id + " has returned with too little memory")
 	}
-	rebootWhatMayStop(r)
+	rebootWhatMayStop(r, r.bed.WaitReady)
 }
 
 func cutFollowers(r *run) {
@@ -54,7 +54,10 @@ func cutFollowers(r *run) {
 	r.troubled = true
 	r.bed.Cut(pair[0], pair[1])
 	r.undo = append(r.undo, func() { r.bed.Heal(pair[0], pair[1]) })
-	rebootWhatMayStop(r)
+	// One of the pair may lose its vote to a spare, and the other may then lead. The first is not ready before the
+	// link is back, because heartbeats go to the leader. docs/architecture.md: "A DataNode is suspect after 6
+	// seconds without one, and down after 20."
+	rebootWhatMayStop(r, func() { time.Sleep(noticed) })
 }
 
 // settleVotes is settle, and waits until the voters are those that stay.
@@ -104,7 +107,7 @@ func changeGroupWithoutOne(r *run) {
 }
 
 // rebootWhatMayStop reboots each server that gets the turn.
-func rebootWhatMayStop(r *run) {
+func rebootWhatMayStop(r *run, awaitReturn func()) {
 	for _, id := range shuffled(r.random, r.bed.Servers()) {
 		r.workFor(noticed)
 		_, refusal := r.operate("admin", "reboot-check", "--claim", id)
@@ -115,7 +118,7 @@ func rebootWhatMayStop(r *run) {
 		pick(r.random, []func(...string){r.bed.Stop, r.bed.Kill})(id) // after a kill, any voter may be elected
 		r.expectWritesWithout(id)
 		r.bed.Start(id)
-		r.bed.WaitReady()
+		awaitReturn()
 		r.must("admin", "server", "maintenance", id, "--end")
 	}
 	r.heal()
