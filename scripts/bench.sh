@@ -45,8 +45,8 @@ Workloads:
   scale          SCALE_FIRST=1000000 and SCALE_FILES=10000000 files; SCALE_FILL=24h bounds each filling;
                  needs three times SCALE_MEMORY=6GiB
   millions       restarts, snapshots, backups and a spare with FIRST_OBJECTS=1000000 and OBJECTS=10000000 on one
-                 server and on three (or THREE_OBJECTS), and with CHUNKS=10000000 of coded files; needs 2 GiB of
-                 memory and 5 GB of disk for each million objects on three servers
+                 server and on three (or THREE_OBJECTS), and with CHUNKS=10000000 of coded files; needs 2.5 GiB of
+                 memory and 4 GB of disk for each million objects on three servers
   twenty         SERVERS=20 join, idle for IDLE_SECONDS=120, restart, and starve for STARVED_SECONDS=300
   deletion       clients' throughput while FILES=1000000 are deleted
   coding         erasure coding, with files of MIB=1024

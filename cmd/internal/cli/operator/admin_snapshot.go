@@ -26,7 +26,7 @@ func adminSnapshot(run *verb.Run) *cobra.Command {
 		Long: `Make every NameNode take a snapshot now, and print the log index that each
 snapshot covers. files.json and nodes.json in each meta-dir then hold every
 change acknowledged before. It waits up to --timeout for each NameNode; allow
-five seconds for each million files.`,
+ten seconds for each million files.`,
 		Example: "  dfs admin snapshot",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
