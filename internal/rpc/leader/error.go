@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 // givenUp is the error of a call whose context ended before anybody answered.
@@ -14,6 +15,10 @@ func (t *task) givenUp(ctx context.Context) error {
 	tried := t.reasons()
 	if tried == "" {
 		tried = "no NameNode was contacted"
+	}
+	unfinished := slices.ContainsFunc(t.failures, func(f failure) bool { return f.over })
+	if unfinished && t.route.Is(protocol.Scans) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		tried += "; this request goes through the whole namespace, and may need a longer --timeout"
 	}
 	switch cause := ctx.Err(); {
 	case t.maybe:

@@ -712,6 +712,20 @@ func TestSlowButAliveIsWaitedFor(t *testing.T) {
 	})
 }
 
+// A second try would begin the scan again, and so never end.
+func TestAScanIsWaitedForUntilTheTimeout(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		busy := newNameNode(t, unprobed(after(5*time.Minute, answer)))
+		c := newCaller(t, busy.URL)
+		if err := c.Do(within(t, 6*time.Minute), protocol.Fsck, leader.Call{}); err != nil {
+			t.Errorf("with enough time: %v", err)
+		}
+		if err := c.Do(within(t, time.Minute), protocol.Fsck, leader.Call{}); err == nil || !strings.Contains(err.Error(), "a longer --timeout") {
+			t.Errorf("with too little time: %v", err)
+		}
+	})
+}
+
 func TestDoAt(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		leads := newNameNode(t, answer)
