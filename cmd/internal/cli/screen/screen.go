@@ -190,6 +190,9 @@ func backup(status *health.Status) string {
 			newest, keeper = at, n.ID
 		}
 	}
+	if newest.IsZero() && status.Leader == "" { // the NameNodes that have one may be down, or still loading
+		return "not known without a leader"
+	}
 	if newest.IsZero() {
 		return "none" + incompleteBackups(status)
 	}
