@@ -200,6 +200,8 @@ func errnoOf(code client.Code) (errno syscall.Errno, plain bool) {
 		return syscall.ENOSPC, false
 	case client.ErrTooLarge:
 		return syscall.EFBIG, false
+	case client.ErrFenced: // awaitFence logs that once
+		return syscall.EIO, true
 	}
 	return syscall.EIO, false
 }
