@@ -89,13 +89,14 @@ func (s *step) encodingLimit() int { return min(maxEncoding, maxTasks/2*s.count(
 // many of the free space: the rest is for clients. One stripe may always be encoded.
 const encodeShare = 8
 
-// encode begins stripes. That waits for repair, and for the trims of earlier ones: they make the room.
+// encode begins stripes. That waits for the trims of earlier ones, because they make the room. It waits for
+// repair only while space is not short: otherwise copies and uploads need the room that coding frees.
 func (s *step) encode() {
 	f := s.findings
 	if s.Outdated || s.Partition {
 		f.groups = nil
 	}
-	if s.Repairing || s.mending || len(f.amiss) > 0 || f.narrowed && s.busyAtScan {
+	if s.Repairing && !s.shortOfSpace() || s.mending || len(f.amiss) > 0 || f.narrowed && s.busyAtScan {
 		return
 	}
 	var inFlight int64

@@ -240,3 +240,22 @@ func TestOnlyTheDefaultOfEncodeAfterYieldsWhenSpaceIsShort(t *testing.T) {
 		}
 	}
 }
+
+func TestCodingWaitsForRepairUnlessSpaceIsShort(t *testing.T) {
+	w := newWorld(t, 1, "a", "a", "a")
+	w.copyHangs = true
+	w.setPolicy("/d", "encode-after=0s redundancy=2+1")
+	w.write("/d/f", 24*chunkSize)
+	w.settle()
+	if a := w.account("/d"); a.Coded > 0 {
+		t.Errorf("with plenty of space, %d bytes are coded during a repair", a.Coded)
+	}
+	for _, d := range w.disks {
+		d.capacity = d.used() + 3*chunkSize
+	}
+	w.report()
+	w.settle()
+	if a := w.account("/d"); a.Coded == 0 {
+		t.Errorf("the disks are full, and nothing is coded: %+v", a.Waiting)
+	}
+}

@@ -53,6 +53,8 @@ func (d *disk) used() (bytes int64) {
 // world is a state machine, a leader's planners, and DataNodes that obey them. After everything that
 // the cluster does by itself, it checks the invariants against what is really on the disks.
 type world struct {
+	copyHangs bool // the leader waits for a copy that never comes
+
 	t       *testing.T
 	random  *rand.Rand
 	machine *fsmtest.Machine
@@ -212,7 +214,7 @@ func (w *world) view() *View {
 		Gone: func(n *fsm.Node) bool {
 			return w.now.Sub(cmp.Or(w.disks[n.Num-1].broken, n.LastHeartbeat)) >= recodeAfter
 		},
-		Reserves: make(map[fsm.NodeNum]int64),
+		Reserves: make(map[fsm.NodeNum]int64), Repairing: w.copyHangs,
 	}
 	for _, n := range s.Nodes() {
 		d := w.disks[n.Num-1]
