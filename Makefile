@@ -3,13 +3,13 @@ GO ?= go
 SEEDS ?= 200
 RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 MODULES = . packaging/csi test/summary test/apidiff test/outside test/browser test/suites test/bench/etcdload
-# 'make test' leaves these to the suite clusters: they run whole clusters, or skip most of their tests outside a suite.
+# 'make test' leaves these to the suite clusters, so that it takes less than five minutes on two cores.
 # In both lists, those that take longest begin first.
 CLUSTER_PACKAGES = ./internal/testbed/inproc ./cmd/internal/simulation ./cmd/internal/cli ./mount ./test/sim \
-	./cmd/internal/cli/opstest ./cmd/internal/cli/synctest ./internal/testbed/faults \
-	$(addprefix ./test/,attack bench compat disks encryption faces faults outage system troubles)
-OTHER_PACKAGES = ./namenode ./fsm ./datanode ./cluster \
-	$(filter-out $(CLUSTER_PACKAGES),$(patsubst $(shell $(GO) list -m)/%,./%,$(shell $(GO) list -e ./...)))
+	./gateway/s3 ./datanode/chunkstore/... ./datanode/upkeep ./namenode/backup/... ./namenode/duties ./namenode/repair \
+	./namenode/internal/striping ./cmd/... ./gateway/... ./dashboard ./mount/... ./internal/lint ./internal/testbed/... ./test/...
+OTHER_PACKAGES = ./fsm ./client ./datanode ./namenode ./cluster \
+	$(filter-out $(shell $(GO) list -e $(CLUSTER_PACKAGES)),$(shell $(GO) list -e ./...))
 # 'make test' shows the core on whole clusters with these tests of internal/testbed/inproc.
 CORE_TESTS = FilesOfManySizes LeaderEndsDuringUpload DataNodeEndsDuringUploadAndDownload FirstCommitWins \
 	GrowAndShrinkUnderLoad LostDataNode DamagedChunk RestartOfEverything CallsAreLinearizable
@@ -44,11 +44,12 @@ build: ## build bin/dfs and the three classic commands
 lint: ## gofmt, go build, go vet and staticcheck, on every module with its tests
 	scripts/lint.sh $(MODULES)
 
-test: ## the packages' own tests, and the core on whole clusters; TEST_FLAGS go to 'go test'
+test: ## the core's packages, and failovers of whole clusters; TEST_FLAGS go to 'go test'
 	cd test/summary && $(GO) test -vet=off .
 	@$(RUN_TESTS) $(OTHER_PACKAGES) $(TEST_FLAGS)
 	@$(RUN_TESTS) ./internal/testbed/inproc -run "^Test($$(echo $(CORE_TESTS) | tr ' ' '|'))$$" $(TEST_FLAGS)
-	@echo "Left out: the other tests of whole clusters, the command line and the mount. Run them with 'make suite NAME=clusters'."
+	@echo "Left out: the other tests of whole clusters, the chunk store, background work, the gateways, the command line and the mount."
+	@echo "Run them with 'make suite NAME=clusters'."
 
 # The suite clusters runs this.
 test-clusters:
