@@ -120,14 +120,36 @@ func (r *rollback) strike() {
 	switch {
 	case len(survivors) > 0:
 		w.expectFilesBut(doomed, before)
-	case rolledBack < 3 || rolledBack == len(w.dataNodes): // nobody can tell, but the past is whole
+	case rolledBack == len(w.dataNodes): // nobody can tell, but the past is whole
 		w.expectFilesBut(nil, r.taken)
+	case rolledBack < 3:
+		w.expectFilesBut(r.collectedFiles(), r.taken)
 	default: // repair may have moved all replicas of an old chunk to the machines that have forgotten them
 		for _, f := range w.allFiles() {
 			doomed = append(doomed, f.path)
 		}
 		w.expectFilesBut(doomed, r.taken)
 	}
+}
+
+// collectedFiles returns the paths that fsck reports as lost. docs/runbooks/recovery.md allows that only for
+// some: "Files that were changed or deleted since may also lack chunks". The shared files change all the time.
+func (r *rollback) collectedFiles() (paths []string) {
+	time.Sleep(confirmTime) // until a DataNode that was lost since is down again
+	report, err := r.w.admin.Fsck(r.w.t.Context())
+	r.w.must(err)
+	for _, problem := range report.Problems {
+		if problem.Kind == admin.ProblemMissing {
+			paths = append(paths, problem.Files...)
+		}
+	}
+	for _, f := range r.w.allFiles() {
+		changed := len(f.contents(span{r.taken.from, time.Now()})) > 1
+		if !changed && slices.Contains(paths, f.path) {
+			r.w.t.Fatalf("safety: %s has not changed since the images were taken, and lacks a chunk", f.path)
+		}
+	}
+	return paths
 }
 
 // doomedFiles returns the paths of the files with a chunk that only the rolled-back DataNodes have,
