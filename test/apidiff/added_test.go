@@ -42,6 +42,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"namenode/backup", "WriteCompressed", "Write keeps the format that released programs verify"},
 	{"gateway", "Exchange.AllowanceFor Gate.AllowanceFor", "a gateway without a key hears of chunk-size only through the clients of its users"},
 	{"namenode/calls", "Config.ChunkSize Server.ChunkSize", "each response tells the setting chunk-size"},
+	{"namenode/calls", "Config.Generation Server.Generation", "the NameNode gives the server its generation, by which it fences mounts from before a restore"},
 	{"namenode/namespace", "Config.ChunkSize Namespace.ChunkSize", "an upload gets the setting chunk-size"},
 	{"fsm/document", "Coder.More Pipelined", "the tables of fsm read their large sections on two cores"},
 	{"cluster", "Config.Loading Disk.LoadTime Disk.SnapshotSize", "a NameNode shows how far its load is, and what it took"},
