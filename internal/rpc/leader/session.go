@@ -74,13 +74,6 @@ func (c *Caller) SetSession(session dfs.Session) (fenced <-chan struct{}, ok boo
 // PinsOpenFiles has all later tries send protocol.HeaderPins.
 func (c *Caller) PinsOpenFiles() { c.pins.Store(true) }
 
-// Session returns what SetSession has set.
-func (c *Caller) Session() dfs.Session {
-	c.session.mu.Lock()
-	defer c.session.mu.Unlock()
-	return c.session.named
-}
-
 func (s *ownSession) noteFenced() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
