@@ -61,13 +61,13 @@ func withRemains(dir string, use func(*remainingLog) (Remains, error)) (remains 
 	if err := readThrough(path); err != nil {
 		return Remains{}, openFailure(path, err)
 	}
-	options := boltOptions(path)
-	options.BoltOptions.ReadOnly = true
-	bolt, err := raftboltdb.New(options)
+	options, unlock := readOnlyOptions()
+	bolt, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options})
 	if err != nil {
 		return Remains{}, openFailure(path, err)
 	}
 	defer bolt.Close() // only read from
+	defer unlock()
 	log, err := readRemains(dir, bolt)
 	if err != nil {
 		return Remains{}, err

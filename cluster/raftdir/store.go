@@ -129,6 +129,17 @@ func boltOptions(path string) raftboltdb.Options {
 	}
 }
 
+// readOnlyOptions also returns what must be called before the database is closed:
+// bbolt does not unlock a file that it has opened for reading.
+func readOnlyOptions() (options *bbolt.Options, unlock func()) {
+	var file *os.File
+	open := func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+		file, err = os.OpenFile(name, flag, mode)
+		return file, err
+	}
+	return &bbolt.Options{Timeout: lockTimeout, ReadOnly: true, OpenFile: open}, func() { owner.Unlock(file) }
+}
+
 // createStore makes the file under another name first: a crash in the middle
 // of it must not leave a file that cannot be opened.
 func createStore(dir string) error {
@@ -170,11 +181,13 @@ func syncFile(path string) error {
 // here they become an error, before it is opened for writing.
 func readThrough(path string) (err error) {
 	defer DamageAsError(&err)()
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, ReadOnly: true})
+	options, unlock := readOnlyOptions()
+	db, err := bbolt.Open(path, 0o600, options)
 	if err != nil {
 		return err
 	}
 	defer db.Close()
+	defer unlock()
 	return db.View(func(tx *bbolt.Tx) error {
 		if err := checkLength(tx); err != nil {
 			return err

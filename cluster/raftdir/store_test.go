@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -358,4 +361,34 @@ func TestUnreadableJournalIsNotReplaced(t *testing.T) {
 	if got, err := os.ReadFile(path); !bytes.Equal(got, content) {
 		t.Errorf("the journal has %d bytes, %v", len(got), err)
 	}
+}
+
+// A child process has a copy of each descriptor between its fork and its exec.
+func TestAStoreOpensWhileChildProcessesStart(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "raft")
+	var children sync.WaitGroup
+	var done atomic.Bool
+	defer children.Wait()
+	defer done.Store(true)
+	for range 4 {
+		children.Go(func() {
+			for !done.Load() {
+				if err := exec.Command("true").Run(); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	virtual.Run(t, func(t *testing.T) { // where a wait for the lock gives the child no time
+		for range 100 {
+			s, err := OpenStore(dir, virtual.Timeout, func(err error) { t.Error(err) })
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := s.Close(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
 }
