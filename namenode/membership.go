@@ -135,6 +135,16 @@ func (n *NameNode) DoubtsLeader() bool {
 	return n.membership.doubts.any() || n.group.Preserved()
 }
 
+// entryToCompare returns the committed entry by which a leader's status tells whether it was rolled back.
+// The last one does not show that once such a leader, in a term that is used twice, has appended to this log.
+func (n *NameNode) entryToCompare() cluster.EntryID {
+	last := n.group.LastCommitted() // first: a doubt is noted before the entries of a new leader are
+	if doubted := n.membership.doubts.all(); len(doubted) > 0 {
+		return doubted[0]
+	}
+	return last
+}
+
 // noteOutcast makes this NameNode ask the leader at once whether it may go on.
 func (w *membershipWatch) noteOutcast(err error) {
 	w.logger.Warn("another NameNode rejects this one's membership claim, or contradicts its log", "error", err)

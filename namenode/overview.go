@@ -18,7 +18,7 @@ func (n *NameNode) newOverview() *overview.Overview {
 		Store: n.meta.SetHistory, StateBytes: n.config.StateBytes,
 		Rotating:      func() bool { return len(n.guard.Keyring().Issuer.Secrets) > 1 },
 		TimeOfDay:     n.guard.Time,
-		LastCommitted: func() protocol.LastCommitted { return n.describeCommitted(n.group.LastCommitted()) },
+		LastCommitted: func() protocol.LastCommitted { return n.describeCommitted(n.entryToCompare()) },
 		ConflictWith:  n.members.ConflictWith,
 		RetryLinks:    n.group.RetryLinks,
 		InServer:      n.config.Server,

@@ -1,11 +1,14 @@
 package inproc_test
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +22,20 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/renewal"
 )
 
+// slowDials is a network whose new connections take a second longer while slow is set.
+type slowDials struct {
+	network.Network
+	slow *atomic.Bool
+}
+
+func (n slowDials) Dial(ctx context.Context, dialer *net.Dialer, address string) (net.Conn, error) {
+	conn, err := n.Network.Dial(ctx, dialer, address)
+	if err == nil && n.slow.Load() {
+		time.Sleep(time.Second)
+	}
+	return conn, err
+}
+
 // nn2 and nn3 go back to copies of their meta-dirs, and outvote nn1.
 func TestARolledBackMajorityIsFound(t *testing.T) {
 	t.Parallel()
@@ -27,18 +44,26 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 		elections                        int
 		justElected                      bool // the survivor, so that its log ends with no command
 		justSnapshot                     bool // of the survivor, before the leader has noted its progress
+		slowToAsk                        bool // the survivor, so that the leader appends to its log first
 	}{
 		"the survivor runs on":                 {},
 		"the survivor restarts, too":           {survivorRestarts: true},
 		"the survivor knows of a later start":  {restartedSince: true},
 		"a term is used twice":                 {elections: 1},
+		"the survivor asks the leader late":    {elections: 1, slowToAsk: true},
 		"a term that was just begun is reused": {justElected: true},
 		"only a snapshot has the proof":        {justSnapshot: true, survivorRestarts: true},
 		"the survivor has a later term":        {elections: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
-				cluster, c := inproc.Run(t, 3, 3, inproc.OnNameNodes(func(n *namenode.Config) { n.ReclaimGrace = time.Second }))
+				var slow atomic.Bool
+				cluster, c := inproc.Run(t, 3, 3, inproc.OnNameNodes(func(n *namenode.Config) {
+					n.ReclaimGrace = time.Second
+					if n.ID == "nn1" {
+						n.Network = slowDials{n.Network, &slow}
+					}
+				}))
 				each := func(do func(dfs.NodeID) error, ids ...dfs.NodeID) {
 					t.Helper()
 					for _, id := range ids {
@@ -103,6 +128,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 					must(t, c.Mkdir(t.Context(), fmt.Sprint("/d", i)))
 				}
 				time.Sleep(5 * time.Second)
+				slow.Store(test.slowToAsk)
 				cluster.Heal()
 				if test.survivorRestarts {
 					must(t, start("nn1"))
@@ -120,6 +146,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 					}
 					time.Sleep(100 * time.Millisecond)
 				}
+				slow.Store(false)
 				expectFindingAfter := func(d time.Duration) {
 					t.Helper()
 					time.Sleep(d)
