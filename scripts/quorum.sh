@@ -225,11 +225,10 @@ start() {
 
 Try next:
   eval "\$(scripts/quorum.sh env)"
-  $dfs upload README.md docs/readme.md
-  $dfs ls -l docs
+  $home/client upload README.md /docs/README.md
   scripts/quorum.sh kill-leader
-  $dfs cat docs/readme.md
-  $dfs admin members
+  $home/client cat /docs/README.md
+  $home/client admin members
   scripts/quorum.sh stop
 EOF
 }
@@ -270,13 +269,20 @@ kill_one() {
 }
 
 status() {
-  local id pid current
+  local id pid current group="" role
   current=$(leader) || current=""
+  if [[ $current ]]; then group=$(members); fi
   for id in $(ids); do
+    role=""
+    if [[ $id == "$current" ]]; then
+      role=", leader"
+    elif [[ $id == nn* && $group ]] && ! grep -qx "$id" <<<"$group"; then
+      role=", not in the Raft group"
+    fi
     if pid=$(pid_of "$id"); then
-      echo "$id running, pid $pid$([[ $id == "$current" ]] && echo ", leader")"
+      echo "$id running, pid $pid$role"
     else
-      echo "$id not running"
+      echo "$id not running$role"
     fi
   done
 }

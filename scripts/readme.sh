@@ -37,4 +37,9 @@ if [[ $started != *$'\n3 NameNodes and 3 DataNodes are running'*$'\nNot in the R
   printf 'a second start, after %s was removed, printed:\n%s\n' "$old" "$started" >&2
   exit 1
 fi
+status=$(scripts/quorum.sh status)
+if [[ $(grep 'not in the Raft group' <<<"$status" | cut -d ' ' -f 1) != "$old" ]]; then
+  printf 'the status, after %s was removed, is:\n%s\n' "$old" "$status" >&2
+  exit 1
+fi
 run/client cat /docs/README.md | cmp - README.md
