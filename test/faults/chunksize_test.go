@@ -5,10 +5,12 @@ package faults
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -46,17 +48,16 @@ func TestEveryProtocolGivesLargeFilesTheChunkSizeOfTheCluster(t *testing.T) {
 		return func(path string) error {
 			dir, kill := b.Mount(key, flags...)
 			defer kill()
-			f, err := os.Create(filepath.Join(dir, path))
-			if err != nil {
-				return err
+			// The second write goes on from a commit, and the third changes what the first has stored. Another
+			// process writes: each child of this one would close the file at its exec, and so commit a short chunk.
+			const script = `exec 3>"$2"
+				dd if="$1" bs=8M count=1 conv=fsync >&3
+				dd if="$1" bs=8M skip=1 conv=fsync >&3
+				dd if="$1" of="$2" bs=100 skip=1 seek=1 count=1 conv=notrunc,fsync`
+			if out, err := exec.Command("sh", "-ec", script, "sh", local, filepath.Join(dir, path)).CombinedOutput(); err != nil {
+				return fmt.Errorf("%w: %s", err, out)
 			}
-			// The second write goes on from a commit, and the third changes what the first has stored.
-			_, first := f.Write(data[:chunk])
-			synced := f.Sync()
-			_, second := f.Write(data[chunk:])
-			syncedAgain := f.Sync()
-			_, third := f.WriteAt(data[100:200], 100)
-			return errors.Join(first, synced, second, syncedAgain, third, f.Sync(), f.Close())
+			return nil
 		}
 	}
 	for _, way := range []struct {
