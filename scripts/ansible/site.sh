@@ -201,9 +201,9 @@ points() { in_store ls /s3/vault/dfs/points | wc -l; }
 
 has_more_points() { (($(points) > $1)); }
 
-# mount_on HOST [SED-SCRIPT] follows docs/connect/mount.md, which mounts /photos at /mnt/photos.
+# mount_on HOST follows docs/connect/mount.md, which mounts /photos at /mnt/photos.
 mount_on() {
-  block docs/connect/mount.md DFS_MOUNT_FLAGS | sed "${2:-}" >"/run/$1/etc/dfs/mount-photos.env"
+  block docs/connect/mount.md DFS_MOUNT_FLAGS >"/run/$1/etc/dfs/mount-photos.env"
   dfs_on "$1" admin key new photos --grant write:/photos '>/etc/dfs/photos.key'
   on "$1" 'systemctl --quiet enable --now dfs-mount@photos'
 }

@@ -8,13 +8,13 @@ set -euo pipefail
 make_site
 
 step "a cluster of the last release"
-# That has no shared address in its certificates, so the client uses plain HTTP.
+# Without the settings, its certificates lack the shared address, so the client uses plain HTTP.
 play site.yml --extra-vars "$(jq -n --arg package "$released_package" \
   '{dfs_package: $package, dfs_whole_settings: {}, dfs_buckets: {}, dfs_keys: {}, dfs_snapshots: {}, dfs_offsite_target: ""}')"
 await whole
 dfs_on host1 admin key new app --grant write:/s3/data >/dev/null
 dfs_on host1 admin key show app --env --endpoint http://10.0.0.100:9100 >app.env
-mount_on host2 's/ --inherit-owner//; s/ --hard//' # the release lacks these
+mount_on host2
 await curl -fsS http://10.0.0.100:9100/minio/health/ready
 
 # Each client writes and reads until the file "stop" exists, and prints a line for each round.
