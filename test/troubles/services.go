@@ -281,8 +281,10 @@ func slowNameNodeTroubles() []trouble {
 				since := time.Now()
 				s.Kill(leader)
 				s.Start(leader)
-				s.WaitUntil("the next leader has noted its election", func() bool {
-					history, err := s.admin.History(s.t.Context(), since)
+				// Until then the event would be lost with the next leader; see "history.json" in docs/monitoring.md.
+				follower := admin.New(s.ClientOf(s.URL(s.Others(s.Leader())[0])))
+				s.WaitUntil("a follower knows of the election", func() bool {
+					history, err := follower.History(s.t.Context(), since)
 					time.Sleep(statusPause)
 					return err == nil && slices.ContainsFunc(history.Events, func(e health.Event) bool { return e.Kind == health.Elected })
 				})
