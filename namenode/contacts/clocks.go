@@ -14,6 +14,7 @@ import (
 // DialForClock dials the other NameNodes, and returns as soon as a majority confirms the clock.
 // So a new leader does not wait for the one that has just failed.
 func (f *NameNodes) DialForClock() {
+	f.forgetClocks()
 	members, err := f.peers.Members()
 	if err != nil {
 		return
@@ -39,6 +40,16 @@ func (f *NameNodes) DialForClock() {
 		})
 	}
 	dialling.Wait()
+}
+
+// forgetClocks has no NameNode count until it is reached again: this one's clock may have been stepped since.
+func (f *NameNodes) forgetClocks() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id, seen := range f.known {
+		seen.reached = false
+		f.known[id] = seen
+	}
 }
 
 // OnlyVoter tells whether this NameNode has nobody to confirm its clock.

@@ -103,6 +103,22 @@ func TestOneWrongClockMovesNoTime(t *testing.T) {
 }
 
 // With one NameNode down, the other two cannot outvote each other.
+// A change of the members has the leader compare the clocks at once.
+func TestAClockThatWasComparedBeforeAStepConfirmsNothing(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		c := runClocked(t, 3)
+		time.Sleep(11 * time.Second) // the leader has compared both other clocks
+		wrong := inproc.LeaderID(t, c.client)
+		silent := nameNodeIDs[(slices.Index(nameNodeIDs, wrong)+1)%len(nameNodeIDs)]
+		joiner, err := c.StartJoiner(t.Context(), "nn4")
+		must(t, err, c.Crash(silent))
+		c.SetClock(wrong, year)
+		must(t, admin.New(c.client).Join(t.Context(), admin.Address{ID: "nn4", RaftAddr: joiner.RaftAddr(), URL: joiner.URL()}))
+		time.Sleep(15 * time.Second)
+		c.expect(0, true)
+	})
+}
+
 func TestTheStatusBlamesTheWrongClockOfTwo(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
