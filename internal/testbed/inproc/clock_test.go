@@ -102,7 +102,6 @@ func TestOneWrongClockMovesNoTime(t *testing.T) {
 	})
 }
 
-// With one NameNode down, the other two cannot outvote each other.
 // A change of the members has the leader compare the clocks at once.
 func TestAClockThatWasComparedBeforeAStepConfirmsNothing(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
@@ -119,6 +118,7 @@ func TestAClockThatWasComparedBeforeAStepConfirmsNothing(t *testing.T) {
 	})
 }
 
+// With one NameNode down, the other two cannot outvote each other.
 func TestTheStatusBlamesTheWrongClockOfTwo(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
