@@ -3,5 +3,5 @@
 // A Keeper keeps some on a Shelf, on schedule.
 //
 // Where to start: Write, Read and Verify in backup.go know streams and states only;
-// keeper.go knows what to keep, and shelf.go and package bucket where.
+// keeper.go knows what to keep, and shelf.go and package bucket where; latest.go chooses one to restore.
 package backup

@@ -380,50 +380,6 @@ func newestGood(ctx context.Context, shelf Shelf, kept []keptBackup) (*keptBacku
 	return nil, nil
 }
 
-// Latest returns the name of the newest good backup on a shelf, of whichever NameNode. Errors:
-// dfs.NotFound, dfs.Conflict when there are backups of several clusters, and those of the shelf.
-func Latest(ctx context.Context, shelf Shelf) (string, error) {
-	names, err := shelf.List(ctx, namePrefix)
-	if err != nil {
-		return "", err
-	}
-	var kept []keptBackup
-	var cluster dfs.ClusterID
-	unread := make(map[string]error)
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return !IsName(name) }) {
-		header, err := headerOf(ctx, shelf, name)
-		if errors.Is(err, ErrUnreachable) || dfs.CodeOf(err) == dfs.Invalid { // a later version has written it, or its key is missing
-			if !strings.HasSuffix(name, EncryptedSuffix) || errors.Is(err, ErrUnreachable) {
-				return "", fmt.Errorf("%s may be the newest backup; name the one that you mean: %w", name, err)
-			}
-			unread[name] = err
-			continue
-		}
-		if cluster = cmp.Or(cluster, header.ClusterID); header.ClusterID != cluster && header.ClusterID != "" {
-			return "", dfs.Errorf(dfs.Conflict, "there are backups of the clusters %s and %s; name the one that you mean", cluster, header.ClusterID)
-		}
-		kept = append(kept, keptBackup{name: name, generation: header.Generation, index: header.Index, created: header.Created})
-	}
-	sortBackups(kept)
-	newest, err := newestGood(ctx, shelf, kept)
-	if err != nil {
-		return "", err
-	}
-	for _, name := range names {
-		switch fault := unread[name]; {
-		case fault == nil:
-		case newest == nil:
-			return "", fault
-		case !isNoNewer(name, cluster, newest):
-			return "", fmt.Errorf("%w; it may be the newest backup; to do without it, name the file %s, the newest that can be read", fault, newest.name)
-		}
-	}
-	if newest == nil {
-		return "", dfs.Errorf(dfs.NotFound, "there is no good backup, and %d that are damaged", len(kept))
-	}
-	return newest.name, nil
-}
-
 // prune removes the oldest backups beyond Keep, and never the one called spare.
 func (k *Keeper) prune(ctx context.Context, kept []keptBackup, spare string) error {
 	sortBackups(kept)

@@ -194,6 +194,32 @@ func TestLatestDoesNotPassOverWhatItCannotRead(t *testing.T) {
 	}
 }
 
+func TestSkippedBackupsAreNamed(t *testing.T) {
+	for name, test := range map[string]struct {
+		cut, latest int
+		size        int64
+		named       bool
+	}{
+		"the newer lacks its end":    {cut: 1, size: 2048, latest: 0, named: true},
+		"the newer lacks its header": {cut: 1, size: 10, latest: 0, named: true},
+		"the older lacks its end":    {cut: 0, size: 2048, latest: 1},
+	} {
+		dir := t.TempDir()
+		names := []string{shelve(t, dir, 1), shelve(t, dir, 2)}
+		if err := os.Truncate(filepath.Join(dir, names[test.cut]), test.size); err != nil {
+			t.Fatal(err)
+		}
+		var want []string
+		if test.named {
+			want = append(want, names[test.cut])
+		}
+		latest, damaged, err := backup.LatestAndDamaged(t.Context(), backup.Directory(dir))
+		if err != nil || latest != names[test.latest] || !slices.Equal(damaged, want) {
+			t.Errorf("%s: %q and %q, %v; want %q and %q", name, latest, damaged, err, names[test.latest], want)
+		}
+	}
+}
+
 func TestABackupFromTheFutureDoesNotStopTheNext(t *testing.T) {
 	dir := t.TempDir()
 	shelve(t, dir, 1)

@@ -39,6 +39,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"cluster", "leadership.WasHandedOver", "the status counts only unplanned elections"},
 	{"cluster/raftport", "Transport.WasHandedOver", "the status counts only unplanned elections"},
 	{"namenode/overview", "Leadership.HandedOver", "the status counts only unplanned elections"},
+	{"namenode/backup", "LatestAndDamaged", "a restore warns of the backups that it skips"},
 	{"namenode/backup", "WriteCompressed", "Write keeps the format that released programs verify"},
 	{"gateway", "Exchange.AllowanceFor Gate.AllowanceFor", "a gateway without a key hears of chunk-size only through the clients of its users"},
 	{"namenode/calls", "Config.ChunkSize Server.ChunkSize", "each response tells the setting chunk-size"},

@@ -193,6 +193,10 @@ func TestRenewalOfAServer(t *testing.T) {
 		expect(1, "move it away", "restore", "-dir", dir, backups)
 		expect(0, "nn2 continues alone", "recover", "-dir", dir)
 		expect(0, "systemctl start dfs", "recover", "-id", "nn2", "-meta-dir", filepath.Join(dir, "meta"))
+		succeed(t, os.Truncate(newer, 2048))
+		for _, says := range []string{"dfs-a.dfsbackup is damaged", "Reading " + older, "Restart every mount"} {
+			expect(0, says, "restore", "-dir", t.TempDir(), "-id", "nn1", backups)
+		}
 	})
 }
 

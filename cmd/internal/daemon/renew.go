@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -125,7 +126,7 @@ func (c *Console) restoreNameNode(ctx context.Context, args []string) error {
 // chooseBackup finds the backup that is meant, if config.File is a bucket or a directory of backups.
 func (c *Console) chooseBackup(ctx context.Context, config *renewal.RestoreConfig, reach bucket.Options) error {
 	if bucket.IsURL(config.File) {
-		shelf, name, err := reach.Find(ctx, config.File)
+		shelf, name, err := c.findInBucket(ctx, reach, config.File)
 		if err != nil {
 			return err
 		}
@@ -137,7 +138,7 @@ func (c *Console) chooseBackup(ctx context.Context, config *renewal.RestoreConfi
 	hasBackups := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return backup.IsName(e.Name()) })
 	hasSnapshot := slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == snapshot.Files })
 	if hasBackups && !hasSnapshot {
-		name, err := backup.Latest(ctx, backup.WithKey(backup.Directory(config.File), reach.Keyring.Master))
+		name, err := c.latestBackup(ctx, backup.WithKey(backup.Directory(config.File), reach.Keyring.Master))
 		if err != nil {
 			return fmt.Errorf("%s: %w", config.File, err)
 		}
@@ -149,6 +150,28 @@ func (c *Console) chooseBackup(ctx context.Context, config *renewal.RestoreConfi
 		config.File = filepath.Base(config.File)
 	}
 	return nil
+}
+
+// findInBucket takes the URL of a backup, or of a prefix.
+func (c *Console) findInBucket(ctx context.Context, reach bucket.Options, url string) (*bucket.Bucket, string, error) {
+	if backup.IsName(path.Base(url)) {
+		return reach.Find(ctx, url)
+	}
+	shelf, err := reach.Open(ctx, url)
+	if err != nil {
+		return nil, "", err
+	}
+	name, err := c.latestBackup(ctx, backup.WithKey(shelf, reach.Keyring.Master))
+	return shelf, name, err
+}
+
+// latestBackup returns the name of the newest good backup, and warns of each that it has to skip.
+func (c *Console) latestBackup(ctx context.Context, shelf backup.Shelf) (string, error) {
+	latest, damaged, err := backup.LatestAndDamaged(ctx, shelf)
+	for _, name := range damaged {
+		fmt.Fprintf(*c.Stderr, "warning: %s is damaged, and is skipped; before you start this NameNode, look for a newer backup on the other voters\n", dfs.Printable(name))
+	}
+	return latest, err
 }
 
 // isPlainBackup looks into a file, since 'dfs admin backup' writes a plain one under any name.
@@ -226,7 +249,8 @@ func (c *Console) printNext(target *renewalTarget, renewed renewal.Renewed) erro
 	if target.server != nil {
 		next = target.nextForServer
 	}
-	_, err := io.WriteString(*c.Stdout, next(renewed)+`In a secured cluster, keys, DataNodes and secrets that were revoked after that index are valid again:
+	_, err := io.WriteString(*c.Stdout, next(renewed)+`Restart every mount, and the programs on it.
+In a secured cluster, keys, DataNodes and secrets that were revoked after that index are valid again:
 check 'dfs admin key ls' and 'dfs admin secure status'.
 `)
 	return err
