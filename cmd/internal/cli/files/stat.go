@@ -66,7 +66,7 @@ func statOne(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, 
 	if isFile {
 		t.Row("size", fmt.Sprintf("%s (%d bytes)", display.Size(entry.Size), entry.Size))
 		t.Row("replication", entry.Replication)
-		t.Row("chunks", fmt.Sprintf("%d of %s", entry.Chunks, display.Size(entry.ChunkSize)))
+		t.Row("chunks", fmt.Sprintf("%d of %s at most", entry.Chunks, display.Size(entry.ChunkSize)))
 	}
 	if entry.Holes > 0 {
 		t.Row("holes", fmt.Sprintf("%s (%d bytes)", display.Size(entry.Holes), entry.Holes))
