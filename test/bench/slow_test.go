@@ -74,7 +74,6 @@ func besideSlowClients(t *turn, c *gateways.S3, pids []int) {
 	}
 	time.Sleep(10 * time.Second) // until the buffers on the way are full
 	busy := latency()
-	t.record("slow transfers that were begun", float64(count))
 	t.record("slow transfers that are served", float64(running.Load()), atLeast(float64(count)))
 	t.record("GET of 100 KiB when idle, ms", idle, lessIsBetter)
 	t.record("GET of 100 KiB beside them, ms", busy, lessIsBetter)
