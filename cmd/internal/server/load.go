@@ -20,7 +20,8 @@ type pendingLoad struct {
 	err  error // of Open; set before done is closed
 }
 
-// beginLoad calls wake when the load has ended, and end if it stalls.
+// beginLoad calls wake when the load has succeeded, and end if it stalls. A failure waits for the next
+// round, because that round may begin another load.
 func beginLoad(ctx context.Context, node *namenode.NameNode, end func(error), wake func()) *pendingLoad {
 	l := &pendingLoad{node: node, done: make(chan struct{})}
 	l.ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -36,7 +37,9 @@ func beginLoad(ctx context.Context, node *namenode.NameNode, end func(error), wa
 			hanging.Stop()
 		}
 		close(l.done)
-		wake()
+		if l.err == nil {
+			wake()
+		}
 	}()
 	return l
 }

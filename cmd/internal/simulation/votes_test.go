@@ -384,3 +384,28 @@ func TestASpareThatCannotJoinLogsWhyBeforeTheStatusSaysIt(t *testing.T) {
 		w.must(squatter.Close())
 	})
 }
+
+// Each start of the NameNode takes its port from the relay, and so ends the connections to that port.
+func TestASpareThatCannotJoinPausesBetweenItsAttempts(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, withVoters("1", ""), withVoters("1", ""))
+		squatter, err := w.Net.Host("s2").Listen(t.Context(), w.Address("s2", RaftPort))
+		w.must(err)
+		w.run("admin", "config", "set", "voters", "2")
+		attempts := 0
+		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
+			if attempts++; attempts > 30 {
+				t.Fatal("the port of s2 was closed over 30 times in ten seconds")
+			}
+			conn, err := w.Dial(t.Context(), w.Address("s2", NameNodePort))
+			if err != nil {
+				continue // the attempt is under way
+			}
+			w.must(conn.SetReadDeadline(end))
+			_, _ = conn.Read(make([]byte, 1)) // it returns when the connection ends
+			w.must(conn.Close())
+		}
+		w.must(squatter.Close())
+		w.awaitVoters("s1", "s2")
+	})
+}
