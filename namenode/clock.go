@@ -94,6 +94,9 @@ func (l *leadership) watchClocks() error {
 			look = l.members.Contacts.LookAround
 		case <-l.n.group.MembersChanged():
 			look = l.members.Contacts.DialForClock
+			if tell := l.n.config.MembersChanged; tell != nil { // the channel has only one receiver
+				tell()
+			}
 		}
 	}
 }

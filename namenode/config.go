@@ -97,6 +97,8 @@ type Config struct {
 	CertFile, KeyFile string // PEM, for those who ask for a name in it (SNI); "" for none
 	// TLSNames returns further hosts for the cluster's own certificate. They may change. It may be nil.
 	TLSNames func() []string
+	// MembersChanged is called on the leader after a change of the Raft group. It must not wait. It may be nil.
+	MembersChanged func()
 	// SharedIPs are listened on besides the host of Addr, even while another machine holds them.
 	SharedIPs []string
 	// DashboardURL is where browsers reach the dashboard. Identity providers send them back there.

@@ -33,6 +33,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"cluster/member", "Info.Facts", fitMembers},
 	{"cluster/seat", "Claim.Facts", fitMembers},
 	{"cluster/raftport", "Transport.FollowerContact", fitMembers},
+	{"namenode", "Config.MembersChanged", "a server saves the addresses of new members at once"},
 	{"namenode", "Config.StateLimit", fitMembers},
 	{"namenode/overview", "Config.RetryLinks Overview.RetryLinks", fitMembers},
 	{"namenode/proposals", "Config.HandsOver", fitMembers},

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -35,4 +36,25 @@ func TestServersRememberAllVotersWhileANewLeaderReplaysItsLog(t *testing.T) {
 		}
 		w.awaitVoters("s1", "s2", "s3")
 	})
+}
+
+// A server that was the only voter, as after a restore, has only its file of members to find the others by.
+func TestTheFirstVoterRejoinsIfItLosesItsMetaDirJustAfterTheOthersHaveJoined(t *testing.T) {
+	for _, phase := range []time.Duration{0, time.Second, 2 * time.Second} { // of its rounds
+		t.Run(phase.String(), func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
+				w := watchVotes(t, withVoters("1", ""), withVoters("1", ""), withVoters("1", ""))
+				w.Stop("s2", "s3")
+				w.run("admin", "config", "set", "voters", "3")
+				time.Sleep(10*time.Second + phase)
+				w.Start("s2", "s3")
+				w.awaitVoters("s1", "s2", "s3")
+				w.Kill("s1")
+				w.must(os.RemoveAll(filepath.Join(w.Dir("s1"), "meta")))
+				w.Start("s1")
+				w.WaitReady()
+				w.awaitVoters("s1", "s2", "s3")
+			})
+		})
+	}
 }
