@@ -18,11 +18,12 @@ import (
 // method returns the error that the change would get now. Earlier changes count toward quotas, and
 // what they remove is gone. Concurrent calls share requests.
 type Preflight struct {
-	c       *Client
-	ctx     context.Context
-	batches batch.Batcher[dfs.Planned, error]
-	pending []dfs.Growth // belongs to the one batch under way
-	guessed atomic.Bool
+	c   *Client
+	ctx context.Context
+	// askInBatch is Ask of a batch.Batcher, which as a field would be compiled again by every importer.
+	askInBatch func(context.Context, dfs.Planned) (refusal error, begun bool, err error)
+	pending    []dfs.Growth // belongs to the one batch under way
+	guessed    atomic.Bool
 
 	mu      sync.Mutex
 	removed map[dfs.Path]bool
@@ -32,7 +33,7 @@ type Preflight struct {
 // Preflight begins a series. All its requests are made with ctx.
 func (c *Client) Preflight(ctx context.Context) *Preflight {
 	p := &Preflight{c: c, ctx: ctx, removed: make(map[dfs.Path]bool), emptied: make(map[dfs.Path]int)}
-	p.batches = batch.Batcher[dfs.Planned, error]{
+	batches := &batch.Batcher[dfs.Planned, error]{
 		Limit: 1, Carry: p.send,
 		Fit: func(waiting []dfs.Planned) int { return min(len(waiting), protocol.MaxPlanned) },
 		Start: func(send func()) bool {
@@ -40,6 +41,7 @@ func (c *Client) Preflight(ctx context.Context) *Preflight {
 			return true
 		},
 	}
+	p.askInBatch = batches.Ask
 	return p
 }
 
@@ -96,7 +98,7 @@ func (p *Preflight) ask(name string, change dfs.Planned) error {
 
 func (p *Preflight) check(change dfs.Planned) error {
 	if !p.Approximate() {
-		refusal, _, err := p.batches.Ask(context.WithoutCancel(p.ctx), change) // send ends with p.ctx
+		refusal, _, err := p.askInBatch(context.WithoutCancel(p.ctx), change) // send ends with p.ctx
 		if !p.Approximate() {
 			return cmp.Or(err, refusal)
 		}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -20,6 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
+	"github.com/dfs-go/dfs-go/internal/lru"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/serve/proxy"
 )
@@ -64,8 +64,8 @@ type Dashboard struct {
 	logger  hclog.Logger
 	ctx     context.Context
 	routes  map[string]route // by method and name
-	clients *lru.Cache[[sha256.Size]byte, *client.Client]
-	tickets *lru.Cache[string, *ticket]
+	clients lru.Cache[[sha256.Size]byte, *client.Client]
+	tickets lru.Cache[string, *ticket]
 
 	calls, signIns, streams, transfers *admission.Places
 
@@ -88,9 +88,8 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 		streams:   admission.NewPlaces("open dashboards", maxStreams),
 		transfers: admission.NewPlaces("dashboard transfers", maxTransfers),
 	}
-	// They fail only for a size below 1.
-	d.clients, _ = lru.NewWithEvict(maxClients, func(_ [sha256.Size]byte, c *client.Client) { c.Close() })
-	d.tickets, _ = lru.New[string, *ticket](maxTickets)
+	d.clients = lru.New(maxClients, func(_ [sha256.Size]byte, c *client.Client) { c.Close() })
+	d.tickets = lru.New[string, *ticket](maxTickets, nil)
 	d.routes = d.allRoutes()
 	return d
 }

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-	lru "github.com/hashicorp/golang-lru/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -29,6 +28,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/buildinfo"
+	"github.com/dfs-go/dfs-go/internal/lru"
 	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
@@ -66,10 +66,10 @@ type Gate struct {
 	hosts       []string
 	certificate *certfile.Pair // nil without TLS
 
-	users   *lru.Cache[[sha256.Size]byte, User] // by the hash of the key
-	keys    *lru.Cache[string, revealed]        // by name
-	signers *lru.Cache[string, signers]         // by access key ID
-	missed  *lru.Cache[string, time.Time]       // when an access key ID was not found
+	users   lru.Cache[[sha256.Size]byte, User] // by the hash of the key
+	keys    lru.Cache[string, revealed]        // by name
+	signers lru.Cache[string, signers]         // by access key ID
+	missed  lru.Cache[string, time.Time]       // when an access key ID was not found
 	lookups singleflight.Group
 	strange *semaphore.Weighted // lookups of keys that are not known yet
 
@@ -112,11 +112,10 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 	}
 	g.divide(config.Memory)
 	g.ctx, g.end = context.WithCancel(context.WithoutCancel(ctx))
-	// They fail only for a size below 1.
-	g.users, _ = lru.NewWithEvict(maxUsers, func(_ [sha256.Size]byte, u User) { u.Close() })
-	g.keys, _ = lru.New[string, revealed](maxUsers)
-	g.signers, _ = lru.New[string, signers](maxSigners)
-	g.missed, _ = lru.New[string, time.Time](maxSigners)
+	g.users = lru.New(maxUsers, func(_ [sha256.Size]byte, u User) { u.Close() })
+	g.keys = lru.New[string, revealed](maxUsers, nil)
+	g.signers = lru.New[string, signers](maxSigners, nil)
+	g.missed = lru.New[string, time.Time](maxSigners, nil)
 	g.register()
 	if err := g.open(ctx); err != nil {
 		g.Close()

@@ -32,10 +32,10 @@ const (
 // of a version never changes, and only a reader who has opened that version gets it, so none can be stale.
 type prefetcher struct {
 	mu     sync.Mutex
-	dirs   *simplelru.LRU[uint64, *siblings] // by the ID of their node
-	names  int                               // in dirs
-	streak int                               // files that were read in order, also across directories
-	files  map[string]*prefetched            // by path
+	dirs   simplelru.LRUCache[uint64, *siblings] // by the ID of their node
+	names  int                                   // in dirs
+	streak int                                   // files that were read in order, also across directories
+	files  map[string]*prefetched                // by path
 }
 
 // siblings are the small files of a directory.

@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
@@ -15,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/sts"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/lru"
 )
 
 // Config says how the face looks.
@@ -40,8 +39,8 @@ type Face struct {
 	root   dfs.Path
 
 	verifier   *signature.Verifier
-	lifecycles *lru.Cache[string, cachedRules] // by bucket
-	streams    atomic.Int32                    // large bodies that are being received
+	lifecycles lru.Cache[string, cachedRules] // by bucket
+	streams    atomic.Int32                   // large bodies that are being received
 }
 
 // New returns the face. Errors: dfs.Invalid.
@@ -53,7 +52,7 @@ func New(gate *gateway.Gate, config Config) (*Face, error) {
 	if !gate.Keyless() && !gate.HasCredential() {
 		return nil, dfs.Errorf(dfs.Invalid, "to check signatures of S3 the gateway must look keys up: give it --secret-file, or a key with admin or own in DFS_KEY_FILE")
 	}
-	lifecycles, _ := lru.New[string, cachedRules](cachedBuckets) // it fails only for a size below 1
+	lifecycles := lru.New[string, cachedRules](cachedBuckets, nil)
 	return &Face{gate: gate, config: config, root: root, lifecycles: lifecycles, verifier: signature.NewVerifier(gate, config.Region)}, nil
 }
 

@@ -19,8 +19,8 @@ const blockOverhead = 256
 // wrong. The nil blockCache keeps nothing.
 type blockCache struct {
 	mu     sync.Mutex
-	free   int64                            // bytes; guarded by mu
-	blocks *simplelru.LRU[blockKey, []byte] // guarded by mu; the bytes never change
+	free   int64                                // bytes; guarded by mu
+	blocks simplelru.LRUCache[blockKey, []byte] // guarded by mu; the bytes never change
 }
 
 // blockKey has the size and the checksum too: a client may outlive a rollback of the cluster, which

@@ -11,17 +11,22 @@ import (
 
 // Changes sends concurrent requests to Short routes in batches. A request that meets no other
 // is sent as it is. So is every retry, and every request to a NameNode that has no such batches.
-type Changes struct {
+// It is an interface for the same reason as Batched.
+type Changes interface {
+	// Do is Caller.Do, for any route.
+	Do(ctx context.Context, route protocol.Route, call Call) error
+}
+
+type changes struct {
 	lane *batched[frame.Change, []byte]
 }
 
 // NewChanges returns Changes whose batches the crew carries.
 func NewChanges(c *Caller, crew *batch.Crew) Changes {
-	return Changes{newBatched(c, crew, &frame.Changes)}
+	return changes{newBatched(c, crew, &frame.Changes)}
 }
 
-// Do is Caller.Do, for any route.
-func (c Changes) Do(ctx context.Context, route protocol.Route, call Call) error {
+func (c changes) Do(ctx context.Context, route protocol.Route, call Call) error {
 	caller := c.lane.caller
 	t, err := caller.newTask(ctx, route, call)
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"filippo.io/age"
-	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/dfs-go/dfs-go/internal/iolock"
+	"github.com/dfs-go/dfs-go/internal/lru"
 )
 
 const (
@@ -29,12 +29,11 @@ const (
 
 // cache lets concurrent callers share one call of load.
 type cache[K comparable, V any] struct {
-	*lru.Cache[K, func() (V, error)]
+	lru.Cache[K, func() (V, error)]
 }
 
 func newCache[K comparable, V any](size int) cache[K, V] {
-	c, _ := lru.New[K, func() (V, error)](size) // fails only for a size below 1
-	return cache[K, V]{c}
+	return cache[K, V]{lru.New[K, func() (V, error)](size, nil)}
 }
 
 func (c cache[K, V]) get(key K, load func() (V, error)) (V, error) {

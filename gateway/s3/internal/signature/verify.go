@@ -9,11 +9,10 @@ import (
 	"strings"
 	"time"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/lru"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -44,12 +43,12 @@ const DefaultRegion = "us-east-1"
 type Verifier struct {
 	gate        *gateway.Gate
 	region      string
-	signingKeys *lru.Cache[[2]string, []byte] // by secret and scope
+	signingKeys lru.Cache[[2]string, []byte] // by secret and scope
 }
 
 // NewVerifier returns one for requests that are signed for a region, or for any if that is "".
 func NewVerifier(gate *gateway.Gate, region string) *Verifier {
-	keys, _ := lru.New[[2]string, []byte](1024) // it fails only for a size below 1
+	keys := lru.New[[2]string, []byte](1024, nil)
 	return &Verifier{gate, region, keys}
 }
 
