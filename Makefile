@@ -18,6 +18,9 @@ export GO
 # All checks compile with these flags, so that one build cache serves every step and every checkout.
 # Data for debuggers would take a third of the time of compiler and linker.
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-w
+# Inlining takes almost half of the compiler's time in these packages, and gains the checks nothing. Releases and 'make build' inline.
+NOT_INLINED = github.com/dfs-go/dfs-go/cmd/... github.com/aws/... google.golang.org/protobuf/...
+CHECK_FLAGS += $(foreach packages,$(NOT_INLINED),'-gcflags=$(packages)=-dwarf=false -l')
 test test-clusters sim suite lint bin/dfs reference: export GOFLAGS := $(CHECK_FLAGS)
 # The compiler then spends less time collecting garbage.
 test test-clusters sim lint bin/dfs: export GOGC ?= 400
