@@ -17,7 +17,7 @@
 //
 // The way of a connection that this node opens:
 //
-//	transport.go    raft wants to send something; pipeline.go for entries
+//	transport.go    raft wants to send something; pipeline.go for entries, votes.go for votes
 //	followers.go    replication waits while a follower is unreachable
 //	dial.go         the other side is dialled, by socket.go, and greeted
 //	outgoing.go     each piece has to be taken, and answered, in time

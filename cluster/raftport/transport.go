@@ -20,7 +20,7 @@ const (
 	rpcTimeout           = 10 * time.Second
 )
 
-// Transport is raft's own, with nine changes. One is in pipeline.go.
+// Transport is raft's own, with ten changes. One is in pipeline.go, and one in votes.go.
 //
 // The accepting side is another. See receiver.
 //
@@ -163,28 +163,6 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 		return err
 	}
 	return t.seats.Remember(dfs.NodeID(id), changes, seat.Memory{Term: args.Term, Index: args.LastLogIndex, LastTerm: args.LastLogTerm})
-}
-
-// RequestVote is part of raft.Transport.
-func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	changes := t.changes(id)
-	err := t.NetworkTransport.RequestVote(id, target, args, resp)
-	if err == nil {
-		err = t.terms.check(resp.Term, nil)
-	}
-	if err != nil || !resp.Granted {
-		return err
-	}
-	return t.seats.Remember(dfs.NodeID(id), changes, seat.Memory{Term: args.Term})
-}
-
-// RequestPreVote is part of raft.WithPreVote.
-func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	err := t.NetworkTransport.RequestPreVote(id, target, args, resp)
-	if err != nil {
-		return err
-	}
-	return t.terms.check(resp.Term, nil)
 }
 
 func (t *Transport) changes(id raft.ServerID) uint64 {
