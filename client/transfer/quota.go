@@ -35,6 +35,10 @@ type relief struct {
 
 func overQuota(err error) bool { return client.CodeOf(err) == client.ErrOverQuota }
 
+func skipsTrashForQuota(name string) error {
+	return fmt.Errorf("the previous version of %s skips the trash, because the quota has no space for both", name)
+}
+
 // writeWithinQuota is write that makes room. The job may end up without its staging key.
 func (r *run) writeWithinQuota(ctx context.Context, j *job) (int64, error) {
 	moved, err := r.write(ctx, *j)
@@ -69,7 +73,7 @@ func (r *run) writeWithinQuota(ctx context.Context, j *job) (int64, error) {
 		}
 		moved, err = r.write(ctx, *j)
 		if err == nil && plan.inPlace {
-			r.notice(name, fmt.Errorf("the previous version of %s skips the trash, because the quota has no space for both", name))
+			r.notice(name, skipsTrashForQuota(name))
 		}
 	}
 	return moved, err
@@ -180,10 +184,21 @@ func (t *remote) predictRelief(ctx context.Context, it *item, r *reporter) error
 		bytes -= moreBytes
 		files -= moreFiles
 	}
-	if err := t.preflight.Put(name, t.amountOf(it, bytes, files), t.maySkipTrash(it)); err != nil {
+	amount := t.amountOf(it, bytes, files)
+	err = t.preflight.Put(name, amount, false)
+	inPlace := overQuota(err) && t.maySkipTrash(it)
+	if inPlace {
+		err = t.preflight.Put(name, amount, true)
+	}
+	if err != nil {
 		return err
 	}
-	r.notice(name, fmt.Errorf("%s fits the quota only if files that a sync has put into the trash are purged", name))
+	if len(items) > 0 {
+		r.notice(name, fmt.Errorf("%s fits the quota only if files that a sync has put into the trash are purged", name))
+	}
+	if inPlace {
+		r.notice(name, skipsTrashForQuota(name))
+	}
 	return nil
 }
 
