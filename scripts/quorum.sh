@@ -159,6 +159,19 @@ add_namenode() {
   echo "$1 waits for: dfs admin join $1 $(raft_of "$1") $(url_of "$1")"
 }
 
+# restart_node ID also knows of a founder that was removed. That one exits unless its meta-dir is new.
+restart_node() {
+  local group=""
+  if [[ $1 == nn* && ! -e $home/$1.joins ]]; then group=$(members); fi
+  if [[ ! $group ]] || grep -qx "$1" <<<"$group" || pid_of "$1" >/dev/null; then
+    start_one "$1"
+  elif [[ -e $home/$1 ]]; then
+    die "$1 was removed from the Raft group; to let it join again, move $home/$1 away, and repeat this command"
+  else
+    add_namenode "$1"
+  fi
+}
+
 fail_with_log() {
   tail -n 5 "$home/$1.log" >&2
   die "$1 has exited; see $home/$1.log"
@@ -298,7 +311,7 @@ case ${1:-} in
     echo "$id" ;;
   kill) check_id "${2:-}"; kill_one "$2" ;;
   start-one)
-    start=start_one
+    start=restart_node
     if [[ ${2:-} == nn[1-9] ]] && ((${2#nn} > namenodes)) && [[ ! -e $home/$2.joins ]]; then
       start=add_namenode
     else

@@ -43,3 +43,14 @@ if [[ $(grep 'not in the Raft group' <<<"$status" | cut -d ' ' -f 1) != "$old" ]
   exit 1
 fi
 run/client cat /docs/README.md | cmp - README.md
+
+# It is not started as it is, but joins again with a new meta-dir.
+scripts/quorum.sh kill "$old" 2>/dev/null || true # it exits by itself, too
+if refusal=$(scripts/quorum.sh start-one "$old" 2>&1) || [[ $refusal != *"was removed from the Raft group"* ]]; then
+  printf 'start-one of the removed %s printed:\n%s\n' "$old" "$refusal" >&2
+  exit 1
+fi
+mv "run/$old" run/removed
+waits=$(scripts/quorum.sh start-one "$old")
+read -ra join <<<"${waits#*waits for: dfs }"
+run/client "${join[@]}"
