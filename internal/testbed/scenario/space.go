@@ -177,7 +177,9 @@ func leaveRoom(r *run, least int64) (total int64) {
 		}
 	}
 	r.troubled = true
-	time.Sleep(r.DownAfter / 2) // for the heartbeats
+	// "A DataNode notices within five seconds what other programs take, and reports it with its next
+	// heartbeat" (docs/plan.md). Until then, df still counts the space that was just taken.
+	time.Sleep(max(7*time.Second, r.DownAfter/2))
 	return total
 }
 
