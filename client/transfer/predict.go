@@ -93,7 +93,8 @@ func (t *remote) predictChange(_ context.Context, it, old *item) error {
 	case it.mode.IsDir():
 		return t.preflight.Mkdir(name)
 	}
-	return t.preflight.Put(name, t.amountOf(it, it.size, 1), t.permanent || t.maySkipTrash(it))
+	inPlace := t.maySkipTrash(it) && cannotStage(t, it.key)
+	return t.preflight.Put(name, t.amountOf(it, it.size, 1), t.permanent || inPlace)
 }
 
 // resolveRoot follows the links above the top of the tree, which the scan has not done if the top is

@@ -240,6 +240,11 @@ func (r *run) file(ctx context.Context, it *item) error {
 	return err
 }
 
+// cannotStage tells whether the rights are missing to write a file beside its path, and to rename it there.
+func cannotStage(target destination, key string) bool {
+	return target.denied(toStage, stagingKey(target, key)) != nil || target.denied(toStage, key) != nil
+}
+
 func (r *run) update(ctx context.Context, it *item, progress func(int64)) error {
 	old, key := r.counterpart(it)
 	if old != nil && (r.Existing == Skip || r.Existing == IfNewer && !it.mtime.After(old.mtime)) {
@@ -257,8 +262,7 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 	staged := old != nil && !r.target.overwrites(it, old)
 	if staged {
 		key = stagingKey(r.target, it.key)
-		cannotStage := r.target.denied(toStage, key) != nil || r.target.denied(toStage, it.key) != nil
-		if cannotStage && r.target.denied(toOverwrite, it.key) == nil {
+		if cannotStage(r.target, it.key) && r.target.denied(toOverwrite, it.key) == nil {
 			staged, key = false, it.key
 			r.notice(r.target.path(key), fmt.Errorf("the previous version of %s skips the trash, because the key may not rename files in its directory", r.target.path(key)))
 		}
