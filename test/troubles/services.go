@@ -276,19 +276,23 @@ func slowNameNodeTroubles() []trouble {
 	}, {
 		name: "the leader changes again and again",
 		bring: func(s *scene) {
-			for range 2 {
+			crashLeader := func() {
 				leader := s.Leader()
-				since := time.Now()
 				s.Kill(leader)
 				s.Start(leader)
-				// Until then the event would be lost with the next leader; see "history.json" in docs/monitoring.md.
-				follower := admin.New(s.ClientOf(s.URL(s.Others(s.Leader())[0])))
-				s.WaitUntil("a follower knows of the election", func() bool {
-					history, err := follower.History(s.t.Context(), since)
+			}
+			since := time.Now()
+			crashLeader()
+			// Any NameNode can lead next, and counts only the events that it has; see "history.json" in docs/monitoring.md.
+			for _, id := range s.NameNodes() {
+				member := admin.New(s.ClientOf(s.URL(id)))
+				s.WaitUntil(id+" knows of the election", func() bool {
+					history, err := member.History(s.t.Context(), since)
 					time.Sleep(statusPause)
 					return err == nil && slices.ContainsFunc(history.Events, func(e health.Event) bool { return e.Kind == health.Elected })
 				})
 			}
+			crashLeader()
 		},
 		finds:  []finding{{health.LeaderUnstable, health.Healthy, "times"}},
 		remedy: []step{look("dfs admin events", "leads in term")}, // and it is left alone
