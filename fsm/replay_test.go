@@ -20,7 +20,7 @@ import (
 
 // releasedLevel is the highest level of a release. Up to it, testdata/level-N/replay.gob.gz holds
 // random logs with the results and states of that release. -golden records what is missing.
-const releasedLevel = 10
+const releasedLevel = 11
 
 var (
 	replayDir  = flag.String("replay-dir", ".", "where the testdata with recorded logs is")

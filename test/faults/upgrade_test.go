@@ -18,7 +18,7 @@ import (
 )
 
 // previousRelease is the commit of what was released before.
-const previousRelease = "9d2dcbd5"
+const previousRelease = "f1782791"
 
 // beforeSignIn is the commit of 0.6.0, which knows neither logins nor the rotation of a server's secret.
 const beforeSignIn = "649bd596"
@@ -27,7 +27,7 @@ const beforeSignIn = "649bd596"
 const beforeExtents = "d605056"
 
 // previousLevel is the highest level of previousRelease.
-const previousLevel uint64 = 10
+const previousLevel uint64 = 11
 
 // rollout is a cluster whose processes are replaced by those of another version,
 // under a load whose calls are checked.

@@ -38,7 +38,7 @@ type series struct {
 }
 
 // previousRelease is the commit of the release that clusters are upgraded from.
-const previousRelease = "9d2dcbd5"
+const previousRelease = "f1782791"
 
 var (
 	// quick servers miss each other within seconds.
