@@ -28,9 +28,10 @@ import (
 //	9  every change that 0.8.0 makes to the state machine
 //	10 every change that 0.9.0 makes to the state machine
 //	11 every change that 0.10.0 makes to the state machine
+//	12 every change that 0.11.0 makes to the state machine
 const (
 	MinLevel uint64 = 1  // the lowest that this version can work at
-	MaxLevel uint64 = 11 // the highest
+	MaxLevel uint64 = 12 // the highest
 )
 
 // FirstVersionOf returns the release that came with a level, "" when this
@@ -57,6 +58,8 @@ func FirstVersionOf(level uint64) string {
 		return "0.9.0"
 	case 11:
 		return "0.10.0"
+	case 12:
+		return "0.11.0"
 	}
 	return ""
 }

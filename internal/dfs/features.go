@@ -51,4 +51,6 @@ const (
 	ConvergenceLevel = 10 // every change that 0.9.0 makes to the state machine
 
 	MendingLevel = 11 // every change that 0.10.0 makes to the state machine
+
+	Level011 = 12 // every change that 0.11.0 makes to the state machine
 )
