@@ -173,6 +173,7 @@ func (x *Coder) Section(name string, write func(), read func() error) {
 	x.named(name)
 	x.list(func() {
 		x.record = record{}
+		x.recordStart = x.base + int64(x.pos)
 		err := read()
 		if x.err == nil && err != nil {
 			x.fail(err)

@@ -199,6 +199,10 @@ func List[T any](x *Coder, name string, v *[]T, code func(*T, *Coder)) {
 		around := x.record
 		*v = nil
 		x.list(func() {
+			if len(*v) == maxListEntries { // an entry of three bytes may take a hundred in memory
+				x.failf("a list of more than %d entries", maxListEntries)
+				return
+			}
 			x.record = record{}
 			*v = append(*v, *new(T))
 			code(&(*v)[len(*v)-1], x)

@@ -16,8 +16,7 @@ import (
 // reader reads JSON whose shape is known, a value at a time. It is stricter
 // than encoding/json: no null, no other case of names, no invalid UTF-8, and
 // numbers only within their range. After the first fault it returns zero values,
-// and err says what it was. Memory grows with the longest string that is really
-// there.
+// and err says what it was.
 type reader struct {
 	r    io.Reader
 	buf  []byte
@@ -26,10 +25,23 @@ type reader struct {
 	base int64 // bytes before buf
 	err  error
 
+	recordStart int64 // the byte at which the latest record began
+
 	plain []byte // the last string that had escapes
 }
 
 const bufferSize = 1 << 16
+
+// A compressed backup of a few hundred kilobytes can hold a record of gigabytes, so a reader bounds each.
+// Every record that a release can write must pass: never lower these bounds.
+const (
+	// The longest string is 64 KiB of attributes or of a policy, which escapes make 384 KiB.
+	maxStringBytes = 4 << 20
+	// The longest lists are the dfs.MaxExtents of a file, and twice dfs.MaxChunksPerFile allocations of an upload.
+	maxListEntries = 1 << 19
+	// The longest record is that upload, with dfs.MaxReplication targets in each allocation: 38 MiB.
+	maxRecordBytes = 64 << 20
+)
 
 func newReader(r io.Reader) reader {
 	return reader{r: r, buf: make([]byte, bufferSize)}
@@ -55,6 +67,14 @@ func (d *reader) more() bool {
 		d.base += int64(d.pos)
 		d.end = copy(d.buf, d.buf[d.pos:d.end])
 		d.pos = 0
+	}
+	if d.base-d.recordStart > maxRecordBytes {
+		d.failf("a record of more than %d MiB", maxRecordBytes>>20)
+		return false
+	}
+	if d.end >= maxStringBytes {
+		d.failf("a string of more than %d MiB", maxStringBytes>>20)
+		return false
 	}
 	if d.end == len(d.buf) { // a long string
 		d.buf = append(d.buf, make([]byte, len(d.buf))...)
