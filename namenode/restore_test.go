@@ -2,6 +2,7 @@ package namenode_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -159,6 +160,29 @@ func TestRestoreOfAPairGoesOn(t *testing.T) {
 		renewed, err := renewal.Restore(port.Context(t), renewal.RestoreConfig{ID: "nn1", MetaDir: t.TempDir(), File: dir})
 		if err != nil || renewed.Term <= term {
 			t.Fatalf("%+v: %v", renewed, err)
+		}
+	})
+}
+
+// A signal ends the reading, which takes minutes for a large namespace. It makes no backup count as damaged.
+func TestRestoreHeedsASignalWhileItReads(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		file := backUp(t).file
+		shelf := backup.Directory(t.TempDir())
+		const name = "dfs-0123456789abcdef0123456789abcdef-nn1-7.dfsbackup"
+		copyFile(t, file, filepath.Join(string(shelf), name))
+		ctx, stop := context.WithCancel(port.Context(t))
+		stop()
+		dir := filepath.Join(t.TempDir(), "meta")
+		for _, config := range []renewal.RestoreConfig{{File: file}, {File: name, Shelf: shelf}} {
+			config.ID, config.MetaDir = "nn1", dir
+			_, err := renewal.Restore(ctx, config)
+			if _, missing := os.Stat(dir); !errors.Is(err, context.Canceled) || missing == nil {
+				t.Errorf("%s: %v; the meta-dir: %v", config.File, err, missing)
+			}
+		}
+		if latest, damaged, err := backup.LatestAndDamaged(ctx, shelf); !errors.Is(err, backup.ErrUnreachable) {
+			t.Errorf("the latest is %q, and %q are damaged: %v", latest, damaged, err)
 		}
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/ctxio"
 )
 
 const (
@@ -278,7 +279,7 @@ func (k *Keeper) write(ctx context.Context) error {
 		written.name = encryptedName(header.ClusterID, k.ID, written.generation, written.index)
 	}
 	write := func(w io.Writer) error {
-		_, err := WriteCompressed(endingWriter{ctx, w}, state, header)
+		_, err := WriteCompressed(ctxio.Writer(ctx, w), state, header)
 		return err
 	}
 	if err := k.Shelf.Put(ctx, written.name, write, verify); err != nil {
@@ -292,19 +293,6 @@ func (k *Keeper) write(ctx context.Context) error {
 func verify(r io.Reader) error {
 	_, err := Verify(r)
 	return err
-}
-
-// endingWriter fails once ctx has ended.
-type endingWriter struct {
-	ctx context.Context
-	w   io.Writer
-}
-
-func (e endingWriter) Write(p []byte) (int, error) {
-	if err := e.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return e.w.Write(p)
 }
 
 // own returns the backups of this NameNode, the oldest first, and removes what is left of
@@ -335,7 +323,7 @@ func (k *Keeper) own(ctx context.Context) ([]keptBackup, error) {
 		}
 	}
 	sortBackups(kept)
-	return kept, nil
+	return kept, ctx.Err() // an interrupted list lacks some
 }
 
 // indexIn returns the log index in the name of a backup that begins with own.

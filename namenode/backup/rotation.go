@@ -90,7 +90,7 @@ func (k *Keeper) rotateOne(ctx context.Context) error {
 func (k *Keeper) rewrite(ctx context.Context, name string) error {
 	return Look(ctx, k.Shelf, name, func(content io.Reader) error {
 		write := func(w io.Writer) error {
-			_, err := io.Copy(endingWriter{ctx, w}, content)
+			_, err := io.Copy(w, content)
 			return err
 		}
 		return k.Shelf.Put(ctx, name, write, verify)

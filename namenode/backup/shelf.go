@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/mounts"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/namenode/internal/ctxio"
 )
 
 // Shelf is where backups are kept: a Directory, or a bucket. Each backup has a name
@@ -94,12 +95,16 @@ func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) e
 // Remove is part of Shelf.
 func (d Directory) Remove(_ context.Context, name string) error { return durable.Remove(d.path(name)) }
 
-// Look lets read take a backup on a shelf, or its beginning.
+// Look lets read take a backup on a shelf, or its beginning. If ctx ends meanwhile, the error has ErrUnreachable.
 func Look(ctx context.Context, shelf Shelf, name string, read func(io.Reader) error) error {
 	content, err := shelf.Open(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer content.Close() // only read from
-	return read(bufio.NewReaderSize(content, bufferSize))
+	err = read(ctxio.Reader(ctx, bufio.NewReaderSize(content, bufferSize)))
+	if err != nil && ctx.Err() != nil { // read has taken that for damage
+		return dfs.Errorf(dfs.Unavailable, "the reading of %s was interrupted%w", name, dfs.Private(errors.Join(ErrUnreachable, ctx.Err()), ""))
+	}
+	return err
 }

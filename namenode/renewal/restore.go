@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 	"github.com/dfs-go/dfs-go/namenode/backup"
+	"github.com/dfs-go/dfs-go/namenode/internal/ctxio"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
@@ -280,9 +281,12 @@ func (s *sources) read(ctx context.Context) (*original, error) {
 			return err
 		})
 	case s.backup != "":
-		from, err = readBackup(s.backup)
+		from, err = readBackup(ctx, s.backup)
 	default:
-		from, err = readPair(s.files, s.nodes)
+		from, err = readPair(ctx, s.files, s.nodes)
+	}
+	if ctx.Err() != nil {
+		return nil, dfs.Errorf(dfs.Unavailable, "the restore was interrupted; nothing was changed: %w", ctx.Err())
 	}
 	if err != nil {
 		return nil, err
@@ -296,13 +300,13 @@ func (s *sources) read(ctx context.Context) (*original, error) {
 	return from, nil
 }
 
-func readBackup(path string) (*original, error) {
+func readBackup(ctx context.Context, path string) (*original, error) {
 	f, err := owner.OpenFile(path, backup.MaxSize)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the backup cannot be read: %w", err)
 	}
 	defer f.Close() // only read from
-	return readStream(path, bufio.NewReaderSize(f, 1<<20))
+	return readStream(path, ctxio.Reader(ctx, bufio.NewReaderSize(f, 1<<20)))
 }
 
 func readStream(name string, r io.Reader) (*original, error) {
@@ -313,8 +317,8 @@ func readStream(name string, r io.Reader) (*original, error) {
 	return &original{state: state, members: header.Members, term: header.Term, created: header.Created, clockJumpedFrom: header.ClockJumpedFrom}, nil
 }
 
-func readPair(files, nodes string) (*original, error) {
-	var opened []*os.File
+func readPair(ctx context.Context, files, nodes string) (*original, error) {
+	var opened []io.Reader
 	var sizes []int64
 	for _, path := range []string{files, nodes} {
 		f, err := owner.OpenFile(path, backup.MaxSize)
@@ -326,7 +330,7 @@ func readPair(files, nodes string) (*original, error) {
 		if err != nil {
 			return nil, dfs.Errorf(dfs.Invalid, "the snapshot cannot be read: %w", err)
 		}
-		opened, sizes = append(opened, f), append(sizes, info.Size())
+		opened, sizes = append(opened, ctxio.Reader(ctx, f)), append(sizes, info.Size())
 	}
 	state, err := fsm.ReadDocuments(opened[0], sizes[0], opened[1], sizes[1])
 	if err != nil {
