@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/sdnotify"
 	"github.com/dfs-go/dfs-go/internal/fstab"
 	"github.com/dfs-go/dfs-go/mount"
 )
@@ -146,7 +147,7 @@ See docs/connect/mount.md.`,
 		case m.remount:
 			return a.remount(command, m)
 		case m.foreground:
-			return a.serveMount(command.Context(), m, func() error { return notifySystemd("READY=1") })
+			return a.serveMount(command.Context(), m, func() error { return sdnotify.Send(sdnotify.Ready) })
 		case os.Getenv(backgroundVariable) != "":
 			return a.serveInBackground(command.Context(), m)
 		}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/cmd/internal/sdnotify"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -78,7 +78,7 @@ func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {
 		// makes all but the group of the automounter wait at the mount point.
 		_, err := syscall.Setsid()
 		if m.Replace && os.Getenv("MAINPID") != "" { // the reload of a unit
-			err = errors.Join(err, notifySystemd(fmt.Sprint("MAINPID=", os.Getpid())))
+			err = errors.Join(err, sdnotify.Send(fmt.Sprint("MAINPID=", os.Getpid())))
 		}
 		return errors.Join(err, tell(""))
 	}
@@ -86,18 +86,4 @@ func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {
 		return errors.Join(err, tell(display.Sentence(err.Error())))
 	}
 	return nil
-}
-
-// notifySystemd sends a message of sd_notify(3), if this process is in a unit that takes one.
-func notifySystemd(message string) error {
-	socket := os.Getenv("NOTIFY_SOCKET")
-	if socket == "" {
-		return nil
-	}
-	conn, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: socket})
-	if err != nil {
-		return err
-	}
-	_, err = conn.Write([]byte(message))
-	return errors.Join(err, conn.Close())
 }
