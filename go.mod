@@ -2,6 +2,8 @@ module github.com/dfs-go/dfs-go
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	filippo.io/age v1.4.0
 	github.com/anishathalye/porcupine v1.3.1
@@ -25,6 +27,7 @@ require (
 	github.com/klauspost/compress v1.21.0
 	github.com/klauspost/reedsolomon v1.15.0
 	github.com/minio/crc64nvme v1.1.1
+	github.com/moby/sys/mountinfo v0.8.0
 	github.com/pkg/sftp v1.13.13
 	github.com/prometheus/client_golang v1.25.0
 	github.com/prometheus/client_model v0.6.3

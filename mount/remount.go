@@ -4,11 +4,12 @@ package mount
 
 import (
 	"errors"
-	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -44,18 +45,16 @@ func Remount(config Config) error {
 
 // restrictions returns MS_NOSUID and MS_NODEV, unless the mount is known to be without them.
 func (m mounted) restrictions() uintptr {
-	const optionsField = 5
 	flags := uintptr(unix.MS_NOSUID | unix.MS_NODEV)
-	table, _ := os.ReadFile("/proc/self/mountinfo")
-	for line := range strings.Lines(string(table)) {
-		fields := strings.Split(line, " ")
-		if len(fields) <= optionsField || fields[0] != m.id {
+	table, _ := mountinfo.GetMounts(nil) // without it nothing is known
+	for _, row := range table {
+		if strconv.Itoa(row.ID) != m.id {
 			continue
 		}
-		if !strings.Contains(fields[optionsField], "nosuid") {
+		if !strings.Contains(row.Options, "nosuid") {
 			flags &^= unix.MS_NOSUID
 		}
-		if !strings.Contains(fields[optionsField], "nodev") {
+		if !strings.Contains(row.Options, "nodev") {
 			flags &^= unix.MS_NODEV
 		}
 	}

@@ -4,6 +4,8 @@ module github.com/dfs-go/suites
 
 go 1.26.0
 
+toolchain go1.26.8
+
 require (
 	github.com/minio/minio-go/v7 v7.4.1
 	github.com/versity/versitygw v1.8.0

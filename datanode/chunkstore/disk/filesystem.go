@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -39,19 +40,17 @@ func (d *Disk) identify(statDevice uint64) uint64 {
 	return m.device
 }
 
-// deviceOfMount finds the mount that /proc/self/fdinfo names in /proc/self/mountinfo, and
-// returns the device of its superblock: see proc(5). Bind mounts and btrfs subvolumes share it.
-func deviceOfMount(fdinfo, mountinfo string) (uint64, bool) {
+// deviceOfMount finds the mount that /proc/self/fdinfo names, and returns the device of its
+// superblock: see proc(5). Bind mounts and btrfs subvolumes share it.
+func deviceOfMount(fdinfo string, table []*mountinfo.Info) (uint64, bool) {
 	_, rest, _ := strings.Cut(fdinfo, "mnt_id:")
 	var wanted int
 	if _, err := fmt.Sscan(rest, &wanted); err != nil {
 		return 0, false
 	}
-	for line := range strings.Lines(mountinfo) {
-		var id, parent int
-		var major, minor uint32
-		if _, err := fmt.Sscanf(line, "%d %d %d:%d", &id, &parent, &major, &minor); err == nil && id == wanted {
-			return unix.Mkdev(major, minor), true
+	for _, row := range table {
+		if row.ID == wanted {
+			return unix.Mkdev(uint32(row.Major), uint32(row.Minor)), true
 		}
 	}
 	return 0, false

@@ -8,19 +8,19 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
 func TestDeviceOfMount(t *testing.T) {
-	const mountinfo = `25 1 259:2 / / rw - ext4 /dev/nvme0n1p2 rw
-250 25 259:2 /srv /mnt/bind\040mount rw - ext4 /dev/nvme0n1p2 rw
-31 25 0:35 /a /mnt/a rw - btrfs /dev/sdb rw,subvolid=256,subvol=/a
-32 25 0:35 /b /mnt/b rw - btrfs /dev/sdb rw,subvolid=257,subvol=/b
-`
+	table := []*mountinfo.Info{
+		{ID: 25, Major: 259, Minor: 2, Root: "/"}, {ID: 250, Major: 259, Minor: 2, Root: "/srv"},
+		{ID: 31, Minor: 35, Root: "/a"}, {ID: 32, Minor: 35, Root: "/b"},
+	}
 	for mount, want := range map[string]uint64{
 		"25": unix.Mkdev(259, 2), "250": unix.Mkdev(259, 2), "31": unix.Mkdev(0, 35), "32": unix.Mkdev(0, 35), "2": 0, "x": 0,
 	} {
-		if got, ok := deviceOfMount("pos:\t0\nmnt_id:\t"+mount+"\nino:\t2\n", mountinfo); got != want || ok != (want != 0) {
+		if got, ok := deviceOfMount("pos:\t0\nmnt_id:\t"+mount+"\nino:\t2\n", table); got != want || ok != (want != 0) {
 			t.Errorf("mount %s: got %d, %t, want %d", mount, got, ok, want)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strconv"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
@@ -116,11 +117,11 @@ func mountDevice(dir string) (uint64, bool) {
 	if err != nil {
 		return 0, false
 	}
-	mountinfo, err := os.ReadFile("/proc/self/mountinfo")
+	table, err := mountinfo.GetMounts(nil)
 	if err != nil {
 		return 0, false
 	}
-	return deviceOfMount(string(fdinfo), string(mountinfo))
+	return deviceOfMount(string(fdinfo), table)
 }
 
 // kernelID is the same for all processes and containers on one running kernel; "" if unknown.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/shell"
@@ -37,26 +36,12 @@ func within(path, dir string) bool {
 	return strings.HasPrefix(path+"/", strings.TrimSuffix(dir, "/")+"/")
 }
 
-// fields returns those of each line of a table of the system; none where there is no such table.
-func (t Tables) fields(file string) (lines [][]string) {
-	content, _ := t(file) // other systems than Linux have none, and less is checked
-	for line := range strings.Lines(string(content)) {
-		if fields := strings.Fields(line); len(fields) > 0 && !strings.HasPrefix(fields[0], "#") {
-			for i := range fields {
-				fields[i] = strings.ReplaceAll(fields[i], `\040`, " ")
-			}
-			lines = append(lines, fields)
-		}
-	}
-	return lines
-}
-
 // Of returns the mount that a path without links lies on; the zero Mount if that is not known.
 func (t Tables) Of(path string) (m Mount) {
-	for _, f := range t.fields("/proc/self/mountinfo") {
-		dash := slices.Index(f, "-")
-		if dash >= 6 && len(f) > dash+3 && within(path, f[4]) && len(f[4]) >= len(m.Point) {
-			m = Mount{Device: f[2], Point: f[4], Kind: f[dash+1], Options: strings.Split(f[5]+","+f[dash+3], ",")}
+	for _, row := range t.mounts() {
+		if within(path, row.Mountpoint) && len(row.Mountpoint) >= len(m.Point) {
+			options := strings.Split(row.Options+","+row.VFSOptions, ",")
+			m = Mount{Device: fmt.Sprintf("%d:%d", row.Major, row.Minor), Point: row.Mountpoint, Kind: row.FSType, Options: options}
 		}
 	}
 	return m
@@ -64,9 +49,15 @@ func (t Tables) Of(path string) (m Mount) {
 
 // Unmounted returns a mount point of /etc/fstab between path and the one that it lies on.
 func (t Tables) Unmounted(path, mounted string) string {
-	for _, f := range t.fields("/etc/fstab") {
-		if len(f) > 1 && mounted != "" && filepath.IsAbs(f[1]) && within(path, f[1]) && len(filepath.Clean(f[1])) > len(mounted) {
-			return f[1]
+	fstab, _ := t("/etc/fstab") // without it no disk is wanted
+	for line := range strings.Lines(string(fstab)) {
+		fields := strings.Fields(line)
+		if len(fields) < 2 || strings.HasPrefix(fields[0], "#") {
+			continue
+		}
+		point := strings.ReplaceAll(fields[1], `\040`, " ")
+		if mounted != "" && filepath.IsAbs(point) && within(path, point) && len(filepath.Clean(point)) > len(mounted) {
+			return point
 		}
 	}
 	return ""

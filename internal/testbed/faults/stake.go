@@ -3,7 +3,6 @@
 package faults
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -13,11 +12,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -208,15 +209,11 @@ func removeTree(dir string) error {
 
 // mountPoints lists what is mounted in dir, the latest first.
 func mountPoints(dir string) []string {
-	data, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil {
-		return nil
-	}
+	table, _ := mountinfo.GetMounts(nil) // without it nothing is known to be mounted
 	var points []string
-	for lines := bufio.NewScanner(bytes.NewReader(data)); lines.Scan(); {
-		fields := strings.Fields(lines.Text())
-		if len(fields) > 4 && strings.HasPrefix(fields[4], dir+"/") {
-			points = append([]string{fields[4]}, points...)
+	for _, row := range slices.Backward(table) {
+		if strings.HasPrefix(row.Mountpoint, dir+"/") {
+			points = append(points, row.Mountpoint)
 		}
 	}
 	return points
