@@ -17,8 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/history"
 )
 
-// previousRelease is the commit of what was released before.
-const previousRelease = "f1782791"
+const previousRelease = faults.PreviousRelease
 
 // beforeSignIn is the commit of 0.6.0, which knows neither logins nor the rotation of a server's secret.
 const beforeSignIn = "649bd596"

@@ -37,9 +37,6 @@ type series struct {
 	troubles []trouble
 }
 
-// previousRelease is the commit of the release that clusters are upgraded from.
-const previousRelease = "f1782791"
-
 var (
 	// quick servers miss each other within seconds.
 	quick = []string{
@@ -94,7 +91,7 @@ func allSeries() []series {
 		{name: "names", options: servers(voter(patient), spare(patient)), troubles: nameTroubles()},
 		{name: "encryption", options: servers(withDisks(voter(patient), 0), withDisks(spare(patient), 0)), troubles: encryptionTroubles()},
 		{name: "quota", options: servers(voter(), spare()), troubles: quotaTroubles()},
-		{name: "upgrade", options: servers(voter(), spare()), binary: func(t testing.TB) string { return faults.Earlier(t, previousRelease) }, troubles: upgradeTroubles()},
+		{name: "upgrade", options: servers(voter(), spare()), binary: func(t testing.TB) string { return faults.Earlier(t, faults.PreviousRelease) }, troubles: upgradeTroubles()},
 		{name: "open", options: faults.Options{NameNodes: 1, DataNodes: 2, Open: true}, page: true, troubles: openTroubles()}, // a server never is
 	}
 }

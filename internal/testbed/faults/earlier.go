@@ -13,6 +13,9 @@ import (
 	"testing"
 )
 
+// PreviousRelease is the commit of the last release, which tests upgrade from and compare with.
+const PreviousRelease = "f1782791"
+
 // building is held while an earlier revision is looked for and built.
 var building sync.Mutex
 
