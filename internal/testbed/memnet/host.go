@@ -154,12 +154,12 @@ func (h *Host) roundTrip(ctx context.Context, port int) error {
 	for {
 		n.mu.Lock()
 		way := link{h.name, n.owners[port]}
-		cut := n.isCut(way) || n.isCut(way.reverse())
+		connects := n.connects(way)
 		took := time.Until(n.arrival(way)) + time.Until(n.arrival(way.reverse()))
 		changed := n.changed
 		n.mu.Unlock()
 		var answered <-chan time.Time
-		if !cut {
+		if connects {
 			answered = time.After(took)
 		}
 		select {

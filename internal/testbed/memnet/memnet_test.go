@@ -81,6 +81,19 @@ func TestConnections(t *testing.T) {
 			time.AfterFunc(time.Second, n.Heal)
 			expect(t, "read after the cut", read(b, time.Hour), nil)
 		},
+		"a firewall holds only the dials to its host": func(t *testing.T, n *Net, a, b net.Conn) {
+			lift := n.Firewall("b")
+			must(a.Write([]byte("x")))
+			expect(t, "read", read(b, time.Second), nil)
+			_, err := n.Host("a").Dial(t.Context(), &net.Dialer{Timeout: time.Second}, b.LocalAddr().String())
+			expect(t, "dial", err, context.DeadlineExceeded)
+			must(n.Host("b").DialContext(t.Context(), "tcp", must(n.Host("a").Listen(t.Context(), "localhost:0")).Addr().String()))
+			if n.Connects("a", "b") || !n.Connects("b", "a") {
+				t.Error("Connects disagrees with the dials")
+			}
+			time.AfterFunc(time.Second, lift)
+			must(n.Host("a").DialContext(t.Context(), "tcp", b.LocalAddr().String()))
+		},
 		"a delay": func(t *testing.T, n *Net, a, b net.Conn) {
 			n.Delay("a", "b", time.Second)
 			must(b.Write([]byte("x")))

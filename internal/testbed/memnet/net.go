@@ -23,6 +23,7 @@ type Net struct {
 	pipes     map[*pipe]struct{} // those with an end that is open
 	cuts      map[link]bool
 	unplugged map[string]bool
+	firewalls map[string]bool
 	delays    map[link]time.Duration
 	uplinks   map[string]*uplink // of the hosts that have a Limit
 	changed   chan struct{}      // closed and replaced when a link changes
@@ -50,6 +51,7 @@ func New() *Net {
 		pipes:     make(map[*pipe]struct{}),
 		cuts:      make(map[link]bool),
 		unplugged: make(map[string]bool),
+		firewalls: make(map[string]bool),
 		delays:    make(map[link]time.Duration),
 		uplinks:   make(map[string]*uplink),
 		changed:   make(chan struct{}),
@@ -88,6 +90,27 @@ func (n *Net) Unplug(host string) {
 // Plug undoes Unplug.
 func (n *Net) Plug(host string) {
 	n.change(func() { delete(n.unplugged, host) })
+}
+
+// Firewall silently drops the connections that others open to a host, until lift is called. Those
+// that exist go on, and the host opens its own. Restore and Heal leave it.
+func (n *Net) Firewall(host string) (lift func()) {
+	n.change(func() { n.firewalls[host] = true })
+	return func() { n.change(func() { delete(n.firewalls, host) }) }
+}
+
+// Connects reports whether a new connection from one host would get through to another.
+func (n *Net) Connects(from, to string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.connects(link{from, to})
+}
+
+func (n *Net) connects(l link) bool {
+	if l.from != l.to && n.firewalls[l.to] {
+		return false
+	}
+	return !n.isCut(l) && !n.isCut(l.reverse())
 }
 
 // Delay adds time to each direction between two hosts.
