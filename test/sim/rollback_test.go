@@ -132,8 +132,8 @@ func (r *rollback) strike() {
 	}
 }
 
-// collectedFiles returns the paths that fsck reports as lost. docs/runbooks/recovery.md allows that only for
-// some: "Files that were changed or deleted since may also lack chunks". The shared files change all the time.
+// collectedFiles returns the paths that fsck reports as lost. Only some may be: "Files that were changed or deleted
+// since may also lack chunks" (docs/runbooks/recovery.md). The shared files change all the time.
 func (r *rollback) collectedFiles() (paths []string) {
 	time.Sleep(confirmTime) // until a DataNode that was lost since is down again
 	report, err := r.w.admin.Fsck(r.w.t.Context())

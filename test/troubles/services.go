@@ -283,7 +283,8 @@ func slowNameNodeTroubles() []trouble {
 			}
 			since := time.Now()
 			crashLeader()
-			// Any NameNode can lead next, and counts only the events that it has; see "history.json" in docs/monitoring.md.
+			// Any NameNode can lead next, and counts only the events that it has. "A leader that crashes can take the
+			// events of its last ten seconds with it" (docs/monitoring.md).
 			for _, id := range s.NameNodes() {
 				member := admin.New(s.ClientOf(s.URL(id)))
 				s.WaitUntil(id+" knows of the election", func() bool {

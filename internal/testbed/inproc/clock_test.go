@@ -322,7 +322,7 @@ func TestTwoOfThreeClocksDisagree(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtual.Parallel(t, func(t *testing.T) {
 				c := runClocked(t, 3)
-				// A follower counts as just restarted until it has announced itself; see docs/decisions/0046-cluster-time.md.
+				// "A NameNode counts as just returned until it has announced itself to a leader" (docs/decisions/0046-cluster-time.md).
 				time.Sleep(5 * time.Second)
 				for _, id := range append(test.stopped, "nn3") {
 					if err := c.Stop(id); err != nil {

@@ -69,7 +69,8 @@ func whyNotRestore(r *run, b *roundBackup) string {
 	case !loss.Until.Before(b.began.Truncate(time.Millisecond)):
 		return "the status calls the backups until " + loss.Until.Format(time.StampMilli) + " incomplete"
 	case r.rotations > b.rotations:
-		return "the backup needs the secret of its time" // docs/runbooks/secret.md has the steps, and a drill runs them
+		// "A NameNode that is restored from such a backup stops" (docs/runbooks/secret.md). A drill runs the steps for that.
+		return "the backup needs the secret of its time"
 	}
 	return ""
 }

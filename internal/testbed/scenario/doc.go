@@ -3,8 +3,8 @@
 // drivers: test/system with real processes, and cmd/internal/simulation in virtual time.
 //
 // A seed chooses the cluster, and turns on a subset of the procedures and faults, unless a Deck deals
-// them. It repeats their order but not the timing. An allowance in a check cites the sentence of the
-// manual that permits it. These invariants must hold:
+// them. It repeats their order but not the timing. An allowance in a check quotes the sentence of the
+// last release's manual that permits it; internal/lint looks that up. These invariants must hold:
 //
 //  1. Right bytes. A read gives the right bytes or an error, also beside concurrent writers or a slow
 //     --writeback mount. All protocols agree, and calls during an outage are linearizable.

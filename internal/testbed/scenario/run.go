@@ -117,7 +117,7 @@ func (r *run) round(number int) {
 	} else {
 		r.ran(event.name)
 		if backup != nil {
-			restoreBackup(r, backup, 0) // "Held-back data is not re-replicated" after a fault (docs/runbooks/backups.md)
+			restoreBackup(r, backup, 0) // after a fault: "Held-back data is not re-replicated" (docs/runbooks/backups.md)
 		}
 	}
 	tidy(r)
