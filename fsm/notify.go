@@ -82,11 +82,15 @@ func (tx *transaction) notifyCreated(path dfs.Path) {
 
 // notifyPut tells of a record that is the object with a key in dir.
 func (tx *transaction) notifyPut(dir dfs.Path, key string, n *tree.Inode) {
+	tx.notify(dir, key, tx.putEvent(n), n)
+}
+
+func (tx *transaction) putEvent(n *tree.Inode) Notification {
 	e := tx.eventAbout(cmp.Or(tx.acting.operation().Event, iam.ObjectPut), n)
 	if tx.tree.Versioned(n.Parent) {
 		e.VersionID = n.VersionID().String()
 	}
-	tx.notify(dir, key, e, n)
+	return e
 }
 
 // maxEventMetadata bounds the attributes in an event, in bytes. Those that S3 can set fit.
@@ -175,20 +179,34 @@ func (tx *transaction) notifyDeleted(dir dfs.Path, key string, version dfs.Versi
 	tx.notify(dir, key, e, nil)
 }
 
+// notifyVersionDeleted tells of a version whose key still has a current object. Only webhooks get the
+// deletion, because a listener like 'mc mirror --remove' would delete the current object. If the version
+// was the latest, listeners hear of the object that has taken its place.
+func (tx *transaction) notifyVersionDeleted(slot *tree.Slot, version dfs.VersionID, wasLatest bool) {
+	var r outbox.Record // nobody hears it; it keeps the positions equal to those at a NameNode of 0.10.0
+	if wasLatest {
+		r = tx.recordOf(tx.putEvent(slot.Current), slot.Current)
+	}
+	tx.announce(slot.Dir, slot.Rest, tx.byCaller(Notification{Name: iam.ObjectDeleted, VersionID: version.String()}), r)
+}
+
 // notify announces what the caller has done to a key in dir. Made is the new object, or nil.
 func (tx *transaction) notify(dir dfs.Path, key string, e Notification, made *tree.Inode) {
-	if isUploadDir(dir) {
-		return
+	if !isUploadDir(dir) {
+		tx.announce(dir, key, tx.byCaller(e), tx.recordOf(e, made))
 	}
-	e = tx.byCaller(e)
-	r := outbox.Record{Event: e}
+}
+
+// recordOf returns an event of the caller as it is kept for listeners. Made is the new object, or nil.
+func (tx *transaction) recordOf(e Notification, made *tree.Inode) outbox.Record {
+	r := outbox.Record{Event: tx.byCaller(e)}
 	if made != nil {
 		tags, _ := made.Attributes().Get(dfs.AttrTags)
 		r.Tags = strings.Clone(tags)
 		r.TagsKnown = true
 		r.Name = tx.acting.Context().Event() // 0.9.0 reads no brief context, so the outbox must not
 	}
-	tx.announce(dir, key, e, r)
+	return r
 }
 
 // byCaller adds to an event when, by whom and from where it was caused.

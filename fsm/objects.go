@@ -200,7 +200,8 @@ func (c *DeleteObject) apply(tx *transaction) (Result, error) {
 	if err := c.check(c.Match, n); err != nil {
 		return Result{}, err
 	}
-	if c.Expired && n == tx.tree.Latest(&slot) && (!n.IsDeleteMarker() || tx.tree.Predecessor(&slot, n) != nil) {
+	wasLatest := n == tx.tree.Latest(&slot)
+	if c.Expired && wasLatest && (!n.IsDeleteMarker() || tx.tree.Predecessor(&slot, n) != nil) {
 		return Result{}, dfs.Errorf(dfs.Conflict, "version %s of %.200q has become the current one", c.Version, c.Key)
 	}
 	result, how := Result{Version: c.Version}, tx.supersession(c.Bucket, false)
@@ -217,15 +218,23 @@ func (c *DeleteObject) apply(tx *transaction) (Result, error) {
 		err = tx.destroyVersion(c, &slot, n, how)
 	}
 	if err == nil {
-		tx.objectRemoved(c, &slot, result)
+		tx.objectRemoved(c, &slot, result, wasLatest)
 	}
 	return result, err
 }
 
 // objectRemoved ends a deletion by key. It deletes the implicit directories that are empty now, and
 // gives their names back to the files that had to leave them.
-func (tx *transaction) objectRemoved(c *DeleteObject, slot *tree.Slot, result Result) {
-	tx.notifyDeleted(slot.Dir, slot.Rest, result.Version, result.Marker && c.Version == 0)
+func (tx *transaction) objectRemoved(c *DeleteObject, slot *tree.Slot, result Result, wasLatest bool) {
+	var after tree.Slot
+	if c.Version != 0 && !isUploadDir(slot.Dir) {
+		after, _ = tx.tree.Locate(c.Bucket, c.Key) // it was found before
+	}
+	if after.Current != nil {
+		tx.notifyVersionDeleted(&after, c.Version, wasLatest)
+	} else {
+		tx.notifyDeleted(slot.Dir, slot.Rest, result.Version, result.Marker && c.Version == 0)
+	}
 	if slot.Missing() > 0 {
 		return
 	}

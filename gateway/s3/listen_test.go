@@ -322,3 +322,29 @@ func TestALargeTreeBreaksTheConnectionsOfItsListeners(t *testing.T) {
 		}
 	})
 }
+
+func TestListenersHearOfADeletedVersionOnlyIfNoObjectIsLeft(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		b.want("200", "PUT", "/box?versioning", []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"))
+		var versions []string
+		for size := range 3 {
+			versions = append(versions, b.want("200", "PUT", "/box/d/k", make([]byte, size)).Header.Get(versionHeader))
+		}
+		marker := b.want("204", "DELETE", "/box/d/k", nil).Header.Get(versionHeader)
+		received, expect := b.hook("/box"), b.listen("/box?"+changes)
+		destroy := func(version string) { b.want("204", "DELETE", "/box/d/k?versionId="+version, nil) }
+		destroy(marker)
+		expect(wasPut + "box/d/k 2")
+		destroy(versions[0])
+		expect()
+		destroy(versions[2])
+		expect(wasPut + "box/d/k 1")
+		destroy(versions[1])
+		expect(wasTaken + "box/d/k 0")
+		got := received()
+		if len(got) != 4 || slices.ContainsFunc(got, func(e gateways.Event) bool { return e.EventName != "ObjectRemoved:Delete" }) {
+			t.Errorf("the webhook has got %q", got)
+		}
+	})
+}
