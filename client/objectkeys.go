@@ -91,6 +91,9 @@ func (b byKey) update(ctx context.Context, ref protocol.ObjectRef, change Object
 	if change.Retention != nil {
 		request.Retention = new(change.Retention.inside())
 	}
+	if change.Match != (ObjectMatch{}) {
+		request.Match = new(change.Match.inside())
+	}
 	var reply protocol.ObjectReply
 	err = b.c.post(ctx, protocol.UpdateObject, b.dir, namenodes.FollowLast, &reply, func(dir string) any {
 		request.Path = dir

@@ -243,11 +243,17 @@ type ObjectChange struct {
 	Retention        *Retention // nil leaves it; the zero value removes it
 	Hold             *bool      // to lift it needs the right own
 	BypassGovernance bool
+	Match            ObjectMatch // needs feature level 12
 }
 
-// Update changes a version without making a new one, and returns its ID. Errors: those of Stat, and
-// ErrRetained for what would weaken a lock.
+// Update changes a version without making a new one, and returns its ID. Errors: those of Stat,
+// ErrRetained for what would weaken a lock, and ErrConflict if the version does not match.
 func (b Bucket) Update(ctx context.Context, key string, change ObjectChange) (versionID string, err error) {
+	if change.Match != (ObjectMatch{}) {
+		if has, err := b.c.HasLevel(ctx, dfs.Level011); !has {
+			return "", cmp.Or(err, outcome(dfs.Errorf(dfs.Invalid, "a condition on an update needs feature level 12; see 'dfs admin upgrade status'")))
+		}
+	}
 	requests, ref, err := b.requestsFor(ctx, key, change.VersionID)
 	if err != nil {
 		return "", err

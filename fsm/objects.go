@@ -327,6 +327,7 @@ type UpdateObject struct {
 	Retention *dfs.Retention
 	Hold      *bool
 	Release
+	Match *dfs.ObjectMatch // from level 12 on
 }
 
 func (c *UpdateObject) code(x *codec.Coder) {
@@ -336,6 +337,14 @@ func (c *UpdateObject) code(x *codec.Coder) {
 	codec.Optional(x, &c.Retention, (*codec.Coder).Retention)
 	codec.Optional(x, &c.Hold, (*codec.Coder).Bool)
 	c.Release.code(x)
+	codec.Tail(x, dfs.Level011, &c.Match, (*codec.Coder).ObjectMatch)
+}
+
+func (c *UpdateObject) tailLevel() uint64 {
+	if c.Match != nil {
+		return dfs.Level011
+	}
+	return MinLevel
 }
 
 func (c *UpdateObject) permit(v View) (err error) {
@@ -396,6 +405,9 @@ func (c *UpdateObject) apply(tx *transaction) (Result, error) {
 	n := tx.tree.Version(&slot, c.Version)
 	if n == nil || n.IsDeleteMarker() {
 		return Result{}, c.missing()
+	}
+	if err := c.check(orZero(c.Match), n); err != nil {
+		return Result{}, err
 	}
 	lock := n.Lock()
 	attributes, err := n.Attributes().Change(c.Set, c.Remove)

@@ -131,6 +131,9 @@ func (c *call) createBucket() error {
 	c.out.set("x-amz-bucket-arn", "arn:aws:s3:::"+c.bucket.name)
 	switch err = c.makeBucket(attributes); client.CodeOf(err) {
 	case client.ErrExists:
+		if unquote(c.conditions().noneMatch) == "*" {
+			return s3err.PreconditionFailed("If-None-Match")
+		}
 		if c.mayRecreate(document) {
 			return nil
 		}

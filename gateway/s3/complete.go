@@ -135,11 +135,13 @@ func (c *call) complete(q *completion) (out client.Object, _ error) {
 	if err != nil {
 		return out, err
 	}
-	match, noneMatch := writeConditions(c.header)
-	if match == "" && noneMatch == "" {
-		match, noneMatch = attribute(u.Entry, attrIfMatch), attribute(u.Entry, attrIfNoneMatch)
+	want := c.conditions()
+	if want == (conditions{}) { // MinIO judges them at the start, so its clients may send them only there
+		for name, value := range want.byHeader() {
+			*value = attribute(u.Entry, name)
+		}
 	}
-	to, err := c.prepareIf(lock, match, noneMatch)
+	to, err := c.prepare(lock, want)
 	if err != nil {
 		return out, err
 	}

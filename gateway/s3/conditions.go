@@ -83,31 +83,104 @@ func (b bucket) oneETag(key, version, list string) (string, error) {
 	return cmp.Or(unquote(strings.TrimPrefix(strings.TrimSpace(list), "W/")), list), nil
 }
 
-// parseDeleteConditions returns what a version must be like to be deleted.
-func (b bucket) parseDeleteConditions(key, version, etag, modified, size string) (out client.ObjectMatch, err error) {
-	if modified != "" {
-		if out.MTime, err = signature.ParseDate(modified); err != nil {
-			return out, s3err.InvalidArgument("The time of a condition cannot be read.", "x-amz-if-match-last-modified-time", modified)
+// conditions are those of a request that changes an object.
+type conditions struct{ match, noneMatch, unmodifiedSince, modified, size string }
+
+// byHeader returns the fields by the names of their headers. A multipart upload has attributes of the same names.
+func (want *conditions) byHeader() map[string]*string {
+	return map[string]*string{
+		"if-match": &want.match, "if-none-match": &want.noneMatch, "if-unmodified-since": &want.unmodifiedSince,
+		"x-amz-if-match-last-modified-time": &want.modified, "x-amz-if-match-size": &want.size,
+	}
+}
+
+func (c *call) conditions() conditions {
+	return conditions{
+		match: strings.Join(c.header["If-Match"], ","), noneMatch: strings.Join(c.header["If-None-Match"], ","),
+		unmodifiedSince: c.header.Get("If-Unmodified-Since"),
+		modified:        c.header.Get("X-Amz-If-Match-Last-Modified-Time"), size: c.header.Get("X-Amz-If-Match-Size"),
+	}
+}
+
+// expectation is what the NameNodes must find when they apply a change.
+type expectation struct {
+	client.ObjectMatch
+	absent     bool // there is no such object
+	optimistic bool // it is what the gateway has found, not what the request says
+}
+
+// forExisting returns the expectation for a change that has no effect on an absent object.
+func (e expectation) forExisting() client.ObjectMatch {
+	if e.absent {
+		return client.ObjectMatch{ETag: `"`} // no object has it
+	}
+	return e.ObjectMatch
+}
+
+// expect turns conditions into an expectation. The NameNodes only compare for equality. So the gateway
+// judges the other conditions now, and has the change fail if the object changes meanwhile.
+func (b bucket) expect(key, version string, want conditions) (out expectation, err error) {
+	if out.ObjectMatch, err = b.parseMatch(key, version, want); err != nil {
+		return out, err
+	}
+	out.absent = unquote(want.noneMatch) == "*"
+	since, err := signature.ParseDate(want.unmodifiedSince)
+	dated := err == nil && want.match == "" // else RFC 9110 has the header ignored
+	if out.absent || want.noneMatch == "" && !dated {
+		return out, nil
+	}
+	out.optimistic = true
+	found, err := b.stat(key, version)
+	switch {
+	case errors.Is(err, s3err.ErrNoSuchKey), errors.Is(err, client.ErrNoSuchVersion):
+		out.absent = true
+	case err != nil && !found.DeleteMarker:
+		return out, err
+	case dated && modifiedAt(found.Entry).After(since):
+		return out, s3err.PreconditionFailed("If-Unmodified-Since")
+	case want.noneMatch != "" && matchesETag(want.noneMatch, gateway.ETag(found.Entry)):
+		return out, s3err.PreconditionFailed("If-None-Match")
+	default:
+		out.Version = found.Version
+	}
+	return out, nil
+}
+
+// parseMatch returns the conditions that the NameNodes can judge.
+func (b bucket) parseMatch(key, version string, want conditions) (out client.ObjectMatch, err error) {
+	if want.modified != "" {
+		if out.MTime, err = signature.ParseDate(want.modified); err != nil {
+			return out, s3err.InvalidArgument("The time of a condition cannot be read.", "x-amz-if-match-last-modified-time", want.modified)
 		}
 	}
-	if size != "" {
-		bytes, err := strconv.ParseInt(size, 10, 64)
+	if want.size != "" {
+		bytes, err := strconv.ParseInt(want.size, 10, 64)
 		if out.Size = &bytes; err != nil {
-			return out, s3err.InvalidArgument("The size of a condition cannot be read.", "x-amz-if-match-size", size)
+			return out, s3err.InvalidArgument("The size of a condition cannot be read.", "x-amz-if-match-size", want.size)
 		}
 	}
-	out.ETag, err = b.oneETag(key, version, etag)
+	out.ETag, err = b.oneETag(key, version, want.match)
 	return out, err
 }
 
-// failedCondition names the part of a refused condition that does not hold.
-func (b bucket) failedCondition(key, version string, match client.ObjectMatch) error {
+var errChangedMeanwhile = s3err.New(http.StatusConflict, "ConditionalRequestConflict", "The object was changed during this conditional write. Try again.")
+
+// failedCondition names the part of a refused expectation that does not hold.
+func (b bucket) failedCondition(key, version string, e expectation) error {
+	if e.absent && !e.optimistic {
+		return s3err.PreconditionFailed("If-None-Match")
+	}
 	switch o, err := b.stat(key, version); {
-	case err != nil, match.ETag != "" && !matchesETag(match.ETag, gateway.ETag(o.Entry)):
-	case !match.MTime.IsZero() && match.MTime.Unix() != o.MTime.Unix():
+	case err != nil:
+	case e.ETag != "" && !matchesETag(e.ETag, gateway.ETag(o.Entry)):
+		return s3err.PreconditionFailed("If-Match")
+	case !e.MTime.IsZero() && e.MTime.Unix() != o.MTime.Unix():
 		return s3err.PreconditionFailed("If-Match-Last-Mod-Time")
-	case match.Size != nil && *match.Size != o.Size:
+	case e.Size != nil && *e.Size != o.Size:
 		return s3err.PreconditionFailed("If-Match-Size")
+	}
+	if e.optimistic {
+		return errChangedMeanwhile
 	}
 	return s3err.PreconditionFailed("If-Match")
 }

@@ -167,11 +167,14 @@ func (c *call) copyObject() error {
 }
 
 func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
-	from, _, err := c.source(q.source, "")
+	from, wanted, err := c.source(q.source, c.header.Get("X-Amz-Copy-Source-Range"))
 	if err != nil {
 		return out, err
 	}
-	to, err := c.prepare(q.lock)
+	if wanted.length != from.Size {
+		return out, s3err.NotImplemented("A part of the source in CopyObject")
+	}
+	to, err := c.prepare(q.lock, c.conditions())
 	if err != nil {
 		return out, err
 	}

@@ -16,7 +16,7 @@ import (
 
 const maxDeletes = 1000 // of one request
 
-// doomed is what DeleteObject, or an item of DeleteObjects, asks for.
+// doomed is an item of DeleteObjects.
 type doomed struct {
 	Key                          string
 	VersionID                    string `xml:"VersionId"`
@@ -24,21 +24,21 @@ type doomed struct {
 	Other                        s3xml.Unknown `xml:",any"` // a condition that is overlooked would delete too much
 }
 
-func (c *call) remove(o doomed) (out client.DeletedObject, _ error) {
-	o.Key = c.face.objectKey(o.Key)
-	if err := cmp.Or(checkKeyText(o.Key), checkVersionID("versionId", o.VersionID)); err != nil {
+func (c *call) remove(key, version string, want conditions) (out client.DeletedObject, _ error) {
+	key = c.face.objectKey(key)
+	if err := cmp.Or(checkKeyText(key), checkVersionID("versionId", version)); err != nil {
 		return out, err
 	}
-	match, err := c.bucket.parseDeleteConditions(o.Key, o.VersionID, o.ETag, o.LastModifiedTime, o.Size)
+	expected, err := c.bucket.expect(key, version, want)
 	if err != nil {
 		return out, err
 	}
-	out, err = c.bucket.objects().Delete(c.Context, o.Key, client.DeleteObjectOptions{VersionID: o.VersionID, Match: match, BypassGovernance: bypassesGovernance(c.header)})
+	out, err = c.bucket.objects().Delete(c.Context, key, client.DeleteObjectOptions{VersionID: version, Match: expected.forExisting(), BypassGovernance: bypassesGovernance(c.header)})
 	switch {
 	case errors.Is(err, client.ErrNoSuchKey): // S3 deletes with success what is not there, but this may only be hidden
-		return out, c.bucket.demandWrite(c.bucket.pathOf(o.Key))
-	case errors.Is(err, client.ErrConflict) && match != client.ObjectMatch{}:
-		return out, c.bucket.failedCondition(o.Key, o.VersionID, match)
+		return out, c.bucket.demandWrite(c.bucket.pathOf(key))
+	case errors.Is(err, client.ErrConflict) && expected != expectation{}:
+		return out, c.bucket.failedCondition(key, version, expected)
 	case errors.Is(err, client.ErrIsSymlink):
 		return out, s3err.ErrNoSuchBucket.With("BucketName", c.bucket.name)
 	}
@@ -64,10 +64,7 @@ func (b bucket) demandWrite(path string) error {
 func (clusterAccess) explainMissing(bucket, string) error { return nil }
 
 func (c *call) deleteObject() error {
-	get := c.header.Get
-	deleted, err := c.remove(doomed{
-		Key: c.key, VersionID: c.query.Get("versionId"), ETag: get("If-Match"), LastModifiedTime: get("X-Amz-If-Match-Last-Modified-Time"), Size: get("X-Amz-If-Match-Size"),
-	})
+	deleted, err := c.remove(c.key, c.query.Get("versionId"), c.conditions())
 	if err != nil {
 		return err
 	}
@@ -107,7 +104,9 @@ func (c *call) deleteObjects() error {
 	deleted, failures := make([]client.DeletedObject, len(list.Objects)), slices.Repeat([]error{errNotTried}, len(list.Objects))
 	err := each(len(list.Objects), func(i int) error {
 		var err error
-		deleted[i], err = c.remove(list.Objects[i])
+		o := list.Objects[i]
+		want := conditions{match: o.ETag, modified: o.LastModifiedTime, size: o.Size, unmodifiedSince: c.header.Get("If-Unmodified-Since")}
+		deleted[i], err = c.remove(o.Key, o.VersionID, want)
 		if failures[i] = err; err != nil && gateway.Status(err) == http.StatusServiceUnavailable {
 			return err // each of the others would wait as long
 		}

@@ -15,8 +15,9 @@ import (
 // TestEveryFeatureOfTheSDKIsServedOrRefused compares these tables with the model of the AWS SDK.
 
 var (
-	makeObjects  = []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}
-	writeObjects = append(slices.Clip(makeObjects), "CompleteMultipartUpload")
+	makeObjects   = []string{"PutObject", "PostObject", "CopyObject", "CreateMultipartUpload"}
+	changeObjects = append(slices.Clip(makeObjects), "CompleteMultipartUpload", "DeleteObject",
+		"PutObjectTagging", "DeleteObjectTagging", "PutObjectAcl", "PutObjectRetention", "PutObjectLegalHold")
 	// A client may send the conditions of a multipart copy also with its first request.
 	copyObjects = []string{"CopyObject", "UploadPartCopy", "CreateMultipartUpload"}
 )
@@ -24,18 +25,18 @@ var (
 // bindingHeaders has the headers that must not be ignored, with the operations that change something
 // and serve them. Any other change is refused with such a header.
 var bindingHeaders = map[string][]string{
-	"If-Match":                          append(slices.Clip(writeObjects), "DeleteObject"),
-	"If-None-Match":                     writeObjects,
-	"If-Unmodified-Since":               {},
-	"X-Amz-If-Match-Last-Modified-Time": {"DeleteObject"},
-	"X-Amz-If-Match-Size":               {"DeleteObject"},
+	"If-Match":                          changeObjects,
+	"If-None-Match":                     append(slices.Clip(changeObjects), "CreateBucket"),
+	"If-Unmodified-Since":               append(slices.Clip(changeObjects), "DeleteObjects"),
+	"X-Amz-If-Match-Last-Modified-Time": changeObjects,
+	"X-Amz-If-Match-Size":               changeObjects,
 	"X-Amz-If-Match-Initiated-Time":     {"AbortMultipartUpload"},
 
 	"X-Amz-Copy-Source-If-Match":            copyObjects,
 	"X-Amz-Copy-Source-If-None-Match":       copyObjects,
 	"X-Amz-Copy-Source-If-Modified-Since":   copyObjects,
 	"X-Amz-Copy-Source-If-Unmodified-Since": copyObjects,
-	"X-Amz-Copy-Source-Range":               {"UploadPartCopy"},
+	"X-Amz-Copy-Source-Range":               {"UploadPartCopy", "CopyObject"},
 
 	"X-Amz-Object-Lock-Mode":              makeObjects,
 	"X-Amz-Object-Lock-Retain-Until-Date": makeObjects,

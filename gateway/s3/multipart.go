@@ -24,13 +24,6 @@ import (
 // maxPartChunk bounds the chunks of a part, in bytes, and so an object to 2 TiB.
 const maxPartChunk = 16 << 20
 
-// These attributes of an upload keep the conditions of its first request for its completion, unless that
-// has its own. MinIO judges them at the start, so its clients may send them only there.
-const (
-	attrIfMatch     = "if-match"
-	attrIfNoneMatch = "if-none-match"
-)
-
 // upload is the directory of a multipart upload. Its name is the ID, its attributes are those of
 // the object to come, and its files are the parts.
 type upload struct{ client.Entry }
@@ -122,7 +115,9 @@ func (c *call) createUpload() error {
 	now := time.Now()
 	m[dfs.AttrUploadKey], m[s3meta.AttrCreated], m[s3meta.AttrChecksumAlgorithm], m[s3meta.AttrChecksumType] = c.key, dfs.FormatTime(now), string(algorithm), kind
 	m[dfs.AttrInitiator] = nameOf(c.user)
-	m[attrIfMatch], m[attrIfNoneMatch] = writeConditions(c.header)
+	for name, value := range new(c.conditions()).byHeader() {
+		m[name] = *value
+	}
 	attributes, err := client.NewAttributes(m.Stored())
 	if err != nil {
 		return err

@@ -81,7 +81,21 @@ func (c *call) update(change client.ObjectChange) error {
 	if err := checkVersionID("versionId", change.VersionID); err != nil {
 		return err
 	}
+	expected, err := c.bucket.expect(c.key, change.VersionID, c.conditions())
+	if err != nil {
+		return err
+	}
+	change.Match = expected.forExisting()
+	conditional := change.Match != client.ObjectMatch{}
+	if conditional {
+		if has, err := c.face.gate.Own.Client.HasLevel(c.Request.Context(), dfs.Level011); !has {
+			return cmp.Or[error](err, errNeedsLevel)
+		}
+	}
 	version, err := c.bucket.objects().Update(c.Context, c.key, change)
+	if conditional && errors.Is(err, client.ErrConflict) {
+		return c.bucket.failedCondition(c.key, change.VersionID, expected)
+	}
 	if errors.Is(err, client.ErrNoSuchKey) || errors.Is(err, client.ErrNoSuchVersion) { // or a delete marker
 		_, lacking := c.bucket.stat(c.key, change.VersionID)
 		return cmp.Or(lacking, err)

@@ -9,12 +9,10 @@ import (
 	"net/url"
 	"runtime"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
@@ -26,52 +24,25 @@ import (
 
 // commit is how an object, or a part of a multipart upload, is to appear.
 type commit struct {
-	key        string // of an object
-	path       string // of a part
-	optimistic bool   // the conditions are what the key was like, not what the request says
+	key      string // of an object
+	path     string // of a part
+	expected expectation
 	client.PutObjectOptions
 }
 
 // prepare turns the conditions of a write into those that the NameNodes judge with the commit.
-func (c *call) prepare(lock client.ObjectLock) (commit, error) {
-	match, noneMatch := writeConditions(c.header)
-	return c.prepareIf(lock, match, noneMatch)
-}
-
-func writeConditions(h http.Header) (match, noneMatch string) {
-	return strings.Join(h["If-Match"], ","), strings.Join(h["If-None-Match"], ",")
-}
-
-// prepareIf is prepare for given values of If-Match and If-None-Match.
-func (c *call) prepareIf(lock client.ObjectLock, match, noneMatch string) (out commit, err error) {
-	out.key = c.key
-	out.Lock = lock
-	out.Overwrite = unquote(noneMatch) != "*"
-	if match != "" && noneMatch != "" {
+func (c *call) prepare(lock client.ObjectLock, want conditions) (out commit, err error) {
+	if want.match != "" && want.noneMatch != "" {
 		return out, s3err.ErrNotImplemented.With("Header", "If-Match,If-None-Match").With("additionalMessage", "A write takes only one condition")
 	}
-	if noneMatch != "" && out.Overwrite {
-		return c.bucket.unlessETag(out, noneMatch)
+	if out.expected, err = c.bucket.expect(c.key, "", want); err != nil {
+		return out, err
 	}
-	out.Match.ETag, err = c.bucket.oneETag(c.key, "", match)
-	return out, err
-}
-
-// unlessETag judges If-None-Match with ETags now, and has the commit fail if the key changes meanwhile.
-func (b bucket) unlessETag(to commit, list string) (commit, error) {
-	to.optimistic = true
-	current, err := b.stat(to.key, "")
-	switch {
-	case errors.Is(err, s3err.ErrNoSuchKey):
-		to.Overwrite = false
-	case err != nil:
-		return to, err
-	case matchesETag(list, gateway.ETag(current.Entry)):
-		return to, s3err.PreconditionFailed("If-None-Match")
-	default:
-		to.Match.ETag = unquote(gateway.ETag(current.Entry))
-	}
-	return to, nil
+	out.key = c.key
+	out.Lock = lock
+	out.Match = out.expected.ObjectMatch
+	out.Overwrite = !out.expected.absent
+	return out, nil
 }
 
 // put stores new content.
@@ -93,12 +64,10 @@ func (b bucket) compose(to commit, parts []client.Part) (client.UploadResult, er
 // verdict names the condition that a commit has failed by.
 func (c *call) verdict(to commit, err error) error {
 	switch {
-	case to.optimistic && (errors.Is(err, client.ErrExists) || errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrNoSuchKey)):
-		return s3err.New(http.StatusConflict, "ConditionalRequestConflict", "The object was changed during this conditional write. Try again.")
-	case !to.Overwrite && errors.Is(err, client.ErrExists):
-		return s3err.PreconditionFailed("If-None-Match")
-	case to.Match.ETag != "" && errors.Is(err, client.ErrConflict):
-		return s3err.PreconditionFailed("If-Match")
+	case to.expected.optimistic && errors.Is(err, client.ErrNoSuchKey):
+		return errChangedMeanwhile
+	case to.expected.absent && errors.Is(err, client.ErrExists), to.expected.ObjectMatch != client.ObjectMatch{} && errors.Is(err, client.ErrConflict):
+		return c.bucket.failedCondition(to.key, "", to.expected)
 	case to.Lock != client.ObjectLock{}:
 		return c.explainLock(err)
 	}
@@ -124,7 +93,7 @@ func (c *call) store(body *content) error {
 	if err := cmp.Or(bad, worse); err != nil {
 		return err
 	}
-	to, err := c.prepare(lock)
+	to, err := c.prepare(lock, c.conditions())
 	if err != nil {
 		return err
 	}

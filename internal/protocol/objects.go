@@ -36,11 +36,12 @@ type DeleteObjectRequest struct {
 // UpdateObjectRequest is the body of POST /object. The answer is an ObjectReply.
 type UpdateObjectRequest struct {
 	ObjectRef
-	Set       dfs.Attributes `json:"set,omitempty"`
-	Remove    []string       `json:"remove,omitempty" dfs:"max=256"`
-	Retention *dfs.Retention `json:"retention,omitempty"` // {} removes it
-	Hold      *bool          `json:"hold,omitempty"`
-	Bypass    bool           `json:"bypass_governance,omitempty"`
+	Set       dfs.Attributes   `json:"set,omitempty"`
+	Remove    []string         `json:"remove,omitempty" dfs:"max=256"`
+	Retention *dfs.Retention   `json:"retention,omitempty"` // {} removes it
+	Hold      *bool            `json:"hold,omitempty"`
+	Bypass    bool             `json:"bypass_governance,omitempty"`
+	Match     *dfs.ObjectMatch `json:"match,omitempty"` // from level 12 on
 }
 
 // ObjectReply names the version that was changed or deleted, or the delete marker that was made.

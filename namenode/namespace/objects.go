@@ -82,7 +82,7 @@ func (n *Namespace) updateObjectCommand(p *parser, r *protocol.UpdateObjectReque
 	}
 	return &fsm.UpdateObject{
 		ObjectRef: p.object(r.ObjectRef), Set: r.Set, Remove: p.names("the name of an attribute", r.Remove),
-		Retention: r.Retention, Hold: r.Hold, Release: n.release(r.Bypass),
+		Retention: r.Retention, Hold: r.Hold, Release: n.release(r.Bypass), Match: r.Match,
 	}
 }
 
