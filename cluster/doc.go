@@ -31,11 +31,11 @@
 //	identity           which process acts as each member              identity.go
 //	electionTimeouts   raft's timeouts and their backoff              elections.go
 //	fitnessWatch       whether each member could lead                 fitness.go
-//	leadership         the current reign, leadership transfer         lead.go, transfer.go, writegate.go
+//	leadership         the current reign, leadership transfer         lead.go, transfer.go, successors.go, writegate.go
 //	leaderLease        when a leader steps down                       silence.go
 //	readIndex          leadership confirmation for reads              read.go
 //	succession         a leader that is not fit hands over            succession.go
-//	snapshotter        when a snapshot is taken                       snapshot.go
+//	snapshotter        when a snapshot is taken                       snapshot.go, lostsnapshot.go
 //	membershipChanges  join, remove, promote, readdress               members.go, promote.go
 //
 // # Lock order

@@ -35,6 +35,7 @@ type fitnessWatch struct {
 
 	mu      sync.Mutex
 	reached map[raft.ServerID]sighting // those whose last probe succeeded
+	limits  map[raft.ServerID]int64    // the StateLimit that each has reported last, also if it is down now
 	marks   [settleMarks]uint64        // the applied index in each of the last seconds, the oldest first
 }
 
@@ -88,6 +89,10 @@ func (w *fitnessWatch) notReachedSince(since time.Time) (due []raft.Server) {
 		_, listed := group.find(id)
 		return !listed
 	})
+	maps.DeleteFunc(w.limits, func(id raft.ServerID, _ int64) bool {
+		_, listed := group.find(id)
+		return !listed
+	})
 	for _, s := range group.servers {
 		if s.ID != raft.ServerID(w.state.id) && !w.reached[s.ID].at.After(since) {
 			due = append(due, s)
@@ -105,6 +110,7 @@ func (w *fitnessWatch) probe(ctx context.Context, servers []raft.Server) []raftp
 			began := time.Now()
 			info, err := w.port.Probe(ctx, string(s.Address), dfs.NodeID(s.ID))
 			answers[i] = raftport.Answer{Info: info, Err: err}
+			w.noteLimit(info)
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			switch {
@@ -119,6 +125,33 @@ func (w *fitnessWatch) probe(ctx context.Context, servers []raft.Server) []raftp
 	return answers
 }
 
+// noteLimit takes the response of a member to a probe or to a new Raft connection. So a leader knows
+// of a follower's new limit before that follower has acknowledged an entry.
+func (w *fitnessWatch) noteLimit(info member.Info) {
+	if info.Facts == nil || info.Facts.StateLimit <= 0 {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.limits[raft.ServerID(info.ID)] = info.Facts.StateLimit
+}
+
+// StateLimit returns how many bytes of memory a majority of the voters has for the state, and the
+// voters that set this limit. It waits for no other member.
+func (w *fitnessWatch) StateLimit() (limit int64, setBy []string) {
+	_, own := w.memory()
+	known := map[string]int64{string(w.state.id): own}
+	others := w.state.otherVoters("")
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, s := range others {
+		if limit, reported := w.limits[s.ID]; reported {
+			known[string(s.ID)] = limit
+		}
+	}
+	return fitness.MajorityLimit(known, len(others)+1)
+}
+
 // followers returns the other voters that have just responded to this node as their leader.
 func (w *fitnessWatch) followers() []raft.Server {
 	return slices.DeleteFunc(w.state.otherVoters(""), func(s raft.Server) bool {
@@ -129,6 +162,7 @@ func (w *fitnessWatch) followers() []raft.Server {
 // needs returns what this leader asks of a member.
 func (w *fitnessWatch) needs() fitness.Needs {
 	needs := fitness.Needs{Voters: []string{string(w.state.id)}}
+	needs.StateLimit, _ = w.StateLimit()
 	needs.Include(w.Facts())
 	followers := w.followers()
 	w.mu.Lock()
@@ -144,20 +178,27 @@ func (w *fitnessWatch) needs() fitness.Needs {
 func (w *fitnessWatch) ownLack() string {
 	needs := w.needs()
 	needs.Voters = nil
-	return needs.Explain(fitness.Member{Full: w.dir.Full(), Facts: w.Facts()})
+	return needs.Explain(w.itself())
 }
 
-// hasSuccessor tells whether another voter had the memory and the space to lead when it last responded.
-// What it said of its progress and its links may be outdated.
+func (w *fitnessWatch) itself() fitness.Member {
+	return fitness.Member{Full: w.dir.Full(), Facts: w.Facts()}
+}
+
+// ownGrade says how well this leader serves.
+func (w *fitnessWatch) ownGrade() fitness.Grade { return w.needs().Grade(w.itself()) }
+
+// hasSuccessor tells whether another voter had a higher grade than this leader when it last responded.
+// What it said of its progress may be outdated.
 func (w *fitnessWatch) hasSuccessor() bool {
+	own := w.ownGrade()
 	needs, followers := w.needs(), w.followers()
 	needs.Applied = 0
-	needs.Voters = nil
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.ContainsFunc(followers, func(s raft.Server) bool {
 		seen, reached := w.reached[s.ID]
-		return reached && needs.Lack(judged(seen.info)) == fitness.Nothing
+		return reached && needs.Grade(judged(seen.info)) > own
 	})
 }
 

@@ -77,15 +77,110 @@ func TestAMemberThatIsElectedWhileItReplaysHandsOver(t *testing.T) {
 func TestALeaderWithTooLittleMemoryHandsOver(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		var shrunk atomic.Bool
-		nodes := newGroup(t, 3, smallWhen(func(id dfs.NodeID) bool { return shrunk.Load() && id != "nn3" }))
+		nodes := newGroup(t, 3, smallWhen(func(id dfs.NodeID) bool { return shrunk.Load() && id == "nn1" }))
 		makeLeader(t, nodes, nodes[0])
 		time.Sleep(2 * linkLife)
 		shrunk.Store(true)
 		if !nodes[0].HandsOver() {
 			t.Error("the leader does not know at once that it will hand over")
 		}
-		virtual.Eventually(t, "the large member leads", nodes[2].IsLeader)
-		wantRefusal(t, nodes[2].Transfer(testContext(t), ""), "nn2 cannot become the leader: it has 64.0 MiB of memory")
+		virtual.Eventually(t, "a large member leads", func() bool { return nodes[1].IsLeader() || nodes[2].IsLeader() })
+		wantRefusal(t, leaderOf(t, nodes...).Transfer(testContext(t), "nn1"), "nn1 cannot become the leader: it has 64.0 MiB of memory")
+	})
+}
+
+func TestTheLimitOfTheStateFollowsTheMajority(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		var shrunk atomic.Bool
+		nodes := newGroup(t, 3, smallWhen(func(id dfs.NodeID) bool { return id == "nn2" || id == "nn3" && shrunk.Load() }))
+		makeLeader(t, nodes, nodes[0])
+		want := func(when string, limit int64, setBy string) {
+			t.Helper()
+			if got, voters := nodes[0].StateLimit(); got != limit || strings.Join(voters, " ") != setBy {
+				t.Errorf("%s: the limit is %d, set by %v", when, got, voters)
+			}
+		}
+		time.Sleep(2 * linkLife)
+		want("two are large", 1<<30, "nn1 nn3")
+		nodes[2].stop()
+		time.Sleep(2 * linkLife)
+		want("a large one is down", 1<<30, "nn1 nn3")
+
+		shrunk.Store(true)
+		nodes[2].start()
+		apply(t, nodes, "a")
+		awaitEntry(t, nodes[2], "a")
+		want("it has returned with less", 64<<20, "nn2 nn3")
+		makeLeader(t, nodes, nodes[1])
+		if time.Sleep(time.Minute); !nodes[1].IsLeader() {
+			t.Error("a member with the memory of the majority has handed over")
+		}
+	})
+}
+
+func TestCutLinksOrderTheSuccessorsAndBarNone(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		nodes := newGroup(t, 5)
+		makeLeader(t, nodes, nodes[0])
+		memnet.For(t).Cut("nn2", "nn3")
+		time.Sleep(3 * linkLife)
+		if err := nodes[0].Transfer(testContext(t), ""); err != nil {
+			t.Fatal(err)
+		}
+		virtual.Eventually(t, "the first member with all links leads", nodes[3].IsLeader)
+		if err := nodes[3].Transfer(testContext(t), "nn2"); err != nil {
+			t.Fatal(err)
+		}
+		virtual.Eventually(t, "nn2 leads", nodes[1].IsLeader)
+	})
+}
+
+// withoutSpaceForSnapshots returns a group in which only nn1, the leader, has space for a snapshot,
+// until its disk is full.
+func withoutSpaceForSnapshots(t *testing.T) (nodes []*node, full *atomic.Bool) {
+	full = new(atomic.Bool)
+	nodes = newGroup(t, 3, func(cfg *Config) {
+		isFirst := cfg.ID == "nn1"
+		cfg.freeBytes = func(string) (int64, error) {
+			switch {
+			case !isFirst:
+				return 100 << 20, nil
+			case full.Load():
+				return 0, nil
+			}
+			return 1 << 40, nil
+		}
+	})
+	makeLeader(t, nodes, nodes[0])
+	for _, n := range nodes {
+		n.Group.machine.growth.loaded(1<<30, time.Second)
+	}
+	time.Sleep(2 * linkLife)
+	wantRefusal(t, nodes[0].Transfer(testContext(t), ""), "for two snapshots")
+	return nodes, full
+}
+
+func TestAFullLeaderHandsOverToAMemberThatIsUnfitAndServes(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		nodes, full := withoutSpaceForSnapshots(t)
+		full.Store(true)
+		virtual.Eventually(t, "another member leads", func() bool { return nodes[1].IsLeader() || nodes[2].IsLeader() })
+		term := leaderOf(t, nodes...).Term()
+		time.Sleep(3 * handoverPeriod)
+		if leader := leaderOf(t, nodes...); leader.Term() != term || leader.Room() != nil {
+			t.Errorf("the term has gone from %d to %d, and the leader says: %v", term, leader.Term(), leader.Room())
+		}
+	})
+}
+
+func TestALeaderThatCannotServeYieldsToAnUnfitMember(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		nodes, _ := withoutSpaceForSnapshots(t)
+		term := nodes[0].Term()
+		if err := nodes[0].Yield(testContext(t)); err != nil {
+			t.Fatal(err)
+		}
+		virtual.Eventually(t, "nn2 has got the leadership", func() bool { return nodes[1].WasHandedOver(term + 1) })
 	})
 }
 

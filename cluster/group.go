@@ -44,6 +44,7 @@ type Group struct {
 	formation *formation
 	timeouts  *electionTimeouts
 	machine   *stateMachine
+	snapshots sentSnapshots
 
 	closeOnce sync.Once
 	closeErr  error
@@ -90,6 +91,7 @@ func (g *Group) open(ctx context.Context) error {
 	view := g.newView()
 	refused := &refusals{life: g.lifecycle, report: g.cfg.Refused}
 	view.Contradicted, view.DoubtsLeader = refused.note, g.cfg.DoubtsLeader
+	view.Connected = func(peer member.Info) { g.noteLimit(peer) }
 	if g.cfg.NewLeader != nil {
 		view.NewLeader = func() { g.cfg.NewLeader(g.LastCommitted()) }
 	}
@@ -106,7 +108,7 @@ func (g *Group) open(ctx context.Context) error {
 	g.machine = machine
 	g.fitnessWatch = &fitnessWatch{
 		state: g.raftState, dir: g.dir, machine: machine, memory: g.cfg.Memory, port: g.port, transport: g.transport,
-		reached: make(map[raft.ServerID]sighting),
+		reached: make(map[raft.ServerID]sighting), limits: make(map[raft.ServerID]int64),
 	}
 	notify := make(chan bool, notifyBuffer)
 	if err := g.openRaft(machine, notify); err != nil {
@@ -157,8 +159,9 @@ func (g *Group) committedEarly() bool {
 func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) (err error) {
 	defer raftdir.DamageAsError(&err)()
 	transport := newPatientTransport(g.ctx, g.transport)
+	g.snapshots = sentSnapshots{SnapshotStore: g.dir.Snapshots, leads: g.leads, expected: g.askRaft(lastSnapshot), unreadable: make(chan error, 1)}
 	machine.loading = g.cfg.Loading
-	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, countingTerms{g.dir.Store, g.timeouts}, g.dir.Snapshots, transport)
+	r, err := newRaft(g.cfg.raftConfig(notify), machine, g.dir.Log, countingTerms{g.dir.Store, g.timeouts}, g.snapshots, transport)
 	machine.loading = nil // no leader's snapshot arrives before the port is served
 	if err == nil && g.dir.Broken() {
 		err = dfs.Errorf(dfs.Internal, "the Raft log failed while it was read")
@@ -202,7 +205,10 @@ func (g *Group) compose(view *raftport.View, machine *stateMachine) {
 	g.leaderLease = &leaderLease{state: state, raft: g.raft, transport: g.transport, length: c.Timing.LeaderLease, logger: quiet(c.Logger, c.closing)}
 	g.readIndex = newReadIndex(c.ID, life, g.leadership, g.raft, g.transport)
 	g.succession = &succession{state: state, leader: g.leadership, fitness: g.fitnessWatch, dir: g.dir, logger: c.Logger, beforeHandOver: c.beforeHandOver}
-	g.snapshotter = &snapshotter{life: life, raft: g.raft, dir: g.dir, growth: &machine.growth, threshold: c.SnapshotThreshold, interval: c.SnapshotInterval}
+	g.snapshotter = &snapshotter{
+		life: life, raft: g.raft, dir: g.dir, growth: &machine.growth, threshold: c.SnapshotThreshold, interval: c.SnapshotInterval,
+		unreadable: g.snapshots.unreadable, logger: c.Logger,
+	}
 	g.membershipChanges = &membershipChanges{
 		state: state, leader: g.leadership, reads: g.readIndex, identity: g.identity, space: g.succession, fitness: g.fitnessWatch,
 		raft: g.raft, port: g.port, transport: g.transport, dir: g.dir, machine: machine,
@@ -226,6 +232,7 @@ func (g *Group) start(notify <-chan bool) {
 		g.tasks.Go(func() { g.findMoved(g.cfg.MovedTo) })
 	}
 	g.tasks.Go(func() { g.takeSnapshots(g.ctx) })
+	g.tasks.Go(func() { g.replaceLostSnapshots(g.ctx) })
 	g.formation.port, g.formation.raft = g.port, g.raft
 	g.port.Serve()
 	g.tasks.Go(func() {

@@ -137,7 +137,7 @@ func (l *leadership) rule(r *reign, d duties) {
 // if no successor can be found.
 func (l *leadership) giveWay(r *reign) bool {
 	term := termLed(l.raft)
-	err := l.Transfer(r.ctx, "")
+	err := l.Yield(r.ctx)
 	if err == nil || r.ctx.Err() != nil || dfs.CodeOf(err) == dfs.NotLeader {
 		return true
 	}

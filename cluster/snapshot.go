@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/cluster/raftdir"
@@ -45,12 +46,14 @@ type Disk struct {
 
 // snapshotter owns the decision when to take a snapshot, and knows whether one is overdue.
 type snapshotter struct {
-	life      *lifecycle
-	raft      *raft.Raft
-	dir       *raftdir.Dir
-	growth    *logGrowth
-	threshold uint64 // entries; 0 to go by time
-	interval  time.Duration
+	life       *lifecycle
+	raft       *raft.Raft
+	dir        *raftdir.Dir
+	growth     *logGrowth
+	threshold  uint64 // entries; 0 to go by time
+	interval   time.Duration
+	unreadable <-chan error // of sentSnapshots
+	logger     hclog.Logger
 
 	mu    sync.Mutex
 	after uint64    // the index of the last snapshot; guarded by mu
@@ -80,11 +83,17 @@ func (b backlog) due(threshold uint64) bool {
 }
 
 func (s *snapshotter) backlog() backlog {
-	last, _ := strconv.ParseUint(s.raft.Stats()["last_snapshot_index"], 10, 64) // Raft has formatted it
+	last := lastSnapshot(s.raft)
 	b := s.growth.sinceSnapshot()
 	b.after = last
 	b.entries = max(s.raft.AppliedIndex(), last) - last
 	return b
+}
+
+// lastSnapshot returns the index of the snapshot that raft has last written or installed.
+func lastSnapshot(r *raft.Raft) uint64 {
+	index, _ := strconv.ParseUint(r.Stats()["last_snapshot_index"], 10, 64) // Raft has formatted it
+	return index
 }
 
 // takeSnapshots runs until ctx ends. Its random waits keep the members from all
@@ -93,6 +102,27 @@ func (s *snapshotter) takeSnapshots(ctx context.Context) {
 	for dfs.Sleep(ctx, s.interval+rand.N(s.interval)) == nil {
 		if s.backlog().due(s.threshold) {
 			_ = s.life.await(ctx, func() raft.Future { return s.raft.Snapshot() }) // raft logs a failure
+		}
+	}
+}
+
+// replaceLostSnapshots runs until ctx ends. It pauses after each attempt, so that a disk which damages
+// every snapshot, or has no space for one, is not kept busy.
+func (s *snapshotter) replaceLostSnapshots(ctx context.Context) {
+	for {
+		select {
+		case cause := <-s.unreadable:
+			s.logger.Error("a member needs the newest Raft snapshot, which cannot be read, so a new one is written; check the disk of the meta-dir", "error", cause)
+		case <-ctx.Done():
+			return
+		}
+		_ = s.life.await(ctx, func() raft.Future { return s.raft.Snapshot() }) // raft logs a failure
+		if dfs.Sleep(ctx, s.interval) != nil {
+			return
+		}
+		select {
+		case <-s.unreadable: // it may be about the replaced one; if not, raft's next attempt reports it again
+		default:
 		}
 	}
 }

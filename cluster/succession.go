@@ -8,6 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/fitness"
 )
 
 const (
@@ -40,8 +41,8 @@ func (s *succession) Room() error {
 	return dfs.Errorf(dfs.Unavailable, "the disk of NameNode %s is full; another will lead in a moment", s.state.id)
 }
 
-// HandsOver tells whether this leader is not fit while another voter is, which will lead in a moment.
-func (s *succession) HandsOver() bool { return s.fitness.ownLack() != "" && s.fitness.hasSuccessor() }
+// HandsOver tells whether another voter would serve better than this leader, and will lead in a moment.
+func (s *succession) HandsOver() bool { return s.fitness.hasSuccessor() }
 
 // watchSelf runs until ctx ends.
 func (s *succession) watchSelf(ctx context.Context) {
@@ -85,12 +86,12 @@ func (s *succession) lookForRoom() (freed bool) {
 	return before && !now
 }
 
-// handOver lets whoever is fit for it lead.
+// handOver lets a voter lead that has a higher grade, so that no two keep handing over to each other.
 func (s *succession) handOver(ctx context.Context) error {
 	if s.beforeHandOver != nil {
 		if err := s.beforeHandOver(); err != nil {
 			return err
 		}
 	}
-	return s.leader.Transfer(ctx, "")
+	return s.leader.transfer(ctx, "", min(s.fitness.ownGrade()+1, fitness.Fit))
 }

@@ -1,12 +1,8 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,12 +14,11 @@ import (
 const (
 	catchUpTimeout = 2 * time.Second        // for the target of a transfer, while writes go on
 	drainTimeout   = 200 * time.Millisecond // for the writes in flight; a stalled state machine never finishes them
-	fitnessPoll    = 100 * time.Millisecond
 	transferPoll   = 2 * time.Millisecond
 )
 
-// Transfer hands the leadership to another voter, which must be fit. When id is empty, it tries the
-// fit ones in turn, the most up-to-date first. It returns nil when this node no longer leads.
+// Transfer hands the leadership to another voter, which must be fit but for its links. When id is
+// empty, it tries all such voters in turn, the best first. It returns nil when this node no longer leads.
 //
 // Writes are paused only once the target has responded and caught up, and then for about
 // two election timeouts at most.
@@ -32,6 +27,17 @@ const (
 // the target hangs, and after an interruption it may do so in all later terms
 // (hashicorp/raft#696).
 func (l *leadership) Transfer(ctx context.Context, id dfs.NodeID) error {
+	return l.transfer(ctx, id, fitness.Fit)
+}
+
+// Yield is Transfer for a leader that cannot serve. Any successor is better than that, so it tries
+// every voter that responds, the best first.
+func (l *leadership) Yield(ctx context.Context) error {
+	return l.transfer(ctx, "", fitness.CannotServe)
+}
+
+// transfer tries the candidates that have at least this grade.
+func (l *leadership) transfer(ctx context.Context, id dfs.NodeID, least fitness.Grade) error {
 	term := termLed(l.raft)
 	if term == 0 {
 		return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
@@ -43,9 +49,9 @@ func (l *leadership) Transfer(ctx context.Context, id dfs.NodeID) error {
 	if err != nil {
 		return err
 	}
-	targets, err := l.awaitFit(ctx, term, candidates)
+	targets, err := l.awaitSuccessors(ctx, term, candidates, least)
 	for _, target := range targets {
-		if err = l.transferTo(ctx, term, target); err == nil || termLed(l.raft) != term {
+		if err = l.transferTo(ctx, term, target.server); err == nil || termLed(l.raft) != term {
 			return err
 		}
 	}
@@ -80,82 +86,6 @@ func (l *leadership) transferTo(ctx context.Context, term uint64, target raft.Se
 		return dfs.Errorf(dfs.Unavailable, "%s did not take over the leadership; try again%w", target.ID, dfs.Private(err, ""))
 	}
 	return nil
-}
-
-// candidates returns the voter id, or all other voters when id is empty. The list begins
-// behind this node, so that members which keep handing over reach every voter in turn.
-func (l *leadership) candidates(id dfs.NodeID) ([]raft.Server, error) {
-	var before, behind []raft.Server
-	for _, voter := range l.state.otherVoters("") {
-		switch {
-		case id != "" && voter.ID != raft.ServerID(id):
-		case voter.ID < raft.ServerID(l.state.id):
-			before = append(before, voter)
-		default:
-			behind = append(behind, voter)
-		}
-	}
-	byID := func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) }
-	slices.SortFunc(before, byID)
-	slices.SortFunc(behind, byID)
-	candidates := append(behind, before...)
-	switch {
-	case len(candidates) > 0:
-		return candidates, nil
-	case id != "":
-		return nil, dfs.Errorf(dfs.NotFound, "%s is not a voting member of the Raft group", id)
-	}
-	return nil, dfs.Errorf(dfs.Unavailable, "there is no other voting member that could become the leader")
-}
-
-// awaitFit returns the candidates that are fit, the best first. While there is none, it waits a
-// little for those that lack only what passes by itself, as after a start.
-func (l *leadership) awaitFit(ctx context.Context, term uint64, candidates []raft.Server) ([]raft.Server, error) {
-	for deadline := time.Now().Add(catchUpTimeout); ; {
-		fit, passing, refusal := l.judge(ctx, candidates)
-		if len(fit) > 0 {
-			return fit, nil
-		}
-		if !passing || time.Now().After(deadline) || termLed(l.raft) != term || dfs.Sleep(ctx, fitnessPoll) != nil {
-			return nil, refusal
-		}
-	}
-}
-
-// judge asks the candidates once. Refusal says what the others than the fit ones lack.
-func (l *leadership) judge(ctx context.Context, candidates []raft.Server) (fit []raft.Server, passing bool, refusal error) {
-	answers := l.fitness.probe(ctx, candidates)
-	needs := l.fitness.needs()
-	applied := make(map[raft.ServerID]uint64)
-	var reasons []string
-	var silence error
-	for i, answer := range answers {
-		id, member := candidates[i].ID, judged(answer.Info)
-		switch lack := needs.Lack(member); {
-		case answer.Err != nil:
-			silence = answer.Err
-			reasons = append(reasons, fmt.Sprintf("%s cannot become the leader: it is not reachable", id))
-		case lack != fitness.Nothing:
-			passing = passing || lack == fitness.Progress || lack == fitness.Link
-			reasons = append(reasons, fmt.Sprintf("%s cannot become the leader: %s", id, needs.Explain(member)))
-		case member.Facts == nil:
-			fit = append(fit, candidates[i])
-			applied[id] = answer.Info.AppliedIndex
-		default:
-			fit = append(fit, candidates[i])
-			applied[id] = member.Facts.Applied
-		}
-	}
-	slices.SortStableFunc(fit, func(a, b raft.Server) int { return cmp.Compare(applied[b.ID], applied[a.ID]) })
-	switch why := strings.Join(reasons, "; "); {
-	case silence != nil:
-		refusal = dfs.Errorf(dfs.Unavailable, "%s%w", why, dfs.Private(silence, ""))
-	case passing:
-		refusal = dfs.Errorf(dfs.Unavailable, "%s", why)
-	default:
-		refusal = dfs.Errorf(dfs.Conflict, "%s", why)
-	}
-	return fit, passing, refusal
 }
 
 // handOver has target stand for election with the whole log, and waits until that has
@@ -208,7 +138,7 @@ func (l *leadership) resign(ctx context.Context, timeout time.Duration) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := l.Transfer(ctx, ""); err != nil && dfs.CodeOf(err) != dfs.NotLeader {
+	if err := l.Yield(ctx); err != nil && dfs.CodeOf(err) != dfs.NotLeader {
 		l.logger.Warn("stopping without transferring leadership", "error", err)
 	}
 }

@@ -12,20 +12,22 @@ import (
 // newView returns what the Raft port knows of this node. Raft may not run yet, and
 // then says nothing.
 func (g *Group) newView() *raftport.View {
-	ask := func(number func(*raft.Raft) uint64) func() uint64 {
-		return func() uint64 {
-			if r := g.running.Load(); r != nil {
-				return number(r)
-			}
-			return 0
-		}
-	}
 	return &raftport.View{
 		ID: g.cfg.ID, Self: g.introduction, Members: g.servers,
-		Term: g.currentTerm, TermLed: ask(termLed), Leader: g.leaderID,
-		Committed: ask((*raft.Raft).CommitIndex), Last: ask((*raft.Raft).LastIndex), EntryTerm: g.dir.Log.Term,
+		Term: g.currentTerm, TermLed: g.askRaft(termLed), Leader: g.leaderID,
+		Committed: g.askRaft((*raft.Raft).CommitIndex), Last: g.askRaft((*raft.Raft).LastIndex), EntryTerm: g.dir.Log.Term,
 		Proven: g.provenCommitted, Preserved: g.Preserved,
 		Known: g.cfg.Known, CheckEntry: g.cfg.CheckEntry, AwaitDurable: g.dir.Store.AwaitDurable,
+	}
+}
+
+// askRaft returns a question whose answer is 0 until raft runs.
+func (g *Group) askRaft(number func(*raft.Raft) uint64) func() uint64 {
+	return func() uint64 {
+		if r := g.running.Load(); r != nil {
+			return number(r)
+		}
+		return 0
 	}
 }
 

@@ -15,7 +15,7 @@ type Fitness struct {
 	Applied       uint64   `json:"applied_index"`  // of the last log entry that has changed its state
 	Settled       uint64   `json:"settled_index"`  // the same, two to three seconds ago; all members should have come that far
 	StateBytes    int64    `json:"state_bytes"`    // of memory that its namespace takes
-	StateLimit    int64    `json:"state_limit"`    // at which it refuses writes as the leader; 0 if unknown
+	StateLimit    int64    `json:"state_limit"`    // of memory that it has for the namespace; 0 if unknown
 	SnapshotBytes int64    `json:"snapshot_bytes"` // of its last Raft snapshot
 	Free          int64    `json:"free"`           // on the disk of its meta-dir; 0 if unknown
 	Reaches       []string `json:"reaches"`        // the other members whose Raft ports have responded to it in the last seconds
@@ -41,6 +41,11 @@ func (s *Status) follows(n *NameNode) bool {
 
 // needs returns what the group asks of a member once these NameNodes have stopped.
 func (s *Status) needs(stopping []string) (needs fitness.Needs) {
+	for _, l := range s.Limits {
+		if l.Name == NamespaceMemory {
+			needs.StateLimit = l.Max
+		}
+	}
 	for i := range s.NameNodes {
 		n := &s.NameNodes[i]
 		if n.Role == "nonvoter" || !s.follows(n) || n.Conflict {

@@ -7,6 +7,7 @@ import (
 
 // reporting makes all NameNodes report that they are fit.
 func reporting(s *Status) {
+	s.Limits = []Limit{{Name: NamespaceMemory, Used: 70 << 20, Max: 1 << 30}}
 	for i := range s.NameNodes {
 		s.NameNodes[i].Fitness = &Fitness{
 			Applied: 100, Settled: 90, StateBytes: 70 << 20, StateLimit: 1 << 30, SnapshotBytes: 300 << 20, Free: 1 << 40, Reaches: []string{"nn1", "nn2", "nn3"},
@@ -25,9 +26,9 @@ func TestOnlyFitVotersCount(t *testing.T) {
 		"replay":      {func(f, _ *Fitness) { f.Applied = 89 }, Repairing, "up to entry 89 of 90", "nn2"},
 		"memory":      {func(f, _ *Fitness) { f.StateLimit = 64 << 20 }, AtRisk, "64.0 MiB of memory", "nn2"},
 		"space":       {func(f, _ *Fitness) { f.Free = 500 << 20 }, AtRisk, "608.0 MiB for two snapshots", "nn2"},
-		"two are small": {func(second, third *Fitness) {
-			second.StateLimit = 64 << 20
-			third.StateLimit = 64 << 20
+		"two lack space": {func(second, third *Fitness) {
+			second.Free = 500 << 20
+			third.Free = 500 << 20
 		}, AtRisk, "nn3 does not count", "nn2 nn3"},
 		"a cut link": {func(second, third *Fitness) {
 			second.Reaches = []string{"nn1"}

@@ -16,6 +16,7 @@ const (
 )
 
 // NamespaceMemory names the Limit, in bytes, at which the leader refuses all that adds metadata.
+// It is the memory that a majority of the voters has.
 const NamespaceMemory = "namespace_memory"
 
 // Percentages of a limit.
@@ -82,8 +83,11 @@ func (j *judge) memory(l Limit, cause Cause, state State) {
 	if cause == LimitReached {
 		reason = fmt.Sprintf("The namespace is full: it takes all its %s of memory, and writes fail.", Size(l.Max))
 	}
+	if len(j.MemoryLimitSetBy) > 0 {
+		reason += fmt.Sprintf(" The memory of %s sets the limit.", listed(j.MemoryLimitSetBy))
+	}
 	j.add(cause, state, l.Name, reason, j.withChunkSize("Delete files, versions or snapshots, and run `dfs trash empty --all`.",
-		j.either("Or raise memory under namenode in the config.yaml of each server, and restart them one at a time.", "Or raise -memory of each NameNode, and restart them one at a time."))...)
+		j.either("Or raise memory under namenode in the config.yaml of those servers, and restart them one at a time.", "Or raise -memory of those NameNodes, and restart them one at a time."))...)
 }
 
 // withChunkSize adds to the advice on the namespace's memory, if larger chunks would save much of it.

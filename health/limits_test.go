@@ -21,6 +21,10 @@ func TestLimitsAreAnnouncedBeforeTheyAreReached(t *testing.T) {
 			s.Capacity.RawUsed, s.Capacity.RawFree = 10<<30, 90<<30
 		}, "when the disks are 40 % full"},
 		{LimitNear, AtRisk, filled(NamespaceMemory, 90), "90 B"},
+		{LimitNear, Healthy, func(s *Status) {
+			filled(NamespaceMemory, 75)(s)
+			s.MemoryLimitSetBy = []string{"nn2", "nn3"}
+		}, "The memory of nn2 and nn3 sets the limit."},
 		{LimitReached, AtRisk, filled(NamespaceMemory, 101), "is full"},
 		{LimitNear, Healthy, filled("open_uploads", 99), "99 open uploads"},
 		{LimitReached, AtRisk, filled("keys", 100), "100 keys"},

@@ -68,6 +68,8 @@ type Status struct {
 
 	Limits []Limit `json:"limits,omitempty"`
 
+	MemoryLimitSetBy []string `json:"memory_limit_set_by,omitempty"` // the voters whose memory is the limit NamespaceMemory; empty up to 0.10.0
+
 	SilentMounts []SilentMount `json:"silent_mounts,omitempty"` // up to five; known to the leader only
 
 	BackupLoss BackupLoss `json:"backup_loss,omitzero"`
@@ -167,6 +169,8 @@ type NameNode struct {
 	// Loading says that it has started, and still reads its namespace. Problem then says how far it is,
 	// and of the fields below only Version, Level and ClockOffset are known.
 	Loading bool `json:"loading,omitempty"`
+
+	Incarnation uint64 `json:"incarnation,omitempty"` // counts its starts; 0 while it is not reachable, and up to 0.10.0
 
 	// Of one that is not reachable, these two rule out that it has merely stopped.
 	Unresolved bool   `json:"unresolved,omitempty"` // DNS does not resolve its name

@@ -45,6 +45,8 @@ type Config struct {
 	// Server says that this NameNode is part of 'dfs server'. Once it has led, the cluster stores
 	// files also while it has a single DataNode.
 	Server bool
+	// OwnDataNode is the DataNode in the same process; "" for none.
+	OwnDataNode dfs.NodeID
 	// EncryptTraffic has this NameNode, once it leads, require TLS of all DataNodes for good.
 	EncryptTraffic bool
 	// RequireEncryption has this NameNode, once it leads, refuse plain directories for good.

@@ -62,7 +62,7 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 		Surveys: n.surveys, Down: l.dataNodes.Lost, Forgotten: histories.Forget, AskDataNodes: n.members.AskDataNodes,
 		Timely:   func() bool { return l.clock.Read().Trusted() },
 		Deleting: func(replicas int) { n.metrics.deletes.Add(float64(replicas)) },
-		Examine:  n.examine, MemberBackups: n.memberBackups, StateBytes: n.config.StateBytes, RolledBack: n.overview.RolledBack,
+		Examine:  n.examine, MemberBackups: n.memberBackups, StateLimit: n.stateLimit, RolledBack: n.overview.RolledBack,
 		Assemble: n.assemble, Compacted: func(bytes int64) { n.metrics.compacted.Add(float64(bytes)) },
 		Stat: func(node fsm.Node, ids []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error) {
 			return n.statChunks(node, ids)

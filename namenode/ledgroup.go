@@ -55,7 +55,7 @@ func (g ledGroup) TakeSeat(ctx context.Context) error {
 func (g ledGroup) prober() *contacts.Prober {
 	n := g.n
 	return &contacts.Prober{Options: contacts.Options{
-		ID: n.config.ID, ClusterID: n.clusterID, Itself: n.itself, Read: g.Read,
+		ID: n.config.ID, OwnDataNode: n.config.OwnDataNode, ClusterID: n.clusterID, Itself: n.itself, Read: g.Read,
 		Dialer: n.dialer(), DialRaft: n.dialRaft, Logger: n.logger,
 		SuspectAfter: n.config.SuspectAfter, UnreachableAfter: n.config.UnreachableAfter, MaxWaiting: calls.MaxNodes / 4,
 	}}
@@ -84,6 +84,9 @@ func (g ledGroup) CorrectURL(ctx context.Context, url string) error {
 func (g ledGroup) HandOver(ctx context.Context, to dfs.NodeID) error {
 	now := time.Now()
 	g.n.handedOver.Store(&now)
+	if to == "" {
+		return g.n.group.Yield(ctx)
+	}
 	return g.n.group.Transfer(ctx, to)
 }
 

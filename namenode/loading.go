@@ -117,7 +117,7 @@ func (l *loading) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // respond cannot know who asks, because the keys are not loaded yet. So it tells only the progress,
-// the time and the version.
+// the time, the version and the count of starts.
 func (l *loading) respond(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set(protocol.HeaderNodeID, string(l.config.ID))
 	w.Header().Set(protocol.HeaderAppliedIndex, "0")
@@ -133,7 +133,7 @@ func (l *loading) respond(w http.ResponseWriter, r *http.Request) {
 		body = protocol.BareHealth(true)
 	case r.URL.Path == protocol.MemberStatus.Pattern:
 		// The problem keeps a leader of 0.9.0 from counting on this member.
-		own := health.NameNode{Loading: true, Problem: "it " + l.describe(), Version: dfs.Version, Level: fsm.MaxLevel}
+		own := health.NameNode{Loading: true, Incarnation: l.incarnation.Count, Problem: "it " + l.describe(), Version: dfs.Version, Level: fsm.MaxLevel}
 		body = protocol.MemberStatusReply{NameNode: own, Time: l.config.Now()}
 	default:
 		protocol.WriteError(w, dfs.Errorf(dfs.NotLeader, "NameNode %s %s", l.config.ID, l.describe()))

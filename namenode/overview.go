@@ -15,7 +15,7 @@ func (n *NameNode) newOverview() *overview.Overview {
 		ID: n.config.ID, State: n.proposals, Group: n.members.List, Self: n.vitals, Ask: n.peers.Ask, Now: n.config.Now, Logger: n.logger,
 		Open:  func() bool { return n.guard.Party().Mode.IsOpen() },
 		Load:  func() ([]byte, error) { return n.meta.History(overview.MaxHistoryBytes) },
-		Store: n.meta.SetHistory, StateBytes: n.config.StateBytes,
+		Store: n.meta.SetHistory, StateLimit: n.group.StateLimit,
 		Rotating:      func() bool { return len(n.guard.Keyring().Issuer.Secrets) > 1 },
 		TimeOfDay:     n.guard.Time,
 		LastCommitted: func() protocol.LastCommitted { return n.describeCommitted(n.entryToCompare()) },
@@ -38,7 +38,7 @@ func (n *NameNode) newOverview() *overview.Overview {
 
 // vitals is what this NameNode says of itself.
 func (n *NameNode) vitals() health.NameNode {
-	v := health.NameNode{Reachable: true, Version: dfs.Version, Level: fsm.MaxLevel, Settings: n.config.LocalSettings()}
+	v := health.NameNode{Reachable: true, Incarnation: n.incarnation.Count, Version: dfs.Version, Level: fsm.MaxLevel, Settings: n.config.LocalSettings()}
 	if err := n.progress.standstill(); err != nil {
 		v.Problem = dfs.MessageOf(err)
 		return v // what would be asked may be what stands still

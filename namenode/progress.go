@@ -98,7 +98,7 @@ func (p *progress) yield(ctx context.Context, still error) {
 	waiting, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
 	answer := make(chan error, 1)
-	go func() { answer <- p.group.Transfer(waiting, "") }() // ends with what it may wait for, which may be what stands still
+	go func() { answer <- p.group.Yield(waiting) }() // ends with what it may wait for, which may be what stands still
 	var err error
 	select {
 	case err = <-answer:

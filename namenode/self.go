@@ -64,6 +64,12 @@ func (n *self) memory() (used, limit int64) {
 	return used, n.config.StateBytes
 }
 
+// stateLimit returns at how many bytes of the state this NameNode, as the leader, refuses to let it grow.
+func (n *self) stateLimit() int64 {
+	ofGroup, _ := n.group.StateLimit()
+	return min(ofGroup, n.config.StateBytes)
+}
+
 // alone tells whether this NameNode is the only one with a vote.
 func (n *self) alone() bool {
 	members, err := n.group.Members()

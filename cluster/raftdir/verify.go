@@ -82,6 +82,9 @@ func (v *verifier) Read(p []byte) (int, error) {
 		v.snapshots.noteVerified("")
 		return 0, dfs.Errorf(dfs.Corrupt, "CRC mismatch in %s", v.file.Name())
 	}
+	if err != nil && err != io.EOF {
+		v.snapshots.noteVerified("")
+	}
 	return n, err
 }
 

@@ -34,6 +34,9 @@ func (p *Port) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 		p.NoteRefusal(addr, err)
 		return nil, err
 	}
+	if p.view.Connected != nil {
+		p.view.Connected(w.Info)
+	}
 	return newOutgoing(conn), nil
 }
 

@@ -26,12 +26,14 @@ type View struct {
 	Known      func(id dfs.NodeID) (member.Known, bool)  // what the replicated state says of a member
 	CheckEntry func(data []byte) error                   // whether the state machine can read a command
 
-	// These five may be nil.
+	// These six may be nil.
 	Proven       func() uint64 // is Committed, with what is known from before a restart
 	Contradicted func(error)   // is told when the present leader contradicts a committed entry
 	Preserved    func() bool   // the log must stay as it is, so all messages are refused
 	NewLeader    func()        // is called before the first message of another leader or term is taken
 	DoubtsLeader func() bool   // the leader may be of a history that was rolled back
+
+	Connected func(member.Info) // is told how a member has responded to a new connection for raft
 
 	// AwaitDurable alone may wait: until the entries up to index are durable on this node.
 	// It is nil for a log that stores synchronously.

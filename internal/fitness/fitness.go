@@ -27,7 +27,7 @@ type Member struct {
 type Needs struct {
 	Applied       uint64   // the log index that it must have applied
 	StateBytes    int64    // of memory that the state takes
-	StateLimit    int64    // the largest that any member has
+	StateLimit    int64    // the limit of the group: see MajorityLimit
 	SnapshotBytes int64    // of one snapshot
 	Voters        []string // that run, and that it must reach
 }
@@ -39,7 +39,7 @@ type Lack int
 const (
 	Nothing      Lack = iota
 	LogRoom           // its disk is full
-	Memory            // as the leader, it would refuse writes that another member would take
+	Memory            // as the leader, it would refuse writes that the group has memory for
 	SnapshotRoom      // it could neither receive a snapshot nor write one
 	Progress          // it has not applied what was committed
 	Link              // it does not reach a voter that runs
@@ -53,7 +53,6 @@ func (n *Needs) Include(f *Facts) {
 	}
 	n.Applied = max(n.Applied, f.Settled)
 	n.StateBytes = max(n.StateBytes, f.StateBytes)
-	n.StateLimit = max(n.StateLimit, f.StateLimit)
 	n.SnapshotBytes = max(n.SnapshotBytes, f.SnapshotBytes)
 }
 
@@ -61,8 +60,8 @@ func (n *Needs) Include(f *Facts) {
 // is received or written.
 func (n Needs) Room() int64 { return 2*n.SnapshotBytes + Headroom }
 
-// Lack is the rule. A namespace that is too large for every member makes none of them unfit, so
-// that a full cluster can still replace a voter, and be restarted with more memory.
+// Lack is the rule. A namespace that has reached the limit of the group makes no member unfit that has
+// that much memory, so that a full cluster can still replace a voter, and be restarted with more memory.
 func (n Needs) Lack(m Member) Lack {
 	f := m.Facts
 	switch {
@@ -70,7 +69,7 @@ func (n Needs) Lack(m Member) Lack {
 		return LogRoom
 	case f == nil:
 		return Nothing
-	case f.StateLimit > 0 && f.StateLimit <= n.StateBytes && f.StateLimit < n.StateLimit:
+	case f.StateLimit > 0 && f.StateLimit <= n.StateBytes && isLess(f.StateLimit, n.StateLimit):
 		return Memory
 	case f.Free > 0 && n.SnapshotBytes > 0 && f.Free < n.Room():
 		return SnapshotRoom
@@ -82,8 +81,11 @@ func (n Needs) Lack(m Member) Lack {
 	return Nothing
 }
 
-// Unreached returns the voters that a member with facts must reach, and does not.
+// Unreached returns the voters that a member must reach, and does not. It returns none for a member without facts.
 func (n Needs) Unreached(m Member) (ids []string) {
+	if m.Facts == nil {
+		return nil
+	}
 	for _, id := range n.Voters {
 		if id != m.ID && !slices.Contains(m.Facts.Reaches, id) {
 			ids = append(ids, id)

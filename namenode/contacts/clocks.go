@@ -2,7 +2,6 @@ package contacts
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -129,15 +128,16 @@ func (f *NameNodes) handOverIfClockIsWrong(members []cluster.Member) {
 	if f.majorityHas(0, members) || time.Since(f.peers.HandedOver()) < handOverPause {
 		return
 	}
+	var successors []dfs.NodeID
 	for _, m := range members {
-		skew, known := f.skewOf(m.ID)
-		if !m.Voter || !known || !f.majorityHas(skew, members) {
-			continue
+		if skew, known := f.skewOf(m.ID); m.Voter && known && f.majorityHas(skew, members) {
+			successors = append(successors, m.ID)
 		}
-		f.Logger.Error("most NameNodes have another time than this one, so leadership is being transferred; synchronize this machine's clock", "to", m.ID, "problem", clockProblem(skew, f.ID))
-		if err := f.peers.HandOver(f.ctx, m.ID); err != nil && !errors.Is(err, context.Canceled) {
-			f.Logger.Warn("leadership could not be transferred", "to", m.ID, "error", err)
-		}
+	}
+	if len(successors) == 0 {
 		return
 	}
+	skew, _ := f.skewOf(successors[0])
+	f.Logger.Error("most NameNodes have another time than this one, so leadership is being transferred; synchronize this machine's clock", "to", successors[0], "problem", clockProblem(skew, f.ID))
+	f.handOverToOneOf(successors)
 }

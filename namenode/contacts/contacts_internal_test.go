@@ -3,6 +3,7 @@ package contacts
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
@@ -22,6 +24,7 @@ import (
 type fakeNet struct {
 	mu   sync.Mutex
 	gone map[string]bool // "nn1 http://dn1" does not reach it
+	slow bool            // what the leader does not reach takes the connection
 	*fsmtest.Machine
 }
 
@@ -59,7 +62,7 @@ func (f *fakeNet) reaches(who dfs.NodeID, url string) bool {
 
 func (f *fakeNet) Dial(_ context.Context, url string, want probe.Want) (answer probe.Answer, problem probe.Problem) {
 	if !f.reaches("nn1", url) {
-		return answer, protocol.ReachNobody
+		return probe.Answer{Slow: f.slow}, protocol.ReachTimeout
 	}
 	answer.ID = want.ID
 	return answer, ""
@@ -119,10 +122,47 @@ func TestDataNodeCounts(t *testing.T) {
 	})
 }
 
+func TestAStarvedServerKeepsItsOwnDataNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		own          dfs.NodeID
+		slow, counts bool
+		unreached    string // besides the leader's probe
+	}{
+		"its own, without a witness":      {"dn1", true, true, "nn1 http://nn2"},
+		"a witness fails, too":            {"dn1", true, false, "nn2 http://dn1"},
+		"its address takes no connection": {"dn1", false, false, "nn1 http://nn2"},
+		"that of another process":         {"dn2", true, false, "nn1 http://nn2"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFakeNet(t, "dn1")
+			f.slow = c.slow
+			f.cut(true, "nn1 http://dn1", c.unreached)
+			prober := f.prober()
+			prober.OwnDataNode = c.own
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			nodes := NewDataNodes(ctx, prober)
+			go func() { _ = nodes.Run() }() // it ends with ctx
+			claim := Claim{ID: "dn1", URL: "http://dn1", Instance: "dn1", Incarnation: 2}
+			for round := range 6 {
+				err := nodes.Admit(ctx, claim, true, false)
+				shown := health.DataNode{ID: "dn1"}
+				nodes.Describe(&shown)
+				if (err == nil) != c.counts || (shown.Unreachable == "") != c.counts {
+					t.Errorf("%s, round %d: %v; the status says %q", name, round, err, shown.Unreachable)
+				}
+				nodes.Round()
+				time.Sleep(10 * time.Second)
+			}
+		})
+	}
+}
+
 // fakePeers is a group of three whose leader hands over.
 type fakePeers struct {
 	successors []dfs.NodeID
 	last       time.Time
+	refusal    error
 }
 
 func (p *fakePeers) Members() ([]cluster.Member, error) {
@@ -134,7 +174,7 @@ func (p *fakePeers) CorrectURL(context.Context, string) error { return nil }
 func (p *fakePeers) HandedOver() time.Time                    { return p.last }
 func (p *fakePeers) HandOver(_ context.Context, to dfs.NodeID) error {
 	p.successors, p.last = append(p.successors, to), time.Now()
-	return nil
+	return p.refusal
 }
 
 // A leader that no other NameNode reaches hands over to one with a vote, and does not
@@ -156,6 +196,11 @@ func TestUnreachableLeaderHandsOver(t *testing.T) {
 		time.Sleep(handOverPause)
 		if c.LookAround(); len(peers.successors) != 2 {
 			t.Errorf("elected again, it hands over to %v", peers.successors)
+		}
+		time.Sleep(handOverPause)
+		peers.refusal = errors.New("it is not fit")
+		if c.LookAround(); !slices.Equal(peers.successors[2:], []dfs.NodeID{"nn3", ""}) {
+			t.Errorf("without a fit voter, it tries %q", peers.successors[2:])
 		}
 	})
 }

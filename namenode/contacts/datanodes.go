@@ -285,20 +285,20 @@ func (c *DataNodes) Round() {
 	due := c.due()
 	dialling := new(errgroup.Group)
 	dialling.SetLimit(maxDials / 2)
-	lacking := make(map[*contact]probe.Problem)
+	lacking := make(map[*contact]Sightings)
 	for _, k := range due {
 		dialling.Go(func() error {
-			if problem := c.dialOwn(k); problem != "" {
+			if seen := c.dialOwn(k); seen.own != "" {
 				c.mu.Lock()
-				lacking[k] = problem
+				lacking[k] = seen
 				c.mu.Unlock()
 			}
 			return nil
 		})
 	}
 	_ = dialling.Wait() // always nil
-	for k, problem := range lacking {
-		dialling.Go(func() error { c.askAbout(k, problem); return nil })
+	for k, seen := range lacking {
+		dialling.Go(func() error { c.askAbout(k, seen); return nil })
 	}
 	_ = dialling.Wait() // always nil
 }
@@ -333,10 +333,11 @@ func (c *DataNodes) due() (due []*contact) {
 }
 
 // dialOwn makes the leader's own attempt at a DataNode that counts.
-func (c *DataNodes) dialOwn(k *contact) probe.Problem {
-	answer, problem := c.Dial(c.ctx, k.claim.Subject(c.ClusterID()))
+func (c *DataNodes) dialOwn(k *contact) Sightings {
+	subject := k.claim.Subject(c.ClusterID())
+	answer, problem := c.Dial(c.ctx, subject)
 	if c.ctx.Err() != nil {
-		return ""
+		return Sightings{}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -349,15 +350,14 @@ func (c *DataNodes) dialOwn(k *contact) probe.Problem {
 	if problem == "" {
 		k.reached, k.problem = c.running(), ""
 	}
-	return problem
+	return c.sighting(subject, answer, problem)
 }
 
 // askAbout asks witnesses about a DataNode that the leader does not reach, and
 // judges it.
-func (c *DataNodes) askAbout(k *contact, problem probe.Problem) {
+func (c *DataNodes) askAbout(k *contact, seen Sightings) {
 	begun := c.running()
-	seen := Sightings{leader: c.ID, own: problem}
-	seen.reachedBy, seen.deniedBy = c.askWitnesses(c.ctx, k.claim.Subject(c.ClusterID()), 1)
+	seen.confirm(c.askWitnesses(c.ctx, k.claim.Subject(c.ClusterID()), 1))
 	if c.ctx.Err() != nil {
 		return
 	}
@@ -412,8 +412,8 @@ func (c *DataNodes) Complain(from string, ids []dfs.NodeID) {
 		}
 		if k.counts && k.dialing == nil && now.Sub(k.tried) >= hintPause {
 			c.begin(k, func(k *contact) {
-				if problem := c.dialOwn(k); problem != "" {
-					c.askAbout(k, problem)
+				if seen := c.dialOwn(k); seen.own != "" {
+					c.askAbout(k, seen)
 				}
 			})
 		}

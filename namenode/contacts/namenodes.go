@@ -2,7 +2,6 @@ package contacts
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -35,8 +34,8 @@ type Peers interface {
 	GuessedURL() string
 	// CorrectURL has the group know where this NameNode is.
 	CorrectURL(ctx context.Context, url string) error
-	// HandOver gives the leadership to another, because this NameNode is unfit for it;
-	// HandedOver is when it last did.
+	// HandOver gives the leadership to a voter that is fit for it. With an empty ID it tries every
+	// voter, also those that are not. HandedOver is when it last tried.
 	HandOver(ctx context.Context, to dfs.NodeID) error
 	HandedOver() time.Time
 }
@@ -135,22 +134,22 @@ func (f *NameNodes) Joined(id dfs.NodeID, answer probe.Answer) {
 	f.known[id] = fellow{reached: true, incarnation: answer.Incarnation, nonce: answer.Nonce, version: answer.Version, skew: answer.Skew}
 }
 
-// handOverIfUnreachable hands the leadership to a NameNode that is reached when
-// all that can be asked say that they do not reach this one.
+// handOverIfUnreachable hands the leadership over when all that can be asked say that they do not
+// reach this NameNode. It begins with the voters that it reaches itself.
 func (f *NameNodes) handOverIfUnreachable(members []cluster.Member) {
 	if time.Since(f.peers.HandedOver()) < handOverPause {
 		return
 	}
 	self := f.Itself()
 	witnesses := []probe.Witness(nil)
-	var successor dfs.NodeID
+	var successors []dfs.NodeID
 	for _, m := range members {
 		if !f.of(m.ID).reached {
 			continue
 		}
 		witnesses = append(witnesses, probe.Witness{Role: dfs.RoleNameNode, ID: m.ID, URL: f.peers.URLOf(m.ID)})
-		if m.Voter && successor == "" {
-			successor = m.ID
+		if m.Voter {
+			successors = append(successors, m.ID)
 		}
 	}
 	for range 2 { // once may have been a hiccup
@@ -159,12 +158,21 @@ func (f *NameNodes) handOverIfUnreachable(members []cluster.Member) {
 			return
 		}
 	}
-	if f.correctGuess(witnesses, self.URL) || successor == "" {
+	if f.correctGuess(witnesses, self.URL) || len(successors) == 0 {
 		return
 	}
-	f.Logger.Error("no other NameNode reaches this one, so leadership is being transferred; set -advertise to a URL that all NameNodes, DataNodes and clients reach (on a server, --advertise to such a host)", "url", self.URL, "to", successor)
-	if err := f.peers.HandOver(f.ctx, successor); err != nil && !errors.Is(err, context.Canceled) {
-		f.Logger.Warn("leadership could not be transferred", "to", successor, "error", err)
+	f.Logger.Error("no other NameNode reaches this one, so leadership is being transferred; check this machine's firewall, or set -advertise to a URL that all NameNodes, DataNodes and clients reach (on a server, --advertise to such a host)", "url", self.URL)
+	f.handOverToOneOf(append(successors, ""))
+}
+
+// handOverToOneOf tries the successors in turn.
+func (f *NameNodes) handOverToOneOf(successors []dfs.NodeID) {
+	for _, to := range successors {
+		err := f.peers.HandOver(f.ctx, to)
+		if err == nil || f.ctx.Err() != nil {
+			return
+		}
+		f.Logger.Warn("leadership could not be transferred", "error", err)
 	}
 }
 

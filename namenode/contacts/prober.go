@@ -36,6 +36,8 @@ type Options struct {
 	DialRaft  func(ctx context.Context, addr string, want probe.Want) probe.Problem
 	Logger    hclog.Logger
 
+	OwnDataNode dfs.NodeID // in the leader's process; "" for none
+
 	// RunningTime stands still while the leader is stalled; default time.Now.
 	RunningTime func() time.Time
 
@@ -80,9 +82,15 @@ func (p *Prober) Dial(ctx context.Context, s Subject) (probe.Answer, probe.Probl
 // See dials a daemon that is to be let in, and asks witnesses.
 func (p *Prober) See(ctx context.Context, s Subject) (Sightings, probe.Answer) {
 	answer, problem := p.Dial(ctx, s)
-	seen := Sightings{leader: p.ID, own: problem}
-	seen.reachedBy, seen.deniedBy = p.askWitnesses(ctx, s, seen.enough())
+	seen := p.sighting(s, answer, problem)
+	seen.confirm(p.askWitnesses(ctx, s, seen.enough()))
 	return seen, answer
+}
+
+// sighting is what came of the leader's own attempt.
+func (p *Prober) sighting(s Subject, answer probe.Answer, problem probe.Problem) Sightings {
+	isOwn := s.Want.Role == dfs.RoleDataNode && s.Want.ID == p.OwnDataNode
+	return Sightings{leader: p.ID, own: problem, starved: isOwn && answer.Slow}
 }
 
 // askWitnesses asks other daemons to reach the Subject, until enough of them

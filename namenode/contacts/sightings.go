@@ -18,8 +18,19 @@ import (
 type Sightings struct {
 	leader    dfs.NodeID
 	own       probe.Problem // "" when the leader reached it
+	starved   bool          // it is in the leader's process, and was only slow
 	reachedBy []dfs.NodeID
 	deniedBy  []dfs.NodeID
+}
+
+// confirm adds what the witnesses have said. A starved server is both ends of its own probe, so that
+// probe's timeout counts only if a witness fails, too.
+func (s *Sightings) confirm(reachedBy, deniedBy []dfs.NodeID) {
+	s.reachedBy = reachedBy
+	s.deniedBy = deniedBy
+	if s.starved && len(deniedBy) == 0 {
+		s.own = ""
+	}
 }
 
 // Admits tells whether a daemon that is new, or was lost, counts from now on.

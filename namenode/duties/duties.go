@@ -74,6 +74,8 @@ type Options struct {
 	SettingsComplete func() bool
 
 	StateBytes int64 // of memory that the namespace may take; 0 if unknown
+	// StateLimit returns a limit that changes, and takes the place of StateBytes. It may be nil.
+	StateLimit func() int64
 
 	Assemble  Assembler
 	Compacted func(bytes int64) // is told of each chunk that compaction has written; may be nil

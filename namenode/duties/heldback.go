@@ -26,7 +26,7 @@ const (
 // leadership, which is enough to carry it out.
 type HeldBack struct {
 	*group
-	stateBytes int64 // 0 for no limit
+	stateLimit func() int64 // 0 for no limit
 	disks      *Disks
 	downloads  *downloads.Table
 
@@ -47,7 +47,10 @@ type heldCount struct {
 }
 
 func newHeldBack(g *group, o *Options) *HeldBack {
-	h := &HeldBack{group: g, stateBytes: o.StateBytes, disks: new(Disks)}
+	h := &HeldBack{group: g, stateLimit: o.StateLimit, disks: new(Disks)}
+	if h.stateLimit == nil {
+		h.stateLimit = func() int64 { return o.StateBytes }
+	}
 	g.Read(func(s *fsm.State) { h.downloads = downloads.New(s.NextChunk()) })
 	return h
 }
@@ -55,8 +58,8 @@ func newHeldBack(g *group, o *Options) *HeldBack {
 // hold returns what is held back in a state, if a log index is the last that was released.
 func (h *HeldBack) hold(s *fsm.State, released uint64) reclaim.Hold {
 	memoryShare := 0.0
-	if h.stateBytes > 0 {
-		memoryShare = float64(s.Weight()) / float64(h.stateBytes)
+	if limit := h.stateLimit(); limit > 0 {
+		memoryShare = float64(s.Weight()) / float64(limit)
 	}
 	if memoryShare > newestMemoryShare {
 		return reclaim.Hold{}

@@ -122,6 +122,10 @@ func addClockOffset(s *health.Status, seconds float64) {
 
 // readState fills in the totals, and returns the replication in use and the storage policy of the root directory.
 func (o *Overview) readState(s *health.Status) (replication int, policy dfs.StoragePolicy) {
+	stateLimit := o.StateBytes
+	if o.StateLimit != nil {
+		stateLimit, s.MemoryLimitSetBy = o.StateLimit()
+	}
 	o.State.Read(func(state *fsm.State) {
 		names, chunks, uploads := state.Counts()
 		held := state.Held()
@@ -132,7 +136,7 @@ func (o *Overview) readState(s *health.Status) (replication int, policy dfs.Stor
 		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
 		s.Chunks.KeptAside, _ = state.KeptAside()
 		s.BackupLoss = backupLoss(state, s.Time)
-		s.Limits = []health.Limit{{Name: health.NamespaceMemory, Used: state.Weight(), Max: o.stateLimit(s.NameNodes)}}
+		s.Limits = []health.Limit{{Name: health.NamespaceMemory, Used: state.Weight(), Max: stateLimit}}
 		state.Bounds(func(name string, used, limit int) {
 			s.Limits = append(s.Limits, health.Limit{Name: name, Used: int64(used), Max: int64(limit)})
 		})
@@ -152,17 +156,6 @@ func (o *Overview) readState(s *health.Status) (replication int, policy dfs.Stor
 		}
 	})
 	return replication, policy
-}
-
-// stateLimit returns the memory of the largest voter: a leader with less hands over at its own limit.
-func (o *Overview) stateLimit(members []health.NameNode) int64 {
-	limit := o.StateBytes
-	for _, n := range members {
-		if n.Fitness != nil && n.Role != protocol.RoleNonvoter && !n.MetaFull {
-			limit = max(limit, n.Fitness.StateLimit)
-		}
-	}
-	return limit
 }
 
 // averageReplication leaves out the holes of files, which have no replicas.

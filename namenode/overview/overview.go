@@ -68,6 +68,8 @@ type Config struct {
 	TimeOfDay func() time.Time
 
 	StateBytes int64 // of memory that the namespace may take
+	// StateLimit returns a limit that takes the place of StateBytes, and the voters that set it. It may be nil.
+	StateLimit func() (bytes int64, setBy []string)
 }
 
 // Leadership is what only a leader knows.

@@ -43,6 +43,8 @@ type Config struct {
 	Recall func(ctx context.Context, tokens []uint64) error
 	// HandsOver tells whether a NameNode that is fitter than this one is about to lead. It may be nil.
 	HandsOver func() bool
+	// StateLimit returns a limit that changes, and takes the place of StateBytes. It may be nil.
+	StateLimit func() int64
 }
 
 // Proposer is the way of every change into the log, and what has to be known of
@@ -274,6 +276,9 @@ func (p *Proposer) measures() (level uint64, weight int64) {
 // the group hold the same.
 func (p *Proposer) memory(weight int64) error {
 	limit := p.config.StateBytes
+	if p.config.StateLimit != nil {
+		limit = p.config.StateLimit()
+	}
 	if weight < limit {
 		return nil
 	}
@@ -286,7 +291,7 @@ func (p *Proposer) memory(weight int64) error {
 			code = dfs.OverLimit
 		}
 	})
-	return dfs.Errorf(code, "the namespace takes %d MiB of memory, and a NameNode keeps %d MiB for it: delete files, or give all NameNodes more memory", weight>>20, limit>>20)
+	return dfs.Errorf(code, "the namespace takes %d MiB of memory, and a NameNode keeps %d MiB for it: delete files, or give more memory to the NameNodes that 'dfs status' names", weight>>20, limit>>20)
 }
 
 // Remembered returns the answer that the request got before, if any. Command

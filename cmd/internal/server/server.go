@@ -81,6 +81,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	s.reporter = &reporter{dir: s.dir, plan: s.plan, config: s.config, voter: &s.voter, nameNodeID: string(s.record.NameNodeID), voters: s.record.Voters}
 	tlsNames := s.record.TLSNames
 	s.plan.nameNode.TLSNames = func() []string { return slices.Concat(tlsNames, s.config.Addresses()) }
+	s.plan.nameNode.OwnDataNode = s.record.DataNodeID
 	s.plan.nameNode.MembersChanged = s.wake // a lone voter knows no other server until a round has saved the members
 	s.shareAddresses()
 	s.restoreNames()

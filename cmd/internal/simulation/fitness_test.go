@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +39,32 @@ func TestALeaderThatIsOutgrownHandsOverAndRefusesNothing(t *testing.T) {
 		// A spare that is as small is not invited, and the status says why.
 		w.AddServer(small)
 		w.awaitFinding(health.SpareCannotJoin, "s4 could not take a vote: it has 0.5 MiB of memory")
+	})
+}
+
+func TestOneLargeVoterDoesNotRaiseTheLimitOfTheNamespace(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, Server{}, Server{StateBytes: 500_000}, Server{StateBytes: 499_000})
+		w.awaitVoters("s1", "s2", "s3")
+		for _, leader := range []string{"s1", "s2", "s3"} {
+			w.run("admin", "transfer", leader)
+			time.Sleep(time.Second) // the last leader shares its last status for a moment
+			var refusal error
+			for i := 0; i < 12 && refusal == nil; i++ {
+				name := fmt.Sprint("/", leader, "-", i)
+				if _, refusal = w.Dfs("touch", name); refusal == nil {
+					_, refusal = w.Dfs("attr", "set", name, "note", strings.Repeat("x", 60_000))
+				}
+			}
+			if refusal == nil || !strings.Contains(refusal.Error(), "the namespace takes") {
+				t.Fatalf("under %s, the last write ends with %v", leader, refusal)
+			}
+			status := w.awaitFinding(health.LimitReached, "The memory of s2 and s3 sets the limit.")
+			if status.Leader != leader || status.Has(health.NameNodeUnfit) {
+				t.Errorf("%s leads in place of %s, and the findings are %+v", status.Leader, leader, status.Findings)
+			}
+		}
+		w.awaitClaim("s2") // for a restart with more memory
 	})
 }
 

@@ -2,6 +2,8 @@ package probe
 
 import (
 	"context"
+	"errors"
+	"net"
 	"net/http"
 	"time"
 
@@ -39,6 +41,9 @@ type Answer struct {
 	Skew time.Duration
 	// Refuses says that a DataNode with the wanted ID did not accept the dialler's ticket.
 	Refuses bool
+	// Slow says that the problem is a timeout, and that the connection was not what timed out. So the
+	// daemon, or the dialler itself, may only be short of processor time.
+	Slow bool
 }
 
 // Dialer dials daemons.
@@ -59,7 +64,7 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 	asked := d.now()
 	response, err := d.get(ctx, baseURL, want, protocol.Identity)
 	if err != nil {
-		return answer, problemOf(ctx, err)
+		return Answer{Slow: isSlow(ctx, err)}, problemOf(ctx, err)
 	}
 	defer response.Body.Close()
 	switch response.StatusCode {
@@ -75,13 +80,13 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 		}
 		return Answer{Refuses: named}, protocol.ReachAnother
 	case http.StatusTooManyRequests:
-		return answer, protocol.ReachTimeout // somebody is there, but too busy
+		return Answer{Slow: true}, protocol.ReachTimeout // somebody is there, but too busy
 	default:
 		return answer, protocol.ReachAnother
 	}
 	if err := protocol.DecodeJSON(response.Body, protocol.Identity.Answer.Bytes, false, &answer.IdentityReply); err != nil {
 		if ctx.Err() != nil {
-			return Answer{}, protocol.ReachTimeout
+			return Answer{Slow: true}, protocol.ReachTimeout
 		}
 		return Answer{}, protocol.ReachAnother
 	}
@@ -159,6 +164,14 @@ func Skew(theirs, asked, answered time.Time) time.Duration {
 		return theirs.Sub(answered)
 	}
 	return 0
+}
+
+// isSlow is Answer.Slow. The kernel makes a connection, however busy a process is. A dialler gives that
+// less time than the whole attempt, so if both have run out, the dialler was late itself.
+func isSlow(ctx context.Context, err error) bool {
+	var failed *net.OpError
+	notConnected := errors.As(err, &failed) && failed.Op == "dial"
+	return ctx.Err() != nil || peer.TimedOut(err) && !notConnected
 }
 
 func problemOf(ctx context.Context, err error) Problem {

@@ -130,6 +130,20 @@ func TestDialGivesUp(t *testing.T) {
 	})
 }
 
+func TestASlowDaemonIsToldFromAnAddressThatTakesNoConnection(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		silent := server(t, func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+		if answer, problem := dialer(t).Dial(t.Context(), silent, probe.Want{}); problem != protocol.ReachTimeout || !answer.Slow {
+			t.Errorf("a daemon that does not respond: %q, %+v", problem, answer)
+		}
+		memnet.For(t).Cut("client", "server")
+		if answer, problem := dialer(t).Dial(t.Context(), silent, probe.Want{}); problem != protocol.ReachTimeout || answer.Slow {
+			t.Errorf("a cut link: %q, %+v", problem, answer)
+		}
+		memnet.For(t).Heal()
+	})
+}
+
 // TestSkew: a clock is wrong only beyond what the way explains.
 func TestSkew(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

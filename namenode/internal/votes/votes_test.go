@@ -333,6 +333,7 @@ func (w *world) report(change func(*health.Status)) {
 		for i := range s.NameNodes {
 			s.NameNodes[i].Fitness = &health.Fitness{Applied: 9, Settled: 9, StateBytes: 100 << 20, StateLimit: 1 << 30, SnapshotBytes: 50 << 20, Reaches: all}
 		}
+		s.Limits = []health.Limit{{Name: health.NamespaceMemory, Used: 100 << 20, Max: 1 << 30}}
 		change(s)
 	}
 }

@@ -6,7 +6,7 @@ func ofTransfers() []Mutant {
 		{
 			Name: "transfer-without-a-probe",
 			Edits: []Edit{
-				{File: "cluster/transfer.go", Old: "l.awaitFit(ctx, term, candidates)", New: "candidates, error(nil)"},
+				{File: "cluster/transfer.go", Old: "l.awaitSuccessors(ctx, term, candidates, least)", New: "[]successor{{server: candidates[0]}}, error(nil)"},
 				{File: "cluster/transfer.go", Old: "if !holdsLog {", New: "if !holdsLog && false {"},
 			},
 			Scenario: "TestTransferToAnUnfitMemberDelaysNoWrite", Package: "cluster", Symptom: `a write waited`,

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/fitness"
+)
+
+const fitnessPoll = 100 * time.Millisecond
+
+// successor is a voter that has responded, with all that decides on its place among the others.
+type successor struct {
+	server    raft.Server
+	grade     fitness.Grade
+	unreached int // voters that run
+	applied   uint64
+}
+
+func bestFirst(a, b successor) int {
+	return cmp.Or(cmp.Compare(b.grade, a.grade), cmp.Compare(a.unreached, b.unreached), cmp.Compare(b.applied, a.applied))
+}
+
+// candidates returns the voter id, or all other voters when id is empty. The list begins
+// behind this node, so that members which keep handing over reach every voter in turn.
+func (l *leadership) candidates(id dfs.NodeID) ([]raft.Server, error) {
+	var before, behind []raft.Server
+	for _, voter := range l.state.otherVoters("") {
+		switch {
+		case id != "" && voter.ID != raft.ServerID(id):
+		case voter.ID < raft.ServerID(l.state.id):
+			before = append(before, voter)
+		default:
+			behind = append(behind, voter)
+		}
+	}
+	byID := func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) }
+	slices.SortFunc(before, byID)
+	slices.SortFunc(behind, byID)
+	candidates := append(behind, before...)
+	switch {
+	case len(candidates) > 0:
+		return candidates, nil
+	case id != "":
+		return nil, dfs.Errorf(dfs.NotFound, "%s is not a voting member of the Raft group", id)
+	}
+	return nil, dfs.Errorf(dfs.Unavailable, "there is no other voting member that could become the leader")
+}
+
+// awaitSuccessors returns the candidates that have at least this grade, the best first. While none of
+// those could serve, it waits a little for any that is still applying the log, as after a start.
+func (l *leadership) awaitSuccessors(ctx context.Context, term uint64, candidates []raft.Server, least fitness.Grade) ([]successor, error) {
+	for deadline := time.Now().Add(catchUpTimeout); ; {
+		successors, behind, refusal := l.judge(ctx, candidates, least)
+		serves := len(successors) > 0 && successors[0].grade >= fitness.Serves
+		if serves || !behind || time.Now().After(deadline) || termLed(l.raft) != term || dfs.Sleep(ctx, fitnessPoll) != nil {
+			return successors, refusal
+		}
+	}
+}
+
+// judge asks the candidates once. Behind says that one lacks only progress. Refusal says what those
+// lack that are no successors.
+func (l *leadership) judge(ctx context.Context, candidates []raft.Server, least fitness.Grade) (successors []successor, behind bool, refusal error) {
+	answers := l.fitness.probe(ctx, candidates)
+	needs := l.fitness.needs()
+	var reasons []string
+	var silence error
+	for i, answer := range answers {
+		id, member := candidates[i].ID, judged(answer.Info)
+		if answer.Err != nil {
+			silence = answer.Err
+			reasons = append(reasons, fmt.Sprintf("%s cannot become the leader: it is not reachable", id))
+			continue
+		}
+		behind = behind || needs.Lack(member) == fitness.Progress
+		s := successor{server: candidates[i], grade: needs.Grade(member), unreached: len(needs.Unreached(member)), applied: answer.Info.AppliedIndex}
+		if member.Facts != nil {
+			s.applied = member.Facts.Applied
+		}
+		if s.grade < least {
+			reasons = append(reasons, fmt.Sprintf("%s cannot become the leader: %s", id, needs.Explain(member)))
+			continue
+		}
+		successors = append(successors, s)
+	}
+	slices.SortStableFunc(successors, bestFirst)
+	switch why := strings.Join(reasons, "; "); {
+	case silence != nil:
+		refusal = dfs.Errorf(dfs.Unavailable, "%s%w", why, dfs.Private(silence, ""))
+	case behind:
+		refusal = dfs.Errorf(dfs.Unavailable, "%s", why)
+	default:
+		refusal = dfs.Errorf(dfs.Conflict, "%s", why)
+	}
+	return successors, behind, refusal
+}
