@@ -49,6 +49,7 @@ type Keeper struct {
 	observed    time.Time
 	silentSince map[string]time.Time // by the ID of a member
 	unwellSince map[string]time.Time
+	absences    map[string]absence
 	steps       map[string]uint64 // of each member at the last status
 	wanted      int
 	invitation  invitation
@@ -174,11 +175,12 @@ func (k *Keeper) joinProblem(status *health.Status, s *health.ServerStatus, now 
 
 // describe turns a status into what the rule needs.
 func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, now time.Time) *group {
-	silentBefore, unwellBefore := k.silentSince, k.unwellSince
+	silentBefore, unwellBefore, absentBefore := k.silentSince, k.unwellSince, k.absences
 	if now.Sub(k.observed) > maxGap {
-		silentBefore, unwellBefore = nil, nil
+		silentBefore, unwellBefore, absentBefore = nil, nil, nil
 	}
 	k.observed = now
+	k.absences = make(map[string]absence)
 	k.silentSince = make(map[string]time.Time)
 	k.unwellSince = make(map[string]time.Time)
 	stepsBefore := k.steps
@@ -214,6 +216,12 @@ func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, 
 			k.silentSince[m.id] = cmp.Or(silentBefore[m.id], now)
 			m.silent = now.Sub(k.silentSince[m.id])
 		}
+		absent := absentBefore[m.id].observe(status, n, now)
+		k.absences[m.id] = absent
+		if absent.crashLoop {
+			m.crashLoop = true
+			m.silent = now.Sub(absent.since)
+		}
 		if s.DataNode == nil || n.Reachable && s.DataNode.Server == nil {
 			g.mayReplace = false // it may be a separate daemon, which only an operator adds and removes
 		} else {
@@ -236,10 +244,7 @@ func catchesUp(status *health.Status, n *health.NameNode, stepsBefore uint64) bo
 	if n.Fitness == nil {
 		return n.Problem == ""
 	}
-	behind := slices.ContainsFunc(status.NameNodes, func(other health.NameNode) bool {
-		return other.ID == status.Leader && other.Fitness != nil && other.Fitness.Settled > n.Fitness.Applied
-	})
-	return behind && n.Steps > stepsBefore
+	return isBehind(status, n) && n.Steps > stepsBefore
 }
 
 // wanted returns the number of voters to keep. A group that is larger than the flags of its servers

@@ -32,6 +32,8 @@ type member struct {
 	well    bool          // it follows the leader, and is fit
 	unwell  time.Duration // for how long it has not been well
 	silent  time.Duration // for how long it has not responded
+
+	crashLoop bool // each of its starts ends before it follows the log, which counts as silence
 }
 
 // spare is a server that may be invited now.
@@ -173,6 +175,8 @@ func (g *group) shrink() step {
 		return cmp.Or(cmp.Compare(a.silent, b.silent), cmp.Compare(a.unwell, b.unwell))
 	})
 	switch {
+	case worst.crashLoop:
+		return step{remove: worst, why: "its NameNode dies in every start"}
 	case worst.silent >= surplusAfter:
 		return step{remove: worst, why: "it does not respond"}
 	case g.mayMove && g.leaver() != nil:
