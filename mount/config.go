@@ -41,12 +41,15 @@ type Config struct {
 	// its group the rights of the owner. What was shown is stored at a chmod, a chown, or a move to another directory.
 	InheritOwner bool
 	// Replace puts the mount in the place of one that is at Dir, with no moment between. That one serves its open
-	// files, and then ends. It needs root and Linux 6.5. It fails with client.ErrConflict if the old mount has another
-	// Root, or if a program has more than plain open files there, such as a lock or its working directory.
+	// files, and then ends. It needs root and Linux 6.5. It fails with client.ErrConflict if a program has more than
+	// plain open files in the old mount, such as a lock or its working directory.
 	Replace bool
 	// Stop, unless nil, is closed after the context of Serve has ended, to end a mount that is still in use. The mount
 	// then refuses writes, commits those that it has accepted, and Serve returns. The process must exit after that.
 	Stop <-chan struct{}
+	// Busy, unless nil, is called after the context of Serve has ended, whenever the mount becomes busy or idle. It is
+	// busy while a file is open for writing, and for five seconds after any use of a file. Stop would then cut a copy.
+	Busy func(busy bool)
 	// Standalone promises that this process never opens a file in the mount. Without it, Serve opens one at the
 	// start to turn off polling, which would deadlock the Go runtime. A process that is killed during a call to its
 	// own mount cannot exit until umount -f.

@@ -39,9 +39,6 @@ func beginReplacement(config *Config) (*replacement, error) {
 	if m.child() != "" {
 		return nil, dfs.Errorf(dfs.Conflict, "the mount at %s cannot be replaced, because that would also unmount %s; unmount that first", dir, m.child())
 	}
-	if root := m.root(); path.Join("/", root) != path.Join("/", config.Root) {
-		return nil, dfs.Errorf(dfs.Conflict, "the mount at %s was not replaced, because it shows %q of the cluster, and the new one would show %q; give the same --root, or unmount first", dir, root, config.Root)
-	}
 	old, err := unix.Open(dir, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Unavailable, "the mount at %s cannot be replaced: %w", dir, err)
@@ -71,7 +68,7 @@ func (r *replacement) clone() (id string, _ error) {
 }
 
 // complete swaps the mounts. The old one first commits all, so that programs find in the new one what they have written.
-func (r *replacement) complete(lockHolders func() ([]string, error)) error {
+func (r *replacement) complete(lockHolders func(root string) ([]string, error)) error {
 	if r == nil {
 		return nil
 	}
@@ -88,12 +85,12 @@ func (r *replacement) complete(lockHolders func() ([]string, error)) error {
 }
 
 // checkUsers refuses if a program would be harmed. A mount that is dead or fenced is of no use to any.
-func (r *replacement) checkUsers(lockHolders func() ([]string, error)) error {
+func (r *replacement) checkUsers(lockHolders func(root string) ([]string, error)) error {
 	const mostNamed = 10
 	if _, err := unix.Getxattr(r.dir, aliveAttribute, nil); errors.Is(err, unix.ENOTCONN) || isFenced(r.dir) {
 		return nil
 	}
-	holders, err := lockHolders()
+	holders, err := lockHolders(path.Join("/", r.replaced.root()))
 	if err != nil {
 		return dfs.Errorf(dfs.Unavailable, "the mount at %s was not replaced, because its locks are not known: %w", r.dir, err)
 	}
@@ -108,9 +105,10 @@ func (r *replacement) checkUsers(lockHolders func() ([]string, error)) error {
 		r.dir, strings.Join(uses, "; "))
 }
 
-// lockHolders describes the processes that hold locks through the other mount at this one's directory.
-func (fs *fileSystem) lockHolders(ctx context.Context) (holders []string, _ error) {
-	locks, err := fs.session.extra.Locks(ctx, fs.config.Root)
+// lockHolders describes the processes that hold locks through the other mount at this one's directory,
+// given the root of that mount.
+func (fs *fileSystem) lockHolders(ctx context.Context, root string) (holders []string, _ error) {
+	locks, err := fs.session.extra.Locks(ctx, root)
 	for _, l := range locks {
 		if label, pid, ofFile := labelOf(l); ofFile && label == fs.session.label {
 			holders = append(holders, describeUse(pid, fmt.Sprintf("has locked %q", l.Path)))

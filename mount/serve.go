@@ -82,7 +82,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	}
 	if err == nil {
 		widenReadAhead(fs.mounted.device)
-		err = swap.complete(func() ([]string, error) { return fs.lockHolders(ctx) })
+		err = swap.complete(func(root string) ([]string, error) { return fs.lockHolders(ctx, root) })
 	}
 	if err == nil {
 		ready()
@@ -129,6 +129,8 @@ func (fs *fileSystem) attach() (swap *replacement, err error) {
 // awaitEnd commits what was written, and waits until the kernel has let go of the mount or Config.Stop ends it.
 func (fs *fileSystem) awaitEnd(ended <-chan error) error {
 	fs.running.Go(func() { _ = fs.commitAll(fs.ctx) }) // a loss is recorded
+	stopReporting := fs.reportBusy()
+	defer stopReporting()
 	select {
 	case lost := <-ended:
 		fs.close()

@@ -93,6 +93,12 @@ test_unit() {
   [[ $(there 'cat /mnt/busy/open') == unsynced ]] || fail "the restart has lost a write"
   ! there 'journalctl --unit dfs-mount@busy --grep "timed out"' >/dev/null || fail "systemd has waited for its time limit"
 
+  step "a restart lets a copy end"
+  there 'systemd-run --quiet --unit copy --working-directory /mnt/busy sh -c "{ echo first; sleep 20; echo last; } >copy"'
+  await there 'test -s /mnt/busy/copy'
+  there 'systemctl restart dfs-mount@busy'
+  [[ $(there 'xargs </mnt/busy/copy') == "first last" ]] || fail "the restart has cut the copy"
+
   step "a crash, and a stop"
   there 'systemctl kill --signal KILL dfs-mount@busy'
   await there '[[ $(systemctl show --value --property NRestarts dfs-mount@busy) == 1 ]]; test -e /mnt/busy/marker'

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
@@ -80,6 +82,56 @@ func TestReplacingAMountLeavesNoGap(t *testing.T) {
 	replace() // where nothing is mounted, it only mounts
 }
 
+func TestAnIdleMountIsReplacedByOneOfAnotherRoot(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	whole := site.mount()
+	for _, release := range []string{"/v1", "/v2"} {
+		check(t, errors.Join(os.Mkdir(whole.dir+release, 0o755), os.WriteFile(whole.dir+release+"/index", []byte(release), 0o644)))
+	}
+	m := site.mount("--root", "/v1")
+	m.shows("/index", "/v1")
+	check(t, os.RemoveAll(whole.dir+"/v1"))
+	old := m.process
+	m.process = &process{site: site, name: "mount", args: []string{"mount", "--foreground", "--replace", "--root", "/v2", m.dir}, ready: func() bool { return true }}
+	m.start()
+	m.eventuallyShows("/index", "/v2")
+	check(t, old.cmd.Wait())
+}
+
+// TestAStoppingMountTellsSystemdWhileItIsBusy listens as systemd does. The stop of dfs-mount@ waits for that status.
+func TestAStoppingMountTellsSystemdWhileItIsBusy(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	socket := fmt.Sprint("@dfs-notify-", os.Getpid())
+	systemd, err := net.ListenPacket("unixgram", socket)
+	check(t, err)
+	defer systemd.Close()
+	hears := func(want string) {
+		t.Helper()
+		message := make([]byte, 100)
+		check(t, systemd.SetReadDeadline(time.Now().Add(time.Minute)))
+		if n, _, err := systemd.ReadFrom(message); string(message[:n]) != want {
+			t.Fatalf("systemd hears %q, want %q: %v", message[:n], want, err)
+		}
+	}
+	site.env = append(site.env, "NOTIFY_SOCKET="+socket)
+	m := site.mount()
+	hears("READY=1")
+	check(t, os.WriteFile(m.dir+"/in", []byte("text"), 0o644))
+	in, err := os.OpenFile(m.dir+"/in", os.O_RDONLY|syscall.O_DIRECT, 0)
+	check(t, err)
+	out, err := os.Create(m.dir + "/out")
+	check(t, errors.Join(err, m.cmd.Process.Signal(syscall.SIGTERM)))
+	hears("STATUS=busy")
+	check(t, out.Close())
+	hears("STATUS=") // a file that is merely open for reading keeps nobody waiting
+	_, err = in.Read(make([]byte, 1))
+	check(t, err)
+	hears("STATUS=busy")
+	check(t, errors.Join(in.Close(), m.cmd.Wait()))
+	hears("STATUS=")
+	m.start() // which the end of the test unmounts
+}
+
 func TestReplacingAMountSparesThoseBelowIt(t *testing.T) {
 	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
 	m := site.mount()
@@ -138,7 +190,10 @@ func TestAReplacementThatWouldHarmChangesNothing(t *testing.T) {
 		check(t, program.Process.Kill())
 		_ = program.Wait() // it ends by that signal
 	}
-	refused("give the same --root", "--root", "/sub")
+	program := holder(t, m.dir, `fcntl.flock(os.open(d + '/f', os.O_RDONLY), fcntl.LOCK_SH)`)
+	refused(`has locked "/f"`, "--root", "/sub") // the lock is outside the new root
+	check(t, program.Process.Kill())
+	_ = program.Wait() // it ends by that signal
 
 	bound := t.TempDir()
 	check(t, syscall.Mount(m.dir+"/sub", bound, "", syscall.MS_BIND, ""))

@@ -246,6 +246,15 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 	stop, stopWatching := secondSignal(ctx)
 	defer stopWatching()
 	m.Stop = stop
+	m.Busy = func(busy bool) { // the stop of dfs-mount@ waits while the unit has this status
+		status := "STATUS="
+		if busy {
+			status += "busy"
+		}
+		if err := sdnotify.Send(status); err != nil {
+			m.Logger.Warn("systemd cannot be told whether programs use the mount", "error", err)
+		}
+	}
 	err = mount.Serve(ctx, c, m.Config, func() {
 		// The working directory is let go of, so that it can be unmounted.
 		if err := errors.Join(os.Chdir("/"), announce()); err != nil {
