@@ -183,8 +183,8 @@ type LocatedChunk struct {
 	Locations []Target     `json:"locations"`
 	SHA256    dfs.SHA256   `json:"sha256,omitzero"`  // of a chunk that files may share; not in batches
 	Extent    *Extent      `json:"extent,omitempty"` // in a File with a Window
-	// NoReplica says that no DataNode has a good replica, and that none which is down could help to
-	// reconstruct the chunk. So a reader whom the Locations fail has nobody to wait for. It is not in batches.
+	// NoReplica says that no DataNode has a good replica, that no disk is away, and that no DataNode which is down
+	// could help to reconstruct the chunk. So a reader whom the Locations fail has nobody to wait for. It is not in batches.
 	NoReplica bool `json:"no_replica,omitempty"`
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -22,6 +23,7 @@ type diskReport struct {
 	reserve      int64     // see protocol.HeartbeatRequest.Reserve
 	emptiest     int64     // see placement.Node.EmptiestDisk
 	failingSince time.Time // zero while a disk works, however full it is
+	away         bool      // see IsAway
 
 	// These are the bytes on failing disks by this heartbeat, and by the one before.
 	onFailing, onFailingBefore int64
@@ -44,12 +46,38 @@ func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now 
 			report.failingSince = now
 		}
 	}
+	report.away = heartbeat.Vitals != nil && slices.ContainsFunc(heartbeat.Vitals.Disks, isAway)
 	report.onFailing = bytesOnFailing(heartbeat)
 	report.onFailingBefore = d.nodes[num].onFailing
+	d.set(num, report)
+}
+
+// NoteStart takes in the heartbeat of a DataNode that is starting. Its disks are away until it has read them.
+func (d *Disks) NoteStart(num fsm.NodeNum) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	report := d.nodes[num]
+	report.away = true
+	d.set(num, report)
+}
+
+func (d *Disks) set(num fsm.NodeNum, report diskReport) {
 	if d.nodes == nil {
 		d.nodes = make(map[fsm.NodeNum]diskReport)
 	}
 	d.nodes[num] = report
+}
+
+// isAway cannot tell a disk that is not mounted from a dead one, until the operator removes that.
+func isAway(disk health.Disk) bool {
+	return disk.Reason == "broken" || disk.Reason == "silent"
+}
+
+// IsAway tells whether a DataNode has a disk that may bring back replicas which the state does not list.
+func (d *Disks) IsAway(num fsm.NodeNum) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.nodes[num].away
 }
 
 func bytesOnFailing(heartbeat *protocol.HeartbeatRequest) (bytes int64) {

@@ -42,7 +42,7 @@ func (n *Namespace) relocate(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	reader := downloads.Reader{Key: c.By.Key, Path: path.String()}
-	locate := newLocator(nil)
+	locate := n.locatorForReaders(nil)
 	var rest fsm.File
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		if err := v.Demand(dfs.RightRead, path); err != nil {

@@ -346,7 +346,7 @@ func (n *Namespace) getFile(c *calls.Call) (calls.Reply, error) {
 	if err := cmp.Or(err, bad); err != nil {
 		return calls.Reply{}, err
 	}
-	locate := newLocator(nil)
+	locate := n.locatorForReaders(nil)
 	file, err := n.fileUpTo(c, target, fewChunks, locate)
 	if err != nil {
 		return calls.Reply{}, err
@@ -361,7 +361,7 @@ func (n *Namespace) getFile(c *calls.Call) (calls.Reply, error) {
 // getFiles leaves these to plain calls: large files, those with extents or with a chunk that has no replica,
 // and what comes after batchChunks chunks.
 func (n *Namespace) getFiles(_ *calls.Call, items []calls.Item[string, protocol.File]) error {
-	locate := newLocator(nil)
+	locate := n.locatorForReaders(nil)
 	left := batchChunks
 	for i := range items {
 		item := &items[i]
@@ -428,7 +428,7 @@ func (n *Namespace) getLargeFile(c *calls.Call, target fsm.Target, wanted part, 
 	}
 	n.noteDownload(c, &file)
 	return calls.OK(&calls.Stream{Write: func(e *calls.Encoder) error {
-		locate := newLocator(nodes)
+		locate := n.locatorForReaders(nodes)
 		return e.Object(describeFile(c, &file), "chunks", len(file.Contents), func(i int) any { return locate.chunk(&file, i, c.Tickets) })
 	}}), nil
 }

@@ -50,7 +50,7 @@ func (n *Namespace) keepOpen(c *calls.Call) (calls.Reply, error) {
 func (n *Namespace) describeEditable(c *calls.Call, path dfs.Path) (*protocol.File, *dfs.Room, error) {
 	var file fsm.File
 	var room *dfs.Room
-	locate := newLocator(nil)
+	locate := n.locatorForReaders(nil)
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
 		if err := v.Preflight(dfs.Planned{Op: dfs.PlanEdit, Path: path}, make(map[uint64]dfs.Usage)); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/placement"
 )
 
@@ -20,20 +21,30 @@ const cachedAge = 10 * time.Minute
 // locator turns node numbers into addresses.
 type locator struct {
 	nodes map[fsm.NodeNum]fsm.Node
-	lot   uint64 // drawn for each call or batch
+	lot   uint64        // drawn for each call or batch
+	disks *duties.Disks // nil if they are not known
 }
 
 func newLocator(nodes []fsm.Node) locator {
-	l := locator{make(map[fsm.NodeNum]fsm.Node, len(nodes)), rand.Uint64()}
+	l := locator{nodes: make(map[fsm.NodeNum]fsm.Node, len(nodes)), lot: rand.Uint64()}
 	for _, node := range nodes {
 		l.nodes[node.Num] = node
 	}
 	return l
 }
 
+// locatorForReaders returns a locator that can also tell them when to give up a chunk.
+func (n *Namespace) locatorForReaders(nodes []fsm.Node) locator {
+	l := newLocator(nodes)
+	if leading := n.Duties(); leading != nil {
+		l.disks = leading.Disks
+	}
+	return l
+}
+
 // add looks up the DataNodes of a file.
 func (l locator) add(s *fsm.State, file *fsm.File) {
-	if slices.ContainsFunc(file.Contents, hasNoReplica) { // any DataNode may hold a shard of its stripe
+	if slices.ContainsFunc(file.Contents, hasNoReplica) { // see isLost
 		for _, node := range s.Nodes() {
 			l.nodes[node.Num] = node
 		}
@@ -49,10 +60,17 @@ func (l locator) add(s *fsm.State, file *fsm.File) {
 
 func hasNoReplica(c fsm.Chunk) bool { return len(c.Replicas) == 0 }
 
-// allUp tells whether every DataNode that the locator knows is up.
-func (l locator) allUp() bool {
-	for _, node := range l.nodes {
-		if node.URL != "" && node.Liveness != fsm.Up {
+// isLost tells whether a chunk has no replica, and neither a disk that is away nor a DataNode that is down could help.
+// The replicas of a disk that is away are not listed, so that disk may hold any chunk.
+func (l locator) isLost(c *fsm.Chunk) bool {
+	if !hasNoReplica(*c) || l.disks == nil {
+		return false
+	}
+	for num, node := range l.nodes {
+		if node.URL == "" { // it is forgotten
+			continue
+		}
+		if l.disks.IsAway(num) || len(c.Parity) > 0 && node.Liveness != fsm.Up {
 			return false
 		}
 	}
@@ -103,7 +121,7 @@ func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.Loc
 		locations = append(locations, tickets.Decoders(l.replicas(decoders), c.ID)...)
 	}
 	located := protocol.LocatedChunk{Locations: locations, Extent: extentOf(file, i)}
-	located.NoReplica = hasNoReplica(*c) && (len(c.Parity) == 0 || l.allUp())
+	located.NoReplica = l.isLost(c)
 	if located.ID, located.Size, located.CRC32C = c.ToRead(); c.Content != nil {
 		located.SHA256 = c.Content.Digest
 	}

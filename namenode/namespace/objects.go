@@ -104,13 +104,13 @@ func (n *Namespace) getObject(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	ref := protocol.ObjectRef{Path: c.Query.Get(protocol.QueryPath), Key: c.Query.Get(protocol.QueryKey), VersionID: version}
-	object, err := n.object(c, &frame.WantedObject{ObjectRef: ref, Content: content}, fewChunks, newLocator(nil))
+	object, err := n.object(c, &frame.WantedObject{ObjectRef: ref, Content: content}, fewChunks, n.locatorForReaders(nil))
 	return calls.OK(object), err
 }
 
 // getObjects leaves the content of large objects, and what comes after batchChunks chunks, out.
 func (n *Namespace) getObjects(_ *calls.Call, items []calls.Item[frame.WantedObject, protocol.Object]) error {
-	locate, left := newLocator(nil), batchChunks
+	locate, left := n.locatorForReaders(nil), batchChunks
 	for i := range items {
 		item := &items[i]
 		item.Answer, item.Err = n.object(&item.Call, item.Question, min(left, frame.MaxLocated), locate)

@@ -60,6 +60,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 		answer.Stamp = t.Stamp(request.ID, request.Stamp)
 	}
 	if request.Starting {
+		l.Disks.NoteStart(num)
 		return calls.OK(answer), nil
 	}
 	l.Liveness.Saw(num)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -216,4 +217,41 @@ func TestEachStartOnReadOnlyDisksIsANewIncarnation(t *testing.T) {
 			inproc.Expect(t, c, "/f", inproc.Content(1000, 1))
 		}
 	})
+}
+
+// TestPatienceIsForDisksThatAreAway has a client wait as a mount with --hard does.
+func TestPatienceIsForDisksThatAreAway(t *testing.T) {
+	for name, bringBack := range map[string]func(*diskBed){
+		"it is mounted": func(b *diskBed) { b.mount("dn1") },
+		"its DataNode is off for the repair": func(b *diskBed) {
+			b.must(b.Stop("dn1"))
+			b.mount("dn2")
+			b.must(b.Stop("dn2"))
+			time.Sleep(2 * time.Minute)
+			b.must(b.Start(b.t.Context(), "dn2"))
+			b.mount("dn1")
+			b.must(b.Start(b.t.Context(), "dn1"))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
+				b := newDiskBed(t)
+				b.unmount("dn1")
+				b.unmount("dn2")
+				b.await("all chunks are missing", func(s *health.Status) bool { return s.Chunks.Missing == diskBedFiles })
+				read := func(patience time.Duration) error {
+					c := inproc.NewClient(t, client.Config{NameNodes: b.URLs(), Credential: b.Credential(), Patience: patience})
+					_, err := c.Download(t.Context(), "/0", io.Discard, client.DownloadOptions{})
+					return err
+				}
+				patient := make(chan error, 1)
+				go func() { patient <- read(time.Hour) }()
+				if err := read(2 * time.Minute); !errors.Is(err, client.ErrUnavailable) {
+					t.Errorf("a read that gives up first: %v", err)
+				}
+				bringBack(b)
+				b.must(<-patient)
+			})
+		})
+	}
 }
