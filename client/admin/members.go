@@ -48,9 +48,10 @@ func (c *Client) Readdress(ctx context.Context, where Address) error {
 }
 
 // RemoveMember takes a NameNode out of the group. When it is the leader, it
-// hands leadership over first.
+// hands leadership over first. While the other voters could not go on without it, the call
+// waits for them up to the client's timeout, and then fails with client.ErrConflict.
 func (c *Client) RemoveMember(ctx context.Context, id string) error {
-	return c.call(ctx, protocol.RemoveMember, leader.Call{Body: protocol.MemberRequest{ID: dfs.NodeID(id)}})
+	return c.session.Outcome(c.session.RemoveMember(ctx, dfs.NodeID(id)))
 }
 
 // Transfer makes the leader hand leadership over to id, or to whom it chooses

@@ -12,6 +12,8 @@ import (
 type Session struct {
 	NameNodes *leader.Caller
 	Timeout   time.Duration // of one metadata call with all its retries
+	// Notice tells the user what a call waits for.
+	Notice func(message string)
 	// Outcome makes an error one that programs outside this module can ask
 	// about. What a public package returns has gone through it.
 	Outcome func(error) error

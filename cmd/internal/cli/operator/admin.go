@@ -57,7 +57,8 @@ func adminRemove(run *verb.Run) *cobra.Command {
 		Short: "Remove a NameNode from the Raft group",
 		Long: `Remove a NameNode from the Raft group permanently. A separate one exits, and can only join
 again with an empty meta-dir. A server goes on without a vote until 'dfs admin join NAME'.
-A leader transfers leadership first.`,
+A leader transfers leadership first. If the other voters lack a majority, the command
+waits for them up to --timeout.`,
 		Example: "  dfs admin remove nn2",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
