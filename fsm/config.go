@@ -17,6 +17,20 @@ type configTable struct {
 	values   []dfs.ConfigValue // in order; replaced, never changed
 }
 
+// plainBackups is what an upgrade stores in a cluster that has never compressed its scheduled backups.
+// The default would change their format under the programs that read them.
+var plainBackups = dfs.ConfigValue{Key: "backup-compress", Value: "false"}
+
+// setUnlessSet adds a value, unless the table has one for its key or is full.
+func (t *configTable) setUnlessSet(v dfs.ConfigValue) {
+	i, found := slices.BinarySearchFunc(t.values, v, dfs.ConfigValue.Compare)
+	if found || len(t.values) >= dfs.MaxConfigValues {
+		return
+	}
+	t.values = slices.Insert(slices.Clone(t.values), i, v)
+	t.revision++
+}
+
 // SetConfig replaces all settings of the cluster.
 type SetConfig struct {
 	Revision uint64 // of the settings that these were made from

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -260,5 +261,24 @@ func TestNoCommandChangesADelegatedSubtree(t *testing.T) {
 	}
 	if recalled == 0 {
 		t.Error("no command has met a delegation")
+	}
+}
+
+func TestDelegationsTakeNoLeaseFromAMount(t *testing.T) {
+	const delegations = maxDelegations / 4
+	for level, want := range map[uint64]int{dfs.MendingLevel: lease.MaxOfKey - delegations, dfs.Level011: lease.MaxOfKey} {
+		r := exclusiveRig(t)
+		r.raiseTo(level)
+		key := r.key("k", "read:/v")
+		first := r.mounting(key)
+		for range delegations {
+			r.as(first, "", &Delegate{Dir: r.path("/v")})
+		}
+		r.as(first, dfs.Locked, &Delegate{Dir: r.path("/v")})
+		r.m = restored(t, r.m)
+		for range want - 1 {
+			r.mounting(key)
+		}
+		r.as(key, dfs.OverLimit, &TakeLease{Seconds: 30})
 	}
 }

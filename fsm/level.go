@@ -146,6 +146,9 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	}
 	measured, dated := s.bounded(), s.level >= dfs.HoldLevel
 	marked := s.level >= dfs.ConvergenceLevel
+	if level >= dfs.Level011 && s.level >= dfs.ConfigLevel && s.level < dfs.MendingLevel {
+		s.config.setUnlessSet(plainBackups)
+	}
 	s.level, s.needs = level, needs
 	s.configureTree()
 	if s.bounded() && !measured {
@@ -160,7 +163,7 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	}
 }
 
-// configureTree tells the tree and the keys which of their rules hold at the level.
+// configureTree tells the tree, the keys and the leases which of their rules hold at the level.
 func (s *tables) configureTree() {
 	if s.level >= dfs.SharingLevel {
 		s.tree.SharePages()
@@ -174,4 +177,5 @@ func (s *tables) configureTree() {
 		s.keys.UseTokenRights()
 	}
 	s.tree.KeepsCTime = s.level >= GrantsLevel
+	s.leases.ExemptsDelegations = s.level >= dfs.Level011
 }

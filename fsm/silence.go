@@ -52,7 +52,9 @@ func (s *State) CrowdingLeases() (tokens []uint64) {
 	leases := make(map[dfs.KeyID]int)
 	open := make(map[dfs.KeyID]int)
 	for _, l := range s.leases.Scan {
-		leases[s.tenant(l.Key)]++
+		if s.leases.Counts(l) {
+			leases[s.tenant(l.Key)]++
+		}
 		open[s.tenant(l.Key)] += s.open.Count(l.Token)
 	}
 	everybody := nearly(s.open.Len(), openfiles.Max)

@@ -77,13 +77,20 @@ func locked(path dfs.Path) error {
 }
 
 // Table is the leases by token.
-type Table struct{ ordered.Map[uint64, *Lease] }
+type Table struct {
+	ordered.Map[uint64, *Lease]
+	// ExemptsDelegations keeps them out of Max and MaxOfKey. They have bounds of their own.
+	ExemptsDelegations bool
+}
 
 // NewTable returns an empty Table.
-func NewTable() Table { return Table{ordered.NewMap[uint64, *Lease]()} }
+func NewTable() Table { return Table{Map: ordered.NewMap[uint64, *Lease]()} }
 
 // Copy returns a Table that later changes of t do not reach, in O(1).
-func (t Table) Copy() Table { return Table{t.Map.Copy()} }
+func (t Table) Copy() Table { return Table{t.Map.Copy(), t.ExemptsDelegations} }
+
+// Counts tells whether a lease counts towards Max and MaxOfKey.
+func (t Table) Counts(l *Lease) bool { return !t.ExemptsDelegations || !l.IsDelegation() }
 
 // Gone refuses a token that is not, or no longer, the caller's.
 func Gone(token uint64) error {
@@ -96,16 +103,20 @@ func (t Table) Admit(l *Lease, tenant func(dfs.KeyID) dfs.KeyID) error {
 	if l.Seconds < 1 || l.Seconds > MaxSeconds {
 		return dfs.Errorf(dfs.Invalid, "a lease of %d seconds is not possible: choose 1 to %d", l.Seconds, MaxSeconds)
 	}
-	own := 0
+	own, all := 0, 0
 	for _, other := range t.Scan {
 		if !l.Path.IsZero() && other.Overlaps(l.Path, l.Deep) && !(l.Shared && other.Shared) {
 			return locked(l.Path)
 		}
+		if !t.Counts(other) {
+			continue
+		}
+		all++
 		if l.Key != "" && tenant(other.Key) == tenant(l.Key) {
 			own++
 		}
 	}
-	if t.Len() >= Max || own >= MaxOfKey {
+	if all >= Max || own >= MaxOfKey {
 		return dfs.Errorf(dfs.OverLimit, "there can be %d locks, sessions and copies at once, %d of one key; release some, or try again", Max, MaxOfKey)
 	}
 	return nil

@@ -60,6 +60,10 @@ var (
 		Name: "audit-size", Default: "64MiB", Role: NameNode, kind: size, safety: larger, sticky: true, keeps: larger,
 		Help: "size at which the audit log of a NameNode is rotated; eight old files are kept",
 	}
+	BackupCompress = &Key{
+		Name: "backup-compress", Default: "true", Role: NameNode, kind: boolean,
+		Help: "whether scheduled backups of the namespace are compressed; finalizing an upgrade from 0.9.0 sets it to false, unless it is set",
+	}
 	BackupInterval = &Key{
 		Name: "backup-interval", Default: "1h", Role: NameNode, kind: duration, least: time.Second, zeroIsOff: true, keeps: largerOrNever,
 		Help: "how often each NameNode writes a backup of the namespace; 0 for never",
@@ -148,7 +152,7 @@ var (
 
 // Keys are all settings of the cluster, by name.
 var Keys = []*Key{
-	Address, Audit, AuditSize, BackupInterval, BackupKeep, Balance, ChunkSize, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit,
+	Address, Audit, AuditSize, BackupCompress, BackupInterval, BackupKeep, Balance, ChunkSize, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit,
 	MaxRetention, ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, TrashExpiry, TrimDelay, UploadExpiry, Voters,
 }
 

@@ -24,6 +24,8 @@ func (k *Key) Meaning(value string) string {
 		return either(n == 1, "every NameNode logs each request in its audit log", "the NameNodes keep no audit log")
 	case AuditSize:
 		return "an audit log is rotated at " + value + ", and eight old files are kept"
+	case BackupCompress:
+		return "new scheduled backups hold " + either(n == 1, "files.json.zst and nodes.json.zst", "files.json and nodes.json")
 	case BackupInterval:
 		return either(n == 0, "the namespace is never backed up", "each NameNode backs up the namespace at intervals of "+period)
 	case BackupKeep:

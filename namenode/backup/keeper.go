@@ -17,6 +17,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/ctxio"
 )
@@ -279,7 +280,7 @@ func (k *Keeper) write(ctx context.Context) error {
 		written.name = encryptedName(header.ClusterID, k.ID, written.generation, written.index)
 	}
 	write := func(w io.Writer) error {
-		_, err := WriteCompressed(ctxio.Writer(ctx, w), state, header)
+		_, err := writerFor(state)(ctxio.Writer(ctx, w), state, header)
 		return err
 	}
 	if err := k.Shelf.Put(ctx, written.name, write, verify); err != nil {
@@ -288,6 +289,16 @@ func (k *Keeper) write(ctx context.Context) error {
 	k.newest.Store(&written)
 	kept = slices.DeleteFunc(kept, func(k keptBackup) bool { return k.name == written.name })
 	return k.prune(ctx, append(kept, written), written.name)
+}
+
+// writerFor follows the setting backup-compress. It takes that from the state, which gets the setting in the same
+// entry as the feature level that allows compression. The settings that a NameNode applies lag behind.
+func writerFor(state *fsm.State) func(io.Writer, *fsm.State, Header) (Header, error) {
+	values, _ := state.Config()
+	if clusterconfig.Table(values).Resolve(clusterconfig.BackupCompress).Value == "true" {
+		return WriteCompressed
+	}
+	return Write
 }
 
 func verify(r io.Reader) error {

@@ -1,6 +1,8 @@
 package inproc_test
 
 import (
+	"archive/tar"
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -207,5 +209,29 @@ func TestASlipInASettingCanBeTakenBack(t *testing.T) {
 		if left := backups(); len(left) != 3 {
 			t.Errorf("the backups are %s", left)
 		}
+	})
+}
+
+func TestScheduledBackupsHaveTheFormatThatIsSet(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		dir := t.TempDir()
+		_, c := inproc.Run(t, 1, 0, inproc.OnNameNodes(func(config *namenode.Config) { config.BackupDir = dir }))
+		setConfig(t, c, "backup-interval", "1m", false)
+		wantInNewest := func(want string) {
+			t.Helper()
+			time.Sleep(2 * time.Minute)
+			names, _ := filepath.Glob(filepath.Join(dir, "*.dfsbackup")) // the pattern is good
+			newest, err := os.ReadFile(slices.Max(names))
+			must(t, err)
+			archive := tar.NewReader(bytes.NewReader(newest))
+			for _, name := range []string{"backup.json", want} {
+				if entry, err := archive.Next(); err != nil || entry.Name != name {
+					t.Fatalf("the newest backup has %+v, want %s: %v", entry, name, err)
+				}
+			}
+		}
+		wantInNewest("files.json.zst")
+		setConfig(t, c, "backup-compress", "false", false)
+		wantInNewest("files.json")
 	})
 }

@@ -1,0 +1,36 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func TestAnUpgradeKeepsTheFormatOfScheduledBackups(t *testing.T) {
+	key := clusterconfig.BackupCompress
+	others := []dfs.ConfigValue{{Key: "audit", Value: "true"}, {Key: "voters", Value: "5"}}
+	for name, c := range map[string]struct {
+		from, to uint64
+		stored   []dfs.ConfigValue
+		want     string
+	}{
+		"a new cluster":                     {AccessLevel, MaxLevel, nil, "true"},
+		"from 0.8.0":                        {dfs.ConfigLevel, MaxLevel, nil, "false"},
+		"from 0.9.0":                        {dfs.ConvergenceLevel, MaxLevel, others, "false"},
+		"from 0.9.0, with the setting":      {dfs.ConvergenceLevel, MaxLevel, []dfs.ConfigValue{{Key: key.Name, Value: "true"}}, "true"},
+		"from 0.9.0 to 0.10.0, as it was":   {dfs.ConvergenceLevel, dfs.MendingLevel, nil, "true"},
+		"from 0.10.0, which has compressed": {dfs.MendingLevel, MaxLevel, others, "true"},
+	} {
+		r := newRig(t)
+		r.raiseTo(c.from)
+		if c.stored != nil {
+			r.must(&SetConfig{Values: c.stored})
+		}
+		r.raiseTo(c.to)
+		values, _ := restored(t, r.m).Freeze().Config()
+		if got := clusterconfig.Table(values).Resolve(key).Value; got != c.want || len(values) < len(c.stored) {
+			t.Errorf("%s: %s is %s, want %s; the settings are %v", name, key.Name, got, c.want, values)
+		}
+	}
+}
