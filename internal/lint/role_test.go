@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestTheRoleKnowsItsOwnVariables, or it would refuse one of them as misspelt.
+// TestTheRoleKnowsItsOwnVariables, or it would warn of one of them as misspelt.
 func TestTheRoleKnowsItsOwnVariables(t *testing.T) {
 	role := os.DirFS("../../packaging/ansible/roles/dfs")
 	variable := regexp.MustCompile(`\bdfs_[a-z_]+`)

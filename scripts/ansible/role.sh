@@ -17,9 +17,7 @@ step "a misspelt option is refused"
 if try site.yml --extra-vars '{"dfs_buckets": {"contracts": {"object-lock": true}}}'; then fail "the bucket would not be locked"; fi
 grep -q 'dfs_buckets has the unknown option object-lock' "$work/play.log" || fail "it does not say why"
 
-step "so are a misspelt variable, and a value that would be misread"
-if try site.yml --extra-vars '{"dfs_bukets": {}}'; then fail "the variable is ignored"; fi
-grep -q 'does not know dfs_bukets' "$work/play.log" || fail "it does not say why"
+step "so is a value that would be misread"
 if try site.yml --extra-vars '{"dfs_buckets": {"contracts": {"object_lock": "false"}}}'; then fail "the bucket is locked for good"; fi
 grep -q 'would count as true' "$work/play.log" || fail "it does not say why"
 
@@ -51,8 +49,10 @@ try_restore() {
 step "a trial restore"
 try_restore
 
-step "the second run"
-play site.yml
+step "the second run, with a variable of the user's and another spelling of the grants"
+play site.yml --extra-vars '{"dfs_version": "1", "dfs_buckets": {"logs": {"team": "shop"}}, "dfs_keys": {"shop": ["write:s3/photos", "add:/s3/logs/"]}}'
+grep -q 'WARNING: The role does not know dfs_version' "$work/play.log" || fail "it does not warn of the variable"
+grep -q 'WARNING: dfs_buckets has the unknown option team' "$work/play.log" || fail "it does not warn of the option"
 [[ $(changes) == 0 ]] || fail "it has changed: $(grep -B 3 '^changed' "$work/play.log")"
 
 step "a wrong config file is refused"

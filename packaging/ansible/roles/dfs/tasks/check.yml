@@ -1,13 +1,12 @@
 # Ansible ignores a variable that nothing reads, and takes the string "false" for true. Neither must
-# leave a bucket unprotected, or lock one for good.
+# leave a bucket unprotected without a word, or lock one for good.
 
 - name: Check the names of the variables
-  ansible.builtin.assert:
-    that: dfs_unknown | length == 0
-    fail_msg: >-
-      The role does not know {{ dfs_unknown | join(', ') }}; docs/automate.md lists its variables.
+  ansible.builtin.debug:
+    msg: >-
+      WARNING: The role does not know {{ dfs_unknown | join(', ') }}; docs/automate.md lists its variables.
       Name those of your own in dfs_own_variables.
-    quiet: true
+  when: dfs_unknown | length > 0
   vars:
     dfs_unknown: "{{ query('ansible.builtin.varnames', '^dfs_') | difference(dfs_known_variables + dfs_own_variables) | sort }}"
 
@@ -33,7 +32,7 @@
       {%- endfor -%}
       {%- set switches = {'dfs_revoke_grants': dfs_revoke_grants} -%}
       {%- for bucket, options in (dfs_buckets if dfs_buckets is mapping else {}).items() if options is mapping -%}
-      {%- for option, value in options.items() -%}
+      {%- for option, value in options.items() if option in ['versioning', 'object_lock'] -%}
       {%- set _ = switches.update({'dfs_buckets.' ~ bucket ~ '.' ~ option: value}) -%}
       {%- endfor -%}
       {%- endfor -%}
@@ -45,13 +44,15 @@
       {%- endif -%}
       {{ wrong }}
 
+# No option of the role takes free text. So an unknown one with a switch or a number is a misspelling,
+# and any other may be for the user's own tasks.
 - name: Check the options of buckets and snapshots
-  ansible.builtin.assert:
-    that: dfs_unknown | length == 0
-    fail_msg: "{{ item.of }} has the unknown option {{ dfs_unknown | join(', ') }}; choose among {{ item.known | join(', ') }}"
-    quiet: true
+  ansible.builtin.debug:
+    msg: "WARNING: {{ item.of }} has the unknown option {{ dfs_unknown | map(attribute='key') | unique | join(', ') }}; choose among {{ item.known | join(', ') }}"
+  when: dfs_unknown | length > 0
+  failed_when: dfs_unknown | selectattr('value', 'number') | list | length > 0
   vars:
-    dfs_unknown: "{{ item.given.values() | select | map('list') | flatten | difference(item.known) }}"
+    dfs_unknown: "{{ item.given.values() | select | map('dict2items') | flatten | rejectattr('key', 'in', item.known) | list }}"
   loop:
     - {of: dfs_buckets, given: "{{ dfs_buckets }}", known: [versioning, object_lock]}
     - {of: dfs_snapshots, given: "{{ dfs_snapshots }}", known: [every, keep, keep_daily]}

@@ -58,12 +58,19 @@
   register: dfs_held
   changed_when: false
 
-# The cluster writes a path without doubled and trailing slashes.
+# dfs takes a path with or without a slash at either end, and in no other spelling. It has accepted all
+# listed grants above. The role compares them itself, because a host may run any release from 0.9.0 on.
 - name: Revoke the grants that the inventory does not list
   ansible.builtin.command:
     argv: "{{ dfs_command + ['admin', 'revoke', item.item] + dfs_surplus }}"
   vars:
-    dfs_listed: "{{ dfs_keys[item.item] | map('regex_replace', '/+', '/') | map('regex_replace', '(?<!:)/$', '') | list }}"
+    dfs_listed: >-
+      {%- set listed = [] -%}
+      {%- for grant in dfs_keys[item.item] -%}
+      {%- set right, colon, path = grant.partition(':') -%}
+      {%- set _ = listed.append(right ~ ':/' ~ path.strip('/') if colon else right) -%}
+      {%- endfor -%}
+      {{ listed }}
     dfs_surplus: "{{ (item.stdout | default('{}', true) | from_json).grants | default([], true) | difference(dfs_listed) }}"
   loop: "{{ dfs_held.results }}"
   loop_control:

@@ -24,7 +24,7 @@ dfs_data_dirs: "{{ dfs_disks | product(['dfs']) | map('path_join') | list }}"
 dfs_whole_config: "{{ dfs_config | combine({'datanode': {'rack': dfs_rack | string}} if dfs_rack != '' else {}, recursive=true) }}"
 dfs_whole_settings: "{{ dfs_settings | combine({'address': dfs_address_names + [dfs_address.split('/')[0]]} if dfs_address else {}) }}"
 
-# All that the role reads or sets. Any other name with this prefix is taken for a misspelling.
+# All that the role reads or sets. It warns of any other name with this prefix.
 dfs_known_variables: [
   dfs_address, dfs_address_names, dfs_address_router_id, dfs_buckets, dfs_claim, dfs_command, dfs_config, dfs_config_file, dfs_credentials_dir,
   dfs_current, dfs_data_dirs, dfs_disks, dfs_drop_in, dfs_file, dfs_found, dfs_founders, dfs_group, dfs_has, dfs_held, dfs_host, dfs_hosts,
