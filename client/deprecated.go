@@ -120,7 +120,7 @@ func (c *Client) Join(ctx context.Context, member protocol.JoinRequest) error {
 //
 // Deprecated: Use admin.Client.RemoveMember.
 func (c *Client) RemoveMember(ctx context.Context, id dfs.NodeID) error {
-	return outcome(c.session.RemoveMember(ctx, id))
+	return outcome(c.removeMember(ctx, protocol.MemberRequest{ID: id}))
 }
 
 // Transfer transfers leadership to id, or to a member of the leader's choice when id is empty.

@@ -124,7 +124,7 @@ func (m *membershipChanges) awaitHangUp(ctx context.Context, id raft.ServerID) {
 
 // Remove takes a member out of the group. Only the leader can. Asked to remove
 // itself, it hands the leadership over and returns dfs.NotLeader: ask the new
-// leader. It refuses, with dfs.Unavailable, when the voters that remain could
+// leader. It refuses, with dfs.Conflict, when the voters that remain could
 // not form a majority of those that can be reached now.
 func (m *membershipChanges) Remove(ctx context.Context, id dfs.NodeID) error {
 	err := m.change(ctx, func(c membership) (begin, error) {

@@ -51,7 +51,7 @@ func (c *Client) Readdress(ctx context.Context, where Address) error {
 // hands leadership over first. While the other voters could not go on without it, the call
 // waits for them up to the client's timeout, and then fails with client.ErrConflict.
 func (c *Client) RemoveMember(ctx context.Context, id string) error {
-	return c.session.Outcome(c.session.RemoveMember(ctx, dfs.NodeID(id)))
+	return c.session.Outcome(c.session.RemoveMember(ctx, protocol.MemberRequest{ID: dfs.NodeID(id)}))
 }
 
 // Transfer makes the leader hand leadership over to id, or to whom it chooses

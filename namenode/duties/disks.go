@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -46,7 +45,7 @@ func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now 
 			report.failingSince = now
 		}
 	}
-	report.away = heartbeat.Vitals != nil && slices.ContainsFunc(heartbeat.Vitals.Disks, isAway)
+	report.away = hasDiskAway(heartbeat)
 	report.onFailing = bytesOnFailing(heartbeat)
 	report.onFailingBefore = d.nodes[num].onFailing
 	d.set(num, report)
@@ -68,9 +67,17 @@ func (d *Disks) set(num fsm.NodeNum, report diskReport) {
 	d.nodes[num] = report
 }
 
-// isAway cannot tell a disk that is not mounted from a dead one, until the operator removes that.
-func isAway(disk health.Disk) bool {
-	return disk.Reason == "broken" || disk.Reason == "silent"
+// hasDiskAway cannot tell a disk that is not mounted from a dead one, until the operator removes that.
+func hasDiskAway(heartbeat *protocol.HeartbeatRequest) bool {
+	if heartbeat.Vitals == nil {
+		return false
+	}
+	for _, disk := range heartbeat.Vitals.Disks {
+		if disk.Reason == "broken" || disk.Reason == "silent" {
+			return true
+		}
+	}
+	return false
 }
 
 // IsAway tells whether a DataNode has a disk that may bring back replicas which the state does not list.

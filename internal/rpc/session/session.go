@@ -12,8 +12,6 @@ import (
 type Session struct {
 	NameNodes *leader.Caller
 	Timeout   time.Duration // of one metadata call with all its retries
-	// Notice tells the user what a call waits for.
-	Notice func(message string)
 	// Outcome makes an error one that programs outside this module can ask
 	// about. What a public package returns has gone through it.
 	Outcome func(error) error
@@ -26,6 +24,8 @@ type Session struct {
 	// MendChunk stores a lost chunk again, as an admin. The bytes must have the size and the checksum
 	// that the namespace knows. The leader counts the replica after the DataNode's next heartbeat.
 	MendChunk func(ctx context.Context, chunk protocol.ChunkInfo, stored []byte) error
+	// RemoveMember takes a NameNode out of the Raft group, and waits up to Timeout for the other voters.
+	RemoveMember func(ctx context.Context, request protocol.MemberRequest) error
 	// Mount has the calls that only a mount needs. Their types are those of package client.
 	Mount any
 }

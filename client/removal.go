@@ -1,4 +1,4 @@
-package session
+package client
 
 import (
 	"context"
@@ -12,19 +12,19 @@ import (
 
 const removalPause = 500 * time.Millisecond
 
-// RemoveMember takes a NameNode out of the Raft group. The leader refuses that as dfs.Conflict while the other
-// voters could not go on, as when one of them restarts. So the call is repeated until Timeout has passed.
+// removeMember takes a NameNode out of the Raft group. The leader refuses that as dfs.Conflict while the other
+// voters could not go on, as when one of them restarts. So the call is repeated until the timeout has passed.
 // That deadline cuts no call short, which would turn the refusal into an unknown outcome.
-func (s *Session) RemoveMember(ctx context.Context, id dfs.NodeID) error {
-	deadline := time.Now().Add(s.Timeout)
+func (c *Client) removeMember(ctx context.Context, request protocol.MemberRequest) error {
+	deadline := time.Now().Add(c.session.Timeout)
 	remove := func() error {
-		return s.Call(ctx, protocol.RemoveMember, leader.Call{Body: protocol.MemberRequest{ID: id}})
+		return c.session.Call(ctx, protocol.RemoveMember, leader.Call{Body: request})
 	}
 	err := remove()
-	if dfs.CodeOf(err) != dfs.Conflict || s.hasOneVoter(ctx) {
+	if dfs.CodeOf(err) != dfs.Conflict || c.hasOneVoter(ctx) {
 		return err
 	}
-	s.Notice(fmt.Sprintf("%s; trying for %gs, see --timeout", err, s.Timeout.Seconds()))
+	c.notice(fmt.Sprintf("%s; trying for %gs, see --timeout", err, c.session.Timeout.Seconds()))
 	for dfs.CodeOf(err) == dfs.Conflict && time.Now().Before(deadline) {
 		if dfs.Sleep(ctx, removalPause) != nil {
 			break
@@ -35,9 +35,9 @@ func (s *Session) RemoveMember(ctx context.Context, id dfs.NodeID) error {
 }
 
 // hasOneVoter tells whether it is known that there is no other voter to wait for.
-func (s *Session) hasOneVoter(ctx context.Context) bool {
+func (c *Client) hasOneVoter(ctx context.Context) bool {
 	var group protocol.LeaderReply
-	if err := s.Call(ctx, protocol.GetLeader, leader.Call{Out: &group}); err != nil {
+	if err := c.session.Call(ctx, protocol.GetLeader, leader.Call{Out: &group}); err != nil {
 		return false
 	}
 	voters := 0
