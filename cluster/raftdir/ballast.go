@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
 const (
@@ -27,27 +25,28 @@ const (
 
 // ballast is the reserve on a copy-on-write file system. There every write needs new blocks, also one
 // into a file that was preallocated. So the reserve is held as files, and a write that finds the disk
-// full deletes one. They go one at a time, because whatever has filled the disk may take the space too.
+// full gives up one. They go one at a time, because whatever has filled the disk may take the space too.
+//
+// The files are open and have no names. A snapshot of the file system would keep the blocks of a named
+// file, while Btrfs drops a file without a name from each snapshot. ZFS does not.
 type ballast struct {
 	dir string
 
-	mu   sync.Mutex   // held while a file is made or deleted
-	held atomic.Int64 // the files with the numbers below this exist
+	mu    sync.Mutex   // held while a file is made or given up
+	files []*os.File   // guarded by mu
+	held  atomic.Int64 // len(files), without the wait for mu
 }
 
-// openBallast counts what an earlier process has left.
+// openBallast deletes the named files of version 0.10.0, and what a crash has left.
 func openBallast(dir string) *ballast {
 	b := &ballast{dir: dir}
-	for b.held.Load() < ballastFiles {
-		if info, err := os.Stat(b.file(b.held.Load())); err != nil || info.Size() != ballastSize {
-			break
-		}
-		b.held.Add(1)
+	for number := range ballastFiles {
+		_ = os.Remove(b.path(number)) // usually there is none, and one that stays only takes space
 	}
 	return b
 }
 
-func (b *ballast) file(number int64) string {
+func (b *ballast) path(number int) string {
 	return filepath.Join(b.dir, fmt.Sprint("reserve-", number))
 }
 
@@ -59,26 +58,44 @@ func (b *ballast) fill(free int64) error {
 	if missing > 0 && free < missing*ballastSize+roomLeft {
 		return syscall.ENOSPC
 	}
-	for ; b.held.Load() < ballastFiles; b.held.Add(1) {
-		path := b.file(b.held.Load())
-		err := durable.Write(path, func(w io.Writer) error {
-			_, err := io.CopyN(w, rand.Reader, ballastSize) // zeros would be compressed away
-			return err
-		})
+	for len(b.files) < ballastFiles {
+		file, err := unnamedBallast(b.path(len(b.files)))
 		if err != nil {
-			return errors.Join(err, durable.Remove(path))
+			return err
 		}
+		b.files = append(b.files, file)
+		b.held.Add(1)
 	}
 	return nil
 }
 
-// release deletes one file, and tells whether there was one.
+func unnamedBallast(path string) (*os.File, error) {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err = os.Remove(path); err == nil {
+		_, err = io.CopyN(file, rand.Reader, ballastSize) // zeros would be compressed away
+	}
+	if err == nil {
+		err = file.Sync()
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// release gives up one file, and tells whether there was one.
 func (b *ballast) release() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.held.Load() == 0 || os.Remove(b.file(b.held.Load()-1)) != nil {
+	if len(b.files) == 0 {
 		return false
 	}
+	last := len(b.files) - 1
+	_ = b.files[last].Close() // its content is of no use
+	b.files = b.files[:last]
 	b.held.Add(-1)
 	return true
 }

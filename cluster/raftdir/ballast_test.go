@@ -17,14 +17,9 @@ func TestBallastKeepsItsSecondHalfForElections(t *testing.T) {
 		dir := t.TempDir()
 		free := int64(1 << 30)
 		r := &room{path: filepath.Join(dir, storeName), ballast: openBallast(dir), free: func(string) (int64, error) { return free, nil }}
-		files := func() int {
-			entries, err := os.ReadDir(dir)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return len(entries)
-		}
-		// write succeeds a second after a file was deleted for it.
+		defer r.close()
+		files := func() int { return len(r.ballast.files) }
+		// write succeeds a second after a file was given up for it.
 		write := func() error {
 			before, began := files(), time.Now()
 			return r.spendOn(func() error {
@@ -59,8 +54,38 @@ func TestBallastKeepsItsSecondHalfForElections(t *testing.T) {
 		}
 		wantCode(t, r.admitCommands(), dfs.NoSpace)
 		free += roomLeft
-		if r.look() || r.admitCommands() != nil || openBallast(dir).held.Load() != ballastFiles {
+		if r.look() || r.admitCommands() != nil || files() != ballastFiles {
 			t.Errorf("with room again, full: %t, with %d files", r.full.Load(), files())
 		}
 	})
+}
+
+// A snapshot of the file system would keep the blocks of a file that has a name.
+func TestBallastHasNoNames(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "reserve-7"), []byte("of 0.10.0"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := &room{ballast: openBallast(dir)}
+	if err := r.ballast.fill(1 << 30); err != nil {
+		t.Fatal(err)
+	}
+	if names, err := os.ReadDir(dir); err != nil || len(names) > 0 {
+		t.Errorf("the directory has %v: %v", names, err)
+	}
+	files, held := r.ballast.files, int64(0)
+	for _, file := range files {
+		info, err := file.Stat()
+		if err != nil {
+			t.Fatal(err)
+		}
+		held += info.Size()
+	}
+	if held != roomReserve {
+		t.Errorf("it holds %d bytes, want %d", held, roomReserve)
+	}
+	r.close()
+	if _, err := files[0].Stat(); err == nil {
+		t.Error("a file stays open")
+	}
 }

@@ -80,6 +80,12 @@ func (r *room) spendOn(write func() error) error {
 	return r.ballast.spendOn(write)
 }
 
+// close gives up the ballast.
+func (r *room) close() {
+	for r.ballast != nil && r.ballast.release() {
+	}
+}
+
 // admitCommands refuses commands once the rest of the ballast is needed to keep a leader, which reads
 // depend on.
 func (r *room) admitCommands() error {

@@ -241,6 +241,7 @@ func openFailure(path string, err error) error {
 // Close leaves all entries in bolt, unless writing has failed before or there is no
 // room: then the journal keeps them for the next start.
 func (s *Store) Close() error {
+	defer s.room.close()
 	s.votes.background.Wait()
 	var unsettled error
 	if !s.broken.Load() {
