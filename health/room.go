@@ -30,6 +30,7 @@ const (
 // earlier samples, the oldest first.
 func CapacityOf(nodes []DataNode, replication int, usage []Usage, now time.Time) Capacity {
 	c := Capacity{Replication: replication, Fullness: Roomy}
+	nodes = withSharedDisks(nodes)
 	offering := make([]capacity.Node, len(nodes))
 	shares, counted := FreeShares(nodes), make(map[string]bool)
 	for i := range nodes {

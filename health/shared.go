@@ -1,5 +1,7 @@
 package health
 
+import "slices"
+
 // Several DataNodes on one machine may keep their chunks on the same file system. Each
 // reports all of it, and the cluster must count it once.
 
@@ -12,6 +14,27 @@ func (n *DataNode) fileSystems() map[string]Disk {
 		}
 	}
 	return found
+}
+
+// withSharedDisks completes the nodes that have not told this leader their disks, like the server of a
+// killed leader. If other nodes share a file system of exactly its capacity, such a node is on it too.
+func withSharedDisks(nodes []DataNode) []DataNode {
+	seen, shared := make(map[string]bool), make(map[int64]Disk)
+	for i := range nodes {
+		for id, d := range nodes[i].fileSystems() {
+			if seen[id] {
+				shared[d.Capacity] = d
+			}
+			seen[id] = true
+		}
+	}
+	nodes = slices.Clone(nodes)
+	for i := range nodes {
+		if d, found := shared[nodes[i].Capacity]; found && len(nodes[i].Disks) == 0 {
+			nodes[i].Disks = []Disk{d}
+		}
+	}
+	return nodes
 }
 
 // uncounted returns the capacity of the node without the file systems that are counted

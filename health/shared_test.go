@@ -19,6 +19,7 @@ func TestSharedDisksCountOnce(t *testing.T) {
 		}
 		return n
 	}
+	unheard := DataNode{State: "up", Writable: true, Capacity: size, Free: free} // by a new leader
 	for name, c := range map[string]struct {
 		nodes             []DataNode
 		raw, free, usable int64
@@ -27,6 +28,8 @@ func TestSharedDisksCountOnce(t *testing.T) {
 		"one disk for all":      {[]DataNode{node("up", "a"), node("up", "a", "a"), node("up", "a")}, size, free, content / 3},
 		"one shared, one own":   {[]DataNode{node("up", "a", "b"), node("up", "a", "c"), node("up", "a", "d")}, 4 * size, 4 * free, 4 * content / 3},
 		"the other one is down": {[]DataNode{node("down", "a"), node("up", "a"), node("up", "b"), node("up", "c")}, 3 * size, 3 * free, content},
+		"one is unheard":        {[]DataNode{unheard, node("up", "a"), node("up", "a")}, size, free, content / 3},
+		"unheard, none shared":  {[]DataNode{unheard, node("up", "a"), node("up", "b")}, 3 * size, 3 * free, content},
 		"an earlier version":    {[]DataNode{node("up", ""), node("up", ""), node("up", "")}, 3 * size, 3 * free, content},
 	} {
 		if got := CapacityOf(c.nodes, 3, nil, time.Time{}); got.Raw != c.raw || got.RawFree != c.free || got.UsableFree != c.usable {
