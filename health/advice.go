@@ -18,6 +18,23 @@ func (j *judge) either(servers, daemons string) string {
 	return daemons
 }
 
+// moreMachines is the advice for a cluster that lacks machines. Those that it has and that do not
+// respond come first, also if none of their chunks is needed.
+func (j *judge) moreMachines(forDaemons string) string {
+	var silent []string
+	for _, n := range j.DataNodes {
+		if !n.answers() && n.Service != "drained" {
+			silent = append(silent, n.ID)
+		}
+	}
+	if len(silent) == 0 {
+		return j.either(addMachine, forDaemons)
+	}
+	slices.SortFunc(silent, compareNames)
+	return fmt.Sprintf("Bring back %s, or add %s.", listed(silent),
+		j.either("a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`", "a DataNode with `dfs datanode` on another machine"))
+}
+
 // process is what runs a NameNode or a DataNode: a server, or a separate daemon. Advice about a node
 // is worded by it.
 type process struct {

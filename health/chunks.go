@@ -46,10 +46,8 @@ func (j *judge) repair() {
 	if j.Totals.Coded > 0 && j.Margin != nil && *j.Margin >= 0 {
 		lacks += fmt.Sprintf(" or a shard (margin %d)", *j.Margin)
 	}
-	another := j.either(addMachine, "Add a DataNode with `dfs datanode` on another machine, or free space on the existing ones.")
-	if len(absent) > 0 {
-		another = fmt.Sprintf("Bring back %s, or add %s.", listed(absent), j.either("a machine: `dfs admin token` prints a token for `dfs server --join TOKEN`", "a DataNode with `dfs datanode` on another machine"))
-	} else if diskless := j.diskless(); len(diskless) > 0 {
+	another := j.moreMachines("Add a DataNode with `dfs datanode` on another machine, or free space on the existing ones.")
+	if diskless := j.diskless(); len(absent) == 0 && len(diskless) > 0 {
 		another = fmt.Sprintf("Mount or replace the failed disks of %s; repair then goes on by itself.", listed(diskless))
 	}
 	switch {

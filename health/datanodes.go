@@ -25,7 +25,7 @@ func (j *judge) dataNodes() {
 			serving++
 		}
 	}
-	another := j.either(addMachine, "Start `dfs datanode` on another machine.")
+	another := j.moreMachines("Start `dfs datanode` on another machine.")
 	switch {
 	case serving == 0:
 		j.add(NoDataNodes, AtRisk, "", "There is no DataNode in service, so no file can be stored.", another)

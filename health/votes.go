@@ -36,14 +36,14 @@ func (j *judge) votes() {
 	switch {
 	case keptOut > 0 && all+keptOut >= max(wanted, 3): // no machine is missing, and their findings have the advice
 	case all < 3:
-		advice := j.either(addMachine, "Start NameNodes with -join until there are three, and add each with `dfs admin join`.")
+		advice := j.either(j.moreMachines(addMachine), "Start NameNodes with -join until there are three, and add each with `dfs admin join`.")
 		if len(j.NameNodes) >= 3 {
 			advice = "Stop no machine until three NameNodes vote."
 		}
 		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The Raft group has %s, so the loss of one machine stops the cluster.", counted(all, "voting NameNode", "voting NameNodes")), advice)
 	case all < wanted:
-		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The Raft group has %d of %d voters.", all, wanted), addMachine,
-			"A server takes no vote with --voters 0, nor while a voter is unreachable. `dfs admin config set voters N` changes the number.")
+		j.add(FewNameNodes, Healthy, "", fmt.Sprintf("The Raft group has %d of %d voters.", all, wanted), j.moreMachines(addMachine),
+			"A server takes no vote while a voter is unreachable, nor with --voters 0, which it remembers until it is started with --voters 3. `dfs admin config set voters N` changes the number.")
 	}
 }
 
