@@ -1,8 +1,10 @@
 package simulation
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -286,6 +288,21 @@ func TestAServerThatIsKeptOutIsNamedAndComesBackByOneCommand(t *testing.T) {
 		if _, err := w.Dfs("admin", "join", "s9"); err == nil || !strings.Contains(err.Error(), "there is no server s9") {
 			t.Errorf("an unknown name: %v", err)
 		}
+	})
+}
+
+func TestTheAdviceForAServerWithVoters0GivesItAVote(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, Server{}, Server{}, withVoters("0", ""))
+		w.awaitVoters("s1", "s2")
+		_, refusal := w.Dfs("admin", "join", "s3")
+		flag := regexp.MustCompile(`restart it with (--voters) (\d+)`).FindStringSubmatch(fmt.Sprint(refusal))
+		if flag == nil {
+			t.Fatalf("the advice is %v", refusal)
+		}
+		w.Stop("s3")
+		w.StartServer("s3", flag[1:]...)
+		w.awaitVoters("s1", "s2", "s3")
 	})
 }
 
