@@ -162,7 +162,7 @@ type Config struct {
 
 	Logger hclog.Logger // default: none
 
-	closing *atomic.Bool // set when Close begins
+	closing *atomic.Bool // set when Close begins, or Loading ends Open
 	keepLog bool         // see raftdir.Config.KeepLog
 
 	freeBytes      func(dir string) (int64, error) // for tests; default: what the disk says
@@ -188,6 +188,13 @@ func (c Config) prepared() (Config, error) {
 	setDefault(&c.Levels, member.Levels{Min: 1, Max: 1})
 	setDefault(&c.speaks, wire.PreambleVersion)
 	c.closing = new(atomic.Bool)
+	if loading, closing := c.Loading, c.closing; loading != nil {
+		c.Loading = func(read, size int64) error {
+			err := loading(read, size)
+			closing.Store(err != nil) // raft would log each snapshot as one that cannot be used
+			return err
+		}
+	}
 	if c.Incarnation.Nonce == 0 {
 		c.Incarnation.Nonce = member.NewNonce()
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 const (
@@ -50,8 +51,15 @@ func (q *quietLogger) Error(msg string, args ...any) {
 		q.Warn(msg, args...)
 		return
 	}
+	if msg == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) {
+		q.pass(q.Logger.Info, "the log lacks an entry; a member that needs it gets a snapshot", args[:2])
+		return
+	}
 	q.pass(q.Logger.Error, msg, args)
 }
+
+// With is part of hclog.Logger. Raft uses it for the lines about one snapshot.
+func (q *quietLogger) With(args ...any) hclog.Logger { return quiet(q.Logger.With(args...), q.closing) }
 
 // Warn is part of hclog.Logger.
 func (q *quietLogger) Warn(msg string, args ...any) { q.pass(q.Logger.Warn, msg, args) }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 func TestRepeatedLinesOfRaft(t *testing.T) {
@@ -35,6 +36,7 @@ func TestWhatIsAnErrorOfRaft(t *testing.T) {
 	logger := quiet(hclog.New(&hclog.LoggerOptions{Output: out}), closing)
 	logger.Error("failed to heartbeat to", "peer", "a")
 	logger.Error("failed to make requestVote RPC", "target", "a")
+	logger.Error("failed to get log", "index", 1, "error", raft.ErrLogNotFound) // as after a restore
 	if text := out.String(); strings.Count(text, "[WARN]") != 2 || strings.Contains(text, "[ERROR]") {
 		t.Errorf("what others do: %q", text)
 	}

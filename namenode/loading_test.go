@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
@@ -15,7 +18,7 @@ import (
 )
 
 // loadSlowly restarts a NameNode that has a snapshot of some ten pieces, each of which takes that long to read.
-func loadSlowly(t *testing.T, ctx context.Context, each time.Duration) (n *nameNode, opened <-chan error) {
+func loadSlowly(t *testing.T, ctx context.Context, each time.Duration, changes ...func(*namenode.Config)) (n *nameNode, opened <-chan error) {
 	n = single(t)
 	for i := range 100 {
 		n.must(http.MethodPost, "/mkdir", fmt.Sprintf(`{"path":"/%0100d"}`, i), nil)
@@ -24,6 +27,9 @@ func loadSlowly(t *testing.T, ctx context.Context, each time.Duration) (n *nameN
 	n.stop()
 	config := n.config
 	config.SlowRestore(each)
+	for _, change := range changes {
+		change(&config)
+	}
 	starting, err := namenode.New(config)
 	if err != nil {
 		t.Fatal(err)
@@ -75,5 +81,20 @@ func TestALoadThatStallsFailsAndOneThatIsStoppedLosesNothing(t *testing.T) {
 			t.Fatalf("Open ends with %v", err)
 		}
 		lead(t, n.config).must(http.MethodGet, fmt.Sprintf("/stat?path=/%0100d", 99), nil, nil)
+	})
+}
+
+// An operator who reads that the snapshots cannot be used would wipe them.
+func TestAStopDuringALoadBlamesNoSnapshot(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		var warnings strings.Builder
+		ctx, stop := context.WithCancel(t.Context())
+		_, opened := loadSlowly(t, ctx, time.Minute, func(c *namenode.Config) {
+			c.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: &warnings})
+		})
+		stop()
+		if err := <-opened; !errors.Is(err, context.Canceled) || strings.Contains(err.Error()+warnings.String(), "snapshot") {
+			t.Errorf("Open ends with %v, and the log has:\n%s", err, &warnings)
+		}
 	})
 }
