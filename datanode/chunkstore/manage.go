@@ -209,6 +209,9 @@ func (s *Store) retire(v *volume) <-chan struct{} {
 	return v.Close(v.segments.Close)
 }
 
+// makeRoom is the advice for a drain that lacks room. A DataNode cannot tell garbage from other chunks.
+const makeRoom = "if `dfs df` shows deleted data that is held back, run `dfs admin release-garbage` and wait until the space returns; otherwise add a disk"
+
 // checkRoomFor refuses a drain that could not end, or would leave no room for new chunks.
 func (s *Store) checkRoomFor(leaving *volume) error {
 	room, err := s.roomBeside(leaving)
@@ -220,8 +223,8 @@ func (s *Store) checkRoomFor(leaving *volume) error {
 		needed += s.tally(v.Index).Used
 	}
 	if room < needed {
-		return noRoomError{dfs.Errorf(dfs.Conflict, "%s of chunks would have to move, and the other disks have room for %s before they are too full for uploads; add a disk first, or remove this one with --reduce-redundancy, which gives up replicas that have a verified copy on another server",
-			health.Size(needed), health.Size(room))}
+		return noRoomError{dfs.Errorf(dfs.Conflict, "%s of chunks would have to move, and the other disks have room for %s before they are too full for uploads; %s, or remove this one with --reduce-redundancy, which gives up replicas that have a verified copy on another server",
+			health.Size(needed), health.Size(room), makeRoom)}
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type shedState struct {
 // endPass takes note that a pass has left some chunks behind.
 func (d *shedState) endPass(left int64) {
 	if d.shedding && !d.progress {
-		d.stuck = dfs.Errorf(dfs.Conflict, "%d chunks do not fit on the other disks, and no other server confirms a copy of them; add a disk", left)
+		d.stuck = dfs.Errorf(dfs.Conflict, "%d chunks do not fit on the other disks, and no other server confirms a copy of them; %s", left, makeRoom)
 	}
 	d.shedding = false
 	d.progress = false
@@ -63,7 +63,7 @@ func (s *Store) checkRoomForLastCopies(ctx context.Context, leaving *volume) err
 		needed += s.bytesToKeep(ctx, v, room-needed)
 	}
 	if needed > room {
-		return dfs.Errorf(dfs.Conflict, "no other server confirms a copy of at least %s of chunks, and only %s fit on the other disks, so no replica is given up; add a disk", health.Size(needed), health.Size(room))
+		return dfs.Errorf(dfs.Conflict, "no other server confirms a copy of at least %s of chunks, and only %s fit on the other disks, so no replica is given up; %s", health.Size(needed), health.Size(room), makeRoom)
 	}
 	return nil
 }

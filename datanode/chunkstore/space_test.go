@@ -94,6 +94,22 @@ func (p peersWithout) Discard(_ context.Context, chunks []Info) {
 	}
 }
 
+// The chunks in the way may be garbage that the leader holds back.
+func TestARemovalWithoutRoomAdvisesToReleaseGarbage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := twoDisks(t)
+		m.ownDisk("a", 500<<20)
+		m.ownDisk("b", (1<<30)/100*drainSparePercent+PackLimit*3/2)
+		if err := m.RemoveDirWith(t.Context(), m.path("a"), false, nil); err == nil || !strings.Contains(err.Error(), "dfs admin release-garbage") {
+			t.Fatalf("the refusal is %v", err)
+		}
+		for id := range dfs.ChunkID(5) {
+			m.must(m.Remove(id + 1))
+		}
+		m.must(m.RemoveDirWith(t.Context(), m.path("a"), false, nil))
+	})
+}
+
 func TestARemovalThatCannotEndGivesUpNoReplica(t *testing.T) {
 	const spare = (1 << 30) / 100 * drainSparePercent
 	synctest.Test(t, func(t *testing.T) {
