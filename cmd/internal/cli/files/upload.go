@@ -138,7 +138,7 @@ func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []str
 			r.Notice(path.String() + " is " + shortfall(result))
 		}
 		if result.Sent+result.Resumed < result.Size {
-			r.Notice(fmt.Sprintf("%s: sent %s of %s", path, display.Size(result.Sent), display.Size(result.Size)))
+			r.Notice(fmt.Sprintf("%s: all %s are stored; compression or dedup cut what was sent to %s", path, display.Size(result.Size), display.Size(result.Sent)))
 		}
 		if r.JSON {
 			return r.PrintJSON(result)
