@@ -159,15 +159,15 @@ add_namenode() {
   echo "$1 waits for: dfs admin join $1 $(raft_of "$1") $(url_of "$1")"
 }
 
-# restart_node ID also knows of a founder that was removed. That one exits unless its meta-dir is new.
+# restart_node ID also knows of a NameNode that was removed. That one exits unless its meta-dir is new.
 restart_node() {
   local group=""
-  if [[ $1 == nn* && ! -e $home/$1.joins ]]; then group=$(members); fi
+  if [[ $1 == nn* ]]; then group=$(members); fi
   if [[ ! $group ]] || grep -qx "$1" <<<"$group" || pid_of "$1" >/dev/null; then
     start_one "$1"
-  elif [[ -e $home/$1 ]]; then
+  elif grep -qs '"cluster_id": *"[^"]' "$home/$1/identity.json"; then
     die "$1 was removed from the Raft group; to let it join again, move $home/$1 away, and repeat this command"
-  else
+  else # its meta-dir is new, or it still waited for its join
     add_namenode "$1"
   fi
 }

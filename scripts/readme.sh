@@ -54,3 +54,11 @@ mv "run/$old" run/removed
 waits=$(scripts/quorum.sh start-one "$old")
 read -ra join <<<"${waits#*waits for: dfs }"
 run/client "${join[@]}"
+
+# The same holds for one that has joined later.
+run/client admin remove nn4
+scripts/quorum.sh kill nn4 2>/dev/null || true
+if refusal=$(scripts/quorum.sh start-one nn4 2>&1) || [[ $refusal != *"was removed from the Raft group"* ]]; then
+  printf 'start-one of the removed nn4 printed:\n%s\n' "$refusal" >&2
+  exit 1
+fi
