@@ -1,0 +1,11 @@
+//go:build linux
+
+package compare
+
+// reasons has every result that may differ from the last release: an addition, or a result that
+// was wrong for everybody. A failed comparison prints the line and the change to put here, like
+//
+//	{"s3: *If-Unmodified-Since*", "status: 501 * -> 200 OK", "the condition holds"},
+//
+// A changed result also belongs in the changelog, with its test. A release empties the table.
+var reasons = []reason{}
