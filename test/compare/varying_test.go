@@ -18,8 +18,7 @@ var varyingFields = endsOfNames(
 	`level`, `max_level`, `next`,
 	// Numbers that follow the Raft log, in which the cluster's own commands come at any time.
 	`inode`, `version`, `index`, `\w+_index`, `term`, `lag`, `elections`, `token`, `entries_since_snapshot`, `steps`, `(state|snapshot)_bytes`,
-	`items\[\d+\]\.id`,
-	`(x-amz-(copy-source-)?version-id|VersionId|versionId|version_id|sequencer)`, `chunk`, `chunks\[\d+\]\.id`,
+	`items\[\d+\]\.id`, `x-amz-(copy-source-)?version-id`, `[Vv]ersionId`, `version_id`, `sequencer`, `chunk`, `chunks\[\d+\]\.id`,
 	// Random names and keys, and what is signed with them.
 	`x-amz-request-id`, `x-amz-id-2`, `RequestId`, `HostId`, `(Next)?UploadId(Marker)?`, `ticket`, `cluster_id`, `file_system`,
 	`ca`, `secret`, `believed\[\d+\]`, `datanodes\[\d+\]\.key`, `(CanonicalRequest|StringToSign)(Bytes)?`, `SignatureProvided`,
@@ -34,11 +33,16 @@ var varyingFields = endsOfNames(
 
 // transientFields come and go, so they are not compared at all, nor what lies below them.
 var transientFields = regexp.MustCompile(`\.(` + strings.Join([]string{
-	`advice`, // prose of any length
-	`findings\[(leader_unstable|meta_dir_slow)[^]]*\]`,                                             // a busy machine causes these
-	`backup\.(at|\w+_index)`, `scrub`, `scrubbed_percent`, `reaches`, `certificates`, `server\.s3`, // of background work that may not have run yet
-	`connection`,           // closed if the body of a refused request had not arrived yet
-	`disks\[\d+\]\.chunks`, // left out for the disk that has got none
+	// Prose of any length.
+	`advice`,
+	// A busy machine causes these.
+	`findings\[(leader_unstable|meta_dir_slow)[^]]*\]`,
+	// Background work, which may not have run yet.
+	`backup\.(at|\w+_index)`, `scrub`, `scrubbed_percent`, `reaches`, `certificates`, `server\.s3`,
+	// A connection is closed if the body of a refused request has not arrived yet.
+	`connection`,
+	// This is left out for a disk that has got no chunk.
+	`disks\[\d+\]\.chunks`,
 }, "|") + `)($|[.[])`)
 
 // varyingText is masked wherever it stands in a value.
