@@ -177,7 +177,8 @@ func TestClonedDataNode(t *testing.T) {
 			code   dfs.Code
 			says   string
 		}{
-			{"another directory, same ID", func(h *protocol.HeartbeatRequest) { h.Instance = dfs.RandomHex() }, dfs.Conflict, "another DataNode has the ID dn1"},
+			{"another directory, same ID", func(h *protocol.HeartbeatRequest) { h.Instance, h.URL = dfs.RandomHex(), "http://127.0.0.1:1" }, dfs.Conflict, "another DataNode has the ID dn1"},
+			{"an empty directory in place", func(h *protocol.HeartbeatRequest) { h.Instance = dfs.RandomHex() }, dfs.Conflict, "is accepted by itself"},
 			{"a copy, started later", func(h *protocol.HeartbeatRequest) { h.URL, h.Incarnation = "http://127.0.0.1:1", 2 }, dfs.Conflict, "copy of its data directory"},
 			{"a copy, same start", func(h *protocol.HeartbeatRequest) { h.URL = "http://127.0.0.1:1" }, dfs.Conflict, "copy of its data directory"},
 			{"an earlier start", func(h *protocol.HeartbeatRequest) { h.Incarnation = 0; h.Chunks = nil }, dfs.Conflict, "incarnation"},

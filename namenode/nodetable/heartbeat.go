@@ -256,6 +256,8 @@ func identityConflict(known *fsm.Node, request *protocol.HeartbeatRequest) error
 		return dfs.Errorf(dfs.Conflict, "DataNode %s: a newer process has registered with this ID, at %s", known.ID, known.URL)
 	case !alive || known.Incarnation == 0:
 		return nil
+	case known.Instance != request.Instance && known.URL == request.URL:
+		return dfs.Errorf(dfs.Conflict, "DataNode %s has restarted at %s with an empty or another data directory, and is accepted by itself in a few seconds, once its earlier process counts as gone; if its disk is merely not mounted, stop it and mount the disk", known.ID, known.URL)
 	case known.Instance != request.Instance:
 		return dfs.Errorf(dfs.Conflict, "another DataNode has the ID %s and is alive at %s; choose another -id, or wait until that one is gone", known.ID, known.URL)
 	case known.Incarnation == request.Incarnation && known.URL != request.URL:
