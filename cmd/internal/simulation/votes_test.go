@@ -306,6 +306,28 @@ func TestTheAdviceForAServerWithVoters0GivesItAVote(t *testing.T) {
 	})
 }
 
+func TestARemovalOfASpareSaysHowToKeepItFromVoting(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		w := watchVotes(t, Server{}, Server{}, Server{})
+		w.awaitVoters("s1", "s2", "s3")
+		w.AddServer(Server{})
+		if said := w.run("admin", "remove", "s3"); !strings.Contains(said, "s3 is removed") {
+			t.Errorf("the removal of a voter says %q", said)
+		}
+		w.awaitVoters("s1", "s2", "s4")
+		w.run("admin", "join", "s3")
+		said, advice, err := w.Command("", "admin", "remove", "s3")(t.Context(), "")
+		if err != nil || !strings.Contains(said, "s3 has no vote") || !strings.Contains(advice, "restart it with --voters 0") {
+			t.Fatalf("the removal of a spare says %q and %q: %v", said, advice, err)
+		}
+		w.Stop("s3")
+		w.StartServer("s3", "--voters", "0")
+		w.run("admin", "remove", "s4")
+		time.Sleep(time.Minute)
+		w.awaitVoters("s1", "s2")
+	})
+}
+
 func TestAVoterWithVoters0GivesUpItsVoteToASpare(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		w := watchVotes(t, Server{}, Server{}, Server{})

@@ -66,11 +66,28 @@ waits for them up to --timeout.`,
 			if err != nil {
 				return err
 			}
+			done := id + " is removed; leader: "
+			if isSpare(ctx, c, id) {
+				done = id + " has no vote; leader: "
+				run.Notice(id + " is a spare, and still takes the next vacant vote; to keep it from voting, restart it with --voters 0")
+			}
 			remove := func() error { return c.RemoveMember(ctx, id) }
 			gone := func(group admin.Group) bool { return !isMember(group, id) }
-			return changeMember(ctx, run, c, id, remove, gone, fmt.Sprintf("%s is removed; leader: ", id), fmt.Sprintf("%s is still in the Raft group; see `dfs admin members`", id))
+			return changeMember(ctx, run, c, id, remove, gone, done, fmt.Sprintf("%s is still in the Raft group; see `dfs admin members`", id))
 		}),
 	}
+}
+
+// isSpare tells whether the leader is known to count a server as one that waits for a vote.
+func isSpare(ctx context.Context, c *admin.Client, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, listedTimeout)
+	defer cancel()
+	status, err := c.Status(ctx)
+	if err != nil {
+		return false // the removal meets the same fault, and reports it
+	}
+	server := serverNamed(&status, name)
+	return server != nil && server.NameNode == nil && server.Report.NameNode == "" && server.Report.Voters > 0
 }
 
 func isMember(group admin.Group, id string) bool {
