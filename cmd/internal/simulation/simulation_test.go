@@ -42,36 +42,46 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-// TestEveryProcedureAndFault deals them to histories, so that each runs once. Hardly any hand can be
-// played on a lone server, so one more history has that, and draws.
+// TestEveryProcedureAndFault deals them to histories. Those that have not done their job are dealt again,
+// to other clusters. Hardly any hand can be played on a lone server, so one more history has that, and draws.
 func TestEveryProcedureAndFault(t *testing.T) {
-	const roundsOfAHand = 5
+	const roundsOfAHand, deals = 5, 20
 	if !*deal {
 		t.Skip("the suite sim-dealt runs it")
 	}
-	first := chooseFirstSeed()
-	t.Log("dealt by -seed ", first)
-	deck := scenario.Deal(first, roundsOfAHand)
-	t.Cleanup(func() {
-		if missed := deck.Missed(); len(missed) > 0 {
-			t.Errorf("these did not run: %q", missed)
-		}
-	})
-	for i, hand := range append(deck.Hands, nil) {
-		seed := first + uint64(i)
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			virtual.Parallel(t, func(t *testing.T) {
-				driver := driverOf(t, seed)
-				if hand == nil {
-					driver.Sizes = []int{1}
-				} else {
-					driver.Hand = hand
-					driver.More = func(done int) bool { return done < hand.Rounds() }
-				}
-				scenario.Run(t, seed, driver)
-			})
+	seed := chooseFirstSeed()
+	t.Log("dealt by -seed ", seed)
+	deck := scenario.NewDeck(seed)
+	hands := append(deck.Deal(roundsOfAHand), nil)
+	for number := 1; number <= deals && len(hands) > 0 && !t.Failed(); number++ {
+		t.Run(fmt.Sprint("deal=", number), func(t *testing.T) {
+			for _, hand := range hands {
+				play(t, seed, hand)
+				seed++
+			}
 		})
+		t.Logf("after deal %d, these are left: %q", number, deck.Left())
+		hands = deck.Deal(roundsOfAHand)
 	}
+	if left := deck.Left(); len(left) > 0 {
+		t.Errorf("these have not done their job: %q", left)
+	}
+}
+
+// play runs the history of a hand, or with nil that of a lone server.
+func play(t *testing.T, seed uint64, hand *scenario.Hand) {
+	t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+		virtual.Parallel(t, func(t *testing.T) {
+			driver := driverOf(t, seed)
+			if hand == nil {
+				driver.Sizes = []int{1}
+			} else {
+				driver.Hand = hand
+				driver.More = func(done int) bool { return done < hand.Rounds() }
+			}
+			scenario.Run(t, seed, driver)
+		})
+	})
 }
 
 // driverOf keeps the shipped defaults, but for what no history is long enough to reach: every other

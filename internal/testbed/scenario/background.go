@@ -50,6 +50,7 @@ func runDatabase(r *run) {
 	}
 	r.set(name, content, time.Now())
 	r.verify(r.cluster, durability, "after a database has synced its writes", []string{name})
+	r.did("synced %d writes into %s", writes, name)
 }
 
 // killDuringCoding waits until coding has removed a replica of a file, and kills the server that has the other.
@@ -87,6 +88,9 @@ func killDuringCoding(r *run) {
 	for _, replica := range sample(r.random, remaining, 1) {
 		r.note("operator: %s dies, with one of the %d replicas that %s has left", replica.Node, len(remaining), name)
 		r.bed.Kill(replica.Node)
+		if trimmed >= 0 {
+			r.did("killed %s after coding had removed a replica of %s", replica.Node, name)
+		}
 	}
 	time.Sleep(r.DownAfter / 2)
 	r.verify(r.cluster, durability, "without one server", names)

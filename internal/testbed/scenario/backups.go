@@ -11,7 +11,7 @@ import (
 // Every round begins with a namespace backup, and some restore it at their end. Whatever has happened
 // between the two, every file must come back as it was, unless the status has said that it will not.
 
-// restoreRow is the procedure that always ends with a restore. It has run once any round has restored.
+// restoreRow is the procedure that always ends with a restore.
 const restoreRow = "restore a namespace backup"
 
 // restoreOneIn is how many of the other rounds there are for one that ends with a restore.
@@ -76,13 +76,13 @@ func whyNotRestore(r *run, b *roundBackup) string {
 }
 
 // restoreBackup loses all NameNodes, and follows the runbook. Up to a number of servers stay off until the files were read.
-func restoreBackup(r *run, b *roundBackup, stayOff int) {
+func restoreBackup(r *run, b *roundBackup, stayOff int) (restored bool) {
 	r.note("== restore the backup of this round")
 	r.settle()
 	if reason := whyNotRestore(r, b); reason != "" {
 		r.t.Log("restores nothing: ", reason)
 		r.note("operator: restores nothing: %s", reason)
-		return
+		return false
 	}
 	r.t.Log("restores the backup of this round")
 	first := pick(r.random, filter(r.voters(), func(id string) bool { return slices.Contains(b.voters, id) })) // a vote may have moved
@@ -109,7 +109,7 @@ func restoreBackup(r *run, b *roundBackup, stayOff int) {
 	r.verifyVersions(r.cluster, restores)
 	checkWriteWhenHealthy(r)
 	checkTemporaryCredentials(r)
-	r.ran(restoreRow)
+	return true
 }
 
 // checkFenced checks that the mounts from before a restore change nothing, and then kills them.

@@ -88,6 +88,7 @@ func (r *run) apply(w route, ch change) bool {
 	case err != nil:
 		r.judgeError(w, subject, ch.what, err)
 		if !w.inPlace && !ch.edits && lacksRoom(err) {
+			r.refusals++
 			r.expectUnchanged(ch)
 			return false
 		}

@@ -1,7 +1,6 @@
 package scenario
 
 import (
-	"maps"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -13,7 +12,9 @@ import (
 
 // A history draws its procedures and faults by its seed, or is dealt them from a Deck.
 
-func allEvents() []row { return slices.Concat(procedures, outages, returns, damages, groupFaults) }
+func allEvents() []row {
+	return slices.Concat(procedures, outages, returns, damages, groupFaults)
+}
 
 // Selection returns the Only of a driver for a pattern, or nil for an empty one. It ends the test
 // if the pattern matches no procedure or fault.
@@ -110,12 +111,13 @@ func (d *Driver) rulesOut() (ruledOut trait) {
 	return ruledOut | encrypted
 }
 
-// Deck is all procedures and faults that need no encrypted directories, dealt to simulated histories.
+// Deck is the procedures and faults that need no encrypted directories, and have not done their job yet.
+// They are dealt to simulated histories.
 type Deck struct {
-	Hands []*Hand
+	random *rand.Rand
 
 	mu   sync.Mutex
-	left map[string]bool // the names of those that have not run yet; guarded by mu
+	left []row // guarded by mu
 }
 
 // Hand is the procedures and faults of one history, in their order.
@@ -127,33 +129,38 @@ type Hand struct {
 // Rounds returns how many a history needs for the hand.
 func (h *Hand) Rounds() int { return len(h.rows) }
 
-// Deal shuffles by a seed, and gives each procedure and fault to one hand of at most so many rounds.
-func Deal(seed uint64, rounds int) *Deck {
-	deck := &Deck{left: make(map[string]bool)}
+// NewDeck returns a full one, which a seed shuffles.
+func NewDeck(seed uint64) *Deck {
 	events := filter(allEvents(), func(e row) bool { return e.traits&encrypted == 0 })
-	for _, event := range events {
-		deck.left[event.name] = true
-	}
-	for rows := range slices.Chunk(shuffled(rand.New(rand.NewPCG(seed, 0)), events), rounds) {
-		deck.Hands = append(deck.Hands, &Hand{deck: deck, rows: rows})
-	}
-	return deck
+	return &Deck{random: rand.New(rand.NewPCG(seed, 0)), left: events}
 }
 
-// Missed returns the names of those that have not run to the end of their round.
-func (d *Deck) Missed() []string {
+// Deal gives each procedure and fault that is left to one hand of at most so many rounds.
+func (d *Deck) Deal(rounds int) (hands []*Hand) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.Sorted(maps.Keys(d.left))
+	for rows := range slices.Chunk(shuffled(d.random, d.left), rounds) {
+		hands = append(hands, &Hand{deck: d, rows: rows})
+	}
+	return hands
 }
 
-// ran notes that a procedure or fault has run, and that its invariants were checked.
-func (d *Driver) ran(name string) {
-	if d.Hand == nil {
+// Left returns the names of those that have not done their job.
+func (d *Deck) Left() (names []string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, event := range d.left {
+		names = append(names, event.name)
+	}
+	return names
+}
+
+// done takes one out of the deck, after it has done its job and its invariants were checked. The hand may be nil.
+func (h *Hand) done(name string) {
+	if h == nil {
 		return
 	}
-	deck := d.Hand.deck
-	deck.mu.Lock()
-	defer deck.mu.Unlock()
-	delete(deck.left, name)
+	h.deck.mu.Lock()
+	defer h.deck.mu.Unlock()
+	h.deck.left = slices.DeleteFunc(h.deck.left, func(e row) bool { return e.name == name })
 }

@@ -39,18 +39,26 @@ func (c *cluster) chunksOf(name string) (chunks []admin.Chunk) {
 }
 
 // corrupt inverts one byte of a replica, unless the cluster has just removed it.
-func (r *run) corrupt(name string, replica admin.Replica, offset int64) {
+func (r *run) corrupt(name string, replica admin.Replica, offset int64) (found bool) {
 	r.troubled = true
 	r.damaged = true
 	r.note("corrupt %s at %d of %s", name, offset, replica.File)
-	f, err := os.OpenFile(replica.File, os.O_RDWR, 0)
+	err := invertByte(replica.File, replica.Offset+offset)
 	if errors.Is(err, fs.ErrNotExist) {
-		return
+		return false
 	}
 	r.check(err)
+	return true
+}
+
+func invertByte(file string, offset int64) error {
+	f, err := os.OpenFile(file, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
 	var b [1]byte
-	_, err = f.ReadAt(b[:], replica.Offset+offset)
-	r.check(errors.Join(err, errorOf(f.WriteAt([]byte{^b[0]}, replica.Offset+offset)), f.Sync(), f.Close()))
+	_, err = f.ReadAt(b[:], offset)
+	return errors.Join(err, errorOf(f.WriteAt([]byte{^b[0]}, offset)), f.Sync(), f.Close())
 }
 
 // scrub runs until a pass finds no more damage.
@@ -60,7 +68,9 @@ func corruptOneReplica(r *run) {
 	for _, name := range sample(r.random, filter(r.changeable(), func(name string) bool { return !isOdd(name) }), 1) {
 		for _, chunk := range sample(r.random, r.chunksOf(name), 1) {
 			for _, replica := range sample(r.random, chunk.Replicas, 1) {
-				r.corrupt(name, replica, 0)
+				if r.corrupt(name, replica, 0) {
+					r.did("corrupted the replica of %s on %s", name, replica.Node)
+				}
 			}
 		}
 		r.focus = name
@@ -75,8 +85,15 @@ func corruptNewFile(r *run, stride int64) (name string) {
 	name = r.newName("/users") // above all storage policies
 	if r.apply(route{davProtocol, alice}, putting(name, r.randomBytes(700_000))) {
 		r.settle()
-		for i, replica := range r.chunksOf(name)[0].Replicas {
-			r.corrupt(name, replica, 100_000+int64(i)*stride)
+		replicas := r.chunksOf(name)[0].Replicas
+		corrupted := 0
+		for i, replica := range replicas {
+			if r.corrupt(name, replica, 100_000+int64(i)*stride) {
+				corrupted++
+			}
+		}
+		if corrupted > 0 && corrupted == len(replicas) {
+			r.did("corrupted all %d replicas of %s", corrupted, name)
 		}
 	}
 	for _, w := range routesTo(protocols, name) {
@@ -112,8 +129,11 @@ func corruptCodedFile(r *run) {
 	if len(chunks[0].Replicas) > 1 && !explained {
 		r.violate(reports, name, "'policy wait' has ended, and the file is not coded:\n%s", policy)
 	}
-	r.corrupt(name, chunks[0].Replicas[0], 0)
-	r.corrupt(name, chunks[1].Replicas[0], chunks[1].Size-1)
+	first := r.corrupt(name, chunks[0].Replicas[0], 0)
+	second := r.corrupt(name, chunks[1].Replicas[0], chunks[1].Size-1)
+	if first && second && len(chunks[0].Replicas) == 1 {
+		r.did("corrupted two shards of %s", name)
+	}
 	_ = r.read(route{davProtocol, alice}, name) // an error is right, and wrong bytes are not
 	r.scrub()
 	r.verify(r.cluster, durability, "with enough good shards for each block", []string{name})
@@ -136,7 +156,11 @@ func corruptAllReplicas(r *run) {
 	r.retire(name)
 }
 
-func loseServer(r *run) { replaceServer(r, pick(r.random, r.bed.Servers())) }
+func loseServer(r *run) {
+	id := pick(r.random, r.bed.Servers())
+	replaceServer(r, id)
+	r.did("replaced %s", id)
+}
 
 // replaceServer leaves it to the advice of the status to remove the old one.
 func replaceServer(r *run, id string) {

@@ -81,6 +81,7 @@ func removeDisk(r *run, id, old string, flags ...string) {
 	} else {
 		r.check(os.RemoveAll(old))
 		r.bed.ForgetDisk(id, old)
+		r.did("removed a disk of %s", id)
 	}
 	r.settle()
 	r.verify(r.cluster, durability, "after the removal of a disk", r.below(""))
@@ -117,6 +118,7 @@ func addDisk(r *run) {
 	id := pick(r.random, r.bed.Servers())
 	r.restart(id, "--data-dir", r.newDisk(id))
 	r.work(15)
+	r.did("added a disk to %s", id)
 }
 
 func breakDisk(r *run) {
@@ -126,6 +128,7 @@ func breakDisk(r *run) {
 	r.bed.BreakDisk(dir)
 	r.work(20)
 	r.verify(r.cluster, durability, "with a dead disk", r.below(""))
+	r.did("broken a disk of %s", id)
 	switch {
 	case len(r.bed.Dirs(id)) == 1:
 		replaceServer(r, id)

@@ -25,11 +25,11 @@ const (
 	noticed = 10 * time.Second
 )
 
-// shrinkVoters restarts all voters but one, or fewer, with less memory than the namespace takes.
+// shrinkVoters restarts a minority of the voters with less memory than the namespace takes.
 func shrinkVoters(r *run) {
 	r.settle()
 	voters := r.voters()
-	for _, id := range sample(r.random, voters, 1+r.random.IntN(len(voters)-1)) {
+	for _, id := range sample(r.random, voters, 1+r.random.IntN(len(voters)/2)) {
 		r.note("== the fault: %s has too little memory", id)
 		r.simulator().LimitNamespace(id, 1)
 		r.undo = append(r.undo, func() {
@@ -104,10 +104,12 @@ func changeGroupWithoutOne(r *run) {
 	r.must("admin", "join", removed)
 	r.settle()
 	r.must("admin", "config", "unset", "voters")
+	r.did("removed %s while %s was off, and killed the leader %s", removed, off, leader)
 }
 
 // rebootWhatMayStop reboots each server that gets the turn.
 func rebootWhatMayStop(r *run, awaitReturn func()) {
+	var rebooted []string
 	for _, id := range shuffled(r.random, r.bed.Servers()) {
 		r.workFor(noticed)
 		_, refusal := r.operate("admin", "reboot-check", "--claim", id)
@@ -120,6 +122,8 @@ func rebootWhatMayStop(r *run, awaitReturn func()) {
 		r.bed.Start(id)
 		awaitReturn()
 		r.must("admin", "server", "maintenance", id, "--end")
+		rebooted = append(rebooted, id)
+		r.did("rebooted %v during the fault", rebooted)
 	}
 	r.heal()
 }

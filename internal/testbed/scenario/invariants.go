@@ -33,7 +33,9 @@ const probeFile = "/users/probe"
 
 // writeWithDefaults tries once. The file is too large to be sent with its commit.
 func (r *run) writeWithDefaults() error {
-	err := cliProtocol.put(r.as(root), probeFile, strings.Repeat("probe\n", 20_000))
+	c := r.as(root)
+	c.limit = 2 * writeBound // half of it is --timeout. The users give up sooner in a fault than a slow link allows.
+	err := cliProtocol.put(c, probeFile, strings.Repeat("probe\n", 20_000))
 	r.note("write %s: %v", probeFile, outcome(err))
 	return err
 }
@@ -168,6 +170,7 @@ func stopWhatMayStop(r *run) {
 	for _, m := range sample(r.random, filter(status.Machines, func(m health.Machine) bool { return m.MayStop }), 1) {
 		r.bed.Stop(m.Name)
 		expectService(r, fmt.Sprintf("without %s, which the status says may stop", m.Name), "")
+		r.did("stopped %s, which the status says may stop", m.Name)
 	}
 }
 
@@ -197,6 +200,7 @@ func takeAway(r *run, losses int, claimant, dir string) {
 	r.troubled = true
 	r.bed.Kill(victims...)
 	expectService(r, fmt.Sprintf("without %v, which %s allows", victims, claimant), dir)
+	r.did("killed %v, which %s allows", victims, claimant)
 }
 
 // expectService checks that all files below dir can be read, and that a new one can be written.

@@ -49,4 +49,5 @@ func mendFromOffsite(r *run) {
 	r.must("snapshot", "rm", dir, "before")
 	r.must("rm", "-r", "-f", "--permanent", dir)
 	r.verify(r.cluster, restores, "after mending", r.below(""))
+	r.did("mended %s", name)
 }

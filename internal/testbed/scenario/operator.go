@@ -181,7 +181,12 @@ func tightQuota(r *run) {
 	r.must("quota", "set", dir, "--bytes", strconv.Itoa(limit))
 	limit = max(limit, used()) // a write that had timed out may have come between
 	r.troubled = true
+	refusals := r.refusals
 	r.work(40)
+	r.apply(route{cliProtocol, alice}, putting(r.newName(dir), r.randomBytes(limit+1)))
+	if r.refusals > refusals {
+		r.did("had %d changes refused under a quota on %s", r.refusals-refusals, dir)
+	}
 	if now := used(); now > limit {
 		r.violate(reports, dir, "%s has %d bytes under a quota of %d", dir, now, limit)
 	}
@@ -193,6 +198,7 @@ func resize(r *run) {
 	if len(r.bed.Servers()) <= 3+r.random.IntN(2) {
 		addServer(r)
 		r.work(15)
+		r.did("added a server")
 		return
 	}
 	id := pick(r.random, r.bed.Servers())
@@ -204,6 +210,7 @@ func resize(r *run) {
 	r.work(15)
 	removeServer(r, id)
 	r.bed.Retire(id)
+	r.did("drained and removed %s", id)
 }
 
 // removeServer ends a drain, which also waits for the uploads that a killed gateway has abandoned.
@@ -254,6 +261,7 @@ func rollingRestart(r *run) {
 		r.work(5)
 		r.bed.WaitReady()
 	}
+	r.did("restarted %v", r.bed.Servers())
 }
 
 func rotateSecret(r *run) {
@@ -278,6 +286,7 @@ func rotateSecret(r *run) {
 	})
 	r.library = r.bed.Client() // S3 clients keep the ca.pem that they have
 	r.work(6)
+	r.did("rotated the secret")
 }
 
 func recreateBucket(r *run) {
@@ -291,4 +300,5 @@ func recreateBucket(r *run) {
 	r.must("mkdir", "-p", dir+"/d", secretArea)
 	setBucketPolicy(r)
 	time.Sleep(time.Second) // mounts may remember the old directories for their --attr-timeout
+	r.did("created %s again", dir)
 }

@@ -42,11 +42,13 @@ func outage(steps ...fault) func(*run) {
 		end := time.Now().Add(pick(r.random, r.Absences))
 		defer r.startSharedLoad()()
 		r.troubled = true
+		var hit [][]string
 		for _, step := range steps {
 			servers := r.bed.Servers()
 			victims := pick(r.random, [][]string{{leader}, sample(r.random, servers, 1), r.rackOf(pick(r.random, servers)), subset(r.random, servers, min(2, len(servers)))})
 			r.note("== the fault hits %v; the leader was %s", victims, leader)
 			step(r, victims)
+			hit = append(hit, victims)
 			r.work(15)
 		}
 		r.workFor(time.Until(end))
@@ -54,6 +56,7 @@ func outage(steps ...fault) func(*run) {
 		r.note("== the fault ends")
 		r.heal()
 		r.work(8)
+		r.did("hit %v in turn; the leader was %s", hit, leader)
 	}
 }
 
@@ -140,6 +143,7 @@ func keepVoterAway(r *run) {
 	pick(r.random, []fault{kill, cutPower, partition})(r, victims)
 	r.workFor(pick(r.random, []time.Duration{6 * time.Minute, 6 * time.Minute, 11 * time.Minute}))
 	checkStatusDuringOutage(r)
+	r.did("kept %v away", victims)
 }
 
 // upTo returns a random time below a limit.
@@ -182,7 +186,10 @@ func partition(r *run, victims []string) { r.cutLinks(victims, r.bed.Cut) }
 
 func cutOneWay(r *run, victims []string) { r.cutLinks(victims, r.simulator().CutOneWay) }
 
+// cutLinks puts the last server on the other side if all are victims.
 func (c *cluster) cutLinks(victims []string, cut func(victim, other string)) {
+	victims = victims[:min(len(victims), len(c.bed.Servers())-1)]
+	c.note("the fault cuts %v off", victims)
 	for _, victim := range victims {
 		for _, other := range c.bed.Servers() {
 			if !slices.Contains(victims, other) {
@@ -232,6 +239,7 @@ func wrongClock(r *run) {
 	}
 	r.work(8)
 	setClock(0)
+	r.did("put the clock of %s off by %s", id, offset)
 }
 
 func fillDisks(r *run, victims []string) {

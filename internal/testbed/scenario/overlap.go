@@ -55,6 +55,9 @@ func overlapFaults(r *run) {
 			victim = leader
 		}
 		active = append(active, r.begin(pick(r.random, overlappingFaults), victim))
+		if len(active) == overlapping {
+			r.did("had faults on %s, %s and %s at once", active[0].victim, active[1].victim, active[2].victim)
+		}
 		time.Sleep(pick(r.random, pauses))
 		if len(filter(voters, isUndisturbed)) > len(voters)/2 {
 			expectChange(r)

@@ -40,6 +40,7 @@ func restoreSnapshot(r *run) {
 		}
 	}
 	r.verify(r.cluster, restores, "after the restore of a snapshot", names)
+	r.did("restored %s", snapshot)
 }
 
 // addOffsitePoint returns the run's archive and the file of its key.
@@ -112,6 +113,7 @@ func restoreOffsite(r *run) {
 	names := filter(r.below(""), func(name string) bool { return !inSnapshot(name) })
 	r.verify(site, restores, "after an off-site restore", names)
 	r.verifyVersions(site, restores)
+	r.did("restored %d files into a new cluster", len(names))
 	for _, name := range sample(r.random, r.below(secretArea), 1) {
 		if _, err := s3Protocol.read(site.as(bob), name); err == nil {
 			r.violate(restores, name, "after an off-site restore, bob is no longer denied %s", name)

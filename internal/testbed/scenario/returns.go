@@ -22,7 +22,8 @@ var returns = []row{
 	{"mount a disk late", mountLate, 0},
 	{"bring a disk back read-only", mountReadOnly, 0},
 	{"bring a disk back with old content", mountOldDisk, lossy | simulated},
-	{"roll machines back", rollBack, several | simulated},
+	{"roll a minority of the voters back", rollBack(false), several | simulated},
+	{"roll a majority of the voters back", rollBack(true), several | simulated},
 }
 
 // longestNight is how long a cluster may be off before its operator has to confirm the time.
@@ -65,6 +66,7 @@ func rebootAll(off time.Duration) func(*run) {
 			r.settleAlone()
 		}
 		r.must("admin", "config", "unset", "backup-interval")
+		r.did("kept %v off for %s", r.bed.Servers(), off)
 	}
 }
 
@@ -112,6 +114,7 @@ func mountLate(r *run) {
 	r.bed.Start(id)
 	r.work(10)
 	r.workFor(pick(r.random, r.Absences))
+	r.did("started %s without a disk", id)
 }
 
 // mountReadOnly ends with the repair that the status advises. Until then the disk serves its replicas.
@@ -125,16 +128,21 @@ func mountReadOnly(r *run) {
 	r.work(10)
 	r.bed.Stop(id)
 	r.bed.SetReadOnly(dir, false)
+	r.did("started %s with a read-only disk", id)
 }
 
 func mountOldDisk(r *run) {
 	id, dir := pickDataDisk(r)
 	rollBack := r.simulator().Image(dir)
+	imaged := bytesIn(dir, "chunks/*/*") + bytesIn(dir, "segments/*")
 	r.work(25)
 	r.settle()
 	r.note("operator: the disk of %s comes back with old content", dir)
 	r.troubled = true
 	r.bed.PowerCut(id)
+	if now := bytesIn(dir, "chunks/*/*") + bytesIn(dir, "segments/*"); now != imaged {
+		r.did("taken a disk of %s back from %d bytes to %d", id, now, imaged)
+	}
 	rollBack()
 	r.bed.Start(id)
 	r.work(10)
@@ -148,18 +156,24 @@ const confirmTime = time.Minute
 // emptyChunkFiles is what the repair of a file system may do after a crash. The cluster must find
 // that out long before its next scrub.
 func emptyChunkFiles(r *run) {
-	id := pick(r.random, r.bed.Servers())
+	large := r.newName("/users") // smaller ones are in segments
+	if !r.apply(route{cliProtocol, alice}, putting(large, r.randomBytes(700_000))) {
+		return
+	}
+	replica := pick(r.random, r.chunksOf(large)[0].Replicas)
+	id := replica.Node
 	r.restart(id) // so that its inventory has the files
 	r.settle()
 	r.troubled = true
 	r.damaged = true
 	r.bed.PowerCut(id)
-	names, err := filepath.Glob(filepath.Join(pick(r.random, r.bed.Dirs(id)), "chunks/*/*"))
+	names, err := filepath.Glob(filepath.Join(filepath.Dir(replica.File), "../*/*"))
 	r.check(err)
 	names = sample(r.random, names, 10)
 	for _, name := range names {
 		r.note("operator: the crash has emptied %s", name)
 		r.check(os.Truncate(name, 0))
+		r.did("emptied %d chunk files of %s", len(names), id)
 	}
 	r.heal()
 	r.expect(reports, "the emptied chunk files are found", func() bool {
@@ -181,18 +195,29 @@ func loseMetaDir(r *run) {
 	r.bed.Start(id)
 	r.work(10)
 	r.settleAlone()
+	r.did("deleted the meta-dir of %s", id)
 }
 
-// rollBack returns the system disks of some voters to images of one instant. If those are the
+func rollBack(majority bool) func(*run) {
+	return func(r *run) {
+		r.settleVotes()
+		voters := r.voters()
+		count := 1 + r.random.IntN(len(voters)/2)
+		if majority {
+			count += len(voters) / 2
+		}
+		rollBackVoters(r, voters, count)
+	}
+}
+
+// rollBackVoters returns the system disks of so many voters to images of one instant. If those are the
 // majority, they serve their past while the others are cut off. The runbook loses no change.
-func rollBack(r *run) {
-	r.settle()
-	voters := r.voters()
+func rollBackVoters(r *run, voters []string, count int) {
 	// Chunks on a system disk go back with it. The policies say how many servers may lose theirs.
 	withChunks := filter(voters, func(id string) bool { return len(r.dataDisks(id)) < len(r.bed.Dirs(id)) })
 	spared := sample(r.random, withChunks, max(0, len(withChunks)-r.weakest))
-	victims := sample(r.random, filter(voters, func(id string) bool { return !slices.Contains(spared, id) }), 1+r.random.IntN(len(voters)-1))
-	if len(victims) == 0 {
+	victims := sample(r.random, filter(voters, func(id string) bool { return !slices.Contains(spared, id) }), count)
+	if len(victims) < count {
 		return
 	}
 	survivors := filter(voters, func(id string) bool { return !slices.Contains(victims, id) })
@@ -209,6 +234,7 @@ func rollBack(r *run) {
 	r.note("operator: %v are rolled back, and %v are not", victims, survivors)
 	r.bed.PowerCut(victims...)
 	restoreImages()
+	r.did("rolled back %v, and not %v", victims, survivors)
 	defer time.Sleep(confirmTime)
 	if len(victims) < len(survivors) {
 		r.heal()

@@ -57,6 +57,7 @@ func takeBackASlip(r *run) {
 	for len(r.trash) > 0 {
 		restoreFromTrash(r)
 	}
+	r.did("restored the trash after the slip")
 }
 
 func maintain(r *run) {
@@ -77,6 +78,7 @@ func maintain(r *run) {
 	r.workFor(pick(r.random, r.Absences))
 	r.heal()
 	r.must("admin", "server", "maintenance", id, "--end")
+	r.did("kept %s in maintenance", id)
 }
 
 // scheduleSnapshots expects the newest two, also when the leader changes meanwhile.
@@ -105,6 +107,7 @@ func scheduleSnapshots(r *run) {
 		}
 		r.must("snapshot", "rm", dir, name)
 	}
+	r.did("taken the snapshots %v", names)
 	r.must("rm", "-r", "-f", "--permanent", dir)
 }
 
@@ -130,6 +133,7 @@ func replaceExclusiveMount(r *run) {
 		r.violate(durability, options.Root, "the next exclusive mount reads %s, want %s: %v", describe(string(got)), describe(content), outcome(err))
 	}
 	r.must("rm", "-r", "-f", "--permanent", options.Root)
+	r.did("replaced the mount of %s", options.Root)
 }
 
 // downloadSlowly reads an object in pieces, while it is replaced. It gets the old bytes to their end.
@@ -150,7 +154,7 @@ func downloadSlowly(r *run) {
 		return
 	}
 	defer response.Body.Close()
-	r.apply(route{s3Protocol, alice}, putting(name, r.newContent()))
+	replaced := r.apply(route{s3Protocol, alice}, putting(name, r.newContent()))
 	length := r.DownAfter / 2 // with a short reclaim-grace, a download has no more than that
 	if r.Simulated {
 		length = 3 * time.Minute
@@ -162,6 +166,9 @@ func downloadSlowly(r *run) {
 	}
 	if err != io.EOF || got.String() != content {
 		r.violate(rightBytes, name, "a slow download of %s ends with %v after %s, want %s", name, err, describe(got.String()), describe(content))
+	}
+	if replaced {
+		r.did("replaced %s during a download of %s", name, length)
 	}
 }
 
@@ -187,4 +194,5 @@ func endGrant(r *run) {
 		r.violate(access, name, "after its grant has ended, S3 tells %s that %s is missing", job, name)
 	}
 	r.must("admin", "key", "rm", string(job))
+	r.did("ended the grant of %s", job)
 }

@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -26,7 +27,8 @@ func Run(t *testing.T, seed uint64, driver Driver) {
 	}
 }
 
-// row is one thing that can happen in a history.
+// row is one thing that can happen in a history. A procedure or fault calls run.did once it has done
+// what its name says.
 type row struct {
 	name   string
 	do     func(*run)
@@ -69,6 +71,8 @@ type run struct {
 	sharedDirs    []string // of the loads whose calls are checked for linearizability
 	damaged       bool     // replicas were, so that some may be in quarantine
 	clockRanAhead bool     // of a lone server
+	refusals      int      // of changes, for a quota or for space
+	deed          string   // what the procedure or fault of this round has done; "" for less than its name says
 }
 
 func newRun(t *testing.T, seed uint64, driver *Driver) *run {
@@ -108,20 +112,27 @@ func (r *run) round(number int) {
 		r.settle()
 	}
 	r.t.Logf("round %d, at %s: %s", number, r.elapsed(), event.name)
+	r.deed = ""
 	r.step(event)
 	for _, invariant := range invariants {
 		r.step(invariant)
 	}
 	if event.name == restoreRow {
-		restoreBackup(r, backup, min(r.weakest, r.random.IntN(2)))
-	} else {
-		r.ran(event.name)
-		if backup != nil {
-			restoreBackup(r, backup, 0) // after a fault: "Held-back data is not re-replicated" (docs/runbooks/backups.md)
+		if restoreBackup(r, backup, min(r.weakest, r.random.IntN(2))) {
+			r.did("restored a backup whose chunks had become garbage")
 		}
+	} else if backup != nil {
+		restoreBackup(r, backup, 0) // after a fault: "Held-back data is not re-replicated" (docs/runbooks/backups.md)
+	}
+	r.t.Logf("round %d has %s", number, cmp.Or(r.deed, "not done its job"))
+	if r.deed != "" {
+		r.Hand.done(event.name)
 	}
 	tidy(r)
 }
+
+// did reports that the procedure or fault of this round has done its job.
+func (r *run) did(format string, args ...any) { r.deed = fmt.Sprintf(format, args...) }
 
 func (r *run) step(s row) {
 	r.note("== %s", s.name)

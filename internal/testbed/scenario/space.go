@@ -20,12 +20,17 @@ import (
 func (c *cluster) bytesOnDisks(pattern string) (total int64) {
 	for _, id := range c.bed.Servers() {
 		for _, dir := range c.bed.Dirs(id) {
-			names, _ := filepath.Glob(filepath.Join(dir, pattern)) // the patterns are valid
-			for _, name := range names {
-				if info, err := os.Stat(name); err == nil { // it may just have been removed
-					total += info.Size()
-				}
-			}
+			total += bytesIn(dir, pattern)
+		}
+	}
+	return total
+}
+
+func bytesIn(dir, pattern string) (total int64) {
+	names, _ := filepath.Glob(filepath.Join(dir, pattern)) // the patterns are valid
+	for _, name := range names {
+		if info, err := os.Stat(name); err == nil { // it may just have been removed
+			total += info.Size()
 		}
 	}
 	return total
@@ -236,6 +241,9 @@ func fillCluster(r *run) {
 	}
 	written := int64(len(names)) * bulkSize
 	r.note("operator: df has said that %d bytes are free in %s with %s, and %d were written", promised, dir, chosen, written)
+	if written > 0 {
+		r.did("filled the cluster with %d bytes", written)
+	}
 	// df adds up the disks of a server. The rest of each, which is less than a chunk, takes only smaller files.
 	var rests int64
 	for _, id := range r.bed.Servers() {

@@ -53,4 +53,5 @@ func syncUnderQuota(r *run) {
 		}
 	}
 	r.must("rm", "-r", "-f", "--permanent", dir)
+	r.did("synced five versions into %s", dir)
 }

@@ -91,6 +91,7 @@ func readBesideSlowMount(r *run) {
 	r.verify(r.cluster, durability, "after a slow mount was read beside", r.below(dir))
 	r.must("rm", "-r", "-f", "--permanent", dir)
 	r.drop(dir)
+	r.did("read %s while it was written", dir)
 }
 
 // readQueued begins with the newest file. Only after a revocation may a reader miss a closed file.
