@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -55,6 +56,7 @@ type Bed struct {
 	made  int     // hosts, disks and files of keys, for names
 
 	unmounts []func() // of all disks
+	started  sync.Map // the last *process of each server, by its ID; for any goroutine
 }
 
 // host is one machine.

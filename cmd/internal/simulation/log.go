@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/testbed/leak"
+	"github.com/dfs-go/dfs-go/internal/testbed/membership"
 )
 
 var logLines = flag.Int("server-log-lines", 80, "how many of the servers' last log lines a failed test prints")
@@ -16,12 +17,13 @@ var logLines = flag.Int("server-log-lines", 80, "how many of the servers' last l
 type logBook struct {
 	leaks *leak.Watch
 
-	mu    sync.Mutex
-	lines []string // each begins with its host; guarded by mu
+	mu     sync.Mutex
+	lines  []string   // each begins with its host; guarded by mu
+	groups [][]string // the voters after each change of the Raft group; guarded by mu
 }
 
 func newLogBook(t *testing.T, leaks *leak.Watch) *logBook {
-	book := &logBook{leaks: leaks}
+	book := &logBook{leaks: leaks, groups: [][]string{{"s1"}}}
 	t.Cleanup(func() {
 		book.mu.Lock()
 		defer book.mu.Unlock()
@@ -58,6 +60,9 @@ func (h hostLog) Write(lines []byte) (int, error) {
 	defer h.mu.Unlock()
 	for line := range strings.Lines(string(lines)) {
 		h.lines = append(h.lines, h.host+" "+line)
+		for _, change := range membership.Changes(line) {
+			h.groups = append(h.groups, change.Voters)
+		}
 	}
 	return len(lines), nil
 }

@@ -26,6 +26,11 @@ const syncTime = 200 * time.Microsecond
 
 // process is one run of a server.
 type process struct {
+	host       *host
+	loaded     time.Time       // when its NameNode has loaded its namespace
+	stateBytes int64           // Server.StateBytes at its start
+	lifetime   context.Context // ends with SIGTERM or a crash
+
 	plug  *plug
 	stop  context.CancelFunc // is SIGTERM
 	ended chan struct{}
@@ -76,10 +81,15 @@ func (b *Bed) StartServer(id string, args ...string) {
 		b.must(d.boot())
 	}
 	b.Net.Plug(id)
-	p := &process{plug: &plug{net: b.Net, host: id, beforeListen: h.loadHook()}, ended: make(chan struct{})}
+	p := &process{
+		host: h, loaded: time.Now().Add(time.Duration(h.loadDelay.Load())), stateBytes: h.StateBytes,
+		plug: &plug{net: b.Net, host: id, beforeListen: h.loadHook()}, ended: make(chan struct{}),
+	}
 	ctx := machine.NewContext(context.Background(), b.machineOf(h, p))
 	ctx, p.stop = context.WithCancel(ctx)
+	p.lifetime = ctx
 	h.process = p
+	b.started.Store(id, p)
 	args = slices.Concat([]string{"server", "--dir", h.dir}, args)
 	go func() {
 		defer close(p.ended)

@@ -114,7 +114,7 @@ type Access interface {
 	Mount(key string, options MountOptions) (_ FileSystem, kill func())
 }
 
-// Simulator is the faults that only a simulated bed has.
+// Simulator is the faults and the facts that only a simulated bed has.
 type Simulator interface {
 	CutOneWay(from, to string) // Heal ends it
 	Delay(id string, delay time.Duration) (undo func())
@@ -122,6 +122,19 @@ type Simulator interface {
 	LimitNamespace(id string, bytes int64)  // of memory, from its next start on; 0 for the default
 	BlockRaftPort(id string) (undo func())  // another program takes it, if it is free
 	Image(dirs ...string) (rollBack func()) // copies directories at one instant; their servers must be down for rollBack
+
+	// Any goroutine may call these.
+	World() World
+	ClientOf(key string, ids []string) (*client.Client, error) // that is given these servers
+}
+
+// World is the facts of a simulation at one instant. None of them is the cluster's own judgement.
+type World struct {
+	// Able has the servers that run, have room on the system disk and in memory, and take the connections
+	// of clients. Each has the time since which it runs.
+	Able   map[string]time.Time
+	Links  map[[2]string]bool // whether one of those can connect to another
+	Groups [][]string         // the voters after each change of the Raft group so far
 }
 
 // Command runs a prepared command until ctx ends. Any goroutine may call it.

@@ -20,6 +20,8 @@
 //  6. Convergence. A healthy cluster returns from a power cut without an operator. After any other
 //     fault, the advice of the status is enough. The Raft group never shrinks by itself. When all is
 //     deleted, the space is back and the NameNodes' states are equal.
+//  7. Availability. While a majority of the voters runs, has room and reaches each other, and a client
+//     reaches them, a write succeeds within writeBound. Only the simulation checks this, from its own facts.
 //
 // Start reading at run.round. The tables are operations, settings, procedures, outages, returns,
 // damages, groupFaults and invariants. A new feature is a row in one of them, and changes what each seed does.

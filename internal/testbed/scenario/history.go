@@ -13,12 +13,13 @@ import (
 
 // The invariants, as a violation names them.
 const (
-	rightBytes  = "1 (right bytes)"
-	durability  = "2 (durability)"
-	access      = "3 (access)"
-	restores    = "4 (restores)"
-	reports     = "5 (reports)"
-	convergence = "6 (convergence)"
+	rightBytes   = "1 (right bytes)"
+	durability   = "2 (durability)"
+	access       = "3 (access)"
+	restores     = "4 (restores)"
+	reports      = "5 (reports)"
+	convergence  = "6 (convergence)"
+	availability = "7 (availability)"
 )
 
 const (
@@ -59,6 +60,15 @@ func (h *history) allLines() []string {
 // violate fails the test. It prints the lines of the history that name
 // the subject, each under the step that it belongs to. The run goes on.
 func (h *history) violate(invariant, subject, format string, args ...any) {
+	h.reportViolation(invariant, subject, format, args...)
+	h.violations++
+	if h.violations >= maxViolations {
+		h.t.FailNow()
+	}
+}
+
+// reportViolation is the part of violate that any goroutine may call.
+func (h *history) reportViolation(invariant, subject, format string, args ...any) {
 	text := fmt.Sprintf("invariant %s: %s", invariant, fmt.Sprintf(format, args...))
 	defer h.note("VIOLATION of %s", text)
 	var shown, step []string
@@ -71,10 +81,6 @@ func (h *history) violate(invariant, subject, format string, args ...any) {
 		}
 	}
 	h.t.Errorf("SEED=%d violates %s\n%s", h.seed, text, strings.Join(shown[max(0, len(shown)-shownLines):], "\n"))
-	h.violations++
-	if h.violations >= maxViolations {
-		h.t.FailNow()
-	}
 }
 
 // abort is violate for a failure after which the run cannot go on.

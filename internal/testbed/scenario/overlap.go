@@ -10,9 +10,6 @@ import (
 const (
 	overlapping  = 3 // faults at a time, at most
 	overlapSteps = 8
-	// writeBound is how long a change may take while a quorum is undisturbed. It allows for an election,
-	// and for a client that first asks a server that is silent.
-	writeBound = 15 * time.Second
 )
 
 // namedFault is a fault that can overlap with others.
@@ -94,6 +91,6 @@ func expectChange(r *run) {
 	ctx, cancel := context.WithTimeout(r.t.Context(), writeBound)
 	defer cancel()
 	if err := r.library.Mkdir(ctx, dir); err != nil {
-		r.violate(convergence, "fault", "no change within %s, although a quorum is undisturbed: %v", writeBound, err)
+		r.violate(availability, "fault", "no change within %s, although a quorum is undisturbed: %v", writeBound, err)
 	}
 }

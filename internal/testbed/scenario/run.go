@@ -13,6 +13,8 @@ import (
 func Run(t *testing.T, seed uint64, driver Driver) {
 	r := newRun(t, seed, &driver)
 	defer r.summarize()
+	stopWatch := r.watchAvailability()
+	defer stopWatch()
 	for number := 0; number == 0 || driver.More(number); number++ {
 		r.round(number)
 	}
@@ -21,6 +23,7 @@ func Run(t *testing.T, seed uint64, driver Driver) {
 		checkEmptyCluster(r)
 	}
 	r.killMounts()
+	stopWatch()
 	r.bed.SameState(r.library)
 	if r.acknowledged < 5 {
 		t.Error("the run is void: almost no change was acknowledged")
