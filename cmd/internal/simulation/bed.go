@@ -111,12 +111,24 @@ func (b *Bed) NewServer(server Server) string {
 	for _, free := range server.Disks {
 		b.NewDisk(h.id, free)
 	}
-	config := fmt.Sprintf("namenode: {%s}\ngateway: {webdav: %q, sftp: %q}\n", server.NameNode, h.address(WebDAVPort), h.address(SFTPPort))
-	if server.Rack != "" {
-		config += "datanode: {rack: " + server.Rack + "}\n"
+	b.writeConfig(h, h.NameNode)
+	return h.id
+}
+
+func (b *Bed) writeConfig(h *host, nameNode string) {
+	b.t.Helper()
+	config := fmt.Sprintf("namenode: {%s}\ngateway: {webdav: %q, sftp: %q}\n", nameNode, h.address(WebDAVPort), h.address(SFTPPort))
+	if h.Rack != "" {
+		config += "datanode: {rack: " + h.Rack + "}\n"
 	}
 	b.must(os.WriteFile(filepath.Join(h.dir, "config.yaml"), []byte(config), 0o600))
-	return h.id
+}
+
+// Configure gives the next starts of a server other settings than Server.NameNode.
+func (b *Bed) Configure(id, settings string) (undo func()) {
+	h := b.host(id)
+	b.writeConfig(h, settings)
+	return func() { b.writeConfig(h, h.NameNode) }
 }
 
 func (b *Bed) exists(name string) bool {

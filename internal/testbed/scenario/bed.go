@@ -116,12 +116,15 @@ type Access interface {
 
 // Simulator is the faults and the facts that only a simulated bed has.
 type Simulator interface {
-	CutOneWay(from, to string) // Heal ends it
+	CutOneWay(from, to string)        // Heal ends it
+	Firewall(id string) (undo func()) // it takes no new connections, and makes its own
 	Delay(id string, delay time.Duration) (undo func())
 	SlowDisks(id string, delay time.Duration)
-	LimitNamespace(id string, bytes int64)  // of memory, from its next start on; 0 for the default
-	BlockRaftPort(id string) (undo func())  // another program takes it, if it is free
-	Image(dirs ...string) (rollBack func()) // copies directories at one instant; their servers must be down for rollBack
+	SlowLoad(id string, delay time.Duration)     // of its namespace, at each start
+	LimitNamespace(id string, bytes int64)       // of memory, from its next start on; 0 for the default
+	Configure(id, settings string) (undo func()) // of its NameNode in YAML, from its next start on
+	BlockRaftPort(id string) (undo func())       // another program takes it, if it is free
+	Image(dirs ...string) (rollBack func())      // copies directories at one instant; their servers must be down for rollBack
 
 	// Any goroutine may call these.
 	World() World

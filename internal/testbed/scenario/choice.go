@@ -13,7 +13,7 @@ import (
 // A history draws its procedures and faults by its seed, or is dealt them from a Deck.
 
 func allEvents() []row {
-	return slices.Concat(procedures, outages, returns, damages, groupFaults)
+	return slices.Concat(procedures, outages, returns, damages, groupFaults, voterFaults)
 }
 
 // Selection returns the Only of a driver for a pattern, or nil for an empty one. It ends the test

@@ -24,5 +24,6 @@
 //     reaches them, a write succeeds within writeBound. Only the simulation checks this, from its own facts.
 //
 // Start reading at run.round. The tables are operations, settings, procedures, outages, returns,
-// damages, groupFaults and invariants. A new feature is a row in one of them, and changes what each seed does.
+// damages, groupFaults, voterFaults and invariants. A new feature is a row in one of them, and changes
+// what each seed does.
 package scenario

@@ -31,13 +31,7 @@ func shrinkVoters(r *run) {
 	voters := r.voters()
 	for _, id := range sample(r.random, voters, 1+r.random.IntN(len(voters)/2)) {
 		r.note("== the fault: %s has too little memory", id)
-		r.simulator().LimitNamespace(id, 1)
-		r.undo = append(r.undo, func() {
-			r.simulator().LimitNamespace(id, 0)
-			r.restart(id)
-		})
-		r.restart(id)
-		r.bed.WaitReady()
+		r.limitNamespace(id, 1)
 		r.expectWrite("after " + id + " has returned with too little memory")
 	}
 	rebootWhatMayStop(r, r.bed.WaitReady)

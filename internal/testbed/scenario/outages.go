@@ -186,6 +186,12 @@ func partition(r *run, victims []string) { r.cutLinks(victims, r.bed.Cut) }
 
 func cutOneWay(r *run, victims []string) { r.cutLinks(victims, r.simulator().CutOneWay) }
 
+func firewall(r *run, victims []string) {
+	for _, id := range victims {
+		r.undo = append(r.undo, r.simulator().Firewall(id))
+	}
+}
+
 // cutLinks puts the last server on the other side if all are victims.
 func (c *cluster) cutLinks(victims []string, cut func(victim, other string)) {
 	victims = victims[:min(len(victims), len(c.bed.Servers())-1)]

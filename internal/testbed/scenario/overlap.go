@@ -20,7 +20,7 @@ type namedFault struct {
 
 var overlappingFaults = []namedFault{
 	{"kill", kill}, {"power cut", cutPower}, {"pause", pause}, {"partition", partition},
-	{"one-way cut", cutOneWay}, {"slow link", delay}, {"slow disks", slowDisks}, {"full disks", fillDisks},
+	{"one-way cut", cutOneWay}, {"firewall", firewall}, {"slow link", delay}, {"slow disks", slowDisks}, {"full disks", fillDisks},
 }
 
 // activeFault is one that has begun on a server, and has not ended.
