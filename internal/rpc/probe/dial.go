@@ -171,7 +171,8 @@ func Skew(theirs, asked, answered time.Time) time.Duration {
 func isSlow(ctx context.Context, err error) bool {
 	var failed *net.OpError
 	notConnected := errors.As(err, &failed) && failed.Op == "dial"
-	return ctx.Err() != nil || peer.TimedOut(err) && !notConnected
+	deadline, _ := ctx.Deadline() // after a pause, ctx.Err may not be set yet
+	return time.Until(deadline) <= 0 || peer.TimedOut(err) && !notConnected
 }
 
 func problemOf(ctx context.Context, err error) Problem {
