@@ -39,13 +39,11 @@ func TestPages(t *testing.T) {
 	certificate, key := s.certificate()
 	g := s.gateway("gateway", "--tls-cert", certificate, "--tls-key", key)
 	ca := readFile(t, certificate)
-	names, err := filepath.Glob(pages + "/*.md")
-	check(t, err)
-	for _, name := range names {
-		page, text := strings.TrimSuffix(filepath.Base(name), ".md"), readFile(t, name)
+	texts := readPages(t)
+	for page, text := range texts {
 		if tools[page] == nil {
 			if shellBlock.MatchString(text) {
-				t.Errorf("%s has commands, but no entry in tools", name)
+				t.Errorf("%s has commands, but no entry in tools", page)
 			}
 			continue
 		}
@@ -60,13 +58,35 @@ func TestPages(t *testing.T) {
 			defer unmountBelow(t, home)
 			fill := strings.NewReplacer("HOST", "localhost", "9100", g.s3, "9101", g.webdav, "9102", g.sftp, "/home/alice", home, "SECRET\n", s.key+"\n", `SECRET"`, s.key+`"`)
 			writeHome(t, home, "dfs-ca.pem", ca)
-			setUpHome(t, home, fill.Replace(readFile(t, pages+"/aws.md"))) // other pages use its profile
+			setUpHome(t, home, fill.Replace(texts["aws"])) // other pages use its profile
 			setUpHome(t, home, fill.Replace(text))
 			script, err := filepath.Abs("testdata/pages/" + page + ".sh")
 			check(t, err)
 			run(t, home, environment, "timeout", "150", "bash", "-euxo", "pipefail", script)
 		})
 	}
+}
+
+// readPages returns the pages by name. Each section of s3-tools.md counts as a page.
+func readPages(t *testing.T) map[string]string {
+	names, err := filepath.Glob(pages + "/*.md")
+	check(t, err)
+	texts := make(map[string]string)
+	for _, name := range names {
+		texts[strings.TrimSuffix(filepath.Base(name), ".md")] = readFile(t, name)
+	}
+	sections := strings.Split(texts["s3-tools"], "\n## ")
+	texts["s3-tools"] = sections[0]
+	for _, section := range sections[1:] {
+		heading, text, _ := strings.Cut(section, "\n")
+		texts[heading] = text
+	}
+	for page := range tools {
+		if texts[page] == "" {
+			t.Errorf("there is no page for %s", page)
+		}
+	}
+	return texts
 }
 
 // setUpHome writes a page, its commands and its files.
