@@ -156,8 +156,7 @@ func (g *Group) committedEarly() bool {
 
 // openRaft restores the newest good snapshot and reads the log behind it. All
 // damage that stands in the way comes back as an error.
-func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) (err error) {
-	defer raftdir.DamageAsError(&err)()
+func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) error {
 	transport := newPatientTransport(g.ctx, g.transport)
 	g.snapshots = sentSnapshots{SnapshotStore: g.dir.Snapshots, leads: g.leads, expected: g.askRaft(lastSnapshot), unreadable: make(chan error, 1)}
 	machine.loading = g.cfg.Loading
@@ -186,11 +185,7 @@ func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) (err error) 
 // newRaft is raft.NewRaft with its panics, on a log that does not fit the
 // snapshot, turned into errors.
 func newRaft(c *raft.Config, machine raft.FSM, log raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore, t raft.Transport) (r *raft.Raft, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = dfs.Errorf(dfs.Corrupt, "the log and the snapshots are inconsistent (%v): %s", p, raftdir.RejoinAdvice)
-		}
-	}()
+	defer raftdir.DamageAsError(&err)()
 	return raft.NewRaft(c, machine, log, stable, snapshots, t)
 }
 

@@ -3,11 +3,14 @@ package cluster
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
 // futureOf is an operation of raft that ends when it is sent its result.
@@ -50,4 +53,40 @@ func TestFatalErrorDuringOpenIsLeftToOpen(t *testing.T) {
 	if fault := l.openFault.Load(); fault == nil || *fault != first || l.isLost() {
 		t.Errorf("fault %v, lost %v", fault, l.isLost())
 	}
+}
+
+// Raft never answers the entries that wait for the state machine when it stops.
+func TestCloseLetsQueuedEntriesEnd(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		n := newNode(t, "nn1").start()
+		awaitCluster(t, n)
+		n.applyTime.Store(int64(100 * time.Millisecond))
+		group, ctx := n.Group, testContext(t)
+		var callers sync.WaitGroup
+		for range 20 {
+			callers.Go(func() {
+				if _, err := group.Apply(ctx, []byte("queued")); err != nil {
+					t.Error(err)
+				}
+			})
+			time.Sleep(time.Millisecond) // each is a batch of its own
+		}
+		n.stop()
+		callers.Wait()
+	})
+}
+
+// Raft waits for its goroutines only in its first Shutdown, which a fatal error has called.
+func TestCloseAfterAFatalErrorWaitsForRaft(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		n := newNode(t, "nn1").start()
+		awaitCluster(t, n)
+		n.applyTime.Store(int64(time.Second))
+		n.raft.Apply([]byte("slow"), 0)
+		time.Sleep(100 * time.Millisecond)
+		n.crash()
+		if entries := n.machine.entries(); len(entries) != 1 {
+			t.Errorf("after Close, the state machine still works; it holds %q", entries)
+		}
+	})
 }

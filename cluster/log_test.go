@@ -258,6 +258,23 @@ func TestDamagedSnapshotFallsBack(t *testing.T) {
 	})
 }
 
+// Raft panics when the log does not go back to the snapshot.
+func TestCompactedLogWithoutSnapshotIsRefused(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		n := newNode(t, "nn1")
+		compact(&n.cfg)
+		n.start()
+		leaderOf(t, n)
+		applyMany(t, n, "a", 20)
+		snapshot(t, n)
+		n.stop()
+		if err := os.RemoveAll(filepath.Join(n.cfg.Dir, "snapshots")); err != nil {
+			t.Fatal(err)
+		}
+		n.wantCorrupt("log not found")
+	})
+}
+
 func TestDamagedLogIsRefused(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		n := newNode(t, "nn1").start()
