@@ -95,12 +95,23 @@ resize() {
 # play VARIABLES runs the role on s1, with this mapping of YAML as the group's variables.
 play() {
   echo "dfs: {hosts: {s1: {ansible_connection: local, ansible_become: false, ansible_python_interpreter: /usr/bin/python3}}, vars: $1}" >inventory.yml
-  env -i PATH="$PATH" HOME="$HOME" LC_ALL=C.UTF-8 ansible-playbook -i inventory.yml /var/lib/packaging/ansible/site.yml 2>&1 | cat >&2
+  env -i PATH="$PATH" HOME="$HOME" LC_ALL=C.UTF-8 ANSIBLE_CONFIG=/var/lib/ansible.cfg \
+    ansible-playbook -i inventory.yml /var/lib/packaging/ansible/site.yml 2>&1 | cat >&2
 }
 
-# stop_unit NAME stops the job as systemd stops dfs-mount@: with the unit's ExecStop, and then SIGTERM.
+# start_unit DIR mounts as the job "unit", and keeps the status that it reports to systemd.
+start_unit() {
+  later notifications python3 -uc 'from socket import *
+listener = socket(AF_UNIX, SOCK_DGRAM)
+listener.bind("/var/lib/notify")
+while True: print(listener.recv(4096).decode())'
+  await test -S /var/lib/notify
+  later unit env --default-signal NOTIFY_SOCKET=/var/lib/notify dfs mount --foreground "$1"
+}
+
+# stop_unit stops it as systemd stops dfs-mount@: with the unit's ExecStop, and then SIGTERM.
 stop_unit() (
-  export MAINPID=${pid[$1]}
+  export MAINPID=${pid[unit]}
   eval "$(sed -z 's/\\\n//g' /var/lib/packaging/systemd/dfs-mount@.service | sed -n 's/\$\$/$/g; s/%i/mnt/g; s/^ExecStop=-\?//p')"
   kill "$MAINPID" || true # it may have ended
 )
@@ -121,11 +132,13 @@ prepare_machine() {
 case "$*" in
   *is-enabled*) echo enabled ;;
   *is-system-running*) echo running ;;
+  *StatusText*) sed -n 's/^STATUS=//p' /var/lib/notifications.stdout | tail -n 1 ;;
   *show*) printf 'LoadState=loaded\nActiveState=active\n' ;;
   "kill --signal "*) kill -s "$3" "$MAINPID" ;;
 esac
 END
   chmod +x bin/systemctl
+  printf '[defaults]\ninternal_poll_interval = 0.05\n' >ansible.cfg # the default keeps a processor busy
   mount -t overlay -o lowerdir=/var/lib/bin:/usr/bin overlay /usr/bin
   for disk in work s1 s2 s3 disk1 disk2 disk3 disk4; do mount -t tmpfs -o size=1g,mode=755 tmpfs "$disk"; done
   mount --bind s1 dfs
