@@ -55,6 +55,9 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if remove, ok := c.(*RemoveMember); ok && remove.Replaced != nil {
 			want = dfs.ConvergenceLevel
 		}
+		if update, ok := c.(*UpdateObject); ok && update.Match != nil {
+			want = dfs.Level011
+		}
 		if expiry, ok := c.(*ExpireLease); ok && expiry.File != nil {
 			want = dfs.ConvergenceLevel
 		}
