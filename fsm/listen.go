@@ -2,8 +2,10 @@ package fsm
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
@@ -13,6 +15,10 @@ import (
 )
 
 // A listener gets the events of notify.go without a rule. This file says who hears which.
+//
+// The caller chooses the position from which it listens, so the events may be older than its rights. Each
+// record therefore has the keys and the settings of buckets of its time, and is judged twice: by those, and
+// by the present ones. The caller hears what both allow.
 
 // maxHeardBytes bounds the records of one call of Machine.Listen.
 const maxHeardBytes = 512 << 10
@@ -59,14 +65,14 @@ func (m *Machine) Listen(by access.Caller, l *Listener, since string) (heard []N
 	bytes := 0
 	for i := range records {
 		r := &records[i]
-		missed := r.Gap && l.misses(r)
+		missed := r.Gap && l.misses(r) && v.knowsOfGap(by, l, r)
 		if len(heard) > 0 && (missed || bytes >= maxHeardBytes) {
 			return heard, r.At.String(), nil
 		}
 		if missed {
 			return nil, "", dfs.Errorf(dfs.TooLate, "a directory with more than %d names has come or gone at once, without events; listen from now on, and list the bucket", maxAnnounced)
 		}
-		if e, ok := v.hears(l, r); ok {
+		if e, ok := v.hears(by, l, r); ok {
 			heard = append(heard, e)
 			bytes += r.Bytes()
 		}
@@ -106,65 +112,171 @@ func (v View) listenRequest(l *Listener, bucket dfs.Path) *access.Request {
 	return q
 }
 
+// listenRequestFor is listenRequest for all that a listener asks for.
+func (v View) listenRequestFor(l *Listener) (*access.Request, error) {
+	if l.Dir != l.Root {
+		return v.listenRequest(l, l.Dir), nil
+	}
+	bucket, err := l.Root.Join("*") // only a right to all buckets covers this name
+	return v.listenRequest(l, bucket), err
+}
+
 // demandListening admits a caller who may listen, or may list all that is watched.
 func (v View) demandListening(l *Listener) error {
-	bucket := l.Dir
-	if l.Dir == l.Root { // only a right to all buckets covers this name
-		var err error
-		if bucket, err = l.Root.Join("*"); err != nil {
-			return err
-		}
+	q, err := v.listenRequestFor(l)
+	if err != nil {
+		return err
 	}
-	q := v.listenRequest(l, bucket)
 	if v.Allows(q) {
 		return nil
 	}
-	err := cmp.Or(v.undenied(q), v.DemandListing(l.watched(), "", false))
+	err = cmp.Or(v.undenied(q), v.DemandListing(l.watched(), "", false))
 	if dfs.CodeOf(err) == dfs.NotFound { // to a client that means a leader without this route
 		return dfs.Errorf(dfs.Forbidden, "key %s may not listen; it needs the grant read:%s, or a policy that allows %s", v.Key(), l.watched(), q.Action)
 	}
 	return err
 }
 
-// hears returns the event of a record as the listener gets it, if it does.
-func (v View) hears(l *Listener, r *outbox.Record) (e Notification, ok bool) {
+// selects returns the bucket and the key of a record that the listener asks for.
+func (l *Listener) selects(r *outbox.Record) (bucket dfs.Path, key string, ok bool) {
 	name, key, ok := l.split(r.Key)
 	if !ok || r.Gap || !slices.Contains(l.Events, r.Name) || !s3meta.IsBucketName(name) {
-		return e, false
-	}
-	bucket, err := l.Root.Join(name)
-	if err != nil { // a key can be longer than a path
-		return e, false
+		return bucket, "", false
 	}
 	ofBucket := r.Name == iam.BucketCreated || r.Name == iam.BucketRemoved
 	if ofBucket != (key == "") || !ofBucket && (!strings.HasPrefix(key, l.Prefix) || !strings.HasSuffix(key, l.Suffix)) {
+		return bucket, "", false
+	}
+	bucket, err := l.Root.Join(name) // a key can be longer than a path
+	return bucket, key, err == nil
+}
+
+// hears returns the event of a record as the listener gets it, if it does.
+func (v View) hears(by access.Caller, l *Listener, r *outbox.Record) (e Notification, ok bool) {
+	bucket, key, ok := l.selects(r)
+	if !ok {
 		return e, false
 	}
-	listen := v.listenRequest(l, bucket)
-	get := v.objectRequest(iam.GetObject, dfs.RightRead, bucket, key, nil)
-	get.Object = tagsOf(r)
-	list := v.objectRequest(iam.ListBucket, dfs.RightRead, bucket, key, nil)
-	if v.deniedThenOrNow(listen, r) || !ofBucket && (v.deniedThenOrNow(get, r) || v.deniedThenOrNow(list, r)) {
+	asked := v.eventRequests(l, r, bucket, key)
+	heard := min(v.hearing(asked, r), v.hearingThen(by, asked, r))
+	if heard == hearsNothing {
 		return e, false
 	}
 	e = r.Event
-	e.Bucket = name
+	e.Bucket = bucket.Name()
 	e.Key = key
 	e.Sequence = r.At.Index<<sequenceShift + min(r.At.Count, 1<<sequenceShift-1)
-	if scopes := listen.Above; len(scopes) > 0 && scopes[len(scopes)-1].Dir == bucket {
+	if heard == hearsChange {
+		e.Principal = ""
+		e.Address = ""
+	} else if scopes := asked.listen.Above; len(scopes) > 0 && scopes[len(scopes)-1].Dir == bucket {
 		e.Owner = scopes[len(scopes)-1].Bucket.Owner
 	}
-	if v.Allows(listen) {
-		return e, true
+	return e, true
+}
+
+// knowsOfGap tells whether a caller may learn of a gap. Otherwise it could guess the names of past
+// directories by the prefixes for which it is cut off.
+func (v View) knowsOfGap(by access.Caller, l *Listener, gap *outbox.Record) bool {
+	name, key, inside := l.split(gap.Key)
+	bucket, err := l.Root.Join(name)
+	if !inside || key == "" || err != nil {
+		return true
 	}
-	// Without the right to listen, a caller hears only what it could find out by listing and reading.
-	e.Principal = ""
-	e.Address = ""
-	e.Owner = ""
-	if v.DemandListing(l.watched(), "", false) != nil || iam.IsRead(e.Name) {
-		return e, false
+	return v.hearingThen(by, v.eventRequests(l, gap, bucket, ""), gap) != hearsNothing
+}
+
+// hearing is how much of an event a caller may know.
+type hearing int
+
+const (
+	hearsNothing hearing = iota
+	hearsChange          // what it could find out by listing and reading, so not who has caused the event
+	hearsAll
+)
+
+// eventRequests are those on which it depends who hears an event.
+type eventRequests struct {
+	listen, listWatched access.Request
+	ofObject            bool // else the next two are not asked
+	get, list           access.Request
+}
+
+// eventRequests takes the key "" for the event of a bucket.
+func (v View) eventRequests(l *Listener, r *outbox.Record, bucket dfs.Path, key string) eventRequests {
+	q := eventRequests{
+		listen:      *v.listenRequest(l, bucket),
+		listWatched: *v.request(iam.ListBucket, dfs.RightRead, l.watched(), "/"),
+		ofObject:    key != "",
+		get:         *v.objectRequest(iam.GetObject, dfs.RightRead, bucket, key, nil),
+		list:        *v.objectRequest(iam.ListBucket, dfs.RightRead, bucket, key, nil),
 	}
-	return e, ofBucket || !iam.DescribesObject(e.Name) || v.Allows(get)
+	q.get.Object = tagsOf(r)
+	return q
+}
+
+func (v View) hearing(q eventRequests, r *outbox.Record) hearing {
+	switch {
+	case v.Denies(&q.listen), q.ofObject && (v.Denies(&q.get) || v.Denies(&q.list)):
+		return hearsNothing
+	case v.Allows(&q.listen):
+		return hearsAll
+	case iam.IsRead(r.Name), !v.Allows(&q.listWatched):
+		return hearsNothing
+	case q.ofObject && iam.DescribesObject(r.Name) && !v.Allows(&q.get):
+		return hearsNothing
+	}
+	return hearsChange
+}
+
+// hearingThen is hearing by the keys, the settings and the clock of the time of a record.
+func (v View) hearingThen(by access.Caller, q eventRequests, r *outbox.Record) hearing {
+	if by.Context.Get(iam.Time) != "" {
+		by.Context = by.Context.At(time.UnixMilli(r.Time))
+	}
+	rights, err := v.state.keys.RightsThen(r.Keys, by)
+	if err != nil { // the key did not exist, or was disabled
+		return hearsNothing
+	}
+	v.Rights = rights.WithPrivateSnapshots()
+	q.listen.Above = r.Above
+	q.listWatched.Above = r.Above
+	q.get.Above = r.Above
+	q.list.Above = r.Above
+	return v.hearing(q, r)
+}
+
+// HearsReads tells whether a caller may hear of any reads that a listener asks for.
+func (m *Machine) HearsReads(by access.Caller, l *Listener) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	v, err := m.state.As(by)
+	if err != nil {
+		return false
+	}
+	q, err := v.listenRequestFor(l)
+	return err == nil && v.Allows(q)
+}
+
+// WantsRead tells whether a rule wants a read, or one of the listeners would hear of it.
+func (m *Machine) WantsRead(read *ObjectRead, listeners iter.Seq2[access.Caller, *Listener]) bool {
+	if read.hasRule {
+		return true
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	r := outbox.Record{Event: read.event}
+	r.Key = strings.TrimSuffix(read.ref.Bucket.String(), "/") + "/" + read.ref.Key
+	for by, l := range listeners {
+		bucket, key, ok := l.selects(&r)
+		if !ok {
+			continue
+		}
+		if v, err := m.state.As(by); err == nil && v.hearing(v.eventRequests(l, &r, bucket, key), &r) != hearsNothing {
+			return true
+		}
+	}
+	return false
 }
 
 // sequenceShift is how many bits of a listener's sequence number count the events of one log entry.
@@ -177,13 +289,6 @@ func tagsOf(r *outbox.Record) *dfs.Attributes {
 		return nil
 	}
 	return &attributes
-}
-
-// deniedThenOrNow also asks the policies that a record lay under: their bucket may be gone by now.
-func (v View) deniedThenOrNow(q *access.Request, r *outbox.Record) bool {
-	both := *q
-	both.Above = slices.Concat(q.Above, r.Above)
-	return v.Denies(&both)
 }
 
 // WithListeners returns a view in which ReadOf and AwaitsFinish count listeners like rules. The function

@@ -233,13 +233,12 @@ func (tx *transaction) recordDirectory(event string, dir dfs.Path) {
 }
 
 func (tx *transaction) recordGap(event string, dir dfs.Path) {
-	tx.history.Add(outbox.Record{Event: Notification{Name: event, Key: dir.String()}, Gap: true})
+	tx.record(dir, outbox.Record{Event: tx.byCaller(Notification{Name: event, Key: dir.String()}), Gap: true})
 }
 
 func (tx *transaction) record(path dfs.Path, r outbox.Record) {
-	if tx.buckets.Denies() {
-		r.Above = append(tx.scopesOf(path), tx.departed...)
-	}
+	r.Above = append(tx.scopesOf(path), tx.departed...)
+	r.Keys = tx.keys.Frozen()
 	tx.history.Add(r)
 }
 

@@ -36,7 +36,7 @@ func accessCommands(t testing.TB) []Command {
 		&ImportKey{"ann", &sealed, grants(t, "buckets:/s3"), path(t, "/s3"), new(policy("Allow - s3:* *")), []ImportedCredential{{"AKIA", sealed, policy("Allow - s3:Get* *"), 9}}},
 		&ImportKey{ID: "ann", Buckets: dfs.Root}, &RemoveCredential{"AKIA"}, &ResealText{true, "hook", "old", sealed},
 		&SetWebhook{"hook", "https://example.com/ü", sealed}, &RemoveWebhook{"hook"}, &AcknowledgeEvents{"hook", 7},
-		&AnnounceReads{[]ObjectRead{{ObjectRef{path(t, "/s3/b"), "k", 7}, Notification{Name: iam.ObjectRead, Size: 3, ETag: "e", Metadata: attributes(t, "k", "v"), Principal: "ann", Address: "::1"}}}},
+		&AnnounceReads{[]ObjectRead{{ref: ObjectRef{path(t, "/s3/b"), "k", 7}, event: Notification{Name: iam.ObjectRead, Size: 3, ETag: "e", Metadata: attributes(t, "k", "v"), Principal: "ann", Address: "::1"}}}},
 	}
 }
 
@@ -52,7 +52,7 @@ func (d *driver) bucketAccess(s *State) Command {
 		&SetWebhook{"hook", "http://x", secret}, &SetWebhook{"hook", "http://y", access.Sealed{}}, &RemoveWebhook{"hook"}, &AcknowledgeEvents{"hook", s.outbox.Sequence / 2},
 	}
 	if s.level >= dfs.ConditionsLevel {
-		all = append(all, &AnnounceReads{[]ObjectRead{{ObjectRef{Bucket: at, Key: "a"}, Notification{Name: iam.ObjectRead}}}})
+		all = append(all, &AnnounceReads{[]ObjectRead{{ref: ObjectRef{Bucket: at, Key: "a"}, event: Notification{Name: iam.ObjectRead}}}})
 	}
 	return all[d.rng.IntN(len(all))]
 }

@@ -12,6 +12,8 @@ import (
 type ObjectRead struct {
 	ref   ObjectRef
 	event Notification
+
+	hasRule bool // is not in the log
 }
 
 func (r *ObjectRead) code(x *codec.Coder) {
@@ -25,17 +27,17 @@ func (r *ObjectRead) code(x *codec.Coder) {
 }
 
 // ReadOf returns what AnnounceReads needs for a version that the caller has just read, with or
-// without its content; nil if no rule and no listener wants that.
+// without its content; nil if no rule and no listener asks for that.
 func (v View) ReadOf(ref ObjectRef, found *Object, content bool) *ObjectRead {
 	name := iam.ObjectInspected
 	if content {
 		name = iam.ObjectRead
 	}
-	wanted := v.hasListener(name, dfs.KeyPath(ref.Bucket, ref.Key))
+	hasRule := false
 	if v.state.buckets.Notifying > 0 {
-		v.state.routeEvent(ref.Bucket, ref.Key, Notification{Name: name}, func(string, Notification) { wanted = true })
+		v.state.routeEvent(ref.Bucket, ref.Key, Notification{Name: name}, func(string, Notification) { hasRule = true })
 	}
-	if !wanted || found.Marker {
+	if found.Marker || !hasRule && !v.hasListener(name, dfs.KeyPath(ref.Bucket, ref.Key)) {
 		return nil
 	}
 	if operation := v.Context().Cause(); operation != "" && operation != "GetObject" && operation != "HeadObject" {
@@ -46,7 +48,7 @@ func (v View) ReadOf(ref ObjectRef, found *Object, content bool) *ObjectRead {
 	if n == nil {
 		return nil
 	}
-	read := &ObjectRead{ref, v.state.eventAbout(name, n)}
+	read := &ObjectRead{ref: ref, event: v.state.eventAbout(name, n), hasRule: hasRule}
 	read.event.Principal = string(v.Key())
 	read.event.Address = v.Context().Get(iam.Address)
 	return read

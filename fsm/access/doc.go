@@ -2,6 +2,7 @@
 //
 //   - keys.go: the keys of users, and who may change them
 //   - rights.go: what follows from the grants of a key
+//   - past.go: the rights at the time of an event
 //   - evaluate.go: the one decision over grants, policies and ACLs
 //   - credentials.go: the S3 credentials and the policies of keys
 //   - providers.go, users.go: identity providers, their rules, and the keys of their users

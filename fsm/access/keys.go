@@ -53,20 +53,22 @@ type Keys struct {
 	policyBytes int // of both
 	providers   ordered.Map[string, *Provider]
 	temporary   temporaries
-	perToken    bool // see UseTokenRights
+	perToken    bool  // see UseTokenRights
+	frozen      *Keys // see Frozen; nil after a change
 }
 
 // NewKeys returns Keys without any.
 func NewKeys() *Keys {
-	return &Keys{
-		byID: ordered.NewMap[dfs.KeyID, *Key](), credentials: ordered.NewMap[string, *Credential](),
-		providers: ordered.NewMap[string, *Provider](), temporary: newTemporaries(),
-	}
+	k := &Keys{temporary: newTemporaries()}
+	k.use(ordered.NewMap[dfs.KeyID, *Key](), ordered.NewMap[string, *Credential](), ordered.NewMap[string, *Provider]())
+	return k
 }
 
 // Copy returns keys that later changes of k do not reach.
 func (k *Keys) Copy() *Keys {
-	return &Keys{k.byID.Copy(), k.credentials.Copy(), k.policyBytes, k.providers.Copy(), k.temporary.copy(), k.perToken}
+	c := &Keys{policyBytes: k.policyBytes, temporary: k.temporary.copy(), perToken: k.perToken}
+	c.use(k.byID.Copy(), k.credentials.Copy(), k.providers.Copy())
+	return c
 }
 
 // Get returns a key, which must not be changed; nil when there is none.

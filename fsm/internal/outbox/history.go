@@ -12,7 +12,8 @@ import (
 // The oldest records of a History are forgotten beyond maxHistoryBytes.
 const (
 	maxHistoryBytes = 16 << 20
-	recordBytes     = 300 // of a Record without its texts
+	recordBytes     = 300      // of a Record without its texts
+	keysBytes       = 16 << 10 // that a copy of the keys does not share with the one before it
 )
 
 // Position is a place in the events of the log. It means the same at every NameNode.
@@ -44,14 +45,22 @@ type Record struct {
 
 	Tags      string // of the object
 	TagsKnown bool
-	Above     []access.Scope // the directories with settings that the object lay in, if a policy could deny anything
-	Gap       bool           // the Key is a directory whose objects were too many to get an event each
+	Gap       bool // the Key is a directory whose objects were too many to get an event each
+
+	// Above and Keys say who had which rights at the time.
+	Above   []access.Scope // the directories with settings that the object lay in
+	Keys    *access.Keys
+	newKeys bool // the record before it has others
 }
 
 // Bytes returns about how much memory the record takes.
 func (r *Record) Bytes() int {
 	const scopeBytes = 32
-	return recordBytes + r.bytes() + len(r.Tags) + scopeBytes*len(r.Above)
+	bytes := recordBytes + r.bytes() + len(r.Tags) + scopeBytes*len(r.Above)
+	if r.newKeys {
+		bytes += keysBytes
+	}
+	return bytes
 }
 
 // History has the latest events of all paths, for listeners. It is no part of the replicated state:
@@ -79,6 +88,7 @@ func (h *History) End() Position { return h.end }
 // Add appends a record, and gives it its position.
 func (h *History) Add(r Record) {
 	r.At = h.end
+	r.newKeys = len(h.records) > 0 && h.records[len(h.records)-1].Keys != r.Keys
 	h.end.Count++
 	h.records = append(h.records, r)
 	h.bytes += r.Bytes()

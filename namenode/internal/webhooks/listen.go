@@ -89,13 +89,17 @@ func (w *Webhooks) register(c *calls.Call, l *fsm.Listener, resumed bool) error 
 	if resumed && slices.Contains(l.Events, iam.ObjectPut) && !w.listeners.want(iam.ObjectPut, l.Dir) {
 		return dfs.Errorf(dfs.TooLate, "the leader has not known of this listener for a while, so events may be missing; listen from now on, and list the bucket")
 	}
+	hearsReads := slices.ContainsFunc(l.Events, iam.IsRead) && w.Machine.HearsReads(c.By, l)
 	for _, event := range onDemand {
-		if !slices.Contains(l.Events, event) {
+		if !slices.Contains(l.Events, event) || iam.IsRead(event) && !hearsReads {
 			continue
 		}
 		if err := w.listeners.note(interest{event, l.Dir}); err != nil {
 			return err
 		}
+	}
+	if hearsReads {
+		return w.listeners.noteReader(c.By, l)
 	}
 	return nil
 }

@@ -1,9 +1,13 @@
 package webhooks
 
 import (
+	"maps"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
@@ -24,10 +28,25 @@ type interest struct {
 	dir   dfs.Path
 }
 
+// reader is a listener for reads. The leader keeps its caller, to record no read that it may not hear.
+type reader struct {
+	by       access.Caller
+	listener *fsm.Listener
+	until    time.Time
+}
+
+// readerID is the same for all requests of one listener.
+type readerID struct {
+	key                                         dfs.KeyID
+	root, dir                                   dfs.Path
+	credential, address, prefix, suffix, events string
+}
+
 // listeners is what the leader knows of those who listen. It is safe for concurrent use.
 type listeners struct {
-	mu    sync.RWMutex
-	until map[interest]time.Time
+	mu      sync.RWMutex
+	until   map[interest]time.Time
+	readers map[readerID]reader
 }
 
 // follow is called while this NameNode does not lead. A new leader does not know the listeners of the
@@ -36,6 +55,7 @@ func (l *listeners) follow(buckets dfs.Path) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.until = map[interest]time.Time{{iam.ObjectPut, buckets}: time.Now().Add(listenerMemory)}
+	l.readers = make(map[readerID]reader)
 }
 
 // expire forgets the listeners that have gone.
@@ -43,11 +63,8 @@ func (l *listeners) expire() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	for i, until := range l.until {
-		if now.After(until) {
-			delete(l.until, i)
-		}
-	}
+	maps.DeleteFunc(l.until, func(_ interest, until time.Time) bool { return now.After(until) })
+	maps.DeleteFunc(l.readers, func(_ readerID, r reader) bool { return now.After(r.until) })
 }
 
 // note renews an interest. Errors: dfs.OverLimit.
@@ -59,6 +76,28 @@ func (l *listeners) note(i interest) error {
 	}
 	l.until[i] = time.Now().Add(listenerMemory)
 	return nil
+}
+
+// noteReader renews a listener for reads. Errors: dfs.OverLimit.
+func (l *listeners) noteReader(by access.Caller, listener *fsm.Listener) error {
+	id := readerID{by.Key, listener.Root, listener.Dir, by.Credential, by.Context.Get(iam.Address), listener.Prefix, listener.Suffix, strings.Join(listener.Events, ",")}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, known := l.readers[id]; !known && len(l.readers) >= maxInterests {
+		return dfs.Errorf(dfs.OverLimit, "too many listeners ask for reads; try again later, or leave out s3:ObjectAccessed:*")
+	}
+	l.readers[id] = reader{by, listener, time.Now().Add(listenerMemory)}
+	return nil
+}
+
+func (l *listeners) allReaders(yield func(access.Caller, *fsm.Listener) bool) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	for _, r := range l.readers {
+		if !yield(r.by, r.listener) {
+			return
+		}
+	}
 }
 
 // want tells whether an event at a path has a listener.

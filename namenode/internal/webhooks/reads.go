@@ -11,9 +11,12 @@ const (
 	readsPerEntry = 32 // each has 32 KiB at most
 )
 
-// NoteRead has a read announced. It waits only while the queue is full. Reads are not in the log when
+// NoteRead has a read announced, if anybody would get the event. It waits only while the queue is full. Reads are not in the log when
 // they are answered, so a leader that fails loses the last ones.
 func (w *Webhooks) NoteRead(ctx context.Context, read *fsm.ObjectRead) {
+	if !w.Machine.WantsRead(read, w.listeners.allReaders) {
+		return
+	}
 	select {
 	case w.reads <- read:
 	case <-ctx.Done():
