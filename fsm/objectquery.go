@@ -54,6 +54,13 @@ func (v View) Object(ref ObjectRef) (Object, error) {
 	if err := v.demandObject(action, dfs.RightRead, ref.Bucket, ref.Key, n); err != nil {
 		return Object{}, err
 	}
+	denied := func(action string) error {
+		return v.undenied(v.objectRequest(ref.action(action), dfs.RightRead, ref.Bucket, ref.Key, n))
+	}
+	operation := v.Context().Get(iam.Operation)
+	if err == nil && operation == "GetObjectAttributes" {
+		err = denied("s3:GetObjectAttributes")
+	}
 	if err != nil {
 		return Object{}, err
 	}
@@ -61,6 +68,14 @@ func (v View) Object(ref ObjectRef) (Object, error) {
 		return Object{}, ref.missing()
 	}
 	o := objectOf(tree.Object{Key: ref.Key, Record: n, VersionID: versionOf(&slot, n), Latest: n == latest})
+	if operation == "GetObject" || operation == "HeadObject" { // their headers show the lock
+		if o.Lock.Hold && denied("s3:GetObjectLegalHold") != nil {
+			o.Lock.Hold = false
+		}
+		if o.Lock.Mode != "" && denied("s3:GetObjectRetention") != nil {
+			o.Lock.Retention = dfs.Retention{}
+		}
+	}
 	if o.Path = dfs.KeyPath(ref.Bucket, ref.Key).String(); n == slot.Current && !n.Directory {
 		if path, err := slot.Dir.Join(n.Name); err == nil {
 			o.Path = path.String()

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/event"
@@ -356,6 +357,11 @@ func (c *UpdateObject) permit(v View) (err error) {
 	actions := attributeActionsOf(false, c.Set, c.Remove)
 	if actions == nil && c.Retention == nil && c.Hold == nil {
 		actions = []string{iam.DeleteObjectTagging}
+	}
+	if v.state.level >= dfs.Level011 && v.Context().Get(iam.Operation) == "PutObjectTagging" && slices.Contains(actions, iam.DeleteObjectTagging) {
+		// A put of no tags is still a put, and a deny of its effect applies too.
+		err = v.undenied(v.objectRequest(c.action(iam.DeleteObjectTagging), dfs.RightWrite, c.Bucket, c.Key, n))
+		actions[slices.Index(actions, iam.DeleteObjectTagging)] = iam.PutObjectTagging
 	}
 	for _, action := range actions {
 		if action != "" {

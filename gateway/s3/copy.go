@@ -184,6 +184,10 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 			return out, s3err.InvalidRequest("This copy request is illegal because it is trying to copy an object to itself without changing the object's metadata, storage class, website redirect location or encryption attributes.")
 		}
 		to.Match.Version = from.Version // or it could undo a write
+	} else if !q.replaceTags {
+		if err := c.requestTags(attribute(from.Entry, dfs.AttrTags)); err != nil {
+			return out, err
+		}
 	}
 	m, sum := q.metadata(from.Entry), s3meta.ChecksumOf(from.Attributes)
 	if q.algorithm != "" && q.algorithm != sum.Algorithm {

@@ -51,12 +51,15 @@ func (c *call) enter() (err error) {
 	return err
 }
 
-// requestTags has tags from a body count for policies as those of x-amz-tagging do.
-func (c *call) requestTags(tags string) error {
+// restate has policies judge the rest of the request as if it had a header with this value.
+func (c *call) restate(header, value string) error {
 	c.header = c.header.Clone()
-	c.header.Set("X-Amz-Tagging", tags)
+	c.header.Set(header, value)
 	return c.enter()
 }
+
+// requestTags has policies judge the tags that the object really gets, whatever x-amz-tagging says.
+func (c *call) requestTags(tags string) error { return c.restate("X-Amz-Tagging", tags) }
 
 // policyHeaders are iam.Headers as net/http spells them.
 var policyHeaders = func() (all []string) {
@@ -87,6 +90,11 @@ func (c *call) facts() iam.Context {
 		case header == "X-Amz-Copy-Source" && value != "": // it has many spellings
 			source, _ := c.face.parseCopySource(c.header.Get(header)) // the handler refuses one that is wrong
 			value = source.bucket + "/" + source.key
+		case header == "If-None-Match" && c.op.method != http.MethodGet && c.op.method != http.MethodHead:
+			// Policies take this header for a promise to replace nothing, which a list of ETags is not.
+			if value = unquote(value); value != "*" {
+				value = ""
+			}
 		case header == "X-Amz-Content-Sha256":
 			value = c.signed.PayloadKind()
 		}

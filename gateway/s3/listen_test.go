@@ -207,14 +207,8 @@ func TestASaveIsHeardOnceThroughAFailover(t *testing.T) {
 
 func TestWhoHearsWhat(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		b, ctx := newBed(t, inproc.Config{}), t.Context()
-		with := func(name string, policy ...string) *caller {
-			const secret = "a-secret-of-the-test"
-			key := admin.KeyImport{ID: name, Create: true, Policy: new(string(statements(policy...))), Credentials: []admin.SecretCredential{{ID: name, Secret: secret}}}
-			_, err := admin.New(b.Operator).ImportKey(ctx, key)
-			check(t, err)
-			return newCaller(t, b.URL, name, secret)
-		}
+		b := newBed(t, inproc.Config{})
+		with := b.withPolicy
 		const (
 			mayListen = `"Effect":"Allow","Action":"s3:ListenBucketNotification","Resource":"arn:aws:s3:::box"`
 			mayAll    = `"Effect":"Allow","Action":"s3:*","Resource":"arn:aws:s3:::*"`
@@ -346,5 +340,47 @@ func TestListenersHearOfADeletedVersionOnlyIfNoObjectIsLeft(t *testing.T) {
 		if len(got) != 4 || slices.ContainsFunc(got, func(e gateways.Event) bool { return e.EventName != "ObjectRemoved:Delete" }) {
 			t.Errorf("the webhook has got %q", got)
 		}
+	})
+}
+
+func TestOnlyReadsThatAListenerMayHearAreLogged(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		const reads, rounds = "events=s3:ObjectAccessed:*", 20
+		b := newBed(t, inproc.Config{})
+		keys := []string{"open/a", "secret/b", "other/c"}
+		for _, key := range keys {
+			b.want("200", "PUT", "/box/"+key, nil)
+		}
+		applied := func() uint64 {
+			time.Sleep(10 * time.Millisecond)
+			group, err := admin.New(b.Operator).Leader(t.Context())
+			check(t, err)
+			return group.AppliedIndex
+		}
+		expect := func(want ...string) {
+			t.Helper()
+			var logged []string
+			for _, key := range keys {
+				entries := 0 // heartbeats make one now and then
+				for range rounds {
+					before := applied()
+					b.holds("/box/"+key, nil)
+					entries += int(min(1, applied()-before))
+				}
+				if entries == rounds {
+					logged = append(logged, key)
+				}
+			}
+			if !slices.Equal(logged, want) {
+				t.Errorf("the reads of %q are logged; want %q", logged, want)
+			}
+		}
+		b.publish("/s3/box")
+		newCaller(t, b.URL, "", "").Listen(t, "/box?"+reads)
+		expect()
+		b.user("reader", "read:/s3/box/open").Listen(t, "/box?prefix=open/&"+reads)
+		expect("open/a")
+		b.withPolicy("denied", rule("Allow", "*"), `"Effect":"Deny","Action":"s3:GetObject","Resource":"arn:aws:s3:::box/secret/*"`).Listen(t, "/?"+reads)
+		expect("open/a", "other/c")
 	})
 }

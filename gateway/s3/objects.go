@@ -116,9 +116,6 @@ func (c *call) getObjectTagging(o client.Object) error {
 
 func (c *call) putObjectTagging(document s3xml.Tagging) error {
 	tags, err := s3doc.EncodeTags(document.Tags, s3doc.MaxObjectTags)
-	if err == nil {
-		err = c.requestTags(tags)
-	}
 	if err != nil {
 		return err
 	}
@@ -126,6 +123,9 @@ func (c *call) putObjectTagging(document s3xml.Tagging) error {
 }
 
 func (c *call) tagObject(tags string) error {
+	if err := c.requestTags(tags); err != nil {
+		return err
+	}
 	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags}.Stored())
 	if err != nil {
 		return err

@@ -42,6 +42,9 @@ func (c *call) prepare(lock client.ObjectLock, want conditions) (out commit, err
 	out.Lock = lock
 	out.Match = out.expected.ObjectMatch
 	out.Overwrite = !out.expected.absent
+	if out.expected.absent && out.expected.optimistic && want.noneMatch != "" { // it will replace nothing
+		return out, c.restate("If-None-Match", "*")
+	}
 	return out, nil
 }
 
