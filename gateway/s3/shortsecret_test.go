@@ -1,7 +1,9 @@
 package s3
 
 import (
+	"html"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -25,7 +27,12 @@ func TestAShortSecretSignsForItsKey(t *testing.T) {
 		database.works()
 		database.want("403 AccessDenied", "PUT", "/other", nil)
 		short("alice", text).want("403 SignatureDoesNotMatch", "GET", "/box/k", nil)
-		newCaller(t, b.URL, "database", text[:128]).refuses("403 SignatureDoesNotMatch", "--s3 --short", "GET", "/box/k", nil)
+		for secret, message := range map[string]string{text[:128]: "--s3 --short' prints.", text[:20]: "Check your key and signing method."} {
+			a := newCaller(t, b.URL, "database", secret).want("403 SignatureDoesNotMatch", "GET", "/box/k", nil)
+			if !strings.HasSuffix(html.UnescapeString(a.Field("Message")), message) {
+				t.Errorf("with %d characters of the secret: %s", len(secret), a)
+			}
+		}
 
 		b.Rotate(database.works)
 		newCaller(t, b.gateway(), database.Name, database.Key).works()

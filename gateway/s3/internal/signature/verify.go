@@ -174,11 +174,23 @@ func (r *Request) CheckChunked(streams bool) error {
 	return nil
 }
 
+const (
+	wrongSignature = "The request signature we calculated does not match the signature you provided. Check your key and signing method."
+	useShortSecret = "give it the one that 'dfs admin key show NAME --s3 --short' prints."
+
+	// cutLength is how many characters of a secret MariaDB keeps. They include all that is secret in the
+	// text of a key, so to recognize them helps nobody to guess it.
+	cutLength = 128
+)
+
+// errCutSecret has the hint in its message, because MariaDB shows nothing else.
+var errCutSecret = s3err.New(http.StatusForbidden, "SignatureDoesNotMatch", "Your client has cut the secret after 128 characters; "+useShortSecret)
+
 // mismatch shows what was to be signed, which is how authors of clients find their mistake. The
 // message stays Amazon's, since programs compare it.
 func mismatch(accessKey, toSign, given string) s3err.Error {
-	return s3err.New(http.StatusForbidden, "SignatureDoesNotMatch", "The request signature we calculated does not match the signature you provided. Check your key and signing method.").
-		With("additionalMessage", "If your client cuts long secrets short, give it the one that 'dfs admin key show NAME --s3 --short' prints.").
+	return s3err.New(http.StatusForbidden, "SignatureDoesNotMatch", wrongSignature).
+		With("additionalMessage", "If your client cuts long secrets short, "+useShortSecret).
 		With("AWSAccessKeyId", accessKey).With("StringToSign", toSign).With("SignatureProvided", given).With("StringToSignBytes", fmt.Sprintf("% x", toSign))
 }
 
@@ -257,6 +269,12 @@ func (r *Request) identify(accessKey string, signs func(secret string) bool) (bo
 		err = s3err.InvalidAccessKey(accessKey)
 	}
 	switch {
+	case !found && err == nil:
+		_, cut, err := r.gate.FindSigner(accessKey, func(secret string) bool { return len(secret) > cutLength && signs(secret[:cutLength]) })
+		if cut && err == nil {
+			return false, errCutSecret
+		}
+		return false, nil
 	case !found:
 		return false, err
 	case signer.HasToken(token):
