@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
@@ -14,8 +15,10 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/miniopolicy"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+	"github.com/dfs-go/dfs-go/internal/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -174,10 +177,41 @@ func lifecycleRule(r types.LifecycleRule) (rule dfs.LifecycleRule, ok bool) {
 	return rule, fits && s3meta.HasAction(rule)
 }
 
+const minioPolicies = "at MinIO a bucket policy binds only callers without a key, but here also every key"
+
 func (b *bucket) readPolicy(ctx context.Context, _ *settings) error {
-	_, err := b.s3.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &b.name})
-	if err == nil {
-		b.leave("its bucket policy; review it, and set it with 'dfs bucket policy'")
+	found, err := b.s3.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &b.name})
+	switch {
+	case err == nil && b.result.FromMinIO:
+		b.translatePolicy(ctx, aws.ToString(found.Policy))
+	case err == nil: // a proxy can hide that it is MinIO
+		b.leave("its bucket policy; review it, and set it with 'dfs bucket policy'; %s", minioPolicies)
+	case b.result.FromMinIO && s3client.Code(err) == "NoSuchBucketPolicy":
+		b.warnOfEarlierPolicy(ctx)
 	}
 	return err
+}
+
+// translatePolicy names the policy that means here what one of MinIO's means there.
+func (b *bucket) translatePolicy(ctx context.Context, policy string) {
+	same, warnings, err := miniopolicy.BucketPolicy(policy, b.name, path.Base(b.dir))
+	why := strings.Join(append([]string{minioPolicies}, warnings...), "; ")
+	switch {
+	case err != nil:
+		b.leave("its bucket policy, which cannot be translated: %v; %s", err, why)
+	case same == "":
+		b.leave("its bucket policy, which has no effect there; do not copy it: %s", why)
+	default:
+		b.leave("its bucket policy; do not copy it: %s. This one means the same; set it with 'dfs bucket policy': %s", why, same)
+		return
+	}
+	b.warnOfEarlierPolicy(ctx)
+}
+
+// warnOfEarlierPolicy is for a bucket that gets no policy from its source. One that is here may be
+// from an earlier import, and publish what is private by now.
+func (b *bucket) warnOfEarlierPolicy(ctx context.Context) {
+	if policy, err := s3bucket.Policy(ctx, b.cluster, b.dir); err == nil && policy != "" { // the first import finds no bucket
+		b.warn("s3://%s has no bucket policy to take over, but %s has one; if that is from an earlier import, remove it with 'dfs bucket policy --clear'", b.name, b.dir)
+	}
 }

@@ -1,0 +1,76 @@
+package miniopolicy
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// BucketPolicy returns the policy that means for the bucket to what a policy means for the bucket from
+// at MinIO; "" if that has no effect. The warnings say what a plain copy would change, and what is lost.
+func BucketPolicy(policy, from, to string) (same string, warnings []string, _ error) {
+	statements, err := Translate(policy)
+	if err != nil {
+		return "", nil, err
+	}
+	var kept []Statement
+	for _, s := range statements {
+		principals, _ := s["Principal"].(map[string]any)
+		if s["Principal"] != "*" && !slices.Contains(listOf(principals["AWS"]), "*") {
+			warnings = append(warnings, "a statement that names users is idle there, and would apply here")
+			continue
+		}
+		if s["Effect"] == "Deny" {
+			warnings = append(warnings, "a Deny would lock keys out")
+		} else if s.allowsChanges() {
+			warnings = append(warnings, "an Allow would let every key write, and here callers without a key cannot")
+		}
+		s.limitToAnonymous()
+		s.renameBucket(from, to)
+		kept = append(kept, s)
+	}
+	slices.Sort(warnings)
+	same, err = documentOf(kept, func(text string) error {
+		if _, err := iam.ParseBucketPolicy(text, to); err != nil {
+			return err
+		}
+		return iam.CheckNewBucketPolicy(text)
+	})
+	return same, slices.Compact(warnings), err
+}
+
+func (s Statement) allowsChanges() bool {
+	actions, named := s["Action"].([]string)
+	return !named || slices.ContainsFunc(actions, func(action string) bool {
+		return !strings.HasPrefix(action, "s3:Get") && !strings.HasPrefix(action, "s3:List")
+	})
+}
+
+// limitToAnonymous replaces no condition, because MinIO writes this key only in lower case.
+func (s Statement) limitToAnonymous() {
+	childOf(childOf(s, "Condition"), "StringEquals")["aws:PrincipalType"] = "Anonymous"
+}
+
+// childOf returns the object that another has under a name, and adds it if there is none.
+func childOf(parent map[string]any, name string) map[string]any {
+	child, found := parent[name].(map[string]any)
+	if !found {
+		child = make(map[string]any)
+		parent[name] = child
+	}
+	return child
+}
+
+func (s Statement) renameBucket(from, to string) {
+	const arn = "arn:aws:s3:::"
+	for _, element := range []string{"Resource", "NotResource"} {
+		resources, _ := s[element].([]any)
+		for i, resource := range resources {
+			text, _ := resource.(string)
+			if rest, found := strings.CutPrefix(text, arn+from); found && (rest == "" || rest[0] == '/') {
+				resources[i] = arn + to + rest
+			}
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package miniopolicy
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/iam"
+)
+
+// Statement is one of a policy, as JSON has it.
+type Statement map[string]any
+
+// Translate returns the statements of a policy that are about S3.
+func Translate(policy string) (kept []Statement, _ error) {
+	var document struct{ Statement []Statement }
+	if json.Unmarshal([]byte(policy), &document) != nil {
+		return nil, errors.New("it is not a policy")
+	}
+	for _, s := range document.Statement {
+		maps.DeleteFunc(s, func(_ string, value any) bool { // MinIO writes empty elements
+			list, isList := value.([]any)
+			fields, isObject := value.(map[string]any)
+			return value == nil || isList && len(list) == 0 || isObject && len(fields) == 0
+		})
+		for element, restricts := range map[string]bool{"Action": s["Effect"] == "Deny", "NotAction": s["Effect"] != "Deny"} {
+			if s[element] != nil {
+				s[element] = actionsHere(listOf(s[element]), restricts)
+			}
+		}
+		for element, restricts := range map[string]bool{"Resource": s["Effect"] == "Deny", "NotResource": s["Effect"] != "Deny"} {
+			if s[element] != nil {
+				s[element] = withBuckets(listOf(s[element]), restricts)
+			}
+		}
+		if excepted, ok := s["NotAction"].([]string); ok && len(excepted) == 0 && s["Action"] == nil {
+			delete(s, "NotAction")
+			s["Action"] = "*"
+		}
+		if actions, ok := s["Action"].([]string); !ok || len(actions) > 0 {
+			kept = append(kept, s)
+		}
+	}
+	return kept, nil
+}
+
+func listOf(element any) []any {
+	if list, ok := element.([]any); ok {
+		return list
+	}
+	return []any{element}
+}
+
+// withBuckets adds BUCKET for each BUCKET/*, which at MinIO also stands for the bucket itself. With a
+// wildcard inside, BUCKET could match objects of other buckets, so it is added only where it restricts.
+func withBuckets(resources []any, restricts bool) []any {
+	for _, resource := range resources {
+		text, _ := resource.(string)
+		bucket, key, _ := strings.Cut(text, "/")
+		exact := !strings.ContainsAny(strings.TrimRight(bucket, "*"), "*?")
+		if key == "*" && (exact || restricts) && !slices.Contains(resources, any(bucket)) {
+			resources = append(resources, bucket)
+		}
+	}
+	return resources
+}
+
+// idleAllows allow nothing at MinIO, which asks for the same action with and without a version.
+var idleAllows = []string{iam.DeleteObjectVersion, "s3:GetObjectVersionTagging", "s3:PutObjectVersionTagging", "s3:DeleteObjectVersionTagging"}
+
+// actionsHere leaves out the actions for which there is no operation here, like admin:*, and adds to
+// each action Amazon's form for a version. Restricts says that more actions take more rights away.
+func actionsHere(given []any, restricts bool) (actions []string) {
+	for _, value := range given {
+		action, _ := value.(string)
+		if !iam.KnownAction(action) || !restricts && slices.Contains(idleAllows, action) {
+			continue
+		}
+		actions = append(actions, action, iam.Versioned(action))
+		if restricts && action == iam.GetObjectVersion { // at MinIO it includes the current version
+			actions = append(actions, iam.GetObject)
+		}
+	}
+	slices.Sort(actions)
+	return slices.Compact(actions)
+}
+
+// KeyPolicy returns a policy for a key that the cluster accepts; "" without statements.
+func KeyPolicy(statements []Statement) (string, error) {
+	return documentOf(statements, iam.CheckNewKeyPolicy)
+}
+
+func documentOf(statements []Statement, check func(text string) error) (string, error) {
+	if len(statements) == 0 {
+		return "", nil
+	}
+	text, err := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": statements})
+	if err != nil {
+		return "", err
+	}
+	return string(text), check(string(text))
+}
