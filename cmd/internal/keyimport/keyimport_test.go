@@ -107,8 +107,8 @@ var sample = map[string]string{
 		"office":{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":["s3:*"],"Resource":["arn:aws:s3:::*"],"Condition":{"DateGreaterThan":{"aws:TokenIssueTime":["2030-01-01T00:00:00Z"]}}}]}}`,
 	"users": `{"ann@example.com":{"secretKey":"SECRET","status":"enabled"},"boss":{"secretKey":"SECRET","status":"enabled"},"gone":{"secretKey":"SECRET","status":"disabled"},
 		"temp":{"secretKey":"SECRET","status":"enabled"},"x+y":{"secretKey":"SECRET","status":"enabled"},"x_y":{"secretKey":"SECRET","status":"enabled"}}`,
-	"groups":         `{"careful":{"version":1,"status":"enabled","members":["boss"]},"off":{"version":1,"status":"disabled","members":["ann@example.com"]}}`,
-	"user_mappings":  `{"ann@example.com":{"version":1,"policy":"home,deleted"},"boss":{"version":1,"policy":"consoleAdmin"},"temp":{"version":1,"policy":"consoleAdmin,office"}}`,
+	"groups":         `{"careful":{"version":1,"status":"enabled","members":["boss"]},"off":{"version":1,"status":"disabled","members":["x_y"]}}`,
+	"user_mappings":  `{"ann@example.com":{"version":1,"policy":"home,deleted"},"boss":{"version":1,"policy":"consoleAdmin"},"x_y":{"version":1,"policy":"home"},"temp":{"version":1,"policy":"consoleAdmin,office"}}`,
 	"group_mappings": `{"careful":{"version":1,"policy":"nodelete"},"off":{"version":1,"policy":"consoleAdmin"}}`,
 	"svcaccts": `{
 		"FULL":{"parent":"boss","accessKey":"FULL","secretKey":"SECRET","groups":null,"sessionPolicy":null,"status":"on","expiration":"1970-01-01T00:00:00Z"},
@@ -118,7 +118,7 @@ var sample = map[string]string{
 
 func TestMinIO(t *testing.T) {
 	users, skipped, err := Read(archive(t, sample))
-	if err != nil || len(users) != 3 {
+	if err != nil || len(users) != 4 {
 		t.Fatalf("%+v, %v", users, err)
 	}
 	var left []string
@@ -127,7 +127,7 @@ func TestMinIO(t *testing.T) {
 			t.Errorf("%s has the secret", s.Reason)
 		}
 	}
-	if want := []string{"gone false", "temp true", "x+y true", "OFF false", "ROOTS true", "TEMPS true"}; !slices.Equal(left, want) {
+	if want := []string{"gone false", "temp true", "x+y true", "OFF false", "TEMPS true"}; !slices.Equal(left, want) {
 		t.Errorf("skipped %q; want %q", left, want)
 	}
 	may := func(text, key, action, resource string) bool {
@@ -150,11 +150,46 @@ func TestMinIO(t *testing.T) {
 		t.Errorf("the credentials of boss: %+v", all)
 	}
 	if users[2].Key != "x_y" || *users[2].Policy != "" {
-		t.Errorf("%+v", users[2])
+		t.Errorf("the member of a disabled group: %+v", users[2])
 	}
 	for _, files := range []map[string]string{{"groups": "-"}, {"users": `{"a":{"secretKey":SECRET}}`}} {
 		expectRefusal(t, string(archive(t, files)), "")
 	}
+}
+
+func TestAccessKeysWhoseUserIsNotInTheArchive(t *testing.T) {
+	const limits = `"secretKey":"SECRET","expiration":"2031-01-01T00:00:00Z",
+		"sessionPolicy":{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:GetObject"],"Resource":["arn:aws:s3:::shop/${aws:username}"]}]}}`
+	const accounts = `{"ROOTS":{"parent":"admin","claims":{"parent":"admin","sa-policy":"embedded-policy"},` + limits +
+		`,"LDAP":{"parent":"uid=ann,dc=example","claims":{"ldapUser":"ann"},` + limits + `,"OIDC":{"parent":"c29tZW9uZQ","claims":{"sub":"1"},` + limits
+	wantNamed := func(skipped []Skipped, want ...string) {
+		t.Helper()
+		var names []string
+		for _, s := range skipped {
+			names = append(names, s.Name)
+			if !s.Fault || !strings.Contains(s.Reason, "2031-01-01") || !strings.Contains(s.Reason, "s3:GetObject") || strings.Contains(s.Reason, secret) {
+				t.Errorf("%+v", s)
+			}
+		}
+		if !slices.Equal(names, want) {
+			t.Errorf("skipped %q; want %q", names, want)
+		}
+	}
+	users, skipped, err := Read(archive(t, map[string]string{"svcaccts": accounts + "}"}))
+	if err != nil || len(users) != 1 || users[0].Key != rootKey || len(users[0].Credentials) != 1 {
+		t.Fatalf("%+v, %v", users, err)
+	}
+	if c := users[0].Credentials[0]; c.ID != "ROOTS" || c.Expires.Year() != 2031 || !strings.Contains(c.SessionPolicy, "shop/admin") {
+		t.Errorf("%+v", c)
+	}
+	wantNamed(skipped, "LDAP", "OIDC")
+
+	// The access keys of a former root user stay in the archive, and no longer work at MinIO.
+	users, skipped, err = Read(archive(t, map[string]string{"svcaccts": accounts + `,"FORMER":{"parent":"minioadmin",` + limits + "}"}))
+	if err != nil || len(users) != 0 {
+		t.Fatalf("%+v, %v", users, err)
+	}
+	wantNamed(skipped, "FORMER", "LDAP", "OIDC", "ROOTS")
 }
 
 func TestAllObjectsOfABucketStandForTheBucket(t *testing.T) {

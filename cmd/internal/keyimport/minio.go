@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/miniopolicy"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // export is the files in iam-assets/ of the archive, each an object by name.
@@ -29,11 +29,13 @@ type export struct {
 	}
 	accounts                    map[string]serviceAccount
 	userPolicies, groupPolicies map[string]mapping
+	externalPolicies            map[string]mapping // of users of LDAP and OIDC
 }
 
 type serviceAccount struct {
 	Parent, SecretKey, Status string
 	SessionPolicy             json.RawMessage
+	Claims                    map[string]json.RawMessage
 	Expiration                time.Time // the year 1 or 1970 for never
 }
 
@@ -45,7 +47,12 @@ func (e *export) read(data []byte) error {
 	if err != nil {
 		return dfs.Errorf(dfs.Invalid, "the zip archive is damaged or cut off: %w", err)
 	}
-	// All are required: without the groups, say, a deny could be missed.
+	if _, err := fs.Stat(archive, "iam-assets/stsuser_mappings.json"); err == nil {
+		if err := readFile(archive, "stsuser_mappings.json", &e.externalPolicies); err != nil {
+			return err
+		}
+	}
+	// The others are required: without the groups, say, a deny could be missed.
 	return cmp.Or(
 		readFile(archive, "users.json", &e.users), readFile(archive, "policies.json", &e.policies), readFile(archive, "groups.json", &e.groups),
 		readFile(archive, "svcaccts.json", &e.accounts), readFile(archive, "user_mappings.json", &e.userPolicies), readFile(archive, "group_mappings.json", &e.groupPolicies))
@@ -78,9 +85,51 @@ func readMinIO(data []byte) (users []User, skipped []Skipped, _ error) {
 	if err := e.read(data); err != nil {
 		return nil, nil, err
 	}
-	byName, taken := make(map[string]int), make(map[string]string)
+	users, skipped = e.allUsers()
+	root, noRoot := e.rootUser()
+	if noRoot == nil {
+		users = append(users, User{Key: rootKey, Own: root, Root: true, Policy: new(rootPolicy)})
+	}
+	byName := make(map[string]*User)
+	for i := range users {
+		byName[users[i].Own] = &users[i]
+	}
+	for _, id := range slices.Sorted(maps.Keys(e.accounts)) {
+		account := e.accounts[id]
+		parent := byName[account.Parent]
+		_, listed := e.users[account.Parent]
+		var err error
+		switch {
+		case account.Status == "off" || account.Status == "disabled" || e.users[account.Parent].Status == "disabled":
+			key := rootKey
+			if listed {
+				key = keyName(account.Parent)
+			}
+			skipped = append(skipped, Skipped{Name: id, Reason: "it is disabled, or its user is", Disabled: DisabledAccessKey, Key: key})
+			continue
+		case parent != nil:
+			err = parent.add(id, account)
+		case listed:
+			err = fmt.Errorf("its user %s is not imported", account.Parent)
+		case account.signsInElsewhere():
+			err = fmt.Errorf("the rights of its user %s come from LDAP or OIDC, and are not in the archive", account.Parent)
+		default:
+			err = noRoot
+		}
+		if err != nil {
+			skipped = append(skipped, Skipped{Name: id, Reason: err.Error() + "; " + Limits(account.limits(id)), Fault: true})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(e.externalPolicies)) {
+		skipped = append(skipped, Skipped{Name: name, Reason: "it signs in through LDAP or OIDC; it has the policies " + e.externalPolicies[name].Policy})
+	}
+	return slices.DeleteFunc(users, func(u User) bool { return len(u.Credentials) == 0 }), skipped, nil
+}
+
+func (e *export) allUsers() (users []User, skipped []Skipped) {
+	taken := map[string]string{rootKey: "root"}
 	for name := range e.users {
-		if keyName(name) == name {
+		if keyName(name) == name && name != rootKey {
 			taken[name] = name
 		}
 	}
@@ -91,28 +140,50 @@ func readMinIO(data []byte) (users []User, skipped []Skipped, _ error) {
 		}
 		switch {
 		case e.users[name].Status == "disabled":
-			skipped = append(skipped, Skipped{name, "it is disabled", false})
+			skipped = append(skipped, Skipped{Name: name, Reason: "it is disabled", Disabled: DisabledUser, Key: user.Key})
 		case err != nil:
-			skipped = append(skipped, Skipped{name, err.Error(), true})
+			skipped = append(skipped, Skipped{Name: name, Reason: fmt.Sprintf("%v; it has the policies %v", err, e.policiesOf(name)), Fault: true})
 		default:
-			byName[name], taken[user.Key], users = len(users), name, append(users, user)
+			taken[user.Key] = name
+			users = append(users, user)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(e.accounts)) {
-		account := e.accounts[id]
-		credential, err := account.credential(id)
-		switch parent, imported := byName[account.Parent]; {
-		case account.Status == "off" || account.Status == "disabled" || e.users[account.Parent].Status == "disabled":
-			skipped = append(skipped, Skipped{id, "it is disabled, or its user is", false})
-		case !imported:
-			skipped = append(skipped, Skipped{id, fmt.Sprintf("its user %s is not imported; root and users of LDAP or OIDC are not in the archive, so import it as a pair", account.Parent), true})
-		case err != nil:
-			skipped = append(skipped, Skipped{id, err.Error(), true})
-		default:
-			users[parent].Credentials = append(users[parent].Credentials, credential)
+	return users, skipped
+}
+
+// The access keys of MinIO's root user stand for one key. It has no grants, so that they can do nothing
+// that their own policies do not allow. It is not named like that user, who is often called admin.
+const (
+	rootKey    = "minio-root-keys"
+	rootPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
+)
+
+// rootUser returns the name of the root user, which the archive shows only as the parent of access keys.
+func (e *export) rootUser() (string, error) {
+	parents := make(map[string]bool)
+	for _, account := range e.accounts {
+		if _, listed := e.users[account.Parent]; !listed && !account.signsInElsewhere() {
+			parents[account.Parent] = true
 		}
 	}
-	return users, skipped, nil
+	names := slices.Sorted(maps.Keys(parents))
+	if len(names) != 1 || names[0] == "" {
+		return "", fmt.Errorf("the archive does not say which of %q is the root user; remove the access keys of the others at MinIO, and export again", names)
+	}
+	return names[0], nil
+}
+
+// ownClaims are those that MinIO gives to every access key.
+var ownClaims = []string{"accessKey", "parent", "exp", "sa-policy", "sessionPolicy", "sessionPolicy-extracted"}
+
+// signsInElsewhere recognizes the access key of a user of LDAP or OIDC, which inherits that user's claims.
+func (a serviceAccount) signsInElsewhere() bool {
+	for claim := range a.Claims {
+		if !slices.Contains(ownClaims, claim) {
+			return true
+		}
+	}
+	return strings.Contains(a.Parent, "=") // as in a distinguished name
 }
 
 // keyName makes the name of a key of that of a user, like "ann_example.com" of "ann@example.com".
@@ -135,65 +206,97 @@ func (e *export) user(name string) (User, error) {
 	if err := cmp.Or(dfs.CheckAccessKeyID(name), dfs.CheckSecretAccessKey(e.users[name].SecretKey)); err != nil {
 		return user, err
 	}
-	names := strings.Split(e.userPolicies[name].Policy, ",")
-	for group, about := range e.groups {
-		if about.Status != "disabled" && slices.Contains(about.Members, name) {
-			names = append(names, strings.Split(e.groupPolicies[group].Policy, ",")...)
-		}
-	}
-	for i := range names {
-		names[i] = strings.TrimSpace(names[i])
-	}
-	slices.Sort(names)
-	var all []statement
-	for _, policy := range slices.Compact(names) {
-		if e.policies[policy] == nil { // a mapping outlives its policy, and then means nothing
-			continue
-		}
-		some, err := translate(e.policies[policy], name)
+	var all []miniopolicy.Statement
+	for _, policy := range e.policiesOf(name) {
+		some, err := translate(e.policies[policy], name, user.Key)
 		if err == nil {
-			_, err = documentOf(some)
+			_, err = miniopolicy.KeyPolicy(some)
 		}
 		if err != nil {
 			return user, fmt.Errorf("policy %s: %w", policy, err)
 		}
 		all = append(all, some...)
 	}
-	text, err := documentOf(all)
+	text, err := miniopolicy.KeyPolicy(all)
 	user.Policy = &text
 	return user, err
 }
 
-func (a serviceAccount) credential(id string) (c admin.SecretCredential, err error) {
-	if c = (admin.SecretCredential{ID: id, Secret: a.SecretKey}); a.Expiration.Unix() > 0 {
-		c.Expires = a.Expiration
+// policiesOf returns the names of those that apply to a user.
+func (e *export) policiesOf(user string) []string {
+	names := strings.Split(e.userPolicies[user].Policy, ",")
+	for group, about := range e.groups {
+		if !slices.Contains(about.Members, user) {
+			continue
+		}
+		if about.Status == "disabled" { // MinIO then denies its members everything
+			return nil
+		}
+		names = append(names, strings.Split(e.groupPolicies[group].Policy, ",")...)
 	}
-	if err := cmp.Or(dfs.CheckAccessKeyID(id), dfs.CheckSecretAccessKey(a.SecretKey)); err != nil {
-		return c, err
+	for i := range names {
+		names[i] = strings.TrimSpace(names[i])
 	}
-	var session struct {
-		Version   string
-		Statement []json.RawMessage
-	}
-	if a.SessionPolicy == nil || json.Unmarshal(a.SessionPolicy, &session) == nil && session.Version == "" && len(session.Statement) == 0 {
-		return c, nil // it has the rights of its user
-	}
-	statements, err := translate(a.SessionPolicy, a.Parent)
-	if len(statements) == 0 { // nothing in it is about S3, so it allows nothing here
-		statements = []statement{{"Effect": "Deny", "Action": "*", "Resource": "*"}}
-	}
-	if err == nil {
-		c.SessionPolicy, err = documentOf(statements)
-	}
-	return c, err
+	slices.Sort(names)
+	// A mapping outlives its policy, and then means nothing.
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return e.policies[name] == nil })
 }
 
-type statement map[string]any
+// limits returns the credential of an access key without its secret, and with MinIO's text of its policy.
+func (a serviceAccount) limits(id string) admin.SecretCredential {
+	c := admin.SecretCredential{ID: id}
+	if a.Expiration.Unix() > 0 {
+		c.Expires = a.Expiration
+	}
+	var session struct {
+		Version, ID string
+		Statement   []json.RawMessage
+	}
+	if json.Unmarshal(a.SessionPolicy, &session) != nil || session.Version != "" || session.ID != "" || len(session.Statement) > 0 {
+		c.SessionPolicy = string(a.SessionPolicy)
+	}
+	return c
+}
 
-// translate returns the statements of a policy of MinIO's that are about S3.
-func translate(policy json.RawMessage, user string) (kept []statement, _ error) {
+// Limits describes the policy and the expiry of a credential that is not imported.
+func Limits(c admin.SecretCredential) string {
+	expiry := "does not expire"
+	if !c.Expires.IsZero() {
+		expiry = "expires at " + c.Expires.UTC().Format(time.RFC3339)
+	}
+	if c.SessionPolicy == "" {
+		return "it " + expiry + ", and has no policy but that of its user"
+	}
+	return "it " + expiry + ", and has the policy " + c.SessionPolicy
+}
+
+// add gives the user a credential for one of its access keys.
+func (u *User) add(id string, a serviceAccount) error {
+	if err := cmp.Or(dfs.CheckAccessKeyID(id), dfs.CheckSecretAccessKey(a.SecretKey)); err != nil {
+		return err
+	}
+	c := a.limits(id)
+	c.Secret = a.SecretKey
+	if c.SessionPolicy != "" {
+		statements, err := translate(a.SessionPolicy, u.Own, u.Key)
+		if err != nil {
+			return err
+		}
+		if len(statements) == 0 { // nothing in it is about S3, so it allows nothing here
+			statements = []miniopolicy.Statement{{"Effect": "Deny", "Action": "*", "Resource": "*"}}
+		}
+		if c.SessionPolicy, err = miniopolicy.KeyPolicy(statements); err != nil {
+			return err
+		}
+	}
+	u.Credentials = append(u.Credentials, c)
+	return nil
+}
+
+// translate is miniopolicy.Translate for a user who gets a key.
+func translate(policy json.RawMessage, user, key string) ([]miniopolicy.Statement, error) {
 	text := string(policy)
-	if keyName(user) != user { // the variable would be the name of the key
+	if key != user { // the variable would be the name of the key
 		if strings.ContainsAny(user, `*?$"\`) && strings.Contains(text, "${aws:user") {
 			return nil, errors.New("it has a variable for a name that a policy cannot hold")
 		}
@@ -202,78 +305,5 @@ func translate(policy json.RawMessage, user string) (kept []statement, _ error) 
 		}
 		text = strings.NewReplacer("${aws:username}", user, "${aws:userid}", user).Replace(text)
 	}
-	var document struct{ Statement []statement }
-	if json.Unmarshal([]byte(text), &document) != nil {
-		return nil, errors.New("it is not a policy")
-	}
-	for _, s := range document.Statement {
-		maps.DeleteFunc(s, func(_ string, value any) bool { // MinIO writes empty elements
-			list, isList := value.([]any)
-			fields, isObject := value.(map[string]any)
-			return value == nil || isList && len(list) == 0 || isObject && len(fields) == 0
-		})
-		for _, element := range []string{"Action", "NotAction"} {
-			if s[element] != nil {
-				s[element] = actionsHere(s[element])
-			}
-		}
-		for element, restricts := range map[string]bool{"Resource": s["Effect"] == "Deny", "NotResource": s["Effect"] != "Deny"} {
-			if s[element] != nil {
-				s[element] = withBuckets(listOf(s[element]), restricts)
-			}
-		}
-		if excepted, ok := s["NotAction"].([]string); ok && len(excepted) == 0 && s["Action"] == nil {
-			delete(s, "NotAction")
-			s["Action"] = "*"
-		}
-		if actions, ok := s["Action"].([]string); !ok || len(actions) > 0 {
-			kept = append(kept, s)
-		}
-	}
-	return kept, nil
-}
-
-func listOf(element any) []any {
-	if list, ok := element.([]any); ok {
-		return list
-	}
-	return []any{element}
-}
-
-// withBuckets adds BUCKET for each BUCKET/*, which at MinIO also stands for the bucket itself. With a
-// wildcard inside, BUCKET could match objects of other buckets, so it is added only where it restricts.
-func withBuckets(resources []any, restricts bool) []any {
-	for _, resource := range resources {
-		text, _ := resource.(string)
-		bucket, key, _ := strings.Cut(text, "/")
-		exact := !strings.ContainsAny(strings.TrimRight(bucket, "*"), "*?")
-		if key == "*" && (exact || restricts) && !slices.Contains(resources, any(bucket)) {
-			resources = append(resources, bucket)
-		}
-	}
-	return resources
-}
-
-// actionsHere leaves out the actions for which there is no operation here, like admin:*. Where
-// MinIO asks for the same action with and without a version, it adds Amazon's for the version.
-func actionsHere(element any) (actions []string) {
-	for _, value := range listOf(element) {
-		if action, _ := value.(string); iam.KnownAction(action) {
-			actions = append(actions, action, iam.Versioned(action))
-		}
-	}
-	slices.Sort(actions)
-	return slices.Compact(actions)
-}
-
-// documentOf returns a policy that the cluster accepts; "" without statements.
-func documentOf(statements []statement) (string, error) {
-	if len(statements) == 0 {
-		return "", nil
-	}
-	text, err := json.Marshal(map[string]any{"Version": "2012-10-17", "Statement": statements})
-	if err == nil {
-		err = iam.CheckNewKeyPolicy(string(text))
-	}
-	return string(text), err
+	return miniopolicy.Translate(text)
 }

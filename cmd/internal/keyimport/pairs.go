@@ -23,12 +23,30 @@ type User struct {
 	// Own is the access key ID of a user from MinIO. A key that exists and does not have it is
 	// somebody else's.
 	Own string
+	// Root marks the key for the access keys of MinIO's root user. It gets no grants, and no credential Own.
+	Root bool
 }
 
 // Skipped is a user or a credential that is not imported.
 type Skipped struct {
 	Name, Reason string
-	Fault        bool // it works where it comes from, and will not here
+	Fault        bool     // it works where it comes from, and will not here
+	Disabled     Disabled // at MinIO, so it must not work here either
+	Key          string   // that an import has given it before it was Disabled
+}
+
+// Disabled says what is disabled. The zero value is nothing.
+type Disabled int
+
+// What can be disabled.
+const (
+	DisabledUser Disabled = iota + 1
+	DisabledAccessKey
+)
+
+// IsArchive tells whether the input is MinIO's, and so has all credentials of its source.
+func IsArchive(data []byte) bool {
+	return bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("PK\x05\x06"))
 }
 
 // Read takes either kind of input. Errors: dfs.Invalid.
@@ -36,7 +54,7 @@ func Read(data []byte) ([]User, []Skipped, error) {
 	switch {
 	case len(data) > MaxInput:
 		return nil, nil, dfs.Errorf(dfs.Invalid, "the input has more than %d bytes", MaxInput)
-	case bytes.HasPrefix(data, []byte("PK\x03\x04")), bytes.HasPrefix(data, []byte("PK\x05\x06")):
+	case IsArchive(data):
 		return readMinIO(data)
 	}
 	text, err := dfs.DecodeText(data)

@@ -1,10 +1,10 @@
 package operator
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,11 +13,9 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/cmd/internal/keyimport"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 // credentialsAtOnce is how many one request may bring.
@@ -34,6 +32,11 @@ type keyImporter struct {
 	buckets string
 	dryRun  bool
 	failed  bool
+
+	keys        map[string]admin.Key        // of the cluster, by ID
+	credentials map[string]admin.Credential // likewise
+	listed      map[string]bool             // the access key IDs that the input has
+	stored      map[string]bool             // the keys that it has created or updated
 }
 
 func keyImport(run *verb.Run) *cobra.Command {
@@ -49,10 +52,12 @@ Spaces, commas or semicolons separate the fields, which may be in quotes. A firs
 line of column titles is skipped.
 
 FILE may also be the archive of 'mc admin cluster iam export'. Users become keys with
-their own and their groups' policies, and service accounts become credentials of
-those. What cannot be represented is skipped and reported, and the exit code is 1.
+their own and their groups' policies, and access keys become credentials of those, with
+their policies and expiry. Those of the root user stand for the key minio-root-keys.
+What cannot be represented is skipped and reported, and the exit code is 1.
 
-An import can be repeated, removes nothing, and prints no secret.`,
+An import can be repeated, and prints no secret. It disables the users and removes the
+access keys that the archive shows as disabled, and names the credentials that it lacks.`,
 		Example: "  dfs admin key import --grant write:/s3/photos < pairs.txt\n  dfs admin key import --dry-run myminio-iam-info.zip",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -78,30 +83,21 @@ func (m *keyImporter) importAll(ctx context.Context, c *admin.Client, data []byt
 	if err != nil {
 		return err
 	}
-	keys, err := c.Keys(ctx)
-	if err != nil {
+	if err := m.load(ctx, c); err != nil {
 		return err
 	}
-	credentials, err := c.Credentials(ctx)
-	if err != nil {
-		return err
-	}
-	standsFor := make(map[string]string)
-	for _, credential := range credentials {
-		standsFor[credential.ID] = credential.Key
+	for _, s := range skipped { // first, so that an import that fails later has still shut them out
+		if err := m.skip(ctx, c, s); err != nil {
+			return fmt.Errorf("%s: %w", display.Line(s.Name), err)
+		}
 	}
 	for _, user := range users {
-		exists := slices.ContainsFunc(keys, func(k admin.Key) bool { return k.ID == user.Key })
-		if reason := obstacle(user, exists, standsFor); reason != "" {
-			skipped = append(skipped, keyimport.Skipped{Name: cmp.Or(user.Own, user.Key), Reason: reason, Fault: true})
-		} else if err := m.importUser(ctx, c, user, exists); err != nil {
+		if err := m.importUser(ctx, c, user); err != nil {
 			return fmt.Errorf("key %s: %w", user.Key, err)
 		}
 	}
-	for _, s := range skipped {
-		m.failed = m.failed || s.Fault
-		line := map[string]string{"action": "skip", "name": s.Name, "reason": s.Reason}
-		if err := m.run.Show(verb.WithChanged(line, false), "skip %s: %s", display.Line(s.Name), display.Line(s.Reason)); err != nil {
+	if keyimport.IsArchive(data) {
+		if err := m.nameUnlisted(); err != nil {
 			return err
 		}
 	}
@@ -114,26 +110,161 @@ func (m *keyImporter) importAll(ctx context.Context, c *admin.Client, data []byt
 	return nil
 }
 
-// obstacle says why a user would get what is somebody else's, or "".
-func obstacle(user keyimport.User, exists bool, standsFor map[string]string) string {
-	if user.Own != "" && exists && standsFor[user.Own] != user.Key {
+// load reads what the cluster has before the import.
+func (m *keyImporter) load(ctx context.Context, c *admin.Client) error {
+	keys, err := c.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	credentials, err := c.Credentials(ctx)
+	if err != nil {
+		return err
+	}
+	m.keys = make(map[string]admin.Key)
+	m.credentials = make(map[string]admin.Credential)
+	m.listed = make(map[string]bool)
+	m.stored = make(map[string]bool)
+	for _, key := range keys {
+		m.keys[key.ID] = key
+	}
+	for _, credential := range credentials {
+		m.credentials[credential.ID] = credential
+	}
+	return nil
+}
+
+// works tells whether the cluster has a credential with an ID that can sign requests, or can as soon as
+// the admin enables a key that this import has updated.
+func (m *keyImporter) works(id string) bool {
+	c, found := m.credentials[id]
+	expired := !c.Expires.IsZero() && c.Expires.Before(time.Now())
+	return found && !expired && (!m.keys[c.Key].Disabled || m.stored[c.Key])
+}
+
+// report prints a line about a user or a credential that is not imported.
+func (m *keyImporter) report(action, name, reason string, changed bool) error {
+	line := map[string]string{"action": action, "name": name, "reason": reason}
+	return m.run.Show(verb.WithChanged(line, changed && !m.dryRun), "%s %s: %s", action, display.Line(name), display.Line(reason))
+}
+
+// skip also ends what an earlier import has made of a user or an access key that is disabled now.
+func (m *keyImporter) skip(ctx context.Context, c *admin.Client, s keyimport.Skipped) (err error) {
+	m.listed[s.Name] = true
+	action, key := "skip", m.credentials[s.Name].Key
+	switch {
+	case s.Disabled == keyimport.DisabledAccessKey && s.Key == key: // a later import can bring it back
+		action = "remove"
+		if !m.dryRun {
+			_, err = c.RemoveCredential(ctx, s.Name)
+		}
+	case !m.works(s.Name):
+	case s.Disabled == keyimport.DisabledUser && s.Key == key:
+		action = "disable"
+		m.keys[key] = admin.Key{ID: key, Disabled: true}
+		if !m.dryRun {
+			_, err = c.DisableKey(ctx, key, false)
+		}
+	default:
+		s.Fault = true
+		s.Reason = fmt.Sprintf("it still works here, with the rights of key %s, until you run 'dfs admin credential rm'; %s", key, s.Reason)
+	}
+	if err != nil {
+		return err
+	}
+	m.failed = m.failed || s.Fault
+	return m.report(action, s.Name, s.Reason, action != "skip")
+}
+
+// nameUnlisted names the credentials that work here and are not in an archive. It ends none, because
+// they may come from another store.
+func (m *keyImporter) nameUnlisted() error {
+	for _, id := range slices.Sorted(maps.Keys(m.credentials)) {
+		if m.listed[id] || !m.works(id) {
+			continue
+		}
+		reason := fmt.Sprintf("it is not in the archive, and is still a credential of key %s; if MinIO has removed it, run 'dfs admin credential rm'", m.credentials[id].Key)
+		if err := m.report("keep", id, reason, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keyObstacle says why a user would get a key that is somebody else's, or "".
+func (m *keyImporter) keyObstacle(user keyimport.User) string {
+	key, exists := m.keys[user.Key]
+	switch {
+	case user.Own == "": // pairs
+		for _, credential := range user.Credentials {
+			if reason := m.credentialObstacle(user, credential.ID); reason != "" {
+				return reason
+			}
+		}
+		return ""
+	case user.Root && exists && (len(key.Grants) > 0 || !key.Policy):
+		return fmt.Sprintf("the key %s has grants, or was not made by an import; remove that key", user.Key)
+	case user.Root:
+		return ""
+	case exists && m.credentials[user.Own].Key != user.Key:
 		return fmt.Sprintf("there is a key %s that was not imported for it; remove that key, or import the user's pair for it first", user.Key)
 	}
-	for _, credential := range user.Credentials {
-		if other := standsFor[credential.ID]; other != "" && other != user.Key {
-			return fmt.Sprintf("the access key ID %s stands for key %s", credential.ID, other)
-		}
+	return m.credentialObstacle(user, user.Own)
+}
+
+// credentialObstacle says why a credential cannot replace the one with its ID, or "".
+func (m *keyImporter) credentialObstacle(user keyimport.User, id string) string {
+	old, exists := m.credentials[id]
+	switch {
+	case exists && old.Key != user.Key:
+		return fmt.Sprintf("the access key ID %s stands for key %s", id, old.Key)
+	case user.Own == "" && (old.SessionPolicy || !old.Expires.IsZero()):
+		return fmt.Sprintf("a pair would take away the policy or the expiry of %s; import the archive again, or remove that credential first", id)
 	}
 	return ""
 }
 
-func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyimport.User, exists bool) error {
+// importUser skips an access key of MinIO that has an obstacle, and still gives its user the new policy.
+func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyimport.User) error {
+	m.listed[user.Own] = true
+	obstacle := m.keyObstacle(user)
+	if obstacle != "" && user.Own == "" {
+		m.failed = true
+		return m.report("skip", user.Key, obstacle, false)
+	}
+	var free []admin.SecretCredential
+	for _, credential := range user.Credentials {
+		m.listed[credential.ID] = true
+		reason := cmp.Or(obstacle, m.credentialObstacle(user, credential.ID))
+		if reason == "" {
+			free = append(free, credential)
+			continue
+		}
+		if credential.ID != user.Own {
+			reason += "; " + keyimport.Limits(credential)
+		}
+		if err := m.skip(ctx, c, keyimport.Skipped{Name: credential.ID, Reason: reason, Fault: true}); err != nil {
+			return err
+		}
+	}
+	if len(free) == 0 {
+		return nil
+	}
+	user.Credentials = free
+	return m.store(ctx, c, user)
+}
+
+func (m *keyImporter) store(ctx context.Context, c *admin.Client, user keyimport.User) error {
+	m.stored[user.Key] = true
+	grants := m.grants
+	if user.Root {
+		grants = nil
+	}
 	changed := false
 	for some := range slices.Chunk(user.Credentials, credentialsAtOnce) {
 		if m.dryRun {
 			break
 		}
-		change, err := c.ImportKey(ctx, admin.KeyImport{ID: user.Key, Create: true, Grants: m.grants, Buckets: m.buckets, Policy: user.Policy, Credentials: some})
+		change, err := c.ImportKey(ctx, admin.KeyImport{ID: user.Key, Create: true, Grants: grants, Buckets: m.buckets, Policy: user.Policy, Credentials: some})
 		if err != nil {
 			return err
 		}
@@ -143,13 +274,19 @@ func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyi
 	for _, credential := range user.Credentials {
 		ids = append(ids, credential.ID)
 	}
+	key, exists := m.keys[user.Key]
+	if exists {
+		action = "update"
+	}
 	note := ""
 	switch {
-	case exists && len(m.grants) > 0:
-		action, note = "update", "; its grants stay as they are"
-	case exists:
-		action = "update"
-	case !hasPolicy && len(m.grants) == 0:
+	case key.Disabled:
+		note = "; it stays disabled until you run 'dfs admin key enable'"
+	case user.Root:
+		note = "; they are the access keys of " + display.Line(user.Own) + ", who is taken for MinIO's root user"
+	case exists && (len(grants) > 0 || user.Own != "" && len(key.Grants) > 0):
+		note = "; its grants stay as they are"
+	case !exists && !hasPolicy && len(grants) == 0:
 		note = "; it may do nothing until it gets a grant or a policy"
 	}
 	if hasPolicy {
@@ -157,116 +294,4 @@ func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyi
 	}
 	line := map[string]any{"action": action, "name": user.Key, "credentials": ids, "policy": hasPolicy}
 	return m.run.Show(verb.WithChanged(line, changed), "%s key %s with the credentials %v%s", action, user.Key, ids, note)
-}
-
-func keyPolicy(run *verb.Run) *cobra.Command {
-	var buckets string
-	var remove bool
-	command := &cobra.Command{
-		Use:     "policy NAME [FILE | --remove]",
-		Short:   "Show, set or remove the S3 policy of a key",
-		Long:    "Show the policy of a key, or replace it with the JSON in FILE (- for standard input).\nWhat it allows adds to the grants; what it denies is refused in every protocol.",
-		Example: "  dfs admin key policy app readwrite.json\n  dfs admin key policy app",
-		Args:    cobra.RangeArgs(1, 2),
-		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			if err := checkKey(args[:1]); err != nil {
-				return err
-			}
-			switch {
-			case remove && len(args) == 2:
-				return arguments.Errorf("name a FILE or use --remove, not both")
-			case remove:
-				change, err := c.ImportKey(ctx, admin.KeyImport{ID: args[0], Policy: new("")})
-				return printChange(run, change, err, "key %s has no policy", args[0])
-			case len(args) == 1:
-				return printPolicy(ctx, run, c, args[0])
-			}
-			text, err := run.ReadInput(ctx, args[1], iam.MaxKeyPolicy)
-			if err == nil {
-				_, err = iam.ParseKeyPolicy(string(text)) // an empty file must not remove a deny
-			}
-			if err != nil {
-				return err
-			}
-			change, err := c.ImportKey(ctx, admin.KeyImport{ID: args[0], Buckets: buckets, Policy: new(string(text))})
-			return printChange(run, change, err, "key %s has the policy, for the buckets in %s", args[0], buckets)
-		}, inquiry.Unannounced),
-	}
-	command.Flags().BoolVar(&remove, "remove", false, "remove the policy")
-	bucketsFlag(command, &buckets)
-	return command
-}
-
-func printPolicy(ctx context.Context, run *verb.Run, c *admin.Client, name string) error {
-	policy, buckets, err := c.KeyPolicy(ctx, name)
-	switch {
-	case err != nil:
-		return err
-	case run.JSON:
-		return run.PrintJSON(map[string]string{"policy": policy, "buckets": buckets})
-	case policy == "":
-		return dfs.Errorf(dfs.NotFound, "key %s has no policy", name)
-	}
-	_, err = fmt.Fprintf(run.Stdout, "%s\n", bytes.TrimSpace([]byte(policy)))
-	return err
-}
-
-func adminCredential(run *verb.Run) *cobra.Command {
-	var temporary bool
-	list := &cobra.Command{
-		Use:     "ls",
-		Short:   "List the imported S3 credentials, without their secrets",
-		Example: "  dfs admin credential ls\n  dfs admin credential ls --temporary",
-		Args:    cobra.NoArgs,
-		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			if temporary {
-				return listTemporary(ctx, run, c)
-			}
-			all, err := c.Credentials(ctx)
-			if err != nil {
-				return err
-			}
-			if run.JSON {
-				return run.PrintJSON(map[string][]admin.Credential{"credentials": all})
-			}
-			return printCredentials(run, all)
-		}),
-	}
-	list.Flags().BoolVar(&temporary, "temporary", false, "list logins and the credentials of STS instead; users see their own")
-	return verb.Family("credential", "List and remove imported and temporary credentials", list, credentialRemove(run))
-}
-
-func credentialRemove(run *verb.Run) *cobra.Command {
-	command := &cobra.Command{
-		Use:     "rm ACCESS_KEY_ID",
-		Short:   "Remove an imported or a temporary credential",
-		Long:    "Remove a credential. It stops working at once; its key stays. Users may remove their own\ntemporary credentials.",
-		Example: "  dfs admin credential rm AKIAEXAMPLE",
-		Args:    cobra.ExactArgs(1),
-	}
-	ifExists := verb.IfExists(command, "the credential")
-	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-		change, err := removeCredential(ctx, c, args[0])
-		return printRemoval(run, change, err, *ifExists, "credential %s is removed", args[0])
-	}, inquiry.Unannounced)
-	return command
-}
-
-func printCredentials(run *verb.Run, all []admin.Credential) error {
-	var notes []string
-	t := display.NewTable(run.Stdout)
-	t.Row("ACCESS KEY ID", "KEY", "SESSION POLICY", "EXPIRES")
-	for _, c := range all {
-		session, expires := "", ""
-		if c.SessionPolicy {
-			session = "yes"
-		}
-		if !c.Expires.IsZero() {
-			expires = c.Expires.Format(time.RFC3339)
-		}
-		if t.Row(c.ID, c.Key, session, expires); c.Lost {
-			notes = append(notes, c.ID+" does not work since the secret was lost: import it again")
-		}
-	}
-	return cmp.Or(t.Flush(), run.PrintLines(notes))
 }

@@ -1,6 +1,9 @@
 package opstest_test
 
 import (
+	"archive/zip"
+	"bytes"
+	"cmp"
 	"os"
 	"path/filepath"
 	"strings"
@@ -51,5 +54,79 @@ func TestImportsPoliciesAndWebhooks(t *testing.T) {
 		says(t, admin(0, "webhook", "ls"), `hook +arn:dfs:sqs::hook:webhook +http://127.0.0.1:1/events +0 +0`)
 		admin(0, "webhook", "rm", "hook")
 		says(t, admin(1, "webhook", "rm", "hook"), "no webhook hook")
+	})
+}
+
+// minioArchive writes what 'mc admin cluster iam export' does, and returns the name of the file.
+func minioArchive(t *testing.T, files map[string]string) string {
+	var data bytes.Buffer
+	w := zip.NewWriter(&data)
+	for _, name := range []string{"policies", "users", "groups", "svcaccts", "user_mappings", "group_mappings"} {
+		file, err := w.Create("iam-assets/" + name + ".json")
+		if err == nil {
+			_, err = file.Write([]byte(cmp.Or(files[name], "{}")))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	name := filepath.Join(t.TempDir(), "old-iam-info.zip")
+	if err := cmp.Or(w.Close(), os.WriteFile(name, data.Bytes(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+func TestASecondImportLeavesNobodyIn(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		cluster, _ := inproc.Run(t, 1, 1)
+		admin := func(want int, args ...string) string {
+			t.Helper()
+			return operator(t, cluster, want, append([]string{"admin"}, args...)...)
+		}
+		const (
+			on, off = `"secretKey":"a-secret","status":"enabled"}`, `"secretKey":"a-secret","status":"disabled"}`
+			reader  = `"reader":{"parent":"admin","expiration":"2100-01-01T00:00:00Z",` + on
+		)
+		first := minioArchive(t, map[string]string{
+			"users":    `{"ann":{` + on + `,"leaver":{` + on + `,"removed":{` + on + `}`,
+			"svcaccts": `{"anns":{"parent":"ann",` + on + `,"leavers":{"parent":"leaver",` + on + `,` + reader + `}`,
+		})
+		second := minioArchive(t, map[string]string{
+			"users":    `{"ann":{` + on + `,"leaver":{` + off + `,"native":{` + off + `}`,
+			"svcaccts": `{"anns":{"parent":"ann",` + off + `,"leavers":{"parent":"leaver",` + on + `,` + reader + `}`,
+		})
+		pair := filepath.Join(t.TempDir(), "pair")
+		writePair := func(line string) string {
+			if err := os.WriteFile(pair, []byte(line), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			return pair
+		}
+		admin(0, "key", "new", "native")
+
+		// The manual of 0.10.0 had the access keys of the root user imported as pairs.
+		admin(0, "key", "import", "--grant", "own:/s3", writePair("reader a-secret"))
+		says(t, admin(1, "key", "import", first), "skip reader: it still works here, with the rights of key reader.*expires at 2100", "create key ann")
+		admin(0, "key", "rm", "reader")
+		says(t, admin(0, "key", "import", "--grant", "read:/s3", first), `create key minio-root-keys with the credentials \[reader\]`)
+		says(t, admin(1, "key", "import", writePair("reader a-secret minio-root-keys")), "would take away the policy or the expiry")
+		keys := admin(0, "key", "ls")
+		if strings.Contains(keys, "read:/s3") {
+			t.Errorf("the key of the root user has a grant:\n%s", keys)
+		}
+
+		lines := []string{"disable leaver", "skip native", "remove anns", "remove leavers", "keep removed: it is not in the archive"}
+		says(t, admin(0, "key", "import", "--dry-run", second), lines...)
+		if after := admin(0, "key", "ls"); after != keys {
+			t.Errorf("after a dry run:\n%s", after)
+		}
+		says(t, admin(0, "key", "import", second), lines...)
+		says(t, admin(0, "credential", "ls"), `\AACCESS.*\nann .*\nleaver .*\nreader +minio-root-keys .*2100.*\nremoved .*\n\z`)
+		if after := admin(0, "--json", "key", "ls"); strings.Count(after, `"disabled"`) != 1 {
+			t.Errorf("only leaver should be disabled:\n%s", after)
+		}
+		says(t, admin(0, "key", "import", second), "skip leaver: it is disabled")
+		says(t, admin(0, "key", "import", first), "update key leaver.*stays disabled", `ann with the credentials \[ann anns\]`)
 	})
 }
