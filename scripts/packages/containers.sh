@@ -108,7 +108,7 @@ compose_up() {
       launch "$name" "$name" "$settings" $command
     fi
   done < <(yq -r --argjson given "$given" '.services | to_entries[] | .value as $s |
-    [.key, ($s.volumes | map(rtrimstr(":ro")) | join(";")), ($s.environment // {PATH: "/usr/bin"} | to_entries | map("\(.key)=\(.value // $given[.key])") | join(";")), $s.command[]] | join(" ")' "$1")
+    [.key, ($s.volumes | map(rtrimstr(":ro")) | join(";")), ($s.environment // {PATH: "/usr/bin"} | to_entries | map("\(.key)=\(.value // $given[.key])") | join(";")), $s.command] | flatten | join(" ")' "$1")
 }
 
 # compose_volume NAME TARGET prints its directory. A new one is a copy of TARGET in the image, as with Docker.
@@ -163,6 +163,19 @@ compose() {
     step "it loses the volume $name"
     lose "$name"
   done
+}
+
+# after_minio runs the service of docs/migrate.md. Its neighbour knows only MinIO's address and credentials.
+after_minio() {
+  local signed=(--aws-sigv4 aws:amz:us-east-1:s3 --user app:change-this-secret -H x-amz-content-sha256:UNSIGNED-PAYLOAD)
+  block docs/migrate.md "image: dfs-go" >"$work/migrate.yaml"
+  compose_up "$work/migrate.yaml"
+  local get=(curl -fsS --noproxy '*' --resolve "minio:9000:${address[minio]}")
+  await in_container minio server ready
+  "${get[@]}" "http://minio:9000/minio/health/live"
+  "${get[@]}" "${signed[@]}" -T "$work/file" "http://minio:9000/assets/file"
+  "${get[@]}" "http://minio:9000/assets/file" | cmp - "$work/file"
+  in_container minio stat /s3/uploads >/dev/null
 }
 
 # pod MANIFEST NUMBER does what a kubelet does for one pod of a StatefulSet or Deployment.
@@ -228,6 +241,9 @@ head -c 5000000 /dev/urandom >"$work/file"
 echo '127.0.0.1 localhost' >"$work/hosts"
 step "the cluster of compose.yaml"
 compose
+remove_all
+step "the service that replaces MinIO"
+after_minio
 remove_all
 if can "the cluster of the Helm chart" helm; then
   step "the cluster of the Helm chart"
