@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -68,6 +69,11 @@ type move struct {
 	users, groups, policies, accessKeys []string
 	tried                               [][2]string // every access key ID and secret that there has been
 	documents                           int
+}
+
+// minioCaller reuses no connection, because MinIO now and then resets one after a refusal.
+func minioCaller(url, id, secret string) *gateways.S3 {
+	return gateways.NewS3(url, id, secret).Over(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}})
 }
 
 // shell returns what a script prints. The exit code 1 is accepted from a script that ends with an import of keys.
@@ -242,7 +248,7 @@ func (m *move) compare(said string) {
 	counts := make(map[string]int)
 	for _, pair := range append(m.tried, [2]string{}) {
 		id := pair[0]
-		theirs, ours := gateways.Caller(m.t, m.roots[0].URL, id, pair[1]), gateways.Caller(m.t, m.roots[1].URL, id, pair[1])
+		theirs, ours := minioCaller(m.roots[0].URL, id, pair[1]), gateways.Caller(m.t, m.roots[1].URL, id, pair[1])
 		for _, bucket := range movedBuckets {
 			for i, key := range movedKeys {
 				for n, r := range triedRequests {
@@ -281,7 +287,7 @@ func TestNobodyGainsARightByTheMove(t *testing.T) {
 	minio := peers.MinIOOn(t, t.TempDir())
 	s := &site{Bed: faults.New(t, faults.Options{Servers: make([]faults.Server, 1)}), t: t}
 	m := &move{site: s, t: t, random: faults.Random(t), home: t.TempDir()}
-	m.roots = [2]*gateways.S3{minio.S3, gateways.Caller(t, strings.Replace(s.S3URL(s.Leader()), "https:", "http:", 1), minio.Name, minio.Key)}
+	m.roots = [2]*gateways.S3{minioCaller(minio.URL, minio.Name, minio.Key), gateways.Caller(t, strings.Replace(s.S3URL(s.Leader()), "https:", "http:", 1), minio.Name, minio.Key)}
 	check(t, os.Symlink(s.Command().Path, filepath.Join(m.home, "dfs")))
 	m.env = append(s.Command().Env, "HOME="+m.home, "PATH="+m.home+":"+os.Getenv("PATH"), "MC_UPDATE=off", "AWS_EC2_METADATA_DISABLED=true", "AWS_REGION=us-east-1",
 		"MC_HOST_old="+strings.Replace(minio.URL, "//", "//"+minio.Name+":"+minio.Key+"@", 1),
