@@ -53,6 +53,7 @@ func (n *DataNode) uncounted(counted map[string]bool) int64 {
 // FreeShares returns the free bytes of each DataNode, with those of a shared file system
 // divided evenly among the nodes that take chunks on it.
 func FreeShares(nodes []DataNode) []int64 {
+	nodes = withSharedDisks(nodes)
 	writers := make(map[string]int64)
 	usable := make([]map[string]Disk, len(nodes))
 	for i := range nodes {

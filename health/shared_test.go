@@ -35,5 +35,8 @@ func TestSharedDisksCountOnce(t *testing.T) {
 		if got := CapacityOf(c.nodes, 3, nil, time.Time{}); got.Raw != c.raw || got.RawFree != c.free || got.UsableFree != c.usable {
 			t.Errorf("%s: %+v", name, got)
 		}
+		if shares := FreeShares(c.nodes); c.raw == size && shares[0] != free/3 {
+			t.Errorf("%s: the shares are %d", name, shares)
+		}
 	}
 }
