@@ -78,6 +78,9 @@ s3_xml() { s3 "$1" "$2" -d "$3" -H "Content-MD5: $(printf %s "$3" | openssl md5 
 header() { sed -n "s/^$1: \(.*\)\r/\1/Ip" "$previous"; }
 element() { sed -n "s|.*<$1>\([^<]*\)</$1>.*|\1|p" "$previous"; }
 
+# types is a filter that keeps only the keys of a JSON object, and the types of their values.
+types() { jq 'map_values(type)'; }
+
 # as KEY COMMAND... runs it with this key's credentials alone.
 as() (
   credentials=$(dfs admin key show --env "$1") || exit
