@@ -43,7 +43,7 @@ func (fs *fileSystem) watchUse(ctx context.Context) {
 		}
 		busy := time.Since(lastUse) < busyAfterUse
 		if busy != wasBusy {
-			fs.config.Busy(busy)
+			fs.config.Busy.SetBusy(busy)
 		}
 		earlierUses, wasBusy = uses, busy
 		if dfs.Sleep(ctx, busyPoll) != nil {
@@ -51,6 +51,6 @@ func (fs *fileSystem) watchUse(ctx context.Context) {
 		}
 	}
 	if wasBusy {
-		fs.config.Busy(false)
+		fs.config.Busy.SetBusy(false)
 	}
 }

@@ -47,9 +47,9 @@ type Config struct {
 	// Stop, unless nil, is closed after the context of Serve has ended, to end a mount that is still in use. The mount
 	// then refuses writes, commits those that it has accepted, and Serve returns. The process must exit after that.
 	Stop <-chan struct{}
-	// Busy, unless nil, is called after the context of Serve has ended, whenever the mount becomes busy or idle. It is
+	// Busy, unless nil, is told after the context of Serve has ended, whenever the mount becomes busy or idle. It is
 	// busy while a file is open for writing, and for five seconds after any use of a file. Stop would then cut a copy.
-	Busy func(busy bool)
+	Busy interface{ SetBusy(busy bool) }
 	// Standalone promises that this process never opens a file in the mount. Without it, Serve opens one at the
 	// start to turn off polling, which would deadlock the Go runtime. A process that is killed during a call to its
 	// own mount cannot exit until umount -f.

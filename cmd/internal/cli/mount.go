@@ -246,15 +246,7 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 	stop, stopWatching := secondSignal(ctx)
 	defer stopWatching()
 	m.Stop = stop
-	m.Busy = func(busy bool) { // the stop of dfs-mount@ waits while the unit has this status
-		status := "STATUS="
-		if busy {
-			status += "busy"
-		}
-		if err := sdnotify.Send(status); err != nil {
-			m.Logger.Warn("systemd cannot be told whether programs use the mount", "error", err)
-		}
-	}
+	m.Busy = unitStatus{m.Logger}
 	err = mount.Serve(ctx, c, m.Config, func() {
 		// The working directory is let go of, so that it can be unmounted.
 		if err := errors.Join(os.Chdir("/"), announce()); err != nil {
@@ -266,6 +258,19 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		return verb.Held(err)
 	}
 	return err
+}
+
+// unitStatus tells systemd whether a mount is busy. The stop of dfs-mount@ waits while it is.
+type unitStatus struct{ log hclog.Logger }
+
+func (u unitStatus) SetBusy(busy bool) {
+	status := "STATUS="
+	if busy {
+		status += "busy"
+	}
+	if err := sdnotify.Send(status); err != nil {
+		u.log.Warn("systemd cannot be told whether programs use the mount", "error", err)
+	}
 }
 
 func (a *app) umount() *cobra.Command {
