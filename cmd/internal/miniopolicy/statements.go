@@ -79,7 +79,7 @@ func actionsHere(given []any, restricts bool) (actions []string) {
 			continue
 		}
 		actions = append(actions, action, iam.Versioned(action))
-		if restricts && action == iam.GetObjectVersion { // at MinIO it includes the current version
+		if action == iam.GetObjectVersion { // at MinIO it includes the current version
 			actions = append(actions, iam.GetObject)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
+	"github.com/dfs-go/dfs-go/internal/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
@@ -175,5 +176,35 @@ func TestImportWarnsBeforeEncryptedObjectsLieInPlainText(t *testing.T) {
 		run([]string{"by-default"}, "--dry-run")
 		run([]string{"by-default", "by-object"})
 		run(nil, "--verify")
+	})
+}
+
+func TestImportGivesTheBucketPolicyThatMeansTheSameAsMinIOs(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		s := newSites(t)
+		s.farKey("mover", "own:/s3")
+		inproc.Put(t, s.far.Operator, "/s3/box/k", []byte("data"))
+		var removed atomic.Bool
+		s.behindProxy(func(w http.ResponseWriter, r *http.Request) bool {
+			if r.Method == http.MethodHead && r.URL.Path == "/box" {
+				w.Header().Set("Server", "MinIO")
+				return true
+			}
+			if !r.URL.Query().Has("policy") || removed.Load() {
+				return false
+			}
+			io.WriteString(w, `{"Statement":[{"Effect":"Deny","Principal":{"AWS":["*"]},"Action":["s3:GetObject"],"Resource":["arn:aws:s3:::box/k"]}]}`)
+			return true
+		})
+		left := strings.Join(s.importing(0, "a Deny would lock keys out", "s3://box", "/s3/moved").LeftBehind, "\n")
+		_, policy, _ := strings.Cut(left, "'dfs bucket policy': ")
+		if !strings.Contains(policy, `"aws:PrincipalType":"Anonymous"`) {
+			t.Fatalf("it leaves behind: %s", left)
+		}
+		if err := s3bucket.SetPolicy(t.Context(), s.near, "/s3/moved", policy); err != nil {
+			t.Fatal(err)
+		}
+		removed.Store(true)
+		s.importing(0, "but /s3/moved has one", "s3://box", "/s3/moved")
 	})
 }
