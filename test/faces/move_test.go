@@ -160,14 +160,20 @@ func (m *move) addAccessKey(parent string) {
 	m.accessKeys = append(m.accessKeys, id)
 }
 
+func (m *move) putObjects(root *gateways.S3) {
+	for _, bucket := range movedBuckets {
+		for _, key := range movedKeys {
+			check(m.t, root.Do(m.t.Context(), "PUT", "/"+bucket+"/"+key, []byte("old")).OK())
+		}
+	}
+}
+
 func (m *move) populate() {
 	m.shell("mc mb old/shop; mc version enable old/shop; mc version suspend old/shop")
 	for _, bucket := range movedBuckets {
 		m.setBucketPolicy(bucket)
-		for _, key := range movedKeys {
-			check(m.t, m.roots[0].Do(m.t.Context(), "PUT", "/"+bucket+"/"+key, []byte("old")).OK())
-		}
 	}
+	m.putObjects(m.roots[0])
 	for i := range 5 {
 		m.policies = append(m.policies, fmt.Sprint("policy", i))
 		m.shell("mc admin policy create old policy%d %s", i, m.keyPolicy())
@@ -195,7 +201,10 @@ func (m *move) change() {
 	m.shell("mc admin policy create old %s %s", pick(m.random, m.policies), m.keyPolicy())
 	m.shell("mc admin group disable old %s", pick(m.random, m.groups))
 	m.setBucketPolicy(pick(m.random, movedBuckets))
-	m.shell("mc anonymous set private old/%s", pick(m.random, movedBuckets))
+	private := pick(m.random, movedBuckets)
+	if a := m.roots[0].Do(m.t.Context(), "DELETE", "/"+private+"?policy", nil); a.Outcome() != "204" {
+		m.t.Fatalf("the policy of %s stays: %s", private, a)
+	}
 	m.shell("mc admin user svcacct disable old %s", pick(m.random, m.accessKeys))
 	m.shell("mc admin user svcacct rm old %s", pick(m.random, m.accessKeys))
 	m.shell("mc admin user disable old %s", pick(m.random, m.users))
@@ -245,6 +254,7 @@ func (m *move) succeeds(root, c *gateways.S3, r s3Request, bucket, key string) b
 
 // compare has every credential, and a caller without one, try all requests at both stores.
 func (m *move) compare(said string) {
+	m.putObjects(m.roots[1]) // imported versions have new IDs, and the requests name the version null
 	counts := make(map[string]int)
 	for _, pair := range append(m.tried, [2]string{}) {
 		id := pair[0]
