@@ -86,6 +86,7 @@ func (w *availabilityWatch) probe(ctx context.Context, before World, name string
 			if writing.Err() != nil || !w.hasQuorum(lasting) {
 				return
 			}
+			w.note("the watch: mkdir %s after %s: %v", name, time.Since(began).Round(time.Millisecond), outcome(err))
 			w.writes++
 			w.longest = max(w.longest, time.Since(began))
 			if err != nil {
