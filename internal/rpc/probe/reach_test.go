@@ -144,6 +144,26 @@ func TestASlowDaemonIsToldFromAnAddressThatTakesNoConnection(t *testing.T) {
 	})
 }
 
+func TestAKeptConnectionHidesNoFirewall(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		url := server(t, func(w http.ResponseWriter, _ *http.Request) {
+			protocol.WriteJSON(w, http.StatusOK, protocol.ReachReply{Reached: true})
+		})
+		d := dialer(t)
+		witness := probe.Witness{Role: dfs.RoleNameNode, URL: url}
+		if _, ok := d.Ask(t.Context(), witness, protocol.ReachRequest{}); !ok {
+			t.Fatal("the first request has failed")
+		}
+		defer memnet.For(t).Firewall("server")()
+		if _, problem := d.Dial(t.Context(), url, probe.Want{}); problem != protocol.ReachTimeout {
+			t.Errorf("the probe has the problem %q", problem)
+		}
+		if _, ok := d.Ask(t.Context(), witness, protocol.ReachRequest{}); !ok {
+			t.Error("the kept connection is gone")
+		}
+	})
+}
+
 // TestSkew: a clock is wrong only beyond what the way explains.
 func TestSkew(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

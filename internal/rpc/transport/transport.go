@@ -114,7 +114,7 @@ func (t *Transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		closeBody(request.Body)
 		return nil, &NotSentError{err}
 	}
-	c, err := t.connect(request.Context(), address, true)
+	c, err := t.connect(request.Context(), address, !request.Close) // a probe must show that new connections get through
 	if err != nil {
 		closeBody(request.Body)
 		return nil, &NotSentError{err}
