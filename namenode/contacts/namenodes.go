@@ -16,6 +16,9 @@ import (
 // or its clock is wrong, leads, when it is elected again, before it does so again.
 const handOverPause = 30 * time.Second
 
+// witnessDelay is how long one witness has to reach the leader before the next is asked as well.
+const witnessDelay = 100 * time.Millisecond
+
 // fellow is what a leader knows of how another NameNode is reached.
 type fellow struct {
 	reached     bool
@@ -178,17 +181,32 @@ func (f *NameNodes) handOverToOneOf(successors []dfs.NodeID) {
 
 // ask has witnesses reach this NameNode, until one does, and counts those that
 // say they do not, though they reach DataNodes if there are any.
+// Behind a firewall each witness takes a whole timeout, so a question does not wait long for the one before it.
 func (f *NameNodes) ask(witnesses []probe.Witness, self Subject) (denied int, reached bool) {
-	for _, w := range witnesses {
-		reached, ok := f.Dialer.Ask(f.ctx, w, self.question())
-		if ok && reached {
-			return denied, true
-		}
-		if ok && (len(f.controls(w.ID, self.Want.ID)) == 0 || f.credible(f.ctx, w, self)) {
-			denied++
-		}
+	ctx, cancel := context.WithCancel(f.ctx)
+	defer cancel()
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for i, w := range witnesses {
+		asking.Go(func() {
+			if dfs.Sleep(ctx, time.Duration(i)*witnessDelay) != nil {
+				return
+			}
+			reaches, ok := f.Dialer.Ask(ctx, w, self.question())
+			denies := ok && !reaches && (len(f.controls(w.ID, self.Want.ID)) == 0 || f.credible(ctx, w, self))
+			mu.Lock()
+			defer mu.Unlock()
+			if denies {
+				denied++
+			}
+			if ok && reaches {
+				reached = true
+				cancel()
+			}
+		})
 	}
-	return denied, false
+	asking.Wait()
+	return denied, reached
 }
 
 // correctGuess records the URL that this NameNode guesses when nobody has told
