@@ -1,6 +1,8 @@
 package client_test
 
 import (
+	"bytes"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
@@ -53,6 +56,50 @@ func TestDraftsAreCutByContent(t *testing.T) {
 					m.step()
 				}
 				m.commit()
+			}
+		}
+	})
+}
+
+func TestTheSettingChunkSizeDoesNotMoveTheCutsOfDedup(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		const raised = 16 << 20
+		c, ctx := draftCluster(t), t.Context()
+		_, err := c.SetPolicy(ctx, "/", client.PolicyChange{Set: map[string]string{client.SettingDedup: "on"}})
+		succeeds(t, err)
+		data := append(inproc.Content(5<<20, 1), make([]byte, 5<<20)...) // zeros have no boundary
+		cuts := func(name string) (sizes []int64) {
+			layout, err := c.Layout(ctx, name)
+			succeeds(t, err)
+			for _, chunk := range layout.Chunks {
+				sizes = append(sizes, chunk.Size)
+			}
+			return sizes
+		}
+		upload := func(name string, options client.UploadOptions) []int64 {
+			_, err := c.Upload(ctx, name, bytes.NewReader(data), options)
+			succeeds(t, err)
+			return cuts(name)
+		}
+		before := upload("before", client.UploadOptions{})
+		if chosen := upload("chosen", client.UploadOptions{ChunkSize: raised}); len(chosen) >= len(before) {
+			t.Errorf("a chunk size that the caller has chosen gives %d, and the default %d", chosen, before)
+		}
+		_, err = admin.New(c).SetConfig(ctx, "chunk-size", "16MiB", false)
+		succeeds(t, err)
+		virtual.Eventually(t, "the client knows the setting", func() bool {
+			_, err := c.Stat(ctx, "/")
+			return err == nil && c.ChunkSize() == raised
+		})
+
+		await := func(context.Context, int64) (func(), error) { return func() {}, nil }
+		for name, got := range map[string][]int64{
+			"a known size":    upload("known", client.UploadOptions{Size: int64(len(data))}),
+			"an unknown size": upload("unknown", client.UploadOptions{}),
+			"a gateway":       upload("gateway", client.UploadOptions{Size: int64(len(data)), ChunkSize: raised, AwaitBuffer: await}),
+		} {
+			if !slices.Equal(got, before) {
+				t.Errorf("%s: the chunks have %d bytes, and had %d", name, got, before)
 			}
 		}
 	})

@@ -18,17 +18,19 @@ type Search struct {
 	below uint64 // a hash that ends the chunk
 	hash  uint64
 	next  int // of the bytes to look at
+	limit int
 }
 
 // New begins the search for a chunk of at most limit bytes. It has at least a sixteenth of that,
 // and about five sixteenths.
 func New(limit int) Search {
-	return Search{below: math.MaxUint64 / uint64(max(1, limit/4)), next: limit / 16}
+	return Search{below: math.MaxUint64 / uint64(max(1, limit/4)), next: limit / 16, limit: limit}
 }
 
 // End returns the length of the chunk that begins with data, or 0 if it does not end there. Each
 // call must bring the data of the last one, and more.
 func (s *Search) End(data []byte) int {
+	data = data[:min(len(data), s.limit)]
 	if s.next >= len(data) {
 		return 0
 	}
@@ -37,6 +39,9 @@ func (s *Search) End(data []byte) int {
 		if hash = hash<<1 + gear[b]; hash < s.below {
 			return s.next + i + 1
 		}
+	}
+	if len(data) == s.limit {
+		return s.limit
 	}
 	s.hash, s.next = hash, len(data)
 	return 0

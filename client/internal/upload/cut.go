@@ -31,7 +31,7 @@ func (u *Upload) Cut(ctx context.Context, r io.Reader) ([]protocol.CommittedChun
 		return u.readStreaming(ctx, r, *buffer, length, next)
 	}
 	if u.reduction.Dedup {
-		cutter := &contentCutter{source: r, limit: int(u.chunkSize), left: u.size}
+		cutter := &contentCutter{source: r, limit: int(u.chunkSize), cutSize: u.cutSize(), left: u.size}
 		read = func(ctx context.Context, buffer *[]byte, _ *allocated) (int, error) { return cutter.read(ctx, buffer) }
 	}
 	var err error

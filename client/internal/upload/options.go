@@ -94,8 +94,7 @@ func fitChunkSize(options *Options, clusterChunkSize int64) error {
 	if chunksOf(options.Size, orDefaultSize(options.ChunkSize)) <= dfs.MaxChunksPerFile {
 		return nil
 	}
-	const unit = 64 << 10
-	needed := chunksOf(chunksOf(options.Size, dfs.MaxChunksPerFile), unit) * unit
+	needed := neededChunkSize(options.Size)
 	switch {
 	case needed > dfs.MaxChunkSize:
 		return dfs.Errorf(dfs.TooLarge, "a file may have %d GiB at most, and this one has %d bytes: split it", dfs.MaxChunksPerFile*dfs.MaxChunkSize>>30, options.Size)
@@ -104,6 +103,12 @@ func fitChunkSize(options *Options, clusterChunkSize int64) error {
 	}
 	options.ChunkSize = max(needed, clusterChunkSize)
 	return nil
+}
+
+// neededChunkSize returns the least chunk size for a file, rounded up; 0 if its size is unknown.
+func neededChunkSize(size int64) int64 {
+	const unit = 64 << 10
+	return chunksOf(chunksOf(size, dfs.MaxChunksPerFile), unit) * unit
 }
 
 func orDefaultSize(size int64) int64 {

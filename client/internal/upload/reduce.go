@@ -135,10 +135,21 @@ func (u *Upload) storeNew(ctx context.Context, data []byte) (protocol.CommittedC
 // readStep is how many bytes are read before a boundary is looked for; the rest is carried over.
 const readStep = 256 << 10
 
+// cutSize returns the size by which the content of an upload is cut for dedup. Data only matches what
+// was cut by the same size, so the cluster's setting chunk-size does not count. A chunk size that the
+// caller has chosen does, and so does one that a very large file needs.
+func (u *Upload) cutSize() int {
+	if u.chunkSize != u.by.ChunkSize() {
+		return int(u.chunkSize)
+	}
+	return int(min(u.chunkSize, max(dfs.DefaultChunkSize, neededChunkSize(u.size))))
+}
+
 // contentCutter reads chunks that end where their content says.
 type contentCutter struct {
 	source  io.Reader
 	limit   int   // of a chunk
+	cutSize int   // of a chunk that is cut by content; at most limit
 	left    int64 // bytes that will come; negative when unknown
 	chunks  int64 // read so far
 	carried []byte
@@ -150,7 +161,7 @@ func (c *contentCutter) read(ctx context.Context, buffer *[]byte) (int, error) {
 	if len(c.carried) > len(*buffer) { // it was read into a buffer that had grown
 		*buffer = make([]byte, c.limit)
 	}
-	search, n, end := cutter.New(c.limit), copy(*buffer, c.carried), 0
+	search, n, end := cutter.New(c.cutSize), copy(*buffer, c.carried), 0
 	for {
 		if !c.crowded() {
 			end = search.End((*buffer)[:n])

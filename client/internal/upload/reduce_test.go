@@ -13,7 +13,7 @@ func TestContentCutterKeepsWhatComesBeyondTheAnnouncedSize(t *testing.T) {
 	if _, err := rand.NewChaCha8([32]byte{}).Read(data); err != nil {
 		t.Fatal(err)
 	}
-	c := &contentCutter{source: bytes.NewReader(data), limit: 1 << 20, left: announced}
+	c := &contentCutter{source: bytes.NewReader(data), limit: 1 << 20, cutSize: 1 << 20, left: announced}
 	var got []byte
 	for err := error(nil); err != io.EOF; {
 		buffer, n := make([]byte, announced+1), 0

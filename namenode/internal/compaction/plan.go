@@ -72,10 +72,10 @@ func Plan(f File, chunk func(dfs.ChunkID) Chunk) (chosen [][]dfs.Extent) {
 
 func (p *planner) whole(e dfs.Extent) bool { return int64(e.Length) == p.uses[e.Chunk].Size }
 
-// settled tells whether an extent is left as it is in any case.
+// settled tells whether an extent is left as it is in any case. Dedup cuts by the default chunk size.
 func (p *planner) settled(e dfs.Extent) bool {
 	u, length := p.uses[e.Chunk], int64(e.Length)
-	return p.whole(e) && 2*length >= p.ChunkSize || u.Lost || u.Reduced && 2*length >= u.Size && 32*length >= p.ChunkSize
+	return p.whole(e) && 2*length >= p.ChunkSize || u.Lost || u.Reduced && 2*length >= u.Size && 32*length >= min(p.ChunkSize, dfs.DefaultChunkSize)
 }
 
 // windows yields the runs of extents that lie within a chunk's size, between the settled ones.

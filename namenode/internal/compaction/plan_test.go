@@ -148,8 +148,10 @@ func TestDeduplicatedChunksAreKept(t *testing.T) {
 	}
 	f.write(f.Size, 100)
 	f.Idle = true
-	if windows := Plan(f.File, func(id dfs.ChunkID) Chunk { return Chunk{Reduced: true, Size: f.sizes[id], Refs: 1} }); len(windows) > 0 {
-		t.Errorf("%d windows are planned", len(windows))
+	for _, f.ChunkSize = range []int64{chunkSize, 8 * chunkSize} { // the setting does not move the cuts
+		if windows := Plan(f.File, func(id dfs.ChunkID) Chunk { return Chunk{Reduced: true, Size: f.sizes[id], Refs: 1} }); len(windows) > 0 {
+			t.Errorf("%d windows are planned with chunks of %d bytes", len(windows), f.ChunkSize)
+		}
 	}
 }
 
