@@ -34,6 +34,8 @@ type File struct {
 	Under          uint64   // in a Walk: the directory for State.PolicyIn
 	Names          []string // in a Walk: the paths that lead to it; for a noncurrent version, that of its key
 	OwnReplication bool     // in a Walk: see tree.Inode.OwnReplication
+
+	holding tree.Holding // in a Walk
 }
 
 // Member is a NameNode.

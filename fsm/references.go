@@ -67,6 +67,7 @@ func (s *State) walk(distinct bool, fn func(*File) bool) {
 		file = File{
 			Entry: h.Entry(h.Path), Contents: file.Contents[:0], Hidden: h.Path[0] != '/',
 			Under: policies.home(h.Inode, h.Died), Names: s.tree.AppendNames(file.Names[:0], h), OwnReplication: h.OwnReplication(), GrownFrom: h.GrownFrom(),
+			holding: h,
 		}
 		if h.Mapped() && !distinct {
 			h.Extents(0, s.chunkSize, func(x dfs.Extent) bool {
@@ -88,6 +89,11 @@ func (s *State) walk(distinct bool, fn func(*File) bool) {
 		}
 		return fn(&file)
 	})
+}
+
+// NoteSnapshots enters the path of each snapshot that shows a file of a Walk into found, by the snapshot's ID.
+func (s *State) NoteSnapshots(f *File, found map[uint64]string) {
+	s.tree.NoteSnapshots(f.holding, found)
 }
 
 // Within tells whether a file of a Walk has a name at or below a path.

@@ -36,6 +36,12 @@ type Report struct {
 	// Unreported is the DataNodes that have not confirmed what they hold since a restore or a
 	// recovery. While there are any, the counts may be too low and Healthy is false.
 	Unreported []string `json:"unreported,omitempty"`
+	// DamagedSnapshots are the snapshots that have a file with a missing chunk, as "DIR/.snapshot/NAME".
+	// DamagedVersions are such noncurrent versions, as "(version ID) PATH". MoreDamaged says that
+	// one of the lists is cut short.
+	DamagedSnapshots []string `json:"damaged_snapshots,omitempty"`
+	DamagedVersions  []string `json:"damaged_versions,omitempty"`
+	MoreDamaged      bool     `json:"more_damaged,omitempty"`
 }
 
 // Kinds of problems, the worst first.

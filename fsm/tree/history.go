@@ -155,6 +155,30 @@ func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *in
 	return found
 }
 
+// showing is shown for those who want every snapshot. It leaves out the ones of copies.
+func (h *history) showing(live *index, dir uint64, from, until Epoch, visit func(Snapshot)) {
+	if from >= until || h.snapshots.Len() == 0 {
+		return
+	}
+	h.snapshots.Ascend(Snapshot{dir: dir, epoch: from}, func(s Snapshot) bool {
+		shows := s.dir == dir && s.epoch < until
+		if shows && s.Name != "" {
+			visit(s)
+		}
+		return shows
+	})
+	if now, there := live.dirs.Get(dir); there {
+		h.showing(live, now.Parent, max(from, now.born), until, visit)
+	}
+	h.pastDirs.Ascend(former{&Inode{ID: dir}, from + 1}, func(f former) bool {
+		if f.ID != dir || f.born >= until {
+			return false
+		}
+		h.showing(live, f.Parent, max(from, f.born), min(until, f.died), visit)
+		return true
+	})
+}
+
 // retire keeps an inode that leaves the tree, if a snapshot shows it. The caller then retains
 // its chunks.
 func (h *history) retire(live *index, pages *pageTable, n *Inode) (kept bool) {

@@ -7,6 +7,24 @@ import (
 // Snapshots returns those of a directory, the oldest first.
 func (t *Tree) Snapshots(dir uint64) []*Snapshot { return t.history.of(dir) }
 
+// NoteSnapshots enters the path of each snapshot that shows a file into found, by the snapshot's ID.
+// The path is for people, like that of a Holding.
+func (t *Tree) NoteSnapshots(h Holding, found map[uint64]string) {
+	note := func(s Snapshot) {
+		if found[s.id] == "" {
+			dir, _ := t.whereabouts(s.dir)
+			found[s.id] = dir + "/" + dfs.SnapshotDir + "/" + s.Name
+		}
+	}
+	if h.Died != 0 {
+		t.history.showing(&t.index, h.Parent, h.born, h.Died, note)
+		return
+	}
+	for _, record := range t.Records(h.Inode) {
+		t.history.showing(&t.index, record.Parent, record.born, t.history.epoch, note)
+	}
+}
+
 // TakeSnapshot keeps a directory as it is, in the same time whatever its size.
 func (t *Tree) TakeSnapshot(path dfs.Path, name string, now int64) error {
 	return t.takeSnapshot(path, name, now, func(string) bool { return true })

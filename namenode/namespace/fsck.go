@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 	"github.com/dfs-go/dfs-go/namenode/placement"
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
@@ -49,6 +50,9 @@ func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
 	}
 	if report.Chunks > 0 {
 		answer.Margin = &report.Margin
+	}
+	if report.Missing > 0 {
+		striping.NameDamaged(state, &answer, calls.PageBytes/8)
 	}
 	size := 0
 	for i := range report.Problems {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -103,6 +104,35 @@ func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
 		reply.Cursor = page.ids[len(page.ids)-1].String()
 	}
 	return reply
+}
+
+// NameDamaged adds the snapshots and the noncurrent versions that have a lost chunk to a reply. Each
+// of the two lists takes about so many bytes at most.
+func NameDamaged(state *fsm.State, reply *protocol.FsckReply, bytes int) {
+	s := plainSite(state)
+	add := func(list *[]string, room *int, name string) {
+		*room -= len(name)
+		if *room < 0 {
+			reply.MoreDamaged = true
+			return
+		}
+		*list = append(*list, name)
+	}
+	snapshots := make(map[uint64]string)
+	room := bytes
+	for file := range state.Walk {
+		if !slices.ContainsFunc(file.Contents, func(c fsm.Chunk) bool { return s.isLost(&c) }) {
+			continue
+		}
+		state.NoteSnapshots(file, snapshots)
+		if strings.HasPrefix(file.Path, "(version ") {
+			add(&reply.DamagedVersions, &room, file.Path)
+		}
+	}
+	room = bytes
+	for _, name := range slices.Sorted(maps.Values(snapshots)) {
+		add(&reply.DamagedSnapshots, &room, name)
+	}
 }
 
 func (s *site) describeLost(id dfs.ChunkID) *protocol.LostChunk {

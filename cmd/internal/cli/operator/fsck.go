@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,7 +20,8 @@ func fsckCommand(run *verb.Run) *cobra.Command {
 		Use:   "fsck",
 		Short: "Check the replication of all files",
 		Long: `Check the replication of all files: how many chunks are under-replicated, how many
-cannot be read at all, and what the cluster is doing about each.
+cannot be read at all, and what the cluster is doing about each. It names the snapshots
+and versions that have a missing chunk.
 
 The exit code is 0 only if every file has all its replicas where they should be.
 Excess replicas, chunks on draining DataNodes, and orphans (left by deleted files
@@ -80,6 +82,7 @@ func printFsck(run *verb.Run, report admin.Report) error {
 	if err := printProblems(run, report); err != nil {
 		return err
 	}
+	printDamaged(run, report)
 	if len(report.Unreported) > 0 {
 		fmt.Fprintf(run.Stdout, "\nThe cluster was restored or recovered, and these DataNodes have not confirmed what they hold yet, so the margin may be lower: %s. Start those that are stopped, and run dfs fsck again in half a minute.\n", strings.Join(report.Unreported, ", "))
 	}
@@ -115,6 +118,20 @@ func printProblems(run *verb.Run, report admin.Report) error {
 	}
 	_, err := fmt.Fprintf(run.Stdout, "There are more; the %d worst are listed.\n", len(report.Problems))
 	return err
+}
+
+func printDamaged(run *verb.Run, report admin.Report) {
+	names := slices.Concat(report.DamagedSnapshots, report.DamagedVersions)
+	if len(names) == 0 {
+		return
+	}
+	fmt.Fprintln(run.Stdout, "\nThese snapshots and versions have missing chunks. Delete them only if no server, disk or off-site copy can bring the chunks back:")
+	for _, name := range names {
+		fmt.Fprintln(run.Stdout, "  "+display.Quoted(name))
+	}
+	if report.MoreDamaged {
+		fmt.Fprintln(run.Stdout, "There are more.")
+	}
 }
 
 func joinIDs[ID ~string](ids []ID) string {
