@@ -69,8 +69,8 @@ func (j *judge) mending() []string {
 	if len(commands) == 0 {
 		return nil
 	}
-	return []string{"If the replicas are lost for good, mend the files from the off-site copy: " + strings.Join(commands, ", then ") +
-		". That changes nothing else, and names what it cannot mend. Add --encryption-key FILE for an encrypted archive."}
+	return []string{"If the replicas are lost for good, repair the files from the off-site copy: " + strings.Join(commands, ", then ") +
+		". That changes nothing else, and names what it cannot repair. Add --env-file FILE for a bucket, and --encryption-key FILE for an encrypted archive."}
 }
 
 // shellWord quotes a user's text for a command that an operator may paste. Backticks, which end a

@@ -55,6 +55,7 @@ func parsePlace(text string) (p place, err error) {
 // targetFlags say how a TARGET is reached.
 type targetFlags struct {
 	keyFile        string
+	envFile        string
 	allowLinkLocal bool
 	replication    *int  // in a cluster; nil for the default
 	bandwidth      int64 // bytes a second; 0 for no limit
@@ -63,6 +64,7 @@ type targetFlags struct {
 func addTargetFlags(command *cobra.Command) *targetFlags {
 	f := new(targetFlags)
 	command.Flags().StringVar(&f.keyFile, "encryption-key", "", "`FILE` with the age key that encrypts the archive")
+	command.Flags().StringVar(&f.envFile, "env-file", "", "take the AWS_ variables from this `FILE` of the unit dfs-offsite@, and none from the shell")
 	addLinkLocalFlag(command, &f.allowLinkLocal)
 	return f
 }
@@ -104,6 +106,11 @@ func (f *targetFlags) open(ctx context.Context, r *verb.Run, text string) (o *op
 	}
 	if o.Key, err = readKey(f.keyFile); err != nil {
 		return nil, err
+	}
+	if f.envFile != "" {
+		if err := useEnvFile(f.envFile); err != nil {
+			return nil, err
+		}
 	}
 	throttle := newThrottle(f.bandwidth)
 	switch o.scheme {
