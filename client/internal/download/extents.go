@@ -134,3 +134,12 @@ func (v *Version) Fill(ctx context.Context, p []byte, offset int64) error {
 	}
 	return group.Wait()
 }
+
+// FillFromChunk reads bytes of the chunk of the i-th extent into p, also those that the file does not
+// use. It asks each replica once.
+func (v *Version) FillFromChunk(ctx context.Context, p []byte, i int, from int64) error {
+	part := piece.New(v.File.Chunks[i], from, from+int64(len(p)))
+	v.locate([]piece.Piece{part})
+	_, err := v.tryReplicas(ctx, part, p)
+	return err
+}

@@ -4,8 +4,10 @@
 // both. Package archive has the format, and package target the stores.
 //
 //   - run.go, send.go: a run, in three walks of one snapshot. index.go is what it knows of the archive.
+//   - unused.go: the overwritten parts of chunks, which a run stores too
 //   - census.go: the deletion check, for runs and prunes
 //   - restore.go, local.go: a restore, and a local Destination; existing.go: what is in the place of a file
+//   - rehearsal.go: which files a forced restore replaces without the trash
 //   - mend.go: lost chunks of a cluster; finder.go finds their bytes, and lostchunk.go joins them
 //   - sharing.go: which restored files share chunks
 //   - omissions.go, versions.go: what a run cannot read; what a restore brings besides files

@@ -18,25 +18,29 @@ type Existing struct {
 	Size   int64
 	MTime  time.Time
 	Target string // of a symbolic link
-	Open   func() (ReaderAtCloser, error)
+	Open   func() (OpenFile, error)
 
 	// Only a cluster has these.
 	Path           string
 	Inode, Version uint64
 	Attributes     dfs.Attributes
+	Holes          int64
+	Replication    int
 }
 
-// ReaderAtCloser is a file that is open for reading.
-type ReaderAtCloser interface {
+// OpenFile is a file that is open for reading.
+type OpenFile interface {
 	io.ReaderAt
 	io.Closer
+	// SkipHole returns the first offset from one on that may have data. It is the size or more if there is none.
+	SkipHole(offset int64) int64
 }
 
 // finding is what a restore has to do about an entry.
 type finding struct {
-	present   bool // it needs no write
-	taken     bool // something is in its place, as far as anybody has looked
-	redundant bool // that is known to equal the entry
+	present   bool      // it needs no write
+	there     *Existing // what is in its place, as far as anybody has looked
+	redundant bool      // that is known to equal the entry
 	how       Replacing
 }
 
@@ -69,13 +73,13 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 	if err != nil || there == nil {
 		return found, err
 	}
-	found.taken = true
+	found.there = there
 	if writesAnyway && r.DryRun && r.cluster != nil && e.Key == nil && there.Type == archive.Directory { // as the write would say
 		return found, dfs.Errorf(dfs.IsDirectory, "a directory is in its place")
 	}
 	if writesAnyway {
 		found.redundant = r.cluster != nil && r.isRedundant(there, e)
-		if !found.redundant && there.Type != archive.Directory {
+		if !found.redundant && there.Type != archive.Directory && !r.skipsTrash[e.Path] {
 			found.how = ToTrash
 		}
 		return found, nil
@@ -100,8 +104,8 @@ func resembles(there *Existing, e *archive.Entry) bool {
 	return e.Type != archive.File || there.Size == e.Size && there.MTime.Sub(e.MTime).Abs() <= 2*time.Second
 }
 
-// isArchived tells, without reading it, whether a file in a cluster is the one that was archived or a
-// restored copy of it. Every write changes the time, unless the writer sets it back.
+// isArchived tells, without reading it, whether a file in a cluster seems to be the one that was archived
+// or a restored copy of it. That is no proof, since a writer can set the time back.
 func (r *restore) isArchived(there *Existing, e *archive.Entry) bool {
 	edited := r.sameCluster && there.Inode == e.Inode && there.Version != e.Version
 	return resembles(there, e) && there.MTime.Equal(e.MTime) && !edited
@@ -135,7 +139,7 @@ func (r *restore) damageOf(there *Existing) (listed bool, why error) {
 	return r.mender.state(there.Version)
 }
 
-// isPresent tells whether a file is the entry. It mends one whose damage nobody had noticed.
+// isPresent tells whether a file is the entry. It repairs one whose damage nobody had noticed.
 func (r *restore) isPresent(ctx context.Context, there *Existing, e *archive.Entry) (bool, error) {
 	if !resembles(there, e) {
 		return false, nil
@@ -148,31 +152,20 @@ func (r *restore) isPresent(ctx context.Context, there *Existing, e *archive.Ent
 		if err := r.mender.round(ctx); err != nil {
 			return false, err
 		}
-		if there, err = r.to.Find(ctx, e); err != nil || there == nil || !resembles(there, e) {
-			return false, err
+		repaired, findErr := r.to.Find(ctx, e)
+		if findErr != nil || repaired == nil || !resembles(repaired, e) {
+			return false, findErr
 		}
+		*there = *repaired
 		if same, err = r.compare(there, e); !errors.As(err, new(damagedFile)) {
 			return same, err
 		}
 	}
-	if listed, _ := r.damageOf(there); listed || e.Noncurrent() || !r.isArchived(there, e) {
-		return false, damagedFile{dfs.Errorf(dfs.Corrupt, "the file in its place cannot be read: %w", err)}
+	advice := "if a server or a disk is away, bring it back; else an admin can repair the file with --mend-only"
+	if listed, _ := r.damageOf(there); listed {
+		advice = "if a server or a disk is away, bring it back; else --force replaces the file"
 	}
-	return true, r.rewriteWhole(ctx, there, e)
-}
-
-// rewriteWhole mends a file of which the leader does not say which chunks it has lost. Its snapshots
-// and versions stay damaged.
-func (r *restore) rewriteWhole(ctx context.Context, there *Existing, e *archive.Entry) error {
-	if !r.DryRun {
-		if err := r.cluster.Rewrite(ctx, there.Path, there.Version, r.content(e, e.Content)); err != nil {
-			return err
-		}
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.Mended = append(r.Mended, there.Path)
-	return nil
+	return false, damagedFile{dfs.Errorf(dfs.Corrupt, "the file in its place cannot be read: %w; %s", err, advice)}
 }
 
 // compare is hasContent that does not wait for chunks that are known to be lost.
@@ -183,11 +176,12 @@ func (r *restore) compare(there *Existing, e *archive.Entry) (bool, error) {
 	case why != nil:
 		return false, damagedFile{why}
 	}
-	return r.isArchived(there, e), nil
+	return r.isArchived(there, e), nil // a dry run cannot read what it has not repaired
 }
 
+// hasContent takes a file of the entry's size.
 func (r *restore) hasContent(there *Existing, e *archive.Entry) (bool, error) {
-	if len(e.Content) == 0 {
+	if e.Type != archive.File || e.Size == 0 {
 		return true, nil
 	}
 	file, err := there.Open()
@@ -195,12 +189,14 @@ func (r *restore) hasContent(there *Existing, e *archive.Entry) (bool, error) {
 		return false, err
 	}
 	defer file.Close() // only read from
+	end := int64(0)
 	for _, part := range e.Content {
-		data := make([]byte, part.Size)
-		_, err := io.ReadFull(io.NewSectionReader(file, part.At, part.Size), data)
-		if code := dfs.CodeOf(err); r.cluster != nil && (code == dfs.Unavailable || code == dfs.Corrupt) {
-			return false, damagedFile{err}
-		} else if err != nil {
+		if zero, err := r.isZero(file, end, part.At); !zero {
+			return false, err
+		}
+		end = part.At + part.Size
+		data, err := r.readExisting(file, part.At, part.Size)
+		if err != nil {
 			return false, err
 		}
 		if part.Size == part.Bytes {
@@ -211,5 +207,29 @@ func (r *restore) hasContent(there *Existing, e *archive.Entry) (bool, error) {
 			return false, err
 		}
 	}
+	return r.isZero(file, end, e.Size)
+}
+
+// isZero tells whether a file has only holes and zeros between two offsets.
+func (r *restore) isZero(file OpenFile, from, to int64) (bool, error) {
+	const step = 1 << 20
+	for at := from; at < to; at += step {
+		if at = file.SkipHole(at); at >= to {
+			break
+		}
+		data, err := r.readExisting(file, at, min(step, to-at))
+		if err != nil || bytes.Count(data, []byte{0}) < len(data) {
+			return false, err
+		}
+	}
 	return true, nil
+}
+
+func (r *restore) readExisting(file OpenFile, at, size int64) ([]byte, error) {
+	data := make([]byte, size)
+	_, err := io.ReadFull(io.NewSectionReader(file, at, size), data)
+	if code := dfs.CodeOf(err); r.cluster != nil && (code == dfs.Unavailable || code == dfs.Corrupt) {
+		return nil, damagedFile{err}
+	}
+	return data, err
 }

@@ -9,19 +9,13 @@ import (
 )
 
 // finder tells lost chunks of the entries that have their bytes. Mostly a blob names the chunk. But
-// compaction and a restore give a file other chunks, and then the archived file itself has the bytes.
+// compaction and a restore give a file other chunks, and then the archived file itself may have the
+// bytes. Versions, sizes and times only say where to look; the checksum of the chunk decides.
 type finder struct {
 	byID      map[dfs.ChunkID]*lostChunk
-	byVersion map[fileKey][]use
-	byPath    map[fileKey][]use
-	grown     map[uint64][]use // by inode
-}
-
-// fileKey has either a version or a path.
-type fileKey struct {
-	size, mtime int64
-	version     uint64
-	path        string
+	byVersion map[uint64][]use
+	byPath    map[string][]use
+	byInode   map[uint64][]use
 }
 
 // use is an extent of a file in a lost chunk.
@@ -31,14 +25,17 @@ type use struct {
 }
 
 // place returns the path that the file has or had.
-func (u use) place() string { return u.Path[max(0, strings.IndexByte(u.Path, '/')):] }
+func (u use) place() string { return placeIn(u.Path) }
+
+// placeIn drops what the leader puts before a former path, such as "(trash) ".
+func placeIn(name string) string { return name[max(0, strings.IndexByte(name, '/')):] }
 
 // current tells whether the file is no noncurrent version, and neither in a snapshot nor in the trash.
 func (u use) current() bool { return strings.HasPrefix(u.Path, "/") }
 
 // archived tells whether the archive is certain to have the bytes of the extent.
 func (u use) archived() bool {
-	_, whole := u.chunk.cover(u.Extent.Skip, u.Extent.Skip+u.Extent.Length, false)
+	_, _, whole := u.chunk.cover(u.Extent.Skip, u.Extent.Skip+u.Extent.Length, false)
 	return whole
 }
 
@@ -51,44 +48,53 @@ func (c *lostChunk) uses() []use {
 }
 
 func newFinder(chunks []*lostChunk) *finder {
-	f := &finder{byID: make(map[dfs.ChunkID]*lostChunk), byVersion: make(map[fileKey][]use), byPath: make(map[fileKey][]use), grown: make(map[uint64][]use)}
+	f := &finder{byID: make(map[dfs.ChunkID]*lostChunk), byVersion: make(map[uint64][]use), byPath: make(map[string][]use), byInode: make(map[uint64][]use)}
 	for _, c := range chunks {
 		f.byID[c.ID] = c
 		for _, u := range c.uses() {
-			version := fileKey{size: u.Size, mtime: u.MTime.UnixNano(), version: u.Version}
-			f.byVersion[version] = append(f.byVersion[version], u)
-			path := fileKey{size: u.Size, mtime: u.MTime.UnixNano(), path: u.place()}
-			f.byPath[path] = append(f.byPath[path], u)
-			if u.GrownFrom != 0 {
-				f.grown[u.Inode] = append(f.grown[u.Inode], u)
-			}
+			f.byVersion[u.Version] = append(f.byVersion[u.Version], u)
+			f.byPath[u.place()] = append(f.byPath[u.place()], u)
+			f.byInode[u.Inode] = append(f.byInode[u.Inode], u)
 		}
 	}
 	return f
 }
 
 // look takes an entry that a restore would put at a path, which is "" if it would not. IDs, inodes
-// and versions count only if the entry was archived from this cluster.
+// and versions count only if the entry was archived from this cluster. Entries come the newest first.
 func (f *finder) look(e *archive.Entry, path string, sameCluster bool) {
-	for _, u := range f.byPath[fileKey{size: e.Size, mtime: e.MTime.UnixNano(), path: path}] {
-		if edited := sameCluster && u.Inode == e.Inode && u.Version != e.Version; !edited {
-			u.chunk.addExtent(e, u.Extent, true)
+	if sameCluster {
+		for b := range e.Blobs {
+			if c := f.byID[b.Chunk.Stored()]; c != nil {
+				c.addBlob(b)
+			}
+		}
+		for _, u := range f.byVersion[e.Version] {
+			u.chunk.addExtent(e, u.Extent)
+		}
+		for _, u := range f.byInode[e.Inode] {
+			if u.GrownFrom != 0 && u.GrownFrom <= e.Version { // one of the two is the beginning of the other
+				u.chunk.addExtent(e, u.Extent)
+			} else if e.Version < u.Version {
+				u.guess(e)
+			}
 		}
 	}
-	if !sameCluster {
-		return
-	}
-	for i := range e.Content {
-		if c := f.byID[e.Content[i].Chunk.Stored()]; c != nil {
-			c.addBlob(&e.Content[i].Blob)
+	for _, u := range f.byPath[path] {
+		if u.Size == e.Size && u.MTime.Equal(e.MTime) {
+			u.chunk.addExtent(e, u.Extent)
+		}
+		if !sameCluster || u.Inode != e.Inode && e.Version < u.Version { // the file may be a restored one
+			u.guess(e)
 		}
 	}
-	for _, u := range f.byVersion[fileKey{size: e.Size, mtime: e.MTime.UnixNano(), version: e.Version}] {
-		u.chunk.addExtent(e, u.Extent, true)
-	}
-	for _, u := range f.grown[e.Inode] {
-		if u.GrownFrom <= e.Version { // one of the two is the beginning of the other
-			u.chunk.addExtent(e, u.Extent, false)
-		}
+}
+
+// guess tries an earlier state of the file. It does so once for a chunk, or a chunk that is newer than
+// the archive would cost a read from every point.
+func (u use) guess(e *archive.Entry) {
+	if !u.chunk.guessed {
+		u.chunk.guessed = true
+		u.chunk.addAround(e, u.Extent)
 	}
 }

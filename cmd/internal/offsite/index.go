@@ -148,19 +148,26 @@ func (x *index) blobOf(b *blobRow, chunk archive.Chunk) archive.Blob {
 	return blob
 }
 
-// markLive counts the blobs of extents for their packs.
+// markLive counts the blobs of extents, and the rest of their chunks, for their packs.
 func (x *index) markLive(extents []Extent) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	mark := func(i int32) {
+		if i != 0 && !x.blobs[i].live {
+			x.blobs[i].live = true
+			x.packs[x.blobs[i].pack].live += int64(x.blobs[i].length)
+		}
+	}
 	for _, e := range extents {
 		i := x.find(e)
 		if i == 0 {
 			i = x.findUnverified(e)
 		}
-		if i != 0 && !x.blobs[i].live {
-			x.blobs[i].live = true
-			x.packs[x.blobs[i].pack].live += int64(x.blobs[i].length)
-		}
+		mark(i)
+	}
+	unused, _ := x.rest(extents)
+	for _, listed := range unused {
+		mark(listed.blob)
 	}
 }
 

@@ -244,6 +244,12 @@ func (f openFile) ReadAt(p []byte, at int64) (int, error) {
 	return copy(p, f.content(f.node)[at:]), nil
 }
 
+func (f openFile) ReadChunk(p []byte, chunk archive.Chunk, from int64) error {
+	f.read.Add(int64(len(p)))
+	copy(p, f.chunks[chunk.ID][from:])
+	return f.fault("read unused", f.Path)
+}
+
 func (f openFile) Extents() ([]Extent, error) { return f.extents, nil }
 func (openFile) Close() error                 { return nil }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"path/filepath"
@@ -126,9 +127,9 @@ func (l *Local) Find(_ context.Context, e *archive.Entry) (*Existing, error) {
 	} else if err != nil {
 		return nil, localError(err)
 	}
-	there := &Existing{Size: info.Size(), MTime: info.ModTime(), Open: func() (ReaderAtCloser, error) {
+	there := &Existing{Size: info.Size(), MTime: info.ModTime(), Open: func() (OpenFile, error) {
 		file, err := l.root.Open(name)
-		return file, localError(err)
+		return localFile{file}, localError(err)
 	}}
 	switch info.Mode().Type() {
 	case fs.ModeDir:
@@ -140,6 +141,18 @@ func (l *Local) Find(_ context.Context, e *archive.Entry) (*Existing, error) {
 		there.Target, err = l.root.Readlink(name)
 	}
 	return there, localError(err)
+}
+
+type localFile struct{ *os.File }
+
+func (f localFile) SkipHole(offset int64) int64 {
+	data, err := f.Seek(offset, unix.SEEK_DATA)
+	if errors.Is(err, unix.ENXIO) {
+		return math.MaxInt64
+	} else if err != nil { // the file system does not tell
+		return offset
+	}
+	return data
 }
 
 // Write is part of Destination.

@@ -3,6 +3,7 @@ package offsite
 import (
 	"crypto/sha256"
 	"errors"
+	"hash/maphash"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
@@ -11,13 +12,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
 )
 
-// Why a chunk is not mended, besides damage of the archive.
+// Why a file stays damaged, besides damage of the archive. docs/runbooks/backups.md says what to do about each.
 var (
 	errNotArchived = errors.New("the archive lacks the lost bytes; they were written after its last point, left out, or pruned")
-	errPartial     = errors.New("the archive has only a part of a lost chunk, as after an edit in place")
-	errMismatch    = errors.New("the archived bytes do not have the checksum of the lost chunk")
+	errPartial     = errors.New("the archive has only a part of a lost chunk, as runs of 0.10.0 and earlier left it after an edit in place")
 	errCompression = errors.New("this version compresses the archived bytes to another chunk than the lost one")
 	errUnreported  = errors.New("a DataNode has taken the lost chunk, but the leader does not count that replica; see 'dfs fsck'")
+	errInUse       = errors.New("it was written to while it was being repaired; stop its writer, and run this again")
 )
 
 // lostChunk collects what the archive has of a lost chunk. It is not safe for concurrent use.
@@ -26,21 +27,31 @@ type lostChunk struct {
 	parts   []part
 	seen    map[partKey]bool // also the parts that were given up
 	changed bool             // it has got a part since the last attempt
-	why     error            // the chunk is not mended; nil once it is
+	guessed bool             // it has got a part from another version of a file
+	why     error            // the chunk is not stored again; nil once it is
 }
 
 // part says that the archive has the bytes of a chunk between two offsets.
 type part struct {
 	from, to int64
 	ranges   []archive.Range // whose At is an offset in the chunk; gaps are zeros
-	// certain is false if only the checksum of the whole chunk can show that these are its bytes.
+	// certain says that the blob was filed under the ID, the size and the checksum of the chunk. Of any
+	// other part, only the checksum of the whole chunk can show that it belongs there.
 	certain bool
 }
 
 type partKey struct {
 	from, to int64
-	first    blobPlace
+	places   uint64 // a hash of those of the ranges
 	certain  bool
+}
+
+func (p *part) key() partKey {
+	key := partKey{from: p.from, to: p.to, certain: p.certain}
+	for i := range p.ranges {
+		key.places = maphash.Comparable(pathSeed, [2]uint64{key.places, placeOf(&p.ranges[i]).hash()})
+	}
+	return key
 }
 
 func newLostChunk(c protocol.LostChunk) *lostChunk {
@@ -50,17 +61,17 @@ func newLostChunk(c protocol.LostChunk) *lostChunk {
 func (c *lostChunk) length() int64 { return int64(c.Content.Length) }
 
 func (c *lostChunk) add(p part) {
-	key := partKey{from: p.from, to: p.to, certain: p.certain}
-	if len(p.ranges) > 0 {
-		key.first = placeOf(&p.ranges[0])
+	if c.why == nil {
+		return
 	}
+	key := p.key()
 	if c.seen[key] {
 		return
 	}
 	c.seen[key] = true
 	c.parts = append(c.parts, p)
 	c.changed = true
-	if c.why == errNotArchived {
+	if c.why == errNotArchived && p.certain {
 		c.why = errPartial
 	}
 }
@@ -74,7 +85,7 @@ func (c *lostChunk) addBlob(b *archive.Blob) {
 }
 
 // addExtent takes the bytes that an archived file has where the damaged one has the chunk.
-func (c *lostChunk) addExtent(e *archive.Entry, x protocol.Extent, certain bool) {
+func (c *lostChunk) addExtent(e *archive.Entry, x protocol.Extent) {
 	end := min(x.Offset+x.Length, e.Size)
 	if end <= x.Offset {
 		return
@@ -83,7 +94,14 @@ func (c *lostChunk) addExtent(e *archive.Entry, x protocol.Extent, certain bool)
 	for i := range ranges {
 		ranges[i].At += x.Skip - x.Offset
 	}
-	c.add(part{x.Skip, x.Skip + end - x.Offset, ranges, certain})
+	c.add(part{x.Skip, x.Skip + end - x.Offset, ranges, false})
+}
+
+// addAround is addExtent for the whole chunk, which the file may have had before an edit.
+func (c *lostChunk) addAround(e *archive.Entry, x protocol.Extent) {
+	if x.Offset >= x.Skip {
+		c.addExtent(e, protocol.Extent{Offset: x.Offset - x.Skip, Length: c.length()})
+	}
 }
 
 // clip returns what lies between two offsets of ranges that are in order.
@@ -107,9 +125,9 @@ func clip(ranges []archive.Range, from, to int64) (within []archive.Range) {
 	return within
 }
 
-// cover returns the ranges that hold the bytes between two offsets. It prefers certain parts, and
-// takes no others unless it may guess.
-func (c *lostChunk) cover(from, to int64, guess bool) (ranges []archive.Range, whole bool) {
+// cover returns the ranges that hold the bytes between two offsets, and the uncertain parts that it has
+// taken. It prefers certain parts, and takes no others unless it may guess.
+func (c *lostChunk) cover(from, to int64, guess bool) (ranges []archive.Range, guesses []partKey, whole bool) {
 	for at := from; at < to; {
 		var best *part
 		for i := range c.parts {
@@ -122,12 +140,15 @@ func (c *lostChunk) cover(from, to int64, guess bool) (ranges []archive.Range, w
 			}
 		}
 		if best == nil {
-			return nil, false
+			return nil, nil, false
+		}
+		if !best.certain {
+			guesses = append(guesses, best.key())
 		}
 		ranges = append(ranges, clip(best.ranges, at, min(best.to, to))...)
 		at = best.to
 	}
-	return ranges, true
+	return ranges, guesses, true
 }
 
 // rangeReader reads a range from the archive.
@@ -136,7 +157,7 @@ type rangeReader func(archive.Range) ([]byte, error)
 // gather returns the bytes between two offsets, or nil if the archive lacks some. It gives up the
 // parts that are damaged, since another point may have the same bytes in another pack.
 func (c *lostChunk) gather(read rangeReader, from, to int64, guess bool) ([]byte, error) {
-	ranges, whole := c.cover(from, to, guess)
+	ranges, _, whole := c.cover(from, to, guess)
 	if !whole {
 		return nil, nil
 	}
@@ -165,9 +186,14 @@ func (c *lostChunk) rebuild(read rangeReader) ([]byte, error) {
 	}
 	digest := c.Content.Digest
 	if dfs.ChecksumOf(data) != c.Content.Checksum || !digest.IsZero() && digest != sha256.Sum256(data) {
-		c.why = errMismatch
-		c.parts = nil
-		return nil, nil
+		_, guesses, _ := c.cover(0, c.length(), true)
+		if len(guesses) == 0 {
+			c.why = errNotArchived
+			c.parts = nil
+			return nil, nil
+		}
+		c.parts = slices.DeleteFunc(c.parts, func(p part) bool { return slices.Contains(guesses, p.key()) })
+		return c.rebuild(read)
 	}
 	if c.Size == c.length() {
 		return data, nil

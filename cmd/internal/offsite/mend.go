@@ -3,6 +3,7 @@ package offsite
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -22,19 +23,19 @@ const (
 	reportWait = time.Minute
 )
 
-// CannotMend is the error of a Cluster whose key or leader allows no mending.
+// CannotMend is the error of a Cluster whose key or leader allows no repair of lost chunks.
 type CannotMend struct{ Err error }
 
 func (c CannotMend) Error() string { return c.Err.Error() }
 func (c CannotMend) Unwrap() error { return c.Err }
 
-// Losses are the lost chunks of a cluster.
+// Losses are a page of the lost chunks of a cluster.
 type Losses struct {
-	Top    string // the path of the destination, without symbolic links
-	Chunks []protocol.LostChunk
+	Top string // the path of the destination, without symbolic links
+	protocol.LostReply
 }
 
-// StillDamaged is a file that has lost a chunk, and was not mended.
+// StillDamaged is a file that has lost a chunk, and was not repaired.
 type StillDamaged struct {
 	Path   string `json:"path"` // as 'dfs fsck' names it
 	Reason string `json:"reason"`
@@ -42,7 +43,10 @@ type StillDamaged struct {
 
 // mender stores lost chunks again under their IDs, which makes all files whole that share them. If
 // the archive has only the used part of a chunk, it rewrites that part of the current files instead.
-// It is safe for concurrent use.
+//
+// It works on one page of the leader's list at a time. Of earlier pages it keeps only the outcome: the
+// names for the report, and the IDs of the chunks that the leader will list again. It is safe for
+// concurrent use.
 type mender struct {
 	*restore
 	archive *archive.Archive
@@ -50,112 +54,151 @@ type mender struct {
 	pages   archive.Listing
 	dir     string // that the points are of
 
-	working  iolock.Mutex // guards what follows
-	top      string
-	tried    map[dfs.ChunkID]*lostChunk
-	rewrites map[uint64]error // the outcomes, by version
-	lost     []use            // as last listed; in a dry run, as they would be
-	states   map[uint64]error // by version: why a file is damaged, or nil if a dry run would mend it
-	mended   map[string]bool  // by path
+	working   iolock.Mutex // guards what follows
+	top       string
+	tried     map[dfs.ChunkID]error // why a chunk stays lost; nil if a dry run would have stored it
+	back      map[dfs.ChunkID]int   // in a dry run, how many shards of each stripe it would have stored
+	rewritten map[rewrite]bool
+	refusals  map[string]error // of rewrites, by path: a file in use has another version each time
+	states    map[uint64]error // by version: why a file is damaged, or nil if a dry run would repair it
+	damaged   map[string]error // by path, as last listed; in a dry run, as they would be
+	mended    []string         // paths; in order after a round
+}
+
+// rewrite says that a version of a file was given the bytes that it had in a lost chunk.
+type rewrite struct {
+	version uint64
+	chunk   dfs.ChunkID
 }
 
 func newMender(r *restore, a *archive.Archive, points []archive.Object, pages archive.Listing, dir string) *mender {
 	return &mender{
 		restore: r, archive: a, points: points, pages: pages, dir: dir,
-		tried: make(map[dfs.ChunkID]*lostChunk), rewrites: make(map[uint64]error), mended: make(map[string]bool),
+		tried: make(map[dfs.ChunkID]error), back: make(map[dfs.ChunkID]int),
+		rewritten: make(map[rewrite]bool), refusals: make(map[string]error),
 	}
 }
 
-// round mends the chunks that are lost now and have not been tried. Errors: CannotMend, and those of
-// the cluster and the target that concern more than one file.
+// round repairs the chunks that are lost now and have not been tried, and notes what stays damaged.
+// Errors: CannotMend, and those of the cluster and the target that concern more than one file.
 func (m *mender) round(ctx context.Context) error {
 	m.working.Lock()
 	defer m.working.Unlock()
-	fresh, err := m.list(ctx)
-	if err != nil || len(fresh) == 0 {
+	tried, err := m.pass(ctx)
+	if err == nil && tried && len(m.tried) > 0 { // parity and rewrites may have made up for chunks that stay lost
+		_, err = m.pass(ctx)
+	}
+	slices.Sort(m.mended)
+	m.mended = slices.DeleteFunc(slices.Compact(m.mended), func(path string) bool { return m.damaged[path] != nil })
+	return err
+}
+
+// pass goes through the leader's list once, and tells whether that had a new chunk.
+func (m *mender) pass(ctx context.Context) (tried bool, _ error) {
+	m.states = make(map[uint64]error)
+	m.damaged = make(map[string]error)
+	for cursor := ""; ; {
+		chunks, next, err := m.list(ctx, cursor)
+		if err != nil {
+			return false, err
+		}
+		var fresh []*lostChunk
+		for _, c := range chunks {
+			if why, known := m.tried[c.ID]; known {
+				c.why = why
+			} else {
+				fresh = append(fresh, c)
+			}
+		}
+		if len(fresh) > 0 {
+			tried = true
+			if err := m.repair(ctx, cursor, fresh); err != nil {
+				return false, err
+			}
+		}
+		for _, c := range chunks {
+			m.note(c)
+		}
+		if cursor = next; cursor == "" {
+			return tried, nil
+		}
+	}
+}
+
+// list returns a page of the lost chunks that concern the destination, and the cursor of the next.
+func (m *mender) list(ctx context.Context, cursor string) (chunks []*lostChunk, next string, _ error) {
+	losses, err := m.cluster.Losses(ctx, cursor)
+	if err != nil || len(losses.Chunks) == 0 {
+		return nil, "", err
+	}
+	m.top = losses.Top
+	everywhere := m.Path == "" && m.top == m.dir // a file may have been moved out of the archived directory
+	for _, listed := range losses.Chunks {
+		c := newLostChunk(listed)
+		if everywhere || slices.ContainsFunc(c.Uses, func(u protocol.LostUse) bool { return m.within(u.Path) }) {
+			chunks = append(chunks, c)
+		}
+	}
+	return chunks, losses.Cursor, nil
+}
+
+// within tells whether a file, as the leader names it, is or was at the destination.
+func (m *mender) within(name string) bool {
+	return m.top == "/" || strings.HasPrefix(placeIn(name)+"/", m.top+"/")
+}
+
+// repair takes the new chunks of the page at a cursor.
+func (m *mender) repair(ctx context.Context, cursor string, chunks []*lostChunk) error {
+	if err := m.search(ctx, chunks); err != nil {
 		return err
 	}
-	for _, c := range fresh {
-		m.tried[c.ID] = c
+	if !m.DryRun {
+		if err := m.awaitReports(ctx, cursor, chunks); err != nil {
+			return err
+		}
 	}
-	if err := m.search(ctx, fresh); err != nil {
+	for _, c := range chunks {
+		if c.why != nil || m.DryRun {
+			m.tried[c.ID] = c.why
+		}
+		if c.why == nil && m.DryRun && c.Stripe != 0 {
+			m.back[c.Stripe]++
+		}
+	}
+	if err := m.rewriteFiles(ctx, chunks); err != nil {
 		return err
 	}
-	if err := m.awaitReports(ctx, fresh); err != nil {
-		return err
+	for _, c := range chunks {
+		for _, u := range c.uses() {
+			if m.whyDamaged(u) == nil || c.Stripe != 0 { // shards on a later page may bring it back
+				m.mended = append(m.mended, u.Path)
+			}
+		}
 	}
-	if err := m.rewriteFiles(ctx); err != nil {
-		return err
-	}
-	m.noteMended(fresh)
 	return nil
 }
 
-// list asks the leader what is lost, and returns the chunks that have not been tried.
-func (m *mender) list(ctx context.Context) (fresh []*lostChunk, _ error) {
-	losses, err := m.cluster.Losses(ctx)
-	if err != nil {
-		return nil, err
-	}
-	m.top = losses.Top
-	m.lost = nil
-	m.states = make(map[uint64]error)
-	everywhere := m.Path == "" && m.top == m.dir // a file may have been moved out of the archived directory
-	back := m.storedByStripe()
-	for _, listed := range losses.Chunks {
-		c := newLostChunk(listed)
-		uses := c.uses()
-		if !everywhere && !slices.ContainsFunc(uses, m.within) {
-			continue
-		}
-		if m.tried[c.ID] == nil {
-			fresh = append(fresh, c)
-		} else {
-			c = m.tried[c.ID]
-		}
-		for _, u := range uses {
-			u.chunk = c
-			m.note(u, back)
-		}
-	}
-	return fresh, nil
-}
-
-// within tells whether a file is or was at the destination.
-func (m *mender) within(u use) bool {
-	return m.top == "/" || strings.HasPrefix(u.place()+"/", m.top+"/")
-}
-
-func (m *mender) storedByStripe() map[dfs.ChunkID]int {
-	counts := make(map[dfs.ChunkID]int)
-	for _, c := range m.tried {
-		if c.Stripe != 0 && c.why == nil {
-			counts[c.Stripe]++
-		}
-	}
-	return counts
-}
-
-// note takes a use that the leader has listed. A dry run leaves out what a real one would have mended.
-func (m *mender) note(u use, back map[dfs.ChunkID]int) {
+// whyDamaged returns nil for a use that is repaired, or that a real run would have repaired.
+func (m *mender) whyDamaged(u use) error {
 	c := u.chunk
-	refusal, tried := m.rewrites[u.Version]
-	decodable := c.Stripe != 0 && back[c.Stripe] >= c.Lacks
-	if m.DryRun && (c.why == nil || decodable || tried && refusal == nil && u.current()) {
-		if _, known := m.states[u.Version]; !known {
+	if c.why == nil || m.DryRun && c.Stripe != 0 && m.back[c.Stripe] >= c.Lacks {
+		return nil
+	}
+	if u.current() && m.rewritten[rewrite{u.Version, c.ID}] {
+		return nil
+	}
+	return cmp.Or(m.refusals[u.Path], c.why)
+}
+
+func (m *mender) note(c *lostChunk) {
+	for _, u := range c.uses() {
+		if why := m.whyDamaged(u); why != nil {
+			m.damaged[u.Path] = why
+			m.states[u.Version] = why
+		} else if _, known := m.states[u.Version]; !known && m.DryRun && !m.MendOnly {
 			m.states[u.Version] = nil
 		}
-		return
 	}
-	m.lost = append(m.lost, u)
-	m.states[u.Version] = m.whyDamaged(u)
-}
-
-func (m *mender) whyDamaged(u use) error {
-	if refusal := m.rewrites[u.Version]; refusal != nil && u.current() {
-		return refusal
-	}
-	return cmp.Or(u.chunk.why, errUnreported)
 }
 
 // search reads the points from the newest on, until all chunks are stored. Older points have what
@@ -233,54 +276,75 @@ func (m *mender) store(ctx context.Context, c *lostChunk) error {
 	return nil
 }
 
-// awaitReports returns when the leader knows of the chunks that were stored. Parity may then bring
-// back others.
-func (m *mender) awaitReports(ctx context.Context, chunks []*lostChunk) error {
-	stored := make(map[*lostChunk]bool)
-	for _, c := range chunks {
-		stored[c] = c.why == nil
+// awaitReports returns when the leader knows of the chunks that were stored. Parity may then have
+// brought back others of the page.
+func (m *mender) awaitReports(ctx context.Context, cursor string, chunks []*lostChunk) error {
+	if !slices.ContainsFunc(chunks, func(c *lostChunk) bool { return c.why == nil }) {
+		return nil
 	}
 	for began := time.Now(); ; {
-		if _, err := m.list(ctx); err != nil {
+		losses, err := m.cluster.Losses(ctx, cursor)
+		if err != nil {
 			return err
 		}
-		if time.Since(began) > reportWait || !slices.ContainsFunc(m.lost, func(u use) bool { return stored[u.chunk] }) {
-			return nil
+		listed := make(map[dfs.ChunkID]bool)
+		for _, c := range losses.Chunks {
+			listed[c.ID] = true
 		}
-		if err := dfs.Sleep(ctx, reportPoll); err != nil {
-			return err
+		unreported := func(c *lostChunk) bool { return c.why == nil && listed[c.ID] }
+		if time.Since(began) < reportWait && slices.ContainsFunc(chunks, unreported) {
+			if err := dfs.Sleep(ctx, reportPoll); err != nil {
+				return err
+			}
+			continue
 		}
+		for _, c := range chunks {
+			described := losses.Cursor == "" || c.ID <= losses.Chunks[len(losses.Chunks)-1].ID
+			if unreported(c) {
+				c.why = errUnreported
+			} else if c.Stripe != 0 && described && !listed[c.ID] {
+				c.why = nil
+			}
+		}
+		return nil
 	}
 }
 
-// rewriteFiles mends the current files that are still damaged, if the archive has all that they lack.
-func (m *mender) rewriteFiles(ctx context.Context) error {
+// rewriteFiles repairs the current files that are still damaged, if the archive is certain to have all
+// that they lack in these chunks.
+func (m *mender) rewriteFiles(ctx context.Context, chunks []*lostChunk) error {
 	files := make(map[uint64][]use)
-	for _, u := range m.lost {
-		_, tried := m.rewrites[u.Version]
-		known := files[u.Version]
-		if !tried && u.current() && (len(known) == 0 || known[0].Path == u.Path) { // one name of a hard link is enough
-			files[u.Version] = append(known, u)
+	for _, c := range chunks {
+		for _, u := range c.uses() {
+			if u.current() && m.whyDamaged(u) != nil {
+				files[u.Version] = append(files[u.Version], u)
+			}
 		}
 	}
-	rewrote := false
 	for _, version := range slices.Sorted(maps.Keys(files)) {
 		uses := files[version]
 		if slices.ContainsFunc(uses, func(u use) bool { return !u.archived() }) {
 			continue
 		}
-		err := m.rewrite(ctx, uses)
-		if err != nil && !concernsOneEntry(err) && dfs.CodeOf(err) != dfs.NotFound {
+		name := uses[0].Path // one name of a hard link is enough
+		err := m.rewrite(ctx, slices.DeleteFunc(slices.Clone(uses), func(u use) bool { return u.Path != name }))
+		switch code := dfs.CodeOf(err); {
+		case err == nil:
+		case code == dfs.Conflict || code == dfs.NotFound:
+			err = errInUse
+		case !concernsOneEntry(err):
 			return err
+		case code != dfs.Corrupt:
+			err = fmt.Errorf("its lost bytes cannot be written: %w", err)
 		}
-		m.rewrites[version] = err
-		rewrote = true
+		for _, u := range uses {
+			m.rewritten[rewrite{version, u.chunk.ID}] = err == nil
+			if err != nil {
+				m.refusals[u.Path] = err
+			}
+		}
 	}
-	if !rewrote {
-		return nil
-	}
-	_, err := m.list(ctx)
-	return err
+	return nil
 }
 
 // rewrite takes all lost extents of one file.
@@ -304,21 +368,8 @@ func (m *mender) rewrite(ctx context.Context, uses []use) error {
 	return nil
 }
 
-// noteMended takes the chunks of a round. A file that has only been deleted meanwhile is not mended.
-func (m *mender) noteMended(chunks []*lostChunk) {
-	back := m.storedByStripe()
-	for _, c := range chunks {
-		for _, u := range c.uses() {
-			refusal, tried := m.rewrites[u.Version]
-			if c.why == nil || back[c.Stripe] > 0 || tried && refusal == nil {
-				m.mended[u.Path] = true
-			}
-		}
-	}
-}
-
 // state tells whether the leader has listed a version as damaged, and why it stays so. A dry run
-// has no reason for one that a real run would have mended.
+// has no reason for one that a real run would have repaired.
 func (m *mender) state(version uint64) (listed bool, why error) {
 	m.working.Lock()
 	defer m.working.Unlock()
@@ -326,26 +377,26 @@ func (m *mender) state(version uint64) (listed bool, why error) {
 	return listed, why
 }
 
-// report ends the mending. It looks once more if anything was lost, because the restore may have
-// replaced damaged files since.
+// report ends the repair. After a restore it looks once more, because that may have replaced damaged files.
 func (m *mender) report(ctx context.Context) error {
-	if len(m.tried) == 0 {
-		return nil
-	}
-	if err := m.round(ctx); err != nil {
-		return err
-	}
-	damaged := make(map[string]error)
-	for _, u := range m.lost {
-		delete(m.mended, u.Path)
-		if m.within(u) {
-			damaged[u.Path] = m.whyDamaged(u)
+	if len(m.damaged) > 0 && !m.MendOnly {
+		if err := m.round(ctx); err != nil {
+			return err
 		}
 	}
-	m.Mended = slices.AppendSeq(m.Mended, maps.Keys(m.mended))
-	slices.Sort(m.Mended)
-	for _, path := range slices.Sorted(maps.Keys(damaged)) {
-		m.Damaged = append(m.Damaged, StillDamaged{path, damaged[path].Error()})
+	m.Mended = m.mended
+	for _, path := range slices.Sorted(maps.Keys(m.damaged)) {
+		if m.within(path) {
+			m.Damaged = append(m.Damaged, StillDamaged{path, m.damaged[path].Error()})
+		}
 	}
-	return nil
+	if len(m.Damaged) == 0 || m.DryRun {
+		return nil
+	}
+	snapshots, err := m.cluster.DamagedSnapshots(ctx)
+	m.DamagedSnapshots = slices.DeleteFunc(snapshots, func(name string) bool {
+		dir := path.Dir(path.Dir(placeIn(name)))
+		return !m.within(name) && dir != "/" && !strings.HasPrefix(m.top, dir+"/")
+	})
+	return err
 }

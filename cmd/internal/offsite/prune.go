@@ -175,9 +175,9 @@ func (p *pruner) readPages(ctx context.Context) (err error) {
 			p.Progress.Items.Add(1)
 			packs := make(map[archive.Hash]bool)
 			for i := range page.Entries {
-				for _, r := range page.Entries[i].Content {
-					if !packs[r.Pack] {
-						packs[r.Pack], p.packsOf[page.Name] = true, append(p.packsOf[page.Name], r.Pack)
+				for b := range page.Entries[i].Blobs {
+					if !packs[b.Pack] {
+						packs[b.Pack], p.packsOf[page.Name] = true, append(p.packsOf[page.Name], b.Pack)
 					}
 				}
 			}

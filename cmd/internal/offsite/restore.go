@@ -64,10 +64,11 @@ type RestoreOptions struct {
 	Point    string // the beginning of an ID; "" for the newest
 	Path     string // relative to the point, without a slash at either end; "" for all of it
 	Force    bool   // replace what is in the way
-	MendOnly bool   // of a cluster: mend what has lost chunks, and change nothing else
+	MendOnly bool   // of a cluster: repair what has lost chunks, and change nothing else
 	DryRun   bool
 	Planned  func(action, path string) // is told of each file that a dry run would restore, replace or rewrite, like Failed
 	Failed   func(err error)           // is told of each file that is left out, by one goroutine at a time
+	Skipping func(SkippedTrash)        // is told of each file that will skip the trash, before the first is replaced
 	Progress *Progress
 }
 
@@ -84,6 +85,9 @@ type Restored struct {
 
 	Mended  []string       `json:"mended,omitempty"` // as 'dfs fsck' names them
 	Damaged []StillDamaged `json:"still_damaged,omitempty"`
+
+	DamagedSnapshots []string       `json:"damaged_snapshots,omitempty"` // a dry run does not know them
+	SkippedTrash     []SkippedTrash `json:"without_trash,omitempty"`
 }
 
 // task is an entry that others wait for: a directory, or the first name of a linked file.
@@ -91,6 +95,8 @@ type task struct {
 	entry *archive.Entry
 	done  chan struct{}
 	ok    bool // valid after done
+
+	version uint64 // of a donor in the cluster, if ok
 }
 
 func (t *task) succeeded() bool {
@@ -104,7 +110,7 @@ type restore struct {
 	to          Destination
 	cluster     Cluster // to, if it is one
 	workers     *Workers
-	mender      *mender // nil unless the destination lets its chunks be mended
+	mender      *mender // nil unless the destination lets its chunks be repaired
 	sameCluster bool    // the point is of that cluster
 
 	begun, empty bool
@@ -114,16 +120,25 @@ type restore struct {
 	absent       sync.Map         // in a dry run, the paths of the directories that would be made
 	aliases      []func() error   // come last, or one could take the name of a directory
 
-	sharing      *sharing // with a cluster
+	sharing      *sharing        // with a cluster
+	rehearsal    Rehearsal       // to, if it is one
+	skipsTrash   map[string]bool // by Entry.Path
 	versionPages []archive.PageRef
 	versionsLeft int64
 
-	mu      sync.Mutex            // guards what follows
-	damaged map[archive.Hash]bool // packs
+	mu        sync.Mutex            // guards what follows
+	damaged   map[archive.Hash]bool // packs
+	postponed []func() error        // see writeOrPostpone
 	Restored
 }
 
-// Restore writes a point, or a part of it, after it has mended the lost chunks of a cluster. It goes on
+func newRestore(to Destination, options RestoreOptions) *restore {
+	r := &restore{RestoreOptions: options, to: to, linked: make(map[uint64]*task), dirs: make(map[int][]*task), damaged: make(map[archive.Hash]bool)}
+	r.cluster, _ = to.(Cluster)
+	return r
+}
+
+// Restore writes a point, or a part of it, after it has repaired the lost chunks of a cluster. It goes on
 // after a damaged file or one that is in the way, and stops at any other error. Repeating it resumes.
 func Restore(ctx context.Context, a *archive.Archive, to Destination, options RestoreOptions) (Restored, error) {
 	objects, err := choosePoints(ctx, a, options.Point)
@@ -145,9 +160,8 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 	if err != nil {
 		return Restored{}, err
 	}
-	r := &restore{RestoreOptions: options, to: to, linked: make(map[uint64]*task), dirs: make(map[int][]*task), Restored: Restored{Point: point.ID}}
-	r.damaged = make(map[archive.Hash]bool)
-	r.cluster, _ = to.(Cluster)
+	r := newRestore(to, options)
+	r.Restored.Point = point.ID
 	r.reader = a.NewReader(ctx, packs)
 	if r.cluster != nil {
 		r.mender = newMender(r, a, objects, pages, point.Dir)
@@ -157,6 +171,12 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 	if errors.As(err, new(CannotMend)) && !r.MendOnly {
 		r.mender = nil
 		err = nil
+	}
+	if err == nil && !r.MendOnly && r.cluster != nil {
+		r.sharing, err = findShared(a.ReadPages(ctx, pages, pagesWith(point.Pages, r.Path)))
+	}
+	if err == nil && r.Force && r.cluster != nil {
+		err = r.rehearse(ctx, a, point, pages, packs)
 	}
 	if err == nil && !r.MendOnly {
 		err = r.writePoint(ctx, a, point, pages, packs)
@@ -172,9 +192,6 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 
 func (r *restore) writePoint(ctx context.Context, a *archive.Archive, point *archive.Point, pages, packs archive.Listing) (err error) {
 	if r.cluster != nil {
-		if r.sharing, err = findShared(a.ReadPages(ctx, pages, pagesWith(point.Pages, r.Path))); err != nil {
-			return err
-		}
 		if err := r.cluster.Start(ctx, point, r.Path == "", r.fail); err != nil {
 			return err
 		}
@@ -246,7 +263,7 @@ func (r *restore) writeAll(ctx context.Context, point *archive.Point, pages iter
 			return err
 		}
 	}
-	return nil
+	return r.writePostponed()
 }
 
 // relative makes the path of an entry that of the destination, if it is wanted.
@@ -305,14 +322,12 @@ func (r *restore) start(ctx context.Context, e *archive.Entry) error {
 		}
 	}
 	start := func() error {
-		return r.workers.Go(e.Size, func() (err error) {
+		return r.workers.Go(e.Size, func() error {
 			defer close(own.done)
 			if !parent.succeeded() { // and is reported
 				return nil
 			}
-			err = r.write(ctx, e, first)
-			own.ok = err == nil
-			return r.outcome(e, err)
+			return r.writeOrPostpone(ctx, own, first)
 		})
 	}
 	if e.Key != nil && e.Type != archive.Directory {
@@ -371,10 +386,12 @@ func (r *restore) write(ctx context.Context, e *archive.Entry, first *task) (err
 	present := found.present
 	switch {
 	case err != nil:
+	case r.rehearsal != nil:
+		err = r.count(ctx, e, found)
 	case r.DryRun:
 		r.plan(e, found)
 	case present && r.cluster != nil:
-		r.sharing.offer(e)
+		r.sharing.offer(e, found.there.Version)
 		err = r.cluster.Complete(ctx, e)
 	case present:
 	case first != nil && first.succeeded() && first.entry.Version == e.Version:
@@ -412,7 +429,7 @@ func (r *restore) mkdir(ctx context.Context, dir *archive.Entry) error {
 		if !r.Force {
 			return dfs.Errorf(dfs.Exists, "a file or a link is in its place; give --force to replace that")
 		}
-		r.plan(dir, finding{taken: true})
+		r.plan(dir, finding{there: there})
 	}
 	if there == nil || there.Type != archive.Directory {
 		r.absent.Store(dir.Path, true)
@@ -431,7 +448,7 @@ func (r *restore) plan(e *archive.Entry, found finding) {
 	case found.present:
 	case found.redundant:
 		r.Planned("rewrite", r.nameOf(e))
-	case found.taken:
+	case found.there != nil:
 		r.Planned("replace", r.nameOf(e))
 	default:
 		r.Planned("restore", r.nameOf(e))

@@ -36,6 +36,8 @@ type File interface {
 	io.ReaderAt
 	io.Closer
 	Extents() ([]Extent, error)
+	// ReadChunk fills p with bytes of a chunk of the Extents, used or not. Errors: also ErrCompacted.
+	ReadChunk(p []byte, chunk archive.Chunk, from int64) error
 }
 
 // RunOptions are for Run.
@@ -191,6 +193,9 @@ func (r *run) loadEntry(e *archive.Entry) {
 		}
 		extents[i] = Extent{part.At, part.Source(), int32(part.From + part.Skip), int32(part.Size)}
 		r.index.addBlob(&part.Blob, r.baseLocked())
+	}
+	for i := 0; i < len(e.Unused) && trusted; i++ {
+		r.index.addBlob(&e.Unused[i], r.baseLocked())
 	}
 	// A rollback gives versions out again, and so does a restore of the NameNodes. An entry without
 	// content does not show which release wrote it.
@@ -349,6 +354,7 @@ func (r *run) addEntries(ctx context.Context, pages *archive.PageWriter) error {
 				continue
 			}
 			e.Content = content
+			e.Unused = r.index.useRest(extents)
 		}
 		if e.Noncurrent() {
 			r.point.Versions++

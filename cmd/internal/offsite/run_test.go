@@ -94,8 +94,8 @@ func TestARunSendsOnlyWhatIsNew(t *testing.T) {
 		r.copy("d1/f1", "b")
 		r.patch("d2/f2")
 		packs := len(r.store.in(archive.Packs))
-		if r.run(); r.read.Load() != 100 || len(r.store.in(archive.Packs)) != packs+1 {
-			t.Errorf("%d bytes were read for a rename, a copy, and 100 new bytes", r.read.Load())
+		if r.run(); r.read.Load() != 150 || len(r.store.in(archive.Packs)) != packs+1 {
+			t.Errorf("%d bytes were read for a rename, a copy, and a new chunk of 150 bytes", r.read.Load())
 		}
 		for _, o := range r.store.objects {
 			if r.archive.Key != nil && !bytes.HasPrefix(o.data, []byte("age-encryption.org/v1\n")) {
@@ -262,8 +262,8 @@ func TestMostlyDeadPacksAgeOut(t *testing.T) {
 	}
 	r.patch("d2/f8")
 	delete(r.nodes, "d1/f7")
-	if r.run(); r.read.Load() != 40_000 {
-		t.Errorf("%d bytes were read of the four files that are left in the pack", r.read.Load())
+	if r.run(); r.read.Load() != 40_150 {
+		t.Errorf("%d bytes were read of the four files that are left in the pack, and a new chunk of 150", r.read.Load())
 	}
 	if r.run(); r.read.Load() != 0 {
 		t.Errorf("%d bytes were read once more", r.read.Load())

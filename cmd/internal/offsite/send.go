@@ -33,7 +33,7 @@ func (r *run) send(ctx context.Context) error {
 	p.uploads.SetLimit(packsAtOnce)
 	workers, reading := NewWorkers(packing)
 	err := workers.Wait(r.eachFile(reading, func(e *archive.Entry) error {
-		if extents, known := r.index.extentsOf(e); e.Type != archive.File || known && r.index.covers(extents) {
+		if extents, known := r.index.extentsOf(e); e.Type != archive.File || known && r.index.covers(extents) && len(r.index.gaps(extents)) == 0 {
 			return nil
 		}
 		return workers.Go(e.Size, func() error {
@@ -90,7 +90,7 @@ func (p *packer) addFile(ctx context.Context, e *archive.Entry, file File, exten
 	if reused {
 		p.Warn(fmt.Sprintf("%.200q has chunk IDs that other data had before a rollback of the cluster; it is sent again, and points of releases before 0.8.0 may have wrong bytes for it", e.Label()))
 	}
-	return nil
+	return p.addUnused(ctx, e, file, extents)
 }
 
 // piece is an extent that was read.

@@ -22,8 +22,9 @@ const maxCuts = 1 << 14
 // Origin says that a range of a file has the bytes of a restored file from Offset on. Without a
 // Donor they have to come from the archive.
 type Origin struct {
-	Donor  *archive.Entry
-	Offset int64
+	Donor   *archive.Entry
+	Version uint64 // that the donor had when it was written or compared
+	Offset  int64
 
 	NewChunk bool // the range is to begin a chunk
 }
@@ -83,6 +84,22 @@ func findShared(pages iter.Seq2[*archive.Page, error]) (*sharing, error) {
 	return s, nil
 }
 
+// shareOf returns the bytes that a file adds to a cluster, as they are and compressed. Files that have a
+// blob in common get equal shares of it.
+func (s *sharing) shareOf(e *archive.Entry) (plain, compressed int64) {
+	shares := !e.HasHoles()
+	for i := range e.Content {
+		part := &e.Content[i]
+		users := int64(1)
+		if shares && part.Size == part.Bytes {
+			users = max(1, int64(s.uses[placeOf(part).hash()]))
+		}
+		plain += part.Size / users
+		compressed += part.Size * min(part.Length, part.Bytes) / part.Bytes / users
+	}
+	return plain, compressed
+}
+
 // partsWays tells whether another file has a range of a file, or the one before it, without the other.
 func (s *sharing) partsWays(e *archive.Entry, i int) bool {
 	if i == 0 || i == len(e.Content) {
@@ -132,7 +149,7 @@ func (r *restore) writeSharing(ctx context.Context, e *archive.Entry, how Replac
 	origins := make([]Origin, len(e.Content))
 	for i, d := range donations {
 		if d.file != nil && d.file.succeeded() {
-			origins[i] = Origin{Donor: d.file.entry, Offset: d.at + e.Content[i].Skip - d.skip}
+			origins[i] = Origin{Donor: d.file.entry, Version: d.file.version, Offset: d.at + e.Content[i].Skip - d.skip}
 		}
 	}
 	for i, cuts := 1, 0; i < len(origins) && cuts < maxCuts; i++ {
@@ -143,13 +160,26 @@ func (r *restore) writeSharing(ctx context.Context, e *archive.Entry, how Replac
 	}
 	read := func(ranges []archive.Range) Content { return r.content(e, ranges) }
 	err := r.cluster.WriteFrom(ctx, e, Source{read, origins}, how)
-	own.ok = err == nil
+	if err == nil && r.sharing.isDonor(own) {
+		there, unknown := r.to.Find(ctx, e) // without it, the others read the archive
+		if own.ok = unknown == nil && there != nil; own.ok {
+			own.version = there.Version
+		}
+	}
 	return err
 }
 
+func (s *sharing) isDonor(own *task) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(own.entry.Content, func(part archive.Range) bool {
+		return slices.ContainsFunc(s.donors[placeOf(&part)], func(d donation) bool { return d.file == own })
+	})
+}
+
 // offer makes a file that an earlier restore has written a donor.
-func (s *sharing) offer(e *archive.Entry) {
-	own := &task{entry: e, done: make(chan struct{}), ok: true}
+func (s *sharing) offer(e *archive.Entry, version uint64) {
+	own := &task{entry: e, done: make(chan struct{}), ok: true, version: version}
 	close(own.done)
 	s.register(own)
 }

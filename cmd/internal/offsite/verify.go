@@ -132,8 +132,8 @@ func (v *verifier) checkPages(ctx context.Context) (err error) {
 		}
 		lasts[page.Name] = page.Entries[len(page.Entries)-1].Path
 		for i := range page.Entries {
-			for _, r := range page.Entries[i].Content {
-				v.noteBlob(&r.Blob)
+			for b := range page.Entries[i].Blobs {
+				v.noteBlob(b)
 			}
 		}
 	})

@@ -26,14 +26,19 @@ type Cluster interface {
 	// Foresee takes the place of Mkdir in a dry run.
 	Foresee(dir *archive.Entry)
 
-	// Losses may come before Start. Errors: CannotMend.
-	Losses(ctx context.Context) (Losses, error)
+	// Rehearse returns the destination as it is before Start, for a dry run.
+	Rehearse() Rehearsal
+
+	// Losses may come before Start. The first page has the cursor "". Errors: CannotMend.
+	Losses(ctx context.Context, cursor string) (Losses, error)
+	// DamagedSnapshots returns the paths of the snapshots that have a lost chunk.
+	DamagedSnapshots(ctx context.Context) ([]string, error)
 	// ID returns that of the cluster, after Losses.
 	ID() string
 	// MendChunk stores a lost chunk again under its ID.
 	MendChunk(ctx context.Context, id dfs.ChunkID, stored []byte) error
 	// Rewrite puts bytes that a file has already into new chunks, unless it has another version by
-	// now. The file keeps its identity, its time and its attributes.
+	// now. The file keeps its identity, its time and its attributes. Errors: dfs.Conflict after a write.
 	Rewrite(ctx context.Context, path string, version uint64, content Content) error
 }
 

@@ -26,6 +26,9 @@ type Session struct {
 	MendChunk func(ctx context.Context, chunk protocol.ChunkInfo, stored []byte) error
 	// RemoveMember takes a NameNode out of the Raft group, and waits up to Timeout for the other voters.
 	RemoveMember func(ctx context.Context, request protocol.MemberRequest) error
+	// ReadChunk fills p with the bytes from an offset on of the chunk of one extent of a *client.File.
+	// The file need not use them.
+	ReadChunk func(file any, p []byte, extent int, from int64) error
 	// Mount has the calls that only a mount needs. Their types are those of package client.
 	Mount any
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/cmd/internal/offsite/target"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
@@ -204,6 +206,32 @@ func TestMendingMakesAllWholeThatSharesAChunkAndChangesNothingElse(t *testing.T)
 	})
 }
 
+// dropUnused replaces all points by the newest one as 0.10.0 wrote it: with only the used parts of chunks.
+func (s *sites) dropUnused(vault string) {
+	ctx, a := s.Context(), archive.Archive{Store: target.Local{Dir: vault}}
+	points, err := a.List(ctx, archive.Points)
+	s.must(err)
+	pages, err := a.List(ctx, archive.Pages)
+	s.must(err)
+	point, err := a.ReadPoint(ctx, points.Sorted()[len(points)-1])
+	s.must(err)
+	writer := a.NewPageWriter(ctx, nil)
+	for page, err := range a.ReadPages(ctx, pages, point.Pages) {
+		s.must(err)
+		for _, e := range page.Entries {
+			e.Unused = nil
+			s.must(writer.Add(&e))
+		}
+	}
+	point.Pages, err = writer.Close(nil)
+	s.must(err)
+	point.Previous = point.ID
+	s.must(a.PutPoint(ctx, point))
+	for _, o := range points {
+		s.must(a.Store.Delete(ctx, o))
+	}
+}
+
 func TestAFileIsMendedThoughTheArchiveLacksItsChunk(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		s := nearSiteOf(t, 3, inproc.OnNameNodes(func(config *namenode.Config) { config.CompactIdle = 30 * time.Second }))
@@ -226,6 +254,7 @@ func TestAFileIsMendedThoughTheArchiveLacksItsChunk(t *testing.T) {
 		s.dfs(0, "", "attr", "set", "/d/database", "content-type", "application/x-table")
 		s.dfs(0, "", "snapshot", "create", "/d", "monday")
 		s.dfs(0, "restore point", "offsite", "run", "/d", vault)
+		s.dropUnused(vault)
 		whole := s.chunksOf("/d/database")[0]
 		files["/d/database"] = s.overwrite("/d/database", files["/d/database"], 5000, "after the run")
 		files["/d/link"] = files["/d/database"]
@@ -281,10 +310,17 @@ func TestAPlainRestoreMendsAndGoesOn(t *testing.T) {
 		}
 		s.expectAll(files)
 
-		// A key that is no admin stores no chunk under its ID, but gets its file back.
+		// A key that is no admin cannot tell which bytes are lost, and replaces none.
 		s.destroy(s.chunksOf("/d/known")[0])
+		before := s.names("/d")
 		t.Setenv("DFS_KEY", inproc.NewKey(t, s.near, "writer", "write:/d"))
-		s.dfs(0, "1 files mended", "offsite", "restore", vault, "dfs:/d/known", "--path", "known")
+		s.dfs(1, "an admin can repair the file with --mend-only", "offsite", "restore", vault, "dfs:/d/known", "--path", "known")
+		if after := s.names("/d"); after != before {
+			t.Errorf("there was\n%sand now there is\n%s", before, after)
+		}
+		t.Setenv("DFS_KEY", s.secret)
+		s.scrub(2)
+		s.dfs(0, "1 files mended", "offsite", "restore", vault, "dfs:/d/known", "--path", "known", "--mend-only")
 		inproc.Expect(t, s.near, "/d/known", files["/d/known"])
 		s.must(s.near.Remove(t.Context(), "/d/a-without-its-pack"))
 	})
@@ -442,13 +478,17 @@ func TestTheTrashMakesNoForcedRestoreFailUnderAQuota(t *testing.T) {
 				}
 				s.must(s.near.SetQuota(t.Context(), "/d", c.quota))
 				s.dfs(0, "restore point", "offsite", "run", "/d", vault)
-				s.dfs(0, "has a quota", "offsite", "restore", vault, "dfs:/d", "--force", "--dry-run")
 				for night := range 3 {
 					for i := range 4 {
 						s.store(fmt.Sprint("/d/f", i), inproc.Content(size, uint64(10+night)))
 					}
 					s.dfs(0, "", "rm", "--permanent", "/d/f4")
-					s.dfs(0, "5 files restored", "offsite", "restore", vault, "dfs:/d", "--force")
+					before := s.trashed()
+					foreseen := s.restored(0, vault, "dfs:/d", "--force", "--dry-run")
+					result := s.restored(0, vault, "dfs:/d", "--force")
+					if result.Files != 5 || !slices.Equal(foreseen.SkippedTrash, result.SkippedTrash) || len(result.SkippedTrash) != 4-c.kept+len(before) {
+						t.Errorf("night %d: the dry run has said %+v, and the run %+v", night, foreseen, result)
+					}
 					s.expectAll(files)
 					if paths := s.trashed(); len(paths) != c.kept || strings.Contains(s.names("/d"), "dfs-restore") {
 						t.Fatalf("night %d: the trash has %q, and the directory\n%s", night, paths, s.names("/d"))

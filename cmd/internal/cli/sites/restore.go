@@ -22,16 +22,18 @@ import (
 func restoreCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "restore TARGET DST",
-		Short: "Restore a point into a cluster or a local directory, or mend damaged files",
+		Short: "Restore a point into a cluster or a local directory, or repair damaged files",
 		Long: `Make DST, which is dfs:/path or local, the restore point, or the file or directory that
 --path names in it. Every byte is checked, and each file appears whole. Nothing is deleted,
-and nothing is replaced without --force. In a cluster, what --force replaces goes to the trash,
-as far as quotas and free space allow. After an interruption, run it again.
+and nothing is replaced without --force. After an interruption, run it again.
 
-In a cluster it first mends the files at DST that have lost chunks, from any point that has their
-bytes. With the grant admin, that also makes their snapshots, versions and hard links whole. It
-ends by naming the files that are still damaged. --mend-only does nothing else, so it brings back
-no file that was deleted or renamed since, and gives exit code 1 if any file stays damaged.
+In a cluster, what --force replaces goes to the trash. Files for which the quotas or the free
+space leave no room there are replaced without the trash; the run and --dry-run name them first.
+
+In a cluster it first repairs the files at DST that have lost chunks, from any point that has their
+bytes, with their snapshots, versions and hard links. That needs the grant admin. It ends by naming
+what is still damaged. --mend-only does nothing else, so it brings back no file that was deleted
+or renamed since, and gives exit code 1 if any file stays damaged.
 
 A cluster gets all attributes, replication, quotas and snapshot schedules. With the grant admin
 it also gets bucket settings, versions and object locks, and at dfs:/ the keys of the point.
@@ -45,8 +47,8 @@ A local directory gets mode and time, and the owner if you are root.`,
 	command.Flags().StringVar(&options.Point, "point", "", "the point whose `ID` begins like this (default: the newest)")
 	command.Flags().StringVar(&options.Path, "path", "", "restore only this `PATH`, relative to the archived directory")
 	command.Flags().BoolVar(&options.Force, "force", false, "replace files and settings that are in the way")
-	command.Flags().BoolVar(&options.MendOnly, "mend-only", false, "only mend the files that have lost chunks; needs the grant admin")
-	command.Flags().BoolVarP(&options.DryRun, "dry-run", "n", false, "only print which files would be mended, restored or replaced")
+	command.Flags().BoolVar(&options.MendOnly, "mend-only", false, "only repair the files that have lost chunks; needs the grant admin")
+	command.Flags().BoolVarP(&options.DryRun, "dry-run", "n", false, "only print which files would be repaired, restored or replaced")
 	cluster := new(site.Destination)
 	command.Flags().BoolVar(&cluster.FilesOnly, "files-only", false, "leave out keys, bucket settings, versions, locks and schedules, as for a trial")
 	command.Flags().BoolVar(&cluster.AllowWeaker, "allow-weaker", false, "restore storage policies even if their redundancy is lower than that of DST")
@@ -76,6 +78,13 @@ A local directory gets mode and time, and the owner if you are root.`,
 			} else {
 				_ = r.Say("would %s %s", action, display.Quoted(path)) // the run fails by itself when its output does
 			}
+		}
+		options.Skipping = func(file offsite.SkippedTrash) {
+			will := "will"
+			if options.DryRun {
+				will = "would"
+			}
+			warner(r)(fmt.Sprintf("%q %s be replaced without the trash: %s", file.Path, will, file.Reason))
 		}
 		result, err := offsite.Restore(ctx, a, to, options)
 		if stop(); err != nil {
@@ -109,6 +118,12 @@ func showRestored(r *verb.Run, options *offsite.RestoreOptions, result shownRest
 	}
 	for _, file := range result.Damaged {
 		r.Complain(dfs.Errorf(dfs.Corrupt, "%.300q %s damaged: %s", file.Path, stay, file.Reason))
+	}
+	for _, snapshot := range result.DamagedSnapshots {
+		r.Complain(dfs.Errorf(dfs.Corrupt, "the snapshot %q is still damaged", snapshot))
+	}
+	if len(result.Damaged) > 0 {
+		warner(r)("delete nothing while a server or a disk is away: its chunks count as lost until it is back; see 'dfs status'")
 	}
 	summary := fmt.Sprintf("%d files %smended, %d still damaged", len(result.Mended), be, len(result.Damaged))
 	restored := fmt.Sprintf("point %s: %d files %srestored (%s), %d already there, %d failed%s", result.Point, result.Files, be, health.Size(result.Bytes), result.Present, result.Failed, andVersions(result.Versions))

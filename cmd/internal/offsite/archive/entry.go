@@ -36,6 +36,7 @@ type Entry struct {
 	Key         *string        `json:"key,omitempty"`      // of an S3 object whose name is an alias: its key from its directory on
 	Quota       dfs.Quota      `json:"quota,omitzero"`
 	Content     []Range        `json:"content,omitempty"` // in order; gaps are holes
+	Unused      []Blob         `json:"unused,omitempty"`  // the rest of the chunks that Content has only in part
 
 	Object   *dfs.ArchivedVersion `json:"object,omitempty"` // of a file with a version ID or a lock; see Noncurrent
 	Bucket   *dfs.ArchivedBucket  `json:"bucket,omitempty"`
@@ -94,6 +95,31 @@ func (b *Blob) valid() bool {
 	return b.Chunk != 0 && within(b.From, b.Bytes, dfs.MaxChunkSize) && b.PackSize <= maxObject && within(b.Offset, b.Length, b.PackSize)
 }
 
+// DataSize is Size without the holes.
+func (e *Entry) DataSize() (size int64) {
+	for i := range e.Content {
+		size += e.Content[i].Size
+	}
+	return size
+}
+
+// HasHoles tells whether Content has gaps.
+func (e *Entry) HasHoles() bool { return e.DataSize() < e.Size }
+
+// Blobs yields all that the entry refers to, also the unused ones.
+func (e *Entry) Blobs(yield func(*Blob) bool) {
+	for i := range e.Content {
+		if !yield(&e.Content[i].Blob) {
+			return
+		}
+	}
+	for i := range e.Unused {
+		if !yield(&e.Unused[i]) {
+			return
+		}
+	}
+}
+
 // Parent returns the Path of the directory that holds the entry; "" also for the top one.
 func (e *Entry) Parent() string {
 	return e.Path[:strings.LastIndexByte(strings.TrimSuffix(e.Path, "/"), '/')+1]
@@ -137,6 +163,11 @@ func (e *Entry) check() error {
 			return fmt.Errorf("range %d is not possible", i)
 		}
 		end = r.At + r.Size
+	}
+	for i := range e.Unused {
+		if !e.Unused[i].valid() {
+			return fmt.Errorf("unused blob %d is not possible", i)
+		}
 	}
 	return nil
 }

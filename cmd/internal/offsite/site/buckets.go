@@ -90,9 +90,11 @@ func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry
 	return err
 }
 
-// Foresee is part of offsite.Cluster. It notes only what Find needs to know.
+// Foresee is part of offsite.Cluster. It notes only what Find and a rehearsal need to know.
 func (d *Destination) Foresee(e *archive.Entry) {
 	dir, name := d.homeOf(e), path.Join(d.Path, e.Path)
+	own, _ := e.Attributes.StoragePolicy() // what is no policy has no effect
+	dir.policy = own.Over(dir.policy)
 	if !e.Implicit || e.Bucket != nil {
 		dir.anchor = name
 	}

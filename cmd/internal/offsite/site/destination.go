@@ -31,7 +31,7 @@ type Destination struct {
 	Path        string
 	Replication *int // of all files; nil for their own
 	FilesOnly   bool // no keys, bucket settings, versions, locks or schedules
-	Force       bool // replace settings, and make room in the trash
+	Force       bool // replace settings
 	DryRun      bool // Start and Begin change nothing
 	AllowWeaker bool // lower the redundancy that is set at Path
 	Warn        func(message string)
@@ -49,7 +49,6 @@ type Destination struct {
 	lost    sync.Map // the bucket and key of each current version that could not be written
 
 	writers *semaphore.Weighted // see put
-	trashed sync.Map            // the paths whose files this restore has moved to the trash
 }
 
 func (d *Destination) findLimits(ctx context.Context) error {
@@ -110,9 +109,6 @@ func (d *Destination) at(ctx context.Context, e *archive.Entry) (context.Context
 
 // Begin is part of offsite.Destination.
 func (d *Destination) Begin(ctx context.Context, top *archive.Entry) (empty bool, err error) {
-	if d.DryRun && d.Force {
-		d.warnOfQuota(ctx, top)
-	}
 	if top.Type != archive.Directory {
 		if d.top, err = d.Client.RealPath(ctx, path.Dir(d.Path)); err != nil {
 			return false, err
@@ -200,14 +196,21 @@ func (d *Destination) Find(ctx context.Context, e *archive.Entry) (*offsite.Exis
 	} else if err != nil {
 		return nil, err
 	}
-	open := func() (offsite.ReaderAtCloser, error) { return d.Client.Open(ctx, name) }
+	open := func() (*client.File, error) { return d.Client.Open(ctx, name) }
 	return existing(there, open), nil
 }
 
-func existing(e client.Entry, open func() (offsite.ReaderAtCloser, error)) *offsite.Existing {
+func existing(e client.Entry, open func() (*client.File, error)) *offsite.Existing {
 	return &offsite.Existing{
-		Type: e.Type, Size: e.Size, MTime: e.MTime, Target: e.Target(), Open: open,
-		Path: e.Path, Inode: e.Inode, Version: e.Version, Attributes: packed(e.Attributes),
+		Type: e.Type, Size: e.Size, MTime: e.MTime, Target: e.Target(),
+		Path: e.Path, Inode: e.Inode, Version: e.Version, Attributes: packed(e.Attributes), Holes: e.Holes, Replication: e.Replication,
+		Open: func() (offsite.OpenFile, error) {
+			file, err := open()
+			if err != nil {
+				return nil, err
+			}
+			return openFile{file, sync.OnceValue(file.Data)}, nil
+		},
 	}
 }
 
@@ -317,7 +320,7 @@ func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.En
 	options := client.UploadOptions{Size: e.Size, ChunkSize: e.ChunkSize, Replication: replication, Overwrite: replace, Attributes: attributes, Implicit: e.Path != ""}
 	byKey := e.Key != nil && !d.Versioned(e)
 	content := source.Read(e.Content)
-	if !hasHoles(e) {
+	if !e.HasHoles() {
 		shared := d.compose(ctx, e, source)
 		switch {
 		case shared.parts == nil:

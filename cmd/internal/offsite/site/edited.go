@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"path"
+	"sort"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -15,12 +17,19 @@ import (
 // errDense says that no content was read, and that the file has to be uploaded with zeros.
 var errDense = errors.New("holes cannot be kept")
 
-func hasHoles(e *archive.Entry) bool {
-	data := int64(0)
-	for i := range e.Content {
-		data += e.Content[i].Size
+// openFile is an offsite.OpenFile.
+type openFile struct {
+	*client.File
+	data func() []client.Range
+}
+
+func (f openFile) SkipHole(offset int64) int64 {
+	data := f.data()
+	i := sort.Search(len(data), func(i int) bool { return data[i].Offset+data[i].Length > offset })
+	if i == len(data) {
+		return math.MaxInt64
 	}
-	return data < e.Size
+	return max(offset, data[i].Offset)
 }
 
 // place has create make a file under another name, and then has move give it its own.

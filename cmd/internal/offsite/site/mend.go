@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -20,30 +21,32 @@ const piecesPerCommit = 2048
 func (d *Destination) ID() string { return d.Client.ClusterID() }
 
 // Losses is part of offsite.Cluster.
-func (d *Destination) Losses(ctx context.Context) (losses offsite.Losses, err error) {
-	for cursor := ""; ; {
-		var page protocol.LostReply
-		err := call(ctx, d.Client, protocol.ListLost, leader.Call{Query: url.Values{protocol.QueryCursor: {cursor}}, Out: &page})
-		switch code := dfs.CodeOf(err); {
-		case code == dfs.Forbidden:
-			return losses, offsite.CannotMend{Err: dfs.Errorf(code, "only an admin can mend lost chunks: %w", err)}
-		case code == dfs.NotFound:
-			return losses, offsite.CannotMend{Err: dfs.Errorf(dfs.Conflict, "a NameNode runs version 0.9.0 or older, which cannot mend lost chunks; upgrade the NameNodes")}
-		case err != nil:
-			return losses, err
-		}
-		if err := checkLost(page.Chunks); err != nil {
-			return losses, err
-		}
-		losses.Chunks = append(losses.Chunks, page.Chunks...)
-		if cursor = page.Cursor; cursor == "" {
-			break
-		}
+func (d *Destination) Losses(ctx context.Context, cursor string) (losses offsite.Losses, err error) {
+	err = call(ctx, d.Client, protocol.ListLost, leader.Call{Query: url.Values{protocol.QueryCursor: {cursor}}, Out: &losses.LostReply})
+	switch code := dfs.CodeOf(err); {
+	case code == dfs.Forbidden:
+		return losses, offsite.CannotMend{Err: dfs.Errorf(code, "only an admin can repair lost chunks: %w", err)}
+	case code == dfs.NotFound:
+		return losses, offsite.CannotMend{Err: dfs.Errorf(dfs.Conflict, "a NameNode runs version 0.9.0 or older, which cannot repair lost chunks; upgrade the NameNodes")}
+	case err != nil:
+		return losses, err
+	case len(losses.Chunks) == 0:
+		return offsite.Losses{}, nil
 	}
-	if len(losses.Chunks) > 0 {
-		losses.Top, err = d.Client.RealPath(ctx, d.Path)
+	if err := checkLost(losses.Chunks); err != nil {
+		return losses, err
 	}
+	losses.Top, err = d.Client.RealPath(ctx, d.Path)
 	return losses, err
+}
+
+// DamagedSnapshots is part of offsite.Cluster.
+func (d *Destination) DamagedSnapshots(ctx context.Context) ([]string, error) {
+	report, err := admin.New(d.Client).Fsck(ctx)
+	if report.MoreDamaged {
+		d.Warn("more snapshots or versions are damaged than can be listed; run this again when the named ones are deleted")
+	}
+	return report.DamagedSnapshots, err
 }
 
 // checkLost bounds the sizes that memory is taken for.
@@ -71,7 +74,7 @@ func (d *Destination) MendChunk(ctx context.Context, id dfs.ChunkID, stored []by
 // Rewrite is part of offsite.Cluster.
 func (d *Destination) Rewrite(ctx context.Context, name string, version uint64, content offsite.Content) error {
 	ctx = client.WithoutLinks(ctx)
-	changed := dfs.Errorf(dfs.Conflict, "it was written to while it was being mended; stop its writer, and run this again")
+	changed := dfs.Errorf(dfs.Conflict, "%s was written to meanwhile", name)
 	entry, err := d.Client.Lstat(ctx, name)
 	if err != nil {
 		return err

@@ -25,7 +25,7 @@ func (d *Destination) compose(ctx context.Context, e *archive.Entry, source offs
 	for i, origin := range source.Origins {
 		donor, known := c.donors[origin.Donor]
 		if !known && origin.Donor != nil {
-			donor = d.openDonor(ctx, origin.Donor)
+			donor = d.openDonor(ctx, origin.Donor, origin.Version)
 			c.donors[origin.Donor] = donor
 		}
 		if donor == nil {
@@ -43,17 +43,17 @@ func (d *Destination) compose(ctx context.Context, e *archive.Entry, source offs
 
 // openDonor returns nil for a file that has changed since it was restored, or cannot be read. The
 // bytes then come from the archive.
-func (d *Destination) openDonor(ctx context.Context, e *archive.Entry) *client.File {
+func (d *Destination) openDonor(ctx context.Context, e *archive.Entry, version uint64) *client.File {
 	there, err := d.Find(ctx, e)
-	if err != nil || there == nil || hasHoles(e) {
+	if err != nil || there == nil || e.HasHoles() {
 		return nil
 	}
 	opened, err := there.Open()
 	if err != nil {
 		return nil
 	}
-	file := opened.(*client.File)
-	if now := file.Entry(); now.Size != e.Size || !now.MTime.Equal(e.Attributes.MTime(e.MTime)) { // a write removes that time
+	file := opened.(openFile).File
+	if now := file.Entry(); now.Version != version || now.Size != e.Size || !now.MTime.Equal(e.Attributes.MTime(e.MTime)) {
 		_ = file.Close() // only read from
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/session"
 )
 
 // snapshot is an offsite.Snapshot. Its maps are by Entry.Path, and do not change once it is listed.
@@ -121,7 +122,7 @@ func (s *snapshot) Open(ctx context.Context, e *archive.Entry) (offsite.File, er
 		return nil, err
 	}
 	if f.Layout().Version == e.Version {
-		return file{f, func(err error) error { return s.unreadable(ctx, err) }}, nil
+		return &file{File: f, session: s.client.Session().(*session.Session), blame: func(err error) error { return s.unreadable(ctx, err) }}, nil
 	}
 	_ = f.Close()       // only read from
 	if e.Noncurrent() { // a null version
@@ -156,10 +157,12 @@ func (s *snapshot) unreadable(ctx context.Context, failure error) error {
 
 type file struct {
 	*client.File
-	blame func(error) error
+	session *session.Session
+	blame   func(error) error
+	partial map[archive.Chunk]int // an extent of each chunk that is used in part; Extents sets it
 }
 
-func (f file) ReadAt(p []byte, offset int64) (int, error) {
+func (f *file) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.File.ReadAt(p, offset)
 	if err != nil && err != io.EOF {
 		err = f.blame(err)
@@ -167,9 +170,18 @@ func (f file) ReadAt(p []byte, offset int64) (int, error) {
 	return n, err
 }
 
-func (f file) Extents() (extents []offsite.Extent, _ error) {
+func (f *file) ReadChunk(p []byte, chunk archive.Chunk, from int64) error {
+	extent, has := f.partial[chunk]
+	if !has {
+		return offsite.ErrCompacted
+	}
+	return f.session.ReadChunk(f.File, p, extent, from)
+}
+
+func (f *file) Extents() (extents []offsite.Extent, _ error) {
 	layout, data := f.Layout(), int64(0)
-	for _, chunk := range layout.Chunks {
+	f.partial = make(map[archive.Chunk]int)
+	for i, chunk := range layout.Chunks {
 		id, err := dfs.ParseChunkID(chunk.ID)
 		if err != nil {
 			return nil, err
@@ -182,6 +194,9 @@ func (f file) Extents() (extents []offsite.Extent, _ error) {
 		e := chunk.Extent
 		if !layout.Mapped {
 			e = client.Extent{Offset: data, Length: chunk.Size}
+		}
+		if e.Length < chunk.Size {
+			f.partial[source] = i
 		}
 		extents, data = append(extents, offsite.Extent{At: e.Offset, Chunk: source, From: int32(e.Skip), Size: int32(e.Length)}), data+e.Length
 	}

@@ -124,7 +124,7 @@ func (d *Destination) findObject(ctx context.Context, e *archive.Entry) (*offsit
 	if there.IsDir() && !d.Versioned(e) && e.Size > 0 {
 		return nil, nil // the directory that holds the object
 	}
-	return existing(there.Entry, func() (offsite.ReaderAtCloser, error) {
+	return existing(there.Entry, func() (*client.File, error) {
 		file, _, err := bucket.Open(ctx, there.Key, there.VersionID)
 		if err == nil && file == nil {
 			err = dfs.Errorf(dfs.IsDirectory, "it has become a directory")
