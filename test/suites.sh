@@ -99,7 +99,7 @@ run_address() { scripts/address-drill.sh; }
 suite mutants all root
 run_mutants() { process_test ./test/faults -timeout=4h -parallel=3 -run='^TestMutants$' -mutants=sample; }
 
-suite drills rotation any nginx systemd zstd conda:minio-client conda:minio-server
+suite drills rotation any fuse3 nginx sqlite3 systemd zstd conda:minio-client conda:minio-server
 run_drills() {
   local names
   read -ra names <<<"${ONLY:-}"
