@@ -15,6 +15,8 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
+	{"fsm", "State.NoteSnapshots", "fsck names the snapshots that have a missing chunk"},
+	{"fsm/tree", "Tree.NoteSnapshots", "the same"},
 	{"mount", "Config.Busy", "the command tells systemd, so that the stop of dfs-mount@ cuts no copy"},
 	{"fsm/lease", "Table.Counts Table.ExemptsDelegations", "from level 12 on, delegations take no lease from a mount"},
 	{"namenode/duties", "Disks.IsAway Disks.NoteStart", "readers wait for a disk that is away"},

@@ -67,8 +67,12 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 	// A version is never written twice. One that was superseded during its run is listed twice.
 	writesAnyway := r.Force && !e.Noncurrent() && !r.versioned(e)
 	there, err := r.find(ctx, e)
+	differing := ToTrash
+	if r.skipsTrash[e.Path] {
+		differing = ForGood
+	}
 	if writesAnyway && concernsOneEntry(err) { // a key may write what it may not read, and the write has its own say
-		return finding{how: ToTrash}, nil
+		return finding{how: differing}, nil
 	}
 	if err != nil || there == nil {
 		return found, err
@@ -79,8 +83,8 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 	}
 	if writesAnyway {
 		found.redundant = r.cluster != nil && r.isRedundant(there, e)
-		if !found.redundant && there.Type != archive.Directory && !r.skipsTrash[e.Path] {
-			found.how = ToTrash
+		if !found.redundant && there.Type != archive.Directory {
+			found.how = differing
 		}
 		return found, nil
 	}

@@ -52,10 +52,12 @@ type mender struct {
 	archive *archive.Archive
 	points  []archive.Object // the oldest first
 	pages   archive.Listing
+	packs   archive.Listing
 	dir     string // that the points are of
 
 	working   iolock.Mutex // guards what follows
 	top       string
+	read      rangeReader           // with the caches of one page
 	tried     map[dfs.ChunkID]error // why a chunk stays lost; nil if a dry run would have stored it
 	back      map[dfs.ChunkID]int   // in a dry run, how many shards of each stripe it would have stored
 	rewritten map[rewrite]bool
@@ -71,9 +73,9 @@ type rewrite struct {
 	chunk   dfs.ChunkID
 }
 
-func newMender(r *restore, a *archive.Archive, points []archive.Object, pages archive.Listing, dir string) *mender {
+func newMender(r *restore, a *archive.Archive, points []archive.Object, pages, packs archive.Listing, dir string) *mender {
 	return &mender{
-		restore: r, archive: a, points: points, pages: pages, dir: dir,
+		restore: r, archive: a, points: points, pages: pages, packs: packs, dir: dir,
 		tried: make(map[dfs.ChunkID]error), back: make(map[dfs.ChunkID]int),
 		rewritten: make(map[rewrite]bool), refusals: make(map[string]error),
 	}
@@ -85,7 +87,7 @@ func (m *mender) round(ctx context.Context) error {
 	m.working.Lock()
 	defer m.working.Unlock()
 	tried, err := m.pass(ctx)
-	if err == nil && tried && len(m.tried) > 0 { // parity and rewrites may have made up for chunks that stay lost
+	if err == nil && tried && len(m.damaged) > 0 { // parity and rewrites may have made up for chunks that stay lost
 		_, err = m.pass(ctx)
 	}
 	slices.Sort(m.mended)
@@ -149,6 +151,8 @@ func (m *mender) within(name string) bool {
 
 // repair takes the new chunks of the page at a cursor.
 func (m *mender) repair(ctx context.Context, cursor string, chunks []*lostChunk) error {
+	reader := m.archive.NewReader(ctx, m.packs)
+	m.read = func(part archive.Range) ([]byte, error) { return m.readRange(reader, part) }
 	if err := m.search(ctx, chunks); err != nil {
 		return err
 	}
@@ -261,7 +265,7 @@ func (m *mender) storeAll(ctx context.Context, chunks []*lostChunk) error {
 }
 
 func (m *mender) store(ctx context.Context, c *lostChunk) error {
-	stored, err := c.rebuild(m.readRange)
+	stored, err := c.rebuild(m.read)
 	if stored == nil {
 		return err
 	}
@@ -351,7 +355,7 @@ func (m *mender) rewriteFiles(ctx context.Context, chunks []*lostChunk) error {
 func (m *mender) rewrite(ctx context.Context, uses []use) error {
 	slices.SortFunc(uses, func(a, b use) int { return cmp.Compare(a.Extent.Offset, b.Extent.Offset) })
 	content := archive.Ahead(1, uses, func(u use) (Piece, error) {
-		data, err := u.chunk.gather(m.readRange, u.Extent.Skip, u.Extent.Skip+u.Extent.Length, false)
+		data, err := u.chunk.gather(m.read, u.Extent.Skip, u.Extent.Skip+u.Extent.Length, false)
 		if data == nil && err == nil {
 			err = dfs.Errorf(dfs.Corrupt, "%w", u.chunk.why)
 		}

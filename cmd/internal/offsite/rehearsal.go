@@ -16,7 +16,7 @@ import (
 type Write struct {
 	Entry             *archive.Entry
 	Plain, Compressed int64     // bytes that it adds to the cluster, without replicas
-	Replaces          *Existing // nil if its place is free
+	Replaces          *Existing // nil if its place is free, or cannot be read
 	Differs           bool      // what it replaces should go to the trash
 }
 

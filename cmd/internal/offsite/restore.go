@@ -162,9 +162,8 @@ func Restore(ctx context.Context, a *archive.Archive, to Destination, options Re
 	}
 	r := newRestore(to, options)
 	r.Restored.Point = point.ID
-	r.reader = a.NewReader(ctx, packs)
 	if r.cluster != nil {
-		r.mender = newMender(r, a, objects, pages, point.Dir)
+		r.mender = newMender(r, a, objects, pages, packs, point.Dir)
 		err = r.mender.round(ctx)
 		r.sameCluster = point.Cluster == r.cluster.ID()
 	}
@@ -199,7 +198,6 @@ func (r *restore) writePoint(ctx context.Context, a *archive.Archive, point *arc
 	r.failOmissions(point)
 	var writing context.Context
 	r.workers, writing = NewWorkers(ctx)
-	defer func(outer *archive.Reader) { r.reader = outer }(r.reader)
 	r.reader = a.NewReader(writing, packs) // when a worker fails, the others do not wait for the target
 	err = r.writeAll(writing, point, a.ReadPages(writing, pages, pagesWith(point.Pages, r.Path)))
 	if err == nil {
@@ -457,14 +455,14 @@ func (r *restore) plan(e *archive.Entry, found finding) {
 
 func (r *restore) content(e *archive.Entry, ranges []archive.Range) Content {
 	return archive.Ahead(depthFor(e), ranges, func(part archive.Range) (Piece, error) {
-		data, err := r.readRange(part)
+		data, err := r.readRange(r.reader, part)
 		return Piece{part.At, data}, err
 	})
 }
 
 // readRange also notes the packs that are damaged.
-func (r *restore) readRange(part archive.Range) ([]byte, error) {
-	data, err := r.reader.Read(part)
+func (r *restore) readRange(reader *archive.Reader, part archive.Range) ([]byte, error) {
+	data, err := reader.Read(part)
 	if archive.IsDamage(err) {
 		r.mu.Lock()
 		r.damaged[part.Pack] = true

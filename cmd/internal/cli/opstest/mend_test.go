@@ -498,3 +498,21 @@ func TestTheTrashMakesNoForcedRestoreFailUnderAQuota(t *testing.T) {
 		})
 	}
 }
+
+func TestAFileThatAKeyMayNotMoveToTheTrashIsNamedFirst(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		s := nearSite(t)
+		vault := t.TempDir()
+		s.dfs(0, "", "bucket", "create", "web")
+		archived := s.store("/s3/web/page", []byte("yesterday"))
+		s.dfs(0, "restore point", "offsite", "run", "/s3/web", vault)
+		s.store("/s3/web/page", []byte("today"))
+		policy := `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::web/*"}]}`
+		s.must(admin.New(s.near).SetBucketAccess(t.Context(), "/s3/web", "policy", policy))
+		t.Setenv("DFS_KEY", inproc.NewKey(t, s.near, "writer", "write:/s3/web"))
+		restore := []string{"offsite", "restore", vault, "dfs:/s3/web/page", "--path", "page", "--force"}
+		s.dfs(0, `"/s3/web/page" would be replaced without the trash: this key may not`, append(restore, "--dry-run")...)
+		s.dfs(0, `"/s3/web/page" will be replaced without the trash`, restore...)
+		inproc.Expect(t, s.near, "/s3/web/page", archived)
+	})
+}

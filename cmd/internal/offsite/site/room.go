@@ -91,7 +91,7 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 		return err
 	}
 	var refusal error
-	if old != nil && w.Differs { // a key or a bucket policy may allow only the plain write
+	if w.Differs && (old != nil || w.Replaces == nil) { // a key or a bucket policy may allow only the plain write
 		if refusal = r.preflight.Stage(name); refusal != nil && !refused(refusal) {
 			return refusal
 		}
@@ -100,15 +100,16 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 	defer r.mu.Unlock()
 	r.growth[path.Dir(name)] = r.growth[path.Dir(name)].Plus(usage)
 	r.stored += stored
+	if refusal != nil {
+		r.skip(replaced{name: name, entryPath: e.Path}, "this key may not move it there: "+refusal.Error())
+	}
 	if old == nil {
 		return nil
 	}
 	r.growth[path.Dir(name)] = r.growth[path.Dir(name)].Plus(old.usage.Negated())
 	r.stored -= old.stored
 	r.largest = max(r.largest, min(stored, old.stored))
-	if refusal != nil {
-		r.skip(*old, "this key may not move it there: "+refusal.Error())
-	} else if w.Differs {
+	if w.Differs && refusal == nil {
 		r.replaced = append(r.replaced, *old)
 	}
 	return nil
