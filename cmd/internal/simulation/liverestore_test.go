@@ -116,9 +116,17 @@ func restoreIntoLiveDirectory(t *testing.T, seed uint64) {
 	s := &liveSite{b, rand.New(rand.NewPCG(seed, 0)), b.Client(), make(map[string][]byte), make(map[string][]byte)}
 	size := s.work()
 	for _, dir := range []string{"/team", "/team/sub"} {
-		if usage, err := s.c.Usage(t.Context(), dir); quotas {
-			s.must(err)
-			s.must(s.c.SetQuota(t.Context(), dir, client.Quota{Bytes: usage.Bytes + 1000 + s.Int64N(size*2/3), Files: usage.Files + 2 + s.Int64N(12)}))
+		usage, err := s.c.Usage(t.Context(), dir)
+		s.must(err)
+		needed := int64(0)
+		for name, data := range s.archived {
+			if strings.HasPrefix(name, dir+"/") && seed%8 != 0 { // else the point may not fit at all
+				needed += int64(len(data))
+			}
+		}
+		if quotas {
+			bytes := max(usage.Bytes, needed) + 1000 + s.Int64N(size/2) // and the file in the trash
+			s.must(s.c.SetQuota(t.Context(), dir, client.Quota{Bytes: bytes, Files: 13 + s.Int64N(12)}))
 		}
 	}
 	server := b.Servers()[0]
