@@ -238,7 +238,8 @@ func runbook(t *testing.T, words string) []string {
 }
 
 func TestALostSiteComesBack(t *testing.T) {
-	newKey, run, restore := runbook(t, "admin key new offsite"), runbook(t, "offsite run / s3:"), runbook(t, "offsite restore s3://vault/dfs dfs:/ ")
+	newKey, run, restore := runbook(t, "admin key new offsite"), runbook(t, "offsite run / s3:"), runbook(t, "offsite restore s3://vault/dfs dfs:/ --env-file")
+	run[slices.Index(run, "--env-file")+1] = "offsite-vault.env" // as the restore has it
 	for seed := range *histories {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
@@ -246,6 +247,8 @@ func TestALostSiteComesBack(t *testing.T) {
 				t.Chdir(t.TempDir())
 				(&served{sites: far}).put(far.farKey("vault", "own:/s3"), "/vault", "", "X-Amz-Bucket-Object-Lock-Enabled", "true")
 				far.dfs(0, "", "offsite", "keygen", "offsite.key")
+				variables := slices.DeleteFunc(os.Environ(), func(v string) bool { return !strings.HasPrefix(v, "AWS_") })
+				far.must(os.WriteFile("offsite-vault.env", []byte(strings.Join(variables, "\r\n")), 0o600))
 				provider := idp.Start(t)
 				s := far.serve(t)
 				secret := s.bed.Key("app", "buckets:/s3")
