@@ -118,10 +118,11 @@ run_drills_daemons() {
   DFS_RAFT_BASE=${DFS_RAFT_BASE:-27200} DFS_HTTP_BASE=${DFS_HTTP_BASE:-28200} DFS_DATA_BASE=${DFS_DATA_BASE:-29200} scripts/drills/run.sh daemons
 }
 
-suite compat always any
+suite compat always root ansible-core
 run_compat() {
   (cd test/apidiff && go_test .)
   go_test ./test/compat -parallel=8 -binary="$DFS_BINARY"
+  go_test ./test/compare -parallel=4 -binary="$DFS_BINARY"
   go_test ./cmd/internal/cli -parallel=4 -run=ReleasedScripts -released-scripts
   # Results of 0.7.0 that no script can reach: they need a dead mount, a full disk, or days.
   named_tests ./internal/testbed/inproc TestSilentExclusiveSessionEndsOnlyOnDemand TestALoneNameNodeWhoseClockHasJumped
