@@ -15,6 +15,9 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
+	{"fsm", "Machine.HearsReads Machine.WantsRead", "the leader logs only the reads that a listener may hear"},
+	{"fsm", "UpdateObject.Match", "from level 12 on, a change of tags or locks has conditions"},
+	{"fsm/access", "Keys.Frozen Keys.RightsThen", "package fsm judges an event by the rights of its time"},
 	{"fsm", "State.NoteSnapshots", "fsck names the snapshots that have a missing chunk"},
 	{"fsm/tree", "Tree.NoteSnapshots", "the same"},
 	{"mount", "Config.Busy", "the command tells systemd, so that the stop of dfs-mount@ cuts no copy"},
