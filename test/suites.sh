@@ -90,7 +90,7 @@ run_sim_daemons() { go_test ./test/sim -run=TestSimulation -seeds=50; }
 
 suite import-stores all root awscli nginx conda:garage conda:minio-client conda:minio-server conda:seaweedfs
 run_import_stores() {
-  process_test ./test/faces -run='ImportFromOtherStores|SameResponsesAsMinIO' -other-stores -exec="unshare -n sh -c 'ip link set lo up && exec \"\$@\"' -"
+  process_test ./test/faces -run='ImportFromOtherStores|SameResponsesAsMinIO|NobodyGainsARightByTheMove' -other-stores -exec="unshare -n sh -c 'ip link set lo up && exec \"\$@\"' -"
 }
 
 suite address all root keepalived samba samba-vfs-modules smbclient rclone openssh-client python3-boto3 systemd
