@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // mounted is how the kernel tells one mount from another.
@@ -74,7 +76,8 @@ var unescapeMountinfo = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "
 const maxDescriptors = 1024
 
 // heldBy tells whether a thread is known to have a file of the mount open for writing. It reads
-// only what the kernel knows without asking the mount.
+// only what the kernel knows without asking the mount. It goes by the device, because a bind mount, and the copy of
+// the mount in another namespace, each have an ID of their own.
 func (m mounted) heldBy(thread uint32, inode uint64) bool {
 	dir, err := os.Open(fmt.Sprintf("/proc/%d/fdinfo", thread))
 	if err != nil {
@@ -85,7 +88,12 @@ func (m mounted) heldBy(thread uint32, inode uint64) bool {
 	return slices.ContainsFunc(names, func(name string) bool {
 		text, _ := os.ReadFile(dir.Name() + "/" + name) // it may have been closed
 		writable := openFlags(string(text))&syscall.O_ACCMODE != syscall.O_RDONLY
-		return writable && strings.Contains(string(text), fmt.Sprintf("\nmnt_id:\t%s\nino:\t%d\n", m.id, inode))
+		if !writable || !strings.Contains(string(text), fmt.Sprintf("\nino:\t%d\n", inode)) {
+			return false
+		}
+		var status unix.Statx_t
+		err := unix.Statx(unix.AT_FDCWD, fmt.Sprintf("/proc/%d/fd/%s", thread, name), unix.AT_STATX_DONT_SYNC, 0, &status)
+		return err == nil && fmt.Sprintf("%d:%d", status.Dev_major, status.Dev_minor) == m.device
 	})
 }
 

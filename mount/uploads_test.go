@@ -26,6 +26,8 @@ func TestAKeyThatOnlyAdds(t *testing.T) {
 			must(b.t, os.Mkdir(dir+"/d", 0o755), writeFile(dir+"/d/large", large))
 			b.stored(root+"/d/large", large)
 			must(b.t, b.program("sh", "-c", `{ /bin/echo one; echo two; } >"$0"`, dir+"/shell").Run())
+			bound := b.t.TempDir()
+			must(b.t, b.program("unshare", "--mount", "sh", "-ec", `mount --bind "$0" "$1"; echo bound >"$1/bound"; echo copy >"$0/copy"`, dir, bound).Run())
 			b.refused("replacing", writeFile(dir+"/d/large", "x"), syscall.EACCES)
 
 			f := b.open(dir+"/synced", os.O_WRONLY|os.O_CREATE)
@@ -36,6 +38,8 @@ func TestAKeyThatOnlyAdds(t *testing.T) {
 				b.t.Errorf("%+v, %v; want the mode 600", entry, err)
 			}
 			b.stored(root+"/shell", "one\ntwo\n")
+			b.stored(root+"/bound", "bound\n")
+			b.stored(root+"/copy", "copy\n") // through the copy of the mount in another namespace
 
 			_, err := os.OpenFile(dir+"/none", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 			b.refused("appending", err, syscall.EACCES)
