@@ -14,6 +14,7 @@ const (
 	defaultMaxNodes = 1 << 17
 	appendInterval  = 750 * time.Millisecond // with a round, a second
 	restRounds      = 40                     // after which the memory of a file that nobody reads is freed
+	ownerRounds     = 40                     // after which the directories above the root are asked for their owners again
 	maxTending      = 64                     // files that are committed or refreshed at once
 )
 
@@ -35,6 +36,16 @@ func (fs *fileSystem) background() {
 	slots := make(chan struct{}, maxTending)
 	fs.every(func(round int) { fs.tend(slots, round%restRounds == 0) })
 	fs.every(func(int) { fs.prune() })
+	if fs.config.InheritOwner {
+		fs.every(func(round int) {
+			if round%ownerRounds != 0 {
+				return
+			}
+			if above, err := fs.ownershipAbove(fs.ctx, fs.nodes.Info(fs.nodes.Root()).Path); err == nil { // else the last stays
+				fs.nodes.SetAboveRoot(above)
+			}
+		})
+	}
 	fs.running.Go(fs.awaitFence)
 	fs.running.Go(fs.cluster.Run)
 	fs.files.background()

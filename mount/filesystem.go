@@ -118,9 +118,11 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 	fs.nodes = inodes.NewTable(root, err == nil, config.AttrTimeout, newFile)
 	if config.InheritOwner {
 		fs.nodes.InheritOwner = true
-		if fs.nodes.AboveRoot, err = fs.ownershipAbove(ctx, entry.Path); err != nil {
+		above, err := fs.ownershipAbove(ctx, entry.Path)
+		if err != nil {
 			return nil, err
 		}
+		fs.nodes.SetAboveRoot(above)
 	}
 	fs.cluster = newDelegator(fs, direct)
 	fs.session = newSession(c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, ttl), fmt.Sprintf("%s%.200s", hostLabel(), config.Dir))

@@ -5,6 +5,9 @@ package mount_test
 import (
 	"os"
 	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,6 +30,14 @@ func TestUploadsInheritTheirOwner(t *testing.T) {
 			t.Errorf("%s belongs to %d:%d, want %v", name, st.Uid, st.Gid, want)
 		}
 	}
+}
+
+func TestAnInheritedOwnerFollowsTheDirectoriesAboveTheRoot(t *testing.T) {
+	b := newBed(t, 1)
+	b.put("/ann/inbox/scan", "")
+	below := b.mount("/ann/inbox", inheritsUncached, func(s *setup) { s.SetRound(10 * time.Millisecond) })
+	must(t, os.Chown(b.mount("/")+"/ann", 1001, 2001))
+	virtual.Eventually(t, "the upload has the new owner", func() bool { return b.stat(below+"/scan").Uid == 1001 })
 }
 
 // rights is the owner, the group and the mode of a file.

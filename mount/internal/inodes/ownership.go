@@ -28,6 +28,13 @@ func (o *Ownership) Add(dir client.Attributes) {
 	}
 }
 
+// SetAboveRoot takes what the directories above the root have.
+func (t *Table[F]) SetAboveRoot(o Ownership) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.aboveRoot = o
+}
+
 // ownershipAbove goes by the last name of a node. The caller holds mu.
 func (t *Table[F]) ownershipAbove(n *Node[F]) (o Ownership) {
 	dir := n.last.Dir
@@ -36,11 +43,11 @@ func (t *Table[F]) ownershipAbove(n *Node[F]) (o Ownership) {
 		dir = dir.last.Dir
 	}
 	if o.UID == "" {
-		o.UID = t.AboveRoot.UID
+		o.UID = t.aboveRoot.UID
 	}
 	if o.GID == "" {
-		o.GID = t.AboveRoot.GID
-		o.GroupMode = t.AboveRoot.GroupMode
+		o.GID = t.aboveRoot.GID
+		o.GroupMode = t.aboveRoot.GroupMode
 	}
 	return o
 }

@@ -28,23 +28,22 @@ const RootID = 1
 //   - A response never replaces a newer one, nor the size and the times of changes that are not committed.
 //   - A node that has lost changes has no name and is not in byInode, so the next lookup makes another.
 type Table[F any] struct {
-	// These are set before the first use; see View.
-	InheritOwner bool
-	AboveRoot    Ownership
+	InheritOwner bool // is set before the first use; see View
 
 	shared  bool // a node is an inode; else it is a version under one name
 	timeout time.Duration
 	root    *Node[F]
 	newFile func(*Node[F]) *F
 
-	mu       sync.Mutex
-	lastID   uint64
-	byID     map[uint64]*Node[F]
-	byInode  map[uint64]*Node[F] // if shared; without those in snapshots, and those that are lost
-	open     map[*Node[F]]bool
-	stream   stream
-	expired  time.Time              // see ExpireAll
-	inKernel map[*Node[F]]time.Time // until when the kernel believes the name of a directory
+	mu        sync.Mutex
+	lastID    uint64
+	byID      map[uint64]*Node[F]
+	byInode   map[uint64]*Node[F] // if shared; without those in snapshots, and those that are lost
+	open      map[*Node[F]]bool
+	stream    stream
+	aboveRoot Ownership
+	expired   time.Time              // see ExpireAll
+	inKernel  map[*Node[F]]time.Time // until when the kernel believes the name of a directory
 }
 
 // NewTable returns a table that has only the root. Attributes are believed for the timeout.
