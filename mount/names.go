@@ -245,6 +245,17 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newN
 		if err := fs.prepareMove(ctx, from, to); err != nil {
 			return err
 		}
+		// An open under a delegation fetches no layout, so moveUnder must find it and pin the file. So no more
+		// of them begin, and one that is under way ends first.
+		end := fs.cluster.BeginRename(fs.nodes.Info(from.Dir).Inode)
+		defer end()
+		if n := fs.nodes.Child(from); n != nil {
+			f := fs.nodes.FileOf(n)
+			if err := f.take(ctx); err != nil {
+				return err
+			}
+			f.give()
+		}
 		return fs.displace(ctx, to, func(keep client.Keep) (client.Touched, error) { return fs.move(ctx, t, from, to, in.Flags == 0, keep) })
 	})
 }

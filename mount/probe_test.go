@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
@@ -29,6 +30,24 @@ func (p *Probe) Queued(inode uint64) bool {
 	status := p.status()
 	return status.Usable && slices.ContainsFunc(status.Queue, func(o client.Operation) bool { return o.At.Inode == inode })
 }
+
+// PinIsIdle tells whether the next UnpinIdle ends the pin of an inode.
+func (p *Probe) PinIsIdle(inode uint64) bool {
+	s := p.fs.Load().(*fileSystem).session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	held := s.pins[inode]
+	return held != nil && held.users == 0 && held.leaving == nil && time.Since(held.idle) >= pinLinger
+}
+
+// UnpinIdle does what a round of the background tasks does.
+func (p *Probe) UnpinIdle() {
+	fs := p.fs.Load().(*fileSystem)
+	fs.session.unpinIdle(fs.ctx)
+}
+
+// OpenFiles returns how many files are open, or being opened.
+func (p *Probe) OpenFiles() int { return len(p.fs.Load().(*fileSystem).nodes.OpenNodes()) }
 
 // Token returns that of the delegation.
 func (p *Probe) Token() uint64 { return p.status().Token }

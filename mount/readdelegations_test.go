@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
@@ -24,6 +26,7 @@ func TestDefaultMountDelegates(t *testing.T) {
 	b.run("new-files", newFileIsNotLookedUpFirst)
 	b.run("links", delegationAnswersForLinks)
 	b.run("revoked-before-the-read", revokedBeforeTheRead)
+	b.run("renamed-during-the-open", renamedDuringTheOpen)
 	b.run("turned-off", delegationsCanBeTurnedOff)
 	b.run("audit", auditLogEndsDelegations)
 }
@@ -129,6 +132,31 @@ func revokedBeforeTheRead(b bed, root string) {
 		b.t.Errorf("the open file gives %q and %v, want the old bytes or ESTALE", got, err)
 	}
 	b.shows(h.dir+"/f", "new")
+}
+
+// renamedDuringTheOpen has the open wait for the end of an earlier pin, which the rename must not take for its own.
+func renamedDuringTheOpen(b bed, root string) {
+	var link cable
+	h := b.holder(root, byDefault, noRounds, neverLapses, link.carries(b))
+	must(b.t, writeFile(h.dir+"/f", "content"))
+	h.acquire("", false)
+	inode := b.stat(h.dir + "/f").Ino
+	virtual.Eventually(b.t, "the pin is idle", func() bool { return h.probe.PinIsIdle(inode) })
+	link.Lock()
+	var waiting sync.WaitGroup
+	var f *os.File
+	var opened, renamed error
+	waiting.Go(h.probe.UnpinIdle)
+	virtual.Eventually(b.t, "the pin is ending", func() bool { return !h.probe.PinIsIdle(inode) })
+	waiting.Go(func() { f, opened = os.OpenFile(h.dir+"/f", os.O_RDONLY|syscall.O_DIRECT, 0) })
+	virtual.Eventually(b.t, "the open waits", func() bool { return h.probe.OpenFiles() > 0 })
+	waiting.Go(func() { renamed = os.Rename(h.dir+"/f", h.dir+"/g") })
+	time.AfterFunc(200*time.Millisecond, link.Unlock) // a rename that comes later finds the open over
+	waiting.Wait()
+	must(b.t, opened, renamed)
+	defer f.Close()
+	must(b.t, b.Operator.Rename(b.t.Context(), root+"/g", root+"/h")) // only a pin finds it now
+	b.holds(f, "content")
 }
 
 func delegationsCanBeTurnedOff(b bed, root string) {

@@ -241,6 +241,17 @@ func (d *Delegator) change(ctx context.Context, dirs []uint64, do func() (client
 	return d.dated(outcome, index), err
 }
 
+// BeginRename has Open leave the files of a directory to the cluster until end is called.
+func (d *Delegator) BeginRename(dir uint64) (end func()) {
+	count := func(by int) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.countChanges([]uint64{dir}, by)
+	}
+	count(1)
+	return func() { count(-1) }
+}
+
 func (d *Delegator) countChanges(dirs []uint64, by int) {
 	d.underWay += by
 	for _, id := range dirs {
