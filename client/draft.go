@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/spool"
@@ -50,6 +51,8 @@ type Draft struct {
 	saving   bool                         // see BeginSave
 	finished bool                         // the cluster needs no FinishSave for the last commit
 
+	refusedSince time.Time // valid while the buffer has a refusal; see draftrefusal.go
+
 	// Readers hold mu to look at what follows, and the owner holds it to change that. Only layout and
 	// readers are changed by others too. It is never held during a request.
 	mu      sync.Mutex
@@ -90,7 +93,7 @@ func (c *Client) newDraft(ctx context.Context, entry Entry, opened *File, scratc
 		chunkSize = c.ChunkSize()
 	}
 	d := &Draft{c: c, ctx: outage.Bounded(ctx), sending: ctx, scratch: scratch, entry: entry, path: path, opened: opened, shared: shared, cut: uncut}
-	d.buffer = writeBuffer{c: c, mu: &d.mu, scratch: scratch, chunkSize: chunkSize, spool: spool.New(scratch.disk), begin: func() (*upload.Staging, error) {
+	d.buffer = writeBuffer{c: c, mu: &d.mu, scratch: scratch, chunkSize: chunkSize, spool: spool.New(scratch.disk), refuse: d.refuse, begin: func() (*upload.Staging, error) {
 		options := d.uploadOptions()
 		options.ChunkSize = chunkSize // the commit of these chunks raises that of the file
 		return c.uploads.Stage(ctx, d.path, options)
@@ -216,8 +219,10 @@ func (d *Draft) fail(err error) error {
 // change prepares for an append or for another change. A draft holds only one of the two kinds,
 // because it is not known yet where appends go.
 func (d *Draft) change(appends bool) error {
-	if d.shared && (d.appending != appends || len(d.buffer.changes) >= maxChanges) {
-		if err := d.Merge(Attributes{}); err != nil {
+	crowded := len(d.buffer.changes) >= maxChanges && d.buffer.refusal == nil
+	if d.shared && (d.appending != appends || crowded) {
+		err := d.Merge(Attributes{})
+		if err != nil && (d.failure != nil || d.appending != appends) {
 			return err
 		}
 	}
@@ -259,7 +264,15 @@ func (d *Draft) Append(p []byte) (int, error) {
 
 func (d *Draft) write(p []byte, offset int64) (int, error) {
 	if err := d.buffer.write(p, offset); err != nil {
-		return 0, d.fail(err)
+		if !d.keepsRefused() {
+			return 0, d.fail(err)
+		}
+		// The earlier changes are whole, as when the spool is full. The size stays, so no part of an append does.
+		d.mu.Lock()
+		d.buffer.truncate(d.end)
+		d.mu.Unlock()
+		d.resetIfEmpty()
+		return 0, outcome(err)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 
@@ -21,6 +22,7 @@ type writeBuffer struct {
 	scratch   *Scratch
 	chunkSize int64
 	begin     func() (*upload.Staging, error)
+	refuse    func(error) bool // see Draft.refuse
 
 	changes spool.Changes
 	spool   spool.Spool
@@ -30,6 +32,7 @@ type writeBuffer struct {
 	buffer  *[]byte // of the staging, in which tail lies
 	next    int64   // the offset behind what was logged last
 	writing bool    // it has a turn of the Scratch to send
+	refusal error   // of the last try to store the changes; the log then grows by no chunk
 }
 
 func (b *writeBuffer) write(p []byte, offset int64) error {
@@ -55,10 +58,12 @@ func (b *writeBuffer) writeSome(p []byte, offset int64) (int, error) {
 	length := int64(len(b.tail) + len(p))
 	switch {
 	case b.buffer == nil && length <= spool.PageSize && length < b.chunkSize:
-	case offset >= b.next && b.scratch.writes.Hold(&b.writing):
+	case offset >= b.next && b.refusal == nil && b.scratch.writes.Hold(&b.writing):
 		// A tail that fits a chunk in stock needs no upload, and so takes only one log entry.
 		if b.staging != nil || length > frame.MaxReserved || length >= b.chunkSize {
-			if err := b.growTail(); err != nil {
+			if err := b.growTail(); b.refuse(err) {
+				return len(p), b.writeToSpool(p, offset)
+			} else if err != nil {
 				return 0, err
 			}
 		}
@@ -74,7 +79,10 @@ func (b *writeBuffer) writeSome(p []byte, offset int64) (int, error) {
 	if int64(len(b.tail)) < b.chunkSize {
 		return len(p), nil
 	}
-	return len(p), b.sendChunk()
+	if err := b.sendChunk(); !b.refuse(err) {
+		return len(p), err
+	}
+	return len(p), nil
 }
 
 func (b *writeBuffer) writeToSpool(p []byte, offset int64) error {
@@ -92,13 +100,8 @@ func (b *writeBuffer) sendChunk() error {
 	full, end := b.buffer, b.staging.Boundary(b.tail)
 	b.mu.Lock()
 	b.sent += int64(end)
-	b.tail, b.buffer = b.tail[end:], nil
+	b.tail, b.buffer = bytes.Clone(b.tail[end:]), nil // it must leave the buffer before that is given away
 	b.mu.Unlock()
-	if len(b.tail) > 0 { // it must leave the buffer before that is given away
-		if err := b.growTail(); err != nil {
-			return err
-		}
-	}
 	if err := b.staging.Send(full, end); err != nil {
 		return err
 	}
@@ -173,10 +176,16 @@ func (b *writeBuffer) bytes() (sum int64) {
 
 // release frees memory, disk and turn. The caller has ended the staging.
 func (b *writeBuffer) release() {
+	b.releaseLog()
+	b.spool.Clear()
+	b.changes, b.refusal = nil, nil
+}
+
+// releaseLog is release for a log that no change refers to any more.
+func (b *writeBuffer) releaseLog() {
 	if b.buffer != nil {
 		b.c.buffers.Put(b.buffer)
 	}
-	b.spool.Clear()
 	b.scratch.writes.LetGo(&b.writing)
-	b.changes, b.staging, b.tail, b.buffer, b.sent, b.next = nil, nil, nil, nil, 0, 0
+	b.staging, b.tail, b.buffer, b.sent, b.next = nil, nil, nil, 0, 0
 }

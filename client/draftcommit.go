@@ -68,7 +68,7 @@ func (d *Draft) rewrite(options UploadOptions, base *download.Version) (UploadRe
 	if err := b.stage(); err != nil {
 		return UploadResult{}, err
 	}
-	result, err := b.staging.Commit(d.ctx, options.inside(), func(ctx context.Context, u *upload.Upload) ([]protocol.CommittedChunk, error) {
+	result, err := b.staging.Commit(d.ctx, options.inside(), d.keeps, func(ctx context.Context, u *upload.Upload) ([]protocol.CommittedChunk, error) {
 		w := draftComposer{d: d, base: base, u: u, sent: []protocol.CommittedChunk{}}
 		err := w.compose(ctx)
 		return w.sent, err

@@ -9,7 +9,6 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -33,13 +32,16 @@ func (d *Draft) Merge(attributes Attributes) error {
 	if d.failure != nil || !d.changed {
 		return d.failure
 	}
-	allLocal := d.buffer.sent == 0
-	err := d.sendEdits(attributes, dfs.Condition{})
-	if allLocal && dfs.CodeOf(err) == dfs.NotFound { // the upload may have expired during an outage
+	err := d.prepareRetry()
+	if err == nil {
+		allLocal := d.buffer.sent == 0
 		err = d.sendEdits(attributes, dfs.Condition{})
+		if allLocal && dfs.CodeOf(err) == dfs.NotFound { // the upload may have expired during an outage
+			err = d.sendEdits(attributes, dfs.Condition{})
+		}
 	}
-	for allLocal && err != nil && outage.Repeats(d.sending, err) {
-		err = d.sendEdits(attributes, dfs.Condition{})
+	if d.refuse(err) {
+		return outcome(err)
 	}
 	return d.fail(err)
 }
@@ -53,7 +55,11 @@ func (d *Draft) Resize(size int64, attributes Attributes) error {
 	if err := d.check(size, 0); err != nil {
 		return err
 	}
-	if err := d.Merge(Attributes{}); err != nil {
+	err := d.Merge(Attributes{})
+	if d.buffer.refusal != nil && size <= d.Size() {
+		return d.shrinkRefused(size, attributes)
+	}
+	if err != nil {
 		return err
 	}
 	return d.editNow(dfs.Edit{Op: dfs.OpResize, Offset: size}, nil, attributes)
@@ -91,7 +97,14 @@ func (d *Draft) ref() protocol.FileRef {
 // sendEdits commits the changes as one write.
 func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err error) {
 	b := &d.buffer
-	edits, rest := d.edits()
+	staging := b.staging
+	if b.refusal != nil { // its chunks are read back, and go into a new upload
+		staging = nil
+	}
+	edits, rest := d.edits(b.changes, staging)
+	if !d.appending {
+		edits = append(edits, dfs.Edit{Op: dfs.OpGrow, Offset: d.end})
+	}
 	write, err := d.newWrite(d.sending, edits, attributes)
 	if err != nil {
 		return err
@@ -100,21 +113,23 @@ func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err e
 	options := d.uploadOptions()
 	options.Size, options.Write = rest.size, write
 	var staged int64 // the chunk size of the staging, which the file has from now on
-	if b.staging == nil {
+	if staging == nil {
 		_, err = d.c.uploads.Store(d.sending, d.path, rest, options, d.scratch.commits)
 	} else {
-		_, err = b.staging.Commit(d.sending, options, func(ctx context.Context, u *upload.Upload) (chunks []protocol.CommittedChunk, err error) {
-			if err := b.staging.Wait(); err != nil {
+		_, err = staging.Commit(d.sending, options, d.keeps, func(ctx context.Context, u *upload.Upload) (chunks []protocol.CommittedChunk, err error) {
+			if err := staging.Wait(); err != nil {
 				return nil, err
 			}
-			for _, chunk := range b.staging.Chunks {
+			for _, chunk := range staging.Chunks {
 				chunks = append(chunks, *chunk.CommittedChunk)
 			}
 			u.Expect(rest.size)
 			last, err := u.Cut(ctx, rest)
 			return append(chunks, last...), err
 		})
-		b.staging = nil // it has ended in any case
+		if !d.keeps(err) {
+			b.staging = nil // it has ended
+		}
 		staged = b.chunkSize
 	}
 	if err == nil {
@@ -141,10 +156,14 @@ func (d *Draft) written(write *upload.Write, chunkSize int64) {
 	d.finished = !reply.AwaitsFinish
 }
 
-// edits returns what the changes do to the file. Their payload is the chunks that are staged, and
-// then the rest.
-func (d *Draft) edits() (edits []dfs.Edit, rest *changeReader) {
-	staged, rest := d.buffer.sent, &changeReader{buffer: &d.buffer}
+// edits returns what some changes do to the file. Their payload is the chunks of the staging, which may be nil,
+// and then the rest.
+func (d *Draft) edits(changes spool.Changes, staging *upload.Staging) (edits []dfs.Edit, rest *changeReader) {
+	rest = &changeReader{buffer: &d.buffer}
+	var staged int64
+	if staging != nil {
+		staged = d.buffer.sent
+	}
 	put := func(offset, length, from int64) {
 		op := dfs.OpPut
 		if d.appending {
@@ -159,7 +178,7 @@ func (d *Draft) edits() (edits []dfs.Edit, rest *changeReader) {
 	if d.cut != uncut {
 		edits = append(edits, dfs.Edit{Op: dfs.OpResize, Offset: d.cut})
 	}
-	for _, c := range d.buffer.changes {
+	for _, c := range changes {
 		if c.Kind == spool.Hole {
 			edits = append(edits, dfs.Edit{Op: dfs.OpPunch, Offset: c.Offset, Length: c.End - c.Offset})
 			continue
@@ -172,9 +191,6 @@ func (d *Draft) edits() (edits []dfs.Edit, rest *changeReader) {
 			put(c.Offset, n, staged+rest.size)
 			rest.changes, rest.size = append(rest.changes, c), rest.size+n
 		}
-	}
-	if !d.appending {
-		edits = append(edits, dfs.Edit{Op: dfs.OpGrow, Offset: d.end})
 	}
 	return edits, rest
 }

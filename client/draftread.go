@@ -49,7 +49,9 @@ func (d *Draft) ReadAt(p []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	for {
-		if err := d.settle(offset + min(int64(len(p)), uncut-offset)); err != nil {
+		if err := d.settle(offset + min(int64(len(p)), uncut-offset)); d.keeps(err) {
+			return d.readRefusedAppends(p, offset)
+		} else if err != nil {
 			return 0, err
 		}
 		// The read may find that another writer has shortened the file. Then appends need their place after all.

@@ -18,6 +18,15 @@ type forMount struct{ c *Client }
 // NewReader returns a reader of a draft. Only the draft's owner may call it.
 func (forMount) NewReader(d *Draft) draftread.Reader { return d.newReader() }
 
+// Refusal returns why a draft under outage.KeepRefused could not store the changes that it keeps, or nil.
+// Only the draft's owner may call it.
+func (forMount) Refusal(d *Draft) error { return outcome(d.buffer.refusal) }
+
+// HasCredential tells whether the Client shows a key, a login or the secret.
+func (m forMount) HasCredential() bool {
+	return m.c.config.Credential != "" || m.c.config.SecretFile != ""
+}
+
 // BindToGeneration has every call of the Client fail with ErrFenced once the namespace was restored or
 // recovered. The result is closed when a call first fails with that error, whatever its cause.
 func (m forMount) BindToGeneration() <-chan struct{} { return m.c.session.NameNodes.BindToGeneration() }

@@ -58,11 +58,7 @@ func (a inodeFiles) newDraft(f *file, entry client.Entry, opened *client.File) (
 	if inodes.SnapshotOf(entry.Path) != "" {
 		return fs.c.Edit(fs.ctx, entry, opened, fs.scratch)
 	}
-	sending := outage.OnRefusal(fs.persistent(), func(refusal error) bool {
-		late := f.late.Load() // no program is left to tell
-		return late != nil && late.Repeats(refusal)
-	})
-	draft, err := fs.c.EditShared(sending, entry, opened, fs.scratch)
+	draft, err := fs.c.EditShared(outage.KeepRefused(fs.persistent()), entry, opened, fs.scratch)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +76,7 @@ func (a inodeFiles) newDraft(f *file, entry client.Entry, opened *client.File) (
 
 func (a inodeFiles) truncate(ctx context.Context, f *file, size int64) error {
 	fs := a.fs
-	if err := fs.commit(f); err != nil {
+	if err := fs.commit(f); err != nil && !f.keeps() { // a draft that is kept can still shrink
 		return err
 	}
 	if err := ctx.Err(); err != nil { // the caller was told that it has failed
@@ -93,6 +89,7 @@ func (a inodeFiles) truncate(ctx context.Context, f *file, size int64) error {
 	if err = f.draft.Resize(size, attributes); err == nil {
 		f.unfinished = true
 		f.kernelSize = size
+		f.refusal.hurry()
 	}
 	return fs.edited(f, inodes.Wrote, err)
 }

@@ -127,9 +127,25 @@ func (fs *fileSystem) catchUp(n *node) inodes.View {
 	return v
 }
 
+// hideHoles has st_blocks count the holes that a mapping may have filled, or cp and tar would skip them. The caller has no turn.
+func (fs *fileSystem) hideHoles(n *node, v inodes.View) inodes.View {
+	if v.Holes == 0 || !fs.nodes.IsOpen(n) {
+		return v
+	}
+	f := fs.nodes.FileOf(n)
+	if len(f.mappers()) == 0 {
+		return v
+	}
+	v.Valid = 0 // a mapping can begin at any time
+	if fs.mayBeMappedByAny(f) {
+		v.Holes = 0
+	}
+	return v
+}
+
 // tellEntry describes a node whose name is valid for so long. The kernel caches only that of a directory: see paths.go.
 func (fs *fileSystem) tellEntry(n *node, valid time.Duration, out *fuse.EntryOut) {
-	v := fs.catchUp(n)
+	v := fs.hideHoles(n, fs.catchUp(n))
 	out.NodeId, out.Attr = n.ID, fs.attrIn(v)
 	out.Generation = uint64(fs.generation)
 	switch {
@@ -149,7 +165,7 @@ func (fs *fileSystem) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.A
 	if status := fs.revalidate(&in.InHeader); !status.Ok() {
 		return status
 	}
-	v := fs.catchUp(n)
+	v := fs.hideHoles(n, fs.catchUp(n))
 	out.Attr = fs.attrIn(v)
 	out.SetTimeout(v.Valid)
 	return fuse.OK
@@ -195,7 +211,7 @@ func (fs *fileSystem) restat(ctx context.Context, n *node) error {
 func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	f, request := fs.nodes.FileOf(fs.nodes.Get(in.NodeId)), *in
 	defer func() {
-		v := fs.nodes.View(f.node)
+		v := fs.hideHoles(f.node, fs.nodes.View(f.node))
 		out.Attr = fs.attrIn(v)
 		out.SetTimeout(v.Valid)
 	}()

@@ -96,7 +96,9 @@ func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 			f.give()
 		}
 		commits, refreshes := fs.commitDue(n), fs.nodes.Due(n, fs.config.round)
-		if !commits && !locksLost && !refreshes && fs.nodes.View(n).Outdated == 0 || !f.tending.CompareAndSwap(false, true) {
+		refused, retries := f.refusal.state()
+		commits = commits && !refused
+		if !commits && !retries && !locksLost && !refreshes && fs.nodes.View(n).Outdated == 0 || !f.tending.CompareAndSwap(false, true) {
 			continue
 		}
 		slots <- struct{}{}
@@ -104,6 +106,8 @@ func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 			defer func() { <-slots }()
 			defer f.tending.Store(false)
 			switch {
+			case retries:
+				_ = fs.inTurn(fs.ctx, f, func() error { return fs.retryRefused(f) }) // a loss is recorded
 			case commits:
 				_ = fs.commitBetweenAppends(f) // a loss is recorded
 			case locksLost:

@@ -115,12 +115,14 @@ func (fs *fileSystem) writeBacklog(f *file) {
 	}
 }
 
-// loseMapped has the next fsync report pages that the draft has refused.
+// loseMapped fails a file whose draft has not taken pages, and has the next fsync report that.
 func (fs *fileSystem) loseMapped(f *file, cause error) {
 	info := fs.nodes.Info(f.node)
 	if !fs.losses.has(info.Inode) {
 		fs.log.Error("writes through a mapping were dropped", "path", info.Path, "error", cause)
 	}
 	fs.losses.record(cause, false, info.Inode)
-	fs.nodes.Rewritten(f.node)
+	if f.failure == nil && f.draft != nil {
+		_ = fs.fail(f, cause) // the caller has the cause
+	}
 }

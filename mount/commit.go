@@ -12,10 +12,12 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// commit makes the changes of a file durable and visible. It outlasts an outage. The caller has the turn.
+// commit makes the changes of a file durable and visible. It outlasts an outage, and keeps
+// the changes after a refusal. The caller has the turn.
 func (fs *fileSystem) commit(f *file) error {
 	if err := fs.checkLocks(f); err != nil {
 		return err
@@ -28,6 +30,7 @@ func (fs *fileSystem) commit(f *file) error {
 	}
 	set := fs.nodes.BeginCommit(f.node)
 	if set == nil {
+		f.refusal.end()
 		return nil
 	}
 	asked := time.Now()
@@ -41,8 +44,16 @@ func (fs *fileSystem) commit(f *file) error {
 		_, err = fs.cluster.SetAttributes(fs.persistent(), fs.nodes.PlaceOf(f.node), attributes, nil)
 	}
 	f.made = false
+	if err != nil && fs.nodes.Shared() && (outage.IsRefusal(err) || fs.session.extra.Refusal(f.draft) != nil) {
+		f.refusal.note(err, time.Since(asked), fs.log, fs.nodes.Info(f.node).Path)
+		return fs.edited(f, inodes.NoEdit, err)
+	}
 	if err != nil {
 		return fs.fail(f, err)
+	}
+	if f.keeps() {
+		fs.log.Info("the changes of a file that were refused are stored", "path", fs.nodes.Info(f.node).Path)
+		f.refusal.end()
 	}
 	f.mapped = false
 	for _, h := range f.handles.all() {
@@ -98,12 +109,13 @@ func (fs *fileSystem) closesAgain(h *handle, thread uint32) bool {
 // flush leaves the changes of others alone: that a reader closes does not make them complete.
 func (fs *fileSystem) flush(h *handle) error {
 	if !h.commits() {
-		return h.dropped
+		return nil
 	}
 	if err := h.check(); err != nil {
 		return err
 	}
 	if err := fs.commit(h.file); err != nil {
+		h.refusal.reported = h.keeps()
 		return err
 	}
 	return fs.storeQueue(h.file)
@@ -133,15 +145,23 @@ func (fs *fileSystem) release(ctx context.Context, id uint64, h *handle) error {
 		h.handles.remove(h)
 		h.released = true
 		fs.resetReader(h)
-		defer fs.exit(h.file)
+		last := len(h.handles.all()) == 0
 		var committed error
-		if h.commits() || h.opens == 1 {
+		if h.commits() || last {
 			committed = fs.commitIfOpen(h.file)
 		}
-		unlocked := fs.unlockAll(h.file, func(_ lockHolder, through *handle) bool { return through == h })
+		if h.keeps() && last {
+			committed = fs.fail(h.file, committed)
+		}
+		unlocked := fs.unlockAll(h.file, func(_ lockHolder, through *handle) bool { return through == h || last })
 		finished := fs.finishSave(h.file)
 		if err := errors.Join(committed, unlocked, finished); err != nil {
 			fs.log.Warn("a file was closed with an error", "path", fs.nodes.Info(h.node).Path, "error", err)
+		}
+		if last && len(h.holders) > 0 && !h.refusal.lingers { // an unlock was refused
+			h.refusal.lingers = true
+		} else {
+			fs.exit(h.file)
 		}
 		return nil
 	})
@@ -149,8 +169,8 @@ func (fs *fileSystem) release(ctx context.Context, id uint64, h *handle) error {
 
 // finishSave tells the cluster that a file is whole, once all handles that have changed it are gone.
 func (fs *fileSystem) finishSave(f *file) error {
-	stillSaving := f.handles.any(func(h *handle) bool { return h.saving.Load() && h.dropped == nil })
-	if !fs.nodes.Shared() || !f.unfinished || f.failure != nil || stillSaving {
+	stillSaving := f.handles.any(func(h *handle) bool { return h.saving.Load() })
+	if !fs.nodes.Shared() || !f.unfinished || f.failure != nil || f.keeps() || stillSaving {
 		return nil
 	}
 	f.unfinished = false
@@ -178,8 +198,7 @@ func (fs *fileSystem) Fsync(_ <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 			return fs.storeQueue(h.file)
 		})
 		if kept {
-			err = cmp.Or(err, h.unreported, fs.takeLoss(h.node))
-			h.unreported = nil
+			err = cmp.Or(err, fs.takeLoss(h.node))
 			h.give()
 		}
 		return fs.endSync(ctx, err)
@@ -246,7 +265,7 @@ func (fs *fileSystem) settle(ctx context.Context, n *node) error {
 		return err
 	}
 	err := fs.inTurn(ctx, f, func() error {
-		if f.failure != nil || f.handles.any(func(h *handle) bool { return h.dropped != nil }) {
+		if f.failure != nil {
 			return syscall.EIO
 		}
 		return fs.commitIfOpen(f)
@@ -268,6 +287,10 @@ func (fs *fileSystem) finish(ctx context.Context) error {
 		}
 		err = errors.Join(err, fs.inTurn(ctx, f, func() error {
 			if f.draft == nil || !fs.nodes.Shared() && f.draft.Changed() && !f.mapped { // it would replace the file by a part
+				return nil
+			}
+			if f.refusal.reported { // a close has said that the changes are not stored
+				_ = fs.commit(f)
 				return nil
 			}
 			if f.draft.Changed() && !f.mapped { // no program has said that the save is complete

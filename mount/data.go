@@ -50,6 +50,7 @@ type pendingWrite struct {
 	data       []byte
 	offset     int64
 	mapped     bool // the kernel writes back a page
+	refusable  bool // it fails while the cluster refuses earlier writes
 	appends    bool
 	dropsSetID bool
 	by         fuse.Caller
@@ -73,6 +74,11 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 		offset:     int64(in.Offset),
 		by:         in.Caller,
 		dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
+	}
+	if refused, _ := h.refusal.state(); refused {
+		// When a write fails, the kernel forgets what is in its pages, also what was stored through a mapping.
+		hasPage := w.offset/pageSize*pageSize < fs.nodes.Info(h.node).Size
+		w.refusable = !hasPage || !fs.mayBeMappedByAny(h.file)
 	}
 	defer h.refills.reset()
 	w.appends = fs.nodes.Shared() && in.Flags&syscall.O_APPEND != 0
@@ -123,6 +129,11 @@ func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 	if err := fs.follow(h.file); err != nil {
 		return err
 	}
+	if h.keeps() && w.refusable {
+		if err := fs.commit(h.file); err != nil {
+			return err
+		}
+	}
 	if err := fs.checkQuota(h.file, w.growth(h.draft.Size())); err != nil {
 		return err
 	}
@@ -138,6 +149,7 @@ func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 		return errLeftRunning
 	}
 	h.noteWrite()
+	h.refusal.reported = false
 	h.mapped = h.mapped || w.mapped
 	h.kernelSize = max(h.kernelSize, w.offset+int64(len(w.data)))
 	if w.mapped || !h.direct {
@@ -149,6 +161,9 @@ func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
 		return fs.edited(h.file, inodes.Appended, err)
 	}
 	_, err = h.draft.WriteAt(w.data, w.offset)
+	if w.mapped && errors.Is(err, client.ErrNoSpace) && h.draft.Merge(client.Attributes{}) == nil { // that frees its spool
+		_, err = h.draft.WriteAt(w.data, w.offset)
+	}
 	return fs.edited(h.file, inodes.Wrote, err)
 }
 
@@ -164,6 +179,11 @@ func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.St
 			grows := mode&unix.FALLOC_FL_KEEP_SIZE == 0 && offset+length > h.draft.Size()
 			if !grows && mode&holes == 0 {
 				return nil
+			}
+			if h.keeps() {
+				if err := fs.commit(h.file); err != nil {
+					return err
+				}
 			}
 			if grows {
 				if err := fs.checkQuota(h.file, offset+length-h.draft.Size()); err != nil {
@@ -181,7 +201,11 @@ func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.St
 			if err = fs.edited(h.file, inodes.Wrote, err); err != nil || mode&holes == 0 {
 				return err
 			}
-			return fs.commit(h.file) // later, the hole would erase what others have written meanwhile
+			// Later, the hole would erase what others have written meanwhile.
+			if err = fs.commit(h.file); err != nil {
+				fs.nodes.Rewritten(h.node) // after an error the kernel keeps the pages of the hole
+			}
+			return err
 		})
 	})
 }
@@ -189,12 +213,17 @@ func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.St
 // Lseek implements fuse.RawFileSystem. The kernel asks only for data and holes.
 func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
 	offset, whence := int64(in.Offset), in.Whence
+	mapped := fs.mayBeMappedByAny(fs.nodes.FileOf(fs.nodes.Get(in.NodeId)))
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
 		var found int64
 		err := fs.use(ctx, in.Fh, func(h *handle) (err error) {
 			seek := h.draft.SeekHole
 			if whence == unix.SEEK_DATA {
 				seek = h.draft.SeekData
+			}
+			// The kernel may have dirty pages where the draft has holes, and refused appends have no place yet.
+			if mapped || h.keeps() {
+				seek = func(offset int64) (int64, error) { return seekWithoutHoles(offset, whence, h.draft.Size()) }
 			}
 			if offset >= 0 {
 				found, err = seek(offset)
@@ -209,6 +238,17 @@ func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.Lseek
 		}
 		return err
 	})
+}
+
+// seekWithoutHoles is lseek(2) in a file that is all data.
+func seekWithoutHoles(offset int64, whence uint32, size int64) (int64, error) {
+	switch {
+	case offset >= size:
+		return 0, io.EOF
+	case whence == unix.SEEK_DATA:
+		return offset, nil
+	}
+	return size, nil
 }
 
 // minClone is how many bytes are worth a clone, which costs up to three commits.

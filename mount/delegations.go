@@ -92,7 +92,7 @@ func (fs *fileSystem) closeLater(h *handle) bool {
 		return false
 	}
 	var late *delegation.LateClose
-	if h.made && h.check() == nil && len(h.holders) == 0 && !h.mapped {
+	if h.made && h.check() == nil && len(h.holders) == 0 && !h.mapped && !h.keeps() {
 		late = fs.cluster.BeginClose(fs.nodes.PlaceOf(h.node).Ref, h.draft.Size(), fs.nodes.Info(h.node).CTime)
 	}
 	if late == nil {
@@ -108,6 +108,9 @@ func (fs *fileSystem) closeLater(h *handle) bool {
 		}
 		h.draft.Fence(late.Token())
 		err := fs.commit(h.file)
+		for h.keeps() && late.Repeats(err) { // no program is left to tell
+			err = fs.commit(h.file)
+		}
 		if err != nil {
 			fs.losses.record(err, true, dirs...)
 		}

@@ -14,6 +14,7 @@
 //   - file (file.go): the draft and the locks of a node, which one request at a time uses; reads pass it by (read.go)
 //   - refills (refills.go): the pages of a file that a read may have filled without a write that is under way
 //   - backlog (backlog.go): mapped pages that the kernel has written back while the file had no turn for them
+//   - refusal (refusal.go): why the cluster does not take the draft of a file now, and when it is asked again
 //   - session (session.go): the lease, and the files that it pins
 //   - doubts (predecessors.go): the sessions that may belong to dead mounts of this machine
 //   - fence (fence.go): whether the cluster refuses the mount for good

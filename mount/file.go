@@ -3,7 +3,6 @@
 package mount
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -35,6 +34,7 @@ type file struct {
 	turn       chan struct{}
 	tending    atomic.Bool                          // a background task is at it
 	everMapped atomic.Bool                          // the kernel has written back a mapped page since it was opened
+	inherited  atomic.Bool                          // a process has filled pages through a mappable handle that another has opened
 	collected  atomic.Bool                          // its pages were dropped since then, to have them written back
 	fence      atomic.Uint64                        // the session of its locks; 0 without any. It changes only in a turn
 	late       atomic.Pointer[delegation.LateClose] // that has the turn; may be nil
@@ -42,6 +42,7 @@ type file struct {
 	handles    handleSet
 	refills    refills
 	backlog    backlog
+	refusal    refusal
 
 	draft      *client.Draft // nil unless it is open
 	described  client.Inode  // by the response to the last commit; may be zero
@@ -70,14 +71,12 @@ type handle struct {
 	mappable bool // it allows a shared mapping that can be written
 	direct   bool // the kernel caches nothing of it
 
-	reader     atomic.Pointer[draftread.Reader] // nil unless check passes; see read.go
-	saving     atomic.Bool                      // it has made or changed the file
-	wrote      bool                             // something through it is not committed
-	emptied    bool                             // and that is only its O_TRUNC; below level 6
-	flushed    time.Time                        // when a descriptor of it was last closed
-	released   bool
-	dropped    error // why its own writes were dropped; every later use fails
-	unreported error // why those of another handle were; its next fsync fails
+	reader   atomic.Pointer[draftread.Reader] // nil unless check passes; see read.go
+	saving   atomic.Bool                      // it has made or changed the file
+	wrote    bool                             // something through it is not committed
+	emptied  bool                             // and that is only its O_TRUNC; below level 6
+	flushed  time.Time                        // when a descriptor of it was last closed
+	released bool
 }
 
 func (f *file) newHandle(thread, flags uint32, direct bool) *handle {
@@ -117,7 +116,7 @@ func (h *handle) check() error {
 	if h.released { // while an interrupted request was waiting
 		return syscall.EBADF
 	}
-	return cmp.Or(h.failure, h.dropped)
+	return h.failure
 }
 
 // noteSave comes before each change through a handle, and noteWrite before one that is buffered.
@@ -142,7 +141,7 @@ func (h *handle) idle() bool {
 		return !mayCommit && h.fence.Load() == 0
 	}
 	defer h.give()
-	return !h.commits() && h.dropped == nil && len(h.holders) == 0
+	return !h.commits() && len(h.holders) == 0
 }
 
 func (f *file) take(ctx context.Context) error {
@@ -272,6 +271,11 @@ func (fs *fileSystem) exit(f *file) {
 	if f.opens--; f.opens > 0 {
 		return
 	}
+	if f.failure != nil && fs.nodes.Discard(f.node, f.draft.Entry()) {
+		f.failure = nil
+		fs.dropAttributes(f.node.ID)
+	}
+	f.refusal.end()
 	fs.nodes.EndEdits(f.node)
 	f.draft.Close()
 	fs.session.done(fs.nodes.Info(f.node).Inode)
@@ -279,6 +283,7 @@ func (fs *fileSystem) exit(f *file) {
 	f.fence.Store(0)
 	f.everMapped.Store(false)
 	f.collected.Store(false)
+	f.inherited.Store(false)
 	f.refills.reset()
 }
 
@@ -324,6 +329,9 @@ func (fs *fileSystem) stateOf(f *file) inodes.DraftState {
 func (fs *fileSystem) edited(f *file, what inodes.Edit, err error) error {
 	if lost := f.draft.Err(); lost != nil {
 		return fs.fail(f, lost)
+	}
+	if refusal := fs.session.extra.Refusal(f.draft); refusal != nil && !f.keeps() {
+		f.refusal.note(refusal, 0, fs.log, fs.nodes.Info(f.node).Path)
 	}
 	if err != nil {
 		what = inodes.NoEdit

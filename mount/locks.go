@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"syscall"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
 )
 
 const (
@@ -35,9 +37,10 @@ type lockHolder struct {
 
 // holding is what a holder has on a file. It may have more: a request that timed out may have been granted.
 type holding struct {
-	through   *handle     // it has asked last
-	exclusive bool        // what it has asked for last
-	granted   []byteRange // disjoint; the program relies on these
+	through   *handle           // it has asked last
+	exclusive bool              // what it has asked for last
+	granted   []byteRange       // disjoint; the program relies on these, or its uncommitted changes do
+	deferred  []client.FileLock // unlocks that wait for the end of a refusal, in order
 }
 
 type byteRange struct{ first, last int64 }
@@ -135,7 +138,7 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 					return err
 				}
 			}
-			return fs.eventually(ctx, h.file, func() error { return cmp.Or(fs.unlock(h.file, wanted), h.dropped) })
+			return fs.eventually(ctx, h.file, func() error { return fs.unlock(h.file, wanted) })
 		})
 	}
 	wait := lockPoll
@@ -223,12 +226,18 @@ func (fs *fileSystem) awaitCloses(ctx context.Context, f *file, wanted client.Fi
 // dropped before it is made exclusive: otherwise two that do so would wait for each other.
 func (fs *fileSystem) prepareLock(f *file, wanted client.FileLock) error {
 	holder := holderOf(wanted)
+	if err := fs.sendDeferred(f, holder); err != nil { // they would take the new lock away
+		return err
+	}
 	switch {
 	case f.holders[holder] == nil:
 	case wanted.Kind == client.LockShared:
 		return fs.commit(f)
 	case holder.flock && !f.holders[holder].exclusive:
-		return fs.unlock(f, holder.unlock())
+		if err := fs.unlock(f, holder.unlock()); err != nil {
+			return err
+		}
+		return fs.sendDeferred(f, holder)
 	}
 	return fs.follow(f)
 }
@@ -342,22 +351,51 @@ func (fs *fileSystem) checkLocks(f *file) error {
 	return nil
 }
 
-// unlock commits, and then releases a range, also if the commit has failed. It outlasts an outage.
+// unlock commits, and then releases a range, also if the changes were lost. It outlasts an outage. After a refusal
+// it succeeds, and the cluster keeps the range locked until retryRefused has sent it: SQLite would take an error
+// to mean that it still has the lock, and never ask for it again.
 func (fs *fileSystem) unlock(f *file, l client.FileLock) error {
 	held := f.holders[holderOf(l)]
 	if held == nil {
 		return nil
 	}
-	lost := cmp.Or(fs.commit(f), fs.cluster.Drain(fs.ctx))
+	l.PID = 0
+	if !slices.Contains(held.deferred, l) {
+		held.deferred = append(held.deferred, l)
+	}
+	err := fs.sendDeferred(f, holderOf(l))
+	if f.failure == nil && (f.keeps() || outage.IsRefusal(err) && len(held.deferred) > 0) {
+		return nil
+	}
+	return err
+}
+
+// sendDeferred commits, and then sends the unlocks of a holder. Those that a refusal holds up stay for the next try.
+func (fs *fileSystem) sendDeferred(f *file, holder lockHolder) error {
+	held := f.holders[holder]
+	if held == nil || len(held.deferred) == 0 {
+		return nil
+	}
+	lost := fs.commit(f)
+	if f.keeps() {
+		return lost
+	}
+	lost = cmp.Or(lost, fs.cluster.Drain(fs.ctx))
 	if lost == nil && fs.losses.queuedIn(f.lockedIn) != f.lossesBeforeLock { // SQLite commits by unlinking the journal beside it
 		lost = syscall.EIO
 	}
-	if err := fs.sendUnlock(f, l); err != nil {
-		return cmp.Or(lost, err)
-	}
-	held.apply(l)
-	if l.Start == 0 && l.End == client.LockToEnd {
-		delete(f.holders, holderOf(l))
+	for len(held.deferred) > 0 {
+		l := held.deferred[0]
+		if err := fs.sendUnlock(f, l); err != nil {
+			f.refusal.postpone(0)
+			return cmp.Or(lost, err)
+		}
+		held.deferred = held.deferred[1:]
+		held.apply(l)
+		if l.Start == 0 && l.End == client.LockToEnd {
+			delete(f.holders, holder)
+			held.deferred = nil
+		}
 	}
 	if len(f.holders) == 0 {
 		f.setFence(0)

@@ -108,50 +108,40 @@ func (l *losses) unreported() error {
 // takeLoss returns the unreported write-back error of a node, once.
 func (fs *fileSystem) takeLoss(n *node) error { return fs.losses.take(inodeOf(fs.nodes.Info(n).Entry)) }
 
-// fail drops the uncommitted changes of a file, and returns what the caller is told. If the file or its locks
-// are gone, no handle can go on. Otherwise only those fail whose writes were dropped. The caller has the turn.
+// fail drops the uncommitted changes of a file, and returns what the caller is told. The caller has the turn.
+//
+// No handle goes on from the last commit: a database would take that for the file that it has written. For the same
+// reason the file cannot be opened again until its last handle is closed. The exception is a conflict, which says that
+// the file or its locks now belong to somebody else. A new open then gets a new node.
 func (fs *fileSystem) fail(f *file, cause error) error {
 	err := aboutContent(cause)
-	gone := client.CodeOf(err) == client.ErrConflict
 	fenced := f.fence.Load() != 0 || f.late.Load() != nil
-	if fenced && errors.Is(cause, client.ErrConflict) || cause == errLocksLost || fs.cluster.WasLost(fs.nodes.Info(f.node).Inode) {
+	neverStored := fs.cluster.WasLost(fs.nodes.Info(f.node).Inode)
+	if fenced && errors.Is(cause, client.ErrConflict) || cause == errLocksLost || neverStored {
 		err = syscall.EIO
 	}
 	if _, dirty, _ := fs.nodes.Ages(f.node); dirty > 0 || f.draft != nil && f.draft.Changed() {
 		info := fs.nodes.Info(f.node)
 		fs.log.Error("changes of a file were dropped", "path", info.Path, "error", cause)
-		fs.losses.record(err, len(f.handles.all()) == 0, info.Inode)
+		fs.losses.record(err, len(f.handles.all()) == 0 && !f.refusal.reported, info.Inode)
 	}
-	if gone || !fs.nodes.Shared() || f.draft == nil || fs.revert(f, err) != nil {
-		f.failure = err
-		for _, h := range f.handles.all() {
-			fs.resetReader(h)
-		}
+	fs.disable(f, err)
+	if client.CodeOf(cause) == client.ErrConflict || neverStored || !fs.nodes.Shared() {
 		fs.nodes.Lose(f.node)
+	} else {
+		fs.nodes.Rewritten(f.node)
 	}
 	return err
 }
 
-// revert has a file go on from its last commit.
-func (fs *fileSystem) revert(f *file, why error) error {
-	draft, err := fs.files.newDraft(f, f.draft.Entry(), nil)
-	if err != nil {
-		return err
-	}
-	f.draft.Close()
-	f.draft = draft
+// disable has every later use of an open file fail. The caller has the turn.
+func (fs *fileSystem) disable(f *file, why error) {
+	f.failure = why
+	f.refusal.end()
 	for _, h := range f.handles.all() {
-		if h.commits() {
-			h.dropped = why
-		} else {
-			h.unreported = why
-		}
 		fs.resetReader(h)
 	}
-	f.mapped = false
-	f.unfinished = false // what is left of the save is not whole
-	fs.nodes.Rewritten(f.node)
-	fs.nodes.EndCommit(f.node, fs.stateOf(f))
-	fs.dropAttributes(f.node.ID)
-	return nil
+	if f.draft != nil && fs.nodes.Shared() {
+		f.draft.Close() // others may need its spool
+	}
 }

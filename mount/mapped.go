@@ -48,6 +48,20 @@ func (fs *fileSystem) mayBeMapped(f *file, caller uint32) bool {
 	})
 }
 
+// mayBeMappedByAny is mayBeMapped that also finds a child of a process that has opened the file. The caller has no turn.
+func (fs *fileSystem) mayBeMappedByAny(f *file) bool {
+	threads := f.mappers()
+	return len(threads) > 0 && (f.inherited.Load() || fs.mayBeMapped(f, threads[0]))
+}
+
+// noteFiller is for a read that fills pages. A page of a hole is read before a mapping can dirty it, so this finds
+// a child that maps an inherited descriptor.
+func (h *handle) noteFiller(thread uint32) {
+	if h.mappable && thread != h.opener && !h.inherited.Load() && !sameProcess(h.opener, thread) {
+		h.inherited.Store(true)
+	}
+}
+
 // mayHaveDirtyPages also spares a mapping that is only read.
 func (fs *fileSystem) mayHaveDirtyPages(f *file, known mappings) bool {
 	threads := f.mappers()
@@ -133,7 +147,8 @@ func (fs *fileSystem) commitMappings() {
 		}
 		known := make(mappings)
 		for _, n := range fs.nodes.OpenNodes() {
-			if f := fs.nodes.FileOf(n); fs.mayHaveDirtyPages(f, known) {
+			f := fs.nodes.FileOf(n)
+			if refused, _ := f.refusal.state(); !refused && fs.mayHaveDirtyPages(f, known) { // the pages may be hard to get back
 				_ = fs.await(0, func(ctx context.Context) error { return fs.commitMapped(ctx, f) }) // a loss is recorded
 			}
 		}

@@ -175,8 +175,11 @@ func neverStale(err error) error {
 func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Keep) (client.Touched, error)) error {
 	n := fs.nodes.Child(at)
 	var f *file
+	var mayFree bool // a draft that the cluster refuses
 	if n != nil && fs.nodes.Info(n).Type == client.TypeFile {
 		f = fs.nodes.FileOf(n)
+		refused, _ := f.refusal.state()
+		mayFree = refused && !fs.mayBeMappedByAny(f) // a mapped page must stay readable
 		if err := f.take(ctx); err != nil {
 			return err
 		}
@@ -187,6 +190,9 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Ke
 		return err
 	}
 	fs.nodes.Unnamed(at, n, outcome)
+	if mayFree && f.keeps() && fs.nodes.Info(n).Deleted {
+		fs.disable(f, f.refusal.cause) // nobody wants those changes any more, so this is no loss
+	}
 	return nil
 }
 

@@ -97,6 +97,11 @@ func (m mounted) heldBy(thread uint32, inode uint64) bool {
 	})
 }
 
+// sameProcess tells whether two threads are known to belong to one process.
+func sameProcess(a, b uint32) bool {
+	return unix.Access(fmt.Sprintf("/proc/%d/task/%d", a, b), unix.F_OK) == nil
+}
+
 // openFlags parses a file of /proc/PID/fdinfo.
 func openFlags(fdinfo string) uint64 {
 	_, rest, _ := strings.Cut(fdinfo, "\nflags:\t")

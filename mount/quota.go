@@ -95,8 +95,8 @@ func (w *pendingWrite) growth(size int64) int64 {
 	return int64(len(w.data)) - max(0, size-w.offset)
 }
 
-// checkQuota refuses growth whose commit would certainly fail: shells do not check close, and a failed commit drops
-// the earlier writes too. The caller has the turn.
+// checkQuota refuses growth whose commit would certainly fail: shells do not check close, and a refused commit holds
+// up the earlier writes too. The caller has the turn.
 func (fs *fileSystem) checkQuota(f *file, growth int64) error {
 	if growth <= 0 {
 		return nil

@@ -10,7 +10,9 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/draftread"
+	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -34,25 +36,31 @@ func (fs *fileSystem) Read(_ <-chan struct{}, in *fuse.ReadIn, buffer []byte) (f
 	if in.ReadFlags&fuse.READ_LOCKOWNER == 0 { // only a read that bypasses the page cache names its owner
 		done := h.noteRefill(pagesOf(offset, len(buffer)))
 		defer done()
+		h.noteFiller(in.Pid)
 	}
-	for {
+	for logged := false; ; logged = true {
 		var result fuse.ReadResult
 		var unavailable bool
-		status := fs.serve(&in.InHeader, func(ctx context.Context) (err error) {
+		err := fs.await(in.Pid, func(ctx context.Context) (err error) {
 			fs.nodes.Caching(h.node) // also a direct handle can be mapped
-			if result, err = fs.readUnlocked(ctx, h, buffer, offset); errors.Is(err, draftread.ErrUseDraft) {
+			result, err = fs.readUnlocked(ctx, h, buffer, offset)
+			if errors.Is(err, draftread.ErrUseDraft) || errors.Is(err, client.ErrConflict) { // the draft may have an old path
 				result, err = fs.readLocked(ctx, h, len(buffer), offset)
 			}
 			unavailable = unanswered(err) && h.reader.Load() != nil || context.Cause(ctx) == errTimedOut
 			return err
 		})
-		if status.Ok() {
+		if err == nil {
 			return result, fuse.OK
 		}
-		// An error would be SIGBUS, for a page that collectMapped has taken from the program.
-		refaults := unavailable && h.collected.Load() && inPageFault(in.Pid)
-		if !refaults || givesUp(in.Pid) || fs.ctx.Err() != nil {
-			return nil, status
+		// An error would be SIGBUS, for a page that collectMapped has taken from the program, or while a login has ended.
+		refused := outage.IsRefusal(err) && h.reader.Load() != nil
+		waits := (refused || unavailable && h.collected.Load()) && inPageFault(in.Pid)
+		if !waits || givesUp(in.Pid) || fs.ctx.Err() != nil {
+			return nil, fs.status(err)
+		}
+		if !logged {
+			fs.log.Warn("a program waits for a mapped page", "path", fs.nodes.Info(h.node).Path, "error", err)
 		}
 		time.Sleep(signalPoll)
 	}
@@ -93,20 +101,14 @@ func (fs *fileSystem) readLocked(ctx context.Context, h *handle, size int, offse
 	data := make([]byte, size)
 	var n int
 	err := fs.inTurn(ctx, h.file, func() (err error) {
-		for {
-			if err := fs.usable(h); err != nil {
-				return err
-			}
-			fs.nodes.Caching(h.node)
-			draft := h.draft
-			if n, err = draft.ReadAt(data, offset); err == io.EOF {
-				err = nil
-			}
-			err = fs.edited(h.file, inodes.NoEdit, err)
-			if h.draft == draft { // else appends that had to be committed first were dropped; that is their writer's error
-				return err
-			}
+		if err := fs.usable(h); err != nil {
+			return err
 		}
+		fs.nodes.Caching(h.node)
+		if n, err = h.draft.ReadAt(data, offset); err == io.EOF {
+			err = nil
+		}
+		return fs.edited(h.file, inodes.NoEdit, err)
 	})
 	if err != nil {
 		return nil, err
@@ -126,7 +128,7 @@ func (l *loan) Slices() ([][]byte, fuse.Status)    { return [][]byte{l.data}, fu
 func (l *loan) Size() int                          { return len(l.data) }
 func (l *loan) Done()                              { l.reader.Return() }
 
-// resetReader gives a handle a reader of the present draft if it can be used, and else none. The caller has the turn.
+// resetReader gives a handle a reader of the draft if it can be used, and else none. The caller has the turn.
 func (fs *fileSystem) resetReader(h *handle) {
 	var next *draftread.Reader
 	if h.check() == nil {

@@ -47,6 +47,7 @@ type session struct {
 	token   uint64   // 0 while there is none
 	file    *os.File // of the token; nil if it has none
 	renewed time.Time
+	denial  error           // of the last request for one; nil if that has succeeded
 	pins    map[uint64]*pin // by inode
 	revoked []uint64        // the inodes whose locks are lost, as of the last renewal; sorted
 }
@@ -69,6 +70,28 @@ func (s *session) current() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.token
+}
+
+// isPossible tells whether the mount has a session or can get one later. An anonymous client cannot, and can never write.
+func (s *session) isPossible() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.rejectsAnonymous(s.denial)
+}
+
+func (s *session) rejectsAnonymous(err error) bool {
+	return !s.extra.HasCredential() && (errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden))
+}
+
+// noteDenial takes the outcome of a request for a session. A key that may not read gets none, and has no use for one.
+func (s *session) noteDenial(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	needless := errors.Is(err, client.ErrForbidden) || s.rejectsAnonymous(err)
+	if err != nil && s.denial == nil && !needless {
+		s.log.Warn("the mount has no session; until it gets one, locks fail and open files are not pinned", "error", err)
+	}
+	s.denial = err
 }
 
 func (s *session) renewalDue() bool {
@@ -98,9 +121,8 @@ func (s *session) renew(ctx context.Context) uint64 {
 	}
 	if token == 0 {
 		lease, err := s.c.Inodes().NewSession(ctx, s.ttl, s.label)
-		if token = lease.Token; err != nil {
-			s.log.Debug("there is no session, so open files are not pinned", "error", err)
-		}
+		token = lease.Token
+		s.noteDenial(err)
 	}
 	s.set(token, began)
 	return token
@@ -278,7 +300,9 @@ func (s *session) pin(ctx context.Context, refs ...client.Ref) (all bool, err er
 // clientCalls are those that package client has only for a mount; see client/formount.go.
 type clientCalls interface {
 	BindToGeneration() (fenced <-chan struct{})
+	HasCredential() bool
 	NewReader(*client.Draft) draftread.Reader
+	Refusal(*client.Draft) error
 	Locks(ctx context.Context, name string) ([]protocol.Lock, error)
 	Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error)
 	OpenToEdit(ctx context.Context, session uint64, name string, at client.Ref, pinned bool) (*client.File, *client.Room, error)

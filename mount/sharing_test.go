@@ -140,17 +140,21 @@ func renameAfterLoss(b bed, root string) {
 		if b.byPath {
 			_, err = b.Operator.Append(b.t.Context(), root+name, strings.NewReader("theirs"), client.UploadOptions{})
 		} else {
-			err, loss = b.Operator.SetQuota(b.t.Context(), root, client.Quota{Bytes: 5}), syscall.EDQUOT
+			err = b.Operator.SetQuota(b.t.Context(), root, client.Quota{Bytes: 5})
+			loss, told = syscall.EDQUOT, syscall.EDQUOT
 		}
 		must(b.t, err)
 		if name == "/synced" {
 			b.refused("fsync", f.Sync(), loss)
-		} else if !b.byPath {
-			told = loss
 		}
 		b.refused("rename of "+name, os.Rename(f.Name(), dir+"/good"), told)
-		b.refused("another rename of "+name, os.Rename(f.Name(), dir+"/good"), syscall.EIO)
+		b.refused("another rename of "+name, os.Rename(f.Name(), dir+"/good"), told)
 		b.stored(root+"/good", "good")
+		if !b.byPath {
+			b.refused("close", f.Close(), loss)
+			b.awaitDrop(f.Name(), "")
+			b.refused("a rename after the close", os.Rename(f.Name(), dir+"/good"), loss)
+		}
 	}
 }
 

@@ -50,7 +50,7 @@ func (fs *fileSystem) resize(ctx context.Context, f *file, t try, size int64) er
 	if err := fs.truncate(ctx, f, size); err != nil {
 		return err
 	}
-	if err := fs.commit(f); err != nil {
+	if err := fs.commit(f); err != nil && !f.keeps() { // what is still refused are the writes of others
 		return err
 	}
 	return fs.finishSave(f)

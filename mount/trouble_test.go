@@ -50,13 +50,12 @@ func fullQuota(b bed, root string) {
 func fullSpool(b bed, root string) {
 	b.put(root+"/f", "old")
 	f := b.open(b.mount(root, func(s *setup) { s.SpoolSize = 128 << 10 })+"/f", os.O_WRONLY)
-	var err error
-	for offset := int64(8 << 20); offset > 0 && err == nil; offset -= 1 << 20 { // what ascends needs no spool
-		_, err = f.WriteAt(make([]byte, 1<<20), offset)
-	}
-	b.refused("write", err, syscall.ENOSPC)
-	b.refused("close", f.Close(), syscall.ENOSPC)
-	b.shows(f.Name(), "old")
+	accepted := random(1 << 20)
+	must(b.t, writeAt(f, accepted, 1<<20))
+	b.refused("write", writeAt(f, random(1<<20), 0), syscall.ENOSPC) // what ascends needs no spool
+	must(b.t, f.Close())
+	got, err := os.ReadFile(f.Name())
+	b.same("what was accepted", got[min(len(got), 1<<20):], err, accepted)
 }
 
 func (b bed) cannotChange(dir string, want syscall.Errno) {

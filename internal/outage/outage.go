@@ -89,16 +89,20 @@ func Retry(ctx context.Context, timeout time.Duration, try func() error) error {
 	return err
 }
 
-type repeatKey struct{}
+type keepKey struct{}
 
-// OnRefusal returns a context under which a commit that the cluster has refused keeps its data, and is
-// repeated if repeat says so. That function waits as long as it sees fit.
-func OnRefusal(ctx context.Context, repeat func(refusal error) bool) context.Context {
-	return context.WithValue(ctx, repeatKey{}, repeat)
-}
+// KeepRefused returns a context under which a draft keeps its changes after a refusal, for a later commit.
+func KeepRefused(ctx context.Context) context.Context { return context.WithValue(ctx, keepKey{}, true) }
 
-// Repeats asks the function of OnRefusal. Without one it returns false.
-func Repeats(ctx context.Context, refusal error) bool {
-	repeat, _ := ctx.Value(repeatKey{}).(func(error) bool)
-	return repeat != nil && repeat(refusal)
+// KeepsRefused tells whether ctx comes from KeepRefused.
+func KeepsRefused(ctx context.Context) bool { return ctx.Value(keepKey{}) != nil }
+
+// IsRefusal tells whether an error says that nothing was changed, and that the same request can succeed later:
+// after somebody has made room, signed in again, or lifted a restriction.
+func IsRefusal(err error) bool {
+	switch dfs.CodeOf(err) {
+	case dfs.OverQuota, dfs.NoSpace, dfs.OverLimit, dfs.Unauthenticated, dfs.Forbidden, dfs.Locked, dfs.Retained:
+		return true
+	}
+	return false
 }

@@ -25,6 +25,9 @@ func NewDisk(dir string, bytes int64) *Disk {
 	return d
 }
 
+// Free returns how many more bytes the spools may take.
+func (d *Disk) Free() int64 { return d.free.Load() }
+
 // Spool keeps bytes of a file on the local disk, in pages. Which of them were written, Changes know.
 type Spool struct {
 	disk  *Disk

@@ -20,17 +20,23 @@ const stagingBuffers = 4
 type Staged struct {
 	*protocol.CommittedChunk // is filled in when it is sent
 	From, To                 int64
+
+	unsent *[]byte // its bytes, if it could not be stored
 }
 
 // Staging is an upload that stays open. Its chunks follow each other. They are
 // sent in the background, and can be read back before they are committed.
+//
+// After its first failure it takes no more chunks, but all can still be read until Abort: it keeps the
+// buffers of those that were not stored, and keeps the upload alive for the others.
 type Staging struct {
 	Chunks []Staged // the caller may cut them off
 
 	u              *Upload
 	begin          func() error    // opens the upload, and keeps it alive
-	ctx            context.Context // ends with the first failure, which is its cause
-	fail           context.CancelCauseFunc
+	life           context.Context // ends with the upload
+	ctx            context.Context // for sending; ends with the first failure, which is its cause
+	end, fail      context.CancelCauseFunc
 	alive, sending sync.WaitGroup
 	buffers        *memory.Buffers
 
@@ -60,10 +66,11 @@ func (s *Staging) open(ctx context.Context, options Options) error {
 		return NotStored(ctx, s.u.path, err)
 	}
 	s.u.buffer = s.u.chunkSize
-	s.ctx, s.fail = context.WithCancelCause(ctx)
+	s.life, s.end = context.WithCancelCause(ctx)
+	s.ctx, s.fail = context.WithCancelCause(s.life)
 	s.alive.Go(func() {
-		if err := s.u.keepAlive(s.ctx, nil); err != nil {
-			s.fail(err)
+		if err := s.u.keepAlive(s.life, nil); err != nil {
+			s.end(err)
 		}
 	})
 	return nil
@@ -76,7 +83,7 @@ func (s *Staging) prepare(bytes int) (allocated, error) {
 	if len(s.Chunks) > 0 || dfs.CodeOf(err) != dfs.NotFound {
 		return next, err
 	}
-	s.fail(err)
+	s.end(err)
 	s.sending.Wait()
 	s.alive.Wait()
 	if err := s.begin(); err != nil {
@@ -117,19 +124,23 @@ func (s *Staging) Boundary(full []byte) int {
 	return cmp.Or(search.End(full), len(full))
 }
 
-// Send takes over one of the buffers, and makes a chunk of its first n bytes.
+// Send takes over one of the buffers, and makes a chunk of its first n bytes, also if it fails.
 func (s *Staging) Send(buffer *[]byte, n int) error {
 	next, err := s.prepare(n)
+	data := (*buffer)[:n]
+	chunk := new(protocol.CommittedChunk)
+	s.Chunks = append(s.Chunks, Staged{chunk, s.Size(), s.Size() + int64(n), &data})
 	if err != nil {
+		s.fail(err)
 		return err
 	}
-	chunk := new(protocol.CommittedChunk)
-	s.Chunks = append(s.Chunks, Staged{chunk, s.Size(), s.Size() + int64(n)})
 	s.sending.Go(func() {
-		defer s.buffers.Put(buffer)
-		if *chunk, err = s.u.send(s.ctx, next, (*buffer)[:n]); err != nil {
+		if *chunk, err = s.u.send(s.ctx, next, data); err != nil {
 			s.fail(err)
+			return
 		}
+		data = nil
+		s.buffers.Put(buffer)
 	})
 	return nil
 }
@@ -142,17 +153,21 @@ func (s *Staging) Wait() error {
 
 // Read returns the bytes from an offset to the end of their chunk, in memory that the next call uses again.
 func (s *Staging) Read(offset int64) ([]byte, error) {
-	if err := s.Wait(); err != nil {
+	s.sending.Wait()
+	staged := s.Behind(offset)[0]
+	if data := *staged.unsent; data != nil {
+		return data[offset-staged.From:], nil
+	}
+	if err := context.Cause(s.life); err != nil {
 		return nil, err
 	}
-	staged := s.Behind(offset)[0]
 	if chunk := staged.CommittedChunk; s.last != chunk {
-		holders, err := s.u.askHolders(s.ctx, time.Now().Add(s.u.by.Timeout), []protocol.CommittedChunk{*chunk})
+		holders, err := s.u.askHolders(s.life, time.Now().Add(s.u.by.Timeout), []protocol.CommittedChunk{*chunk})
 		if err != nil {
 			return nil, err
 		}
 		s.last, s.lastData = nil, slices.Grow(s.lastData[:0], int(chunk.Size))[:chunk.Size]
-		if err := s.u.fetchBack(s.ctx, chunk, holders[0], s.lastData); err != nil {
+		if err := s.u.fetchBack(s.life, chunk, holders[0], s.lastData); err != nil {
 			return nil, err
 		}
 		if s.lastData, err = decode(s.lastData, staged.To-staged.From); err != nil {
@@ -164,11 +179,16 @@ func (s *Staging) Read(offset int64) ([]byte, error) {
 }
 
 // Commit ends the staging on the terms of the options. The file consists of the chunks that
-// compose returns, and those that it adopts.
-func (s *Staging) Commit(ctx context.Context, options Options, compose func(context.Context, *Upload) ([]protocol.CommittedChunk, error)) (Result, error) {
-	defer s.stop()
-	s.u.terms, s.u.write = options.terms(), options.Write
-	return s.u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) { return compose(ctx, s.u) })
+// compose returns, and those that it adopts. If keeps accepts its error, the staging stays open until Abort.
+func (s *Staging) Commit(ctx context.Context, options Options, keeps func(error) bool, compose func(context.Context, *Upload) ([]protocol.CommittedChunk, error)) (Result, error) {
+	s.u.terms, s.u.write, s.u.keeps = options.terms(), options.Write, keeps
+	result, err := s.u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) { return compose(ctx, s.u) })
+	if keeps(err) {
+		s.fail(err)
+	} else {
+		s.stop()
+	}
+	return result, err
 }
 
 // Abort ends the staging, and gives its chunks up.
@@ -179,7 +199,7 @@ func (s *Staging) Abort(ctx context.Context) {
 
 // stop ends all that goes on in the background. The upload stays open.
 func (s *Staging) stop() {
-	s.fail(context.Canceled)
+	s.end(context.Canceled)
 	s.sending.Wait()
 	s.alive.Wait()
 	s.buffers.Release()

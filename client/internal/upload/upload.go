@@ -116,10 +116,11 @@ type Upload struct {
 	lender      memory.Lender // of all but the first; may be nil
 	terms       *dfs.Terms
 	adopted     []protocol.Adoption
-	write       *Write   // may be nil
-	journal     *journal // may be nil
-	resumed     int64    // bytes
-	size        int64    // that was announced; negative when unknown
+	write       *Write           // may be nil
+	journal     *journal         // may be nil
+	keeps       func(error) bool // whether it stays open after an error; may be nil
+	resumed     int64            // bytes
+	size        int64            // that was announced; negative when unknown
 	reduction   protocol.Reduction
 	repeats     repeats
 	admitting   iolock.Mutex
@@ -273,8 +274,11 @@ func (u *Upload) addChunks(ctx context.Context, count int64, exclude ...dfs.Node
 	return allocation.Chunks, err
 }
 
-// giveUp aborts the upload, unless the journal lets another try go on with it.
+// giveUp aborts the upload, unless its owner keeps it, or the journal lets another try go on with it.
 func (u *Upload) giveUp(ctx context.Context, why error) {
+	if u.keeps != nil && u.keeps(NotStored(ctx, u.path, why)) {
+		return
+	}
 	if passing := ctx.Err() != nil || waiting.Passes(why); !passing || !u.journal.keep() {
 		u.by.Names.Tidy(ctx, protocol.AbortUpload, leader.Call{Args: []string{u.id.String()}})
 	}

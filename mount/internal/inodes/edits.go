@@ -204,6 +204,20 @@ func (t *Table[F]) EndCommit(n *Node[F], d DraftState) {
 	n.edits.committing = false
 }
 
+// Discard has a node describe its last commit again, before EndEdits. It returns false for a node that is lost.
+func (t *Table[F]) Discard(n *Node[F], stored client.Entry) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n.lost {
+		return false
+	}
+	n.info.Version, n.info.Size, n.info.Holes = stored.Version, stored.Size, stored.Holes
+	n.edits.since = time.Time{}
+	n.pages.outdate()
+	n.expire()
+	return true
+}
+
 // Lose leaves a node whose changes were dropped to those who have it open.
 func (t *Table[F]) Lose(n *Node[F]) {
 	t.mu.Lock()

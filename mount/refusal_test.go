@@ -1,0 +1,225 @@
+//go:build linux
+
+package mount_test
+
+import (
+	"fmt"
+	"os"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/mount"
+	"github.com/dfs-go/dfs-go/namenode"
+)
+
+// refusing is a mount whose commits the cluster refuses from begin to end, and a mount that it does not refuse.
+type refusing struct {
+	pair
+	errno      syscall.Errno
+	begin, end func()
+}
+
+// refusals make one of each kind, for a key that is named like its directory.
+var refusals = map[string]func(r *refusing, key string){
+	"quota": func(r *refusing, _ string) {
+		r.errno = syscall.EDQUOT
+		r.begin = func() {
+			virtual.Eventually(r.t, "the quota is what is used", func() bool {
+				used, err := r.Operator.Usage(r.t.Context(), r.root)
+				return err == nil && r.Operator.SetQuota(r.t.Context(), r.root, client.Quota{Bytes: max(1, used.Bytes)}) == nil
+			})
+		}
+		r.end = func() { must(r.t, r.Operator.SetQuota(r.t.Context(), r.root, client.Quota{})) }
+	},
+	"grant": func(r *refusing, key string) {
+		r.errno = syscall.EACCES
+		r.begin = func() { must(r.t, errorOf(admin.New(r.Operator).Revoke(r.t.Context(), key, true, "write:"+r.root))) }
+		r.end = func() { must(r.t, errorOf(admin.New(r.Operator).Grant(r.t.Context(), key, "write:"+r.root))) }
+	},
+	"key": func(r *refusing, key string) {
+		r.errno = syscall.EACCES
+		r.begin = func() { must(r.t, errorOf(admin.New(r.Operator).DisableKey(r.t.Context(), key, true))) }
+		r.end = func() { must(r.t, errorOf(admin.New(r.Operator).EnableKey(r.t.Context(), key))) }
+	},
+}
+
+func (b bed) runRefusing(kind, name string, test func(refusing)) {
+	b.run(kind+"-"+name, func(b bed, root string) {
+		key := b.Key(root[1:], "read:"+root, "write:"+root)
+		r := refusing{pair: pair{b, root, b.mount(root, func(s *setup) { s.client.Credential = key }), b.mount(root)}}
+		refusals[kind](&r, root[1:])
+		test(r)
+	})
+}
+
+func TestARefusalDropsNoAcceptedWrite(t *testing.T) {
+	b := newBed(t, 1)
+	for kind := range refusals {
+		b.runRefusing(kind, "kept", writesAreKept)
+		b.runRefusing(kind, "locks", locksOutlastTheRefusal)
+	}
+	b.runRefusing("quota", "read", refusedWritesAreRead)
+	b.runRefusing("quota", "freed", refusedDraftIsFreed)
+	b.runRefusing("key", "unlock", refusedUnlockIsSentAgain)
+}
+
+func TestAFullNamespaceDropsNoAcceptedWrite(t *testing.T) {
+	t.Parallel()
+	b := newSerialBed(t, inproc.Config{NameNodes: 1, DataNodes: 2, Change: func(c *namenode.Config) { c.StateBytes = 256 << 10 }})
+	b.run("full", func(b bed, root string) {
+		end := func() {
+			must(b.t, b.Operator.Delete(b.t.Context(), "/ballast", client.DeleteOptions{Recursive: true, Permanent: true}))
+		}
+		writesAreKept(refusing{pair{b, root, b.mount(root), b.mount(root)}, syscall.ENOSPC, b.ballast(), end})
+	})
+}
+
+func writesAreKept(r refusing) {
+	contents := map[string]string{"/small": "line", "/appended": "line", "/streamed": random(9 << 20), "/by-the-timer": "line"}
+	files := make(map[string]*os.File)
+	for name, content := range contents {
+		flags := os.O_CREATE | os.O_RDWR
+		if name == "/appended" {
+			flags |= os.O_APPEND
+		}
+		files[name] = r.open(r.one+name, flags)
+		if name != "/appended" { // appends are committed within a second
+			must(r.t, write(files[name], content))
+		}
+	}
+	second := r.open(r.one+"/small", os.O_WRONLY)
+	must(r.t, writeAt(second, "l", 0), write(files["/appended"], "line"))
+	r.begin()
+	for name, f := range files {
+		if entry, err := r.Operator.Stat(r.t.Context(), r.root+name); name == "/appended" && err == nil && entry.Size > 0 {
+			continue // the timer came first
+		}
+		r.refused("fsync of "+name, f.Sync(), r.errno)
+		r.refused("another fsync of "+name, f.Sync(), r.errno)
+		r.refused("a write to "+name, write(f, "refused"), r.errno)
+	}
+	r.refused("a close that is not the last", second.Close(), r.errno)
+	r.end()
+	virtual.Eventually(r.t, "the timer commits", func() bool {
+		entry, err := r.Operator.Stat(r.t.Context(), r.root+"/by-the-timer")
+		return err == nil && entry.Size > 0
+	})
+	for name, f := range files {
+		must(r.t, write(f, " and more"), f.Sync(), f.Close())
+		r.shows(r.two+name, contents[name]+" and more")
+	}
+	must(r.t, r.sync(r.one)) // nothing was lost
+}
+
+func refusedWritesAreRead(r refusing) {
+	for name, flags := range map[string]int{"/written": 0, "/appended": os.O_APPEND} {
+		r.put(r.root+name, "old")
+		f, more := r.open(r.one+name, os.O_WRONLY|flags), random(100<<10)
+		_, err := f.Seek(3, 0)
+		must(r.t, err, write(f, more))
+		r.begin()
+		if err := f.Sync(); err != nil || flags == 0 { // the timer may have committed an append
+			r.refused("fsync", err, r.errno)
+		}
+		r.shows(f.Name(), "old"+more)
+		r.holds(r.open(f.Name(), os.O_RDONLY|syscall.O_DIRECT), "old"+more)
+		r.end()
+		must(r.t, f.Close())
+		r.stored(r.root+name, "old"+more)
+	}
+}
+
+// locksOutlastTheRefusal would let another machine change a file, and overwrite that when the refusal ends.
+func locksOutlastTheRefusal(r refusing) {
+	f := r.open(r.one+"/f", os.O_CREATE|os.O_RDWR)
+	other := r.open(r.two+"/f", os.O_RDWR)
+	must(r.t, lockRange(f, unix.F_SETLK, unix.F_WRLCK, 0, 10), write(f, "under the lock"))
+	r.begin()
+	must(r.t, lockRange(f, unix.F_SETLK, unix.F_UNLCK, 0, 10))
+	r.refused("a lock of another machine", lockRange(other, unix.F_SETLK, unix.F_RDLCK, 0, 10), syscall.EAGAIN)
+	r.refused("the next lock", lockRange(f, unix.F_SETLK, unix.F_WRLCK, 0, 10), r.errno)
+	r.end()
+	must(r.t, lockRange(other, unix.F_SETLKW, unix.F_RDLCK, 0, 10))
+	r.holds(other, "under the lock")
+}
+
+func refusedUnlockIsSentAgain(r refusing) {
+	for name, unlock := range map[string]func(*os.File) error{
+		"/unlocked": func(f *os.File) error { return flock(f, syscall.LOCK_UN) },
+		"/closed":   (*os.File).Close,
+	} {
+		f := r.open(r.one+name, os.O_CREATE|os.O_RDWR)
+		must(r.t, lockRange(f, unix.F_SETLK, unix.F_WRLCK, 0, 0), flock(f, syscall.LOCK_EX))
+		r.begin()
+		must(r.t, unlock(f))
+		r.end()
+		r.open(f.Name(), os.O_RDONLY) // so the lock does not end with the pin
+		other := r.open(r.two+name, os.O_RDWR)
+		virtual.Eventually(r.t, name+" is unlocked", func() bool { return flock(other, syscall.LOCK_EX|syscall.LOCK_NB) == nil })
+	}
+}
+
+func refusedDraftIsFreed(r refusing) {
+	files := make(map[string]*os.File)
+	for _, name := range []string{"/cut", "/emptied", "/removed", "/closed"} {
+		r.put(r.root+name, "old")
+		files[name] = r.open(r.one+name, os.O_RDWR)
+		must(r.t, write(files[name], "NEW and longer"))
+	}
+	bound := r.open(r.one+"/closed", unix.O_PATH) // as a bind mount of the file has it
+	r.begin()
+	for name, f := range files {
+		r.refused("fsync of "+name, f.Sync(), r.errno)
+	}
+	must(r.t, files["/cut"].Truncate(2), files["/cut"].Sync(), os.Truncate(r.one+"/emptied", 0), os.Remove(r.one+"/removed"))
+	r.stored(r.root+"/cut", "NE")
+	r.stored(r.root+"/emptied", "")
+	must(r.t, files["/emptied"].Close())
+	r.refused("the last close", files["/closed"].Close(), r.errno)
+	r.awaitDrop(r.one+"/closed", "old")
+	r.shows(fmt.Sprint("/proc/self/fd/", bound.Fd()), "old")
+	r.refused("sync", r.sync(r.one), r.errno)
+	must(r.t, r.sync(r.one)) // no draft is left
+	r.end()
+	r.refused("a write to the deleted file", write(files["/removed"], "x"), r.errno)
+}
+
+// awaitDrop waits for the release that follows a failed close. Unlike an open, stat does not keep the draft.
+func (b bed) awaitDrop(name, stored string) {
+	b.t.Helper()
+	virtual.Eventually(b.t, "the draft is dropped", func() bool { return b.stat(name).Size == int64(len(stored)) })
+	b.shows(name, stored)
+}
+
+// The key gets its first grant to read after the mount has started, so that had no session.
+func TestAMountWithoutASessionSharesItsLocks(t *testing.T) {
+	b := newBed(t, 1)
+	b.put("/d/lock", "")
+	key, probe := b.Key("late", "add:/d"), new(mount.Probe)
+	late := b.mount("/d", uncached, func(s *setup) {
+		s.client.Credential = key
+		s.SetProbe(probe)
+	})
+	if probe.RenewSession(t.Context()) != 0 {
+		t.Fatal("the mount has a session")
+	}
+	must(t, errorOf(admin.New(b.Operator).Grant(t.Context(), "late", "read:/d", "write:/d")))
+	probe.RenewSession(t.Context())
+	must(t, flock(b.open(b.mount("/d")+"/lock", os.O_RDWR), syscall.LOCK_EX))
+	b.refused("the second lock", flock(b.open(late+"/lock", os.O_RDWR), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EAGAIN)
+}
+
+// SQLite needs locks to read a published database.
+func TestAnAnonymousMountKeepsItsOwnLocks(t *testing.T) {
+	b := newBed(t, 1)
+	b.put("/pub/db", "")
+	must(t, errorOf(admin.New(b.Operator).Grant(t.Context(), "anonymous", "read:/pub")))
+	dir := b.mount("/pub", func(s *setup) { s.client.Credential = "" })
+	must(t, lockRange(b.open(dir+"/db", os.O_RDONLY), unix.F_SETLK, unix.F_RDLCK, 0, 0))
+}
