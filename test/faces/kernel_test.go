@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -69,6 +70,12 @@ type machine struct {
 type history struct {
 	holders, count atomic.Int64 // of the lock, and of the updates under it
 	lines, calls   atomic.Int64
+
+	// A call that is refused may or may not have had its effect. All others must.
+	refusals     bool // are expected
+	refused      atomic.Int64
+	refusedLines sync.Map
+	countInDoubt atomic.Bool
 }
 
 // kernelThread makes random calls on one machine.
@@ -134,7 +141,9 @@ func (k kernelThread) sync() error {
 	if through == k.top && needsMsync() {
 		return err
 	}
-	s.synced.Store(version)
+	if err == nil {
+		s.synced.Store(version)
+	}
 	return err
 }
 
@@ -156,7 +165,11 @@ func (k kernelThread) ballast() error {
 }
 
 func (k kernelThread) appendLine() error {
-	_, err := fmt.Fprintln(k.log, k.lines.Add(1))
+	line := fmt.Sprint(k.lines.Add(1))
+	_, err := fmt.Fprintln(k.log, line)
+	if err != nil {
+		k.refusedLines.Store(line, true)
+	}
 	return err
 }
 
@@ -200,14 +213,23 @@ func (k kernelThread) update() (err error) {
 func (k kernelThread) increment() error {
 	name := k.dir + "/counter"
 	found, err := os.ReadFile(name)
-	if want := fmt.Sprint(k.count.Load()); err != nil || string(found) != want {
-		return errors.Join(err, fmt.Errorf("the counter is %q, want %s", found, want))
+	if err != nil {
+		return err
+	}
+	if want := fmt.Sprint(k.count.Load()); string(found) != want && !k.countInDoubt.Load() {
+		return fmt.Errorf("the counter is %q, want %s", found, want)
 	}
 	next := fmt.Append(nil, k.count.Add(1))
-	if k.random.IntN(2) == 0 {
-		return os.WriteFile(name, next, 0o644)
+	if k.random.IntN(2) == 0 && !k.refusals { // a close that was refused may be stored after the lock has passed on
+		err = os.WriteFile(name, next, 0o644)
+	} else {
+		temporary := fmt.Sprintf("%s.%s", name, next)
+		if err = os.WriteFile(temporary, next, 0o644); err == nil {
+			err = os.Rename(temporary, name)
+		}
 	}
-	return errors.Join(os.WriteFile(name+".new", next, 0o644), os.Rename(name+".new", name))
+	k.countInDoubt.Store(err != nil)
+	return err
 }
 
 // kernelCall is one that a thread chooses, as often as its weight says.
@@ -228,14 +250,17 @@ var kernelRoles = [][]kernelCall{
 
 var writerCalls = []kernelCall{{"pwrite", 10, kernelThread.pwrite}, {"store", 2, kernelThread.store}, {"pread", 2, kernelThread.pread}}
 
-func (k kernelThread) run(t *testing.T, role []kernelCall, until time.Time) {
+func (k kernelThread) run(t *testing.T, role []kernelCall, over *atomic.Bool) {
 	var choices []kernelCall
 	for _, c := range role {
 		choices = append(choices, slices.Repeat([]kernelCall{c}, c.weight)...)
 	}
-	for time.Now().Before(until) && !t.Failed() {
+	for !over.Load() && !t.Failed() {
 		c := pick(k.random, choices)
-		if err := c.call(k); err != nil {
+		if err := c.call(k); k.refusals && isRefusal(err) {
+			k.refused.Add(1)
+			time.Sleep(20 * time.Millisecond)
+		} else if err != nil {
 			t.Errorf("%s on %s: %v", c.name, k.dir, err)
 		}
 		k.calls.Add(1)
@@ -284,7 +309,7 @@ func TestThroughTheKernel(t *testing.T) {
 	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 3, Network: faults.Namespaces})
 	first, second := site.mount(), site.mount()
 	unlimit := site.LimitClients(20e6)
-	verify := callAtRandom(t, first.dir, second.dir, func(random *rand.Rand) {
+	verify := callAtRandom(t, first.dir, second.dir, new(history), func(random *rand.Rand) {
 		time.Sleep(time.Duration(5000+random.IntN(10000)) * time.Millisecond)
 		leader := site.Leader()
 		site.Pause(leader)
@@ -298,13 +323,35 @@ func TestThroughTheKernel(t *testing.T) {
 	}
 }
 
+// TestThroughTheKernelWithRefusals makes the same calls while each refusal comes and goes. A call may then fail with
+// the error of the refusal. The files stay open, so every write that has succeeded must stay.
+func TestThroughTheKernelWithRefusals(t *testing.T) {
+	if !*kernelFlag {
+		t.Skip("the suite mount-kernel runs this")
+	}
+	site, refusals := newRefusingSite(t)
+	first, second := site.mount(), site.mount()
+	verify := callAtRandom(t, first.dir, second.dir, &history{refusals: true}, func(*rand.Rand) {
+		// A page fault waits for the next login, and a garbage collection would wait for the page fault.
+		defer debug.SetGCPercent(debug.SetGCPercent(-1))
+		for _, r := range refusals {
+			time.Sleep(2 * time.Second)
+			r.hold(site, first.dir, 2*time.Second)
+		}
+		site.WaitUntil("the second mount is over it too", func() bool { return os.WriteFile(second.dir+"/probe", []byte("x"), 0o644) == nil })
+	})
+	if !t.Failed() {
+		verify(site.mount().dir)
+	}
+}
+
 // TestThroughTheKernelOfGivenMounts makes the same calls where the cluster and its faults are somebody else's.
 func TestThroughTheKernelOfGivenMounts(t *testing.T) {
 	dirs := givenMounts(t)
 	if dirs == nil {
 		t.Skip("the suite guest runs this")
 	}
-	verify := callAtRandom(t, dirs[0], dirs[1], func(*rand.Rand) { time.Sleep(time.Second) })
+	verify := callAtRandom(t, dirs[0], dirs[1], new(history), func(*rand.Rand) { time.Sleep(time.Second) })
 	if !t.Failed() {
 		verify(dirs[2])
 	}
@@ -312,7 +359,7 @@ func TestThroughTheKernelOfGivenMounts(t *testing.T) {
 
 // callAtRandom runs the threads on one directory in two mounts for -faults, and repeats meanwhile until then.
 // The result checks what a third mount shows.
-func callAtRandom(t *testing.T, first, second string, meanwhile func(*rand.Rand)) (verify func(dir string)) {
+func callAtRandom(t *testing.T, first, second string, past *history, meanwhile func(*rand.Rand)) (verify func(dir string)) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(3 * len(kernelRoles))) // a thread keeps its processor during a page fault
 	random := faults.Random(t)
 	one, two := newMachine(first, 0), newMachine(second, 1)
@@ -324,43 +371,56 @@ func callAtRandom(t *testing.T, first, second string, meanwhile func(*rand.Rand)
 	check(t, errors.Join(os.WriteFile(one.dir+"/shared", initial, 0o644), os.WriteFile(one.dir+"/counter", []byte("0"), 0o644)))
 	check(t, errors.Join(one.begin(), two.begin()))
 
-	var past history
+	var over atomic.Bool
+	defer over.Store(true)
 	var threads sync.WaitGroup
 	until := time.Now().Add(faults.Duration(t))
 	for _, m := range []*machine{one, two} {
 		for i, role := range kernelRoles {
-			k := kernelThread{machine: m, history: &past, random: rand.New(rand.NewPCG(random.Uint64(), 0))}
+			k := kernelThread{machine: m, history: past, random: rand.New(rand.NewPCG(random.Uint64(), 0))}
 			for j := i; i < kernelWriters && j < len(m.slots); j += kernelWriters {
 				k.own = append(k.own, m.slots[j])
 			}
-			threads.Go(func() { k.run(t, role, until) })
+			threads.Go(func() { k.run(t, role, &over) })
 		}
 	}
 	for time.Now().Before(until) && !t.Failed() {
 		meanwhile(random)
 	}
+	over.Store(true)
 	threads.Wait()
 	check(t, errors.Join(one.end(), two.end()))
-	t.Logf("%d calls, %d updates under the lock", past.calls.Load(), past.count.Load())
+	t.Logf("%d calls, %d of them refused; %d updates under the lock", past.calls.Load(), past.refused.Load(), past.count.Load())
 	return func(dir string) { past.verify(t, dir, slots) }
 }
 
 // verify compares the files with what the threads have done.
 func (past *history) verify(t *testing.T, dir string, slots []*slot) {
-	if got, want := readFile(t, dir+"/counter"), fmt.Sprint(past.count.Load()); got != want {
+	if got, want := readFile(t, dir+"/counter"), fmt.Sprint(past.count.Load()); got != want && !past.countInDoubt.Load() {
 		t.Errorf("the counter is %s in the end, want %s", got, want)
 	}
 	stored := readFile(t, dir+"/shared")
 	for _, s := range slots {
-		if want := s.content(s.written.Load()); stored[s.offset:s.offset+s.size] != string(want) {
-			t.Errorf("offset %d has %x in the end, want %x", s.offset, stored[s.offset:s.offset+8], want[:8])
+		err := s.check(s.written.Load(), func(data []byte) error {
+			copy(data, stored[s.offset:])
+			return nil
+		})
+		if err != nil {
+			t.Errorf("in the end: %v", err)
 		}
 	}
 	lines, distinct := strings.Fields(readFile(t, dir+"/log")), make(map[string]bool)
 	for _, line := range lines {
 		distinct[line] = true
 	}
-	if want := int(past.lines.Load()); len(lines) != want || len(distinct) != want {
+	want := 0
+	for number := range past.lines.Load() {
+		line := fmt.Sprint(number + 1)
+		if _, refused := past.refusedLines.Load(line); !refused || distinct[line] {
+			want++
+		}
+	}
+	if len(lines) != want || len(distinct) != want {
 		t.Errorf("the log has %d lines, %d of them distinct; want %d", len(lines), len(distinct), want)
 	}
 }

@@ -96,6 +96,34 @@ func TestEveryCommitPointIncludesMappedPages(t *testing.T) {
 	site.WaitUntil("the interval commits the page", func() bool { return readFile(t, writer.dir+"/f")[0] == 100 })
 }
 
+// TestACopyOfAMappedFileHasItsBytes has programs that skip holes copy pages that are dirty only in the kernel.
+func TestACopyOfAMappedFileHasItsBytes(t *testing.T) {
+	need(t, "cp", "tar", *pythonFlag)
+	m := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2}).mount("--commit-interval", "0s")
+	const program = `
+import mmap, os, subprocess, sys
+name, inherits, copy = sys.argv[1:]
+fd = os.open(name, os.O_RDWR | os.O_CREAT)
+os.ftruncate(fd, 1 << 20)
+assert os.fstat(fd).st_blocks == 0 and os.lseek(fd, 0, os.SEEK_HOLE) == 0, "without a mapping the hole must show"
+if inherits == "child" and os.fork():
+    sys.exit(os.waitstatus_to_exitcode(os.wait()[1]))
+mapped = mmap.mmap(fd, 1 << 20)
+mapped[:] = content = os.urandom(1 << 20)
+assert os.fstat(fd).st_blocks == 2048 and os.lseek(fd, 0, os.SEEK_HOLE) == 1 << 20, "the hole is filled"
+os.system(copy)
+assert open("copy", "rb").read() == content, "the copy differs"
+`
+	for i, command := range []string{`cp "$F" copy`, `tar --sparse -cPf archive "$F" && tar -xPOf archive >copy`} {
+		for _, mapper := range []string{"opener", "child"} {
+			_, err := bash(t, t.TempDir(), `F=$3 "$1" -c "$2" "${@:3}"`, *pythonFlag, program, fmt.Sprint(m.dir, "/", mapper, i), mapper, command)
+			if err != nil {
+				t.Errorf("%s, mapped by the %s: %v", command, mapper, err)
+			}
+		}
+	}
+}
+
 func TestWhatOthersSeeAfterAKill(t *testing.T) {
 	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
 	doomed, other := site.mount("--commit-interval", "0s"), site.mount()
