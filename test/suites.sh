@@ -83,7 +83,10 @@ suite clusters always any litmus openssh-client postgresql rsync zstd
 run_clusters() { env -u DFS_BINARY -u MAKEFLAGS make -s test-clusters TEST_FLAGS="${TEST_FLAGS:-} ${FLAGS:-}"; }
 
 suite sim-dealt always any
-run_sim_dealt() { GOGC=400 go_test ./cmd/internal/simulation -run=TestEveryProcedureAndFault -deal -seed="${SEED:-1}"; }
+run_sim_dealt() { # by the commit's date in UTC; the histories take the seeds that follow
+  local seed=${SEED:-$(TZ=UTC0 git log -1 --format=%cd --date=format-local:%Y%m%d00)}
+  GOGC=400 go_test ./cmd/internal/simulation -run=TestEveryProcedureAndFault -deal -seed="$seed"
+}
 
 suite sim-daemons always any
 run_sim_daemons() { go_test ./test/sim -run=TestSimulation -seeds=50; }
