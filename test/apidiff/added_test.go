@@ -15,6 +15,14 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
+	{"cluster", "leadership.Yield", "a leader that cannot serve tries every voter"},
+	{"cluster", "fitnessWatch.StateLimit", majorityLimit},
+	{"cluster/raftport", "View.Connected", majorityLimit},
+	{"namenode/duties", "Options.StateLimit", majorityLimit},
+	{"namenode/overview", "Config.StateLimit Overview.StateLimit", majorityLimit},
+	{"namenode/proposals", "Config.StateLimit", majorityLimit},
+	{"namenode", "Config.OwnDataNode", starvedServer},
+	{"namenode/contacts", "Options.OwnDataNode Prober.OwnDataNode DataNodes.OwnDataNode NameNodes.OwnDataNode", starvedServer},
 	{"fsm", "Machine.HearsReads Machine.WantsRead", "the leader logs only the reads that a listener may hear"},
 	{"fsm", "UpdateObject.Match", "from level 12 on, a change of tags or locks has conditions"},
 	{"fsm/access", "Keys.Frozen Keys.RightsThen", "package fsm judges an event by the rights of its time"},
@@ -24,6 +32,10 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm/lease", "Table.Counts Table.ExemptsDelegations", "from level 12 on, delegations take no lease from a mount"},
 	{"namenode/duties", "Disks.IsAway Disks.NoteStart", "readers wait for a disk that is away"},
 }
+
+const majorityLimit = "the limit of the namespace is the memory of a majority of the voters"
+
+const starvedServer = "a starved server does not declare its own DataNode unreachable"
 
 // additions returns the new exported names outside the packages for users, like "fsm: Tree.Walk".
 func additions(before, after *version) []string {
