@@ -58,7 +58,7 @@ run_ansible() { scripts/ansible/run.sh; }
 suite earlier-releases all any
 run_earlier_releases() { process_test ./test/faults -run='^TestEarlierReleasesBuild$'; }
 
-suite mount-programs all root inotify-tools openssh-client postgresql python3 rsync sqlite3
+suite mount-programs all root inotify-tools openssh-client postgresql python3 python3-lmdb rsync sqlite3
 run_mount_programs() { process_test ./test/faces -parallel=1 -run=TestProgram -programs; }
 
 suite race rotation any gcc libc6-dev
@@ -183,7 +183,7 @@ run_quickstart() {
 }
 
 suite mount-kernel always root
-run_mount_kernel() { process_test ./test/faces -timeout=0 -run='^TestThroughTheKernel$' -kernel -faults="${TIME:-30s}"; }
+run_mount_kernel() { process_test ./test/faces -timeout=0 -run='^TestThroughTheKernel(WithRefusals)?$' -kernel -faults="${TIME:-30s}"; }
 
 suite posix always root
 run_posix() { go_test ./mount -run=Posix -long-posix; }
