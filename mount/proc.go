@@ -15,63 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mounted is how the kernel tells one mount from another.
-type mounted struct{ id, device string }
-
-// mountedAt tells whether what shows at a resolved directory is the mount of a cluster.
-func mountedAt(dir string) (m mounted, ok bool) { return mountOfType(dir, typeName) }
-
-// mountOfType tells whether what shows at a resolved directory is a mount of FUSE with this subtype.
-func mountOfType(dir, subtype string) (m mounted, ok bool) {
-	table, _ := os.ReadFile("/proc/self/mountinfo") // without it nothing is known to be mounted
-	escaped := strings.NewReplacer(" ", `\040`, "\t", `\011`, "\n", `\012`, `\`, `\134`).Replace(dir)
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Split(line, " "); len(fields) > 4 && fields[4] == escaped {
-			m, ok = mounted{id: fields[0], device: fields[2]}, strings.Contains(line, " - fuse."+subtype+" ")
-		}
-	}
-	return m, ok
-}
-
-// child returns the directory of a mount that lies on this one, as the kernel lists it, or "".
-func (m mounted) child() string {
-	table, _ := os.ReadFile("/proc/self/mountinfo") // without it nothing is known to be mounted
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Split(line, " "); len(fields) > 4 && fields[1] == m.id {
-			return fields[4]
-		}
-	}
-	return ""
-}
-
-// root returns the directory of the cluster that the mount shows, as it was given.
-func (m mounted) root() string {
-	table, _ := os.ReadFile("/proc/self/mountinfo") // without it nothing is known to be mounted
-	for line := range strings.Lines(string(table)) {
-		if strings.HasPrefix(line, m.id+" ") {
-			_, rest, _ := strings.Cut(line, " - fuse."+typeName+" "+typeName+":")
-			root, _, _ := strings.Cut(rest, " ")
-			return unescapeMountinfo.Replace(root)
-		}
-	}
-	return ""
-}
-
-// alsoAt returns a directory other than dir at which the process of a directory in /proc sees the mount, or "".
-func (m mounted) alsoAt(process, dir string) string {
-	table, _ := os.ReadFile(process + "/mountinfo") // the process may have ended
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Split(line, " "); len(fields) > 4 && fields[2] == m.device {
-			if point := unescapeMountinfo.Replace(fields[4]); point != dir {
-				return point
-			}
-		}
-	}
-	return ""
-}
-
-var unescapeMountinfo = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`, `\043`, "#")
-
 // maxDescriptors is how many of a process are looked at. A shell has few.
 const maxDescriptors = 1024
 

@@ -5,11 +5,9 @@ package mount
 import (
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 
-	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -46,9 +44,8 @@ func Remount(config Config) error {
 // restrictions returns MS_NOSUID and MS_NODEV, unless the mount is known to be without them.
 func (m mounted) restrictions() uintptr {
 	flags := uintptr(unix.MS_NOSUID | unix.MS_NODEV)
-	table, _ := mountinfo.GetMounts(nil) // without it nothing is known
-	for _, row := range table {
-		if strconv.Itoa(row.ID) != m.id {
+	for _, row := range mountTable(ownProcess) {
+		if mountedOf(row).id != m.id {
 			continue
 		}
 		if !strings.Contains(row.Options, "nosuid") {

@@ -1,0 +1,76 @@
+//go:build linux
+
+package mount
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+)
+
+const ownProcess = "/proc/self"
+
+// mountTable returns the mounts that the process of a directory in /proc sees. If they cannot be read,
+// as when the process has ended, nothing is known to be mounted.
+func mountTable(process string) []*mountinfo.Info {
+	file, err := os.Open(process + "/mountinfo")
+	if err != nil {
+		return nil
+	}
+	defer file.Close() // only read from
+	table, _ := mountinfo.GetMountsFromReader(file, nil)
+	return table
+}
+
+// mounted is how the kernel tells one mount from another.
+type mounted struct{ id, device string }
+
+func mountedOf(row *mountinfo.Info) mounted {
+	return mounted{id: strconv.Itoa(row.ID), device: fmt.Sprintf("%d:%d", row.Major, row.Minor)}
+}
+
+// mountedAt tells whether what shows at a resolved directory is the mount of a cluster.
+func mountedAt(dir string) (m mounted, ok bool) { return mountOfType(dir, typeName) }
+
+// mountOfType tells whether what shows at a resolved directory is a mount of FUSE with this subtype.
+func mountOfType(dir, subtype string) (m mounted, ok bool) {
+	for _, row := range mountTable(ownProcess) {
+		if row.Mountpoint == dir {
+			m, ok = mountedOf(row), row.FSType == "fuse."+subtype
+		}
+	}
+	return m, ok
+}
+
+// child returns the directory of a mount that lies on this one, or "".
+func (m mounted) child() string {
+	for _, row := range mountTable(ownProcess) {
+		if strconv.Itoa(row.Parent) == m.id {
+			return row.Mountpoint
+		}
+	}
+	return ""
+}
+
+// root returns the directory of the cluster that the mount shows, as it was given.
+func (m mounted) root() string {
+	for _, row := range mountTable(ownProcess) {
+		if root, isOurs := strings.CutPrefix(row.Source, typeName+":"); isOurs && mountedOf(row).id == m.id {
+			return root
+		}
+	}
+	return ""
+}
+
+// alsoAt returns a directory other than dir at which the process of a directory in /proc sees the mount, or "".
+func (m mounted) alsoAt(process, dir string) string {
+	for _, row := range mountTable(process) {
+		if mountedOf(row).device == m.device && row.Mountpoint != dir {
+			return row.Mountpoint
+		}
+	}
+	return ""
+}
