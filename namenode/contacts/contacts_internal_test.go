@@ -197,10 +197,16 @@ func TestUnreachableLeaderHandsOver(t *testing.T) {
 		if c.LookAround(); len(peers.successors) != 2 {
 			t.Errorf("elected again, it hands over to %v", peers.successors)
 		}
+		f.cut(false, "nn3 http://nn1")
+		c.LookAround()
+		f.cut(true, "nn3 http://nn1")
+		if c.LookAround(); len(peers.successors) != 3 {
+			t.Errorf("behind a new firewall, it hands over to %v", peers.successors)
+		}
 		time.Sleep(handOverPause)
 		peers.refusal = errors.New("it is not fit")
-		if c.LookAround(); !slices.Equal(peers.successors[2:], []dfs.NodeID{"nn3", ""}) {
-			t.Errorf("without a fit voter, it tries %q", peers.successors[2:])
+		if c.LookAround(); !slices.Equal(peers.successors[3:], []dfs.NodeID{"nn3", ""}) {
+			t.Errorf("without a fit voter, it tries %q", peers.successors[3:])
 		}
 	})
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // handOverPause is how long a leader that has handed over, because nobody reaches it
-// or its clock is wrong, leads, when it is elected again, before it does so again.
+// or its clock is wrong, leads, when it is elected again, before it does so again for the same fault.
 const handOverPause = 30 * time.Second
 
 // witnessDelay is how long one witness has to reach the leader before the next is asked as well.
@@ -50,6 +50,8 @@ type NameNodes struct {
 	peers Peers
 
 	seated map[dfs.NodeID]uint64 // the nonce of each member's process when the leadership began
+
+	wasReached bool // by a witness, in this leadership and since its last attempt to hand over; only LookAround uses it
 
 	mu    sync.Mutex
 	known map[dfs.NodeID]fellow // guarded by mu
@@ -140,9 +142,6 @@ func (f *NameNodes) Joined(id dfs.NodeID, answer probe.Answer) {
 // handOverIfUnreachable hands the leadership over when all that can be asked say that they do not
 // reach this NameNode. It begins with the voters that it reaches itself.
 func (f *NameNodes) handOverIfUnreachable(members []cluster.Member) {
-	if time.Since(f.peers.HandedOver()) < handOverPause {
-		return
-	}
 	self := f.Itself()
 	witnesses := []probe.Witness(nil)
 	var successors []dfs.NodeID
@@ -157,10 +156,16 @@ func (f *NameNodes) handOverIfUnreachable(members []cluster.Member) {
 	}
 	for range 2 { // once may have been a hiccup
 		denied, reached := f.ask(witnesses, self)
+		f.wasReached = f.wasReached || reached
 		if denied == 0 || reached || f.ctx.Err() != nil {
 			return
 		}
 	}
+	isNewFault := f.wasReached
+	if !isNewFault && time.Since(f.peers.HandedOver()) < handOverPause {
+		return
+	}
+	f.wasReached = false
 	if f.correctGuess(witnesses, self.URL) || len(successors) == 0 {
 		return
 	}
