@@ -30,7 +30,7 @@ func (s *Security) enroll(c *calls.Call) (calls.Reply, error) {
 	}
 	k := s.Guard.Keyring()
 	if !k.Enrolled(who.ID, key) {
-		return calls.Reply{}, dfs.Errorf(dfs.Unauthenticated, "DataNode %s was locked out, or the cluster knows it by another key; choose another -id, or approve this one with 'dfs admin node allow %s --key %s'", who.ID, who.ID, key.Short())
+		return calls.Reply{}, dfs.Errorf(dfs.Unauthenticated, "DataNode %s was locked out, or the cluster knows it by another key, as after a restart with an empty directory; a server that replaces a lost one at the same address is accepted by itself, once that one counts as down; otherwise give a new machine an ID of its own, or approve this key with 'dfs admin node allow %s --key %s'", who.ID, who.ID, key.Short())
 	}
 	// The certificate names no host: curl would take the DataNode for a NameNode there.
 	issuer := k.Issuer
