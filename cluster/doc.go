@@ -30,6 +30,7 @@
 //	raftState          read-only queries of raft                      state.go
 //	identity           which process acts as each member              identity.go
 //	electionTimeouts   raft's timeouts and their backoff              elections.go
+//	memoryLimits       how much memory the voters have                limits.go
 //	fitnessWatch       whether each member could lead                 fitness.go
 //	leadership         the current reign, leadership transfer         lead.go, transfer.go, successors.go, writegate.go
 //	leaderLease        when a leader steps down                       silence.go

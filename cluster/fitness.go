@@ -30,12 +30,12 @@ type fitnessWatch struct {
 	dir       *raftdir.Dir
 	machine   *stateMachine
 	memory    func() (used, limit int64) // Config.Memory
+	limits    *memoryLimits
 	port      *raftport.Port
 	transport *raftport.Transport
 
 	mu      sync.Mutex
 	reached map[raft.ServerID]sighting // those whose last probe succeeded
-	limits  map[raft.ServerID]int64    // the StateLimit that each has reported last, also if it is down now
 	marks   [settleMarks]uint64        // the applied index in each of the last seconds, the oldest first
 }
 
@@ -89,10 +89,6 @@ func (w *fitnessWatch) notReachedSince(since time.Time) (due []raft.Server) {
 		_, listed := group.find(id)
 		return !listed
 	})
-	maps.DeleteFunc(w.limits, func(id raft.ServerID, _ int64) bool {
-		_, listed := group.find(id)
-		return !listed
-	})
 	for _, s := range group.servers {
 		if s.ID != raft.ServerID(w.state.id) && !w.reached[s.ID].at.After(since) {
 			due = append(due, s)
@@ -110,7 +106,7 @@ func (w *fitnessWatch) probe(ctx context.Context, servers []raft.Server) []raftp
 			began := time.Now()
 			info, err := w.port.Probe(ctx, string(s.Address), dfs.NodeID(s.ID))
 			answers[i] = raftport.Answer{Info: info, Err: err}
-			w.noteLimit(info)
+			w.limits.noteLimit(info)
 			w.mu.Lock()
 			defer w.mu.Unlock()
 			switch {
@@ -125,33 +121,6 @@ func (w *fitnessWatch) probe(ctx context.Context, servers []raft.Server) []raftp
 	return answers
 }
 
-// noteLimit takes the response of a member to a probe or to a new Raft connection. So a leader knows
-// of a follower's new limit before that follower has acknowledged an entry.
-func (w *fitnessWatch) noteLimit(info member.Info) {
-	if info.Facts == nil || info.Facts.StateLimit <= 0 {
-		return
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.limits[raft.ServerID(info.ID)] = info.Facts.StateLimit
-}
-
-// StateLimit returns how many bytes of memory a majority of the voters has for the state, and the
-// voters that set this limit. It waits for no other member.
-func (w *fitnessWatch) StateLimit() (limit int64, setBy []string) {
-	_, own := w.memory()
-	known := map[string]int64{string(w.state.id): own}
-	others := w.state.otherVoters("")
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, s := range others {
-		if limit, reported := w.limits[s.ID]; reported {
-			known[string(s.ID)] = limit
-		}
-	}
-	return fitness.MajorityLimit(known, len(others)+1)
-}
-
 // followers returns the other voters that have just responded to this node as their leader.
 func (w *fitnessWatch) followers() []raft.Server {
 	return slices.DeleteFunc(w.state.otherVoters(""), func(s raft.Server) bool {
@@ -162,7 +131,7 @@ func (w *fitnessWatch) followers() []raft.Server {
 // needs returns what this leader asks of a member.
 func (w *fitnessWatch) needs() fitness.Needs {
 	needs := fitness.Needs{Voters: []string{string(w.state.id)}}
-	needs.StateLimit, _ = w.StateLimit()
+	needs.StateLimit, _ = w.limits.StateLimit()
 	needs.Include(w.Facts())
 	followers := w.followers()
 	w.mu.Lock()

@@ -105,6 +105,10 @@ func TestTheLimitOfTheStateFollowsTheMajority(t *testing.T) {
 		nodes[2].stop()
 		time.Sleep(2 * linkLife)
 		want("a large one is down", 1<<30, "nn1 nn3")
+		nodes[0].crash()
+		nodes[0].start()
+		virtual.Eventually(t, "the large one leads again", nodes[0].IsLeader)
+		want("the other large one has restarted", 1<<30, "nn1 nn3")
 
 		shrunk.Store(true)
 		nodes[2].start()

@@ -27,6 +27,7 @@ type Group struct {
 	*raftState         // read-only queries
 	*conflict          // committed entries that the others have lost
 	*identity          // which process acts as each member
+	*memoryLimits      // how much memory the voters have
 	*fitnessWatch      // whether each member could lead
 	*leadership        // the current reign, leadership transfer
 	*leaderLease       // when a leader steps down
@@ -91,7 +92,8 @@ func (g *Group) open(ctx context.Context) error {
 	view := g.newView()
 	refused := &refusals{life: g.lifecycle, report: g.cfg.Refused}
 	view.Contradicted, view.DoubtsLeader = refused.note, g.cfg.DoubtsLeader
-	view.Connected = func(peer member.Info) { g.noteLimit(peer) }
+	g.memoryLimits = loadLimits(g.raftState, &g.cfg)
+	view.Connected = g.noteLimit
 	if g.cfg.NewLeader != nil {
 		view.NewLeader = func() { g.cfg.NewLeader(g.LastCommitted()) }
 	}
@@ -108,7 +110,7 @@ func (g *Group) open(ctx context.Context) error {
 	g.machine = machine
 	g.fitnessWatch = &fitnessWatch{
 		state: g.raftState, dir: g.dir, machine: machine, memory: g.cfg.Memory, port: g.port, transport: g.transport,
-		reached: make(map[raft.ServerID]sighting), limits: make(map[raft.ServerID]int64),
+		reached: make(map[raft.ServerID]sighting), limits: g.memoryLimits,
 	}
 	notify := make(chan bool, notifyBuffer)
 	if err := g.openRaft(machine, notify); err != nil {
@@ -217,6 +219,7 @@ func (g *Group) start(notify <-chan bool) {
 	g.tasks.Go(func() { g.watchLeadership(notify, g) })
 	g.tasks.Go(func() { g.watchSelf(g.ctx) })
 	g.tasks.Go(func() { g.watchLinks(g.ctx) })
+	g.tasks.Go(func() { g.storeLimits(g.ctx, g.dir) })
 	g.tasks.Go(func() {
 		if err := g.dir.Watch(g.ctx); err != nil {
 			g.fatal(err)

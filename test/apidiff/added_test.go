@@ -16,7 +16,7 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
 	{"cluster", "leadership.Yield", "a leader that cannot serve tries every voter"},
-	{"cluster", "fitnessWatch.StateLimit", majorityLimit},
+	{"cluster", "memoryLimits.StateLimit", majorityLimit},
 	{"cluster/raftport", "View.Connected", majorityLimit},
 	{"namenode/duties", "Options.StateLimit", majorityLimit},
 	{"namenode/overview", "Config.StateLimit Overview.StateLimit", majorityLimit},

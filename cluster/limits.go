@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/cluster/raftdir"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/fitness"
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+)
+
+const (
+	limitsFile     = "limits.json" // beside the log: bytes by the ID of a voter
+	maxLimitsFile  = 1 << 20       // bytes
+	limitsInterval = time.Second   // between two looks whether the file is outdated
+)
+
+// memoryLimits owns how much memory for the state each other member has reported last.
+//
+// The limit of the group must not change while a voter is down, also not at a restart of the others.
+// A voter that was never heard counts as the smallest. So equal voters need no record, and unequal
+// ones are written to a file.
+type memoryLimits struct {
+	state  *raftState
+	memory func() (used, limit int64) // Config.Memory
+	file   string
+	logger hclog.Logger
+
+	stored map[string]int64 // what the file has; after the load, only storeLimits uses it
+
+	mu       sync.Mutex
+	reported map[string]int64
+}
+
+// loadLimits goes on without a file that it cannot read: the members report again.
+func loadLimits(state *raftState, c *Config) *memoryLimits {
+	l := &memoryLimits{state: state, memory: c.Memory, file: filepath.Join(c.Dir, limitsFile), logger: c.Logger, reported: make(map[string]int64)}
+	content, err := owner.ReadFile(l.file, maxLimitsFile)
+	if err == nil {
+		err = json.Unmarshal(content, &l.stored)
+	}
+	switch {
+	case err == nil:
+		maps.Copy(l.reported, l.stored)
+	case !errors.Is(err, fs.ErrNotExist):
+		l.logger.Warn("the memory of the other voters is not known until they respond", "file", l.file, "error", err)
+	}
+	return l
+}
+
+// noteLimit takes the response of a member to a probe or to a new Raft connection. So a leader knows
+// of a follower's new limit before that follower has acknowledged an entry.
+func (l *memoryLimits) noteLimit(info member.Info) {
+	if info.Facts == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reported[string(info.ID)] = info.Facts.StateLimit
+}
+
+// ofVoters returns the limits that are known, this member's included, and how many voters there are.
+func (l *memoryLimits) ofVoters() (known map[string]int64, voters int) {
+	_, own := l.memory()
+	known = map[string]int64{string(l.state.id): own}
+	others := l.state.otherVoters("")
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range others {
+		if limit := l.reported[string(s.ID)]; limit > 0 {
+			known[string(s.ID)] = limit
+		}
+	}
+	return known, len(others) + 1
+}
+
+// StateLimit returns how many bytes of memory a majority of the voters has for the state, and the
+// voters that set this limit. It waits for no other member.
+func (l *memoryLimits) StateLimit() (limit int64, setBy []string) {
+	return fitness.MajorityLimit(l.ofVoters())
+}
+
+// storeLimits keeps the file current until ctx ends. It makes one attempt for each change.
+func (l *memoryLimits) storeLimits(ctx context.Context, dir *raftdir.Dir) {
+	for dfs.Sleep(ctx, limitsInterval) == nil {
+		known, voters := l.ofVoters()
+		_, setBy := fitness.MajorityLimit(known, voters)
+		needsNoFile := len(setBy) == len(known) && len(l.stored) == 0
+		if needsNoFile || maps.Equal(known, l.stored) || dir.Full() {
+			continue
+		}
+		l.stored = known
+		content, _ := json.Marshal(known) // a map of numbers never fails
+		if err := durable.Replace(l.file, content); err != nil {
+			l.logger.Warn("the memory of the other voters will not be known after a restart, until they respond", "file", l.file, "error", err)
+		}
+	}
+}
