@@ -26,7 +26,11 @@ func (b *scenarioBed) World() scenario.World {
 	return world
 }
 
+// runs is false for a server whose every fsync takes a second or more: an election and a commit need several in turn.
 func (p *process) runs() bool {
+	if time.Duration(p.host.syncDelay.Load()) >= time.Second {
+		return false
+	}
 	return p.lifetime.Err() == nil && !p.hasEnded() && !time.Now().Before(p.loaded)
 }
 
