@@ -76,7 +76,7 @@ func (b *writeBuffer) writeSome(p []byte, offset int64) (int, error) {
 	b.changes.Put(spool.Change{Offset: offset, End: b.next, Kind: spool.Logged, At: b.sent + int64(len(b.tail))})
 	b.tail = append(b.tail, p...)
 	b.mu.Unlock()
-	if int64(len(b.tail)) < b.chunkSize {
+	if b.staging == nil || len(b.tail) < b.staging.Enough() {
 		return len(p), nil
 	}
 	if err := b.sendChunk(); !b.refuse(err) {
@@ -95,7 +95,7 @@ func (b *writeBuffer) writeToSpool(p []byte, offset int64) error {
 	return nil
 }
 
-// sendChunk makes a chunk of the beginning of the tail, which is full.
+// sendChunk makes a chunk of the beginning of the tail, which has enough for one.
 func (b *writeBuffer) sendChunk() error {
 	full, end := b.buffer, b.staging.Boundary(b.tail)
 	b.mu.Lock()

@@ -92,11 +92,16 @@ func TestTheSettingChunkSizeDoesNotMoveTheCutsOfDedup(t *testing.T) {
 			return err == nil && c.ChunkSize() == raised
 		})
 
+		draft := draftOf(t, c, "draft", nil, raised, client.NewScratch(t.TempDir(), 1<<30, 1))
+		_, err = draft.WriteAt(data, 0)
+		succeeds(t, err)
+		succeeds(t, draft.Commit(client.Attributes{}))
 		await := func(context.Context, int64) (func(), error) { return func() {}, nil }
 		for name, got := range map[string][]int64{
 			"a known size":    upload("known", client.UploadOptions{Size: int64(len(data))}),
 			"an unknown size": upload("unknown", client.UploadOptions{}),
 			"a gateway":       upload("gateway", client.UploadOptions{Size: int64(len(data)), ChunkSize: raised, AwaitBuffer: await}),
+			"a mount":         cuts("draft"),
 		} {
 			if !slices.Equal(got, before) {
 				t.Errorf("%s: the chunks have %d bytes, and had %d", name, got, before)

@@ -115,13 +115,25 @@ func (s *Staging) Behind(offset int64) []Staged {
 	return s.Chunks[i:]
 }
 
-// Boundary returns where Cut would end the chunk that a full buffer begins with.
-func (s *Staging) Boundary(full []byte) int {
-	if !s.u.reduction.Dedup || len(s.Chunks) >= maxContentCuts {
-		return len(full)
+// cutsByContent tells whether the next chunk ends where its content says.
+func (s *Staging) cutsByContent() bool { return s.u.reduction.Dedup && len(s.Chunks) < maxContentCuts }
+
+// Enough returns how many bytes Boundary needs. An edited file has the chunk size of the setting
+// under which it was made, so no larger one than the default moves the cuts.
+func (s *Staging) Enough() int {
+	if s.cutsByContent() {
+		return int(min(s.u.chunkSize, dfs.DefaultChunkSize))
 	}
-	search := cutter.New(len(full))
-	return cmp.Or(search.End(full), len(full))
+	return int(s.u.chunkSize)
+}
+
+// Boundary returns where Cut would end the chunk that data begins with.
+func (s *Staging) Boundary(data []byte) int {
+	if !s.cutsByContent() {
+		return len(data)
+	}
+	search := cutter.New(s.Enough())
+	return cmp.Or(search.End(data), len(data))
 }
 
 // Send takes over one of the buffers, and makes a chunk of its first n bytes, also if it fails.
