@@ -74,6 +74,9 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 	if writesAnyway && concernsOneEntry(err) { // a key may write what it may not read, and the write has its own say
 		return finding{how: differing}, nil
 	}
+	if writesAnyway && there == nil {
+		found.how = Keep
+	}
 	if err != nil || there == nil {
 		return found, err
 	}
@@ -83,7 +86,9 @@ func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding,
 	}
 	if writesAnyway {
 		found.redundant = r.cluster != nil && r.isRedundant(there, e)
-		if !found.redundant && there.Type != archive.Directory {
+		if found.redundant {
+			found.how.Version = there.Version
+		} else if there.Type != archive.Directory {
 			found.how = differing
 		}
 		return found, nil

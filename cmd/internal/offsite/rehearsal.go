@@ -28,13 +28,16 @@ type SkippedTrash struct {
 	EntryPath string `json:"-"`
 }
 
-// Rehearsal is a Cluster that changes nothing, and adds up what a restore would write.
+// Rehearsal is a Cluster that writes nothing, and adds up what a restore would write.
 type Rehearsal interface {
 	Cluster
 	// Count is safe for concurrent use.
 	Count(ctx context.Context, w Write) error
-	// SkipTrash comes last. It returns the replaced files that cannot go to the trash, by path.
+	// SkipTrash follows all counts. It returns the replaced files that cannot go to the trash, by path.
 	SkipTrash(ctx context.Context) ([]SkippedTrash, error)
+	// MakeRoom frees the room that SkipTrash has counted on. It deletes the Partial files of an interrupted
+	// restore, and sets the quotas that the point raises. A dry run does not call it.
+	MakeRoom(ctx context.Context) error
 }
 
 // rehearse finds and names the files that skip the trash. It leaves the failures of single files to the restore.
@@ -61,7 +64,10 @@ func (r *restore) rehearse(ctx context.Context, a *archive.Archive, point *archi
 		r.skipsTrash[file.EntryPath] = true
 		r.Skipping(file)
 	}
-	return nil
+	if r.DryRun {
+		return nil
+	}
+	return rehearsal.MakeRoom(ctx)
 }
 
 func (r *restore) count(ctx context.Context, e *archive.Entry, found finding) error {

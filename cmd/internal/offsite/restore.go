@@ -26,12 +26,16 @@ type Piece struct {
 type Content = iter.Seq2[Piece, error]
 
 // Replacing says what becomes of a file that is in the way.
-type Replacing int
+type Replacing struct {
+	Replace, Trash bool
+	Version        uint64 // unless 0, the write fails with dfs.Conflict if the file in a cluster has another
+}
 
-const (
-	Keep    Replacing = iota // the write fails
-	ForGood                  // nothing is lost with the file, or it stays as a version
-	ToTrash                  // for good where there is no trash
+// The ways of Replacing that ask for no version.
+var (
+	Keep    = Replacing{}                           // the write fails
+	ForGood = Replacing{Replace: true}              // the file was named first, or it stays as a version
+	ToTrash = Replacing{Replace: true, Trash: true} // for good where there is no trash
 )
 
 // Destination is where a restore writes. Paths are relative to it, so that the first entry has "".
@@ -376,10 +380,18 @@ func (r *restore) fail(err error) {
 	r.RestoreOptions.Failed(err)
 }
 
-func (r *restore) write(ctx context.Context, e *archive.Entry, first *task) (err error) {
+func (r *restore) write(ctx context.Context, e *archive.Entry, first *task) error {
 	if e.Type == archive.Directory {
 		return r.mkdir(ctx, e)
 	}
+	err := r.writeFile(ctx, e, first)
+	if code := dfs.CodeOf(err); r.Force && r.cluster != nil && (code == dfs.Conflict || code == dfs.Exists) {
+		return r.writeFile(ctx, e, first) // somebody has written the file since it was examined: that is a later edit
+	}
+	return err
+}
+
+func (r *restore) writeFile(ctx context.Context, e *archive.Entry, first *task) error {
 	found, err := r.examine(ctx, e)
 	present := found.present
 	switch {

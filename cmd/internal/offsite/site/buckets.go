@@ -101,6 +101,9 @@ func (d *Destination) Foresee(e *archive.Entry) {
 	if e.Bucket != nil && e.Bucket.Config.Versioning != "" && d.limited == "" && name != "/" {
 		dir.bucket = name
 	}
+	if e.Quota != (dfs.Quota{}) {
+		d.quotas.Store(name, client.Quota(e.Quota))
+	}
 	d.dirs.Store(e.Path, dir)
 }
 

@@ -45,6 +45,7 @@ type Destination struct {
 	empty   bool
 	limited string   // why only files are restored; "" if all is
 	dirs    sync.Map // of directory, by Entry.Path
+	quotas  sync.Map // in a dry run, the archived client.Quota of each directory, by its path in the cluster
 	refused sync.Map // the replication factors for which the cluster has too few DataNodes
 	lost    sync.Map // the bucket and key of each current version that could not be written
 
@@ -153,7 +154,7 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 			}
 		}
 	}
-	return d.put(ctx, dir, offsite.Keep, func(string, bool) error { return d.prepare(ctx, name, dir) })
+	return d.put(ctx, dir, offsite.Keep, func(string, offsite.Replacing) error { return d.prepare(ctx, name, dir) })
 }
 
 // mkdir brings the storage policy at once, since it says how the files are written.
@@ -254,9 +255,9 @@ func (d *Destination) WriteFrom(ctx context.Context, e *archive.Entry, source of
 	}
 	defer d.pacer.writing.Done()
 	if d.Versioned(e) {
-		return d.noteStale(ctx, e, d.put(ctx, e, how, func(_ string, replace bool) error { return d.writeVersion(ctx, e, source, replace) }))
+		return d.noteStale(ctx, e, d.put(ctx, e, how, func(string, offsite.Replacing) error { return d.writeVersion(ctx, e, source, how.Replace) }))
 	}
-	if err := d.put(ctx, e, how, func(name string, replace bool) error { return d.upload(ctx, name, e, source, replace) }); err != nil {
+	if err := d.put(ctx, e, how, func(name string, how offsite.Replacing) error { return d.upload(ctx, name, e, source, how) }); err != nil {
 		return err
 	}
 	return d.Complete(ctx, e)
@@ -287,16 +288,16 @@ func (d *Destination) replicationOf(e *archive.Entry) *int {
 
 // upload is uploadWith the archived replication. If the cluster refuses that, the file takes its
 // directory's, which any number of DataNodes accepts. Not every key may count them, so it tries.
-func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry, source offsite.Source, replace bool) error {
+func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry, source offsite.Source, how offsite.Replacing) error {
 	replication := d.replicationOf(e)
 	archived := replication != nil && d.Replication == nil
 	if _, refused := d.refused.Load(e.Replication); !archived || !refused {
-		err := d.uploadWith(ctx, name, e, source, replace, replication)
+		err := d.uploadWith(ctx, name, e, source, how, replication)
 		if !archived || dfs.CodeOf(err) != dfs.Invalid {
 			return err
 		}
 	}
-	if err := d.uploadWith(ctx, name, e, source, replace, nil); err != nil {
+	if err := d.uploadWith(ctx, name, e, source, how, nil); err != nil {
 		return err
 	}
 	if _, told := d.refused.LoadOrStore(e.Replication, true); !told {
@@ -309,15 +310,19 @@ func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry,
 }
 
 // uploadWith writes a file or a link at name; an alias that is not staged goes by its key.
-func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.Entry, source offsite.Source, replace bool, replication *int) error {
+func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.Entry, source offsite.Source, how offsite.Replacing, replication *int) error {
 	attributes, err := client.NewAttributes(d.attributesOf(e))
 	if err != nil {
 		return err
 	}
+	unchanged := client.Condition{Version: how.Version}
 	if target, ok := e.Attributes.Get(dfs.AttrTarget); ok {
-		return d.Client.Symlink(ctx, target, name, client.SymlinkOptions{Overwrite: replace, Attributes: attributes})
+		if how.Version != 0 { // the link has its target already, and Symlink takes no condition
+			return d.Client.SetAttributes(ctx, name, client.AttributeChange{Set: attributes, If: unchanged})
+		}
+		return d.Client.Symlink(ctx, target, name, client.SymlinkOptions{Overwrite: how.Replace, Attributes: attributes})
 	}
-	options := client.UploadOptions{Size: e.Size, ChunkSize: e.ChunkSize, Replication: replication, Overwrite: replace, Attributes: attributes, Implicit: e.Path != ""}
+	options := client.UploadOptions{Size: e.Size, ChunkSize: e.ChunkSize, Replication: replication, Overwrite: how.Replace, If: unchanged, Attributes: attributes, Implicit: e.Path != ""}
 	byKey := e.Key != nil && !d.Versioned(e)
 	content := source.Read(e.Content)
 	if !e.HasHoles() {
@@ -401,7 +406,7 @@ func (d *Destination) putAlias(ctx context.Context, e *archive.Entry, options cl
 	// Its own directory may stand for a key that ends in a slash. Find has seen that no file does.
 	options.Overwrite = options.Overwrite || *e.Key == ""
 	bucket, key := d.object(e)
-	_, err := write(bucket, key, client.PutObjectOptions{UploadOptions: options})
+	_, err := write(bucket, key, client.PutObjectOptions{UploadOptions: options, Match: client.ObjectMatch{Version: options.If.Version}})
 	return err
 }
 
@@ -468,6 +473,11 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 	}
 	if client.CodeOf(err) == client.ErrForbidden {
 		d.Warn("the quota of " + name + " is not restored: " + err.Error())
+		return nil
+	}
+	exceeded, _, _ := dir.Quota.Exceeded(dfs.Usage{}, dfs.Usage{Bytes: usage.Bytes, Raw: usage.Raw, Files: usage.Files})
+	if dfs.CodeOf(err) == dfs.Invalid && exceeded == "" && usage.Trash.Files > 0 {
+		d.Warn("the quota of " + name + " is not restored: it has no room for the files in the trash; once those have expired or are purged, repeat the restore or run 'dfs quota set'")
 		return nil
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // errDense says that no content was read, and that the file has to be uploaded with zeros.
@@ -50,14 +51,28 @@ func (d *Destination) place(ctx context.Context, name string, create, move func(
 	return err
 }
 
-// renaming returns the usual move for place.
-func (d *Destination) renaming(ctx context.Context, name string, replace bool) func(partial string) error {
+// renaming returns the usual move for place. A rename takes no condition for its target. So a file
+// that must be unchanged is deleted on that condition first, unless it stays as a version anyway.
+func (d *Destination) renaming(ctx context.Context, name string, replace bool, unchanged client.Condition) func(partial string) error {
 	return func(partial string) error {
-		return d.Client.RenameWith(ctx, partial, name, client.Placing{Replace: replace})
+		if unchanged.Version == 0 {
+			return d.Client.RenameWith(ctx, partial, name, client.Placing{Replace: replace})
+		}
+		versioned, err := d.keepsVersions(ctx, path.Dir(name))
+		ctx := context.WithoutCancel(ctx) // an interrupt must not leave the place empty
+		if err == nil && !versioned {
+			err = d.Client.Delete(ctx, name, client.DeleteOptions{Permanent: true, If: unchanged})
+		}
+		if err != nil && dfs.CodeOf(err) != dfs.NotFound {
+			return err
+		}
+		return d.Client.RenameWith(ctx, partial, name, client.Placing{Replace: versioned})
 	}
 }
 
 func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.Entry, content offsite.Content, options client.UploadOptions) error {
+	move := d.renaming(ctx, name, options.Overwrite, options.If)
+	options.If = client.Condition{}
 	return d.place(ctx, name, func(partial string) error {
 		options.Size = 0
 		if _, err := d.Client.Upload(ctx, partial, strings.NewReader(""), options); err != nil {
@@ -86,7 +101,7 @@ func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.E
 			}
 		}
 		return draft.Merge(options.Attributes)
-	}, d.renaming(ctx, name, options.Overwrite))
+	}, move)
 }
 
 // unsupported tells whether the cluster's level, the key or the place allows no edit or hard link.
@@ -110,9 +125,9 @@ func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, how
 		}
 		return err
 	}
-	return d.put(ctx, e, how, func(name string, replace bool) error {
-		if replace {
-			return d.place(ctx, name, link, d.renaming(ctx, name, true))
+	return d.put(ctx, e, how, func(name string, how offsite.Replacing) error {
+		if how.Replace {
+			return d.place(ctx, name, link, d.renaming(ctx, name, true, client.Condition{Version: how.Version}))
 		}
 		return link(name)
 	})

@@ -29,12 +29,14 @@ type rehearsal struct {
 	preflight *client.Preflight
 	versions  sync.Map // keepsVersions, by directory
 
-	mu       sync.Mutex           // guards what follows
-	growth   map[string]dfs.Usage // for quotas, by the directory that a file is in
-	stored   int64                // the growth on the disks, without replicas
-	largest  int64                // of the files that replace another: both are on the disks for a while
-	replaced []replaced
-	skipped  []offsite.SkippedTrash
+	mu        sync.Mutex           // guards what follows
+	growth    map[string]dfs.Usage // for quotas, by the directory that a file is in
+	stored    int64                // the growth on the disks, without replicas
+	largest   int64                // of the files that replace another: both are on the disks for a while
+	replaced  []replaced
+	skipped   []offsite.SkippedTrash
+	leftovers []string
+	raised    map[string]client.Quota // by directory
 }
 
 // replaced is a file that should go to the trash.
@@ -60,7 +62,7 @@ func (d *Destination) Rehearse() offsite.Rehearsal {
 		Client: d.Client, Path: d.Path, Replication: d.Replication, FilesOnly: d.FilesOnly, Force: d.Force, AllowWeaker: d.AllowWeaker,
 		DryRun: true, Warn: func(string) {},
 	}
-	return &rehearsal{Destination: dry, warn: d.Warn, growth: make(map[string]dfs.Usage)}
+	return &rehearsal{Destination: dry, warn: d.Warn, growth: make(map[string]dfs.Usage), raised: make(map[string]client.Quota)}
 }
 
 // Start is part of offsite.Cluster.
@@ -85,6 +87,9 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 	stored := w.Plain
 	if policy.Compresses() {
 		stored = w.Compressed
+	}
+	if err := r.countLeftover(ctx, e, stored); err != nil {
+		return err
 	}
 	old, err := r.freedBy(ctx, w, name, stored)
 	if err != nil {
@@ -135,11 +140,54 @@ func (r *rehearsal) freedBy(ctx context.Context, w offsite.Write, name string, s
 		return nil, nil
 	}
 	data := there.Size - there.Holes
-	old := &replaced{name, w.Entry.Path, dfs.Usage{Bytes: there.Size, Raw: data * int64(there.Replication), Files: 1}, data}
+	old := &replaced{name, w.Entry.Path, usageOf(there), data}
 	if size := w.Entry.DataSize(); size > 0 {
 		old.stored = int64(float64(data) * float64(stored) / float64(size))
 	}
 	return old, nil
+}
+
+func usageOf(file *offsite.Existing) dfs.Usage {
+	return dfs.Usage{Bytes: file.Size, Raw: (file.Size - file.Holes) * int64(file.Replication), Files: 1}
+}
+
+// countLeftover books as free the file that an interrupted restore has staged for an entry.
+func (r *rehearsal) countLeftover(ctx context.Context, e *archive.Entry, stored int64) error {
+	if e.Key != nil || r.Versioned(e) { // those are not staged beside their place
+		return nil
+	}
+	ctx, name := r.at(ctx, e)
+	partial := offsite.Partial(name)
+	there, err := r.Client.Lstat(ctx, partial)
+	if err != nil || there.IsDir() {
+		return ctx.Err() // mostly there is none, and what cannot be seen counts as used
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.leftovers = append(r.leftovers, partial)
+	r.growth[path.Dir(name)] = r.growth[path.Dir(name)].Plus(usageOf(existing(there, nil)).Negated())
+	if there.Links <= 1 {
+		r.stored -= min(there.Size-there.Holes, stored)
+	}
+	return nil
+}
+
+// MakeRoom is part of offsite.Rehearsal.
+func (r *rehearsal) MakeRoom(ctx context.Context) error {
+	for dir, quota := range r.raised {
+		if err := r.Client.SetQuota(client.WithoutLinks(ctx), dir, quota); err != nil {
+			return err
+		}
+	}
+	for _, name := range r.leftovers {
+		err := r.Client.Remove(client.WithoutLinks(ctx), name)
+		if refused(err) {
+			r.warn(fmt.Sprintf("%.300q stays from an interrupted restore: %v", name, err))
+		} else if err != nil && dfs.CodeOf(err) != dfs.NotFound {
+			return err
+		}
+	}
+	return nil
 }
 
 func (r *rehearsal) skip(file replaced, reason string) {
@@ -239,6 +287,12 @@ func (r *rehearsal) bookQuotas(ctx context.Context, room client.Room) (quotas ma
 	return quotas, nil, nil
 }
 
+// raises tells whether a new quota differs from the old one, and allows all that the old one does.
+func raises(from, to client.Quota) bool {
+	allows := func(from, to int64) bool { return to == 0 || from != 0 && to >= from }
+	return from != to && allows(from.Bytes, to.Bytes) && allows(from.Raw, to.Raw) && allows(from.Files, to.Files)
+}
+
 // unlimited leaves room to add and subtract.
 var unlimited = dfs.Usage{Bytes: math.MaxInt64 / 2, Raw: math.MaxInt64 / 2, Files: math.MaxInt64 / 2}
 
@@ -257,6 +311,10 @@ func (r *rehearsal) limitAt(ctx context.Context, dir string, room client.Room) (
 		return nil, nil
 	case err != nil || usage.Quota == client.Quota{}:
 		return nil, err
+	}
+	if archived, ok := r.quotas.Load(dir); ok && r.limited == "" && raises(usage.Quota, archived.(client.Quota)) {
+		usage.Quota = archived.(client.Quota)
+		r.raised[dir] = usage.Quota
 	}
 	if usage.Quota.Bytes > 0 {
 		l.left.Bytes = usage.Quota.Bytes - usage.Bytes - usage.Trash.Bytes

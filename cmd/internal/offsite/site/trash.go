@@ -29,14 +29,17 @@ func isBeingFreed(err error) bool {
 	return dfs.CodeOf(err) == dfs.Unavailable && strings.Contains(err.Error(), "the space of deleted files is being freed")
 }
 
+// writeFunc makes an entry at name. It leaves the trash to its caller.
+type writeFunc func(name string, how offsite.Replacing) error
+
 // put has write make an entry, at its own name or at one from which it is then moved there.
-func (d *Destination) put(ctx context.Context, e *archive.Entry, how offsite.Replacing, write func(name string, replace bool) error) error {
+func (d *Destination) put(ctx context.Context, e *archive.Entry, how offsite.Replacing, write writeFunc) error {
 	name := path.Join(d.Path, e.Path)
 	try := func() error {
-		if how == offsite.ToTrash && !d.empty {
+		if how.Trash {
 			return d.putOverTrash(ctx, e, name, write)
 		}
-		return write(name, how != offsite.Keep)
+		return write(name, how)
 	}
 	if err := d.writers.Acquire(ctx, 1); err != nil {
 		return err
@@ -79,15 +82,15 @@ func (d *Destination) awaitSpace(ctx context.Context, name string, size int64, t
 
 // putOverTrash moves what is in the place of an entry to the trash. It never gives that up, not even for
 // the sake of the entry: the files that skip the trash have been named before.
-func (d *Destination) putOverTrash(ctx context.Context, e *archive.Entry, name string, write func(name string, replace bool) error) error {
+func (d *Destination) putOverTrash(ctx context.Context, e *archive.Entry, name string, write writeFunc) error {
 	versioned, err := d.keepsVersions(ctx, path.Dir(name))
 	switch {
 	case err != nil:
 		return err
 	case versioned:
-		return write(name, true)
+		return write(name, offsite.ForGood)
 	case e.Key == nil:
-		return d.place(ctx, name, func(partial string) error { return write(partial, false) }, func(partial string) error {
+		return d.place(ctx, name, func(partial string) error { return write(partial, offsite.Keep) }, func(partial string) error {
 			return d.Client.TrashExpendable(ctx, name, partial)
 		})
 	}
@@ -98,7 +101,7 @@ func (d *Destination) putOverTrash(ctx context.Context, e *archive.Entry, name s
 	if err != nil {
 		return err
 	}
-	if err := write(name, true); err != nil {
+	if err := write(name, offsite.ForGood); err != nil {
 		return dfs.Errorf(dfs.CodeOf(err), "%w; what was in its place is in the trash", err)
 	}
 	return nil

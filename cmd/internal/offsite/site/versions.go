@@ -66,10 +66,10 @@ func (d *Destination) writeVersion(ctx context.Context, e *archive.Entry, source
 // which a staged file soon is no more. So the upload stays until removeStages, and name is a copy.
 func (d *Destination) stage(ctx context.Context, name string, e *archive.Entry, source offsite.Source) error {
 	if !d.homeOf(e).keepsUploads || e.Size == 0 {
-		return d.upload(ctx, name, e, source, true)
+		return d.upload(ctx, name, e, source, offsite.ForGood)
 	}
 	kept := name + ".kept"
-	if err := d.upload(ctx, kept, e, source, true); err != nil {
+	if err := d.upload(ctx, kept, e, source, offsite.ForGood); err != nil {
 		return err
 	}
 	return d.Client.Copy(ctx, kept, name, client.Placing{Replace: true})
