@@ -1,6 +1,7 @@
 package sites
 
 import (
+	"fmt"
 	"os"
 	"strings"
 
@@ -15,6 +16,10 @@ func useEnvFile(name string) error {
 	if err != nil {
 		return err
 	}
+	variables, err := parseEnvFile(text)
+	if err != nil {
+		return dfs.Errorf(dfs.Invalid, "%s cannot be used: %w", name, err)
+	}
 	for _, variable := range os.Environ() {
 		key, _, _ := strings.Cut(variable, "=")
 		if strings.HasPrefix(key, "AWS_") && key != "AWS_EC2_METADATA_DISABLED" {
@@ -23,7 +28,7 @@ func useEnvFile(name string) error {
 			}
 		}
 	}
-	for key, value := range parseEnvFile(text) {
+	for key, value := range variables {
 		if strings.HasPrefix(key, "AWS_") && os.Setenv(key, value) != nil {
 			return dfs.Errorf(dfs.Invalid, "%s cannot be used: %.80q has a NUL byte; save the file as UTF-8", name, key)
 		}
@@ -33,7 +38,10 @@ func useEnvFile(name string) error {
 
 // parseEnvFile follows the rules of EnvironmentFile= in systemd.exec(5), by which the schedule gets the
 // same file. Unlike a shell, they expand nothing and give no meaning to $, & or a # behind a value.
-func parseEnvFile(text string) map[string]string {
+// It refuses the mistakes by which the schedule would lose a credential. Its errors quote nothing of the file.
+func parseEnvFile(text string) (map[string]string, error) {
+	whole := text
+	line := func() int { return 1 + strings.Count(whole[:len(whole)-len(text)], "\n") }
 	variables := make(map[string]string)
 	for text = strings.TrimPrefix(text, "\ufeff"); text != ""; {
 		text = strings.TrimLeft(text, " \t\r\n")
@@ -43,13 +51,22 @@ func parseEnvFile(text string) map[string]string {
 			text = text[end:]
 			continue
 		}
-		variables[strings.TrimRight(key, " \t")], text = cutValue(text[len(key)+1:])
+		if words := strings.Fields(key); len(words) > 1 && words[0] == "export" && strings.HasPrefix(words[1], "AWS_") {
+			return nil, fmt.Errorf("line %d begins with 'export', so systemd skips it; remove that word", line())
+		}
+		value, rest, closed := cutValue(text[len(key)+1:])
+		closedLater := strings.Contains(value, "\n") && strings.Contains(key+value, "AWS_") // by a quote of another variable
+		if !closed || closedLater {
+			return nil, fmt.Errorf("line %d opens a quote and does not close it", line())
+		}
+		variables[strings.TrimRight(key, " \t")] = value
+		text = rest
 	}
-	return variables
+	return variables, nil
 }
 
 // cutValue reads quoted parts for as long as they follow each other, and then the rest of the line.
-func cutValue(text string) (value, rest string) {
+func cutValue(text string) (value, rest string, closed bool) {
 	var read []byte
 	for text = strings.TrimLeft(text, " \t"); text != "" && (text[0] == '\'' || text[0] == '"'); text = strings.TrimLeft(text, " \t") {
 		quote := text[0]
@@ -62,7 +79,10 @@ func cutValue(text string) (value, rest string) {
 				read = append(read, text[0])
 			}
 		}
-		text = text[min(1, len(text)):]
+		if text == "" {
+			return "", "", false
+		}
+		text = text[1:]
 	}
 	kept := len(read) // without the blanks at the end
 	for ; text != "" && text[0] != '\n' && text[0] != '\r'; text = text[1:] {
@@ -79,5 +99,5 @@ func cutValue(text string) (value, rest string) {
 		}
 		kept = len(read)
 	}
-	return string(read[:kept]), text
+	return string(read[:kept]), text, true
 }

@@ -20,13 +20,33 @@ var envFiles = []struct{ text, want string }{
 	{"A='b\nc'", "b\nc"},
 	{"A=b=c==", "b=c=="},
 	{"A=", ""},
-	{`A="open`, "open"},
+	{"# export AWS_A='\nA=it's", "it's"},
 }
 
 func TestAnEnvFileIsReadAsSystemdReadsIt(t *testing.T) {
 	for _, c := range envFiles {
-		if got := parseEnvFile(c.text); !maps.Equal(got, map[string]string{"A": c.want}) {
-			t.Errorf("%q gives %q, not %q", c.text, got, c.want)
+		if got, err := parseEnvFile(c.text); err != nil || !maps.Equal(got, map[string]string{"A": c.want}) {
+			t.Errorf("%q gives %q and %v, not %q", c.text, got, err, c.want)
+		}
+	}
+}
+
+func TestAMistakeInAnEnvFileIsNamedWithoutTheSecret(t *testing.T) {
+	for text, want := range map[string]string{
+		"A=b\nexport AWS_KEY=hush\n":               "line 2 begins with 'export'",
+		"\ufeff# c\r\n\r\n export\tAWS_KEY = hush": "line 3 begins with 'export'",
+		"A='b\nc'\nAWS_KEY=\"hush\n":               "line 3 opens a quote",
+		"AWS_KEY='hush":                            "line 1 opens a quote",
+		"AWS_KEY=\"hush\nB=\"c\"\n":                "line 1 opens a quote",
+		"\nFLAGS='-v\nAWS_KEY='hush'\n":            "line 2 opens a quote",
+	} {
+		name := filepath.Join(t.TempDir(), "offsite.env")
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := useEnvFile(name)
+		if err == nil || !strings.Contains(err.Error(), name+" cannot be used: "+want) || strings.Contains(err.Error(), "hush") {
+			t.Errorf("%q gives %v, not %q", text, err, want)
 		}
 	}
 }
@@ -36,9 +56,9 @@ func FuzzEnvFile(f *testing.F) {
 		f.Add(c.text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		parseEnvFile(text)
+		_, _ = parseEnvFile(text)                                          // it must not panic
 		quoted := "A='" + strings.ReplaceAll(text, "'", `'"'"'`) + "'\r\n" // as the Ansible role writes it
-		if got := parseEnvFile(quoted); !maps.Equal(got, map[string]string{"A": text}) {
+		if got, err := parseEnvFile(quoted); !maps.Equal(got, map[string]string{"A": text}) && (err == nil || !strings.Contains(text, "AWS_")) {
 			t.Errorf("%q gives %q", quoted, got)
 		}
 	})
