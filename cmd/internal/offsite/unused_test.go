@@ -101,6 +101,16 @@ func TestARunSendsOnlyTheUnusedPartsThatTheArchiveLacks(t *testing.T) {
 	if r.incompleteChunks(r.run(), "table") > 0 {
 		t.Error("the next run does not send them again")
 	}
+	for _, readData := range []bool{false, true} {
+		if found := r.verify(VerifyOptions{ReadData: readData}); len(found) > 0 {
+			t.Errorf("after that run, verify finds %+v", found)
+		}
+	}
+	delete(r.store.objects, old[0])
+	r.run()
+	if len(r.verify(VerifyOptions{})) == 0 {
+		t.Error("verify passes over a pack that the files of earlier points need")
+	}
 }
 
 func TestAFileWithDataInAHoleIsNotAlreadyThere(t *testing.T) {

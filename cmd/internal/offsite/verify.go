@@ -42,6 +42,9 @@ type Verified struct {
 type usedPack struct {
 	size  int64
 	blobs map[frameKey]struct{} // only to read the data
+	// needed is false for a pack that has only unused parts of chunks, and only for earlier points.
+	// Those restore without it, and a later run has sent the parts again if files still had the chunks.
+	needed bool
 }
 
 type frameKey struct {
@@ -133,7 +136,10 @@ func (v *verifier) checkPages(ctx context.Context) (err error) {
 		lasts[page.Name] = page.Entries[len(page.Entries)-1].Path
 		for i := range page.Entries {
 			for b := range page.Entries[i].Blobs {
-				v.noteBlob(b)
+				v.noteBlob(b, p == v.points[0])
+			}
+			for _, r := range page.Entries[i].Content {
+				v.used[r.Pack].needed = true
 			}
 		}
 	})
@@ -164,10 +170,10 @@ func lostPage(p *archive.Point, page *archive.Page) error {
 	return dfs.Errorf(dfs.Corrupt, "%w; it lists the files of point %s %s %s", page.Damage, p.ID, from, to)
 }
 
-func (v *verifier) noteBlob(b *archive.Blob) {
+func (v *verifier) noteBlob(b *archive.Blob, newest bool) {
 	pack := v.used[b.Pack]
 	if pack == nil {
-		pack = &usedPack{b.PackSize, make(map[frameKey]struct{})}
+		pack = &usedPack{size: b.PackSize, blobs: make(map[frameKey]struct{}), needed: newest}
 		v.used[b.Pack] = pack
 	}
 	if pack.size != b.PackSize {
@@ -200,6 +206,8 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 			v.report(o.Dir, o.Name, o.Path()+" is damaged, as an earlier read has found; --read-data checks it again")
 		} else if there {
 			v.report(o.Dir, o.Name, o.Path()+" is damaged: it has the wrong size")
+		} else if !v.used[name].needed {
+			v.Warn(archive.Packs + "/" + name.String() + " is missing, as after a prune by 0.10.0 or earlier; it had only overwritten bytes of earlier points, which restore without it")
 		} else {
 			v.report(archive.Packs, name.String(), archive.Packs+"/"+name.String()+" is missing")
 		}
