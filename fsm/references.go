@@ -96,6 +96,9 @@ func (s *State) NoteSnapshots(f *File, found map[uint64]string) {
 	s.tree.NoteSnapshots(f.holding, found)
 }
 
+// KeptVersion returns the ID of the noncurrent version that an edit of a current file of a Walk would leave, or 0.
+func (s *State) KeptVersion(f *File) dfs.VersionID { return s.tree.KeptVersion(f.holding.Inode) }
+
 // Within tells whether a file of a Walk has a name at or below a path.
 func (f *File) Within(path dfs.Path) bool { return anyWithin(f.Names, path) }
 

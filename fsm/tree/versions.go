@@ -23,6 +23,14 @@ func (t *Tree) keeps(n *Inode) bool {
 	return b != nil && b.keeps(n)
 }
 
+// KeptVersion returns the ID of the noncurrent version that an edit of a current file would leave, or 0.
+func (t *Tree) KeptVersion(n *Inode) dfs.VersionID {
+	if !t.keeps(n) {
+		return 0
+	}
+	return n.VersionID()
+}
+
 func (b *bucket) keeps(n *Inode) bool {
 	return b.Versioning == dfs.VersioningEnabled || n.VersionID() != dfs.NullVersion
 }

@@ -14,6 +14,8 @@ const MaxLostUses = 1024
 type LostReply struct {
 	Chunks []LostChunk `json:"chunks"`
 	Cursor string      `json:"cursor,omitempty"` // of the next page; "" on the last one
+
+	Snapshots map[uint64]string `json:"snapshots,omitempty"` // as "DIR/.snapshot/NAME", by the IDs that the chunks give
 }
 
 // LostChunk has the size and the checksum of the stored bytes.
@@ -28,6 +30,8 @@ type LostChunk struct {
 
 	Uses     []LostUse `json:"uses"`
 	MoreUses int       `json:"more_uses,omitempty"`
+
+	Snapshots []uint64 `json:"snapshots,omitempty"` // the IDs of all that show a file with the chunk, in order
 }
 
 // LostUse is an extent of a file that lies in a lost chunk.
@@ -40,6 +44,9 @@ type LostUse struct {
 	Size      int64     `json:"size"`
 	MTime     time.Time `json:"mtime"`
 	Extent    Extent    `json:"extent"`
+
+	// KeptAs has what comes before Path in the names under which a current file's content would outlast an edit.
+	KeptAs []string `json:"kept_as,omitempty"`
 }
 
 // MendReply answers POST /chunks/mend, whose body is a ChunkInfo. It has no targets if the chunk has

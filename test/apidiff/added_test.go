@@ -28,6 +28,8 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm/access", "Keys.Frozen Keys.RightsThen", "package fsm judges an event by the rights of its time"},
 	{"fsm", "State.NoteSnapshots", "fsck names the snapshots that have a missing chunk"},
 	{"fsm/tree", "Tree.NoteSnapshots", "the same"},
+	{"fsm", "State.KeptVersion", "the dry run of a repair names the versions that would stay damaged"},
+	{"fsm/tree", "Tree.KeptVersion", "the same"},
 	{"mount", "Config.Busy", "the command tells systemd, so that the stop of dfs-mount@ cuts no copy"},
 	{"fsm/lease", "Table.Counts Table.ExemptsDelegations", "from level 12 on, delegations take no lease from a mount"},
 	{"namenode/duties", "Disks.IsAway Disks.NoteStart", "readers wait for a disk that is away"},

@@ -64,6 +64,7 @@ type mender struct {
 	refusals  map[string]error // of rewrites, by path: a file in use has another version each time
 	states    map[uint64]error // by version: why a file is damaged, or nil if a dry run would repair it
 	damaged   map[string]error // by path, as last listed; in a dry run, as they would be
+	snapshots map[string]bool  // those that are damaged, likewise
 	mended    []string         // paths; in order after a round
 }
 
@@ -87,7 +88,8 @@ func (m *mender) round(ctx context.Context) error {
 	m.working.Lock()
 	defer m.working.Unlock()
 	tried, err := m.pass(ctx)
-	if err == nil && tried && len(m.damaged) > 0 { // parity and rewrites may have made up for chunks that stay lost
+	if err == nil && tried && len(m.damaged)+len(m.rewritten) > 0 {
+		// Parity may have made up for chunks that stay lost. A rewrite leaves them to snapshots and versions.
 		_, err = m.pass(ctx)
 	}
 	slices.Sort(m.mended)
@@ -99,8 +101,9 @@ func (m *mender) round(ctx context.Context) error {
 func (m *mender) pass(ctx context.Context) (tried bool, _ error) {
 	m.states = make(map[uint64]error)
 	m.damaged = make(map[string]error)
+	m.snapshots = make(map[string]bool)
 	for cursor := ""; ; {
-		chunks, next, err := m.list(ctx, cursor)
+		chunks, page, err := m.list(ctx, cursor)
 		if err != nil {
 			return false, err
 		}
@@ -119,19 +122,19 @@ func (m *mender) pass(ctx context.Context) (tried bool, _ error) {
 			}
 		}
 		for _, c := range chunks {
-			m.note(c)
+			m.note(c, page.Snapshots)
 		}
-		if cursor = next; cursor == "" {
+		if cursor = page.Cursor; cursor == "" {
 			return tried, nil
 		}
 	}
 }
 
-// list returns a page of the lost chunks that concern the destination, and the cursor of the next.
-func (m *mender) list(ctx context.Context, cursor string) (chunks []*lostChunk, next string, _ error) {
+// list returns a page of lost chunks, and those of them that concern the destination.
+func (m *mender) list(ctx context.Context, cursor string) (chunks []*lostChunk, _ Losses, _ error) {
 	losses, err := m.cluster.Losses(ctx, cursor)
 	if err != nil || len(losses.Chunks) == 0 {
-		return nil, "", err
+		return nil, Losses{}, err
 	}
 	m.top = losses.Top
 	everywhere := m.Path == "" && m.top == m.dir // a file may have been moved out of the archived directory
@@ -141,7 +144,7 @@ func (m *mender) list(ctx context.Context, cursor string) (chunks []*lostChunk, 
 			chunks = append(chunks, c)
 		}
 	}
-	return chunks, losses.Cursor, nil
+	return chunks, losses, nil
 }
 
 // within tells whether a file, as the leader names it, is or was at the destination.
@@ -182,10 +185,16 @@ func (m *mender) repair(ctx context.Context, cursor string, chunks []*lostChunk)
 	return nil
 }
 
+// staysLost tells whether a chunk is not back, and would not be after a real run.
+func (m *mender) staysLost(c *lostChunk) bool {
+	decodable := m.DryRun && c.Stripe != 0 && m.back[c.Stripe] >= c.Lacks
+	return c.why != nil && !decodable
+}
+
 // whyDamaged returns nil for a use that is repaired, or that a real run would have repaired.
 func (m *mender) whyDamaged(u use) error {
 	c := u.chunk
-	if c.why == nil || m.DryRun && c.Stripe != 0 && m.back[c.Stripe] >= c.Lacks {
+	if !m.staysLost(c) {
 		return nil
 	}
 	if u.current() && m.rewritten[rewrite{u.Version, c.ID}] {
@@ -194,13 +203,23 @@ func (m *mender) whyDamaged(u use) error {
 	return cmp.Or(m.refusals[u.Path], c.why)
 }
 
-func (m *mender) note(c *lostChunk) {
+func (m *mender) note(c *lostChunk, snapshots map[uint64]string) {
 	for _, u := range c.uses() {
 		if why := m.whyDamaged(u); why != nil {
 			m.damaged[u.Path] = why
 			m.states[u.Version] = why
 		} else if _, known := m.states[u.Version]; !known && m.DryRun && !m.MendOnly {
 			m.states[u.Version] = nil
+		}
+		if m.staysLost(c) && m.rewritten[rewrite{u.Version, c.ID}] {
+			for _, label := range u.KeptAs {
+				m.damaged[label+u.Path] = c.why
+			}
+		}
+	}
+	if m.staysLost(c) {
+		for _, id := range c.Snapshots {
+			m.snapshots[snapshots[id]] = true
 		}
 	}
 }
@@ -394,13 +413,12 @@ func (m *mender) report(ctx context.Context) error {
 			m.Damaged = append(m.Damaged, StillDamaged{path, m.damaged[path].Error()})
 		}
 	}
-	if len(m.Damaged) == 0 || m.DryRun {
+	if len(m.Damaged) == 0 {
 		return nil
 	}
-	snapshots, err := m.cluster.DamagedSnapshots(ctx)
-	m.DamagedSnapshots = slices.DeleteFunc(snapshots, func(name string) bool {
+	m.DamagedSnapshots = slices.DeleteFunc(slices.Sorted(maps.Keys(m.snapshots)), func(name string) bool {
 		dir := path.Dir(path.Dir(placeIn(name)))
 		return !m.within(name) && dir != "/" && !strings.HasPrefix(m.top, dir+"/")
 	})
-	return err
+	return nil
 }

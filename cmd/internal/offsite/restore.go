@@ -90,7 +90,7 @@ type Restored struct {
 	Mended  []string       `json:"mended,omitempty"` // as 'dfs fsck' names them
 	Damaged []StillDamaged `json:"still_damaged,omitempty"`
 
-	DamagedSnapshots []string       `json:"damaged_snapshots,omitempty"` // a dry run does not know them
+	DamagedSnapshots []string       `json:"damaged_snapshots,omitempty"`
 	SkippedTrash     []SkippedTrash `json:"without_trash,omitempty"`
 }
 

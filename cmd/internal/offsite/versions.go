@@ -31,8 +31,6 @@ type Cluster interface {
 
 	// Losses may come before Start. The first page has the cursor "". Errors: CannotMend.
 	Losses(ctx context.Context, cursor string) (Losses, error)
-	// DamagedSnapshots returns the paths of the snapshots that have a lost chunk.
-	DamagedSnapshots(ctx context.Context) ([]string, error)
 	// ID returns that of the cluster, after Losses.
 	ID() string
 	// MendChunk stores a lost chunk again under its ID.

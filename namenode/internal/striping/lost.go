@@ -15,6 +15,9 @@ import (
 // useBytes is about how many bytes a lost chunk, or a use without its path, takes in a response.
 const useBytes = 200
 
+// snapshotBytes is the same for the ID of a snapshot.
+const snapshotBytes = 8
+
 // plainSite returns a site for questions that need no knowledge of the leader.
 func plainSite(state *fsm.State) *site {
 	never := func(*fsm.Node) bool { return false }
@@ -87,7 +90,7 @@ func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
 		}
 	}
 	ids := slices.Sorted(maps.Keys(found))
-	page := &lostPage{byID: make(map[dfs.ChunkID]*protocol.LostChunk), room: bytes}
+	page := &lostPage{state: state, snapshots: make(map[uint64]string), byID: make(map[dfs.ChunkID]*protocol.LostChunk), room: bytes}
 	for _, id := range ids[:min(len(ids), max(1, bytes/useBytes))] {
 		page.ids = append(page.ids, id)
 		page.byID[id] = s.describeLost(id)
@@ -96,7 +99,7 @@ func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
 	if len(ids) > 0 {
 		state.Walk(page.addUses)
 	}
-	reply := protocol.LostReply{Chunks: []protocol.LostChunk{}}
+	reply := protocol.LostReply{Chunks: []protocol.LostChunk{}, Snapshots: page.snapshots}
 	for _, id := range page.ids {
 		reply.Chunks = append(reply.Chunks, *page.byID[id])
 	}
@@ -155,6 +158,9 @@ type lostPage struct {
 	ids  []dfs.ChunkID // in order
 	byID map[dfs.ChunkID]*protocol.LostChunk
 	room int // bytes
+
+	state     *fsm.State
+	snapshots map[uint64]string
 }
 
 func (p *lostPage) addUses(file *fsm.File) bool {
@@ -162,6 +168,10 @@ func (p *lostPage) addUses(file *fsm.File) bool {
 	if file.Links > 1 && len(file.Names) > 0 {
 		paths = file.Names
 	}
+	if !slices.ContainsFunc(file.Contents, func(c fsm.Chunk) bool { return p.byID[c.ID] != nil }) {
+		return true
+	}
+	snapshots, keptAs := p.keepers(file)
 	var extent protocol.Extent
 	for i := range file.Contents {
 		c := &file.Contents[i]
@@ -173,14 +183,47 @@ func (p *lostPage) addUses(file *fsm.File) bool {
 		if p.byID[c.ID] == nil {
 			continue
 		}
+		p.addSnapshots(p.byID[c.ID], snapshots)
 		for _, path := range paths {
 			p.add(c.ID, protocol.LostUse{
 				Path: path, Inode: file.Inode, Version: file.Version, GrownFrom: file.GrownFrom,
-				Size: file.Size, MTime: file.Attributes.MTime(file.MTime), Extent: extent,
+				Size: file.Size, MTime: file.Attributes.MTime(file.MTime), Extent: extent, KeptAs: keptAs,
 			})
 		}
 	}
 	return true
+}
+
+// keepers returns the IDs of the snapshots that show a file, and its protocol.LostUse.KeptAs.
+func (p *lostPage) keepers(file *fsm.File) (snapshots []uint64, keptAs []string) {
+	found := make(map[uint64]string)
+	p.state.NoteSnapshots(file, found)
+	for id, name := range found {
+		snapshots = append(snapshots, id)
+		if p.snapshots[id] == "" {
+			p.snapshots[id] = name
+			p.room -= snapshotBytes + len(name)
+		}
+	}
+	if file.Hidden {
+		return snapshots, nil
+	}
+	if len(snapshots) > 0 {
+		keptAs = append(keptAs, "(snapshot) ")
+	}
+	if version := p.state.KeptVersion(file); version != 0 {
+		keptAs = append(keptAs, "(version "+version.String()+") ")
+	}
+	return snapshots, keptAs
+}
+
+func (p *lostPage) addSnapshots(c *protocol.LostChunk, snapshots []uint64) {
+	for _, id := range snapshots {
+		if at, there := slices.BinarySearch(c.Snapshots, id); !there {
+			c.Snapshots = slices.Insert(c.Snapshots, at, id)
+			p.room -= snapshotBytes
+		}
+	}
 }
 
 func (p *lostPage) add(id dfs.ChunkID, use protocol.LostUse) {
@@ -196,7 +239,7 @@ func (p *lostPage) add(id dfs.ChunkID, use protocol.LostUse) {
 	p.room -= useBytes + len(use.Path)
 	for p.room < 0 && len(p.ids) > 1 {
 		last := p.ids[len(p.ids)-1]
-		p.room += useBytes
+		p.room += useBytes + snapshotBytes*len(p.byID[last].Snapshots)
 		for _, use := range p.byID[last].Uses {
 			p.room += useBytes + len(use.Path)
 		}

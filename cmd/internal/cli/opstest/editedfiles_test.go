@@ -131,6 +131,9 @@ func TestTheRunAndFsckNameWhatStaysDamaged(t *testing.T) {
 		for _, stage := range []string{"while the file exists", "after it is deleted"} {
 			report, err := admin.New(s.near).Fsck(t.Context())
 			s.must(err)
+			if foreseen := s.restored(1, vault, "dfs:/", "--mend-only", "--dry-run"); !slices.Equal(foreseen.DamagedSnapshots, want) {
+				t.Errorf("%s, the dry run says %+v", stage, foreseen)
+			}
 			result := s.restored(1, vault, "dfs:/", "--mend-only")
 			if !slices.Equal(report.DamagedSnapshots, want) || !slices.Equal(report.DamagedVersions, []string{version}) {
 				t.Errorf("%s, fsck names %q and %q", stage, report.DamagedSnapshots, report.DamagedVersions)
@@ -147,6 +150,43 @@ func TestTheRunAndFsckNameWhatStaysDamaged(t *testing.T) {
 			s.dfs(0, "", "snapshot", "rm", dir, name)
 		}
 		s.dfs(0, "", "versions", "rm", "/bucket/object", first.VersionID, "--permanent")
+		s.awaitHealthy()
+	})
+}
+
+// The archive is like one of 0.10.0, so the images can only be rewritten. The other file gets its chunk back.
+func TestARewriteNamesTheSnapshotsAndVersionsThatItLeavesDamaged(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		s := nearSiteOf(t, 3)
+		vault, files := t.TempDir(), make(map[string][]byte)
+		s.dfs(0, "", "mkdir", "/vm", "/bucket", "/plain", "/whole")
+		var victims []admin.Chunk
+		for i, name := range []string{"/vm/image", "/bucket/image", "/plain/image", "/whole/file"} {
+			files[name] = s.store(name, inproc.Content(mendChunk, uint64(i)))
+			victims = append(victims, s.chunksOf(name)[0])
+			if name != "/whole/file" {
+				files[name] = s.overwrite(name, files[name], 1000, "an edit")
+			}
+		}
+		s.dfs(0, "", "versions", "enable", "/bucket")
+		s.dfs(0, "", "snapshot", "create", "/vm", "monday")
+		s.dfs(0, "", "snapshot", "create", "/whole", "monday")
+		s.dfs(0, "restore point", "offsite", "run", "/", vault)
+		s.dropUnused(vault)
+		s.destroy(victims...)
+		s.scrub(4)
+
+		s.dfs(1, `the snapshot "/vm/.snapshot/monday" would stay damaged`, "offsite", "restore", vault, "dfs:/", "--mend-only", "--dry-run")
+		for _, dryRun := range []string{"--dry-run=true", "--dry-run=false"} {
+			result := s.restored(1, vault, "dfs:/", "--mend-only", dryRun)
+			if len(result.Mended) != 4 || !slices.Equal(result.DamagedSnapshots, []string{"/vm/.snapshot/monday"}) ||
+				!slices.Equal(damagedPaths(result), []string{"(snapshot) /vm/image", "(version null) /bucket/image"}) {
+				t.Errorf("%s: %+v", dryRun, result)
+			}
+		}
+		s.expectAll(files)
+		s.dfs(0, "", "snapshot", "rm", "/vm", "monday")
+		s.dfs(0, "", "versions", "rm", "/bucket/image", "null", "--permanent")
 		s.awaitHealthy()
 	})
 }

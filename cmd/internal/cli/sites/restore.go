@@ -120,7 +120,7 @@ func showRestored(r *verb.Run, options *offsite.RestoreOptions, result shownRest
 		r.Complain(dfs.Errorf(dfs.Corrupt, "%.300q %s damaged: %s", file.Path, stay, file.Reason))
 	}
 	for _, snapshot := range result.DamagedSnapshots {
-		r.Complain(dfs.Errorf(dfs.Corrupt, "the snapshot %q is still damaged", snapshot))
+		r.Complain(dfs.Errorf(dfs.Corrupt, "the snapshot %q %s damaged", snapshot, stay))
 	}
 	if len(result.Damaged) > 0 {
 		warner(r)("delete nothing while a server or a disk is away: its chunks count as lost until it is back; see 'dfs status'")

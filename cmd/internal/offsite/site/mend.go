@@ -6,7 +6,6 @@ import (
 	"net/url"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -38,15 +37,6 @@ func (d *Destination) Losses(ctx context.Context, cursor string) (losses offsite
 	}
 	losses.Top, err = d.Client.RealPath(ctx, d.Path)
 	return losses, err
-}
-
-// DamagedSnapshots is part of offsite.Cluster.
-func (d *Destination) DamagedSnapshots(ctx context.Context) ([]string, error) {
-	report, err := admin.New(d.Client).Fsck(ctx)
-	if report.MoreDamaged {
-		d.Warn("more snapshots or versions are damaged than can be listed; run this again when the named ones are deleted")
-	}
-	return report.DamagedSnapshots, err
 }
 
 // checkLost bounds the sizes that memory is taken for.
