@@ -202,7 +202,7 @@ func (b *bucket) translatePolicy(ctx context.Context, policy string) {
 	case same == "":
 		b.leave("its bucket policy, which has no effect there; do not copy it: %s", why)
 	default:
-		b.leave("its bucket policy; do not copy it: %s. This one means the same; set it with 'dfs bucket policy': %s", why, same)
+		b.leave("its bucket policy; do not copy it: %s. This one allows the same reads, and no writes; set it with 'dfs bucket policy': %s", why, same)
 		return
 	}
 	b.warnOfEarlierPolicy(ctx)

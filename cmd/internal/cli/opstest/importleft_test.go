@@ -198,7 +198,7 @@ func TestImportGivesTheBucketPolicyThatMeansTheSameAsMinIOs(t *testing.T) {
 		})
 		left := strings.Join(s.importing(0, "a Deny would lock keys out", "s3://box", "/s3/moved").LeftBehind, "\n")
 		_, policy, _ := strings.Cut(left, "'dfs bucket policy': ")
-		if !strings.Contains(policy, `"aws:PrincipalType":"Anonymous"`) {
+		if !strings.Contains(policy, `"aws:PrincipalType":"Anonymous"`) || !strings.Contains(left, "the same reads, and no writes") {
 			t.Fatalf("it leaves behind: %s", left)
 		}
 		if err := s3bucket.SetPolicy(t.Context(), s.near, "/s3/moved", policy); err != nil {
