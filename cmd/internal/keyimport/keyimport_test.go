@@ -18,14 +18,14 @@ const secret = "s3cr3t/+Key"
 // expectRefusal wants an error that gives the cause, and not the secret.
 func expectRefusal(t *testing.T, input, cause string) {
 	t.Helper()
-	_, _, err := Read([]byte(input))
+	_, _, err := Read([]byte(input), "")
 	if dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), cause) || strings.Contains(err.Error(), secret) {
 		t.Errorf("%.200q: %v; want %q", input, err, cause)
 	}
 }
 
 func TestPairs(t *testing.T) {
-	users, _, err := Read([]byte("\ufeff# pairs\r\napp " + secret + "\r\n\r\n  AKIA1\t" + secret + " app\r\nann@example " + secret + " ann"))
+	users, _, err := Read([]byte("\ufeff# pairs\r\napp "+secret+"\r\n\r\n  AKIA1\t"+secret+" app\r\nann@example "+secret+" ann"), "")
 	if got := fmt.Sprint(len(users), err); got != "2 <nil>" || users[0].Key != "app" || users[0].Credentials[1].ID != "AKIA1" || users[0].Credentials[0].Secret != secret || users[1].Key != "ann" {
 		t.Fatalf("%+v, %v", users, err)
 	}
@@ -50,7 +50,7 @@ func TestPairsAsPeopleSaveThem(t *testing.T) {
 		`"user";"password"` + "\n" + `"app";"@";`:                   1,
 		`"app" "@"`: 0, `app '@' app`: 0, "app “@”": 0, "app, @, app": 0, "ID SECRET\rapp @\r": 1, "app\u00a0@": 0, string(wide): 0,
 	} {
-		users, skipped, err := Read([]byte(strings.ReplaceAll(text, "@", secret)))
+		users, skipped, err := Read([]byte(strings.ReplaceAll(text, "@", secret)), "")
 		if err != nil || len(users) != 1 || len(skipped) != titleLines || len(users[0].Credentials) != 1 {
 			t.Errorf("%q: %+v, %+v, %v", text, users, skipped, err)
 			continue
@@ -63,7 +63,7 @@ func TestPairsAsPeopleSaveThem(t *testing.T) {
 		`app a,b;c"d'e`: `a,b;c"d'e`, `app '"in quotes"'`: `"in quotes"`, `app,"a,""b"" cde"`: `a,"b" cde`, "app password": "password",
 		"ACCESS_KEY_ID SECRET\naccesskey secretkey": "secretkey",
 	} {
-		users, _, err := Read([]byte(text))
+		users, _, err := Read([]byte(text), "")
 		if err != nil || users[0].Credentials[0].Secret != want {
 			t.Errorf("%q: %+v, %v; want %q", text, users, err, want)
 		}
@@ -117,7 +117,7 @@ var sample = map[string]string{
 }
 
 func TestMinIO(t *testing.T) {
-	users, skipped, err := Read(archive(t, sample))
+	users, skipped, err := Read(archive(t, sample), "minioadmin")
 	if err != nil || len(users) != 4 {
 		t.Fatalf("%+v, %v", users, err)
 	}
@@ -175,7 +175,7 @@ func TestAccessKeysWhoseUserIsNotInTheArchive(t *testing.T) {
 			t.Errorf("skipped %q; want %q", names, want)
 		}
 	}
-	users, skipped, err := Read(archive(t, map[string]string{"svcaccts": accounts + "}"}))
+	users, skipped, err := Read(archive(t, map[string]string{"svcaccts": accounts + "}"}), "admin")
 	if err != nil || len(users) != 1 || users[0].Key != rootKey || len(users[0].Credentials) != 1 {
 		t.Fatalf("%+v, %v", users, err)
 	}
@@ -185,7 +185,13 @@ func TestAccessKeysWhoseUserIsNotInTheArchive(t *testing.T) {
 	wantNamed(skipped, "LDAP", "OIDC")
 
 	// The access keys of a former root user stay in the archive, and no longer work at MinIO.
-	users, skipped, err = Read(archive(t, map[string]string{"svcaccts": accounts + `,"FORMER":{"parent":"minioadmin",` + limits + "}"}))
+	both := archive(t, map[string]string{"svcaccts": accounts + `,"FORMER":{"parent":"minioadmin",` + limits + "}"})
+	users, skipped, err = Read(both, "admin")
+	if err != nil || len(users) != 1 || len(users[0].Credentials) != 1 {
+		t.Fatalf("%+v, %v", users, err)
+	}
+	wantNamed(skipped, "FORMER", "LDAP", "OIDC")
+	users, skipped, err = Read(both, "")
 	if err != nil || len(users) != 0 {
 		t.Fatalf("%+v, %v", users, err)
 	}
@@ -198,7 +204,7 @@ func TestAllObjectsOfABucketStandForTheBucket(t *testing.T) {
 		"policies": `{"p":{"Statement":[
 			{"Effect":"Allow","Action":["s3:*"],"Resource":["arn:aws:s3:::photos/*","arn:aws:s3:::team-*/*","arn:aws:s3:::home/app/*","arn:aws:s3:::*-logs/*"]},
 			{"Effect":"Deny","Action":["s3:ListBucket"],"Resource":"arn:aws:s3:::*-secret/*"}]}}`,
-	}))
+	}), "")
 	if err != nil || len(users) != 1 {
 		t.Fatal(users, err)
 	}
@@ -222,7 +228,7 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, pairs, policies, users string) {
 		files := map[string]string{"policies": policies, "users": users, "user_mappings": sample["user_mappings"], "svcaccts": sample["svcaccts"]}
 		for _, input := range [][]byte{[]byte(pairs), archive(t, files)} {
-			all, _, err := Read(input)
+			all, _, err := Read(input, "minioadmin")
 			if err != nil && dfs.CodeOf(err) != dfs.Invalid {
 				t.Fatal(err)
 			}

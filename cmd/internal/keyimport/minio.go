@@ -80,14 +80,13 @@ func readFile(archive *zip.Reader, name string, into any) error {
 	return nil
 }
 
-func readMinIO(data []byte) (users []User, skipped []Skipped, _ error) {
+func readMinIO(data []byte, root string) (users []User, skipped []Skipped, _ error) {
 	var e export
 	if err := e.read(data); err != nil {
 		return nil, nil, err
 	}
 	users, skipped = e.allUsers()
-	root, noRoot := e.rootUser()
-	if noRoot == nil {
+	if _, listed := e.users[root]; root != "" && !listed {
 		users = append(users, User{Key: rootKey, Own: root, Root: true, Policy: new(rootPolicy)})
 	}
 	byName := make(map[string]*User)
@@ -105,7 +104,7 @@ func readMinIO(data []byte) (users []User, skipped []Skipped, _ error) {
 			if listed {
 				key = keyName(account.Parent)
 			}
-			skipped = append(skipped, Skipped{Name: id, Reason: "it is disabled, or its user is", Disabled: DisabledAccessKey, Key: key})
+			skipped = append(skipped, Skipped{Name: id, Reason: "it is disabled, or its user is", Disabled: DisabledAccessKey, Key: key, Secret: account.SecretKey})
 			continue
 		case parent != nil:
 			err = parent.add(id, account)
@@ -114,7 +113,7 @@ func readMinIO(data []byte) (users []User, skipped []Skipped, _ error) {
 		case account.signsInElsewhere():
 			err = fmt.Errorf("the rights of its user %s come from LDAP or OIDC, and are not in the archive", account.Parent)
 		default:
-			err = noRoot
+			err = fmt.Errorf("its user %s is not in the archive; if that is MinIO's present root user, import again, and name it with --root-user", account.Parent)
 		}
 		if err != nil {
 			skipped = append(skipped, Skipped{Name: id, Reason: err.Error() + "; " + Limits(account.limits(id)), Fault: true})
@@ -140,7 +139,7 @@ func (e *export) allUsers() (users []User, skipped []Skipped) {
 		}
 		switch {
 		case e.users[name].Status == "disabled":
-			skipped = append(skipped, Skipped{Name: name, Reason: "it is disabled", Disabled: DisabledUser, Key: user.Key})
+			skipped = append(skipped, Skipped{Name: name, Reason: "it is disabled", Disabled: DisabledUser, Key: user.Key, Secret: e.users[name].SecretKey})
 		case err != nil:
 			skipped = append(skipped, Skipped{Name: name, Reason: fmt.Sprintf("%v; it has the policies %v", err, e.policiesOf(name)), Fault: true})
 		default:
@@ -157,21 +156,6 @@ const (
 	rootKey    = "minio-root-keys"
 	rootPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"}]}`
 )
-
-// rootUser returns the name of the root user, which the archive shows only as the parent of access keys.
-func (e *export) rootUser() (string, error) {
-	parents := make(map[string]bool)
-	for _, account := range e.accounts {
-		if _, listed := e.users[account.Parent]; !listed && !account.signsInElsewhere() {
-			parents[account.Parent] = true
-		}
-	}
-	names := slices.Sorted(maps.Keys(parents))
-	if len(names) != 1 || names[0] == "" {
-		return "", fmt.Errorf("the archive does not say which of %q is the root user; remove the access keys of the others at MinIO, and export again", names)
-	}
-	return names[0], nil
-}
 
 // ownClaims are those that MinIO gives to every access key.
 var ownClaims = []string{"accessKey", "parent", "exp", "sa-policy", "sessionPolicy", "sessionPolicy-extracted"}

@@ -33,6 +33,7 @@ type Skipped struct {
 	Fault        bool     // it works where it comes from, and will not here
 	Disabled     Disabled // at MinIO, so it must not work here either
 	Key          string   // that an import has given it before it was Disabled
+	Secret       string   // of what is Disabled, which tells it from a namesake
 }
 
 // Disabled says what is disabled. The zero value is nothing.
@@ -49,13 +50,14 @@ func IsArchive(data []byte) bool {
 	return bytes.HasPrefix(data, []byte("PK\x03\x04")) || bytes.HasPrefix(data, []byte("PK\x05\x06"))
 }
 
-// Read takes either kind of input. Errors: dfs.Invalid.
-func Read(data []byte) ([]User, []Skipped, error) {
+// Read takes either kind of input. root is the name of MinIO's root user, or "": an archive shows it only
+// as the parent of access keys, like a former root user, whose access keys MinIO refuses. Errors: dfs.Invalid.
+func Read(data []byte, root string) ([]User, []Skipped, error) {
 	switch {
 	case len(data) > MaxInput:
 		return nil, nil, dfs.Errorf(dfs.Invalid, "the input has more than %d bytes", MaxInput)
 	case IsArchive(data):
-		return readMinIO(data)
+		return readMinIO(data, root)
 	}
 	text, err := dfs.DecodeText(data)
 	if err != nil {

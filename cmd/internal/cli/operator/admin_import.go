@@ -3,13 +3,16 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
@@ -30,6 +33,7 @@ type keyImporter struct {
 	run     *verb.Run
 	grants  []string
 	buckets string
+	root    string // MinIO's root user, if the admin has named it
 	dryRun  bool
 	failed  bool
 
@@ -74,16 +78,17 @@ access keys that the archive shows as disabled, and names the credentials that i
 	}
 	command.Flags().StringArrayVar(&m.grants, "grant", nil, "a `GRANT` for each key that is created; may be repeated")
 	command.Flags().BoolVar(&m.dryRun, "dry-run", false, "show what would be imported, and change nothing")
+	command.Flags().StringVar(&m.root, "root-user", "", "`NAME` of MinIO's root user; by default the only credential here that owns all buckets")
 	bucketsFlag(command, &m.buckets)
 	return command
 }
 
 func (m *keyImporter) importAll(ctx context.Context, c *admin.Client, data []byte) error {
-	users, skipped, err := keyimport.Read(data)
-	if err != nil {
+	if err := m.load(ctx, c); err != nil {
 		return err
 	}
-	if err := m.load(ctx, c); err != nil {
+	users, skipped, err := keyimport.Read(data, cmp.Or(m.root, m.onlyOwner()))
+	if err != nil {
 		return err
 	}
 	for _, s := range skipped { // first, so that an import that fails later has still shut them out
@@ -141,6 +146,32 @@ func (m *keyImporter) works(id string) bool {
 	return found && !expired && (!m.keys[c.Key].Disabled || m.stored[c.Key])
 }
 
+// ownsAllBuckets tells whether a credential works here with the rights of MinIO's root user.
+func (m *keyImporter) ownsAllBuckets(id string) bool {
+	return m.works(id) && slices.ContainsFunc(m.keys[m.credentials[id].Key].Grants, func(grant string) bool {
+		return grant == "admin" || grant == "own:/" || grant == "own:"+path.Clean(m.buckets)
+	})
+}
+
+// onlyOwner returns the ID of the credential that owns all buckets, or "" unless there is exactly one.
+func (m *keyImporter) onlyOwner() string {
+	owners := slices.DeleteFunc(slices.Collect(maps.Keys(m.credentials)), func(id string) bool { return !m.ownsAllBuckets(id) })
+	if len(owners) != 1 {
+		return ""
+	}
+	return owners[0]
+}
+
+// hasSecret tells whether the credential with an ID has a secret. Nothing else that the cluster keeps
+// tells a user of MinIO from a namesake.
+func hasSecret(ctx context.Context, c *admin.Client, id, secret string) (bool, error) {
+	signers, err := c.Signers(ctx, id)
+	if errors.Is(err, client.ErrNotFound) { // its secret is lost
+		return false, nil
+	}
+	return slices.ContainsFunc(signers, func(s admin.Signer) bool { return s.Credential == id && s.Secret == secret }), err
+}
+
 // report prints a line about a user or a credential that is not imported.
 func (m *keyImporter) report(action, name, reason string, changed bool) error {
 	line := map[string]string{"action": action, "name": name, "reason": reason}
@@ -151,14 +182,23 @@ func (m *keyImporter) report(action, name, reason string, changed bool) error {
 func (m *keyImporter) skip(ctx context.Context, c *admin.Client, s keyimport.Skipped) (err error) {
 	m.listed[s.Name] = true
 	action, key := "skip", m.credentials[s.Name].Key
+	imported := false
+	if s.Disabled != 0 && s.Key == key {
+		if imported, err = hasSecret(ctx, c, s.Name, s.Secret); err != nil {
+			return err
+		}
+		if !imported {
+			s.Reason += ", but has another secret at MinIO"
+		}
+	}
 	switch {
-	case s.Disabled == keyimport.DisabledAccessKey && s.Key == key: // a later import can bring it back
+	case s.Disabled == keyimport.DisabledAccessKey && imported: // a later import can bring it back
 		action = "remove"
 		if !m.dryRun {
 			_, err = c.RemoveCredential(ctx, s.Name)
 		}
 	case !m.works(s.Name):
-	case s.Disabled == keyimport.DisabledUser && s.Key == key:
+	case s.Disabled == keyimport.DisabledUser && imported:
 		action = "disable"
 		m.keys[key] = admin.Key{ID: key, Disabled: true}
 		if !m.dryRun {
@@ -183,6 +223,9 @@ func (m *keyImporter) nameUnlisted() error {
 			continue
 		}
 		reason := fmt.Sprintf("it is not in the archive, and is still a credential of key %s; if MinIO has removed it, run 'dfs admin credential rm'", m.credentials[id].Key)
+		if m.ownsAllBuckets(id) {
+			reason = fmt.Sprintf("it is not in the archive, and has all buckets through key %s; that is right for MinIO's present root user and for DFS_INIT_ACCESS_KEY", m.credentials[id].Key)
+		}
 		if err := m.report("keep", id, reason, false); err != nil {
 			return err
 		}
@@ -225,7 +268,6 @@ func (m *keyImporter) credentialObstacle(user keyimport.User, id string) string 
 
 // importUser skips an access key of MinIO that has an obstacle, and still gives its user the new policy.
 func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyimport.User) error {
-	m.listed[user.Own] = true
 	obstacle := m.keyObstacle(user)
 	if obstacle != "" && user.Own == "" {
 		m.failed = true
@@ -253,7 +295,26 @@ func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyi
 	return m.store(ctx, c, user)
 }
 
+// gainedGrants returns the grants of a key whose secret a user of MinIO replaces. That user has changed
+// its password, or is a namesake of the key's holder.
+func (m *keyImporter) gainedGrants(ctx context.Context, c *admin.Client, user keyimport.User) ([]string, error) {
+	grants := m.keys[user.Key].Grants
+	own := user.Credentials[0]
+	if len(grants) == 0 || own.ID != user.Own {
+		return nil, nil
+	}
+	same, err := hasSecret(ctx, c, own.ID, own.Secret)
+	if same || err != nil {
+		return nil, err
+	}
+	return grants, nil
+}
+
 func (m *keyImporter) store(ctx context.Context, c *admin.Client, user keyimport.User) error {
+	gained, err := m.gainedGrants(ctx, c, user)
+	if err != nil {
+		return err
+	}
 	m.stored[user.Key] = true
 	grants := m.grants
 	if user.Root {
@@ -284,14 +345,18 @@ func (m *keyImporter) store(ctx context.Context, c *admin.Client, user keyimport
 		note = "; it stays disabled until you run 'dfs admin key enable'"
 	case user.Root:
 		note = "; they are the access keys of " + display.Line(user.Own) + ", who is taken for MinIO's root user"
-	case exists && (len(grants) > 0 || user.Own != "" && len(key.Grants) > 0):
+	case exists && gained == nil && (len(grants) > 0 || user.Own != "" && len(key.Grants) > 0):
 		note = "; its grants stay as they are"
 	case !exists && !hasPolicy && len(grants) == 0:
 		note = "; it may do nothing until it gets a grant or a policy"
 	}
+	line := map[string]any{"action": action, "name": user.Key, "credentials": ids, "policy": hasPolicy}
+	if gained != nil {
+		line["gained_grants"] = gained
+		note = "; its secret is replaced, so MinIO's user gains the grants " + display.Line(fmt.Sprint(gained)) + note
+	}
 	if hasPolicy {
 		note = ", and a policy" + note
 	}
-	line := map[string]any{"action": action, "name": user.Key, "credentials": ids, "policy": hasPolicy}
 	return m.run.Show(verb.WithChanged(line, changed), "%s key %s with the credentials %v%s", action, user.Key, ids, note)
 }

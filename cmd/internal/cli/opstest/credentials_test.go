@@ -77,6 +77,14 @@ func minioArchive(t *testing.T, files map[string]string) string {
 	return name
 }
 
+func pairFile(t *testing.T, lines string) string {
+	name := filepath.Join(t.TempDir(), "pairs")
+	if err := os.WriteFile(name, []byte(lines), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
 func TestASecondImportLeavesNobodyIn(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		cluster, _ := inproc.Run(t, 1, 1)
@@ -86,7 +94,7 @@ func TestASecondImportLeavesNobodyIn(t *testing.T) {
 		}
 		const (
 			on, off = `"secretKey":"a-secret","status":"enabled"}`, `"secretKey":"a-secret","status":"disabled"}`
-			reader  = `"reader":{"parent":"admin","expiration":"2100-01-01T00:00:00Z",` + on
+			reader  = `"reader":{"parent":"root","expiration":"2100-01-01T00:00:00Z",` + on
 		)
 		first := minioArchive(t, map[string]string{
 			"users":    `{"ann":{` + on + `,"leaver":{` + on + `,"removed":{` + on + `}`,
@@ -96,21 +104,15 @@ func TestASecondImportLeavesNobodyIn(t *testing.T) {
 			"users":    `{"ann":{` + on + `,"leaver":{` + off + `,"native":{` + off + `}`,
 			"svcaccts": `{"anns":{"parent":"ann",` + off + `,"leavers":{"parent":"leaver",` + on + `,` + reader + `}`,
 		})
-		pair := filepath.Join(t.TempDir(), "pair")
-		writePair := func(line string) string {
-			if err := os.WriteFile(pair, []byte(line), 0o600); err != nil {
-				t.Fatal(err)
-			}
-			return pair
-		}
 		admin(0, "key", "new", "native")
+		admin(0, "key", "import", "--grant", "own:/s3", pairFile(t, "root a-secret"))
 
 		// The manual of 0.10.0 had the access keys of the root user imported as pairs.
-		admin(0, "key", "import", "--grant", "own:/s3", writePair("reader a-secret"))
-		says(t, admin(1, "key", "import", first), "skip reader: it still works here, with the rights of key reader.*expires at 2100", "create key ann")
+		admin(0, "key", "import", "--grant", "own:/s3", pairFile(t, "reader a-secret"))
+		says(t, admin(1, "key", "import", "--root-user", "root", first), "skip reader: it still works here, with the rights of key reader.*expires at 2100", "create key ann")
 		admin(0, "key", "rm", "reader")
 		says(t, admin(0, "key", "import", "--grant", "read:/s3", first), `create key minio-root-keys with the credentials \[reader\]`)
-		says(t, admin(1, "key", "import", writePair("reader a-secret minio-root-keys")), "would take away the policy or the expiry")
+		says(t, admin(1, "key", "import", pairFile(t, "reader a-secret minio-root-keys")), "would take away the policy or the expiry")
 		keys := admin(0, "key", "ls")
 		if strings.Contains(keys, "read:/s3") {
 			t.Errorf("the key of the root user has a grant:\n%s", keys)
@@ -122,11 +124,63 @@ func TestASecondImportLeavesNobodyIn(t *testing.T) {
 			t.Errorf("after a dry run:\n%s", after)
 		}
 		says(t, admin(0, "key", "import", second), lines...)
-		says(t, admin(0, "credential", "ls"), `\AACCESS.*\nann .*\nleaver .*\nreader +minio-root-keys .*2100.*\nremoved .*\n\z`)
+		says(t, admin(0, "credential", "ls"), `\AACCESS.*\nann .*\nleaver .*\nreader +minio-root-keys .*2100.*\nremoved .*\nroot .*\n\z`)
 		if after := admin(0, "--json", "key", "ls"); strings.Count(after, `"disabled"`) != 1 {
 			t.Errorf("only leaver should be disabled:\n%s", after)
 		}
 		says(t, admin(0, "key", "import", second), "skip leaver: it is disabled")
 		says(t, admin(0, "key", "import", first), "update key leaver.*stays disabled", `ann with the credentials \[ann anns\]`)
+	})
+}
+
+func TestAnImportDoesNotGuessTheRootUser(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		cluster, _ := inproc.Run(t, 1, 1)
+		admin := func(want int, args ...string) string {
+			t.Helper()
+			return operator(t, cluster, want, append([]string{"admin"}, args...)...)
+		}
+		archive := minioArchive(t, map[string]string{"svcaccts": `{"oldkey":{"parent":"former","secretKey":"a-secret","status":"on"}}`})
+		const (
+			skipped  = "skip oldkey: its user former is not in the archive; .* --root-user"
+			imported = `create key minio-root-keys with the credentials \[oldkey\]`
+		)
+		admin(0, "key", "import", "--grant", "read:/s3", pairFile(t, "former a-secret"))
+		says(t, admin(1, "key", "import", archive), skipped, `keep former: .*credential rm`)
+		admin(0, "grant", "former", "own:/s3")
+		says(t, admin(0, "key", "import", "--dry-run", archive), imported)
+		says(t, admin(1, "key", "import", "--root-user", "present", archive), skipped)
+
+		admin(0, "key", "import", "--grant", "own:/s3", pairFile(t, "present a-secret"))
+		says(t, admin(1, "key", "import", archive), skipped, `keep present: .*all buckets.*DFS_INIT_ACCESS_KEY\n`)
+		says(t, admin(0, "credential", "ls"), `\AACCESS.*\nformer .*\npresent .*\n\z`)
+		says(t, admin(0, "key", "import", "--root-user", "former", archive), imported)
+	})
+}
+
+func TestAnImportNamesNamesakes(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		cluster, _ := inproc.Run(t, 1, 1)
+		admin := func(want int, args ...string) string {
+			t.Helper()
+			return operator(t, cluster, want, append([]string{"admin"}, args...)...)
+		}
+		admin(0, "key", "import", "--grant", "write:/s3", pairFile(t, "backup local-secret\njob local-secret backup\nreport local-secret"))
+		const on, off = `"secretKey":"a-secret","status":"enabled"}`, `"secretKey":"a-secret","status":"disabled"}`
+		archive := minioArchive(t, map[string]string{
+			"users":    `{"backup":{` + off + `,"report":{` + on + `}`,
+			"svcaccts": `{"job":{"parent":"backup",` + off + `}`,
+		})
+		lines := []string{
+			"skip backup: it still works here.*another secret", "skip job: it still works here.*another secret",
+			`update key report .*its secret is replaced, so MinIO's user gains the grants \[write:/s3\]`,
+		}
+		says(t, admin(1, "--json", "key", "import", "--dry-run", archive), `"gained_grants": ?\[\s*"write:/s3"`)
+		says(t, admin(1, "key", "import", archive), lines...)
+		says(t, admin(0, "credential", "ls"), `\nbackup .*\njob .*\nreport `)
+		if keys := admin(0, "--json", "key", "ls"); strings.Contains(keys, `"disabled"`) {
+			t.Errorf("a key is disabled:\n%s", keys)
+		}
+		says(t, admin(1, "key", "import", archive), `update key report with the credentials \[report\]; its grants stay as they are`)
 	})
 }
