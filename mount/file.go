@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/batch/stack"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/draftread"
+	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -343,10 +344,13 @@ func (fs *fileSystem) edited(f *file, what inodes.Edit, err error) error {
 
 // aboutContent keeps an error of an open file from saying that its name is missing.
 func aboutContent(err error) error {
-	if missing(err) {
-		return dfs.Errorf(dfs.Conflict, "%w", err)
+	switch {
+	case !missing(err):
+		return err
+	case outage.IsRefusal(err): // the key has lost its grant to read
+		return dfs.Errorf(dfs.Forbidden, "%w", err)
 	}
-	return err
+	return dfs.Errorf(dfs.Conflict, "%w", err)
 }
 
 func closeFile(opened *client.File) {

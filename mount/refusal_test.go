@@ -42,6 +42,12 @@ var refusals = map[string]func(r *refusing, key string){
 		r.begin = func() { must(r.t, errorOf(admin.New(r.Operator).Revoke(r.t.Context(), key, true, "write:"+r.root))) }
 		r.end = func() { must(r.t, errorOf(admin.New(r.Operator).Grant(r.t.Context(), key, "write:"+r.root))) }
 	},
+	"all-grants": func(r *refusing, key string) { // the cluster then says that there is no such file
+		r.errno = syscall.EACCES
+		grants := []string{"read:" + r.root, "write:" + r.root}
+		r.begin = func() { must(r.t, errorOf(admin.New(r.Operator).Revoke(r.t.Context(), key, true, grants...))) }
+		r.end = func() { must(r.t, errorOf(admin.New(r.Operator).Grant(r.t.Context(), key, grants...))) }
+	},
 	"key": func(r *refusing, key string) {
 		r.errno = syscall.EACCES
 		r.begin = func() { must(r.t, errorOf(admin.New(r.Operator).DisableKey(r.t.Context(), key, true))) }
@@ -66,6 +72,7 @@ func TestARefusalDropsNoAcceptedWrite(t *testing.T) {
 	}
 	b.runRefusing("quota", "read", refusedWritesAreRead)
 	b.runRefusing("quota", "freed", refusedDraftIsFreed)
+	b.runRefusing("all-grants", "deleted", hiddenFilesAreKept)
 	b.runRefusing("key", "unlock", refusedUnlockIsSentAgain)
 }
 
@@ -133,6 +140,25 @@ func refusedWritesAreRead(r refusing) {
 		must(r.t, f.Close())
 		r.stored(r.root+name, "old"+more)
 	}
+}
+
+// hiddenFilesAreKept deletes one of two files while the key may not see them. The key cannot tell which.
+func hiddenFilesAreKept(r refusing) {
+	kept, deleted := r.open(r.one+"/kept", os.O_CREATE|os.O_RDWR), r.open(r.one+"/deleted", os.O_CREATE|os.O_RDWR)
+	must(r.t, write(kept, "line"), write(deleted, "line"))
+	r.begin()
+	must(r.t, os.Remove(r.two+"/deleted"))
+	for _, f := range []*os.File{kept, deleted} {
+		r.refused("fsync of "+f.Name(), f.Sync(), r.errno)
+		r.holds(f, "line")
+	}
+	r.end()
+	must(r.t, write(kept, " and more"), write(deleted, " and more"), deleted.Sync())
+	r.shows(kept.Name(), "line and more")
+	r.holds(deleted, "line and more")
+	must(r.t, kept.Close(), deleted.Close(), r.sync(r.one))
+	r.stored(r.root+"/kept", "line and more")
+	r.refused("stat of the deleted file", errorOf(os.Stat(deleted.Name())), syscall.ENOENT)
 }
 
 // locksOutlastTheRefusal would let another machine change a file, and overwrite that when the refusal ends.

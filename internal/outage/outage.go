@@ -2,6 +2,7 @@ package outage
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -103,6 +104,10 @@ func IsRefusal(err error) bool {
 	switch dfs.CodeOf(err) {
 	case dfs.OverQuota, dfs.NoSpace, dfs.OverLimit, dfs.Unauthenticated, dfs.Forbidden, dfs.Locked, dfs.Retained:
 		return true
+	case dfs.NotFound:
+		// A key that may not read a path is told this, whatever is there; see access.Rights.Demand. Only the
+		// words distinguish it from an upload or a chunk that is gone. A deleted inode gives dfs.Conflict.
+		return strings.Contains(err.Error(), " that key ") && strings.Contains(err.Error(), " may see")
 	}
 	return false
 }
