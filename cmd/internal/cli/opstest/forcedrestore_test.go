@@ -146,10 +146,11 @@ func TestAForcedRestoreKeepsEditsWhenTheQuotaHasChanged(t *testing.T) {
 	const tight, wide = 4 * editedSize, 8 * editedSize
 	for name, c := range map[string]struct {
 		archived, live int64
+		code           int
 		says           string
 	}{
-		"the point raises it": {wide, tight, "0 failed"},
-		"the point lowers it": {tight, wide, "the quota of /d is not restored: it has no room for the files in the trash"},
+		"the point raises it": {wide, tight, 0, "0 failed"},
+		"the point lowers it": {tight, wide, 1, "the archived quota of /d has no room for the files in the trash"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
@@ -164,7 +165,7 @@ func TestAForcedRestoreKeepsEditsWhenTheQuotaHasChanged(t *testing.T) {
 					t.Errorf("the dry run gives up %+v", foreseen.SkippedTrash)
 				}
 				expectQuota(c.live)
-				s.dfs(0, c.says, "offsite", "restore", vault, "dfs:/d", "--force")
+				s.dfs(c.code, c.says, "offsite", "restore", vault, "dfs:/d", "--force")
 				if paths := s.trashed(); len(paths) != 4 {
 					t.Errorf("the trash has %q", paths)
 				}
