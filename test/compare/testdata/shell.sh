@@ -53,7 +53,7 @@ stop() { kill "${pid[s$1]}" && wait "${pid[s$1]}"; }
 crash() { kill -KILL "${pid[s$1]}" && ! wait "${pid[s$1]}"; }
 
 # at_rest is a condition for 'when'. 'rest N' waits for it, with sN as the leader.
-at_rest='.state == "healthy" and (.namenodes | map(select(.role != "nonvoter")) | length) == 3 and (.machines | all(.may_stop))'
+at_rest='.state == "healthy" and (.namenodes | map(select(.role != "nonvoter")) | length) == 3 and (.machines | all(.may_stop)) and (.datanodes | all(.server))'
 rest() { await leads "s$1"; }
 leads() {
   meets "$at_rest" dfs --json status || return
@@ -83,8 +83,8 @@ types() { jq 'map_values(type)'; }
 
 # as KEY COMMAND... runs it with this key's credentials alone.
 as() (
-  credentials=$(dfs admin key show --env "$1") || exit
-  unset DFS_SECRET_FILE
+  credentials=$(dfs admin key show --env --endpoint "$AWS_ENDPOINT_URL" "$1") || exit # a new leader knows no gateway yet
+  unset DFS_SECRET_FILE AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
   eval "$credentials"
   "${@:2}"
 )
@@ -124,7 +124,7 @@ prepare_machine() {
   local disk
   ip link set lo up
   cd "$1"
-  mkdir bin results work dfs s1 s2 s3 disk1 disk2 disk3 disk4
+  mkdir bin results home dfs s1 s2 s3 disk1 disk2 disk3 disk4
   touch program
   mount --bind "$2" program
   mount --rbind "$1" /var/lib
@@ -143,12 +143,12 @@ END
   chmod +x bin/systemctl
   printf '[defaults]\ninternal_poll_interval = 0.05\n' >ansible.cfg # the default keeps a processor busy
   mount -t overlay -o lowerdir=/var/lib/bin:/usr/bin overlay /usr/bin
-  for disk in work s1 s2 s3 disk1 disk2 disk3 disk4; do mount -t tmpfs -o size=1g,mode=755 tmpfs "$disk"; done
+  for disk in home s1 s2 s3 disk1 disk2 disk3 disk4; do mount -t tmpfs -o size=1g,mode=755 tmpfs "$disk"; done
   mount --bind s1 dfs
   mkdir disk{1,2,3,4}/dfs
-  export PATH=/usr/bin:/usr/sbin:$PATH HOME=/var/lib/work TMPDIR=/var/lib/work TZ=UTC LC_ALL=C.UTF-8 AWS_EC2_METADATA_DISABLED=true
+  export PATH=/usr/bin:/usr/sbin:$PATH HOME=/var/lib/home TMPDIR=/var/lib/home TZ=UTC LC_ALL=C.UTF-8 AWS_EC2_METADATA_DISABLED=true
   umask 022
-  cd work
+  cd home
 }
 
 # start_cluster gives s3 a second disk.
