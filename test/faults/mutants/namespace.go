@@ -15,7 +15,7 @@ func ofNamespace() []Mutant {
 		),
 		in("fsm/tree/history.go", "fsm", "TestSnapshotHoldsOnlyWhatItShows", "references; want|nobody looks after",
 			cut{"snapshot-forgets-what-moved-out", "if there && now.born <= from {", "if there {"},
-			cut{"snapshot-keeps-what-moved-in", "max(from, now.born)", "from"},
+			cut{"snapshot-keeps-what-moved-in", "max(from, now.born), until, searched", "from, until, searched"},
 		),
 		in("fsm/tree/history.go", "fsm", moments, "shows",
 			cut{"sweep-drops-what-is-shown", "!h.shown(live, f.Parent, f.born, f.died, &h.searched)", "true"},
