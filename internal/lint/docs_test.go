@@ -26,7 +26,7 @@ func TestDocumentsNameTestsThatExist(t *testing.T) {
 		}
 	}
 	named := 0
-	for _, document := range pages(t, "docs/*.md", "docs/connect/*.md", "docs/decisions/*.md") {
+	for _, document := range pages(t, "docs/*.md", "docs/connect/*.md", "docs/decisions/*.md", "test/races.md") {
 		for _, name := range testName.FindAllString(readText(t, document), -1) {
 			named++
 			if !exists[name] {
