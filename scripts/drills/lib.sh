@@ -49,7 +49,7 @@ exec 3>&2 # what a line prints is caught; complaints are not
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 drill=$(realpath -s --relative-to "$root/scripts/drills" "$0")
-pages=("$root"/docs/*.md "$root"/docs/runbooks/*.md)
+pages=("$root"/docs/*.md "$root"/docs/runbooks/*.md "$root"/scripts/drills/daemon-steps.md)
 http_base=${DFS_HTTP_BASE:-28000}
 raft_base=${DFS_RAFT_BASE:-27000}
 data_base=${DFS_DATA_BASE:-29000}

@@ -7,7 +7,8 @@
 #   run.sh NAME...    these
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-pages=(docs/*.md docs/runbooks/*.md)
+daemon_steps=scripts/drills/daemon-steps.md
+pages=(docs/*.md docs/runbooks/*.md "$daemon_steps")
 runbooks=(docs/{access,migrate,operations,security}.md docs/runbooks/*.md) # all their steps need a drill
 few=(daemons/become-servers daemons/replace-namenode daemons/replace-datanode)
 
@@ -30,6 +31,12 @@ unmarked=$(awk '
   /^ +```console$|^```sh$/ && !marked { print FILENAME ":" FNR }
   /^[^ 0-9]/ { marked = /^<!-- drill: .* -->$/ }' "${runbooks[@]}" | paste -sd ' ')
 [[ -z $unmarked ]] || fail "no drill runs the blocks at $unmarked"
+# shellcheck disable=SC2016 # the backticks are those of the page
+tasks=$(sed -n '/^## Routine tasks$/,/^## /p' docs/runbooks/daemons.md | grep -o '`dfs [^`]*`' | tr -d '`') ||
+  fail "docs/runbooks/daemons.md has no commands under \"Routine tasks\""
+while read -r command; do
+  grep -qF -- "\$ $command" "$daemon_steps" || fail "docs/runbooks/daemons.md has '$command', and $daemon_steps does not"
+done <<<"$tasks"
 
 case $* in
   "") drills+=("${few[@]}") ;;
