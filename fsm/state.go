@@ -82,5 +82,5 @@ func (s *State) copy() *State {
 
 // now tells the ledger where the state stands.
 func (p *position) now() storage.Moment {
-	return storage.Moment{Index: p.applied, Clock: p.clock, Bounded: p.bounded(), DatesGarbage: p.level >= dfs.HoldLevel}
+	return storage.Moment{Index: p.applied, Clock: p.clock, Bounded: p.bounded(), DatesGarbage: p.level >= dfs.HoldLevel, AllowsPairs: p.level >= dfs.Level011}
 }

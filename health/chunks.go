@@ -38,13 +38,14 @@ func (j *judge) repair() {
 		j.add(NotSurveyed, Repairing, "", "The leader is new and has not finished its first replication scan.", "Try again in a moment.")
 	}
 	absent, lacking := j.absent(), c.UnderReplicated-c.Missing-c.Delayed
+	onTooFewRacks := c.Misplaced - c.OnTooFewServers - c.OnTooFewDisks
 	because := ""
 	if len(absent) > 0 {
 		because = "With " + listed(absent) + " down, "
 	}
 	lacks := because + counted(lacking, "chunk lacks", "chunks lack") + " a replica"
 	if j.Totals.Coded > 0 && j.Margin != nil && *j.Margin >= 0 {
-		lacks += fmt.Sprintf(" or a shard (margin %d)", *j.Margin)
+		lacks += " or a shard (margin " + j.marginText() + ")"
 	}
 	another := j.moreMachines("Add a DataNode with `dfs datanode` on another machine, or free space on the existing ones.")
 	if diskless := j.diskless(); len(absent) == 0 && len(diskless) > 0 {
@@ -60,14 +61,18 @@ func (j *judge) repair() {
 		j.add(UnderReplicated, Repairing, "", lacks+"; the cluster is re-replicating"+j.left(RepairQueue)+".", "`dfs top` shows the progress, and `dfs fsck` names the files.")
 	case c.Delayed > 0:
 		j.add(UnderReplicated, Repairing, "", because+counted(c.Delayed, "chunk lacks", "chunks lack")+" a replica; repair waits for the end of the maintenance.", "`dfs fsck` names the files.")
-	case c.Misplaced > 0 && c.Stuck && len(j.downRacks()) > 0:
+	case onTooFewRacks > 0 && c.Stuck && len(j.downRacks()) > 0:
 		racks := listed(j.downRacks())
-		j.add(Misplaced, AtRisk, "", fmt.Sprintf("With rack %s down, %s on too few racks.", racks, counted(c.Misplaced, "chunk is", "chunks are")),
+		j.add(Misplaced, AtRisk, "", fmt.Sprintf("With rack %s down, %s on too few racks.", racks, counted(onTooFewRacks, "chunk is", "chunks are")),
 			fmt.Sprintf("Bring back rack %s, or add a machine in another rack; `dfs fsck` names the files.", racks))
-	case c.Misplaced > 0 && c.Stuck:
-		j.add(Misplaced, AtRisk, "", counted(c.Misplaced, "chunk is", "chunks are")+" on too few racks, and the other racks have no free space.", "Free space on the other racks; `dfs fsck` names the files.")
-	case c.Misplaced > 0:
-		j.add(Misplaced, Repairing, "", counted(c.Misplaced, "chunk is", "chunks are")+" on too few racks; the cluster is moving them.", "`dfs fsck` names the files.")
+	case onTooFewRacks > 0 && c.Stuck:
+		j.add(Misplaced, AtRisk, "", counted(onTooFewRacks, "chunk is", "chunks are")+" on too few racks, and the other racks have no free space.", "Free space on the other racks; `dfs fsck` names the files.")
+	case onTooFewRacks > 0:
+		j.add(Misplaced, Repairing, "", counted(onTooFewRacks, "chunk is", "chunks are")+" on too few racks; the cluster is moving them.", "`dfs fsck` names the files.")
+	case c.OnTooFewServers > 0 && c.Stuck:
+		j.add(Misplaced, AtRisk, "", counted(c.OnTooFewServers, "chunk is", "chunks are")+" coded on too few servers, and no other can take a shard.", another, "`dfs policy show /` says what re-encoding waits for.")
+	case c.OnTooFewServers > 0:
+		j.add(Misplaced, Repairing, "", counted(c.OnTooFewServers, "chunk is", "chunks are")+" coded on too few servers; the cluster is moving or re-encoding them.", "`dfs fsck` names the files.")
 	case c.Draining > 0 && c.Stuck:
 		j.add(DrainStuck, AtRisk, "", "A drain cannot finish: no DataNode can take "+counted(c.Draining, "chunk", "chunks")+".", another, "`dfs admin undrain NODE` cancels the drain.")
 	}

@@ -59,13 +59,13 @@ const (
 	DiskQuota        Cause = "disk_quota"         // notice: the server's user is over its disk quota
 	ReplicasDamaged  Cause = "replicas_damaged"   // notice: a DataNode has found damaged replicas since its start
 	ScrubOverdue     Cause = "scrub_overdue"      // notice: a scrub takes longer than `scrub-interval`
-	NotSurveyed      Cause = "not_surveyed"       // repairing: the leader is new, or a DataNode is loading its disks or has not reported since a restore
+	NotSurveyed      Cause = "not_surveyed"       // repairing: the leader is new, or a DataNode is loading its disks, checking its pairs of shards, or has not reported since a restore
 	ChunksMissing    Cause = "chunks_missing"     // at risk: some chunks have no reachable replica
 	Partition        Cause = "partition"          // at risk: over a third of the DataNodes are down
 	RepairStuck      Cause = "repair_stuck"       // at risk: no DataNode can take the missing replicas
 	DrainStuck       Cause = "drain_stuck"        // at risk: no DataNode can take the chunks of a drain, or the drain of a disk is held up
 	UnderReplicated  Cause = "under_replicated"   // repairing: chunks are being re-replicated
-	Misplaced        Cause = "misplaced"          // repairing: chunks are on too few racks; at risk if the other racks are full or down
+	Misplaced        Cause = "misplaced"          // repairing: chunks are on too few racks or servers; at risk if the others are full or down, or two shards share a disk
 	RecodeStuck      Cause = "recode_stuck"       // at risk: there is no space to re-encode stripes
 	DedupIndexFull   Cause = "dedup_index_full"   // notice: the dedup index is full, so new chunks are not deduplicated
 	KeptAside        Cause = "kept_aside"         // notice: chunks are retained after a restore
@@ -95,6 +95,7 @@ func (s *Status) Judge() {
 		j.silentMounts()
 		j.limits()
 		j.repair()
+		j.pairs()
 		j.belowPolicy()
 		j.webhooks()
 		j.providers()

@@ -47,6 +47,8 @@ type Status struct {
 	// Margin is how many more DataNodes may be lost, in the worst case, before a chunk is unreadable: -1 when
 	// one is, and nil until the leader has met a chunk.
 	Margin *int `json:"margin"`
+	// DiskMargin is Margin in disks. It is nil unless the cluster has or had shards-per-server 2.
+	DiskMargin *int `json:"disk_margin,omitempty"`
 
 	Capacity  Capacity   `json:"capacity"`
 	Totals    Totals     `json:"totals"`
@@ -146,6 +148,9 @@ type Chunks struct {
 	IndexFull   bool  `json:"dedup_index_full,omitempty"`   // new chunks are not found by later uploads
 	BelowPolicy int64 `json:"below_policy_bytes,omitempty"` // of files that are not raised to their policy for lack of space
 	NewlyDown   int   `json:"newly_down,omitempty"`         // DataNodes that have gone down since these counts and the margin were taken
+
+	OnTooFewDisks   int64 `json:"on_too_few_disks,omitempty"`   // of Misplaced: two shards of their stripe share a disk
+	OnTooFewServers int64 `json:"on_too_few_servers,omitempty"` // of Misplaced: a DataNode has too many shards of their stripe
 }
 
 // Queue is work of the leader.
@@ -244,6 +249,12 @@ type DataNode struct {
 	ClockOffset float64 `json:"clock_offset_seconds"`  // ahead of Status.Time, beyond doubt
 	Unreported  bool    `json:"unreported,omitempty"`  // after a restore or a recovery: the chunks were counted before it had confirmed what it holds
 	LaterTerm   bool    `json:"later_term,omitempty"`  // it has followed a leader that the NameNodes have forgotten, and takes no commands
+
+	// These three are set only in a cluster that has or had shards-per-server 2.
+	Slots          int   `json:"slots,omitempty"`           // how many shards of a stripe its disks can keep apart: 1 or 2
+	SharedPairs    int64 `json:"shared_pairs,omitempty"`    // pairs of shards that it has on one disk
+	PairsUnchecked bool  `json:"pairs_unchecked,omitempty"` // it has not looked for those since its start or a change of disks
+
 	Vitals
 }
 

@@ -23,7 +23,7 @@ func TestClasses(t *testing.T) {
 		"POST /cluster/readdress": protocol.WaitingClass, "GET /cluster/upgrade": protocol.WaitingClass, "POST /cluster/upgrade": protocol.WaitingClass,
 		"GET /cluster/kept": protocol.ClientClass, "GET /nodes": protocol.ClientClass, "GET /whoami": protocol.ClientClass, "GET /keys": protocol.ClientClass,
 		"POST /cluster/enroll": protocol.ProbeClass, "GET /cluster/security/member": protocol.NodeClass, "GET /keys/{id}/secret": protocol.ClientClass,
-		"GET /status/member": protocol.NodeClass, "POST /stripes": protocol.NodeClass,
+		"GET /status/member": protocol.NodeClass, "POST /stripes": protocol.NodeClass, "POST /stripes/siblings": protocol.NodeClass,
 		"POST /cluster/tokens": protocol.ProbeClass, "POST /cluster/tokens/revoke": protocol.ProbeClass, "POST /cluster/secret/sync": protocol.ProbeClass,
 	}
 	for _, name := range []string{

@@ -36,6 +36,7 @@ type Moment struct {
 	Bounded bool   // the rules of level 2 hold
 
 	DatesGarbage bool // the state keeps the age of garbage, as it does from level 9 on
+	AllowsPairs  bool // a DataNode may keep two shards of a stripe, as it may from level 12 on
 }
 
 // NewLedger returns an empty Ledger.

@@ -47,6 +47,14 @@ func (l *Ledger) dropReplacement(now Moment, old *Stripe) {
 	}
 }
 
+// ReplacementOf returns the stripe that is being encoded to take the place of another, nil for none.
+func (r Reader) ReplacementOf(stripe dfs.ChunkID) *Stripe {
+	if id, ok := r.ledger.stripes.replacement.Get(stripe); ok {
+		return r.ledger.stripes.of(id)
+	}
+	return nil
+}
+
 // BeingReplaced tells whether another stripe is being encoded to take the place of this one.
 func (r Reader) BeingReplaced(stripe dfs.ChunkID) bool {
 	_, ok := r.ledger.stripes.replacement.Get(stripe)

@@ -21,7 +21,7 @@ const (
 
 // Stripe is data chunks and the parity chunks over them, together its shards. None of them is
 // garbage while the stripe exists, because an unused chunk still protects the others; Refs does
-// not count that. Which replica of a shard stays is not recorded: any choice on distinct DataNodes
+// not count that. Which replica of a shard stays is not recorded: any choice on distinct disks
 // is as good. A Stripe in a ledger is replaced, never changed.
 type Stripe struct {
 	ID     dfs.ChunkID // that of its first parity chunk; the others follow it
@@ -189,8 +189,11 @@ func (l *Ledger) SealStripeAt(now Moment, id dfs.ChunkID, keepers []chunk.NodeNu
 		return err
 	}
 	shards := s.Shards()
-	if len(keepers) != len(shards) || len(checksums) != int(s.Parity) || repeats(keepers) {
+	if len(keepers) != len(shards) || len(checksums) != int(s.Parity) || !now.AllowsPairs && repeats(keepers) {
 		return dfs.Errorf(dfs.Invalid, "stripe %s needs a DataNode of its own for each shard, and a checksum for each parity chunk", id)
+	}
+	if most := dfs.ShardsPerNode(int(s.Parity)); mostOnOneNode(keepers) > most {
+		return dfs.Errorf(dfs.Invalid, "no DataNode may keep more than %d of the shards of stripe %s", most, id)
 	}
 	for i, shard := range shards {
 		if !l.holds(keepers[i], shard) {
@@ -210,6 +213,16 @@ func (l *Ledger) SealStripeAt(now Moment, id dfs.ChunkID, keepers []chunk.NodeNu
 	s.Phase = Sealed
 	l.stripes.set(&s)
 	return nil
+}
+
+// mostOnOneNode returns the highest number of shards that have the same keeper.
+func mostOnOneNode(keepers []chunk.NodeNum) (most int) {
+	counts := make(map[chunk.NodeNum]int, len(keepers))
+	for _, num := range keepers {
+		counts[num]++
+		most = max(most, counts[num])
+	}
+	return most
 }
 
 // DissolveStripe ends the trimming of a stripe's replicas, for good.

@@ -21,6 +21,8 @@ type Node struct {
 	Writable      bool
 	Free          int64 // its share of a file system that others use too
 	Garbage       int64 // bytes that count as free
+	Slots         int   // 2 if it can keep pairs
+	PairRoom      int64 // of Free: see PairRoom
 }
 
 // Offered returns the DataNodes that take chunks, or would if they had space. Each offers whole

@@ -10,6 +10,8 @@ import (
 const (
 	MaxDataShards   = 8
 	MaxParityShards = 3
+	// MaxShardsPerNode is how many shards of a stripe one DataNode may keep, on different disks.
+	MaxShardsPerNode = 2
 	// MaxCodedChunk is the largest chunk that is coded: its parity, which also describes the
 	// stripe, must fit into a chunk.
 	MaxCodedChunk = MaxChunkSize - BlockSize
@@ -59,6 +61,10 @@ func (r Redundancy) String() string {
 	}
 	return strconv.Itoa(int(r.Data)) + "+" + strconv.Itoa(int(r.Parity))
 }
+
+// ShardsPerNode returns how many shards of a stripe with a parity one DataNode may keep at most. The
+// stripe must survive the loss of that DataNode.
+func ShardsPerNode(parity int) int { return min(MaxShardsPerNode, parity) }
 
 // Codable tells whether a chunk of this size can be part of a stripe.
 func Codable(size int64) bool { return size > BlockSize && size <= MaxCodedChunk }

@@ -35,6 +35,10 @@ type StatChunksRequest struct {
 	// Await has the DataNode wait for a single chunk that is on its way, MaxAwait at most. It needs
 	// feature level 8.
 	Await bool `json:"await,omitempty"`
+	// Partner, with a single chunk, asks whether the two are on different disks. With Verify the
+	// DataNode only looks, and separates them later. Without Verify it separates them before it responds.
+	// Versions before 0.11.0 refuse it.
+	Partner dfs.ChunkID `json:"partner,omitempty"`
 }
 
 // MaxAwait is how long a DataNode waits for the chunk of an early commit.
@@ -54,6 +58,8 @@ type ChunkInfo struct {
 // order asked.
 type StatChunksReply struct {
 	Chunks []ChunkInfo `json:"chunks"`
+	// Apart says that the node holds the chunk and StatChunksRequest.Partner on different disks.
+	Apart bool `json:"apart,omitempty"`
 }
 
 // HealthReply answers GET /health and GET /ready of any daemon.

@@ -26,6 +26,12 @@ type FsckReply struct {
 	// Margin is how many more DataNodes may be lost, in the worst case, before a chunk is unreadable: -1 when
 	// one is, and nil without any chunk.
 	Margin *int `json:"margin"`
+	// DiskMargin is Margin in disks. It is nil unless the cluster has or had shards-per-server 2.
+	DiskMargin *int `json:"disk_margin,omitempty"`
+	// SharedPairs counts the pairs of shards that are on one disk. PairsUnchecked is the DataNodes that
+	// have not looked for those since their start or a change of disks. With either, Healthy is false.
+	SharedPairs    int64        `json:"shared_pairs,omitempty"`
+	PairsUnchecked []dfs.NodeID `json:"pairs_unchecked,omitempty"`
 	// Unreported is the DataNodes that have not confirmed what they hold since a restore or a
 	// recovery. While there are any, the counts may be too low and Healthy is false.
 	Unreported []dfs.NodeID `json:"unreported,omitempty"`

@@ -54,7 +54,7 @@ var sent = []any{
 	protocol.LogLevelRequest{}, protocol.LogLevelReply{}, protocol.AboutReply{}, protocol.ScrubRequest{}, protocol.ScrubReply{},
 	protocol.StopScrubsReply{}, protocol.PlacesRequest{}, protocol.PlacesReply{}, protocol.ReplicasReply{}, protocol.MemberStatusReply{},
 	protocol.ExamineRequest{}, protocol.ClaimRequest{}, protocol.ClaimReply{}, protocol.ContentRequest{}, protocol.ContentReply{}, dfs.Content{},
-	protocol.PolicyRequest{}, protocol.PolicyReply{}, protocol.StripeRequest{},
+	protocol.PolicyRequest{}, protocol.PolicyReply{}, protocol.StripeRequest{}, protocol.SiblingsRequest{}, protocol.SiblingsReply{},
 	protocol.Inodes{}, protocol.MakeNodeRequest{}, protocol.LinkNameRequest{}, protocol.RemoveNameRequest{}, protocol.MoveNameRequest{}, protocol.ChangeNodeRequest{},
 	protocol.KeepOpenRequest{}, protocol.KeepOpenReply{}, protocol.LockFileRequest{}, protocol.InvalidationPage{},
 	protocol.DelegateRequest{}, protocol.Delegation{}, protocol.DelegationState{}, protocol.Operations{}, protocol.OperationsReply{},

@@ -57,6 +57,8 @@ type HeartbeatRequest struct {
 	Stripes []StripeResult `json:"stripes,omitempty" dfs:"max=1024"`
 	// Vitals are only shown: the leader acts on none of them.
 	Vitals *health.Vitals `json:"vitals,omitempty"`
+
+	PairReport
 }
 
 // UnreachableRequest is the body of POST /nodes/unreachable: DataNodes that a
@@ -91,6 +93,9 @@ type HeartbeatReply struct {
 	Orders        []Order       `json:"orders,omitempty"`
 	Stamp         string        `json:"stamp,omitempty"` // a node that has another one enrols again
 	Coded         bool          `json:"coded,omitempty"` // there are stripes, so a chunk that the node lacks may be one to reconstruct
+
+	// Pairs says that the cluster has pairs or may have some: shards-per-server is 2, or once was.
+	Pairs bool `json:"pairs,omitempty"`
 
 	EncryptionRequired bool `json:"encryption_required,omitempty"` // the node is to refuse plain directories
 
@@ -138,7 +143,7 @@ type Order struct {
 	Size    int64         `json:"size,omitempty"`    // of the chunk, as the namespace knows it
 	CRC32C  dfs.Checksum  `json:"crc32c,omitempty"`  // likewise
 	Sources []Target      `json:"sources,omitempty"` // of a copy, best first
-	Keepers []Target      `json:"keepers,omitempty"` // of a trim: the other nodes that hold the chunk
+	Keepers []Target      `json:"keepers,omitempty"` // of a trim: the other nodes that hold the chunk; of an audit: those with a pair
 	Keep    int           `json:"keep,omitempty"`    // of a trim: how many of them must confirm, at least 1
 	Chunks  []dfs.ChunkID `json:"chunks,omitempty"`  // of a delete, at most MaxOrderChunks
 	Stripe  *Stripe       `json:"stripe,omitempty"`  // of the kinds in stripe.go

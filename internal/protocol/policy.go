@@ -32,6 +32,17 @@ type PolicyReply struct {
 	// Margin is how many more DataNodes the least protected file can lose now: -1 when one is
 	// unreadable, and nil without data or before version 0.7.0.
 	Margin *int `json:"margin,omitempty"`
+	// DiskMargin is Margin in disks. It is nil unless the cluster has or had shards-per-server 2.
+	DiskMargin *int `json:"disk_margin,omitempty"`
+
+	// Pairs says that InUse puts two shards of a stripe on some DataNodes. Files then survive the loss of
+	// one disk fewer than Replication, but only that of ServerLosses DataNodes.
+	Pairs        bool `json:"pairs,omitempty"`
+	ServerLosses int  `json:"server_losses,omitempty"`
+	// PairBytes is how many of Bytes are coded in pairs with shards-per-server 2, or would be.
+	PairBytes int64 `json:"pair_bytes,omitempty"`
+	// Choices compares redundancies, for three to five DataNodes of which some have several disks.
+	Choices []PolicyChoice `json:"choices,omitempty"`
 
 	PolicyProgress
 }
@@ -40,6 +51,16 @@ type PolicyReply struct {
 type PolicyProgress struct {
 	Applied bool `json:"applied,omitempty"` // the leader gives the files their replication, so the caller need not
 	More    bool `json:"more,omitempty"`    // it has not reached all of them: send the request again
+}
+
+// PolicyChoice is a redundancy that fits the cluster.
+type PolicyChoice struct {
+	Redundancy string  `json:"redundancy"`
+	Pairs      bool    `json:"pairs,omitempty"` // it needs shards-per-server 2
+	Cost       float64 `json:"cost"`            // bytes on disk for one of a large file
+	// Files survive the loss of so many DataNodes, or of so many disks.
+	ServerLosses int `json:"server_losses"`
+	DiskLosses   int `json:"disk_losses"`
 }
 
 // PolicySetting is one setting as it holds at a path.

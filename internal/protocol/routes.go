@@ -16,6 +16,7 @@ const (
 
 	noBody        = 0
 	smallBody     = 64 << 10       // a path or two and some numbers
+	siblingsBody  = 128 << 10      // MaxSiblingChunks IDs
 	attributeBody = 512 << 10      // dfs.MaxAttributeBytes, each escaped
 	batchBody     = 1<<20 + 16<<10 // 64 chunks of 16 KiB, and what is said of them
 	commitBody    = 32 << 20       // MaxChunksPerFile chunks with 16 node IDs each do not fit; with 3 they do
@@ -149,6 +150,8 @@ var (
 	GetPolicy  = add(Route{get, "/policy", nameNode, Read, LeaderOnly, WaitingClass, noBody, usualAnswer, Parameters{QueryPath}, Slow | Scans})
 	SetPolicy  = add(Route{post, "/policy", nameNode, Write, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow | Scans})
 	FindStripe = add(Route{post, "/stripes", nameNode, DataNode, LeaderOnly, NodeClass, smallBody, usualAnswer, noQuery, Lenient | Harmless})
+	// FindSiblings is for a DataNode that keeps the shards of a stripe on different disks.
+	FindSiblings = add(Route{post, "/stripes/siblings", nameNode, DataNode, LeaderOnly, NodeClass, siblingsBody, largeAnswer, noQuery, Lenient | Harmless})
 
 	DrainNode      = add(Route{post, "/nodes/drain", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0})
 	UndrainNode    = add(Route{post, "/nodes/undrain", nameNode, Admin, LeaderOnly, ProbeClass, smallBody, usualAnswer, noQuery, 0})

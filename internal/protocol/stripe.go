@@ -36,6 +36,9 @@ type Stripe struct {
 type Shard struct {
 	ChunkInfo
 	Holders []Target `json:"holders,omitempty"`
+	// Partner, in an order, is the other shard that the keeper of this one is to keep. It may not be
+	// there yet. In an order to reconstruct it may be parity of the stripe that replaces this one.
+	Partner dfs.ChunkID `json:"partner,omitempty"`
 }
 
 // MaxShardHolders bounds Shard.Holders.
@@ -51,6 +54,8 @@ type StripeResult struct {
 	Chunk  dfs.ChunkID    `json:"chunk,omitempty"`              // of the order
 	Parity []dfs.Checksum `json:"parity,omitempty" dfs:"max=3"` // of an audit: those of the parity chunks that it has proved
 	Error  string         `json:"error,omitempty"`              // why it failed
+	// Apart, of an audit, says that every holder of a pair has confirmed it on two disks.
+	Apart bool `json:"apart,omitempty"`
 }
 
 // StripeRequest is the body of POST /stripes, by which a DataNode that holds parity asks for the stripe

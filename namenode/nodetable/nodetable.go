@@ -47,6 +47,7 @@ func (t *Table) Endpoints() []calls.Endpoint {
 	return []calls.Endpoint{
 		{Route: protocol.Heartbeat, Serve: t.heartbeat},
 		{Route: protocol.FindStripe, Serve: t.findStripe},
+		{Route: protocol.FindSiblings, Serve: t.findSiblings},
 		{Route: protocol.ListNodes, Serve: t.listNodes},
 		{Route: protocol.DrainNode, Serve: t.drainNode},
 		{Route: protocol.UndrainNode, Serve: t.undrainNode},

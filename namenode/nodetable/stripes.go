@@ -74,3 +74,23 @@ func (t *Table) findStripe(c *calls.Call) (calls.Reply, error) {
 	signStripe(c.Tickets, protocol.OrderReconstruct, layout)
 	return calls.OK(layout), nil
 }
+
+// findSiblings tells a DataNode which of its chunks must stay on different disks.
+func (t *Table) findSiblings(c *calls.Call) (calls.Reply, error) {
+	var request protocol.SiblingsRequest
+	if err := c.Decode(&request); err != nil {
+		return calls.Reply{}, err
+	}
+	if err := c.SpeaksFor(request.ID); err != nil {
+		return calls.Reply{}, err
+	}
+	if err := t.State.ReadIndex(c.Context()); err != nil {
+		return calls.Reply{}, err
+	}
+	state := t.State.Freeze()
+	node, known := state.Node(request.ID)
+	if !known {
+		return calls.Reply{}, dfs.Errorf(dfs.NotFound, "DataNode %.64q is not registered", request.ID)
+	}
+	return calls.OK(protocol.SiblingsReply{Chunks: striping.SiblingsOf(state, node.Num, request.Chunks)}), nil
+}

@@ -86,6 +86,8 @@ func (d *dealer) storageBody(route protocol.Route) any {
 		return object{"path": d.path(), "set": object{d.of("redundancy", "dedup", "compression", "x"): d.of("3", "2+1", "on", "zstd")}}
 	case protocol.FindStripe:
 		return object{"id": d.of("dn1", "nobody"), "chunk": d.chunk()}
+	case protocol.FindSiblings:
+		return object{"id": d.of("dn1", "nobody"), "chunks": d.chunks(20)}
 	case protocol.ExamineChunk:
 		chunk := d.committed()
 		chunk["form"] = d.of("plain", "zstd", "claimed")

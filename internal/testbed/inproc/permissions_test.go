@@ -210,11 +210,11 @@ func TestWhoMayCallANameNode(t *testing.T) {
 			"/nodes /identity":                                                                       admins + "metrics datanode",
 			"/batch/ids /batch/put /batch/get /batch/stat /batch/list /batch/tree /batch/change":     admins + users,
 			"/bucket /object /object/delete /objects /batch/put-object /batch/object /batch/objects": admins + users,
-			"/policy":                         admins + users,
-			"/heartbeat /stripes":             "datanode",
-			"/cluster/enroll":                 "datanode another-datanode",
-			"/buckets/create /buckets/access": admins + users,
-			"/credentials/signers":            admins + users + "datanode",
+			"/policy":                                           admins + users,
+			"/heartbeat /stripes /stripes/siblings":             "datanode",
+			"/cluster/enroll":                                   "datanode another-datanode",
+			"/buckets/create /buckets/access":                   admins + users,
+			"/credentials/signers":                              admins + users + "datanode",
 			"/cluster/announce /reach /cluster/security/member": "namenode",
 		}
 		known := map[string]visitor{

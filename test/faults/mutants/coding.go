@@ -42,7 +42,7 @@ func ofStripePlans(planner string) []Mutant {
 			Name: "two-shards-on-one-node",
 			Edits: []Edit{
 				{File: planner + "/match.go", Old: "!slices.Contains(m.keepers, num) && len(", New: "(shard == 0 || !slices.Contains(m.keepers, num)) && len("},
-				{File: stripes, Old: " || repeats(keepers)", New: ""},
+				{File: stripes, Old: "mostOnOneNode(keepers) > most", New: "mostOnOneNode(keepers) > most+1"},
 			},
 			Package: planner, Scenario: "TestCodesFitTheCluster", Symptom: `a trim lowered the margin`,
 		},
