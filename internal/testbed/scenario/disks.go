@@ -47,21 +47,24 @@ func removeDiskWithoutRoom(r *run) {
 	for _, dir := range dirs[1:] {
 		r.undo = append(r.undo, r.bed.LeaveRoom(dir, 0))
 	}
-	if r.hadCode {
-		makeRoomForShards(r, id, dirs[0])
-	}
+	makeRoomForLastCopies(r, id, dirs[0])
 	removeDisk(r, id, dirs[0], "--reduce-redundancy")
 }
 
-// makeRoomForShards begins the removal, and adds a disk if chunks that no other server has do not fit:
+// makeRoomForLastCopies begins the removal, and adds a disk if chunks that no other server has do not fit:
 // "Chunks without a copy elsewhere, such as erasure-coded ones, must still fit" (docs/runbooks/disks.md).
+// The disks tell that, and not the status: the parity of a dissolved stripe stays for a while, and counts as coded no more.
 // A replica that another server has, and that is not given up, gets no disk.
-func makeRoomForShards(r *run, id, old string) {
-	r.note("operator: remove %s, which may hold shards", old)
-	_, err := r.operate("--timeout", "10s", "admin", "disk", "remove", id, old, "--reduce-redundancy")
-	if err != nil && strings.Contains(err.Error(), "so no replica is given up") && r.status().Totals.Coded > 0 {
-		r.must("admin", "disk", "add", id, r.newDisk(id))
-	}
+func makeRoomForLastCopies(r *run, id, old string) {
+	r.note("operator: remove %s, which may hold last copies", old)
+	_ = eventually(r.Patience/3, func() error { // removeDisk reports a removal that does not end
+		_, err := r.operate("--timeout", "10s", "admin", "disk", "remove", id, old, "--reduce-redundancy")
+		if err != nil && strings.Contains(err.Error(), "no other server confirms") && r.readDisks().hasLastCopy(place{id, old}) {
+			r.must("admin", "disk", "add", id, r.newDisk(id))
+			return nil
+		}
+		return err
+	})
 }
 
 // removeDisk accepts a refusal for lack of room.

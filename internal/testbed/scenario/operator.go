@@ -59,23 +59,14 @@ type redundancy struct {
 
 var redundancies = []redundancy{{"2", 1}, {"3", 2}, {"2+1", 1}, {"3+1", 1}, {"4+2", 2}}
 
-func (r *run) pickRedundancy() redundancy {
-	chosen := pick(r.random, r.redundancies)
-	if strings.Contains(chosen.flag, "+") {
-		r.hadCode = true
-	}
-	return chosen
-}
-
 func setErasureCode(r *run, dir, encodeAfter string) {
-	r.hadCode = true
 	r.must("policy", "set", dir, "--allow-weaker", "--redundancy", "2+1", "--encode-after", encodeAfter)
 }
 
 func setStoragePolicy(r *run) { setStoragePolicyOf(r, pick(r.random, r.areas)) }
 
 func setStoragePolicyOf(r *run, dir area) {
-	chosen := r.pickRedundancy()
+	chosen := pick(r.random, r.redundancies)
 	r.weakest = min(r.weakest, chosen.losses)
 	args := []string{"policy", "set", dir, "--allow-weaker", "--redundancy", chosen.flag,
 		"--compression", pick(r.random, []string{"zstd", "off"}), "--dedup", pick(r.random, []string{"on", "off"})}

@@ -69,7 +69,6 @@ type run struct {
 	weakest       int    // the fewest losses that any storage policy so far has promised to survive
 	acknowledged  int    // changes
 	hadLargeFile  bool
-	hadCode       bool // a storage policy has had an erasure code
 	rotations     int
 	sharedDirs    []string // of the loads whose calls are checked for linearizability
 	damaged       bool     // replicas were, so that some may be in quarantine

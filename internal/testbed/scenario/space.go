@@ -201,7 +201,7 @@ func (r *run) uploadBulk(name string, size int) error {
 func fillCluster(r *run) {
 	const dir = "/users/bulk"
 	r.must("mkdir", "-p", dir)
-	chosen := r.pickRedundancy().flag
+	chosen := pick(r.random, r.redundancies).flag
 	policy := []string{"policy", "set", dir, "--allow-weaker", "--redundancy", chosen}
 	if strings.Contains(chosen, "+") {
 		policy = append(policy, "--encode-after", "0s")
