@@ -18,6 +18,7 @@ import (
 // read), and each procedure that restores something checks invariant 4.
 var invariants = []row{
 	{"the cluster converges", (*run).settle, 0},
+	{"when the status says HEALTHY, the disks bear out its margin", checkMargin, 0},
 	{"when the status says HEALTHY, a write with the defaults succeeds", checkWriteWhenHealthy, 0},
 	{"what was acknowledged stays", checkDurability, 0},
 	{"all protocols agree", checkProtocolsAgree, 0},
