@@ -24,11 +24,11 @@ func build(t *testing.T, source string) string {
 	return program
 }
 
-// listed returns the patterns that a section of suites.md has in the first column of its table.
+// listed returns the patterns that a section of known-failures.md has in the first column of its table.
 func listed(t *testing.T, title string) (patterns []string) {
-	_, section, found := strings.Cut(readFile(t, pages+"/suites.md"), "\n## "+title+"\n")
+	_, section, found := strings.Cut(readFile(t, "known-failures.md"), "\n## "+title+"\n")
 	if section, _, _ = strings.Cut(section, "\n## "); !found {
-		t.Fatalf("suites.md has no section %q", title)
+		t.Fatalf("known-failures.md has no section %q", title)
 	}
 	for _, cell := range regexp.MustCompile(`(?m)^\|[^|]*`).FindAllString(section, -1) {
 		for _, name := range regexp.MustCompile("`(.*?)`").FindAllStringSubmatch(cell, -1) {
@@ -46,7 +46,7 @@ func explain(t *testing.T, title string, failed map[string]string) int {
 		left := len(failed)
 		maps.DeleteFunc(failed, func(name, _ string) bool { matches, _ := path.Match(pattern, name); return matches })
 		if len(failed) == left {
-			t.Errorf("suites.md lists %s, which does not fail", pattern)
+			t.Errorf("known-failures.md lists %s, which does not fail", pattern)
 		}
 	}
 	return before - len(failed)
