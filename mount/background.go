@@ -4,6 +4,7 @@ package mount
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -129,7 +130,9 @@ func (fs *fileSystem) commitDue(n *node) bool {
 // prune bounds the memory of the mount. The kernel forgets nodes by itself only when it lacks memory.
 func (fs *fileSystem) prune() {
 	const perNotice = 1024
-	prunes := fs.kernel.KernelSettings().SupportsNotify(fuse.NOTIFY_PRUNE)
+	prunes := fs.kernel.KernelSettings().SupportsNotify(fuse.NOTIFY_PRUNE) && !fs.config.noPrune
+	// Older kernels can only be told that a name is invalid, and then unmount what lies on it, in all containers.
+	covered := sync.OnceValue(fs.mounted.coveredNames)
 	picked, count := fs.nodes.Surplus(fs.config.maxNodes)
 	if fs.config.counted != nil {
 		fs.config.counted.Store(int64(count))
@@ -139,7 +142,7 @@ func (fs *fileSystem) prune() {
 		for _, s := range batch {
 			if prunes {
 				ids = append(ids, s.ID)
-			} else if !s.Directory { // which may be somebody's working directory, or have a mount on it
+			} else if !s.Directory && !covered()[s.Name] { // a directory may be somebody's working directory
 				_ = fs.kernel.EntryNotify(s.Dir, s.Name) // it may be forgotten already
 			}
 		}

@@ -61,6 +61,7 @@ type Config struct {
 	askAfter   int
 	probe      *atomic.Value // unless nil, gets the fileSystem
 	maxNodes   int           // 0 means defaultMaxNodes
+	noPrune    bool          // act as before Linux 6.18 on any kernel
 	memory     int64         // bytes; 0 means admission.DefaultMemory
 	byPath     bool          // act as below level 6 at any level
 	counted    *atomic.Int64 // unless nil, gets the number of nodes in each round

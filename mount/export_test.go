@@ -33,6 +33,9 @@ func (c *Config) SetMaxNodes(count int) func() int {
 	return func() int { return int(known.Load()) }
 }
 
+// SetNoPrune has the mount act as it does before Linux 6.18.
+func (c *Config) SetNoPrune() { c.noPrune = true }
+
 // SetByPath has the mount act as it does below level 6.
 func (c *Config) SetByPath(byPath bool) { c.byPath = byPath }
 

@@ -5,6 +5,7 @@ package mount
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -53,6 +54,31 @@ func (m mounted) child() string {
 		}
 	}
 	return ""
+}
+
+// coveredNames returns the last names of the paths in this mount on which any process sees another mount,
+// as a container sees a ConfigMap.
+func (m mounted) coveredNames() map[string]bool {
+	names, namespaces := make(map[string]bool), make(map[string]bool)
+	processes, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
+	for _, process := range processes {
+		namespace, err := os.Readlink(process + "/ns/mnt") // only root can read that of another user
+		if err == nil && namespaces[namespace] {
+			continue
+		}
+		table := mountTable(process)
+		namespaces[namespace] = len(table) > 0
+		devices := make(map[int]string)
+		for _, row := range table {
+			devices[row.ID] = mountedOf(row).device
+		}
+		for _, row := range table {
+			if devices[row.Parent] == m.device {
+				names[filepath.Base(row.Mountpoint)] = true
+			}
+		}
+	}
+	return names
 }
 
 // root returns the directory of the cluster that the mount shows, as it was given.
