@@ -39,6 +39,7 @@ controller:
 node: # the selector and the tolerations are the mounter's too
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: [{operator: Exists}]
+  kubeletAppliesFSGroup: false # true: not the driver; then fsGroupChangePolicy counts
   resources:
     requests: {cpu: 10m, memory: 32Mi}
 

@@ -8,10 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 )
 
@@ -119,10 +121,10 @@ func mounterKilled(s *site) {
 	k.expectClean()
 }
 
-// mounterRestarts: SIGTERM commits what is open, and after a reboot nothing is mounted unasked.
+// mounterRestarts: at its timeout a mounter that stops commits what is open, and after a reboot nothing is mounted unasked.
 func mounterRestarts(s *site) {
 	s.create("v", mib, nil)
-	k := s.newNode("n")
+	k := s.newNodeWith("n", patience, "--stop-timeout=1s")
 	v, target := k.mount("v", capability(rwx, "commit-interval=0s"))
 	s.startPod(target, holding("open", "unsynced"))
 	s.expectFile(s.data("v")+"/open", "")
@@ -145,6 +147,29 @@ func mounterRestarts(s *site) {
 	k.mounter.start()
 	k.expectClean()
 	check(s.t, v.unstage())
+}
+
+// mounterOutlastsPods stops the mounter as the kubelet does, and then as systemd does, which also signals the mount
+// and unmounts the target. A pod saves its state long after that, and the mounter ends with the pod.
+func mounterOutlastsPods(s *site) {
+	for _, stopper := range []string{"kubelet", "systemd"} {
+		s.create(stopper, mib, nil)
+		k := s.newNodeWith(stopper, patience, "--stop-timeout=1h")
+		v, target := k.mount(stopper, capability(rwo))
+		p := s.startPod(target, `echo ready; read; sleep 12; echo saved > state`) // longer than a mount gets to exit after unstaging
+		if stopper == "systemd" {
+			check(s.t, syscall.Kill(k.mountProcess(), syscall.SIGTERM))
+			virtual.Eventually(s.t, "the mount has left its staging path", func() bool { return s.mountsAt(v.staging) == 0 })
+			check(s.t, syscall.Unmount(target, syscall.MNT_DETACH))
+		}
+		check(s.t, k.mounter.command.Process.Signal(syscall.SIGTERM))
+		virtual.Eventually(s.t, "the mounter is stopping", func() bool { return !listens(k.mounter.socket) })
+		p.succeed()
+		check(s.t, v.unpublish("pod"))
+		check(s.t, k.mounter.command.Wait())
+		s.expectFile(s.data(stopper)+"/state", "saved\n")
+		s.expectLocks(stopper, 0)
+	}
 }
 
 // takeover freezes an exclusive mount until another node has the volume. Thawed, it changes nothing.
@@ -193,25 +218,74 @@ func takeover(s *site) {
 	check(s.t, old.stage())
 }
 
-// fencedMountStaysFenced: a node whose lease was released does not take the volume back until it is staged anew.
+func (s *site) expectLocks(volume string, count int) []client.HeldLock {
+	s.t.Helper()
+	locks, err := s.admin.Locks(s.ctx, s.data(volume))
+	if err != nil || len(locks) != count {
+		s.t.Fatalf("the locks are %v: %v; want %d", locks, err, count)
+	}
+	return locks
+}
+
+// fencedMountStaysFenced: a node whose lease was released takes the volume back only for a new pod, when the old
+// ones have gone. The kubelet may or may not unstage it in between.
 func fencedMountStaysFenced(s *site) {
 	s.create("v", mib, nil)
-	k := s.newNode("n")
+	k, other := s.newNode("n"), s.newNode("other")
 	v, target := k.mount("v", capability(rwo))
 	s.run(target, `touch before`)
-	locks, err := s.admin.Locks(s.ctx, s.data("v"))
-	if err != nil || len(locks) != 1 {
-		s.t.Fatalf("the locks are %v: %v", locks, err)
+	for _, between := range []func(){
+		func() {},
+		func() { k.mounter.kill(); k.mounter.start() },
+		func() { check(s.t, v.unstage()); check(s.t, v.stage()) },
+		func() {
+			far, _ := other.mount("v", capability(rwo))
+			s.refused(v.publish("pod", false), codes.FailedPrecondition, far.staging)
+			far.unmount()
+		},
+	} {
+		check(s.t, s.admin.Release(s.ctx, s.expectLocks("v", 1)[0].Token))
+		virtual.Eventually(s.t, "the node knows that it is fenced", func() bool { return status.Code(v.stage()) == codes.FailedPrecondition })
+		s.expectFailure(target, `mkdir after`, "")
+		s.refused(v.publish("early", false), codes.FailedPrecondition, "delete its pods")
+		s.expectLocks("v", 0)
+		check(s.t, v.unpublish("pod"))
+		between()
+		check(s.t, v.publish("pod", false))
+		s.run(target, `test -e before && mkdir after && rmdir after`)
 	}
-	check(s.t, s.admin.Release(s.ctx, locks[0].Token))
-	virtual.Eventually(s.t, "the node knows that it is fenced", func() bool { return status.Code(v.stage()) == codes.FailedPrecondition })
-	s.expectFailure(target, `mkdir after`, "")
-	if locks, err := s.admin.Locks(s.ctx, s.data("v")); err != nil || len(locks) > 0 {
-		s.t.Errorf("the locks are %v: %v", locks, err)
-	}
-	v.unmount()
-	v, target = k.mount("v", capability(rwo))
-	s.run(target, `test -e before && mkdir after`)
+	check(s.t, syscall.Kill(k.mountProcess(), syscall.SIGKILL)) // the new mount is supervised
+	s.awaitRepair(target, "before")
 	v.unmount()
 	k.expectClean()
+}
+
+// idleLease: a volume that the kubelet never unstages does not keep other nodes out. One with a pod does.
+func idleLease(s *site) {
+	s.create("used", mib, nil)
+	s.create("v", mib, nil)
+	a, b := s.newNode("a"), s.newNode("b")
+	used, usedTarget := a.mount("used", capability(rwo))
+	p := s.startPod(usedTarget, `echo ready; read; touch file`)
+	v, target := a.mount("v", capability(rwo))
+	s.run(target, `echo first > file`)
+	check(s.t, v.unpublish("pod"))
+	for s.mountsAt(v.staging) > 0 {
+		check(s.t, s.ctx.Err())
+		time.Sleep(time.Second)
+	}
+	far := b.volume("v", capability(rwo))
+	virtual.Eventually(s.t, "the other node gets the volume", func() bool { return far.stage() == nil })
+	check(s.t, far.publish("pod", false))
+	s.run(far.target("pod"), `echo second >> file`)
+	s.refused(v.publish("pod", false), codes.FailedPrecondition, far.staging)
+	far.unmount()
+	check(s.t, v.publish("pod", false))
+	s.expectOutput(target, `cat file`, "first\nsecond")
+	v.unmount()
+
+	s.expectLocks("used", 1)
+	p.succeed()
+	used.unmount()
+	a.expectClean()
 }

@@ -25,10 +25,10 @@ type kubelet struct {
 
 func (s *site) newNode(name string) *kubelet { return s.newNodeWith(name, patience) }
 
-func (s *site) newNodeWith(name string, timeout time.Duration) *kubelet {
+func (s *site) newNodeWith(name string, timeout time.Duration, mounterFlags ...string) *kubelet {
 	k := &kubelet{site: s, dir: s.dir + "/" + name, state: s.bed.Path(s.name + "-" + name)}
 	socket, endpoint := k.dir+"/mounter.sock", k.dir+"/csi.sock"
-	k.mounter = s.startDaemon(name+"-mounter", "node", socket, "mounter", "--listen", socket, "--state-dir", k.state)
+	k.mounter = s.startDaemon(name+"-mounter", "node", socket, append([]string{"mounter", "--listen", socket, "--state-dir", k.state}, mounterFlags...)...)
 	k.plugin = s.startDaemon(name+"-plugin", "node", endpoint,
 		"node", "--endpoint", "unix://"+endpoint, "--node-id", name, "--mounter", socket, "--root", s.root, "--timeout", timeout.String())
 	k.plugin.dial()

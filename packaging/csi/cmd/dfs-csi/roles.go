@@ -29,6 +29,8 @@ import (
 const (
 	endpointScheme = "unix://"
 	defaultTimeout = 10 * time.Second
+	// defaultStopTimeout leaves time for the last commits within the chart's terminationGracePeriodSeconds.
+	defaultStopTimeout = 100 * time.Second
 )
 
 // pluginFlags are those that the controller and the node plugin share.
@@ -110,6 +112,7 @@ func runNode(ctx context.Context, flags *pflag.FlagSet, args []string, log hclog
 	p.add(flags)
 	id := flags.String("node-id", "", "the `NAME` of this node in Kubernetes")
 	socket := flags.String("mounter", "", "the `SOCKET` of the mounter on this node")
+	applyFSGroup := flags.Bool("apply-fs-group", true, "give volumes to the fsGroup of their pods; with false the kubelet does, as fsGroupChangePolicy says")
 	if err := parse(flags, args, "endpoint", "node-id", "mounter"); err != nil {
 		return err
 	}
@@ -118,7 +121,7 @@ func runNode(ctx context.Context, flags *pflag.FlagSet, args []string, log hclog
 		return err
 	}
 	defer cluster.Close()
-	service := node.New(*id, cluster, store, mounter.NewClient(*socket))
+	service := node.New(node.Config{ID: *id, Cluster: cluster, Store: store, Mounter: mounter.NewClient(*socket), Log: log, ApplyFSGroup: *applyFSGroup})
 	return plugin.Serve(ctx, p.socket(), log, func(server *grpc.Server) { csi.RegisterNodeServer(server, service) })
 }
 
@@ -127,8 +130,12 @@ func runMounter(ctx context.Context, flags *pflag.FlagSet, args []string, log hc
 	flags.StringVar(&config.Socket, "listen", "", "serve the node plugin at `SOCKET`")
 	flags.StringVar(&config.StateDir, "state-dir", "", "the `DIR` for the records and spools of mounts; it must outlive the container")
 	flags.StringVar(&config.Program, "dfs", "", "the `PROGRAM` that mounts (default: the one beside this program, or on $PATH)")
+	flags.DurationVar(&config.StopTimeout, "stop-timeout", defaultStopTimeout, "how long to serve mounts that are in use after SIGTERM")
 	if err := parse(flags, args, "listen", "state-dir"); err != nil {
 		return err
+	}
+	if config.StopTimeout <= 0 {
+		return usagef("--stop-timeout must be above zero, like 100s")
 	}
 	cluster, err := newClient(defaultTimeout, log) // to refuse now what every mount would refuse
 	if err != nil {

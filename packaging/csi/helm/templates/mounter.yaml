@@ -17,7 +17,7 @@ spec:
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       hostPID: true # a mount reads its callers' signals and mappings in /proc
-      terminationGracePeriodSeconds: 120
+      terminationGracePeriodSeconds: 120 # it serves pods for 100 of them, and then commits
       containers:
         - name: mounter
           image: {{ include "image" . }}

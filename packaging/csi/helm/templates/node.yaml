@@ -24,6 +24,9 @@ spec:
             - --node-id=$(NODE)
             - --mounter=/run/dfs-csi/mounter.sock
             - {{ printf "--root=%s" .Values.root | quote }}
+            {{- if .Values.node.kubeletAppliesFSGroup }}
+            - --apply-fs-group=false
+            {{- end }}
           env:
             - name: NODE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}

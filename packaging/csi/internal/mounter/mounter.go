@@ -22,10 +22,7 @@ import (
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/plugin"
 )
 
-const (
-	requestTimeout = 10 * time.Second // for the header of a request to arrive
-	stopGrace      = 15 * time.Second // for the last commits when the mounter stops
-)
+const requestTimeout = 10 * time.Second // for the header of a request to arrive
 
 // Config is that of a mounter.
 type Config struct {
@@ -33,6 +30,8 @@ type Config struct {
 	StateDir string
 	Program  string // dfs, which finds the cluster and the key in the environment
 	Log      hclog.Logger
+
+	StopTimeout time.Duration // how long mounts that are in use outlast the end of Run's context
 }
 
 type mounter struct {
@@ -46,7 +45,7 @@ type mounter struct {
 	turns   map[string]chan struct{} // likewise, those that are taken; closed at their end
 }
 
-// Run mounts again what an earlier mounter had, and serves until ctx ends. It then ends its mounts.
+// Run mounts again what an earlier mounter had, and serves until ctx ends. It returns when its mounts have ended.
 func Run(ctx context.Context, config Config) error {
 	lock, err := lockStateDir(config.StateDir)
 	if err != nil {
@@ -73,6 +72,7 @@ func Run(ctx context.Context, config Config) error {
 	}
 	routes := http.NewServeMux()
 	routes.Handle("POST "+stageRoute, handler(m.stage))
+	routes.Handle("POST "+resumeRoute, handler(m.resume))
 	routes.Handle("POST "+unstageRoute, handler(m.unstage))
 	server := &http.Server{Handler: routes, ReadHeaderTimeout: requestTimeout}
 	m.running.Go(func() {
@@ -147,19 +147,46 @@ func (m *mounter) stage(ctx context.Context, r Request) error {
 	}
 	defer done()
 	if v != nil {
+		r.InheritOwner = v.InheritOwner // it depends on the pod, and the first one has decided
 		if !reflect.DeepEqual(v.Request, r) {
 			return status.Errorf(codes.AlreadyExists, "the volume %s is staged at %s with another path, access mode or mount options", v.Volume, r.Staging)
 		}
-		return v.mount(m.life)
+		return m.prepare(v)
 	}
 	if err := checkFree(r); err != nil {
 		return err
 	}
 	v = m.newVolume(record{Request: r, Boot: m.boot})
-	if err := v.mount(m.life); err != nil {
+	if err := m.prepare(v); err != nil {
 		if left := v.discard(); left != nil {
 			v.log.Error("a failed mount cannot be cleaned up", "error", left)
 		}
+		return err
+	}
+	return nil
+}
+
+// resume precedes each new target. The kubelet stages a volume only once, however many pods follow one another,
+// and meanwhile the mount may have been fenced or released.
+func (m *mounter) resume(ctx context.Context, r Request) error {
+	v, done, err := m.turn(ctx, mounts.Resolve(r.Staging))
+	if err != nil {
+		return err
+	}
+	defer done()
+	if v == nil || v.Volume != r.Volume {
+		return nil // the node plugin finds that it is not staged
+	}
+	return m.prepare(v)
+}
+
+// prepare mounts a volume for a pod that is about to start, and keeps it mounted.
+func (m *mounter) prepare(v *volume) error {
+	v.needed = time.Now()
+	if err := v.dropFenced(); err != nil {
+		return err
+	}
+	if err := v.mount(m.life); err != nil {
 		return err
 	}
 	m.adopt(v)
@@ -225,25 +252,19 @@ func detachDead(staging string) error {
 	return mounts.Detach(staging)
 }
 
-// shutDown commits what pods have written, and ends the mounts. Their records stay.
+// shutDown returns when all mounts have ended. Their records stay.
 func (m *mounter) shutDown() {
 	m.mu.Lock() // whoever gets the mutex from now on takes no turn
 	count := len(m.volumes)
 	m.mu.Unlock()
-	m.Log.Info("stopping", "volumes", count)
-	m.running.Wait()
-	ctx, cancel := context.WithTimeout(context.Background(), stopGrace)
+	m.Log.Info("stopping; mounts that are in use go on until the timeout", "volumes", count, "timeout", m.StopTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), m.StopTimeout)
 	defer cancel()
+	m.running.Wait()
 	var all sync.WaitGroup
 	for _, v := range m.volumes {
 		all.Go(func() {
-			defer v.process.kill()
-			published := v.checkUnpublished() != nil
-			err := v.unmount(ctx)
-			if err == nil && !published { // with targets it would go on serving them
-				err = v.process.await(exitGrace)
-			}
-			if err != nil {
+			if err := v.stop(ctx); err != nil {
 				v.log.Error("writes may be lost", "error", plugin.Status(err).Message())
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -158,6 +159,20 @@ func (p *process) await(limit time.Duration) error {
 		return p.failure()
 	}
 	return nil
+}
+
+// terminate has a mount that is in use commit and end, which takes two signals. A third would cut the commit short,
+// and systemd may have sent the first, so each is given time.
+func (p *process) terminate() error {
+	for _, limit := range []time.Duration{exitGrace / 2, exitGrace} {
+		_ = p.command.Process.Signal(syscall.SIGTERM) // it may have ended
+		select {
+		case <-p.ended:
+			return p.await(limit)
+		case <-time.After(limit):
+		}
+	}
+	return errors.New("dfs mount has not completed its last commits")
 }
 
 // kill returns when the process has ended.

@@ -17,16 +17,20 @@ import (
 
 const (
 	stageRoute   = "/stage"
+	resumeRoute  = "/resume"
 	unstageRoute = "/unstage"
 	maxMessage   = 64 << 10 // bytes
 )
 
-// Request names a volume and where it is staged. Unstaging needs no more.
+// Request names a volume and where it is staged. Resuming and unstaging need no more.
 type Request struct {
 	Volume  string        `json:"volume"`
 	Staging string        `json:"staging"`
 	Root    string        `json:"root,omitempty"` // the directory of the cluster
 	Mount   options.Mount `json:"mount,omitzero"`
+
+	// InheritOwner is for a pod with an fsGroup: files that other clients upload later belong to that group, too.
+	InheritOwner bool `json:"inherit_owner,omitempty"`
 }
 
 // response is a gRPC status.
@@ -50,7 +54,19 @@ func NewClient(socket string) *Client {
 }
 
 // Stage returns when the volume is mounted.
-func (c *Client) Stage(ctx context.Context, r Request) error { return c.call(ctx, stageRoute, r) }
+func (c *Client) Stage(ctx context.Context, r Request) error {
+	err := c.call(ctx, stageRoute, r)
+	if r.InheritOwner && status.Code(err) == codes.InvalidArgument { // a mounter of 0.10.0 refuses the field
+		r.InheritOwner = false
+		return c.call(ctx, stageRoute, r)
+	}
+	return err
+}
+
+// Resume mounts a staged volume again if it was fenced or released. A mounter of 0.10.0 gives UNIMPLEMENTED.
+func (c *Client) Resume(ctx context.Context, volume, staging string) error {
+	return c.call(ctx, resumeRoute, Request{Volume: volume, Staging: staging})
+}
 
 // Unstage returns when all writes are committed and the mount is gone.
 func (c *Client) Unstage(ctx context.Context, volume, staging string) error {
@@ -71,6 +87,9 @@ func (c *Client) call(ctx context.Context, route string, r Request) error {
 		return status.Errorf(codes.Unavailable, "the mounter at %s does not respond; see whether its pod runs on this node: %v", c.socket, err)
 	}
 	defer reply.Body.Close() // it was only read
+	if reply.StatusCode == http.StatusNotFound {
+		return status.Errorf(codes.Unimplemented, "the mounter at %s does not know %s; upgrade it", c.socket, route)
+	}
 	if reply.StatusCode != http.StatusOK {
 		return status.Errorf(codes.Internal, "the mounter at %s responds to %s with %s", c.socket, route, reply.Status)
 	}

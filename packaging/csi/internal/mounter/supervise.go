@@ -16,8 +16,11 @@ const (
 	fencePoll    = 2 * time.Second
 )
 
-// adopt keeps a volume mounted until it is abandoned or fenced.
+// adopt keeps a volume mounted until it is abandoned, fenced or idle.
 func (m *mounter) adopt(v *volume) {
+	if v.abandon != nil {
+		v.abandon()
+	}
 	ctx, abandon := context.WithCancel(m.life)
 	v.abandon = abandon
 	m.mu.Lock()
@@ -33,10 +36,15 @@ func (m *mounter) supervise(ctx context.Context, v *volume) {
 		if err != nil {
 			return
 		}
-		err = v.mount(ctx)
+		idle := v.idle()
+		if idle {
+			err = v.release(ctx)
+		} else {
+			err = v.mount(ctx)
+		}
 		p, fenced := v.process, v.Fenced
 		done()
-		if fenced {
+		if fenced || idle && err == nil {
 			return
 		}
 		if err == nil {
@@ -47,7 +55,7 @@ func (m *mounter) supervise(ctx context.Context, v *volume) {
 			}
 		} else if failure := plugin.Status(err).Message(); failure != lastFailure {
 			lastFailure = failure
-			v.log.Warn("the volume cannot be mounted again yet", "error", failure)
+			v.log.Warn("the volume cannot be mounted again, or released, yet", "error", failure)
 		}
 		select {
 		case <-time.After(pause):
@@ -57,7 +65,7 @@ func (m *mounter) supervise(ctx context.Context, v *volume) {
 	}
 }
 
-// watch returns when the process has ended, the mount is fenced, or ctx has ended.
+// watch returns when the process has ended, the mount is fenced or idle, or ctx has ended.
 func (m *mounter) watch(ctx context.Context, p *process, v *volume) {
 	var polls <-chan time.Time
 	if v.Mount.Exclusive {
@@ -70,19 +78,19 @@ func (m *mounter) watch(ctx context.Context, p *process, v *volume) {
 		case <-ctx.Done():
 			return
 		case <-polls:
-			if m.fenced(ctx, v) {
+			if m.fencedOrIdle(ctx, v) {
 				return
 			}
 		}
 	}
 }
 
-// fenced takes the turn, because a mount is busy while it is asked, and then cannot be unmounted.
-func (m *mounter) fenced(ctx context.Context, v *volume) bool {
+// fencedOrIdle takes the turn, because a mount is busy while it is asked, and then cannot be unmounted.
+func (m *mounter) fencedOrIdle(ctx context.Context, v *volume) bool {
 	_, done, err := m.turn(ctx, v.Staging)
 	if err != nil {
 		return false
 	}
 	defer done()
-	return v.fenced()
+	return v.fenced() || v.idle()
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"google.golang.org/grpc/codes"
@@ -20,14 +21,18 @@ import (
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/mounts"
 )
 
+// idleTimeout is how long an exclusive mount without a target may keep its lease.
+const idleTimeout = time.Minute
+
 // volume is one that is staged. It belongs to whoever has the turn of its staging path.
 type volume struct {
 	record
 	dir     string // in the state directory
 	program string
 	log     hclog.Logger
-	process *process // the latest, which may have ended; nil before the first
-	abandon func()   // ends its supervision
+	process *process  // the latest, which may have ended; nil before the first
+	abandon func()    // ends its supervision; nil before the first
+	needed  time.Time // when it was last asked for, or found to have a target
 }
 
 // latest describes the last mount of the volume, which may be dead or gone.
@@ -45,7 +50,7 @@ func (v *volume) live(table mounts.Table) bool {
 // that is fenced: another node has asked for the volume, or an admin has released it for one.
 func (v *volume) mount(ctx context.Context) error {
 	if v.fenced() {
-		return status.Errorf(codes.FailedPrecondition, "this node has lost the lease of the volume %s; delete its pods on this node, so that it is unstaged", v.Volume)
+		return status.Errorf(codes.FailedPrecondition, "this node has lost the lease of the volume %s; delete its pods on this node", v.Volume)
 	}
 	table, err := mounts.Read()
 	if err != nil {
@@ -75,6 +80,51 @@ func (v *volume) fenced() bool {
 	return true
 }
 
+// published tells whether a pod has the volume, be it as a dead mount.
+func (v *volume) published(table mounts.Table) bool {
+	return len(table.Targets(v.latest())) > 0 || slices.ContainsFunc(v.Targets, func(target string) bool {
+		m, _ := table.At(target)
+		return m.Root == v.Root
+	})
+}
+
+// dropFenced ends a fenced mount once all its pods have gone, so that the next pod can have a new one.
+// A restore of the namespace also fences mounts that are not exclusive.
+func (v *volume) dropFenced() error {
+	table, err := mounts.Read()
+	if err != nil || v.published(table) {
+		return err
+	}
+	if !v.Fenced && !errors.Is(v.latest().Check(), mounts.ErrFenced) {
+		return nil
+	}
+	v.Fenced = false
+	return v.clear()
+}
+
+// idle tells whether the volume is exclusive, and no pod has it or is about to. A kubelet that restarts knows only
+// the volumes of pods, so it would never unstage this one, and other nodes would wait for ever.
+func (v *volume) idle() bool {
+	if !v.Mount.Exclusive || time.Since(v.needed) < idleTimeout {
+		return false
+	}
+	if table, err := mounts.Read(); err != nil || v.published(table) {
+		v.needed = time.Now()
+		return false
+	}
+	return true
+}
+
+// release ends the mount, and with it the lease. The volume stays staged.
+func (v *volume) release(ctx context.Context) error {
+	if err := v.unmount(ctx); err != nil {
+		return err
+	}
+	lost := v.process.await(exitGrace)
+	v.log.Info("no pod on this node has the volume, so it is unmounted until one asks for it")
+	return errors.Join(lost, v.clear())
+}
+
 // clear frees the staging path of a dead mount, once the record says where that is still bound.
 func (v *volume) clear() error {
 	v.process.kill()
@@ -98,6 +148,9 @@ func (v *volume) start(ctx context.Context) error {
 	flags, err := v.Mount.Flags()
 	if err != nil {
 		return err
+	}
+	if v.InheritOwner {
+		flags = append(flags, "--inherit-owner")
 	}
 	args := []string{"mount", "--foreground", "--allow-other", "--root=" + v.Root, "--spool-dir=" + filepath.Join(v.dir, spoolDir)}
 	v.process, err = startMount(ctx, v.program, slices.Concat(args, flags, []string{v.Staging}), v.log)
@@ -175,6 +228,10 @@ func (v *volume) unmount(ctx context.Context) error {
 		v.process = nil // the log has told of its end
 		return nil
 	}
+	return v.runUmount(ctx)
+}
+
+func (v *volume) runUmount(ctx context.Context) error {
 	command := exec.CommandContext(ctx, v.program, "umount", v.Staging)
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	said, err := command.CombinedOutput()
@@ -185,6 +242,28 @@ func (v *volume) unmount(ctx context.Context) error {
 		return fmt.Errorf("%s (%w)", strings.TrimSpace(string(said)), err)
 	}
 	return nil
+}
+
+// stop commits what pods have written, and lets the mount serve them until they have gone or ctx ends.
+// Its process ends by itself when the last target is unmounted and the last container has exited.
+//
+// When the machine shuts down, systemd signals every process at once. Then the mount leaves the staging path
+// by itself, and is not dead for that.
+func (v *volume) stop(ctx context.Context) error {
+	defer v.process.kill()
+	if !v.process.running() || v.Fenced {
+		return nil
+	}
+	if err := v.runUmount(ctx); err != nil {
+		v.log.Warn("the staging path was not unmounted in order", "error", err)
+		_ = mounts.Detach(v.Staging) // if that fails too, the mount ends at the timeout
+	}
+	select {
+	case <-v.process.ended:
+	case <-ctx.Done():
+		v.log.Warn("the volume is still in use; its pods lose it now")
+	}
+	return v.process.terminate()
 }
 
 // discard leaves nothing of the volume on this node.

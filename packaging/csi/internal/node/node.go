@@ -11,6 +11,8 @@ import (
 	"sync"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -25,35 +27,46 @@ import (
 // maxVolumes is how many the scheduler may put on a node. Each is a process.
 const maxVolumes = 100
 
+// Config is that of a node's service.
+type Config struct {
+	ID      string
+	Cluster *client.Client
+	Store   *volumes.Store
+	Mounter *mounter.Client
+	Log     hclog.Logger
+
+	ApplyFSGroup bool // otherwise the kubelet does that
+}
+
 // Service implements csi.NodeServer.
 type Service struct {
 	csi.UnimplementedNodeServer
-	id      string
-	cluster *client.Client
-	store   *volumes.Store
-	mounter *mounter.Client
+	Config
 
-	binding sync.Mutex // held from a look at the targets to their change
+	binding sync.Mutex         // held from a look at the targets to their change
+	walks   singleflight.Group // of applyGroup, by mount and group
 }
 
 // New returns the service of a node.
-func New(id string, cluster *client.Client, store *volumes.Store, m *mounter.Client) *Service {
-	return &Service{id: id, cluster: cluster, store: store, mounter: m}
-}
+func New(config Config) *Service { return &Service{Config: config} }
 
 // NodeGetInfo implements csi.NodeServer.
 func (s *Service) NodeGetInfo(context.Context, *csi.NodeGetInfoRequest) (*csi.NodeGetInfoResponse, error) {
-	return &csi.NodeGetInfoResponse{NodeId: s.id, MaxVolumesPerNode: maxVolumes}, nil
+	return &csi.NodeGetInfoResponse{NodeId: s.ID, MaxVolumesPerNode: maxVolumes}, nil
 }
 
 // NodeGetCapabilities implements csi.NodeServer.
 func (s *Service) NodeGetCapabilities(context.Context, *csi.NodeGetCapabilitiesRequest) (*csi.NodeGetCapabilitiesResponse, error) {
-	response := new(csi.NodeGetCapabilitiesResponse)
-	for _, kind := range []csi.NodeServiceCapability_RPC_Type{
+	kinds := []csi.NodeServiceCapability_RPC_Type{
 		csi.NodeServiceCapability_RPC_STAGE_UNSTAGE_VOLUME,
 		csi.NodeServiceCapability_RPC_GET_VOLUME_STATS,
 		csi.NodeServiceCapability_RPC_SINGLE_NODE_MULTI_WRITER,
-	} {
+	}
+	if s.ApplyFSGroup {
+		kinds = append(kinds, csi.NodeServiceCapability_RPC_VOLUME_MOUNT_GROUP)
+	}
+	response := new(csi.NodeGetCapabilitiesResponse)
+	for _, kind := range kinds {
 		rpc := &csi.NodeServiceCapability_Rpc{Rpc: &csi.NodeServiceCapability_RPC{Type: kind}}
 		response.Capabilities = append(response.Capabilities, &csi.NodeServiceCapability{Type: rpc})
 	}
@@ -73,7 +86,7 @@ func (s *Service) rootOf(id string, attributes map[string]string) (root string, 
 	if err != nil || root != "" {
 		return root, true, err
 	}
-	root, err = s.store.DataDir(id)
+	root, err = s.Store.DataDir(id)
 	return root, false, err
 }
 
@@ -91,20 +104,23 @@ func (s *Service) NodeStageVolume(ctx context.Context, r *csi.NodeStageVolumeReq
 	if static {
 		err = s.checkDir(ctx, root)
 	} else {
-		_, err = s.store.Get(ctx, r.VolumeId)
+		_, err = s.Store.Get(ctx, r.VolumeId)
 	}
 	if err == nil && capability.Exclusive { // the exit code of 'dfs mount' does not tell that a grant is missing
-		err = s.cluster.Preflight(ctx).Edit(root)
+		err = s.Cluster.Preflight(ctx).Edit(root)
 	}
 	if err != nil {
 		return nil, err
 	}
-	err = s.mounter.Stage(ctx, mounter.Request{Volume: r.VolumeId, Staging: r.StagingTargetPath, Root: root, Mount: capability.Mount})
+	err = s.Mounter.Stage(ctx, mounter.Request{
+		Volume: r.VolumeId, Staging: r.StagingTargetPath, Root: root, Mount: capability.Mount,
+		InheritOwner: capability.Group != nil && !capability.ReadOnly,
+	})
 	return &csi.NodeStageVolumeResponse{}, err
 }
 
 func (s *Service) checkDir(ctx context.Context, root string) error {
-	entry, err := s.cluster.Stat(ctx, root)
+	entry, err := s.Cluster.Stat(ctx, root)
 	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrNotDirectory) || err == nil && !entry.IsDir() {
 		return status.Errorf(codes.NotFound, "there is no directory %s, or the key of the nodes has no grant on it", root)
 	}
@@ -116,7 +132,7 @@ func (s *Service) NodeUnstageVolume(ctx context.Context, r *csi.NodeUnstageVolum
 	if err := cmp.Or(plugin.Required("volume_id", r.VolumeId), checkPath("staging_target_path", r.StagingTargetPath)); err != nil {
 		return nil, err
 	}
-	return &csi.NodeUnstageVolumeResponse{}, s.mounter.Unstage(ctx, r.VolumeId, r.StagingTargetPath)
+	return &csi.NodeUnstageVolumeResponse{}, s.Mounter.Unstage(ctx, r.VolumeId, r.StagingTargetPath)
 }
 
 // NodeGetVolumeStats implements csi.NodeServer.

@@ -22,7 +22,7 @@ import (
 )
 
 // NodePublishVolume implements csi.NodeServer.
-func (s *Service) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
+func (s *Service) NodePublishVolume(ctx context.Context, r *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
 	capability, err := options.ParseCapability(r.VolumeCapability)
 	err = cmp.Or(plugin.Required("volume_id", r.VolumeId), checkPath("target_path", r.TargetPath), err)
 	if err != nil {
@@ -33,6 +33,11 @@ func (s *Service) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeR
 	}
 	root, _, err := s.rootOf(r.VolumeId, r.VolumeContext)
 	if err := cmp.Or(checkPath("staging_target_path", r.StagingTargetPath), err); err != nil {
+		return nil, err
+	}
+	// A mounter that is away or old cannot say why there is no mount. The mount table can.
+	err = s.Mounter.Resume(ctx, r.VolumeId, r.StagingTargetPath)
+	if !slices.Contains([]codes.Code{codes.OK, codes.Unavailable, codes.Unimplemented}, status.Code(err)) {
 		return nil, err
 	}
 	source, err := staged(root, mounts.Resolve(r.StagingTargetPath))
@@ -53,7 +58,10 @@ func (s *Service) NodePublishVolume(_ context.Context, r *csi.NodePublishVolumeR
 	if err := source.Check(); err != nil {
 		return nil, unavailable(source, err)
 	}
-	return &csi.NodePublishVolumeResponse{}, nil
+	if capability.Group != nil && !flags.ReadOnly {
+		err = s.applyGroup(ctx, source, *capability.Group)
+	}
+	return &csi.NodePublishVolumeResponse{}, err
 }
 
 // staged returns the live mount of root at a staging path.

@@ -3,6 +3,7 @@ package options
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
@@ -32,6 +33,7 @@ type Mount struct {
 type Capability struct {
 	Mount
 	OneTarget bool // only one pod of a node may have the volume
+	Group     *int // the pod's fsGroup, or nil
 }
 
 // ParseCapability refuses what the driver cannot provide.
@@ -51,6 +53,13 @@ func ParseCapability(capability *csi.VolumeCapability) (c Capability, err error)
 		if err := c.add(strings.TrimSpace(option)); err != nil {
 			return c, err
 		}
+	}
+	if mount.VolumeMountGroup != "" {
+		group, err := strconv.ParseUint(mount.VolumeMountGroup, 10, 31)
+		if err != nil {
+			return c, plugin.Invalid("volume_mount_group is %.40q; it must be the number of a group", mount.VolumeMountGroup)
+		}
+		c.Group = new(int(group))
 	}
 	switch mode := capability.GetAccessMode().GetMode(); mode {
 	case csi.VolumeCapability_AccessMode_MULTI_NODE_MULTI_WRITER:

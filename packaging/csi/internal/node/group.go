@@ -1,0 +1,137 @@
+//go:build linux
+
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/dfs-go/dfs-go/packaging/csi/internal/mounts"
+)
+
+// applyGroup gives a published volume to a pod's fsGroup. The walk outlives the call, which the kubelet ends after
+// two minutes, and the next call joins it. Its errors are transient, so that the kubelet knows to unpublish the target.
+func (s *Service) applyGroup(ctx context.Context, target mounts.Mount, group int) error {
+	results := s.walks.DoChan(fmt.Sprint(target.Device, " ", group), func() (any, error) {
+		walk := groupWalk{group: group}
+		err := walk.volume(target.Path)
+		if walk.refusals > 0 {
+			s.Log.Warn("some files cannot be given to the fsGroup", "root", target.Root, "files", walk.refusals, "last", walk.lastRefusal)
+		}
+		return nil, err
+	})
+	select {
+	case result := <-results:
+		if result.Err != nil {
+			return status.Errorf(codes.Unavailable, "%s cannot be given to the group %d: %v", target.Root, group, result.Err)
+		}
+		return nil
+	case <-ctx.Done():
+		return status.Errorf(codes.Aborted, "%s is still being given to the group %d", target.Root, group)
+	}
+}
+
+// groupWalk gives files the group and the modes that the kubelet would, but works on a volume that others change.
+// Through os.Root, no link that a pod makes meanwhile leads it out of the volume.
+type groupWalk struct {
+	group       int
+	refusals    int
+	lastRefusal error
+}
+
+// volume changes the root last, so a root that is right stands for a walk that was completed.
+func (w *groupWalk) volume(path string) error {
+	root, err := os.OpenRoot(path)
+	if err != nil {
+		return err
+	}
+	defer root.Close() // it was only read
+	info, err := root.Lstat(".")
+	if err != nil || w.isRight(info) {
+		return err
+	}
+	if err := w.entries(root); err != nil {
+		return err
+	}
+	return w.tolerate(w.change(root, ".", info))
+}
+
+func (w *groupWalk) entries(dir *os.Root) error {
+	list, err := dir.Open(".")
+	if err != nil {
+		return err
+	}
+	defer list.Close() // it was only read
+	names, err := list.Readdirnames(0)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if err := w.tolerate(w.entry(dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// entry changes a directory before it lists it, so a file that appears too late for the list inherits the group.
+func (w *groupWalk) entry(dir *os.Root, name string) error {
+	info, err := dir.Lstat(name)
+	if err != nil {
+		return err
+	}
+	if err := w.tolerate(w.change(dir, name, info)); err != nil || !info.IsDir() {
+		return err
+	}
+	below, err := dir.OpenRoot(name + "/.") // without the dot, a FIFO that has taken its place would be opened
+	if err != nil {
+		return err
+	}
+	defer below.Close() // it was only read
+	return w.entries(below)
+}
+
+func (w *groupWalk) change(dir *os.Root, name string, info fs.FileInfo) error {
+	if w.isRight(info) {
+		return nil
+	}
+	if err := dir.Lchown(name, -1, w.group); err != nil {
+		return err
+	}
+	if info.Mode().Type() == fs.ModeSymlink {
+		return nil
+	}
+	return dir.Chmod(name, sharedMode(info.Mode())) // also brings back the set-ID bits that Lchown has cleared
+}
+
+func (w *groupWalk) isRight(info fs.FileInfo) bool {
+	return int(info.Sys().(*syscall.Stat_t).Gid) == w.group && info.Mode() == sharedMode(info.Mode())
+}
+
+func sharedMode(mode fs.FileMode) fs.FileMode {
+	if mode.IsDir() {
+		return mode | 0o770 | fs.ModeSetgid
+	}
+	return mode | 0o660
+}
+
+// tolerate passes over a name that has gone. It counts a change that is refused, as by a read-only grant or a retention.
+func (w *groupWalk) tolerate(err error) error {
+	var errno syscall.Errno
+	errors.As(err, &errno)
+	switch errno {
+	case syscall.ENOENT, syscall.ESTALE, syscall.ENOTDIR:
+		return nil
+	case syscall.EPERM, syscall.EACCES, syscall.EROFS, syscall.EOPNOTSUPP, syscall.EDQUOT:
+		w.refusals, w.lastRefusal = w.refusals+1, err
+		return nil
+	}
+	return err
+}
