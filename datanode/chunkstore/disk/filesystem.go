@@ -3,6 +3,7 @@ package disk
 import (
 	"crypto/sha256"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/moby/sys/mountinfo"
@@ -13,6 +14,7 @@ import (
 type mounted struct {
 	statDevice uint64 // as stat(2) gives it; btrfs gives each subvolume its own
 	device     uint64 // of the file system as a whole
+	whole      uint64 // of the disk, if the file system is on a partition; else device
 	id         string // for Status.FileSystem
 	rotates    bool   // as the kernel says
 	hasMeta    bool   // Config.MetaDir is on it
@@ -26,6 +28,7 @@ func (d *Disk) identify(statDevice uint64) uint64 {
 		if device, ok := mountDevice(d.Dir); ok {
 			m.device = device
 		}
+		m.whole = wholeDevice("/sys", m.device)
 		m.rotates = rotates("/sys", m.device)
 		if d.config.MetaDir != "" {
 			device, ok := mountDevice(d.config.MetaDir)
@@ -38,6 +41,37 @@ func (d *Disk) identify(statDevice uint64) uint64 {
 		d.mounted.Store(m)
 	}
 	return m.device
+}
+
+// Device is the same for directories that fail together: those on one file system, and on partitions of
+// one disk. What lies below LVM, RAID or a virtual disk is not looked at. It is 0 before the first Measure.
+func (d *Disk) Device() uint64 {
+	if m := d.mounted.Load(); m != nil {
+		return m.whole
+	}
+	return 0
+}
+
+// wholeDevice returns the disk that a partition is on, and any other device as it is.
+func wholeDevice(sysfs string, device uint64) uint64 {
+	dir := blockDir(sysfs, device)
+	if _, err := os.Stat(dir + "/partition"); err != nil {
+		return device
+	}
+	text, err := os.ReadFile(dir + "/../dev")
+	if err != nil {
+		return device
+	}
+	var major, minor uint32
+	if _, err := fmt.Sscanf(string(text), "%d:%d", &major, &minor); err != nil {
+		return device
+	}
+	return unix.Mkdev(major, minor)
+}
+
+// blockDir is where Linux describes a block device. It is a link, so a path below it must not be cleaned.
+func blockDir(sysfs string, device uint64) string {
+	return fmt.Sprintf("%s/dev/block/%d:%d", sysfs, unix.Major(device), unix.Minor(device))
 }
 
 // deviceOfMount finds the mount that /proc/self/fdinfo names, and returns the device of its

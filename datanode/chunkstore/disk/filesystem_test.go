@@ -50,3 +50,23 @@ func TestSubvolumesCountOnce(t *testing.T) {
 		t.Errorf("the file systems are %q and %q", a, b)
 	}
 }
+
+func TestPartitionsOfADiskAreOneDevice(t *testing.T) {
+	sysfs := t.TempDir()
+	for _, d := range []struct{ dir, number string }{{"sda", "8:0"}, {"sda/sda1", "8:1"}, {"sda/sda2", "8:2"}, {"sdb", "8:16"}, {"sdb/sdb1", "8:17"}} {
+		dir := filepath.Join(sysfs, d.dir)
+		err := errors.Join(os.MkdirAll(dir, 0o700), os.MkdirAll(sysfs+"/dev/block", 0o700),
+			os.WriteFile(dir+"/dev", []byte(d.number+"\n"), 0o600), os.Symlink("../../"+d.dir, sysfs+"/dev/block/"+d.number))
+		if filepath.Dir(d.dir) != "." {
+			err = errors.Join(err, os.WriteFile(dir+"/partition", []byte("1\n"), 0o600))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for minor, want := range map[uint32]uint32{0: 0, 1: 0, 2: 0, 16: 16, 17: 16, 99: 99} {
+		if got := wholeDevice(sysfs, unix.Mkdev(8, minor)); got != unix.Mkdev(8, want) {
+			t.Errorf("8:%d is on %d:%d, want 8:%d", minor, unix.Major(got), unix.Minor(got), want)
+		}
+	}
+}

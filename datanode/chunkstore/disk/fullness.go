@@ -193,6 +193,7 @@ func (d *Disk) tell() {
 type Status struct {
 	Dir         string
 	FileSystem  string // the same for all directories on one file system, also of other processes; "" if unknown
+	HasMetaDir  bool   // Config.MetaDir is on that file system
 	Capacity    int64  // of the file system
 	Free        int64  // that files may still take; those in the trash count as free
 	TrashBytes  int64
@@ -217,6 +218,7 @@ func (d *Disk) Status() Status {
 		status.Capacity = d.figures.Capacity
 		if m := d.mounted.Load(); m != nil {
 			status.FileSystem = m.id
+			status.HasMetaDir = m.hasMeta
 		}
 	}
 	if status.Failure == nil {

@@ -5,8 +5,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-
-	"golang.org/x/sys/unix"
 )
 
 // Kind says whether a disk has to seek.
@@ -79,8 +77,8 @@ func (d *Disk) protectsMeta() bool {
 // rotates asks Linux about a block device. A partition has the queue of its disk. File systems
 // without one device, like btrfs and ZFS, are not found.
 func rotates(sysfs string, device uint64) bool {
-	dir := fmt.Sprintf("%s/dev/block/%d:%d", sysfs, unix.Major(device), unix.Minor(device))
-	for _, queue := range []string{"/queue", "/../queue"} { // dir is a link, so the path must not be cleaned
+	dir := blockDir(sysfs, device)
+	for _, queue := range []string{"/queue", "/../queue"} {
 		if text, err := os.ReadFile(dir + queue + "/rotational"); err == nil {
 			return strings.TrimSpace(string(text)) == "1"
 		}
