@@ -194,6 +194,7 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	h.store.Acknowledge(report)
 	acknowledge()
 	h.coded(reply.Coded)
+	h.store.SetBalancing(reply.BalanceDisks)
 	if slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) { // only then there are tokens
 		h.nodes.setPeers(reply.Nodes)
 	} else {

@@ -25,6 +25,7 @@ func (h *heartbeater) vitals() *health.Vitals {
 			Encryption: encryptionOf(h.keyring, d.Dir, d.Obstacle),
 			Kind:       string(d.Kind), Chunks: d.Chunks, Loading: d.Loading, LoadedPercent: d.LoadedPercent,
 			ScrubbedPercent: scrubbedPercent(h.scrubbedIn(d.Dir), d.Chunks), Draining: d.Draining, DrainProblem: d.DrainProblem,
+			ToBalance: d.ToBalance,
 		})
 	}
 	return v

@@ -294,6 +294,9 @@ type Disk struct {
 	ScrubbedPercent int    `json:"scrubbed_percent,omitempty"` // of the pass that runs, or ran last
 	Draining        bool   `json:"draining,omitempty"`         // it is being emptied, and is removed then
 	DrainProblem    string `json:"drain_problem,omitempty"`    // why that is held up
+
+	// ToBalance estimates the bytes that its server will still move to its emptier disks. Versions before 0.11.0 move none.
+	ToBalance int64 `json:"to_balance,omitempty"`
 }
 
 // Scrub is how far a DataNode has come in reading all its chunks again.

@@ -22,6 +22,7 @@
 // cleans up when it has ended. Directories are added and removed while the store is open
 // (manage.go); one that is removed is drained first (drain.go, move.go, shed.go). One that is out of service is
 // taken back when its disk returns (reattach.go). Of two copies of a chunk, one is deleted (spares.go).
+// Chunks move from fuller disks to emptier ones (balance.go).
 //
 // # A data directory
 //

@@ -49,27 +49,31 @@ func (s *Store) wakeDrain() {
 	}
 }
 
-// DrainDirs empties and removes the directories that are draining, until ctx ends. It does each
-// step through pace, which may delay it.
+// DrainDirs empties and removes the directories that are draining, until ctx ends. Otherwise it
+// balances the disks: see SetBalancing. It does each step through pace, which may delay it.
 func (s *Store) DrainDirs(ctx context.Context, pace func(step func())) {
 	if s.WaitLoaded(ctx) != nil {
 		return
 	}
 	for ctx.Err() == nil {
 		draining := slices.DeleteFunc(s.listed(), func(v *volume) bool { return !v.Draining() || !v.Serves() })
-		if len(draining) == 0 {
-			select {
-			case <-ctx.Done():
-			case <-s.drainDue:
-			}
-			continue
-		}
 		progress := false
 		for _, v := range draining {
 			pace(func() { progress = s.drainStep(ctx, v) || progress })
 		}
 		if !progress {
+			pace(func() { progress = s.balanceStep(ctx) })
+		}
+		switch {
+		case progress:
+		case len(draining) > 0:
 			_ = dfs.Sleep(ctx, drainRetry) // the loop looks at ctx
+		default:
+			select {
+			case <-ctx.Done():
+			case <-s.drainDue:
+			case <-time.After(balanceInterval):
+			}
 		}
 	}
 }

@@ -26,8 +26,7 @@ func (set *volumeSet) inventoryOf(ctx context.Context, contents []volumeContent)
 		if held && next.id == keeper.id {
 			var spare found
 			keeper, spare = set.rank(keeper, next)
-			v := set.volumes()[spare.Volume]
-			v.spare.spares = append(v.spare.spares, spare)
+			set.volumes()[spare.Volume].addSpare(spare)
 			continue
 		}
 		if held {

@@ -27,6 +27,8 @@ type managed struct {
 	root string
 	hook atomic.Pointer[disk.Hook]
 
+	metaDir string // for the next start
+
 	mu                      sync.Mutex
 	dirs, draining, removed []string
 	stop                    func()
@@ -86,7 +88,7 @@ func (m *managed) restartWith(hook disk.Hook) {
 	m.t.Helper()
 	m.stop()
 	m.setHook(hook)
-	s, err := Open(Config{Dirs: m.dirs, NodeID: "dn1", Reserve: 1, Hook: m.before, DirSettings: DirSettings{Draining: m.draining, Registry: registry{m}}})
+	s, err := Open(Config{Dirs: m.dirs, NodeID: "dn1", Reserve: 1, Hook: m.before, DirSettings: DirSettings{Draining: m.draining, MetaDir: m.metaDir, Registry: registry{m}}})
 	m.must(err)
 	m.must(s.WaitLoaded(m.t.Context()))
 	m.Store = s

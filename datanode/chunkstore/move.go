@@ -33,21 +33,27 @@ func (s *Store) moveOff(v *volume, chunks []found) error {
 			continue
 		}
 		files.Go(func() error {
-			errs[i] = s.moveFile(v, chunk.id)
+			errs[i] = s.moveFile(v, chunk.id, s.disks())
 			return nil
 		})
 	}
 	_ = files.Wait() // errs has the errors
 	failure := s.movePacked(v, packed)
 	for i, err := range errs {
-		switch code := dfs.CodeOf(err); {
+		switch {
 		case errors.As(err, new(unreadableError)):
 			v.giveUpIfRefusedTwice(chunks[i])
-		case code != dfs.NotFound && code != dfs.Corrupt:
+		case isMoveFailure(err):
 			failure = cmp.Or(failure, err)
 		}
 	}
 	return failure
+}
+
+// isMoveFailure is false for a chunk that was removed or found damaged: it need not move any more.
+func isMoveFailure(err error) bool {
+	code := dfs.CodeOf(err)
+	return err != nil && code != dfs.NotFound && code != dfs.Corrupt
 }
 
 // unreadableError is about a bad sector under a chunk that is to be moved.
@@ -70,7 +76,8 @@ func (v *volume) giveUpIfRefusedTwice(chunk found) {
 	_ = v.condemn(chunk.id, chunk.Place, errors.New("the disk could not read it in two passes of a drain")) // it says what was known
 }
 
-func (s *Store) moveFile(v *volume, id dfs.ChunkID) error {
+// moveFile moves the file of a chunk to one of the targets.
+func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk) error {
 	source, err := s.openChunk(id)
 	if err != nil {
 		return blameSource(err)
@@ -79,7 +86,7 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID) error {
 	if source.volume != v || source.file == nil {
 		return nil // it was removed and put anew
 	}
-	w, err := s.createFile(id, source.Size, (*chunkfile.Files).Create)
+	w, err := s.createFile(targets, id, source.Size, (*chunkfile.Files).Create)
 	if err != nil {
 		return err
 	}

@@ -184,7 +184,7 @@ func (s *Store) holdReturned(ctx context.Context, content volumeContent) error {
 	s.quarantined.Add(int64(len(content.lost)))
 	kept.Ascend(0, func(id dfs.ChunkID, e inventory.Entry) bool {
 		if !s.addIfUnknown(id, e, v.Disk) {
-			v.spare.spares = append(v.spare.spares, found{id, e})
+			v.addSpare(found{id, e})
 		}
 		return true
 	})

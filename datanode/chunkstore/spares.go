@@ -33,6 +33,11 @@ type spareState struct {
 
 func (s *spareState) settled() bool { return s.listed && len(s.spares)+len(s.quarantined) == 0 }
 
+func (v *volume) addSpare(spare found) {
+	v.spare.spares = append(v.spare.spares, spare)
+	v.hasSpares.Store(true)
+}
+
 // compact gives back space on a volume. Segments wait for the spares, because their compaction
 // discards every record that is not held.
 func (set *volumeSet) compact(ctx context.Context, v *volume) {
@@ -59,6 +64,7 @@ func (set *volumeSet) settleSpares(ctx context.Context, v *volume) bool {
 		}
 	}
 	v.spare = spareState{listed: true} // the lists may have been long
+	v.hasSpares.Store(false)
 	return true
 }
 

@@ -56,6 +56,7 @@ type Store struct {
 	keep     time.Duration
 	unpacked bool
 	buffers  *sync.Pool // of *segment.Buffer
+	balancer balancer
 
 	stop    context.CancelFunc // ends loading
 	loading sync.WaitGroup
@@ -86,7 +87,8 @@ func Open(config Config) (*Store, error) {
 	s := &Store{
 		catalog: chunks, volumeSet: volumes, identityState: newIdentityState(volumes, mine, records),
 		keep: config.TrashKeep, unpacked: config.Unpacked, stop: cancel,
-		buffers: &sync.Pool{New: func() any { return new(segment.Buffer) }},
+		buffers:  &sync.Pool{New: func() any { return new(segment.Buffer) }},
+		balancer: balancer{passes: make(map[route]balancePass)},
 	}
 	s.loading.Go(func() {
 		defer close(chunks.loaded)

@@ -37,6 +37,9 @@ type volume struct {
 	drain      drainState
 	retired    atomic.Bool // it has been removed
 
+	hasSpares atomic.Bool  // spare.spares is not empty; for those without the lock
+	toBalance atomic.Int64 // see VolumeStatus
+
 	absence      absence     // once it is out of service
 	sizesChecked atomic.Bool // see CheckSizes
 

@@ -128,6 +128,7 @@ type VolumeStatus struct {
 	LoadedPercent int  // of this directory, meanwhile
 	Draining      bool
 	DrainProblem  string // why the drain is held up; "" while it is not
+	ToBalance     int64  // an estimate of the bytes that the disk balancer will still move to other disks
 }
 
 // Volumes tells how the data directories are doing, in the order in which they were added.
@@ -145,7 +146,7 @@ func (set *volumeSet) statusOf(v *volume) VolumeStatus {
 	status := VolumeStatus{
 		Status: v.Status(), ID: v.id, Used: held.Used, Chunks: held.Count,
 		SegmentBytes: packed.Bytes, DeadBytes: packed.Dead,
-		Kind: v.Kind(), Draining: v.Draining(), DrainProblem: v.drain.problem.Load().(string),
+		Kind: v.Kind(), Draining: v.Draining(), DrainProblem: v.drain.problem.Load().(string), ToBalance: v.toBalance.Load(),
 	}
 	if status.Gone {
 		return status

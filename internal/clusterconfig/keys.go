@@ -74,7 +74,7 @@ var (
 	}
 	Balance = &Key{
 		Name: "balance", Default: "true", Role: NameNode, kind: boolean, safety: smaller,
-		Help: "whether chunks move from fuller DataNodes to emptier ones",
+		Help: "whether chunks move from fuller DataNodes and disks to emptier ones",
 	}
 	ChunkSize = &Key{
 		Name: "chunk-size", Default: formatSize(dfs.DefaultChunkSize), Role: NameNode, kind: size,

@@ -98,6 +98,7 @@ type HeartbeatReply struct {
 	Pairs bool `json:"pairs,omitempty"`
 
 	EncryptionRequired bool `json:"encryption_required,omitempty"` // the node is to refuse plain directories
+	BalanceDisks       bool `json:"balance_disks,omitempty"`       // the cluster's balancer is on, so the node balances its own disks
 
 	// UsedIncarnation says that the node's directories were rolled back: it has been started so many
 	// times before. The heartbeat was not taken in, and the node is to continue with a higher one.

@@ -37,6 +37,7 @@ func (c *DataNodes) Heard(request *protocol.HeartbeatRequest) {
 		d.Encryption = cleanEncryption(d.Encryption)
 		d.Kind, d.DrainProblem = word(d.Kind), printable(d.DrainProblem, maxSentence)
 		d.LoadedPercent, d.ScrubbedPercent = min(max(d.LoadedPercent, 0), 100), min(max(d.ScrubbedPercent, 0), 100)
+		d.ToBalance = max(0, d.ToBalance)
 		if len(d.FileSystem) > maxFileSystem || strings.Trim(d.FileSystem, "0123456789abcdef") != "" {
 			d.FileSystem = ""
 		}

@@ -197,6 +197,9 @@ func (d *Repair) due(now time.Time) bool {
 	return calm && since >= d.config.SurveyCalm || since >= d.config.SurveyAnyway
 }
 
+// Balances tells whether the cluster's balancer is switched on.
+func (d *Repair) Balances() bool { return !d.settings().NoBalance }
+
 // imbalance finds out whether chunks are to be moved. The caller holds mu.
 func (d *Repair) imbalance(view repair.View) *repair.Imbalance {
 	if d.settings().NoBalance {

@@ -54,7 +54,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	}
 	answer := protocol.HeartbeatReply{
 		ClusterID: t.ClusterID(), Generation: t.generation(), Term: l.Term, Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},
-		EncryptionRequired: t.requiresEncryption(),
+		EncryptionRequired: t.requiresEncryption(), BalanceDisks: l.Repair.Balances(),
 	}
 	if c.Peer.Role == dfs.RoleDataNode {
 		answer.Stamp = t.Stamp(request.ID, request.Stamp)

@@ -33,12 +33,16 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm/storage", "Moment.AllowsPairs Reader.ReplacementOf", pairsOfShards},
 	{"mount", "Config.Busy", "the command tells systemd, so that the stop of dfs-mount@ cuts no copy"},
 	{"fsm/lease", "Table.Counts Table.ExemptsDelegations", "from level 12 on, delegations take no lease from a mount"},
+	{"namenode/duties", "Repair.Balances", diskBalancer},
+	{"datanode/chunkstore", "Store.SetBalancing VolumeStatus.ToBalance VolumeStatus.HasMetaDir", diskBalancer},
+	{"datanode/chunkstore/disk", "Disk.Device Status.HasMetaDir", diskBalancer},
 	{"namenode/duties", "Disks.IsAway Disks.NoteStart", "readers wait for a disk that is away"},
 }
 
 const majorityLimit = "the limit of the namespace is the memory of a majority of the voters"
 
 const pairsOfShards = "a DataNode may keep two shards of a stripe, on different disks"
+const diskBalancer = "a server balances its own disks"
 
 const starvedServer = "a starved server does not declare its own DataNode unreachable"
 

@@ -29,7 +29,7 @@ func adminDiskList(run *verb.Run) *cobra.Command {
 		Use:   "ls",
 		Short: "List the data directories of all servers",
 		Long: `List the data directories as of each server's last heartbeat: their kind, their usage,
-and how far loading, a drain and the scrubber's pass have come.`,
+and how far loading, a drain, balancing and the scrubber's pass have come.`,
 		Example: "  dfs admin disk ls",
 		Args:    cobra.NoArgs,
 		RunE:    operate(run, func(ctx context.Context, c *admin.Client, _ []string) error { return listDisks(ctx, run, c) }),
@@ -59,6 +59,9 @@ func listDisks(ctx context.Context, run *verb.Run, c *admin.Client) error {
 			rows = append(rows, diskRow{Server: n.ID, State: diskState(&n, d), Disk: d})
 			if d.DrainProblem != "" {
 				notes = append(notes, fmt.Sprintf("%s: the drain of %s is held up: %s", n.ID, d.Dir, d.DrainProblem))
+			}
+			if d.ToBalance > 0 && n.State != admin.StateDown {
+				notes = append(notes, fmt.Sprintf("%s: balancing; about %s are still to move from %s to its emptier disks", n.ID, display.Size(d.ToBalance), d.Dir))
 			}
 		}
 	}

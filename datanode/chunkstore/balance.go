@@ -1,0 +1,230 @@
+package chunkstore
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The disk balancer moves chunk files from a fuller disk of this node to an emptier disk of the same
+// kind. It uses the moves of a drain (move.go), and runs while no drain makes progress.
+//
+// Two disks are compared in two ways, both as shares of their capacities: by how much more the source
+// holds in chunks, and by how much more the target has free. The smaller difference is their gap. Free
+// space alone would move chunks back and forth whenever another program fills and empties a shared file
+// system. Chunks alone would fill a disk that is full of other data. No step moves more than closes the
+// gap, so every step evens out the shares of chunks, and balancing ends.
+//
+// Packed chunks stay, because moving them frees space only when a whole segment is compacted.
+
+const (
+	// Balancing begins at a gap above balanceStart, and continues until none is above balanceStop.
+	balanceStart = 0.2
+	balanceStop  = 0.1
+
+	// balanceInterval is how often an idle balancer compares the disks.
+	balanceInterval = 5 * time.Second
+	// balanceRetry is the pause of a route after a failure, and balanceRest after a pass that found
+	// nothing to move.
+	balanceRetry = time.Minute
+	balanceRest  = time.Hour
+)
+
+// balancer is the state of the disk balancer. Store.managing guards all but enabled.
+type balancer struct {
+	enabled   atomic.Bool
+	active    bool
+	passes    map[route]balancePass
+	estimated time.Time // when volume.toBalance was computed
+}
+
+// route is a direction in which chunks may move.
+type route struct{ from, to *volume }
+
+// balancePass is the progress of a route through the chunks of its source.
+type balancePass struct {
+	after  dfs.ChunkID // the last chunk that was tried
+	moved  bool        // some chunk has moved in this pass
+	resume time.Time   // the route pauses until then
+}
+
+// usage is the space of one file system in bytes, which its volumes share.
+type usage struct{ capacity, chunks, free, trash float64 }
+
+// usages has the volumes that take part in balancing.
+type usages map[*volume]*usage
+
+// gap returns by which share of the capacity the source of a route is fuller than its target. The trash
+// of the target does not count as free: balancing is no reason to empty it early.
+func (u usages) gap(r route) float64 {
+	from, to := u[r.from], u[r.to]
+	inChunks := from.chunks/from.capacity - to.chunks/to.capacity
+	inFreeSpace := (to.free-to.trash)/to.capacity - from.free/from.capacity
+	return min(inChunks, inFreeSpace)
+}
+
+// bytesFor returns how many bytes must move along a route to narrow its gap by a share.
+func (u usages) bytesFor(r route, share float64) float64 {
+	return share / (1/u[r.from].capacity + 1/u[r.to].capacity)
+}
+
+// widest returns the route with the widest gap, if that is above a threshold.
+func (u usages) widest(routes []route, threshold float64) (widest route, ok bool) {
+	for _, r := range routes {
+		if gap := u.gap(r); gap > threshold {
+			widest, threshold, ok = r, gap, true
+		}
+	}
+	return widest, ok
+}
+
+// estimate balances the figures in u, and returns how many bytes have left each volume.
+func (u usages) estimate(routes []route) map[*volume]float64 {
+	const resolution = 0.01
+	leaving := make(map[*volume]float64)
+	for range 100 * len(u) {
+		r, ok := u.widest(routes, balanceStop)
+		if !ok {
+			break
+		}
+		bytes := u.bytesFor(r, resolution)
+		leaving[r.from] += bytes
+		u[r.from].chunks -= bytes
+		u[r.from].free += bytes
+		u[r.to].chunks += bytes
+		u[r.to].free -= bytes
+	}
+	return leaving
+}
+
+// SetBalancing says whether DrainDirs also balances the disks. At first it does not.
+func (s *Store) SetBalancing(enabled bool) { s.balancer.enabled.Store(enabled) }
+
+// balanceStep moves some chunks if the disks are uneven. It tells whether the next step should follow at once.
+func (s *Store) balanceStep(ctx context.Context) bool {
+	if s.managing.Acquire(ctx, 1) != nil {
+		return false
+	}
+	defer s.managing.Release(1)
+	b := &s.balancer
+	space := s.usages()
+	routes := s.openRoutes(space)
+	threshold := balanceStart
+	if b.active {
+		threshold = balanceStop
+	}
+	r, uneven := space.widest(routes, threshold)
+	if uneven != b.active {
+		b.active = uneven
+		b.estimated = time.Time{}
+		if uneven {
+			s.log.Info("the disk balancer starts", "from", r.from.Dir, "to", r.to.Dir)
+		} else {
+			s.log.Info("the disk balancer stops")
+		}
+	}
+	if !uneven {
+		s.showToBalance(nil)
+		return false
+	}
+	limit := int64(space.bytesFor(r, space.gap(r)))
+	if time.Since(b.estimated) >= balanceInterval {
+		b.estimated = time.Now()
+		s.showToBalance(space.estimate(routes))
+	}
+	b.passes[r] = s.advance(r, b.passes[r], limit)
+	return true
+}
+
+func (s *Store) showToBalance(leaving map[*volume]float64) {
+	for _, v := range s.listed() {
+		v.toBalance.Store(int64(leaving[v]))
+	}
+}
+
+// usages leaves out the disk of the server's own directory, which is small and has the Raft log, and
+// disks with spares, whose free space is about to change.
+func (s *Store) usages() usages {
+	space := make(usages)
+	byFileSystem := make(map[string]*usage)
+	for _, v := range s.listed() {
+		status := v.Status()
+		if status.Failure != nil || status.Capacity == 0 || status.FileSystem == "" || status.HasMetaDir || v.Draining() || v.hasSpares.Load() {
+			continue
+		}
+		shared := byFileSystem[status.FileSystem]
+		if shared == nil {
+			shared = &usage{capacity: float64(status.Capacity), free: float64(status.Free), trash: float64(status.TrashBytes)}
+			byFileSystem[status.FileSystem] = shared
+		}
+		shared.chunks += float64(s.tally(v.Index).Used)
+		space[v] = shared
+	}
+	return space
+}
+
+// openRoutes returns the routes that may be used now.
+func (s *Store) openRoutes(space usages) (routes []route) {
+	if !s.balancer.enabled.Load() {
+		return nil
+	}
+	now := time.Now()
+	volumes := s.listed()
+	for _, from := range volumes {
+		for _, to := range volumes {
+			r := route{from, to}
+			usable := space[from] != nil && space[to] != nil
+			if usable && from.Kind() == to.Kind() && from.Device() != to.Device() && !now.Before(s.balancer.passes[r].resume) {
+				routes = append(routes, r)
+			}
+		}
+	}
+	return routes
+}
+
+// advance moves the next chunks of a pass, at most limit bytes.
+func (s *Store) advance(r route, pass balancePass, limit int64) balancePass {
+	chunks := s.nextToBalance(r.from, pass.after, limit)
+	switch {
+	case len(chunks) == 0 && pass.moved:
+		return balancePass{}
+	case len(chunks) == 0:
+		return balancePass{resume: time.Now().Add(balanceRest)}
+	}
+	pass.after = chunks[len(chunks)-1].id
+	for _, chunk := range chunks {
+		err := s.moveFile(r.from, chunk.id, []*disk.Disk{r.to.Disk})
+		if isMoveFailure(err) {
+			r.from.Log.Warn("the disk balancer could not move a chunk, and pauses", "chunk", chunk.id, "to", r.to.Dir, "error", err)
+			pass.resume = time.Now().Add(balanceRetry)
+			break
+		}
+		pass.moved = pass.moved || err == nil
+	}
+	// The next step must see the space that this one has freed.
+	if err := r.from.Within(disk.HangTimeout, "measure the free space", r.from.Measure); err != nil {
+		pass.resume = time.Now().Add(balanceRetry)
+	}
+	return pass
+}
+
+func (s *Store) nextToBalance(v *volume, after dfs.ChunkID, limit int64) (chunks []found) {
+	var bytes int64
+	for chunk := range s.chunksOn(v.Index, after) {
+		if chunk.Packed() || int64(chunk.Size) > limit {
+			continue
+		}
+		bytes += int64(chunk.Size)
+		if bytes > limit {
+			break
+		}
+		chunks = append(chunks, chunk)
+		if bytes >= drainStepBytes {
+			break
+		}
+	}
+	return chunks
+}
