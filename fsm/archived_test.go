@@ -30,7 +30,7 @@ func archiveCommands(t testing.TB) []Command {
 // why a restored cluster does without it.
 func TestEveryTableIsArchivedOrLeftOut(t *testing.T) {
 	fates := map[string]string{
-		"archived":                  "inodes buckets bucket_access quotas schedules directory_times",
+		"archived":                  "inodes buckets bucket_access quotas schedules directory_times config",
 		"archived with --with-keys": "keys credentials webhooks identity_providers",
 
 		"left out, as runs and restores say":      "snapshots past trash uploads",

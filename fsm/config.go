@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// configTable is the settings of the cluster. The state machine gives them no meaning: package
-// clusterconfig does.
+// configTable is the settings of the cluster. Package clusterconfig gives them their meaning; the
+// state machine only looks for noSelfService.
 type configTable struct {
 	revision uint64            // counts the changes
 	values   []dfs.ConfigValue // in order; replaced, never changed

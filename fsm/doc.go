@@ -38,6 +38,7 @@
 //   - Access: permit.go, access.go, credentials.go, identity.go, workloads.go, preflight.go,
 //     preflights3.go. Unlike policy.go, policies.go is about access policies, as are
 //     policypermit.go, sessionpolicy.go, origins.go, bucketaccess.go and objectacl.go.
+//     selfservice.go extends grants into the snapshots of directories above them.
 //   - S3 objects: objects.go, objectquery.go, objectpermit.go, objectlock.go, folders.go,
 //     multipart.go, saves.go, notify.go, reads.go, listen.go.
 //   - Mounts and locks: nodes.go (the commands by inode), posix.go, leases.go, sessions.go,

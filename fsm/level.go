@@ -149,6 +149,9 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	if level >= dfs.Level011 && s.level >= dfs.ConfigLevel && s.level < dfs.MendingLevel {
 		s.config.setUnlessSet(plainBackups)
 	}
+	if level >= dfs.Level011 && s.level >= NamespaceLevel && s.level < dfs.Level011 { // a new cluster skips those levels
+		s.config.setUnlessSet(noSelfService)
+	}
 	s.level, s.needs = level, needs
 	s.configureTree()
 	if s.bounded() && !measured {

@@ -164,7 +164,8 @@ func (s *tables) scopesOf(path dfs.Path) (scopes []access.Scope) {
 // Allows is access.Rights.Allows, also for the object that a part of a multipart upload is to become.
 func (v View) Allows(q *access.Request) bool {
 	object := v.forUploadedKey(q)
-	return v.Rights.Allows(q) && (object == nil || v.Rights.Allows(object))
+	allows := func(q *access.Request) bool { return v.Rights.Allows(q) || v.readsOwnDirectory(q) }
+	return allows(q) && (object == nil || allows(object))
 }
 
 // Denies is access.Rights.Denies, likewise.
@@ -267,6 +268,9 @@ func (v View) Anywhere(right dfs.Right) bool {
 // of, in order, and whether dir itself lies on the way to one.
 func (v View) Ways(dir dfs.Path) (names []string, onTheWay bool) {
 	names, onTheWay = v.Rights.Ways(dir)
+	if inSnapshots := v.waysInSnapshots(dir); len(inSnapshots) > 0 {
+		names, onTheWay = append(names, inSnapshots...), true
+	}
 	roots := v.BucketRoots()
 	for _, root := range roots {
 		if root != dir && root.Within(dir) {

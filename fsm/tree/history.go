@@ -91,13 +91,14 @@ func (h *history) of(dir uint64) (all []*Snapshot) {
 	return all
 }
 
-func (h *history) named(dir uint64, name string) *Snapshot {
-	for _, s := range h.of(dir) {
-		if s.Name == name {
-			return s
+func (h *history) named(dir uint64, name string) (found *Snapshot) {
+	h.snapshots.Ascend(Snapshot{dir: dir}, func(s Snapshot) bool {
+		if s.dir == dir && s.Name == name && name != "" {
+			found = new(s)
 		}
-	}
-	return nil
+		return s.dir == dir && found == nil
+	})
+	return found
 }
 
 // endEpoch begins a new epoch, and says in s what the reader of top has seen until then.

@@ -132,6 +132,10 @@ var (
 		Name: "s3-trim-leading-slash", Default: "false", Role: Server, kind: boolean,
 		Help: "whether S3 drops the slashes at the start of a key, as MinIO does",
 	}
+	SnapshotSelfService = &Key{
+		Name: "snapshot-self-service", Default: "true", Role: NameNode, kind: boolean,
+		Help: "whether a key may read a directory that it may write to in the snapshots of directories above; finalizing an upgrade from 0.10.0 or earlier sets it to false, unless it is set",
+	}
 	TrashExpiry = &Key{
 		Name: "trash-expiry", Default: "1d", Role: NameNode, kind: duration, safety: larger, least: time.Second, sticky: true, keeps: larger,
 		Help: "how long items in the trash can be restored",
@@ -153,7 +157,8 @@ var (
 // Keys are all settings of the cluster, by name.
 var Keys = []*Key{
 	Address, Audit, AuditSize, BackupCompress, BackupInterval, BackupKeep, Balance, ChunkSize, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit,
-	MaxRetention, ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, TrashExpiry, TrimDelay, UploadExpiry, Voters,
+	MaxRetention, ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, SnapshotSelfService,
+	TrashExpiry, TrimDelay, UploadExpiry, Voters,
 }
 
 // OfMachine are the other settings, by the section of the config file. They name addresses, files

@@ -61,6 +61,8 @@ func (k *Key) Meaning(value string) string {
 		return "the buckets of S3 are the directories in " + value
 	case S3TrimLeadingSlash:
 		return either(n == 1, "S3 takes the key /a for the key a", "S3 takes /a and a for different keys")
+	case SnapshotSelfService:
+		return either(n == 1, "a key with write:/home/alice can read that directory in the snapshots of /home", "only a key that may read /home can read the snapshots of /home")
 	case TrashExpiry:
 		return "a deleted file can be restored from the trash for " + period
 	case TrimDelay:

@@ -171,7 +171,8 @@ func TestAHiddenSnapshotDoesNotLookLikeNone(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 		cluster, c := inproc.Run(t, 1, 0)
-		key := inproc.NewKey(t, c, "app", "write:/review/a")
+		key := inproc.NewKey(t, c, "app", "read:/review/a")
+		succeed(t, c.MkdirAll(t.Context(), "/review/a"))
 		succeed(t, c.TakeSnapshot(t.Context(), "/review", "s1"))
 		for _, verb := range []string{"diff", "restore"} {
 			if got := dfsOn(t, cluster, key, "snapshot "+verb+" /review/a s1"); !strings.Contains(got, "above /review/a that this key may see") {

@@ -48,7 +48,7 @@ func ofNamespace() []Mutant {
 		),
 		in("fsm/view.go", "fsm", "TestGrantsOfLevel4", `; want "`, cut{"inode-goes-around-grants", " || !v.May(right, path)", ""}),
 		in("fsm/policies.go", "internal/testbed/inproc", "TestNoRouteGivesDeniedContent", "gives the content",
-			cut{"parts-escape-a-deny", "(object == nil || v.Rights.Allows(object))", "(object == nil || true)"},
+			cut{"parts-escape-a-deny", "(object == nil || allows(object))", "(object == nil || true)"},
 		),
 		in("client/internal/upload/journal.go", "internal/testbed/inproc", "TestResumeComparesTheBytes", "came back different",
 			cut{"journal-is-believed", " && bytes.Equal(line.SHA256, sha256Of(data))", " && bytes.Equal(nil, nil)"},
