@@ -48,12 +48,17 @@ func (c *Client) PlanRestore(ctx context.Context, dir, name string) ([]RestoreSt
 	if err != nil {
 		return nil, err
 	}
+	return c.planRestoreFrom(ctx, snapshot, dir)
+}
+
+func (c *Client) planRestoreFrom(ctx context.Context, snapshot, dir string) ([]RestoreStep, error) {
 	old, errOld := c.Lstat(ctx, snapshot)
 	target, errTarget := c.RealPath(ctx, dir)
 	if err := cmp.Or(errOld, errTarget); err != nil {
 		return nil, err
 	}
 	var steps []RestoreStep
+	var err error
 	switch now, failure := c.Lstat(ctx, target); {
 	case errors.Is(failure, ErrNotFound):
 		steps, err = c.planWhole(ctx, old, RestoreStep{Path: target})
@@ -212,7 +217,17 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 // ctx ends, it rolls back the earlier steps. If that fails too, the error says so, and calling it
 // again completes the restore. For an atomic copy at another path, use CopyAll.
 func (c *Client) RestoreSnapshot(ctx context.Context, dir, name string) error {
-	steps, err := c.PlanRestore(ctx, dir, name)
+	source, err := FindSnapshot(ctx, c, dir, name)
+	if err != nil {
+		return err
+	}
+	return c.RestoreFrom(ctx, source, dir)
+}
+
+// RestoreFrom is RestoreSnapshot for a caller who knows where a snapshot has dir: source is the
+// Path of a Snapshot.
+func (c *Client) RestoreFrom(ctx context.Context, source, dir string) error {
+	steps, err := c.planRestoreFrom(ctx, source, dir)
 	if err != nil {
 		return err
 	}

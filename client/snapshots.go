@@ -7,6 +7,9 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -30,6 +33,7 @@ func FindSnapshot(ctx context.Context, c *Client, name, snapshot string) (string
 	if err != nil {
 		return "", err
 	}
+	_, notAKey := credential.ParseKey(c.config.Credential)
 	var ownFailure error
 	for dir := resolved; ; dir = path.Dir(dir) {
 		source := path.Join(SnapshotPath(dir, snapshot), strings.TrimPrefix(resolved, dir))
@@ -38,17 +42,84 @@ func FindSnapshot(ctx context.Context, c *Client, name, snapshot string) (string
 			return source, err
 		}
 		if _, err := c.Lstat(ctx, SnapshotPath(dir, snapshot)); err == nil {
-			return "", outcome(dfs.Errorf(dfs.NotFound, "the snapshot %s of %s has no %s", snapshot, dir, resolved))
+			message := "the snapshot " + snapshot + " of " + dir + " has no " + resolved
+			if notAKey == nil { // a key may see only its own part of a snapshot
+				message += " that this key may see"
+			}
+			return "", outcome(dfs.Errorf(dfs.NotFound, "%s", message))
 		}
 		if ownFailure = cmp.Or(ownFailure, err); dir == "/" {
 			break
 		}
 	}
-	if _, notAKey := credential.ParseKey(c.config.Credential); notAKey != nil || resolved == "/" || CodeOf(ownFailure) != ErrNotFound {
+	if notAKey != nil || resolved == "/" || CodeOf(ownFailure) != ErrNotFound {
 		return "", ownFailure
 	}
 	// To a key, the snapshots of a directory that it may not read look like none.
 	return "", outcome(dfs.Errorf(dfs.NotFound, "%w, and no snapshot %s of a directory above %s that this key may see", ownFailure, snapshot, resolved))
+}
+
+// Snapshot is one that holds a file or a directory.
+type Snapshot struct {
+	Dir   string    `json:"dir"` // of which it was taken
+	Name  string    `json:"name"`
+	Taken time.Time `json:"taken"`
+	Path  string    `json:"path"` // where the file or directory is read in it
+}
+
+// SnapshotsAbove returns the snapshots of the directories above a file or a directory that hold it,
+// as far as the caller may read it there. It need not exist any more. Those of the nearest directory
+// come first, and of each directory the oldest.
+func (c *Client) SnapshotsAbove(ctx context.Context, name string) ([]Snapshot, error) {
+	resolved, err := c.RealPath(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	all := []Snapshot{}
+	for dir := resolved; dir != "/"; {
+		dir = path.Dir(dir)
+		holding, err := c.snapshotsHolding(WithoutLinks(ctx), dir, strings.TrimPrefix(resolved, dir))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, holding...)
+	}
+	return all, nil
+}
+
+// snapshotsHolding returns the snapshots of dir that have the relative path inside, the oldest first.
+func (c *Client) snapshotsHolding(ctx context.Context, dir, inside string) ([]Snapshot, error) {
+	absent := func(err error) bool {
+		return dfs.Hidden(err) || slices.Contains([]dfs.Code{dfs.NotDirectory, dfs.IsSymlink, dfs.Invalid}, dfs.CodeOf(err))
+	}
+	var all []Snapshot
+	for e, err := range c.List(ctx, SnapshotPath(dir, "")) {
+		if absent(err) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, Snapshot{Dir: dir, Name: e.Name, Taken: e.MTime, Path: path.Join(SnapshotPath(dir, e.Name), inside)})
+	}
+	var group errgroup.Group
+	group.SetLimit(filesAtOnce)
+	for i := range all {
+		group.Go(func() error {
+			_, err := c.Lstat(ctx, all[i].Path)
+			if absent(err) {
+				all[i] = Snapshot{}
+				return nil
+			}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	all = slices.DeleteFunc(all, func(s Snapshot) bool { return s.Path == "" })
+	slices.SortStableFunc(all, func(a, b Snapshot) int { return a.Taken.Compare(b.Taken) })
+	return all, nil
 }
 
 // TakeSnapshot keeps a directory as it is, at once and whatever its size. The snapshot takes room

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -64,6 +65,7 @@ func snapshotLsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "ls DIR",
 		Short:   "List the snapshots of a directory, oldest first",
+		Long:    "List the snapshots of a directory, oldest first. A notice names the snapshots of\ndirectories above that hold it, too.",
 		Example: `  dfs snapshot ls /docs`,
 		Args:    cobra.ExactArgs(1),
 	}
@@ -72,12 +74,17 @@ func snapshotLsCommand(r *verb.Run) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		above, err := c.SnapshotsAbove(ctx, path.String())
+		if err != nil {
+			return err
+		}
+		noteSnapshotsAbove(r, path, above) // also of a file, and of what is deleted
 		all, err := collect(c.List(ctx, client.SnapshotPath(path.String(), "")))
 		if err != nil {
 			return err
 		}
 		if slices.SortStableFunc(all, func(a, b client.Entry) int { return a.MTime.Compare(b.MTime) }); r.JSON {
-			return r.PrintJSON(map[string]any{"snapshots": all})
+			return r.PrintJSON(map[string]any{"snapshots": all, "above": above})
 		}
 		t := display.NewTable(r.Stdout)
 		for _, s := range all {
@@ -86,6 +93,24 @@ func snapshotLsCommand(r *verb.Run) *cobra.Command {
 		return t.Flush()
 	})
 	return command
+}
+
+// noteSnapshotsAbove names the newest few snapshots of each directory.
+func noteSnapshotsAbove(r *verb.Run, held dfs.Path, above []client.Snapshot) {
+	const mostNamed = 5
+	var names []string
+	for i, s := range above {
+		names = append(names, display.Quoted(s.Name))
+		if i+1 < len(above) && above[i+1].Dir == s.Dir {
+			continue
+		}
+		list := strings.Join(names[max(0, len(names)-mostNamed):], ", ")
+		if len(names) > mostNamed {
+			list += fmt.Sprintf(" and %d older ones, which 'dfs snapshot ls %s' lists", len(names)-mostNamed, display.Quoted(s.Dir))
+		}
+		r.Notice(fmt.Sprintf("snapshots of %s hold %s: %s", display.Quoted(s.Dir), display.Quoted(held.String()), list))
+		names = nil
+	}
 }
 
 func snapshotDiffCommand(r *verb.Run) *cobra.Command {
