@@ -151,7 +151,7 @@ var importRules = []importRule{
 		instead: "the command line reaches a cluster through client and client/admin, as everybody does: give those what is missing",
 	},
 	{
-		of: []string{"internal"}, except: []string{"internal/testbed", "internal/s3bucket", "internal/removal"},
+		of: []string{"internal"}, except: []string{"internal/testbed", "internal/s3bucket", "internal/removal", "internal/undelete"},
 		never:   []string{"client", "cluster", "cmd", "dashboard", "datanode", "fsm", "gateway", "mount", "namenode"},
 		instead: "shared code is the floor that servers and clients stand on: move this package below its owner",
 	},
@@ -160,11 +160,15 @@ var importRules = []importRule{
 		instead: "a removal knows neither the command line nor the dashboard: let the caller show its steps",
 	},
 	{
+		of: []string{"internal/undelete"}, only: []string{"client", "internal/dfs"},
+		instead: "an undelete knows neither the command line nor the dashboard: let the caller show its outcome",
+	},
+	{
 		of: []string{"internal/s3bucket"}, only: []string{"client", "client/admin", "health", "internal/auth/credential", "internal/clusterconfig", "internal/dfs", "internal/iam", "internal/rpc/s3client", "internal/s3meta"}, stdlib: true,
 		instead: "what the gateway, the dashboard and the command line do to a bucket knows none of them: let the caller word the outcome",
 	},
 	{
-		of: []string{"client", "cluster", "datanode", "fsm", "internal", "namenode"}, except: []string{"internal/testbed"}, never: []string{"internal/s3bucket", "internal/removal"},
+		of: []string{"client", "cluster", "datanode", "fsm", "internal", "namenode"}, except: []string{"internal/testbed"}, never: []string{"internal/s3bucket", "internal/removal", "internal/undelete"},
 		instead: "those packages stand on the client library: only its users may import them",
 	},
 	{

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -43,7 +42,7 @@ func trashAt(ctx context.Context, c *client.Client, named dfs.Path, all bool) (i
 // trashed is an item that an argument selects.
 type trashed struct {
 	client.Trashed
-	named bool // the argument means this path, and not a directory above it
+	top string // what the argument means: its path, or a directory above it
 }
 
 // selectTrash returns the items at and below the paths that an argument stands for, oldest first.
@@ -91,9 +90,9 @@ func selectTrash(ctx context.Context, r *verb.Run, c *client.Client, arg string,
 		depth++
 	}
 	for _, item := range items {
-		exact := strings.Count(item.Path, "/") == depth
-		if !exact || !strings.HasSuffix(arg, "/") || item.Type == client.TypeDirectory {
-			selected = append(selected, trashed{item, exact})
+		top := "/" + path.Join(strings.Split(item.Path, "/")[1:depth+1]...)
+		if top != item.Path || !strings.HasSuffix(arg, "/") || item.Type == client.TypeDirectory {
+			selected = append(selected, trashed{item, top})
 		}
 	}
 	return selected, nil
@@ -137,67 +136,6 @@ func trashLsCommand(r *verb.Run) *cobra.Command {
 		return t.Flush()
 	})
 	return command
-}
-
-func trashRestoreCommand(r *verb.Run) *cobra.Command {
-	command := &cobra.Command{
-		Use:   "restore PATH...",
-		Short: "Restore deleted files and directories",
-		Long: `Restore what was deleted at PATH, or at each path that matches a pattern: the most recent
-item, unless --id selects another. Nothing is overwritten. A file that was deleted with
-its directory is restored with that directory.`,
-		Example: `  dfs trash restore /logs
-  dfs trash restore '/photos/*.tmp'
-  dfs trash restore /a.txt --to /a.old.txt`,
-		Args: cobra.MinimumNArgs(1),
-	}
-	all := allFlag(command)
-	to := singleFlag(command.Flags(), "to", "", "restore to this `PATH`, or into it if it is a directory")
-	id := singleFlag(command.Flags(), "id", "", "the `ID` from 'dfs trash ls'")
-	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		newest := make(map[string]string) // IDs by path
-		notFound := verb.Each(ctx, r, args, func(arg string) error {
-			items, err := selectTrash(ctx, r, c, arg, *all)
-			items = slices.DeleteFunc(items, func(item trashed) bool { return !item.named || cmp.Or(*id, item.ID) != item.ID })
-			if err == nil && len(items) == 0 {
-				return dfs.Errorf(dfs.NotFound, "%s is not in your trash; 'dfs trash ls' shows what is, and what was deleted with a directory is restored with it", arg)
-			}
-			for _, item := range items {
-				newest[item.Path] = item.ID
-			}
-			return err
-		})
-		paths := slices.Sorted(maps.Keys(newest)) // a directory before what was deleted from it earlier
-		var place remotePlace
-		if *to != "" && len(paths) > 0 {
-			var err error
-			if place, err = destination(ctx, c, *to, len(args) > 1 || len(paths) > 1); err != nil {
-				return err
-			}
-		}
-		return cmp.Or(verb.Each(ctx, r, paths, func(from string) error {
-			target, err := dfs.ParsePath(from)
-			if err == nil && *to != "" {
-				target, err = place.of(from)
-			}
-			if err != nil {
-				return err
-			}
-			if err := c.Restore(ctx, newest[from], target.String()); err != nil {
-				return hintTo(target, err)
-			}
-			return printPath(r, target)
-		}), notFound)
-	})
-	return command
-}
-
-// hintTo names the flag that helps when the target of a restore exists.
-func hintTo(target dfs.Path, err error) error {
-	if dfs.CodeOf(err) != dfs.Exists {
-		return err
-	}
-	return dfs.Errorf(dfs.Exists, "%s exists; move it away, or name another path with --to", target)
 }
 
 func trashEmptyCommand(r *verb.Run) *cobra.Command {

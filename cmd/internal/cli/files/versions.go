@@ -18,7 +18,7 @@ import (
 
 func versionsCommand(r *verb.Run) *cobra.Command {
 	return verb.Family("versions", "List, restore and delete the versions of files in a versioned bucket",
-		versioningCommand(r, true), versioningCommand(r, false), versionsLsCommand(r), versionsRestoreCommand(r), versionsRmCommand(r))
+		versioningCommand(r, true), versioningCommand(r, false), versionsLsCommand(r), versionsRestoreCommand(r), versionsUndeleteCommand(r), versionsRmCommand(r))
 }
 
 func versioningCommand(r *verb.Run, enable bool) *cobra.Command {
@@ -163,19 +163,16 @@ restore again, to a time just before it. After an interruption, run it again.`,
 		case timed && len(args) > 1:
 			return arguments.Errorf("give either a VERSION or --at")
 		case !timed && (*recursive || dry):
-			return arguments.Errorf("-r and --dry-run need --at TIME; 'dfs versions ls' shows when files were deleted")
+			return arguments.Errorf("-r and --dry-run need --at TIME; 'dfs versions undelete' brings back a deleted directory")
 		}
 		v, err := findVersioned(ctx, c, args[0])
 		if err != nil {
 			return err
 		}
 		if command.Flags().Changed("at") {
-			at, ok := parseMoment(*moment)
-			if !ok {
-				return arguments.Errorf("--at takes a time like 2030-01-31T12:00:00Z, a local one like '2030-01-31 12:00', or an age like 2h, not %q", *moment)
-			}
-			if at.After(time.Now()) {
-				return arguments.Errorf("--at %s is in the future; it is now %s", display.Time(at), display.Time(time.Now()))
+			at, err := pastMoment("--at", *moment)
+			if err != nil {
+				return err
 			}
 			return v.restoreAt(ctx, r, at, *recursive, dry)
 		}
@@ -198,6 +195,21 @@ restore again, to a time just before it. After an interruption, run it again.`,
 	return command
 }
 
+// pastMoment reads the value of a flag; "" is the zero time.
+func pastMoment(flag, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	at, ok := parseMoment(text)
+	if !ok {
+		return at, arguments.Errorf("%s takes a time like 2030-01-31T12:00:00Z, a local one like '2030-01-31 12:00', or an age like 2h, not %q", flag, text)
+	}
+	if at.After(time.Now()) {
+		return at, arguments.Errorf("%s %s is in the future; it is now %s", flag, display.Time(at), display.Time(time.Now()))
+	}
+	return at, nil
+}
+
 // previous returns the ID of the newest noncurrent version.
 func (v versioned) previous(ctx context.Context) (string, error) {
 	for o, err := range v.own(ctx) {
@@ -205,7 +217,7 @@ func (v versioned) previous(ctx context.Context) (string, error) {
 			return o.VersionID, err
 		}
 	}
-	return "", dfs.Errorf(dfs.NotFound, "%s has no noncurrent version; for a directory, give -r and --at TIME", display.Quoted(v.dir+"/"+v.key))
+	return "", dfs.Errorf(dfs.NotFound, "%s has no noncurrent version; for a directory, give -r and --at TIME, or use 'dfs versions undelete'", display.Quoted(v.dir+"/"+v.key))
 }
 
 func checkVersionIDs(ids ...string) error {

@@ -49,7 +49,7 @@ func (v versioned) restoreAt(ctx context.Context, r *verb.Run, at time.Time, rec
 					case err == nil:
 						return showStep(r, line)
 					case !concernsOneKey(err):
-						return dfs.Errorf(dfs.CodeOf(err), "the restore has stopped, and goes on when you run it again: %w", err)
+						return stoppedRestore(err)
 					}
 					failed++
 					r.Complain(dfs.Errorf(dfs.CodeOf(err), "%s is not restored: %w", display.Quoted(line.Path), err))

@@ -1,0 +1,213 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/undelete"
+)
+
+// trashRestore is one run of the command.
+type trashRestore struct {
+	r      *verb.Run
+	client *client.Client
+
+	all, recursive, dry bool
+	id                  string
+	since               time.Time
+
+	selected map[string][]client.Trashed // at and below each path that an argument means, oldest first
+}
+
+func trashRestoreCommand(r *verb.Run) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "restore PATH...",
+		Short: "Restore deleted files and directories",
+		Long: `Restore what was deleted at PATH, or at each path that matches a pattern: the most recent
+item, unless --id selects another. Nothing is overwritten. A file that was deleted with
+its directory is restored with that directory.
+
+Desktops and SFTP clients delete a folder file by file. For those, -r restores the most
+recent item of each path at and below PATH. An item whose name exists again is reported,
+and stays in the trash. After an interruption, run it again.`,
+		Example: `  dfs trash restore /logs
+  dfs trash restore -r /team/reports --since 2h
+  dfs trash restore '/photos/*.tmp'
+  dfs trash restore /a.txt --to /a.old.txt`,
+		Args: cobra.MinimumNArgs(1),
+	}
+	all := allFlag(command)
+	to := singleFlag(command.Flags(), "to", "", "restore to this `PATH`, or into it if it is a directory")
+	id := singleFlag(command.Flags(), "id", "", "the `ID` from 'dfs trash ls'")
+	recursive := command.Flags().BoolP("recursive", "r", false, "also restore the items below PATH")
+	moment := sinceFlag(command)
+	dry := command.Flags().Bool("dry-run", false, "with -r, only print the items that it would try to restore")
+	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
+		since, err := pastMoment("--since", *moment)
+		switch {
+		case err != nil:
+			return err
+		case *recursive && *id != "":
+			return arguments.Errorf("--id selects one item, so it cannot be combined with -r")
+		case !*recursive && (*dry || *moment != ""):
+			return arguments.Errorf("--since and --dry-run need -r")
+		}
+		run := trashRestore{r: r, client: c, all: *all, recursive: *recursive, dry: *dry, id: *id, since: since, selected: make(map[string][]client.Trashed)}
+		notFound := verb.Each(ctx, r, args, func(arg string) error { return run.add(ctx, arg) })
+		paths := run.paths()
+		var place remotePlace
+		if *to != "" && len(paths) > 0 {
+			if place, err = destination(ctx, c, *to, len(args) > 1 || len(paths) > 1); err != nil {
+				return err
+			}
+		}
+		return cmp.Or(verb.Each(ctx, r, paths, func(from string) error {
+			target, err := dfs.ParsePath(from)
+			if err == nil && *to != "" {
+				target, err = place.of(from)
+			}
+			if err != nil {
+				return err
+			}
+			if *recursive {
+				return run.restoreBelow(ctx, from, target)
+			}
+			return run.restoreOne(ctx, from, target)
+		}), notFound)
+	})
+	return command
+}
+
+// add selects the items of an argument.
+func (t *trashRestore) add(ctx context.Context, arg string) error {
+	items, err := selectTrash(ctx, t.r, t.client, arg, t.all)
+	if err != nil {
+		return err
+	}
+	byTop := make(map[string][]client.Trashed)
+	for _, item := range items {
+		if !item.Deleted.Before(t.since) {
+			byTop[item.top] = append(byTop[item.top], item.Trashed)
+		}
+	}
+	maps.DeleteFunc(byTop, func(top string, items []client.Trashed) bool { return !t.recursive && t.itemAt(top, items) == "" })
+	maps.Copy(t.selected, byTop)
+	switch {
+	case len(byTop) > 0:
+		return nil
+	case len(items) > 0 && t.recursive:
+		return dfs.Errorf(dfs.NotFound, "nothing at or below %s was deleted since %s; 'dfs trash ls' shows the times", arg, display.Time(t.since))
+	case len(items) > 0 && t.id == "":
+		return dfs.Errorf(dfs.NotFound, "%s is not in your trash, but has %s below it; -r restores what is below", arg, countItems(len(items)))
+	}
+	t.noteVersions(ctx, arg)
+	return dfs.Errorf(dfs.NotFound, "%s is not in your trash; 'dfs trash ls' shows what is, and what was deleted with a directory is restored with it", arg)
+}
+
+// itemAt returns the ID of the item that is restored without -r, or "".
+func (t *trashRestore) itemAt(top string, items []client.Trashed) string {
+	for _, item := range slices.Backward(items) {
+		if item.Path == top && cmp.Or(t.id, item.ID) == item.ID {
+			return item.ID
+		}
+	}
+	return ""
+}
+
+// paths returns what is restored, a directory before what was deleted from it earlier. With -r, a
+// directory covers the paths below it.
+func (t *trashRestore) paths() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.selected)), func(top string) bool {
+		covering := append(slices.Collect(undelete.Above(top)), "/")
+		return t.recursive && top != "/" && slices.ContainsFunc(covering, func(dir string) bool { return t.selected[dir] != nil })
+	})
+}
+
+func (t *trashRestore) restoreOne(ctx context.Context, from string, target dfs.Path) error {
+	items := t.selected[from]
+	below := 0
+	for _, item := range items {
+		if item.Path != from && t.selected[item.Path] == nil {
+			below++
+		}
+	}
+	err := t.client.Restore(ctx, t.itemAt(from, items), target.String())
+	if below > 0 && (err == nil || dfs.CodeOf(err) == dfs.Exists) {
+		t.r.Notice(fmt.Sprintf("the trash still has %s below %s; 'dfs trash restore -r' restores what is below", countItems(below), display.Quoted(from)))
+	}
+	if err != nil {
+		return hintTo(target, err)
+	}
+	t.noteEmptyDirectories(ctx, from)
+	return printPath(t.r, target)
+}
+
+func (t *trashRestore) restoreBelow(ctx context.Context, from string, target dfs.Path) error {
+	parent, err := realPath(ctx, t.client, target.Parent())
+	if err == nil && !target.IsRoot() && target.String() != from {
+		target, err = parent.Join(target.Name())
+	}
+	if err != nil {
+		return err
+	}
+	out := restoreLog{r: t.r}
+	folder := undelete.Folder{From: from, To: target.String(), Items: undelete.Newest(t.selected[from])}
+	folder.Report = func(item client.Trashed, to string, err error) {
+		line := step{Action: "restore", Path: item.Path}
+		if to != item.Path {
+			line.To = to
+		}
+		if dfs.CodeOf(err) == dfs.Exists {
+			err = dfs.Errorf(dfs.Exists, "%w; move it away, or name another path with --to", err)
+		}
+		out.add(line, err)
+	}
+	if t.dry {
+		for _, item := range folder.Items {
+			folder.Report(item, folder.Target(item), nil)
+		}
+	} else if err := folder.Restore(ctx, t.client); err != nil {
+		return dfs.Errorf(dfs.CodeOf(err), "the restore has stopped, and the rest is still in the trash: %w", err)
+	}
+	t.noteEmptyDirectories(ctx, from)
+	return out.failure
+}
+
+// noteEmptyDirectories is for a folder of a versioned bucket, of which only the directories are in the trash.
+func (t *trashRestore) noteEmptyDirectories(ctx context.Context, from string) {
+	if !slices.ContainsFunc(t.selected[from], func(item client.Trashed) bool { return !undelete.IsEmptyDirectory(item) }) {
+		t.noteVersions(ctx, from)
+	}
+}
+
+func (t *trashRestore) noteVersions(ctx context.Context, name string) {
+	if v, err := findVersioned(ctx, t.client, name); err == nil { // without an answer there is no hint to give
+		t.r.Notice(fmt.Sprintf("%s is a versioned bucket, whose deleted files are not in the trash; 'dfs versions undelete' brings them back", display.Quoted(v.dir)))
+	}
+}
+
+func countItems(n int) string {
+	if n == 1 {
+		return "1 item"
+	}
+	return fmt.Sprintf("%d items", n)
+}
+
+// hintTo names the flag that helps when the target of a restore exists.
+func hintTo(target dfs.Path, err error) error {
+	if dfs.CodeOf(err) != dfs.Exists {
+		return err
+	}
+	return dfs.Errorf(dfs.Exists, "%s exists; move it away, or name another path with --to", target)
+}

@@ -1,0 +1,166 @@
+package undelete
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Above yields the directories above a path, from the nearest, without the root.
+func Above(name string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for end := strings.LastIndexByte(name, '/'); end > 0; end = strings.LastIndexByte(name[:end], '/') {
+			if !yield(name[:end]) {
+				return
+			}
+		}
+	}
+}
+
+// IsEmptyDirectory tells whether an item is a directory that had lost its files before it was deleted.
+func IsEmptyDirectory(item client.Trashed) bool {
+	return item.Type == client.TypeDirectory && item.Files == 0 && item.Snapshots == 0
+}
+
+// Newest returns the newest item of each path, in the order of paths. Where a name was a file at one
+// time and a directory at another, the later one counts.
+func Newest(items []client.Trashed) []client.Trashed {
+	items = slices.Clone(items)
+	slices.SortFunc(items, func(a, b client.Trashed) int { return strings.Compare(b.ID, a.ID) })
+	chosen := make(map[string]client.Trashed)
+	parents := make(map[string]bool) // of what is chosen
+	inFile := func(name string) bool {
+		for dir := range Above(name) {
+			if above, found := chosen[dir]; found && above.Type != client.TypeDirectory {
+				return true
+			}
+		}
+		return false
+	}
+	for _, item := range items {
+		_, taken := chosen[item.Path]
+		if taken || inFile(item.Path) || parents[item.Path] && item.Type != client.TypeDirectory {
+			continue
+		}
+		chosen[item.Path] = item
+		for dir := range Above(item.Path) {
+			parents[dir] = true
+		}
+	}
+	return slices.SortedFunc(maps.Values(chosen), func(a, b client.Trashed) int { return strings.Compare(a.Path, b.Path) })
+}
+
+// Folder is a restore of items of the trash that lay at or below one path.
+type Folder struct {
+	From, To string           // what lay at From is restored at To, which has no symbolic link on the way
+	Items    []client.Trashed // as Newest returns them
+	// Report gets each item that was restored, or that stays in the trash for the reason err. It
+	// does not get an item whose place is rightly taken. Calls do not overlap.
+	Report func(item client.Trashed, to string, err error)
+}
+
+// Target returns where an item is restored.
+func (f *Folder) Target(item client.Trashed) string {
+	return path.Join(f.To, strings.TrimPrefix(item.Path, f.From))
+}
+
+// Restore goes down level by level, so that each directory comes back itself, with its attributes and
+// its quota, before a file would have it made. It returns only an error that has stopped it.
+func (f *Folder) Restore(ctx context.Context, c *client.Client) error {
+	ctx = client.WithoutLinks(ctx) // a link that has taken a name must not lead an admin's restore elsewhere
+	levels := make(map[int][]client.Trashed)
+	for _, item := range f.Items {
+		depth := strings.Count(item.Path, "/")
+		levels[depth] = append(levels[depth], item)
+	}
+	run := folderRun{Folder: f, client: c, trees: make(map[string]string), blocked: make(map[string]bool)}
+	for _, depth := range slices.Sorted(maps.Keys(levels)) {
+		group, stopped := errgroup.WithContext(ctx)
+		group.SetLimit(atOnce)
+		for _, item := range levels[depth] {
+			if stopped.Err() != nil {
+				break
+			}
+			group.Go(func() error { return run.restore(ctx, item) })
+		}
+		if err := cmp.Or(group.Wait(), interrupted(ctx)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func interrupted(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return dfs.Errorf(dfs.Unavailable, "%w", ctx.Err())
+	}
+	return nil
+}
+
+type folderRun struct {
+	*Folder
+	client *client.Client
+
+	mu      sync.Mutex        // guards what follows, and Report
+	trees   map[string]string // by path, the IDs of the directories that came back with their content
+	blocked map[string]bool   // the paths of directories that were refused
+}
+
+func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
+	blocked, superseded := r.judge(item)
+	if blocked { // it would make a plain directory in the place of the one that is in the trash
+		return nil
+	}
+	to := r.Target(item)
+	err := r.client.Restore(ctx, item.ID, to)
+	if code := dfs.CodeOf(err); superseded && (code == dfs.Exists || code == dfs.NotDirectory) {
+		return nil
+	}
+	mayEnter := false
+	if dfs.CodeOf(err) == dfs.Exists {
+		now, failure := r.client.Lstat(ctx, to)
+		if failure != nil && !concernsOne(failure) {
+			return failure
+		}
+		mayEnter = now.IsDir()
+		if mayEnter && IsEmptyDirectory(item) {
+			return nil
+		}
+		err = dfs.Errorf(dfs.Exists, "%s exists", to)
+	}
+	if err != nil && !concernsOne(err) {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err == nil && item.Type == client.TypeDirectory && item.Files > 0 {
+		r.trees[item.Path] = item.ID
+	}
+	if err != nil && item.Type == client.TypeDirectory && !mayEnter {
+		r.blocked[item.Path] = true
+	}
+	r.Report(item, to, err)
+	return nil
+}
+
+// judge tells whether a directory above an item was refused, and whether one has come back that was
+// deleted later. If that one has the name of the item, the item is an earlier version.
+func (r *folderRun) judge(item client.Trashed) (blocked, superseded bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for dir := range Above(item.Path) {
+		blocked = blocked || r.blocked[dir]
+		superseded = superseded || r.trees[dir] > item.ID
+	}
+	return blocked, superseded
+}
