@@ -2,6 +2,7 @@ package chunkstore
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -135,7 +136,7 @@ func (s *Store) balanceStep(ctx context.Context) bool {
 		b.estimated = time.Now()
 		s.showToBalance(space.estimate(routes))
 	}
-	b.passes[r] = s.advance(r, b.passes[r], limit)
+	b.passes[r] = s.advance(ctx, r, b.passes[r], limit)
 	return true
 }
 
@@ -186,45 +187,49 @@ func (s *Store) openRoutes(space usages) (routes []route) {
 }
 
 // advance moves the next chunks of a pass, at most limit bytes.
-func (s *Store) advance(r route, pass balancePass, limit int64) balancePass {
-	chunks := s.nextToBalance(r.from, pass.after, limit)
+func (s *Store) advance(ctx context.Context, r route, pass balancePass, limit int64) balancePass {
+	chunks := s.nextFiles(r.from, pass.after, drainStepChunks)
 	switch {
 	case len(chunks) == 0 && pass.moved:
 		return balancePass{}
 	case len(chunks) == 0:
 		return balancePass{resume: time.Now().Add(balanceRest)}
 	}
-	pass.after = chunks[len(chunks)-1].id
-	for _, chunk := range chunks {
-		err := s.moveFile(r.from, chunk.id, []*disk.Disk{r.to.Disk})
-		if isMoveFailure(err) {
-			r.from.Log.Warn("the disk balancer could not move a chunk, and pauses", "chunk", chunk.id, "to", r.to.Dir, "error", err)
-			pass.resume = time.Now().Add(balanceRetry)
-			break
-		}
-		pass.moved = pass.moved || err == nil
+	err := s.moveAlong(ctx, r, &pass, chunks, limit)
+	if err == nil { // the next step must see the space that this one has freed
+		err = r.from.Within(disk.HangTimeout, "measure the free space", r.from.Measure)
 	}
-	// The next step must see the space that this one has freed.
-	if err := r.from.Within(disk.HangTimeout, "measure the free space", r.from.Measure); err != nil {
+	if err != nil && ctx.Err() == nil {
+		r.from.Log.Warn("the disk balancer could not move a chunk, and pauses", "to", r.to.Dir, "error", err)
 		pass.resume = time.Now().Add(balanceRetry)
 	}
 	return pass
 }
 
-func (s *Store) nextToBalance(v *volume, after dfs.ChunkID, limit int64) (chunks []found) {
-	var bytes int64
-	for chunk := range s.chunksOn(v.Index, after) {
-		if chunk.Packed() || int64(chunk.Size) > limit {
+// moveAlong moves the first of some chunks, until that is enough for one step. It passes over chunks
+// that are too large, and shards whose stripe has another shard on the target.
+func (s *Store) moveAlong(ctx context.Context, r route, pass *balancePass, chunks []Info, limit int64) error {
+	stripes, err := s.askLeader(ctx, chunks)
+	if err != nil {
+		return err
+	}
+	var moved int64
+	for _, chunk := range chunks {
+		fits := moved+chunk.Size <= limit
+		if moved >= drainStepBytes || moved > 0 && !fits {
+			break
+		}
+		pass.after = chunk.ID
+		if !fits {
 			continue
 		}
-		bytes += int64(chunk.Size)
-		if bytes > limit {
-			break
-		}
-		chunks = append(chunks, chunk)
-		if bytes >= drainStepBytes {
-			break
+		switch err := s.moveFile(r.from, chunk.ID, []*disk.Disk{r.to.Disk}, stripes.forBalancing(chunk.ID)); {
+		case err == nil:
+			moved += chunk.Size
+			pass.moved = true
+		case isMoveFailure(err) && !errors.Is(err, errPartnerInTheWay):
+			return err
 		}
 	}
-	return chunks
+	return nil
 }

@@ -211,7 +211,7 @@ func TestAMoveDeletesLast(t *testing.T) {
 			}
 			return nil
 		})
-		m.must(m.moveFile(m.volumes()[0], 2, m.disks()[1:]))
+		m.must(m.moveFile(m.volumes()[0], 2, m.disks()[1:], moveRule{}))
 		m.hook.Store(nil)
 		want := []string{"b " + string(disk.OpSyncFile), "b " + string(disk.OpRename), "b " + string(disk.OpSyncDir), "a " + string(disk.OpRemove)}
 		if !slices.Equal(steps, want) {

@@ -22,7 +22,8 @@
 // cleans up when it has ended. Directories are added and removed while the store is open
 // (manage.go); one that is removed is drained first (drain.go, move.go, shed.go). One that is out of service is
 // taken back when its disk returns (reattach.go). Of two copies of a chunk, one is deleted (spares.go).
-// Chunks move from fuller disks to emptier ones (balance.go).
+// Chunks move from fuller disks to emptier ones (balance.go). Two shards of one stripe stay on different disks
+// (pairs.go, pairsweep.go, pairroom.go).
 //
 // # A data directory
 //
@@ -60,6 +61,7 @@
 //  3. volume.saving, volume.listing: one replacement of identity.json or of the inventory at a time.
 //     Held during I/O.
 //  4. The locks of packages segment, chunkfile and disk that are held during I/O.
-//  5. catalog.mu: the inventory, the claims and readiness. Never held during I/O.
-//  6. Disk.mu, then Segments.mu.
+//  5. partners.mu, then sweeper.mu. Never held during I/O.
+//  6. catalog.mu: the inventory, the claims and readiness. Never held during I/O.
+//  7. Disk.mu, then Segments.mu.
 package chunkstore

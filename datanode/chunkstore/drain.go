@@ -120,9 +120,13 @@ func (s *Store) drainStep(ctx context.Context, v *volume) bool {
 func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error {
 	before := s.tally(v.Index).Count
 	err := s.checkRoomFor(v)
+	var stripes answer
+	if err == nil {
+		stripes, err = s.askLeader(ctx, infosOf(chunks))
+	}
 	if err == nil {
 		v.drain.after = chunks[len(chunks)-1].id
-		err = s.moveOff(v, chunks)
+		err = s.moveOff(v, chunks, stripes)
 	}
 	if v.drain.peers != nil && isNoRoom(err) {
 		err = s.shed(ctx, v, chunks)
@@ -135,6 +139,14 @@ func (s *Store) moveOrShed(ctx context.Context, v *volume, chunks []found) error
 		v.drain.stuck = nil
 	}
 	return err
+}
+
+func infosOf(chunks []found) []Info {
+	infos := make([]Info, len(chunks))
+	for i, chunk := range chunks {
+		infos[i] = chunk.Info(chunk.id)
+	}
+	return infos
 }
 
 func (s *Store) nextToMove(v *volume) (chunks []found) {

@@ -107,6 +107,18 @@ func (s *identityState) SetTrust(trust dfs.Trust) error {
 	return s.changeIdentity(next)
 }
 
+// savePairs writes only what is new.
+func (s *identityState) savePairs(pairs bool) error {
+	if s.Identity().Pairs == pairs {
+		return nil
+	}
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	next := s.Identity()
+	next.Pairs = pairs
+	return s.changeIdentity(next)
+}
+
 // recordDirs writes the list of the volumes to each of them, after one was added or removed.
 func (s *identityState) recordDirs() error {
 	s.changing.Lock()
@@ -155,7 +167,7 @@ func (s *identityState) catchUp(v *volume) error {
 	defer v.saving.Unlock()
 	now, records := s.Identity(), *s.records.Load()
 	upToDate := !v.saved.Era().Before(now.Era()) && (v.saved.ClusterID != "" || now.ClusterID == "") && v.saved.TrustRevision() >= now.TrustRevision()
-	if upToDate && slices.Equal(v.savedRecords, records) {
+	if upToDate && v.saved.Pairs == now.Pairs && slices.Equal(v.savedRecords, records) {
 		return nil
 	}
 	return v.replaceIdentity(now, records)

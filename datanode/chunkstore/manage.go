@@ -177,11 +177,16 @@ func (s *Store) RemoveDirWith(ctx context.Context, dir string, abandon bool, pee
 	if err := s.checkRoomFor(v); err != nil && (peers == nil || !isNoRoom(err)) {
 		return err
 	}
+	if err := s.checkRoomForPairs(ctx, v); err != nil {
+		return err
+	}
 	if err := s.config.Registry.Drain(ctx, dir); err != nil {
 		return err
 	}
 	v.Log.Info("the data directory is being drained", "may_reduce_redundancy", peers != nil)
-	v.drain.peers = peers
+	if peers != nil {
+		v.drain.peers = shardKeepingPeers{peers, s}
+	}
 	v.SetDraining(true)
 	s.wakeDrain()
 	s.Hurry()

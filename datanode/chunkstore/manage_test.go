@@ -28,6 +28,7 @@ type managed struct {
 	hook atomic.Pointer[disk.Hook]
 
 	metaDir string // for the next start
+	leader  fakeLeader
 
 	mu                      sync.Mutex
 	dirs, draining, removed []string
@@ -88,13 +89,14 @@ func (m *managed) restartWith(hook disk.Hook) {
 	m.t.Helper()
 	m.stop()
 	m.setHook(hook)
-	s, err := Open(Config{Dirs: m.dirs, NodeID: "dn1", Reserve: 1, Hook: m.before, DirSettings: DirSettings{Draining: m.draining, MetaDir: m.metaDir, Registry: registry{m}}})
+	s, err := Open(Config{Dirs: m.dirs, NodeID: "dn1", Reserve: 1, Hook: m.before, Siblings: m.leader.siblings, DirSettings: DirSettings{Draining: m.draining, MetaDir: m.metaDir, Registry: registry{m}}})
 	m.must(err)
 	m.must(s.WaitLoaded(m.t.Context()))
 	m.Store = s
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
 	work.Go(func() { s.DrainDirs(ctx, func(step func()) { step() }) })
+	work.Go(func() { s.KeepPairsApart(ctx, func(step func()) { step() }) })
 	m.stop = func() {
 		cancel()
 		work.Wait()

@@ -22,7 +22,7 @@ const movesAtATime = 2
 
 // moveOff moves chunks of a volume to the others, and returns the first failure. Chunks that are
 // removed or found damaged meanwhile are none.
-func (s *Store) moveOff(v *volume, chunks []found) error {
+func (s *Store) moveOff(v *volume, chunks []found, stripes answer) error {
 	var packed []found
 	var files errgroup.Group
 	files.SetLimit(movesAtATime)
@@ -33,7 +33,7 @@ func (s *Store) moveOff(v *volume, chunks []found) error {
 			continue
 		}
 		files.Go(func() error {
-			errs[i] = s.moveFile(v, chunk.id, s.disks())
+			errs[i] = s.moveFile(v, chunk.id, s.disks(), stripes.forDrain(chunk.id))
 			return nil
 		})
 	}
@@ -76,8 +76,12 @@ func (v *volume) giveUpIfRefusedTwice(chunk found) {
 	_ = v.condemn(chunk.id, chunk.Place, errors.New("the disk could not read it in two passes of a drain")) // it says what was known
 }
 
-// moveFile moves the file of a chunk to one of the targets.
-func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk) error {
+// moveFile moves the file of a chunk to one of the targets, away from the other shards of its stripe.
+func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk, rule moveRule) error {
+	preferred, allowed, err := s.targetsOfMove(id, v.Disk, targets, rule)
+	if err != nil {
+		return err
+	}
 	source, err := s.openChunk(id)
 	if err != nil {
 		return blameSource(err)
@@ -86,7 +90,12 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk) error 
 	if source.volume != v || source.file == nil {
 		return nil // it was removed and put anew
 	}
-	w, err := s.createFile(targets, id, source.Size, (*chunkfile.Files).Create)
+	size := chunkfile.SizeOf(source.Size)
+	order := slices.Concat(disk.Choose(preferred, size), disk.Choose(allowed, size))
+	w, err := s.createOnFirst(order, id, source.Size, (*chunkfile.Files).Create)
+	if rule.inReserve && dfs.CodeOf(err) == dfs.NoSpace {
+		w, err = s.createOnFirst(order, id, source.Size, (*chunkfile.Files).CreateInReserve)
+	}
 	if err != nil {
 		return err
 	}
@@ -105,7 +114,7 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk) error 
 		release()
 		return err
 	}
-	if err := w.file.Publish(func() error { return w.hold(source.Info) }, release); err != nil {
+	if err := w.file.Publish(func() error { return s.holdMoved(w, source, rule) }, release); err != nil {
 		return err
 	}
 	w.Uncache()

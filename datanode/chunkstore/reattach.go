@@ -82,6 +82,7 @@ func (s *Store) reattach(ctx context.Context, old *volume) error {
 	}
 	v.Log.Info("the data directory is back in service", "chunks", s.tally(v.Index).Count, "second_copies", len(v.spare.spares))
 	v.refreshInventory(1)
+	s.SweepPairs(true)
 	s.wakeDrain()
 	s.Hurry()
 	return nil

@@ -39,6 +39,9 @@ func (s *Store) shed(ctx context.Context, v *volume, chunks []found) error {
 		if err := s.checkRoomForLastCopies(ctx, v); err != nil {
 			return err
 		}
+		if err := s.checkRoomForPairs(ctx, v); err != nil {
+			return err
+		}
 		v.drain.shedding = true
 	}
 	var left []Info

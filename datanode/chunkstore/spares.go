@@ -132,6 +132,9 @@ func (set *volumeSet) settleClaimed(spare found) error {
 		if err := set.chunks.add(spare.id, spare.Entry, set.disks()[spare.Volume]); err != nil {
 			return err
 		}
+		if !spare.Packed() { // it may lie beside its partner
+			set.requestSweep(sweep{chunks: []dfs.ChunkID{spare.id}, doubtful: true})
+		}
 	}
 	keptIn := set.volumes()[keeper.Volume].Dir
 	for i, other := range copies {

@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/inventory"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 // MaxDirs is how many data directories a store can have.
@@ -41,6 +42,8 @@ type Config struct {
 	// Admit is called before a directory that is out of service is looked at again. It may unlock the
 	// directory, or refuse it. It may be nil.
 	Admit func(dir string) error
+	// Siblings asks the leader about the stripes of chunks: see SetPairs. It may be nil in a cluster without pairs.
+	Siblings func(context.Context, []dfs.ChunkID) ([]protocol.Siblings, error)
 
 	DirSettings
 }
@@ -90,6 +93,7 @@ func Open(config Config) (*Store, error) {
 		buffers:  &sync.Pool{New: func() any { return new(segment.Buffer) }},
 		balancer: balancer{passes: make(map[route]balancePass)},
 	}
+	s.partners.enabled.Store(mine.Pairs)
 	s.loading.Go(func() {
 		defer close(chunks.loaded)
 		volumes.load(ctx)

@@ -30,6 +30,9 @@ type volumeSet struct {
 	erasing  atomic.Pointer[volume] // drained and retired, and still in the Registry; may be nil
 	probing  iolock.Mutex           // one Probe at a time
 	emptying iolock.Mutex           // one EmptyTrash at a time
+
+	partners *partners
+	sweeper  *sweeper
 }
 
 // slots has each volume at its Index. It is replaced, never changed, and only grows: an entry of
@@ -44,6 +47,7 @@ func newVolumeSet(config Config, chunks *catalog) *volumeSet {
 	set := &volumeSet{
 		config: config, chunks: chunks, trashKeep: config.TrashKeep, log: config.Logger,
 		managing: semaphore.NewWeighted(1), drainDue: make(chan struct{}, 1),
+		partners: newPartners(), sweeper: newSweeper(),
 	}
 	set.slots.Store(new(slots))
 	for i, dir := range config.Dirs {

@@ -36,6 +36,9 @@ var added = []struct{ pkg, names, reason string }{
 	{"namenode/duties", "Repair.Balances", diskBalancer},
 	{"datanode/chunkstore", "Store.SetBalancing VolumeStatus.ToBalance VolumeStatus.HasMetaDir", diskBalancer},
 	{"datanode/chunkstore/disk", "Disk.Device Status.HasMetaDir", diskBalancer},
+	{"datanode/chunkstore", "Config.Siblings Store.SetPairs Store.CreateApart Store.ConfirmApart Store.Separate", pairsOnDisks},
+	{"datanode/chunkstore", "Store.SweepPairs Store.SweepChunk Store.KeepPairsApart Store.BeginReport Store.PairReport", pairsOnDisks},
+	{"datanode/chunkstore/identity", "Identity.Pairs Document.Pairs Found.Pairs", pairsOnDisks},
 	{"namenode/duties", "Disks.IsAway Disks.NoteStart", "readers wait for a disk that is away"},
 }
 
@@ -43,6 +46,8 @@ const majorityLimit = "the limit of the namespace is the memory of a majority of
 
 const pairsOfShards = "a DataNode may keep two shards of a stripe, on different disks"
 const diskBalancer = "a server balances its own disks"
+
+const pairsOnDisks = "a DataNode keeps two shards of a stripe on different disks"
 
 const starvedServer = "a starved server does not declare its own DataNode unreachable"
 

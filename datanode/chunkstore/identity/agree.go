@@ -39,6 +39,7 @@ func Agree(node dfs.NodeID, found []Found) (Identity, []Record, error) {
 		}
 		all.ClusterID = max(all.ClusterID, f.ClusterID) // one of them may be empty
 		all.Incarnation = max(all.Incarnation, f.Incarnation)
+		all.Pairs = all.Pairs || f.Pairs
 		if f.TrustRevision() > all.TrustRevision() {
 			all.Trust = f.Trust
 		}

@@ -29,6 +29,7 @@ type Identity struct {
 	Generation  uint64        `json:"generation"`      // of the newest leader believed; 0 from an earlier version
 	Term        uint64        `json:"term"`            // of that leader
 	Trust       *dfs.Trust    `json:"trust,omitempty"` // nil until the node is started with a secret
+	Pairs       bool          `json:"pairs,omitempty"` // the cluster may keep two shards of a stripe on this node
 }
 
 // Era orders leaders: by the generation of the cluster's history that they

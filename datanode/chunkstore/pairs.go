@@ -1,0 +1,372 @@
+package chunkstore
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// A pair is two shards of one stripe on this node; each is the partner of the other. The leader counts
+// on a pair being on two disks (disk.Device), but knows no disks, and the store knows no stripes. So:
+//
+//  1. A shard that comes with the name of its partner goes to another disk (CreateApart).
+//  2. Before the leader relies on a pair, the store confirms that it is on two disks (ConfirmApart, Separate).
+//  3. Before a chunk file moves, the store asks the leader which chunks it must stay away from.
+//  4. A sweep finds the pairs that are on one disk anyway, and separates them (pairsweep.go).
+//
+// Asking is not enough for 3. The leader may learn of a pair only after it has answered, from a
+// confirmation that the store gave before or during the move. So the store remembers the pairs of 1 and
+// 2 for a while. A move takes effect in one step, under partners.mu: it looks where the leader's chunks
+// and the remembered partners are now, and then changes the catalog. A confirmation takes the same lock.
+// Either the confirmation sees the new place, or the move sees the confirmation.
+
+const (
+	// leaderLag is how long after a confirmation the leader may begin to rely on it. Its orders time out sooner.
+	leaderLag = 5 * time.Minute
+	// answerLifetime is how long after the question to the leader a move may take effect.
+	answerLifetime = 5 * time.Minute
+	// maxRemembered bounds the chunks with remembered partners. Beyond it no pair is confirmed.
+	maxRemembered = 1 << 19
+)
+
+// errPartnerInTheWay says that a chunk can only move to a disk with another shard of its stripe.
+var errPartnerInTheWay = dfs.Errorf(dfs.NoSpace, "a shard can only move to a disk that has another shard of its stripe; add a disk")
+
+// partners is what the store knows of pairs without the leader.
+type partners struct {
+	enabled atomic.Bool // see SetPairs
+
+	mu         sync.Mutex // guards what follows
+	remembered map[dfs.ChunkID][]rememberedPartner
+	expired    time.Time              // when old entries of remembered were last dropped
+	writing    map[dfs.ChunkID]uint64 // the devices of the Writers of CreateApart
+}
+
+func newPartners() *partners {
+	return &partners{remembered: make(map[dfs.ChunkID][]rememberedPartner), writing: make(map[dfs.ChunkID]uint64)}
+}
+
+type rememberedPartner struct {
+	id dfs.ChunkID
+	at time.Time
+}
+
+// remember tells whether there was room for the pair. The caller holds mu.
+func (p *partners) remember(a, b dfs.ChunkID) bool {
+	now := time.Now()
+	if now.Sub(p.expired) > time.Minute {
+		p.expired = now
+		maps.DeleteFunc(p.remembered, func(_ dfs.ChunkID, list []rememberedPartner) bool {
+			return now.Sub(list[len(list)-1].at) > leaderLag+answerLifetime
+		})
+	}
+	if len(p.remembered) >= maxRemembered {
+		return false
+	}
+	for id, partner := range map[dfs.ChunkID]dfs.ChunkID{a: b, b: a} {
+		others := slices.DeleteFunc(p.remembered[id], func(old rememberedPartner) bool { return old.id == partner })
+		p.remembered[id] = append(others, rememberedPartner{partner, now})
+	}
+	return true
+}
+
+// SetPairs says whether the cluster may have pairs. Only then does the store call Config.Siblings. It is
+// saved, so that a drain that continues after a restart knows it before any NameNode responds.
+func (s *Store) SetPairs(enabled bool) error {
+	if !s.partners.enabled.Swap(enabled) && enabled {
+		s.SweepPairs(true)
+	}
+	return s.savePairs(enabled)
+}
+
+// answer is what the leader has said of the stripes of some chunks.
+type answer struct {
+	asked    time.Time
+	siblings map[dfs.ChunkID]protocol.Siblings
+}
+
+// askLeader asks about at most protocol.MaxSiblingChunks chunks. Small ones are never shards.
+func (s *Store) askLeader(ctx context.Context, chunks []Info) (answer, error) {
+	a := answer{asked: time.Now(), siblings: make(map[dfs.ChunkID]protocol.Siblings)}
+	var ids []dfs.ChunkID
+	for _, chunk := range chunks {
+		if chunk.Size > PackLimit {
+			ids = append(ids, chunk.ID)
+		}
+	}
+	if len(ids) == 0 || !s.partners.enabled.Load() {
+		return a, nil
+	}
+	if s.config.Siblings == nil {
+		return a, dfs.Errorf(dfs.Invalid, "only a DataNode can move the chunks of a cluster with shards-per-server 2")
+	}
+	list, err := s.config.Siblings(ctx, ids)
+	if err != nil {
+		return a, dfs.Errorf(dfs.Unavailable, "no leader says which chunks must stay on different disks (%w)", err)
+	}
+	for _, siblings := range list {
+		a.siblings[siblings.Chunk] = siblings
+	}
+	return a, nil
+}
+
+// moveRule names the chunks whose disks a move is to avoid.
+type moveRule struct {
+	asked           time.Time // when the leader was asked
+	avoid           []dfs.ChunkID
+	avoidIfPossible []dfs.ChunkID
+	inReserve       bool // the move may take a part of the target's reserve
+}
+
+// forDrain lets a chunk join other shards as a last resort, unless the stripe relies on their disks.
+func (a answer) forDrain(id dfs.ChunkID) moveRule {
+	siblings := a.siblings[id]
+	if siblings.Needed {
+		return moveRule{asked: a.asked, avoid: siblings.Others}
+	}
+	return moveRule{asked: a.asked, avoidIfPossible: siblings.Others}
+}
+
+// forBalancing never lets a chunk join other shards: another chunk can move instead.
+func (a answer) forBalancing(id dfs.ChunkID) moveRule {
+	return moveRule{asked: a.asked, avoid: a.siblings[id].Others}
+}
+
+// forSeparation keeps a chunk away only from its partners. A node with two disks may hold four shards
+// until the others are trimmed. The reserve lets coding continue on full disks.
+func (a answer) forSeparation(id, partner dfs.ChunkID) moveRule {
+	siblings := a.siblings[id]
+	return moveRule{asked: a.asked, avoid: []dfs.ChunkID{partner, siblings.Partner}, avoidIfPossible: siblings.Others, inReserve: true}
+}
+
+// heldOn returns the volume of a chunk, or nil.
+func (s *Store) heldOn(id dfs.ChunkID) *volume {
+	e, err := s.entry(id)
+	if err != nil {
+		return nil
+	}
+	return s.volumes()[e.Volume]
+}
+
+// isOn tells whether a chunk is held on a device, or is being written there. The caller holds partners.mu.
+func (s *Store) isOn(id dfs.ChunkID, device uint64) bool {
+	if v := s.heldOn(id); v != nil {
+		return v.Device() == device
+	}
+	writingOn, writing := s.partners.writing[id]
+	return writing && writingOn == device
+}
+
+// shareADisk tells whether two chunks are held on one disk.
+func (s *Store) shareADisk(a, b dfs.ChunkID) bool {
+	first, second := s.heldOn(a), s.heldOn(b)
+	return first != nil && second != nil && first.Device() == second.Device()
+}
+
+// mayMove tells whether a chunk may go from one disk to another. The caller holds partners.mu.
+func (s *Store) mayMove(id dfs.ChunkID, from, to *disk.Disk, rule moveRule) bool {
+	device := to.Device()
+	if from.Device() == device {
+		return true // it changes nothing for a pair
+	}
+	for _, partner := range s.partners.remembered[id] {
+		if rule.asked.Sub(partner.at) < leaderLag && s.isOn(partner.id, device) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(rule.avoid, func(other dfs.ChunkID) bool { return s.isOn(other, device) })
+}
+
+// targetsOfMove sorts the disks that take chunks by a rule. It fails if the rule excludes them all.
+func (s *Store) targetsOfMove(id dfs.ChunkID, from *disk.Disk, targets []*disk.Disk, rule moveRule) (preferred, allowed []*disk.Disk, err error) {
+	s.partners.mu.Lock()
+	defer s.partners.mu.Unlock()
+	excluded := false
+	for _, d := range targets {
+		switch {
+		case !d.Load().Writable:
+		case !s.mayMove(id, from, d, rule):
+			excluded = true
+		case slices.ContainsFunc(rule.avoidIfPossible, func(other dfs.ChunkID) bool { return s.isOn(other, d.Device()) }):
+			allowed = append(allowed, d)
+		default:
+			preferred = append(preferred, d)
+		}
+	}
+	if excluded && len(preferred)+len(allowed) == 0 {
+		return nil, nil, errPartnerInTheWay
+	}
+	return preferred, allowed, nil
+}
+
+// holdMoved lets a move take effect, unless the rule forbids that by now. The new file is deleted then.
+func (s *Store) holdMoved(w *Writer, source *Chunk, rule moveRule) error {
+	s.partners.mu.Lock()
+	var refusal error
+	switch age := time.Since(rule.asked); {
+	case s.partners.enabled.Load() && age > answerLifetime:
+		refusal = dfs.Errorf(dfs.Timeout, "the move of chunk %s took %s, so its stripe may have changed", w.id, age.Round(time.Second))
+	case !s.mayMove(w.id, source.volume.Disk, w.volume.Disk, rule):
+		refusal = errPartnerInTheWay
+	default:
+		defer s.partners.mu.Unlock()
+		return w.hold(source.Info)
+	}
+	s.partners.mu.Unlock()
+	if err := w.volume.Remove(w.volume.files.Path(w.id)); err != nil {
+		w.volume.Log.Warn("the copy of an abandoned move stays until the next start", "chunk", w.id, "error", err)
+	}
+	return refusal
+}
+
+// CreateApart is Create, or with reserve CreateInReserve, for a shard that is to be on another disk than
+// its partner. The partner may be 0 for none, or still on its way. If no other disk has room, the shard
+// goes beside its partner, and the pair is swept.
+func (s *Store) CreateApart(id, partner dfs.ChunkID, size int64, reserve bool) (*Writer, error) {
+	create := s.Create
+	if reserve {
+		create = s.CreateInReserve
+	}
+	if partner == 0 || s.packs(size) {
+		return create(id, size)
+	}
+	if err := s.mayCreate(id, size); err != nil {
+		return nil, err
+	}
+	w, err := s.createAwayFrom(partner, id, size, (*chunkfile.Files).Create)
+	if reserve && dfs.CodeOf(err) == dfs.NoSpace {
+		w, err = s.createAwayFrom(partner, id, size, (*chunkfile.Files).CreateInReserve)
+	}
+	if dfs.CodeOf(err) == dfs.NoSpace {
+		w, err = create(id, size)
+	}
+	if err != nil {
+		return nil, err
+	}
+	w.partner = partner
+	return w, nil
+}
+
+// createAwayFrom fails with NoSpace if no disk without the partner takes the chunk.
+func (s *Store) createAwayFrom(partner, id dfs.ChunkID, size int64, create fileCreator) (*Writer, error) {
+	for _, d := range disk.Choose(s.disks(), chunkfile.SizeOf(size)) {
+		if !s.beginWriting(id, partner, d.Device()) {
+			continue
+		}
+		w, err := s.createOnFirst([]*disk.Disk{d}, id, size, create)
+		if err == nil {
+			return w, nil
+		}
+		s.endWriting(id)
+		if dfs.CodeOf(err) != dfs.NoSpace {
+			return nil, err
+		}
+	}
+	return nil, errPartnerInTheWay
+}
+
+// beginWriting reserves a device for a chunk, unless its partner is there.
+func (s *Store) beginWriting(id, partner dfs.ChunkID, device uint64) bool {
+	s.partners.mu.Lock()
+	defer s.partners.mu.Unlock()
+	if s.isOn(partner, device) {
+		return false
+	}
+	s.partners.writing[id] = device
+	return true
+}
+
+func (s *Store) endWriting(id dfs.ChunkID) {
+	s.partners.mu.Lock()
+	defer s.partners.mu.Unlock()
+	delete(s.partners.writing, id)
+}
+
+// holdShard is Writer.hold for a chunk with a partner, which may have moved since its disk was chosen.
+func (s *Store) holdShard(w *Writer, info Info) error {
+	s.partners.mu.Lock()
+	defer s.partners.mu.Unlock()
+	if !s.partners.remember(w.id, w.partner) || s.isOn(w.partner, w.volume.Device()) {
+		defer s.SweepChunk(w.id, true)
+	}
+	return w.hold(info)
+}
+
+// ConfirmApart tells whether two chunks are held on different disks; no move then puts them on one. It
+// does not wait for a disk: if they share one, they are separated in the background.
+func (s *Store) ConfirmApart(a, b dfs.ChunkID) bool {
+	err := s.confirmApart(a, b)
+	if errors.Is(err, errSharedDisk) {
+		s.sweeper.enqueue(pairOf(a, b))
+	}
+	return err == nil
+}
+
+var errSharedDisk = dfs.Errorf(dfs.Conflict, "the two shards are on one disk")
+
+func (s *Store) confirmApart(a, b dfs.ChunkID) error {
+	s.partners.mu.Lock()
+	defer s.partners.mu.Unlock()
+	first, second := s.heldOn(a), s.heldOn(b)
+	switch {
+	case first == nil:
+		return notHeld(a)
+	case second == nil:
+		return notHeld(b)
+	case first.Device() == second.Device():
+		return errSharedDisk
+	case !s.partners.remember(a, b):
+		return dfs.Errorf(dfs.Unavailable, "too many pairs were confirmed in the last minutes; try again later")
+	}
+	return nil
+}
+
+// Separate moves one of two chunks to another disk if they share one, and then confirms the pair like
+// ConfirmApart. It fails with NotFound if one is not held, NoSpace if no other disk takes either,
+// Unavailable without a leader, and else like a Writer.
+func (s *Store) Separate(ctx context.Context, a, b dfs.ChunkID) error {
+	err := s.confirmApart(a, b)
+	if !errors.Is(err, errSharedDisk) {
+		return err
+	}
+	if err = s.moveAwayFrom(ctx, b, a); err != nil {
+		err = s.moveAwayFrom(ctx, a, b)
+	}
+	if err != nil {
+		return err
+	}
+	return s.confirmApart(a, b)
+}
+
+// moveAwayFrom moves a chunk off the disk of its partner. A disk with spares is no target, because it
+// may have a file of the chunk.
+func (s *Store) moveAwayFrom(ctx context.Context, id, partner dfs.ChunkID) error {
+	source := s.heldOn(id)
+	info, held := s.Stat(id)
+	if source == nil || !held || !s.shareADisk(id, partner) {
+		return nil
+	}
+	var targets []*disk.Disk
+	for _, v := range s.listed() {
+		if v.Device() != source.Device() && v.Load().Writable && !v.hasSpares.Load() {
+			targets = append(targets, v.Disk)
+		}
+	}
+	if len(targets) == 0 {
+		return dfs.Errorf(dfs.NoSpace, "shards %s and %s are on one disk, and no other disk of this DataNode takes chunks", id, partner)
+	}
+	a, err := s.askLeader(ctx, []Info{info})
+	if err != nil {
+		return err
+	}
+	return s.moveFile(source, id, targets, a.forSeparation(id, partner))
+}
