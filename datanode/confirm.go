@@ -13,7 +13,8 @@ const confirmationsAtATime = 2
 // of the asked chunks are held, have just been read again and found good, and
 // will stay. Confirmations have slots of their own and wait for nobody who
 // trims, so nodes that ask each other never wait in a circle.
-func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, ids []dfs.ChunkID, lately bool) error {
+func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, request protocol.StatChunksRequest) error {
+	ids := request.IDs
 	if len(ids) > protocol.MaxVerifiedChunks {
 		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many to verify in one request: ask for at most %d", len(ids), protocol.MaxVerifiedChunks)
 	}
@@ -30,11 +31,12 @@ func (s *server) confirmChunks(w http.ResponseWriter, r *http.Request, ids []dfs
 		if r.Context().Err() != nil {
 			return dfs.Errorf(dfs.Unavailable, "the client disconnected while its chunks were being verified")
 		}
-		info, ok := s.upkeep.Confirm(id, lately)
+		info, ok := s.upkeep.Confirm(id, request.Lately)
 		result := "refused"
 		if ok {
 			result = "confirmed"
 			reply.Chunks = append(reply.Chunks, info)
+			reply.Apart = request.Partner != 0 && s.store.ConfirmApart(id, request.Partner)
 		}
 		s.metrics.confirmations.WithLabelValues(result).Inc()
 	}

@@ -105,7 +105,7 @@ func (d *DataNode) Open(ctx context.Context) (err error) {
 	syncs := newSyncTimes()
 	d.store, err = chunkstore.Open(chunkstore.Config{
 		Dirs: d.config.DataDirs, DirSettings: d.config.Disks, NodeID: d.config.ID, Reserve: d.config.Reserve,
-		TrashKeep: d.config.TrashKeep, Unpacked: d.config.Unpacked, Hook: d.config.DiskHook, Synced: syncs.of, Admit: d.admitDir, Logger: d.log,
+		TrashKeep: d.config.TrashKeep, Unpacked: d.config.Unpacked, Hook: d.config.DiskHook, Synced: syncs.of, Admit: d.admitDir, Siblings: d.findSiblings, Logger: d.log,
 	})
 	if err != nil {
 		return err

@@ -157,6 +157,7 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	h.steps.Begin()
 	results, acknowledge := h.results() // first, so that the report has what they speak of
 	volumes := h.store.Volumes()
+	reportIsComplete := h.store.BeginReport()
 	report := h.report()
 	request := h.request(report)
 	request.Stripes = results
@@ -204,6 +205,7 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	pause := h.planNext(report, reply)
 	if !h.loading && !report.More && !reply.WantInventory && !h.inventory.running {
 		h.settled(volumes)
+		reportIsComplete()
 	}
 	if mustEnrol {
 		return min(pause, shortestInterval)
@@ -255,6 +257,7 @@ func (h *heartbeater) request(report *chunkstore.Report) protocol.HeartbeatReque
 		request.Reserve = h.store.Lendable()
 	}
 	request.Unreachable, request.Vitals = h.nodes.unreachable(), h.vitals()
+	request.PairReport = h.store.PairReport()
 	request.ChunkCount, request.Digest = report.Count, report.Digest
 	request.Added, request.Removed, request.Corrupt = report.Added, report.Removed, report.Corrupt
 	if page := report.Page; page != nil {
@@ -274,6 +277,14 @@ func (h *heartbeater) accept(reply protocol.HeartbeatReply) error {
 	}
 	if err := h.store.SetClusterID(reply.ClusterID); err != nil {
 		return err
+	}
+	if reply.UsedIncarnation == 0 { // such a response says nothing about pairs
+		if err := h.store.SetPairs(reply.Pairs); err != nil {
+			h.log.Debug("whether the cluster has pairs is saved later", "error", err)
+		}
+	}
+	if era.Generation != h.era.Generation { // a restored namespace has other stripes
+		h.store.SweepPairs(true)
 	}
 	h.era = era
 	h.nodes.learn(reply.Nodes)

@@ -21,6 +21,7 @@ import (
 // upload is what a PUT announces.
 type upload struct {
 	id         dfs.ChunkID
+	partner    dfs.ChunkID // see protocol.HeaderPartner; 0 for none
 	size       int64
 	crc        dfs.Checksum // unless trailed
 	trailed    bool         // the checksum follows the data, in a ticket.Trailer
@@ -49,6 +50,11 @@ func (s *server) parseUpload(r *http.Request) (upload, error) {
 	}
 	if !up.trailed {
 		if up.crc, err = dfs.ParseChecksum(r.Header.Get(protocol.HeaderChecksum)); err != nil {
+			return upload{}, err
+		}
+	}
+	if partner := r.Header.Get(protocol.HeaderPartner); partner != "" {
+		if up.partner, err = dfs.ParseChunkID(partner); err != nil {
 			return upload{}, err
 		}
 	}
@@ -140,7 +146,7 @@ func (s *server) putLarge(r *http.Request, up upload, body *intake) (outcome, er
 		s.buffers.Put(buffer)
 		return outcome{}, err
 	}
-	writer, err := s.store.Create(up.id, up.size)
+	writer, err := s.store.CreateApart(up.id, up.partner, up.size, false)
 	if err != nil {
 		s.buffers.Put(buffer)
 		return outcome{}, err
@@ -175,6 +181,9 @@ func (s *server) putLarge(r *http.Request, up upload, body *intake) (outcome, er
 	}
 	if _, err := writer.Commit(body.crc); err != nil {
 		return outcome{}, err
+	}
+	if len(up.pipeline) == 0 && r.Header.Get(protocol.HeaderForwarded) == "" {
+		s.store.SweepChunk(up.id, false) // it may be a lost shard from the off-site copy, whose sender knows no partner
 	}
 	below := down.wait() // the next node gets its bytes from the cache
 	if up.size >= dfs.LargeChunk && !s.cache.keeps(r.Header.Get(protocol.HeaderForwarded) == "") {

@@ -74,6 +74,7 @@ type server struct {
 	arrivals      arrivals
 	gathering     *admission.Places
 	confirmations *slots
+	separations   *slots
 	questions     *slots
 	assemblies    *slots
 	buffers       sync.Pool // of *[transferBuffer]byte
@@ -110,6 +111,7 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 		decodes:       newSlots("reconstructed downloads", decodesAtATime, limits.ForwardTimeout/2),
 		gathering:     admission.NewPlaces("buffered downloads", gatheringAtATime),
 		confirmations: newSlots("verifications", confirmationsAtATime, limits.ForwardTimeout/2),
+		separations:   newSlots("moves between disks", separationsAtATime, limits.ForwardTimeout/2),
 		buffers:       sync.Pool{New: func() any { return new([transferBuffer]byte) }},
 		questions:     newSlots("questions", questionsAtATime, limits.ForwardTimeout/2),
 		assemblies:    newSlots("assemblies", assembliesAtATime, limits.ForwardTimeout/2),

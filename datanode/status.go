@@ -26,6 +26,9 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 	if request.Await && (request.Verify || len(request.IDs) != 1) {
 		return dfs.Errorf(dfs.Invalid, "await takes exactly one chunk, and cannot be combined with verify")
 	}
+	if request.Partner != 0 && (request.Await || len(request.IDs) != 1 || request.IDs[0] == request.Partner) {
+		return dfs.Errorf(dfs.Invalid, "partner takes exactly one other chunk, and cannot be combined with await")
+	}
 	if request.Await { // without a slot, which other commits need
 		s.arrivals.await(r.Context(), request.IDs[0], func() bool {
 			_, held := s.store.Stat(request.IDs[0])
@@ -33,7 +36,10 @@ func (s *server) statChunks(w http.ResponseWriter, r *http.Request) error {
 		})
 	}
 	if request.Verify {
-		return s.confirmChunks(w, r, request.IDs, request.Lately)
+		return s.confirmChunks(w, r, request)
+	}
+	if request.Partner != 0 {
+		return s.separatePair(w, r, request.IDs[0], request.Partner)
 	}
 	place, err := s.questions.take(w, r, func() {})
 	if err != nil {

@@ -24,7 +24,8 @@
 // give up theirs trusting each other is told in keep.go.
 //
 // Orders about stripes (stripes.go) are answered with a result. Encoding and auditing have a lane of
-// their own, so that no repair waits for them.
+// their own, so that no repair waits for them. Where a node keeps two shards of a stripe, no audit or
+// trim succeeds until that node has confirmed them on two disks (pairs.go).
 //
 // # Scrubbing
 //

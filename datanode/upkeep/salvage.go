@@ -54,6 +54,7 @@ func (o *orders) salvage(ctx context.Context, order protocol.Order) error {
 		return err
 	}
 	o.log.Info("a chunk without a good replica has been rebuilt", "chunk", want.ID)
+	o.store.SweepChunk(want.ID, true) // the command names no partner
 	o.store.Hurry()
 	return nil
 }

@@ -199,6 +199,7 @@ func (s *diskScrubber) run(ctx context.Context, passEnded func()) {
 			return
 		}
 		s.passes.Add(1)
+		s.store.SweepPairs(false)
 		passEnded()
 	}
 }

@@ -25,6 +25,10 @@ func isAboutStripe(kind string) bool {
 	return kind == protocol.OrderEncode || kind == protocol.OrderAudit || kind == protocol.OrderReconstruct || kind == protocol.OrderTrimShards
 }
 
+func hasPairsToAudit(o protocol.Order) bool {
+	return o.Kind == protocol.OrderAudit && len(o.Keepers) > 0
+}
+
 // coder carries out the orders about stripes, and keeps their results for the leader.
 type coder struct {
 	node    *stripe.Node
@@ -41,6 +45,10 @@ func (c *coder) obey(ctx context.Context, o protocol.Order, fence func() error) 
 	err := fence()
 	if err == nil {
 		result.Parity, err = c.carryOut(ctx, o, fence)
+	}
+	if err == nil && hasPairsToAudit(o) {
+		err = c.separatePairs(ctx, o)
+		result.Apart = err == nil
 	}
 	if err != nil {
 		text := []rune(err.Error())
@@ -76,7 +84,7 @@ func (c *coder) carryOut(ctx context.Context, o protocol.Order, fence func() err
 
 // trim gives up replicas of shards when the holder of every shard of the stripe has confirmed its
 // own. The argument in keep.go holds for a stripe as for a chunk: of all who trim in it, the one that
-// marked last was confirmed a full set of shards, on distinct DataNodes, none of which is given up.
+// marked last was confirmed a full set of shards, on distinct disks, none of which is given up.
 func (c *coder) trim(ctx context.Context, o protocol.Order, fence func() error) error {
 	var trims []*trim
 	defer func() {
@@ -95,7 +103,7 @@ func (c *coder) trim(ctx context.Context, o protocol.Order, fence func() error) 
 	defer cancel()
 	var asking errgroup.Group
 	for _, shard := range o.Stripe.Shards {
-		asking.Go(func() error { return c.confirmShard(ctx, shard) })
+		asking.Go(func() error { return c.confirmShard(ctx, shard, partnerOf(o.Stripe, shard)) })
 	}
 	if err := asking.Wait(); err != nil {
 		return dfs.Errorf(dfs.Conflict, "the replicas of stripe %s stay here: %w", o.Stripe.ID(), err)
@@ -109,20 +117,24 @@ func (c *coder) trim(ctx context.Context, o protocol.Order, fence func() error) 
 	return nil
 }
 
-// confirmShard has the holder of a shard promise to keep it.
-func (c *coder) confirmShard(ctx context.Context, shard protocol.Shard) error {
+// confirmShard has the holder of a shard promise to keep it, on another disk than its partner unless that is 0.
+func (c *coder) confirmShard(ctx context.Context, shard protocol.Shard, partner dfs.ChunkID) error {
 	holder := shard.Holders[0]
 	var reply protocol.StatChunksReply
 	if holder.ID != c.node.Self {
 		call := peer.Call{Route: protocol.StatChunks, To: holder, MaxAnswer: maxConfirmation}
-		if err := c.node.Peers.Ask(ctx, call, protocol.StatChunksRequest{IDs: []dfs.ChunkID{shard.ID}, Verify: true, Lately: true}, &reply); err != nil {
+		if err := c.node.Peers.Ask(ctx, call, protocol.StatChunksRequest{IDs: []dfs.ChunkID{shard.ID}, Verify: true, Lately: true, Partner: partner}, &reply); err != nil {
 			return dfs.Errorf(dfs.Conflict, "%s: %w", holder.ID, err)
 		}
 	} else if info, ok := c.confirm(shard.ID, true); ok {
 		reply.Chunks = append(reply.Chunks, info)
+		reply.Apart = partner != 0 && c.node.Store.ConfirmApart(shard.ID, partner)
 	}
 	if !slices.Contains(reply.Chunks, shard.ChunkInfo) {
 		return dfs.Errorf(dfs.Conflict, "%s does not confirm shard %s, which is missing, damaged, different or about to go", holder.ID, shard.ID)
+	}
+	if partner != 0 && !reply.Apart {
+		return notApart(holder.ID, shard.ID, partner)
 	}
 	return nil
 }
@@ -135,18 +147,14 @@ func checkStripeOrder(o protocol.Order, self dfs.NodeID) error {
 	if stripe.Index(o.Stripe, o.Chunk) < 0 {
 		return dfs.Errorf(dfs.Invalid, "chunk %s is no shard of the command's stripe", o.Chunk)
 	}
-	if o.Kind != protocol.OrderTrimShards {
+	if o.Kind != protocol.OrderTrimShards && !hasPairsToAudit(o) {
 		return nil
 	}
-	var holders []dfs.NodeID
-	for _, shard := range o.Stripe.Shards {
-		if len(shard.Holders) != 1 || shard.Holders[0].ID == "" || slices.Contains(holders, shard.Holders[0].ID) {
-			return dfs.Errorf(dfs.Invalid, "shard %s needs one remaining replica, on a DataNode of its own", shard.ID)
-		}
-		holders = append(holders, shard.Holders[0].ID)
+	if err := checkHolders(o.Stripe); err != nil {
+		return err
 	}
 	for _, id := range o.Chunks {
-		if at := stripe.Index(o.Stripe, id); at < 0 || holders[at] == self {
+		if at := stripe.Index(o.Stripe, id); at < 0 || o.Stripe.Shards[at].Holders[0].ID == self {
 			return dfs.Errorf(dfs.Invalid, "chunk %s is no shard of the stripe, or its replica here is the one to remain", id)
 		}
 	}

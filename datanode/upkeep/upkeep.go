@@ -75,6 +75,7 @@ func (u *Upkeep) Run(ctx context.Context, steps *watchdog.Steps) {
 	work.Go(func() { eachTime(ctx, func() { u.store.CheckSizes(ctx, u.paceOfRepair(ctx)) }) })
 	work.Go(func() { u.orders.run(ctx) })
 	work.Go(func() { u.store.DrainDirs(ctx, u.paceOfRepair(ctx)) })
+	work.Go(func() { u.store.KeepPairsApart(ctx, u.paceOfRepair(ctx)) })
 	work.Go(func() { u.suspicions.run(ctx) })
 	work.Go(func() { u.scrubs.run(ctx, u.paceOfRepair(ctx)) })
 	work.Wait()

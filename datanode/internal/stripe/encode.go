@@ -42,7 +42,7 @@ func (s *Session) Encode(ctx context.Context) error {
 		}
 		whole = append(whole, describe(s.stripe, data+i, s.blocksRead())...)
 		storing.Go(func() error {
-			if err := s.put(ctx, target.Holders[0], target.ID, whole); err != nil {
+			if err := s.put(ctx, target.Holders[0], data+i, whole); err != nil {
 				return dfs.Errorf(dfs.Unavailable, "parity chunk %s cannot be stored on %s: %w", target.ID, target.Holders[0].ID, err)
 			}
 			return nil
@@ -51,11 +51,12 @@ func (s *Session) Encode(ctx context.Context) error {
 	return storing.Wait()
 }
 
-func (s *Session) put(ctx context.Context, target protocol.Target, id dfs.ChunkID, data []byte) error {
+func (s *Session) put(ctx context.Context, target protocol.Target, index int, data []byte) error {
 	n := s.node
+	shard := s.stripe.Shards[index]
 	sum := dfs.ChecksumOf(data)
 	if target.ID == n.Self {
-		writer, err := s.create(id, int64(len(data)))
+		writer, err := s.create(index)
 		if err != nil {
 			return err
 		}
@@ -68,7 +69,7 @@ func (s *Session) put(ctx context.Context, target protocol.Target, id dfs.ChunkI
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.Allowed(int64(len(data))))
 	defer cancel()
-	x, err := n.Peers.Begin(ctx, peer.Call{Route: protocol.PutChunk, To: target, Target: protocol.PutChunk.Path(id.String())})
+	x, err := n.Peers.Begin(ctx, peer.Call{Route: protocol.PutChunk, To: target, Target: protocol.PutChunk.Path(shard.ID.String())})
 	if err != nil {
 		return err
 	}
@@ -77,6 +78,9 @@ func (s *Session) put(ctx context.Context, target protocol.Target, id dfs.ChunkI
 	x.Header.Set(protocol.HeaderChecksum, sum.String())
 	x.Header.Set(protocol.HeaderBackground, "1")
 	x.Header.Set(protocol.HeaderForwarded, "1") // no reader wants it in the page cache
+	if shard.Partner != 0 {
+		x.Header.Set(protocol.HeaderPartner, shard.Partner.String())
+	}
 	response, err := x.Send()
 	if err != nil {
 		return x.Failure(err)

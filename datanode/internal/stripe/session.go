@@ -203,11 +203,9 @@ func (s *Session) Read(ctx context.Context, index int, from, end int64) ([]byte,
 	return wanted(data), nil
 }
 
-func (s *Session) create(id dfs.ChunkID, size int64) (*chunkstore.Writer, error) {
-	if s.Reserve {
-		return s.node.Store.CreateInReserve(id, size)
-	}
-	return s.node.Store.Create(id, size)
+func (s *Session) create(index int) (*chunkstore.Writer, error) {
+	shard := s.stripe.Shards[index]
+	return s.node.Store.CreateApart(shard.ID, shard.Partner, shard.Size, s.Reserve)
 }
 
 // Reconstruct stores a shard on this node, unless it is there. It counts only with the size and the
@@ -217,7 +215,7 @@ func (s *Session) Reconstruct(ctx context.Context, index int) error {
 	if held, ok := s.node.Store.Stat(want.ID); ok && protocol.ChunkInfo(held) == want {
 		return nil
 	}
-	writer, err := s.create(want.ID, want.Size)
+	writer, err := s.create(index)
 	if err != nil {
 		return err
 	}
@@ -246,5 +244,6 @@ func (s *Session) Reconstruct(ctx context.Context, index int) error {
 		return err
 	}
 	writer.Uncache()
+	s.node.Store.SweepChunk(want.ID, false) // another shard may have come here since the command was given
 	return nil
 }
