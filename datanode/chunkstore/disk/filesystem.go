@@ -14,7 +14,7 @@ import (
 type mounted struct {
 	statDevice uint64 // as stat(2) gives it; btrfs gives each subvolume its own
 	device     uint64 // of the file system as a whole
-	whole      uint64 // of the disk, if the file system is on a partition; else device
+	whole      uint64 // see wholeDevice
 	id         string // for Status.FileSystem
 	rotates    bool   // as the kernel says
 	hasMeta    bool   // Config.MetaDir is on it
@@ -43,8 +43,8 @@ func (d *Disk) identify(statDevice uint64) uint64 {
 	return m.device
 }
 
-// Device is the same for directories that fail together: those on one file system, and on partitions of
-// one disk. What lies below LVM, RAID or a virtual disk is not looked at. It is 0 before the first Measure.
+// Device is the same for directories that fail together: those on one file system, and on partitions or
+// volumes of one disk. What spans several disks, and a virtual disk, is a device of its own. It is 0 before the first Measure.
 func (d *Disk) Device() uint64 {
 	if m := d.mounted.Load(); m != nil {
 		return m.whole
@@ -52,13 +52,19 @@ func (d *Disk) Device() uint64 {
 	return 0
 }
 
-// wholeDevice returns the disk that a partition is on, and any other device as it is.
+// wholeDevice returns the disk below a partition, or below a LUKS or LVM volume that lies on a single
+// device. It returns any other device as it is.
 func wholeDevice(sysfs string, device uint64) uint64 {
 	dir := blockDir(sysfs, device)
-	if _, err := os.Stat(dir + "/partition"); err != nil {
+	var below string
+	if _, err := os.Stat(dir + "/partition"); err == nil {
+		below = dir + "/.."
+	} else if slaves, _ := os.ReadDir(dir + "/slaves"); len(slaves) == 1 { // most devices have none
+		below = dir + "/slaves/" + slaves[0].Name()
+	} else {
 		return device
 	}
-	text, err := os.ReadFile(dir + "/../dev")
+	text, err := os.ReadFile(below + "/dev")
 	if err != nil {
 		return device
 	}
@@ -66,7 +72,7 @@ func wholeDevice(sysfs string, device uint64) uint64 {
 	if _, err := fmt.Sscanf(string(text), "%d:%d", &major, &minor); err != nil {
 		return device
 	}
-	return unix.Mkdev(major, minor)
+	return wholeDevice(sysfs, unix.Mkdev(major, minor))
 }
 
 // blockDir is where Linux describes a block device. It is a link, so a path below it must not be cleaned.

@@ -51,9 +51,9 @@ func TestSubvolumesCountOnce(t *testing.T) {
 	}
 }
 
-func TestPartitionsOfADiskAreOneDevice(t *testing.T) {
+func TestPartitionsAndVolumesOfADiskAreOneDevice(t *testing.T) {
 	sysfs := t.TempDir()
-	for _, d := range []struct{ dir, number string }{{"sda", "8:0"}, {"sda/sda1", "8:1"}, {"sda/sda2", "8:2"}, {"sdb", "8:16"}, {"sdb/sdb1", "8:17"}} {
+	for _, d := range []struct{ dir, number string }{{"sda", "8:0"}, {"sda/sda1", "8:1"}, {"sda/sda2", "8:2"}, {"sdb", "8:16"}, {"sdb/sdb1", "8:17"}, {"luks", "8:50"}, {"lvm", "8:51"}, {"raid", "8:52"}} {
 		dir := filepath.Join(sysfs, d.dir)
 		err := errors.Join(os.MkdirAll(dir, 0o700), os.MkdirAll(sysfs+"/dev/block", 0o700),
 			os.WriteFile(dir+"/dev", []byte(d.number+"\n"), 0o600), os.Symlink("../../"+d.dir, sysfs+"/dev/block/"+d.number))
@@ -64,7 +64,13 @@ func TestPartitionsOfADiskAreOneDevice(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for minor, want := range map[uint32]uint32{0: 0, 1: 0, 2: 0, 16: 16, 17: 16, 99: 99} {
+	for _, link := range [][2]string{{"luks", "sda/sda2"}, {"lvm", "luks"}, {"raid", "sda/sda1"}, {"raid", "sdb/sdb1"}} {
+		slaves := filepath.Join(sysfs, link[0], "slaves")
+		if err := errors.Join(os.MkdirAll(slaves, 0o700), os.Symlink("../../"+link[1], filepath.Join(slaves, filepath.Base(link[1])))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for minor, want := range map[uint32]uint32{0: 0, 1: 0, 2: 0, 16: 16, 17: 16, 50: 0, 51: 0, 52: 52, 99: 99} {
 		if got := wholeDevice(sysfs, unix.Mkdev(8, minor)); got != unix.Mkdev(8, want) {
 			t.Errorf("8:%d is on %d:%d, want 8:%d", minor, unix.Major(got), unix.Minor(got), want)
 		}
