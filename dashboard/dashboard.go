@@ -21,6 +21,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/internal/lru"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/internal/serve/proxy"
 )
 
@@ -41,7 +42,7 @@ const (
 const apiPrefix = "/ui/api/"
 
 // pace is lenient, because the time also runs while the cluster is what is slow.
-var pace = admission.Pace{Idle: 30 * time.Second, Grace: time.Minute, Rate: 16 << 10}
+var pace = admission.Pace{Idle: 30 * time.Second, Grace: time.Minute, Rate: 16 << 10, Wide: true}
 
 //go:embed static
 var static embed.FS
@@ -60,6 +61,10 @@ type Host interface {
 
 // Dashboard is an http.Handler for "/" and all below "/ui/". It is safe for concurrent use.
 type Dashboard struct {
+	// These are passed on to client.Config. They may be set before the first request.
+	LocalDataNode string
+	LocalReplicas any
+
 	host    Host
 	logger  hclog.Logger
 	ctx     context.Context
@@ -228,7 +233,7 @@ func (c *call) begin(contentType string) *admission.Answer {
 	c.w.Header().Set("Content-Type", contentType)
 	c.allowWriting(time.Now().Add(pace.Idle))
 	c.w.WriteHeader(http.StatusOK)
-	return pace.Answer(c.w)
+	return pace.Answer(edge.Gathering(c.w, c.r))
 }
 
 func (c *call) allowWriting(until time.Time) {

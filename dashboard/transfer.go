@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -97,7 +98,7 @@ func (c *call) sendFile(name string, length int64) error {
 func (c *call) send(file *client.File, name string, length int64) error {
 	source, stop := read(file, length)
 	defer stop()
-	content := bufio.NewReaderSize(source, 64<<10)
+	content := bufio.NewReaderSize(source, admission.TransferBuffer)
 	if _, err := content.Peek(1); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}

@@ -266,3 +266,22 @@ func TestSlowDownloadsHoldLittle(t *testing.T) {
 		}
 	})
 }
+
+// The client takes the first 6 MiB at once, so that the gateway writes wide pieces to it.
+func TestADownloadThatTurnsSlowFinishes(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s, content := newSite(t), random(7<<20)
+		s.addKey("reader", "read:/s3")
+		s.store("/s3/data/video", content, client.UploadOptions{})
+		var got bytes.Buffer
+		body := s.beginS3("reader", "/data/video")
+		_, err := io.CopyN(&got, body, 6<<20)
+		for err == nil {
+			time.Sleep(time.Second)
+			_, err = io.CopyN(&got, body, 5<<10)
+		}
+		if err != io.EOF || !bytes.Equal(got.Bytes(), content) {
+			t.Errorf("the download has ended after %d bytes: %v", got.Len(), err)
+		}
+	})
+}

@@ -41,7 +41,7 @@ const (
 )
 
 // pace is lenient, because the time also runs while the cluster is what is slow.
-var pace = admission.Pace{Idle: 30 * time.Second, Grace: 2 * time.Minute, Rate: 4 << 10}
+var pace = admission.Pace{Idle: 30 * time.Second, Grace: 2 * time.Minute, Rate: 4 << 10, Wide: true}
 
 // Face speaks a protocol on top of HTTP.
 type Face interface {
@@ -263,7 +263,7 @@ func (x *Exchange) WriteHeader(status int) {
 		x.Header().Set("Retry-After", "1")
 	}
 	x.Header().Set("X-Content-Type-Options", "nosniff")
-	x.Code, x.answer = strconv.Itoa(status), pace.Answer(x.w)
+	x.Code, x.answer = strconv.Itoa(status), pace.Answer(edge.Gathering(x.w, x.Request))
 	_ = http.NewResponseController(x.w).SetWriteDeadline(time.Now().Add(pace.Idle)) // fails only when the connection is closed
 	x.w.WriteHeader(status)
 }

@@ -86,6 +86,14 @@ func ConnectionOf(ctx context.Context) *Connection {
 	return connection
 }
 
+// Conn returns the connection itself, or nil for the nil Connection.
+func (c *Connection) Conn() net.Conn {
+	if c == nil {
+		return nil
+	}
+	return c.conn
+}
+
 // Busy says that a call is being served: the connection stays. It is quiet again when
 // the answer is sent.
 func (c *Connection) Busy() {

@@ -16,6 +16,7 @@ type Pace struct {
 	Idle  time.Duration // that may pass without a byte
 	Grace time.Duration // for all of them, and a second more for each
 	Rate  int64         // bytes that have moved
+	Wide  bool          // a long answer goes out in wide pieces while its caller is fast
 }
 
 // Calls is the pace of bodies and answers that are kept in memory.
@@ -186,11 +187,20 @@ type Answer struct {
 	started time.Time
 	set     time.Time // when the deadline was set
 	moved   int64
+	fast    int64 // bytes that have moved since a piece took longer than fastPiece
+	wide    bool  // the deadline is that of a wide piece
 }
 
-// pieces is how much of an answer is written at a time, so that the time for one is
-// short.
-const pieces = 64 << 10
+const (
+	// pieces is how much of an answer is written at a time, so that the time for one is short.
+	pieces = 64 << 10
+
+	// Wide pieces take fewer system calls. A caller gets them once it has taken provenBytes, which is
+	// more than its socket holds, and no piece of those has taken longer than fastPiece.
+	widePieces  = 256 << 10
+	provenBytes = 4 << 20
+	fastPiece   = time.Second
+)
 
 // Answer returns a writer for the body of an answer.
 func (p Pace) Answer(w http.ResponseWriter) *Answer {
@@ -206,15 +216,25 @@ func (a *Answer) Write(data []byte) (int, error) {
 	written := 0
 	for written < len(data) {
 		now := time.Now()
-		if a.set.IsZero() || now.Sub(a.set) > a.pace.Idle/16 {
-			a.set = now
-			if err := a.control.SetWriteDeadline(a.pace.deadline(a.started, now, a.moved)); err != nil && !errors.Is(err, http.ErrNotSupported) {
+		pace, piece := a.pace, pieces
+		wide := pace.Wide && a.fast >= provenBytes
+		if wide { // the caller may turn slow during this piece, and is still not cut off at the pace's rate
+			piece = widePieces
+			pace.Idle += (widePieces - pieces) * time.Second / time.Duration(pace.Rate)
+		}
+		if a.set.IsZero() || now.Sub(a.set) > a.pace.Idle/16 || wide != a.wide {
+			a.set, a.wide = now, wide
+			if err := a.control.SetWriteDeadline(pace.deadline(a.started, now, a.moved)); err != nil && !errors.Is(err, http.ErrNotSupported) {
 				return written, dfs.Errorf(dfs.Internal, "no deadline can be set for a response: %w", err)
 			}
 		}
-		n, err := a.w.Write(data[written:min(len(data), written+pieces)])
+		n, err := a.w.Write(data[written:min(len(data), written+piece)])
 		written += n
 		a.moved += int64(n)
+		a.fast += int64(n)
+		if pace.Wide && time.Since(now) > fastPiece {
+			a.fast = 0
+		}
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return written, dfs.Errorf(dfs.Timeout, "the client does not read the response: %d bytes within %.0f seconds, and none recently", a.moved, time.Since(a.started).Seconds())
 		}

@@ -4,13 +4,23 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
+	"net/http"
 	"sync"
 	"sync/atomic"
+
+	"github.com/dfs-go/dfs-go/internal/admission"
 )
 
 // gatherBytes is how much of an answer goes out at once. Seven records nearly fill two of the
 // 64-KiB segments that the kernel hands on as one; an eighth would add a third for a few bytes.
 const gatherBytes = 112 << 10
+
+// MaxGathering is how many downloads of a server gather their TLS records at a time. Each holds gatherBytes
+// while its caller does not read, and with all downloads that could exceed the memory of the daemon.
+const MaxGathering = 64
+
+// recordBytes is the most that a TLS record carries.
+const recordBytes = 16 << 10
 
 // gatherer is a connection beneath TLS that sends the records of a long answer several at a
 // time. crypto/tls makes a system call and a packet for each 16 KiB, which costs twice as much
@@ -19,10 +29,11 @@ const gatherBytes = 112 << 10
 // It writes only when TLS does, so the locks and deadlines of TLS cover it.
 type gatherer struct {
 	*net.TCPConn
-	buffers *sync.Pool   // of *[gatherBytes]byte
-	due     atomic.Int64 // bytes that are sure to be written soon
-	held    []byte       // of buffers; nil while nothing is kept back
-	greeted bool         // the first Read has been made
+	buffers *sync.Pool        // of *[gatherBytes]byte
+	places  *admission.Places // of the listener, for Gathering
+	due     atomic.Int64      // bytes that are sure to be written soon
+	held    []byte            // of buffers; nil while nothing is kept back
+	greeted bool              // the first Read has been made
 }
 
 // Read implements net.Conn. It spares a caller who has left its handshake, which takes more of the
@@ -42,14 +53,59 @@ func (g *gatherer) Read(p []byte) (int, error) {
 // deadline covers them. Whoever gives up early calls it again with 0: the next write or Close
 // then sends what was kept back. For nil, or a connection without TLS, it only returns n.
 func Gather(conn net.Conn, n int64) int64 {
-	if secured, ok := conn.(*tls.Conn); ok {
-		if g, ok := secured.NetConn().(*gatherer); ok {
-			n = min(n, gatherBytes)
-			g.due.Store(n)
-		}
+	if g := gathererOf(conn); g != nil {
+		n = min(n, gatherBytes)
+		g.due.Store(n)
 	}
 	return n
 }
+
+func gathererOf(conn net.Conn) *gatherer {
+	secured, ok := conn.(*tls.Conn)
+	if !ok {
+		return nil
+	}
+	g, _ := secured.NetConn().(*gatherer)
+	return g
+}
+
+// Gathering returns a writer for the response to r that calls Gather for each long Write. Beyond
+// MaxGathering at a time, a Write goes out record by record. The server must be watched by
+// admission.Connections.
+func Gathering(w http.ResponseWriter, r *http.Request) http.ResponseWriter {
+	conn := admission.ConnectionOf(r.Context()).Conn()
+	g := gathererOf(conn)
+	if g == nil {
+		return w
+	}
+	return &gatheringWriter{ResponseWriter: w, conn: conn, places: g.places, address: admission.Address(r.RemoteAddr)}
+}
+
+type gatheringWriter struct {
+	http.ResponseWriter
+	conn    net.Conn
+	places  *admission.Places
+	address string
+}
+
+// Write implements http.ResponseWriter.
+func (w *gatheringWriter) Write(p []byte) (written int, err error) {
+	if len(p) <= recordBytes || w.places.Take(w.address) != nil {
+		return w.ResponseWriter.Write(p)
+	}
+	defer w.places.Give(w.address)
+	defer Gather(w.conn, 0)
+	for written < len(p) && err == nil {
+		var n int
+		due := Gather(w.conn, int64(len(p)-written))
+		n, err = w.ResponseWriter.Write(p[written:][:due])
+		written += n
+	}
+	return written, err
+}
+
+// Unwrap lets http.ResponseController reach the connection.
+func (w *gatheringWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // Write implements net.Conn. Records are longer than what is in them, so the last one that
 // is due is never kept back.

@@ -6,13 +6,19 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/serve/cork"
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
 )
 
@@ -102,5 +108,49 @@ func TestGatheringIsGivenUp(t *testing.T) {
 	}
 	if got, err := io.ReadAll(caller); string(got) != "the beginning" || err != nil {
 		t.Fatalf("%q, %v", got, err)
+	}
+}
+
+// gatheredWrites is a response that notes how many bytes are due at each Write.
+type gatheredWrites struct {
+	http.ResponseWriter
+	g   *gatherer
+	due []int64
+}
+
+func (w *gatheredWrites) Write(p []byte) (int, error) {
+	w.due = append(w.due, max(0, w.g.due.Load()))
+	return len(p), nil
+}
+
+func TestResponsesThatGatherAreBounded(t *testing.T) {
+	conn, _ := securedPair(t)
+	server := new(http.Server)
+	admission.NewConnections(10).Watch(server)
+	r := httptest.NewRequestWithContext(server.ConnContext(t.Context(), conn), "GET", "/", nil)
+	g := gathererOf(conn)
+	expect := func(size int, due ...int64) {
+		t.Helper()
+		w := &gatheredWrites{g: g}
+		if n, err := Gathering(w, r).Write(make([]byte, size)); n != size || err != nil || !slices.Equal(w.due, due) || g.due.Load() > 0 {
+			t.Errorf("%d of %d bytes were written, %v; gathered were %d, and not %d", n, size, err, w.due, due)
+		}
+	}
+	expect(recordBytes, 0)
+	for range MaxGathering + 1 { // each gives its place back
+		expect(256<<10, gatherBytes, gatherBytes, 32<<10)
+	}
+	for i := range MaxGathering {
+		if err := g.places.Take(strconv.Itoa(i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect(256<<10, 0)
+}
+
+// The listener of a gateway corks its connections.
+func TestCorkedConnectionsGather(t *testing.T) {
+	if gathererOf(new(listener).secure(&cork.Conn{TCPConn: new(net.TCPConn)})) == nil {
+		t.Error("TLS on a corked connection gathers no records")
 	}
 }

@@ -12,8 +12,10 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
+	"github.com/dfs-go/dfs-go/internal/serve/cork"
 )
 
 const (
@@ -50,7 +52,7 @@ func BeginsTLS(conn net.Conn) (bool, error) {
 // handshake, and else as they are. Callers who are silent hold up nobody: when there are
 // too many, the oldest has to go. Close waits for all that the listener has started.
 func Listen(inner net.Listener, config *tls.Config) net.Listener {
-	l := &listener{Listener: inner, config: config, sorted: make(chan accepted)}
+	l := &listener{Listener: inner, config: config, sorted: make(chan accepted), gathering: admission.NewPlaces("buffered downloads", MaxGathering)}
 	l.buffers.New = func() any { return new([gatherBytes]byte) }
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.tasks.Go(l.run)
@@ -65,7 +67,8 @@ type listener struct {
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
 
-	buffers sync.Pool // of all gatherers
+	buffers   sync.Pool         // of all gatherers
+	gathering *admission.Places // for Gathering
 
 	mu      sync.Mutex
 	waiting []net.Conn // not handed on yet, the oldest first; guarded by mu
@@ -127,8 +130,11 @@ func (l *listener) sort(conn net.Conn) bool {
 
 // secure puts TLS on a connection.
 func (l *listener) secure(conn net.Conn) *tls.Conn {
+	if corked, ok := conn.(*cork.Conn); ok { // nobody holds it beneath TLS
+		conn = corked.TCPConn
+	}
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		conn = &gatherer{TCPConn: tcp, buffers: &l.buffers}
+		conn = &gatherer{TCPConn: tcp, buffers: &l.buffers, places: l.gathering}
 	}
 	return tls.Server(conn, l.config)
 }
