@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/internal/rpc/session"
 )
@@ -65,6 +66,9 @@ type Config struct {
 	// LocalDataNode is the ID of the DataNode on this machine, if the program knows it. Where that is
 	// among the DataNodes of a chunk, it is written to and read from first.
 	LocalDataNode string
+	// LocalReplicas is set by 'dfs server', whose DataNode runs in the same process: the client then
+	// reads its replicas without a socket. Other programs leave it nil.
+	LocalReplicas any
 
 	// Remembered, when set, returns the base URLs of further NameNodes, such as the members that an
 	// earlier run has seen. They are tried when those of NameNodes do not respond, and one that has
@@ -154,6 +158,7 @@ func newClient(config Config) (*Client, error) {
 	longRunning := config.LongRunning || config.Relayed
 	if config.LocalDataNode != "" {
 		c.data.Local = datanodes.LocalByID(dfs.NodeID(config.LocalDataNode))
+		c.data.Replicas, _ = config.LocalReplicas.(piece.Opener)
 	} else if longRunning {
 		c.data.Local = datanodes.LocalByAddress(c.crew)
 	}

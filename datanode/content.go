@@ -124,13 +124,23 @@ type watchedChunk struct {
 
 // ReadAt implements io.ReaderAt.
 func (c watchedChunk) ReadAt(p []byte, offset int64) (int, error) {
-	done := c.s.store.Reading(c.chunk, readPatience)
-	n, err := c.chunk.ReadAt(p, offset)
-	done()
-	if c.s.store.ReadEnded(c.chunk, err); err != nil {
-		return n, dfs.Errorf(dfs.Internal, "chunk %s could not be read from the disk; read another replica%w", c.chunk.ID, dfs.Private(err, ""))
+	if err := c.read(p, offset); err != nil {
+		return 0, err
 	}
-	return n, nil
+	c.s.store.ReadEnded(c.chunk, nil)
+	return len(p), nil
+}
+
+// read is ReadAt that tells the store only of a failure.
+func (c watchedChunk) read(p []byte, offset int64) error {
+	done := c.s.store.Reading(c.chunk, readPatience)
+	_, err := c.chunk.ReadAt(p, offset)
+	done()
+	if err != nil {
+		c.s.store.ReadEnded(c.chunk, err)
+		return dfs.Errorf(dfs.Internal, "chunk %s could not be read from the disk; read another replica%w", c.chunk.ID, dfs.Private(err, ""))
+	}
+	return nil
 }
 
 // sendDecompressed serves getChunk with the content of a compressed chunk, which source has as it

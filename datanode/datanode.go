@@ -44,6 +44,7 @@ type DataNode struct {
 	store    *chunkstore.Store
 	caller   *leader.Caller
 	http     *http.Server
+	server   *server
 	gate     *gate
 	forward  *forwarder
 	standing *standing
@@ -180,7 +181,7 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	heartbeats.steps = &progress.heartbeats
 	ctx, cancel := context.WithCancel(context.Background())
 	d.stopDuties = cancel
-	d.inspector = server.inspector
+	d.server, d.inspector = server, server.inspector
 	d.goroutines.Go(func() { progress.run(ctx, d.log) })
 	d.goroutines.Go(func() { admission.Relieve(ctx, server.budget, connections) })
 	d.goroutines.Go(func() { heartbeats.run(ctx) })

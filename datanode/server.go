@@ -23,6 +23,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/internal/serve/bundle"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/internal/serve/malformed"
 )
 
@@ -35,9 +36,7 @@ const (
 	bundlesAtATime   = 256
 	questionsAtATime = 64 // of NameNodes and other DataNodes
 
-	// gatheringAtATime is how many downloads gather their TLS records: see edge.Gather. Each holds
-	// 112 KiB while its caller does not read, and with all of them that could exceed Config.Memory.
-	gatheringAtATime = 64
+	gatheringAtATime = edge.MaxGathering
 
 	// tinyChunk is how many bytes a chunk has at most that gets a small buffer.
 	tinyChunk = 8 << 10
@@ -249,7 +248,7 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request, e endpoint) {
 	recorder, r := record(w, r, s.limits.BodyTimeout)
 	if !s.gate.enter() {
 		w.Header().Set("Connection", "close")
-		protocol.WriteError(recorder, dfs.Errorf(dfs.Unavailable, "DataNode %s is shutting down; use another", s.id))
+		protocol.WriteError(recorder, s.shuttingDown())
 		recorder.finish()
 		return
 	}
@@ -273,6 +272,10 @@ func (s *server) answer(w http.ResponseWriter, r *http.Request, e endpoint) {
 	if err = s.guarded(recorder, r, e); err != nil && recorder.status == 0 {
 		protocol.WriteError(recorder, err)
 	}
+}
+
+func (s *server) shuttingDown() error {
+	return dfs.Errorf(dfs.Unavailable, "DataNode %s is shutting down; use another", s.id)
 }
 
 // guarded serves a request that is meant for this node, and survives its panic.

@@ -52,7 +52,7 @@ func (c *Chunk) Blocks() []dfs.Checksum {
 	return c.blocks
 }
 
-// WillSend says which range the following calls of Send will ask for, from front to back.
+// WillSend says which range the following calls of Send or ReadAt will ask for, from front to back.
 func (c *Chunk) WillSend(offset, length int64) {
 	if c.file != nil {
 		c.ahead = c.volume.NewReadAhead(c.file, offset, length)
@@ -81,7 +81,21 @@ func (c *Chunk) Send(w io.Writer, offset, n int64) (int64, error) {
 	return sent, err
 }
 
-// ReadAt implements io.ReaderAt for the data.
+// ReadCached fills p with the data from an offset on, and tells whether all of it was in memory. It
+// never waits for the disk.
+func (c *Chunk) ReadCached(p []byte, offset int64) bool {
+	if offset < 0 || int64(len(p)) > c.Size-offset {
+		return false
+	}
+	if c.file == nil {
+		copy(p, c.data[offset:])
+		return true
+	}
+	c.volume.requests.Add(1)
+	return c.volume.ReadCached(c.file, p, offset)
+}
+
+// ReadAt implements io.ReaderAt for the data. After WillSend it is not for concurrent use.
 func (c *Chunk) ReadAt(p []byte, offset int64) (int, error) {
 	if offset < 0 || offset >= c.Size {
 		return 0, io.EOF
@@ -92,7 +106,10 @@ func (c *Chunk) ReadAt(p []byte, offset int64) (int, error) {
 	if c.file == nil {
 		copy(p, c.data[offset:])
 	} else {
-		n, err = c.file.ReadAt(p, offset)
+		c.ahead.Before(offset, int64(n))
+		if err = c.volume.ReadAt(c.file, p, offset); err != nil {
+			n = 0
+		}
 	}
 	if err == nil && short {
 		err = io.EOF

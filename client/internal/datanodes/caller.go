@@ -41,6 +41,8 @@ const (
 type Caller struct {
 	Slow  *SlowNodes
 	Local *Local // may be nil; set before any transfer
+	// Replicas, unless nil, opens those of the DataNode that Local knows by its ID.
+	Replicas piece.Opener
 
 	peers     *peer.Client
 	sightings *sightings
@@ -197,6 +199,11 @@ func (d *Caller) Get(ctx context.Context, target protocol.Target, p piece.Piece,
 
 // GetCounted is Get that adds bytes to received as they arrive, unless they come in a batch.
 func (d *Caller) GetCounted(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte, received *atomic.Int64) error {
+	if d.InProcess(target, p) {
+		if err := d.getInProcess(ctx, target, p, buffer, received); err != errUseHTTP {
+			return err
+		}
+	}
 	if p.ID.IsDecompressed() && p.Whole() {
 		return d.getCompressed(ctx, target, p.LocatedChunk, buffer, received)
 	}

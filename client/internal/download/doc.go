@@ -5,5 +5,5 @@
 // pieces, fetched ahead), parts.go (short pieces that share a buffer or a request) and fetch.go (one
 // piece). extents.go has holes, and bytes that compaction has moved. layout.go keeps the known windows
 // of a file that changes. cursor.go reads ahead of a reader, output.go writes a stream out, report.go
-// tells DataNodes of replicas that look bad, and cache.go and hedge.go make reads faster.
+// tells DataNodes of replicas that look bad, and cache.go, hedge.go and direct.go make reads faster.
 package download

@@ -75,11 +75,16 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (succ
 	}
 }
 
-// tryReplicas asks every location once, those that failed before last.
+// targetsOf returns the locations of a chunk in the order in which they are asked: those that failed before last.
+func (v *Version) targetsOf(id dfs.ChunkID) []protocol.Target {
+	good, bad := v.nodes.Split(v.d.Data.Slow.Last(v.d.Data.Local.FirstToRead(v.locationsOf(id))))
+	return slices.Concat(good, bad)
+}
+
+// tryReplicas asks every location once.
 func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte) (datanodes.Failures, error) {
 	failures := make(datanodes.Failures)
-	good, bad := v.nodes.Split(v.d.Data.Slow.Last(v.d.Data.Local.FirstToRead(v.locationsOf(p.ID))))
-	targets := slices.Concat(good, bad)
+	targets := v.targetsOf(p.ID)
 	for i, target := range targets {
 		err := v.hedged(ctx, targets[i:], p, buffer)
 		if err == nil {

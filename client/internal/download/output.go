@@ -17,7 +17,11 @@ func (v *Version) Write(ctx context.Context, w io.Writer, from, to int64, progre
 
 // WriteWithin is Write that holds so many pieces at most.
 func (v *Version) WriteWithin(ctx context.Context, w io.Writer, from, to int64, most int) error {
-	return v.drain(ctx, v.streamWithin(ctx, from, to, most), w, nil)
+	written, err := v.writeDirect(ctx, w, from, to)
+	if err != nil || written > 0 && from+written == to {
+		return err
+	}
+	return v.drain(ctx, v.streamWithin(ctx, from+written, to, most), w, nil)
 }
 
 // drain writes all that a stream gives, and closes it.

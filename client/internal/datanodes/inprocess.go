@@ -1,0 +1,52 @@
+package datanodes
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+)
+
+// errUseHTTP says that the DataNode in this process has to be asked like any other.
+var errUseHTTP = errors.New("the replica cannot be opened in this process")
+
+// InProcess tells whether a piece can be read from a target without a socket. A compressed chunk
+// cannot: the checksums of its blocks are not those of its content.
+func (d *Caller) InProcess(target protocol.Target, p piece.Piece) bool {
+	return d.Replicas != nil && d.Local.Has(target) && !p.ID.IsDecompressed()
+}
+
+// OpenReplica opens the replica of a piece for which InProcess holds. The caller must close it.
+func (d *Caller) OpenReplica(ctx context.Context, target protocol.Target, p piece.Piece) (piece.Replica, error) {
+	return d.Replicas(ctx, p.ID, ticket.Prove(target.Ticket, ""))
+}
+
+// getInProcess is GetCounted for a piece for which InProcess holds. It fails with errUseHTTP if the DataNode
+// does not open the replica: by HTTP it may reconstruct the chunk, or else it refuses as usual.
+func (d *Caller) getInProcess(ctx context.Context, target protocol.Target, p piece.Piece, buffer []byte, received *atomic.Int64) error {
+	replica, err := d.OpenReplica(ctx, target, p)
+	if err != nil {
+		if ctx.Err() != nil || dfs.CodeOf(err) == dfs.Corrupt { // a damaged replica is in quarantine by now
+			return err
+		}
+		return errUseHTTP
+	}
+	defer replica.Close()
+	around := p.Blocks()
+	replica.WillRead(around.From, around.Length())
+	verifier, err := p.NewVerifier(replica.Blocks(), func(data []byte, offset int64) error { return replica.Read(ctx, data, offset) })
+	for done := 0; err == nil && done < len(buffer); {
+		var n int
+		n, err = verifier.Step(buffer[done:], p.From+int64(done))
+		done += n
+		received.Add(int64(n))
+	}
+	if dfs.CodeOf(err) == dfs.Corrupt {
+		return &MismatchError{err}
+	}
+	return err
+}

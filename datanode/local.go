@@ -1,0 +1,176 @@
+package datanode
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+)
+
+// localAddress stands for all readers in this process, which share the slots like one caller.
+const localAddress = "this process"
+
+var errNotCached = errors.New("the bytes are not in the page cache")
+
+var localBuffers = sync.Pool{New: func() any { return new([piece.ReplicaStep]byte) }}
+
+// OpenReplica is the piece.Opener of this DataNode, for a gateway in its process. It may be called after
+// Open. It requires the same ticket as a GET, and also fails while the NameNodes refuse the DataNode.
+func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.Replica, error) {
+	s := d.server
+	if err := s.standing.refused(); err != nil {
+		return nil, err
+	}
+	if err := s.enrolment.AdmitItem(proof, ticket.Read, id, nil); err != nil {
+		return nil, err
+	}
+	r := &localReplica{s: s}
+	err := r.await(ctx, func() (err error) {
+		r.chunk, err = s.store.OpenChunk(id)
+		return err
+	})
+	if err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
+}
+
+// localReplica is a GET without a socket. Its reader may wait long for its own client, so the replica
+// holds a slot, and counts as client load, only during each step: the opening, or one read.
+//
+// A step that may wait for the disk runs in a goroutine. If the reader leaves it behind, the step
+// keeps its slot, its buffer and the file until the disk responds.
+type localReplica struct {
+	s        *server
+	steps    sync.WaitGroup
+	readWell bool // the last read has succeeded
+
+	// A running step owns these.
+	chunk *chunkstore.Chunk // nil unless it was opened
+	took  time.Duration     // of all steps
+	err   error             // of the last step
+}
+
+// Blocks implements piece.Replica.
+func (r *localReplica) Blocks() []dfs.Checksum { return r.chunk.Blocks() }
+
+// WillRead implements piece.Replica.
+func (r *localReplica) WillRead(offset, length int64) { r.chunk.WillSend(offset, length) }
+
+// ReadCached implements piece.Replica.
+func (r *localReplica) ReadCached(p []byte, offset int64) error {
+	r.readWell = false
+	if err := r.s.reads.places.Take(localAddress); err != nil {
+		return err
+	}
+	end, err := r.begin()
+	if err != nil {
+		return err
+	}
+	defer end()
+	if !r.chunk.ReadCached(p, offset) {
+		return errNotCached
+	}
+	r.delivered(p)
+	return nil
+}
+
+func (r *localReplica) delivered(p []byte) {
+	r.readWell = true
+	r.s.metrics.sent.Add(float64(len(p)))
+}
+
+// Read implements piece.Replica.
+func (r *localReplica) Read(ctx context.Context, p []byte, offset int64) error {
+	if r.ReadCached(p, offset) == nil {
+		return nil
+	}
+	buffer := localBuffers.Get().(*[piece.ReplicaStep]byte)
+	data := buffer[:len(p)]
+	err := r.await(ctx, func() error {
+		return watchedChunk{r.s, r.chunk}.read(data, offset)
+	})
+	if err != nil {
+		return err // the step may still have the buffer
+	}
+	copy(p, data)
+	localBuffers.Put(buffer)
+	r.delivered(p)
+	return nil
+}
+
+// await runs a step that may wait for the disk. It leaves the step behind when ctx ends, or after readPatience.
+func (r *localReplica) await(ctx context.Context, step func() error) error {
+	if err := r.s.reads.wait(ctx, localAddress); err != nil {
+		return err
+	}
+	end, err := r.begin()
+	if err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	r.steps.Go(func() {
+		r.err = step()
+		end()
+		done <- r.err
+	})
+	timeout := time.NewTimer(readPatience)
+	defer timeout.Stop()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-timeout.C:
+		return dfs.Errorf(dfs.Unavailable, "a disk of DataNode %s does not respond; read another replica", r.s.id)
+	}
+}
+
+// begin begins a step that has taken its slot. Either it fails or end is called, and both release the slot.
+func (r *localReplica) begin() (end func(), _ error) {
+	s := r.s
+	if !s.gate.enter() {
+		s.reads.places.Give(localAddress)
+		return nil, s.shuttingDown()
+	}
+	began := time.Now()
+	return func() {
+		took := time.Since(began)
+		r.took += took
+		s.upkeep.ServedClient(took)
+		s.reads.places.Give(localAddress)
+		s.gate.leave()
+	}, nil
+}
+
+// Close implements piece.Replica. To close a file may wait for its disk, too.
+func (r *localReplica) Close() {
+	s := r.s
+	entered := s.gate.enter()
+	go func() { // DataNode.Close waits for it, unless that has begun
+		if entered {
+			defer s.gate.leave()
+		}
+		r.steps.Wait()
+		if r.chunk == nil {
+			return // the reader asks again by HTTP, and that request is counted
+		}
+		status := http.StatusOK
+		if r.err != nil {
+			status = protocol.StatusOf(dfs.CodeOf(r.err))
+		}
+		s.metrics.answered(protocol.GetChunk.Pattern, status, r.took)
+		if r.readWell { // only now: a disk that fails in the middle of each chunk must not seem well
+			s.store.ReadEnded(r.chunk, nil)
+		}
+		_ = r.chunk.Close() // only read from
+	}()
+}

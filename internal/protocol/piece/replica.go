@@ -1,0 +1,91 @@
+package piece
+
+import (
+	"context"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Opener opens a replica of the DataNode that runs in this process. The proof is that of an item of a
+// batch; see ticket.Prove. It returns when ctx ends, also if the disk hangs.
+type Opener func(ctx context.Context, id dfs.ChunkID, proof string) (Replica, error)
+
+// Replica is an open chunk of the DataNode in this process. It verifies nothing, and is for one goroutine.
+// After an error, only Close may be called.
+type Replica interface {
+	// Blocks returns the checksum of each block, as the DataNode has stored it.
+	Blocks() []dfs.Checksum
+	// WillRead announces the range that the following reads cover, from front to back.
+	WillRead(offset, length int64)
+	// Read fills p, which has at most ReplicaStep bytes. It returns when ctx ends, also if the disk
+	// hangs, and does not touch p afterwards.
+	Read(ctx context.Context, p []byte, offset int64) error
+	// ReadCached is Read that fails if it would have to wait for the disk.
+	ReadCached(p []byte, offset int64) error
+	// Close does not wait for the disk.
+	Close()
+}
+
+// ReplicaStep is how many bytes of a Replica are read and verified at a time. It is whole blocks.
+const ReplicaStep = readStep
+
+var edgeBlocks = sync.Pool{New: func() any { return new([dfs.BlockSize]byte) }}
+
+// Verifier reads verified bytes of a chunk from a replica. The namespace has one checksum for the
+// whole chunk. The checksums of the replica's blocks must combine to it, and then each of them vouches
+// for its block. So a reader needs only the blocks that it wants.
+type Verifier struct {
+	size   int64
+	blocks []dfs.Checksum
+	read   func(p []byte, offset int64) error
+}
+
+// NewVerifier takes the checksums of a replica's blocks, and the function that reads it. Errors: Corrupt.
+func (p Piece) NewVerifier(blocks []dfs.Checksum, read func(p []byte, offset int64) error) (Verifier, error) {
+	if want := (p.Size + dfs.BlockSize - 1) / dfs.BlockSize; int64(len(blocks)) != want {
+		return Verifier{}, dfs.Errorf(dfs.Corrupt, "its replica has %d blocks, not %d", len(blocks), want)
+	}
+	var whole dfs.Checksum
+	for i, sum := range blocks {
+		whole = dfs.Combine(whole, sum, min(dfs.BlockSize, p.Size-int64(i)*dfs.BlockSize))
+	}
+	if whole != p.CRC32C {
+		return Verifier{}, dfs.Errorf(dfs.Corrupt, "its replica has the checksum %s, not %s", whole, p.CRC32C)
+	}
+	return Verifier{size: p.Size, blocks: blocks, read: read}, nil
+}
+
+// Step reads the next bytes from an offset of the chunk into the beginning of buffer, and returns how many:
+// at most ReplicaStep. The buffer must end within the chunk. Errors: those of read, and Corrupt.
+func (v Verifier) Step(buffer []byte, offset int64) (int, error) {
+	skip := offset % dfs.BlockSize
+	length := min(int64(len(buffer)), ReplicaStep)
+	if offset+length < v.size {
+		length -= length % dfs.BlockSize
+	}
+	if skip == 0 && length > 0 {
+		return int(length), v.readBlocks(buffer[:length], offset)
+	}
+	edge := edgeBlocks.Get().(*[dfs.BlockSize]byte)
+	defer edgeBlocks.Put(edge)
+	start := offset - skip
+	block := edge[:min(dfs.BlockSize, v.size-start)]
+	if err := v.readBlocks(block, start); err != nil {
+		return 0, err
+	}
+	return copy(buffer, block[skip:]), nil
+}
+
+func (v Verifier) readBlocks(data []byte, offset int64) error {
+	if err := v.read(data, offset); err != nil {
+		return err
+	}
+	for at := 0; at < len(data); at += dfs.BlockSize {
+		index := (offset + int64(at)) / dfs.BlockSize
+		if sum := dfs.ChecksumOf(data[at:min(len(data), at+dfs.BlockSize)]); sum != v.blocks[index] {
+			return dfs.Errorf(dfs.Corrupt, "block %d of its replica has the checksum %s, not %s", index, sum, v.blocks[index])
+		}
+	}
+	return nil
+}
