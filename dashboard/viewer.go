@@ -147,7 +147,7 @@ func (d *Dashboard) connect(c *call) error {
 		var err error
 		own, err = client.New(client.Config{
 			NameNodes: d.host.Members(), Credential: c.key, Relayed: true, Parallelism: transferChunks, Timeout: retryTimeout,
-			Network: network.FromContext(d.ctx),
+			Network: network.FromContext(d.ctx), LocalDataNode: d.LocalDataNode, LocalReplicas: d.LocalReplicas,
 		})
 		if err != nil {
 			return err

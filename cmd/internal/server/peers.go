@@ -43,7 +43,7 @@ func (s *server) joinIfOlder(ctx context.Context, group entry.Group, record *ser
 	if err != nil {
 		return err
 	}
-	key := string(s.dataNode.Standing().Key)
+	key := string(s.dataNode.Load().Standing().Key)
 	replaces := slices.ContainsFunc(security.DataNodes, func(n admin.GuardedNode) bool {
 		return n.ID == string(record.DataNodeID) && n.Key != key
 	})

@@ -63,7 +63,7 @@ func (s *server) addressHint() string {
 // holdPlace tells whether the cluster takes this process for the server of its name. Until then
 // it asks for no vote. It ends a server that has lost its place.
 func (s *server) holdPlace(ctx context.Context, group admin.Group) (bool, error) {
-	standing := s.dataNode.Standing()
+	standing := s.dataNode.Load().Standing()
 	switch {
 	case standing.Refused:
 		return false, s.explainRefusal(ctx, string(standing.Key))

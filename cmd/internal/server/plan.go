@@ -85,7 +85,6 @@ func (s *serverSetup) makePlan() (err error) {
 	for _, peer := range s.flags.peers {
 		n.MovedTo = append(n.MovedTo, peer.Host)
 	}
-	roles.WithDashboard(n)
 	if s.record.Backups && n.BackupDir == "" {
 		n.BackupDir, n.BackupShelf = s.dir.File(serverdir.Backups), s.dir.BackupShelf()
 	}

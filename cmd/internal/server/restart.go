@@ -20,7 +20,7 @@ func (s *server) announceRestart(ctx context.Context) {
 		return
 	default:
 	}
-	if !s.dataNode.Standing().Accepted {
+	if !s.dataNode.Load().Standing().Accepted {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), announceTimeout)

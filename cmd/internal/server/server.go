@@ -17,12 +17,14 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 	"github.com/dfs-go/dfs-go/cmd/internal/members"
+	"github.com/dfs-go/dfs-go/cmd/internal/roles"
 	"github.com/dfs-go/dfs-go/cmd/internal/sdnotify"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/entry"
 	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 )
 
 const (
@@ -46,14 +48,14 @@ type server struct {
 	plan    *serverPlan
 
 	client   *client.Client
-	members  atomic.Pointer[[]string] // base URLs, as last seen
-	leader   atomic.Pointer[string]   // its base URL in the last round; "" if that found none
-	reporter *reporter                // set by Open
-	config   *gatewayConfig           // set by Open
+	members  atomic.Pointer[[]string]          // base URLs, as last seen
+	leader   atomic.Pointer[string]            // its base URL in the last round; "" if that found none
+	dataNode atomic.Pointer[datanode.DataNode] // nil until it is open
+	reporter *reporter                         // set by Open
+	config   *gatewayConfig                    // set by Open
 
 	mu           sync.Mutex // held by Open, by a round and by reload; guards the record and what follows
 	daemon.Group            // the DataNode, then the gateway
-	dataNode     *datanode.DataNode
 	voter        voter
 	relay        portRelay
 	began        time.Time
@@ -82,6 +84,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	tlsNames := s.record.TLSNames
 	s.plan.nameNode.TLSNames = func() []string { return slices.Concat(tlsNames, s.config.Addresses()) }
 	s.plan.nameNode.OwnDataNode = s.record.DataNodeID
+	roles.WithDashboard(&s.plan.nameNode, s.openReplica)
 	s.plan.nameNode.MembersChanged = s.wake // a lone voter knows no other server until a round has saved the members
 	s.shareAddresses()
 	s.restoreNames()
@@ -140,12 +143,21 @@ func (s *server) openRoles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.dataNode = node
 	if err := s.startRole(ctx, "the DataNode", node); err != nil {
 		return err
 	}
+	s.dataNode.Store(node)
 	s.record.HasStore = true
 	return s.dir.Save(s.record) // it writes only when a flag has changed
+}
+
+// openReplica is the piece.Opener of the gateway and the dashboard, which may serve before the DataNode is open.
+func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.Replica, error) {
+	node := s.dataNode.Load()
+	if node == nil {
+		return nil, dfs.Errorf(dfs.Unavailable, "the DataNode of this server is still starting")
+	}
+	return node.OpenReplica(ctx, id, proof)
 }
 
 // clientConfig adds where the cluster is, and its secret.
@@ -352,6 +364,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	gateway.Gate.Secured = !hasLeader
 	gateway.Gate.Starting = s.voter.loading.Load
 	gateway.Gate.Client.LocalDataNode = string(s.record.DataNodeID)
+	gateway.Gate.Client.LocalReplicas = piece.Opener(s.openReplica)
 	if gateway.Gate.CertFile == "" {
 		gateway.Gate.CertFile, gateway.Gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
 	}

@@ -27,6 +27,7 @@ func All() []Mutant {
 		ofLeaderSync(),
 		ofSilence(),
 		ofTransfers(),
+		ofLocalReads(),
 		ofNameNodes(),
 		ofDeletion(),
 		ofIdentity(),
