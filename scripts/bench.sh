@@ -12,9 +12,12 @@ usage: scripts/bench.sh [quick] [WORKLOAD...]   measure these, or all; quick: wi
        scripts/bench.sh publish                 put the latest results into docs/performance.md and benchmarks.md
 
 Workloads:
-  s3             objects, beside those of minio, weed and garage that are installed
+  s3             objects, beside those of minio, weed and garage that are installed. With PREVIOUS=f1782791,
+                 which is release 0.10.0, it also judges processor time and memory
+  s3-medium      listing OBJECTS=3000, and PUTs of 100 KiB and 1 MiB, beside the same stores
   mount          one program on a new mount, also with a round trip of DELAY_MS=2, and a writer beside ten searching
                  mounts; beside CephFS and MooseFS. TREE=. is the part of this project that it unpacks; needs gcc and python3
+  mount-short    four of those rows, with a file of MIB=256, each repeated for SECONDS_EACH; beside CephFS
   latency        one small operation at a time, its processor time, and the same with a round trip of DELAY_MS=2
                  and beside nine idle mounts; beside CephFS, etcd and MooseFS
   streams        more and more files of MIB=16 at once, with that delay; a second read of LARGE_MIB=2048

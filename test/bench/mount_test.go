@@ -38,6 +38,11 @@ var fileSystems = []system{
 	{name: "MooseFS", peer: true, apart: true, measure: func(t *turn) { useFiles(t, filesOf(peers.MooseFS(t)), mountAims{}) }},
 }
 
+var shortFileSystems = []system{
+	ours(func(t *turn) { useFilesShortly(t, t.servers(3).files()) }),
+	peer("CephFS", func(t *turn) { useFilesShortly(t, filesOf(peers.CephFS(t))) }),
+}
+
 func filesOf(f *peers.FileSystem) sharedFiles { return sharedFiles{f.Dir, f.Remount, f.Mount} }
 
 // files has the flags only on the first mount.
@@ -92,18 +97,51 @@ func (f sharedFiles) rate(t *turn, amount int, script string, args ...string) fl
 	return float64(amount) / t.shell(f.dir, script, args...).seconds
 }
 
-// useFiles is one program at a time, with a large file and the source tree of this project.
-func useFiles(t *turn, f sharedFiles, aims mountAims) {
-	t.need("gcc", "git", "python3")
-	size, synced := t.size("MIB", 256, 32), t.size("SYNCS", 500, 100)
-	local := t.TempDir()
+// sustainedRate is rate for a script that is repeated until its runs have taken the turn's duration.
+func (f sharedFiles) sustainedRate(t *turn, amount int, script string, args ...string) float64 {
+	var seconds, runs float64
+	for ; seconds < t.duration().Seconds(); runs++ {
+		seconds += 1 / f.rate(t, 1, script, args...)
+	}
+	return runs * float64(amount) / seconds
+}
+
+const (
+	writeLarge = "write a large file and fsync, MiB/s"
+	readLarge  = "read and compare it, MiB/s"
+	unpackTree = "`tar x` and `sync`, names per second"
+)
+
+// makeInputs returns a local directory with the file large, of some MiB, and with tree.tar, which has so many names.
+func makeInputs(t *turn, size int) (local string, names int) {
+	local = t.TempDir()
 	t.must(os.WriteFile(filepath.Join(local, "large"), noise(size*mib), 0o600))
 	tree := cmp.Or(os.Getenv("TREE"), ".")
 	if *quick {
 		tree = "fsm"
 	}
 	listed := t.shell("../..", `git archive -o "$1/tree.tar" HEAD "$2"; tar tf "$1/tree.tar"`, local, tree)
-	names := bytes.Count(listed.output, []byte("\n"))
+	return local, bytes.Count(listed.output, []byte("\n"))
+}
+
+// useFilesShortly has the four rows of useFiles that the README shows, each for the turn's duration.
+func useFilesShortly(t *turn, f sharedFiles) {
+	t.need("gcc", "git", "python3")
+	size := t.size("MIB", 256, 32)
+	local, names := makeInputs(t, size)
+	syscall.Sync()
+	t.record(writeLarge, f.sustainedRate(t, size, `dd if="$1/large" of="$(mktemp -p . large.XXXXXX)" bs=1M conv=fsync`, local))
+	t.record(readLarge, f.sustainedRate(t, size, `files=(large.*); cmp "$1/large" "${files[0]}"`, local))
+	t.record(unpackTree, f.sustainedRate(t, names, `tar xf "$1/tree.tar" -C "$(mktemp -d -p .)"; sync .`, local))
+	t.shell(f.dir, copyProject, makeProject(t))
+	t.record("C build, files per second", f.sustainedRate(t, cFiles, buildProject))
+}
+
+// useFiles is one program at a time, with a large file and the source tree of this project.
+func useFiles(t *turn, f sharedFiles, aims mountAims) {
+	t.need("gcc", "git", "python3")
+	size, synced := t.size("MIB", 256, 32), t.size("SYNCS", 500, 100)
+	local, names := makeInputs(t, size)
 
 	rate := func(amount int, script string) float64 {
 		syscall.Sync()
@@ -124,11 +162,11 @@ func useFiles(t *turn, f sharedFiles, aims mountAims) {
 	}
 	extend := func(f *os.File) (int, error) { return f.Write(page[:200]) }
 
-	t.record("write a large file and fsync, MiB/s", rate(size, `dd if="$1/large" of=large bs=1M conv=fsync`))
-	t.record("read and compare it, MiB/s", rate(size, `cmp "$1/large" large`))
+	t.record(writeLarge, rate(size, `dd if="$1/large" of=large bs=1M conv=fsync`))
+	t.record(readLarge, rate(size, `cmp "$1/large" large`))
 	t.record("synced 4 KiB overwrites per second", syncing("large", 0, overwrite))
 	t.record("synced appends per second", syncing("log", os.O_APPEND, extend))
-	t.record("`tar x` and `sync`, names per second", rate(names, `mkdir tree; tar xf "$1/tree.tar" -C tree; sync .`), times(aims.unpack, "CephFS"))
+	t.record(unpackTree, rate(names, `mkdir tree; tar xf "$1/tree.tar" -C tree; sync .`), times(aims.unpack, "CephFS"))
 	t.record("`ls -lR`, names per second", rate(names, "ls -lR tree"))
 	t.record("`grep -r`, names per second", rate(names, "grep -rc . tree"), times(aims.search, "CephFS"))
 	t.record("`rm -r` and `sync`, names per second", rate(names, "rm -r tree; sync ."))

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -22,18 +23,27 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/peers"
 )
 
+// store is the S3 endpoint of a system, and all its processes.
+type store struct {
+	*gateways.S3
+	secure *gateways.S3 // the same in HTTPS; nil for a peer
+	pids   []int
+}
+
 // objectStores are the product and its peers, each measured through its S3 endpoint.
-func objectStores(measure func(t *turn, c *gateways.S3, pids []int)) []system {
+func objectStores(measure func(*turn, store)) []system {
 	other := func(name string, start func(testing.TB) *peers.Store) system {
 		return peer(name, func(t *turn) {
-			store := start(t)
-			measure(t, store.S3, store.PIDs())
+			started := start(t)
+			measure(t, store{S3: started.S3, pids: started.PIDs()})
 		})
 	}
 	return []system{
 		ours(func(t *turn) {
 			c := t.servers(3)
-			measure(t, c.s3(c.follower()), c.pids())
+			id := c.follower()
+			secure := gateways.NewS3(c.S3URL(id), "alice", c.key).Over(c.GatewayClient())
+			measure(t, store{S3: c.s3(id), secure: secure, pids: c.pids()})
 		}),
 		other("MinIO", peers.MinIO),
 		other("SeaweedFS", peers.SeaweedFS),
@@ -62,31 +72,82 @@ const (
 	largeGets = "GET 64 MiB, 4 clients, MiB/s"
 )
 
-func useObjects(t *turn, c *gateways.S3, pids []int) {
-	smalls, larges := t.size("OBJECTS", 3000, 1000), t.size("LARGE_OBJECTS", 8, 4)
-	small, large := noise(smallSize), noise(largeSize)
-	t.together(smallClients, 200, putUnique(c, small, smallClients, smalls+larges)) // to warm up
-	t.record(smallPuts, t.together(smallClients, smalls, putUnique(c, small, smallClients, larges)), timesPeer(2.5))
-	t.record(smallGets, t.replay(c, "box", larges+1, smalls, "GET", nil), timesPeer(2))
+// aimsRelease is release 0.10.0. With PREVIOUS=f1782791, the aims for processor time and memory refer to it.
+const aimsRelease = "f1782791"
+
+// timedLoad is a row of the workload s3.
+type timedLoad struct {
+	row     string
+	clients int
+	units   float64 // of the row, in each request
+	aim     aim
+	cost    float64 // the aim for its processor time over that of aimsRelease; 0 for none
+}
+
+// measure repeats a request for the turn's duration, and returns how often. It records the rate, and the
+// processor time that the store takes for each unit.
+func (l timedLoad) measure(t *turn, s store, request func(context.Context, int) error) (count int) {
+	var done atomic.Int64
+	before := t.processorTime(s.pids)
+	rate := t.forAWhile(l.clients, func(ctx context.Context, i int) error {
+		done.Add(1)
+		return request(ctx, i)
+	})
+	used := t.processorTime(s.pids) - before
+	t.record(l.row, l.units*rate, l.aim)
+	what, _, _ := strings.Cut(l.row, ",")
+	t.record(what+": processor time for each request or MiB, ms", 1000*used/float64(done.Load())/l.units, checkAgainst(l.cost, aimsRelease))
+	return int(done.Load())
+}
+
+// useObjects runs each load for the turn's duration. The GETs go round the objects that were stored before.
+func useObjects(t *turn, s store) {
+	const warmUp, mediums = 2 * smallClients, smallClients
+	small := noise(smallSize)
+	stored := warmUp
+	t.together(smallClients, warmUp, putUnique(s.S3, small, smallClients, 0))
+	stored += timedLoad{smallPuts, smallClients, 1, timesPeer(2.5), 0}.measure(t, s, putUnique(s.S3, small, smallClients, stored))
+	timedLoad{smallGets, smallClients, 1, timesPeer(2.2), 0.75}.measure(t, s, t.replayer(s.S3, "box", 0, min(stored, 1000), "GET", nil))
+
+	t.together(smallClients, mediums, putUnique(s.S3, noise(100*kib), smallClients, stored))
+	timedLoad{"GET 100 KiB, 16 clients, per second", smallClients, 1, aim{}, 0.6}.measure(t, s, t.replayer(s.S3, "box", stored, mediums, "GET", nil))
+	stored += mediums
+
+	larges := timedLoad{largePuts, largeClients, largeSize / mib, aim{}, 0.85}.measure(t, s, putUnique(s.S3, noise(largeSize), largeClients, stored))
+	getLarge := func(c *gateways.S3) func(context.Context, int) error {
+		return func(ctx context.Context, i int) error {
+			return get(c, largeSize)(ctx, stored+1+i%min(larges, largeClients))
+		}
+	}
+	timedLoad{largeGets, largeClients, largeSize / mib, timesPeer(2), 0.55}.measure(t, s, getLarge(s.S3))
+	peak := t.memoryMiB("VmHWM", s.pids...) // before the load that the peers are spared
+	if s.secure != nil {
+		timedLoad{"GET 64 MiB in HTTPS, 4 clients, MiB/s", largeClients, largeSize / mib, aim{}, 0.7}.measure(t, s, getLarge(s.secure))
+		t.record("peak memory with HTTPS, MiB", t.memoryMiB("VmHWM", s.pids...), checkAgainst(1, aimsRelease))
+	}
+	t.record("peak memory of all processes, MiB", peak, below("MinIO"))
+}
+
+// listAndStoreMedium lists small objects, and stores those that are too large to be packed.
+func listAndStoreMedium(t *turn, s store) {
+	smalls := t.size("OBJECTS", 3000, 1000)
+	t.together(smallClients, smalls, putUnique(s.S3, noise(smallSize), smallClients, 0))
 	t.record("keys listed per second", 1000*t.together(1, 20, func(ctx context.Context, _ int) error {
-		page := c.Do(ctx, "GET", "/box?list-type=2&max-keys=1000", nil)
+		page := s.Do(ctx, "GET", "/box?list-type=2&max-keys=1000", nil)
 		if page.Field("KeyCount") != "1000" {
 			return fmt.Errorf("not a full page: %s", page)
 		}
 		return nil
 	}))
-	t.record(largePuts, largeSize/mib*t.together(largeClients, larges, putUnique(c, large, largeClients, 0)), times(1, "MinIO"))
-	t.record(largeGets, largeSize/mib*t.together(largeClients, larges, get(c, largeSize)))
-	first := larges + smalls + 200
+	first := smalls
 	for _, row := range []struct {
 		name        string
 		size, count int
 	}{{"100 KiB", 100 * kib, smalls / 2}, {"1 MiB", mib, smalls / 8}} {
-		rate := t.together(smallClients, max(1, row.count), putUnique(c, noise(row.size), smallClients, first))
+		rate := t.together(smallClients, max(1, row.count), putUnique(s.S3, noise(row.size), smallClients, first))
 		t.record("PUT "+row.name+", 16 clients, per second", rate, timesPeer(1.3))
 		first += row.count
 	}
-	t.record("peak memory of all processes, MiB", t.memoryMiB("VmHWM", pids...), below("MinIO"))
 }
 
 func put(c *gateways.S3, data []byte) func(context.Context, int) error {
@@ -123,12 +184,17 @@ func get(c *gateways.S3, size int) func(context.Context, int) error {
 	}
 }
 
-// replay returns how many requests smallClients connections get answered in a second. They are
-// signed before, and sent without net/http: this machine's processors are also those of the cluster.
+// replay returns how many of a replayer's requests are answered in a second, when each is sent once.
 func (t *turn) replay(c *gateways.S3, bucket string, first, count int, method string, body []byte) float64 {
+	return t.together(smallClients, count, t.replayer(c, bucket, first, count, method, body))
+}
+
+// replayer goes round requests for the keys after first, on smallClients connections. They are signed
+// before, and sent without net/http: this machine's processors are also those of the cluster.
+func (t *turn) replayer(c *gateways.S3, bucket string, first, count int, method string, body []byte) func(context.Context, int) error {
 	requests := make([]bytes.Buffer, count)
 	for i := range requests {
-		r, err := c.Request(t.Context(), method, fmt.Sprint("/", bucket, "/", first+i), body)
+		r, err := c.Request(t.Context(), method, fmt.Sprint("/", bucket, "/", first+1+i), body)
 		t.must(err)
 		t.must(r.Write(&requests[i]))
 	}
@@ -136,13 +202,13 @@ func (t *turn) replay(c *gateways.S3, bucket string, first, count int, method st
 	for range smallClients {
 		conn, err := net.Dial("tcp", strings.TrimPrefix(c.URL, "http://"))
 		t.must(err)
-		defer conn.Close()
+		t.Cleanup(func() { conn.Close() })
 		idle <- bufio.NewReadWriter(bufio.NewReaderSize(conn, 8*kib), bufio.NewWriterSize(conn, 8*kib))
 	}
-	return t.together(smallClients, count, func(_ context.Context, i int) error {
+	return func(_ context.Context, i int) error {
 		conn := <-idle
 		defer func() { idle <- conn }()
-		_, err := requests[i-1].WriteTo(conn)
+		_, err := conn.Write(requests[(i-1)%count].Bytes())
 		if err = cmp.Or(err, conn.Flush()); err != nil {
 			return err
 		}
@@ -154,7 +220,7 @@ func (t *turn) replay(c *gateways.S3, bucket string, first, count int, method st
 			return err
 		}
 		return gateways.Answer{Status: response.StatusCode}.OK()
-	})
+	}
 }
 
 func throughGateway(t *turn) {

@@ -22,6 +22,9 @@ const (
 	packages, modulesEach = 5, 12
 	projectFiles          = cFiles + 3*headersEach + packages*(modulesEach+1)
 
+	copyProject  = `mkdir project; tar c -C "$1" --exclude=.git . | tar x -C project; sync .`
+	buildProject = `cd project; out=$(mktemp -d -p .); for c in src/*.c; do gcc -Iinclude{0,1,2} -c "$c" -o "$out/${c##*/}.o"; done; sync ..`
+
 	searchers   = 10
 	searchPause = 100 * time.Millisecond // they earn delegations, but leave the processors to the writer
 )
@@ -57,11 +60,10 @@ func makeProject(t *turn) (dir string) {
 func develop(t *turn, f sharedFiles, aims mountAims) {
 	local := makeProject(t)
 	python := strings.TrimSpace(string(t.shell(local, `python3 -c 'import sys; print(sys.executable)'`).output)) // python3 may be a slow wrapper
-	t.shell(f.dir, `mkdir project; tar c -C "$1" --exclude=.git . | tar x -C project; sync .`, local)
+	t.shell(f.dir, copyProject, local)
 	measure := func(link string, build, importing float64) {
 		t.record("`git clone`"+link+", files per second", f.rate(t, projectFiles, `git clone -q "file://$1" "$(mktemp -d -p .)"; sync .`, local))
-		t.record("C build"+link+", files per second",
-			f.rate(t, cFiles, `cd project; out=$(mktemp -d -p .); for c in src/*.c; do gcc -Iinclude{0,1,2} -c "$c" -o "$out/${c##*/}.o"; done; sync ..`), times(build, "CephFS"))
+		t.record("C build"+link+", files per second", f.rate(t, cFiles, buildProject), times(build, "CephFS"))
 		t.record("Python import"+link+", modules per second",
 			f.rate(t, packages*(modulesEach+1), `cd project/lib; "$1" -S -B -c "import $(echo p? | tr ' ' ,)"`, python), times(importing, "CephFS"))
 		t.record("missing names"+link+", per second", lookUpMissing(t, f), times(aims.missing, "CephFS"))

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 )
 
 // Costs in a large file are compared with those in one of this size.
@@ -45,7 +44,8 @@ func (t *turn) kibMoved(do func() error) float64 {
 }
 
 // readRanges copies a large object with the AWS CLI, and reads parts of it as a reader of Parquet does.
-func readRanges(t *turn, c *gateways.S3, _ []int) {
+func readRanges(t *turn, s store) {
+	c := s.S3
 	t.need("aws")
 	size, dir := t.size("LARGE_MIB", 10<<10, 256)*mib, t.TempDir()
 	copyWithCLI := func(from, to string) (seconds float64) {

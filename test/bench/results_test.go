@@ -50,6 +50,11 @@ func times(ratio float64, peer string) aim { return aim{Bound: ratio, Relative: 
 func below(peer string) aim                { return aim{Bound: 1, Relative: true, Peer: peer, Less: true} }
 func checkAtMost(bound float64) aim        { return aim{Bound: bound, Less: true, Check: true} }
 
+// checkAgainst bounds the ratio of a cost to that in a column. With 0 the row has no aim.
+func checkAgainst(ratio float64, column string) aim {
+	return aim{Bound: ratio, Relative: true, Peer: column, Less: true, Check: true}
+}
+
 var lessIsBetter = aim{Less: true}
 
 func (r *results) save(dir string) error {
@@ -199,13 +204,17 @@ func (a aim) verdict(value, ratio float64) string {
 	if a.Relative {
 		text, value = strings.TrimSpace(text+" × "+a.Peer), ratio
 	}
-	switch {
-	case math.IsNaN(value):
+	if math.IsNaN(value) {
 		return text + ": no peer"
-	case a.Less && value <= a.Bound, !a.Less && value >= a.Bound:
-		return text + ": met"
 	}
-	return text + ": missed"
+	outcome := ": missed"
+	if a.Less && value <= a.Bound || !a.Less && value >= a.Bound {
+		outcome = ": met"
+	}
+	if a.Check && a.Relative { // no cell has this ratio
+		outcome += fmt.Sprintf(" (%.2f)", value)
+	}
+	return text + outcome
 }
 
 // number has three significant digits below 100, and commas between thousands.

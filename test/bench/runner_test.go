@@ -53,7 +53,9 @@ func peer(name string, measure func(*turn)) system {
 
 var workloads = []workload{
 	{name: "s3", systems: objectStores(useObjects)},
+	{name: "s3-medium", systems: objectStores(listAndStoreMedium)},
 	{name: "mount", systems: fileSystems},
+	{name: "mount-short", systems: shortFileSystems},
 	{name: "latency", systems: smallSystems},
 	{name: "streams", systems: []system{ours(addStreams)}, once: true},
 	{name: "large-read", systems: largeReaders},
@@ -137,7 +139,7 @@ func (w workload) run(t *testing.T) {
 	if *previous != "" {
 		binary := faults.Earlier(t, *previous)
 		systems = append(systems, system{name: *previous, measure: func(t *turn) {
-			t.binary = binary
+			t.binary, t.previous = binary, true
 			w.systems[0].measure(t)
 		}})
 	}

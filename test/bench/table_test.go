@@ -20,6 +20,7 @@ func TestCells(t *testing.T) {
 		{below("other"), []float64{300}, []float64{400}, []float64{200}, "300 (1.50)|400|200|≤ 1 × other: missed"},
 		{below("other"), []float64{300}, []float64{400}, nil, "300 (0.75)|400||≤ 1 × other: no peer"},
 		{times(2, "other"), []float64{300}, []float64{400}, []float64{100}, "300 (0.75)|400|100|≥ 2 × other: met"},
+		{checkAgainst(0.7, "one"), []float64{300}, []float64{400}, nil, "300 (0.75)|400||≤ 0.7 × one: missed (0.75)"},
 		{atMost(64), []float64{64}, nil, nil, "64|||≤ 64: met"},
 		{atLeast(0.9), []float64{0.8444}, []float64{0.7}, nil, "0.844 (1.21)|0.7||≥ 0.9: missed"},
 		{lessIsBetter, nil, []float64{0.001}, nil, "|0||"},

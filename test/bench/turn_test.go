@@ -26,11 +26,12 @@ import (
 // turn is one system at one workload. All that it starts ends with it.
 type turn struct {
 	*testing.T
-	column  string
-	peer    bool
-	apart   bool
-	binary  string // of an earlier revision; "" for the product
-	results *results
+	column   string
+	peer     bool
+	apart    bool
+	binary   string // of an earlier revision; "" for the product
+	previous bool   // it is the column of PREVIOUS, which is for whoever measures
+	results  *results
 }
 
 // record adds a figure, and saves the results, so that an interrupted run loses none.
@@ -43,6 +44,9 @@ func (t *turn) record(row string, value float64, aims ...aim) {
 	f := figure{Row: row, Column: t.column, Peer: t.peer, Apart: t.apart, Value: value}
 	if len(aims) > 0 {
 		f.Aim = aims[0]
+	}
+	if t.previous {
+		f.Aim = aim{Less: f.Aim.Less, Check: true}
 	}
 	fmt.Printf("%s %s, %s: %s\n", time.Now().Format(time.TimeOnly), t.column, row, number(value))
 	t.results.Figures = append(t.results.Figures, f)
