@@ -165,7 +165,7 @@ func ofPaces() []Mutant {
 			Name: "answers-without-deadline",
 			Edits: []Edit{{
 				File: "internal/admission/pace.go",
-				Old:  "a.pace.deadline(a.started, now, a.moved)",
+				Old:  "pace.deadline(a.started, now, a.moved)",
 				New:  "now.Add(3600 * time.Second)",
 			}},
 			Scenario: "TestAnswersThatNobodyTakes", Package: admission, Symptom: `nobody gave up`,
