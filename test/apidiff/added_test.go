@@ -15,6 +15,9 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // added lists the names that other packages export since the release, by package. The next release
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
+	{"datanode", "DataNode.OpenReplica", "a server reads its own replicas without a socket"},
+	{"datanode/chunkstore", "Chunk.ReadCached", "the same"},
+	{"dashboard", "Dashboard.LocalDataNode Dashboard.LocalReplicas", "the same"},
 	{"cluster", "leadership.Yield", "a leader that cannot serve tries every voter"},
 	{"cluster", "memoryLimits.StateLimit", majorityLimit},
 	{"cluster/raftport", "View.Connected", majorityLimit},
