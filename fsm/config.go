@@ -21,6 +21,10 @@ type configTable struct {
 // The default would change their format under the programs that read them.
 var plainBackups = dfs.ConfigValue{Key: "backup-compress", Value: "false"}
 
+// keptTrash is what an upgrade stores in a cluster that has had a trash. Its users count on what they have
+// deleted until it expires.
+var keptTrash = dfs.ConfigValue{Key: "trash-purge-on-quota", Value: "false"}
+
 // setUnlessSet adds a value, unless the table has one for its key or is full.
 func (t *configTable) setUnlessSet(v dfs.ConfigValue) {
 	i, found := slices.BinarySearchFunc(t.values, v, dfs.ConfigValue.Compare)

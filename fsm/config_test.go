@@ -34,3 +34,30 @@ func TestAnUpgradeKeepsTheFormatOfScheduledBackups(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyANewClusterPurgesTheTrashOnQuota(t *testing.T) {
+	key := clusterconfig.TrashPurgeOnQuota
+	for name, c := range map[string]struct {
+		from   uint64
+		stored []dfs.ConfigValue
+		want   string
+	}{
+		"a new cluster":                 {MinLevel, nil, "true"},
+		"a new cluster with a secret":   {AccessLevel, nil, "true"},
+		"from 0.4.0":                    {NamespaceLevel, nil, "false"},
+		"from 0.9.0":                    {dfs.ConvergenceLevel, nil, "false"},
+		"from 0.10.0":                   {dfs.MendingLevel, []dfs.ConfigValue{{Key: "voters", Value: "5"}}, "false"},
+		"from 0.10.0, with the setting": {dfs.MendingLevel, []dfs.ConfigValue{{Key: key.Name, Value: "true"}}, "true"},
+	} {
+		r := newRig(t)
+		r.raiseTo(c.from)
+		if c.stored != nil {
+			r.must(&SetConfig{Values: c.stored})
+		}
+		r.raiseTo(MaxLevel)
+		values, _ := restored(t, r.m).Freeze().Config()
+		if got := clusterconfig.Table(values).Resolve(key).Value; got != c.want {
+			t.Errorf("%s: %s is %s, want %s", name, key.Name, got, c.want)
+		}
+	}
+}

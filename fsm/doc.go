@@ -31,7 +31,7 @@
 //     clock.go, bounds.go.
 //   - The state and its queries: state.go, query.go, stored.go, references.go, view.go, export.go,
 //     snapshot.go, validate.go, deprecated.go.
-//   - The namespace: namespace.go, link.go, copy.go, arrival.go, trash.go, expendable.go.
+//   - The namespace: namespace.go, link.go, copy.go, arrival.go, trash.go, expendable.go, trashpurge.go.
 //   - The content of files: write.go, edit.go, upload.go, pool.go, compact.go, dedup.go.
 //   - Storage policies: policy.go, copypolicy.go, reconcile.go, ownreplication.go, stripe.go,
 //     savings.go.

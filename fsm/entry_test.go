@@ -184,7 +184,7 @@ func TestUnknownEntriesHalt(t *testing.T) {
 	unknownCommand = append(unknownCommand, 0, 0, 1, 2, 3)
 	for name, entry := range map[string][]byte{
 		"command": unknownCommand,
-		"format":  {envelope.SessionFormat + 1, 2, 3},
+		"format":  {envelope.PurgingFormat + 1, 2, 3},
 		"level":   Encode(&RaiseLevel{Level: MaxLevel + 1, Needs: "9.8.7, please upgrade"}, "", epoch),
 		"command in a group": EncodeGroup([][]byte{
 			Encode(&Mkdir{Path: path(t, "/first")}, "", epoch), unknownCommand,

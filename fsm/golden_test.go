@@ -77,6 +77,9 @@ func goldenEntries(t *testing.T, level uint64) (names []string, entries map[stri
 	if level == SessionLevel {
 		add("session", &Mkdir{Path: path(t, "/a")}, Asked{ID: "some-request", By: access.Caller{Session: dfs.Session{Token: 7, Exclusive: true}}})
 	}
+	if level == dfs.Level011 {
+		add("purging", &Mkdir{Path: path(t, "/a")}, Asked{ID: "some-request", Digest: 7, By: access.Caller{Key: "alice", Generation: 9, PurgesTrash: true}})
+	}
 	return names, entries, encoded
 }
 

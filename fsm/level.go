@@ -151,6 +151,7 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	}
 	if level >= dfs.Level011 && s.level >= NamespaceLevel && s.level < dfs.Level011 { // a new cluster skips those levels
 		s.config.setUnlessSet(noSelfService)
+		s.config.setUnlessSet(keptTrash)
 	}
 	s.level, s.needs = level, needs
 	s.configureTree()

@@ -175,6 +175,9 @@ func (m *Machine) apply(e *entry) (Result, error) {
 			return Result{}, err
 		}
 	}
+	if view.purgesTrash && mayPurgeFor(e.command) {
+		return m.tx.applyPurging(e.command)
+	}
 	return e.command.apply(&m.tx)
 }
 

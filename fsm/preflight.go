@@ -99,6 +99,9 @@ func (v View) Room(path dfs.Path) (dfs.Room, error) {
 // Space is Room as df shows it, as far as the quotas go. The caller must have asked for Room.
 func (v View) Space(path dfs.Path, replication int) dfs.Space {
 	space := v.state.tree.SpaceAt(path, replication)
+	if v.purgesTrash { // file managers do not begin a copy that the free space rules out
+		space.Free = v.state.tree.FreeAt(path, replication, v.purger())
+	}
 	if _, _, _, err := v.Usage(path); err != nil {
 		space.Used = 0
 	}

@@ -17,6 +17,8 @@ type View struct {
 	state   *State
 	gateway access.GatewayKind // always zero in Apply
 
+	purgesTrash bool // see access.Caller
+
 	listened *func(event string, path dfs.Path) bool // see WithListeners; a pointer keeps a View comparable
 }
 
@@ -37,7 +39,7 @@ func (s *State) view(by access.Caller, privateFrom uint64) (View, error) {
 	if s.level >= privateFrom {
 		rights = rights.WithPrivateSnapshots()
 	}
-	return View{Rights: rights, state: s}, err
+	return View{Rights: rights, state: s, purgesTrash: by.PurgesTrash && s.level >= dfs.Level011}, err
 }
 
 // Upload is State.Upload.

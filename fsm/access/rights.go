@@ -17,6 +17,8 @@ type Caller struct {
 	Context    iam.Context // likewise
 	Session    dfs.Session // of a mount, as it says; from level 8 on
 	Gateway    GatewayKind // is not in the log, so only queries see it
+	// PurgesTrash lets a write purge the key's own trash when a quota is full; from level 12 on.
+	PurgesTrash bool
 }
 
 // GatewayKind says whether a gateway asks on behalf of the caller. Their protocols say "missing" only

@@ -19,6 +19,7 @@ const (
 	KeyedFormat   = 4 // from level 3 on
 	ContextFormat = 5 // from level 6 on: KeyedFormat with a credential and a context
 	SessionFormat = 6 // from level 8 on: ContextFormat with a session
+	PurgingFormat = 7 // from level 12 on: ContextFormat of a caller with PurgesTrash
 )
 
 // ErrUnknown means that the log was written by a newer version: going
@@ -47,7 +48,7 @@ func (h *Head) code(x *codec.Coder, format byte) {
 		if x.Uint64(&h.Digest); h.Digest == 0 {
 			x.Fail()
 		}
-	case KeyedFormat, ContextFormat:
+	case KeyedFormat, ContextFormat, PurgingFormat:
 		x.Uint64(&h.Digest)
 		x.KeyID(&h.Caller.Key)
 		x.Uint(&h.Caller.Generation)
@@ -56,7 +57,7 @@ func (h *Head) code(x *codec.Coder, format byte) {
 		codec.Text(x, &h.Caller.Key, dfs.MaxNodeIDLength) // the operator has none
 		x.Uint(&h.Caller.Generation)
 	}
-	if format == ContextFormat || format == SessionFormat {
+	if format >= ContextFormat {
 		codec.Text(x, &h.Caller.Credential, dfs.MaxAccessKeyID)
 		codec.Text(x, &h.Caller.Context, iam.MaxContext)
 	}
@@ -75,6 +76,8 @@ func (h *Head) Begin() *codec.Coder {
 	format := byte(PlainFormat)
 	if h.Caller.Session != (dfs.Session{}) {
 		format = SessionFormat
+	} else if h.Caller.PurgesTrash {
+		format = PurgingFormat
 	} else if h.Caller.Credential != "" || h.Caller.Context != "" {
 		format = ContextFormat
 	} else if h.Caller != (access.Caller{}) {
@@ -99,6 +102,7 @@ func (h *Head) Open(data []byte) (*codec.Coder, error) {
 	if h.code(x, data[0]); x.Bad() {
 		return nil, ErrMalformed
 	}
+	h.Caller.PurgesTrash = data[0] == PurgingFormat
 	return x, nil
 }
 
@@ -114,5 +118,5 @@ func NumberOf(data []byte) (number uint64, ok bool) {
 
 // isSingle tells whether an entry of a format asks for one command.
 func isSingle(format byte) bool {
-	return format == PlainFormat || format == AskedFormat || format == KeyedFormat || format == ContextFormat || format == SessionFormat
+	return format >= PlainFormat && format <= PurgingFormat && format != GroupFormat
 }

@@ -182,9 +182,9 @@ func (t *Tree) CheckChange(old, changed *Inode) (refusal error) {
 	for _, n := range records {
 		t.accounts.payers(&t.index, &t.trash, n, func(_ totals, dir uint64) { sums[dir] = sums[dir].Plus(growth) })
 	}
-	t.climb(old.Parent, func(dir uint64) { refusal = cmp.Or(refusal, t.accounts.checkQuota(&t.index, dir, sums[dir])) })
+	t.climb(old.Parent, func(dir uint64) { refusal = cmp.Or(refusal, t.accounts.checkQuota(&t.index, &t.trash, dir, sums[dir])) })
 	for dir, sum := range sums { // in any order: the refusal is the same
-		if refusal == nil && t.accounts.checkQuota(&t.index, dir, sum) != nil {
+		if refusal == nil && t.accounts.checkQuota(&t.index, &t.trash, dir, sum) != nil {
 			refusal = dfs.Errorf(dfs.OverQuota, "this would exceed the quota of a directory in which the file has or had another name; delete something there, or ask for more")
 		}
 	}

@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -29,14 +30,30 @@ func (item *Trashed) bytes() int64 {
 type trashBin struct {
 	items   ordered.Map[string, *Trashed]
 	origins ordered.Map[uint64, int] // how many items have a directory in their origin
-	bytes   int64                    // of memory that the items take
+	byPayer ordered.Set[payment]
+	bytes   int64 // of memory that the items take
+}
+
+// payment says that an item counts toward a directory.
+type payment struct {
+	dir  uint64
+	item *Trashed
+}
+
+func (p payment) less(q payment) bool {
+	if p.dir != q.dir {
+		return p.dir < q.dir
+	}
+	return cmp.Or(cmp.Compare(p.item.Key, q.item.Key), cmp.Compare(p.item.ID, q.item.ID)) < 0
 }
 
 func newTrashBin() trashBin {
-	return trashBin{items: ordered.NewMap[string, *Trashed](), origins: ordered.NewMap[uint64, int]()}
+	return trashBin{items: ordered.NewMap[string, *Trashed](), origins: ordered.NewMap[uint64, int](), byPayer: ordered.NewSet(payment.less)}
 }
 
-func (b trashBin) copy() trashBin { return trashBin{b.items.Copy(), b.origins.Copy(), b.bytes} }
+func (b trashBin) copy() trashBin {
+	return trashBin{b.items.Copy(), b.origins.Copy(), b.byPayer.Copy(), b.bytes}
+}
 
 // get returns nil for an ID that is not in the trash.
 func (b *trashBin) get(id string) *Trashed {
@@ -46,6 +63,9 @@ func (b *trashBin) get(id string) *Trashed {
 
 func (b *trashBin) add(item *Trashed) (twice bool) {
 	b.count(item, 1)
+	for _, dir := range item.payers {
+		b.byPayer.Set(payment{dir, item})
+	}
 	_, twice = b.items.Set(item.ID, item)
 	return twice
 }
@@ -53,6 +73,9 @@ func (b *trashBin) add(item *Trashed) (twice bool) {
 func (b *trashBin) forget(id string) {
 	item, _ := b.items.Delete(id)
 	b.count(item, -1)
+	for _, dir := range item.payers {
+		b.byPayer.Delete(payment{dir, item})
+	}
 }
 
 func (b *trashBin) count(item *Trashed, by int) {

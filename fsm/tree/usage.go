@@ -3,7 +3,6 @@ package tree
 import (
 	"cmp"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/ordered"
@@ -53,14 +52,15 @@ type accounts struct {
 	folders totals // the files in below that are folders; only queries read it
 	holes   totals // the bytes in below that are holes; only queries read it
 	quotas  ordered.Map[uint64, *quota]
+	plan    *purgePlan // nil except in Tree.Purging
 }
 
 func newAccounts() accounts {
-	return accounts{newTotals(), newTotals(), newTotals(), newTotals(), ordered.NewMap[uint64, *quota]()}
+	return accounts{newTotals(), newTotals(), newTotals(), newTotals(), ordered.NewMap[uint64, *quota](), nil}
 }
 
 func (a accounts) copy() accounts {
-	return accounts{a.below.copy(), a.trashed.copy(), a.folders.copy(), a.holes.copy(), a.quotas.Copy()}
+	return accounts{a.below.copy(), a.trashed.copy(), a.folders.copy(), a.holes.copy(), a.quotas.Copy(), nil}
 }
 
 func (a *accounts) bytes() int64 {
@@ -206,7 +206,7 @@ func (a *accounts) used(dir uint64) dfs.Usage { return a.below.of(dir).Plus(a.tr
 
 func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *Inode) (refusal error) {
 	if a.quotas.Len() > 0 {
-		a.growths(live, trash, at, a.weigh(n), freed, func(dir uint64, growth dfs.Usage) { refusal = cmp.Or(refusal, a.checkQuota(live, dir, growth)) })
+		a.growths(live, trash, at, a.weigh(n), freed, func(dir uint64, growth dfs.Usage) { refusal = cmp.Or(refusal, a.checkQuota(live, trash, dir, growth)) })
 	}
 	return refusal
 }
@@ -224,13 +224,13 @@ func (a *accounts) growths(live *index, trash *trashBin, at Place, size dfs.Usag
 }
 
 // checkQuota tells whether the quota of a directory, if it has one, allows a growth.
-func (a *accounts) checkQuota(live *index, dir uint64, growth dfs.Usage) error {
+func (a *accounts) checkQuota(live *index, trash *trashBin, dir uint64, growth dfs.Usage) error {
 	q, bounded := a.quotas.Get(dir)
 	if !bounded {
 		return nil
 	}
 	unit, limit, needed := q.Exceeded(a.used(dir), growth)
-	if unit == "" {
+	if unit == "" || a.planPurge(live, trash, dir, growth) {
 		return nil
 	}
 	advice := "delete something with 'dfs rm --permanent'"
@@ -363,7 +363,7 @@ func (t *Tree) PlanGrowth(pending map[uint64]dfs.Usage, path dfs.Path, size dfs.
 	t.accounts.growths(&t.index, &t.trash, at, size, moved, func(dir uint64, growth dfs.Usage) {
 		if t.accounts.quotaOf(dir) != (dfs.Quota{}) {
 			after[dir] = pending[dir].Plus(growth)
-			refusal = cmp.Or(refusal, t.accounts.checkQuota(&t.index, dir, after[dir]))
+			refusal = cmp.Or(refusal, t.accounts.checkQuota(&t.index, &t.trash, dir, after[dir]))
 		}
 	})
 	if refusal == nil {
@@ -384,10 +384,7 @@ func (t *Tree) RoomAt(path dfs.Path) dfs.Room {
 // SpaceAt returns what lies at a path without its holes, and what the quotas on the way leave free
 // for files with a replication.
 func (t *Tree) SpaceAt(path dfs.Path, replication int) dfs.Space {
-	space := dfs.Space{Free: math.MaxInt64}
-	for _, dir := range append(t.directoriesOn(path), Root) {
-		space.Free = min(space.Free, t.accounts.quotaOf(dir).BytesLeft(t.accounts.used(dir), replication))
-	}
+	space := dfs.Space{Free: t.FreeAt(path, replication, Purger{})}
 	if n, err := t.Lookup(path); err == nil {
 		live, _ := t.accounts.usage(n)
 		space.Used = live.Bytes - t.accounts.holesOf(n)

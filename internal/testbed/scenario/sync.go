@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 )
 
 // syncUnderQuota repeats a sync job whose quota holds four versions of its file. The job must go
-// on, and must leave in the trash what a person has put there.
+// on, and must leave in the trash what a person has put there. Then an upload by WebDAV needs the rest of the trash.
 func syncUnderQuota(r *run) {
 	const size = 100_000
 	r.names++
@@ -42,6 +43,8 @@ func syncUnderQuota(r *run) {
 		}
 		return err
 	})
+	contents[synced] = strings.Repeat(last, 3)
+	r.insist("fill the quota of "+dir+" by WebDAV", func() error { return davProtocol.put(r.as(alice), synced, contents[synced]) })
 	for name, want := range contents {
 		var got string
 		r.insist("read "+name, func() (err error) {

@@ -1,0 +1,159 @@
+package tree
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The trash counts toward quotas, and WebDAV and SFTP cannot empty it. So a change may purge items of
+// its key when a quota is full. That takes two steps, both within the one command:
+//
+//  1. A quota check that would refuse the change looks for the key's oldest items that count toward
+//     that quota. If they make enough room, it notes them and lets the change pass. It purges nothing.
+//  2. When the change has been made, the noted items are purged, except those that every quota can
+//     now do without.
+//
+// So nothing is purged for a change that another check refuses, or that adds nothing yet, like the
+// beginning of an upload. A client that purged by requests of its own could promise neither: it would
+// have to purge before its upload is complete, and another upload could take the room.
+
+// maxPurge is how many items a quota check looks at: everybody waits meanwhile.
+const maxPurge = 16384
+
+// Purger says which items of the trash a change may purge. The zero Purger purges none.
+type Purger struct {
+	Key     dfs.KeyID
+	Permits func(id string) bool // asked about the items of Key
+}
+
+// purgePlan is what the quota checks of one change have noted.
+type purgePlan struct {
+	Purger
+	before map[uint64]dfs.Usage // what the directories with a full quota used before the change
+	items  map[string]bool      // IDs
+}
+
+// Purging runs change, and purges what that needs to stay within its quotas. The change must not take
+// anything out of the trash, because the room of that item would count twice.
+func (t *Tree) Purging(by Purger, change func() error) error {
+	plan := &purgePlan{Purger: by}
+	t.accounts.plan = plan
+	err := change()
+	t.accounts.plan = nil
+	if err == nil && len(plan.items) > 0 {
+		t.purge(plan)
+	}
+	return err
+}
+
+// purgeable calls visit with the items that count toward a directory, the oldest first, and with what
+// each frees there, until it returns false. Items with snapshots never expire, and are left out.
+func (a *accounts) purgeable(live *index, trash *trashBin, by Purger, dir uint64, visit func(id string, frees dfs.Usage) bool) {
+	if by.Key == "" {
+		return
+	}
+	seen := 0
+	trash.byPayer.Ascend(payment{dir, &Trashed{Key: by.Key}}, func(p payment) bool {
+		seen++
+		if p.dir != dir || p.item.Key != by.Key || seen > maxPurge {
+			return false
+		}
+		frees := a.shareOf(live, trash, p.item.ID, dir)
+		if frees.Snapshots > 0 || !by.Permits(p.item.ID) {
+			return true
+		}
+		return visit(p.item.ID, frees)
+	})
+}
+
+// shareOf returns what an item of the trash counts for a directory.
+func (a *accounts) shareOf(live *index, trash *trashBin, id string, dir uint64) (share dfs.Usage) {
+	n := live.Child(Trash, id)
+	a.payers(live, trash, n, func(_ totals, payer uint64) {
+		if payer == dir {
+			share = share.Plus(a.weigh(n))
+		}
+	})
+	return share
+}
+
+func allows(q dfs.Quota, used, growth dfs.Usage) bool {
+	unit, _, _ := q.Exceeded(used, growth)
+	return unit == ""
+}
+
+// planPurge is step 1 for one quota. Its result does not depend on the order in which quotas are checked.
+func (a *accounts) planPurge(live *index, trash *trashBin, dir uint64, growth dfs.Usage) (fits bool) {
+	plan := a.plan
+	if plan == nil {
+		return false
+	}
+	var ids []string
+	used := a.used(dir)
+	a.purgeable(live, trash, plan.Purger, dir, func(id string, frees dfs.Usage) bool {
+		ids = append(ids, id)
+		used = used.Plus(frees.Negated())
+		fits = allows(a.quotaOf(dir), used, growth)
+		return !fits
+	})
+	if !fits {
+		return false
+	}
+	if plan.items == nil {
+		plan.before, plan.items = make(map[uint64]dfs.Usage), make(map[string]bool)
+	}
+	plan.before[dir] = a.used(dir)
+	for _, id := range ids {
+		plan.items[id] = true
+	}
+	return true
+}
+
+// purge is step 2. It goes from the newest item to the oldest, so that of two that would do, the newer stays.
+func (t *Tree) purge(plan *purgePlan) {
+	a := &t.accounts
+	ids := slices.Sorted(maps.Keys(plan.items))
+	growth := make(map[uint64]dfs.Usage)
+	rest := make(map[uint64]dfs.Usage) // the usage before the change, without the items that are to go
+	for dir, before := range plan.before {
+		growth[dir] = a.used(dir).Plus(before.Negated())
+		rest[dir] = before
+		for _, id := range ids {
+			rest[dir] = rest[dir].Plus(a.shareOf(&t.index, &t.trash, id, dir).Negated())
+		}
+	}
+	for _, id := range slices.Backward(ids) {
+		ifKept := make(map[uint64]dfs.Usage, len(rest))
+		needed := false
+		for dir := range rest {
+			ifKept[dir] = rest[dir].Plus(a.shareOf(&t.index, &t.trash, id, dir))
+			needed = needed || !allows(a.quotaOf(dir), ifKept[dir], growth[dir])
+		}
+		if needed {
+			t.DiscardTrashed(id)
+		} else {
+			rest = ifKept
+		}
+	}
+}
+
+// FreeAt returns how many bytes with a replication the quotas on the way to a path allow, if a change
+// purges all that it may.
+func (t *Tree) FreeAt(path dfs.Path, replication int, by Purger) int64 {
+	free := dfs.Unbounded().QuotaBytes
+	for _, dir := range append(t.directoriesOn(path), Root) {
+		q := t.accounts.quotaOf(dir)
+		if q == (dfs.Quota{}) {
+			continue
+		}
+		used := t.accounts.used(dir)
+		t.accounts.purgeable(&t.index, &t.trash, by, dir, func(_ string, frees dfs.Usage) bool {
+			used = used.Plus(frees.Negated())
+			return true
+		})
+		free = min(free, q.BytesLeft(used, replication))
+	}
+	return free
+}
