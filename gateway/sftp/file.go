@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/http"
 	"path"
 	"time"
 
@@ -36,6 +37,7 @@ type file struct {
 
 	entry      client.Entry      // as it was opened or first stored, with the size and time that it has now
 	attributes map[string]string // that go with the next commit
+	committed  uint64            // the version whose time the cluster has chosen, and entry lacks; 0 for none
 	failure    error             // by which changes were lost; nothing is published after it
 
 	upload      *upload       // nil once the file exists
@@ -180,6 +182,25 @@ func (f *file) stat() client.Entry {
 	return e
 }
 
+// describe is stat for a client that asks for this file. An editor compares the time with that after the
+// close, and takes a difference for the change of somebody else. So a time that was shown is stored, unless
+// the file changes again. Other files get the time of their commit, which takes no memory at the NameNodes.
+func (f *file) describe(ctx context.Context) (client.Entry, error) {
+	if f.changed() {
+		f.attributes[dfs.AttrMTime] = dfs.FormatTime(f.entry.MTime)
+	} else if f.committed != 0 {
+		stored, err := f.s.user.Stat(ctx, f.path)
+		if err != nil && gateway.Status(err) >= http.StatusInternalServerError {
+			return client.Entry{}, err
+		}
+		if stored.Version == f.committed { // else it is gone or replaced, or the key may only add
+			f.entry.MTime = stored.MTime
+		}
+		f.committed = 0
+	}
+	return f.stat(), nil
+}
+
 func (f *file) moved(to string) {
 	if f.path = to; f.draft != nil {
 		_ = f.fail(f.draft.Moved(to)) // the next request for it is told
@@ -294,7 +315,9 @@ func (f *file) commit() (err error) {
 		if err != nil {
 			return err
 		}
-		return f.draft.Commit(attributes)
+		err = f.draft.Commit(attributes)
+		f.committed = f.draft.Version()
+		return err
 	}
 	defer u.end()
 	var result client.UploadResult
@@ -304,7 +327,7 @@ func (f *file) commit() (err error) {
 		err = u.writer.Close()
 		result = u.writer.Result()
 	}
-	f.entry.Version = result.Version
+	f.entry.Version, f.committed = result.Version, result.Version
 	return err
 }
 

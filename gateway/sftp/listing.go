@@ -92,13 +92,13 @@ func (s *session) describe(name string, follow bool) (sftp.ListerAt, error) {
 // stat shows a session its own changes.
 func (s *session) stat(ctx context.Context, name string, follow bool) (client.Entry, error) {
 	if s.file != nil {
-		return s.file.stat(), nil
+		return s.file.describe(ctx)
 	}
 	full, err := s.resolve(ctx, name, follow)
 	if err != nil {
 		return client.Entry{}, err
 	} else if f := s.written(full); f != nil {
-		return f.stat(), nil
+		return f.describe(ctx)
 	} else if follow {
 		return s.user.Stat(ctx, full)
 	}

@@ -612,3 +612,98 @@ func FuzzTurnstile(f *testing.F) {
 		}
 	})
 }
+
+// GNOME's editors ask before the close, and at the next save take another time for the change of somebody else.
+func TestFstatGivesTheTimeThatIsStored(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := newSite(t, inproc.Config{}, "")
+		c, conn := s.connect("alice", s.key)
+		defer conn.Close()
+		defer c.Close()
+		for _, size := range []int{0, 5, 5 << 20} {
+			for _, how := range []struct {
+				flags int
+				sync  bool
+			}{{anew, false}, {anew, true}, {anew | os.O_EXCL, false}, {anew | os.O_EXCL, true}} {
+				name := fmt.Sprintf("/%d-%d-%t", size, how.flags, how.sync)
+				for _, flags := range []int{how.flags, anew} { // a new file, and then one that exists
+					f := s.begin(c, name, flags, make([]byte, size))
+					time.Sleep(3 * time.Second)
+					if how.sync {
+						s.must(f.Sync())
+					}
+					shown, err := f.Stat()
+					s.must(err)
+					time.Sleep(3 * time.Second)
+					s.must(f.Close())
+					stored, err := c.Stat(name)
+					s.must(err)
+					if !shown.ModTime().Equal(stored.ModTime()) {
+						t.Errorf("%s with the flags %#x: fstat gives %v, and %v is stored", name, flags, shown.ModTime(), stored.ModTime())
+					}
+				}
+			}
+		}
+
+		f := s.begin(c, "/log", anew, []byte("one"))
+		first, err := f.Stat()
+		s.must(err)
+		time.Sleep(3 * time.Second)
+		s.must(second(f.Write([]byte("two"))))
+		s.must(f.Close())
+		stored, err := s.Operator.Stat(t.Context(), "/log")
+		s.must(err)
+		if _, has := stored.Attributes.Get(dfs.AttrMTime); has || stored.MTime.Sub(first.ModTime()) < 3*time.Second {
+			t.Errorf("after a further write the file has the time %v, as an attribute: %t; fstat gave %v", stored.MTime, has, first.ModTime())
+		}
+	})
+}
+
+func TestDeletingMakesRoom(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		const mib = 1 << 20
+		s := newSite(t, inproc.Config{}, "")
+		c, conn := s.connect("alice", s.key)
+		defer conn.Close()
+		defer c.Close()
+		s.must(c.Mkdir("/home"))
+		s.must(s.Operator.SetQuota(t.Context(), "/home", client.Quota{Bytes: 8 * mib}))
+		for _, name := range []string{"/home/a", "/home/b", "/home/c", "/home/d"} {
+			s.put(c, name, make([]byte, 2*mib))
+			s.must(c.Remove(name))
+		}
+		trashHas := func(want string) {
+			t.Helper()
+			got := ""
+			for item, err := range s.Operator.Trash(t.Context(), "/", true) {
+				s.must(err)
+				got += filepath.Base(item.Path)
+			}
+			if got != want {
+				t.Fatalf("the trash has the files %q; want %q", got, want)
+			}
+		}
+		space, err := c.StatVFS("/home")
+		s.must(err)
+		if space.FreeSpace() != 8*mib {
+			t.Errorf("%d bytes are free; want the whole quota", space.FreeSpace())
+		}
+
+		s.fails(s.begin(c, "/home/new", anew, make([]byte, 8*mib+1)).Close(), nil)
+		other, cut := s.connect("alice", s.key)
+		s.begin(other, "/home/new", anew, make([]byte, 6*mib))
+		s.must(cut.Close())
+		trashHas("abcd")
+
+		s.put(c, "/home/new", make([]byte, mib))
+		trashHas("bcd")
+		s.put(c, "/home/new", make([]byte, 3*mib))
+		trashHas("cd")
+		f, err := c.OpenFile("/home/new", os.O_WRONLY)
+		s.must(err)
+		s.must(second(f.WriteAt(make([]byte, 2*mib), 3*mib)))
+		s.must(f.Close())
+		trashHas("d")
+		s.holds("/home/new", make([]byte, 5*mib))
+	})
+}
