@@ -5,12 +5,15 @@ import (
 	"encoding/xml"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/gateway"
@@ -23,6 +26,7 @@ const (
 	deadPrefix = "dav:"
 
 	maxProperties = dfs.MaxAttributes // of a request
+	batchSize     = 128               // entries whose rights are checked at once
 
 	lockKinds = "<D:lockentry><D:lockscope><D:exclusive/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>" +
 		"<D:lockentry><D:lockscope><D:shared/></D:lockscope><D:locktype><D:write/></D:locktype></D:lockentry>"
@@ -69,13 +73,24 @@ func (c *call) propfind() error {
 	}
 	w := c.answer(http.StatusMultiStatus, xmlType)
 	fmt.Fprintln(w, begin("multistatus"))
-	visit := func(name string, e client.Entry) error {
-		_, err := fmt.Fprintln(w, q.response(name, e))
+	var batch []member
+	flush := func() error {
+		err := q.write(w, batch)
+		batch = batch[:0]
 		return err
+	}
+	visit := func(name string, e client.Entry) error {
+		if batch = append(batch, member{name: name, entry: e}); len(batch) < batchSize {
+			return nil
+		}
+		return flush()
 	}
 	err := visit(c.name(), c.entry)
 	if err == nil && depth == "1" && c.entry.IsDir() {
 		err = c.members(visit)
+	}
+	if err == nil {
+		err = flush()
 	}
 	if err != nil {
 		return err
@@ -132,8 +147,50 @@ func (q *query) fetchQuota() error {
 	return err
 }
 
+// member is an entry of a response.
+type member struct {
+	name     string
+	entry    client.Entry
+	lockable bool
+}
+
+// write tells of some entries.
+func (q *query) write(w io.Writer, batch []member) error {
+	if err := q.fetchLockable(batch); err != nil {
+		return err
+	}
+	for _, m := range batch {
+		if _, err := fmt.Fprintln(w, q.response(m)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fetchLockable finds the entries that the user may write: office programs take the offer of a lock for that
+// right. The checks run at once, and so share requests.
+func (q *query) fetchLockable(batch []member) error {
+	if q.onlyNames || !q.all && !q.asks("supportedlock") {
+		return nil
+	}
+	var checks errgroup.Group
+	preflight := q.user.Preflight(q.Context)
+	for i := range batch {
+		checks.Go(func() error {
+			err := preflight.Edit(batch[i].entry.Path)
+			batch[i].lockable = err == nil
+			if err != nil && gateway.Status(err) >= http.StatusInternalServerError {
+				return err
+			}
+			return nil
+		})
+	}
+	return checks.Wait()
+}
+
 // response tells of one entry.
-func (q *query) response(name string, e client.Entry) string {
+func (q *query) response(m member) string {
+	name, e := m.name, m.entry
 	dead, names := deadProperties(e), q.names
 	if q.all {
 		names = slices.Clone(names)
@@ -146,7 +203,7 @@ func (q *query) response(name string, e client.Entry) string {
 	}
 	var found, absent []string
 	for i, wanted := range names {
-		switch value := q.property(name, e, dead, wanted); {
+		switch value := q.property(m, dead, wanted); {
 		case value != "" && q.onlyNames:
 			found = append(found, empty(wanted))
 		case value != "":
@@ -180,19 +237,20 @@ func deadProperties(e client.Entry) (properties []node) {
 }
 
 // property returns the element, "" when the entry has none.
-func (q *query) property(name string, e client.Entry, dead []node, wanted xml.Name) string {
+func (q *query) property(m member, dead []node, wanted xml.Name) string {
 	if i := slices.IndexFunc(dead, func(n node) bool { return n.name == wanted }); i >= 0 {
 		return dead[i].String()
 	}
 	if wanted.Space == dav {
-		if value, ok := q.live(name, e, wanted.Local); ok {
+		if value, ok := q.live(m, wanted.Local); ok {
 			return tag(wanted.Local, value)
 		}
 	}
 	return ""
 }
 
-func (q *query) live(name string, e client.Entry, local string) (string, bool) {
+func (q *query) live(m member, local string) (string, bool) {
+	name, e := m.name, m.entry
 	switch local {
 	case "resourcetype":
 		if e.IsDir() {
@@ -212,7 +270,10 @@ func (q *query) live(name string, e client.Entry, local string) (string, bool) {
 	case "creationdate": // is not kept, and Explorer shows 1601 without one
 		return e.MTime.UTC().Format(time.RFC3339), true
 	case "supportedlock":
-		return lockKinds, true
+		if m.lockable {
+			return lockKinds, true
+		}
+		return "", true
 	case "lockdiscovery":
 		return q.discovery(q.locksOf(e.Path), e), true
 	}

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -487,5 +488,41 @@ func TestPutKeepsTheTimeOfTheClient(t *testing.T) {
 		s.want(404, "GET", "/f", "")
 		s.want(201, "PUT", "/f", "x", "X-OC-Mtime", "1000000000.5")
 		s.contains(s.want(207, "PROPFIND", "/f", "", "Depth", "0").body, "09 Sep 2001 01:46:40")
+	})
+}
+
+func TestLocksAreOfferedOnlyToWriters(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := newSite(t)
+		s.want(201, "MKCOL", "/team", "")
+		s.want(201, "PUT", "/team/his", "x")
+		s.want(201, "PUT", "/team/hers", "x")
+		s.must(s.Operator.Symlink(t.Context(), "/team/his", "/team/link", client.SymlinkOptions{}))
+		s.must(s.Operator.TakeSnapshot(t.Context(), "/team", "monday"))
+		bob := s.as("bob", "read:/team", "write:/team/his")
+		for _, c := range []struct {
+			who         site
+			path, depth string
+			want        []string
+		}{
+			{s, "/team", "1", []string{"/team/", "/team/hers", "/team/his", "/team/link"}},
+			{s, "/team/.snapshot/monday/hers", "0", nil},
+			{bob, "/team", "1", []string{"/team/his", "/team/link"}},
+			{bob, "/team/hers", "0", nil},
+			{bob, "/team/his", "0", []string{"/team/his"}},
+		} {
+			for _, body := range []string{"", propfind("<supportedlock/>")} {
+				var got []string
+				for _, response := range strings.Split(c.who.want(207, "PROPFIND", c.path, body, "Depth", c.depth).body, "<D:response><D:href>")[1:] {
+					s.contains(response, "supportedlock")
+					if href, _, _ := strings.Cut(response, "<"); strings.Contains(response, "lockentry") {
+						got = append(got, href)
+					}
+				}
+				if !slices.Equal(got, c.want) {
+					t.Errorf("%s is offered locks on %q at %s; want %q", c.who.user, got, c.path, c.want)
+				}
+			}
+		}
 	})
 }
