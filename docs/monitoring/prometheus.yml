@@ -26,3 +26,8 @@ scrape_configs:
       - {source_labels: [__address__], target_label: __metrics_path__, replacement: "/nodes/$1/metrics"}
       - {source_labels: [via], target_label: __address__}
       - {action: labeldrop, regex: via}
+
+  # Each server needs gateway: {metrics: ":9103"} in its config.yaml. That port asks for no key.
+  - job_name: dfs-gateway
+    static_configs:
+      - targets: ["host1:9103", "host2:9103", "host3:9103"]
