@@ -4,7 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"path"
+	"reflect"
+	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -53,4 +57,52 @@ func Publish(ctx context.Context, c *client.Client, dir string) error {
 		return err
 	}
 	return SetPolicy(ctx, c, dir, string(text))
+}
+
+// WithPublicRead adds or removes the statement PublicRead, and keeps the others. The policy is one
+// that the cluster has accepted, or "".
+func WithPublicRead(policy, bucket, prefix string, public, ifExists bool) (string, error) {
+	document := map[string]any{"Version": "2012-10-17"}
+	if policy != "" {
+		clear(document) // another version reads ${...} differently
+		decoder := json.NewDecoder(strings.NewReader(policy))
+		decoder.UseNumber()
+		if err := decoder.Decode(&document); err != nil {
+			return "", fmt.Errorf("the present policy cannot be read: %w", err)
+		}
+	}
+	statements, isList := document["Statement"].([]any)
+	if !isList && document["Statement"] != nil {
+		statements = []any{document["Statement"]}
+	}
+	own := PublicRead(bucket, prefix)
+	isOwn := func(statement any) bool { return reflect.DeepEqual(statement, own) }
+	if public && slices.ContainsFunc(statements, isOwn) {
+		return policy, nil // a repetition does not reorder the statements
+	}
+	before := len(statements)
+	statements = slices.DeleteFunc(statements, isOwn)
+	if public {
+		statements = append(statements, own)
+	}
+	document["Statement"] = statements
+	text, err := json.Marshal(document)
+	switch {
+	case public || err != nil:
+	case Publishes(string(text), bucket, prefix):
+		return "", dfs.Errorf(dfs.Conflict, "%s/%s* stays public through another statement, so nothing is changed; 'dfs bucket policy %[1]s' shows it; remove that one first", bucket, prefix)
+	case len(statements) == before && ifExists:
+		return policy, nil
+	case len(statements) == before:
+		return "", dfs.Errorf(dfs.NotFound, "the policy has no statement of --public for %s/%s*, so nothing is changed; 'dfs bucket policy %[1]s' shows it", bucket, prefix)
+	case len(statements) == 0:
+		return "", nil
+	}
+	return string(text), err
+}
+
+// Publishes tells whether a policy allows everybody to download all keys with a prefix.
+func Publishes(policy, bucket, prefix string) bool {
+	parsed, err := iam.ParseBucketPolicy(policy, bucket)
+	return err == nil && parsed.Allows(&iam.Request{Action: iam.GetObject, Resource: bucket + "/" + prefix, Below: true})
 }

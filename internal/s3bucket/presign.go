@@ -6,12 +6,14 @@ import (
 	"net"
 	"net/url"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 )
@@ -69,6 +71,25 @@ func WorkingGateway(status *health.Status) (*health.Server, health.Gateway) {
 		}
 	}
 	return nil, health.Gateway{}
+}
+
+// Endpoint returns the URL of S3, and the region to sign for. The URL is "" if the status has no
+// working gateway, and the region is "" if any will do.
+func (s Settings) Endpoint(status *health.Status) (url, region string) {
+	server, gateway := WorkingGateway(status)
+	switch {
+	case server == nil:
+		return "", s.Region(nil)
+	case s != nil && server.Settings != nil: // its report lags behind a change
+		i := slices.IndexFunc(status.DataNodes, func(n health.DataNode) bool { return n.Server == server })
+		return gateway.URL, s.Region(&status.DataNodes[i])
+	}
+	return gateway.URL, gateway.Region
+}
+
+// Shared returns the URL of a server's gateway at the address of the cluster, if that has one.
+func (s Settings) Shared(baseURL string) string {
+	return atSharedAddress(baseURL, clusterconfig.Hosts(s.value(clusterconfig.Address)))
 }
 
 func atSharedAddress(baseURL string, addresses []string) string {

@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
-	"reflect"
-	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -15,7 +12,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3bucket"
 )
@@ -89,7 +85,7 @@ func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.
 	case f.public, f.private:
 		r.doubtPrefix(f.prefix)
 		if policy, err = s3bucket.Policy(ctx, c, bucket.Path); err == nil {
-			policy, err = withPublicRead(policy, bucket.Name, f.prefix, f.public, *f.ifExists)
+			policy, err = s3bucket.WithPublicRead(policy, bucket.Name, f.prefix, f.public, *f.ifExists)
 		}
 	}
 	if err != nil {
@@ -134,52 +130,4 @@ func unwrapPolicy(text string) string {
 		return text
 	}
 	return inner
-}
-
-// withPublicRead adds or removes the statement of --public. The policy is one that the cluster has
-// accepted, or "".
-func withPublicRead(policy, bucket, prefix string, public, ifExists bool) (string, error) {
-	document := map[string]any{"Version": "2012-10-17"}
-	if policy != "" {
-		clear(document) // another version reads ${...} differently
-		decoder := json.NewDecoder(strings.NewReader(policy))
-		decoder.UseNumber()
-		if err := decoder.Decode(&document); err != nil {
-			return "", fmt.Errorf("the present policy cannot be read: %w", err)
-		}
-	}
-	statements, isList := document["Statement"].([]any)
-	if !isList && document["Statement"] != nil {
-		statements = []any{document["Statement"]}
-	}
-	own := s3bucket.PublicRead(bucket, prefix)
-	isOwn := func(statement any) bool { return reflect.DeepEqual(statement, own) }
-	if public && slices.ContainsFunc(statements, isOwn) {
-		return policy, nil // a repetition does not reorder the statements
-	}
-	before := len(statements)
-	statements = slices.DeleteFunc(statements, isOwn)
-	if public {
-		statements = append(statements, own)
-	}
-	document["Statement"] = statements
-	text, err := json.Marshal(document)
-	switch {
-	case public || err != nil:
-	case publishes(string(text), bucket, prefix):
-		return "", dfs.Errorf(dfs.Conflict, "%s/%s* stays public through another statement, so nothing is changed; 'dfs bucket policy %[1]s' shows it; remove that one first", bucket, prefix)
-	case len(statements) == before && ifExists:
-		return policy, nil
-	case len(statements) == before:
-		return "", dfs.Errorf(dfs.NotFound, "the policy has no statement of --public for %s/%s*, so nothing is changed; 'dfs bucket policy %[1]s' shows it", bucket, prefix)
-	case len(statements) == 0:
-		return "", nil
-	}
-	return string(text), err
-}
-
-// publishes tells whether a policy allows everybody to download all keys with a prefix.
-func publishes(policy, bucket, prefix string) bool {
-	parsed, err := iam.ParseBucketPolicy(policy, bucket)
-	return err == nil && parsed.Allows(&iam.Request{Action: iam.GetObject, Resource: bucket + "/" + prefix, Below: true})
 }

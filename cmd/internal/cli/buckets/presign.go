@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"path"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,7 +12,6 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
@@ -101,16 +99,13 @@ func (p *presigner) findGateway(ctx context.Context, cluster *admin.Client) erro
 	if err != nil && !dfs.Hidden(err) {
 		return err
 	}
-	server, gateway := s3bucket.WorkingGateway(&status)
-	if server == nil {
-		gateway.URL, _ = arguments.LookupEnv("AWS_ENDPOINT_URL")
-		gateway.Region, _ = arguments.LookupEnv("AWS_REGION")
-		gateway.Region = cmp.Or(p.settings.Region(nil), gateway.Region)
-	} else if p.settings != nil && server.Settings != nil { // its report lags behind a change
-		i := slices.IndexFunc(status.DataNodes, func(n health.DataNode) bool { return n.Server == server })
-		gateway.Region = p.settings.Region(&status.DataNodes[i])
+	endpoint, region := p.settings.Endpoint(&status)
+	if endpoint == "" {
+		endpoint, _ = arguments.LookupEnv("AWS_ENDPOINT_URL")
+		inherited, _ := arguments.LookupEnv("AWS_REGION")
+		region = cmp.Or(region, inherited)
 	}
-	p.link.Endpoint, p.link.Region = cmp.Or(p.link.Endpoint, gateway.URL), cmp.Or(p.link.Region, gateway.Region)
+	p.link.Endpoint, p.link.Region = cmp.Or(p.link.Endpoint, endpoint), cmp.Or(p.link.Region, region)
 	if p.link.Endpoint == "" {
 		return arguments.Errorf("the address of S3 is not known; give it like --endpoint https://host:9100")
 	}
