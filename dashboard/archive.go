@@ -46,6 +46,10 @@ func (d *Dashboard) offerArchive(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	name := path.Base(dir)
+	if len(selected.Keys) == 0 && len(selected.Prefixes) == 1 {
+		name = path.Base(path.Join(dir, path.Clean("/"+selected.Prefixes[0])))
+	}
 	rows := make([]objectError, len(keys))
 	for i, key := range keys {
 		rows[i].Key = key
@@ -64,7 +68,7 @@ func (d *Dashboard) offerArchive(c *call) (any, error) {
 	if failed := slices.DeleteFunc(rows, func(row objectError) bool { return row.Message == "" }); len(failed) > 0 {
 		return offer{Failed: failed[:min(len(failed), pageSize)]}, nil
 	}
-	return d.issueTicket(c, func(c *call) error { return c.sendArchive(dir, selected) }), nil
+	return d.issueTicket(c, func(c *call) error { return c.sendArchive(name, dir, selected) }), nil
 }
 
 func (c *call) keysOf(dir string, selected selection) ([]string, error) {
@@ -84,12 +88,12 @@ func (c *call) keysOf(dir string, selected selection) ([]string, error) {
 }
 
 // sendArchive lists the selection again, because a ticket is too cheap to hold all its keys.
-func (c *call) sendArchive(dir string, selected selection) error {
+func (c *call) sendArchive(name, dir string, selected selection) error {
 	keys, err := c.keysOf(dir, selected)
 	if err != nil {
 		return err
 	}
-	archive := zip.NewWriter(c.beginAttachment(path.Base(dir) + ".zip"))
+	archive := zip.NewWriter(c.beginAttachment(name + ".zip"))
 	for _, key := range keys {
 		if err := c.addToArchive(archive, c.client.Bucket(dir), key); err != nil {
 			return objectError{key, dfs.MessageOf(err)} // without its directory, no tool takes the archive for whole
@@ -109,14 +113,84 @@ func (c *call) addToArchive(archive *zip.Writer, bucket client.Bucket, key strin
 	if file != nil {
 		defer file.Close() // only read from
 	}
-	entry, err := archive.CreateHeader(&zip.FileHeader{Name: archivedName(key, o.Size), Modified: o.MTime, Method: zip.Store})
-	if err != nil || o.Size == 0 {
+	return writeEntry(archive, &zip.FileHeader{Name: archivedName(key, o.Size), Modified: o.MTime}, file, o.Size)
+}
+
+// writeEntry stores a file as it is. The file may be nil if its size is 0.
+func writeEntry(archive *zip.Writer, header *zip.FileHeader, file *client.File, size int64) error {
+	entry, err := archive.CreateHeader(header)
+	if err != nil || size == 0 {
 		return err
 	}
-	content, stop := read(file, o.Size)
+	content, stop := read(file, size)
 	defer stop()
 	_, err = io.Copy(entry, content)
 	return err
+}
+
+// offerDirectory offers what the viewer sees below a directory as one ZIP file, with the empty
+// directories and the symbolic links. A file that cannot be read breaks the download off.
+func (d *Dashboard) offerDirectory(c *call) (any, error) {
+	dir := c.path()
+	if _, err := c.entriesBelow(dir); err != nil {
+		return nil, err
+	}
+	return d.issueTicket(c, func(c *call) error { return c.sendDirectory(dir) }), nil
+}
+
+func (c *call) entriesBelow(dir string) (entries []entry, _ error) {
+	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{GrantedOnly: true}) {
+		if err != nil {
+			return nil, err
+		}
+		if len(entries) == maxArchived {
+			return nil, dfs.Errorf(dfs.TooLarge, "%s has more than %d files and directories; use 'dfs download -r'", dir, maxArchived)
+		}
+		row, _ := entryOf(e)
+		entries = append(entries, row)
+	}
+	return entries, nil
+}
+
+func (c *call) sendDirectory(dir string) error {
+	entries, err := c.entriesBelow(dir)
+	if err != nil {
+		return err
+	}
+	top := cmp.Or(strings.Trim(path.Base(dir), "/."), "files")
+	archive := zip.NewWriter(c.beginAttachment(top + ".zip"))
+	for _, e := range entries {
+		if err := c.archiveEntry(archive, path.Join(dir, e.Name), top+"/"+e.Name, e); err != nil {
+			return objectError{e.Name, dfs.MessageOf(err)}
+		}
+	}
+	return archive.Close()
+}
+
+func (c *call) archiveEntry(archive *zip.Writer, source, name string, e entry) error {
+	header := &zip.FileHeader{Name: archivedName(name, e.Size), Modified: e.MTime}
+	switch e.Type {
+	case client.TypeDirectory:
+		header.Name += "/"
+		return writeEntry(archive, header, nil, 0)
+	case client.TypeSymlink:
+		header.SetMode(fs.ModeSymlink | 0o777)
+		link, err := archive.CreateHeader(header)
+		if err != nil {
+			return err
+		}
+		_, err = io.WriteString(link, e.Target)
+		return err
+	}
+	if _, err := c.modestFile(source); err != nil {
+		return err
+	}
+	file, err := c.client.OpenWith(c.ctx, source, client.OpenOptions{})
+	if err != nil {
+		return err
+	}
+	defer file.Close() // only read from
+	return writeEntry(archive, header, file, file.Size())
 }
 
 // archivedName is the key if that is a plain relative path, or an empty folder. Any other key is

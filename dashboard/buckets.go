@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/s3doc"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
+	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 func (c *call) bucket() client.Bucket { return c.client.Bucket(c.path()) }
@@ -120,6 +121,8 @@ func bucketSettings(c *call) (any, error) {
 		Policy    string                       `json:"policy"`
 		NoPolicy  string                       `json:"no_policy,omitempty"` // why it is not shown
 		Public    bool                         `json:"public"`
+		Published bool                         `json:"published"` // the policy lets everybody download all objects
+		MayRemove bool                         `json:"may_remove"`
 		May       map[client.BucketChange]bool `json:"may"`
 	}
 	bucket, err := s3bucket.Stat(c.ctx, c.client, c.path())
@@ -137,7 +140,9 @@ func bucketSettings(c *call) (any, error) {
 	if err == nil {
 		settings.Public, err = c.isPublic(c.path())
 	}
+	settings.Published = s3bucket.Publishes(settings.Policy, path.Base(c.path()), "")
 	checks := c.checks()
+	settings.MayRemove = checks.pass(checks.Stage(c.path()))
 	settings.May = make(map[client.BucketChange]bool)
 	for _, change := range []client.BucketChange{
 		client.BucketEnableVersioning, client.BucketSuspendVersioning, client.BucketSetObjectLock, client.BucketSetLifecycle, client.BucketSetPolicy,
@@ -145,6 +150,34 @@ func bucketSettings(c *call) (any, error) {
 		settings.May[change] = checks.pass(checks.ChangeBucket(c.path(), change))
 	}
 	return settings, cmp.Or(err, checks.failure())
+}
+
+// removeBucket removes only an empty one.
+func removeBucket(c *call) (any, error) {
+	if _, err := s3bucket.Stat(c.ctx, c.client, c.path()); err != nil {
+		return nil, err
+	}
+	err := s3bucket.Remove(c.ctx, c.client, c.path(), nil)
+	switch {
+	case errors.Is(err, s3bucket.ErrHasObjects):
+		err = dfs.Errorf(dfs.NotEmpty, "the bucket %s is not empty", path.Base(c.path()))
+	case errors.Is(err, s3bucket.ErrHasVersions):
+		err = dfs.Errorf(dfs.Conflict, "the bucket %s still has versions of objects; delete them first: 'dfs versions rm --all %s' moves them all to the trash", path.Base(c.path()), shell.Quote(c.path()))
+	}
+	return nil, err
+}
+
+// setPublic adds or removes one statement of the policy, as 'dfs bucket policy --public' does.
+func setPublic(c *call) (any, error) {
+	policy, err := s3bucket.Policy(c.ctx, c.client, c.path())
+	if err != nil {
+		return nil, err
+	}
+	policy, err = s3bucket.WithPublicRead(policy, path.Base(c.path()), "", c.query.Has("public"), true)
+	if err != nil {
+		return nil, err
+	}
+	return nil, s3bucket.SetPolicy(c.ctx, c.client, c.path(), policy)
 }
 
 func setVersioning(c *call) (any, error) {

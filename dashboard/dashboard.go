@@ -139,6 +139,8 @@ func (d *Dashboard) allRoutes() map[string]route {
 
 		"GET layout":           {d.transfers, layout}, // that of a large file takes as much memory
 		"GET content":          {d.transfers, preview},
+		"GET content/upload":   {d.calls, planFileUpload},
+		"POST download/folder": {d.calls, d.offerDirectory},
 		"PUT content":          {d.transfers, upload},
 		"POST download":        {d.calls, d.offerFile},
 		"GET download/outcome": {d.calls, d.downloadOutcome},
@@ -162,6 +164,8 @@ func (d *Dashboard) allRoutes() map[string]route {
 		"POST bucket/versioning":   {d.calls, setVersioning},
 		"POST bucket/lock":         {d.calls, setObjectLock},
 		"PUT bucket/policy":        {d.calls, setBucketPolicy},
+		"POST bucket/public":       {d.calls, setPublic},
+		"POST bucket/remove":       {d.calls, removeBucket},
 		"POST bucket/rules":        {d.calls, addRule},
 		"POST bucket/rules/remove": {d.calls, removeRule},
 
@@ -175,6 +179,7 @@ func (d *Dashboard) allRoutes() map[string]route {
 		"PUT objects/download":  {d.calls, d.offerArchive},
 		"GET versions":          {d.calls, listVersions},
 		"POST versions/restore": {d.transfers, restoreVersion},
+		"GET s3":                {d.calls, d.describeS3},
 		"POST presign":          {d.calls, presign},
 
 		"GET credentials":         {d.calls, listCredentials},
@@ -182,6 +187,7 @@ func (d *Dashboard) allRoutes() map[string]route {
 		"POST keys/reveal":        {d.calls, revealKey},
 		"GET keys":                {d.calls, listKeys},
 		"POST keys":               {d.calls, addKey},
+		"POST keys/application":   {d.calls, addApplicationKey},
 		"POST keys/renew":         {d.calls, renewKey},
 		"POST keys/remove":        {d.calls, removeKey},
 		"POST keys/disable":       {d.calls, disableKey},

@@ -209,7 +209,7 @@ func TestViewersHaveTheRightsOfTheirKeys(t *testing.T) {
 			{"GET session", []string{alice, "Origin: https://evil.example"}, 403, "another origin"},
 
 			{"GET list?path=/", []string{alice}, 200, `"seen":1}`},
-			{"GET usage?path=/home", []string{alice}, 200, `"path":"/home/alice","bytes":0`},
+			{"GET usage?path=/home", []string{alice}, 200, `"path":"/home/alice","trashed":0,"bytes":0`},
 			{"GET content?path=/private&length=1", []string{alice}, 404, "not_found"},
 			{"GET layout?path=/private", []string{alice}, 404, "not_found"},
 			{"POST download?path=/private", []string{alice}, 404, "not_found"},

@@ -226,39 +226,6 @@ func removeSnapshot(c *call) (any, error) {
 	return nil, c.client.DeleteSnapshot(c.ctx, c.path(), c.query.Get("name"))
 }
 
-// usage tells what a directory takes and may take, and a page of the directories in it. Those
-// that only lead to the viewer's grants have a path and nothing else.
-func usage(c *call) (any, error) {
-	below, err := collect(c.children(0), usageNames, nameOf, func(e client.Entry) (string, bool) { return path.Join(c.path(), e.Name), e.IsDir() })
-	if err != nil {
-		return nil, err
-	}
-	answer := page[any]{Next: below.Next, Seen: below.Seen}
-	for _, dir := range append([]string{c.path()}, below.Rows...) {
-		used, err := c.client.Usage(c.ctx, dir)
-		switch {
-		case err == nil:
-			used.Path = dir // not where links have led
-			answer.Rows = append(answer.Rows, used)
-		case refused(err):
-			answer.Rows = append(answer.Rows, map[string]string{"path": dir})
-		default:
-			return nil, err
-		}
-	}
-	return answer, nil
-}
-
-func setQuota(c *call) (any, error) {
-	bytes, badBytes := c.number("bytes")
-	raw, badRaw := c.number("raw_bytes")
-	files, badFiles := c.number("files")
-	if err := cmp.Or(badBytes, badRaw, badFiles); err != nil {
-		return nil, err
-	}
-	return nil, c.client.SetQuota(c.ctx, c.path(), client.Quota{Bytes: bytes, Raw: raw, Files: files})
-}
-
 // number reads one from the query, 0 when there is none.
 func (c *call) number(name string) (int64, error) {
 	text := cmp.Or(c.query.Get(name), "0")

@@ -2,11 +2,14 @@ package dashboard
 
 import (
 	"errors"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3bucket"
 )
 
 func listKeys(c *call) (any, error) {
@@ -40,7 +43,27 @@ func pageOf[T any](all []T, after string, name func(T) string) (page[T], error) 
 	return collect(behind(items, after, name), pageSize, name, func(item T) (T, bool) { return item, true })
 }
 
+// checkFullPaths refuses a grant like write:app. The cluster would make the directory /app for it,
+// although the bucket app may be meant.
+func (c *call) checkFullPaths() error {
+	for _, grant := range c.query["grant"] {
+		right, name, _ := strings.Cut(grant, ":")
+		if _, err := dfs.ParseGrant(grant); err != nil || name == "" || name[0] == '/' {
+			continue
+		}
+		settings, err := s3bucket.ReadSettings(c.ctx, c.admin)
+		if err != nil {
+			return err
+		}
+		return dfs.Errorf(dfs.Invalid, "%s needs a full path: write %s:%s for a bucket, or %[2]s:/%[4]s for a directory", grant, right, path.Join(settings.Root(), name), name)
+	}
+	return nil
+}
+
 func addKey(c *call) (any, error) {
+	if err := c.checkFullPaths(); err != nil {
+		return nil, err
+	}
 	return c.admin.AddKey(c.ctx, admin.Key{ID: c.query.Get("id"), Grants: c.query["grant"], Root: c.query.Get("root")})
 }
 
@@ -52,7 +75,12 @@ func disableKey(c *call) (any, error) { return c.admin.DisableKey(c.ctx, c.query
 
 func enableKey(c *call) (any, error) { return c.admin.EnableKey(c.ctx, c.query.Get("id")) }
 
-func grant(c *call) (any, error) { return c.admin.Grant(c.ctx, c.query.Get("id"), c.query["grant"]...) }
+func grant(c *call) (any, error) {
+	if err := c.checkFullPaths(); err != nil {
+		return nil, err
+	}
+	return c.admin.Grant(c.ctx, c.query.Get("id"), c.query["grant"]...)
+}
 
 func revoke(c *call) (any, error) {
 	return c.admin.Revoke(c.ctx, c.query.Get("id"), false, c.query["grant"]...)
@@ -61,7 +89,10 @@ func revoke(c *call) (any, error) {
 func revealKey(c *call) (any, error) {
 	id := c.query.Get("id")
 	text, err := c.admin.RevealKey(c.ctx, id)
-	return admin.Change{ID: id, Key: text}, err
+	if err != nil {
+		return nil, err
+	}
+	return withS3Secret(admin.Change{ID: id, Key: text})
 }
 
 // listCredentials returns a page of the imported access keys of S3.

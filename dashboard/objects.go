@@ -6,7 +6,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/s3bucket"
 )
 
 // object is a client.Object without its attributes, which may be long.
@@ -110,6 +109,7 @@ func listObjects(c *call) (any, error) {
 			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), row.Key, client.DeleteObjectOptions{}))
 		case key != "" && !row.DeleteMarker:
 			row.May.Download = checks.pass(checks.GetObject(c.path(), key, ""))
+			row.May.Link = row.May.Download && !row.Prefix
 			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), key, client.DeleteObjectOptions{}))
 		}
 		return nil
@@ -203,17 +203,4 @@ func restoreVersion(c *call) (any, error) {
 	}
 	_, err := c.bucket().Restore(c.ctx, key, version)
 	return nil, err
-}
-
-// presign returns a link that downloads an object with the viewer's rights.
-func presign(c *call) (any, error) {
-	seconds, err := c.number("seconds")
-	if err != nil {
-		return nil, err
-	}
-	signed, err := s3bucket.Presign(c.ctx, c.client, s3bucket.Link{
-		Dir: c.path(), Key: c.query.Get("key"), Version: c.query.Get("version"),
-		Endpoint: c.query.Get("endpoint"), Region: c.query.Get("region"), Seconds: seconds, Signer: c.key,
-	})
-	return map[string]string{"url": signed}, err
 }

@@ -164,9 +164,9 @@ func TestOnlyWhatIsAllowedIsOffered(t *testing.T) {
 			key, line string
 			want      []string
 		}{
-			{"writer", objects, []string{"download", "delete download", ""}},
-			{"reader", objects, []string{"download", "download", ""}},
-			{"guest", "GET objects" + at, []string{"", "download"}},
+			{"writer", objects, []string{"download", "delete download link", ""}},
+			{"reader", objects, []string{"download", "download link", ""}},
+			{"guest", "GET objects" + at, []string{"", "download link"}},
 			{"owner", versions, []string{"delete", "bypass delete download link restore", "download link restore", "download link restore"}},
 			{"writer", versions, []string{"delete", "download link restore", "download link restore", "download link restore"}},
 			{"reader", versions, []string{"", "download link", "download link", "download link"}},

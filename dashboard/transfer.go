@@ -27,6 +27,15 @@ func (c *call) uploadOptions() client.UploadOptions {
 	return client.UploadOptions{Size: c.r.ContentLength, Overwrite: c.query.Has("overwrite"), ChunkSize: chunk, Buffers: int(max(1, transferBytes/chunk))}
 }
 
+// planFileUpload is planUpload for a file. A key that may not read the path just tries.
+func planFileUpload(c *call) (any, error) {
+	_, err := c.client.Lstat(c.ctx, c.path())
+	if err != nil && !refused(err) {
+		return nil, err
+	}
+	return map[string]bool{"exists": err == nil}, nil
+}
+
 // upload stores the body as a file, which appears only when all of it has come.
 func upload(c *call) (any, error) {
 	body, err := pace.Body(c.w, c.r, maxUpload, nil, 0)

@@ -1,35 +1,29 @@
-// The views of who may do what, and how much: keys, temporary credentials and quotas.
+// The views of who may do what: keys and temporary credentials.
 
 import { post } from './api.js';
-import { h, ask, badge, button, card, crumbs, facts, fullness, icon, iconButton, link, name, note, sub, table } from './dom.js';
-import { count, exactSize, moment, parseSize, size } from './format.js';
+import { h, ask, badge, button, card, copyable, facts, iconButton, link, name, note, sub, table } from './dom.js';
+import { moment } from './format.js';
+import { applicationKey, showForS3 } from './s3.js';
 import { Pages, after, attempt, has, say, state } from './state.js';
 
-const grantsField = { name: 'grants', label: 'Grants, one per line', rows: 3, required: true, hint: 'read:PATH, add:PATH, write:PATH, own:PATH, backup:PATH, metrics or admin' };
+const grantsField = { name: 'grants', label: 'Grants, one per line', rows: 3, required: true, hint: 'Like write:/home/alice. There are read:PATH, add:PATH, write:PATH, own:PATH, backup:PATH, metrics and admin.' };
 const lines = text => text.split('\n').map(line => line.trim()).filter(Boolean);
 
 const fixedChip = grant => h('span.chip.fixed', name(grant)); // of a rule, which `dfs admin oidc` changes
 
-async function showForS3(id) {
-  const { key } = await post('keys/reveal', { id });
-  await ask({
-    title: `S3 credentials of ${id}`, text: 'The secret access key is the key itself, with all its grants.', confirm: 'Done',
-    fields: [{ name: 'access', label: 'Access key ID', value: id, readonly: true }, { name: 'secret', label: 'Secret access key', value: key, rows: 4, readonly: true }],
-  });
-}
-
-// imported lists the access keys that 'dfs admin key import' has brought, if there are any.
+// imported lists the access keys that 'dfs admin key import' has brought, and those that expire, if there are any.
 function imported() {
   const pages = new Pages('credentials', {});
   const remove = ({ id }) => ask({
     title: 'Remove the access key?', text: [name(id), ' stops working at once.'], confirm: 'Remove', danger: true, act: () => post('credentials/remove', { id }),
   }).then(done => done && pages.load());
-  return () => (pages.error || pages.value?.rows.length > 0 || pages.cursors.length > 1) && card('Imported access keys', null, pages.rows('There are no more.', rows => table([
+  const show = () => (pages.error || pages.value?.rows.length > 0 || pages.cursors.length > 1) && card('Imported and expiring access keys', null, pages.rows('There are no more.', rows => table([
     ['Access key ID', c => [h('strong', name(c.id)), c.session_policy && sub('has a policy of its own'), c.lost && badge('bad', 'has to be imported again')], 'lead'],
     ['Stands for', c => c.key],
     ['Expires', c => moment(c.expires) || 'never'],
     ['Actions', c => button('Remove', () => remove(c)), 'actions'],
   ], rows, c => c.id)));
+  return { show, load: () => pages.load() };
 }
 
 // origin tells where a federated user comes from. All of it is the provider's text.
@@ -44,14 +38,16 @@ const origin = ({ provider, sub: subject, groups, name: fullName, email, email_v
 export function keys() {
   const accessKeys = has('admin') && imported();
   const pages = new Pages('keys', {});
+  const reload = () => { pages.load(); if (accessKeys) accessKeys.load(); };
   const changed = async change => {
     if (!change) return;
     if (change.unreached?.length) say(`${change.unreached.join(', ')} will get this change when they are back.`, 'busy');
-    pages.load();
+    if (change.warnings?.length) say(`Warning: ${change.warnings.join('; ')}.`, 'busy');
+    reload();
     if (change.key) {
       await ask({
         title: `The key of ${change.id}`, text: `Give it to its user. In S3 it is the secret access key, and the access key ID is ${change.id}.`, confirm: 'Done',
-        fields: [{ name: 'made', label: 'Key', value: change.key, rows: 4, readonly: true }],
+        fields: [copyable({ name: 'made', label: 'Key', value: change.key, rows: 5 })],
       });
     }
   };
@@ -94,7 +90,7 @@ export function keys() {
     h('input', { type: 'search', name: 'text', 'aria-label': 'Key, name or address', placeholder: 'Key, name or address', autocomplete: 'off', autocapitalize: 'off' }),
     h('button', { type: 'submit' }, 'Find'));
   const nothing = () => pages.query.text ? 'No key, name or address has that text.' : 'Your key may not manage any key.';
-  return () => [card('Keys and their grants', button('New key', add, '.primary'), search(), pages.rows(nothing(), rows => table([
+  return () => [card('Keys and their grants', [button('New key', add), button('Key for an application', () => attempt(() => applicationKey(null, reload)), '.primary')], search(), pages.rows(nothing(), rows => table([
     ['Name', k => [
       h('strong', name(k.id)), k.id === 'anonymous' && sub('applies to everyone'), k.maker && sub(`created by ${k.maker}`), k.user && origin(k.user),
       k.lost && badge('bad', 'has to be renewed'), k.disabled && h('div', badge('bad', 'disabled')),
@@ -105,7 +101,7 @@ export function keys() {
     ], 'wide'],
     ['Root', k => name(k.root || '/')],
     ['Actions', k => k.user ? userActions(k) : keyActions(k), 'actions'],
-  ], rows, k => k.id))), accessKeys && accessKeys()];
+  ], rows, k => k.id))), accessKeys && accessKeys.show()];
 }
 
 export function credentials(query) {
@@ -130,38 +126,5 @@ export function credentials(query) {
       ['Actions', c => c.id !== temporary?.id && button('End', () => end(c)), 'actions'],
     ], rows, c => c.id))),
     note('Each sign-in with a provider gets one, and so does each call of STS.'),
-  ];
-}
-
-export function quotas(query) {
-  const path = query.get('path') || '/';
-  const pages = new Pages('usage', { path });
-  const edit = ({ path, quota }) => ask({
-    title: 'Set the quota', text: ['Of ', name(path), '. An empty field means no limit.'], confirm: 'Set it',
-    fields: [
-      { name: 'bytes', label: 'Size of the files', value: exactSize(quota.bytes ?? 0), hint: 'Like 10 GiB' },
-      { name: 'raw', label: 'Size of all their replicas', value: exactSize(quota.raw_bytes ?? 0) },
-      { name: 'files', label: 'Number of files', value: quota.files, type: 'number', min: 0 },
-    ],
-    act: ({ bytes, raw, files }) => post('quota', { path, bytes: parseSize(bytes), raw_bytes: parseSize(raw), files }),
-  }).then(done => done && pages.load());
-  const amount = (field, format) => u => {
-    if (!u.quota) return '–';
-    const used = u[field] + u.trash[field], bound = u.quota[field];
-    return bound ? [`${format(used)} of ${format(bound)}`, fullness(used, bound, 'Of the quota')] : format(used);
-  };
-  const title = u => u.path === path
-    ? h('strong', 'This directory')
-    : h('a.entry', { href: link('quotas', { path: u.path }), 'data-type': 'directory' }, icon('directory'), name(u.path.slice(u.path.lastIndexOf('/') + 1)));
-  return () => [
-    h('div.toolbar', crumbs('quotas', path)),
-    card('Usage and quotas', null, pages.rows('', rows => table([
-      ['Directory', title, 'lead'],
-      ['Size', amount('bytes', size), 'number'],
-      ['With replicas', amount('raw_bytes', size), 'number'],
-      ['Files', amount('files', count), 'number'],
-      ['Actions', u => u.quota && has('own') && button('Set quota', () => edit(u)), 'actions'],
-    ], rows, u => u.path))),
-    note('Items in the trash count against their original directory until they are deleted.'),
   ];
 }

@@ -17,7 +17,8 @@ import { files, file, trash, snapshots } from './files.js';
 import { buckets } from './buckets.js';
 import { bucket, object } from './objects.js';
 import { storage } from './storage.js';
-import { credentials, keys, quotas } from './access.js';
+import { credentials, keys } from './access.js';
+import { quotas } from './usage.js';
 import { jobs } from './jobs.js';
 import { uploads } from './uploads.js';
 
@@ -43,7 +44,7 @@ const views = {
   bucket: { title: 'Bucket', open: bucket, under: 'buckets' },
   object: { title: 'Object', open: object, under: 'buckets' },
   storage: { title: 'Policies', open: storage, listed: anybody },
-  quotas: { title: 'Quotas', open: quotas, listed: anybody },
+  quotas: { title: 'Usage and quotas', open: quotas, listed: anybody, icon: 'storage' },
   keys: { title: 'Keys', open: keys, listed: () => Boolean(state.identity.key) && has('own') },
   credentials: { title: 'Credentials', open: credentials, listed: () => Boolean(state.identity.key) },
 };
@@ -52,7 +53,7 @@ const views = {
 // that of the first. The tabs of an entry with byPath stay at the same directory.
 const menu = {
   Cluster: [{ tabs: ['overview', 'problems', 'protection'] }, { tabs: ['servers', 'nodes'] }, { title: 'Activity', tabs: ['charts', 'events'] }, { tabs: ['settings'] }],
-  Data: [{ tabs: ['files', 'trash'] }, { tabs: ['buckets'] }, { title: 'Storage', tabs: ['storage', 'quotas'], byPath: true }],
+  Data: [{ tabs: ['files', 'trash'] }, { tabs: ['buckets'] }, { title: 'Storage', tabs: ['quotas', 'storage'], byPath: true }],
   Access: [{ tabs: ['keys', 'credentials'] }],
 };
 
@@ -100,7 +101,9 @@ function verdict() {
 
 function headline() {
   const { state: id, tone, word, reason } = verdict();
-  return h('section.headline', { id: 'headline', 'data-state': id, 'data-tone': tone, 'data-large': current.id === 'overview', 'aria-label': 'State of the cluster' },
+  // Who may not see the status is told only of trouble, and of the grant on a page that needs it.
+  const hidden = ['connecting', 'connected'].includes(id) && !watches() && !views[current.id].live;
+  return h('section.headline', { id: 'headline', hidden, 'data-state': id, 'data-tone': tone, 'data-large': current.id === 'overview', 'aria-label': 'State of the cluster' },
     h('span.mark', icon(tone)),
     h('div', h('p.word', { role: 'status' }, word, state.status?.open && h('span.badge', { 'data-tone': 'bad' }, 'OPEN')), h('p.reason', sentence(reason))));
 }
@@ -145,7 +148,7 @@ function page() {
       h('div.view', { 'data-key': current.key, 'data-view': current.id }, view.live && !status ? waiting() : current.show()),
       h('p.note.through', { 'data-through': api.through() }, `Through ${api.through()}`, news?.status && ` · as of ${clock(status.time)} · cluster ${status.cluster_id.slice(0, 8)}`,
         identity.temporary && ` · signed in until ${moment(identity.temporary.expires)}`),
-      h('div.corner', uploads(), jobs(),
+      h('div.notices', uploads(), jobs(),
         h('div', { role: 'status' }, message && h('div.toast', { 'data-tone': message.tone }, h('span', message.text), iconButton('close', 'Dismiss', dismiss))))));
 }
 
@@ -210,10 +213,11 @@ async function leave() {
   const ended = temporary && api.post('logout');
   logOut('/');
   if (!ended) return report('');
+  signin.askAgain();
   try {
     report('Logging out…');
     await ended;
-    report('You are logged out of the cluster, but not of your provider.');
+    report('You are logged out of the cluster, but not of your provider. The next sign-in asks for the account.');
   } catch (error) {
     if (error.code === 'unauthenticated') return report(''); // it had ended already
     report('', `This tab has forgotten your credential, but it may stay valid until ${moment(temporary.expires)}: ${error.message}`);

@@ -1,9 +1,10 @@
 // The list of buckets, and the settings of one. They offer what the cluster says the key may do.
 
 import { get, post, put } from './api.js';
-import { h, ask, badge, button, card, empty, facts, icon, join, link, name, sub, table } from './dom.js';
+import { h, ask, badge, base, button, card, empty, facts, icon, join, link, name, parentOf, sub, table } from './dom.js';
 import { day, plural, size } from './format.js';
-import { Loaded, Pages, after } from './state.js';
+import { showPublicAddress } from './s3.js';
+import { Loaded, Pages, after, attempt, say } from './state.js';
 
 const days = (name, label, hint) => ({ name, label, hint, type: 'number', min: 1, max: 36500 });
 
@@ -48,7 +49,29 @@ const scope = r => [
   r.min_size > 0 && sub(`from ${size(r.min_size)}`), r.size_below > 0 && sub(`below ${size(r.size_below)}`),
 ];
 
-// settingsOf tells of each change by calling changed.
+// removeBucket asks once more before it takes objects along. With versioning, that would only add delete markers.
+async function removeBucket(path, config) {
+  const bucket = name(base(path));
+  let outcome = await ask({
+    title: 'Delete the bucket?', text: [bucket, ' is deleted with its settings, if it is empty.'], confirm: 'Delete the bucket', danger: true,
+    act: () => post('bucket/remove', { path }).then(() => 'The bucket is deleted.', error => {
+      if (error.code !== 'not_empty' || config.versioning) throw error;
+      return error;
+    }),
+  });
+  if (outcome instanceof Error) {
+    outcome = await ask({
+      title: 'The bucket is not empty', text: [bucket, ' can go into the trash with all its objects, and be restored from there for a while.'], confirm: 'Move it all to the trash', danger: true,
+      act: () => post('delete', { path }).then(() => 'The bucket is in the trash.'),
+    });
+  }
+  if (!outcome) return;
+  say(outcome);
+  location.hash = link('buckets', { path: parentOf(path) });
+}
+
+// settingsOf returns the functions that draw the buttons of a bucket and its cards. It tells of each
+// change by calling changed.
 export function settingsOf(path, changed) {
   const settings = new Loaded(() => get('bucket', { path }));
   const change = (text, dialog) => () => ask(dialog).then(after(settings, text)).then(changed);
@@ -81,8 +104,29 @@ export function settingsOf(path, changed) {
     title: 'Bucket policy', confirm: 'Save the policy', fields: [{ name: 'policy', label: 'JSON, as for S3', rows: 12, value: policy, hint: 'An empty text removes the policy.' }],
     act: values => put('bucket/policy', { path }, values.policy),
   });
+  const publish = () => ask({
+    title: 'Make the bucket public?', confirm: 'Make it public', danger: true,
+    text: ['Everybody who knows the address of an object in ', name(base(path)), ' can download it, without a key. They cannot list or change objects.'],
+    act: () => post('bucket/public', { path, public: true }),
+  }).then(done => done && attempt(() => Promise.all([settings.load(), showPublicAddress(path)])));
+  const conceal = () => ask({
+    title: 'Make the bucket private?', text: ['The public addresses of the objects in ', name(base(path)), ' stop working. Shared links stay valid.'], confirm: 'Make it private',
+    act: () => post('bucket/public', { path }),
+  }).then(async done => {
+    if (!done) return;
+    await settings.load();
+    if (settings.value?.public) say('Some of the bucket is still public, through its ACL or another statement of its policy.', 'busy');
+    else say('The bucket is private.');
+  });
+  const tools = () => {
+    const { config, may, no_policy, published, may_remove } = settings.value ?? {};
+    return [
+      may?.['set-policy'] && !no_policy && (published ? button('Make private', conceal) : button('Make public', publish)),
+      may_remove && button('Delete bucket', () => removeBucket(path, config)),
+    ];
+  };
   settings.load();
-  return () => settings.show(({ config, lifecycle, policy, no_policy, may, public: isPublic }) => [
+  const cards = () => settings.show(({ config, lifecycle, policy, no_policy, may, public: isPublic }) => [
     card('Protection', [
       config.versioning !== 'enabled' && may['enable-versioning'] && button('Enable versioning', switchVersioning(true)),
       config.versioning === 'enabled' && !config.object_lock && may['suspend-versioning'] && button('Suspend versioning', switchVersioning(false)),
@@ -98,4 +142,5 @@ export function settingsOf(path, changed) {
       ? h('pre.preview', { tabindex: 0, role: 'region', 'aria-label': 'Text of the policy' }, policy)
       : empty(no_policy ?? 'There is none, so the grants of each key decide.')),
   ]);
+  return { tools, cards, isPublic: () => settings.value?.public, mayManage: () => settings.value?.may['set-policy'] };
 }

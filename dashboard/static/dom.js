@@ -129,9 +129,11 @@ export function crumbs(view, path) {
     : h('a', { href: link(text === '.snapshot' ? 'snapshots' : view, { path: text === '.snapshot' ? parentOf(to) : to }) }, name(text))))));
 }
 
-// ask opens a dialog, which stays open and shows why when act fails. Fields are
-// {name, label, hint, options, ...attributes}. It resolves to what act returns, or to false.
-export function ask({ title, text, fields = [], confirm, danger, act }) {
+// ask opens a dialog, which stays open and shows why when act fails. Fields are elements, or
+// {name, label, hint, options, ...attributes}. Act gets their values, and the FormData for those that
+// have several. It resolves to what act returns, or to false. Others are labels of more buttons, each
+// of which resolves to its label.
+export function ask({ title, text, fields = [], confirm, cancel = 'Cancel', others = [], danger, act, oninput }) {
   return new Promise(resolve => {
     const failure = h('p.failure', { role: 'alert' });
     let outcome = false;
@@ -141,16 +143,18 @@ export function ask({ title, text, fields = [], confirm, danger, act }) {
       if (submit.ariaDisabled) return;
       submit.ariaDisabled = 'true';
       try {
-        outcome = await act?.(Object.fromEntries(new FormData(event.target))) ?? true;
+        const form = new FormData(event.target);
+        outcome = await act?.(Object.fromEntries(form), form) ?? true;
         dialog.close();
       } catch (error) {
         draw(failure, error.message);
         submit.ariaDisabled = null;
       }
     };
-    const dialog = h('dialog', { 'aria-labelledby': 'dialog-title' }, h('form', { onsubmit },
-      h('h2', { id: 'dialog-title' }, title), text && h('p', text), fields.map(field), failure,
-      h('div.tools', act && button('Cancel', () => submit.ariaDisabled || dialog.close()), submit)));
+    const other = label => button(label, () => { outcome = label; dialog.close(); });
+    const dialog = h('dialog', { 'aria-labelledby': 'dialog-title' }, h('form', { onsubmit, oninput },
+      h('h2', { id: 'dialog-title' }, title), text && h('p', text), fields.map(f => f.constructor === Object ? field(f) : f), failure,
+      h('div.tools', act && button(cancel, () => submit.ariaDisabled || dialog.close()), others.map(other), submit)));
     // What has been sent cannot be taken back, so its outcome is waited for.
     dialog.addEventListener('cancel', event => submit.ariaDisabled && event.preventDefault());
     dialog.addEventListener('close', () => { dialog.remove(); resolve(outcome); });
@@ -165,4 +169,23 @@ export function field({ label, hint, rows, options, ...attributes }) {
   const control = options ? h('select', { name: attributes.name }, options.map(([value, text]) => h('option', { value, selected: value === attributes.value }, text)))
     : rows ? h('textarea', { rows, ...common }, attributes.value) : h('input', common);
   return h('label.field', h('span', label), control, hint && sub(hint));
+}
+
+// choices shows all options at once, so that each takes one click. They are [value, text] pairs.
+export const choices = ({ name: group, label, options, value, several, hint }) => h('fieldset.choices', h('legend', label),
+  h('div', options.map(([option, text]) => h('label', h('input', { type: several ? 'checkbox' : 'radio', name: group, value: option, checked: option === value }), text))),
+  hint && sub(hint));
+
+// copyable is a read-only field with a button that copies it.
+export function copyable(attributes) {
+  const shown = field({ ...attributes, readonly: true });
+  const control = shown.querySelector('input, textarea');
+  const copy = async ({ currentTarget: pressed }) => {
+    control.select();
+    // A page that came over plain HTTP has no navigator.clipboard.
+    const copied = await navigator.clipboard?.writeText(control.value).then(() => true, () => false) || document.execCommand('copy');
+    draw(pressed, copied ? 'Copied' : 'Copy it yourself');
+    setTimeout(() => draw(pressed, 'Copy'), 3000);
+  };
+  return h('div.copyable', shown, h('button', { type: 'button', onclick: copy, 'aria-label': `Copy: ${attributes.label}`, 'aria-live': 'polite' }, 'Copy'));
 }

@@ -5,18 +5,18 @@ import { h, ask, badge, base, button, card, crumbs, empty, facts, icon, iconButt
 import { count, moment, plural, size } from './format.js';
 import { Loaded, Pages, has, pager, say, state } from './state.js';
 import { startDownload } from './jobs.js';
-import { uploadButton } from './uploads.js';
+import { uploadButtons } from './uploads.js';
 
 const pathOf = query => query.get('path') || '/';
 const frozen = path => path.split('/').includes('.snapshot');
 const download = path => startDownload(path, () => post('download', { path }));
+const downloadFolder = path => startDownload(path, () => post('download/folder', { path }));
 
 const uploadTarget = dir => ({
   route: 'content',
   nameOf: rest => join(dir, rest),
   query: rest => ({ path: join(dir, rest) }),
-  // Who may not list just tries.
-  exists: rest => get('list', { path: dir, prefix: rest }).then(page => page.rows[0]?.name === rest, () => false),
+  exists: rest => get('content/upload', { path: join(dir, rest) }).then(plan => plan.exists, () => false), // the upload meets the error itself
   replacing: 'Its current content will be lost permanently.',
 });
 
@@ -58,6 +58,7 @@ export function files(query) {
     const full = join(path, e.name);
     return [
       e.type === 'file' && iconButton('download', `Download ${e.name}`, () => download(full)),
+      e.type === 'directory' && iconButton('download', `Download ${e.name}`, () => downloadFolder(full)),
       e.may?.rename && iconButton('rename', `Rename ${e.name}`, () => rename(full).then(reload)),
       e.may?.delete && iconButton('trash', `Move ${e.name} to the trash`, () => moveToTrash(full).then(reload)),
     ];
@@ -71,7 +72,8 @@ export function files(query) {
   return () => [
     h('div.toolbar', crumbs('files', path), frozen(path) ? badge('plain', 'snapshot, read-only') : h('div.tools',
       h('a.button', { href: link('snapshots', { path }) }, 'Snapshots'),
-      mayAdd() && [button('New directory', mkdir), uploadButton()])),
+      pages.value?.rows.length > 0 && button('Download folder', () => downloadFolder(path)),
+      mayAdd() && [button('New directory', mkdir), uploadButtons()])),
     h('section.card.listing', { 'aria-label': 'Names', 'aria-busy': (pages.busy || directory.busy) && 'true' },
       h('form.search', { role: 'search', onsubmit },
         h('input', { type: 'search', name: 'text', 'aria-label': 'Name', placeholder: 'Name begins with…', autocomplete: 'off', autocapitalize: 'off', oninput }),

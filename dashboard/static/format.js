@@ -27,8 +27,17 @@ export const plural = (n, one, many = `${one}s`) => `${count(n)} ${n === 1 ? one
 
 export function duration(seconds) {
   const steps = [[365 * 86400, 'year'], [86400, 'day'], [3600, 'hour'], [60, 'minute']];
-  const [length, unit] = steps.find(([length]) => seconds >= 2 * length) ?? [];
+  const [length, unit] = steps.find(([length]) => seconds >= 2 * length || seconds === length && length <= 3600) ?? [];
   return unit ? plural(Math.round(seconds / length), unit) : `${Math.max(0, Math.round(seconds))}\u00a0s`;
+}
+
+// inWords writes a duration of Go or of a setting, like 24h0m0s or 7d, without rounding. Other text stays as it is.
+export function inWords(text) {
+  const parts = /^(?:(\d+)d)?(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(text);
+  const steps = [[86400, 'day'], [3600, 'hour'], [60, 'minute'], [1, 'second']];
+  const seconds = steps.reduce((sum, [length], i) => sum + length * (parts?.[i + 1] ?? 0), 0);
+  const [length, unit] = steps.slice(seconds === 86400 ? 1 : 0).find(([length]) => seconds % length === 0);
+  return seconds ? plural(seconds / length, unit) : text;
 }
 
 // known tells a time from Go's zero time.

@@ -5,8 +5,9 @@ import { settingsOf } from './buckets.js';
 import { h, ask, badge, base, button, card, checkbox, icon, iconButton, link, name, note, parentOf, sub, table } from './dom.js';
 import { count, day, moment, plural, size } from './format.js';
 import { startDeletion, startDownload } from './jobs.js';
-import { Loaded, Pages, after, redraw, state } from './state.js';
-import { uploadButton } from './uploads.js';
+import { applicationKey, share } from './s3.js';
+import { Loaded, Pages, after, attempt, has, redraw, state } from './state.js';
+import { uploadButtons } from './uploads.js';
 
 // trail leads from the buckets to each prefix of a key.
 function trail(path, key) {
@@ -84,7 +85,7 @@ const downloadObject = (path, key, version) => startDownload(key, () => post('ob
 function downloadRows(path, rows) {
   if (rows.length === 1 && !rows[0].prefix) return downloadObject(path, rows[0].key);
   const keysOf = prefix => rows.filter(row => row.prefix === prefix).map(row => row.key);
-  startDownload(`${base(path)}.zip`, () => put('objects/download', { path }, JSON.stringify({ keys: keysOf(false), prefixes: keysOf(true) })));
+  startDownload(rows.length === 1 && rows[0].key || base(path), () => put('objects/download', { path }, JSON.stringify({ keys: keysOf(false), prefixes: keysOf(true) })));
 }
 
 async function* rowsBelow(path, prefix) {
@@ -143,8 +144,13 @@ export function bucket(query) {
     const { size: total = null, versioning, may_upload, may_list_versions } = folder.value ?? {};
     return [
       h('div.toolbar', trail(path, prefix), h('div.tools',
-        !prefix && total !== null && [h('a.button', { href: link('files', { path }) }, 'As files'), h('a.button', { href: link('storage', { path }) }, 'Storage policy')],
-        may_upload && uploadButton())),
+        pages.value?.rows.some(o => o.may.download) && button(prefix ? 'Download folder' : 'Download all', () => downloadRows(path, [{ key: prefix, prefix: true }])),
+        may_upload && uploadButtons())),
+      settings && h('div.tools.minor',
+        settings.isPublic() && badge('bad', 'public'),
+        total !== null && [h('a.button', { href: link('files', { path }) }, 'As files'), h('a.button', { href: link('storage', { path }) }, 'Storage policy')],
+        state.identity.key && has('own') && settings.mayManage() && button('Key for an application', () => attempt(() => applicationKey(path))),
+        settings.tools()),
       h('section.card.listing.objects', { 'aria-label': 'Objects', 'aria-busy': (pages.busy || folder.busy) && 'true' },
         h('div.card-head',
           h('div', h('h2', 'Objects'), total !== null && sub(`${size(total)} in all`, versioning && '. Totals include earlier versions.')),
@@ -157,35 +163,14 @@ export function bucket(query) {
           ['Size', o => !o.delete_marker && o.size !== null && size(o.size), 'number'],
           ['Changed', o => !o.prefix && moment(o.mtime), 'number'],
           ['Actions', o => [
+            o.may.link && h('button', { type: 'button', 'aria-label': `Share ${shortName(o)}`, onclick: () => attempt(() => share(path, o.key)) }, 'Share'),
             o.may.download && iconButton('download', `Download ${shortName(o)}`, () => downloadRows(path, [o])),
             o.may.delete && iconButton('trash', `Delete ${shortName(o)}`, () => remove([o])),
           ], 'actions'],
         ], rows, o => o.key))),
-      settings && settings(),
+      settings && settings.cards(),
     ];
   };
-}
-
-// usualEndpoint is where the server that serves this page has S3.
-const usualEndpoint = () => `${location.protocol}//${location.hostname}:${!location.port || location.port === '8000' ? 9100 : Number(location.port) + 3}`;
-
-async function share(path, { key, version_id, latest }) {
-  const { temporary } = state.identity;
-  const made = await ask({
-    title: 'Create a link', confirm: 'Create the link',
-    text: `Whoever has the link can download this with your rights, until it expires or ${temporary ? `your sign-in ends: when you log out, and at ${moment(temporary.expires)} at the latest` : 'your key is renewed'}.`,
-    fields: [
-      { name: 'seconds', label: 'Valid for', value: '86400', options: [['900', '15 minutes'], ['3600', '1 hour'], ['86400', '1 day'], ['604800', '7 days']] },
-      { name: 'endpoint', label: 'Address of the S3 gateway', value: localStorage.getItem('endpoint') ?? usualEndpoint(), required: true },
-      { name: 'region', label: 'Region', value: localStorage.getItem('region') ?? 'us-east-1', required: true },
-    ],
-    act: async values => {
-      const answer = await post('presign', { path, key, version: !latest && version_id, ...values });
-      for (const setting of ['endpoint', 'region']) localStorage.setItem(setting, values[setting]);
-      return answer;
-    },
-  });
-  if (made) await ask({ title: 'The link', confirm: 'Done', fields: [{ name: 'link', label: 'Presigned URL', value: made.url, rows: 7, readonly: true }] });
 }
 
 export function object(query) {
@@ -224,7 +209,7 @@ export function object(query) {
       ['Lock', v => !v.delete_marker && locks(v), 'wide'],
       ['Actions', v => [
         v.may.restore && button('Restore', () => restore(v)),
-        v.may.link && button('Link', () => share(path, v)),
+        v.may.link && button('Share', () => attempt(() => share(path, key, !v.latest && v.version_id))),
         v.may.download && iconButton('download', `Download version ${v.version_id}`, () => downloadObject(path, key, v.version_id)),
         v.may.delete && iconButton('trash', `Delete version ${v.version_id}`, () => destroy([v])),
       ], 'actions'],

@@ -10,6 +10,18 @@ const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 
 export const providers = async () => (await get('signin/providers')).providers ?? [];
 
+// askAgain has the provider ask for the account until a sign-in succeeds, in every tab. Else its
+// session would sign in whoever has just logged out.
+export const askAgain = () => localStorage.setItem('logged-out', 'true');
+
+// withPrompt uses "login", which all OpenID providers must support. Google knows only
+// "select_account", which others ignore or refuse.
+function withPrompt(address) {
+  const url = new URL(address);
+  url.searchParams.set('prompt', url.hostname === 'accounts.google.com' ? 'select_account' : 'login');
+  return url;
+}
+
 // leave goes to a provider. The ttl is in seconds, 0 for the default. The present view is returned to.
 export async function leave(provider, ttl) {
   const pending = { provider, ttl, view: location.hash, state: random(), nonce: random(), verifier: random() };
@@ -17,7 +29,7 @@ export async function leave(provider, ttl) {
   const { url } = await put('signin/authorize', {}, JSON.stringify({ provider, state: pending.state, nonce: pending.nonce, challenge, ttl_seconds: ttl }));
   if (!/^https?:\/\//i.test(url)) throw new Error(`The provider ${provider} names no web page to sign in at.`);
   sessionStorage.setItem('signin', JSON.stringify(pending));
-  location.assign(url);
+  location.assign(localStorage.getItem('logged-out') ? withPrompt(url) : url);
 }
 
 export const isBack = () => location.pathname === callbackPath;
@@ -37,5 +49,7 @@ export async function finish() {
     throw new Error(`The provider ${provider} has refused the sign-in (${reason.slice(0, 300)}).`);
   }
   if (!response.get('code')) throw new Error(`The provider ${provider} has sent no code. Sign in again.`);
-  return put('signin/redeem', {}, JSON.stringify({ provider, code: response.get('code'), issuer: response.get('iss') ?? undefined, verifier, nonce, ttl_seconds: ttl }));
+  const issued = await put('signin/redeem', {}, JSON.stringify({ provider, code: response.get('code'), issuer: response.get('iss') ?? undefined, verifier, nonce, ttl_seconds: ttl }));
+  localStorage.removeItem('logged-out');
+  return issued;
 }

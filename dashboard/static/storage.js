@@ -2,11 +2,12 @@
 
 import { get, post } from './api.js';
 import { h, ask, badge, button, card, crumbs, facts, icon, join, link, name, note, sentence, sub, table } from './dom.js';
-import { plural, size } from './format.js';
+import { inWords, plural, size } from './format.js';
 import { Loaded, Pages, say } from './state.js';
 
 const hints = { redundancy: 'Replicas, like 3, or an erasure code, like 4+2', 'encode-after': 'How long a file must be unchanged before it is coded, like 24h' };
 const tones = { converting: 'busy', not_due: 'plain', blocked: 'bad' };
+const brief = value => value.replace(/(\dh)0m0s$|(\dm)0s$/, '$1$2'); // Go writes 24h as 24h0m0s
 
 export function storage(query) {
   const path = query.get('path') || '/';
@@ -15,9 +16,9 @@ export function storage(query) {
   const saved = done => { if (done) { say('The policy is set.'); policy.load(); } };
   const edit = ({ settings }) => ask({
     title: 'Set the storage policy', text: ['Of ', name(path), ' and all below it. The cluster converts the files in the background.'], confirm: 'Set it',
-    fields: settings.map(s => ({ name: s.name, label: s.name, value: s.value, required: true, hint: hints[s.name] })),
+    fields: settings.map(s => ({ name: s.name, label: s.name, value: brief(s.value), required: true, hint: hints[s.name] })),
     act: values => {
-      const set = settings.filter(s => values[s.name] !== s.value).map(s => `${s.name}=${values[s.name]}`);
+      const set = settings.filter(s => values[s.name] !== brief(s.value)).map(s => `${s.name}=${values[s.name]}`);
       return set.length ? post('storage', { path, set }) : false;
     },
   }).then(saved);
@@ -28,9 +29,9 @@ export function storage(query) {
   policy.load();
   return () => [
     h('div.toolbar', crumbs('storage', path)),
-    policy.show(p => [
+    policy.error?.code === 'not_found' && below.value ? note('Open one of your directories to see its policy.') : policy.show(p => [
       card('Policy', [p.settings.some(s => s.source === p.path) && button('Inherit', inherit), button('Set the policy', () => edit(p), '.primary')], facts([
-        ...p.settings.map(s => [s.name, [h('span.figure', s.value), sub(source(s))]]),
+        ...p.settings.map(s => [s.name, [h('span.figure', inWords(s.value)), sub(source(s))]]),
         [`in use on ${plural(p.datanodes, 'DataNode')}`, [h('span.figure', p.in_use), sub(`a large file takes ${+p.cost.toFixed(2)} times its size`)]],
       ])),
       card('Savings', null, facts([

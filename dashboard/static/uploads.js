@@ -9,49 +9,82 @@ import { count, plural, size } from './format.js';
 import { failures } from './jobs.js';
 import { attempt, redraw, state } from './state.js';
 
-let waiting = []; // of {target, rest, path, file, sent}; the first is under way, and has abort
-let failed = []; // of {key, message}
-let stored = 0;
+let waiting = []; // of {batch, rest, path, file, sent}; the first is under way, and has abort
+let failed = []; // of {key, message, item}
+let stored = 0, skipped = 0;
 
-// enqueue takes [rest, File] pairs.
+// enqueue takes [rest, File] pairs. They form a batch, which may get one answer for all files that exist.
 function enqueue(target, files) {
+  const batch = { target, answer: '' };
+  append(files.map(([rest, file]) => ({ batch, rest, path: target.nameOf(rest), file, sent: 0 })));
+}
+
+function append(items) {
   const idle = !waiting.length;
-  waiting = waiting.concat(files.map(([rest, file]) => ({ target, rest, path: target.nameOf(rest), file, sent: 0 })));
+  waiting = waiting.concat(items);
   if (idle) work();
 }
 
-export function uploadButton() {
-  const onchange = event => {
-    enqueue(state.view.uploadTarget(), [...event.target.files].map(file => [file.name, file]));
-    event.target.value = '';
+function retry() {
+  const items = failed.map(({ item }) => ({ ...item, sent: 0 }));
+  failed = [];
+  append(items);
+}
+
+export function uploadButtons() {
+  const onchange = ({ target: chooser }) => {
+    enqueue(state.view.uploadTarget(), [...chooser.files].map(file => [file.webkitRelativePath || file.name, file]));
+    chooser.value = '';
   };
+  const open = id => () => document.getElementById(id).click();
   return [
-    button([icon('upload'), 'Upload'], () => document.getElementById('chooser').click(), '.primary'),
+    button('Upload folder', open('folder-chooser')),
+    button([icon('upload'), 'Upload'], open('chooser'), '.primary'),
+    h('input', { id: 'folder-chooser', type: 'file', webkitdirectory: true, hidden: true, onchange }),
     h('input', { id: 'chooser', type: 'file', multiple: true, hidden: true, onchange }),
   ];
+}
+
+// explain rewords a full quota, whose message counts bytes and advises commands.
+function explain({ code, message }) {
+  const [, dir, limit, unit, needed, advice] = code === 'over_quota' && /^the quota of (.*) is (\d+) (\D+), and this needs at least (\d+); (.*)$/s.exec(message) || [];
+  if (!dir) return message;
+  const amount = n => unit.includes('bytes') ? unit.replace('bytes', size(Number(n))) : `${count(Number(n))} ${unit}`;
+  const room = advice.includes('versions') ? 'Delete earlier versions' : 'Delete files, also from the trash';
+  return `The quota of ${dir} is ${amount(limit)}, and this needs ${amount(needed)}. ${room}, or ask for more.`;
 }
 
 async function work() {
   for (let item; (item = waiting[0]); waiting.shift()) {
     redraw();
-    await send(item).then(() => stored++, error => failed.push({ key: item.path, message: error.message }));
+    await send(item).then(sent => sent ? stored++ : skipped++, error => failed.push({ key: item.path, message: explain(error), item }));
+    if (!state.identity) clear(); // a logout has cancelled it, and the next viewer must not get the file
   }
   state.view.reload?.();
   redraw();
 }
 
+async function mayReplace({ batch, path }) {
+  const answer = batch.answer || await ask({
+    title: 'Replace the file?', text: [name(path), ` exists. ${batch.target.replacing}`], confirm: 'Replace', cancel: 'Skip', danger: true,
+    others: waiting[1]?.batch === batch ? ['Skip all', 'Replace all'] : [], act() {},
+  });
+  if (typeof answer === 'string') batch.answer = answer;
+  return answer === true || answer === 'Replace all';
+}
+
+// send resolves to false if the viewer keeps the file that exists.
 async function send(item) {
-  const { target, rest, path, file } = item;
+  const { batch: { target }, rest, file } = item;
   item.abort = new AbortController();
   // A refusal would come only when the browser has sent much of the file.
   const overwrite = await target.exists(rest);
-  if (overwrite && !await ask({ title: 'Replace the file?', text: [name(path), ` exists. ${target.replacing}`], confirm: 'Replace', danger: true, act() {} })) {
-    throw new Error('It exists, and was left as it is.');
-  }
+  if (overwrite && !await mayReplace(item)) return false;
   for (let tries = 1; ; tries++) {
     if (item.abort.signal.aborted) throw new Error('Cancelled.');
     try {
-      return await upload(target.route, { ...target.query(rest, file), overwrite }, file, sent => { item.sent = sent; redraw(); }, item.abort.signal);
+      await upload(target.route, { ...target.query(rest, file), overwrite }, file, sent => { item.sent = sent; redraw(); }, item.abort.signal);
+      return true;
     } catch (error) {
       if (error.code !== 'unreachable' || tries === 3) throw error;
       await pause(2000); // the page turns to another NameNode meanwhile
@@ -60,13 +93,13 @@ async function send(item) {
 }
 
 function cancel() {
-  failed = failed.concat(waiting.splice(1).map(item => ({ key: item.path, message: 'Cancelled.' })));
+  failed = failed.concat(waiting.splice(1).map(item => ({ key: item.path, message: 'Cancelled.', item })));
   waiting[0]?.abort.abort();
 }
 
 function clear() {
   failed = [];
-  stored = 0;
+  stored = skipped = 0;
   redraw();
 }
 
@@ -88,11 +121,11 @@ async function dropped(transfer) {
 
 export function uploads() {
   const [now] = waiting;
-  if (!now && !stored && !failed.length) return h('div');
+  if (!now && !stored && !skipped && !failed.length) return h('div');
   return h('section.card.uploads', { 'aria-label': 'Uploads', 'data-done': !now },
     h('div.card-head',
-      h('strong', { role: 'status' }, now ? `Uploading, ${count(waiting.length)} to go` : `${plural(stored, 'file')} uploaded${failed.length ? `, ${count(failed.length)} not` : ''}`),
-      now ? button('Cancel', cancel, '.quiet') : iconButton('close', 'Dismiss the uploads', clear)),
+      h('strong', { role: 'status' }, now ? `Uploading, ${count(waiting.length)} to go` : `${plural(stored, 'file')} uploaded${skipped ? `, ${count(skipped)} skipped` : ''}${failed.length ? `, ${count(failed.length)} not` : ''}`),
+      now ? button('Cancel', cancel, '.quiet') : h('div.tools', failed.length > 0 && button('Try again', retry), iconButton('close', 'Dismiss the uploads', clear))),
     now && h('div', name(now.path), bar(now.sent, now.file.size, 'Sent'), sub(`${size(now.sent)} of ${size(now.file.size)}`)),
     failures(failed));
 }

@@ -15,7 +15,7 @@ func (p *person) choose(name, value string) {
 	eval[string](p.Tab, `document.querySelector(%s).value = %s`, "dialog select[name="+name+"]", value)
 }
 
-// done waits for the message of a change, which would lie over the next button.
+// done waits for the message of a change, and dismisses it.
 func (p *person) done(text string) {
 	p.waitFor(".toast", text)
 	p.click(".toast", "Dismiss")
@@ -73,8 +73,9 @@ func (p *person) protectsBucket() {
 	p.done("restored")
 	p.waitFor("tbody tr:nth-child(4)", "governance until")
 	p.holds("/s3/reports/"+key, []byte("the first"))
-	p.click("tbody tr:first-child", "Link")
-	p.answer("Create the link", "endpoint", "https://s3.example")
+	p.click("tbody tr:first-child", "Share")
+	p.waitFor("dialog details[open]", "does not know its S3 gateway")
+	p.fill("dialog [name=endpoint]", "https://s3.example")
 	p.waitFor("dialog [name=link]", "https://s3.example/reports/2026/%3Cb%3Esummary.txt?X-Amz-Algorithm=")
 	p.answer("Done")
 }
@@ -85,7 +86,7 @@ func (p *person) handlesAccessKeys() {
 	p.must(err)
 	p.click("nav", "Keys")
 	p.click(`tr[data-key="ops"]`, "S3 credentials")
-	p.waitFor("dialog [name=secret]", p.key)
+	p.waitFor("dialog [name=key]", p.key)
 	run(p.Tab, chromedp.KeyEvent("\x1b"))
 	p.click(`tr[data-key="AKIAOLDSTORE1"]`, "Remove")
 	p.answer("Remove")
@@ -98,6 +99,8 @@ func (p *person) setsStoragePolicy() {
 	p.click("nav", "Storage")
 	p.click("main", "s3")
 	p.waitFor(".crumbs [aria-current]", "s3")
+	p.click(".tabs", "Policies")
+	p.waitFor("dd", "24 hoursdefault")
 	p.click("main", "Set the policy")
 	p.answer("Set it", "redundancy", "2+2")
 	p.done("policy is set")

@@ -180,14 +180,14 @@ func (p *person) isOfferedOnlyReading(reader, name string) {
 	p.waitForTexts(controls, "Other directory")
 	p.visit("#bucket?path=/s3/" + name)
 	p.click(".selection", "Select all")
-	p.waitForTexts(".view button", "Show deleted", "Download", "Download lease.txt")
+	p.waitForTexts(".view button", "Download all", "Show deleted", "Download", "Share lease.txt", "Download lease.txt")
 	p.click(".listing", "lease.txt")
 	p.waitFor("td", "legal hold")
 	for _, control := range p.texts(controls) {
-		if control != "Link" && !strings.HasPrefix(control, "Download version") {
+		if control != "Share" && !strings.HasPrefix(control, "Download version") {
 			p.t.Errorf("a reader is offered %q", control)
 		}
 	}
 	p.visit("#files?path=/s3/" + name)
-	p.waitForTexts(".view button", "Search below", "Download lease.txt")
+	p.waitForTexts(".view button", "Download folder", "Search below", "Download lease.txt")
 }

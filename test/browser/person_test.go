@@ -256,7 +256,7 @@ func (p *person) losesDataNode() {
 func (p *person) looksAround() {
 	for _, view := range []string{
 		"overview", "nodes", "charts", "events", "settings", "files?path=/projects/atlas", "file?path=/projects/atlas/README.md",
-		"snapshots?path=/projects/atlas", "buckets", "trash", "quotas?path=/projects", "keys",
+		"snapshots?path=/projects/atlas", "buckets", "trash", "keys",
 	} {
 		p.visit("#" + view)
 		name, _, _ := strings.Cut(view, "?")

@@ -1,5 +1,5 @@
 // An OpenID provider for signin_test.go: node provider.mjs ISSUER REDIRECT_URI CLIENT_SECRET
-// POST /rotate replaces its signing key. Its accounts have no passwords.
+// POST /rotate replaces its signing key, and POST /sessions turns its sessions on or off. Its accounts have no passwords.
 
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { createServer } from 'node:http';
@@ -12,6 +12,8 @@ const accounts = {
   operator: { preferred_username: 'operator', groups: ['operators'] },
   visitor: { preferred_username: 'visitor', groups: ['<img src=x onerror=window.ran=1>'] },
 };
+
+let keepsSessions = false;
 
 function newProvider() {
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 });
@@ -26,9 +28,9 @@ function newProvider() {
     findAccount: (_, id) => accounts[id] && { accountId: id, claims: () => ({ sub: id, ...accounts[id] }) },
   });
 
-  // No session is kept, so that each login asks who it is.
+  // Without a session, each login asks who it is.
   provider.use(async (ctx, next) => {
-    ctx.req.headers.cookie = (ctx.req.headers.cookie ?? '').split('; ').filter(cookie => !cookie.startsWith('_session')).join('; ');
+    if (!keepsSessions) ctx.req.headers.cookie = (ctx.req.headers.cookie ?? '').split('; ').filter(cookie => !cookie.startsWith('_session')).join('; ');
     await next();
   });
   return provider;
@@ -53,8 +55,9 @@ async function interact(request, response) {
 
 function serve(request, response) {
   if (request.url.startsWith('/interaction/')) return interact(request, response);
-  if (request.url !== '/rotate') return provider.callback()(request, response);
-  provider = newProvider();
+  if (request.url === '/sessions') keepsSessions = !keepsSessions;
+  else if (request.url === '/rotate') provider = newProvider();
+  else return provider.callback()(request, response);
   return response.end();
 }
 

@@ -44,6 +44,7 @@ func TestSignIn(t *testing.T) {
 	m.mu.Unlock()
 	perform(t, []step{
 		{"has a provider", m.hasProvider}, {"is refused", m.isRefused}, {"signs in and out", m.signsInAndOut},
+		{"shares until the sign-in ends", m.sharesWhileSignedIn}, {"chooses another account", m.choosesAnotherAccount},
 		{"uses the command line", m.usesCommandLine}, {"outlasts a rotation", m.outlastsRotation}, {"ends a credential", m.endsOwnCredential},
 		{"manages users", m.managesUsers}, {"expires", m.expires}, {"outlasts the leader", m.outlastsLeader}, {"outlasts the provider", m.outlastsProvider},
 	})
@@ -171,6 +172,38 @@ func (m *member) signsInAndOut() {
 	m.says(m.bed.CommandAs(text, "whoami"), true, "team.analyst")
 	m.logOut()
 	m.says(m.bed.CommandAs(text, "whoami"), false, "")
+}
+
+// sharesWhileSignedIn is offered no lifetime beyond the 12 hours of the sign-in.
+func (m *member) sharesWhileSignedIn() {
+	m.must(m.cluster.MkdirAll(m.t.Context(), "/s3/charts"))
+	m.put(m.cluster.Bucket("/s3/charts"), "q1.svg", "a chart", client.ObjectLock{})
+	m.signIn("operator")
+	m.waitFor(".who", "team.operator")
+	m.visit("#bucket?path=/s3/charts")
+	m.click(".listing", "Share q1.svg")
+	m.waitFor("dialog [name=link]", "X-Amz-Signature")
+	if got := m.texts("dialog .choices label"); len(got) != 3 || got[1] != "1 hour" || !strings.HasPrefix(got[2], "Until your sign-in ends") {
+		m.t.Errorf("the lifetimes are %q", got)
+	}
+	link := m.value("link")
+	m.fetches(link, http.StatusOK, "a chart")
+	m.answer("Done")
+	m.logOut()
+	m.fetches(link, http.StatusForbidden, "")
+	m.must(m.cluster.RemoveAll(m.t.Context(), "/s3"))
+}
+
+// choosesAnotherAccount meets a provider whose session would sign the last account in without a question.
+func (m *member) choosesAnotherAccount() {
+	m.askProvider(http.MethodPost, "/sessions")
+	defer m.askProvider(http.MethodPost, "/sessions")
+	m.signIn("operator")
+	m.waitFor(".who", "team.operator")
+	m.logOut()
+	m.goToProvider()
+	m.waitFor("h1", "The provider")
+	m.load(m.nginx.origin + "/")
 }
 
 // says runs a command, and checks whether it succeeds and what it prints.

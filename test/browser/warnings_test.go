@@ -32,8 +32,8 @@ func (p *person) takesSettingBack() {
 	p.waitFor("dialog", "longer than 1 minute is deleted for good")
 	p.inspect("loss")
 	p.answer("Change it")
-	p.done("trash-expiry is 1m")
-	p.waitFor(row("trash-expiry"), "1d still applies to what was stored before")
+	p.done("trash-expiry is 1 minute")
+	p.waitFor(row("trash-expiry"), "24 hours still applies to what was stored before")
 	p.inspect("spared")
 	p.visit("#overview")
 	if finding := p.WaitForCause(string(health.SettingSpared)); len(finding.Commands) != 1 || finding.Commands[0] != "dfs admin config set trash-expiry 1d" {
@@ -41,8 +41,8 @@ func (p *person) takesSettingBack() {
 	}
 	p.visit("#settings")
 	p.click(row("trash-expiry"), "Take back")
-	p.done("trash-expiry is 1d")
-	p.waitForTexts(row("trash-expiry")+" [data-label=Value]", "1d")
+	p.done("trash-expiry is 24 hours")
+	p.waitForTexts(row("trash-expiry")+" [data-label=Value]", "24 hours")
 }
 
 func (p *person) findsPublicBucket() {

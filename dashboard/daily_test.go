@@ -1,0 +1,210 @@
+package dashboard_test
+
+import (
+	"archive/zip"
+	"bytes"
+	"fmt"
+	"io"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+)
+
+func (s *site) store(name, content string) {
+	s.t.Helper()
+	_, err := s.operator.Upload(s.t.Context(), name, strings.NewReader(content), client.UploadOptions{Overwrite: true})
+	must(s.t, err)
+}
+
+func TestLinksHaveTheRegionOfTheCluster(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 1})
+		reader := s.key("reader", "read:/s3")
+		s.expect(200, `{"endpoint":"","region":"us-east-1"}`, "GET s3", nil, reader)
+		_, err := admin.New(s.operator).SetConfig(t.Context(), "s3-region", "eu-west-1", false)
+		must(t, err)
+		for _, key := range []string{reader, s.key("boss", "admin")} {
+			s.expect(200, `"region":"eu-west-1"`, "GET s3?path=/s3/photos", nil, key)
+		}
+	})
+}
+
+func TestKeysForApplications(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 2})
+		boss, owner, writer := s.key("boss", "admin"), s.key("owner", "own:/s3/shop", "read:/s3"), s.key("writer", "write:/s3")
+		s.store("/s3/shop/price", "12")
+		s.store("/s3/other/price", "13")
+		const add, shop = "POST keys/application?right=read&id=", "&bucket=/s3/shop"
+		for _, test := range []struct {
+			key, line string
+			status    int
+			text      string
+		}{
+			{boss, add + "app", 400, "at least one bucket"},
+			{boss, add + "app&bucket=/s3/missing", 404, "/s3/missing"},
+			{boss, "POST keys/application?right=own&id=app" + shop, 400, "read, add or write"},
+			{boss, add + "writer&days=1" + shop, 409, "writer"},
+			{writer, add + "app" + shop, 403, ""},
+			{owner, add + "app&bucket=/s3/other", 403, "/s3/other"},
+			{owner, add + "app&days=1" + shop, 403, "no key is created"},
+			{boss, "POST keys?id=app&grant=write:app", 400, "write:/s3/app for a bucket, or write:/app for a directory"},
+			{boss, "POST keys/grant?id=writer&grant=read:app", 400, "full path"},
+		} {
+			s.expect(test.status, test.text, test.line, nil, test.key)
+		}
+		s.expect(200, `"rows":[]`, "GET keys?text=app", nil, boss)
+		s.expect(200, `"rows":[]`, "GET credentials", nil, boss)
+		s.expect(200, `"seen":1}`, "GET list?path=/", nil, boss)
+
+		type pair struct {
+			AccessKey   string `json:"access_key"`
+			Secret, Key string
+		}
+		endpoint := s.gateway()
+		get := func(with pair, bucket string, status int) {
+			t.Helper()
+			object, err := url.Parse(endpoint + "/" + bucket + "/price")
+			must(t, err)
+			link, err := s3client.Presign(t.Context(), object, "", "us-east-1", with.AccessKey, with.Secret, 60)
+			must(t, err)
+			s.expect(status, "", "GET "+link, nil)
+		}
+		lasting, expiring := decode[pair](s, add+"lasting"+shop, nil, owner), decode[pair](s, add+"expiring&days=1"+shop, nil, boss)
+		if len(lasting.Secret) != 40 || len(expiring.Secret) != 40 || expiring.Key != "" {
+			t.Errorf("the pairs are %+v and %+v", lasting, expiring)
+		}
+		s.expect(200, lasting.Secret, "POST keys/reveal?id=lasting", nil, owner)
+		for _, with := range []pair{lasting, expiring} {
+			get(with, "shop", 200)
+			get(with, "other", 403)
+		}
+		all, err := admin.New(s.operator).Credentials(t.Context())
+		if err != nil || len(all) != 1 || all[0].ID != expiring.AccessKey || time.Until(all[0].Expires).Round(time.Hour) != 24*time.Hour {
+			t.Errorf("the credentials are %+v, %v", all, err)
+		}
+	})
+}
+
+func TestPublishingKeepsThePolicy(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 2})
+		boss, reader := s.key("boss", "admin"), s.key("reader", "read:/s3")
+		s.store("/s3/site/index", "hello")
+		s.store("/s3/site/secret", "hush")
+		const at, deny = "?path=/s3/site", `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::site/secret"}]}`
+		site := "GET " + s.gateway() + "/site/"
+		s.expect(200, "", "PUT bucket/policy"+at, strings.NewReader(deny), boss)
+		s.expect(403, "", "POST bucket/public"+at+"&public=true", nil, reader)
+		s.expect(200, "", "POST bucket/public"+at+"&public=true", nil, boss)
+		s.expect(200, "hello", site+"index", nil)
+		s.expect(403, "", site+"secret", nil)
+		s.expect(403, "", site, nil)
+		s.expect(200, `"published":true`, "GET bucket"+at, nil, boss)
+		s.expect(200, "", "POST bucket/public"+at, nil, boss)
+		s.expect(403, "", site+"index", nil)
+		s.expect(200, "site/secret", "GET bucket"+at, nil, boss)
+	})
+}
+
+func TestOnlyAnEmptyBucketIsRemoved(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 2})
+		boss, reader, maker := s.key("boss", "admin"), s.key("reader", "read:/s3"), s.key("maker", "buckets:/s3")
+		s.store("/s3/full/a", "x")
+		s.expect(200, "", "POST buckets?path=/s3&name=empty", nil, maker)
+		s.expect(200, "", "POST buckets?path=/s3&name=versioned", nil, boss)
+		must(t, s.operator.Bucket("/s3/versioned").SetVersioning(t.Context(), true))
+		s.store("/s3/versioned/a", "x")
+		s.expect(200, "", "POST object/delete?path=/s3/versioned&key=a", nil, boss)
+
+		s.expect(409, "not_empty", "POST bucket/remove?path=/s3/full", nil, boss)
+		s.expect(412, "still has versions", "POST bucket/remove?path=/s3/versioned", nil, boss)
+		s.expect(200, `"may_remove":false`, "GET bucket?path=/s3/empty", nil, reader)
+		s.expect(403, "", "POST bucket/remove?path=/s3/empty", nil, reader)
+		s.expect(200, `"may_remove":true`, "GET bucket?path=/s3/empty", nil, maker)
+		s.expect(200, "", "POST bucket/remove?path=/s3/empty", nil, maker)
+		s.expect(200, `"seen":2`, "GET buckets", nil, boss)
+	})
+}
+
+func TestADirectoryComesAsAnArchive(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 2})
+		alice := s.key("alice", "write:/home/alice")
+		for name, content := range map[string]string{"alice/a/b.txt": "b", "alice/nothing": "", `alice/..\up`: "up", "bob/private": "x"} {
+			s.store("/home/"+name, content)
+		}
+		must(t, s.operator.Mkdir(t.Context(), "/home/alice/empty"))
+		must(t, s.operator.Symlink(t.Context(), "/home/bob/private", "/home/alice/link", client.SymlinkOptions{}))
+		s.expect(404, "", "POST download/folder?path=/home/bob", nil, alice)
+		s.expect(200, `"exists":true`, "GET content/upload?path=/home/alice/a/b.txt", nil, alice)
+		s.expect(200, `"exists":false`, "GET content/upload?path=/home/bob/private", nil, alice)
+
+		content := s.expect(200, "filename=home.zip", "GET "+decode[link](s, "POST download/folder?path=/home", nil, alice).URL, nil)
+		archive, err := zip.NewReader(bytes.NewReader(content), int64(len(content)))
+		must(t, err)
+		got := make(map[string]string)
+		for _, file := range archive.File {
+			entry, err := file.Open()
+			must(t, err)
+			text, err := io.ReadAll(entry)
+			must(t, err)
+			got[file.Name] = file.Mode().String()[:1] + string(text)
+		}
+		want := map[string]string{
+			"home/alice/": "d", "home/alice/a/": "d", "home/alice/a/b.txt": "-b", "home/alice/empty/": "d", "home/alice/nothing": "-",
+			"home/alice/link": "L/home/bob/private", "home%2Falice%2F..%5Cup": "-up",
+		}
+		if !maps.Equal(got, want) {
+			t.Errorf("the archive has %q", got)
+		}
+	})
+}
+
+func TestUsageIsSortedWithTrashAndVersions(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 2})
+		boss := s.key("boss", "admin")
+		for i := range 100 {
+			must(t, s.operator.MkdirAll(t.Context(), fmt.Sprint("/d/empty", i)))
+		}
+		must(t, s.operator.Mkdir(t.Context(), "/d/versions"))
+		must(t, s.operator.Bucket("/d/versions").SetVersioning(t.Context(), true))
+		for _, file := range [][2]string{{"plain/a", "12345"}, {"versions/a", "1234"}, {"versions/a", "1234"}, {"trash/a", "123456"}} {
+			s.store("/d/"+file[0], file[1])
+		}
+		s.expect(200, "", "POST delete?path=/d/trash/a", nil, boss)
+		type space struct {
+			Path           string
+			Bytes, Trashed int64
+		}
+		type page struct {
+			Rows  []space
+			Total space
+			Next  string
+		}
+		first := decode[page](s, "GET usage?path=/d", nil, boss)
+		var top []string
+		for _, row := range append(first.Rows[:3], first.Total) {
+			top = append(top, fmt.Sprint(row.Path, " ", row.Bytes, "+", row.Trashed))
+		}
+		if want := []string{"/d/versions 8+0", "/d/trash 0+6", "/d/plain 5+0", "/d 13+6"}; !slices.Equal(top, want) {
+			t.Errorf("the largest and the total are %q", top)
+		}
+		if second := decode[page](s, "GET usage?path=/d&after="+first.Next, nil, boss); len(second.Rows) != 3 || second.Next != "" {
+			t.Errorf("the second page is %+v", second)
+		}
+		s.expect(400, "cursor", "GET usage?after=x", nil, boss)
+		s.expect(200, `"total":{"path":"/d/plain","trashed":0,"bytes":5`, "GET usage", nil, s.key("alice", "write:/d/plain"))
+	})
+}

@@ -1,0 +1,150 @@
+package dashboard
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// space is what a directory takes and may take.
+type space struct {
+	Path string `json:"path"` // not where links have led
+
+	// Trashed is the bytes that were moved from here to the trash. Usage.Trash has only those that a quota counts.
+	Trashed int64 `json:"trashed"`
+
+	*client.Usage // nil for a directory that only leads to the viewer's grants
+}
+
+// together sorts the directories whose usage is not known last.
+func (s space) together() int64 {
+	if s.Usage == nil {
+		return -1
+	}
+	return s.Bytes + s.Trashed
+}
+
+func (c *call) measure(s *space) error {
+	used, err := c.client.Usage(c.ctx, s.Path)
+	if err == nil {
+		s.Usage, s.Trashed = &used, used.Trash.Bytes
+	} else if !refused(err) {
+		return err
+	}
+	return nil
+}
+
+// usagePage is a page of the directories in one, the largest first.
+type usagePage struct {
+	page[space]
+	Total     space `json:"total"`
+	Grouped   bool  `json:"grouped,omitempty"`    // the directory has too many names to be sorted as a whole
+	MoreTrash bool  `json:"more_trash,omitempty"` // the trash has too many items to be added up
+}
+
+// usage sorts usageNames names at a time. So its cursor is "ROW/NAME": the first row to return, of
+// the names after NAME. Without a path it begins at the top, or where the viewer's only grant leads.
+func usage(c *call) (any, error) {
+	row, after, _ := strings.Cut(cmp.Or(c.query.Get("after"), "0"), "/")
+	first, err := strconv.ParseUint(row, 10, 16)
+	if err != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "%.40q is not the cursor of a page", row)
+	}
+	answer := usagePage{Total: space{Path: cmp.Or(c.path(), "/")}}
+	if err := c.measure(&answer.Total); err != nil {
+		return nil, err
+	}
+	for c.path() == "" && answer.Total.Usage == nil {
+		below, _, err := c.directoriesIn(answer.Total.Path, "")
+		if err != nil {
+			return nil, err
+		}
+		if len(below) != 1 {
+			break
+		}
+		answer.Total = below[0]
+	}
+	all, more, err := c.directoriesIn(answer.Total.Path, after)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.addTrash(&answer, all); err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(all, func(a, b space) int { return cmp.Compare(b.together(), a.together()) })
+	start := min(int(first), len(all))
+	end := min(start+pageSize, len(all))
+	answer.Rows, answer.Seen, answer.Grouped = all[start:end], len(all), after != "" || more != ""
+	if end < len(all) {
+		answer.Next = strconv.Itoa(end) + "/" + after
+	} else if more != "" {
+		answer.Next = "0/" + more
+	}
+	return answer, nil
+}
+
+// addTrash adds up the items that the viewer may see, by their original paths. The cluster keeps such
+// a sum only for the root and for directories with a quota; it also has the items of other keys.
+func (c *call) addTrash(answer *usagePage, rows []space) error {
+	top := path.Join("/", answer.Total.Path)
+	byName, items := make(map[string]int64), 0
+	for item, err := range c.client.Trash(c.ctx, top, true) {
+		if refused(err) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if items++; items > searchNames {
+			answer.MoreTrash = true
+			break
+		}
+		name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(item.Path, top), "/"), "/")
+		byName[name] += item.Bytes
+	}
+	for i, row := range rows {
+		name := path.Base(row.Path)
+		rows[i].Trashed = max(row.Trashed, byName[name])
+		byName[name] = rows[i].Trashed
+	}
+	var sum int64
+	for _, bytes := range byName {
+		sum += bytes
+	}
+	answer.Total.Trashed = max(answer.Total.Trashed, sum)
+	return nil
+}
+
+// directoriesIn measures those among usageNames names. If there are more, it returns the last name, too.
+func (c *call) directoriesIn(dir, after string) (_ []space, more string, _ error) {
+	found, seen, last := []space{}, 0, ""
+	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{Shallow: true, After: after, GrantedOnly: true}) {
+		if err != nil {
+			return nil, "", err
+		}
+		if seen == usageNames {
+			more = last
+			break
+		}
+		if e.IsDir() {
+			found = append(found, space{Path: path.Join(dir, e.Name)})
+		}
+		seen, last = seen+1, e.Name
+	}
+	return found, more, eachRow(found, c.measure)
+}
+
+func setQuota(c *call) (any, error) {
+	bytes, badBytes := c.number("bytes")
+	raw, badRaw := c.number("raw_bytes")
+	files, badFiles := c.number("files")
+	if err := cmp.Or(badBytes, badRaw, badFiles); err != nil {
+		return nil, err
+	}
+	return nil, c.client.SetQuota(c.ctx, c.path(), client.Quota{Bytes: bytes, Raw: raw, Files: files})
+}
