@@ -157,7 +157,7 @@ func (c *call) sendDirectory(dir string) error {
 	if err != nil {
 		return err
 	}
-	top := cmp.Or(strings.Trim(path.Base(dir), "/."), "files")
+	top := cmp.Or(strings.Trim(path.Base(path.Join("/", dir)), "/"), "files")
 	archive := zip.NewWriter(c.beginAttachment(top + ".zip"))
 	for _, e := range entries {
 		if err := c.archiveEntry(archive, path.Join(dir, e.Name), top+"/"+e.Name, e); err != nil {

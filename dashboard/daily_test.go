@@ -168,6 +168,18 @@ func TestADirectoryComesAsAnArchive(t *testing.T) {
 		if !maps.Equal(got, want) {
 			t.Errorf("the archive has %q", got)
 		}
+
+		// A file that she may list but not read leaves no archive that would pass for whole.
+		const deny = `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::alice/nothing"}]}`
+		must(t, admin.New(s.operator).SetBucketAccess(t.Context(), "/home/alice", "policy", deny))
+		offered := decode[link](s, "POST download/folder?path=/home/alice", nil, alice)
+		if response, err := s.browser.Get(s.url + offered.URL); err == nil {
+			defer response.Body.Close()
+			if _, err := io.ReadAll(response.Body); err == nil {
+				t.Error("the download has come to its end")
+			}
+		}
+		s.expect(200, `"failed":[{"key":"nothing"`, "GET download/outcome?ticket="+offered.Ticket, nil, alice)
 	})
 }
 

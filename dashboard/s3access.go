@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"fmt"
 	"path"
 	"slices"
 	"time"
@@ -104,9 +103,9 @@ func addApplicationKey(c *call) (any, error) {
 	change, err = c.admin.ImportKey(c.ctx, admin.KeyImport{ID: key.ID, Credentials: []admin.SecretCredential{pair}})
 	if err != nil {
 		if _, stays := c.admin.RemoveKey(context.WithoutCancel(c.ctx), key.ID, false); stays != nil {
-			return nil, fmt.Errorf("the expiry cannot be set, and the key %s is left without one; remove it: %w", key.ID, err)
+			return nil, dfs.Errorf(dfs.CodeOf(err), "the expiry cannot be set, and the key %s is left without one; remove it: %w", key.ID, err)
 		}
-		return nil, fmt.Errorf("the expiry cannot be set, so no key is created: %w", err)
+		return nil, dfs.Errorf(dfs.CodeOf(err), "the expiry cannot be set, so no key is created: %w", err)
 	}
 	return s3Key{admin.Change{ID: key.ID, Unreached: change.Unreached}, pair.ID, pair.Secret, expires}, nil
 }

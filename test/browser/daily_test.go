@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"maps"
@@ -116,9 +117,14 @@ func (b *Tab) value(field string) string {
 	return eval[string](b, `document.querySelector(%s).value`, "dialog [name="+field+"]")
 }
 
+// fetches sends the request to the gateway of s1, whichever host the link names.
 func (b *Tab) fetches(link string, status int, text string) {
 	b.t.Helper()
-	response, err := b.bed.GatewayClient().Get(link)
+	request, err := http.NewRequestWithContext(b.t.Context(), http.MethodGet, link, nil)
+	b.must(err)
+	request.URL.Host = hostPort(b.bed.S3URL("s1"))
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true} // each bed has a CA of its own
+	response, err := transport.RoundTrip(request)
 	b.must(err)
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
