@@ -132,6 +132,10 @@ var (
 		Name: "s3-trim-leading-slash", Default: "false", Role: Server, kind: boolean,
 		Help: "whether S3 drops the slashes at the start of a key, as MinIO does",
 	}
+	ShardsPerServer = &Key{
+		Name: "shards-per-server", Default: "1", Role: NameNode, kind: count, safety: smaller, most: dfs.MaxShardsPerNode,
+		Help: "how many shards of a stripe one server may keep, on different disks; with 2, three servers store 4+2",
+	}
 	SnapshotSelfService = &Key{
 		Name: "snapshot-self-service", Default: "true", Role: NameNode, kind: boolean,
 		Help: "whether a key may read a directory that it may write to in the snapshots of directories above; finalizing an upgrade from 0.10.0 or earlier sets it to false, unless it is set",
@@ -161,7 +165,7 @@ var (
 // Keys are all settings of the cluster, by name.
 var Keys = []*Key{
 	Address, Audit, AuditSize, BackupCompress, BackupInterval, BackupKeep, Balance, ChunkSize, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit,
-	MaxRetention, ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, SnapshotSelfService,
+	MaxRetention, ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, ShardsPerServer, SnapshotSelfService,
 	TrashExpiry, TrashPurgeOnQuota, TrimDelay, UploadExpiry, Voters,
 }
 

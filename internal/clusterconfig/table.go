@@ -32,6 +32,9 @@ func (t Table) Set(key *Key, value string, override bool) Table {
 	if value != "" {
 		next = append(next, dfs.ConfigValue{Key: key.Name, Value: value})
 	}
+	if slices.Contains(next, allowsPairs) && !slices.Contains(next, pairsUsed) {
+		next = append(next, pairsUsed)
+	}
 	slices.SortFunc(next, dfs.ConfigValue.Compare)
 	return next
 }

@@ -61,6 +61,9 @@ func (k *Key) Meaning(value string) string {
 		return "the buckets of S3 are the directories in " + value
 	case S3TrimLeadingSlash:
 		return either(n == 1, "S3 takes the key /a for the key a", "S3 takes /a and a for different keys")
+	case ShardsPerServer:
+		return either(n == 1, "each shard of a stripe has a server of its own; stripes with pairs are spread or re-encoded",
+			"with too few servers for a code, each may keep two shards of a stripe, on different disks")
 	case SnapshotSelfService:
 		return either(n == 1, "a key with write:/home/alice can read that directory in the snapshots of /home", "only a key that may read /home can read the snapshots of /home")
 	case TrashExpiry:
@@ -118,6 +121,8 @@ func (k *Key) Loss(before, after string) string {
 		return "S3 clients are cut off from the buckets in " + before + ", whose files stay there"
 	case k == S3TrimLeadingSlash:
 		return "S3 clients no longer find the objects that they have stored under keys that begin with a slash"
+	case k == ShardsPerServer && !lower:
+		return "files under a code K+2 or K+3 survive the loss of only one server while there are fewer servers than shards"
 	case k == TrashExpiry && less:
 		return "what has been in the trash for longer than " + period + " is deleted for good"
 	case k == TrashPurgeOnQuota && !lower:

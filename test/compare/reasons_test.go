@@ -16,6 +16,7 @@ var reasons = []reason{
 	{"operator: dfs --json admin config ls", "json.settings[snapshot-self-service].*: absent -> *", "a new setting"},
 	{"operator: dfs --json admin config ls", "json.settings[backup-compress].*: absent -> *", "a new setting"},
 	{"operator: dfs --json admin config ls", "json.settings[trash-purge-on-quota].*: absent -> *", "a new setting"},
+	{"operator: dfs --json admin config ls", "json.settings[shards-per-server].*: absent -> *", "a new setting"},
 
 	// Breaks of 0.10.0 that are undone: the result is that of 0.9.0 again.
 	{"one-stopped: ? result removal", "*", "a removal waits for a voter that restarts"},
