@@ -69,8 +69,6 @@ func (j *judge) repair() {
 		j.add(Misplaced, AtRisk, "", counted(onTooFewRacks, "chunk is", "chunks are")+" on too few racks, and the other racks have no free space.", "Free space on the other racks; `dfs fsck` names the files.")
 	case onTooFewRacks > 0:
 		j.add(Misplaced, Repairing, "", counted(onTooFewRacks, "chunk is", "chunks are")+" on too few racks; the cluster is moving them.", "`dfs fsck` names the files.")
-	case c.OnTooFewServers > 0 && c.Stuck:
-		j.add(Misplaced, AtRisk, "", counted(c.OnTooFewServers, "chunk is", "chunks are")+" coded on too few servers, and no other can take a shard.", another, "`dfs policy show /` says what re-encoding waits for.")
 	case c.OnTooFewServers > 0:
 		j.add(Misplaced, Repairing, "", counted(c.OnTooFewServers, "chunk is", "chunks are")+" coded on too few servers; the cluster is moving or re-encoding them.", "`dfs fsck` names the files.")
 	case c.Draining > 0 && c.Stuck:

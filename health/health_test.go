@@ -179,6 +179,10 @@ var cases = []struct {
 		s.Chunks.UnderReplicated, s.Queues = 1, []Queue{{Name: RepairQueue, SecondsLeft: 180}}
 	}, "1 chunk lacks a replica; the cluster is re-replicating, for about 3 minutes more."},
 	{Misplaced, Repairing, func(s *Status) { s.Chunks.Misplaced = 2 }, "racks"},
+	{Misplaced, Repairing, func(s *Status) { s.Chunks.Misplaced, s.Chunks.OnTooFewServers = 2, 2 }, "coded on too few servers"},
+	{Misplaced, AtRisk, func(s *Status) { s.DataNodes[1].Slots, s.DataNodes[1].SharedPairs = 2, 3 }, "dn2 has 3 pairs of shards on one disk"},
+	{Misplaced, AtRisk, func(s *Status) { s.DataNodes[1].Slots, s.DataNodes[1].SharedPairs = 1, 3 }, "needs a second working disk"},
+	{NotSurveyed, Repairing, func(s *Status) { s.DataNodes[1].PairsUnchecked = true }, "pairs of shards on dn2"},
 	{Misplaced, AtRisk, func(s *Status) { s.Chunks.Misplaced, s.Chunks.Draining, s.Chunks.Stuck = 2, 9, true }, "no free space"},
 	{KeptAside, Healthy, func(s *Status) { s.Chunks.KeptAside = 2 }, "dfs admin kept"},
 	{ClusterFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Chunks.UnderReplicated, s.Chunks.Stuck = Full, 1, true }, "dfs trash empty"},

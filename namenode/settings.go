@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/backup"
+	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/internal/settings"
 )
@@ -47,6 +48,16 @@ func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, val
 			return err
 		}
 		return checkSharedAddress(value, status)
+	}
+	if key == clusterconfig.ShardsPerServer {
+		l := n.leading()
+		if l == nil {
+			return calls.NotLeader()
+		}
+		if err := n.proposals.ReadIndex(ctx); err != nil {
+			return err
+		}
+		return l.MaySetPairs(key.Number(value) > 1)
 	}
 	if key == clusterconfig.DownAfter && time.Duration(key.Number(value)) <= n.config.SuspectAfter {
 		return dfs.Errorf(dfs.Invalid, "down-after cannot be %s: it must be longer than suspect-after, which is %s", value, n.config.SuspectAfter)

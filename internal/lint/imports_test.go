@@ -204,7 +204,7 @@ var importRules = []importRule{
 	},
 	{
 		of: []string{"namenode/duties"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
-		only:    []string{"internal/runclock", "namenode/internal/dedup", "namenode/internal/downloads", "fsm", "fsm/lease", "fsm/storage", "namenode/internal/reconcile", "internal/capacity", "internal/dfs", "internal/protocol", "internal/protocol/additive", "namenode/internal/compaction", "namenode/internal/striping", "namenode/placement", "namenode/reclaim", "namenode/repair"},
+		only:    []string{"internal/runclock", "namenode/internal/dedup", "namenode/internal/downloads", "fsm", "fsm/lease", "fsm/storage", "namenode/internal/reconcile", "internal/capacity", "internal/dfs", "internal/protocol", "internal/protocol/additive", "namenode/internal/compaction", "namenode/internal/pairs", "namenode/internal/striping", "namenode/placement", "namenode/reclaim", "namenode/repair"},
 		instead: "a duty sees the group through the interfaces in duties.go, so that one process may lead several groups: let namenode hand it what it needs",
 	},
 	{

@@ -23,6 +23,7 @@ type diskReport struct {
 	emptiest     int64     // see placement.Node.EmptiestDisk
 	failingSince time.Time // zero while a disk works, however full it is
 	away         bool      // see IsAway
+	pairs        pairReport
 
 	// These are the bytes on failing disks by this heartbeat, and by the one before.
 	onFailing, onFailingBefore int64
@@ -46,6 +47,7 @@ func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now 
 		}
 	}
 	report.away = hasDiskAway(heartbeat)
+	report.pairs = d.nodes[num].pairs.next(heartbeat.PairReport, report.away, now)
 	report.onFailing = bytesOnFailing(heartbeat)
 	report.onFailingBefore = d.nodes[num].onFailing
 	d.set(num, report)
@@ -57,6 +59,7 @@ func (d *Disks) NoteStart(num fsm.NodeNum) {
 	defer d.mu.Unlock()
 	report := d.nodes[num]
 	report.away = true
+	report.pairs.PairsChecked = false
 	d.set(num, report)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 )
 
@@ -15,10 +16,15 @@ import (
 func (d *Duties) Fits(nodes []capacity.Node, policy dfs.StoragePolicy) (int64, dfs.Redundancy) {
 	nodes = slices.Clone(nodes)
 	garbage := d.HeldBack.counted().freeable
+	var inPairs bool
+	reported := d.Repair.pairNodes()
 	d.Read(func(s *fsm.State) {
+		inPairs = pairs.Of(s).Allowed
 		for i := range nodes {
 			node, _ := s.Node(dfs.NodeID(nodes[i].ID))
 			nodes[i].Garbage = garbage[node.Num]
+			nodes[i].Slots = reported[node.Num].Slots
+			nodes[i].PairRoom = reported[node.Num].PairRoom
 		}
 	})
 	wanted := policy.Redundancy()
@@ -30,5 +36,8 @@ func (d *Duties) Fits(nodes []capacity.Node, policy dfs.StoragePolicy) (int64, d
 		perRack = striping.RackLimit(d.Stripes.view(d.Freeze(), time.Now()), wanted.Parity)
 	}
 	fit := capacity.Offered(nodes).Writable(int(wanted.Data), int(wanted.Parity), perRack)
+	if inPairs {
+		fit = capacity.WritableInPairs(nodes, int(wanted.Data), int(wanted.Parity), perRack)
+	}
 	return fit.Bytes, dfs.Redundancy{Data: uint8(fit.Data), Parity: uint8(fit.Parity)}
 }

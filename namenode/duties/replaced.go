@@ -66,4 +66,7 @@ func (d *Repair) mark(view *repair.View) {
 	d.healed.mark(view.Nodes)
 	view.Replaced = d.replaced.among(view.Nodes)
 	view.Expected = d.expected(view.Nodes)
+	if view.Pairs.Used {
+		view.Pairs.Nodes = d.pairNodes()
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
@@ -169,6 +170,8 @@ func (d *Stripes) view(state *fsm.State, now time.Time) *striping.View {
 			return n.Liveness == fsm.Down && led >= min(d.settings().RecodeAfter, goneSeen) && clock.Sub(n.LastHeartbeat) >= d.settings().RecodeAfter
 		},
 	}
+	view.Pairs = pairs.Of(state)
+	view.Pairs.Nodes = d.repair.pairNodes()
 	for num, disk := range disks {
 		view.Failing[num] = !disk.failingSince.IsZero()
 		if disk.maxLevel >= dfs.ReserveLevel {

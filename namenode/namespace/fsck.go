@@ -51,6 +51,9 @@ func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
 	if report.Chunks > 0 {
 		answer.Margin = &report.Margin
 	}
+	if view.Pairs.Used {
+		addPairs(&answer, &view, report)
+	}
 	if report.Missing > 0 {
 		striping.NameDamaged(state, &answer, calls.PageBytes/8)
 	}
@@ -64,6 +67,23 @@ func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
 		answer.Problems = append(answer.Problems, problem)
 	}
 	return calls.OK(answer), nil
+}
+
+// addPairs adds what the DataNodes have reported about pairs. Only the leader knows that.
+func addPairs(answer *protocol.FsckReply, view *repair.View, report *repair.Report) {
+	if report.Chunks > 0 {
+		answer.DiskMargin = &report.DiskMargin
+	}
+	for i := range view.Nodes {
+		n := &view.Nodes[i]
+		if view.Pairs.Unchecked(n) {
+			answer.PairsUnchecked = append(answer.PairsUnchecked, n.ID)
+		}
+		if n.Liveness != fsm.Down {
+			answer.SharedPairs += view.Pairs.Nodes[n.Num].SharedPairs
+		}
+	}
+	answer.Healthy = answer.Healthy && answer.SharedPairs == 0 && len(answer.PairsUnchecked) == 0
 }
 
 // problemSize is about how many bytes a problem takes.
@@ -146,7 +166,14 @@ func (d *describer) action(p *repair.Problem) (action string, stuck bool) {
 // coded is action for a chunk that parity protects, and that can be read.
 func (d *describer) coded(p *repair.Problem) (action string, stuck bool) {
 	action = fmt.Sprintf("coded %s, margin %d: ", p.Stripe.Code(), p.Margin)
+	if p.DiskMargin > p.Margin {
+		action = fmt.Sprintf("coded %s, margin %d in servers and %d in disks: ", p.Stripe.Code(), p.Margin, p.DiskMargin)
+	}
 	switch {
+	case len(p.OnOneDisk) > 0:
+		return action + "two shards of its stripe share a disk on " + d.list(p.OnOneDisk, " and ") + "; they are separated once a second disk there has free space", false
+	case len(p.Overloaded) > 0:
+		return action + "too many shards of its stripe are on " + d.list(p.Overloaded, " and ") + "; they are moved, or it is re-encoded if there is space; see 'dfs policy show'", false
 	case d.nodes == nil:
 		return action + "the leader handles this", false
 	case d.report.MassLoss() && (p.Kind != repair.Under || p.Margin > 0):

@@ -85,7 +85,13 @@ func policyReply(c *calls.Call, l *duties.Duties, state *fsm.State, path dfs.Pat
 		Path: c.Shown(path.String()), InUse: account.Prevailing.String(), Cost: account.Prevailing.Cost(), Replication: account.InUse.Replication(),
 		DataNodes: account.DataNodes, Spare: max(0, account.DataNodes-account.Prevailing.Width()),
 		Bytes: account.Bytes, Coded: account.Coded, Stored: account.Stored, Waiting: append(account.Waiting, reconcile.Waiting(state, path)...),
-		Margin: reconcile.Margin(state, path),
+		Margin: reconcile.Margin(state, path), Pairs: account.Pairs, PairBytes: account.PairBytes, Choices: account.Choices,
+	}
+	if account.Pairs {
+		reply.ServerLosses = striping.PairLosses
+	}
+	if known := l.Pairs(state); known.Used {
+		reply.DiskMargin = reconcile.DiskMargin(state, path, &known)
 	}
 	saved := state.SavingsAt(path)
 	reply.SavedByCompression, reply.SavedByDedup = saved.Compression, saved.Dedup

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/calls"
 	"github.com/dfs-go/dfs-go/namenode/contacts"
 	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 )
 
 // unconfirmedAfter is how long a replica that is known only from a commit may go unreported before
@@ -56,6 +57,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 		ClusterID: t.ClusterID(), Generation: t.generation(), Term: l.Term, Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},
 		EncryptionRequired: t.requiresEncryption(), BalanceDisks: l.Repair.Balances(),
 	}
+	t.State.Read(func(s *fsm.State) { answer.Pairs = pairs.Of(s).Used })
 	if c.Peer.Role == dfs.RoleDataNode {
 		answer.Stamp = t.Stamp(request.ID, request.Stamp)
 	}
@@ -76,7 +78,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	if len(request.Removed)+len(request.Corrupt) > 0 || page != nil && page.Last {
+	if len(request.Removed)+len(request.Corrupt) > 0 || request.SharedPairs > 0 || page != nil && page.Last {
 		l.Repair.Unsettle()
 	}
 	l.Repair.Refill()

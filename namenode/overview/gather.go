@@ -21,6 +21,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/internal/clustertime"
+	"github.com/dfs-go/dfs-go/namenode/repair"
 )
 
 // overlap is how much of another NameNode's history is fetched twice: an event gets its time
@@ -200,7 +201,7 @@ func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {
 	s.Chunks = health.Chunks{
 		Surveyed: true, UnderReplicated: r.Under, Missing: r.Missing, Corrupt: r.Corrupt, Misplaced: r.Misplaced, OverReplicated: r.Over,
 		Draining: r.Draining, KeptAside: s.Chunks.KeptAside, Stuck: outlook.Stuck, Partition: r.MassLoss(), Delayed: r.Delayed,
-		NewlyDown: outlook.NewlyDown,
+		NewlyDown: outlook.NewlyDown, OnTooFewDisks: r.OnTooFewDisks, OnTooFewServers: r.OnTooFewServers,
 	}
 	if r.Chunks > 0 {
 		s.Margin = new(r.Margin)
@@ -216,6 +217,7 @@ func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {
 			s.DataNodes[i].Unreported = slices.Contains(r.Unreported, node.Num)
 		}
 	})
+	o.readPairs(s, d, r)
 	var toBalance int64
 	if outlook.Excess > 0 && s.Totals.Chunks > 0 {
 		toBalance = max(1, outlook.Excess/max(1, s.Totals.Bytes/s.Totals.Chunks))
@@ -225,6 +227,25 @@ func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {
 		{Name: health.DrainQueue, Chunks: r.Draining},
 		{Name: health.BalanceQueue, Chunks: toBalance},
 	})
+}
+
+// readPairs adds nothing in a cluster that never had pairs.
+func (o *Overview) readPairs(s *health.Status, d *duties.Duties, r *repair.Report) {
+	state := o.State.Freeze()
+	known := d.Pairs(state)
+	if !known.Used {
+		return
+	}
+	if r.Chunks > 0 {
+		s.DiskMargin = new(r.DiskMargin)
+	}
+	for i := range s.DataNodes {
+		shown := &s.DataNodes[i]
+		node, _ := state.Node(dfs.NodeID(shown.ID))
+		shown.Slots = known.Nodes[node.Num].Slots
+		shown.SharedPairs = known.Nodes[node.Num].SharedPairs
+		shown.PairsUnchecked = known.Unchecked(&node)
+	}
 }
 
 func timeAhead(l *Leadership) time.Duration {

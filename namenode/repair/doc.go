@@ -4,7 +4,7 @@
 // what to do.
 //
 //   - fleet.go: how the replicas of a chunk stand, given the DataNodes
-//   - margin.go: how many DataNodes a chunk may still lose, with or without parity
+//   - margin.go: how many DataNodes a chunk may still lose, with or without parity; pairs.go: how many disks
 //   - survey.go: Survey looks at every chunk of every file and counts what is
 //     wrong; the worst are listed. Refresh looks at the listed ones again
 //   - backlog.go: all the work that a survey found, planned step by step

@@ -101,6 +101,8 @@ func (f *fleet) judge(p *Problem) {
 		f.split(p, doomed)
 	}
 	p.Kind, p.Margin, p.Stripe, p.siblings = f.kind(p), Margin([][]fsm.NodeNum{p.Live}, 0, 0), nil, nil
+	p.DiskMargin = p.Margin
+	p.OnOneDisk, p.Overloaded, p.paired = nil, nil, false
 	p.expected = len(f.awaited(p.Lost))
 	p.Delayed = p.Kind == Under && p.canWait(0)
 	if f.view.Stripe == nil {

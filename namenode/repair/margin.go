@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 )
 
 // Margin returns how many more DataNodes may be lost, in the worst case, before a chunk is
@@ -87,6 +88,11 @@ type standing struct {
 	expected      [][]fsm.NodeNum // serving, and those that are down for maintenance; nil if no node is in maintenance
 	lost          []fsm.NodeNum   // that are down, and hold a shard that has no live replica
 	crowded       bool            // to lose one rack would lose more shards than the parity makes up for
+
+	// These are set only if the stripe may have pairs; see judgePairs.
+	paired                bool // it has some, or is to get some
+	sharing               int  // shards that may share a disk with another
+	onOneDisk, overloaded []fsm.NodeNum
 }
 
 // standingOf remembers the last stripe, because the chunks of one mostly follow each other.
@@ -116,6 +122,9 @@ func (f *fleet) standingOf(stripe *fsm.Stripe) *standing {
 		others := slices.DeleteFunc(slices.Clone(confined), func(other fsm.NodeNum) bool { return f.nodes[other].Rack == f.nodes[num].Rack })
 		s.crowded = s.crowded || len(confined)-len(others) > int(stripe.Parity)
 	}
+	if f.view.Pairs.Protect(stripe) {
+		f.judgePairs(s)
+	}
 	f.last = s
 	return s
 }
@@ -132,24 +141,34 @@ func (f *fleet) judgeCoded(p *Problem) {
 		goal = max(goal, parity)
 	}
 	p.Margin, p.Kind = Margin(s.live, index, parity), 0
+	shardMargin := p.Margin
+	if f.view.Pairs.Protect(p.Stripe) {
+		shardMargin = max(p.Margin, pairs.ShardMargin(s.live, p.Stripe.Parity))
+	}
+	p.DiskMargin = max(p.Margin, shardMargin-s.sharing)
 	switch {
 	case p.Margin < 0:
 		p.Kind = Missing
-	case p.Margin < goal:
+	case shardMargin < goal:
 		p.Kind = Under
-	case !s.allServing() && Margin(s.serving, index, parity) < goal:
+	case !s.allServing() && f.shardMargin(s.serving, index, p.Stripe) < goal:
 		p.Kind = Draining
+	case p.Margin < goal && len(s.onOneDisk)+len(s.overloaded) > 0:
+		p.Kind = Misplaced
+		p.OnOneDisk, p.Overloaded = s.onOneDisk, s.overloaded
+	case p.DiskMargin < goal:
+		p.Kind = Under
 	case sealed && s.crowded:
 		p.Kind = Misplaced
 	case p.excess():
 		p.Kind = Over
 	}
-	p.Delayed = p.Kind == Under && p.Margin > 0 && s.expected != nil && Margin(s.expected, index, parity) >= goal
+	p.Delayed = p.Kind == Under && shardMargin > 0 && s.expected != nil && f.shardMargin(s.expected, index, p.Stripe) >= goal
 	if p.Kind > Over {
 		p.Lost = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Lost, s.lost))))
 	}
 	if p.Kind > Over && sealed && p.Wanted <= parity+1 {
-		p.siblings = slices.Concat(s.live...)
+		p.siblings, p.paired = s.withoutFreeSlot(), s.paired
 	}
 }
 

@@ -240,15 +240,21 @@ const (
 
 // OutlookOf tells whether there is a node for another replica.
 func OutlookOf(p *Problem, nodes []placement.Node, random *rand.Rand) Outlook {
-	holders := numbers(p.Serving)
-	if target, ok := placement.Another(nodes, p.Chunk.Size, holders, numbers(p.Live, p.siblings), random); ok {
+	if len(p.OnOneDisk)+len(p.Overloaded) > 0 { // that takes no further node: shards move within one, or are re-encoded
+		return Possible
+	}
+	holders, taken := numbers(p.Serving), numbers(p.Live, p.siblings)
+	if p.paired && p.Kind != Misplaced {
+		holders, taken = nil, numbers(p.siblings)
+	}
+	if target, ok := placement.Another(nodes, p.Chunk.Size, holders, taken, random); ok {
 		if p.Kind == Misplaced && sharesRack(nodes, target, holders) {
 			return NoRack
 		}
 		return Possible
 	}
 	for i := range nodes {
-		if n := &nodes[i]; n.Live && n.Serving && !slices.Contains(numbers(p.Live, p.siblings), n.Num) {
+		if n := &nodes[i]; n.Live && n.Serving && !slices.Contains(taken, n.Num) {
 			return NoRoom
 		}
 	}

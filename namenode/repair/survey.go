@@ -8,6 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 )
 
 const (
@@ -22,7 +23,7 @@ type Kind uint8
 const (
 	Over      Kind = iota + 1 // more live replicas than wanted
 	Draining                  // enough, but some on nodes that are being emptied
-	Misplaced                 // enough, on fewer racks than there could be
+	Misplaced                 // enough, on fewer racks than there could be, or on too few nodes or disks
 	Under                     // fewer live replicas than wanted, but at least one
 	Missing                   // no live replica
 )
@@ -48,6 +49,7 @@ type View struct {
 	// Stripe returns that of a chunk, or nil, and Shards the chunks of one. Both are nil without stripes.
 	Stripe func(dfs.ChunkID) *fsm.Stripe
 	Shards func(*fsm.Stripe) []fsm.Chunk
+	Pairs  pairs.View
 
 	Doomed    Doomed
 	Watched   func(dfs.ChunkID) bool // surplus that is being watched is listed before any other
@@ -58,7 +60,7 @@ type View struct {
 func ViewOf(s *fsm.State) View {
 	view := View{
 		Now: s.Clock(), Nodes: s.Nodes(), Files: func(yield func(*fsm.File) bool) { s.WalkDistinct(yield) },
-		Chunk: s.Chunk, Reported: s.Reported, Unreported: s.Unreported(),
+		Chunk: s.Chunk, Reported: s.Reported, Unreported: s.Unreported(), Pairs: pairs.Of(s),
 	}
 	if s.StripeCount() > 0 {
 		view.Stripe, view.Shards = s.StripeOf, s.ShardsOf
@@ -79,7 +81,10 @@ type Report struct {
 	Draining  int64
 	Delayed   int64 // of Under: see Problem.Delayed
 
+	OnTooFewDisks, OnTooFewServers int64 // of Misplaced: see Problem.OnOneDisk and Problem.Overloaded
+
 	Margin       int   // the lowest of all chunks, if there are any
+	DiskMargin   int   // likewise
 	Coded, Saved int64 // bytes of the chunks that parity protects, and by which they take less than their replicas would
 
 	Problems  []Problem // the worst first
@@ -119,11 +124,16 @@ type Problem struct {
 	Delayed  bool
 	expected int // of the lost replicas: those on such nodes
 
-	Margin int
+	Margin     int
+	DiskMargin int // Margin in disks, which is higher only for a stripe with pairs
+	// Of a misplaced chunk: the nodes that have a pair of its stripe on one disk, and those that have
+	// more shards of it than they may keep.
+	OnOneDisk, Overloaded []fsm.NodeNum
 	// Stripe is nil for a chunk in none. No replica of a chunk in one is trimmed or moved by this package,
 	// and once it is Coded none is made either: that is planned for the stripe as a whole.
 	Stripe   *fsm.Stripe
 	siblings []fsm.NodeNum // that hold a shard of its stripe, and so can take no other
+	paired   bool          // its own holders may take another shard
 }
 
 // Coded tells whether parity protects the chunk.
@@ -344,8 +354,12 @@ func (s *surveyor) judge(p Problem, path string) {
 }
 
 func (s *surveyor) count(p *Problem) {
-	if s.report.Chunks++; s.report.Chunks == 1 || p.Margin < s.report.Margin {
-		s.report.Margin = p.Margin
+	s.report.Chunks++
+	if margin := s.fleet.lastingMargin(p); s.report.Chunks == 1 || margin < s.report.Margin {
+		s.report.Margin = margin
+	}
+	if s.report.Chunks == 1 || p.DiskMargin < s.report.DiskMargin {
+		s.report.DiskMargin = p.DiskMargin
 	}
 	if p.Coded() {
 		s.report.Coded, s.report.Saved = s.report.Coded+p.Chunk.Size, s.report.Saved+s.fleet.saved(p)
@@ -373,6 +387,11 @@ func (s *surveyor) count(p *Problem) {
 		}
 	case Misplaced:
 		s.report.Misplaced++
+		if len(p.OnOneDisk) > 0 {
+			s.report.OnTooFewDisks++
+		} else if len(p.Overloaded) > 0 {
+			s.report.OnTooFewServers++
+		}
 	case Draining:
 		s.report.Draining++
 	}
@@ -395,7 +414,7 @@ func (s *surveyor) offer(p *Problem) {
 }
 
 func (s *surveyor) list(p Problem) {
-	at := degree{p.Kind, p.Margin}
+	at := degree{p.Kind, p.DiskMargin}
 	group := s.found[at]
 	if group == nil {
 		group = new(sample)

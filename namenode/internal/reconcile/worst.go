@@ -5,12 +5,16 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
 
 // Margin returns how many more DataNodes the least protected file or version at and below a path can
 // lose: -1 if it is unreadable, and nil if there is no data. Excess replicas do not count.
-func Margin(s *fsm.State, path dfs.Path) (lowest *int) {
+func Margin(s *fsm.State, path dfs.Path) *int { return DiskMargin(s, path, new(pairs.View)) }
+
+// DiskMargin is Margin in disks.
+func DiskMargin(s *fsm.State, path dfs.Path, known *pairs.View) (lowest *int) {
 	live := make(map[fsm.NodeNum]bool)
 	for _, n := range s.Nodes() {
 		live[n.Num] = n.Liveness != fsm.Down
@@ -20,7 +24,7 @@ func Margin(s *fsm.State, path dfs.Path) (lowest *int) {
 			continue
 		}
 		for _, c := range file.Contents {
-			margin := min(marginOf(s, c, live), file.Replication-1)
+			margin := min(marginOf(s, c, live, known), file.Replication-1)
 			if lowest == nil || margin < *lowest {
 				lowest = new(margin)
 			}
@@ -29,7 +33,7 @@ func Margin(s *fsm.State, path dfs.Path) (lowest *int) {
 	return lowest
 }
 
-func marginOf(s *fsm.State, c fsm.Chunk, live map[fsm.NodeNum]bool) int {
+func marginOf(s *fsm.State, c fsm.Chunk, live map[fsm.NodeNum]bool, known *pairs.View) int {
 	holdersOf := func(c fsm.Chunk) []fsm.NodeNum {
 		return slices.DeleteFunc(c.Replicas, func(num fsm.NodeNum) bool { return !live[num] })
 	}
@@ -38,8 +42,13 @@ func marginOf(s *fsm.State, c fsm.Chunk, live map[fsm.NodeNum]bool) int {
 		return len(holdersOf(c)) - 1
 	}
 	var holders [][]fsm.NodeNum
-	for _, shard := range s.ShardsOf(stripe) {
+	shards := s.ShardsOf(stripe)
+	for _, shard := range shards {
 		holders = append(holders, holdersOf(shard))
 	}
-	return repair.Margin(holders, slices.Index(stripe.Data, c.ID), int(stripe.Parity))
+	margin := repair.Margin(holders, slices.Index(stripe.Data, c.ID), int(stripe.Parity))
+	if known.Protect(stripe) {
+		return max(margin, pairs.ShardMargin(holders, stripe.Parity)-known.Sharing(shards, holders))
+	}
+	return margin
 }

@@ -327,6 +327,9 @@ func (s *Settings) parse(ctx context.Context, request protocol.ConfigRequest) (*
 		if request.Value != "" || request.OverrideFiles {
 			return nil, "", dfs.Errorf(dfs.Invalid, "unset takes neither a value nor override_files")
 		}
+		if key == clusterconfig.ShardsPerServer { // its default may not fit either
+			return key, "", s.config.Check(ctx, key, key.Default)
+		}
 		return key, "", nil
 	}
 	value, err := key.Parse(request.Value)

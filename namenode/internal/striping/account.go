@@ -25,6 +25,7 @@ const (
 	queued
 	replacing
 	trimming
+	splitting
 	recent
 	narrow
 	rackSafety
@@ -42,6 +43,7 @@ var causes = [...]protocol.PolicyWaiting{
 	dissolving:  {Cause: "dissolving", State: protocol.WaitingConverts, Reason: "their stripes are being turned back into replicas, to be coded again or to stay so"},
 	queued:      {Cause: "encoding", State: protocol.WaitingConverts, Reason: "they are being coded"},
 	trimming:    {Cause: "excess_replicas", State: protocol.WaitingConverts, Reason: "their excess replicas are being removed"},
+	splitting:   {Cause: "splitting_pairs", State: protocol.WaitingConverts, Reason: "their shards are being moved so that each has a DataNode of its own"},
 	recent:      {Cause: "recent", State: protocol.WaitingNotDue, Reason: "their files were changed within encode-after"},
 	replacing:   {Cause: "compacting", State: protocol.WaitingConverts, Reason: "their stripes get new parity, to free deleted chunks"},
 	narrow:      {Cause: "narrow", State: protocol.WaitingNotDue, Reason: "their stripes are as safe as the policy asks, but narrower: wider ones would not fit the DataNodes or racks, or save no space"},
@@ -57,6 +59,7 @@ type account struct {
 	apart   []dfs.Path // directories below it that have a redundancy of their own
 	striped map[dfs.ChunkID]int64
 	waiting map[cause]int64
+	paired  *site // as with shards-per-server 2
 
 	code   dfs.Redundancy               // that was asked about
 	byData [dfs.MaxDataShards + 1]int64 // bytes under it, by the data shards that they have or will get
@@ -74,6 +77,10 @@ type Account struct {
 	Prevailing dfs.Redundancy // InUse, or the narrower form that most bytes have
 	DataNodes  int            // that count for that
 	Free       int64          // bytes that they can take
+
+	Pairs     bool  // Prevailing has pairs
+	PairBytes int64 // see protocol.PolicyReply
+	Choices   []protocol.PolicyChoice
 }
 
 // AccountFor looks at all files and stripes, as Scan does.
@@ -87,6 +94,8 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 		}
 	}
 	a.Sizes, s.account = make(map[int]int64), a
+	a.paired = siteWithPairs(v, true)
+	a.Choices = choices(siteWithPairs(v, false), a.paired)
 	s.files()
 	s.stripes()
 	a.addGroups(s)
@@ -112,6 +121,7 @@ func AccountFor(v *View, path dfs.Path, redundancy dfs.Redundancy) Account {
 	if most := slices.Max(a.byData[:]); most > a.byData[a.InUse.Data] {
 		a.Prevailing.Data = min(a.InUse.Data, uint8(slices.Index(a.byData[:], most)))
 	}
+	a.Pairs = s.makesPairs(a.Prevailing)
 	a.Free, _ = s.room()
 	for _, bytes := range v.Garbage {
 		a.Free += bytes
@@ -137,6 +147,9 @@ func (a *account) addForm(c *fsm.Chunk, d demand, form dfs.Redundancy, stripe *f
 	}
 	if d.code == a.code && form.Parity == a.code.Parity && dfs.Codable(c.Size) {
 		a.byData[form.Data] += c.Size
+	}
+	if dfs.Codable(c.Size) && int(d.wanted) <= d.code.Replication() && a.paired.makesPairs(a.paired.fit(d.code)) {
+		a.PairBytes += c.Size
 	}
 }
 
@@ -203,19 +216,37 @@ func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
 			return s.lack(enoughNodes)
 		}
 		return dissolving
+	case s.settled(stripe, shards) && s.willSplit(shards, stripe.Parity):
+		return splitting
 	case s.settled(stripe, shards):
 		return atRest
 	case s.Partition:
 		return nodesDown
 	}
-	m := s.match(s.holders(shards, (*node).serving), s.limitFor(shards, stripe.Parity))
+	m := s.match(s.holders(shards, (*node).serving), stripe.Parity, s.limitFor(shards, stripe.Parity))
 	switch {
+	case m.complete() && s.cannotSeparate(m.keepers, shards):
+		return noRoom
 	case m.complete():
 		return trimming
 	case m.extend(func(shard int) []fsm.NodeNum { return s.takers(shards[shard].Size, s.random) }):
 		return repairing
 	}
 	return s.lack(s.possible(stripe.Code()))
+}
+
+// willSplit tells whether the balancer will split a pair of a settled stripe.
+func (s *scanner) willSplit(shards []fsm.Chunk, parity uint8) bool {
+	if s.NoBalance || !s.Pairs.Allowed {
+		return false
+	}
+	working := slices.DeleteFunc(slices.Clone(s.all), func(n *node) bool { return !n.working() })
+	for i, holders := range s.holders(shards, (*node).live) {
+		if from := s.nodes[holders[0]]; s.shouldSplit(from, shards, parity) && s.moveTarget(working, from, shards, i, parity, 0) != nil {
+			return len(working) == s.count(func(n *node) bool { return n.counts && !n.Healed })
+		}
+	}
+	return false
 }
 
 // lack returns what is lacking where shards cannot be placed.

@@ -34,9 +34,16 @@ func (c *conversion) add(shards []fsm.Chunk) {
 // redundancy, with no node that it fills near full.
 func (s *site) shortfall(c *conversion, target dfs.Redundancy, limit int) int64 {
 	racks := make(capacity.Racks)
+	inPairs := s.makesPairs(target)
 	for _, n := range s.all {
-		if n.counts {
-			racks.Add(n.Rack, c.held[n.Num]+n.spare())
+		switch bytes := c.held[n.Num] + n.spare(); {
+		case !n.counts:
+		case inPairs && n.hasTwoSlots():
+			racks.AddSlots(n.Rack, bytes, c.held[n.Num]+n.pairRoom)
+		case inPairs && n.keepsPairs(): // its second disk is expected back
+			racks.AddSlots(n.Rack, bytes, bytes)
+		default:
+			racks.Add(n.Rack, bytes)
 		}
 	}
 	return int64(float64(max(0, c.bytes-racks.Holds(int(target.Data), int(target.Parity), limit))) * target.Cost())

@@ -21,7 +21,7 @@ type move struct {
 	shard  int
 }
 
-// offer lists the shards of a settled stripe that a clearly emptier DataNode could take.
+// offer lists the shards of a settled stripe that should move: to a clearly emptier DataNode, or out of a pair.
 func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	if len(s.byRoom) == 0 {
 		return
@@ -36,12 +36,30 @@ func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
 
 // moveTarget returns the first of some nodes to which a shard should move, nil for none.
 func (s *site) moveTarget(nodes []*node, from *node, shards []fsm.Chunk, shard int, parity uint8, slack int64) *node {
+	size := shards[shard].Size
+	splits := s.shouldSplit(from, shards, parity)
 	for _, to := range nodes {
-		if helps(from, to, shards[shard].Size, slack) && s.mayMove(shards, shard, to, parity) {
+		worthIt := helps(from, to, size, slack) || splits && to.takes(size) && to.spare() >= size
+		if worthIt && s.mayMove(shards, shard, from, to, parity) {
 			return to
 		}
 	}
 	return nil
+}
+
+// shouldSplit tells whether a node has a pair of a stripe for which the cluster has enough nodes now.
+func (s *site) shouldSplit(n *node, shards []fsm.Chunk, parity uint8) bool {
+	return n.keepsPairs() && len(heldOn(n, shards)) > 1 && !s.makesPairs(codeOf(len(shards), parity))
+}
+
+// heldOn returns the shards of which a node has a replica.
+func heldOn(n *node, shards []fsm.Chunk) (held []dfs.ChunkID) {
+	for i := range shards {
+		if slices.Contains(shards[i].Replicas, n.Num) {
+			held = append(held, shards[i].ID)
+		}
+	}
+	return held
 }
 
 // byFill returns the nodes in service, the emptiest first; none while one of them is not steady.
@@ -61,8 +79,8 @@ func (s *site) byFill() (nodes []*node) {
 	return nodes
 }
 
-// balance copies shards from fuller DataNodes to emptier ones, one of a stripe and never beside a
-// sibling, when there is no other work. The trim then keeps the replica on the emptier node.
+// balance copies shards from fuller DataNodes to emptier ones, and splits pairs, one shard of a stripe at
+// a time, when there is no other work. The trim then keeps the replica on the emptier node, or out of the pair.
 func (s *step) balance() {
 	f := s.findings
 	if len(s.active)+len(s.proposals)+len(f.amiss)+len(f.groups)+len(f.changes) > 0 {
@@ -95,7 +113,11 @@ func (s *step) balance() {
 			continue
 		}
 		w := new(work)
-		if !s.assign(w, shards, &task{kind: protocol.OrderReconstruct, node: to.Num, shard: m.shard}) {
+		t := &task{kind: protocol.OrderReconstruct, node: to.Num, shard: m.shard}
+		if held := heldOn(to, shards); len(held) > 0 {
+			t.partner = held[0]
+		}
+		if !s.assign(w, shards, t) {
 			return
 		}
 		s.active[m.stripe] = w
@@ -110,9 +132,13 @@ func helps(from, to *node, size, slack int64) bool {
 	return to.takes(size) && gap > 2*float64(max(size, slack)) && from.fill()-to.fill() > 2*imbalance*from.fill()
 }
 
-func (s *site) mayMove(shards []fsm.Chunk, shard int, to *node, parity uint8) bool {
-	if slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return slices.Contains(c.Replicas, to.Num) }) {
-		return false
+// mayMove lets a shard join another only if it leaves a pair, so that no stripe gets more pairs.
+func (s *site) mayMove(shards []fsm.Chunk, shard int, from, to *node, parity uint8) bool {
+	if len(heldOn(to, shards)) > 0 {
+		mayPair := s.makesPairs(codeOf(len(shards), parity)) && to.takesPair(shards[shard].Size)
+		if !mayPair || to == from || len(heldOn(from, shards)) < 2 {
+			return false
+		}
 	}
 	var keepers []*node
 	for i, holders := range s.holders(shards, (*node).live) {
@@ -120,5 +146,5 @@ func (s *site) mayMove(shards []fsm.Chunk, shard int, to *node, parity uint8) bo
 			keepers = append(keepers, s.nodes[holders[0]])
 		}
 	}
-	return s.apart(keepers, to, s.limitFor(shards, parity))
+	return s.apart(keepers, to, parity, s.limitFor(shards, parity))
 }

@@ -63,8 +63,8 @@ func (n *node) leaving() bool { return n.live() && !n.serving() }
 
 // eventualKeepers returns where the shards can be once all nodes that are expected back are there, on
 // whatever racks; nil if there are too few with room.
-func (s *site) eventualKeepers(shards []fsm.Chunk, hasRoom func(*node, int64) bool) []fsm.NodeNum {
-	m := s.match(s.holders(shards, func(n *node) bool { return n.counts || n.serving() }), noLimit)
+func (s *site) eventualKeepers(shards []fsm.Chunk, parity uint8, hasRoom func(*node, int64) bool) []fsm.NodeNum {
+	m := s.match(s.holders(shards, func(n *node) bool { return n.counts || n.serving() }), parity, noLimit)
 	targets := func(shard int) []fsm.NodeNum {
 		nums := s.numbers(func(n *node) bool { return hasRoom(n, shards[shard].Size) })
 		slices.SortStableFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(s.nodes[a].fill(), s.nodes[b].fill()) })
@@ -79,7 +79,7 @@ func (s *site) eventualKeepers(shards []fsm.Chunk, hasRoom func(*node, int64) bo
 // judgePlacement finds the motives of a stripe that is not settled.
 func (s *scanner) judgePlacement(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	code, copies := stripe.Code(), dfs.Copies(stripe.Code().Replication())
-	if s.eventualKeepers(shards, (*node).mayTake) == nil {
+	if s.eventualKeepers(shards, code.Parity, (*node).mayTake) == nil {
 		s.wish(stripe, displaced, s.widest(code, shards[len(shards)-1].Size))
 	} else if s.rackLimit(code.Parity) != noLimit && s.fit(code) != code {
 		s.wish(stripe, crowded, s.fit(code))

@@ -12,6 +12,7 @@
 //   - dissolve.go: back to replicas; replace.go: new parity without the deleted chunks
 //   - lost.go: which chunks are lost, and who can take them again; salvage.go: what is left of them
 //   - balance.go: moving shards to emptier DataNodes
+//   - pairs.go: which DataNodes may keep two shards; siblings.go: what they are told; choices.go: what that offers
 //
 // Safety does not rest on the planner alone: Apply checks every seal and drop, and a DataNode gives
 // up a replica only when it has itself been confirmed a full set of shards.

@@ -21,10 +21,22 @@ type drainCheck struct {
 	*site
 }
 
+func newDrainCheck(s *site) *drainCheck {
+	const usable = 0.9 // of the free space: the planners will not pack it as tightly as this does
+	for _, n := range s.all {
+		n.Used -= s.Garbage[n.Num]
+		n.Free += s.Garbage[n.Num]
+		n.target.Live = true
+		n.target.Free = int64(usable * float64(n.Free))
+		n.target.EmptiestDisk = 0 // it says what fits now, not in the end
+		n.target.Writable = true  // one that is starting will be
+	}
+	return &drainCheck{site: s}
+}
+
 // CheckDrain finds out whether the other DataNodes can take what one holds, besides what other drains
 // and repair will bring them. It looks at all files, as Scan does.
 func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
-	const usable = 0.9 // of the free space: the planners will not pack it as tightly as this does
 	s := newScanner(v)
 	leaving := s.nodes[num]
 	if leaving == nil || !leaving.live() {
@@ -32,15 +44,7 @@ func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
 	}
 	leaving.counts = false
 	leaving.Service = fsm.Draining
-	for _, n := range s.all {
-		n.Used -= v.Garbage[n.Num]
-		n.Free += v.Garbage[n.Num]
-		n.target.Live = true
-		n.target.Free = int64(usable * float64(n.Free))
-		n.target.EmptiestDisk = 0 // it says what fits now, not in the end
-		n.target.Writable = true  // one that is starting will be
-	}
-	d := &drainCheck{site: s.site}
+	d := newDrainCheck(s.site)
 	needed := false
 	s.chunks(func(c *fsm.Chunk, demand demand) {
 		needed = needed || slices.Contains(c.Replicas, num)
@@ -58,7 +62,7 @@ func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
 		case stripe.Phase == fsm.Encoding:
 		case stripe.Phase == fsm.Dissolving || slices.Max(counts) > stripe.Code().Replication():
 			d.replicate(shards, counts)
-		case !s.settled(stripe, shards) && !d.move(shards) && s.heldBy(shards, (*node).leaving):
+		case !s.settled(stripe, shards) && !d.move(stripe, shards) && s.heldBy(shards, (*node).leaving):
 			narrower = append(narrower, stripe)
 		}
 	}
@@ -93,8 +97,8 @@ func (d *drainCheck) replicate(chunks []fsm.Chunk, counts []int) {
 }
 
 // move tells whether a stripe can keep its code.
-func (d *drainCheck) move(shards []fsm.Chunk) bool {
-	keepers := d.eventualKeepers(shards, (*node).takes)
+func (d *drainCheck) move(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
+	keepers := d.eventualKeepers(shards, stripe.Parity, (*node).takes)
 	for i, keeper := range keepers {
 		if !slices.Contains(shards[i].Replicas, keeper) {
 			d.add(keeper, shards[i].Size)

@@ -38,7 +38,8 @@ func (s *site) layOut(data []fsm.Chunk, parity uint8, limit int, freed []fsm.Chu
 		for shard := len(data); shard < len(shards); shard++ {
 			options[shard] = targets(shard)
 		}
-		if m := s.match(options, limit); m.extend(targets) {
+		mayPair := s.newPairRule(codeOf(len(shards), parity), shards[len(data)].Size, reserve)
+		if m := s.matchWith(options, limit, mayPair); m.extend(targets) {
 			return &layout{shards, m.keepers, reserve}
 		}
 	}
@@ -150,19 +151,22 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 	case w.proved != nil:
 		s.propose(&fsm.SealStripe{Stripe: stripe.ID, Keepers: w.keepers, Checksums: w.proved})
 		w.reserve = false
+		if len(pairKeepers(w.keepers)) > 0 {
+			w.audited = w.keepers
+		}
 		w.keepers = nil // if the seal is refused, the stripe is dropped
 	case w.encoder != 0:
-		others := slices.DeleteFunc(slices.Clone(w.keepers), func(num fsm.NodeNum) bool { return num == w.encoder })
-		if w.reserve {
-			others = w.keepers[:data]
+		if others := s.auditors(w, data); len(others) > 0 {
+			s.assign(w, shards, &task{kind: protocol.OrderAudit, node: s.idlest(others, protocol.OrderAudit), shard: data, keepers: w.keepers})
 		}
-		s.assign(w, shards, &task{kind: protocol.OrderAudit, node: s.idlest(others, protocol.OrderAudit), shard: data, keepers: w.keepers})
 	case len(lacking) > 0 && lacking[0] < data:
-		s.assign(w, shards, reconstructions(w.keepers, slices.DeleteFunc(lacking, func(shard int) bool { return shard >= data }))...)
+		s.assign(w, shards, reconstructions(w.keepers, shards, slices.DeleteFunc(lacking, func(shard int) bool { return shard >= data }))...)
 	case w.reserve:
 		var tasks []*task
-		for _, keeper := range w.keepers[data:] {
-			tasks = append(tasks, &task{kind: protocol.OrderEncode, node: keeper, shard: data, keepers: w.keepers})
+		for i, keeper := range w.keepers[data:] {
+			if !slices.Contains(w.keepers[data:data+i], keeper) { // one order stores both shards of a pair
+				tasks = append(tasks, &task{kind: protocol.OrderEncode, node: keeper, shard: data, keepers: w.keepers})
+			}
 		}
 		if s.assign(w, shards, tasks...) {
 			w.encoder = w.keepers[data]
@@ -176,15 +180,32 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 	return true
 }
 
+// auditors returns the keepers that have encoded nothing. If pairs leave none, it returns other nodes.
+func (s *step) auditors(w *work, data int) []fsm.NodeNum {
+	encoders := []fsm.NodeNum{w.encoder}
+	if w.reserve {
+		encoders = w.keepers[data:]
+	}
+	idle := func(n *node) bool { return !slices.Contains(encoders, n.Num) }
+	if keepers := s.those(w.keepers, idle); len(keepers) > 0 {
+		return keepers
+	}
+	return s.numbers(func(n *node) bool { return n.working() && idle(n) })
+}
+
 // idlest returns the node with the fewest bytes in tasks of a kind.
 func (s *step) idlest(nums []fsm.NodeNum, kind string) fsm.NodeNum {
 	return slices.MinFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(s.loadOf(a).bytes[kind], s.loadOf(b).bytes[kind]) })
 }
 
 // reconstructions are the tasks that bring some shards to their keepers.
-func reconstructions(keepers []fsm.NodeNum, shards []int) (tasks []*task) {
-	for _, shard := range shards {
-		tasks = append(tasks, &task{kind: protocol.OrderReconstruct, node: keepers[shard], shard: shard})
+func reconstructions(keepers []fsm.NodeNum, shards []fsm.Chunk, some []int) (tasks []*task) {
+	for _, shard := range some {
+		t := &task{kind: protocol.OrderReconstruct, node: keepers[shard], shard: shard}
+		if partner := partnerOf(keepers, shard); partner >= 0 {
+			t.partner = shards[partner].ID
+		}
+		tasks = append(tasks, t)
 	}
 	return tasks
 }

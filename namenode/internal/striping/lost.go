@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 	"github.com/dfs-go/dfs-go/namenode/placement"
 )
 
@@ -21,7 +22,7 @@ const snapshotBytes = 8
 // plainSite returns a site for questions that need no knowledge of the leader.
 func plainSite(state *fsm.State) *site {
 	never := func(*fsm.Node) bool { return false }
-	return newSite(&View{State: state, Gone: never, Steady: never})
+	return newSite(&View{State: state, Gone: never, Steady: never, Pairs: pairs.Of(state)})
 }
 
 // isLost tells whether a chunk can be neither copied nor decoded.
@@ -42,12 +43,14 @@ func (s *site) homesFor(c *fsm.Chunk, able func(n *fsm.Node, size int64) bool) (
 	}
 	_, shards := s.protection(c)
 	rank := func(num fsm.NodeNum) int {
-		switch {
-		case slices.Contains(c.Damaged, num): // it holds no other shard of the stripe
+		switch siblings := len(heldOn(s.nodes[num], shards)); {
+		case slices.Contains(c.Damaged, num): // the chunk had its slot there
 			return 0
 		case !s.nodes[num].serving():
+			return 4
+		case siblings > 1 && s.Pairs.Used:
 			return 3
-		case slices.ContainsFunc(shards, func(shard fsm.Chunk) bool { return slices.Contains(shard.Replicas, num) }):
+		case siblings > 0:
 			return 2
 		}
 		return 1

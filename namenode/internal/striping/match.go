@@ -4,26 +4,36 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// matching gives each shard of a stripe a DataNode of its own, its keeper, with no more than limit of
-// them on one rack. It is a maximum flow by augmenting paths.
+// matching gives each shard of a stripe a DataNode, its keeper, with no more than limit of them on one
+// rack. It is a maximum flow by augmenting paths. Shards get a DataNode of their own as far as that
+// goes, and only the others make pairs.
 type matching struct {
 	site    *site
 	limit   int
-	options [][]fsm.NodeNum // of each shard, the best first
-	keepers []fsm.NodeNum   // 0 for a shard without one
-	seen    []bool          // shards that one search has tried to move
+	mayPair func(*node) bool // the node may keep two shards; nil if none may
+	options [][]fsm.NodeNum  // of each shard, the best first
+	keepers []fsm.NodeNum    // 0 for a shard without one
+	seen    []bool           // shards that one search has tried to move
+	pairing bool             // this search may take second slots
 }
 
-// match finds keepers for as many shards as can have one. The last shards choose first: parity has
+// match finds keepers among the holders of a stripe's shards.
+func (s *site) match(holders [][]fsm.NodeNum, parity uint8, limit int) *matching {
+	return s.matchWith(holders, limit, s.pairRule(holders, parity))
+}
+
+// matchWith finds keepers for as many shards as can have one. The last shards choose first: parity has
 // the fewest choices when disks are full.
-func (s *site) match(options [][]fsm.NodeNum, limit int) *matching {
-	m := &matching{site: s, limit: limit, options: slices.Clone(options), keepers: make([]fsm.NodeNum, len(options)), seen: make([]bool, len(options))}
+func (s *site) matchWith(options [][]fsm.NodeNum, limit int, mayPair func(*node) bool) *matching {
+	m := &matching{site: s, limit: limit, mayPair: mayPair, options: slices.Clone(options), keepers: make([]fsm.NodeNum, len(options)), seen: make([]bool, len(options))}
 	for shard := range slices.Backward(options) {
 		clear(m.seen)
 		m.place(shard)
 	}
+	m.pairUp()
 	return m
 }
 
@@ -37,24 +47,51 @@ func (m *matching) extend(more func(shard int) []fsm.NodeNum) bool {
 			m.place(shard)
 		}
 	}
+	m.pairUp()
 	return m.complete()
 }
 
 func (m *matching) complete() bool { return !slices.Contains(m.keepers, 0) }
 
+// pairUp gives second slots to the shards that have no keeper.
+func (m *matching) pairUp() {
+	if m.mayPair == nil {
+		return
+	}
+	m.pairing = true
+	for shard := range slices.Backward(m.keepers) {
+		if m.keepers[shard] == 0 {
+			clear(m.seen)
+			m.place(shard)
+		}
+	}
+	// The search for single slots may have pushed a shard off its best node. If that stood, the trim
+	// after a move of the balancer would undo the move.
+	for shard, keeper := range m.keepers {
+		if partnerOf(m.keepers, shard) < 0 {
+			continue
+		}
+		m.keepers[shard] = 0
+		better := m.options[shard][:slices.Index(m.options[shard], keeper)]
+		if at := slices.IndexFunc(better, m.fits); at >= 0 {
+			keeper = better[at]
+		}
+		m.keepers[shard] = keeper
+	}
+	m.pairing = false
+}
+
 // place finds a keeper for a shard that has none, if need be by moving others.
 func (m *matching) place(shard int) bool {
 	m.seen[shard] = true
-	for _, num := range m.options[shard] {
-		if !slices.Contains(m.keepers, num) && len(m.onRackOf(num)) < m.limit {
-			m.keepers[shard] = num
-			return true
-		}
+	if at := slices.IndexFunc(m.options[shard], m.fits); at >= 0 {
+		m.keepers[shard] = m.options[shard][at]
+		return true
 	}
 	for _, num := range m.options[shard] {
 		rivals := m.onRackOf(num)
-		if other := slices.Index(m.keepers, num); other >= 0 {
-			rivals = []int{other}
+		if !m.hasSlot(num) {
+			rivals = shardsOn(m.keepers, num)
 		}
 		for _, other := range rivals {
 			old := m.keepers[other]
@@ -70,10 +107,32 @@ func (m *matching) place(shard int) bool {
 	return false
 }
 
+// fits tells whether a node can keep one more shard.
+func (m *matching) fits(num fsm.NodeNum) bool {
+	return m.hasSlot(num) && len(m.onRackOf(num)) < m.limit
+}
+
+func (m *matching) hasSlot(num fsm.NodeNum) bool {
+	if !slices.Contains(m.keepers, num) {
+		return true
+	}
+	return m.pairing && len(shardsOn(m.keepers, num)) < dfs.MaxShardsPerNode && m.mayPair(m.site.nodes[num])
+}
+
 // onRackOf returns the shards whose keepers share a rack with a node.
 func (m *matching) onRackOf(num fsm.NodeNum) (shards []int) {
 	for shard, keeper := range m.keepers {
 		if keeper != 0 && m.site.nodes[keeper].Rack == m.site.nodes[num].Rack {
+			shards = append(shards, shard)
+		}
+	}
+	return shards
+}
+
+// shardsOn returns the shards that have a keeper.
+func shardsOn(keepers []fsm.NodeNum, num fsm.NodeNum) (shards []int) {
+	for shard, keeper := range keepers {
+		if keeper == num {
 			shards = append(shards, shard)
 		}
 	}

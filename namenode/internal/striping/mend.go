@@ -31,12 +31,18 @@ func (s *step) awaitsMaintenance(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 		return false
 	}
 	expected := s.holders(shards, func(n *node) bool { return n.serving() || slices.Contains(s.Expected, n.Num) })
-	return s.match(expected, s.limitFor(shards, stripe.Parity)).complete()
+	return s.match(expected, stripe.Parity, s.limitFor(shards, stripe.Parity)).complete()
 }
 
-// mend gives each shard of a sealed stripe a DataNode of its own, and then has all other replicas go.
+// mend gives each shard of a sealed stripe a keeper, and then has all other replicas go.
 func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
-	m := s.match(s.holders(shards, (*node).serving), s.limitFor(shards, stripe.Parity))
+	if w.failure != "" || len(s.those(w.audited, (*node).serving)) < len(shards) || s.lacking(w.audited, shards) != nil {
+		w.audited = nil
+	}
+	if w.audited != nil {
+		return s.trim(w, stripe, shards, w.audited)
+	}
+	m := s.match(s.holders(shards, (*node).serving), stripe.Parity, s.limitFor(shards, stripe.Parity))
 	if m.complete() {
 		return s.trim(w, stripe, shards, m.keepers)
 	}
@@ -48,21 +54,21 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 		if !obtainable(live, shard, stripe) {
 			return nil
 		}
-		takers := s.takers(shards[shard].Size, s.random)
+		takers := s.pairTakersFirst(s.takers(shards[shard].Size, s.random), stripe.Parity, shards[shard].Size)
 		inPlace := slices.DeleteFunc(slices.Clone(takers), func(num fsm.NodeNum) bool { return !slices.Contains(shards[shard].Damaged, num) })
 		return slices.Concat(inPlace, s.those(takers, func(n *node) bool { return !s.busy(n.Num, protocol.OrderReconstruct) }), takers)
 	}
 	if !m.extend(targets) { // any DataNode is better than none, on whatever rack
-		m = s.match(s.holders(shards, (*node).serving), noLimit)
+		m = s.match(s.holders(shards, (*node).serving), stripe.Parity, noLimit)
 		if m.complete() {
 			return s.trim(w, stripe, shards, m.keepers)
 		}
 	}
 	if !m.extend(targets) { // a draining one too
-		m = s.match(live, noLimit)
+		m = s.matchWith(live, noLimit, s.lastPairRule(live, stripe))
 		m.extend(targets)
 	}
-	tasks := reconstructions(m.keepers, s.lacking(m.keepers, shards))
+	tasks := reconstructions(m.keepers, shards, s.lacking(m.keepers, shards))
 	for _, t := range tasks {
 		t.urgent = s.margin(stripe, shards) <= 0
 	}
@@ -72,7 +78,7 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 
 // trim has all replicas go but those of the keepers.
 func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, keepers []fsm.NodeNum) (goesOn bool) {
-	if s.Outdated || s.Partition || s.lacking(keepers, shards) != nil {
+	if s.Outdated || s.Partition || s.lacking(keepers, shards) != nil || !s.canConfirmPairs(keepers) {
 		return false
 	}
 	var tasks []*task

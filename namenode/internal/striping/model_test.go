@@ -331,8 +331,11 @@ func TestMatchingIsMaximal(t *testing.T) {
 				options[i] = append(options[i], fsm.NodeNum(at+1))
 			}
 		}
+		paired := fsm.NodeNum(random.IntN(2) * random.IntN(7)) // the nodes up to this one have two slots
+		mayPair := func(n *node) bool { return n.Num <= paired }
 		fits := func(keepers []fsm.NodeNum, num fsm.NodeNum) bool {
-			return !slices.Contains(keepers, num) && len(s.those(keepers, func(n *node) bool { return n.Rack == s.nodes[num].Rack })) < limit
+			held := len(shardsOn(keepers, num))
+			return (held == 0 || held == 1 && num <= paired) && len(s.those(keepers, func(n *node) bool { return n.Rack == s.nodes[num].Rack })) < limit
 		}
 		var most func(shard int, keepers []fsm.NodeNum) int
 		most = func(shard int, keepers []fsm.NodeNum) int {
@@ -348,7 +351,7 @@ func TestMatchingIsMaximal(t *testing.T) {
 			return best
 		}
 		var found []fsm.NodeNum
-		for shard, num := range s.match(options, limit).keepers {
+		for shard, num := range s.matchWith(options, limit, mayPair).keepers {
 			if num != 0 && (!slices.Contains(options[shard], num) || !fits(found, num)) {
 				t.Fatalf("%v, %d on a rack: shard %d cannot go to %d beside %v", options, limit, shard, num, found)
 			} else if num != 0 {

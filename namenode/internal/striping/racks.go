@@ -17,8 +17,9 @@ func (s *site) unequalRacks(parity uint8) bool {
 func (s *site) limitFor(shards []fsm.Chunk, parity uint8) int {
 	if s.unequalRacks(parity) {
 		holders := s.holders(shards, func(*node) bool { return true })
+		mayPair := s.pairRule(holders, parity)
 		holders = slices.DeleteFunc(holders, func(nums []fsm.NodeNum) bool { return len(nums) == 0 })
-		if s.match(holders, int(parity)).complete() {
+		if s.matchWith(holders, int(parity), mayPair).complete() {
 			return int(parity)
 		}
 	}
@@ -28,11 +29,11 @@ func (s *site) limitFor(shards []fsm.Chunk, parity uint8) int {
 // attainableLimit is the rack limit, which applies on unequal racks too if moving shards can meet it.
 // That takes no space, and spreads a stripe again after a DataNode of the small rack was replaced.
 func (s *site) attainableLimit(shards []fsm.Chunk, parity uint8) int {
-	if s.unequalRacks(parity) && len(shards) <= s.spread.upWidths[parity] {
+	if s.unequalRacks(parity) && s.spread.hasSlotsFor(codeOf(len(shards), parity)) {
 		takers := func(shard int) []fsm.NodeNum {
 			return s.numbers(func(n *node) bool { return n.takes(shards[shard].Size) })
 		}
-		if s.match(s.holders(shards, (*node).serving), int(parity)).extend(takers) {
+		if s.match(s.holders(shards, (*node).serving), parity, int(parity)).extend(takers) {
 			return int(parity)
 		}
 	}

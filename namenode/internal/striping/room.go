@@ -52,11 +52,17 @@ func (s *site) numbers(pass func(*node) bool) (nums []fsm.NodeNum) {
 	return nums
 }
 
-// widest narrows a code until it has no more shards than there are nodes with room for size bytes.
+// widest narrows a code until it has no more shards than there are slots with room for size bytes.
 func (s *site) widest(code dfs.Redundancy, size int64) dfs.Redundancy {
 	if code.Coded() {
-		width := s.width(s.rackLimit(code.Parity), func(n *node) bool { return n.mayTake(size) })
-		code.Data = uint8(max(1, min(int(code.Data), width-int(code.Parity))))
+		limit := s.rackLimit(code.Parity)
+		mayTake := func(n *node) bool { return n.mayTake(size) }
+		single := s.width(limit, mayTake)
+		paired := single
+		if s.Pairs.Allowed {
+			paired = s.pairWidth(limit, mayTake, func(n *node) bool { return n.mayTakePair(size) })
+		}
+		code = s.narrowTo(code, single, paired)
 	}
 	return code
 }
@@ -90,6 +96,7 @@ func (s *site) add(num fsm.NodeNum, bytes int64) {
 	if n := s.nodes[num]; n != nil {
 		n.Used, n.Free = n.Used+bytes, n.Free-bytes
 		n.target.InFlight += max(0, bytes)
+		n.pairRoom -= max(0, bytes)
 	}
 }
 

@@ -83,6 +83,9 @@ func Scan(v *View) *Findings {
 	s := newScanner(v)
 	s.files()
 	s.stripes()
+	if s.awaitsSlots() {
+		s.groups, s.wasteful, s.changes, s.MissingRoom = nil, nil, nil, 0
+	}
 	return &s.Findings
 }
 
@@ -285,7 +288,7 @@ func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 				keepers = append(keepers, n)
 			}
 		}
-		if len(keepers) != i+1 || !keepers[i].serving() || !s.apart(keepers[:i], keepers[i], limit) {
+		if len(keepers) != i+1 || !keepers[i].serving() || !s.apart(keepers[:i], keepers[i], stripe.Parity, limit) {
 			return false
 		}
 	}
@@ -293,12 +296,15 @@ func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 }
 
 // apart tells whether a node may keep a shard beside the keepers of others.
-func (s *site) apart(keepers []*node, n *node, limit int) bool {
-	onRack := 0
+func (s *site) apart(keepers []*node, n *node, parity uint8, limit int) bool {
+	onRack, onNode := 0, 0
 	for _, keeper := range keepers {
 		if keeper.Rack == n.Rack {
 			onRack++
 		}
+		if keeper == n {
+			onNode++
+		}
 	}
-	return onRack < limit && !slices.Contains(keepers, n)
+	return onRack < limit && (onNode == 0 || n.keepsPairs() && onNode < dfs.ShardsPerNode(int(parity)))
 }

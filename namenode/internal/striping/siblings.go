@@ -30,7 +30,7 @@ func (s *site) siblingsOf(id dfs.ChunkID, stripe *fsm.Stripe, asker fsm.NodeNum)
 	siblings.Others = slices.DeleteFunc(siblings.Others, func(other dfs.ChunkID) bool { return other == id })
 	siblings.Needed = replacement != nil || stripe.Replaces != 0
 	shards := s.State.ShardsOf(stripe)
-	if stripe.Phase == fsm.Encoding || s.margin(stripe, shards) >= int(stripe.Parity) {
+	if stripe.Phase == fsm.Encoding || s.nodeMargin(stripe, shards) >= int(stripe.Parity) {
 		return siblings
 	}
 	siblings.Needed = true

@@ -8,6 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 	"github.com/dfs-go/dfs-go/namenode/placement"
 	"github.com/dfs-go/dfs-go/namenode/repair"
 )
@@ -24,6 +25,7 @@ type View struct {
 	Reserves map[fsm.NodeNum]int64 // of the nodes that know protocol.Order.Reserve: what they lend
 	Garbage  map[fsm.NodeNum]int64 // bytes that give way as a node fills up
 	Expected []fsm.NodeNum         // nodes in maintenance
+	Pairs    pairs.View
 
 	Partition bool   // so many nodes are down that most are expected back
 	NewLeader bool   // the leader is new, and nodes that are down may be about to show up
@@ -45,6 +47,10 @@ type node struct {
 	counts  bool // for the width of codes: it is in service, and up or expected back
 	steady  bool
 	failing bool
+
+	lastingPairs bool  // see pairs.View.Keeps
+	slots        int   // that it has reported
+	pairRoom     int64 // see protocol.PairReport
 }
 
 func (n *node) live() bool    { return n.URL != "" && n.Liveness != fsm.Down }
@@ -70,6 +76,7 @@ type site struct {
 	spread *site // the same nodes, with the rack limit whatever it costs; see unequalRacks
 
 	limits, widths, upWidths [dfs.MaxParityShards + 1]int // by the parity; see measure
+	pairWidths, upPairWidths [dfs.MaxParityShards + 1]int // likewise, with the second slots
 }
 
 func newSite(v *View) *site {
@@ -81,6 +88,8 @@ func newSite(v *View) *site {
 		absent := n.Liveness == fsm.Down || n.failing
 		n.counts = n.Service == fsm.InService && n.URL != "" && n.Incarnation > 0 && (!absent || !v.Gone(&n.Node))
 		n.steady = n.up() && n.Inventoried && v.Steady(&n.Node)
+		n.lastingPairs = v.Pairs.Keeps(n.Num)
+		n.slots, n.pairRoom = v.Pairs.Nodes[n.Num].Slots, v.Pairs.Nodes[n.Num].PairRoom
 		s.all, s.nodes[n.Num] = append(s.all, n), n
 	}
 	for _, target := range v.Targets {
@@ -116,16 +125,29 @@ func (s *site) measure(parity uint8) {
 	}
 	s.widths[parity] = s.width(s.limits[parity], func(n *node) bool { return n.counts })
 	s.upWidths[parity] = s.width(s.limits[parity], (*node).working)
+	s.pairWidths[parity] = s.pairWidth(s.limits[parity], func(n *node) bool { return n.counts }, (*node).keepsPairs)
+	s.upPairWidths[parity] = s.pairWidth(s.limits[parity], (*node).working, (*node).hasTwoSlots)
 }
 
 // width returns how many shards the nodes that pass a test can hold, with at most limit on a rack.
-func (s *site) width(limit int, pass func(*node) bool) (width int) {
+func (s *site) width(limit int, pass func(*node) bool) int {
+	return s.pairWidth(limit, pass, func(*node) bool { return false })
+}
+
+// pairWidth is width if the nodes that also pass a second test hold two shards.
+func (s *site) pairWidth(limit int, pass, paired func(*node) bool) (width int) {
 	onRack := make(map[string]int)
 	for _, n := range s.all {
-		if pass(n) && onRack[n.Rack] < limit {
-			onRack[n.Rack]++
-			width++
+		if !pass(n) {
+			continue
 		}
+		slots := 1
+		if paired(n) {
+			slots = dfs.MaxShardsPerNode
+		}
+		slots = min(slots, limit-onRack[n.Rack])
+		onRack[n.Rack] += slots
+		width += slots
 	}
 	return width
 }
@@ -138,20 +160,28 @@ func (s *site) rackLimit(parity uint8) int {
 // RackLimit returns how many shards of a new stripe with a parity one rack may hold.
 func RackLimit(v *View, parity uint8) int { return newSite(v).rackLimit(parity) }
 
-// fit returns what a redundancy becomes here: a code with as many data shards as there are nodes for,
+// fit returns what a redundancy becomes here: a code with as many data shards as there are slots for,
 // or replicas that survive as much.
 func (s *site) fit(r dfs.Redundancy) dfs.Redundancy {
 	if r.Coded() {
 		s.measure(r.Parity)
-		r.Data = uint8(max(1, min(int(r.Data), s.widths[r.Parity]-int(r.Parity))))
+		r = s.narrowTo(r, s.widths[r.Parity], s.pairWidths[r.Parity])
 	}
 	return r
 }
 
 // possible tells whether enough nodes are up to make stripes of a code now.
 func (s *site) possible(code dfs.Redundancy) bool {
+	return !s.Partition && s.hasSlotsFor(code)
+}
+
+// hasSlotsFor tells whether the working nodes can hold a stripe of a code.
+func (s *site) hasSlotsFor(code dfs.Redundancy) bool {
 	s.measure(code.Parity)
-	return !s.Partition && s.upWidths[code.Parity] >= code.Width()
+	if s.makesPairs(code) {
+		return s.upPairWidths[code.Parity] >= code.Width()
+	}
+	return s.upWidths[code.Parity] >= code.Width()
 }
 
 // those returns the nodes among some that are known and pass a test.
@@ -169,8 +199,17 @@ func (s *site) holders(shards []fsm.Chunk, pass func(*node) bool) [][]fsm.NodeNu
 	return all
 }
 
-// margin returns the lowest of the chunks of a stripe that are in use.
+// margin is nodeMargin, except that the shards of a pair count separately.
 func (s *site) margin(stripe *fsm.Stripe, shards []fsm.Chunk) int {
+	margin := s.nodeMargin(stripe, shards)
+	if s.Pairs.Protect(stripe) {
+		return max(margin, pairs.ShardMargin(s.holders(shards, (*node).live), stripe.Parity))
+	}
+	return margin
+}
+
+// nodeMargin returns the lowest margin of the chunks of a stripe that are in use.
+func (s *site) nodeMargin(stripe *fsm.Stripe, shards []fsm.Chunk) int {
 	live, lowest := s.holders(shards, (*node).live), noLimit
 	for i := range stripe.Data {
 		if shards[i].Refs > 0 {

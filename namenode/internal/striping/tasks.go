@@ -28,6 +28,7 @@ type task struct {
 	keepers []fsm.NodeNum // of each shard; nil when any holder will do
 	keep    int           // of a protocol.OrderTrim: how many holders in service must confirm
 	urgent  bool          // see protocol.Order.Urgent
+	partner dfs.ChunkID   // of the shard that is reconstructed; 0 for none
 
 	incarnation uint64 // of the node
 	planned     time.Time
@@ -37,6 +38,11 @@ type task struct {
 }
 
 func (t *task) trims() bool { return len(t.victims) > 0 }
+
+// lacksApart tells whether an audit has ended without confirming the pairs on two disks.
+func (t *task) lacksApart() bool {
+	return t.kind == protocol.OrderAudit && t.result != nil && !t.result.Apart && len(pairKeepers(t.keepers)) > 0
+}
 
 // load is the tasks of a DataNode, by their kind.
 type load struct{ count, bytes map[string]int64 }
@@ -126,7 +132,7 @@ func (s *step) done(t *task, w *work, shards []fsm.Chunk) bool {
 	case protocol.OrderEncode:
 		return s.lacking(w.keepers, shards) == nil
 	case protocol.OrderAudit:
-		if t.result != nil && t.result.Error == "" && len(t.result.Parity) == len(shards)-t.shard {
+		if t.result != nil && t.result.Error == "" && len(t.result.Parity) == len(shards)-t.shard && !t.lacksApart() {
 			w.proved = t.result.Parity
 		}
 		return w.proved != nil
@@ -142,6 +148,8 @@ func (s *step) hopeless(t *task) string {
 		return "a DataNode has stopped or restarted"
 	case t.result != nil && t.result.Error != "":
 		return string(n.ID) + ": " + t.result.Error
+	case t.lacksApart():
+		return string(n.ID) + " has not confirmed that the shards of each pair are on different disks"
 	case t.trims() && waited >= s.config.TrimVoid, waited >= maxPatience*s.config.Timeout,
 		waited >= s.config.Timeout && s.now.Sub(s.progress[t.node]) >= s.config.Timeout:
 		return string(n.ID) + " took too long to " + t.kind
@@ -213,6 +221,16 @@ func (t *task) order(state *fsm.State, stripe *fsm.Stripe) protocol.Order {
 		if t.kind != protocol.OrderEncode || i >= len(stripe.Data) {
 			order.Stripe.Shards[i].Holders = targets(state, []fsm.NodeNum{keeper}, fsm.Down, 1)
 		}
+		if partner := partnerOf(t.keepers, i); partner >= 0 {
+			order.Stripe.Shards[i].Partner = shards[partner].ID
+		}
+	}
+	if t.partner != 0 {
+		at := slices.IndexFunc(order.Stripe.Shards, func(shard protocol.Shard) bool { return shard.ID == own.ID })
+		order.Stripe.Shards[at].Partner = t.partner
+	}
+	if t.kind == protocol.OrderAudit {
+		order.Keepers = targets(state, pairKeepers(t.keepers), fsm.Down, len(t.keepers))
 	}
 	return order
 }

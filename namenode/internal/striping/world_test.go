@@ -36,6 +36,7 @@ type disk struct {
 	seq          uint64
 	chunks, told map[dfs.ChunkID]int64 // sizes
 	orders       []pending
+	drives
 }
 
 type pending struct {
@@ -53,7 +54,9 @@ func (d *disk) used() (bytes int64) {
 // world is a state machine, a leader's planners, and DataNodes that obey them. After everything that
 // the cluster does by itself, it checks the invariants against what is really on the disks.
 type world struct {
-	copyHangs bool // the leader waits for a copy that never comes
+	copyHangs    bool // the leader waits for a copy that never comes
+	ignoresPairs bool // auditors do, as those of 0.10.0
+	wholeNodes   bool // margins count DataNodes, and not their drives
 
 	t       *testing.T
 	random  *rand.Rand
@@ -97,7 +100,12 @@ func newWorldAt(t *testing.T, level, seed uint64, racks ...string) *world {
 
 func plainWorld(t *testing.T, nodes int) *world { return newWorld(t, 1, make([]string, nodes)...) }
 
-func (w *world) elect() { w.planner = NewPlanner(testConfig, w.random, w.now) }
+func (w *world) elect() {
+	w.planner = NewPlanner(testConfig, w.random, w.now)
+	for _, d := range w.disks {
+		d.heard = false
+	}
+}
 
 func (w *world) state() *fsm.State {
 	if w.frozen == nil {
@@ -147,7 +155,9 @@ func (w *world) report() {
 			continue
 		}
 		d.seq++
-		r := fsm.NodeReport{Node: d.num, Incarnation: 1, Seq: d.seq, Capacity: d.capacity, Used: d.used(), Free: max(0, d.capacity-d.used()), Writable: d.capacity > d.used(), Count: int64(len(d.chunks))}
+		d.heard = true
+		d.assignDrives()
+		r := fsm.NodeReport{Node: d.num, Incarnation: 1, Seq: d.seq, Capacity: d.capacity, Used: d.used(), Free: d.free(), Writable: d.free() > 0, Count: int64(len(d.chunks))}
 		for id := range d.chunks {
 			if r.Digest = r.Digest.Add(id); d.told[id] == 0 {
 				r.Added = append(r.Added, id)
@@ -214,7 +224,7 @@ func (w *world) view() *View {
 		Gone: func(n *fsm.Node) bool {
 			return w.now.Sub(cmp.Or(w.disks[n.Num-1].broken, n.LastHeartbeat)) >= recodeAfter
 		},
-		Reserves: make(map[fsm.NodeNum]int64), Repairing: w.copyHangs,
+		Reserves: make(map[fsm.NodeNum]int64), Repairing: w.copyHangs, Pairs: w.pairs(),
 	}
 	for _, n := range s.Nodes() {
 		d := w.disks[n.Num-1]
@@ -225,14 +235,20 @@ func (w *world) view() *View {
 }
 
 func (w *world) account(dir string) Account {
-	return AccountFor(w.view(), w.path(dir), w.state().PolicyAt(w.path(dir)).Redundancy())
+	v := w.view()
+	v.Pairs = w.sweptPairs()
+	return AccountFor(v, w.path(dir), w.state().PolicyAt(w.path(dir)).Redundancy())
 }
 
-// holdersOf returns the nodes that are up and really have a good replica, as bits.
+// holdersOf returns the drives that are up and really have a good replica, as bits.
 func (w *world) holdersOf(id dfs.ChunkID) (set uint) {
 	for i, d := range w.disks {
-		if !d.down && d.chunks[id] > 0 && !w.wrong[id] {
+		switch {
+		case d.down || d.chunks[id] == 0 || w.wrong[id]:
+		case d.sizes == nil || w.wholeNodes:
 			set |= 1 << i
+		default:
+			set |= 1 << (i*maxDrives + d.on[id])
 		}
 	}
 	return set
@@ -257,7 +273,7 @@ func (w *world) margins() map[dfs.ChunkID]standing {
 }
 
 func (w *world) margin(s *fsm.State, id dfs.ChunkID) int {
-	own, fewest := w.holdersOf(id), len(w.disks)
+	own, fewest := w.holdersOf(id), len(w.disks)*maxDrives
 	stripe := s.StripeOf(id)
 	if stripe == nil || stripe.Phase == fsm.Encoding {
 		return bits.OnesCount(own) - 1
@@ -332,6 +348,9 @@ func (w *world) tick() {
 		}
 	}
 	w.obeyAll(w.flaky)
+	for _, d := range w.disks {
+		w.balanceDrives(d)
+	}
 	w.repairReplicas()
 	w.reclaim()
 }
@@ -368,6 +387,9 @@ func (w *world) obeyAll(dawdle bool) {
 				result.Error = ""
 				w.done[o.Kind]++
 			}
+			if o.Kind == protocol.OrderAudit && result.Error == "" && !w.ignoresPairs {
+				_, result.Apart = w.separatePairs(o.Stripe)
+			}
 			if o.Stripe != nil {
 				result.Stripe, result.Parity = o.Stripe.ID(), make([]dfs.Checksum, len(o.Stripe.Shards)-o.Stripe.Data)
 				w.planner.Note(d.num, []protocol.StripeResult{result})
@@ -393,10 +415,11 @@ func (d *disk) store(c protocol.ChunkInfo, inReserve bool) bool {
 	if inReserve {
 		limit += d.reserve
 	}
-	if d.down || d.used()+c.Size > limit {
+	if d.down || d.used()+c.Size > limit && d.free() < c.Size {
 		return false
 	}
 	d.chunks[c.ID] = c.Size
+	d.assignDrives()
 	return true
 }
 
@@ -425,8 +448,14 @@ func (w *world) obey(d *disk, o protocol.Order) (ok bool) {
 	case protocol.OrderReconstruct:
 		shard := s.Shards[slices.IndexFunc(s.Shards, func(shard protocol.Shard) bool { return shard.ID == o.Chunk })]
 		ok = (w.readable(shard) == 1 || w.readable(s.Shards...) >= s.Data) && d.store(shard.ChunkInfo, o.Reserve)
+		if ok {
+			d.putApart(shard.ID, shard.Partner)
+		}
 	case protocol.OrderTrimShards:
 		if ok = w.readable(s.Shards...) == len(s.Shards); ok {
+			ok, _ = w.separatePairs(s)
+		}
+		if ok {
 			w.safely("a trim", o.Chunk, func() {
 				for _, id := range o.Chunks {
 					if delete(d.chunks, id); w.holdersOf(id) == 0 {
@@ -491,7 +520,7 @@ func (w *world) settle() {
 	w.t.Helper()
 	for tick, quiet := 0, 0; quiet < 8; tick++ {
 		if tick == 2000 {
-			w.t.Fatalf("the cluster does not come to rest: %s", w)
+			w.t.Fatalf("the cluster does not come to rest: %s; the last failures: %q", w, w.planner.Failures())
 		}
 		before := w.events
 		w.tick()

@@ -41,7 +41,7 @@ func ofStripePlans(planner string) []Mutant {
 		{
 			Name: "two-shards-on-one-node",
 			Edits: []Edit{
-				{File: planner + "/match.go", Old: "!slices.Contains(m.keepers, num) && len(", New: "(shard == 0 || !slices.Contains(m.keepers, num)) && len("},
+				{File: planner + "/match.go", Old: "if !slices.Contains(m.keepers, num) {", New: "if m.seen[0] || !slices.Contains(m.keepers, num) {"},
 				{File: stripes, Old: "mostOnOneNode(keepers) > most", New: "mostOnOneNode(keepers) > most+1"},
 			},
 			Package: planner, Scenario: "TestCodesFitTheCluster", Symptom: `a trim lowered the margin`,

@@ -1,0 +1,98 @@
+package duties
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
+	"github.com/dfs-go/dfs-go/namenode/internal/striping"
+)
+
+// pairReport is what a DataNode has said about pairs.
+type pairReport struct {
+	protocol.PairReport
+	heard      bool
+	hadTwo     bool      // slots, as far as this leader can tell
+	singleFrom time.Time // zero while it has two
+}
+
+// next returns the report after a heartbeat. A disk that is away may be the second one.
+func (r pairReport) next(said protocol.PairReport, diskAway bool, now time.Time) pairReport {
+	r.PairReport = said
+	r.Shared = slices.Sorted(slices.Values(said.Shared))
+	r.SharedPairs = max(said.SharedPairs, int64(len(said.Shared)))
+	r.heard = true
+	r.hadTwo = r.hadTwo || said.Slots > 1 || diskAway
+	switch {
+	case said.Slots > 1:
+		r.singleFrom = time.Time{}
+	case r.singleFrom.IsZero():
+		r.singleFrom = now
+	}
+	return r
+}
+
+// recovering is pairs.Node.Recovering.
+func (r pairReport) recovering(now time.Time, recodeAfter time.Duration) bool {
+	return r.hadTwo && r.Slots < 2 && now.Sub(r.singleFrom) < recodeAfter
+}
+
+// pairNodes returns what the DataNodes have reported.
+func (d *Repair) pairNodes() map[fsm.NodeNum]pairs.Node {
+	nodes := make(map[fsm.NodeNum]pairs.Node)
+	for num, disk := range d.flights.disks.reports() {
+		if r := disk.pairs; r.heard {
+			nodes[num] = pairs.Node{PairReport: r.PairReport, Recovering: r.recovering(time.Now(), d.settings().RecodeAfter)}
+		}
+	}
+	return nodes
+}
+
+// Pairs returns what the leader knows about pairs in a state.
+func (d *Duties) Pairs(state *fsm.State) pairs.View {
+	view := pairs.Of(state)
+	view.Nodes = d.Repair.pairNodes()
+	return view
+}
+
+// MaySetPairs refuses shards-per-server 2 until every node knows pairs, and 1 unless the result fits.
+func (d *Duties) MaySetPairs(allowed bool) error {
+	state := d.Freeze()
+	switch {
+	case allowed == pairs.Of(state).Allowed:
+		return nil
+	case allowed:
+		return d.mayBeginPairs()
+	}
+	if missing := striping.RoomToEndPairs(d.Stripes.viewWithGarbage(state)); missing > 0 {
+		return dfs.Errorf(dfs.NoSpace, "shards-per-server stays 2: with 1, coded files would take more space, and the cluster lacks %d MiB for that: add a server or a disk, or delete files", missing>>20+1)
+	}
+	return nil
+}
+
+func (d *Duties) mayBeginPairs() error {
+	if level := d.level(); level < dfs.Level011 {
+		return dfs.Errorf(dfs.Conflict, "shards-per-server 2 needs feature level %d, and the cluster is at %d: upgrade all servers to version %s or later, and run 'dfs admin upgrade finalize'",
+			dfs.Level011, level, fsm.FirstVersionOf(dfs.Level011))
+	}
+	disks := d.Disks.reports()
+	var obstacles []string
+	for _, n := range d.Repair.healed.knownNodes() {
+		switch disk := disks[n.Num]; {
+		case MissedByNobody(&n), disk.maxLevel >= dfs.Level011:
+		case disk.pairs.heard:
+			obstacles = append(obstacles, fmt.Sprintf("DataNode %s runs an earlier version: upgrade it", n.ID))
+		default:
+			obstacles = append(obstacles, fmt.Sprintf("DataNode %s has not reported to this leader: start it, or remove it", n.ID))
+		}
+	}
+	if len(obstacles) > 0 {
+		return dfs.Errorf(dfs.Conflict, "shards-per-server 2 needs version %s or later on every DataNode; %s", fsm.FirstVersionOf(dfs.Level011), strings.Join(obstacles, "; "))
+	}
+	return nil
+}
