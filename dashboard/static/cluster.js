@@ -158,9 +158,10 @@ export function problems() {
     return [
       findings(status.findings),
       card('Chunks', null, c.surveyed ? facts([
-        ['Missing', c.missing], ['Under-replicated', c.under_replicated], ['Damaged', c.corrupt], ['On too few racks', c.misplaced],
+        ['Missing', c.missing], ['Under-replicated', c.under_replicated], ['Damaged', c.corrupt], [status.disk_margin === undefined ? 'On too few racks' : 'On too few racks, servers or disks', c.misplaced],
         ['Draining', c.draining], ['Over-replicated', c.over_replicated], ['Retained after restore', c.kept_aside],
         ...(status.margin >= 0 && status.margin !== null ? [['DataNodes that may still fail', status.margin]] : []),
+        ...(status.disk_margin >= 0 ? [['Or disks that may still fail', status.disk_margin]] : []),
       ].map(([term, n]) => [term, h('span.figure', count(n))])) : empty('The leader has not counted them yet.')),
       queues(status.queues ?? []),
       card('Affected files', has('admin') && button(report.value ? 'Check again' : 'Check all files', () => report.busy || report.load()),

@@ -40,7 +40,10 @@ A file keeps a number of replicas that was chosen for it with setrep or --replic
 With the erasure code K+M, files survive the loss of M DataNodes and take (K+M)/K times
 their size. With fewer than K+M DataNodes, the cluster keeps M and lowers K, which takes
 more space: 4+2 is stored as 2+2 on four DataNodes. Files are written as M+1 replicas
-and coded in the background. If this command is interrupted, run it again.`,
+and coded in the background. If this command is interrupted, run it again.
+
+With 'dfs admin config set shards-per-server 2', three servers with several disks store
+4+2, and survive any one server or any two disks.`,
 		Example: `  dfs policy set /archive --redundancy 4+2
   dfs policy set /s3/photos --redundancy 2+1 --allow-weaker --encode-after 1h
   dfs policy set /backups --compression zstd --dedup on`,
@@ -103,7 +106,10 @@ func changePolicy(r *verb.Run, change client.PolicyChange) func(*cobra.Command, 
 			case r.JSON:
 				return r.PrintJSON(verb.WithChanged(policy, changed))
 			}
-			return printPolicy(r, policy)
+			if err := printPolicy(r, policy); err != nil || change.Set[client.SettingRedundancy] == "" {
+				return err
+			}
+			return printChoices(r, policy)
 		})
 	})
 }
@@ -197,16 +203,10 @@ func printPolicy(r *verb.Run, p client.Policy) error {
 		}
 		t.Row(s.Name, fmt.Sprintf("%s (%s)", s.Value, source))
 	}
-	form, coded := p.InUse, strings.Contains(p.InUse, "+")
-	if !coded {
-		form = "replication " + form
-	}
-	t.Row("in use", fmt.Sprintf("%s on %s; large files take %.3g times their size", form, dataNodes(p.DataNodes), p.Cost))
-	t.Row("survives", survival(p, coded))
-	if losses := min(p.Replication, p.DataNodes) - 1; losses < 1 {
-		t.Row("advice", "use RAID or ZFS: one dead disk makes most large files unreadable")
-	} else if losses == 1 {
-		t.Row("advice", "use RAID or ZFS on each server: a rebuild has no margin")
+	if p.Pairs {
+		describePairs(t, p)
+	} else {
+		describeRedundancy(t, p)
 	}
 	t.Row("files", fmt.Sprintf("%s, of which %s coded; %s on disk", display.Size(p.Bytes), display.Size(p.Coded), display.Size(p.Stored)))
 	if saved := p.SavedByCompression + p.SavedByDedup; saved > 0 {
@@ -221,12 +221,21 @@ func printPolicy(r *verb.Run, p client.Policy) error {
 	return t.Flush()
 }
 
-func dataNodes(count int) string {
-	if count == 1 {
-		return "1 DataNode"
+func describeRedundancy(t *display.Table, p client.Policy) {
+	form, coded := p.InUse, strings.Contains(p.InUse, "+")
+	if !coded {
+		form = "replication " + form
 	}
-	return fmt.Sprintf("%d DataNodes", count)
+	t.Row("in use", fmt.Sprintf("%s on %s; large files take %.3g times their size", form, dataNodes(p.DataNodes), p.Cost))
+	t.Row("survives", survival(p, coded))
+	if losses := min(p.Replication, p.DataNodes) - 1; losses < 1 {
+		t.Row("advice", "use RAID or ZFS: one dead disk makes most large files unreadable")
+	} else if losses == 1 {
+		t.Row("advice", "use RAID or ZFS on each server: a rebuild has no margin")
+	}
 }
+
+func dataNodes(count int) string { return numberOf(count, "DataNode") }
 
 // survival says which losses the files survive, and how they stand after the first.
 func survival(p client.Policy, coded bool) string {

@@ -133,6 +133,8 @@ func (s *settingChange) loss(ctx context.Context, key *clusterconfig.Key, before
 		amount, err = s.countTrash(ctx, time.Duration(key.Number(after)))
 	case clusterconfig.S3Root:
 		amount, err = s.countBuckets(ctx, before)
+	case clusterconfig.ShardsPerServer:
+		amount, err = s.countPaired(ctx)
 	}
 	switch {
 	case amount == "":
@@ -171,4 +173,13 @@ func (s *settingChange) countBuckets(ctx context.Context, root string) (amount s
 		}
 	}
 	return amount, nil
+}
+
+// countPaired counts what is coded in pairs with shards-per-server 2.
+func (s *settingChange) countPaired(ctx context.Context) (amount string, _ error) {
+	policy, err := s.client.Policy(ctx, "/")
+	if err != nil {
+		return "", err
+	}
+	return display.Size(policy.PairBytes) + " now", nil
 }

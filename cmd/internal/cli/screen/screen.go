@@ -122,7 +122,9 @@ func (s *Screen) summary(status *health.Status) {
 	for _, rack := range status.Racks {
 		rows = append(rows, []string{"Rack", fmt.Sprintf("%s: %s", cmp.Or(rack.Name, "(none)"), rack.Loss)})
 	}
-	if status.Margin != nil && status.Totals.Coded > 0 {
+	if status.Margin != nil && status.DiskMargin != nil && *status.Margin >= 0 {
+		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; the lowest margin of all chunks, coded or not, is %d in servers and %d in disks", health.Size(status.Totals.Coded), *status.Margin, *status.DiskMargin)})
+	} else if status.Margin != nil && status.Totals.Coded > 0 {
 		rows = append(rows, []string{"Coded", fmt.Sprintf("%s; the lowest margin of all chunks, coded or not, is %d", health.Size(status.Totals.Coded), *status.Margin)})
 	}
 	if lacksMarginInRebuild(status) {
@@ -211,7 +213,8 @@ func lacksMarginInRebuild(status *health.Status) bool {
 	if strings.HasSuffix(status.Capacity.Redundancy, "+1") {
 		return true
 	}
-	return status.State == health.Healthy && status.Totals.Coded > 0 && status.Margin != nil && *status.Margin == 1
+	margin := cmp.Or(status.DiskMargin, status.Margin)
+	return status.State == health.Healthy && status.Totals.Coded > 0 && margin != nil && *margin == 1
 }
 
 func age(t, now time.Time) string { return health.Span(max(0, now.Sub(t).Seconds())) }
