@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"embed"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
@@ -95,12 +96,13 @@ func New(ctx context.Context, host Host, logger hclog.Logger) *Dashboard {
 	}
 	d.clients = lru.New(maxClients, func(_ [sha256.Size]byte, c *client.Client) { c.Close() })
 	d.tickets = lru.New[string, *ticket](maxTickets, nil)
-	d.routes = d.allRoutes()
+	d.routes = d.mainRoutes()
+	maps.Copy(d.routes, d.recoveryRoutes())
 	return d
 }
 
-// allRoutes returns the handlers of the page's requests, by method and path.
-func (d *Dashboard) allRoutes() map[string]route {
+// mainRoutes returns the handlers of most of the page's requests, by method and path.
+func (d *Dashboard) mainRoutes() map[string]route {
 	return map[string]route{
 		"GET session": {d.calls, d.session},
 		"GET live":    {d.streams, d.live},
@@ -145,15 +147,8 @@ func (d *Dashboard) allRoutes() map[string]route {
 		"POST download":        {d.calls, d.offerFile},
 		"GET download/outcome": {d.calls, d.downloadOutcome},
 
-		"GET trash":              {d.calls, listTrash},
-		"POST trash/restore":     {d.calls, restoreTrash},
-		"POST trash/empty":       {d.calls, emptyTrash},
-		"GET snapshots":          {d.calls, listSnapshots},
-		"POST snapshots":         {d.calls, takeSnapshot},
-		"POST snapshots/restore": {d.transfers, d.restoreSnapshot},
-		"POST snapshots/remove":  {d.calls, removeSnapshot},
-		"GET usage":              {d.calls, usage},
-		"POST quota":             {d.calls, setQuota},
+		"GET usage":  {d.calls, usage},
+		"POST quota": {d.calls, setQuota},
 
 		"GET storage":  {d.calls, storagePolicy},
 		"POST storage": {d.transfers, d.setStoragePolicy},
@@ -194,6 +189,25 @@ func (d *Dashboard) allRoutes() map[string]route {
 		"POST keys/enable":        {d.calls, enableKey},
 		"POST keys/grant":         {d.calls, grant},
 		"POST keys/revoke":        {d.calls, revoke},
+	}
+}
+
+// recoveryRoutes returns the handlers for the trash, snapshots and deleted objects.
+func (d *Dashboard) recoveryRoutes() map[string]route {
+	return map[string]route{
+		"GET trash":               {d.transfers, listTrash}, // it holds up to maxTrashBytes
+		"PUT trash/restore":       {d.transfers, d.restoreTrashRows},
+		"PUT trash/empty":         {d.transfers, emptyTrashRows},
+		"POST trash/restore":      {d.calls, restoreTrash},
+		"POST trash/empty":        {d.calls, emptyTrash},
+		"GET snapshots":           {d.calls, listSnapshots},
+		"POST snapshots":          {d.calls, takeSnapshot},
+		"POST snapshots/copy":     {d.transfers, d.copyFromSnapshot},
+		"POST snapshots/schedule": {d.calls, setSchedule},
+		"POST snapshots/restore":  {d.transfers, d.restoreSnapshot},
+		"POST snapshots/remove":   {d.calls, removeSnapshot},
+		"GET objects/deleted":     {d.transfers, countDeleted},
+		"POST objects/undelete":   {d.transfers, d.undeleteObjects},
 	}
 }
 

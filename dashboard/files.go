@@ -18,8 +18,7 @@ const (
 	searchNames = 20_000 // that a search looks at before it answers
 	usageNames  = 2_000  // that are looked at for directories
 
-	maxDifferences = 10_000 // that going back to a snapshot may undo
-	maxChunks      = 16_384 // of a file that is opened: its list of chunks takes about as much memory as a transfer
+	maxChunks = 16_384 // of a file that is opened: its list of chunks takes about as much memory as a transfer
 )
 
 // page is some rows of a list.
@@ -180,50 +179,6 @@ func layout(c *call) (any, error) {
 		Count int64   `json:"count"`
 		May   changes `json:"may"`
 	}{file, count, may}, checks.failure()
-}
-
-func listTrash(c *call) (any, error) {
-	id := func(t client.Trashed) string { return t.ID }
-	items := behind(c.client.Trash(c.ctx, "/", c.query.Has("everybody")), c.query.Get("after"), id)
-	return collect(items, pageSize, id, func(t client.Trashed) (client.Trashed, bool) { return t, true })
-}
-
-func restoreTrash(c *call) (any, error) {
-	return nil, c.client.Restore(c.ctx, c.query.Get("id"), c.query.Get("to"))
-}
-
-func emptyTrash(c *call) (any, error) { return nil, c.client.EmptyTrash(c.ctx, c.query.Get("id")) }
-
-func listSnapshots(c *call) (any, error) {
-	items := behind(c.client.List(c.ctx, client.SnapshotPath(c.path(), "")), c.query.Get("after"), nameOf)
-	return collect(items, pageSize, nameOf, entryOf)
-}
-
-func takeSnapshot(c *call) (any, error) {
-	return nil, c.client.TakeSnapshot(c.ctx, c.path(), c.query.Get("name"))
-}
-
-// restoreSnapshot takes a step for each difference. So it counts them before it changes anything,
-// and then goes on to the end, also when the viewer leaves.
-func (d *Dashboard) restoreSnapshot(c *call) (any, error) {
-	name := c.query.Get("name")
-	if err := dfs.CheckName(name); err != nil { // it becomes part of a path
-		return nil, err
-	}
-	differences := 0
-	for _, err := range c.client.Diff(c.ctx, client.SnapshotPath(c.path(), name), c.path()) {
-		if err != nil {
-			return nil, err
-		}
-		if differences++; differences > maxDifferences {
-			return nil, dfs.Errorf(dfs.TooLarge, "more than %d names differ from the snapshot; restore it with 'dfs snapshot restore'", maxDifferences)
-		}
-	}
-	return nil, c.client.RestoreSnapshot(d.ctx, c.path(), name)
-}
-
-func removeSnapshot(c *call) (any, error) {
-	return nil, c.client.DeleteSnapshot(c.ctx, c.path(), c.query.Get("name"))
 }
 
 // number reads one from the query, 0 when there is none.

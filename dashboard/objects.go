@@ -107,7 +107,9 @@ func listObjects(c *call) (any, error) {
 		switch {
 		case key == "" && unversioned && row.Size != nil: // an empty directory
 			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), row.Key, client.DeleteObjectOptions{}))
-		case key != "" && !row.DeleteMarker:
+		case row.DeleteMarker || key == "" && !unversioned:
+			return c.offerUndelete(row, checks)
+		case key != "":
 			row.May.Download = checks.pass(checks.GetObject(c.path(), key, ""))
 			row.May.Link = row.May.Download && !row.Prefix
 			row.May.Delete = checks.pass(checks.DeleteObject(c.path(), key, client.DeleteObjectOptions{}))

@@ -164,7 +164,7 @@ func TestOnlyWhatIsAllowedIsOffered(t *testing.T) {
 			key, line string
 			want      []string
 		}{
-			{"writer", objects, []string{"download", "delete download link", ""}},
+			{"writer", objects, []string{"download", "delete download link", "restore"}},
 			{"reader", objects, []string{"download", "download link", ""}},
 			{"guest", "GET objects" + at, []string{"", "download link"}},
 			{"owner", versions, []string{"delete", "bypass delete download link restore", "download link restore", "download link restore"}},

@@ -1,10 +1,11 @@
-// The views of the namespace: a directory, a file, the trash, and snapshots.
+// The views of the namespace: a directory and a file.
 
 import { get, post, request } from './api.js';
 import { h, ask, badge, base, button, card, crumbs, empty, facts, icon, iconButton, join, link, name, note, parentOf, sub, table } from './dom.js';
 import { count, moment, plural, size } from './format.js';
-import { Loaded, Pages, has, pager, say, state } from './state.js';
+import { Loaded, Pages, pager, state } from './state.js';
 import { startDownload } from './jobs.js';
+import { restoreButton, snapshotsLink } from './snapshots.js';
 import { uploadButtons } from './uploads.js';
 
 const pathOf = query => query.get('path') || '/';
@@ -57,6 +58,7 @@ export function files(query) {
   const actions = e => {
     const full = join(path, e.name);
     return [
+      restoreButton(full, e.type, e.name),
       e.type === 'file' && iconButton('download', `Download ${e.name}`, () => download(full)),
       e.type === 'directory' && iconButton('download', `Download ${e.name}`, () => downloadFolder(full)),
       e.may?.rename && iconButton('rename', `Rename ${e.name}`, () => rename(full).then(reload)),
@@ -70,8 +72,9 @@ export function files(query) {
     return mayAdd() ? 'Nothing is here yet. Drop files on this page to upload them.' : 'Nothing is here.';
   };
   return () => [
-    h('div.toolbar', crumbs('files', path), frozen(path) ? badge('plain', 'snapshot, read-only') : h('div.tools',
-      h('a.button', { href: link('snapshots', { path }) }, 'Snapshots'),
+    h('div.toolbar', crumbs('files', path), h('div.tools',
+      frozen(path) && badge('plain', 'snapshot, read-only'),
+      snapshotsLink(path),
       pages.value?.rows.length > 0 && button('Download folder', () => downloadFolder(path)),
       mayAdd() && [button('New directory', mkdir), uploadButtons()])),
     h('section.card.listing', { 'aria-label': 'Names', 'aria-busy': (pages.busy || directory.busy) && 'true' },
@@ -125,6 +128,8 @@ export function file(query) {
   layout.load();
   return () => [
     h('div.toolbar', crumbs('files', path), h('div.tools',
+      snapshotsLink(path),
+      restoreButton(path, 'file', base(path)),
       layout.value?.may?.rename && button('Rename', () => rename(path).then(leave)),
       layout.value?.may?.delete && button('Move to the trash', () => moveToTrash(path).then(leave)),
       button([icon('download'), 'Download'], () => download(path), '.primary'))),
@@ -145,51 +150,5 @@ export function file(query) {
         pager(`From ${count(first + 1)} of ${count(f.count)}`, first > 0 && turn(-100), first + 100 < f.count && turn(100))),
       ];
     }),
-  ];
-}
-
-export function trash() {
-  const pages = new Pages('trash', { everybody: has('admin') });
-  const after = text => done => { if (done) { say(text); pages.load(); } };
-  const restore = t => ask({
-    title: 'Restore', confirm: 'Restore', fields: [{ name: 'to', label: 'To the path', value: t.path, required: true }],
-    act: ({ to }) => post('trash/restore', { id: t.id, to }),
-  }).then(after('Restored.'));
-  const purge = t => ask({
-    title: 'Delete permanently?', text: [name(t.path), ` cannot be restored${t.snapshots ? `, nor its ${plural(t.snapshots, 'snapshot')}` : ''}.`], confirm: 'Delete permanently', danger: true,
-    act: () => post('trash/empty', { id: t.id }),
-  }).then(after('Deleted permanently.'));
-  return () => card('Oldest first', null, pages.rows('The trash is empty.', rows => table([
-    ['Path', t => h('span.entry', { 'data-type': t.type }, icon(t.type), name(t.path)), 'lead'],
-    ['Size', t => [size(t.bytes), t.type === 'directory' && sub(plural(t.files, 'file'))], 'number'],
-    ['Deleted', t => [moment(t.deleted), t.key && sub(`by ${t.key}`)]],
-    ['Kept until', t => moment(t.expires) || 'it is deleted'],
-    ['Actions', t => [button('Restore', () => restore(t)), button('Delete', () => purge(t))], 'actions'],
-  ], rows, t => t.id)));
-}
-
-export function snapshots(query) {
-  const path = pathOf(query);
-  const pages = new Pages('snapshots', { path });
-  const after = text => done => { if (done) { say(text); pages.load(); } };
-  const take = () => ask({
-    title: 'Take a snapshot', text: 'It uses space only for what changes afterwards.', confirm: 'Take it', fields: [{ name: 'name', label: 'Name', required: true }],
-    act: values => post('snapshots', { path, name: values.name }),
-  }).then(after('The snapshot is taken.'));
-  const restore = s => ask({
-    title: 'Restore this snapshot?', text: [name(path), ' becomes what it was in ', name(s.name), '. What was made or changed since goes into the trash. If this is interrupted, do it again.'], confirm: 'Restore', danger: true,
-    act: () => post('snapshots/restore', { path, name: s.name }),
-  }).then(after('The directory is as it was.'));
-  const remove = s => ask({
-    title: 'Delete the snapshot?', text: ['What only ', name(s.name), ' holds will be deleted permanently.'], confirm: 'Delete permanently', danger: true,
-    act: () => post('snapshots/remove', { path, name: s.name }),
-  }).then(after('The snapshot is deleted.'));
-  return () => [
-    h('div.toolbar', crumbs('files', path), h('div.tools', h('a.button', { href: link('files', { path }) }, 'Back to the files'), button('Take a snapshot', take, '.primary'))),
-    card('Of this directory', null, pages.rows('It has no snapshots.', rows => table([
-      ['Name', s => h('a.entry', { href: link('files', { path: join(path, `.snapshot/${s.name}`) }), 'data-type': 'directory' }, icon('directory'), name(s.name)), 'lead'],
-      ['Taken', s => moment(s.mtime)],
-      ['Actions', s => [button('Restore', () => restore(s)), button('Delete', () => remove(s))], 'actions'],
-    ], rows, s => s.name))),
   ];
 }

@@ -15,6 +15,11 @@ export const failures = failed => failed.length > 0 && h('ul.failures', { tabind
   failed.slice(0, mostShown).map(({ key, version, message }) => h('li', key && name(key), version && sub(`version ${version}`), h('span.sub.trouble', message))),
   failed.length > mostShown && h('li', `and ${count(failed.length - mostShown)} more`));
 
+export function showFailures(title, failed) {
+  shown.push({ title: () => title, failed });
+  redraw();
+}
+
 // startDownload takes the request for a link. The browser shows the progress, and the page what has failed.
 export async function startDownload(label, askForLink) {
   const { signal } = session;

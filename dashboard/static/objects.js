@@ -7,6 +7,7 @@ import { count, day, moment, plural, size } from './format.js';
 import { startDeletion, startDownload } from './jobs.js';
 import { applicationKey, share } from './s3.js';
 import { Loaded, Pages, after, attempt, has, redraw, state } from './state.js';
+import { deletedBelow, undeleteButton } from './undelete.js';
 import { uploadButtons } from './uploads.js';
 
 // trail leads from the buckets to each prefix of a key.
@@ -21,7 +22,7 @@ function trail(path, key) {
 }
 
 // Selection is the ticked rows of the page that is shown. A row that has left the page is not ticked.
-class Selection {
+export class Selection {
   #ids = new Set();
 
   constructor(pages, idOf, selectable) {
@@ -52,7 +53,7 @@ class Selection {
   // clicked, because a row may have been ticked since the last frame.
   bar(tools) {
     const all = this.#candidates(), rows = this.rows();
-    const bytes = rows.every(row => row.size !== null) && `, ${size(rows.reduce((sum, row) => sum + row.size, 0))}`;
+    const bytes = rows.every(row => row.size != null) && `, ${size(rows.reduce((sum, row) => sum + row.size, 0))}`;
     return all.length > 0 && h('div.selection',
       h('label', checkbox(null, rows.length === all.length, event => this.set(all, event.target.checked)), 'Select all'),
       h('span.note', { role: 'status' }, rows.length > 0 && [`${count(rows.length)} selected`, bytes]),
@@ -121,6 +122,7 @@ export function bucket(query) {
     reload() { pages.load(); folder.load(); },
     uploadTarget: () => folder.value?.may_upload && uploadTarget(path, prefix, folder.value.versioning),
   };
+  const deleted = deletedBelow(path, prefix);
   const toggle = () => pages.begin('objects', { path, prefix, deleted: !pages.query.deleted });
   const remove = rows => ask({
     title: 'Delete?', text: [h('strong.block', describe(rows)), deleting[folder.value?.versioning] ?? 'Each object gets a delete marker, or goes into the trash if the bucket has no versioning.'], confirm: 'Delete', danger: true,
@@ -142,6 +144,8 @@ export function bucket(query) {
   folder.load();
   return () => {
     const { size: total = null, versioning, may_upload, may_list_versions } = folder.value ?? {};
+    const hasVersions = Boolean(versioning) && may_list_versions;
+    const allDeleted = hasVersions && pages.value?.rows.every(o => o.delete_marker || o.prefix && o.size === 0 && !o.may.download) && !pages.value.next && pages.cursors.length === 1;
     return [
       h('div.toolbar', trail(path, prefix), h('div.tools',
         pages.value?.rows.some(o => o.may.download) && button(prefix ? 'Download folder' : 'Download all', () => downloadRows(path, [{ key: prefix, prefix: true }])),
@@ -153,8 +157,11 @@ export function bucket(query) {
         settings.tools()),
       h('section.card.listing.objects', { 'aria-label': 'Objects', 'aria-busy': (pages.busy || folder.busy) && 'true' },
         h('div.card-head',
-          h('div', h('h2', 'Objects'), total !== null && sub(`${size(total)} in all`, versioning && '. Totals include earlier versions.')),
-          h('div.tools', Boolean(versioning) && may_list_versions && button(pages.query.deleted ? 'Hide deleted' : 'Show deleted', toggle))),
+          h('div', h('h2', 'Objects'), allDeleted ? deleted.show(folder.value) : total !== null && sub(`${size(total)} in all`, versioning && !prefix && '. Totals include earlier versions.')),
+          h('div.tools', hasVersions && [
+            may_upload && (allDeleted ? deleted.any() : pages.query.deleted) && undeleteButton('Restore deleted', path, prefix),
+            button(pages.query.deleted ? 'Hide deleted' : 'Show deleted', toggle),
+          ])),
         folder.error && !pages.error && folder.show(),
         selection.bar(tools),
         pages.rows(may_upload ? 'There is no object here. Drop files on this page to upload them.' : 'There is no object here.', rows => table([
@@ -163,6 +170,7 @@ export function bucket(query) {
           ['Size', o => !o.delete_marker && o.size !== null && size(o.size), 'number'],
           ['Changed', o => !o.prefix && moment(o.mtime), 'number'],
           ['Actions', o => [
+            o.may.restore && undeleteButton('Restore', path, o.key, `Restore ${shortName(o)}`),
             o.may.link && h('button', { type: 'button', 'aria-label': `Share ${shortName(o)}`, onclick: () => attempt(() => share(path, o.key)) }, 'Share'),
             o.may.download && iconButton('download', `Download ${shortName(o)}`, () => downloadRows(path, [o])),
             o.may.delete && iconButton('trash', `Delete ${shortName(o)}`, () => remove([o])),

@@ -4,7 +4,8 @@
 import { get } from './api.js';
 import { h, badge, button, card, empty, link, name, note, sentence, sub, table, trouble } from './dom.js';
 import { ago, duration, known, size } from './format.js';
-import { Loaded, state } from './state.js';
+import { askSchedule } from './snapshots.js';
+import { Loaded, after, has, state } from './state.js';
 
 const command = text => h('span.block.advice', h('code', name(text)));
 const directory = (view, path) => h('a', { href: link(view, { path }) }, name(path));
@@ -30,12 +31,17 @@ function backups({ namenodes, time }) {
     note('They hold names, keys and settings, but no file data.'));
 }
 
-const schedules = (found, time) => [
+const scheduleButton = (label, loaded, path, schedule) => h('button', {
+  type: 'button', 'aria-label': `${label}: ${path}`, onclick: () => askSchedule(path, schedule).then(after(loaded, 'The schedule is set.')),
+}, label);
+
+const schedules = (found, time, loaded) => [
   found.schedules?.length ? table([
     ['Directory', s => directory('snapshots', s.path), 'lead'],
     ['Interval', s => duration(s.every_seconds)],
     ['Keeps', s => [String(s.keep), s.keep_daily > 0 && ` and ${s.keep_daily} daily`]],
     ['Newest', s => [ago(s.newest, time), known(s.newest) && lateness(age(s.newest, time), s.every_seconds)]],
+    ['Actions', s => has('own') && scheduleButton('Change', loaded, s.path, s), 'actions'],
   ], found.schedules, s => s.path) : empty('No directory has a schedule.'),
   found.more_schedules && note('There are more schedules, deeper in the tree.'),
 ];
@@ -55,10 +61,10 @@ function offsite(status) {
     !copies.some(c => c.dir === '/') && note('To copy all files:', command('dfs offsite run / TARGET --every 1h')));
 }
 
-const gaps = found => [
+const gaps = (found, loaded) => [
   found.gaps?.length ? table([
     ['Name', g => [directory(g.bucket ? 'bucket' : 'files', g.path), sub(g.bucket ? 'bucket' : 'directory', g.size != null && `, ${size(g.size)}`)], 'lead'],
-    ['Snapshots or versions', g => g.schedule ? [badge('busy', 'none'), command(g.schedule)] : badge('good', 'yes'), 'long'],
+    ['Snapshots or versions', g => g.schedule ? [badge('busy', 'none'), has('admin') ? h('span.block.advice', scheduleButton('Set a schedule', loaded, g.path)) : command(g.schedule)] : badge('good', 'yes'), 'long'],
     ['Off-site copy', g => g.offsite ? [badge('bad', 'none'), command(g.offsite)] : badge('good', 'yes'), 'long'],
   ], found.gaps, g => g.path) : empty('No top directory or bucket lacks snapshots or an off-site copy.'),
   found.more_gaps && note('There are more directories than this page looks at. A schedule and a copy of / cover them all.'),
@@ -71,8 +77,8 @@ export function protection() {
   return () => [
     backups(state.status),
     // The ages are as of the load, so that a page which stays open does not call a schedule late.
-    card('Snapshot schedules', button('Refresh', () => found.load()), found.show(value => schedules(value, value.time))),
+    card('Snapshot schedules', button('Refresh', () => found.load()), found.show(value => schedules(value, value.time, found))),
     offsite(state.status),
-    found.value && card('Not protected', null, gaps(found.value)),
+    found.value && card('Not protected', null, gaps(found.value, found)),
   ];
 }

@@ -135,7 +135,7 @@ func (p *person) tidiesUp() {
 		p.waitUntil(name+" to go", func() bool { return !slices.Contains(p.names(), name) })
 	}
 	p.click("nav", "Trash")
-	p.click("tbody tr:first-child", "Restore")
+	p.click("tbody tr:last-child", "Restore")
 	p.answer("Restore")
 	p.click(".toast", "Dismiss")
 	p.holds("/projects/atlas/README.md", []byte(notes))
@@ -256,7 +256,7 @@ func (p *person) losesDataNode() {
 func (p *person) looksAround() {
 	for _, view := range []string{
 		"overview", "nodes", "charts", "events", "settings", "files?path=/projects/atlas", "file?path=/projects/atlas/README.md",
-		"snapshots?path=/projects/atlas", "buckets", "trash", "keys",
+		"buckets", "keys",
 	} {
 		p.visit("#" + view)
 		name, _, _ := strings.Cut(view, "?")

@@ -1,0 +1,170 @@
+package dashboard
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strconv"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// maxDifferences is how many going back to a snapshot may undo.
+const maxDifferences = 10_000
+
+// snapshotsPage is a page of the snapshots that hold a file or a directory, the newest first.
+type snapshotsPage struct {
+	page[client.Snapshot]
+	Path     string           `json:"path"` // where symbolic links have led
+	Type     string           `json:"type"` // of what is there; of what is deleted, as the newest snapshot has it
+	Deleted  bool             `json:"deleted"`
+	MayWrite bool             `json:"may_write"`
+	Schedule *client.Schedule `json:"schedule"` // of the directory itself
+}
+
+func listSnapshots(c *call) (any, error) {
+	first, err := c.number("after")
+	if err != nil {
+		return nil, err
+	}
+	var p snapshotsPage
+	if p.Path, err = c.client.RealPath(c.ctx, c.path()); err != nil {
+		return nil, err
+	}
+	all, err := c.client.SnapshotsAbove(c.ctx, p.Path)
+	if err != nil {
+		return nil, err
+	}
+	now, err := c.client.Lstat(c.ctx, p.Path)
+	if isAbsent(err) && len(all) > 0 {
+		p.Deleted = true
+		now, err = c.client.Lstat(c.ctx, all[len(all)-1].Path)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.Type = now.Type
+	if now.IsDir() && !p.Deleted {
+		own, errOwn := c.snapshotsOf(p.Path)
+		schedule, errSchedule := c.scheduleOf(p.Path)
+		if err := cmp.Or(errOwn, errSchedule); err != nil {
+			return nil, err
+		}
+		all = append(own, all...)
+		p.Schedule = schedule
+	}
+	slices.SortStableFunc(all, func(a, b client.Snapshot) int { return b.Taken.Compare(a.Taken) })
+	first = min(first, int64(len(all)))
+	p.Rows = all[first:]
+	if len(p.Rows) > pageSize {
+		p.Rows = p.Rows[:pageSize]
+		p.Next = strconv.FormatInt(first+pageSize, 10)
+	}
+	checks := c.checks()
+	p.MayWrite = checks.pass(checks.Stage(path.Join(p.Path, anyName))) || checks.pass(checks.Stage(p.Path))
+	return p, checks.failure()
+}
+
+func (c *call) snapshotsOf(dir string) ([]client.Snapshot, error) {
+	all := []client.Snapshot{}
+	for e, err := range c.client.List(c.ctx, client.SnapshotPath(dir, "")) {
+		if refused(err) { // the directory only leads to the viewer's grants
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, client.Snapshot{Dir: dir, Name: e.Name, Taken: e.MTime, Path: client.SnapshotPath(dir, e.Name)})
+	}
+	return all, nil
+}
+
+// scheduleOf returns nil if there is none, or if the viewer may not know.
+func (c *call) scheduleOf(dir string) (*client.Schedule, error) {
+	all, _, err := c.client.Schedules(c.ctx, dir)
+	if refused(err) {
+		return nil, nil
+	}
+	if err != nil || len(all) == 0 || all[0].Path != dir {
+		return nil, err
+	}
+	return &all[0].Schedule, nil
+}
+
+func takeSnapshot(c *call) (any, error) {
+	return nil, c.client.TakeSnapshot(c.ctx, c.path(), c.query.Get("name"))
+}
+
+func removeSnapshot(c *call) (any, error) {
+	return nil, c.client.DeleteSnapshot(c.ctx, c.path(), c.query.Get("name"))
+}
+
+// setSchedule ends the schedule if the query has no numbers.
+func setSchedule(c *call) (any, error) {
+	seconds, badSeconds := c.number("every_seconds")
+	keep, badKeep := c.number("keep")
+	daily, badDaily := c.number("keep_daily")
+	if err := cmp.Or(badSeconds, badKeep, badDaily); err != nil {
+		return nil, err
+	}
+	return nil, c.client.ScheduleSnapshots(c.ctx, c.path(), client.Schedule{Seconds: seconds, Keep: keep, KeepDaily: daily})
+}
+
+// copyFromSnapshot copies "source" to the path if that is free, and says whether it was.
+func (d *Dashboard) copyFromSnapshot(c *call) (any, error) {
+	defer d.toTheEnd(c)()
+	err := c.client.CopyAll(client.WithoutLinks(c.ctx), c.query.Get("source"), c.path(), client.Placing{})
+	if client.CodeOf(err) == client.ErrExists {
+		return map[string]bool{"copied": false}, nil
+	}
+	return map[string]bool{"copied": true}, err
+}
+
+// restoreSnapshot returns the path to what a snapshot has at "source", or to its own snapshot with a
+// "name". That takes a step for each difference, so it counts them before it changes anything.
+func (d *Dashboard) restoreSnapshot(c *call) (any, error) {
+	source := c.query.Get("source")
+	if source == "" {
+		if err := dfs.CheckName(c.query.Get("name")); err != nil { // it becomes part of a path
+			return nil, err
+		}
+		source = client.SnapshotPath(c.path(), c.query.Get("name"))
+	} else if err := c.checkNoLink(); err != nil {
+		return nil, err
+	}
+	if err := c.checkDifferences(source); err != nil {
+		return nil, err
+	}
+	defer d.toTheEnd(c)()
+	return nil, c.client.RestoreFrom(c.ctx, source, c.path())
+}
+
+// checkNoLink keeps a symbolic link that has taken a name since the snapshot from leading the restore
+// into another directory, whose files it would replace.
+func (c *call) checkNoLink() error {
+	target, err := c.client.RealPath(c.ctx, c.path())
+	if err == nil && target != c.path() {
+		return dfs.Errorf(dfs.IsSymlink, "a symbolic link leads from %s to %s now; remove the link, or restore to another path", c.path(), target)
+	}
+	return err
+}
+
+func (c *call) checkDifferences(source string) error {
+	for _, name := range []string{source, c.path()} {
+		e, err := c.client.Stat(c.ctx, name)
+		if isAbsent(err) || err == nil && !e.IsDir() {
+			return nil // the restore takes one step, or says what is missing
+		}
+	}
+	differences := 0
+	for _, err := range c.client.Diff(c.ctx, source, c.path()) {
+		if err != nil {
+			return err
+		}
+		if differences++; differences > maxDifferences {
+			return dfs.Errorf(dfs.TooLarge, "more than %d names differ from the snapshot; restore it with 'dfs snapshot restore'", maxDifferences)
+		}
+	}
+	return nil
+}

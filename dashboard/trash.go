@@ -1,0 +1,335 @@
+package dashboard
+
+import (
+	"context"
+	"encoding/json"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/undelete"
+)
+
+const (
+	maxTrashBytes = 64 << 20 // of the items that one request holds: about 250,000
+	trashedBytes  = 220      // of memory that an item takes besides its path
+
+	// deletionGap is the longest pause between two files of one deletion. It outlasts a failover.
+	deletionGap = time.Minute
+)
+
+// trashRow is one item or, for a folder that was deleted file by file, the sum of several.
+type trashRow struct {
+	client.Trashed        // the ID and the time are those of the newest
+	Items          int    `json:"items"`
+	FirstID        string `json:"first_id"`         // of the oldest
+	Bucket         string `json:"bucket,omitempty"` // the versioned bucket that has its files
+
+	folder keyedPath // whose items join it
+	oldest time.Time
+	paths  map[string]bool // of its items
+}
+
+type keyedPath struct{ key, path string }
+
+func within(name, dir string) bool {
+	return strings.HasPrefix(name+"/", strings.TrimSuffix(dir, "/")+"/")
+}
+
+func (row *trashRow) add(item client.Trashed) {
+	for !within(item.Path, row.Path) {
+		row.Path = path.Dir(row.Path)
+	}
+	row.Type = client.TypeDirectory
+	row.Items++
+	row.Bytes += item.Bytes
+	row.Files += item.Files
+	row.Snapshots += item.Snapshots
+	row.FirstID = item.ID
+	row.oldest = item.Deleted
+	row.paths[item.Path] = true
+	if !item.Expires.IsZero() {
+		row.Expires = item.Expires
+	}
+}
+
+// trashRows makes rows of items that come from the newest. The trash does not record which items
+// belong to one deletion, so this infers it. A desktop deletes each directory after its files, which
+// leaves an empty directory as the newest item. The bucket page leaves none, but the directory is
+// gone. Older items below such a folder join its row while they are of the same key, follow each other
+// closely, and repeat no path. So a row is all items of a key below a path between two IDs.
+type trashRows struct {
+	isFolder func(dir string) bool          // whether a row may stand for it
+	exists   func(dir string) (bool, error) // in the namespace
+
+	open  map[keyedPath]*trashRow
+	known map[string]bool // whether a directory exists, or has an item of its own
+}
+
+// add returns the row that an item begins, or nil if it has joined one.
+func (t *trashRows) add(item client.Trashed) (*trashRow, error) {
+	if item.Type == client.TypeDirectory {
+		t.known[item.Path] = true
+	}
+	way := slices.Collect(undelete.Above(item.Path))
+	slices.Reverse(way)
+	for _, dir := range append(way, item.Path) {
+		row := t.open[keyedPath{item.Key, dir}]
+		if row == nil {
+			continue
+		}
+		if !row.paths[item.Path] && row.oldest.Sub(item.Deleted) <= deletionGap {
+			row.add(item)
+			return nil, nil
+		}
+		row.paths = nil
+		delete(t.open, row.folder)
+	}
+	folder, err := t.folderOf(item, way)
+	row := &trashRow{Trashed: item, Items: 1, FirstID: item.ID, folder: keyedPath{item.Key, folder}, oldest: item.Deleted}
+	if folder != "" {
+		row.paths = map[string]bool{item.Path: true}
+		t.open[row.folder] = row
+	}
+	return row, err
+}
+
+// folderOf returns the highest directory that has gone with an item, or "".
+func (t *trashRows) folderOf(item client.Trashed, way []string) (string, error) {
+	for _, dir := range way {
+		if !t.isFolder(dir) {
+			continue
+		}
+		there, known := t.known[dir]
+		if !known {
+			var err error
+			if there, err = t.exists(dir); err != nil {
+				return "", err
+			}
+			t.known[dir] = there
+		}
+		if !there {
+			return dir, nil
+		}
+	}
+	if undelete.IsEmptyDirectory(item) && t.isFolder(item.Path) {
+		return item.Path, nil
+	}
+	return "", nil
+}
+
+// newestInTrash returns the items below a path that match, oldest first. If they take more than
+// maxTrashBytes, it drops the oldest, and sets cut.
+func (c *call) newestInTrash(below string, match func(client.Trashed) bool) (items []client.Trashed, cut bool, _ error) {
+	size := 0
+	for item, err := range c.client.Trash(c.ctx, below, c.query.Has("everybody")) {
+		if err != nil {
+			return nil, false, err
+		}
+		if !match(item) {
+			continue
+		}
+		items = append(items, item)
+		for size += trashedBytes + len(item.Path); size > maxTrashBytes; items = items[1:] {
+			size -= trashedBytes + len(items[0].Path)
+			cut = true
+		}
+	}
+	return items, cut, nil
+}
+
+// listTrash returns a page of the rows below "path" whose paths have a "text", the newest first.
+func listTrash(c *call) (any, error) {
+	top, text, after := path.Join("/", c.path()), strings.ToLower(c.query.Get("text")), c.query.Get("after")
+	hasText := func(name string) bool { return strings.Contains(strings.ToLower(name), text) }
+	items, cut, err := c.newestInTrash(top, func(item client.Trashed) bool { return hasText(item.Path) })
+	if err != nil {
+		return nil, err
+	}
+	listed := page[*trashRow]{Rows: []*trashRow{}, Seen: len(items)}
+	rows := trashRows{
+		isFolder: func(dir string) bool { return len(dir) > len(top) && hasText(dir) },
+		exists: func(dir string) (bool, error) {
+			if listed.Next != "" { // the rows behind the page need not be right
+				return true, nil
+			}
+			return c.isDirectory(dir)
+		},
+		open: make(map[keyedPath]*trashRow), known: make(map[string]bool),
+	}
+	for _, item := range slices.Backward(items) {
+		switch row, err := rows.add(item); {
+		case err != nil:
+			return nil, err
+		case row == nil || after != "" && row.ID >= after:
+		case len(listed.Rows) < pageSize:
+			listed.Rows = append(listed.Rows, row)
+		default:
+			listed.Next = listed.Rows[pageSize-1].ID
+		}
+	}
+	answer := struct {
+		page[*trashRow]
+		Cut bool `json:"cut,omitempty"`
+	}{listed, cut}
+	return answer, eachRow(listed.Rows, func(row **trashRow) error { return c.findBucket(*row) })
+}
+
+func (c *call) isDirectory(name string) (bool, error) {
+	e, err := c.client.Lstat(client.WithoutLinks(c.ctx), name)
+	if isAbsent(err) {
+		return false, nil
+	}
+	return e.IsDir(), err
+}
+
+// isAbsent tells whether an error says that the viewer finds nothing at a path.
+func isAbsent(err error) bool {
+	return refused(err) || client.CodeOf(err) == client.ErrNotDirectory || client.CodeOf(err) == client.ErrIsSymlink
+}
+
+// findBucket is for a row of directories without files: in a versioned bucket those got delete markers.
+func (c *call) findBucket(row *trashRow) error {
+	if !undelete.IsEmptyDirectory(row.Trashed) {
+		return nil
+	}
+	config, err := c.client.Bucket(row.Path).Config(client.WithoutLinks(c.ctx))
+	if isAbsent(err) {
+		return nil
+	}
+	if config.Path != row.Path {
+		row.Bucket = config.Path
+	}
+	return err
+}
+
+// trashSpan selects the items of a row, or without a Key those of all keys.
+type trashSpan struct {
+	Path    string  `json:"path"`
+	Key     *string `json:"key"`
+	FirstID string  `json:"first_id"`
+	ID      string  `json:"id"`
+
+	items []client.Trashed
+}
+
+func (s *trashSpan) has(item client.Trashed) bool {
+	return s.FirstID <= item.ID && item.ID <= s.ID && (s.Key == nil || *s.Key == item.Key) && within(item.Path, s.Path)
+}
+
+// selectedTrash reads spans from the body, and finds the items that are left of them.
+func (c *call) selectedTrash() ([]trashSpan, error) {
+	body, err := c.body(pageSize * 2 * dfs.MaxPathLength)
+	if err != nil {
+		return nil, err
+	}
+	var spans []trashSpan
+	if err := json.Unmarshal(body, &spans); err != nil || len(spans) == 0 || len(spans) > pageSize {
+		return nil, dfs.Errorf(dfs.Invalid, "the body must be a JSON list of 1 to %d rows of the trash", pageSize)
+	}
+	for _, s := range spans {
+		if parsed, err := dfs.ParsePath(s.Path); err != nil || parsed.String() != s.Path {
+			return nil, dfs.Errorf(dfs.Invalid, "%.200q is not the path of a row of the trash", s.Path)
+		}
+	}
+	spanOf := func(item client.Trashed) int {
+		return slices.IndexFunc(spans, func(s trashSpan) bool { return s.has(item) })
+	}
+	items, cut, err := c.newestInTrash("/", func(item client.Trashed) bool { return spanOf(item) >= 0 })
+	if cut {
+		return nil, dfs.Errorf(dfs.TooLarge, "these are too many items for the dashboard; select fewer, or use 'dfs trash'")
+	}
+	for _, item := range items {
+		s := &spans[spanOf(item)]
+		s.items = append(s.items, item)
+	}
+	return spans, err
+}
+
+// restored is the outcome of a restore of many files.
+type restored struct {
+	Restored int       `json:"restored"`
+	Refused  int       `json:"refused"`
+	Failed   []refusal `json:"failed"` // the first of those
+}
+
+type refusal struct {
+	Key     string `json:"key"`
+	Message string `json:"message"`
+}
+
+func (r *restored) add(name string, err error) {
+	if err == nil {
+		r.Restored++
+		return
+	}
+	if r.Refused++; len(r.Failed) < pageSize {
+		r.Failed = append(r.Failed, refusal{name, dfs.MessageOf(err)})
+	}
+}
+
+// stopped words an error that has ended the restore; it is nil for nil.
+func (r *restored) stopped(err error) error {
+	if err == nil {
+		return nil
+	}
+	return dfs.Errorf(dfs.CodeOf(err), "the restore has stopped (%d restored), and goes on when you try again: %w", r.Restored, err)
+}
+
+// toTheEnd has a call go on when its viewer leaves, until the NameNode stops.
+func (d *Dashboard) toTheEnd(c *call) (release func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
+	stop := context.AfterFunc(d.ctx, cancel)
+	c.ctx = ctx
+	return func() {
+		stop()
+		cancel()
+	}
+}
+
+// restoreTrashRows restores rows in their order, so that of two with one path the newer gets it. A
+// single row may go "to" another path.
+func (d *Dashboard) restoreTrashRows(c *call) (any, error) {
+	spans, err := c.selectedTrash()
+	if err != nil {
+		return nil, err
+	}
+	defer d.toTheEnd(c)()
+	outcome := restored{Failed: []refusal{}}
+	for _, s := range spans {
+		folder := undelete.Folder{From: s.Path, To: s.Path, Items: undelete.Newest(s.items)}
+		folder.Report = func(item client.Trashed, _ string, err error) { outcome.add(item.Path, err) }
+		if to := c.query.Get("to"); len(spans) == 1 && to != "" && to != s.Path {
+			if folder.To, err = c.client.RealPath(c.ctx, to); err != nil {
+				return nil, err
+			}
+		}
+		if err := folder.Restore(c.ctx, c.client); err != nil {
+			return nil, outcome.stopped(err)
+		}
+	}
+	return outcome, nil
+}
+
+func emptyTrashRows(c *call) (any, error) {
+	spans, err := c.selectedTrash()
+	if err != nil {
+		return nil, err
+	}
+	var ids []string
+	for _, s := range spans {
+		for _, item := range s.items {
+			ids = append(ids, item.ID)
+		}
+	}
+	return nil, c.client.EmptyTrash(c.ctx, ids...)
+}
+
+func restoreTrash(c *call) (any, error) {
+	return nil, c.client.Restore(c.ctx, c.query.Get("id"), c.query.Get("to"))
+}
+
+func emptyTrash(c *call) (any, error) { return nil, c.client.EmptyTrash(c.ctx, c.query.Get("id")) }

@@ -1,0 +1,94 @@
+package dashboard
+
+import (
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/undelete"
+)
+
+// maxCountedVersions is how many versions are listed to find the deleted objects of a folder.
+const maxCountedVersions = 1_000_000
+
+// versionsAt lists the versions of the "key" or, if that is a prefix, of all keys below it.
+func (c *call) versionsAt() iter.Seq2[client.Object, error] {
+	key := c.query.Get("key")
+	isPrefix := key == "" || strings.HasSuffix(key, "/")
+	return func(yield func(client.Object, error) bool) {
+		seen := 0
+		for o, err := range c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: key, Versions: true}) {
+			if seen++; seen > maxCountedVersions {
+				err = dfs.Errorf(dfs.TooLarge, "there are more than %d versions here, too many for the dashboard; use 'dfs versions undelete'", maxCountedVersions)
+			}
+			if err == nil && !isPrefix && o.Key != key || !yield(o, err) || err != nil { // longer keys come behind it
+				return
+			}
+		}
+	}
+}
+
+// deletedObjects are those that were deleted since a time.
+type deletedObjects struct {
+	Since   time.Time `json:"since"`
+	Objects int       `json:"objects"`
+	Bytes   int64     `json:"bytes"`
+}
+
+func (d *deletedObjects) add(o undelete.Object) {
+	d.Since = o.Deleted
+	d.Objects++
+	d.Bytes += o.Size
+}
+
+// countDeleted tells what an undelete would bring back: of the last deletion, and of all.
+func countDeleted(c *call) (any, error) {
+	var objects []undelete.Object
+	for o, err := range undelete.Objects(c.versionsAt(), time.Time{}) {
+		if err != nil {
+			return nil, err
+		}
+		objects = append(objects, undelete.Object{Size: o.Size, Deleted: o.Deleted}) // its key may be long
+	}
+	slices.SortFunc(objects, func(a, b undelete.Object) int { return b.Deleted.Compare(a.Deleted) })
+	var last, all deletedObjects
+	for _, o := range objects {
+		if last.Objects == 0 || last.Since.Sub(o.Deleted) <= deletionGap {
+			last.add(o)
+		}
+		all.add(o)
+	}
+	return map[string]deletedObjects{"last": last, "all": all}, nil
+}
+
+// undeleteObjects brings back what was deleted "since" a time.
+func (d *Dashboard) undeleteObjects(c *call) (any, error) {
+	since, err := time.Parse(time.RFC3339, c.query.Get("since"))
+	if err != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "since must be a time like 2030-01-31T12:00:00Z, not %.40q", c.query.Get("since"))
+	}
+	defer d.toTheEnd(c)()
+	outcome := restored{Failed: []refusal{}}
+	report := func(o undelete.Object, err error) { outcome.add(o.Key, err) }
+	err = undelete.Unmark(c.ctx, c.bucket(), undelete.Objects(c.versionsAt(), since), report)
+	return outcome, outcome.stopped(err)
+}
+
+// offerUndelete completes a row without a current object: a delete marker, or a prefix, for which
+// its first version stands.
+func (c *call) offerUndelete(row *object, checks *checks) error {
+	for o, err := range c.bucket().List(c.ctx, client.ListObjectsOptions{Prefix: row.Key, Versions: true, Page: 1}) {
+		if refused(err) {
+			return nil
+		}
+		if err == nil && o.DeleteMarker {
+			row.DeleteMarker = true
+			row.May.Restore = checks.pass(checks.DeleteObject(c.path(), o.Key, client.DeleteObjectOptions{VersionID: o.VersionID}))
+		}
+		return err
+	}
+	return nil
+}
