@@ -76,7 +76,7 @@ func (p *person) findsTheWay() {
 	p.waitForTexts("header nav > *", "Cluster", "Overview", "Servers", "Activity", "Settings", "Data", "Files", "Buckets", "Storage", "Access", "Keys")
 	for _, view := range [][3]string{
 		{"#problems", "Overview", "Problems"}, {"#nodes", "Servers", "Nodes"}, {"#events", "Activity", "Events"},
-		{"#trash", "Files", "Trash"}, {"#credentials", "Keys", "Credentials"}, {"#quotas?path=/s3", "Storage", "Quotas"},
+		{"#trash", "Files", "Trash"}, {"#credentials", "Keys", "Credentials"}, {"#quotas?path=/s3", "Storage", "Usage and quotas"},
 	} {
 		p.visit(view[0])
 		p.waitForTexts("header [aria-current], .tabs [aria-current]", view[1], view[2])
