@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localread"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 )
@@ -21,9 +22,9 @@ var errNotCached = errors.New("the bytes are not in the page cache")
 
 var localBuffers = sync.Pool{New: func() any { return new([piece.ReplicaStep]byte) }}
 
-// OpenReplica is the piece.Opener of this DataNode, for a gateway in its process. It may be called after
+// OpenReplica is the localread.Opener of this DataNode, for a gateway in its process. It may be called after
 // Open. It requires the same ticket as a GET, and also fails while the NameNodes refuse the DataNode.
-func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.Replica, error) {
+func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string) (localread.Replica, error) {
 	s := d.server
 	if err := s.standing.refused(); err != nil {
 		return nil, err
@@ -59,13 +60,13 @@ type localReplica struct {
 	err   error             // of the last step
 }
 
-// Blocks implements piece.Replica.
+// Blocks implements localread.Replica.
 func (r *localReplica) Blocks() []dfs.Checksum { return r.chunk.Blocks() }
 
-// WillRead implements piece.Replica.
+// WillRead implements localread.Replica.
 func (r *localReplica) WillRead(offset, length int64) { r.chunk.WillSend(offset, length) }
 
-// ReadCached implements piece.Replica.
+// ReadCached implements localread.Replica.
 func (r *localReplica) ReadCached(p []byte, offset int64) error {
 	r.readWell = false
 	if err := r.s.reads.places.Take(localAddress); err != nil {
@@ -88,7 +89,7 @@ func (r *localReplica) delivered(p []byte) {
 	r.s.metrics.sent.Add(float64(len(p)))
 }
 
-// Read implements piece.Replica.
+// Read implements localread.Replica.
 func (r *localReplica) Read(ctx context.Context, p []byte, offset int64) error {
 	if r.ReadCached(p, offset) == nil {
 		return nil
@@ -151,7 +152,7 @@ func (r *localReplica) begin() (end func(), _ error) {
 	}, nil
 }
 
-// Close implements piece.Replica. To close a file may wait for its disk, too.
+// Close implements localread.Replica. To close a file may wait for its disk, too.
 func (r *localReplica) Close() {
 	s := r.s
 	entered := s.gate.enter()

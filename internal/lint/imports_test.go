@@ -133,7 +133,7 @@ var importRules = []importRule{
 		instead: "a metadata call knows nothing of the transfer that makes it: let the caller decide",
 	},
 	{
-		of: []string{"client/internal/datanodes"}, only: []string{"internal/network", "internal/protocol/compressed", "internal/protocol/piece", "internal/batch", "internal/auth/credential", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/rpc/peer", "internal/protocol", "internal/rpc/stall", "internal/auth/ticket"},
+		of: []string{"client/internal/datanodes"}, only: []string{"internal/localread", "internal/network", "internal/protocol/compressed", "internal/protocol/piece", "internal/batch", "internal/auth/credential", "internal/dfs", "internal/protocol/frame", "internal/rpc/leader", "internal/rpc/peer", "internal/protocol", "internal/rpc/stall", "internal/auth/ticket"},
 		instead: "a call to a DataNode is one try: let upload or download decide what follows",
 	},
 	{

@@ -24,7 +24,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/localread"
 )
 
 const (
@@ -151,8 +151,8 @@ func (s *server) openRoles(ctx context.Context) error {
 	return s.dir.Save(s.record) // it writes only when a flag has changed
 }
 
-// openReplica is the piece.Opener of the gateway and the dashboard, which may serve before the DataNode is open.
-func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.Replica, error) {
+// openReplica is the localread.Opener of the gateway and the dashboard, which may serve before the DataNode is open.
+func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) (localread.Replica, error) {
 	node := s.dataNode.Load()
 	if node == nil {
 		return nil, dfs.Errorf(dfs.Unavailable, "the DataNode of this server is still starting")
@@ -364,7 +364,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	gateway.Gate.Secured = !hasLeader
 	gateway.Gate.Starting = s.voter.loading.Load
 	gateway.Gate.Client.LocalDataNode = string(s.record.DataNodeID)
-	gateway.Gate.Client.LocalReplicas = piece.Opener(s.openReplica)
+	gateway.Gate.Client.LocalReplicas = localread.Opener(s.openReplica)
 	if gateway.Gate.CertFile == "" {
 		gateway.Gate.CertFile, gateway.Gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
 	}

@@ -1,33 +1,12 @@
 package piece
 
 import (
-	"context"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Opener opens a replica of the DataNode that runs in this process. The proof is that of an item of a
-// batch; see ticket.Prove. It returns when ctx ends, also if the disk hangs.
-type Opener func(ctx context.Context, id dfs.ChunkID, proof string) (Replica, error)
-
-// Replica is an open chunk of the DataNode in this process. It verifies nothing, and is for one goroutine.
-// After an error, only Close may be called.
-type Replica interface {
-	// Blocks returns the checksum of each block, as the DataNode has stored it.
-	Blocks() []dfs.Checksum
-	// WillRead announces the range that the following reads cover, from front to back.
-	WillRead(offset, length int64)
-	// Read fills p, which has at most ReplicaStep bytes. It returns when ctx ends, also if the disk
-	// hangs, and does not touch p afterwards.
-	Read(ctx context.Context, p []byte, offset int64) error
-	// ReadCached is Read that fails if it would have to wait for the disk.
-	ReadCached(p []byte, offset int64) error
-	// Close does not wait for the disk.
-	Close()
-}
-
-// ReplicaStep is how many bytes of a Replica are read and verified at a time. It is whole blocks.
+// ReplicaStep is how many bytes of a local replica are read and verified at a time. It is whole blocks.
 const ReplicaStep = readStep
 
 var edgeBlocks = sync.Pool{New: func() any { return new([dfs.BlockSize]byte) }}

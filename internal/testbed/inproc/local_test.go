@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+	"github.com/dfs-go/dfs-go/internal/localread"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
@@ -38,7 +38,7 @@ type localReader struct {
 
 // cachedReplica stands in for the page cache, which a DataNode with a disk hook does not use.
 type cachedReplica struct {
-	piece.Replica
+	localread.Replica
 	cached *atomic.Bool
 }
 
@@ -54,7 +54,7 @@ func newLocalReader(t *testing.T, cluster *inproc.Cluster, credential string, ca
 	r.cached.Store(cached)
 	config := cluster.ClientConfig()
 	config.Credential, config.Network, config.LocalDataNode = credential, r.meter, "dn1"
-	config.LocalReplicas = piece.Opener(func(ctx context.Context, id dfs.ChunkID, proof string) (piece.Replica, error) {
+	config.LocalReplicas = localread.Opener(func(ctx context.Context, id dfs.ChunkID, proof string) (localread.Replica, error) {
 		replica, err := node.OpenReplica(ctx, id, proof)
 		if err != nil {
 			return nil, err
