@@ -167,8 +167,7 @@ func (q *query) write(w io.Writer, batch []member) error {
 	return nil
 }
 
-// fetchLockable finds the entries that the user may write: office programs take the offer of a lock for that
-// right. The checks run at once, and so share requests.
+// fetchLockable finds the entries that the user may write, and so lock. The checks run at once, and so share requests.
 func (q *query) fetchLockable(batch []member) error {
 	if q.onlyNames || !q.all && !q.asks("supportedlock") {
 		return nil
