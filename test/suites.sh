@@ -58,6 +58,12 @@ run_ansible() { scripts/ansible/run.sh; }
 suite earlier-releases all any
 run_earlier_releases() { process_test ./test/faults -run='^TestEarlierReleasesBuild$'; }
 
+suite arm64 all root qemu-user-static
+run_arm64() {
+  CGO_ENABLED=0 GOARCH=arm64 "$GO" build -o bin/dfs-arm64 ./cmd/dfs
+  process_test ./test/faces -run='^TestArm64ServerBesideAmd64$' -arm64="$PWD/bin/dfs-arm64"
+}
+
 suite mount-programs all root inotify-tools openssh-client postgresql python3 python3-lmdb rsync sqlite3
 run_mount_programs() { process_test ./test/faces -parallel=1 -run=TestProgram -programs; }
 
@@ -222,8 +228,11 @@ run_encryption() {
   process_test ./test/system -timeout=0 -faults="${TIME:-1m}" -seeds="${SEED:-821}" -encrypted
 }
 
-suite faces rotation root awscli davfs2 fio openssh-client python3 python3-boto3 rclone restic rsync s3cmd s3fs samba samba-vfs-modules smbclient sshfs conda:etcd conda:kubernetes-client conda:kubernetes-server
+suite faces rotation root awscli davfs2 fio openssh-client prometheus python3 python3-boto3 rclone restic rsync s3cmd s3fs samba samba-vfs-modules smbclient sshfs conda:etcd conda:kubernetes-client conda:kubernetes-server
 run_faces() { process_test ./test/faces -parallel=3 -rounds=20; }
+
+suite desktops rotation root ca-certificates dbus-daemon gvfs-backends libreoffice-writer-nogui openssh-client python3-gi python3-uno
+run_desktops() { process_test ./test/faces -run='^TestDesktops$' -desktops; }
 
 suite browser rotation root chromium fonts-dejavu-core nginx npm prometheus quota sysstat
 run_browser() {

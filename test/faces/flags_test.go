@@ -14,6 +14,8 @@ var (
 	kernelPauseFlag = flag.Duration("kernel-pause", 2*time.Millisecond, "the longest pause between two calls of a thread in TestThroughTheKernel")
 	mountsFlag      = flag.String("mounts", "", "three mounts of one directory, with commas between, for the tests of the suite guest")
 	s3ClientsFlag   = flag.Bool("s3-clients", false, "run mc, OpenTofu, pgBackRest and the Docker registry")
+	desktopsFlag    = flag.Bool("desktops", false, "run GNOME's GIO and LibreOffice")
+	arm64Flag       = flag.String("arm64", "", "a dfs for linux/arm64, to run as a server under QEMU")
 	otherStoresFlag = flag.Bool("other-stores", false, "import from MinIO, SeaweedFS and Garage, and compare with MinIO")
 	s3TestsFlag     = flag.String("s3-tests", "", "a checkout of ceph/s3-tests")
 	pjdfstestFlag   = flag.String("pjdfstest", "", "a checkout in which pjdfstest is built")
