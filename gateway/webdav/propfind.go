@@ -51,8 +51,9 @@ type query struct {
 	names          []xml.Name
 	all, onlyNames bool
 
-	locks map[string][]client.HeldLock // by their path
-	quota map[string]string            // of the directory of the request, by the name of the property
+	lockable bool                         // the entry of the request
+	locks    map[string][]client.HeldLock // by their path
+	quota    map[string]string            // of the directory of the request, by the name of the property
 }
 
 func (c *call) propfind() error {
@@ -68,7 +69,7 @@ func (c *call) propfind() error {
 		c.replyXML(http.StatusForbidden, "error", "<D:propfind-finite-depth/><!-- send the header Depth with 0 or 1 -->")
 		return nil
 	}
-	if err := cmp.Or(q.fetchLocks(), q.fetchQuota()); err != nil {
+	if err := cmp.Or(q.fetchLocks(), q.fetchLockable(), q.fetchQuota()); err != nil {
 		return err
 	}
 	w := c.answer(http.StatusMultiStatus, xmlType)
@@ -156,7 +157,7 @@ type member struct {
 
 // write tells of some entries.
 func (q *query) write(w io.Writer, batch []member) error {
-	if err := q.fetchLockable(batch); err != nil {
+	if err := q.checkMembers(batch); err != nil {
 		return err
 	}
 	for _, m := range batch {
@@ -167,21 +168,43 @@ func (q *query) write(w io.Writer, batch []member) error {
 	return nil
 }
 
-// fetchLockable finds the entries that the user may write, and so lock. The checks run at once, and so share requests.
-func (q *query) fetchLockable(batch []member) error {
-	if q.onlyNames || !q.all && !q.asks("supportedlock") {
+func (q *query) wantsLockKinds() bool { return !q.onlyNames && (q.all || q.asks("supportedlock")) }
+
+// mayLock tells whether the user may write an entry, which a lock needs.
+func mayLock(preflight *client.Preflight, e client.Entry) (bool, error) {
+	err := preflight.Edit(e.Path)
+	if err != nil && gateway.Status(err) >= http.StatusInternalServerError {
+		return false, err
+	}
+	return err == nil, nil
+}
+
+// fetchLockable asks about the entry of the request.
+func (q *query) fetchLockable() (err error) {
+	if q.wantsLockKinds() {
+		q.lockable, err = mayLock(q.user.Preflight(q.Context), q.entry)
+	}
+	return err
+}
+
+// checkMembers asks about the others. The checks run at once, and so share requests. They would still double
+// the time of a listing, so what lies in a directory that the user may write is taken to be writable. A policy
+// that denies one such file shows in a PROPFIND of that file.
+func (q *query) checkMembers(batch []member) error {
+	if !q.wantsLockKinds() {
 		return nil
 	}
 	var checks errgroup.Group
 	preflight := q.user.Preflight(q.Context)
 	for i := range batch {
-		checks.Go(func() error {
-			err := preflight.Edit(batch[i].entry.Path)
-			batch[i].lockable = err == nil
-			if err != nil && gateway.Status(err) >= http.StatusInternalServerError {
-				return err
-			}
-			return nil
+		m := &batch[i]
+		if m.entry.Path == q.entry.Path || q.lockable && path.Dir(m.entry.Path) == q.entry.Path {
+			m.lockable = q.lockable
+			continue
+		}
+		checks.Go(func() (err error) {
+			m.lockable, err = mayLock(preflight, m.entry)
+			return err
 		})
 	}
 	return checks.Wait()

@@ -499,7 +499,9 @@ func TestLocksAreOfferedOnlyToWriters(t *testing.T) {
 		s.want(201, "PUT", "/team/hers", "x")
 		s.must(s.Operator.Symlink(t.Context(), "/team/his", "/team/link", client.SymlinkOptions{}))
 		s.must(s.Operator.TakeSnapshot(t.Context(), "/team", "monday"))
-		bob := s.as("bob", "read:/team", "write:/team/his")
+		s.must(s.Operator.Symlink(t.Context(), "/team/hers", "/bob/link", client.SymlinkOptions{}))
+		s.want(201, "PUT", "/bob/own", "x")
+		bob := s.as("bob", "read:/team", "write:/team/his", "write:/bob")
 		for _, c := range []struct {
 			who         site
 			path, depth string
@@ -508,6 +510,7 @@ func TestLocksAreOfferedOnlyToWriters(t *testing.T) {
 			{s, "/team", "1", []string{"/team/", "/team/hers", "/team/his", "/team/link"}},
 			{s, "/team/.snapshot/monday/hers", "0", nil},
 			{bob, "/team", "1", []string{"/team/his", "/team/link"}},
+			{bob, "/bob", "1", []string{"/bob/", "/bob/own"}},
 			{bob, "/team/hers", "0", nil},
 			{bob, "/team/his", "0", []string{"/team/his"}},
 		} {
