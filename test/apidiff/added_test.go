@@ -35,7 +35,7 @@ var added = []struct{ pkg, names, reason string }{
 	{"fsm/tree", "Tree.KeptVersion", "the same"},
 	{"fsm/storage", "Moment.AllowsPairs Reader.ReplacementOf", pairsOfShards},
 	{"namenode/duties", "Duties.MaySetPairs Duties.Pairs", pairsOfShards},
-	{"namenode/repair", "View.Pairs Report.DiskMargin Report.OnTooFewDisks Report.OnTooFewServers Problem.DiskMargin Problem.OnOneDisk Problem.Overloaded", pairsOfShards},
+	{"namenode/repair", "View.Pairs TrimView.Pairs Report.DiskMargin Report.OnTooFewDisks Report.OnTooFewServers Problem.DiskMargin Problem.OnOneDisk Problem.Overloaded", pairsOfShards},
 	{"mount", "Config.Busy", "the command tells systemd, so that the stop of dfs-mount@ cuts no copy"},
 	{"fsm/access", "Caller.PurgesTrash", "from level 12 on, WebDAV and SFTP purge their trash at a full quota"},
 	{"fsm/envelope", "PurgingFormat", "the same"},
