@@ -44,7 +44,7 @@ func ofStripePlans(planner string) []Mutant {
 				{File: planner + "/match.go", Old: "if !slices.Contains(m.keepers, num) {", New: "if m.seen[0] || !slices.Contains(m.keepers, num) {"},
 				{File: stripes, Old: "mostOnOneNode(keepers) > most", New: "mostOnOneNode(keepers) > most+1"},
 			},
-			Package: planner, Scenario: "TestCodesFitTheCluster", Symptom: `a trim lowered the margin`,
+			Package: planner, Scenario: "TestCodesFitTheCluster", Symptom: `has not confirmed that the shards of`,
 		},
 		{
 			Name:    "deleted-neighbour-reclaimed",
