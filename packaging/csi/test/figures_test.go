@@ -28,7 +28,7 @@ func TestFigures(t *testing.T) {
 	if count == 0 {
 		t.Skip("the figures are measured with 'make bench NAME=csi'")
 	}
-	s := newCluster(t).newSite(t, "figures")
+	s := newCluster(t, 3).newSite(t, "figures")
 	k := s.newNode("n")
 	leader := s.bed.Leader()
 	node := func() []int {

@@ -247,6 +247,7 @@ func fencedMountStaysFenced(s *site) {
 		check(s.t, s.admin.Release(s.ctx, s.expectLocks("v", 1)[0].Token))
 		virtual.Eventually(s.t, "the node knows that it is fenced", func() bool { return status.Code(v.stage()) == codes.FailedPrecondition })
 		s.expectFailure(target, `mkdir after`, "")
+		check(s.t, os.MkdirAll(v.staging, 0o750)) // as a kubelet that has restarted does before it stages
 		s.refused(v.publish("early", false), codes.FailedPrecondition, "delete its pods")
 		s.expectLocks("v", 0)
 		check(s.t, v.unpublish("pod"))
@@ -256,6 +257,36 @@ func fencedMountStaysFenced(s *site) {
 	}
 	check(s.t, syscall.Kill(k.mountProcess(), syscall.SIGKILL)) // the new mount is supervised
 	s.awaitRepair(target, "before")
+	v.unmount()
+	k.expectClean()
+}
+
+// restoredNamespace fences a mount that is not exclusive. It too comes back for a new pod.
+func restoredNamespace(s *site) {
+	run := func(args ...string) {
+		if said, err := s.bed.Command(args...).CombinedOutput(); err != nil {
+			s.t.Fatalf("%v: %v: %s", args, err, said)
+		}
+	}
+	s.create("v", mib, nil)
+	k := s.newNode("n")
+	v, target := k.mount("v", capability(rwx))
+	s.run(target, `echo saved > file`)
+	server, backup := s.bed.Servers()[0], s.bed.Path("namespace.dfsbackup")
+	run("admin", "backup", backup)
+	s.run(target, `echo lost >> file`)
+	s.bed.Kill(server)
+	check(s.t, os.RemoveAll(s.bed.MetaDir(server)))
+	run("namenode", "restore", "-id", server, "-meta-dir", s.bed.MetaDir(server), backup)
+	s.bed.Start(server)
+	s.bed.WaitReady()
+
+	s.expectFailure(target, `mkdir dir`, "")
+	virtual.Eventually(s.t, "the fenced mount leaves the staging path", func() bool { return s.mountsAt(v.staging) == 0 })
+	s.refused(v.publish("early", false), codes.FailedPrecondition, "delete its pods")
+	check(s.t, v.unpublish("pod"))
+	check(s.t, v.publish("pod", false))
+	s.expectOutput(target, `cat file`, "saved")
 	v.unmount()
 	k.expectClean()
 }

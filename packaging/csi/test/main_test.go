@@ -70,7 +70,7 @@ func isolate() error {
 // TestDriver runs its scenarios side by side on one cluster, whose servers the last two kill. They are no
 // parallel tests, because the sanity suite's framework refuses the flag that would allow so many.
 func TestDriver(t *testing.T) {
-	c := newCluster(t)
+	c := newCluster(t, 3)
 	var most, last sync.WaitGroup
 	start := func(group *sync.WaitGroup, name string, scenario func(*site)) {
 		group.Go(func() { t.Run(name, func(t *testing.T) { scenario(c.newSite(t, name)) }) })
@@ -103,4 +103,5 @@ func TestDriver(t *testing.T) {
 	most.Wait()
 	last.Wait()
 	t.Run("no-quorum", func(t *testing.T) { noQuorum(c.newSite(t, "no-quorum")) })
+	t.Run("restored", func(t *testing.T) { restoredNamespace(newCluster(t, 1).newSite(t, "restored")) })
 }

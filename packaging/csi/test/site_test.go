@@ -34,7 +34,7 @@ const (
 	mib      = 1 << 20
 )
 
-// cluster is three servers, and the directories that all scenarios share.
+// cluster is the servers, and the directories that all scenarios share.
 type cluster struct {
 	bed       *faults.Bed // only one scenario at a time may touch its servers
 	admin     *client.Client
@@ -43,21 +43,21 @@ type cluster struct {
 	volume    string // where a pod has its volume
 }
 
-func newCluster(t *testing.T) *cluster {
+func newCluster(t *testing.T, servers int) *cluster {
 	if !*isolated {
 		t.Skip("the driver is tested as root, with 'make suite NAME=csi'")
 	}
 	if _, err := os.Stat("/dev/fuse"); err != nil {
 		t.Skipf("this machine has no FUSE: %v", err)
 	}
-	bed := faults.New(t, faults.Options{Servers: make([]faults.Server, 3)})
+	bed := faults.New(t, faults.Options{Servers: make([]faults.Server, servers)})
 	c := &cluster{bed: bed, admin: bed.Client()}
 	for _, id := range bed.Servers() {
 		c.nameNodes = append(c.nameNodes, bed.URL(id))
 	}
 	bed.WaitUntil("all servers vote", func() bool {
 		group, err := admin.New(c.admin).Leader(t.Context())
-		return err == nil && len(group.Members) == 3 && !slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.Role == admin.RoleNonvoter })
+		return err == nil && len(group.Members) == servers && !slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.Role == admin.RoleNonvoter })
 	})
 	dir, err := os.MkdirTemp("", "csi") // short, for sockets
 	check(t, err)

@@ -182,13 +182,13 @@ func (m *mounter) resume(ctx context.Context, r Request) error {
 
 // prepare mounts a volume for a pod that is about to start, and keeps it mounted.
 func (m *mounter) prepare(v *volume) error {
-	v.needed = time.Now()
 	if err := v.dropFenced(); err != nil {
 		return err
 	}
 	if err := v.mount(m.life); err != nil {
 		return err
 	}
+	v.needed = time.Now()
 	m.adopt(v)
 	return nil
 }

@@ -27,7 +27,7 @@ type record struct {
 	Boot    string   `json:"boot"`
 	Device  uint64   `json:"device,omitempty"`  // of the latest mount, until its targets are noted
 	Targets []string `json:"targets,omitempty"` // that show a dead mount, and are yet to be covered
-	Fenced  bool     `json:"fenced,omitempty"`  // its exclusive mount has lost its lease, so it is mounted again only for new pods
+	Fenced  bool     `json:"fenced,omitempty"`  // see mounts.ErrFenced; it is mounted again only for new pods
 }
 
 func (m *mounter) newVolume(r record) *volume {

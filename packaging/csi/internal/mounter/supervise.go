@@ -67,10 +67,7 @@ func (m *mounter) supervise(ctx context.Context, v *volume) {
 
 // watch returns when the process has ended, the mount is fenced or idle, or ctx has ended.
 func (m *mounter) watch(ctx context.Context, p *process, v *volume) {
-	var polls <-chan time.Time
-	if v.Mount.Exclusive {
-		polls = time.Tick(fencePoll)
-	}
+	polls := time.Tick(fencePoll)
 	for {
 		select {
 		case <-p.ended:

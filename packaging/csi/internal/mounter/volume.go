@@ -47,10 +47,14 @@ func (v *volume) live(table mounts.Table) bool {
 }
 
 // mount sees to it that the volume is mounted, and that its targets show that mount. It does not replace a mount
-// that is fenced: another node has asked for the volume, or an admin has released it for one.
+// that is fenced: another node has asked for the volume, an admin has released it for one, or its files have gone
+// back in time. That mount leaves the staging path, which a kubelet must be able to look at before it calls the driver.
 func (v *volume) mount(ctx context.Context) error {
 	if v.fenced() {
-		return status.Errorf(codes.FailedPrecondition, "this node has lost the lease of the volume %s; delete its pods on this node", v.Volume)
+		if err := mounts.Detach(v.Staging); err != nil {
+			return err
+		}
+		return status.Errorf(codes.FailedPrecondition, "this node has lost the lease of the volume %s, or the namespace was restored; delete its pods on this node", v.Volume)
 	}
 	table, err := mounts.Read()
 	if err != nil {
@@ -69,11 +73,11 @@ func (v *volume) mount(ctx context.Context) error {
 
 // fenced records it when it first finds that, so that neither a crash nor the next mounter takes the volume back.
 func (v *volume) fenced() bool {
-	if v.Fenced || !v.Mount.Exclusive || !v.process.running() || !errors.Is(v.latest().Check(), mounts.ErrFenced) {
+	if v.Fenced || !v.process.running() || !errors.Is(v.latest().Check(), mounts.ErrFenced) {
 		return v.Fenced
 	}
 	v.Fenced = true
-	v.log.Error("this node has lost the lease of the volume; its pods get EIO until they are deleted")
+	v.log.Error("this node has lost the lease of the volume, or the namespace was restored; its pods get EIO until they are deleted")
 	if err := v.save(); err != nil {
 		v.log.Error("the mounter cannot record that the volume is fenced", "error", err)
 	}
@@ -89,14 +93,13 @@ func (v *volume) published(table mounts.Table) bool {
 }
 
 // dropFenced ends a fenced mount once all its pods have gone, so that the next pod can have a new one.
-// A restore of the namespace also fences mounts that are not exclusive.
 func (v *volume) dropFenced() error {
+	if !v.fenced() {
+		return nil
+	}
 	table, err := mounts.Read()
 	if err != nil || v.published(table) {
 		return err
-	}
-	if !v.Fenced && !errors.Is(v.latest().Check(), mounts.ErrFenced) {
-		return nil
 	}
 	v.Fenced = false
 	return v.clear()
