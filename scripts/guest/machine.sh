@@ -1,14 +1,30 @@
 # shellcheck shell=bash
-# The guest at 10.8.0.2, and a server outside it at 10.8.0.1, which it knows as host1. It comes after isolate.
+# The guest at 10.8.0.2, and a server outside it at 10.8.0.1, which it knows as host1. All but make_system comes after isolate.
 # shellcheck disable=SC2154 # run.sh exports them
 
-# make_disk installs the package on a copy of the system. That is much faster here than under emulation.
+# make_system PACKAGE... installs Debian. Its kernel has the drivers of the disk built in, so it needs no initial RAM disk.
+make_system() {
+  INITRD=No mmdebstrap --quiet --variant=essential --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/locale/*' \
+    --include="linux-image-cloud-amd64 systemd-sysv udev mount e2fsprogs iproute2 openssh-server $*" bookworm "$system"
+  # A test starts what it needs.
+  rm -rf "$system"/etc/systemd/system/{multi-user,sockets,timers,sysinit}.target.wants
+  chroot "$system" systemctl --quiet enable ssh systemd-networkd remote-fs.target
+  chroot "$system" systemctl --quiet mask getty.target systemd-logind ldconfig systemd-journal-catalog-update
+  printf '[Match]\nName=eth0\n[Network]\nAddress=10.8.0.2/24\nLinkLocalAddressing=no\nIPv6AcceptRA=no\n' >"$system/etc/systemd/network/eth0.network"
+  printf '127.0.0.1 localhost\n10.8.0.1 host1\n10.8.0.2 guest\n' >"$system/etc/hosts"
+  echo guest >"$system/etc/hostname"
+  echo 'UsePAM no' >"$system/etc/ssh/sshd_config.d/quick.conf"
+  : >"$system/etc/resolv.conf"
+}
+
+# make_disk FUNCTION calls that with the root of a copy of the system, which has $work/files in /root. What it installs
+# there is installed much faster than under emulation.
 make_disk() {
   local root=/run/root
   mkdir "$root"{,.upper,.scratch}
   mount -t overlay overlay -o "lowerdir=$system,upperdir=$root.upper,workdir=$root.scratch" "$root"
   cp -a "$work/files/." "$root/root"
-  chroot "$root" sh -c 'dpkg --install /root/dist/*.deb && rm /root/dist/*.deb' >/dev/null
+  "$1" "$root"
   mkfs.ext4 -q -d "$root" "$work/disk" 4G >/dev/null
 }
 
@@ -49,8 +65,11 @@ hang_up() { connect -O exit root@10.8.0.2 2>/dev/null || true; }
 
 is_off() { ! kill -0 "$qemu"; }
 
-reboot_guest() {
-  there 'systemctl --no-block --job-mode replace-irreversibly start reboot.target' || true # the connection may end first
+# reboot_guest asks systemd itself, and so passes over the inhibitors of logind.
+reboot_guest() { reboot_with 'systemctl --no-block --job-mode replace-irreversibly start reboot.target'; }
+
+reboot_with() {
+  there "$1" || true # the connection may end first
   hang_up
   await is_off
   power_on

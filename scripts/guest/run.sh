@@ -9,6 +9,8 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 . scripts/release/lib.sh
 # shellcheck source=scripts/packages/lib.sh
 . scripts/packages/lib.sh
+# shellcheck source=scripts/guest/machine.sh
+. scripts/guest/machine.sh
 can "the guest" root mmdebstrap qemu-system-x86_64 mkfs.ext4 ssh dpkg-deb unshare ip curl || exit 0
 if [[ $("$GO" env GOHOSTARCH) != amd64 ]]; then
   echo "SKIPPED: the guest needs a machine with amd64"
@@ -21,21 +23,6 @@ chmod 755 "$work"
 unset "${!DFS_@}"
 system=${SYSTEM:-$work/system}
 dist=$work/files/dist
-
-# make_system installs Debian. Its kernel has the drivers of the disk built in, so it needs no initial RAM disk.
-make_system() {
-  INITRD=No mmdebstrap --quiet --variant=essential --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/locale/*' \
-    --include=linux-image-cloud-amd64,systemd-sysv,udev,mount,e2fsprogs,iproute2,openssh-server,rsync,docker.io,apparmor bookworm "$system"
-  # A test starts what it needs.
-  rm -rf "$system"/etc/systemd/system/{multi-user,sockets,timers,sysinit}.target.wants
-  chroot "$system" systemctl --quiet enable ssh systemd-networkd remote-fs.target
-  chroot "$system" systemctl --quiet mask getty.target systemd-logind ldconfig systemd-journal-catalog-update
-  printf '[Match]\nName=eth0\n[Network]\nAddress=10.8.0.2/24\nLinkLocalAddressing=no\nIPv6AcceptRA=no\n' >"$system/etc/systemd/network/eth0.network"
-  printf '127.0.0.1 localhost\n10.8.0.1 host1\n10.8.0.2 guest\n' >"$system/etc/hosts"
-  echo guest >"$system/etc/hostname"
-  echo 'UsePAM no' >"$system/etc/ssh/sshd_config.d/quick.conf"
-  : >"$system/etc/resolv.conf"
-}
 
 # make_files builds what the guest has in /root: the package, the tests, and what the Dockerfile copies.
 make_files() {
@@ -50,7 +37,7 @@ make_files() {
 }
 
 step "build Debian and the package"
-[[ -e $system/vmlinuz ]] || make_system &
+[[ -e $system/vmlinuz ]] || make_system rsync docker.io apparmor &
 making=$!
 make_files
 wait "$making"

@@ -10,6 +10,8 @@ isolate
 
 manual=docs/connect/mount.md
 
+install_package() { chroot "$1" sh -c 'dpkg --install /root/dist/*.deb && rm /root/dist/*.deb' >/dev/null; }
+
 # mount_unit NAME runs dfs-mount@NAME with the manual's settings, against the server outside.
 mount_unit() {
   block $manual DFS_MOUNT_FLAGS | sed 's|^\(DFS_NAMENODES=\).*|\1https://10.8.0.1:8000|' | put "/etc/dfs/mount-$1.env"
@@ -179,7 +181,7 @@ test_docker() {
 }
 
 step "boot"
-make_disk
+make_disk install_package
 make_network
 trap '(($? == 0)) || show_logs' EXIT
 start_outside
