@@ -121,6 +121,9 @@ run_packages() { scripts/packages/run.sh "${RELEASE:-}"; }
 suite guest rotation root mmdebstrap qemu-system-x86 openssh-client gcc libc6-dev
 run_guest() { scripts/guest/run.sh; }
 
+suite kubelet rotation root mmdebstrap qemu-system-x86 openssh-client gcc libc6-dev buildah busybox-static dnsmasq-base socat sqlite3 conda:etcd conda:kubernetes-client conda:kubernetes-helm conda:kubernetes-node conda:kubernetes-server
+run_kubelet() { scripts/kubelet/run.sh; }
+
 suite drills-daemons rotation any systemd zstd
 run_drills_daemons() {
   # Other ports than those of the suite drills, which may run beside it.
