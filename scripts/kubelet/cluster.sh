@@ -109,6 +109,7 @@ trap '(($? == 0)) || tail -n 5 "$kube"/*.log' EXIT
 make_network
 ip route add 10.9.0.0/24 via 10.8.0.2
 start_outside
+disown "$outside" # a step kills it
 start_control_plane &
 starting=$!
 power_on
