@@ -104,11 +104,6 @@ func (s *step) balance() {
 		if stripe == nil || stripe.Phase != fsm.Sealed || s.active[m.stripe] != nil {
 			continue
 		}
-		// Pairs take several moves in a stripe. The holders would refuse the next trim while they
-		// keep the promises of the last, so other stripes come first.
-		if s.Pairs.Allowed && s.mayBeTrimming(m.stripe) {
-			continue
-		}
 		shards := s.State.ShardsOf(stripe)
 		if !s.settled(stripe, shards) || !slices.Contains(shards[m.shard].Replicas, from.Num) {
 			continue

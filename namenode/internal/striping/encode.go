@@ -143,11 +143,16 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 		}
 		s.failure = w.failure
 	}
+	if s.startsOf(pairKeepers(w.keepers)) != w.starts {
+		w.proved = nil // while a DataNode is stopped, its chunk files may be moved to other disks
+	}
+	// No trim checks the pairs of a replacement again, so their audit is the last step before the seal.
+	awaitsTrims := stripe.Replaces != 0 && s.mayBeTrimming(stripe.Replaces) // by other keepers than these
 	switch {
 	case w.keepers == nil, w.failure != "", len(s.those(w.keepers, (*node).up)) < len(shards), w.encoder != 0 && lacking != nil:
 		s.propose(&fsm.DropStripe{Stripe: stripe.ID})
 		return false
-	case w.proved != nil && stripe.Replaces != 0 && s.mayBeTrimming(stripe.Replaces): // by other keepers than these
+	case awaitsTrims && (w.proved != nil || w.encoder != 0 && len(pairKeepers(w.keepers)) > 0):
 	case w.proved != nil:
 		s.propose(&fsm.SealStripe{Stripe: stripe.ID, Keepers: w.keepers, Checksums: w.proved})
 		w.reserve = false
@@ -156,6 +161,7 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 		}
 		w.keepers = nil // if the seal is refused, the stripe is dropped
 	case w.encoder != 0:
+		w.starts = s.startsOf(pairKeepers(w.keepers))
 		if others := s.auditors(w, data); len(others) > 0 {
 			s.assign(w, shards, &task{kind: protocol.OrderAudit, node: s.idlest(others, protocol.OrderAudit), shard: data, keepers: w.keepers})
 		}

@@ -117,6 +117,16 @@ func pairKeepers(keepers []fsm.NodeNum) (nums []fsm.NodeNum) {
 	return nums
 }
 
+// startsOf returns a number that grows whenever one of the nodes restarts.
+func (s *site) startsOf(nums []fsm.NodeNum) (sum uint64) {
+	for _, num := range nums {
+		if n := s.nodes[num]; n != nil {
+			sum += n.Incarnation
+		}
+	}
+	return sum
+}
+
 // canConfirmPairs tells whether all keepers of pairs have two disks for them.
 func (s *site) canConfirmPairs(keepers []fsm.NodeNum) bool {
 	paired := pairKeepers(keepers)

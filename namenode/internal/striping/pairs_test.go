@@ -145,6 +145,35 @@ func TestAuditThatIgnoresPairsSealsNothing(t *testing.T) {
 	}
 }
 
+func TestAuditFromBeforeARestartOfAKeeperSealsNothing(t *testing.T) {
+	w := pairedWorld(t, "3", 4, 4, 4)
+	w.setPolicy("/d", "encode-after=0s redundancy=4+2")
+	for w.done[protocol.OrderAudit] == 0 {
+		w.tick()
+	}
+	// An audit that dn1 itself has made is void anyway.
+	var stale []dfs.ChunkID
+	for id, work := range w.planner.active {
+		if len(work.tasks) == 1 && work.tasks[0].kind == protocol.OrderAudit && work.tasks[0].node != w.disks[0].num {
+			stale = append(stale, id)
+		}
+	}
+	if len(stale) == 0 {
+		t.Fatal("no other DataNode has audited a stripe")
+	}
+	w.disks[0].restarts++
+	w.must(&fsm.RegisterNode{ID: "dn1", URL: "http://dn1", Instance: "dn1", Incarnation: 2})
+	w.report()
+	w.tick()
+	for _, id := range stale {
+		if stripe := w.state().StripeOf(id); stripe != nil && stripe.Phase != fsm.Encoding {
+			t.Fatalf("stripe %s is sealed, and nobody has looked at the disks of dn1 since its restart", id)
+		}
+	}
+	w.settle()
+	w.expectMargins(1, 2)
+}
+
 func TestPairsAreRebuiltOnAnotherDisk(t *testing.T) {
 	w := pairedWorld(t, "4+2", 4, 4, 4)
 	w.disks[0].loseDrive(1)

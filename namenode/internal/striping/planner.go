@@ -69,6 +69,7 @@ type work struct {
 	keepers  []fsm.NodeNum
 	encoder  fsm.NodeNum    // 0 before it is ordered
 	proved   []dfs.Checksum // by the audit; nil before
+	starts   uint64         // see site.startsOf; when the audit was ordered
 }
 
 // NewPlanner returns the planner of a leadership that begins now.

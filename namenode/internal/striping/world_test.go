@@ -34,6 +34,7 @@ type disk struct {
 	down         bool
 	broken       time.Time // since when it runs without a disk
 	seq          uint64
+	restarts     uint64
 	chunks, told map[dfs.ChunkID]int64 // sizes
 	orders       []pending
 	drives
@@ -157,7 +158,7 @@ func (w *world) report() {
 		d.seq++
 		d.heard = true
 		d.assignDrives()
-		r := fsm.NodeReport{Node: d.num, Incarnation: 1, Seq: d.seq, Capacity: d.capacity, Used: d.used(), Free: d.free(), Writable: d.free() > 0, Count: int64(len(d.chunks))}
+		r := fsm.NodeReport{Node: d.num, Incarnation: 1 + d.restarts, Seq: d.seq, Capacity: d.capacity, Used: d.used(), Free: d.free(), Writable: d.free() > 0, Count: int64(len(d.chunks))}
 		for id := range d.chunks {
 			if r.Digest = r.Digest.Add(id); d.told[id] == 0 {
 				r.Added = append(r.Added, id)
