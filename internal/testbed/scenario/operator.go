@@ -46,6 +46,7 @@ var procedures = []row{
 	{"run a database", runDatabase, 0},
 	{"kill a server during coding", killDuringCoding, several},
 	{"restore a snapshot", restoreSnapshot, 0},
+	{"restore a folder that was deleted file by file", restoreFolder, 0},
 	{restoreRow, wearOutBackup, 0},
 	{"restore an off-site point", restoreOffsite, several},
 	{"take away as many servers as the status allows", testMargin, several},

@@ -38,6 +38,28 @@ func changeSetting(r *run) {
 	}
 }
 
+// restoreFolder deletes a folder as a desktop does, so that the trash has an item for each file.
+func restoreFolder(r *run) {
+	r.settle()
+	r.names++
+	dir := fmt.Sprint("/users/folder", r.names)
+	r.must("mkdir", "-p", dir+"/sub")
+	names := []string{r.newName(dir), r.newName(dir + "/sub"), r.newName(dir + "/sub")}
+	for _, name := range names {
+		if !r.apply(route{cliProtocol, alice}, putting(name, r.newContent())) {
+			return
+		}
+	}
+	for _, name := range append(names, dir+"/sub", dir) {
+		r.insist("have alice delete "+name, func() error { return errorOf(r.as(alice).dfs("", "rm", "-r", "-f", name)) })
+	}
+	if _, err := r.as(alice).dfs("", "trash", "restore", "--recursive", dir); err != nil {
+		r.violate(restores, dir, "alice cannot restore %s: %v", dir, err)
+	}
+	r.verify(r.cluster, restores, "after the restore of their folder", names)
+	r.did("restored %s from five items of the trash", dir)
+}
+
 // takeBackASlip keeps the trash for a second by mistake. What is in it stays, also under another leader.
 func takeBackASlip(r *run) {
 	r.settle()
