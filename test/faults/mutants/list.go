@@ -49,6 +49,7 @@ func All() []Mutant {
 		ofReduction(),
 		ofFaces(),
 		ofCoding(),
+		ofPairs(),
 		ofSimulation(),
 		ofServerSimulation(),
 	)
