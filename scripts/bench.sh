@@ -53,6 +53,7 @@ Workloads:
   twenty         SERVERS=20 join, idle for IDLE_SECONDS=120, restart, and starve for STARVED_SECONDS=300
   deletion       clients' throughput while FILES=1000000 are deleted
   coding         erasure coding, with files of MIB=1024
+  pairs          4+2 in pairs beside 2+1 on three servers, with a file of MIB=1024; needs root
   reduction      compression and dedup, beside restic; OLD_TAR and NEW_TAR: absolute paths of two releases
   dedup-index    the leader with an index of CHUNKS=1048576
   offsite        off-site copies and imports, beside rclone and restic; needs minio

@@ -84,6 +84,7 @@ var workloads = []workload{
 	{name: "twenty", systems: []system{ours(runTwenty)}, once: true},
 	{name: "deletion", systems: []system{ours(deleteLargeTree)}, once: true},
 	{name: "coding", systems: []system{ours(codeFiles)}, once: true},
+	{name: "pairs", systems: codesOfThree},
 	{name: "reduction", systems: []system{ours(reduceOurs), peer("restic", reduceRestic)}, once: true},
 	{name: "dedup-index", systems: []system{ours(indexChunks)}, once: true},
 	{name: "offsite", systems: offsiteTools, once: true},
