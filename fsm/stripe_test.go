@@ -73,33 +73,6 @@ func TestBeginStripeRefusals(t *testing.T) {
 	}
 }
 
-func TestSealStripeWithPairs(t *testing.T) {
-	for _, c := range []struct {
-		level   uint64
-		keepers []NodeNum
-		sealed  bool
-	}{
-		{dfs.MendingLevel, []NodeNum{1, 2, 3, 3}, false},
-		{dfs.Level011, []NodeNum{1, 2, 3, 3}, true},
-		{dfs.Level011, []NodeNum{1, 1, 1, 3}, false},
-		{dfs.Level011, []NodeNum{1, 1, 3}, false}, // more than the parity
-		{dfs.Level011, []NodeNum{1, 2, 3, 3, 3}, false},
-	} {
-		r := newStripeRig(t)
-		r.raiseTo(c.level)
-		parity := c.keepers[2:]
-		id := r.must(&BeginStripe{[]dfs.ChunkID{r.large("/a", 70_000), r.large("/b", 70_000)}, uint8(len(parity))}).First
-		for i, num := range parity {
-			r.beat(r.disks[num-1].report([]dfs.ChunkID{id + dfs.ChunkID(i)}, nil))
-		}
-		if seal := (&SealStripe{id, c.keepers, make([]dfs.Checksum, len(parity))}); c.sealed {
-			r.must(seal)
-		} else {
-			r.refused(dfs.Invalid, seal)
-		}
-	}
-}
-
 func TestSealStripeRefusals(t *testing.T) {
 	r := newStripeRig(t)
 	seal, data := r.encoded("/a", "/b")

@@ -169,6 +169,13 @@ run_planners() { GOGC=800 go_test ./namenode/internal/striping -timeout=2h -run=
 suite chunkstore rotation any
 run_chunkstore() { go_test ./datanode/chunkstore -exhaustive; }
 
+suite pairs all root
+run_pairs() {
+  GOGC=400 go_test ./cmd/internal/simulation -run='^TestSimulation$' -pairs -only='pairs|partners|off site' -rounds=6 -seed=2
+  GOGC=400 go_test ./cmd/internal/simulation -run='^TestSimulation$' -pairs -seed="${SEED:-1}" -seeds=10
+  process_test ./test/system -timeout=0 -run='^TestPairsDrill$' -pairs
+}
+
 suite hard-disk all root
 run_hard_disk() { go_test ./test/disks -hard-disk; }
 

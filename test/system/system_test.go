@@ -23,6 +23,7 @@ var (
 	seedsFlag = flag.String("seeds", "0", "seeds with spaces between; 0 takes a new one")
 	onlyFlag  = flag.String("only", "", "a regular expression that selects procedures and faults by name")
 
+	pairsFlag     = flag.Bool("pairs", false, "give the clusters shards-per-server 2, and run TestPairsDrill")
 	encryptedFlag = flag.Bool("encrypted", false, "encrypt all directories of the servers")
 )
 
@@ -66,6 +67,15 @@ func TestMain(m *testing.M) {
 	os.Exit(faults.Main(m))
 }
 
+func TestPairsDrill(t *testing.T) {
+	if !*pairsFlag {
+		t.Skip("the suite pairs runs it")
+	}
+	scenario.RunPairsDrill(t, rand.Uint64N(1_000_000), scenario.Driver{
+		Timing: timing, NewBed: func(site scenario.Site) scenario.Bed { return newBed(t, site) },
+	})
+}
+
 func TestSystem(t *testing.T) {
 	length := faults.Duration(t)
 	for text := range strings.FieldsSeq(*seedsFlag) {
@@ -78,7 +88,7 @@ func TestSystem(t *testing.T) {
 			t.Parallel()
 			end := time.Now().Add(length)
 			driver := scenario.Driver{
-				Timing: timing, Sizes: []int{3, 4, 5}, Encrypted: *encryptedFlag,
+				Timing: timing, Sizes: []int{3, 4, 5}, Encrypted: *encryptedFlag, Pairs: *pairsFlag,
 				NewBed: func(site scenario.Site) scenario.Bed { return newBed(t, site) },
 				More:   func(int) bool { return time.Now().Before(end) },
 			}

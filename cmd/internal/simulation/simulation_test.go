@@ -19,6 +19,7 @@ var (
 	only      = flag.String("only", "", "a regular expression that selects procedures and faults by name")
 	sizeFlag  = flag.Uint("servers", 0, "how many servers a cluster has; 0 leaves that to the seed")
 	restores  = flag.Bool("restores", false, "every round ends with the restore of its backup")
+	pairs     = flag.Bool("pairs", false, "every cluster has shards-per-server 2")
 	deal      = flag.Bool("deal", false, "run TestEveryProcedureAndFault")
 )
 
@@ -102,6 +103,10 @@ func driverOf(t *testing.T, seed uint64) scenario.Driver {
 	}
 	if seed%100 == 99 {
 		driver.Sizes = []int{20}
+	}
+	if *pairs { // these are too small for 4+2 without pairs
+		driver.Pairs = true
+		driver.Sizes = []int{3, 3, 3, 4, 5}
 	}
 	if *sizeFlag > 0 {
 		driver.Sizes = []int{int(*sizeFlag)}

@@ -13,7 +13,7 @@ import (
 // A history draws its procedures and faults by its seed, or is dealt them from a Deck.
 
 func allEvents() []row {
-	return slices.Concat(procedures, outages, returns, damages, groupFaults, voterFaults)
+	return slices.Concat(procedures, outages, returns, damages, groupFaults, voterFaults, pairRows)
 }
 
 // Selection returns the Only of a driver for a pattern, or nil for an empty one. It ends the test
@@ -105,13 +105,16 @@ func (d *Driver) rulesOut() (ruledOut trait) {
 	if !d.Simulated {
 		ruledOut |= simulated
 	}
+	if !d.Pairs {
+		ruledOut |= paired
+	}
 	if d.Encrypted {
 		return ruledOut | plain
 	}
 	return ruledOut | encrypted
 }
 
-// Deck is the procedures and faults that need no encrypted directories, and have not done their job yet.
+// Deck is the procedures and faults that need neither encrypted directories nor pairs, and have not done their job yet.
 // They are dealt to simulated histories.
 type Deck struct {
 	random *rand.Rand
@@ -131,7 +134,7 @@ func (h *Hand) Rounds() int { return len(h.rows) }
 
 // NewDeck returns a full one, which a seed shuffles.
 func NewDeck(seed uint64) *Deck {
-	events := filter(allEvents(), func(e row) bool { return e.traits&encrypted == 0 })
+	events := filter(allEvents(), func(e row) bool { return e.traits&(encrypted|paired) == 0 })
 	return &Deck{random: rand.New(rand.NewPCG(seed, 0)), left: events}
 }
 

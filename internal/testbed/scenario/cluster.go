@@ -25,7 +25,11 @@ func randomRoom(random *rand.Rand) int64 { return (130 + random.Int64N(4)*30) <<
 
 // randomMachine returns the server with a number. Each letter of racks is the rack of one, in turn.
 func randomMachine(random *rand.Rand, racks string, number int, driver *Driver) (machine Machine) {
-	for range pick(random, []int{1, 2, 2, 3}) {
+	disks := []int{1, 2, 2, 3}
+	if driver.Pairs {
+		disks = []int{2, 3, 3, 4}
+	}
+	for range pick(random, disks) {
 		machine.Rooms = append(machine.Rooms, randomRoom(random))
 	}
 	if len(machine.Rooms) == 1 && driver.Simulated {

@@ -53,7 +53,7 @@ func removeDiskWithoutRoom(r *run) {
 
 // makeRoomForLastCopies begins the removal, and adds a disk if chunks that no other server has do not fit:
 // "Chunks without a copy elsewhere, such as erasure-coded ones, must still fit" (docs/runbooks/disks.md).
-// The disks tell that, and not the status: the parity of a dissolved stripe stays for a while, and counts as coded no more.
+// The disks tell that, and not the status, which counts neither the chunks of abandoned uploads nor the parity of dissolved stripes.
 // A replica that another server has, and that is not given up, gets no disk.
 func makeRoomForLastCopies(r *run, id, old string) {
 	r.note("operator: remove %s, which may hold last copies", old)

@@ -25,6 +25,6 @@
 //     reaches them, a write succeeds within writeBound. Only the simulation checks this, from its own facts.
 //
 // Start reading at run.round. The tables are operations, settings, procedures, outages, returns,
-// damages, groupFaults, voterFaults and invariants. A new feature is a row in one of them, and changes
+// damages, groupFaults, voterFaults, pairRows and invariants. A new feature is a row in one of them, and changes
 // what each seed does.
 package scenario

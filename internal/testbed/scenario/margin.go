@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
@@ -36,7 +37,27 @@ func checkMargin(r *run) {
 	}
 }
 
+// watchMargin checks the margin whenever the disks change, until a condition holds or the patience ends.
+// No fault may be active. It reports whether the condition holds.
+func (r *run) watchMargin(until func() bool) bool {
+	var checked holdings
+	for end := time.Now().Add(r.Patience); time.Now().Before(end); time.Sleep(pollPause) {
+		done := until()
+		if held := r.readDisks(); !maps.EqualFunc(held, checked, slices.Equal) {
+			checked = held
+			if err := r.falseMargin(margin{r.weakest, r.weakest}); err != nil {
+				r.abort(reports, "%v", err)
+			}
+		}
+		if done {
+			return true
+		}
+	}
+	return false
+}
+
 // falseMargin returns an error if the status is HEALTHY, and a failure within its margin and the limit would lose a file.
+// Whatever other files make of the margin, a stripe survives one server, or as many disks as it has parity chunks.
 // Chunks move while it looks, so it believes only what it has seen twice in a row.
 func (r *run) falseMargin(limit margin) error {
 	look := func() error {
@@ -44,9 +65,13 @@ func (r *run) falseMargin(limit margin) error {
 		if status.State != health.Healthy || status.Margin == nil {
 			return nil
 		}
-		claim := margin{*status.Margin, *status.Margin}.atMost(limit)
+		said := margin{*status.Margin, *cmp.Or(status.DiskMargin, status.Margin)}.atMost(limit)
 		held := r.readDisks()
 		for _, chunk := range r.chunksInUse(held) {
+			claim := said
+			if chunk.stripe != nil {
+				claim = margin{max(said.servers, 1), max(said.disks, chunk.stripe.parity)}
+			}
 			if lost := chunk.fatalLoss(held, claim); lost != nil {
 				return fmt.Errorf("the status is HEALTHY with a margin of %d servers or %d disks, but without %v the chunk %s of %s is lost: %s",
 					claim.servers, claim.disks, lost, chunk.id, chunk.path, chunk.describe(held))
@@ -72,8 +97,8 @@ type usedChunk struct {
 
 // stripe gives back each of its data chunks from any so many shards as it has data chunks.
 type stripe struct {
-	data   int
-	shards []string
+	data, parity int
+	shards       []string
 }
 
 // chunksInUse returns the chunks of all files, also of those in the trash and in snapshots.
@@ -84,7 +109,7 @@ func (c *cluster) chunksInUse(held holdings) (used []usedChunk) {
 		if len(chunk.Parity) > 0 {
 			of = cmp.Or(stripes[chunk.Parity[0]], &stripe{shards: slices.Clone(chunk.Parity)})
 			stripes[chunk.Parity[0]] = of
-			_, err := fmt.Sscanf(chunk.Code, "%d+", &of.data)
+			_, err := fmt.Sscanf(chunk.Code, "%d+%d", &of.data, &of.parity)
 			c.check(err)
 			if !slices.Contains(of.shards, chunk.ID) {
 				of.shards = append(of.shards, chunk.ID)

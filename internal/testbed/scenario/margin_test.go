@@ -37,7 +37,7 @@ func TestFatalLoss(t *testing.T) {
 		}
 		chunk := usedChunk{id: ids[0]}
 		if test.data > 0 {
-			chunk.stripe = &stripe{test.data, ids}
+			chunk.stripe = &stripe{data: test.data, shards: ids}
 		}
 		got := "none"
 		if lost := chunk.fatalLoss(held, test.claim); lost != nil {

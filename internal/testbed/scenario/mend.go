@@ -17,15 +17,24 @@ func mendFromOffsite(r *run) {
 	)
 	r.settle()
 	r.must("mkdir", "-p", dir)
+	lostChunks := 1
+	if r.Pairs { // the file is cut into the shards of one stripe, and each server keeps some of it
+		r.must("policy", "set", dir, "--allow-weaker", "--redundancy", "4+2", "--encode-after", "0s")
+		lostChunks = 3
+	}
 	content := r.randomBytes(700_000)
 	r.insist("fill "+dir, func() error { return cliProtocol.put(r.as(root), name, content) })
+	r.must("policy", "wait", dir)
 	r.settle()
 	archive, key := addOffsitePoint(r)
 	r.must("snapshot", "create", dir, "before")
 	r.work(15)
 	r.settle()
-	for _, replica := range r.chunksOf(name)[0].Replicas {
-		r.corrupt(name, replica, 100_000)
+	chunks := r.chunksOf(name)
+	for _, chunk := range chunks[:min(lostChunks, len(chunks))] {
+		for _, replica := range chunk.Replicas {
+			r.corrupt(name, replica, 100_000)
+		}
 	}
 	r.scrub()
 
@@ -46,6 +55,8 @@ func mendFromOffsite(r *run) {
 			r.violate(restores, name, "after the advice of the status, %s has %s: %v", mended, describe(got), err)
 		}
 	}
+	r.settle()
+	checkMargin(r)
 	r.must("snapshot", "rm", dir, "before")
 	r.must("rm", "-r", "-f", "--permanent", dir)
 	r.verify(r.cluster, restores, "after mending", r.below(""))

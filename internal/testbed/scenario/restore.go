@@ -77,6 +77,9 @@ func restoreOffsite(r *run) {
 	}
 	site := newCluster(r.history, r.Driver, equal)
 	defer site.bed.Kill()
+	if r.Pairs {
+		allowPairs(site)
+	}
 	for u := range grants {
 		site.must("admin", "key", "rm", string(u))
 	}

@@ -49,6 +49,7 @@ const (
 	simulated                   // it needs a Simulator, or takes too long in real time
 	plain                       // it copies a data directory, which must not be encrypted
 	encrypted                   // it needs encrypted directories
+	paired                      // it needs Driver.Pairs
 )
 
 // run is one history. Its steps follow each other; the cluster's background work, the faults and
@@ -91,6 +92,9 @@ func newRun(t *testing.T, seed uint64, driver *Driver) *run {
 	createUsersAndAreas(r)
 	r.settle()
 	renewTemporaryCredentials(r)
+	if driver.Pairs {
+		setUpPairs(r)
+	}
 	return r
 }
 

@@ -1,0 +1,151 @@
+package scenario
+
+import (
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+	"time"
+)
+
+// drill is the life of three servers with four disks each, which code all files in pairs.
+var drill = []row{
+	{"fill the disks to 70 %", fillWithPairs, 0},
+	{"lose two disks, and replace them", replaceTwoDisks, 0},
+	{"reboot a server", rebootOneServer, 0},
+	{"drain a disk, add one, and cut the power during the moves", drainAndCutPower, 0},
+	{"grow to six servers", growOutOfPairs, 0},
+}
+
+// RunPairsDrill takes one cluster through the drill while users work, and checks all invariants after each step.
+func RunPairsDrill(t *testing.T, seed uint64, driver Driver) {
+	const room = 64 << 20
+	driver.Pairs = true
+	r := &run{model: newModel(24 * time.Hour), random: rand.New(rand.NewPCG(seed, 0)), weakest: 1}
+	r.chooseFeatures(3, 3)
+	r.redundancies = pairedRedundancies[:1]
+	machine := Machine{Rooms: slices.Repeat([]int64{room}, 4)}
+	r.cluster = newCluster(newHistory(t, seed), &driver, Site{Machines: slices.Repeat([]Machine{machine}, 3), TrueDays: true})
+	defer r.summarize()
+	r.settle()
+	allowPairs(r.cluster)
+	createUsersAndAreas(r)
+	renewTemporaryCredentials(r)
+	for _, step := range drill {
+		t.Logf("at %s: %s", r.elapsed(), step.name)
+		r.backUp()
+		r.step(step)
+		for _, invariant := range invariants {
+			r.step(invariant)
+		}
+		t.Logf("the disks are %d %% full, with the pairs %v", r.percentFull(), r.pairsIn("/"))
+	}
+	r.killMounts()
+	r.bed.SameState(r.library)
+}
+
+const drillDir = "/users/bulk"
+
+func (c *cluster) percentFull() int64 {
+	space := c.status().Capacity
+	return 100 * space.RawUsed / (space.RawUsed + space.RawFree)
+}
+
+// fillWithPairs writes in batches, since files take twice their final space until they are coded.
+func fillWithPairs(r *run) {
+	const fileSize = 2 << 20
+	r.must("mkdir", "-p", drillDir)
+	r.must("policy", "set", drillDir, "--redundancy", "4+2", "--encode-after", "0s")
+	for r.percentFull() < 70 {
+		space := r.status().Capacity
+		lacking := (space.RawUsed+space.RawFree)*7/10 - space.RawUsed
+		for range 1 + min(lacking*2/3, space.RawFree/5)/fileSize {
+			r.apply(route{cliProtocol, alice}, putting(r.newName(drillDir), r.randomBytes(fileSize)))
+		}
+		r.work(10)
+		r.mustWhileWatching("policy", "wait", drillDir)
+		checkSpaceReports(r) // waits until the removed replicas are reported
+	}
+	if pairs := r.pairsIn(drillDir); len(pairs) < 3 {
+		r.abort(reports, "three servers with four disks each code 4+2 with the pairs %v", pairs)
+	}
+}
+
+// newEqualDisk returns a disk that is as large as the first ones.
+func (r *run) newEqualDisk(id string) (dir string) {
+	room := r.machines[id].Rooms[0]
+	dir = r.bed.NewDisk(id, room)
+	r.rooms[dir] = room
+	return dir
+}
+
+func replaceTwoDisks(r *run) {
+	var lost []place
+	r.troubled = true
+	for _, id := range sample(r.random, r.bed.Servers(), 2) {
+		dir := pick(r.random, r.bed.Dirs(id))
+		r.note("operator: the disk of %s breaks", dir)
+		r.bed.BreakDisk(dir)
+		lost = append(lost, place{id, dir})
+	}
+	r.work(20)
+	r.verify(r.cluster, durability, "with two dead disks", r.below(""))
+	for _, disk := range lost {
+		r.must("admin", "disk", "remove", disk.server, disk.dir)
+		r.bed.ForgetDisk(disk.server, disk.dir)
+		r.must("admin", "disk", "add", disk.server, r.newEqualDisk(disk.server))
+		r.work(10)
+	}
+}
+
+func rebootOneServer(r *run) {
+	id := pick(r.random, r.bed.Servers())
+	r.insist("get leave to reboot "+id, func() error { return errorOf(r.operate("admin", "reboot-check", id)) })
+	r.troubled = true
+	r.bed.Stop(id)
+	expectService(r, "during the reboot of "+id, "")
+	r.work(15)
+}
+
+// drainAndCutPower cuts the power twice: during the drain, and while the server fills the new disk.
+func drainAndCutPower(r *run) {
+	id := pick(r.random, r.bed.Servers())
+	old := pick(r.random, r.bed.Dirs(id))
+	fresh := r.newEqualDisk(id)
+	r.must("admin", "disk", "add", id, fresh)
+	cutPowerDuringMove(r, id, fresh)
+
+	r.must("admin", "disk", "remove", id, old, "--no-wait")
+	cutPowerDuringMove(r, id, old)
+	r.mustWhileWatching("admin", "disk", "remove", id, old)
+	r.check(os.RemoveAll(old))
+	r.bed.ForgetDisk(id, old)
+	r.work(15)
+}
+
+// cutPowerDuringMove waits until a disk gains or loses a chunk file.
+func cutPowerDuringMove(r *run, id, dir string) {
+	before := bytesIn(dir, "chunks/*/*")
+	for end := time.Now().Add(r.Patience); bytesIn(dir, "chunks/*/*") == before; time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(end) {
+			r.abort(convergence, "no chunk moves to or from %s", dir)
+		}
+	}
+	r.troubled = true
+	r.bed.PowerCut(id)
+	r.note("operator: %s loses its power; %s had %d bytes of chunk files, and has %d", id, dir, before, bytesIn(dir, "chunks/*/*"))
+	r.work(10)
+	r.settle()
+	checkMargin(r)
+}
+
+func growOutOfPairs(r *run) {
+	for range 3 {
+		addServer(r)
+		r.work(10)
+	}
+	r.settle()
+	if !r.watchMargin(func() bool { return len(r.pairsIn("/")) == 0 }) {
+		r.violate(convergence, "operator", "six servers still have the pairs %v", r.pairsIn("/"))
+	}
+}
