@@ -67,21 +67,29 @@ func (r *localReplica) Blocks() []dfs.Checksum { return r.chunk.Blocks() }
 func (r *localReplica) WillRead(offset, length int64) { r.chunk.WillSend(offset, length) }
 
 // ReadCached implements localread.Replica.
-func (r *localReplica) ReadCached(p []byte, offset int64) error {
-	r.readWell = false
-	if err := r.s.reads.places.Take(localAddress); err != nil {
-		return err
-	}
-	end, err := r.begin()
+func (r *localReplica) ReadCached(ctx context.Context, p []byte, offset int64) error {
+	var cached bool
+	err := r.read(ctx, p, func(data []byte) error {
+		cached = r.chunk.ReadCached(data, offset)
+		return nil // a miss is no failure of the request
+	})
 	if err != nil {
 		return err
 	}
-	defer end()
-	if !r.chunk.ReadCached(p, offset) {
+	if !cached {
 		return errNotCached
 	}
 	r.delivered(p)
 	return nil
+}
+
+// Read implements localread.Replica.
+func (r *localReplica) Read(ctx context.Context, p []byte, offset int64) error {
+	err := r.read(ctx, p, func(data []byte) error { return watchedChunk{r.s, r.chunk}.read(data, offset) })
+	if err == nil {
+		r.delivered(p)
+	}
+	return err
 }
 
 func (r *localReplica) delivered(p []byte) {
@@ -89,31 +97,30 @@ func (r *localReplica) delivered(p []byte) {
 	r.s.metrics.sent.Add(float64(len(p)))
 }
 
-// Read implements localread.Replica.
-func (r *localReplica) Read(ctx context.Context, p []byte, offset int64) error {
-	if r.ReadCached(p, offset) == nil {
-		return nil
+// read fills p by a step. A step that may be left behind gets a buffer of its own.
+func (r *localReplica) read(ctx context.Context, p []byte, fill func([]byte) error) error {
+	r.readWell = false
+	if r.chunk.InMemory() {
+		end, err := r.begin(ctx)
+		if err != nil {
+			return err
+		}
+		defer end()
+		return fill(p)
 	}
 	buffer := localBuffers.Get().(*[piece.ReplicaStep]byte)
 	data := buffer[:len(p)]
-	err := r.await(ctx, func() error {
-		return watchedChunk{r.s, r.chunk}.read(data, offset)
-	})
-	if err != nil {
+	if err := r.await(ctx, func() error { return fill(data) }); err != nil {
 		return err // the step may still have the buffer
 	}
 	copy(p, data)
 	localBuffers.Put(buffer)
-	r.delivered(p)
 	return nil
 }
 
 // await runs a step that may wait for the disk. It leaves the step behind when ctx ends, or after readPatience.
 func (r *localReplica) await(ctx context.Context, step func() error) error {
-	if err := r.s.reads.wait(ctx, localAddress); err != nil {
-		return err
-	}
-	end, err := r.begin()
+	end, err := r.begin(ctx)
 	if err != nil {
 		return err
 	}
@@ -135,9 +142,12 @@ func (r *localReplica) await(ctx context.Context, step func() error) error {
 	}
 }
 
-// begin begins a step that has taken its slot. Either it fails or end is called, and both release the slot.
-func (r *localReplica) begin() (end func(), _ error) {
+// begin takes a slot for a step. Unless it fails, the caller must call end.
+func (r *localReplica) begin(ctx context.Context) (end func(), _ error) {
 	s := r.s
+	if err := s.reads.wait(ctx, localAddress); err != nil {
+		return nil, err
+	}
 	if !s.gate.enter() {
 		s.reads.places.Give(localAddress)
 		return nil, s.shuttingDown()

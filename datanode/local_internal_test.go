@@ -124,6 +124,28 @@ func TestALocalReadThatHangsIsLeftBehind(t *testing.T) {
 	})
 }
 
+// The kernel's read of the page cache starts to read ahead, and so waits for a disk whose queue is full.
+func TestAReadOfThePageCacheThatHangsIsLeftBehind(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		b := newLocalBed(t)
+		replica := b.open(1)
+		b.onRead.Store(new(func() error {
+			time.Sleep(time.Minute)
+			return nil
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		err := replica.ReadCached(ctx, make([]byte, 1000), 0)
+		replica.Close()
+		if took := time.Since(began); err == nil || took != time.Second {
+			t.Errorf("the read has ended after %s with %v", took, err)
+		}
+		b.onRead.Store(nil)
+		time.Sleep(time.Minute) // what was left behind ends
+	})
+}
+
 // The first step of each chunk succeeds, which must not make up for the failure of the second.
 func TestLocalReadErrorsCountAgainstTheDisk(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

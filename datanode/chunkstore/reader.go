@@ -81,8 +81,11 @@ func (c *Chunk) Send(w io.Writer, offset, n int64) (int64, error) {
 	return sent, err
 }
 
-// ReadCached fills p with the data from an offset on, and tells whether all of it was in memory. It
-// never waits for the disk.
+// InMemory tells whether the chunk was read wholly when it was opened, so that no read needs the disk.
+func (c *Chunk) InMemory() bool { return c.file == nil }
+
+// ReadCached fills p with the data from an offset on, and tells whether all of it was in memory. It does
+// not wait for data, but can still hang: the kernel starts to read ahead, and waits if the disk's queue is full.
 func (c *Chunk) ReadCached(p []byte, offset int64) bool {
 	if offset < 0 || int64(len(p)) > c.Size-offset {
 		return false
@@ -92,7 +95,7 @@ func (c *Chunk) ReadCached(p []byte, offset int64) bool {
 		return true
 	}
 	c.volume.requests.Add(1)
-	return c.volume.ReadCached(c.file, p, offset)
+	return c.volume.Before(disk.OpRead, c.file.Name()) == nil && c.volume.ReadCached(c.file, p, offset)
 }
 
 // ReadAt implements io.ReaderAt for the data. After WillSend it is not for concurrent use.

@@ -20,8 +20,8 @@ type Replica interface {
 	// Read fills p, which has at most piece.ReplicaStep bytes. It returns when ctx ends, also if the
 	// disk hangs, and does not touch p afterwards.
 	Read(ctx context.Context, p []byte, offset int64) error
-	// ReadCached is Read that fails if it would have to wait for the disk.
-	ReadCached(p []byte, offset int64) error
+	// ReadCached is Read that fails if the bytes are not in memory. Finding that out can hang with the disk.
+	ReadCached(ctx context.Context, p []byte, offset int64) error
 	// Close does not wait for the disk.
 	Close()
 }

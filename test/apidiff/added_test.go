@@ -16,7 +16,7 @@ var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
 // freezes each of them for ever, so it needs a reason not to be unexported or under an internal/.
 var added = []struct{ pkg, names, reason string }{
 	{"datanode", "DataNode.OpenReplica", "a server reads its own replicas without a socket"},
-	{"datanode/chunkstore", "Chunk.ReadCached", "the same"},
+	{"datanode/chunkstore", "Chunk.ReadCached Chunk.InMemory", "the same"},
 	{"dashboard", "Dashboard.LocalDataNode Dashboard.LocalReplicas", "the same"},
 	{"cluster", "leadership.Yield", "a leader that cannot serve tries every voter"},
 	{"cluster", "memoryLimits.StateLimit", majorityLimit},

@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 )
 
-// cachedOpenTimeout bounds the opening of a replica for writeDirect. One that takes longer is not in memory.
-const cachedOpenTimeout = 100 * time.Millisecond
+// cachedTimeout bounds the opening of a replica for writeDirect, and each read. What takes longer is not in memory.
+const cachedTimeout = 100 * time.Millisecond
 
 // writeDirect writes the beginning of a range from the page cache of the DataNode in this process, and
 // returns how many bytes. An error is that of w or of ctx.
@@ -60,14 +60,18 @@ func (v *Version) sourceInProcess(p part) (source protocol.Target, found bool) {
 
 // writeCached writes as much of a piece as it can. An error is that of w.
 func (v *Version) writeCached(ctx context.Context, w io.Writer, source protocol.Target, p piece.Piece) (written int, _ error) {
-	opening, cancel := context.WithTimeout(ctx, cachedOpenTimeout)
+	opening, cancel := context.WithTimeout(ctx, cachedTimeout)
 	defer cancel()
 	replica, err := v.d.Data.OpenReplica(opening, source, p)
 	if err != nil {
 		return 0, nil // the Stream meets the cause again, as it does below
 	}
 	defer replica.Close()
-	verifier, err := p.NewVerifier(replica.Blocks(), replica.ReadCached)
+	verifier, err := p.NewVerifier(replica.Blocks(), func(data []byte, offset int64) error {
+		reading, cancel := context.WithTimeout(ctx, cachedTimeout)
+		defer cancel()
+		return replica.ReadCached(reading, data, offset)
+	})
 	if err != nil {
 		return 0, nil
 	}

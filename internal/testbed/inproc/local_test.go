@@ -31,27 +31,25 @@ const (
 // localReader is a client in the process of dn1, like the gateway of a server.
 type localReader struct {
 	*client.Client
-	t      *testing.T
-	meter  *memnet.Meter
-	cached atomic.Bool // the page cache has all replicas; else it has what the DataNode says
+	t     *testing.T
+	meter *memnet.Meter
 }
 
 // cachedReplica stands in for the page cache, which a DataNode with a disk hook does not use.
 type cachedReplica struct {
 	localread.Replica
-	cached *atomic.Bool
+	cached bool // the page cache has all replicas; else it has what the DataNode says
 }
 
-func (r cachedReplica) ReadCached(p []byte, offset int64) error {
-	if r.cached.Load() {
-		return r.Read(context.Background(), p, offset)
+func (r cachedReplica) ReadCached(ctx context.Context, p []byte, offset int64) error {
+	if r.cached {
+		return r.Read(ctx, p, offset)
 	}
-	return r.Replica.ReadCached(p, offset)
+	return r.Replica.ReadCached(ctx, p, offset)
 }
 
 func newLocalReader(t *testing.T, cluster *inproc.Cluster, credential string, cached bool) *localReader {
 	r, node := &localReader{t: t, meter: &memnet.Meter{Network: cluster.Network("client")}}, cluster.DataNode("dn1")
-	r.cached.Store(cached)
 	config := cluster.ClientConfig()
 	config.Credential, config.Network, config.LocalDataNode = credential, r.meter, "dn1"
 	config.LocalReplicas = localread.Opener(func(ctx context.Context, id dfs.ChunkID, proof string) (localread.Replica, error) {
@@ -59,7 +57,7 @@ func newLocalReader(t *testing.T, cluster *inproc.Cluster, credential string, ca
 		if err != nil {
 			return nil, err
 		}
-		return cachedReplica{replica, &r.cached}, nil
+		return cachedReplica{replica, cached}, nil
 	})
 	r.Client = inproc.NewClient(t, config)
 	return r
@@ -240,10 +238,7 @@ func TestALocalDiskHoldsUpNoDownload(t *testing.T) {
 				r := newLocalReader(t, cluster, cluster.Credential(), cached)
 				began := time.Now()
 				moved := r.meter.During(func() {
-					must(t, download(t, r.Client, "/f", content, func() {
-						r.cached.Store(cached && fault.op == disk.OpOpen)
-						ails.Store(true)
-					}))
+					must(t, download(t, r.Client, "/f", content, func() { ails.Store(true) }))
 				})
 				if took := time.Since(began); took > 2*time.Second || moved < localChunk {
 					t.Errorf("the download took %s, and fetched %d bytes from other servers", took, moved)
