@@ -18,9 +18,15 @@ import (
 
 // applyGroup gives a published volume to a pod's fsGroup. The walk outlives the call, which the kubelet ends after
 // two minutes, and the next call joins it. Its errors are transient, so that the kubelet knows to unpublish the target.
+// That ends the walk, which would otherwise keep the mount busy, and take files from the group of the next pod.
 func (s *Service) applyGroup(ctx context.Context, target mounts.Mount, group int) error {
 	results := s.walks.DoChan(fmt.Sprint(target.Device, " ", group), func() (any, error) {
-		walk := groupWalk{group: group}
+		s.walking.Store(target.Path, nil)
+		defer s.walking.Delete(target.Path)
+		walk := groupWalk{group: group, wanted: func() bool {
+			_, published := s.walking.Load(target.Path)
+			return published
+		}}
 		err := walk.volume(target.Path)
 		if walk.refusals > 0 {
 			s.Log.Warn("some files cannot be given to the fsGroup", "root", target.Root, "files", walk.refusals, "last", walk.lastRefusal)
@@ -42,11 +48,13 @@ func (s *Service) applyGroup(ctx context.Context, target mounts.Mount, group int
 // Through os.Root, no link that a pod makes meanwhile leads it out of the volume.
 type groupWalk struct {
 	group       int
+	wanted      func() bool // asked before each entry
 	refusals    int
 	lastRefusal error
 }
 
 // volume changes the root last, so a root that is right stands for a walk that was completed.
+// The root first loses its set-group-ID bit, so that after an incomplete walk it is not right for its old group either.
 func (w *groupWalk) volume(path string) error {
 	root, err := os.OpenRoot(path)
 	if err != nil {
@@ -56,6 +64,11 @@ func (w *groupWalk) volume(path string) error {
 	info, err := root.Lstat(".")
 	if err != nil || w.isRight(info) {
 		return err
+	}
+	if info.Mode()&fs.ModeSetgid != 0 {
+		if err := w.tolerate(root.Chmod(".", info.Mode()&^fs.ModeSetgid)); err != nil {
+			return err
+		}
 	}
 	if err := w.entries(root); err != nil {
 		return err
@@ -74,6 +87,9 @@ func (w *groupWalk) entries(dir *os.Root) error {
 		return err
 	}
 	for _, name := range names {
+		if !w.wanted() {
+			return errors.New("the pod that asked for it has gone")
+		}
 		if err := w.tolerate(w.entry(dir, name)); err != nil {
 			return err
 		}

@@ -124,6 +124,7 @@ func (s *Service) NodeUnpublishVolume(_ context.Context, r *csi.NodeUnpublishVol
 		return nil, err
 	}
 	target := mounts.Resolve(r.TargetPath)
+	s.walking.Delete(target)
 	s.binding.Lock()
 	defer s.binding.Unlock()
 	if err := mounts.Detach(target); err != nil {
