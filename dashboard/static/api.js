@@ -1,6 +1,8 @@
 // The way to the cluster: through the NameNode that served the page, and through another member
 // when that one is gone.
 
+import { count, size } from './format.js';
+
 const silence = 12000; // ms without news after which a NameNode counts as gone; see live.go
 
 let base = location.origin;
@@ -28,9 +30,19 @@ export const failure = ({ code, message }) => Object.assign(new Error(message), 
 const gone = () => failure({ code: 'unreachable', message: `The NameNode at ${through()} does not respond. Try again${members.length > 1 ? ': the page is looking for another one' : ''}.` });
 const authorization = () => key.get() ? { Authorization: `Bearer ${key.get()}` } : {};
 
+// explain rewords a full quota, whose message counts bytes and advises commands.
+function explain({ code, message }) {
+  const [, dir, limit, unit, restore, needed, advice] = code === 'over_quota' && /^(?:[^:]* nothing was restored: )?the quota of (.*) is (\d+) (\D+), and (?:this needs at least|(the restore) needs) (\d+); (.*)$/s.exec(message) || [];
+  if (!dir) return message;
+  const amount = n => unit.includes('bytes') ? unit.replace('bytes', size(Number(n))) : `${count(Number(n))} ${unit}`;
+  const shortage = `The quota of ${dir} is ${amount(limit)}, and this needs ${amount(needed)}.`;
+  if (restore) return `Nothing is restored. ${shortage} What a restore replaces goes into the trash, which counts too. Ask for more.`;
+  return `${shortage} ${advice.includes('versions') ? 'Delete earlier versions' : 'Delete files, also from the trash'}, or ask for more.`;
+}
+
 // refusal makes an error of a response. One without our JSON is from a proxy.
 function refusal(status, body) {
-  if (body?.error?.code) return failure(body.error);
+  if (body?.error?.code) return failure({ code: body.error.code, message: explain(body.error) });
   if ([502, 503, 504].includes(status)) return gone();
   return failure({ code: 'proxy', message: `A proxy in front of the cluster has refused this with the status ${status}${status === 413 ? ': it limits the size of uploads' : ''}.` });
 }

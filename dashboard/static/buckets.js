@@ -138,7 +138,7 @@ export function settingsOf(path, changed) {
       ['Effect', effects, 'wide'],
       ['Actions', r => may['set-lifecycle'] && button('Remove', removeRule(r)), 'actions'],
     ], lifecycle, JSON.stringify) : empty('Nothing expires.')),
-    card('Policy', !no_policy && may['set-policy'] && button('Edit the policy', editPolicy(policy)), policy
+    (!no_policy || may['set-policy']) && card('Policy', !no_policy && may['set-policy'] && button('Edit the policy', editPolicy(policy)), policy
       ? h('pre.preview', { tabindex: 0, role: 'region', 'aria-label': 'Text of the policy' }, policy)
       : empty(no_policy ?? 'There is none, so the grants of each key decide.')),
   ]);

@@ -3,7 +3,7 @@
 import { get, post, request } from './api.js';
 import { h, ask, badge, base, button, card, crumbs, empty, facts, icon, iconButton, join, link, name, note, parentOf, sub, table } from './dom.js';
 import { count, moment, plural, size } from './format.js';
-import { Loaded, Pages, pager, state } from './state.js';
+import { Loaded, Pages, has, pager, state } from './state.js';
 import { startDownload } from './jobs.js';
 import { restoreButton, snapshotsLink } from './snapshots.js';
 import { uploadButtons } from './uploads.js';
@@ -32,8 +32,16 @@ const moveToTrash = path => ask({
   act: () => post('delete', { path }),
 });
 
+// home is where the files begin: the only directory that the viewer may change, apart from buckets, or else the top.
+function home() {
+  const { grants, root } = state.identity.key ?? {};
+  if (has('admin') || root && root !== '/') return '/';
+  const dirs = new Set((grants ?? []).flatMap(grant => /^(?:write|own):(?!\/s3(?:\/|$))(.+)$/s.exec(grant)?.[1] ?? []));
+  return dirs.size === 1 ? [...dirs][0] : '/';
+}
+
 export function files(query) {
-  const path = pathOf(query);
+  const path = query.get('path') || home();
   const pages = new Pages('list', { path, changes: true });
   const directory = new Loaded(() => get('directory', { path }));
   directory.load();

@@ -45,19 +45,10 @@ export function uploadButtons() {
   ];
 }
 
-// explain rewords a full quota, whose message counts bytes and advises commands.
-function explain({ code, message }) {
-  const [, dir, limit, unit, needed, advice] = code === 'over_quota' && /^the quota of (.*) is (\d+) (\D+), and this needs at least (\d+); (.*)$/s.exec(message) || [];
-  if (!dir) return message;
-  const amount = n => unit.includes('bytes') ? unit.replace('bytes', size(Number(n))) : `${count(Number(n))} ${unit}`;
-  const room = advice.includes('versions') ? 'Delete earlier versions' : 'Delete files, also from the trash';
-  return `The quota of ${dir} is ${amount(limit)}, and this needs ${amount(needed)}. ${room}, or ask for more.`;
-}
-
 async function work() {
   for (let item; (item = waiting[0]); waiting.shift()) {
     redraw();
-    await send(item).then(sent => sent ? stored++ : skipped++, error => failed.push({ key: item.path, message: explain(error), item }));
+    await send(item).then(sent => sent ? stored++ : skipped++, error => failed.push({ key: item.path, message: error.message, item }));
     if (!state.identity) clear(); // a logout has cancelled it, and the next viewer must not get the file
   }
   state.view.reload?.();

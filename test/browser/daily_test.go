@@ -16,6 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 )
 
@@ -105,9 +106,9 @@ func (w *worker) look(name string) {
 
 func (w *worker) openHome() {
 	if w.isAdmin {
-		w.press("Files")
+		w.press("Files", "home", w.name)
 	}
-	w.press("home", w.name)
+	w.waitFor(".crumbs [aria-current]", w.name)
 }
 
 // value returns the text in a field of the dialog.
@@ -310,8 +311,13 @@ func (w *worker) isRefusedKey() {
 		w.isRefused("write:/s3/app for a bucket", "Create the key", "id", "app", "grants", "write:app")
 		return
 	}
+	const policy = `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::ops/private/*"}]}`
+	w.must(admin.New(w.cluster).SetBucketAccess(w.t.Context(), "/s3/ops", "policy", policy))
 	w.press("Buckets", "ops") // which she may only read
 	w.waitForTexts(".view .tools button")
+	if text := eval[string](w.Tab, `document.querySelector('main').innerText`); strings.Contains(text, "grant") {
+		w.t.Errorf("the bucket says: %s", text)
+	}
 	w.press("Keys", "Key for an application")
 	w.fill("dialog [name=id]", "too-much")
 	w.press("ops")

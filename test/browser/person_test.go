@@ -212,6 +212,8 @@ func (p *person) makesKeyAndQuota() {
 	p.click("header", "Log out")
 	p.enter(alice)
 	p.WaitForState("connected")
+	p.waitFor(".crumbs [aria-current]", "atlas")
+	p.click(".crumbs", "All files")
 	p.waitFor(".entry", "projects")
 	if got := p.names(); !slices.Equal(got, []string{"projects"}) || eval[bool](p.Tab, `document.querySelector('header nav').textContent.includes('Servers')`) {
 		p.t.Errorf("alice sees %q, or the servers", got)

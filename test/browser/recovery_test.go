@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -48,7 +49,8 @@ func TestGettingFilesBack(t *testing.T) {
 		p.LogIn(bed.Leader(), keys[name])
 		r.do([]step{
 			{"restores a folder from the trash", r.restoresFolder}, {"restores a selection", r.restoresSelection}, {"meets a name that exists again", r.meetsTakenName},
-			{"gets a file from a snapshot", r.getsFileFromSnapshot}, {"returns her home to a snapshot", r.returnsToSnapshot}, {"schedules snapshots", r.schedules},
+			{"gets a file from a snapshot", r.getsFileFromSnapshot}, {"returns her home to a snapshot", r.returnsToSnapshot},
+			{"returns a directory to a snapshot, at a full quota", r.returnsDirectoryAtQuota}, {"schedules snapshots", r.schedules},
 			{"undeletes a folder of a bucket", r.undeletes}, {"finds such a folder in the trash", r.undeletesFromTrash},
 		})
 		p.click("header", "Log out")
@@ -139,7 +141,9 @@ func (r *rescuer) meetsTakenName() {
 
 func (r *rescuer) openSnapshots() {
 	r.openHome()
-	r.clicks = 0 // the job begins in the directory, however deep that lies
+	if r.isAdmin {
+		r.clicks = 0 // an admin's job begins in the directory, however deep that lies
+	}
 	r.press("Snapshots")
 	r.waitFor("tbody", "a snapshot of /home")
 }
@@ -163,6 +167,26 @@ func (r *rescuer) returnsToSnapshot() {
 	r.openSnapshots()
 	r.press("Restore")
 	r.waitFor("dialog", r.home()+" becomes what it was in monday")
+	r.confirms("Restore")
+	r.told("is restored")
+	r.hasReports(r.home())
+}
+
+func (r *rescuer) returnsDirectoryAtQuota() {
+	r.remove(r.home(), true, "reports/index.md")
+	used, err := r.cluster.Usage(r.t.Context(), r.home())
+	r.must(err)
+	r.must(r.cluster.SetQuota(r.t.Context(), r.home(), client.Quota{Bytes: used.Bytes}))
+	r.openHome()
+	if r.isAdmin {
+		r.clicks = 0
+	}
+	r.press("reports", "Snapshots", "Restore")
+	r.setMayFail(r.mayAsk)
+	r.submit("Restore")
+	r.waitFor("dialog [role=alert]", fmt.Sprintf("Nothing is restored. The quota of %s is %d\u00a0B, and this needs", r.home(), used.Bytes))
+	r.setMayFail(nil)
+	r.must(r.cluster.SetQuota(r.t.Context(), r.home(), client.Quota{}))
 	r.confirms("Restore")
 	r.told("is restored")
 	r.hasReports(r.home())

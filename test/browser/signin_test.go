@@ -127,6 +127,8 @@ func (m *member) seesWhatAnalystsMay() {
 	m.waitFor(".who", "team.analyst")
 	m.WaitForState("connected")
 	m.visit("#files")
+	m.waitFor(".crumbs [aria-current]", "team.analyst")
+	m.click(".crumbs", "All files")
 	m.waitForTexts(".entry bdi", "home", "reports")
 	m.waitForTexts("header nav a", "Files", "Buckets", "Storage", "Credentials")
 	m.visit("#file?path=/reports/q1.txt")
