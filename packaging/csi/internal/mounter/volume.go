@@ -51,7 +51,7 @@ func (v *volume) live(table mounts.Table) bool {
 // back in time. That mount leaves the staging path, which a kubelet must be able to look at before it calls the driver.
 func (v *volume) mount(ctx context.Context) error {
 	if v.fenced() {
-		if err := mounts.Detach(v.Staging); err != nil {
+		if err := v.leaveStaging(); err != nil {
 			return err
 		}
 		return status.Errorf(codes.FailedPrecondition, "this node has lost the lease of the volume %s, or the namespace was restored; delete its pods on this node", v.Volume)
@@ -128,9 +128,15 @@ func (v *volume) release(ctx context.Context) error {
 	return errors.Join(lost, v.clear())
 }
 
-// clear frees the staging path of a dead mount, once the record says where that is still bound.
+// clear ends the mount, if it is not dead yet, and frees the staging path.
 func (v *volume) clear() error {
 	v.process.kill()
+	return v.leaveStaging()
+}
+
+// leaveStaging frees the staging path, once the record says where the mount is still bound. It forgets the device,
+// which the kernel gives to another mount when the last target has gone.
+func (v *volume) leaveStaging() error {
 	table, err := mounts.Read()
 	if err != nil {
 		return err
