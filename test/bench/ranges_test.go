@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
 )
 
 // Costs in a large file are compared with those in one of this size.
