@@ -12,6 +12,7 @@ var reasons = []reason{
 	// Additions.
 	{"*dfs --json*status", "json.memory_limit_set_by[*]: absent -> *", "a new field"},
 	{"*dfs --json*status", "json.namenodes[*].incarnation: absent -> *", "a new field"},
+	{"*dfs --json policy *", "json.choices[*].*: absent -> *", "a new field"},
 	{"*dfs --json snapshot ls*", "json.above*: absent -> *", "a new field"},
 	{"operator: dfs --json admin config ls", "json.settings[snapshot-self-service].*: absent -> *", "a new setting"},
 	{"operator: dfs --json admin config ls", "json.settings[backup-compress].*: absent -> *", "a new setting"},

@@ -24,7 +24,9 @@ func mendFromOffsite(r *run) {
 	}
 	content := r.randomBytes(700_000)
 	r.insist("fill "+dir, func() error { return cliProtocol.put(r.as(root), name, content) })
-	r.must("policy", "wait", dir)
+	if r.Pairs {
+		r.must("policy", "wait", dir)
+	}
 	r.settle()
 	archive, key := addOffsitePoint(r)
 	r.must("snapshot", "create", dir, "before")
