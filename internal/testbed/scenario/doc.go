@@ -15,7 +15,7 @@
 //     that they promise. An off-site point fits equal disks, with its keys and policies, and it
 //     mends lost chunks without undoing later work. A mount from before the restore of a backup changes nothing.
 //  5. Reports. The losses that status and policy claim to survive are survived, while a quorum remains.
-//     Whenever the status is HEALTHY, the data directories hold what its margin needs.
+//     Once losses are reported, the data directories hold what the margin of a HEALTHY status needs.
 //     What "May stop" names can stop. df agrees with the disks, and what it calls free can be written.
 //     When the status says HEALTHY, a write with the defaults succeeds. So does one during an allowed reboot.
 //  6. Convergence. A healthy cluster returns from a power cut without an operator. After any other

@@ -26,19 +26,16 @@ func (m margin) atMost(limit margin) margin {
 	return margin{min(m.servers, limit.servers), min(m.disks, limit.disks)}
 }
 
-// checkMargin lets the status lag behind the newest files, but not below what their policies promise.
+// checkMargin follows a fault. The status cannot know of a loss before a DataNode has reported it, so it gets as long as df does.
 func checkMargin(r *run) {
-	err := r.falseMargin(margin{r.weakest, r.weakest})
-	if err == nil {
-		err = eventually(r.DownAfter, func() error { return r.falseMargin(anyMargin) })
-	}
-	if err != nil {
+	if err := eventually(r.Patience/3, func() error { return r.falseMargin(anyMargin) }); err != nil {
 		r.violate(reports, "operator", "%v", err)
 	}
 }
 
 // watchMargin checks the margin whenever the disks change, until a condition holds or the patience ends.
-// No fault may be active. It reports whether the condition holds.
+// No fault may be active. The status may lag behind the newest files, but not below what their policies promise.
+// It reports whether the condition holds.
 func (r *run) watchMargin(until func() bool) bool {
 	var checked holdings
 	for end := time.Now().Add(r.Patience); time.Now().Before(end); time.Sleep(pollPause) {
