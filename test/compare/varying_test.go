@@ -39,6 +39,8 @@ var transientFields = regexp.MustCompile(`\.(` + strings.Join([]string{
 	`findings\[(leader_unstable|meta_dir_slow)[^]]*\]`,
 	// Background work, which may not have run yet.
 	`backup\.(at|\w+_index)`, `scrub`, `scrubbed_percent`, `reaches`, `certificates`, `server\.s3`,
+	// The last heartbeat of a stopped server may be from before or after the time in which its NameNode ran.
+	`server\.namenode`,
 	// A connection is closed if the body of a refused request has not arrived yet.
 	`connection`,
 	// This is left out for a disk that has got no chunk.
