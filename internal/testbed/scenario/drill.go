@@ -19,7 +19,7 @@ var drill = []row{
 
 // RunPairsDrill takes one cluster through the drill while users work, and checks all invariants after each step.
 func RunPairsDrill(t *testing.T, seed uint64, driver Driver) {
-	const room = 64 << 20
+	const room = 160 << 20 // a drain leaves 5 % of each file system free, and the reserve is part of that size
 	driver.Pairs = true
 	r := &run{model: newModel(24 * time.Hour), random: rand.New(rand.NewPCG(seed, 0)), weakest: 1}
 	r.chooseFeatures(3, 3)

@@ -10,8 +10,11 @@ func ofPairs() []Mutant {
 			Package: orders, Scenario: "TestNoReplicaGoesBeforeEachPairIsOnTwoDisks", Symptom: `--- FAIL: TestNoReplicaGoesBeforeEachPairIsOnTwoDisks`,
 		},
 		{
-			Name:    "replacement-without-separation",
-			Edits:   []Edit{{File: orders + "/stripes.go", Old: "err = c.separatePairs(ctx, o)", New: "err = nil"}},
+			Name: "replacement-without-separation",
+			Edits: []Edit{
+				{File: store + "/pairs.go", Old: "if partner == 0 || s.packs(size) {", New: "if partner == 0 || size > 0 {"}, // new parity goes to any disk
+				{File: orders + "/stripes.go", Old: "err = c.separatePairs(ctx, o)", New: "err = nil"},
+			},
 			Package: "cmd/internal/simulation", Scenario: "TestSimulation", Flags: []string{"-pairs", "-only=share stripes", "-servers=3", "-rounds=1", "-seed=2"},
 			Symptom: `the status is HEALTHY with a margin of`,
 		},
