@@ -100,6 +100,17 @@ EOF
   done
 }
 
+# upgrade_chart FLAG... forgets the settings of earlier upgrades.
+upgrade_chart() { helm upgrade dfs-csi "$chart" -n dfs-csi --reset-values --set "namenodes={$DFS_NAMENODES}" "$@" >/dev/null; }
+
+# expect_fs_group_by WHO WHEN
+expect_fs_group_by() {
+  local arguments who=kubelet
+  arguments=$(kubectl -n dfs-csi get daemonset dfs-csi-node -o jsonpath='{.spec.template.spec.containers[0].args}')
+  if [[ $arguments == *'"--apply-fs-group"'* ]]; then who=driver; fi
+  [[ $who == "$1" ]] || fail "the $who applies the fsGroup: $2"
+}
+
 step "install the driver as the manual says"
 start_cluster
 mkdir "$work/manual"
@@ -118,3 +129,12 @@ blocks yaml --- | strictly apply -f - >/dev/null
 step "Pod Security, and the roles"
 check_pod_security
 check_roles
+
+step "who applies a pod's fsGroup"
+expect_fs_group_by driver "a new installation, after an upgrade"
+upgrade_chart --set node.kubeletAppliesFSGroup=true # the node plugin has the arguments of 0.10.0
+expect_fs_group_by kubelet "with the setting"
+upgrade_chart
+expect_fs_group_by kubelet "after an upgrade without the setting"
+upgrade_chart --set node.kubeletAppliesFSGroup=false
+expect_fs_group_by driver "with the setting false"

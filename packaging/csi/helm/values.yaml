@@ -39,7 +39,8 @@ controller:
 node: # the selector and the tolerations are the mounter's too
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: [{operator: Exists}]
-  kubeletAppliesFSGroup: false # true: not the driver; then fsGroupChangePolicy counts
+  # Unset, a new installation leaves the fsGroup to the driver, and an upgrade changes nothing.
+  # kubeletAppliesFSGroup: true # not the driver; then fsGroupChangePolicy counts
   resources:
     requests: {cpu: 10m, memory: 32Mi}
 

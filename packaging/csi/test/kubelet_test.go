@@ -30,7 +30,7 @@ func (s *site) newNodeWith(name string, timeout time.Duration, mounterFlags ...s
 	socket, endpoint := k.dir+"/mounter.sock", k.dir+"/csi.sock"
 	k.mounter = s.startDaemon(name+"-mounter", "node", socket, append([]string{"mounter", "--listen", socket, "--state-dir", k.state}, mounterFlags...)...)
 	k.plugin = s.startDaemon(name+"-plugin", "node", endpoint,
-		"node", "--endpoint", "unix://"+endpoint, "--node-id", name, "--mounter", socket, "--root", s.root, "--timeout", timeout.String())
+		"node", "--endpoint", "unix://"+endpoint, "--node-id", name, "--mounter", socket, "--root", s.root, "--timeout", timeout.String(), "--apply-fs-group")
 	k.plugin.dial()
 	k.NodeClient = csi.NewNodeClient(k.plugin.conn)
 	return k

@@ -112,7 +112,7 @@ func runNode(ctx context.Context, flags *pflag.FlagSet, args []string, log hclog
 	p.add(flags)
 	id := flags.String("node-id", "", "the `NAME` of this node in Kubernetes")
 	socket := flags.String("mounter", "", "the `SOCKET` of the mounter on this node")
-	applyFSGroup := flags.Bool("apply-fs-group", true, "give volumes to the fsGroup of their pods; with false the kubelet does, as fsGroupChangePolicy says")
+	applyFSGroup := flags.Bool("apply-fs-group", false, "give volumes to the fsGroup of their pods; otherwise the kubelet does, as fsGroupChangePolicy says")
 	if err := parse(flags, args, "endpoint", "node-id", "mounter"); err != nil {
 		return err
 	}

@@ -1,5 +1,10 @@
 {{- $labels := include "labels" (list . "node") }}
 {{- $pluginDir := printf "%s/plugins/%s" .Values.kubeletDir (include "driver" .) }}
+{{- $kubeletAppliesFSGroup := .Values.node.kubeletAppliesFSGroup }}
+{{- if kindIs "invalid" $kubeletAppliesFSGroup }}
+  {{- $installed := lookup "apps/v1" "DaemonSet" .Release.Namespace (printf "%s-node" .Release.Name) }}
+  {{- $kubeletAppliesFSGroup = and $installed (not (contains "--apply-fs-group" (toJson $installed.spec))) }}
+{{- end }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -24,8 +29,8 @@ spec:
             - --node-id=$(NODE)
             - --mounter=/run/dfs-csi/mounter.sock
             - {{ printf "--root=%s" .Values.root | quote }}
-            {{- if .Values.node.kubeletAppliesFSGroup }}
-            - --apply-fs-group=false
+            {{- if not $kubeletAppliesFSGroup }}
+            - --apply-fs-group
             {{- end }}
           env:
             - name: NODE
