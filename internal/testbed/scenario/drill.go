@@ -46,6 +46,12 @@ func RunPairsDrill(t *testing.T, seed uint64, driver Driver) {
 
 const drillDir = "/users/bulk"
 
+// bulkProtocol uploads with the default size of chunks. The command line of the histories cuts them small.
+var bulkProtocol = protocol{
+	name: "CLI",
+	put:  func(c caller, name, data string) error { return errorOf(c.dfs(data, "put", "-", name)) },
+}
+
 func (c *cluster) percentFull() int64 {
 	space := c.status().Capacity
 	return 100 * space.RawUsed / (space.RawUsed + space.RawFree)
@@ -60,7 +66,7 @@ func fillWithPairs(r *run) {
 		space := r.status().Capacity
 		lacking := (space.RawUsed+space.RawFree)*7/10 - space.RawUsed
 		for range 1 + min(lacking*2/3, space.RawFree/5)/fileSize {
-			r.apply(route{cliProtocol, alice}, putting(r.newName(drillDir), r.randomBytes(fileSize)))
+			r.apply(route{bulkProtocol, alice}, putting(r.newName(drillDir), r.randomBytes(fileSize)))
 		}
 		r.work(10)
 		r.mustWhileWatching("policy", "wait", drillDir)
