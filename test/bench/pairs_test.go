@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"cmp"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -51,7 +52,9 @@ func codeOnThree(code, shardsPerServer string) func(*turn) {
 		c.Start(away)
 		t.run(c.Command("policy", "wait", "/coded"))
 
-		broken := c.Dirs(away)[0]
+		broken := slices.MaxFunc(c.Dirs(away), func(a, b string) int {
+			return cmp.Compare(chunkFileBytes([]string{a}), chunkFileBytes([]string{b}))
+		})
 		lost := chunkFileBytes([]string{broken})
 		others := slices.DeleteFunc(disks, func(dir string) bool { return dir == broken })
 		waitFor := func(bytes int64) time.Time {
@@ -63,8 +66,8 @@ func codeOnThree(code, shardsPerServer string) func(*turn) {
 		began := waitFor(stored - lost + 1)
 		ended := waitFor(stored)
 		t.record("a failed disk held, MiB", float64(lost)/mib)
-		t.record("from its failure to the first rebuilt shard, s", began.Sub(failed).Seconds())
-		t.record("from there to the last, s", ended.Sub(began).Seconds())
+		t.record("from its failure to the last rebuilt shard, s", ended.Sub(failed).Seconds(), lessIsBetter)
+		t.record("rebuild, from the first shard on, MiB/s", float64(lost)/mib/ended.Sub(began).Seconds())
 	}
 }
 
