@@ -72,7 +72,7 @@ func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
 // addPairs adds what the DataNodes have reported about pairs. Only the leader knows that.
 func addPairs(answer *protocol.FsckReply, view *repair.View, report *repair.Report) {
 	if report.Chunks > 0 {
-		answer.DiskMargin = &report.DiskMargin
+		answer.DiskMargin = new(view.Pairs.Promise(view.Nodes, report.Margin, report.DiskMargin))
 	}
 	for i := range view.Nodes {
 		n := &view.Nodes[i]

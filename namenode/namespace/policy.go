@@ -90,8 +90,9 @@ func policyReply(c *calls.Call, l *duties.Duties, state *fsm.State, path dfs.Pat
 	if account.Pairs {
 		reply.ServerLosses = striping.PairLosses
 	}
-	if known := l.Pairs(state); known.Used {
-		reply.DiskMargin = reconcile.DiskMargin(state, path, &known)
+	if known := l.Pairs(state); known.Used && reply.Margin != nil {
+		counted := reconcile.DiskMargin(state, path, &known)
+		reply.DiskMargin = new(known.Promise(state.Nodes(), *reply.Margin, *counted))
 	}
 	saved := state.SavingsAt(path)
 	reply.SavedByCompression, reply.SavedByDedup = saved.Compression, saved.Dedup

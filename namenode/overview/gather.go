@@ -237,7 +237,7 @@ func (o *Overview) readPairs(s *health.Status, d *duties.Duties, r *repair.Repor
 		return
 	}
 	if r.Chunks > 0 {
-		s.DiskMargin = new(r.DiskMargin)
+		s.DiskMargin = new(known.Promise(state.Nodes(), r.Margin, r.DiskMargin))
 	}
 	for i := range s.DataNodes {
 		shown := &s.DataNodes[i]

@@ -128,23 +128,73 @@ func TestPairsAreCodedOnDisksThatAreSlowerThanAConfirmation(t *testing.T) {
 	})
 }
 
+// putPairOnOneDisk moves a shard while dn1 is stopped, and leaves no space to move it back.
+func (s *oneStripe) putPairOnOneDisk() {
+	must(s.t, s.Stop("dn1"))
+	_, second := s.onDisks("dn1")
+	below, err := filepath.Rel(s.DataDir("dn1-second"), second[0])
+	must(s.t, err)
+	must(s.t, os.Rename(second[0], filepath.Join(s.DataDir("dn1"), below)))
+	s.secondIsFull.Store(true)
+	must(s.t, s.StartDataNode(s.t.Context(), "dn1"))
+	s.await("the pair is reported", func(status *health.Status) bool {
+		return status.DataNodes[0].SharedPairs == 1 && status.State == health.AtRisk
+	})
+}
+
 func TestAPairThatWasCopiedToOneDiskIsSeparated(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		s := runOneStripe(t, codedChunk)
 		s.code()
-		must(t, s.Stop("dn1"))
-		_, second := s.onDisks("dn1")
-		below, err := filepath.Rel(s.DataDir("dn1-second"), second[0])
-		must(t, err)
-		must(t, os.Rename(second[0], filepath.Join(s.DataDir("dn1"), below)))
-		s.secondIsFull.Store(true)
-		must(t, s.StartDataNode(t.Context(), "dn1"))
-		s.await("the pair is reported", func(status *health.Status) bool {
-			return status.DataNodes[0].SharedPairs == 1 && status.State == health.AtRisk
-		})
+		s.putPairOnOneDisk()
 		s.secondIsFull.Store(false)
 		s.awaitPairsApart()
 	})
+}
+
+// A restarted NameNode has forgotten the DataNodes' reports, and a restarted DataNode its sweep.
+func TestAPairOnOneDiskNeverCountsAsTwoDisks(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		s := runOneStripe(t, codedChunk)
+		s.code()
+		s.expectDiskMargin(2)
+		s.putPairOnOneDisk()
+		s.expectDiskMargin(1)
+		for _, id := range []dfs.NodeID{"nn1", "dn1"} {
+			must(t, s.Stop(id))
+			must(t, s.Start(t.Context(), id))
+			s.expectDiskMargin(1)
+		}
+		s.secondIsFull.Store(false)
+		s.awaitPairsApart()
+		s.await("the margin is back", func(status *health.Status) bool { return *status.DiskMargin == 2 })
+	})
+}
+
+// expectDiskMargin watches the status, fsck and the policy for five seconds. None may promise more, and
+// in the end all give the margin.
+func (s *oneStripe) expectDiskMargin(want int) {
+	s.t.Helper()
+	var margins map[string]*int
+	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		status, err := admin.New(s.c).Status(s.t.Context())
+		must(s.t, err)
+		report, err := admin.New(s.c).Fsck(s.t.Context())
+		must(s.t, err)
+		policy, err := s.c.Policy(s.t.Context(), "/c")
+		must(s.t, err)
+		margins = map[string]*int{"the status": status.DiskMargin, "fsck": report.DiskMargin, "the policy": policy.DiskMargin}
+		for who, margin := range margins {
+			if margin != nil && *margin > want {
+				s.t.Fatalf("%s promises %d disks, and the file survives %d", who, *margin, want)
+			}
+		}
+	}
+	for who, margin := range margins {
+		if margin == nil || *margin != want {
+			s.t.Fatalf("%s does not give the margin of %d disks", who, want)
+		}
+	}
 }
 
 // The off-site repair sends lost shards without the names of their partners.
@@ -165,13 +215,10 @@ func TestShardsFromTheOffsiteCopyAreSwept(t *testing.T) {
 			at := slices.IndexFunc(lost.Chunks, func(c protocol.LostChunk) bool { return c.CRC32C == dfs.ChecksumOf(data) })
 			must(t, repairer.MendChunk(t.Context(), lost.Chunks[at].ChunkInfo, data))
 		}
-		s.await("each pair is reported", func(status *health.Status) bool {
-			for i, id := range threeNodes {
-				if first, _ := s.onDisks(id); status.DataNodes[i].SharedPairs != int64(len(first)/2) {
-					return false
-				}
-			}
-			return status.State == health.AtRisk
+		// Four shards lie on three disks. At the first report, the leader gives the stripe its replicas back.
+		s.await("a pair is reported", func(status *health.Status) bool {
+			reports := func(n health.DataNode) bool { return n.SharedPairs > 0 }
+			return status.State == health.AtRisk && slices.ContainsFunc(status.DataNodes, reports)
 		})
 		s.secondIsFull.Store(false)
 		s.awaitPairsApart()

@@ -57,6 +57,18 @@ func (v *View) Unchecked(n *fsm.Node) bool {
 	return v.Used && n.Liveness != fsm.Down && n.Chunks > 0 && !v.Nodes[n.Num].PairsChecked
 }
 
+// Promise returns the margin in disks that users are told, given the margins that were counted. While a
+// pair is or may be on one disk, that is the margin in servers: the count may be older than the reports.
+func (v *View) Promise(nodes []fsm.Node, inServers, inDisks int) int {
+	for i := range nodes {
+		n := &nodes[i]
+		if v.Unchecked(n) || n.Liveness != fsm.Down && v.Nodes[n.Num].SharedPairs > 0 {
+			return inServers
+		}
+	}
+	return inDisks
+}
+
 // OnOneDisk tells whether a DataNode has reported a pair among some shards on one disk. If it has more
 // such pairs than it lists, all of its pairs count.
 func (v *View) OnOneDisk(num fsm.NodeNum, shards []fsm.Chunk) bool {

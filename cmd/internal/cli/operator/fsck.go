@@ -91,7 +91,7 @@ func printFsck(run *verb.Run, report admin.Report) error {
 		fmt.Fprintf(run.Stdout, "\nThe cluster was restored or recovered, and these DataNodes have not confirmed what they hold yet, so the margin may be lower: %s. Start those that are stopped, and run dfs fsck again in half a minute.\n", strings.Join(report.Unreported, ", "))
 	}
 	if len(report.PairsUnchecked) > 0 {
-		fmt.Fprintf(run.Stdout, "\nThese DataNodes have not told this NameNode yet whether their pairs of shards are on different disks, so the margin in disks may be lower: %s. They tell only the leader, soon after each start and change of disks.\n", strings.Join(report.PairsUnchecked, ", "))
+		fmt.Fprintf(run.Stdout, "\nThese DataNodes have not told this NameNode yet whether their pairs of shards are on different disks, so the margin in disks is only that in servers: %s. They tell only the leader, soon after each start and change of disks.\n", strings.Join(report.PairsUnchecked, ", "))
 	}
 	if report.KeptAside > 0 {
 		fmt.Fprintln(run.Stdout, "\nRetained chunks may belong to files written after the restored state: see `dfs admin kept`.")
