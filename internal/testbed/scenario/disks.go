@@ -3,6 +3,7 @@ package scenario
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 )
@@ -42,6 +43,9 @@ func removeDiskWithoutRoom(r *run) {
 		addDiskOnline(r, id)
 		r.settle()
 	}
+	for r.Pairs && len(r.dataDisks(id)) < 3 { // pairs need two disks after the removal
+		r.must("admin", "disk", "add", id, r.newDisk(id))
+	}
 	dirs := shuffled(r.random, r.bed.Dirs(id))
 	r.troubled = true
 	for _, dir := range dirs[1:] {
@@ -67,13 +71,15 @@ func makeRoomForLastCopies(r *run, id, old string) {
 	})
 }
 
+var noRoomForDrain = regexp.MustCompile(`have room for|the disk is full|other disks are too little for them`)
+
 // removeDisk accepts a refusal for lack of room.
 func removeDisk(r *run, id, old string, flags ...string) {
 	remove := append([]string{"admin", "disk", "remove", id, old}, flags...)
 	noRoom := false
 	r.insist("remove "+old, func() error {
 		_, err := r.operate(remove...)
-		noRoom = err != nil && (strings.Contains(err.Error(), "have room for") || strings.Contains(err.Error(), "the disk is full"))
+		noRoom = err != nil && noRoomForDrain.MatchString(err.Error())
 		if noRoom {
 			return nil
 		}
