@@ -104,7 +104,7 @@ func TestProgramsOfThePages(t *testing.T) {
 	t.Parallel()
 	g := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2}).gateway("gateway")
 	for page, module := range map[string]string{"minio-go": suites, "go": "../outside"} {
-		text := readFile(t, pages+"/"+page+".md")
+		text := readPages(t)[page]
 		home, program := t.TempDir(), regexp.MustCompile("(?ms)^```go\n(.*?)^```$").FindStringSubmatch(text)[1]
 		writeHome(t, home, "main.go", strings.ReplaceAll(program, "9100", g.s3))
 		run(t, module, nil, "go", "build", "-o", home+"/program", home+"/main.go")
