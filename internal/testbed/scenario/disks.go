@@ -60,11 +60,12 @@ func removeDiskWithoutRoom(r *run) {
 // The disks tell that, and not the status, which counts neither the chunks of abandoned uploads nor the parity of dissolved stripes.
 // A replica that another server has, and that is not given up, gets no disk.
 func makeRoomForLastCopies(r *run, id, old string) {
+	const mostSpare = 1 << 30 // a drain leaves 5 % of all disks free, also of the full ones, but no more than this
 	r.note("operator: remove %s, which may hold last copies", old)
 	_ = eventually(r.Patience/3, func() error { // removeDisk reports a removal that does not end
 		_, err := r.operate("--timeout", "10s", "admin", "disk", "remove", id, old, "--reduce-redundancy")
 		if err != nil && strings.Contains(err.Error(), "no other server confirms") && r.readDisks().hasLastCopy(place{id, old}) {
-			r.must("admin", "disk", "add", id, r.newDisk(id))
+			r.must("admin", "disk", "add", id, r.newDiskWith(id, mostSpare+randomRoom(r.random)))
 			return nil
 		}
 		return err
@@ -116,8 +117,9 @@ func interrupt(r *run, id string, args ...string) {
 	r.bed.WaitReady()
 }
 
-func (r *run) newDisk(id string) (dir string) {
-	room := randomRoom(r.random)
+func (r *run) newDisk(id string) (dir string) { return r.newDiskWith(id, randomRoom(r.random)) }
+
+func (r *run) newDiskWith(id string, room int64) (dir string) {
 	dir = r.bed.NewDisk(id, room)
 	r.rooms[dir] = room
 	return dir

@@ -79,10 +79,7 @@ func fillWithPairs(r *run) {
 
 // newEqualDisk returns a disk that is as large as the first ones.
 func (r *run) newEqualDisk(id string) (dir string) {
-	room := r.machines[id].Rooms[0]
-	dir = r.bed.NewDisk(id, room)
-	r.rooms[dir] = room
-	return dir
+	return r.newDiskWith(id, r.machines[id].Rooms[0])
 }
 
 func replaceTwoDisks(r *run) {
