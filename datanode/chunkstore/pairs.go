@@ -28,6 +28,8 @@ import (
 // 2 for a while. A move takes effect in one step, under partners.mu: it looks where the leader's chunks
 // and the remembered partners are now, and then changes the catalog. A confirmation takes the same lock.
 // Either the confirmation sees the new place, or the move sees the confirmation.
+// A stripe exists before its pairs are confirmed. So a remembered pair is void if the leader was asked
+// afterwards, and has not named the partner.
 
 const (
 	// leaderLag is how long after a confirmation the leader may begin to rely on it. Its orders time out sooner.
@@ -91,7 +93,16 @@ func (s *Store) SetPairs(enabled bool) error {
 // answer is what the leader has said of the stripes of some chunks.
 type answer struct {
 	asked    time.Time
+	given    bool // false if the leader did not have to be asked
 	siblings map[dfs.ChunkID]protocol.Siblings
+}
+
+// mayRelyOn tells whether the leader may rely on a remembered pair, or begin to.
+func (a answer) mayRelyOn(id dfs.ChunkID, partner rememberedPartner) bool {
+	if a.given && partner.at.Before(a.asked) && !slices.Contains(a.siblings[id].Others, partner.id) {
+		return false
+	}
+	return a.asked.Sub(partner.at) < leaderLag
 }
 
 // askLeader asks about at most protocol.MaxSiblingChunks chunks. Small ones are never shards.
@@ -113,6 +124,7 @@ func (s *Store) askLeader(ctx context.Context, chunks []Info) (answer, error) {
 	if err != nil {
 		return a, dfs.Errorf(dfs.Unavailable, "no leader says which chunks must stay on different disks (%w)", err)
 	}
+	a.given = true
 	for _, siblings := range list {
 		a.siblings[siblings.Chunk] = siblings
 	}
@@ -121,7 +133,7 @@ func (s *Store) askLeader(ctx context.Context, chunks []Info) (answer, error) {
 
 // moveRule names the chunks whose disks a move is to avoid.
 type moveRule struct {
-	asked           time.Time // when the leader was asked
+	answer
 	avoid           []dfs.ChunkID
 	avoidIfPossible []dfs.ChunkID
 	inReserve       bool // the move may take a part of the target's reserve
@@ -131,21 +143,21 @@ type moveRule struct {
 func (a answer) forDrain(id dfs.ChunkID) moveRule {
 	siblings := a.siblings[id]
 	if siblings.Needed {
-		return moveRule{asked: a.asked, avoid: siblings.Others}
+		return moveRule{answer: a, avoid: siblings.Others}
 	}
-	return moveRule{asked: a.asked, avoidIfPossible: siblings.Others}
+	return moveRule{answer: a, avoidIfPossible: siblings.Others}
 }
 
 // forBalancing never lets a chunk join other shards: another chunk can move instead.
 func (a answer) forBalancing(id dfs.ChunkID) moveRule {
-	return moveRule{asked: a.asked, avoid: a.siblings[id].Others}
+	return moveRule{answer: a, avoid: a.siblings[id].Others}
 }
 
 // forSeparation keeps a chunk away only from its partners. A node with two disks may hold four shards
 // until the others are trimmed. The reserve lets coding continue on full disks.
 func (a answer) forSeparation(id, partner dfs.ChunkID) moveRule {
 	siblings := a.siblings[id]
-	return moveRule{asked: a.asked, avoid: []dfs.ChunkID{partner, siblings.Partner}, avoidIfPossible: siblings.Others, inReserve: true}
+	return moveRule{answer: a, avoid: []dfs.ChunkID{partner, siblings.Partner}, avoidIfPossible: siblings.Others, inReserve: true}
 }
 
 // heldOn returns the volume of a chunk, or nil.
@@ -179,7 +191,7 @@ func (s *Store) mayMove(id dfs.ChunkID, from, to *disk.Disk, rule moveRule) bool
 		return true // it changes nothing for a pair
 	}
 	for _, partner := range s.partners.remembered[id] {
-		if rule.asked.Sub(partner.at) < leaderLag && s.isOn(partner.id, device) {
+		if rule.mayRelyOn(id, partner) && s.isOn(partner.id, device) {
 			return false
 		}
 	}

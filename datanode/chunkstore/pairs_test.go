@@ -22,6 +22,7 @@ import (
 type fakeLeader struct {
 	last      atomic.Uint64
 	away      atomic.Bool
+	unsealed  atomic.Bool // the stripes do not rely on their pairs yet
 	questions atomic.Int64
 }
 
@@ -39,7 +40,12 @@ func (l *fakeLeader) siblings(_ context.Context, ids []dfs.ChunkID) (list []prot
 	}
 	for _, id := range ids {
 		if partner := partnerInTest(id); uint64(id) <= l.last.Load() {
-			list = append(list, protocol.Siblings{Chunk: id, Others: []dfs.ChunkID{partner}, Needed: true, Partner: partner})
+			siblings := protocol.Siblings{Chunk: id, Others: []dfs.ChunkID{partner}}
+			if !l.unsealed.Load() {
+				siblings.Needed = true
+				siblings.Partner = partner
+			}
+			list = append(list, siblings)
 		}
 	}
 	return list, nil
@@ -351,12 +357,13 @@ func TestTwoWhoSeparateAPairDoNotBothMoveIt(t *testing.T) {
 	})
 }
 
-// The leader knows of no stripe yet when the move begins.
+// The leader does not rely on the pair yet when the move begins.
 func TestAMoveYieldsToAConfirmation(t *testing.T) {
 	for name, during := range map[string]bool{"before it": false, "during it": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m, _ := withPairs(t, 0, "a", "b")
+				m, _ := withPairs(t, 4, "a", "b")
+				m.leader.unsealed.Store(true)
 				m.putOn("a", 2)
 				m.putOn("b", 4)
 				confirmed := !during && m.ConfirmApart(2, 4)
@@ -370,14 +377,40 @@ func TestAMoveYieldsToAConfirmation(t *testing.T) {
 				if problem := m.Volumes()[0].DrainProblem; !confirmed || !strings.Contains(problem, "another shard") {
 					t.Errorf("confirmed: %t; %q", confirmed, problem)
 				}
+				time.Sleep(leaderLag - time.Minute)
 				m.expectApart(4)
-				time.Sleep(leaderLag) // and the stripe was never sealed
+				time.Sleep(2 * time.Minute) // and the stripe was never sealed
 				if m.diskOf(2) != "b" {
 					t.Error("the drain has not ended")
 				}
 			})
 		})
 	}
+}
+
+// The leader has begun the stripe only after its answer, and a moment later it has dropped it.
+func TestAConfirmedPairHoldsUpADrainOnlyWhileItsStripeMayExist(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, _ := withPairs(t, 0, "a", "b")
+		m.putOn("a", 2)
+		m.putOn("b", 4)
+		copies := 0
+		m.setHook(func(op disk.Op, path string) error {
+			if op != disk.OpSyncFile || !strings.Contains(path, dfs.ChunkID(2).String()) {
+				return nil
+			}
+			copies++
+			if copies == 1 && !m.ConfirmApart(2, 4) {
+				t.Error("the pair is not confirmed")
+			}
+			return nil
+		})
+		m.must(m.remove("a"))
+		time.Sleep(time.Minute)
+		if copies != 2 || m.diskOf(2) != "b" {
+			t.Errorf("after %d copies, the chunk is on %s; want the first copy abandoned, and the second on b", copies, m.diskOf(2))
+		}
+	})
 }
 
 // withFullPairs has ten pairs with one shard on a, and the other on b or c.
