@@ -7,6 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/scenario"
 )
 
+// tooFar is a round trip over which no leader lasts: "Keep the servers on one local network" (docs/plan.md).
+const tooFar = 500 * time.Millisecond
+
 // World implements scenario.Simulator. It asks no server.
 func (b *scenarioBed) World() scenario.World {
 	world := scenario.World{Able: make(map[string]time.Time), Links: make(map[[2]string]bool)}
@@ -17,7 +20,7 @@ func (b *scenarioBed) World() scenario.World {
 	}
 	for from := range world.Able {
 		for to := range world.Able {
-			world.Links[[2]string{from, to}] = b.Net.Connects(from, to)
+			world.Links[[2]string{from, to}] = b.Net.Connects(from, to) && b.Net.RoundTrip(from, to) < tooFar
 		}
 	}
 	b.log.mu.Lock()

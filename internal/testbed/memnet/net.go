@@ -202,13 +202,22 @@ func (n *Net) isCut(l link) bool {
 	return false
 }
 
+// RoundTrip returns how long a request from one host to another and its response take on an idle link.
+func (n *Net) RoundTrip(from, to string) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.delayOf(link{from, to}) + n.delayOf(link{to, from})
+}
+
 // arrival returns when something that is sent now reaches the other end of a link.
-func (n *Net) arrival(l link) time.Time {
+func (n *Net) arrival(l link) time.Time { return time.Now().Add(n.delayOf(l)) }
+
+func (n *Net) delayOf(l link) time.Duration {
 	delay := baseDelay
 	if len(n.delays) > 0 {
 		for _, rule := range l.rules() {
 			delay += n.delays[rule]
 		}
 	}
-	return time.Now().Add(delay)
+	return delay
 }
