@@ -23,7 +23,7 @@ func RunPairsDrill(t *testing.T, seed uint64, driver Driver) {
 	driver.Pairs = true
 	r := &run{model: newModel(24 * time.Hour), random: rand.New(rand.NewPCG(seed, 0)), weakest: 1}
 	r.chooseFeatures(3, 3)
-	r.redundancies = pairedRedundancies[:1]
+	r.redundancies = []redundancy{twoParities}
 	machine := Machine{Rooms: slices.Repeat([]int64{room}, 4)}
 	r.cluster = newCluster(newHistory(t, seed), &driver, Site{Machines: slices.Repeat([]Machine{machine}, 3), TrueDays: true})
 	defer r.summarize()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -187,7 +188,11 @@ func tightQuota(r *run) {
 
 func resize(r *run) {
 	r.troubled = true
-	if len(r.bed.Servers()) <= 3+r.random.IntN(2) {
+	fewest := 3 + r.random.IntN(2)
+	if slices.Contains(r.redundancies, threeParities) {
+		fewest = 4
+	}
+	if len(r.bed.Servers()) <= fewest {
 		addServer(r)
 		r.work(15)
 		r.did("added a server")

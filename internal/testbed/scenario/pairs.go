@@ -21,8 +21,11 @@ var pairRows = []row{
 	{"move chunk files to the disk of their partners", mergeDisks, paired | plain},
 }
 
-// pairedRedundancies survive one server, since it may hold two shards.
-var pairedRedundancies = []redundancy{{"4+2", 1}, {"5+3", 1}}
+// In pairs, these survive one server, since it may hold two shards.
+var (
+	twoParities   = redundancy{"4+2", 1}
+	threeParities = redundancy{"5+3", 1} // needs four servers
+)
 
 func allowPairs(c *cluster) { c.must("admin", "config", "set", "shards-per-server", "2", "--yes") }
 
@@ -32,9 +35,9 @@ func setUpPairs(r *run) {
 	allowPairs(r.cluster)
 	r.weakest = min(r.weakest, 1)
 	r.redundancies = filter(r.redundancies, func(other redundancy) bool { return other.flag != "4+2" })
-	r.redundancies = append(r.redundancies, pairedRedundancies[0])
+	r.redundancies = append(r.redundancies, twoParities)
 	if len(r.bed.Servers()) > 3 {
-		r.redundancies = append(r.redundancies, pairedRedundancies[1])
+		r.redundancies = append(r.redundancies, threeParities)
 	}
 	newPairedDirectory(r)
 }
