@@ -251,7 +251,7 @@ func (m *millions) restartInTurn() {
 		m.awaitVoters()
 		longest = max(longest, time.Since(began))
 	}
-	m.t.record("restart of one server, until it is fit, s", longest.Seconds())
+	m.t.record("restart of one server, until it is eligible to lead, s", longest.Seconds())
 	m.t.record("longest pause of writes in a rolling restart, s", m.writes.longestPause(), atMost(2))
 }
 
