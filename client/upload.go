@@ -116,7 +116,7 @@ type UploadResult struct {
 // exception is ErrUnknownOutcome, when the answer to the last request was
 // lost. Memory is bounded by the chunk size times (parallelism + 1), and 64 KiB:
 // unless more than that is announced, so much is read before anybody is asked
-// for anything, because a file that is no longer takes less work.
+// for anything, because a file of at most that size takes less work.
 //
 // When ctx ends, Upload returns without waiting for a Read of r that blocks.
 func (c *Client) Upload(ctx context.Context, name string, r io.Reader, options UploadOptions) (UploadResult, error) {
