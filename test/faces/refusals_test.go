@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -87,8 +88,16 @@ func isRefusal(err error) bool {
 // hold lets a refusal last for some time after it has reached a mount, and returns when that takes writes again.
 func (r refusal) hold(s *site, dir string, length time.Duration) {
 	s.t.Log(r.name)
+	// An fsync of dir may wait for a page fault until the refusal ends, and the kernel locks dir meanwhile.
+	name, err := os.MkdirTemp(dir, "probes")
+	check(s.t, err)
+	probes, err := os.OpenRoot(name)
+	check(s.t, err)
+	defer probes.Close()
+	count := 0
 	probe := func() error { // a new file each time, so that it takes what room is left
-		f, err := os.CreateTemp(dir, "probe")
+		count++
+		f, err := probes.Create(strconv.Itoa(count))
 		if err != nil {
 			return err
 		}
