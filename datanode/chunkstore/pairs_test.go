@@ -22,6 +22,7 @@ import (
 type fakeLeader struct {
 	last      atomic.Uint64
 	away      atomic.Bool
+	undecided atomic.Bool // the node has further shards, so no partner is named
 	unsealed  atomic.Bool // the stripes do not rely on their pairs yet
 	questions atomic.Int64
 }
@@ -44,6 +45,10 @@ func (l *fakeLeader) siblings(_ context.Context, ids []dfs.ChunkID) (list []prot
 			if !l.unsealed.Load() {
 				siblings.Needed = true
 				siblings.Partner = partner
+			}
+			if l.undecided.Load() {
+				siblings.Undecided = true
+				siblings.Partner = 0
 			}
 			list = append(list, siblings)
 		}
@@ -238,6 +243,27 @@ func TestASharedPairIsForgotten(t *testing.T) {
 				m.expectPairs(m.beatFor(2*time.Second), true, 2)
 				change(m)
 				m.expectPairs(m.beatFor(2*separateRetry), true)
+			})
+		})
+	}
+}
+
+func TestShardsThatMayBecomeAPairOnOneDiskAreNotVouchedFor(t *testing.T) {
+	for name, test := range map[string]struct {
+		change func(*managed)
+		shared []dfs.ChunkID
+	}{
+		"they become a pair": {func(m *managed) { m.leader.undecided.Store(false) }, []dfs.ChunkID{2}},
+		"one is trimmed":     {func(m *managed) { m.must(m.Remove(2)) }, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m, _ := withPairs(t, 4, "a")
+				m.leader.undecided.Store(true)
+				m.fillFiles(2)
+				m.expectPairs(m.beatFor(time.Minute), false)
+				test.change(m)
+				m.expectPairs(m.beatFor(2*separateRetry), true, test.shared...)
 			})
 		})
 	}

@@ -13,7 +13,8 @@ import (
 )
 
 // A sweep asks the leader for the partners of chunk files, and reads none of them. Pairs that share a
-// disk are reported in each heartbeat until they are separated.
+// disk are reported in each heartbeat until they are separated. If the leader cannot tell yet which two of
+// several shards will stay, and some of them share a disk, the pairs count as not checked until it can.
 //
 // The leader names partners by the replicas that were reported. So a request for a sweep passes through
 // these stages, and is not carried out before the leader has everything that was held when it was made.
@@ -71,10 +72,15 @@ type sweeper struct {
 	devices []uint64                    // of the volumes, at the last report
 	shared  map[dfs.ChunkID]dfs.ChunkID // the pairs that the leader relies on and that share a disk
 	queue   map[pair]struct{}           // to be separated
+
+	undecided map[dfs.ChunkID]struct{} // shards that share a disk with one that may become their partner
 }
 
 func newSweeper() *sweeper {
-	return &sweeper{due: make(chan struct{}, 1), shared: make(map[dfs.ChunkID]dfs.ChunkID), queue: make(map[pair]struct{})}
+	return &sweeper{
+		due: make(chan struct{}, 1), shared: make(map[dfs.ChunkID]dfs.ChunkID), queue: make(map[pair]struct{}),
+		undecided: make(map[dfs.ChunkID]struct{}),
+	}
 }
 
 func (w *sweeper) wake() {
@@ -118,9 +124,14 @@ func (w *sweeper) dequeue() (pair, bool) {
 }
 
 // note records the partner with which a chunk shares its disk, or 0 for none. It tells whether that is news.
-func (w *sweeper) note(id, partner dfs.ChunkID) (changed bool) {
+func (w *sweeper) note(id, partner dfs.ChunkID, undecided bool) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	_, wasUndecided := w.undecided[id]
+	delete(w.undecided, id)
+	if undecided {
+		w.undecided[id] = struct{}{}
+	}
 	before := len(w.shared)
 	delete(w.shared, id)
 	if partner != 0 {
@@ -128,7 +139,7 @@ func (w *sweeper) note(id, partner dfs.ChunkID) (changed bool) {
 		w.shared[p[0]] = p[1]
 		w.queue[p] = struct{}{}
 	}
-	return len(w.shared) != before
+	return len(w.shared) != before || undecided != wasUndecided
 }
 
 // separated forgets a pair, and tells whether it was reported.
@@ -142,16 +153,17 @@ func (w *sweeper) separated(p pair) bool {
 	return true
 }
 
-func (w *sweeper) countShared() int {
+func (w *sweeper) countOpen() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.shared)
+	return len(w.shared) + len(w.undecided)
 }
 
-func (w *sweeper) sharedChunks() []dfs.ChunkID {
+// openChunks returns those that are swept again and again.
+func (w *sweeper) openChunks() []dfs.ChunkID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Collect(maps.Keys(w.shared))
+	return slices.AppendSeq(slices.Collect(maps.Keys(w.shared)), maps.Keys(w.undecided))
 }
 
 // SweepPairs asks for a sweep of all chunks. With doubtful, PairReport says that the pairs are not
@@ -203,7 +215,7 @@ func (s *Store) PairReport() protocol.PairReport {
 	w := s.sweeper
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	report.PairsChecked = !slices.ContainsFunc(w.stages[:], func(waiting sweep) bool { return waiting.doubtful })
+	report.PairsChecked = len(w.undecided) == 0 && !slices.ContainsFunc(w.stages[:], func(waiting sweep) bool { return waiting.doubtful })
 	report.SharedPairs = int64(len(w.shared))
 	for id := range w.shared {
 		if len(report.Shared) == protocol.MaxSharedPairs {
@@ -246,7 +258,7 @@ func (s *Store) KeepPairsApart(ctx context.Context, pace func(step func())) {
 			continue
 		}
 		var retry <-chan time.Time
-		if left := w.countShared(); left > 0 {
+		if left := w.countOpen(); left > 0 {
 			retry = time.After(time.Until(w.nextRetry(left)))
 		}
 		select {
@@ -254,7 +266,7 @@ func (s *Store) KeepPairsApart(ctx context.Context, pace func(step func())) {
 		case <-w.due:
 		case <-retry:
 			w.retryAt = time.Time{}
-			s.requestSweep(sweep{chunks: w.sharedChunks()})
+			s.requestSweep(sweep{chunks: w.openChunks()})
 		}
 	}
 }
@@ -293,7 +305,7 @@ func (s *Store) sweepAll(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.sweepSome(ctx, s.sweeper.sharedChunks()) // some may not be held any more
+	return s.sweepSome(ctx, s.sweeper.openChunks()) // some may not be held any more
 }
 
 func (s *Store) sweepSome(ctx context.Context, ids []dfs.ChunkID) error {
@@ -316,11 +328,14 @@ func (s *Store) sweepPage(ctx context.Context, page []Info) error {
 		return err
 	}
 	for _, chunk := range page {
-		partner := a.siblings[chunk.ID].Partner
-		if partner != 0 && !s.shareADisk(chunk.ID, partner) {
+		siblings := a.siblings[chunk.ID]
+		sharesItsDisk := func(other dfs.ChunkID) bool { return s.shareADisk(chunk.ID, other) }
+		partner := siblings.Partner
+		if partner != 0 && !sharesItsDisk(partner) {
 			partner = 0
 		}
-		if s.sweeper.note(chunk.ID, partner) {
+		undecided := siblings.Undecided && slices.ContainsFunc(siblings.Others, sharesItsDisk)
+		if s.sweeper.note(chunk.ID, partner, undecided) {
 			s.Hurry()
 		}
 	}

@@ -229,6 +229,27 @@ func TestPairOnOneDiskIsReported(t *testing.T) {
 	w.expectMargins(1, 2)
 }
 
+// A restore can bring back a stripe whose chunks have moved since.
+func TestThePairAmongThreeShardsIsUndecidedUntilOneHasACopy(t *testing.T) {
+	w := pairedWorld(t, "4+2", 4, 4, 4)
+	shard := w.state().ShardsOf(slices.Collect(w.state().Stripes)[0])[0]
+	home := w.disks[shard.Replicas[0]-1]
+	other := w.disks[int(home.num)%3]
+	undecided := func() bool { return SiblingsOf(w.state(), other.num, []dfs.ChunkID{shard.ID})[0].Undecided }
+
+	delete(home.chunks, shard.ID)
+	other.chunks[shard.ID] = shard.Size
+	w.report()
+	if !undecided() {
+		t.Error("the DataNode alone has three shards, and is not told to ask again")
+	}
+	home.chunks[shard.ID] = shard.Size
+	w.report()
+	if undecided() {
+		t.Error("the DataNode is told to ask again, although its pair is known")
+	}
+}
+
 // The replicas that wait for their trim lie on any disk, so they do not stand in for one that was confirmed.
 func TestLossBeforeTheLastTrimLowersTheMargin(t *testing.T) {
 	w := pairedWorld(t, "4+2", 4, 4, 4)

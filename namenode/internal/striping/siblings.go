@@ -11,10 +11,13 @@ import (
 // SiblingsOf tells a DataNode which of its chunks are in stripes that may have pairs.
 func SiblingsOf(state *fsm.State, asker fsm.NodeNum, ids []dfs.ChunkID) []protocol.Siblings {
 	s := plainSite(state)
+	restoring := len(s.those(state.Unreported(), (*node).live)) > 0 // so some listed replicas may be gone
 	found := []protocol.Siblings{}
 	for _, id := range ids {
 		if stripe := state.StripeOf(id); stripe != nil && dfs.ShardsPerNode(int(stripe.Parity)) > 1 {
-			found = append(found, s.siblingsOf(id, stripe, asker))
+			siblings := s.siblingsOf(id, stripe, asker)
+			siblings.Undecided = siblings.Undecided || restoring && siblings.Partner == 0
+			found = append(found, siblings)
 		}
 	}
 	return found
@@ -38,6 +41,8 @@ func (s *site) siblingsOf(id dfs.ChunkID, stripe *fsm.Stripe, asker fsm.NodeNum)
 	if at := slices.Index(pair, id); at >= 0 {
 		siblings.Partner = pair[1-at]
 	}
+	hasSurplus := len(heldOn(s.nodes[asker], shards)) > dfs.MaxShardsPerNode
+	siblings.Undecided = pair == nil && hasSurplus && stripe.Phase == fsm.Sealed
 	return siblings
 }
 
