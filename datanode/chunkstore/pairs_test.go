@@ -71,6 +71,7 @@ func withPairs(t *testing.T, last uint64, names ...string) (*managed, map[string
 // putOn stores chunks on a disk of the test's choice.
 func (m *managed) putOn(name string, ids ...dfs.ChunkID) {
 	m.t.Helper()
+	synctest.Wait() // the drain must be idle, or it would take these marks for orders
 	for _, v := range m.listed() {
 		defer v.SetDraining(v.Draining())
 		v.SetDraining(v.Dir != m.path(name))
