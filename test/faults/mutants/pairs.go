@@ -25,7 +25,7 @@ func ofPairs() []Mutant {
 		},
 		{
 			Name:    "no-sweep",
-			Edits:   []Edit{{File: store + "/pairsweep.go", Old: "if partner != 0 && !s.shareADisk(chunk.ID, partner) {", New: "if partner != 0 {"}},
+			Edits:   []Edit{{File: store + "/pairsweep.go", Old: "if partner != 0 && !sharesItsDisk(partner) {", New: "if partner != 0 {"}},
 			Package: store, Scenario: "TestAStartFindsPairsOnOneDisk", Symptom: `--- FAIL: TestAStartFindsPairsOnOneDisk`,
 		},
 		{
