@@ -258,6 +258,7 @@ show_state() {
   kubectl get pods,pvc --all-namespaces -o wide || true
   kubectl get events --all-namespaces --field-selector type=Warning --sort-by .lastTimestamp | tail -n 20 || true
   kubectl -n dfs-csi logs -l app.kubernetes.io/name=dfs-csi --all-containers --prefix --tail 15 || true
+  kubectl logs -l app.kubernetes.io/name=dfs -c server --prefix --tail 30 || true
 }
 
 trap 'code=$?; declare -p qemu outside >/run/processes; ((code == 0)) || show_state' EXIT
