@@ -108,12 +108,18 @@ func (w *workplace) goOn() {
 	}
 }
 
-// restart ends the programs of a mount that has died, mounts at once, and starts them again.
-func (w *workplace) restart() {
+// killMountAndPrograms detaches the dead mount last. A program that still ran would write into the bare
+// mount point, and count that as a step.
+func (w *workplace) killMountAndPrograms() {
+	w.mount.process.kill()
 	for _, p := range w.programs {
 		_ = p.cmd.Process.Kill() // an error of the mount may have ended it
 		<-p.ended
 	}
+	check(w.t, syscall.Unmount(w.mount.dir, syscall.MNT_DETACH))
+}
+
+func (w *workplace) restart() {
 	w.mount.start()
 	w.startPrograms()
 }
@@ -128,7 +134,7 @@ func (w *workplace) failover() {
 }
 
 func (w *workplace) crash() {
-	w.mount.kill()
+	w.killMountAndPrograms()
 	w.restart()
 }
 
@@ -142,7 +148,7 @@ func (w *workplace) reload() {
 func (w *workplace) powerCut() {
 	w.PauseProcess(w.mount.cmd.Process.Pid)
 	w.PowerCut()
-	w.mount.kill()
+	w.killMountAndPrograms()
 	check(w.t, errors.Join(os.RemoveAll(w.spool), os.Mkdir(w.spool, 0o700))) // after a reboot nothing there proves that the mount has died
 	w.StartAll()
 	w.WaitReady()
