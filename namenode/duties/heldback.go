@@ -17,8 +17,7 @@ const (
 	olderMemoryShare  = 0.6
 	newestMemoryShare = 0.7
 
-	heldCountAge   = time.Second // for which a count is good, at least
-	heldCountShare = 50          // counting takes at most one part in so many of the time
+	heldCountShare = 50 // counting takes at most one part in so many of the time
 )
 
 // HeldBack decides what garbage is held back from deletion: what the newest namespace backup, or any
@@ -88,7 +87,8 @@ func (h *HeldBack) lastReleased() uint64 {
 	return h.released
 }
 
-// counted returns a recent count. Its maps must not be changed.
+// counted returns a count that is as fresh as heldCountShare allows, because an upload may follow
+// a deletion at once. Its maps must not be changed.
 func (h *HeldBack) counted() heldCount {
 	h.counting.Lock()
 	defer h.counting.Unlock()
@@ -102,7 +102,7 @@ func (h *HeldBack) counted() heldCount {
 	if h.settings().ReclaimGrace > defaultGrace { // no upload waits for that long
 		freeable = h.hold(state, 0).Bytes(state)
 	}
-	h.count = heldCount{census, held, freeable, released, time.Now().Add(max(heldCountAge, heldCountShare*time.Since(began)))}
+	h.count = heldCount{census, held, freeable, released, time.Now().Add(heldCountShare * time.Since(began))}
 	return h.count
 }
 

@@ -55,6 +55,22 @@ func TestWhatEndsTheHoldOnGarbage(t *testing.T) {
 	}
 }
 
+func TestAnUploadWaitsForTheSpaceOfAFileThatWasJustDeleted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := lead(t, nil)
+		l.put("/f", l.start("dn1", "dn2")...)
+		time.Sleep(5 * time.Second)
+		upload := placement.Request{Chunks: 1, ChunkSize: l.nodes()[0].Free + 1, Replication: 2}
+		if _, err := l.Flights.Place(upload, false); dfs.CodeOf(err) != dfs.NoSpace {
+			t.Fatalf("before the deletion: %v", err)
+		}
+		l.apply(&fsm.Delete{Path: pathOf("/f")})
+		if _, err := l.Flights.Place(upload, false); dfs.CodeOf(err) != dfs.OverLimit {
+			t.Errorf("after the deletion: %v", err)
+		}
+	})
+}
+
 func TestNothingIsHeldBackWhenMemoryIsShort(t *testing.T) {
 	g := newFakeGroup(t)
 	g.apply(&fsm.Mkdir{Path: pathOf("/d")})
