@@ -58,6 +58,7 @@ func TestDiskAddedOnlineIsEncrypted(t *testing.T) {
 	s.Stop(id)
 	s.StartServer(id)
 	s.WaitReady()
+	s.dfs("put", "-q", "disks_test.go", "/") // until it has heard from a leader, a DataNode takes no chunk and no command
 	plain, _ := s.OfferDataDisk(id, disk)
 	s.refuses("requires encryption", s.Command("admin", "disk", "add", id, plain))
 	s.expectEmpty(plain)
