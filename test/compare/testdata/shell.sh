@@ -90,9 +90,11 @@ as() (
 )
 
 # resize SIZE N changes the disk /var/lib/diskN, and waits until the cluster knows. Nothing fits on one of 100m; the usual size is 1g.
+# The leader shows a heartbeat's disks at once, but places chunks by the DataNode's totals, which pass through the log first.
 resize() {
   mount -o "remount,size=$1" "/var/lib/disk$2" &&
-    await meets ".disks[$2 - 1].capacity == $(numfmt --from=iec "${1^^}")" dfs --json admin disk ls
+    await meets ".datanodes | any(.[].disks[]; .dir == \"/var/lib/disk$2/dfs\" and .capacity == $(numfmt --from=iec "${1^^}"))
+      and all(.capacity == (.disks | map(.capacity) | add))" dfs --json status
 }
 
 # play VARIABLES runs the role on s1, with this mapping of YAML as the group's variables.
