@@ -66,17 +66,8 @@ func TestBytes(t *testing.T) {
 				h.hold(ctx, sloth{addr: f.holders[i/2%len(f.holders)].addr, unread: true, begin: head("GET", "/chunks/"+f.chunk, lines...)})
 			})
 		}},
-		{name: "unread metrics, fsck, nodes and backups", prepare: makeLong, do: func(ctx context.Context, f *field, h *hostility) {
-			targets := []string{protocol.Metrics.Path(), protocol.Fsck.Path() + "?consistency=stale", protocol.BackupCluster.Path(), protocol.ListNodes.Path() + "?consistency=stale", protocol.ListKept.Path() + "?consistency=stale"}
-			h.crowd(ctx, connections, func(ctx context.Context, i int) {
-				d := f.nameNodes()[i/len(targets)%nameNodes]
-				target := targets[i%len(targets)]
-				if i%10 == 0 {
-					d = f.dataNodes()[i/10%dataNodes]
-				}
-				h.hold(ctx, sloth{addr: d.addr, unread: true, begin: head("GET", target)})
-			})
-		}},
+		{name: "unread metrics, fsck, nodes and backups of the leader", prepare: makeLong, do: unreadReports(leading)},
+		{name: "unread metrics, fsck, nodes and backups of a follower", prepare: makeLong, do: unreadReports(following)},
 		{name: "answers one after the other that nobody reads", do: func(ctx context.Context, f *field, h *hostility) {
 			h.crowd(ctx, heavy, func(ctx context.Context, i int) {
 				h.hold(ctx, sloth{addr: f.daemons[i%len(f.daemons)].addr, unread: true, begin: bytes.Repeat(head("GET", protocol.GetLeader.Path()), 500)})
@@ -88,8 +79,26 @@ func TestBytes(t *testing.T) {
 // leading is whom an attacker chooses that goes for the leader.
 func leading(f *field, _ int) daemon { return f.leader }
 
+// following is whom an attacker chooses that goes for one follower.
+func following(f *field, _ int) daemon { return f.followers()[0] }
+
 // anyDataNode is whom an attacker chooses that goes for DataNodes.
 func anyDataNode(f *field, i int) daemon { return f.dataNodes()[i%dataNodes] }
+
+// unreadReports has attackers ask one NameNode, and a tenth of them the DataNodes, for reports that they never read.
+// Spread over all NameNodes, they would be too few for admission.Relieve, and their garbage would stay until the next collection.
+func unreadReports(choose func(*field, int) daemon) func(context.Context, *field, *hostility) {
+	targets := []string{protocol.Metrics.Path(), protocol.Fsck.Path() + "?consistency=stale", protocol.BackupCluster.Path(), protocol.ListNodes.Path() + "?consistency=stale", protocol.ListKept.Path() + "?consistency=stale"}
+	return func(ctx context.Context, f *field, h *hostility) {
+		h.crowd(ctx, connections, func(ctx context.Context, i int) {
+			d := choose(f, i)
+			if i%10 == 0 {
+				d = anyDataNode(f, i/10)
+			}
+			h.hold(ctx, sloth{addr: d.addr, unread: true, begin: head("GET", targets[i%len(targets)])})
+		})
+	}
+}
 
 // bodies has attackers send bodies that are as long as they may be: begin, and
 // then a list of the same again and again.
@@ -164,21 +173,9 @@ func makeLong(t *testing.T, f *field) {
 			t.Fatal(err)
 		}
 	}
-	for made := 0; made < longNames; made += bundle.MaxParts {
-		var parts []byte
-		for i := range bundle.MaxParts {
-			body := fmt.Sprintf(`{"path":"/long/%06d%s"}`, made+i, strings.Repeat("n", 240))
-			parts = append(parts, part("PUT", protocol.PutFile.Path(), map[string]string{"Content-Type": "application/json"}, []byte(body))...)
-		}
-		response, err := http.Post(f.leader.url+protocol.Bundle.Path(), bundle.ContentType, bytes.NewReader(parts))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := io.Copy(io.Discard, response.Body); err != nil || response.StatusCode != http.StatusOK {
-			t.Fatalf("%d %v", response.StatusCode, err)
-		}
-		_ = response.Body.Close() // it has been read
-	}
+	f.callInBundles(t, longNames, func(i int) (string, string, string) {
+		return "PUT", protocol.PutFile.Path(), fmt.Sprintf(`{"path":"/long/%06d%s"}`, i, strings.Repeat("n", 240))
+	})
 	if err := c.Rename(t.Context(), "/long", names+"/here"); err != nil {
 		t.Fatal(err)
 	}
@@ -239,4 +236,24 @@ func part(method, target string, header map[string]string, body []byte) []byte {
 func bundled(most int, part []byte) []byte {
 	body := bytes.Repeat(part, min(most, bundle.MaxBytes/len(part)))
 	return append(head("POST", protocol.Bundle.Path(), "Content-Type: "+bundle.ContentType, fmt.Sprintf("Content-Length: %d", len(body))), body...)
+}
+
+// callInBundles makes at least count calls at the leader. The ith is what of returns.
+func (f *field) callInBundles(t *testing.T, count int, of func(i int) (method, target, body string)) {
+	t.Helper()
+	for made := 0; made < count; made += bundle.MaxParts {
+		var parts []byte
+		for i := range bundle.MaxParts {
+			method, target, body := of(made + i)
+			parts = append(parts, part(method, target, map[string]string{"Content-Type": "application/json"}, []byte(body))...)
+		}
+		response, err := http.Post(f.leader.url+protocol.Bundle.Path(), bundle.ContentType, bytes.NewReader(parts))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := io.Copy(io.Discard, response.Body); err != nil || response.StatusCode != http.StatusOK {
+			t.Fatalf("%d %v", response.StatusCode, err)
+		}
+		_ = response.Body.Close() // it has been read
+	}
 }

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	answers "github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -25,8 +26,8 @@ import (
 // TestCrowds: more callers than can be served, none of whom waits when told to.
 func TestCrowds(t *testing.T) {
 	suffer(t, []attack{
-		{name: "clients at one address", long: true, do: overload(t, 1)},
-		{name: "clients at many addresses", do: overload(t, 100)},
+		{name: "clients at one address", long: true, prepare: fillHistories, do: overload(t, 1)},
+		{name: "clients at many addresses", prepare: fillHistories, do: overload(t, 100)},
 		{name: "long answers for many", prepare: makeLong, do: func(ctx context.Context, f *field, h *hostility) {
 			caller := h.caller(ctx, "127.77.0.1")
 			targets := []string{protocol.Fsck.Path(), protocol.BackupCluster.Path(), f.listing(10000, true), protocol.Metrics.Path()}
@@ -56,6 +57,19 @@ func TestCrowds(t *testing.T) {
 			})
 		}},
 	})
+}
+
+// fillHistories makes as many writes as the NameNodes remember answers of. Any writes fill that table and the history
+// of changes, up to their bounds, so what is usual must include them.
+func fillHistories(t *testing.T, f *field) {
+	t.Helper()
+	if f.filled {
+		return
+	}
+	f.callInBundles(t, answers.Max, func(i int) (string, string, string) {
+		return "PUT", protocol.PutFile.Path(), fmt.Sprintf(`{"path":"/filler-%d","overwrite":true}`, i%connections)
+	})
+	f.filled = true
 }
 
 // overload lets a crowd of clients from so many addresses call the leader. The crowd has a

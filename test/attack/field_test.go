@@ -85,6 +85,7 @@ type field struct {
 	long    string   // a directory with long names, once it is there
 	chunk   string   // a chunk of 64 MiB, once it is there
 	holders []daemon // DataNodes that hold it
+	filled  bool     // fillHistories has run
 	elects  bool     // leaders may change, and clients have to wait meanwhile
 	scribe  *scribe
 	guises  sync.Mutex
@@ -96,6 +97,7 @@ func suffer(t *testing.T, attacks []attack) {
 	length := faults.Duration(t)
 	random := dice(t)
 	for len(attacks) > 0 {
+		left := len(attacks)
 		t.Run("cluster", func(t *testing.T) {
 			f := newField(t, random)
 			for len(attacks) > 0 {
@@ -106,6 +108,9 @@ func suffer(t *testing.T, attacks []attack) {
 				}
 			}
 		})
+		if len(attacks) == left {
+			return // -run excludes the cluster, or it does not start
+		}
 	}
 }
 
