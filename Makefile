@@ -17,15 +17,18 @@ CORE_TESTS = FilesOfManySizes LeaderEndsDuringUpload DataNodeEndsDuringUploadAnd
 LONG_CLIENT_TESTS = ^Test(ARefusalOutlastsTheUploadOfADraft|RefusedDraftAgainstModel)$$
 export GO
 
-# All checks compile with these flags, so that one build cache serves every step and every checkout.
+# The checks compile with these flags, so that one build cache serves every step and every checkout.
 # Data for debuggers would take a third of the time of compiler and linker.
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-w
 # Inlining takes almost half of the compiler's time in these packages, and gains the checks nothing. Releases and 'make build' inline.
 NOT_INLINED = github.com/dfs-go/dfs-go/cmd/... github.com/aws/... google.golang.org/protobuf/...
 CHECK_FLAGS += $(foreach packages,$(NOT_INLINED),'-gcflags=$(packages)=-dwarf=false -l')
-test test-clusters sim suite lint bin/dfs reference: export GOFLAGS := $(CHECK_FLAGS)
+test-clusters sim suite lint bin/dfs reference: export GOFLAGS := $(CHECK_FLAGS)
+# The README's two commands begin with an empty build cache, and save a tenth of their time by inlining in none of our packages.
+# The suites run for longer, and some are benchmarks.
+test quick-build: export GOFLAGS := $(CHECK_FLAGS) '-gcflags=github.com/dfs-go/dfs-go/...=-dwarf=false -l'
 # The compiler then spends less time collecting garbage.
-test test-clusters sim lint bin/dfs: export GOGC ?= 400
+test test-clusters sim lint bin/dfs quick-build: export GOGC ?= 400
 
 # The suites test the program DFS_BINARY. Unless that is given, it is built first.
 DFS_BINARY ?= $(DFS_FAULT_BINARY)
@@ -35,7 +38,7 @@ SIMULATE = $(GO) test -vet=off -count=1 -timeout 0 -run TestSimulation
 RUN_TESTS = cd test/summary && $(GO) run . $(GO) -C "$(CURDIR)" test -json -vet=off -p 5 -parallel 4 -timeout 20m
 SUITE_NAMES := $(shell awk '$$1 == "suite" { print $$2 }' test/suites.sh)
 
-.PHONY: all help build lint test test-clusters sim suite bench release clean bin/dfs reference compat-record
+.PHONY: all help build lint test test-clusters sim suite bench release clean bin/dfs quick-build reference compat-record
 
 all: lint test
 
@@ -83,7 +86,8 @@ release: ## binaries, Debian packages, SBOMs and checksums for RELEASE_TARGETS, 
 clean: ## remove what was built, and the local cluster's data
 	rm -rf bin run dist
 
-bin/dfs:
+# scripts/build.sh runs quick-build.
+bin/dfs quick-build:
 	$(GO) build -o bin/ $(BUILD_FLAGS) ./cmd/dfs
 
 # These two write files of the repository. CONTRIBUTING.md says when to run them.

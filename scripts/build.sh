@@ -27,7 +27,7 @@ progress() {
 build() {
   if command -v make >/dev/null; then
     # These are the flags of 'make test', which then finds all this in the build cache.
-    make -s bin/dfs BUILD_FLAGS="-v -o '$dir/' $*"
+    make -s quick-build BUILD_FLAGS="-v -o '$dir/' $*"
   else
     go build -v -o "$dir/" "$@" ./cmd/dfs
   fi
