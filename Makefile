@@ -56,7 +56,7 @@ test: ## the core's packages, and failovers of whole clusters; TEST_FLAGS go to 
 	cd test/summary && $(GO) test -vet=off .
 	@$(RUN_TESTS) $(OTHER_PACKAGES) -skip '$(LONG_CLIENT_TESTS)' $(TEST_FLAGS)
 	@$(RUN_TESTS) ./internal/testbed/inproc -run "^Test($$(echo $(CORE_TESTS) | tr ' ' '|'))$$" $(TEST_FLAGS)
-	@echo "Left out: the other tests of whole clusters, the chunk store, background work, the gateways, the command line and the mount."
+	@echo "Left out: the other tests of whole clusters, two long ones of the client, the chunk store, background work, the gateways, the command line and the mount."
 	@echo "Run them with 'make suite NAME=clusters'."
 
 # The suite clusters runs this.
