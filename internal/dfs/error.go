@@ -139,3 +139,12 @@ func Hidden(err error) bool {
 	code := CodeOf(err)
 	return code == NotFound || code == Unauthenticated || code == Forbidden
 }
+
+// Unanswered tells whether an error means that no daemon could respond.
+func Unanswered(err error) bool {
+	switch CodeOf(err) {
+	case Unavailable, Timeout, NotLeader:
+		return true
+	}
+	return false
+}

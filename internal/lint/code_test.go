@@ -32,7 +32,7 @@ var nameRules = []nameRule{
 		instead: "differs from NameNode to NameNode: let the leader stamp it into the command",
 	},
 	{
-		except: []string{"internal/rpc/peer", "internal/testbed/gateways", "internal/testbed/faults", "internal/testbed/memnet", "internal/testbed/port", "internal/testbed/scenario", "internal/rpc/s3client", "namenode/internal/webhooks", "namenode/internal/federation", "cmd/internal/server/relay", "cmd/internal/doctor"},
+		except: []string{"internal/rpc/peer", "internal/testbed/gateways", "internal/testbed/faults", "internal/testbed/memnet", "internal/testbed/port", "internal/testbed/scenario", "internal/rpc/s3client", "namenode/internal/webhooks", "namenode/internal/federation", "server/internal/relay", "server/doctor"},
 		names: map[string][]string{
 			"http": {"NewRequest", "NewRequestWithContext", "Get", "Post", "Client", "DefaultClient", "Transport", "DefaultTransport"},
 		},

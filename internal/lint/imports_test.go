@@ -145,7 +145,7 @@ var importRules = []importRule{
 		instead: "writing knows nothing of reading files, nor of the public types: let client join and translate",
 	},
 	{
-		of: []string{"cmd/internal/cli", "cmd/internal/bench", "cmd/internal/daemon", "cmd/internal/roles", "cmd/internal/server"}, except: []string{"cmd/internal/server/entry", "cmd/internal/server/relay"},
+		of: []string{"cmd/internal/cli", "cmd/internal/bench", "server/daemon", "server/roles", "server"}, except: []string{"server/internal/entry", "server/internal/relay"},
 		never:   []string{"internal/serve/bundle", "internal/rpc/transport", "internal/rpc/leader", "internal/rpc/peer", "internal/protocol", "internal/rpc/probe", "internal/rpc/session"},
 		nor:     []string{"net/http/..."},
 		instead: "the command line reaches a cluster through client and client/admin, as everybody does: give those what is missing",
@@ -173,7 +173,7 @@ var importRules = []importRule{
 	},
 	{
 		of:      []string{"cmd/internal/cli/buckets", "cmd/internal/cli/files", "cmd/internal/cli/operator", "cmd/internal/bench/benchmark"},
-		never:   []string{"cmd/internal/cli/buckets", "cmd/internal/cli/files", "cmd/internal/cli/operator", "cmd/internal/bench/benchmark", "cmd/internal/daemon", "cmd/internal/roles", "cmd/internal/server", "datanode", "gateway", "mount"},
+		never:   []string{"cmd/internal/cli/buckets", "cmd/internal/cli/files", "cmd/internal/cli/operator", "cmd/internal/bench/benchmark", "server/daemon", "server/roles", "server", "datanode", "gateway", "mount"},
 		instead: "verbs know neither each other nor daemons: put what they share into cmd/internal/cli/verb, and let cmd/internal/cli bring them together",
 	},
 	{
@@ -181,7 +181,7 @@ var importRules = []importRule{
 		instead: "an inquiry knows whom to ask and for how long, not what for: let the verb tell it",
 	},
 	{
-		of: []string{"cmd/internal/cli/verb"}, only: []string{"client", "client/admin", "cmd/internal/members", "cmd/internal/cli/arguments", "cmd/internal/cli/display", "cmd/internal/cli/logins", "internal/auth/credential", "internal/dfs", "internal/network"},
+		of: []string{"cmd/internal/cli/verb"}, only: []string{"client", "client/admin", "client/members", "internal/arguments", "cmd/internal/cli/display", "cmd/internal/cli/logins", "internal/auth/credential", "internal/dfs", "internal/network"},
 		instead: "a run knows none of its verbs: put what only some of them need with those",
 	},
 	{
@@ -189,7 +189,7 @@ var importRules = []importRule{
 		instead: "what makes text knows nothing of a run or a cluster: hand it the values",
 	},
 	{
-		of: []string{"cmd/internal/cli/arguments"}, only: []string{"internal/dfs"}, stdlib: true,
+		of: []string{"internal/arguments"}, only: []string{"internal/dfs"}, stdlib: true,
 		instead: "what reads arguments knows nothing of what they are for: let the verb decide",
 	},
 	{
@@ -236,7 +236,7 @@ var importRules = []importRule{
 		instead: "a face reaches a cluster through client, as everybody does: add what is missing there",
 	},
 	{
-		of: product, except: []string{"namenode/backup/bucket", "internal/rpc/s3client", "cmd/internal/offsite/target", "cmd/internal/s3import", "internal/testbed/gateways"}, nor: []string{"github.com/aws/..."},
+		of: product, except: []string{"namenode/backup/bucket", "internal/rpc/s3client", "offsite/target", "migrate/s3import", "internal/testbed/gateways"}, nor: []string{"github.com/aws/..."},
 		instead: "the SDK of S3 stays in the packages that reach other stores",
 	},
 	{of: product, except: []string{"gateway/webdav"}, nor: []string{"golang.org/x/net/webdav/..."}, instead: "the library of WebDAV stays in gateway/webdav"},
@@ -288,7 +288,7 @@ var importRules = []importRule{
 		instead: "what writes a file knows nothing of what is in it: let the caller tell it",
 	},
 	{
-		of: []string{"cmd/internal/daemon/logsink", "internal/diag/watchdog"}, only: []string{"internal/runclock", "internal/dfs"},
+		of: []string{"server/daemon/logsink", "internal/diag/watchdog"}, only: []string{"internal/runclock", "internal/dfs"},
 		instead: "what keeps a log or a watch knows nothing of the work: let the daemon tell it",
 	},
 	{
@@ -305,7 +305,7 @@ var importRules = []importRule{
 	},
 	{
 		of:      product,
-		except:  []string{"cmd/internal/daemon/logsink"}, // which takes in what libraries write with log
+		except:  []string{"server/daemon/logsink"}, // which takes in what libraries write with log
 		nor:     []string{"log", "io/ioutil"},
 		instead: "log with the hclog.Logger that you are given; read and write with io and os",
 	},
@@ -414,7 +414,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"clients/x.go", module + "datanode", 0},
 		{"cmd/dfs/main.go", module + "cmd/internal/cli", 0},
 		{"cmd/dfs/main.go", module + "client", 1},
-		{"cmd/internal/daemon/x.go", module + "internal/testbed/inproc", 1},
+		{"server/daemon/x.go", module + "internal/testbed/inproc", 1},
 		{"internal/serve/edge/x.go", module + "client", 1},
 		{"internal/serve/edge/x.go", module + "namenode/backup", 1},
 		{"internal/testbed/inproc/x.go", module + "namenode", 0},
@@ -425,8 +425,8 @@ func TestImportRulesBite(t *testing.T) {
 		{"namenode/backup/bucket/x.go", "github.com/aws/aws-sdk-go-v2/aws", 0},
 		{"gateway/s3/x.go", module + "fsm", 1},
 		{"client/x.go", "github.com/hanwen/go-fuse/v2/fuse", 1},
-		{"cmd/internal/daemon/logsink/x.go", "log", 0},
-		{"cmd/internal/daemon/logsink/x.go", module + "namenode", 1},
+		{"server/daemon/logsink/x.go", "log", 0},
+		{"server/daemon/logsink/x.go", module + "namenode", 1},
 		{"internal/rpc/stall/x.go", module + "internal/dfs", 1},
 		{"internal/rpc/transport/x.go", module + "internal/protocol", 1},
 		{"internal/rpc/probe/x.go", module + "internal/protocol", 0},
@@ -439,7 +439,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"cmd/internal/cli/x.go", module + "client/admin", 0},
 		{"cmd/internal/cli/files/x.go", module + "cmd/internal/cli/verb", 0},
 		{"cmd/internal/cli/files/x.go", module + "cmd/internal/cli/operator", 1},
-		{"cmd/internal/cli/operator/x.go", module + "cmd/internal/daemon", 1},
+		{"cmd/internal/cli/operator/x.go", module + "server/daemon", 1},
 		{"cmd/internal/cli/verb/x.go", module + "cmd/internal/cli/files", 1},
 		{"cmd/internal/cli/display/x.go", module + "client", 1},
 		{"cmd/internal/bench/x.go", "net/http", 1},

@@ -22,7 +22,7 @@ var lowThresholds = []struct{ file, pattern, value string }{
 	{"health/namenodes.go", `(maxElections = ).*`, "1"},
 	{"health/namenodes.go", `(const ElectionWindow = ).*`, "30 * time.Second"},
 	{"health/namenodes.go", `(oldBackup\*b.Interval, )time.Minute`, "time.Second"},
-	{"cmd/internal/server/report.go", `(overloadMemory = ).*`, "20 * time.Second"},
+	{"server/report.go", `(overloadMemory = ).*`, "20 * time.Second"},
 	{"gateway/subscribe.go", `(const maxSubscriptions = ).*`, "1"},
 	{"health/webhooks.go", `(const webhookDelay = ).*`, "time.Second"},
 	{"fsm/internal/outbox/outbox.go", `(MaxEvents += ).*`, "4"},

@@ -5,10 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/roles"
-	"github.com/dfs-go/dfs-go/cmd/internal/server"
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/server"
+	"github.com/dfs-go/dfs-go/server/roles"
 )
 
 func (a *app) config() *cobra.Command {

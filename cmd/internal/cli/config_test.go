@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
-	"github.com/dfs-go/dfs-go/cmd/internal/roles"
-	"github.com/dfs-go/dfs-go/cmd/internal/roles/settings"
+	"github.com/dfs-go/dfs-go/server/roles"
+	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
 // writeConfig makes c.yaml in a new working directory.

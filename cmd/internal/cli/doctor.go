@@ -14,9 +14,10 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/doctor"
-	"github.com/dfs-go/dfs-go/cmd/internal/roles/settings"
-	"github.com/dfs-go/dfs-go/cmd/internal/server"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/server"
+	"github.com/dfs-go/dfs-go/server/doctor"
+	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
 // installedConfigs is where the package keeps the config files of daemons.
@@ -51,7 +52,7 @@ there is no daemon, directory or cluster to check.`,
 		}
 		note := a.examineCluster(ctx, &exam)
 		if exam.Status == nil && len(exam.Daemons)+len(exam.Dirs) == 0 {
-			if inquiry.Silent(exam.NoStatus) {
+			if dfs.Unanswered(exam.NoStatus) {
 				return verb.NoAnswer(fmt.Errorf("there is no config file in %s, and no cluster responds; name a file or a --dir: %w", filepath.Dir(installedConfigs), exam.NoStatus))
 			}
 			return exam.NoStatus

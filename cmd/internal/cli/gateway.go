@@ -7,9 +7,9 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/roles"
-	"github.com/dfs-go/dfs-go/cmd/internal/server"
 	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/server"
+	"github.com/dfs-go/dfs-go/server/roles"
 )
 
 // gatewayClientFlags is daemon.Console.ClientFlags. The flags are not those of this run.

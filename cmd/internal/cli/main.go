@@ -16,8 +16,8 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/operator"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/sites"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
-	"github.com/dfs-go/dfs-go/cmd/internal/server"
+	"github.com/dfs-go/dfs-go/server"
+	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
 // Program is one of the commands, from arguments to exit code.

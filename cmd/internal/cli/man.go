@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
 func manCommand(root *cobra.Command) *cobra.Command {

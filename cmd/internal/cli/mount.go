@@ -16,11 +16,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/sdnotify"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/fstab"
 	"github.com/dfs-go/dfs-go/mount"
+	"github.com/dfs-go/dfs-go/server/sdnotify"
 )
 
 // mountThreads may run Go code at once, at least. A thread that waits for the kernel's next request

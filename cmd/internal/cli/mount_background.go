@@ -13,8 +13,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/sdnotify"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/server/sdnotify"
 )
 
 // backgroundVariable tells a mount that it is the one in the background. Its first line of standard

@@ -12,11 +12,11 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
-	"github.com/dfs-go/dfs-go/cmd/internal/roles"
-	"github.com/dfs-go/dfs-go/cmd/internal/roles/settings"
-	"github.com/dfs-go/dfs-go/cmd/internal/server"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/server"
+	"github.com/dfs-go/dfs-go/server/roles"
+	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
 const referenceDir = "../../../docs/reference"

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/members"
-	"github.com/dfs-go/dfs-go/cmd/internal/server/serverdir"
+	"github.com/dfs-go/dfs-go/client/members"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
 // A server that stops without the other voters in its file cannot find a cluster that one of them continues.

@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
-	"github.com/dfs-go/dfs-go/cmd/internal/daemon"
-	"github.com/dfs-go/dfs-go/cmd/internal/machine"
 	chunkdisk "github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
+	"github.com/dfs-go/dfs-go/server/daemon"
+	"github.com/dfs-go/dfs-go/server/machine"
 )
 
 // syncTime is how long an fsync takes on a sound disk. A crash can fall into it.

@@ -8,5 +8,5 @@
 //
 // plan.go has the rule, as a pure function. keeper.go feeds it with statuses and carries it out.
 // readmit.go has an operator's orders for servers that are kept out.
-// The states of a server's vote are listed in cmd/internal/server/rejoin.go.
+// The states of a server's vote are listed in server/rejoin.go.
 package votes

@@ -139,7 +139,7 @@ func ofCredentials() []Mutant {
 // ofLeaks are bugs that show the secret or a ticket. Every scenario looks for that at its end.
 func ofLeaks() []Mutant {
 	const (
-		file    = "cmd/internal/roles/namenode.go"
+		file    = "server/roles/namenode.go"
 		private = "KeepPrivate(ctx, config.SecretFile != \"\" || config.Keyring.Master() != nil)"
 		anchor  = "config.ID = dfs.NodeID(id)"
 		read    = anchor + "\nsecret, _ := os.ReadFile(config.SecretFile)\n"
@@ -147,7 +147,7 @@ func ofLeaks() []Mutant {
 	all := slices.Concat(
 		in(file, "", "TestClockJumps", `a secret is in .*\.log`, cut{"secret-in-the-log", anchor, read + "os.Stderr.Write(secret)"}),
 		in(file, "", "TestClockJumps", `a secret is in .*/copy`, cut{"secret-in-the-meta-dir", anchor, read + `time.AfterFunc(time.Second, func() { os.WriteFile(config.MetaDir+"/copy", secret, 0o600) })`}),
-		in("cmd/internal/daemon/namenode.go", "", "TestClockJumps", "may write a core file", cut{"secret-in-a-core-file", private, "KeepPrivate(ctx, false)"}),
+		in("server/daemon/namenode.go", "", "TestClockJumps", "may write a core file", cut{"secret-in-a-core-file", private, "KeepPrivate(ctx, false)"}),
 	)
 	for i := range all {
 		all[i].Rounds = 1

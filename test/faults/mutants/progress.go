@@ -6,36 +6,36 @@ func ofProgress() []Mutant {
 	return []Mutant{
 		{
 			Name:     "log-waits-for-its-reader",
-			Edits:    []Edit{{File: "cmd/internal/daemon/console.go", Old: "\t\t*output = sink\n", New: ""}},
+			Edits:    []Edit{{File: "server/daemon/console.go", Old: "\t\t*output = sink\n", New: ""}},
 			Scenario: "TestStalledLog", Symptom: `waited in vain|no NameNode responded in time|no response within|/health|did not stop|has not ended`, Rounds: 1,
 		},
 		{
 			Name: "log-reader-takes-the-daemon-along",
 			Edits: []Edit{
-				{File: "cmd/internal/daemon/logsink/file.go", Old: "\treturn duplicate, duplicate, nil", New: "\treturn out, duplicate, nil"},
-				{File: "cmd/internal/daemon/process.go", Old: "\tsignal.Notify(signals, syscall.SIGPIPE)\n", New: ""},
+				{File: "server/daemon/logsink/file.go", Old: "\treturn duplicate, duplicate, nil", New: "\treturn out, duplicate, nil"},
+				{File: "server/daemon/process.go", Old: "\tsignal.Notify(signals, syscall.SIGPIPE)\n", New: ""},
 			},
 			Scenario: "TestEndedLog", Symptom: `has ended|is not running|connection refused|waited in vain`, Rounds: 1,
 		},
 		{
 			Name:     "log-keeps-the-oldest",
-			Edits:    []Edit{{File: "cmd/internal/daemon/logsink/sink.go", Old: "\tfor s.size+len(line) > s.limit {\n\t\ts.drop(s.pop())\n\t}\n", New: "\tif s.size+len(line) > s.limit {\n\t\ts.drop(line)\n\t\treturn len(line), nil\n\t}\n"}},
-			Scenario: "TestNobodyReads", Package: "cmd/internal/daemon/logsink", Symptom: `follows line`,
+			Edits:    []Edit{{File: "server/daemon/logsink/sink.go", Old: "\tfor s.size+len(line) > s.limit {\n\t\ts.drop(s.pop())\n\t}\n", New: "\tif s.size+len(line) > s.limit {\n\t\ts.drop(line)\n\t\treturn len(line), nil\n\t}\n"}},
+			Scenario: "TestNobodyReads", Package: "server/daemon/logsink", Symptom: `follows line`,
 		},
 		{
 			Name:     "log-without-a-bound",
-			Edits:    []Edit{{File: "cmd/internal/daemon/logsink/sink.go", Old: "for s.size+len(line) > s.limit {", New: "for s.size+len(line) > s.limit && s.closed {"}},
-			Scenario: "TestMemoryIsBounded", Package: "cmd/internal/daemon/logsink", Symptom: `lines were kept`,
+			Edits:    []Edit{{File: "server/daemon/logsink/sink.go", Old: "for s.size+len(line) > s.limit {", New: "for s.size+len(line) > s.limit && s.closed {"}},
+			Scenario: "TestMemoryIsBounded", Package: "server/daemon/logsink", Symptom: `lines were kept`,
 		},
 		{
 			Name:     "log-holds-up-the-end",
-			Edits:    []Edit{{File: "cmd/internal/daemon/logsink/sink.go", Old: "\t\tcase <-timer.C:\n", New: ""}},
-			Scenario: "TestCloseIsBounded", Package: "cmd/internal/daemon/logsink", Symptom: `Close waits for a reader`,
+			Edits:    []Edit{{File: "server/daemon/logsink/sink.go", Old: "\t\tcase <-timer.C:\n", New: ""}},
+			Scenario: "TestCloseIsBounded", Package: "server/daemon/logsink", Symptom: `Close waits for a reader`,
 		},
 		{
 			Name:     "crash-waits-for-the-log",
-			Edits:    []Edit{{File: "cmd/internal/daemon/logsink/crash_linux.go", Old: "timer := time.AfterFunc(crashPatience,", New: "timer := time.AfterFunc(1000*crashPatience,"}},
-			Scenario: "TestCrashWaitsForNobody", Package: "cmd/internal/daemon/logsink", Symptom: `stalled: it ends with signal: killed`,
+			Edits:    []Edit{{File: "server/daemon/logsink/crash_linux.go", Old: "timer := time.AfterFunc(crashPatience,", New: "timer := time.AfterFunc(1000*crashPatience,"}},
+			Scenario: "TestCrashWaitsForNobody", Package: "server/daemon/logsink", Symptom: `stalled: it ends with signal: killed`,
 		},
 		{
 			Name:     "pause-taken-for-a-standstill",

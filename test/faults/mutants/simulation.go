@@ -34,7 +34,7 @@ func ofSimulation() []Mutant {
 // ofServerSimulation are bugs that random histories of whole servers must find. To save time, each
 // run selects the procedure or fault that meets its bug.
 func ofServerSimulation() []Mutant {
-	const simulation, rejoin, planner = "cmd/internal/simulation", "cmd/internal/server/rejoin.go", "namenode/internal/striping"
+	const simulation, rejoin, planner = "cmd/internal/simulation", "server/rejoin.go", "namenode/internal/striping"
 	return []Mutant{
 		{
 			Name: "rejoin-during-a-rollback",

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

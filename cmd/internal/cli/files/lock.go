@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 )
 
 const lockPause = 250 * time.Millisecond // between two tries

@@ -21,15 +21,6 @@ const (
 	lookInterval = 500 * time.Millisecond // between two looks
 )
 
-// Silent tells whether an error means that nobody could answer.
-func Silent(err error) bool {
-	switch dfs.CodeOf(err) {
-	case dfs.Unavailable, dfs.Timeout, dfs.NotLeader:
-		return true
-	}
-	return false
-}
-
 // Unannounced keeps a client from saying that it will wait for --timeout: a
 // status gives up sooner, and a change of access waits for the daemons.
 func Unannounced(config *client.Config) { config.Notice = nil }
@@ -41,7 +32,7 @@ func Ask[T any](ctx context.Context, r *verb.Run, c *admin.Client, stale bool, g
 		watch := watchGroup(ctx, c, true)
 		answer, err = get(watch.ctx, admin.Current)
 		watch.stop()
-		if err == nil || !Silent(err) {
+		if err == nil || !dfs.Unanswered(err) {
 			return answer, false, err
 		}
 		if !watch.answered {
@@ -52,7 +43,7 @@ func Ask[T any](ctx context.Context, r *verb.Run, c *admin.Client, stale bool, g
 	defer watch.stop()
 	answer, failure := get(watch.ctx, admin.Stale)
 	switch {
-	case failure != nil && Silent(failure):
+	case failure != nil && dfs.Unanswered(failure):
 		return answer, false, verb.NoAnswer(failure)
 	case failure == nil && !stale:
 		r.Notice(fmt.Sprintf("there is no leader, so this comes from a follower and may be stale: %s", dfs.MessageOf(err)))
@@ -122,7 +113,7 @@ func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) 
 		if dfs.CodeOf(err) == dfs.NotFound {
 			return status, dfs.Errorf(dfs.Conflict, "the NameNodes run an earlier version, which reports no status; use 'dfs admin members', 'dfs nodes' and 'dfs fsck'")
 		}
-		if err == nil && status.Chunks.Surveyed || err != nil && !Silent(err) {
+		if err == nil && status.Chunks.Surveyed || err != nil && !dfs.Unanswered(err) {
 			return status, err
 		}
 		if time.Since(begun) > Patience || dfs.Sleep(ctx, lookInterval) != nil {

@@ -99,7 +99,7 @@ func (v *stopVerdict) claim(ctx context.Context, run *verb.Run, c *admin.Client,
 			run.Notice(fmt.Sprintf("the claim of %s may hold up other servers for %s, or until 'dfs admin server maintenance %[1]s --end': %[3]s", n.ID, period, err))
 		}
 	}
-	if inquiry.Silent(err) {
+	if dfs.Unanswered(err) {
 		return verb.NoAnswer(err)
 	}
 	return err

@@ -8,10 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -118,7 +117,7 @@ func joinServer(ctx context.Context, run *verb.Run, c *admin.Client, name string
 		status, err := c.Status(waiting)
 		server := serverNamed(&status, name)
 		switch {
-		case err != nil && waiting.Err() == nil && !inquiry.Silent(err):
+		case err != nil && waiting.Err() == nil && !dfs.Unanswered(err):
 			return err
 		case err != nil || status.Leader == "":
 		case server == nil:
@@ -129,7 +128,7 @@ func joinServer(ctx context.Context, run *verb.Run, c *admin.Client, name string
 		case server.Report.KeptOut:
 			changed = true
 			// Invalid says that it has just become a spare.
-			if err := c.Join(waiting, admin.Address{ID: name}); err != nil && dfs.CodeOf(err) != dfs.Invalid && !inquiry.Silent(err) {
+			if err := c.Join(waiting, admin.Address{ID: name}); err != nil && dfs.CodeOf(err) != dfs.Invalid && !dfs.Unanswered(err) {
 				return err
 			}
 		case server.Report.Voters == 0 && server.NameNode == nil:

@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
@@ -85,7 +86,7 @@ func askMembers(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Grou
 	defer cancel()
 	for begun := time.Now(); ; {
 		group, views, err := c.Members(ctx)
-		if err == nil || !inquiry.Silent(err) {
+		if err == nil || !dfs.Unanswered(err) {
 			return group, views, err
 		}
 		if ctx.Err() != nil || time.Since(begun) > inquiry.Patience {

@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -239,7 +239,7 @@ func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *
 	switch {
 	case dfs.CodeOf(err) == dfs.NotFound:
 		return v.checkByFsck(ctx, c, down)
-	case inquiry.Silent(err):
+	case dfs.Unanswered(err):
 		return verb.NoAnswer(err)
 	case unreadable > 0:
 		v.Reasons = append(v.Reasons, chunks(unreadable)+" could not be read from the other DataNodes")

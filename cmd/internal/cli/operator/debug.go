@@ -11,10 +11,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/cmd/internal/debugbundle"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -60,7 +60,7 @@ func debugBundle(ctx context.Context, run *verb.Run, c *admin.Client, path strin
 		err = client.WriteLocal(ctx, path, 0o600, write)
 	}
 	switch {
-	case inquiry.Silent(err) && ctx.Err() == nil:
+	case dfs.Unanswered(err) && ctx.Err() == nil:
 		return verb.NoAnswer(err)
 	case err != nil:
 		return err

@@ -9,10 +9,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )

@@ -13,12 +13,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/screen"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -69,7 +69,7 @@ func orWithSecret(run *verb.Run, do func(*cobra.Command, []string) error) func(*
 	return func(command *cobra.Command, args []string) error {
 		err := do(command, args)
 		refused := dfs.CodeOf(err) == dfs.Unauthenticated
-		if !refused && !inquiry.Silent(err) {
+		if !refused && !dfs.Unanswered(err) {
 			return err
 		}
 		file := fallbackSecret(run)
@@ -142,7 +142,7 @@ func showFrame(ctx context.Context, run *verb.Run, c *admin.Client, history *hea
 	switch {
 	case ctx.Err() != nil:
 		return nil
-	case err != nil && (!inquiry.Silent(err) || fallbackSecret(run) != ""):
+	case err != nil && (!dfs.Unanswered(err) || fallbackSecret(run) != ""):
 		return err
 	case err != nil && run.JSON:
 		run.Notice(err.Error())
@@ -206,7 +206,7 @@ For changes of files use 'dfs watch'; the audit log shows who made them.`,
 			switch {
 			case *follow && ctx.Err() != nil:
 				return nil
-			case *follow && inquiry.Silent(err):
+			case *follow && dfs.Unanswered(err):
 				run.Notice(err.Error())
 				history.Events = told
 			case err != nil:

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/s3import"
 	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/migrate/s3import"
 )
 
 func (s *sites) importing(code int, words string, args ...string) (result s3import.Result) {

@@ -23,9 +23,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
-	"github.com/dfs-go/dfs-go/cmd/internal/daemon/logsink"
 	"github.com/dfs-go/dfs-go/cmd/internal/debugbundle"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/health"
@@ -35,6 +33,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/testbed/port"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+	"github.com/dfs-go/dfs-go/server/daemon/logsink"
 )
 
 func TestMain(m *testing.M) {

@@ -14,14 +14,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/target"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+	"github.com/dfs-go/dfs-go/offsite/target"
 )
 
 const mendChunk = 128 << 10

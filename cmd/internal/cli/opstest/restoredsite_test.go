@@ -10,14 +10,14 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/site"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
 	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+	"github.com/dfs-go/dfs-go/offsite/site"
 )
 
 func (s *sites) setLifecycle(c *client.Client, dir string, rules ...dfs.LifecycleRule) {

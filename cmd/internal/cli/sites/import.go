@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/s3import"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/migrate/s3import"
 )
 
 // Import returns the subcommand that copies buckets from another store.

@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
 // Offsite returns the family of subcommands for off-site copies.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/offsite"
 )
 
 // showProgress prints a line at intervals until stop is called: often on a terminal, seldom in a

@@ -15,14 +15,14 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/site"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+	"github.com/dfs-go/dfs-go/offsite/site"
 )
 
 const (

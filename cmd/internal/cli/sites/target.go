@@ -12,14 +12,14 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/archive"
-	"github.com/dfs-go/dfs-go/cmd/internal/offsite/target"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+	"github.com/dfs-go/dfs-go/offsite/target"
 )
 
 // place is a TARGET.

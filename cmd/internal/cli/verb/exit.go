@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

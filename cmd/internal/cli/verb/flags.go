@@ -8,28 +8,15 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 )
 
-// AdaptFlags makes every duration flag of a command and its subcommands read what
-// arguments.ParseDuration reads, and every string flag notice repeats. Run.Execute calls it.
+// AdaptFlags applies arguments.AdaptFlag to the flags of a command and its subcommands. Run.Execute calls it.
 func AdaptFlags(command *cobra.Command) {
-	command.Flags().VisitAll(AdaptFlag)
-	command.PersistentFlags().VisitAll(AdaptFlag)
+	command.Flags().VisitAll(arguments.AdaptFlag)
+	command.PersistentFlags().VisitAll(arguments.AdaptFlag)
 	for _, subcommand := range command.Commands() {
 		AdaptFlags(subcommand)
-	}
-}
-
-// AdaptFlag is AdaptFlags for one flag.
-func AdaptFlag(flag *pflag.Flag) {
-	if duration, ok := arguments.AsDuration(flag.Value); ok {
-		flag.Value = duration
-		if flag.DefValue == "0s" { // the help shows no default of 0
-			flag.DefValue = "0"
-		}
-	} else if fmt.Sprintf("%T", flag.Value) == "*pflag.stringValue" { // a type of our own may collect its values
-		flag.Value = &arguments.Text{Value: flag.Value}
 	}
 }
 

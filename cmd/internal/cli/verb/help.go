@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 )
 
 // The titles under which 'help --all' lists what the default help leaves out.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 )
 
 // Names from elsewhere must not play with the terminal in JSON, either, and stay

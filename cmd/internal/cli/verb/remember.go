@@ -8,8 +8,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/arguments"
-	"github.com/dfs-go/dfs-go/cmd/internal/members"
+	"github.com/dfs-go/dfs-go/client/members"
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 )
 

@@ -1,0 +1,19 @@
+package arguments
+
+import (
+	"fmt"
+
+	"github.com/spf13/pflag"
+)
+
+// AdaptFlag makes a duration flag read what ParseDuration reads, and a string flag notice repeats.
+func AdaptFlag(flag *pflag.Flag) {
+	if duration, ok := AsDuration(flag.Value); ok {
+		flag.Value = duration
+		if flag.DefValue == "0s" { // the help shows no default of 0
+			flag.DefValue = "0"
+		}
+	} else if fmt.Sprintf("%T", flag.Value) == "*pflag.stringValue" { // a type of our own may collect its values
+		flag.Value = &Text{Value: flag.Value}
+	}
+}

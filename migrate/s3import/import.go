@@ -1,0 +1,297 @@
+package s3import
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+	"github.com/dfs-go/dfs-go/offsite"
+)
+
+const (
+	maxBuckets = 1_000_000 // as Amazon has it
+	// maxSourceFailures in a row mean that the source is failing, and not one of its objects.
+	maxSourceFailures = 100
+)
+
+// Options say what is imported. The functions are called by one goroutine at a time.
+type Options struct {
+	Source      s3client.Options
+	Bucket      string // "" for all
+	Prefix      string // empty, or with a slash at the end
+	Dir         string
+	Replication *int // nil for the default
+
+	Versions, Verify, DryRun bool
+	Overwrite                bool // also replace what was written here
+
+	Planned  func(url string, size int64) // with DryRun: is told what would be copied
+	Failed   func(err error)              // an object or a bucket that is left out, or that differs
+	Warn     func(message string)
+	Progress *offsite.Progress
+}
+
+// Result counts versions and delete markers.
+type Result struct {
+	Copied     int64    `json:"copied"`
+	Bytes      int64    `json:"bytes"`
+	Equal      int64    `json:"equal"`
+	Failed     int64    `json:"failed"` // with Verify: that differ or are missing
+	LeftBehind []string `json:"left_behind"`
+	FromMinIO  bool     `json:"from_minio,omitempty"`
+}
+
+type importer struct {
+	Options
+	s3      *s3.Client
+	cluster *client.Client
+
+	encrypts bool // the cluster requires encryption at rest
+
+	mu                sync.Mutex // guards what follows, and the calls of the Options' functions
+	result            Result
+	warnedOfPlainText map[string]bool // by bucket
+}
+
+// bucket is one whose objects are being imported.
+type bucket struct {
+	*importer
+	name, dir        string
+	to               client.Bucket
+	before           client.BucketConfig // here, when the import began
+	versioned, locks bool                // versions and locks are imported
+
+	left                          sync.Map // the texts that are in Result.LeftBehind
+	locksDenied, checksumsMissing sync.Once
+	tagsProbed                    atomic.Bool
+	sourceFailures                atomic.Int64 // in a row
+	unchecked                     atomic.Int64 // versions that were copied without a digest
+}
+
+// Import goes on after an object or a bucket that cannot be imported, and stops at any other error.
+func Import(ctx context.Context, cluster *client.Client, options Options) (Result, error) {
+	options.Source.Bulk = true
+	source, err := options.Source.New(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	m := &importer{Options: options, s3: source, cluster: cluster, result: Result{LeftBehind: []string{}}, warnedOfPlainText: make(map[string]bool)}
+	if err := m.refuseItself(ctx); err != nil {
+		return m.result, err
+	}
+	group, err := admin.New(cluster).Leader(ctx)
+	m.encrypts = err == nil && group.EncryptionRequired // in doubt it warns; the next call reports a cluster that is down
+	if m.Bucket != "" {
+		m.warnOfEncrypted(ctx, m.Bucket)
+		err = m.importBucket(ctx, m.Bucket, m.Dir, "")
+	} else {
+		err = m.importAll(ctx)
+	}
+	return m.result, err
+}
+
+// refuseItself keeps files from being compared with themselves, which would pass for a good
+// migration. A server's env file points the AWS_ variables at its own cluster.
+func (m *importer) refuseItself(ctx context.Context) error {
+	source, err := s3client.Identify(ctx, m.s3, m.Bucket)
+	m.result.FromMinIO = source.MinIO
+	if err != nil || source.Cluster == "" {
+		return sourceError("the source does not respond", err)
+	}
+	to, err := m.cluster.RealPath(ctx, m.Dir)
+	if err != nil || source.Cluster != m.cluster.ClusterID() {
+		return err
+	}
+	from := path.Join(source.Buckets, m.Bucket, m.Prefix)
+	within := func(name, dir string) bool { return strings.HasPrefix(name+"/", strings.TrimSuffix(dir, "/")+"/") }
+	if within(from, to) || within(to, from) {
+		return dfs.Errorf(dfs.Invalid, "the source is %s of this very cluster; set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to those of the other store", from)
+	}
+	m.warn("the source is %s of this very cluster, and no other store", from)
+	return nil
+}
+
+func (m *importer) importAll(ctx context.Context) error {
+	created := make(map[string]string)
+	var names []string
+	for pages := s3.NewListBucketsPaginator(m.s3, &s3.ListBucketsInput{}); pages.HasMorePages(); {
+		page, err := pages.NextPage(ctx)
+		if err != nil {
+			return sourceError("the buckets cannot be listed", err)
+		}
+		for _, b := range page.Buckets {
+			name := aws.ToString(b.Name)
+			if _, twice := created[name]; twice || dfs.CheckName(name) != nil || len(names) == maxBuckets {
+				return dfs.Errorf(dfs.Unavailable, "the list of buckets is not possible, at %.80q", name)
+			}
+			names, created[name] = append(names, name), dfs.FormatTime(aws.ToTime(b.CreationDate))
+		}
+		if len(page.Buckets) == 0 && pages.HasMorePages() {
+			return dfs.Errorf(dfs.Unavailable, "the list of buckets does not advance")
+		}
+	}
+	if len(names) == 0 {
+		return dfs.Errorf(dfs.NotFound, "the source lists no bucket for this key; name one as s3://BUCKET")
+	}
+	m.warnOfEncrypted(ctx, names...)
+	for _, name := range names {
+		err := m.importBucket(ctx, name, path.Join(m.Dir, name), created[name])
+		if err == nil {
+			continue
+		}
+		sourceResponds := s3client.Status(err) != 0
+		if ctx.Err() != nil || !sourceResponds && !concernsOneItem(err) {
+			return err
+		}
+		m.fail(dfs.Errorf(dfs.CodeOf(err), "s3://%s is incomplete: %w", name, err))
+	}
+	if m.Verify {
+		return m.nameOtherBuckets(ctx, created)
+	}
+	return nil
+}
+
+func (m *importer) importBucket(ctx context.Context, name, dir, created string) error {
+	b := &bucket{importer: m, name: name, dir: dir, to: m.cluster.Bucket(dir)}
+	settings, err := b.readSettings(ctx, created)
+	if err != nil {
+		return err
+	}
+	if b.before, err = b.to.Config(ctx); err != nil && !absent(err) {
+		return err
+	}
+	b.versioned = m.Versions && settings.versioning != ""
+	b.locks = settings.locked && (m.Versions || b.before.ObjectLock)
+	switch {
+	case m.Verify:
+		return b.verify(ctx, settings)
+	case m.DryRun:
+		return b.importKeys(ctx, nil)
+	}
+	if err := b.prepare(ctx, settings); err != nil {
+		return err
+	}
+	if err := b.importKeys(ctx, nil); err != nil {
+		return err
+	}
+	if n := b.unchecked.Load(); n > 0 {
+		b.warn("s3://%s gave no digest to check %d objects against; --verify reads them again", name, n)
+	}
+	return b.mergeSettings(ctx, settings)
+}
+
+// importKeys works on all keys of the source, and adds them to seen unless that is nil.
+func (b *bucket) importKeys(ctx context.Context, seen *keySet) (err error) {
+	workers, working := offsite.NewWorkers(ctx)
+	for versions, failure := range b.list(working, b.Prefix, b.versioned) {
+		if err = sourceError("s3://"+b.name+" cannot be listed", failure); err != nil {
+			break
+		}
+		if versions[0].Key == b.Prefix { // which stands for the directory itself
+			continue
+		}
+		if seen != nil {
+			seen.add(b.key(versions[0]))
+		}
+		largest := slices.MaxFunc(versions, func(a, b s3client.Version) int { return cmp.Compare(a.Size, b.Size) })
+		if err = workers.Go(largest.Size, func() error { return b.importKey(working, versions) }); err != nil {
+			break
+		}
+	}
+	return workers.Wait(err)
+}
+
+// list yields the versions of one key after the other, the oldest first.
+func (b *bucket) list(ctx context.Context, prefix string, versioned bool) iter.Seq2[[]s3client.Version, error] {
+	if versioned {
+		return s3client.Versions(ctx, b.s3, b.name, prefix)
+	}
+	return func(yield func([]s3client.Version, error) bool) {
+		for v, err := range s3client.Objects(ctx, b.s3, b.name, prefix) {
+			if !yield([]s3client.Version{v}, err) {
+				return
+			}
+		}
+	}
+}
+
+func absent(err error) bool {
+	code := client.CodeOf(err)
+	return code == client.ErrNoSuchKey || code == client.ErrNoSuchBucket || code == client.ErrNotFound
+}
+
+func (b *bucket) url(v s3client.Version) string {
+	if v.ID != "" {
+		return "s3://" + b.name + "/" + v.Key + "?versionId=" + v.ID
+	}
+	return "s3://" + b.name + "/" + v.Key
+}
+
+func differs(format string, args ...any) error { return dfs.Errorf(dfs.Conflict, format, args...) }
+
+// concernsOneItem tells whether other objects or buckets may succeed after an error.
+func concernsOneItem(err error) bool {
+	return slices.Contains([]dfs.Code{
+		dfs.Conflict, dfs.Corrupt, dfs.Invalid, dfs.TooLarge, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink,
+		dfs.Retained, dfs.Forbidden, dfs.NotFound, dfs.NoSuchKey, dfs.OverQuota, dfs.Locked,
+	}, dfs.CodeOf(err))
+}
+
+// outcome reports an error that concerns only one object, and returns any other.
+func (b *bucket) outcome(v s3client.Version, err error) error {
+	if err == nil {
+		b.sourceFailures.Store(0)
+		return nil
+	}
+	goesOn := concernsOneItem(err)
+	if errors.Is(err, errSource) && !errors.Is(err, context.Canceled) {
+		goesOn = b.sourceFailures.Add(1) < maxSourceFailures
+	}
+	err = dfs.Errorf(dfs.CodeOf(err), "%.300q: %w", b.url(v), err)
+	if !goesOn {
+		return err
+	}
+	b.fail(err)
+	return nil
+}
+
+func (m *importer) fail(err error) {
+	m.count(func(r *Result) {
+		r.Failed++
+		m.Failed(err)
+	})
+}
+
+func (m *importer) count(change func(*Result)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change(&m.result)
+}
+
+func (m *importer) warn(format string, args ...any) {
+	m.count(func(*Result) { m.Warn(fmt.Sprintf(format, args...)) })
+}
+
+// errSource is among the causes of what sourceError returns.
+var errSource = errors.New("the source has failed")
+
+func sourceError(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &dfs.Error{Code: dfs.Unavailable, Message: what + ": " + s3client.Reason(err), Cause: errors.Join(errSource, err)}
+}

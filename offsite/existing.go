@@ -1,0 +1,244 @@
+package offsite
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// Existing is what stands at a path of a Destination.
+type Existing struct {
+	Type   string
+	Size   int64
+	MTime  time.Time
+	Target string // of a symbolic link
+	Open   func() (OpenFile, error)
+
+	// Only a cluster has these.
+	Path           string
+	Inode, Version uint64
+	Attributes     dfs.Attributes
+	Holes          int64
+	Replication    int
+}
+
+// OpenFile is a file that is open for reading.
+type OpenFile interface {
+	io.ReaderAt
+	io.Closer
+	// SkipHole returns the first offset from one on that may have data. It is the size or more if there is none.
+	SkipHole(offset int64) int64
+}
+
+// finding is what a restore has to do about an entry.
+type finding struct {
+	present   bool      // it needs no write
+	there     *Existing // what is in its place, as far as anybody has looked
+	redundant bool      // that is known to equal the entry
+	how       Replacing
+}
+
+// damagedFile is the error of a file in a cluster that cannot be read.
+type damagedFile struct{ error }
+
+func (d damagedFile) Unwrap() error { return d.error }
+
+func (r *restore) find(ctx context.Context, e *archive.Entry) (*Existing, error) {
+	if _, absent := r.absent.Load(e.Parent()); r.empty && (r.DryRun || !e.Noncurrent()) || absent {
+		return nil, nil
+	}
+	return r.to.Find(ctx, e)
+}
+
+// examine looks at the place of a file. Without Force, anything but that file is an error there.
+func (r *restore) examine(ctx context.Context, e *archive.Entry) (found finding, _ error) {
+	if r.Force {
+		found.how = ForGood
+	}
+	if r.Force && r.cluster == nil && !r.DryRun {
+		return found, nil
+	}
+	// A version is never written twice. One that was superseded during its run is listed twice.
+	writesAnyway := r.Force && !e.Noncurrent() && !r.versioned(e)
+	there, err := r.find(ctx, e)
+	differing := ToTrash
+	if r.skipsTrash[e.Path] {
+		differing = ForGood
+	}
+	if writesAnyway && concernsOneEntry(err) { // a key may write what it may not read, and the write has its own say
+		return finding{how: differing}, nil
+	}
+	if writesAnyway && there == nil {
+		found.how = Keep
+	}
+	if err != nil || there == nil {
+		return found, err
+	}
+	found.there = there
+	if writesAnyway && r.DryRun && r.cluster != nil && e.Key == nil && there.Type == archive.Directory { // as the write would say
+		return found, dfs.Errorf(dfs.IsDirectory, "a directory is in its place")
+	}
+	if writesAnyway {
+		found.redundant = r.cluster != nil && r.isRedundant(there, e)
+		if found.redundant {
+			found.how.Version = there.Version
+		} else if there.Type != archive.Directory {
+			found.how = differing
+		}
+		return found, nil
+	}
+	found.present, err = r.isPresent(ctx, there, e)
+	switch {
+	case errors.As(err, new(damagedFile)) && r.Force && !e.Noncurrent():
+		return found, nil
+	case err == nil && !found.present && !r.Force && !e.Noncurrent():
+		err = dfs.Errorf(dfs.Exists, "something else is in its place; give --force to replace that")
+	}
+	return found, err
+}
+
+// resembles compares all but the bytes.
+func resembles(there *Existing, e *archive.Entry) bool {
+	target, _ := e.Attributes.Get(dfs.AttrTarget)
+	if there.Type != e.Type || there.Target != target {
+		return false
+	}
+	// Some file systems keep times to two seconds.
+	return e.Type != archive.File || there.Size == e.Size && there.MTime.Sub(e.MTime).Abs() <= 2*time.Second
+}
+
+// isArchived tells, without reading it, whether a file in a cluster seems to be the one that was archived
+// or a restored copy of it. That is no proof, since a writer can set the time back.
+func (r *restore) isArchived(there *Existing, e *archive.Entry) bool {
+	edited := r.sameCluster && there.Inode == e.Inode && there.Version != e.Version
+	return resembles(there, e) && there.MTime.Equal(e.MTime) && !edited
+}
+
+// isRedundant tells whether nothing is lost when a file in a cluster is replaced by an entry.
+func (r *restore) isRedundant(there *Existing, e *archive.Entry) bool {
+	if !resembles(there, e) {
+		return false
+	}
+	for name, value := range there.Attributes.All() {
+		fromRestore := name == dfs.AttrMTime || name == dfs.AttrETag && dfs.IsVersionETag(value)
+		if archived, has := e.Attributes.Get(name); !fromRestore && (!has || archived != value) {
+			return false
+		}
+	}
+	if r.isArchived(there, e) && r.sameCluster && there.Version == e.Version {
+		return true
+	}
+	if listed, _ := r.damageOf(there); listed {
+		return false
+	}
+	same, err := r.hasContent(there, e)
+	return same && err == nil // in doubt, the file goes to the trash
+}
+
+func (r *restore) damageOf(there *Existing) (listed bool, why error) {
+	if r.mender == nil {
+		return false, nil
+	}
+	return r.mender.state(there.Version)
+}
+
+// isPresent tells whether a file is the entry. It repairs one whose damage nobody had noticed.
+func (r *restore) isPresent(ctx context.Context, there *Existing, e *archive.Entry) (bool, error) {
+	if !resembles(there, e) {
+		return false, nil
+	}
+	same, err := r.compare(there, e)
+	if !errors.As(err, new(damagedFile)) || ctx.Err() != nil {
+		return same, err
+	}
+	if listed, _ := r.damageOf(there); !listed && r.mender != nil { // the reader has told of the damage by now
+		if err := r.mender.round(ctx); err != nil {
+			return false, err
+		}
+		repaired, findErr := r.to.Find(ctx, e)
+		if findErr != nil || repaired == nil || !resembles(repaired, e) {
+			return false, findErr
+		}
+		*there = *repaired
+		if same, err = r.compare(there, e); !errors.As(err, new(damagedFile)) {
+			return same, err
+		}
+	}
+	advice := "if a server or a disk is away, bring it back; else an admin can repair the file with --mend-only"
+	if listed, _ := r.damageOf(there); listed {
+		advice = "if a server or a disk is away, bring it back; else --force replaces the file"
+	}
+	return false, damagedFile{dfs.Errorf(dfs.Corrupt, "the file in its place cannot be read: %w; %s", err, advice)}
+}
+
+// compare is hasContent that does not wait for chunks that are known to be lost.
+func (r *restore) compare(there *Existing, e *archive.Entry) (bool, error) {
+	switch listed, why := r.damageOf(there); {
+	case !listed:
+		return r.hasContent(there, e)
+	case why != nil:
+		return false, damagedFile{why}
+	}
+	return r.isArchived(there, e), nil // a dry run cannot read what it has not repaired
+}
+
+// hasContent takes a file of the entry's size.
+func (r *restore) hasContent(there *Existing, e *archive.Entry) (bool, error) {
+	if e.Type != archive.File || e.Size == 0 {
+		return true, nil
+	}
+	file, err := there.Open()
+	if err != nil {
+		return false, err
+	}
+	defer file.Close() // only read from
+	end := int64(0)
+	for _, part := range e.Content {
+		if zero, err := r.isZero(file, end, part.At); !zero {
+			return false, err
+		}
+		end = part.At + part.Size
+		data, err := r.readExisting(file, part.At, part.Size)
+		if err != nil {
+			return false, err
+		}
+		if part.Size == part.Bytes {
+			if sha256.Sum256(data) != part.SHA256 {
+				return false, nil
+			}
+		} else if wanted, err := r.reader.Read(part); err != nil || !bytes.Equal(data, wanted) {
+			return false, err
+		}
+	}
+	return r.isZero(file, end, e.Size)
+}
+
+// isZero tells whether a file has only holes and zeros between two offsets.
+func (r *restore) isZero(file OpenFile, from, to int64) (bool, error) {
+	const step = 1 << 20
+	for at := from; at < to; at += step {
+		if at = file.SkipHole(at); at >= to {
+			break
+		}
+		data, err := r.readExisting(file, at, min(step, to-at))
+		if err != nil || bytes.Count(data, []byte{0}) < len(data) {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func (r *restore) readExisting(file OpenFile, at, size int64) ([]byte, error) {
+	data := make([]byte, size)
+	_, err := io.ReadFull(io.NewSectionReader(file, at, size), data)
+	if code := dfs.CodeOf(err); r.cluster != nil && (code == dfs.Unavailable || code == dfs.Corrupt) {
+		return nil, damagedFile{err}
+	}
+	return data, err
+}

@@ -1,0 +1,100 @@
+package offsite
+
+import (
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// finder tells lost chunks of the entries that have their bytes. Mostly a blob names the chunk. But
+// compaction and a restore give a file other chunks, and then the archived file itself may have the
+// bytes. Versions, sizes and times only say where to look; the checksum of the chunk decides.
+type finder struct {
+	byID      map[dfs.ChunkID]*lostChunk
+	byVersion map[uint64][]use
+	byPath    map[string][]use
+	byInode   map[uint64][]use
+}
+
+// use is an extent of a file in a lost chunk.
+type use struct {
+	*protocol.LostUse
+	chunk *lostChunk
+}
+
+// place returns the path that the file has or had.
+func (u use) place() string { return placeIn(u.Path) }
+
+// placeIn drops what the leader puts before a former path, such as "(trash) ".
+func placeIn(name string) string { return name[max(0, strings.IndexByte(name, '/')):] }
+
+// current tells whether the file is no noncurrent version, and neither in a snapshot nor in the trash.
+func (u use) current() bool { return strings.HasPrefix(u.Path, "/") }
+
+// archived tells whether the archive is certain to have the bytes of the extent.
+func (u use) archived() bool {
+	_, _, whole := u.chunk.cover(u.Extent.Skip, u.Extent.Skip+u.Extent.Length, false)
+	return whole
+}
+
+func (c *lostChunk) uses() []use {
+	all := make([]use, len(c.Uses))
+	for i := range all {
+		all[i] = use{&c.Uses[i], c}
+	}
+	return all
+}
+
+func newFinder(chunks []*lostChunk) *finder {
+	f := &finder{byID: make(map[dfs.ChunkID]*lostChunk), byVersion: make(map[uint64][]use), byPath: make(map[string][]use), byInode: make(map[uint64][]use)}
+	for _, c := range chunks {
+		f.byID[c.ID] = c
+		for _, u := range c.uses() {
+			f.byVersion[u.Version] = append(f.byVersion[u.Version], u)
+			f.byPath[u.place()] = append(f.byPath[u.place()], u)
+			f.byInode[u.Inode] = append(f.byInode[u.Inode], u)
+		}
+	}
+	return f
+}
+
+// look takes an entry that a restore would put at a path, which is "" if it would not. IDs, inodes
+// and versions count only if the entry was archived from this cluster. Entries come the newest first.
+func (f *finder) look(e *archive.Entry, path string, sameCluster bool) {
+	if sameCluster {
+		for b := range e.Blobs {
+			if c := f.byID[b.Chunk.Stored()]; c != nil {
+				c.addBlob(b)
+			}
+		}
+		for _, u := range f.byVersion[e.Version] {
+			u.chunk.addExtent(e, u.Extent)
+		}
+		for _, u := range f.byInode[e.Inode] {
+			if u.GrownFrom != 0 && u.GrownFrom <= e.Version { // one of the two is the beginning of the other
+				u.chunk.addExtent(e, u.Extent)
+			} else if e.Version < u.Version {
+				u.guess(e)
+			}
+		}
+	}
+	for _, u := range f.byPath[path] {
+		if u.Size == e.Size && u.MTime.Equal(e.MTime) {
+			u.chunk.addExtent(e, u.Extent)
+		}
+		if !sameCluster || u.Inode != e.Inode && e.Version < u.Version { // the file may be a restored one
+			u.guess(e)
+		}
+	}
+}
+
+// guess tries an earlier state of the file. It does so once for a chunk, or a chunk that is newer than
+// the archive would cost a read from every point.
+func (u use) guess(e *archive.Entry) {
+	if !u.chunk.guessed {
+		u.chunk.guessed = true
+		u.chunk.addAround(e, u.Extent)
+	}
+}

@@ -1,0 +1,229 @@
+package offsite
+
+import (
+	"sync"
+
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// Extent is Size bytes of a file from At on, which a chunk has from From on.
+type Extent struct {
+	At         int64
+	Chunk      archive.Chunk
+	From, Size int32
+}
+
+// index knows which extents the files consist of, and which blobs hold them. Its rows are
+// small and have no pointers, since there are some for every file. It is safe for concurrent use.
+//
+// A blob is filed under the ID, size and checksum of its chunk. One that is filed under the ID alone
+// is unverified: it may hold the bytes of another chunk that had this ID before a rollback of the
+// cluster. No point uses it until the source has been read and compared with it.
+type index struct {
+	mu      sync.Mutex
+	files   map[uint64]fileRow // by version
+	extents []Extent
+	chunks  map[archive.Chunk]int32 // the first of the chunk's blobs
+	blobs   []blobRow               // 0 is none
+	packs   []packRow               // 0 stands for the packs that this run has yet to store
+	numbers map[archive.Hash]int32
+}
+
+type fileRow struct {
+	size         int64
+	first, count uint32 // in extents
+}
+
+type blobRow struct {
+	sum                         archive.Hash
+	next, pack                  int32
+	from, bytes, offset, length int32
+	live                        bool
+}
+
+type packRow struct {
+	name       archive.Hash
+	size, live int64
+	unusable   bool // its chunks are sent again
+	locked     bool // until the LockUntil of the archive
+	used       bool // by the new point
+}
+
+func newIndex() *index {
+	return &index{
+		files: make(map[uint64]fileRow), chunks: make(map[archive.Chunk]int32), numbers: make(map[archive.Hash]int32),
+		blobs: make([]blobRow, 1), packs: make([]packRow, 1),
+	}
+}
+
+// extentsOf returns those of a file whose version is known.
+func (x *index) extentsOf(e *archive.Entry) (_ []Extent, known bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	row, known := x.files[e.Version]
+	if !known || row.size != e.Size {
+		return nil, e.Size == 0
+	}
+	return x.extents[row.first : row.first+row.count], true
+}
+
+// addFile notes the extents of a version, and returns those that count. Of two names of a file
+// the first wins, so that both refer to the blobs that are sent.
+func (x *index) addFile(e *archive.Entry, extents []Extent) []Extent {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	row, known := x.files[e.Version]
+	if !known || row.size != e.Size {
+		row = fileRow{e.Size, uint32(len(x.extents)), uint32(len(extents))}
+		x.files[e.Version], x.extents = row, append(x.extents, extents...)
+	}
+	return x.extents[row.first : row.first+row.count]
+}
+
+// addBlob notes one that is stored.
+func (x *index) addBlob(b *archive.Blob, locked bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	row := x.rowOf(b, locked)
+	for i := x.chunks[b.Source()]; i != 0; i = x.blobs[i].next {
+		if x.blobs[i].pack == row.pack && x.blobs[i].offset == row.offset {
+			return
+		}
+	}
+	x.link(b.Source(), row)
+}
+
+func (x *index) rowOf(b *archive.Blob, locked bool) blobRow {
+	pack, known := x.numbers[b.Pack]
+	if !known {
+		pack = int32(len(x.packs))
+		x.numbers[b.Pack], x.packs = pack, append(x.packs, packRow{name: b.Pack, size: b.PackSize, locked: locked})
+	}
+	return blobRow{sum: b.SHA256, pack: pack, from: int32(b.From), bytes: int32(b.Bytes), offset: int32(b.Offset), length: int32(b.Length)}
+}
+
+func (x *index) link(chunk archive.Chunk, row blobRow) int32 {
+	row.next = x.chunks[chunk]
+	x.chunks[chunk], x.blobs = int32(len(x.blobs)), append(x.blobs, row)
+	return x.chunks[chunk]
+}
+
+// find returns a usable blob that holds an extent, 0 for none. Of several it takes the largest,
+// whatever their order, so that an unchanged file gets the same line in each run.
+func (x *index) find(e Extent) (best int32) {
+	for i := x.chunks[e.Chunk]; i != 0; i = x.blobs[i].next {
+		b, other := &x.blobs[i], &x.blobs[best]
+		if b.from <= e.From && e.From+e.Size <= b.from+b.bytes && !x.packs[b.pack].unusable && (b.bytes > other.bytes || b.bytes == other.bytes && b.from < other.from) {
+			best = i
+		}
+	}
+	return best
+}
+
+// findUnverified returns a usable unverified blob of exactly this extent, 0 for none.
+func (x *index) findUnverified(e Extent) int32 {
+	for i := x.chunks[archive.Chunk{ID: e.Chunk.ID}]; i != 0; i = x.blobs[i].next {
+		if b := &x.blobs[i]; b.from == e.From && b.bytes == e.Size && !x.packs[b.pack].unusable {
+			return i
+		}
+	}
+	return 0
+}
+
+// candidate returns an unverified blob that may hold an extent, in the form that it has if it does.
+func (x *index) candidate(e Extent) (_ archive.Blob, found bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	i := x.findUnverified(e)
+	return x.blobOf(&x.blobs[i], e.Chunk), i != 0
+}
+
+func (x *index) blobOf(b *blobRow, chunk archive.Chunk) archive.Blob {
+	pack := &x.packs[b.pack]
+	blob := archive.Blob{
+		From: int64(b.from), Bytes: int64(b.bytes), SHA256: b.sum,
+		Pack: pack.name, PackSize: pack.size, Offset: int64(b.offset), Length: int64(b.length),
+	}
+	blob.SetSource(chunk)
+	return blob
+}
+
+// markLive counts the blobs of extents, and the rest of their chunks, for their packs.
+func (x *index) markLive(extents []Extent) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	mark := func(i int32) {
+		if i != 0 && !x.blobs[i].live {
+			x.blobs[i].live = true
+			x.packs[x.blobs[i].pack].live += int64(x.blobs[i].length)
+		}
+	}
+	for _, e := range extents {
+		i := x.find(e)
+		if i == 0 {
+			i = x.findUnverified(e)
+		}
+		mark(i)
+	}
+	unused, _ := x.rest(extents)
+	for _, listed := range unused {
+		mark(listed.blob)
+	}
+}
+
+// eachPack calls visit with the stored packs. It may change them.
+func (x *index) eachPack(visit func(*packRow)) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for i := range x.packs[1:] {
+		visit(&x.packs[i+1])
+	}
+}
+
+// covers tells whether all extents are stored or claimed.
+func (x *index) covers(extents []Extent) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, e := range extents {
+		if x.find(e) == 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// claim returns the number of a new blob that the caller has to store, or 0 when there is no need.
+func (x *index) claim(e Extent) int32 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.find(e) != 0 {
+		return 0
+	}
+	return x.link(e.Chunk, blobRow{from: e.From, bytes: e.Size})
+}
+
+// settle notes where claimed blobs were stored.
+func (x *index) settle(claims []int32, blobs []archive.Blob) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for i, claim := range claims {
+		row := x.rowOf(&blobs[i], true)
+		row.next = x.blobs[claim].next
+		x.blobs[claim] = row
+	}
+}
+
+// use returns the content of a file for the new point. It is not ok unless all of it is stored.
+func (x *index) use(extents []Extent) (content []archive.Range, ok bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, e := range extents {
+		b := &x.blobs[x.find(e)]
+		if b.pack == 0 {
+			return nil, false
+		}
+		x.packs[b.pack].used = true
+		content = append(content, archive.Range{At: e.At, Size: int64(e.Size), Skip: int64(e.From - b.from), Blob: x.blobOf(b, e.Chunk)})
+	}
+	return content, true
+}

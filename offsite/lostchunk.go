@@ -1,0 +1,207 @@
+package offsite
+
+import (
+	"crypto/sha256"
+	"errors"
+	"hash/maphash"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// Why a file stays damaged, besides damage of the archive. docs/runbooks/backups.md says what to do about each.
+var (
+	errNotArchived = errors.New("the archive lacks the lost bytes; they were written after its last point, left out, or pruned")
+	errPartial     = errors.New("the archive has only a part of a lost chunk, as runs of 0.10.0 and earlier left it after an edit in place")
+	errCompression = errors.New("this version compresses the archived bytes to another chunk than the lost one")
+	errUnreported  = errors.New("a DataNode has taken the lost chunk, but the leader does not count that replica; see 'dfs fsck'")
+	errInUse       = errors.New("it was written to while it was being repaired; stop its writer, and run this again")
+)
+
+// lostChunk collects what the archive has of a lost chunk. It is not safe for concurrent use.
+type lostChunk struct {
+	protocol.LostChunk
+	parts   []part
+	seen    map[partKey]bool // also the parts that were given up
+	changed bool             // it has got a part since the last attempt
+	guessed bool             // it has got a part from another version of a file
+	why     error            // the chunk is not stored again; nil once it is
+}
+
+// part says that the archive has the bytes of a chunk between two offsets.
+type part struct {
+	from, to int64
+	ranges   []archive.Range // whose At is an offset in the chunk; gaps are zeros
+	// certain says that the blob was filed under the ID, the size and the checksum of the chunk. Of any
+	// other part, only the checksum of the whole chunk can show that it belongs there.
+	certain bool
+}
+
+type partKey struct {
+	from, to int64
+	places   uint64 // a hash of those of the ranges
+	certain  bool
+}
+
+func (p *part) key() partKey {
+	key := partKey{from: p.from, to: p.to, certain: p.certain}
+	for i := range p.ranges {
+		key.places = maphash.Comparable(pathSeed, [2]uint64{key.places, placeOf(&p.ranges[i]).hash()})
+	}
+	return key
+}
+
+func newLostChunk(c protocol.LostChunk) *lostChunk {
+	return &lostChunk{LostChunk: c, seen: make(map[partKey]bool), why: errNotArchived}
+}
+
+func (c *lostChunk) length() int64 { return int64(c.Content.Length) }
+
+func (c *lostChunk) add(p part) {
+	if c.why == nil {
+		return
+	}
+	key := p.key()
+	if c.seen[key] {
+		return
+	}
+	c.seen[key] = true
+	c.parts = append(c.parts, p)
+	c.changed = true
+	if c.why == errNotArchived && p.certain {
+		c.why = errPartial
+	}
+}
+
+// addBlob takes a blob that was filed under the ID of the chunk.
+func (c *lostChunk) addBlob(b *archive.Blob) {
+	certain := b.ChunkBytes == c.length() && b.ChunkCRC32C == c.Content.Checksum
+	if certain || b.ChunkBytes == 0 {
+		c.add(part{b.From, b.From + b.Bytes, []archive.Range{{At: b.From, Size: b.Bytes, Blob: *b}}, certain})
+	}
+}
+
+// addExtent takes the bytes that an archived file has where the damaged one has the chunk.
+func (c *lostChunk) addExtent(e *archive.Entry, x protocol.Extent) {
+	end := min(x.Offset+x.Length, e.Size)
+	if end <= x.Offset {
+		return
+	}
+	ranges := clip(e.Content, x.Offset, end)
+	for i := range ranges {
+		ranges[i].At += x.Skip - x.Offset
+	}
+	c.add(part{x.Skip, x.Skip + end - x.Offset, ranges, false})
+}
+
+// addAround is addExtent for the whole chunk, which the file may have had before an edit.
+func (c *lostChunk) addAround(e *archive.Entry, x protocol.Extent) {
+	if x.Offset >= x.Skip {
+		c.addExtent(e, protocol.Extent{Offset: x.Offset - x.Skip, Length: c.length()})
+	}
+}
+
+// clip returns what lies between two offsets of ranges that are in order.
+func clip(ranges []archive.Range, from, to int64) (within []archive.Range) {
+	first, _ := slices.BinarySearchFunc(ranges, from, func(r archive.Range, at int64) int {
+		if r.At+r.Size <= at {
+			return -1
+		}
+		return 1
+	})
+	for _, r := range ranges[first:] {
+		if r.At >= to {
+			break
+		}
+		start := max(r.At, from)
+		r.Size = min(r.At+r.Size, to) - start
+		r.Skip += start - r.At
+		r.At = start
+		within = append(within, r)
+	}
+	return within
+}
+
+// cover returns the ranges that hold the bytes between two offsets, and the uncertain parts that it has
+// taken. It prefers certain parts, and takes no others unless it may guess.
+func (c *lostChunk) cover(from, to int64, guess bool) (ranges []archive.Range, guesses []partKey, whole bool) {
+	for at := from; at < to; {
+		var best *part
+		for i := range c.parts {
+			p := &c.parts[i]
+			if p.from > at || p.to <= at || !p.certain && !guess {
+				continue
+			}
+			if best == nil || p.certain && !best.certain || p.certain == best.certain && p.to > best.to {
+				best = p
+			}
+		}
+		if best == nil {
+			return nil, nil, false
+		}
+		if !best.certain {
+			guesses = append(guesses, best.key())
+		}
+		ranges = append(ranges, clip(best.ranges, at, min(best.to, to))...)
+		at = best.to
+	}
+	return ranges, guesses, true
+}
+
+// rangeReader reads a range from the archive.
+type rangeReader func(archive.Range) ([]byte, error)
+
+// gather returns the bytes between two offsets, or nil if the archive lacks some. It gives up the
+// parts that are damaged, since another point may have the same bytes in another pack.
+func (c *lostChunk) gather(read rangeReader, from, to int64, guess bool) ([]byte, error) {
+	ranges, _, whole := c.cover(from, to, guess)
+	if !whole {
+		return nil, nil
+	}
+	data := make([]byte, to-from)
+	for _, r := range ranges {
+		piece, err := read(r)
+		if archive.IsDamage(err) {
+			c.why = err
+			c.parts = slices.DeleteFunc(c.parts, func(p part) bool {
+				return slices.ContainsFunc(p.ranges, func(other archive.Range) bool { return placeOf(&other) == placeOf(&r) })
+			})
+			return c.gather(read, from, to, guess)
+		} else if err != nil {
+			return nil, err
+		}
+		copy(data[r.At-from:], piece)
+	}
+	return data, nil
+}
+
+// rebuild returns the chunk as it was stored, or nil if the parts do not make it.
+func (c *lostChunk) rebuild(read rangeReader) ([]byte, error) {
+	data, err := c.gather(read, 0, c.length(), true)
+	if data == nil {
+		return nil, err
+	}
+	digest := c.Content.Digest
+	if dfs.ChecksumOf(data) != c.Content.Checksum || !digest.IsZero() && digest != sha256.Sum256(data) {
+		_, guesses, _ := c.cover(0, c.length(), true)
+		if len(guesses) == 0 {
+			c.why = errNotArchived
+			c.parts = nil
+			return nil, nil
+		}
+		c.parts = slices.DeleteFunc(c.parts, func(p part) bool { return slices.Contains(guesses, p.key()) })
+		return c.rebuild(read)
+	}
+	if c.Size == c.length() {
+		return data, nil
+	}
+	stored := compressed.Compress(data)
+	if int64(len(stored)) != c.Size || dfs.ChecksumOf(stored) != c.CRC32C {
+		c.why = errCompression
+		return nil, nil
+	}
+	return stored, nil
+}

@@ -1,0 +1,110 @@
+package offsite
+
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// What a forced restore replaces in a cluster goes to the trash, which takes space and counts toward
+// quotas. Filling the trash first and making room later would destroy files that nobody was told of, and
+// could still fail half way. So a dry run comes first, and adds up what has to be written. The replaced
+// files that do not fit beside that are named, and skip the trash. Nothing else is ever given up.
+
+// Write is a file that a restore is going to write.
+type Write struct {
+	Entry             *archive.Entry
+	Plain, Compressed int64     // bytes that it adds to the cluster, without replicas
+	Replaces          *Existing // nil if its place is free, or cannot be read
+	Differs           bool      // what it replaces should go to the trash
+}
+
+// SkippedTrash is a file that is replaced without the trash.
+type SkippedTrash struct {
+	Path   string `json:"path"` // in the cluster
+	Reason string `json:"reason"`
+
+	EntryPath string `json:"-"`
+}
+
+// Rehearsal is a Cluster that writes nothing, and adds up what a restore would write.
+type Rehearsal interface {
+	Cluster
+	// Count is safe for concurrent use.
+	Count(ctx context.Context, w Write) error
+	// SkipTrash follows all counts. It returns the replaced files that cannot go to the trash, by path.
+	SkipTrash(ctx context.Context) ([]SkippedTrash, error)
+	// MakeRoom frees the room that SkipTrash has counted on. It deletes the Partial files of an interrupted
+	// restore, and sets the quotas that the point raises. A dry run does not call it.
+	MakeRoom(ctx context.Context) error
+}
+
+// rehearse finds and names the files that skip the trash. It leaves the failures of single files to the restore.
+func (r *restore) rehearse(ctx context.Context, a *archive.Archive, point *archive.Point, pages, packs archive.Listing) (err error) {
+	options := r.RestoreOptions
+	options.DryRun = true
+	options.Planned = func(string, string) {}
+	options.Failed = func(error) {}
+	options.Progress = new(Progress)
+	rehearsal := r.cluster.Rehearse()
+	dry := newRestore(rehearsal, options)
+	dry.rehearsal = rehearsal
+	dry.mender = r.mender
+	dry.sameCluster = r.sameCluster
+	dry.sharing = r.sharing
+	if err := dry.writePoint(ctx, a, point, pages, packs); err != nil {
+		return err
+	}
+	if r.SkippedTrash, err = rehearsal.SkipTrash(ctx); err != nil {
+		return err
+	}
+	r.skipsTrash = make(map[string]bool)
+	for _, file := range r.SkippedTrash {
+		r.skipsTrash[file.EntryPath] = true
+		r.Skipping(file)
+	}
+	if r.DryRun {
+		return nil
+	}
+	return rehearsal.MakeRoom(ctx)
+}
+
+func (r *restore) count(ctx context.Context, e *archive.Entry, found finding) error {
+	if found.present {
+		return nil
+	}
+	w := Write{Entry: e, Replaces: found.there, Differs: found.how == ToTrash}
+	w.Plain, w.Compressed = r.sharing.shareOf(e)
+	return r.rehearsal.Count(ctx, w)
+}
+
+// writeOrPostpone leaves a file that a quota refuses to writePostponed. The rehearsal has counted on
+// the room that other files leave when they are replaced by smaller ones.
+func (r *restore) writeOrPostpone(ctx context.Context, own, first *task) error {
+	write := func() error {
+		err := r.write(ctx, own.entry, first)
+		own.ok = err == nil
+		return err
+	}
+	err := write()
+	if dfs.CodeOf(err) != dfs.OverQuota || !r.Force || own.entry.Type == archive.Directory {
+		return r.outcome(own.entry, err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.postponed = append(r.postponed, func() error { return r.outcome(own.entry, write()) })
+	return nil
+}
+
+func (r *restore) writePostponed() error {
+	if err := r.workers.drain(); err != nil {
+		return err
+	}
+	for _, write := range r.postponed {
+		if err := write(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,504 @@
+package offsite
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// Piece is bytes of a file from At on.
+type Piece struct {
+	At   int64
+	Data []byte
+}
+
+// Content yields the data of a file in order. An error is the last thing it yields.
+type Content = iter.Seq2[Piece, error]
+
+// Replacing says what becomes of a file that is in the way.
+type Replacing struct {
+	Replace, Trash bool
+	Version        uint64 // unless 0, the write fails with dfs.Conflict if the file in a cluster has another
+}
+
+// The ways of Replacing that ask for no version.
+var (
+	Keep    = Replacing{}                           // the write fails
+	ForGood = Replacing{Replace: true}              // the file was named first, or it stays as a version
+	ToTrash = Replacing{Replace: true, Trash: true} // for good where there is no trash
+)
+
+// Destination is where a restore writes. Paths are relative to it, so that the first entry has "".
+// It follows no symbolic link out of itself, and is safe for concurrent use after Begin.
+// A dry run calls only Begin and Find, of a Destination that was told to change nothing.
+type Destination interface {
+	// Begin makes the top directory, or the one above a single file. It tells whether it is empty.
+	Begin(ctx context.Context, top *archive.Entry) (empty bool, err error)
+	// Mkdir accepts a directory that exists.
+	Mkdir(ctx context.Context, dir *archive.Entry, replace bool) error
+	// Find returns nil when the place of an entry is free.
+	Find(ctx context.Context, e *archive.Entry) (*Existing, error)
+	// Write makes a file or a symbolic link appear whole, with its attributes.
+	Write(ctx context.Context, e *archive.Entry, content Content, how Replacing) error
+	// Link makes a hard link to what was written.
+	Link(ctx context.Context, e *archive.Entry, to string, how Replacing) error
+	// Finish gives a directory its attributes, after all that is in it.
+	Finish(ctx context.Context, dir *archive.Entry, replace bool) error
+}
+
+// Partial returns where a Destination makes a file before it has its name. That is the same in each
+// restore, so the next one removes what a crash has left.
+func Partial(name string) string {
+	sum := sha256.Sum256([]byte(path.Base(name)))
+	return path.Join(path.Dir(name), fmt.Sprintf(".dfs-restore-%x", sum[:12]))
+}
+
+// RestoreOptions are for Restore.
+type RestoreOptions struct {
+	Point    string // the beginning of an ID; "" for the newest
+	Path     string // relative to the point, without a slash at either end; "" for all of it
+	Force    bool   // replace what is in the way
+	MendOnly bool   // of a cluster: repair what has lost chunks, and change nothing else
+	DryRun   bool
+	Planned  func(action, path string) // is told of each file that a dry run would restore, replace or rewrite, like Failed
+	Failed   func(err error)           // is told of each file that is left out, by one goroutine at a time
+	Skipping func(SkippedTrash)        // is told of each file that will skip the trash, before the first is replaced
+	Progress *Progress
+}
+
+// Restored counts files and symbolic links.
+type Restored struct {
+	Point   string `json:"point"`
+	Files   int64  `json:"files"`
+	Bytes   int64  `json:"bytes"`
+	Present int64  `json:"already_there"`
+	Failed  int64  `json:"failed"` // also directories and pages
+
+	Versions int64    `json:"versions"` // noncurrent ones and delete markers that were written
+	LeftOut  []string `json:"left_out"` // kinds of things
+
+	Mended  []string       `json:"mended,omitempty"` // as 'dfs fsck' names them
+	Damaged []StillDamaged `json:"still_damaged,omitempty"`
+
+	DamagedSnapshots []string       `json:"damaged_snapshots,omitempty"`
+	SkippedTrash     []SkippedTrash `json:"without_trash,omitempty"`
+}
+
+// task is an entry that others wait for: a directory, or the first name of a linked file.
+type task struct {
+	entry *archive.Entry
+	done  chan struct{}
+	ok    bool // valid after done
+
+	version uint64 // of a donor in the cluster, if ok
+}
+
+func (t *task) succeeded() bool {
+	<-t.done
+	return t.ok
+}
+
+type restore struct {
+	RestoreOptions
+	reader      *archive.Reader
+	to          Destination
+	cluster     Cluster // to, if it is one
+	workers     *Workers
+	mender      *mender // nil unless the destination lets its chunks be repaired
+	sameCluster bool    // the point is of that cluster
+
+	begun, empty bool
+	above        []*task          // the directories above the entry that comes next
+	linked       map[uint64]*task // by inode
+	dirs         map[int][]*task  // by depth
+	absent       sync.Map         // in a dry run, the paths of the directories that would be made
+	aliases      []func() error   // come last, or one could take the name of a directory
+
+	sharing      *sharing        // with a cluster
+	rehearsal    Rehearsal       // to, if it is one
+	skipsTrash   map[string]bool // by Entry.Path
+	versionPages []archive.PageRef
+	versionsLeft int64
+
+	mu        sync.Mutex            // guards what follows
+	damaged   map[archive.Hash]bool // packs
+	postponed []func() error        // see writeOrPostpone
+	Restored
+}
+
+func newRestore(to Destination, options RestoreOptions) *restore {
+	r := &restore{RestoreOptions: options, to: to, linked: make(map[uint64]*task), dirs: make(map[int][]*task), damaged: make(map[archive.Hash]bool)}
+	r.cluster, _ = to.(Cluster)
+	return r
+}
+
+// Restore writes a point, or a part of it, after it has repaired the lost chunks of a cluster. It goes on
+// after a damaged file or one that is in the way, and stops at any other error. Repeating it resumes.
+func Restore(ctx context.Context, a *archive.Archive, to Destination, options RestoreOptions) (Restored, error) {
+	objects, err := choosePoints(ctx, a, options.Point)
+	if err != nil {
+		return Restored{}, err
+	}
+	point, err := a.ReadPoint(ctx, objects[len(objects)-1])
+	if archive.IsDamage(err) {
+		err = dfs.Errorf(dfs.Corrupt, "%w; choose another with --point", err)
+	}
+	if err != nil {
+		return Restored{}, err
+	}
+	pages, err := a.List(ctx, archive.Pages)
+	if err != nil {
+		return Restored{}, err
+	}
+	packs, err := a.List(ctx, archive.Packs)
+	if err != nil {
+		return Restored{}, err
+	}
+	r := newRestore(to, options)
+	r.Restored.Point = point.ID
+	if r.cluster != nil {
+		r.mender = newMender(r, a, objects, pages, packs, point.Dir)
+		err = r.mender.round(ctx)
+		r.sameCluster = point.Cluster == r.cluster.ID()
+	}
+	if errors.As(err, new(CannotMend)) && !r.MendOnly {
+		r.mender = nil
+		err = nil
+	}
+	if err == nil && !r.MendOnly && r.cluster != nil {
+		r.sharing, err = findShared(a.ReadPages(ctx, pages, pagesWith(point.Pages, r.Path)))
+	}
+	if err == nil && r.Force && r.cluster != nil {
+		err = r.rehearse(ctx, a, point, pages, packs)
+	}
+	if err == nil && !r.MendOnly {
+		err = r.writePoint(ctx, a, point, pages, packs)
+	}
+	if err == nil && r.mender != nil {
+		err = r.mender.report(ctx)
+	}
+	if err == nil && len(r.damaged) > 0 && !r.DryRun {
+		_ = noteDamage(ctx, a, slices.Collect(maps.Keys(r.damaged)), nil) // a restore needs no right to write to the target
+	}
+	return r.Restored, err
+}
+
+func (r *restore) writePoint(ctx context.Context, a *archive.Archive, point *archive.Point, pages, packs archive.Listing) (err error) {
+	if r.cluster != nil {
+		if err := r.cluster.Start(ctx, point, r.Path == "", r.fail); err != nil {
+			return err
+		}
+	}
+	r.failOmissions(point)
+	var writing context.Context
+	r.workers, writing = NewWorkers(ctx)
+	r.reader = a.NewReader(writing, packs) // when a worker fails, the others do not wait for the target
+	err = r.writeAll(writing, point, a.ReadPages(writing, pages, pagesWith(point.Pages, r.Path)))
+	if err == nil {
+		err = r.writeVersions(writing, point, a.ReadPages(writing, pages, r.versionPages))
+	}
+	err = r.workers.Wait(err)
+	r.LeftOut = r.leftOut(point)
+	if err == nil && !r.begun && r.Restored.Failed == 0 {
+		err = dfs.Errorf(dfs.NotFound, "point %s has no %.200q; --path is relative to %.200q", point.ID, r.Path, point.Dir)
+	}
+	if err != nil || r.DryRun {
+		return err
+	}
+	return r.finish(ctx)
+}
+
+// pagesWith returns the pages that may have a path, or what is below it.
+func pagesWith(pages []archive.PageRef, path string) []archive.PageRef {
+	if path == "" {
+		return pages
+	}
+	for len(pages) > 1 && pages[1].First <= path {
+		pages = pages[1:]
+	}
+	for len(pages) > 1 && pages[len(pages)-1].First >= path+"0" { // which follows the slash
+		pages = pages[:len(pages)-1]
+	}
+	return pages
+}
+
+func (r *restore) writeAll(ctx context.Context, point *archive.Point, pages iter.Seq2[*archive.Page, error]) error {
+	last := ""
+	for page, err := range pages {
+		if err != nil {
+			return err
+		}
+		if page.Damage != nil {
+			r.fail(lostPage(point, page))
+			continue
+		}
+		if last != "" && page.First <= last {
+			return overlap(point)
+		}
+		if slices.ContainsFunc(page.Entries, func(e archive.Entry) bool { return e.Noncurrent() }) {
+			r.versionPages = append(r.versionPages, page.PageRef)
+		}
+		for _, e := range page.Entries {
+			last = e.Path
+			if !e.Noncurrent() && r.relative(&e) {
+				if err := r.start(ctx, &e); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	if err := r.workers.drain(); err != nil {
+		return err
+	}
+	for _, start := range r.aliases {
+		if err := start(); err != nil {
+			return err
+		}
+	}
+	return r.writePostponed()
+}
+
+// relative makes the path of an entry that of the destination, if it is wanted.
+func (r *restore) relative(e *archive.Entry) (wanted bool) {
+	if r.Path == "" {
+		return true
+	}
+	if e.Path == r.Path {
+		e.Path, e.Key = "", nil
+		return true
+	}
+	e.Path, wanted = strings.CutPrefix(e.Path, r.Path+"/")
+	return wanted
+}
+
+func (r *restore) begin(ctx context.Context, e *archive.Entry) (err error) {
+	top := e
+	if e.Path != "" { // its page is damaged
+		top = &archive.Entry{Type: archive.Directory}
+	}
+	r.begun = true
+	if r.empty, err = r.to.Begin(ctx, top); err != nil {
+		return err
+	}
+	root := &task{entry: top, done: make(chan struct{}), ok: true}
+	close(root.done)
+	if r.above = []*task{root}; e.Path == "" && e.Type == archive.Directory {
+		r.dirs[0] = r.above[:1:1]
+	}
+	return nil
+}
+
+func (r *restore) start(ctx context.Context, e *archive.Entry) error {
+	if !r.begun {
+		if err := r.begin(ctx, e); err != nil || e.Path == "" && e.Type == archive.Directory {
+			return err
+		}
+	} else if e.Path == "" || r.above[0].entry.Type != archive.Directory {
+		return dfs.Errorf(dfs.Corrupt, "the point is damaged: %.200q is both a file and a directory", r.Path)
+	}
+	for !strings.HasPrefix(e.Path, r.above[len(r.above)-1].entry.Path) {
+		r.above = r.above[:len(r.above)-1]
+	}
+	if parent := e.Parent(); parent != r.above[len(r.above)-1].entry.Path { // its page is damaged
+		if err := r.start(ctx, &archive.Entry{Path: parent, Type: archive.Directory}); err != nil {
+			return err
+		}
+	}
+	parent, own := r.above[len(r.above)-1], &task{entry: e, done: make(chan struct{})}
+	var first *task
+	if depth := strings.Count(e.Path, "/"); e.Type == archive.Directory {
+		r.above, r.dirs[depth] = append(r.above, own), append(r.dirs[depth], own)
+	} else if e.Links > 1 && e.Key == nil {
+		if first = r.linked[e.Inode]; first == nil {
+			r.linked[e.Inode] = own
+		}
+	}
+	start := func() error {
+		return r.workers.Go(e.Size, func() error {
+			defer close(own.done)
+			if !parent.succeeded() { // and is reported
+				return nil
+			}
+			return r.writeOrPostpone(ctx, own, first)
+		})
+	}
+	if e.Key != nil && e.Type != archive.Directory {
+		r.aliases = append(r.aliases, start)
+		return nil
+	}
+	return start()
+}
+
+// unreadable is a failure of the target, whatever its code.
+type unreadable struct{ error }
+
+func (u unreadable) Unwrap() error { return u.error }
+
+// outcome reports an error that concerns only one entry, and returns any other.
+func (r *restore) outcome(e *archive.Entry, err error) error {
+	if err == nil {
+		return nil
+	}
+	err = dfs.Errorf(dfs.CodeOf(err), "%.300q is not restored: %w", r.nameOf(e), err)
+	if !concernsOneEntry(err) {
+		return err
+	}
+	r.fail(err)
+	return nil
+}
+
+// nameOf returns the path of an entry in its point.
+func (r *restore) nameOf(e *archive.Entry) string {
+	if e.Path == "" {
+		return r.Path
+	}
+	return strings.TrimPrefix(r.Path+"/"+e.Label(), "/")
+}
+
+func concernsOneEntry(err error) bool {
+	local := []dfs.Code{
+		dfs.Corrupt, dfs.Exists, dfs.IsDirectory, dfs.NotDirectory, dfs.NotEmpty, dfs.IsSymlink, dfs.Invalid, dfs.TooLarge,
+		dfs.Forbidden, dfs.Retained, dfs.OverQuota, dfs.Conflict, dfs.ACLsDisabled,
+	}
+	return slices.Contains(local, dfs.CodeOf(err)) && !errors.As(err, new(unreadable))
+}
+
+func (r *restore) fail(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.Restored.Failed++
+	r.RestoreOptions.Failed(err)
+}
+
+func (r *restore) write(ctx context.Context, e *archive.Entry, first *task) error {
+	if e.Type == archive.Directory {
+		return r.mkdir(ctx, e)
+	}
+	err := r.writeFile(ctx, e, first)
+	if code := dfs.CodeOf(err); r.Force && r.cluster != nil && (code == dfs.Conflict || code == dfs.Exists) {
+		return r.writeFile(ctx, e, first) // somebody has written the file since it was examined: that is a later edit
+	}
+	return err
+}
+
+func (r *restore) writeFile(ctx context.Context, e *archive.Entry, first *task) error {
+	found, err := r.examine(ctx, e)
+	present := found.present
+	switch {
+	case err != nil:
+	case r.rehearsal != nil:
+		err = r.count(ctx, e, found)
+	case r.DryRun:
+		r.plan(e, found)
+	case present && r.cluster != nil:
+		r.sharing.offer(e, found.there.Version)
+		err = r.cluster.Complete(ctx, e)
+	case present:
+	case first != nil && first.succeeded() && first.entry.Version == e.Version:
+		err = r.to.Link(ctx, e, first.entry.Path, found.how)
+	case r.cluster != nil:
+		err = r.writeSharing(ctx, e, found.how)
+	default:
+		err = r.to.Write(ctx, e, r.content(e, e.Content), found.how)
+	}
+	if err != nil {
+		return err
+	}
+	r.Progress.Items.Add(1)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if present {
+		r.Present++
+	} else if e.Noncurrent() {
+		r.Versions++
+	} else {
+		r.Files, r.Bytes = r.Files+1, r.Bytes+e.Size
+	}
+	return nil
+}
+
+func (r *restore) mkdir(ctx context.Context, dir *archive.Entry) error {
+	if !r.DryRun {
+		return r.to.Mkdir(ctx, dir, r.Force)
+	}
+	there, err := r.find(ctx, dir)
+	if err != nil {
+		return err
+	}
+	if there != nil && there.Type != archive.Directory {
+		if !r.Force {
+			return dfs.Errorf(dfs.Exists, "a file or a link is in its place; give --force to replace that")
+		}
+		r.plan(dir, finding{there: there})
+	}
+	if there == nil || there.Type != archive.Directory {
+		r.absent.Store(dir.Path, true)
+	}
+	if r.cluster != nil {
+		r.cluster.Foresee(dir)
+	}
+	return nil
+}
+
+// plan tells what a dry run would do.
+func (r *restore) plan(e *archive.Entry, found finding) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case found.present:
+	case found.redundant:
+		r.Planned("rewrite", r.nameOf(e))
+	case found.there != nil:
+		r.Planned("replace", r.nameOf(e))
+	default:
+		r.Planned("restore", r.nameOf(e))
+	}
+}
+
+func (r *restore) content(e *archive.Entry, ranges []archive.Range) Content {
+	return archive.Ahead(depthFor(e), ranges, func(part archive.Range) (Piece, error) {
+		data, err := r.readRange(r.reader, part)
+		return Piece{part.At, data}, err
+	})
+}
+
+// readRange also notes the packs that are damaged.
+func (r *restore) readRange(reader *archive.Reader, part archive.Range) ([]byte, error) {
+	data, err := reader.Read(part)
+	if archive.IsDamage(err) {
+		r.mu.Lock()
+		r.damaged[part.Pack] = true
+		r.mu.Unlock()
+	} else if err != nil {
+		err = unreadable{err}
+	}
+	r.Progress.Bytes.Add(int64(len(data)))
+	return data, err
+}
+
+// finish begins with the deepest directories, since the mode of one may close those below it.
+func (r *restore) finish(ctx context.Context) error {
+	for _, depth := range slices.Backward(slices.Sorted(maps.Keys(r.dirs))) {
+		workers, ctx := NewWorkers(ctx)
+		var err error
+		for _, dir := range r.dirs[depth] {
+			if err == nil && dir.ok && !dir.entry.MTime.IsZero() {
+				err = workers.Go(0, func() error { return r.outcome(dir.entry, r.to.Finish(ctx, dir.entry, r.Force)) })
+			}
+		}
+		if err := workers.Wait(err); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,214 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// restoreAccess replaces nothing, and brings nothing into the cluster
+// that the point is of: what is missing there was removed on purpose.
+func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, failed func(error)) error {
+	why := d.limited
+	switch {
+	case d.Path != "/":
+		why = "they come only with a restore to dfs:/"
+	case d.Client.ClusterID() == point.Cluster:
+		why = "this is the cluster that they were taken from"
+	}
+	if why != "" {
+		d.Warn("keys, S3 credentials and webhooks are left out: " + why)
+		return nil
+	}
+	d.Warn(fmt.Sprintf("keys, grants and S3 credentials that were revoked after %s are valid again: check 'dfs admin key ls' and 'dfs admin credential ls'", point.Time.UTC().Format(time.RFC3339)))
+	r := accessRestore{Destination: d, admin: admin.New(d.Client), restored: make(map[dfs.KeyID]bool)}
+	note := func(what, name string, err error) {
+		if err != nil {
+			failed(dfs.Errorf(dfs.CodeOf(err), "%s %.128q is not restored: %w", what, name, err))
+		}
+	}
+	makersFirst := func(a, b dfs.ArchivedKey) int { return cmp.Compare(a.Maker, b.Maker) }
+	missingUser := make(map[string]dfs.KeyID) // by provider
+	for _, key := range slices.SortedStableFunc(slices.Values(point.Access.Keys), makersFirst) {
+		err := r.key(ctx, key)
+		r.restored[key.ID] = err == nil
+		note("key", string(key.ID), err)
+		if err != nil && key.User != nil {
+			missingUser[key.User.Provider] = key.ID
+		}
+	}
+	// Only now can users sign in. One whose key is missing would get a new one, which is not disabled,
+	// has no policy, and may have another name than the denies of buckets know.
+	for _, p := range point.Access.Providers {
+		if user, missing := missingUser[p.Name]; missing {
+			note("identity provider", p.Name, dfs.Errorf(dfs.NotFound, "its user %.80q is not restored, and could sign in without their restrictions; fix that, and repeat the restore", user))
+			continue
+		}
+		note("identity provider", p.Name, r.provider(ctx, p))
+	}
+	for _, pair := range point.Access.Credentials {
+		note("S3 credential", pair.ID, r.credential(ctx, pair))
+	}
+	present, err := r.admin.Webhooks(ctx)
+	if err != nil {
+		return err
+	}
+	for _, w := range point.Access.Webhooks {
+		if !slices.ContainsFunc(present, func(p admin.Webhook) bool { return p.Name == w.Name }) {
+			_, err := r.admin.AddWebhook(ctx, w.Name, w.URL, w.Token)
+			note("webhook", w.Name, err)
+		}
+	}
+	return nil
+}
+
+type accessRestore struct {
+	*Destination
+	admin       *admin.Client
+	restored    map[dfs.KeyID]bool
+	credentials map[string]string // the keys of those in the cluster, once they are known
+	keys        []admin.Key       // likewise
+}
+
+func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
+	switch {
+	case key.ID == dfs.Anonymous && len(key.Grants) == 0:
+		return nil
+	case key.ID == dfs.Anonymous:
+		_, err := r.admin.Grant(ctx, admin.Anonymous, key.Grants...)
+		return err
+	case key.Maker != "" && !r.restored[key.Maker]:
+		return dfs.Errorf(dfs.NotFound, "the key %.80q, which made it, is not restored", key.Maker)
+	}
+	err := call(ctx, r.Client, protocol.RestoreKey, leader.Call{Body: key})
+	switch {
+	case dfs.CodeOf(err) != dfs.Exists:
+		return err
+	case key.User != nil:
+		return r.sameUser(ctx, key, err)
+	case key.ID == dfs.SFTPHostKey && len(key.Grants) == 0 && key.Maker == "":
+		return r.keepHostKey(ctx, key)
+	}
+	return r.namesake(ctx, key)
+}
+
+// provider adds one that is missing, and the rules that it lacks, so that a restore can be repeated.
+func (r *accessRestore) provider(ctx context.Context, p dfs.ArchivedProvider) error {
+	present, err := r.admin.Providers(ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(present, func(other admin.Provider) bool { return other.Name == p.Name })
+	if i < 0 {
+		request := protocol.ProviderRequest{ProviderSettings: p.ProviderSettings, ClientSecret: p.ClientSecret}
+		err = call(ctx, r.Client, protocol.SetProvider, leader.Call{Body: request})
+	} else if present[i].Issuer != p.Issuer { // the rules would be for other people
+		err = dfs.Errorf(dfs.Exists, "the cluster has a provider of this name with another issuer; remove that, and repeat the restore")
+	}
+	for i := 0; i < len(p.Rules) && err == nil; i++ {
+		_, err = r.admin.GrantRule(ctx, p.Name, admin.Rule(p.Rules[i]))
+	}
+	return err
+}
+
+// sameUser accepts a key of this name that stands for the same person, and else returns taken. A user
+// who has signed in before the restore is disabled again, and gets their policy unless they have one.
+func (r *accessRestore) sameUser(ctx context.Context, key dfs.ArchivedKey, taken error) (err error) {
+	if r.keys == nil {
+		if r.keys, err = r.admin.Keys(ctx); err != nil {
+			return err
+		}
+	}
+	i := slices.IndexFunc(r.keys, func(k admin.Key) bool {
+		return k.ID == string(key.ID) && k.User != nil && k.User.Issuer == key.User.Issuer && k.User.Subject == key.User.Subject
+	})
+	if i < 0 {
+		return taken
+	}
+	if key.Disabled && !r.keys[i].Disabled {
+		_, err = r.admin.DisableKey(ctx, string(key.ID), false)
+	}
+	if err == nil && key.Policy != "" && !r.keys[i].Policy {
+		_, err = r.admin.ImportKey(ctx, admin.KeyImport{ID: string(key.ID), Buckets: key.Buckets, Policy: &key.Policy})
+	}
+	return err
+}
+
+// keepHostKey accepts the key that the new servers have made for SFTP, which they serve already.
+func (r *accessRestore) keepHostKey(ctx context.Context, key dfs.ArchivedKey) error {
+	same, err := r.hasSecretOf(ctx, key)
+	if err == nil && !same {
+		r.Warn("the SFTP host key stays that of the new servers, so SFTP clients will report a changed key")
+	}
+	return err
+}
+
+// hasSecretOf tells whether the cluster's key of that name has the archived secret.
+func (r *accessRestore) hasSecretOf(ctx context.Context, key dfs.ArchivedKey) (bool, error) {
+	text, err := r.admin.RevealKey(ctx, string(key.ID))
+	if err != nil {
+		return false, err
+	}
+	present, errPresent := credential.ParseKey(text)
+	archived, errArchived := credential.ParseKey(key.Texts[0])
+	if err := cmp.Or(errPresent, errArchived); err != nil {
+		return false, err
+	}
+	return present.Secret.Equal(archived.Secret), nil
+}
+
+// namesake handles a key whose name is taken, as by the key that a new server makes for its
+// operator. If both are admins, S3 clients keep their secret as a credential of the new one.
+func (r *accessRestore) namesake(ctx context.Context, key dfs.ArchivedKey) error {
+	id := string(key.ID)
+	if same, err := r.hasSecretOf(ctx, key); err != nil || same {
+		return err
+	}
+	all, err := r.admin.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	isEqualAdmin := func(k admin.Key) bool {
+		return k.ID == id && k.Root == key.Root && slices.Contains(k.Grants, "admin") && slices.Contains(key.Grants, "admin")
+	}
+	if key.Disabled || !slices.ContainsFunc(all, isEqualAdmin) {
+		return dfs.Errorf(dfs.Exists, "the cluster has another key of this name; remove that, and repeat the restore")
+	}
+	r.Warn(fmt.Sprintf("key %s keeps its new secret; the archived one works for S3 until 'dfs admin credential rm %[1]s'", id))
+	r.restored[key.ID] = true
+	return r.credential(ctx, dfs.ArchivedCredential{ID: id, Key: key.ID, Secret: key.Texts[0]})
+}
+
+func (r *accessRestore) credential(ctx context.Context, pair dfs.ArchivedCredential) error {
+	if !r.restored[pair.Key] {
+		return dfs.Errorf(dfs.NotFound, "its key %.80q is not restored", pair.Key)
+	}
+	if r.credentials == nil {
+		all, err := r.admin.Credentials(ctx)
+		if err != nil {
+			return err
+		}
+		r.credentials = make(map[string]string)
+		for _, c := range all {
+			r.credentials[c.ID] = c.Key
+		}
+	}
+	if r.credentials[pair.ID] == string(pair.Key) {
+		return nil
+	}
+	added := admin.SecretCredential{ID: pair.ID, Secret: pair.Secret, SessionPolicy: pair.Session}
+	if pair.Expires != 0 {
+		added.Expires = time.UnixMilli(pair.Expires)
+	}
+	_, err := r.admin.ImportKey(ctx, admin.KeyImport{ID: string(pair.Key), Buckets: pair.Buckets, Credentials: []admin.SecretCredential{added}})
+	return err
+}

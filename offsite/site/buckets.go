@@ -1,0 +1,255 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// directory is what the entries of a restored directory inherit. It does not change once it is in
+// Destination.dirs.
+type directory struct {
+	anchor string            // the nearest directory, this one included, that exists before its entries
+	policy dfs.StoragePolicy // that the archive gives it
+	floor  dfs.StoragePolicy // the redundancy that the destination has set for it, or nil
+
+	// In a bucket whose versions are restored:
+	bucket       string            // its path
+	stagedPolicy dfs.StoragePolicy // what directories below the bucket have set
+	stage        string            // where files are written before they become versions
+	keepsUploads bool              // in the stage, for dedup
+}
+
+// stagePrefix begins the names of those in a bucket's dfs.MultipartDir, where files have no versions.
+const stagePrefix = "dfs-restore-"
+
+// homeOf returns the deepest restored directory above an entry.
+func (d *Destination) homeOf(e *archive.Entry) directory {
+	dir := e.Parent()
+	if e.Noncurrent() {
+		bucket, key := e.BucketAndKey()
+		dir = parentOf(bucket + key)
+	}
+	for ; ; dir = parentOf(dir) {
+		if found, ok := d.dirs.Load(dir); ok {
+			return found.(directory)
+		}
+		if dir == "" {
+			return directory{floor: d.floor}
+		}
+	}
+}
+
+func parentOf(name string) string { return (&archive.Entry{Path: name}).Parent() }
+
+// prepare makes a directory with all that has to be in force before its data arrives. An implicit
+// one comes with its first entry.
+func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry) (err error) {
+	dir := d.homeOf(e)
+	if dir.floor, err = d.floorAt(ctx, name, e, dir.floor); err != nil {
+		return err
+	}
+	own := d.policyFor(name, e, dir.floor)
+	dir.policy = own.Over(dir.policy)
+	if dir.policy.Weakens(dir.floor) || dir.policy[dfs.SettingRedundancy] == "" {
+		dir.policy = dir.policy.WithRedundancyOf(dir.floor)
+	}
+	if !e.Implicit || e.Bucket != nil {
+		dir.anchor = name
+		if err := d.mkdir(ctx, name, e, own, dir.floor); err != nil {
+			return err
+		}
+	}
+	versioned, err := d.restoreBucket(ctx, name, e)
+	switch {
+	case err != nil:
+	case versioned:
+		dir.bucket = name
+		err = d.makeStage(ctx, &dir)
+	case e.Bucket != nil && e.Bucket.Config.Versioning != "":
+		d.unversioned.Store(e.Path, true)
+	case dir.bucket != "" && len(own) > 0:
+		dir.stagedPolicy = own.Over(dir.stagedPolicy)
+		err = d.makeStage(ctx, &dir)
+	}
+	if err == nil {
+		d.dirs.Store(e.Path, dir)
+	}
+	return err
+}
+
+// Foresee is part of offsite.Cluster. It notes only what Find and a rehearsal need to know.
+func (d *Destination) Foresee(e *archive.Entry) {
+	dir, name := d.homeOf(e), path.Join(d.Path, e.Path)
+	own, _ := e.Attributes.StoragePolicy() // what is no policy has no effect
+	dir.policy = own.Over(dir.policy)
+	if !e.Implicit || e.Bucket != nil {
+		dir.anchor = name
+	}
+	if e.Bucket != nil && e.Bucket.Config.Versioning != "" && d.limited == "" && name != "/" {
+		dir.bucket = name
+	}
+	if e.Quota != (dfs.Quota{}) {
+		d.quotas.Store(name, client.Quota(e.Quota))
+	}
+	d.dirs.Store(e.Path, dir)
+}
+
+func (d *Destination) makeStage(ctx context.Context, dir *directory) error {
+	policy := dir.stagedPolicy.String()
+	dir.stage = path.Join(dir.bucket, dfs.MultipartDir, fmt.Sprintf("%s%.8x", stagePrefix, sha256.Sum256([]byte(policy))))
+	dir.keepsUploads = false
+	if dir.policy.Dedup() {
+		limited, err := d.underQuota(ctx, dir.bucket) // which would count each file twice
+		if err != nil {
+			return err
+		}
+		dir.keepsUploads = !limited
+		if limited {
+			d.Warn(dir.bucket + " is under a quota already, so its restored versions may not be deduplicated")
+		}
+	}
+	return d.mkdir(ctx, dir.stage, &archive.Entry{}, dir.stagedPolicy, nil)
+}
+
+// underQuota tells whether a directory, or one above it, has a quota.
+func (d *Destination) underQuota(ctx context.Context, dir string) (bool, error) {
+	for ; ; dir = path.Dir(dir) {
+		usage, err := d.Client.Usage(ctx, dir)
+		limited := usage.Quota != client.Quota{}
+		if err != nil || limited || dir == "/" {
+			return limited, err
+		}
+	}
+}
+
+// removeStages also removes what an interrupted restore has left in a bucket.
+func (d *Destination) removeStages(ctx context.Context, bucket string) error {
+	uploads := path.Join(bucket, dfs.MultipartDir)
+	for e, err := range d.Client.List(ctx, uploads) {
+		if err == nil && strings.HasPrefix(e.Name, stagePrefix) {
+			err = d.Client.RemoveAll(ctx, e.Path)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if err := d.Client.Remove(ctx, uploads); dfs.CodeOf(err) != dfs.NotEmpty {
+		return err
+	}
+	return nil
+}
+
+// restoreBucket brings all settings but the notifications, which would announce each restored
+// object. It tells whether the directory takes versions now.
+func (d *Destination) restoreBucket(ctx context.Context, name string, e *archive.Entry) (versioned bool, err error) {
+	if e.Bucket == nil {
+		return false, nil
+	}
+	if d.limited != "" || name == "/" {
+		return false, d.restorePolicy(ctx, name, e.Bucket)
+	}
+	bucket := *e.Bucket
+	bucket.Settings = slices.DeleteFunc(slices.Clone(bucket.Settings), isSetting(iam.SettingNotifications))
+	if err := d.restoreSettings(ctx, protocol.RestoreSettingsRequest{Path: name, Bucket: bucket}); err != nil {
+		return false, dfs.Errorf(dfs.CodeOf(err), "%w; --files-only restores a bucket without its settings", err)
+	}
+	if bucket.Owner != "" {
+		now, err := admin.New(d.Client).BucketAccess(ctx, name, "")
+		if err != nil {
+			return false, err
+		}
+		if now.Owner == "" {
+			d.Warn(fmt.Sprintf("%s has no owner: make the key %.80q, and repeat the restore", name, bucket.Owner))
+		}
+	}
+	return bucket.Config.Versioning != "", nil
+}
+
+func isSetting(name iam.Setting) func(dfs.ArchivedSetting) bool {
+	return func(s dfs.ArchivedSetting) bool { return s.Name == string(name) }
+}
+
+// restorePolicy is restoreBucket with the requests of any user. No data arrives without its denies
+// unless that was asked for.
+func (d *Destination) restorePolicy(ctx context.Context, name string, bucket *dfs.ArchivedBucket) error {
+	why := cmp.Or(d.limited, "the root is no bucket")
+	d.Warn(fmt.Sprintf("%s comes without its owner, access settings, ACLs, versions and locks: %s", name, why))
+	at := slices.IndexFunc(bucket.Settings, isSetting(iam.SettingPolicy))
+	if d.FilesOnly || at < 0 {
+		return nil
+	}
+	policy, err := iam.ParseBucketPolicy(bucket.Settings[at].Value, bucket.Name)
+	if err != nil || !policy.HasDeny() {
+		return err
+	}
+	present, err := admin.New(d.Client).BucketAccess(ctx, name, string(iam.SettingPolicy))
+	if err == nil && present.Value == "" {
+		err = admin.New(d.Client).SetBucketAccess(ctx, name, string(iam.SettingPolicy), bucket.Settings[at].Value)
+	}
+	if err != nil {
+		return dfs.Errorf(dfs.CodeOf(err), "its policy has a deny, and cannot be set: %w; --files-only restores the data without it", err)
+	}
+	return nil
+}
+
+func (d *Destination) restoreSettings(ctx context.Context, request protocol.RestoreSettingsRequest) error {
+	request.Replace = d.Force
+	return call(ctx, d.Client, protocol.RestoreSettings, leader.Call{Body: request})
+}
+
+// aclOf returns the ACL that an entry gets apart from its other attributes, since an ordinary
+// request would make the caller its owner.
+func (d *Destination) aclOf(e *archive.Entry) string {
+	if d.limited != "" {
+		return ""
+	}
+	acl, _ := e.Attributes.Get(dfs.AttrACL)
+	return acl
+}
+
+// finishSettings brings what has to wait for the entries of a directory.
+func (d *Destination) finishSettings(ctx context.Context, name string, e *archive.Entry) error {
+	request := protocol.RestoreSettingsRequest{Path: name, ACL: d.aclOf(e), Modified: e.Modified}
+	if e.Implicit { // it gets no attribute mtime
+		request.Modified = cmp.Or(e.Modified, e.MTime.UnixMilli())
+	}
+	if e.Bucket != nil && name != "/" {
+		request.Bucket = *e.Bucket
+	}
+	if d.limited == "" && (request.ACL != "" || request.Modified != 0 || e.Bucket != nil) {
+		if err := d.restoreSettings(ctx, request); err != nil {
+			return err
+		}
+	}
+	if e.Schedule == (dfs.Schedule{}) || d.FilesOnly {
+		return nil
+	}
+	present, err := d.Client.Settings(ctx, name)
+	if err == nil && (d.Force || present.Schedule == client.Schedule{}) {
+		err = d.Client.ScheduleSnapshots(ctx, name, client.Schedule(e.Schedule))
+	}
+	if dfs.CodeOf(err) == dfs.Forbidden {
+		d.Warn("the snapshot schedule of " + name + " is not restored: " + err.Error())
+		return nil
+	}
+	return err
+}
+
+// isVersionedBucket tells whether prepare has made the directory at name one that takes versions.
+func (d *Destination) isVersionedBucket(name string, e *archive.Entry) bool {
+	dir, ok := d.dirs.Load(e.Path)
+	return ok && dir.(directory).bucket == name
+}

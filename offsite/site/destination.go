@@ -1,0 +1,516 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// Destination is an offsite.Cluster.
+type Destination struct {
+	Client      *client.Client
+	Path        string
+	Replication *int // of all files; nil for their own
+	FilesOnly   bool // no keys, bucket settings, versions, locks or schedules
+	Force       bool // replace settings
+	DryRun      bool // Start and Begin change nothing
+	AllowWeaker bool // lower the redundancy that is set at Path
+	Warn        func(message string)
+
+	point       *archive.Point
+	top         string            // Path, or the directory above a single file
+	floor       dfs.StoragePolicy // for a single file
+	pacer       pacer
+	unversioned sync.Map // the Entry.Path of each bucket that comes without its versions
+
+	empty   bool
+	limited string   // why only files are restored; "" if all is
+	dirs    sync.Map // of directory, by Entry.Path
+	quotas  sync.Map // in a dry run, the archived client.Quota of each directory, by its path in the cluster
+	refused sync.Map // the replication factors for which the cluster has too few DataNodes
+	lost    sync.Map // the bucket and key of each current version that could not be written
+
+	writers *semaphore.Weighted // see put
+}
+
+func (d *Destination) findLimits(ctx context.Context) error {
+	who, err := admin.New(d.Client).Whoami(ctx, admin.Current)
+	if err != nil {
+		return err
+	}
+	leveled, err := d.Client.HasLevel(ctx, dfs.ArchiveLevel)
+	switch {
+	case d.FilesOnly:
+		d.limited = "--files-only was given"
+	case !leveled:
+		d.limited = fmt.Sprintf("they need feature level %d; see 'dfs admin upgrade status'", dfs.ArchiveLevel)
+	case who.Key != nil && !slices.Contains(who.Key.Grants, "admin"):
+		d.limited = "they need the grant admin"
+	}
+	return err
+}
+
+// Start is part of offsite.Cluster.
+func (d *Destination) Start(ctx context.Context, point *archive.Point, whole bool, failed func(error)) error {
+	d.point = point
+	d.writers = semaphore.NewWeighted(allWriters)
+	if err := d.warnIfPlain(ctx, point); err != nil {
+		return err
+	}
+	if err := d.findLimits(ctx); err != nil || !whole || d.DryRun {
+		return err
+	}
+	if d.Path == "/" && d.limited == "" && d.Client.ClusterID() != point.Cluster {
+		if err := d.reportNoCopy(ctx); err != nil {
+			return err
+		}
+		if err := d.restoreConfig(ctx, point.Config); err != nil {
+			return err
+		}
+	}
+	if point.Access == nil {
+		return nil
+	}
+	return d.restoreAccess(ctx, point, failed)
+}
+
+// reportNoCopy has the status say that a restored site has no off-site copy, until a run makes one.
+func (d *Destination) reportNoCopy(ctx context.Context) error {
+	known, err := knownCopies(ctx, d.Client, "/")
+	if err != nil || slices.ContainsFunc(known, func(c protocol.KnownCopy) bool { return c.Point != "" }) {
+		return err
+	}
+	d.Warn("this cluster has no off-site copy, and cannot continue the archive; after the restore, run 'dfs offsite run' to a new place")
+	return d.Client.ReportOffsite(ctx, "/", client.OffsiteReport{Target: health.NoOffsiteTarget})
+}
+
+// at returns where an entry goes, and a context that follows no link on the way.
+func (d *Destination) at(ctx context.Context, e *archive.Entry) (context.Context, string) {
+	return client.WithoutLinks(ctx), path.Join(d.Path, e.Path)
+}
+
+// Begin is part of offsite.Destination.
+func (d *Destination) Begin(ctx context.Context, top *archive.Entry) (empty bool, err error) {
+	if top.Type != archive.Directory {
+		if d.top, err = d.Client.RealPath(ctx, path.Dir(d.Path)); err != nil {
+			return false, err
+		}
+		d.Path = path.Join(d.top, path.Base(d.Path))
+		d.floor, err = d.floorAt(ctx, d.Path, top, nil)
+		return false, err
+	}
+	if d.Path, err = d.Client.RealPath(ctx, d.Path); err != nil {
+		return false, err
+	}
+	d.top = d.Path
+	explicit := *top
+	explicit.Implicit = false
+	if d.DryRun {
+		d.Foresee(&explicit)
+	} else if err := d.prepare(ctx, d.Path, &explicit); err != nil {
+		return false, err
+	}
+	for _, err := range d.Client.List(ctx, d.Path) {
+		if !d.DryRun || dfs.CodeOf(err) != dfs.NotFound {
+			return false, err
+		}
+	}
+	d.empty = true
+	return true, nil
+}
+
+// Mkdir is part of offsite.Destination.
+func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace bool) error {
+	ctx, name := d.at(ctx, dir)
+	if !d.empty {
+		switch there, err := d.Find(ctx, dir); {
+		case err != nil:
+			return err
+		case there == nil || there.Type == archive.Directory:
+		case !replace:
+			return dfs.Errorf(dfs.Exists, "a file or a link is in its place; give --force to replace that")
+		default:
+			if err := d.Client.Delete(ctx, name, client.DeleteOptions{}); err != nil {
+				return err
+			}
+		}
+	}
+	return d.put(ctx, dir, offsite.Keep, func(string, offsite.Replacing) error { return d.prepare(ctx, name, dir) })
+}
+
+// mkdir brings the storage policy at once, since it says how the files are written.
+func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry, policy, floor dfs.StoragePolicy) (err error) {
+	options := client.MkdirOptions{Parents: true, Anchor: uint8(min(strings.Count(dir.Path, "/"), math.MaxUint8))}
+	policy = maps.Clone(policy)
+	if policy.EncodeAfter() > 0 { // restoreEncodeAfter brings it
+		delete(policy, dfs.SettingEncodeAfter)
+	}
+	if len(policy) > 0 {
+		if options.Attributes, err = client.NewAttributes(map[string]string{dfs.AttrStorage: policy.String()}); err != nil {
+			return err
+		}
+	}
+	if err := d.Client.MkdirWith(ctx, name, options); err != nil || options.Attributes == (client.Attributes{}) {
+		return err
+	}
+	there, err := d.Client.Lstat(ctx, name) // it may have existed
+	if _, has := there.Attributes.Get(dfs.AttrStorage); err != nil || has && !d.Force {
+		return err
+	}
+	if policy[dfs.SettingRedundancy] == "" && floor != nil {
+		kept := policy.WithRedundancyOf(ownPolicy(there))
+		if options.Attributes, err = client.NewAttributes(map[string]string{dfs.AttrStorage: kept.String()}); err != nil {
+			return err
+		}
+	}
+	return d.Client.SetAttributes(ctx, name, client.AttributeChange{Set: options.Attributes, Inode: there.Inode})
+}
+
+// Find is part of offsite.Destination.
+func (d *Destination) Find(ctx context.Context, e *archive.Entry) (*offsite.Existing, error) {
+	ctx, name := d.at(ctx, e)
+	if e.Key != nil || d.Versioned(e) {
+		return d.findObject(ctx, e)
+	}
+	there, err := d.Client.Lstat(ctx, name)
+	if client.CodeOf(err) == client.ErrNotFound {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	open := func() (*client.File, error) { return d.Client.Open(ctx, name) }
+	return existing(there, open), nil
+}
+
+func existing(e client.Entry, open func() (*client.File, error)) *offsite.Existing {
+	return &offsite.Existing{
+		Type: e.Type, Size: e.Size, MTime: e.MTime, Target: e.Target(),
+		Path: e.Path, Inode: e.Inode, Version: e.Version, Attributes: packed(e.Attributes), Holes: e.Holes, Replication: e.Replication,
+		Open: func() (offsite.OpenFile, error) {
+			file, err := open()
+			if err != nil {
+				return nil, err
+			}
+			return openFile{file, sync.OnceValue(file.Data)}, nil
+		},
+	}
+}
+
+// attributesOf keeps as attributes what follows from the commit of a file, and cannot be chosen:
+// its time, and the ETag of an object that did not come through S3.
+func (d *Destination) attributesOf(e *archive.Entry) map[string]string {
+	all, size := maps.Collect(e.Attributes.All()), len(e.Attributes)
+	keep := func(name, value string) {
+		if all[name] == "" && len(all) < dfs.MaxAttributes && size+len(name+value)+2 <= dfs.MaxAttributeBytes {
+			all[name] = value
+			size += len(name+value) + 2
+		}
+	}
+	keep(dfs.AttrMTime, dfs.FormatTime(e.MTime))
+	if d.Versioned(e) || e.Type == archive.File && d.inBuckets(path.Join(d.Path, e.Path)) {
+		keep(dfs.AttrETag, e.Attributes.ETag(e.Version))
+	}
+	delete(all, dfs.AttrTarget)
+	if d.aclOf(e) != "" {
+		delete(all, dfs.AttrACL)
+	}
+	return all
+}
+
+// inBuckets tells whether a path lies where the archived cluster had its buckets, or where they are by default.
+func (d *Destination) inBuckets(name string) bool {
+	root := cmp.Or(d.point.Config[clusterconfig.S3Root.Name], dfs.BucketsDir)
+	return strings.HasPrefix(name, strings.TrimSuffix(root, "/")+"/") || strings.HasPrefix(name, dfs.BucketsDir+"/")
+}
+
+// Write is part of offsite.Destination.
+func (d *Destination) Write(ctx context.Context, e *archive.Entry, content offsite.Content, how offsite.Replacing) error {
+	return d.WriteFrom(ctx, e, offsite.Source{Read: func([]archive.Range) offsite.Content { return content }}, how)
+}
+
+// WriteFrom is part of offsite.Cluster.
+func (d *Destination) WriteFrom(ctx context.Context, e *archive.Entry, source offsite.Source, how offsite.Replacing) error {
+	ctx, _ = d.at(ctx, e)
+	if err := d.admit(ctx, ownBytes(e, source), d.homeOf(e).policy); err != nil {
+		return err
+	}
+	defer d.pacer.writing.Done()
+	if d.Versioned(e) {
+		return d.noteStale(ctx, e, d.put(ctx, e, how, func(string, offsite.Replacing) error { return d.writeVersion(ctx, e, source, how.Replace) }))
+	}
+	if err := d.put(ctx, e, how, func(name string, how offsite.Replacing) error { return d.upload(ctx, name, e, source, how) }); err != nil {
+		return err
+	}
+	return d.Complete(ctx, e)
+}
+
+// ownBytes returns how many bytes of a file no other has brought.
+func ownBytes(e *archive.Entry, source offsite.Source) (bytes int64) {
+	for i := range e.Content {
+		if len(source.Origins) == 0 || source.Origins[i].Donor == nil {
+			bytes += e.Content[i].Size
+		}
+	}
+	return bytes
+}
+
+// replicationOf returns nil for the default where no policy sets another: that makes do with fewer
+// DataNodes. It also does where the destination asks for more than the file had.
+func (d *Destination) replicationOf(e *archive.Entry) *int {
+	if floor := d.homeOf(e).floor; floor != nil && e.Replication < floor.Redundancy().Replication() {
+		return d.Replication
+	}
+	usual := e.Replication == dfs.DefaultReplication && d.homeOf(e).policy.Redundancy().Replication() == e.Replication
+	if d.Replication != nil || e.Replication == 0 || usual {
+		return d.Replication
+	}
+	return &e.Replication
+}
+
+// upload is uploadWith the archived replication. If the cluster refuses that, the file takes its
+// directory's, which any number of DataNodes accepts. Not every key may count them, so it tries.
+func (d *Destination) upload(ctx context.Context, name string, e *archive.Entry, source offsite.Source, how offsite.Replacing) error {
+	replication := d.replicationOf(e)
+	archived := replication != nil && d.Replication == nil
+	if _, refused := d.refused.Load(e.Replication); !archived || !refused {
+		err := d.uploadWith(ctx, name, e, source, how, replication)
+		if !archived || dfs.CodeOf(err) != dfs.Invalid {
+			return err
+		}
+	}
+	if err := d.uploadWith(ctx, name, e, source, how, nil); err != nil {
+		return err
+	}
+	if _, told := d.refused.LoadOrStore(e.Replication, true); !told {
+		d.Warn(fmt.Sprintf("the cluster has too few DataNodes for replication %d: such files get their directory's replication, and its replicas as DataNodes are added", e.Replication))
+	}
+	if e.Replication > d.homeOf(e).policy.Redundancy().Replication() {
+		d.Warn(fmt.Sprintf("%.300q had replication %d; add DataNodes, then run 'dfs setrep'", path.Join(d.Path, e.Label()), e.Replication))
+	}
+	return nil
+}
+
+// uploadWith writes a file or a link at name; an alias that is not staged goes by its key.
+func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.Entry, source offsite.Source, how offsite.Replacing, replication *int) error {
+	attributes, err := client.NewAttributes(d.attributesOf(e))
+	if err != nil {
+		return err
+	}
+	unchanged := client.Condition{Version: how.Version}
+	if target, ok := e.Attributes.Get(dfs.AttrTarget); ok {
+		if how.Version != 0 { // the link has its target already, and Symlink takes no condition
+			return d.Client.SetAttributes(ctx, name, client.AttributeChange{Set: attributes, If: unchanged})
+		}
+		return d.Client.Symlink(ctx, target, name, client.SymlinkOptions{Overwrite: how.Replace, Attributes: attributes})
+	}
+	options := client.UploadOptions{Size: e.Size, ChunkSize: e.ChunkSize, Replication: replication, Overwrite: how.Replace, If: unchanged, Attributes: attributes, Implicit: e.Path != ""}
+	byKey := e.Key != nil && !d.Versioned(e)
+	content := source.Read(e.Content)
+	if !e.HasHoles() {
+		shared := d.compose(ctx, e, source)
+		switch {
+		case shared.parts == nil:
+		case byKey:
+			err = d.putAlias(ctx, e, options, func(b client.Bucket, key string, options client.PutObjectOptions) (client.UploadResult, error) {
+				return b.Compose(ctx, key, shared.parts, options)
+			})
+		default:
+			_, err = d.Client.Compose(ctx, name, shared.parts, options)
+		}
+		if unreadable := shared.close(); unreadable != nil {
+			return unreadable
+		}
+		// After a Conflict, a donor has moved or changed since it was opened. The archive has its bytes, too.
+		if shared.parts != nil && dfs.CodeOf(err) != dfs.Conflict {
+			return err
+		}
+	} else if !byKey {
+		if err := d.writeSparse(ctx, name, e, content, options); err != errDense {
+			return err
+		}
+		d.Warn("the holes of " + name + " are filled with zeros: they need feature level 6 and the grant write")
+	}
+	r, w := io.Pipe()
+	var filler sync.WaitGroup
+	var unreadable error // which the upload would only tell in other words
+	filler.Go(func() {
+		unreadable = writeDense(w, e, content)
+		_ = w.CloseWithError(unreadable) // never fails
+	})
+	if byKey {
+		err = d.putAlias(ctx, e, options, func(b client.Bucket, key string, options client.PutObjectOptions) (client.UploadResult, error) {
+			return b.Put(ctx, key, r, options)
+		})
+	} else {
+		_, err = d.Client.Upload(ctx, name, r, options)
+	}
+	_ = r.Close() // never fails
+	if filler.Wait(); unreadable == io.ErrClosedPipe {
+		return err
+	}
+	return cmp.Or(unreadable, err)
+}
+
+// aliasBucket returns the directory from which an alias is named by key. The root is no bucket.
+func (d *Destination) aliasBucket(e *archive.Entry) string {
+	parent, anchor := path.Join(d.Path, e.Parent()), d.homeOf(e).anchor
+	if strings.HasPrefix(*e.Key+"/", dfs.MultipartDir+"/") { // only at the top of a bucket is that no name
+		return parent
+	}
+	if *e.Key == "" && anchor == parent {
+		anchor = path.Dir(parent)
+	}
+	if first, _, _ := strings.Cut(d.keyIn(anchor, e), "/"); anchor != parent && (anchor == "/" || first == dfs.MultipartDir) {
+		return path.Join(anchor, first)
+	}
+	return anchor
+}
+
+func (d *Destination) object(e *archive.Entry) (_ client.Bucket, key string) {
+	dir := d.aliasBucket(e)
+	return d.Client.Bucket(dir), d.keyIn(dir, e)
+}
+
+// objectWriter stores content that it knows.
+type objectWriter func(b client.Bucket, key string, options client.PutObjectOptions) (client.UploadResult, error)
+
+func (d *Destination) putAlias(ctx context.Context, e *archive.Entry, options client.UploadOptions, write objectWriter) error {
+	if dir := d.aliasBucket(e); len(dir) > len(d.homeOf(e).anchor) { // it is implicit, and may be missing
+		_, err := d.Client.Lstat(ctx, dir)
+		if dfs.CodeOf(err) == dfs.NotFound {
+			err = d.Client.MkdirAll(ctx, dir)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	// Its own directory may stand for a key that ends in a slash. Find has seen that no file does.
+	options.Overwrite = options.Overwrite || *e.Key == ""
+	bucket, key := d.object(e)
+	_, err := write(bucket, key, client.PutObjectOptions{UploadOptions: options, Match: client.ObjectMatch{Version: options.If.Version}})
+	return err
+}
+
+// writeDense fills the holes with zeros.
+func writeDense(w io.Writer, e *archive.Entry, content offsite.Content) error {
+	end := int64(0)
+	fill := func(to int64) (err error) {
+		if to > end {
+			_, err = io.CopyN(w, zeros{}, to-end)
+		}
+		return err
+	}
+	for piece, err := range content {
+		if err == nil {
+			err = fill(piece.At)
+		}
+		if err == nil {
+			_, err = w.Write(piece.Data)
+		}
+		if end = piece.At + int64(len(piece.Data)); err != nil {
+			return err
+		}
+	}
+	return fill(e.Size)
+}
+
+type zeros struct{}
+
+func (zeros) Read(p []byte) (int, error) {
+	clear(p)
+	return len(p), nil
+}
+
+// Finish is part of offsite.Destination. Without replace, it changes no attribute but the time,
+// and no quota that is set.
+func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bool) error {
+	ctx, name := d.at(ctx, dir)
+	if d.isVersionedBucket(name, dir) {
+		if err := d.removeStages(ctx, name); err != nil {
+			return err
+		}
+	}
+	there, err := d.Client.Lstat(ctx, name)
+	if client.CodeOf(err) == client.ErrNotFound && dir.Implicit { // and empty
+		err = d.Client.MkdirAll(ctx, name)
+	}
+	if err != nil {
+		return err
+	}
+	if !dir.Implicit {
+		if err := d.describe(ctx, there, dir, replace); err != nil {
+			return err
+		}
+	}
+	if err := d.finishSettings(ctx, name, dir); err != nil {
+		return err
+	}
+	if dir.Quota == (dfs.Quota{}) {
+		return nil
+	}
+	usage, err := d.Client.Usage(ctx, name)
+	if err == nil && (replace || usage.Quota == client.Quota{}) {
+		err = d.Client.SetQuota(ctx, name, client.Quota(dir.Quota))
+	}
+	if client.CodeOf(err) == client.ErrForbidden {
+		d.Warn("the quota of " + name + " is not restored: " + err.Error())
+		return nil
+	}
+	exceeded, _, _ := dir.Quota.Exceeded(dfs.Usage{}, dfs.Usage{Bytes: usage.Bytes, Raw: usage.Raw, Files: usage.Files})
+	if dfs.CodeOf(err) == dfs.Invalid && exceeded == "" && usage.Trash.Files > 0 {
+		return dfs.Errorf(dfs.Invalid, "the archived quota of %s has no room for the files in the trash; once those have expired or are purged, repeat the restore or run 'dfs quota set'", name)
+	}
+	return err
+}
+
+func (d *Destination) describe(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
+	all := d.attributesOf(dir)
+	delete(all, dfs.AttrStorage) // mkdir has brought it
+	if err := d.restoreEncodeAfter(ctx, there, dir, replace); err != nil {
+		return err
+	}
+	if all[dfs.AttrLifecycle] != "" {
+		if why := d.whyNoLifecycle(there, dir); why != "" {
+			d.Warn("the lifecycle rules of " + there.Path + " are left out: " + why)
+			delete(all, dfs.AttrLifecycle)
+		}
+	}
+	// Lifecycle rules name their directory. Those that did not hold must not begin to by chance.
+	if rules := dfs.LifecycleOf(dir.Inode, all[dfs.AttrLifecycle]); rules != nil {
+		text, err := json.Marshal(dfs.NewLifecycle(there.Inode, rules))
+		if all[dfs.AttrLifecycle] = string(text); err != nil {
+			return err
+		}
+	} else {
+		delete(all, dfs.AttrLifecycle)
+	}
+	for name := range there.Attributes.All() {
+		if !replace && name != dfs.AttrMTime {
+			delete(all, name)
+		}
+	}
+	set, err := client.NewAttributes(all)
+	if err != nil {
+		return err
+	}
+	return d.Client.SetAttributes(ctx, there.Path, client.AttributeChange{Set: set, Inode: there.Inode})
+}

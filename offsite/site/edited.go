@@ -1,0 +1,134 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"path"
+	"sort"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// errDense says that no content was read, and that the file has to be uploaded with zeros.
+var errDense = errors.New("holes cannot be kept")
+
+// openFile is an offsite.OpenFile.
+type openFile struct {
+	*client.File
+	data func() []client.Range
+}
+
+func (f openFile) SkipHole(offset int64) int64 {
+	data := f.data()
+	i := sort.Search(len(data), func(i int) bool { return data[i].Offset+data[i].Length > offset })
+	if i == len(data) {
+		return math.MaxInt64
+	}
+	return max(offset, data[i].Offset)
+}
+
+// place has create make a file under another name, and then has move give it its own.
+func (d *Destination) place(ctx context.Context, name string, create, move func(partial string) error) error {
+	partial := offsite.Partial(name)
+	if !d.empty {
+		_ = d.Client.Remove(ctx, partial) // mostly there is none, and else create fails
+	}
+	err := create(partial)
+	if err == nil {
+		err = move(partial)
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
+		defer cancel()
+		_ = d.Client.Remove(ctx, partial) // or the next restore does
+	}
+	return err
+}
+
+// renaming returns the usual move for place. A rename takes no condition for its target. So a file
+// that must be unchanged is deleted on that condition first, unless it stays as a version anyway.
+func (d *Destination) renaming(ctx context.Context, name string, replace bool, unchanged client.Condition) func(partial string) error {
+	return func(partial string) error {
+		if unchanged.Version == 0 {
+			return d.Client.RenameWith(ctx, partial, name, client.Placing{Replace: replace})
+		}
+		versioned, err := d.keepsVersions(ctx, path.Dir(name))
+		ctx := context.WithoutCancel(ctx) // an interrupt must not leave the place empty
+		if err == nil && !versioned {
+			err = d.Client.Delete(ctx, name, client.DeleteOptions{Permanent: true, If: unchanged})
+		}
+		if err != nil && dfs.CodeOf(err) != dfs.NotFound {
+			return err
+		}
+		return d.Client.RenameWith(ctx, partial, name, client.Placing{Replace: versioned})
+	}
+}
+
+func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.Entry, content offsite.Content, options client.UploadOptions) error {
+	move := d.renaming(ctx, name, options.Overwrite, options.If)
+	options.If = client.Condition{}
+	return d.place(ctx, name, func(partial string) error {
+		options.Size = 0
+		if _, err := d.Client.Upload(ctx, partial, strings.NewReader(""), options); err != nil {
+			return err
+		}
+		entry, err := d.Client.Lstat(ctx, partial)
+		if err != nil {
+			return err
+		}
+		draft, err := d.Client.EditShared(ctx, entry, nil, client.NewScratch("", 0, 1)) // it is written in order
+		if err != nil {
+			return err
+		}
+		defer draft.Close()
+		if err = cmp.Or(draft.Grow(e.Size), draft.Merge(options.Attributes)); unsupported(err) {
+			return errDense
+		} else if err != nil {
+			return err
+		}
+		for piece, err := range content {
+			if err == nil {
+				_, err = draft.WriteAt(piece.Data, piece.At)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return draft.Merge(options.Attributes)
+	}, move)
+}
+
+// unsupported tells whether the cluster's level, the key or the place allows no edit or hard link.
+func unsupported(err error) bool {
+	code := client.CodeOf(err)
+	return code == client.ErrConflict || code == client.ErrForbidden || code == client.ErrCrossDevice
+}
+
+// Link is part of offsite.Destination.
+func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, how offsite.Replacing) error {
+	ctx, _ = d.at(ctx, e)
+	to = path.Join(d.Path, to)
+	link := func(name string) error {
+		err := d.Client.Link(ctx, to, name, client.LinkOptions{})
+		if client.CodeOf(err) == client.ErrNotFound { // an implicit directory
+			err = cmp.Or(d.Client.MkdirAll(ctx, path.Dir(name)), d.Client.Link(ctx, to, name, client.LinkOptions{}))
+		}
+		if unsupported(err) {
+			d.Warn(name + " is a copy, and no hard link: " + err.Error())
+			return d.Client.Copy(ctx, to, name, client.Placing{})
+		}
+		return err
+	}
+	return d.put(ctx, e, how, func(name string, how offsite.Replacing) error {
+		if how.Replace {
+			return d.place(ctx, name, link, d.renaming(ctx, name, true, client.Condition{Version: how.Version}))
+		}
+		return link(name)
+	})
+}

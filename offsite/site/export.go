@@ -1,0 +1,91 @@
+package site
+
+import (
+	"context"
+	"net/url"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// export calls visit with what GET /export returns, page after page.
+func (s *snapshot) export(ctx context.Context, query url.Values, visit func(*protocol.Exported) error) error {
+	query.Set(protocol.QueryPath, s.path)
+	for {
+		var page protocol.ExportPage
+		if err := call(ctx, s.client, protocol.Export, leader.Call{Query: query, Out: &page}); err != nil {
+			return err
+		}
+		for i := range page.Entries {
+			if err := visit(&page.Entries[i]); err != nil {
+				return err
+			}
+		}
+		switch last := query.Get(protocol.QueryCursor); {
+		case page.Cursor == "":
+			return nil
+		case page.Cursor < last, page.Cursor == last && page.Version.String() == query.Get(protocol.QueryVersion):
+			return dfs.Errorf(dfs.Internal, "the export of %s does not advance past %.80q", s.path, last)
+		}
+		query.Set(protocol.QueryCursor, page.Cursor)
+		query.Del(protocol.QueryVersion)
+		if page.Version != 0 {
+			query.Set(protocol.QueryVersion, page.Version.String())
+		}
+	}
+}
+
+// listAll fills the listing with files, settings and versions.
+func (s *snapshot) listAll(ctx context.Context) error {
+	return s.export(ctx, url.Values{}, func(x *protocol.Exported) error {
+		e := entryOf(x)
+		if added, err := s.add(e); !added || err != nil {
+			return err
+		}
+		if x.Withheld != "" {
+			s.omit(e.Path, "a setting of the bucket cannot be read", x.Withheld)
+		}
+		if x.Unlisted != "" {
+			s.unlisted[e.Path] = true
+			s.omit(e.Path, "it cannot be listed", x.Unlisted)
+			return nil
+		}
+		if e.Bucket == nil || e.Bucket.Config.Versioning == "" {
+			return nil
+		}
+		s.buckets[e.Path] = x.Path
+		return s.listVersions(ctx, e.Path)
+	})
+}
+
+func (s *snapshot) listVersions(ctx context.Context, bucket string) error {
+	err := s.export(ctx, url.Values{protocol.QueryVersionsOf: {s.buckets[bucket]}}, func(x *protocol.Exported) error {
+		if x.Object == nil {
+			return dfs.Errorf(dfs.Internal, "the NameNode tells no version of %.200q", x.Name)
+		}
+		if s.omits(bucket + x.Name) {
+			return nil
+		}
+		e := entryOf(x)
+		e.Path = archive.VersionPath(bucket, x.Name, x.Object.Serial)
+		return s.listing.add(e)
+	})
+	if refused(err) {
+		s.omit(bucket, "its noncurrent versions cannot be listed", err.Error())
+		return nil
+	}
+	return err
+}
+
+func entryOf(x *protocol.Exported) *archive.Entry {
+	e := &archive.Entry{
+		Path: x.Name, Type: x.Type, MTime: x.MTime.UTC(), Inode: x.Inode, Links: x.Links, Attributes: x.Attributes, Implicit: x.Implicit,
+		Key: x.Key, Object: x.Object, Bucket: x.Bucket, Schedule: x.Schedule, Modified: x.Modified,
+	}
+	if e.Type == archive.File {
+		e.Size, e.Version, e.Replication, e.ChunkSize = x.Size, x.Content(), x.Replication, x.ChunkSize
+	}
+	return e
+}

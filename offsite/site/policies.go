@@ -1,0 +1,97 @@
+package site
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// A restore lowers no redundancy that somebody has set at the destination, and brings no lifecycle
+// rule that would delete more than it did.
+
+// floorAt returns the redundancy that is set for a directory at the destination, or nil. One that
+// equals the archived one may come from an earlier try of this restore, and says nothing new.
+func (d *Destination) floorAt(ctx context.Context, name string, e *archive.Entry, inherited dfs.StoragePolicy) (dfs.StoragePolicy, error) {
+	if d.AllowWeaker || d.empty {
+		return inherited, nil
+	}
+	var set string
+	if e.Path == "" {
+		setting, err := client.RedundancyAt(ctx, d.Client, name)
+		if err != nil || setting.Default {
+			return nil, err
+		}
+		if setting.Source != name {
+			return dfs.StoragePolicy{dfs.SettingRedundancy: setting.Value}, nil
+		}
+		set = setting.Value
+	} else {
+		there, err := d.Client.Lstat(ctx, name)
+		if err != nil && !dfs.Hidden(err) {
+			return nil, err
+		}
+		set = ownPolicy(there)[dfs.SettingRedundancy]
+	}
+	if archived, _ := e.Attributes.StoragePolicy(); set == "" || set == archived[dfs.SettingRedundancy] {
+		return inherited, nil
+	}
+	return dfs.StoragePolicy{dfs.SettingRedundancy: set}, nil
+}
+
+func ownPolicy(dir client.Entry) dfs.StoragePolicy {
+	policy, _ := packed(dir.Attributes).StoragePolicy() // what is no policy has no effect
+	return policy
+}
+
+// policyFor returns the policy that a directory gets.
+func (d *Destination) policyFor(name string, e *archive.Entry, floor dfs.StoragePolicy) dfs.StoragePolicy {
+	own, _ := e.Attributes.StoragePolicy() // what is no policy has no effect
+	if !own.Weakens(floor) {
+		return own
+	}
+	d.Warn(fmt.Sprintf("%s keeps the redundancy %s, and had %s; --allow-weaker restores that", name, floor.Redundancy(), own.Redundancy()))
+	return own.WithRedundancyOf(nil)
+}
+
+// restoreEncodeAfter gives a directory that setting once its files are written. They arrive as new
+// replicas, and only the default lets them be coded at once when space is short.
+func (d *Destination) restoreEncodeAfter(ctx context.Context, there client.Entry, dir *archive.Entry, replace bool) error {
+	archived, _ := dir.Attributes.StoragePolicy() // what is no policy has no effect
+	own := ownPolicy(there)
+	if archived.EncodesEarly() || own[dfs.SettingEncodeAfter] == archived[dfs.SettingEncodeAfter] {
+		return nil
+	}
+	policy := dfs.StoragePolicy{dfs.SettingEncodeAfter: archived[dfs.SettingEncodeAfter]}.Over(own)
+	restored := own.EncodesEarly() && maps.Equal(policy.WithRedundancyOf(nil), archived.WithRedundancyOf(nil))
+	if !restored && !replace { // the directory had a policy of its own, which stays
+		return nil
+	}
+	set, err := client.NewAttributes(map[string]string{dfs.AttrStorage: policy.String()})
+	if err != nil {
+		return err
+	}
+	return d.Client.SetAttributes(ctx, there.Path, client.AttributeChange{Set: set, Inode: there.Inode})
+}
+
+// whyNoLifecycle returns "" if a directory may get its archived lifecycle rules.
+func (d *Destination) whyNoLifecycle(there client.Entry, dir *archive.Entry) (why string) {
+	if d.point.InBucket && !d.Force {
+		return "without versions and locks they would delete for good; --force brings them"
+	}
+	d.unversioned.Range(func(key, _ any) bool {
+		if bucket := key.(string); strings.HasPrefix(bucket, dir.Path) || strings.HasPrefix(dir.Path, bucket) {
+			why = "without versions and locks they would delete for good"
+		}
+		return why == ""
+	})
+	_, has := there.Attributes.Get(dfs.AttrLifecycle)
+	if why == "" && !has && !d.Force && there.Inode == dir.Inode && d.Client.ClusterID() == d.point.Cluster {
+		return "they were removed since the point; --force brings them back"
+	}
+	return why
+}

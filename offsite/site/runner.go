@@ -1,0 +1,277 @@
+package site
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+const (
+	lockTTL  = 20 * time.Second
+	lockWait = 30 * time.Second // outlasts the lock of a dead runner
+	lockPoll = 250 * time.Millisecond
+	tidyTime = 10 * time.Second // for deleting the snapshot, also after an interruption
+)
+
+// Runner keeps one off-site copy of a directory.
+type Runner struct {
+	Client   *client.Client
+	Dir      string // without symbolic links
+	Target   string // names the copy in the status
+	Every    time.Duration
+	Exclude  []string // patterns of transfer.Filter
+	WithKeys bool
+	// Prepare checks the target. It creates it only if isNew: the cluster knows of no point there.
+	Prepare func(ctx context.Context, isNew bool) error
+	Options offsite.RunOptions // MaxDelete, LockFor, Warn and Progress
+}
+
+// name is that of the lock, and begins those of the snapshots.
+func (r *Runner) name() string {
+	sum := sha256.Sum256([]byte(r.Target))
+	return fmt.Sprintf("%s%x", dfs.OffsitePrefix, sum[:6])
+}
+
+// Run makes one restore point, and tells the cluster the outcome. The point may have omissions.
+func (r *Runner) Run(ctx context.Context, a archive.Archive) (point *archive.Point, err error) {
+	lease, err := r.lock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = r.Client.Hold(ctx, lease, func(ctx context.Context) (err error) {
+		point, err = r.run(ctx, a, lease)
+		if err != nil {
+			r.ReportFailure(ctx, err)
+		}
+		return err
+	})
+	return point, err
+}
+
+func (r *Runner) lock(ctx context.Context) (client.Lease, error) {
+	host, _ := os.Hostname() // it is only shown
+	options := client.LockOptions{Owner: "dfs offsite run on " + host, TTL: lockTTL}
+	for began, told := time.Now(), false; ; told = true {
+		lease, err := r.Client.Lock(ctx, client.SnapshotPath(r.Dir, r.name()), options)
+		switch code := client.CodeOf(err); {
+		case code == client.ErrForbidden || code == client.ErrNotFound:
+			return lease, dfs.Errorf(dfs.Forbidden, "an off-site copy of %s needs a key with the grant backup:%[1]s", r.Dir)
+		case code != client.ErrLocked:
+			return lease, err
+		case time.Since(began) > lockWait:
+			return lease, dfs.Errorf(dfs.Locked, "another run to this target is under way: %w", err)
+		case !told:
+			r.Options.Warn("waiting up to 30s for the lock of another run")
+		}
+		select {
+		case <-time.After(lockPoll):
+		case <-ctx.Done():
+			return lease, context.Cause(ctx)
+		}
+	}
+}
+
+func (r *Runner) run(ctx context.Context, a archive.Archive, lease client.Lease) (*archive.Point, error) {
+	r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token})
+	options, err := r.plan(ctx)
+	if err != nil {
+		return nil, err
+	}
+	who, err := admin.New(r.Client).Whoami(ctx, admin.Current)
+	if err != nil {
+		return nil, err
+	}
+	name := r.name() + "-" + strings.ToLower(rand.Text()[:8])
+	if who.Key != nil {
+		name += "@" + who.Key.ID
+	}
+	if err := r.deleteSnapshots(ctx); err != nil {
+		return nil, err
+	}
+	defer func() { // also after a request of unknown outcome
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
+		defer cancel()
+		if err := r.Client.DeleteSnapshot(ctx, r.Dir, name); err != nil && client.CodeOf(err) != client.ErrNotFound {
+			r.Options.Warn(fmt.Sprintf("the snapshot %s stays until the next run: %s", name, err))
+		}
+	}()
+	tree, origin, err := r.takeSnapshot(ctx, name, options.Scope.Buckets)
+	if err != nil {
+		return nil, err
+	}
+	options.Unlisted = append(options.Unlisted, tree.omissions...)
+	options.Omits = tree.omits
+	watched := true
+	options.Began = func() {
+		watched = r.report(ctx, nil)
+		if options.Known == "" { // it may not have been watched until now
+			r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token})
+		}
+	}
+	point, err := offsite.Run(ctx, a, origin, tree, options)
+	if err == nil && watched {
+		r.record(ctx, point, tree)
+	}
+	return point, err
+}
+
+// record tells the cluster of a new point, which the next run then trusts. A cluster that lacks the
+// snapshot may have been rolled back during the run, and is not told.
+func (r *Runner) record(ctx context.Context, point *archive.Point, tree *snapshot) {
+	if _, err := r.Client.Stat(ctx, tree.path); err != nil {
+		r.Options.Warn("'dfs status' will not show this run, since its snapshot cannot be found: " + err.Error())
+		return
+	}
+	r.report(ctx, point)
+	r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: problemOf(Incomplete(point))})
+	if err := r.Client.ForgetOffsite(ctx, "/", health.NoOffsiteTarget); err != nil && !refused(err) { // mostly there is no such report
+		r.Options.Warn("'dfs status' may go on saying that there is no off-site copy: " + err.Error())
+	}
+}
+
+// plan prepares the target, and finds out what the point can hold.
+func (r *Runner) plan(ctx context.Context) (options offsite.RunOptions, err error) {
+	options = r.Options
+	copies, err := knownCopies(ctx, r.Client, r.Dir)
+	if err != nil {
+		return options, err
+	}
+	for _, known := range copies {
+		if known.Target == r.Target {
+			options.Known = known.Point
+		}
+	}
+	if err := r.Prepare(ctx, options.Known == ""); err != nil {
+		return options, err
+	}
+	scope := &options.Scope
+	scope.Excluded = r.Exclude
+	if scope.Buckets, err = r.Client.HasLevel(ctx, dfs.ArchiveLevel); err != nil {
+		return options, err
+	}
+	if scope.Config, err = exportConfig(ctx, r.Client); err != nil {
+		return options, err
+	}
+	if scope.RequiresEncryption, err = requiresEncryption(ctx, r.Client); err != nil {
+		return options, err
+	}
+	var around protocol.Bucket
+	query := url.Values{protocol.QueryPath: {r.Dir}}
+	if err := call(ctx, r.Client, protocol.GetBucket, leader.Call{Query: query, Out: &around}); err != nil && !refused(err) {
+		return options, err
+	}
+	scope.InBucket = around.Path != "" && around.Path != r.Dir
+	if !r.WithKeys {
+		return options, nil
+	}
+	if !scope.Buckets {
+		return options, dfs.Errorf(dfs.Invalid, "--with-keys needs feature level %d; see 'dfs admin upgrade status'", dfs.ArchiveLevel)
+	}
+	scope.Access = new(dfs.ArchivedAccess)
+	err = call(ctx, r.Client, protocol.ExportAccess, leader.Call{Out: scope.Access})
+	for _, name := range scope.Access.Lost {
+		options.Unlisted = append(options.Unlisted, archive.Omission{Path: name, Reason: "its secret is lost; renew or remove it"})
+	}
+	return options, err
+}
+
+// knownCopies returns the off-site copies of a directory that the cluster watches.
+func knownCopies(ctx context.Context, c *client.Client, dir string) ([]protocol.KnownCopy, error) {
+	var settings protocol.SettingsReply
+	err := call(ctx, c, protocol.GetSettings, leader.Call{Query: url.Values{protocol.QueryPath: {dir}}, Out: &settings})
+	return settings.Offsite, err
+}
+
+// Incomplete returns an error if a point has omissions.
+func Incomplete(point *archive.Point) error {
+	if point.Omitted == 0 {
+		return nil
+	}
+	first := point.Omissions[0]
+	return dfs.Errorf(dfs.Conflict, "restore point %s lacks %d items, such as %.100q: %s", point.ID, point.Omitted, first.Path, first.Reason)
+}
+
+// Permanent tells whether a run was refused for its arguments or its key, so that repeating it is in vain.
+func Permanent(err error) bool {
+	return slices.Contains([]dfs.Code{dfs.Invalid, dfs.WrongCluster, dfs.Forbidden, dfs.Unauthenticated, dfs.NotFound}, dfs.CodeOf(err))
+}
+
+// ReportFailure has 'dfs status' show a failed run. A mistaken command does not begin the watch of a copy.
+func (r *Runner) ReportFailure(ctx context.Context, failure error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
+	defer cancel()
+	if Permanent(failure) || r.report(ctx, nil) {
+		r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: problemOf(failure)})
+	}
+}
+
+func problemOf(err error) string {
+	if err == nil {
+		return ""
+	}
+	text := dfs.Printable(err.Error())
+	return strings.ToValidUTF8(text[:min(len(text), dfs.MaxProblemLength)], "")
+}
+
+// reportOutcome is silent about a copy that is not watched, and a cluster below dfs.ArchiveLevel.
+func (r *Runner) reportOutcome(ctx context.Context, outcome protocol.OutcomeRequest) {
+	outcome.Path, outcome.Target = r.Dir, r.Target
+	if err := call(ctx, r.Client, protocol.ReportOutcome, leader.Call{Body: outcome}); err != nil && !refused(err) {
+		r.Options.Warn("'dfs status' will not show the outcome of this run: " + err.Error())
+	}
+}
+
+// report fails no run: a copy that is not watched is better than none. It tells whether another
+// report could succeed.
+func (r *Runner) report(ctx context.Context, point *archive.Point) bool {
+	report := client.OffsiteReport{Target: r.Target, Every: r.Every}
+	if point != nil {
+		report.Point, report.Taken = point.ID, point.Time
+	}
+	err := r.Client.ReportOffsite(ctx, r.Dir, report)
+	if err != nil {
+		r.Options.Warn("'dfs status' will not show this run: " + err.Error())
+	}
+	return client.CodeOf(err) != client.ErrForbidden
+}
+
+// deleteSnapshots removes those that dead runners have left.
+func (r *Runner) deleteSnapshots(ctx context.Context) error {
+	for e, err := range r.Client.List(ctx, client.SnapshotPath(r.Dir, "")) {
+		if err != nil {
+			return err
+		}
+		if strings.HasPrefix(e.Name, r.name()+"-") {
+			if err := r.Client.DeleteSnapshot(ctx, r.Dir, e.Name); err != nil {
+				r.Options.Warn(fmt.Sprintf("the snapshot %s of an earlier run cannot be deleted: %s", e.Name, err))
+			}
+		}
+	}
+	return nil
+}
+
+// Forget has the cluster stop watching the copy, and deletes the snapshots that its runs have left.
+func (r *Runner) Forget(ctx context.Context) error {
+	if err := r.Client.ForgetOffsite(ctx, r.Dir, r.Target); err != nil {
+		return err
+	}
+	if err := r.deleteSnapshots(ctx); client.CodeOf(err) != client.ErrNotFound {
+		return err
+	}
+	return nil
+}

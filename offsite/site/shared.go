@@ -1,0 +1,125 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"iter"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// composition is a file without holes as parts for Client.Compose, which shares the chunks of its donors.
+type composition struct {
+	parts   []client.Part
+	donors  map[*archive.Entry]*client.File // nil for one that cannot be used
+	readers []*rangeReader
+}
+
+// compose has no parts if no donor can be used, and no range has to begin a chunk. The caller must call close.
+func (d *Destination) compose(ctx context.Context, e *archive.Entry, source offsite.Source) *composition {
+	c := &composition{donors: make(map[*archive.Entry]*client.File)}
+	needed := false
+	for i, origin := range source.Origins {
+		donor, known := c.donors[origin.Donor]
+		if !known && origin.Donor != nil {
+			donor = d.openDonor(ctx, origin.Donor, origin.Version)
+			c.donors[origin.Donor] = donor
+		}
+		if donor == nil {
+			c.addRange(e.Content[i], source, origin.NewChunk)
+		} else {
+			c.addShared(donor, origin.Offset, e.Content[i].Size)
+		}
+		needed = needed || donor != nil || origin.NewChunk
+	}
+	if !needed {
+		c.parts = nil
+	}
+	return c
+}
+
+// openDonor returns nil for a file that has changed since it was restored, or cannot be read. The
+// bytes then come from the archive.
+func (d *Destination) openDonor(ctx context.Context, e *archive.Entry, version uint64) *client.File {
+	there, err := d.Find(ctx, e)
+	if err != nil || there == nil || e.HasHoles() {
+		return nil
+	}
+	opened, err := there.Open()
+	if err != nil {
+		return nil
+	}
+	file := opened.(openFile).File
+	if now := file.Entry(); now.Version != version || now.Size != e.Size || !now.MTime.Equal(e.Attributes.MTime(e.MTime)) {
+		_ = file.Close() // only read from
+		return nil
+	}
+	return file
+}
+
+func (c *composition) addShared(donor *client.File, offset, size int64) {
+	if n := len(c.parts); n > 0 && c.parts[n-1].File == donor && c.parts[n-1].Offset+c.parts[n-1].Length == offset {
+		c.parts[n-1].Length += size
+		return
+	}
+	c.parts = append(c.parts, client.Part{File: donor, Offset: offset, Length: size})
+}
+
+func (c *composition) addRange(part archive.Range, source offsite.Source, newChunk bool) {
+	if n := len(c.parts); n == 0 || newChunk || c.parts[n-1].File != nil {
+		r := &rangeReader{read: source.Read}
+		c.readers = append(c.readers, r)
+		c.parts = append(c.parts, client.Part{Data: r, NewChunk: newChunk})
+	}
+	last := c.readers[len(c.readers)-1]
+	last.ranges = append(last.ranges, part)
+}
+
+// close returns why the archive could not be read, which the upload only tells in other words.
+func (c *composition) close() (unreadable error) {
+	for _, donor := range c.donors {
+		if donor != nil {
+			_ = donor.Close() // only read from
+		}
+	}
+	for _, r := range c.readers {
+		if r.stop != nil {
+			r.stop()
+		}
+		unreadable = cmp.Or(unreadable, r.err)
+	}
+	return unreadable
+}
+
+// rangeReader reads ranges from the archive, and begins only when it is first read.
+type rangeReader struct {
+	read   func([]archive.Range) offsite.Content
+	ranges []archive.Range
+
+	next func() (offsite.Piece, error, bool)
+	stop func()
+	rest []byte
+	err  error
+}
+
+func (r *rangeReader) Read(p []byte) (int, error) {
+	if r.next == nil {
+		r.next, r.stop = iter.Pull2(r.read(r.ranges))
+	}
+	for len(r.rest) == 0 && r.err == nil {
+		piece, err, more := r.next()
+		if !more {
+			return 0, io.EOF
+		}
+		r.rest, r.err = piece.Data, err
+	}
+	if r.err != nil {
+		return 0, r.err
+	}
+	n := copy(p, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
+}

@@ -1,0 +1,207 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/session"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// snapshot is an offsite.Snapshot. Its maps are by Entry.Path, and do not change once it is listed.
+type snapshot struct {
+	*listing
+	client   *client.Client
+	path     string
+	live     client.Entry // the directory
+	quotas   map[uint64]client.Quota
+	excludes func(path string, isDir bool) bool
+	progress *offsite.Progress
+
+	buckets   map[string]string // their present paths; "" unless versioned
+	unlisted  map[string]bool
+	omissions []archive.Omission
+	skipped   string // the last directory that is left out on purpose
+}
+
+// takeSnapshot also lists it.
+func (r *Runner) takeSnapshot(ctx context.Context, name string, withBuckets bool) (*snapshot, archive.Origin, error) {
+	excludes, badPattern := transfer.Excluder(r.Exclude)
+	settings, err := r.Client.Settings(ctx, r.Dir)
+	origin := archive.Origin{Cluster: settings.ClusterID, Generation: settings.Generation, Dir: r.Dir, Time: settings.Time}
+	if err := cmp.Or(badPattern, err); err != nil {
+		return nil, origin, err
+	}
+	if err := r.Client.TakeSnapshot(ctx, r.Dir, name); err != nil {
+		return nil, origin, err
+	}
+	s := &snapshot{
+		listing: newListing(), client: r.Client, path: client.SnapshotPath(r.Dir, name), quotas: settings.Quotas,
+		excludes: excludes, progress: r.Options.Progress, buckets: make(map[string]string), unlisted: make(map[string]bool),
+	}
+	if s.live, err = r.Client.Stat(ctx, r.Dir); err != nil {
+		return nil, origin, err
+	}
+	if withBuckets {
+		err = s.listAll(ctx)
+	} else {
+		err = s.listFiles(ctx)
+	}
+	return s, origin, cmp.Or(err, s.seal())
+}
+
+// add lists an entry, unless it is left out on purpose.
+func (s *snapshot) add(e *archive.Entry) (added bool, _ error) {
+	s.progress.Items.Add(1)
+	name, isDir := strings.CutSuffix(e.Path, "/")
+	if e.Key != nil {
+		name = e.Parent() + *e.Key
+	}
+	switch {
+	case e.Path == "":
+		e.Inode = s.live.Inode
+		e.MTime = s.live.MTime.UTC() // a snapshot shows when it was taken
+	case s.skipped != "" && strings.HasPrefix(e.Path, s.skipped):
+		return false, nil
+	case isDir && (s.isUpload(e) || s.excludes(name, true)):
+		s.skipped = e.Path
+		return false, nil
+	case !isDir && s.excludes(name, false):
+		return false, nil
+	case e.Type == archive.File && e.Version == 0:
+		return false, dfs.Errorf(dfs.Internal, "the NameNode tells no version of %.200q", e.Path)
+	}
+	if e.Bucket != nil {
+		s.buckets[e.Path] = ""
+	}
+	if e.Type == archive.Directory {
+		e.Quota = dfs.Quota(s.quotas[e.Inode])
+	}
+	return true, s.listing.add(e)
+}
+
+// isUpload tells whether a directory holds unfinished multipart uploads. Elsewhere than at the top of
+// a bucket, its name is an ordinary one.
+func (s *snapshot) isUpload(dir *archive.Entry) bool {
+	if path.Base(dir.Path) == dfs.MultipartDir {
+		_, inBucket := s.buckets[dir.Parent()]
+		return inBucket || path.Dir(path.Join(s.live.Path, dir.Parent())) == dfs.BucketsDir
+	}
+	_, hasKey := dir.Attributes.Get(dfs.AttrUploadKey)
+	return hasKey && path.Base(dir.Parent()) == dfs.MultipartDir
+}
+
+// omits tells whether a file is excluded, or lies in a directory that is excluded or unlisted.
+func (s *snapshot) omits(name string) bool {
+	for dir := parentOf(name); dir != ""; dir = parentOf(dir) {
+		if s.unlisted[dir] || s.excludes(strings.TrimSuffix(dir, "/"), true) {
+			return true
+		}
+	}
+	return s.excludes(name, false)
+}
+
+func (s *snapshot) omit(name, what, why string) {
+	s.omissions = append(s.omissions, archive.Omission{Path: name, Reason: fmt.Sprintf("%s: %.500s", what, why)})
+}
+
+func (s *snapshot) Open(ctx context.Context, e *archive.Entry) (offsite.File, error) {
+	f, err := s.open(client.WithoutLinks(ctx), e)
+	if err != nil {
+		if refused(err) {
+			err = s.unreadable(ctx, err)
+		}
+		return nil, err
+	}
+	if f.Layout().Version == e.Version {
+		return &file{File: f, session: s.client.Session().(*session.Session), blame: func(err error) error { return s.unreadable(ctx, err) }}, nil
+	}
+	_ = f.Close()       // only read from
+	if e.Noncurrent() { // a null version
+		return nil, offsite.ErrDestroyed
+	}
+	return nil, s.unreadable(ctx, dfs.Errorf(dfs.Conflict, "it has changed since the snapshot"))
+}
+
+func (s *snapshot) open(ctx context.Context, e *archive.Entry) (*client.File, error) {
+	if e.Noncurrent() {
+		bucket, key := e.BucketAndKey()
+		f, _, err := s.client.Bucket(s.buckets[bucket]).Open(ctx, key, e.Object.ID().String())
+		if code := dfs.CodeOf(err); code == dfs.NoSuchVersion || code == dfs.NoSuchKey || err == nil && f == nil {
+			return nil, offsite.ErrDestroyed
+		}
+		return f, err
+	}
+	name := s.path + "/" + e.Path
+	if _, err := dfs.ParsePath(name); err != nil { // the two names of the snapshot have made it too deep or too long
+		name = path.Join(s.live.Path, e.Path)
+	}
+	return s.client.Open(ctx, name)
+}
+
+// unreadable blames one file for a failure, unless the whole snapshot is out of reach.
+func (s *snapshot) unreadable(ctx context.Context, failure error) error {
+	if _, err := s.client.Stat(ctx, s.path); err != nil {
+		return failure
+	}
+	return offsite.Unreadable{Err: failure}
+}
+
+type file struct {
+	*client.File
+	session *session.Session
+	blame   func(error) error
+	partial map[archive.Chunk]int // an extent of each chunk that is used in part; Extents sets it
+}
+
+func (f *file) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := f.File.ReadAt(p, offset)
+	if err != nil && err != io.EOF {
+		err = f.blame(err)
+	}
+	return n, err
+}
+
+func (f *file) ReadChunk(p []byte, chunk archive.Chunk, from int64) error {
+	extent, has := f.partial[chunk]
+	if !has {
+		return offsite.ErrCompacted
+	}
+	return f.session.ReadChunk(f.File, p, extent, from)
+}
+
+func (f *file) Extents() (extents []offsite.Extent, _ error) {
+	layout, data := f.Layout(), int64(0)
+	f.partial = make(map[archive.Chunk]int)
+	for i, chunk := range layout.Chunks {
+		id, err := dfs.ParseChunkID(chunk.ID)
+		if err != nil {
+			return nil, err
+		}
+		sum, err := dfs.ParseChecksum(chunk.CRC32C)
+		if err != nil {
+			return nil, err
+		}
+		source := archive.Chunk{ID: id, Size: int32(chunk.Size), CRC32C: sum}
+		e := chunk.Extent
+		if !layout.Mapped {
+			e = client.Extent{Offset: data, Length: chunk.Size}
+		}
+		if e.Length < chunk.Size {
+			f.partial[source] = i
+		}
+		extents, data = append(extents, offsite.Extent{At: e.Offset, Chunk: source, From: int32(e.Skip), Size: int32(e.Length)}), data+e.Length
+	}
+	if data != layout.Size-layout.Holes { // what they miss would be archived as a hole
+		return nil, dfs.Errorf(dfs.Internal, "the extents of %s have %d bytes, and the file has %d besides its holes", layout.Path, data, layout.Size-layout.Holes)
+	}
+	return extents, nil
+}

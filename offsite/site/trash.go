@@ -1,0 +1,117 @@
+package site
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+const (
+	// allWriters is the weight of the one writer that waits for space. The others have 1.
+	allWriters = 1 << 30
+	// The space of a replaced file is free after reclaim-grace, and so is that of a failed upload. So a
+	// write that finds the cluster full is tried again only when there is room, or after spaceRetry.
+	spacePoll  = 5 * time.Second
+	spaceRetry = 90 * time.Second
+	spaceWait  = 15 * time.Minute // for one file
+)
+
+// isBeingFreed tells whether the leader has refused a write until its garbage is deleted. The client
+// retries that until its timeout, and then has only the words left.
+func isBeingFreed(err error) bool {
+	return dfs.CodeOf(err) == dfs.Unavailable && strings.Contains(err.Error(), "the space of deleted files is being freed")
+}
+
+// writeFunc makes an entry at name. It leaves the trash to its caller.
+type writeFunc func(name string, how offsite.Replacing) error
+
+// put has write make an entry, at its own name or at one from which it is then moved there.
+func (d *Destination) put(ctx context.Context, e *archive.Entry, how offsite.Replacing, write writeFunc) error {
+	name := path.Join(d.Path, e.Path)
+	try := func() error {
+		if how.Trash {
+			return d.putOverTrash(ctx, e, name, write)
+		}
+		return write(name, how)
+	}
+	if err := d.writers.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	err := try()
+	d.writers.Release(1)
+	if isBeingFreed(err) || dfs.CodeOf(err) == dfs.NoSpace && d.Force && !d.empty {
+		return d.awaitSpace(ctx, name, e.DataSize(), try)
+	}
+	return err
+}
+
+// awaitSpace tries a write again while no other is under way, since unfinished uploads take space as well.
+func (d *Destination) awaitSpace(ctx context.Context, name string, size int64, try func() error) error {
+	if err := d.writers.Acquire(ctx, allWriters); err != nil {
+		return err
+	}
+	defer d.writers.Release(allWriters)
+	began := time.Now()
+	tried := began
+	d.Warn(fmt.Sprintf("waiting for garbage collection to free space for %.300q", name))
+	for {
+		room, err := d.Client.Room(ctx, d.top)
+		if err != nil {
+			return err
+		}
+		if room.ClusterBytes >= size || time.Since(tried) >= spaceRetry {
+			err := try()
+			uncounted := dfs.CodeOf(err) == dfs.NoSpace && time.Since(began) < spaceRetry // the leader counts garbage now and then
+			if !uncounted && !isBeingFreed(err) || time.Since(began) >= spaceWait {
+				return err
+			}
+			tried = time.Now()
+		}
+		if err := dfs.Sleep(ctx, spacePoll); err != nil {
+			return err
+		}
+	}
+}
+
+// putOverTrash moves what is in the place of an entry to the trash. It never gives that up, not even for
+// the sake of the entry: the files that skip the trash have been named before.
+func (d *Destination) putOverTrash(ctx context.Context, e *archive.Entry, name string, write writeFunc) error {
+	versioned, err := d.keepsVersions(ctx, path.Dir(name))
+	switch {
+	case err != nil:
+		return err
+	case versioned:
+		return write(name, offsite.ForGood)
+	case e.Key == nil:
+		return d.place(ctx, name, func(partial string) error { return write(partial, offsite.Keep) }, func(partial string) error {
+			return d.Client.TrashExpendable(ctx, name, partial)
+		})
+	}
+	there, err := d.Find(ctx, e) // no file can be renamed to an alias, so that takes two steps
+	if err == nil && there != nil {
+		err = d.Client.TrashExpendable(ctx, there.Path, "")
+	}
+	if err != nil {
+		return err
+	}
+	if err := write(name, offsite.ForGood); err != nil {
+		return dfs.Errorf(dfs.CodeOf(err), "%w; what was in its place is in the trash", err)
+	}
+	return nil
+}
+
+// keepsVersions tells whether a file that is replaced in a directory stays as a version.
+func (d *Destination) keepsVersions(ctx context.Context, dir string) (bool, error) {
+	config, err := d.Client.Bucket(dir).Config(ctx)
+	if refused(err) {
+		return false, nil
+	}
+	return config.Versioning == client.VersioningEnabled, err
+}

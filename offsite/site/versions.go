@@ -1,0 +1,182 @@
+package site
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+	"github.com/dfs-go/dfs-go/offsite"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// Versioned is part of offsite.Cluster.
+func (d *Destination) Versioned(e *archive.Entry) bool {
+	return e.Type == archive.File && d.homeOf(e).bucket != ""
+}
+
+// versionOf returns the bucket, the key and the version of an entry that is Versioned.
+func (d *Destination) versionOf(e *archive.Entry) (bucket, key string, version dfs.ArchivedVersion) {
+	bucket = d.homeOf(e).bucket
+	version = *cmp.Or(e.Object, &dfs.ArchivedVersion{Null: true})
+	if e.Noncurrent() {
+		_, key = e.BucketAndKey()
+		return bucket, key, version
+	}
+	return bucket, d.keyIn(bucket, e), version
+}
+
+// keyIn returns the key of a current file, as seen from a directory above it.
+func (d *Destination) keyIn(dir string, e *archive.Entry) string {
+	name := e.Path
+	if e.Key != nil {
+		name = e.Parent() + *e.Key
+	}
+	return strings.TrimPrefix(strings.TrimSuffix(d.Path, "/")+"/"+name, strings.TrimSuffix(dir, "/")+"/")
+}
+
+// writeVersion stages the content, so that it appears in one step with its ID and its lock.
+func (d *Destination) writeVersion(ctx context.Context, e *archive.Entry, source offsite.Source, replace bool) error {
+	request := protocol.RestoreVersionRequest{ACL: d.aclOf(e)}
+	request.Path, request.Key, request.Version = d.versionOf(e)
+	request.Replace = replace && (!e.Noncurrent() || request.Version.Marker)
+	if !request.Version.Marker {
+		request.Staged = fmt.Sprintf("%s/%.16x", d.homeOf(e).stage, sha256.Sum256([]byte(e.Path)))
+		if err := d.stage(ctx, request.Staged, e, source); err != nil {
+			return err
+		}
+	}
+	var reply protocol.ObjectReply
+	if err := call(ctx, d.Client, protocol.RestoreVersion, leader.Call{Body: request, Out: &reply}); err != nil {
+		return err
+	}
+	if reply.VersionID != request.Version.ID() {
+		d.Warn(fmt.Sprintf("%.300q has newer versions here, so it is restored as version %s", e.Label(), reply.VersionID))
+	}
+	return nil
+}
+
+// stage writes a file at name. Dedup finds only the current files of the same deduplicated directory,
+// which a staged file soon is no more. So the upload stays until removeStages, and name is a copy.
+func (d *Destination) stage(ctx context.Context, name string, e *archive.Entry, source offsite.Source) error {
+	if !d.homeOf(e).keepsUploads || e.Size == 0 {
+		return d.upload(ctx, name, e, source, offsite.ForGood)
+	}
+	kept := name + ".kept"
+	if err := d.upload(ctx, kept, e, source, offsite.ForGood); err != nil {
+		return err
+	}
+	return d.Client.Copy(ctx, kept, name, client.Placing{Replace: true})
+}
+
+// noteStale takes the outcome of writeVersion, and returns it. It warns when an older version has
+// become current in the place of one that failed, since applications then read old data.
+func (d *Destination) noteStale(ctx context.Context, e *archive.Entry, outcome error) error {
+	bucket, key, version := d.versionOf(e)
+	object := bucket + "/" + key
+	if outcome != nil && !e.Noncurrent() {
+		d.lost.Store(object, true)
+	}
+	if _, lost := d.lost.Load(object); outcome != nil || !lost || version.Marker {
+		return outcome
+	}
+	_, there, err := d.stat(ctx, e)
+	if err == nil && there.Latest {
+		d.Warn(fmt.Sprintf("%.300q shows the older version %s, since its current one is not restored; a later restore needs --force for it", object, version.ID()))
+	}
+	return err
+}
+
+// stat looks at what has the key of an entry that is an alias or Versioned.
+func (d *Destination) stat(ctx context.Context, e *archive.Entry) (client.Bucket, client.Object, error) {
+	if !d.Versioned(e) {
+		bucket, key := d.object(e)
+		there, err := bucket.Stat(ctx, key, "")
+		return bucket, there, err
+	}
+	dir, key, version := d.versionOf(e)
+	bucket := d.Client.Bucket(dir)
+	there, err := bucket.Stat(ctx, key, version.ID().String())
+	if !e.Noncurrent() && !there.Latest {
+		there, err = bucket.Stat(ctx, key, "")
+		if id, _ := dfs.ParseVersionID(there.VersionID); id < version.ID() {
+			there.Type = "" // whatever its content, it is an earlier version
+		}
+	}
+	if there.DeleteMarker && version.Marker {
+		err = nil
+	}
+	return bucket, there, err
+}
+
+// findObject is Find by key.
+func (d *Destination) findObject(ctx context.Context, e *archive.Entry) (*offsite.Existing, error) {
+	bucket, there, err := d.stat(ctx, e)
+	if code := dfs.CodeOf(err); code == dfs.NoSuchKey || code == dfs.NoSuchVersion || code == dfs.NoSuchBucket {
+		return nil, nil
+	}
+	if there.IsDir() && !d.Versioned(e) && e.Size > 0 {
+		return nil, nil // the directory that holds the object
+	}
+	return existing(there.Entry, func() (*client.File, error) {
+		file, _, err := bucket.Open(ctx, there.Key, there.VersionID)
+		if err == nil && file == nil {
+			err = dfs.Errorf(dfs.IsDirectory, "it has become a directory")
+		}
+		return file, err
+	}), err
+}
+
+// Complete is part of offsite.Cluster.
+func (d *Destination) Complete(ctx context.Context, e *archive.Entry) error {
+	ctx, name := d.at(ctx, e)
+	if d.Versioned(e) {
+		return d.strengthenLock(ctx, e)
+	}
+	acl := d.aclOf(e)
+	if acl == "" {
+		return nil
+	}
+	var there client.Object
+	var err error
+	if e.Key != nil {
+		_, there, err = d.stat(ctx, e)
+	} else {
+		there.Entry, err = d.Client.Lstat(ctx, name)
+	}
+	if _, has := there.Attributes.Get(dfs.AttrACL); has || err != nil {
+		return err
+	}
+	return d.restoreSettings(ctx, protocol.RestoreSettingsRequest{Path: there.Path, ACL: acl})
+}
+
+// strengthenLock is for a version that came from an earlier point. It lifts no lock.
+func (d *Destination) strengthenLock(ctx context.Context, e *archive.Entry) error {
+	if e.Object == nil || e.Object.Lock == (dfs.ObjectLock{}) {
+		return nil
+	}
+	bucket, there, err := d.stat(ctx, e)
+	if err != nil {
+		return err
+	}
+	want, change := e.Object.Lock, client.ObjectChange{VersionID: there.VersionID, BypassGovernance: true}
+	until := time.UnixMilli(want.Until)
+	longer := want.Mode != "" && until.After(there.Lock.Until)
+	stricter := want.Mode == dfs.Compliance && there.Lock.Mode != want.Mode && until.Equal(there.Lock.Until)
+	if longer || stricter {
+		change.Retention = &client.Retention{Mode: want.Mode, Until: until}
+	}
+	if want.Hold && !there.Lock.Hold {
+		change.Hold = &want.Hold
+	}
+	if change.Retention != nil || change.Hold != nil {
+		_, err = bucket.Update(ctx, there.Key, change)
+	}
+	return err
+}

@@ -1,0 +1,227 @@
+package target
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/middleware"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+const maxObjects = 1 << 24 // of one directory: 512 TiB of packs
+
+// withMD5 adds the checksum that every store knows. A bucket with object lock demands one.
+var withMD5 = s3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware)
+
+// Bucket is an archive.Store and an archive.Locker below a prefix in an S3 bucket. Of each name it
+// takes the first version and ignores delete markers, so whoever can only add hides nothing.
+type Bucket struct {
+	client       *s3.Client
+	name, prefix string
+	warn         func(message string)
+
+	noVersions, noConditions atomic.Bool // the store has refused them
+}
+
+// NewBucket calls nobody yet. The prefix is empty or ends with a slash.
+func NewBucket(ctx context.Context, options s3client.Options, name, prefix string, warn func(message string)) (*Bucket, error) {
+	options.Bulk = true
+	c, err := options.New(ctx)
+	return &Bucket{client: c, name: name, prefix: prefix, warn: warn}, err
+}
+
+// Create does nothing: a prefix needs no making, and the bucket is its owner's to make.
+func (b *Bucket) Create(context.Context) error { return nil }
+
+func (b *Bucket) failed(what, path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return dfs.Errorf(dfs.Unavailable, "s3://%s/%s%s cannot be %s: %s", b.name, b.prefix, path, what, s3client.Reason(err))
+}
+
+func (b *Bucket) key(o archive.Object) *string { return new(b.prefix + o.Path()) }
+
+// version leaves out "null", for which a key would need other permissions, unless a later one hides it.
+func version(o archive.Object) *string {
+	if len(o.Versions) == 0 || o.Versions[0] == "" || len(o.Versions) == 1 && o.Versions[0] == "null" {
+		return nil
+	}
+	return &o.Versions[0]
+}
+
+// List is part of archive.Store.
+func (b *Bucket) List(ctx context.Context, dir string) ([]archive.Object, error) {
+	if !b.noVersions.Load() {
+		all, err := b.listVersions(ctx, dir)
+		if code := s3client.Code(err); code != "NotImplemented" && code != "AccessDenied" || len(all) > 0 {
+			return all, b.failed("listed", dir, err)
+		}
+		if all, err := b.listCurrent(ctx, dir); err != nil {
+			return all, b.failed("listed", dir, err)
+		}
+		if !b.noVersions.Swap(true) && s3client.Code(err) == "AccessDenied" {
+			b.warn("the key may not list versions, so a delete marker or a later version would hide an object; allow s3:ListBucketVersions")
+		}
+	}
+	all, err := b.listCurrent(ctx, dir)
+	return all, b.failed("listed", dir, err)
+}
+
+func (b *Bucket) add(all []archive.Object, dir string, v s3client.Version, versions []string) ([]archive.Object, error) {
+	if len(all) == maxObjects {
+		return all, fmt.Errorf("it has more than %d objects", maxObjects)
+	}
+	if name := strings.TrimPrefix(v.Key, b.prefix+dir+"/"); !strings.Contains(name, "/") {
+		all = append(all, archive.Object{Dir: dir, Name: name, Size: v.Size, Stored: v.Modified, Versions: versions})
+	}
+	return all, nil
+}
+
+func (b *Bucket) listCurrent(ctx context.Context, dir string) (all []archive.Object, _ error) {
+	for v, err := range s3client.Objects(ctx, b.client, b.name, b.prefix+dir+"/") {
+		if err == nil {
+			all, err = b.add(all, dir, v, nil)
+		}
+		if err != nil {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+func (b *Bucket) listVersions(ctx context.Context, dir string) (all []archive.Object, _ error) {
+	for versions, err := range s3client.Versions(ctx, b.client, b.name, b.prefix+dir+"/") {
+		if first := slices.IndexFunc(versions, func(v s3client.Version) bool { return !v.DeleteMarker }); first >= 0 {
+			ids := []string{versions[first].ID}
+			for i, v := range versions {
+				if i != first {
+					ids = append(ids, v.ID)
+				}
+			}
+			all, err = b.add(all, dir, versions[first], ids)
+		}
+		if err != nil {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// Get is part of archive.Store.
+func (b *Bucket) Get(ctx context.Context, o archive.Object, offset, length int64) ([]byte, error) {
+	span := fmt.Sprintf("bytes=%d-%d", offset, offset+length-1)
+	data := make([]byte, length)
+	response, err := s3client.Get(ctx, b.client, &s3.GetObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: version(o), Range: &span})
+	if err == nil {
+		defer response.Body.Close() // only read from
+		_, err = io.ReadFull(response.Body, data)
+	}
+	if code := s3client.Code(err); code == "NoSuchKey" || code == "NoSuchVersion" {
+		return nil, dfs.Errorf(dfs.NotFound, "there is no %s", o.Path())
+	}
+	return data, b.failed("read", o.Path(), err)
+}
+
+// Locate returns the cluster that serves the bucket, and the archive's directory in it. The cluster
+// is "" for any other store.
+func (b *Bucket) Locate(ctx context.Context) (cluster, dir string, err error) {
+	identity, err := s3client.Identify(ctx, b.client, b.name)
+	return identity.Cluster, path.Join(identity.Buckets, b.name, b.prefix), b.failed("reached", "", err)
+}
+
+// Put is part of archive.Store.
+func (b *Bucket) Put(ctx context.Context, o archive.Object, data []byte, lockUntil time.Time) error {
+	request := &s3.PutObjectInput{Bucket: &b.name, Key: b.key(o), Body: bytes.NewReader(data), ContentLength: &o.Size}
+	if !b.noConditions.Load() {
+		request.IfNoneMatch = new("*")
+	}
+	if !lockUntil.IsZero() {
+		request.ObjectLockMode, request.ObjectLockRetainUntilDate = types.ObjectLockModeCompliance, &lockUntil
+	}
+	// The signature covers Content-MD5, so hashing the body for it too would add nothing.
+	_, err := b.client.PutObject(ctx, request, withMD5, s3.WithAPIOptions(v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware))
+	switch code := s3client.Code(err); {
+	case code == "PreconditionFailed":
+		return dfs.Errorf(dfs.Exists, "%s exists", o.Path())
+	case code == "NotImplemented" && request.IfNoneMatch != nil: // a name is new anyway, by its salt
+		b.noConditions.Store(true)
+		return b.Put(ctx, o, data, lockUntil)
+	}
+	return b.failed("written", o.Path(), err)
+}
+
+// Delete is part of archive.Store. The first version goes last, or the second would take its place.
+func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
+	ids := []*string{nil}
+	if len(o.Versions) > 0 && o.Versions[0] != "" {
+		ids = aws.StringSlice(o.Versions)
+	}
+	for _, id := range slices.Backward(ids) {
+		_, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: id})
+		if code := s3client.Code(err); err == nil || code == "NoSuchKey" || code == "NoSuchVersion" {
+			continue
+		}
+		// Amazon refuses a locked version as it does a key without the permission.
+		head, unknown := b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: id})
+		if unknown == nil && (aws.ToTime(head.ObjectLockRetainUntilDate).After(time.Now().Add(-15*time.Minute)) || head.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn) {
+			return dfs.Errorf(dfs.Locked, "%s is locked", o.Path())
+		}
+		return b.failed("deleted", o.Path(), err)
+	}
+	return nil
+}
+
+// Backdated is part of archive.Dater. It is for a bucket of another cluster, in which a key that
+// may add can choose the time.
+func (b *Bucket) Backdated(ctx context.Context, o archive.Object) (bool, error) {
+	head, err := b.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: b.key(o), VersionId: version(o)})
+	if err != nil {
+		return false, b.failed("read", o.Path(), err)
+	}
+	response, ok := middleware.GetRawResponse(head.ResultMetadata).(*smithyhttp.Response)
+	return ok && response.Header.Get(dfs.HeaderMTime) != "", nil
+}
+
+// CheckLock is part of archive.Locker.
+func (b *Bucket) CheckLock(ctx context.Context) error {
+	response, err := b.client.GetObjectLockConfiguration(ctx, &s3.GetObjectLockConfigurationInput{Bucket: &b.name})
+	switch code := s3client.Code(err); {
+	case err == nil && response.ObjectLockConfiguration != nil && response.ObjectLockConfiguration.ObjectLockEnabled == types.ObjectLockEnabledEnabled:
+		_, err = b.listVersions(ctx, archive.Points)
+		return b.failed("listed with its versions, as --lock-for needs", archive.Points, err)
+	case err == nil, code == "ObjectLockConfigurationNotFoundError", code == "NotImplemented":
+		return dfs.Errorf(dfs.Invalid, "the bucket %s has no object lock, which --lock-for needs; enable it, or create a bucket with it", b.name)
+	}
+	return b.failed("asked for its object lock", "", err)
+}
+
+// Extend is part of archive.Locker.
+func (b *Bucket) Extend(ctx context.Context, o archive.Object, until time.Time) error {
+	_, err := b.client.PutObjectRetention(ctx, &s3.PutObjectRetentionInput{
+		Bucket: &b.name, Key: b.key(o), VersionId: version(o),
+		Retention: &types.ObjectLockRetention{Mode: types.ObjectLockRetentionModeCompliance, RetainUntilDate: &until},
+	}, withMD5)
+	if s3client.Code(err) != "" { // a lock that lasts longer cannot be shortened
+		now, unknown := b.client.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &b.name, Key: b.key(o), VersionId: version(o)})
+		if unknown == nil && now.Retention != nil && now.Retention.Mode == types.ObjectLockRetentionModeCompliance && !aws.ToTime(now.Retention.RetainUntilDate).Before(until) {
+			return nil
+		}
+	}
+	return b.failed("locked", o.Path(), err)
+}

@@ -1,0 +1,297 @@
+package offsite
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// VerifyOptions are for Verify.
+type VerifyOptions struct {
+	Point    string // the beginning of an ID; "" for all points
+	ReadData bool
+	Found    func(Damage) // is called by one goroutine
+	Warn     func(message string)
+	Progress *Progress
+}
+
+// Damage is a damaged object, or a file that depends on one.
+type Damage struct {
+	Object  string `json:"object"`
+	Problem string `json:"problem,omitempty"` // of an object
+	Path    string `json:"path,omitempty"`    // of a file
+	Point   string `json:"point,omitempty"`   // the newest that has the file in this state
+}
+
+// Verified counts what was checked.
+type Verified struct {
+	Points  int   `json:"points"`
+	Pages   int   `json:"pages"`
+	Packs   int   `json:"packs"`
+	Damaged int   `json:"damaged"` // objects
+	Files   int64 `json:"damaged_files"`
+}
+
+// usedPack is what the pages say of a pack.
+type usedPack struct {
+	size  int64
+	blobs map[frameKey]struct{} // only to read the data
+	// needed is false for a pack that has only unused parts of chunks, and only for earlier points.
+	// Those restore without it, and a later run has sent the parts again if files still had the chunks.
+	needed bool
+}
+
+type frameKey struct {
+	sum                   archive.Hash
+	bytes, offset, length int32
+}
+
+type verifier struct {
+	VerifyOptions
+	Verified
+	archive *archive.Archive
+	points  []*archive.Point // the newest first
+	pages   archive.Listing
+	used    map[archive.Hash]*usedPack
+	bad     map[archive.Hash]bool
+}
+
+// Verify checks the points, their pages, and the presence and size of their packs. With ReadData
+// it hashes all that they use, and leaves a note on damaged packs for the next run. Damage is no error.
+func Verify(ctx context.Context, a *archive.Archive, options VerifyOptions) (Verified, error) {
+	v := &verifier{VerifyOptions: options, archive: a, used: make(map[archive.Hash]*usedPack), bad: make(map[archive.Hash]bool)}
+	for _, step := range []func(context.Context) error{v.checkPoints, v.checkPages, v.checkPacks, v.checkRest, v.nameFiles} {
+		if err := step(ctx); err != nil {
+			return v.Verified, err
+		}
+	}
+	return v.Verified, nil
+}
+
+func (v *verifier) report(dir, name, problem string) {
+	v.Damaged++
+	v.Found(Damage{Object: dir + "/" + name, Problem: problem})
+}
+
+func (v *verifier) checkPoints(ctx context.Context) error {
+	objects, err := choosePoints(ctx, v.archive, v.Point)
+	if err != nil {
+		return err
+	}
+	slices.Reverse(objects)
+	var bad []Listed
+	for p, err := range readPoints(ctx, v.archive, objects) {
+		if err != nil {
+			return err
+		}
+		if v.Points++; p.Damage != nil {
+			bad = append(bad, p)
+		} else {
+			v.points = append(v.points, p.Point)
+		}
+	}
+	if len(v.points) > 0 && v.points[0].Omitted > 0 {
+		v.Warn(fmt.Sprintf("point %s lacks %d items that its run could not read", v.points[0].ID, v.points[0].Omitted))
+	}
+	for _, p := range bad {
+		if len(v.points) == 0 && errors.Is(p.Damage, archive.ErrKey) {
+			return p.Damage // a mistake of the user
+		}
+		v.report(p.Dir, p.Name, p.Damage.Error())
+	}
+	return nil
+}
+
+// eachPage visits each page once, with the newest point that has it.
+func (v *verifier) eachPage(ctx context.Context, visit func(*archive.Point, *archive.Page)) error {
+	seen := make(map[archive.PageRef]bool)
+	for _, p := range v.points {
+		for page, err := range v.archive.ReadPages(ctx, v.pages, unseen(p.Pages, seen)) {
+			if err != nil {
+				return err
+			}
+			v.Progress.Items.Add(1)
+			visit(p, page)
+		}
+	}
+	return nil
+}
+
+func (v *verifier) checkPages(ctx context.Context) (err error) {
+	if v.pages, err = v.archive.List(ctx, archive.Pages); err != nil {
+		return err
+	}
+	lasts := make(map[archive.Hash]string)
+	err = v.eachPage(ctx, func(p *archive.Point, page *archive.Page) {
+		if v.Pages++; page.Damage != nil {
+			v.report(archive.Pages, page.Name.String(), lostPage(p, page).Error())
+			return
+		}
+		lasts[page.Name] = page.Entries[len(page.Entries)-1].Path
+		for i := range page.Entries {
+			for b := range page.Entries[i].Blobs {
+				v.noteBlob(b, p == v.points[0])
+			}
+			for _, r := range page.Entries[i].Content {
+				v.used[r.Pack].needed = true
+			}
+		}
+	})
+	for _, p := range v.points {
+		for i, next := range p.Pages[1:] {
+			if lasts[p.Pages[i].Name] >= next.First {
+				v.report(archive.Points, p.ID, overlap(p).Error())
+				break
+			}
+		}
+	}
+	return err
+}
+
+func overlap(p *archive.Point) error {
+	return dfs.Errorf(dfs.Corrupt, "%s/%s is damaged: its pages overlap", archive.Points, p.ID)
+}
+
+// lostPage says which files a damaged page has listed.
+func lostPage(p *archive.Point, page *archive.Page) error {
+	from, to := "from the first", "to the last"
+	if page.First != "" {
+		from = fmt.Sprintf("from %.200q", page.First)
+	}
+	if i := slices.Index(p.Pages, page.PageRef); i+1 < len(p.Pages) {
+		to = fmt.Sprintf("to before %.200q", p.Pages[i+1].First)
+	}
+	return dfs.Errorf(dfs.Corrupt, "%w; it lists the files of point %s %s %s", page.Damage, p.ID, from, to)
+}
+
+func (v *verifier) noteBlob(b *archive.Blob, newest bool) {
+	pack := v.used[b.Pack]
+	if pack == nil {
+		pack = &usedPack{size: b.PackSize, blobs: make(map[frameKey]struct{}), needed: newest}
+		v.used[b.Pack] = pack
+	}
+	if pack.size != b.PackSize {
+		pack.size = -1 // one of them is wrong
+	}
+	if v.ReadData {
+		pack.blobs[frameKey{b.SHA256, int32(b.Bytes), int32(b.Offset), int32(b.Length)}] = struct{}{}
+	}
+}
+
+func (v *verifier) checkPacks(ctx context.Context) error {
+	listing, err := v.archive.List(ctx, archive.Packs)
+	if err != nil {
+		return err
+	}
+	var noted map[archive.Hash]bool
+	if !v.ReadData {
+		if noted, err = readNotes(ctx, v.archive, v.Warn); err != nil {
+			return err
+		}
+	}
+	var intact []archive.Hash
+	for _, name := range slices.SortedFunc(maps.Keys(v.used), func(a, b archive.Hash) int { return bytes.Compare(a[:], b[:]) }) {
+		o, there := listing[name.String()]
+		v.Packs++
+		v.bad[name] = !there || o.Size != v.used[name].size || noted[name]
+		if !v.bad[name] {
+			intact = append(intact, name)
+		} else if there && noted[name] {
+			v.report(o.Dir, o.Name, o.Path()+" is damaged, as an earlier read has found; --read-data checks it again")
+		} else if there {
+			v.report(o.Dir, o.Name, o.Path()+" is damaged: it has the wrong size")
+		} else if !v.used[name].needed {
+			v.Warn(archive.Packs + "/" + name.String() + " is missing, as after a prune by 0.10.0 or earlier; it had only overwritten bytes of earlier points, which restore without it")
+		} else {
+			v.report(archive.Packs, name.String(), archive.Packs+"/"+name.String()+" is missing")
+		}
+	}
+	if !v.ReadData {
+		return nil
+	}
+	type outcome struct {
+		pack   archive.Hash
+		damage error
+	}
+	var damaged []archive.Hash
+	whole := make(map[archive.Hash]bool)
+	for result, err := range archive.Ahead(3, intact, func(name archive.Hash) (outcome, error) {
+		err := v.readPack(ctx, listing[name.String()], name)
+		if useless(err) {
+			return outcome{name, err}, nil
+		}
+		return outcome{pack: name}, err
+	}) {
+		if err != nil {
+			return err
+		}
+		whole[result.pack] = result.damage == nil
+		if result.damage != nil {
+			v.bad[result.pack] = true
+			damaged = append(damaged, result.pack)
+			v.report(archive.Packs, result.pack.String(), result.damage.Error())
+		}
+	}
+	if err := noteDamage(ctx, v.archive, damaged, whole); err != nil {
+		v.Warn("later runs will not know what was found, since the notes of damage cannot be changed: " + err.Error())
+	}
+	return nil
+}
+
+func (v *verifier) readPack(ctx context.Context, o archive.Object, name archive.Hash) error {
+	var blobs []archive.Blob
+	for f := range v.used[name].blobs {
+		blobs = append(blobs, archive.Blob{Pack: name, SHA256: f.sum, Bytes: int64(f.bytes), Offset: int64(f.offset), Length: int64(f.length)})
+	}
+	defer v.Progress.Items.Add(1)
+	defer v.Progress.Bytes.Add(o.Size)
+	return v.archive.Check(ctx, o, blobs)
+}
+
+// checkRest hashes the checkpoints and the notes.
+func (v *verifier) checkRest(ctx context.Context) error {
+	if !v.ReadData || v.Point != "" {
+		return nil
+	}
+	for _, dir := range []string{archive.Checkpoints, archive.Notes} {
+		listing, err := v.archive.List(ctx, dir)
+		if err != nil {
+			return err
+		}
+		for _, o := range listing.Sorted() {
+			if err := v.archive.Check(ctx, o, nil); archive.IsDamage(err) {
+				v.report(dir, o.Name, err.Error()+"; no file depends on it")
+			} else if err != nil && !useless(err) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (v *verifier) nameFiles(ctx context.Context) error {
+	if v.Damaged == 0 {
+		return nil
+	}
+	named := make(map[Damage]bool)
+	return v.eachPage(ctx, func(p *archive.Point, page *archive.Page) {
+		for i := range page.Entries {
+			e := &page.Entries[i]
+			at := slices.IndexFunc(e.Content, func(r archive.Range) bool { return v.bad[r.Pack] })
+			if at < 0 {
+				continue
+			}
+			if d := (Damage{Object: archive.Packs + "/" + e.Content[at].Pack.String(), Path: e.Label()}); !named[d] {
+				named[d], d.Point = true, p.ID
+				v.Files++
+				v.Found(d)
+			}
+		}
+	})
+}

@@ -1,0 +1,116 @@
+package offsite
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite/archive"
+)
+
+// Cluster is a Destination that can take more than files.
+type Cluster interface {
+	Destination
+	// Start comes before Begin. Of a whole point it restores the keys, and tells failed of those that
+	// are left out.
+	Start(ctx context.Context, point *archive.Point, whole bool, failed func(error)) error
+	// WriteFrom is Write that shares chunks with files that are restored already.
+	WriteFrom(ctx context.Context, e *archive.Entry, source Source, how Replacing) error
+	// Versioned tells whether a file or a noncurrent version gets its version ID and its lock. Its
+	// bucket has been made. Find and Write take a noncurrent version only then.
+	Versioned(e *archive.Entry) bool
+	// Complete gives a file that is present the lock and the ACL that it lacks.
+	Complete(ctx context.Context, e *archive.Entry) error
+	// Foresee takes the place of Mkdir in a dry run.
+	Foresee(dir *archive.Entry)
+
+	// Rehearse returns the destination as it is before Start, for a dry run.
+	Rehearse() Rehearsal
+
+	// Losses may come before Start. The first page has the cursor "". Errors: CannotMend.
+	Losses(ctx context.Context, cursor string) (Losses, error)
+	// ID returns that of the cluster, after Losses.
+	ID() string
+	// MendChunk stores a lost chunk again under its ID.
+	MendChunk(ctx context.Context, id dfs.ChunkID, stored []byte) error
+	// Rewrite puts bytes that a file has already into new chunks, unless it has another version by
+	// now. The file keeps its identity, its time and its attributes. Errors: dfs.Conflict after a write.
+	Rewrite(ctx context.Context, path string, version uint64, content Content) error
+}
+
+func (r *restore) versioned(e *archive.Entry) bool { return r.cluster != nil && r.cluster.Versioned(e) }
+
+// writeVersions comes after the current files. It writes the versions of a key from the newest on,
+// so that no older one is current in between.
+func (r *restore) writeVersions(ctx context.Context, point *archive.Point, pages iter.Seq2[*archive.Page, error]) error {
+	if err := r.workers.drain(); err != nil {
+		return err
+	}
+	var last *task
+	for page, err := range pages {
+		if err != nil {
+			return err
+		}
+		if page.Damage != nil {
+			r.fail(lostPage(point, page))
+		}
+		for _, e := range page.Entries {
+			if !e.Noncurrent() || !r.relative(&e) {
+				continue
+			}
+			if !r.versioned(&e) {
+				r.versionsLeft++
+				continue
+			}
+			before, own := last, &task{entry: &e, done: make(chan struct{})}
+			last = own
+			if err := r.workers.Go(e.Size, func() error { return r.writeVersion(ctx, own, before) }); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (r *restore) writeVersion(ctx context.Context, own, before *task) error {
+	defer close(own.done)
+	if before != nil {
+		_, key := own.entry.BucketAndKey()
+		if _, other := before.entry.BucketAndKey(); other == key {
+			<-before.done
+		}
+	}
+	return r.outcome(own.entry, r.write(ctx, own.entry, nil))
+}
+
+// failOmissions names what the run could not read, as far as it is wanted.
+func (r *restore) failOmissions(point *archive.Point) {
+	for _, o := range point.Omissions {
+		dir, wanted := strings.TrimSuffix(o.Path, "/")+"/", r.Path+"/"
+		if r.Path == "" || strings.HasPrefix(dir, wanted) || strings.HasPrefix(wanted, dir) {
+			r.fail(dfs.Errorf(dfs.NotFound, "the point lacks %.300q: %.500s; an older point may have it", o.Path, dfs.Printable(o.Reason)))
+		}
+	}
+	if more := point.Omitted - int64(len(point.Omissions)); more > 0 {
+		r.fail(dfs.Errorf(dfs.NotFound, "the point lacks %d more items, which its run has named", more))
+	}
+}
+
+// leftOut names the kinds of things that this restore does not bring.
+func (r *restore) leftOut(point *archive.Point) []string {
+	all := point.LeftOut()
+	if r.versionsLeft > 0 {
+		all = append(all, fmt.Sprintf("%d noncurrent versions and delete markers", r.versionsLeft))
+	}
+	if point.Buckets && r.cluster == nil {
+		all = append(all, "bucket settings, version IDs, locks and schedules, which need a cluster")
+	} else if point.Buckets && r.Path != "" {
+		all = append(all, "the settings, versions and locks of a bucket above --path")
+	}
+	if point.Access != nil && (r.cluster == nil || r.Path != "") {
+		all = append(all, "keys, S3 credentials and webhooks")
+	}
+	return all
+}

@@ -1,0 +1,117 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway"
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
+	"github.com/dfs-go/dfs-go/server/serverdir"
+)
+
+const renewInterval = time.Hour
+
+// accessFiles keeps what users need to reach this server: the certificate of the gateway, and the env file.
+type accessFiles struct {
+	dir    *serverdir.Dir
+	plan   *serverPlan
+	config *gatewayConfig
+	client *client.Client
+
+	renewRelay func() error // derives the certificate of the relay from that of the gateway
+
+	key         string    // the text of firstKey; "" if the cluster has none
+	known       bool      // the cluster was asked for it
+	hosts       []string  // in the certificate
+	renewed     time.Time // when the certificate was written, and the key looked up
+	clusterTime time.Time // what the leader had said by then
+}
+
+// expire has the next round renew them.
+func (a *accessFiles) expire() { a.renewed = time.Time{} }
+
+// renew writes the certificate of the gateway, and looks up the key, when that is due. The gate is
+// nil until the gateway has started.
+func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *secretFollower, gate *gateway.Gate) error {
+	// The age is that by the wall clock, so a certificate of a wrong date is replaced once the clock is set.
+	now := a.plan.dataNode.Now().Round(0)
+	hosts := certificateHosts(of, a.config.Addresses(), a.config.S3().Domain)
+	present := credential.Issuer{Now: now, ClusterTime: secret.leader.Time}
+	outdated := present.Outdates(credential.Issuer{Now: a.renewed, ClusterTime: a.clusterTime})
+	if age := now.Sub(a.renewed); age >= 0 && age < renewInterval && slices.Equal(hosts, a.hosts) && !outdated {
+		return nil
+	}
+	reload := func() error {
+		if gate == nil || a.plan.gateway.Gate.CertFile != "" {
+			return a.renewRelay()
+		}
+		return errors.Join(gate.ReloadCertificate(), a.renewRelay())
+	}
+	if err := errors.Join(secret.writeCertificates(hosts, now, reload), a.lookUpKey(ctx)); err != nil {
+		return err
+	}
+	a.renewed, a.clusterTime, a.hosts = now, present.ClusterTime, hosts
+	return nil
+}
+
+// certificateHosts are the names of the gateway: those that the dashboard has too, and those that
+// were given for S3.
+func certificateHosts(of serverdir.Settings, addresses []string, domain string) []string {
+	names := slices.Concat([]string{of.Host, of.Bind}, edge.Hosts(), of.TLSNames, addresses)
+	if domain != "" {
+		names = append(names, domain, "*."+domain)
+	}
+	var hosts []string
+	for _, name := range names {
+		if name != "" && !slices.Contains(hosts, name) {
+			hosts = append(hosts, name)
+		}
+	}
+	return hosts
+}
+
+func (a *accessFiles) lookUpKey(ctx context.Context) error {
+	operator := admin.New(a.client)
+	keys, err := operator.Keys(ctx)
+	var text string
+	if slices.ContainsFunc(keys, func(k admin.Key) bool {
+		return k.ID == firstKey && !k.Lost && !k.Disabled && slices.Contains(k.Grants, "admin")
+	}) {
+		text, err = operator.RevealKey(ctx, firstKey)
+	}
+	if err == nil {
+		a.key, a.known = text, true
+	}
+	return err
+}
+
+func (a *accessFiles) writeEnv(r *serverdir.Record, members []string) error {
+	var name, bundle string
+	if a.key != "" {
+		name = firstKey
+	}
+	if a.plan.gateway.Gate.CertFile == "" {
+		bundle = a.dir.File(serverdir.CA)
+	}
+	return a.dir.WriteEnv([]serverdir.Variable{
+		{Name: arguments.NameNodesVariable, Value: strings.Join(members, ",")},
+		{Name: arguments.MembersFileVariable, Value: a.dir.File(serverdir.Members)},
+		{Name: arguments.ServerIDVariable, Value: strings.Join(slices.Compact([]string{string(r.NameNodeID), string(r.DataNodeID)}), ",")},
+		{Name: arguments.SecretFileVariable, Value: a.plan.secretFile},
+		{Name: "DFS_KEY", Value: a.key},
+		{Name: "AWS_ENDPOINT_URL", Value: a.plan.s3Endpoint},
+		{Name: "AWS_ACCESS_KEY_ID", Value: name},
+		{Name: "AWS_SECRET_ACCESS_KEY", Value: a.key},
+		{Name: "AWS_REGION", Value: cmp.Or(a.config.S3().Region, "us-east-1")},
+		{Name: "AWS_DEFAULT_REGION", Value: cmp.Or(a.config.S3().Region, "us-east-1")},
+		{Name: "AWS_CA_BUNDLE", Value: bundle},
+	})
+}

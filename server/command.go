@@ -1,0 +1,273 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"net/netip"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/server/daemon"
+	"github.com/dfs-go/dfs-go/server/internal/entry"
+	"github.com/dfs-go/dfs-go/server/roles"
+	"github.com/dfs-go/dfs-go/server/serverdir"
+)
+
+const serverHelp = `Run all roles of one machine in one process: a DataNode, a gateway for S3, and on
+three machines a NameNode. The leader moves these votes when a machine is lost. Every
+server answers clients and serves the dashboard, with or without a vote.
+
+The first start needs one of these, and later ones ignore it:
+  --init     create a secured cluster, a key and a bucket, and print how to use them
+  --join     join a cluster, with a token from --init or 'dfs admin token'
+  --peers    with --secret-file: join the cluster of these servers, or found it with
+             them. All servers can keep this one line: a wiped one takes its place
+             again. It also takes over the directories of separate daemons
+
+The directory remembers all flags except --master-key, --adopt-secret and those for the
+log. Under systemd, give them with 'dfs server next-start'. DIR/env has the variables
+for dfs and aws. With --quiet no credential is printed.
+
+It also remembers its disks: --data-dir adds one, and --drop-data-dir drops one.
+'dfs admin disk' does both without a restart. If a known disk is not mounted, the server
+reports it as failed, and does not write into the empty mount point.
+
+A new cluster also gets the S3 credentials in DFS_INIT_ACCESS_KEY and DFS_INIT_SECRET_KEY
+(each also as ..._FILE), and the comma-separated buckets in DFS_INIT_BUCKETS.
+Everybody may download from those in DFS_INIT_PUBLIC_BUCKETS.
+
+The ports are 8000 (NameNode, dashboard), 7000 (Raft), 9000 (DataNode) and 9100 (S3).
+'dfs admin config' changes the settings of the cluster. The other settings of
+'dfs namenode', 'dfs datanode' and 'dfs gateway' belong to this machine. They go into
+their sections of DIR/config.yaml, or into variables like DFS_DATANODE_RACK.
+
+SIGTERM or SIGINT stops it gracefully. SIGHUP reloads the secret file, the master key,
+and what the config file says about settings of the cluster.`
+
+// serverFlags is the command line of 'dfs server'.
+type serverFlags struct {
+	serverdir.Settings
+	given func(name string) bool
+
+	arguments  []string // as they were given, each like --name=value
+	stored     []string // those of them that come from 'dfs server next-start'
+	overridden []string // those of the command line that gave way to them
+
+	dir, id, join, joinFile, peerList string
+	logLevel, logFormat               string
+	init, quiet, adoptSecret          bool
+
+	dropDirs []string
+	encrypt  bool
+
+	masterKey string // a file; "" for none
+
+	token *credential.Token // of --join
+	peers []entry.Peer
+}
+
+// Command returns 'dfs server'.
+func Command(c *daemon.Console) *cobra.Command {
+	flags := new(serverFlags)
+	command := &cobra.Command{
+		Use:   "server",
+		Short: "Run all roles of one machine",
+		Long:  serverHelp,
+		Example: `  dfs server --init --dir /var/lib/dfs          the first machine
+  dfs server --join TOKEN --dir /var/lib/dfs    the others
+  dfs server --dir /var/lib/dfs                 every later start`,
+		Args: cobra.NoArgs,
+		RunE: func(command *cobra.Command, _ []string) error {
+			if err := flags.check(command.Flags()); err != nil {
+				return err
+			}
+			return run(command.Context(), c, flags)
+		},
+	}
+	flags.define(command.Flags())
+	command.MarkFlagsMutuallyExclusive(entryFlags...)
+	command.AddCommand(nextStartCommand(c), readyCommand(c))
+	return command
+}
+
+func (f *serverFlags) define(set *pflag.FlagSet) {
+	set.StringVar(&f.dir, "dir", defaultServerDir, "`DIRECTORY` for all state of this machine")
+	set.BoolVar(&f.init, "init", false, "create a cluster")
+	set.StringVar(&f.join, "join", "", "join the cluster of `TOKEN`")
+	set.StringVar(&f.joinFile, "join-file", "", "like --join, with the token in `FILE`, out of sight of other users; waits for the file")
+	set.StringVar(&f.peerList, "peers", "", "comma-separated `HOSTS` of the first servers, each with the :PORT of its NameNode unless that is 8000")
+	set.StringVar(&f.Host, "advertise", "", "`HOST` name or address at which others reach this machine (default: its address on the route to them)")
+	set.StringVar(&f.Bind, "bind", "", "listen only on this `IP` address, which is also the default of --advertise; 'none' forgets it (default: all addresses)")
+	set.IntVar(&f.PortBase, "port-base", 0, "use port `N` for the NameNode, N+1 for Raft, N+2 for the DataNode and N+3 for S3")
+	set.StringArrayVar(&f.DataDirs, "data-dir", nil, "add `DIRECTORY` for chunks, one on each disk; :ssd or :hdd after it overrides the kernel's guess; repeat it, or use commas (default at the first start: DIR/data)")
+	set.StringArrayVar(&f.dropDirs, "drop-data-dir", nil, "stop using `DIRECTORY`: at once if its disk is dead, and otherwise after its chunks have moved to the other disks")
+	set.StringVar(&f.id, "id", "", "`NAME` in the cluster, fixed at the first start (default: the hostname)")
+	set.IntVar(&f.Voters, "voters", 3, "keep `N` voters, if neither another server nor the setting voters asks for more; 0 keeps this server from voting")
+	set.StringArrayVar(&f.TLSNames, "tls-name", nil, "another `HOST` for this server's certificates, besides those of the setting address; may be repeated")
+	set.StringVar(&f.Config, "config", "", roles.ConfigUsage+" of the roles (default: DIR/config.yaml, if it exists)")
+	set.StringVar(&f.logLevel, "log-level", "info", "trace, debug, info, warn or error")
+	set.StringVar(&f.logFormat, "log-format", "text", roles.LogFormatUsage)
+	set.StringVar(&f.masterKey, "master-key", "", "`FILE` with the key that unlocks encrypted directories and encrypts new ones; with --init the cluster requires encryption (default: $"+arguments.MasterKeyVariable+")")
+	set.BoolVar(&f.adoptSecret, "adopt-secret", false, "replace a lost cluster secret with the one in the secret file")
+	f.addFrontFlags(set)
+}
+
+// check validates and normalizes the flags, and reads the global ones.
+func (f *serverFlags) check(set *pflag.FlagSet) (err error) {
+	f.given, f.arguments = set.Changed, givenArguments(set)
+	f.SecretFile, f.quiet = set.Lookup("secret-file").Value.String(), set.Lookup("quiet").Value.String() == "true"
+	switch {
+	case f.given("port-base") && (f.PortBase < 1 || f.PortBase > entry.MaxPortBase):
+		return arguments.Errorf("--port-base is %d and must be from 1 to %d", f.PortBase, entry.MaxPortBase)
+	case f.Voters < 0 || f.Voters > member.MaxPeers || f.Voters == 0 && f.init:
+		return arguments.Errorf("--voters is %d and must be from 0 to %d, and not 0 with --init", f.Voters, member.MaxPeers)
+	case dfs.CheckLogLevel(f.logLevel) != nil:
+		return arguments.Errorf("--log-level cannot be %q: choose trace, debug, info, warn or error", f.logLevel)
+	case f.given("namenodes") || f.given("cluster"):
+		return arguments.Errorf("--namenodes and --cluster have no effect here: a server finds its cluster by --join or --peers")
+	case f.SecretFile != "" && f.join+f.joinFile != "":
+		return arguments.Errorf("--secret-file has no effect with a token, which fetches the secret; use it with --peers")
+	}
+	if err := f.checkPaths(); err != nil {
+		return err
+	}
+	if f.join != "" {
+		token, err := arguments.Named("--join", credential.ParseToken, f.join)
+		if f.token = &token; err != nil {
+			return err
+		}
+	}
+	for _, text := range arguments.SplitList(f.peerList) {
+		peer, err := arguments.Named("--peers", entry.ParsePeer, text)
+		if f.peers = append(f.peers, peer); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(
+		f.checkFront(), f.checkMasterKey(set),
+		roles.CheckLogFormat("--log-format", f.logFormat), roles.CheckEach("--id", dfs.ParseNodeID, f.id),
+		normalize("--bind", parseBind, &f.Bind), normalize("--advertise", entry.ParseHost, &f.Host), normalizeAll("--tls-name", entry.ParseHost, f.TLSNames),
+		normalize("--secret-file", filepath.Abs, &f.SecretFile), normalize("--config", filepath.Abs, &f.Config),
+	)
+}
+
+// parseBind returns "" for all addresses.
+func parseBind(text string) (string, error) {
+	ip, err := netip.ParseAddr(strings.Trim(text, "[]"))
+	if text == forget || ip.IsUnspecified() {
+		return "", nil
+	}
+	if err != nil || ip.IsMulticast() || ip.Zone() != "" {
+		return "", dfs.Errorf(dfs.Invalid, "%.120q is not an IP address of this machine; write it like 10.0.0.1, without a port", text)
+	}
+	return ip.Unmap().String(), nil
+}
+
+func normalize(name string, parse func(string) (string, error), value *string) (err error) {
+	if *value != "" {
+		*value, err = arguments.Named(name, parse, *value)
+	}
+	return err
+}
+
+func normalizeAll(name string, parse func(string) (string, error), values []string) (err error) {
+	for i := 0; i < len(values) && err == nil; i++ {
+		err = normalize(name, parse, &values[i])
+	}
+	return err
+}
+
+// over returns the remembered settings with those that are given. For the disks, see changeDisks.
+func (f *serverFlags) over(s serverdir.Settings) serverdir.Settings {
+	override(f.Bind != "" && s.Host == s.Bind, &s.Host, f.Bind) // it was the default
+	override(f.given("bind"), &s.Bind, f.Bind)
+	override(f.given("advertise"), &s.Host, f.Host)
+	override(f.given("port-base"), &s.PortBase, f.PortBase)
+	override(f.given("secret-file"), &s.SecretFile, f.SecretFile)
+	override(f.given("config"), &s.Config, f.Config)
+	override(f.given("tls-name"), &s.TLSNames, f.TLSNames)
+	f.overFront(&s)
+	override(f.given("voters"), &s.Voters, f.Voters)
+	return s
+}
+
+func override[T any](given bool, setting *T, value T) {
+	if given {
+		*setting = value
+	}
+}
+
+// enters tells whether the flags say how a new server gets its cluster.
+func (f *serverFlags) enters() bool {
+	return f.init || f.token != nil || f.joinFile != "" || len(f.peers) > 0
+}
+
+func (f *serverFlags) peerURLs() (urls []string) {
+	for _, peer := range f.peers {
+		urls = append(urls, peer.URL())
+	}
+	return urls
+}
+
+// checkID refuses another name than the server has.
+func (f *serverFlags) checkID(dir *serverdir.Dir, r *serverdir.Record) error {
+	if f.id != "" && dfs.NodeID(f.id) != r.DataNodeID && dfs.NodeID(f.id) != r.NameNodeID {
+		return arguments.Errorf("%s belongs to the server %s, and an ID cannot be changed; leave --id out", dir.Path, r.DataNodeID)
+	}
+	return nil
+}
+
+func (f *serverFlags) notAServer() error {
+	return arguments.Errorf("%s is not the directory of a server: mount its disk if it was one; otherwise start with --init to create a cluster, or with --join TOKEN to join one (under systemd: 'dfs server next-start' with that flag)", f.dir)
+}
+
+func run(ctx context.Context, c *daemon.Console, flags *serverFlags) (err error) {
+	if err := cmp.Or(daemon.KeepPrivate(ctx, true), c.OpenLogs()); err != nil {
+		return err
+	}
+	if err := flags.refuseMinIOData(); err != nil {
+		return err
+	}
+	keyring, err := unlockServerDir(flags.dir, flags.masterKey)
+	if err != nil {
+		return err
+	}
+	inspected := serverdir.Inspect(roles.Resolve(flags.dir))
+	if flags, err = withNextStart(flags, inspected); err != nil {
+		return explainStored(err, inspected)
+	}
+	if flags.stored != nil {
+		defer func() { err = explainStored(err, inspected) }()
+	}
+	dir, err := serverdir.Open(flags.dir, flags.enters())
+	if errors.Is(err, fs.ErrNotExist) && !flags.enters() {
+		return flags.notAServer()
+	} else if err != nil {
+		return err
+	}
+	defer dir.Close() // it was only locked
+	dir.Keyring = keyring
+	logger := c.Logger("server", flags.logLevel, flags.logFormat)
+	if flags.stored != nil {
+		logger.Info("this start has flags from 'dfs server next-start'", "flags", withoutToken(flags.stored))
+	}
+	if len(flags.overridden) > 0 {
+		logger.Warn("these flags of the command line apply again at the next start; remove them there", "flags", flags.overridden)
+	}
+	s := &server{console: c, flags: flags, dir: dir, logger: logger, next: nextStart{dir, flags.stored}, done: make(chan struct{})}
+	defer daemon.HeedSignals(ctx, logger, s.reload, keyring)()
+	if s.record, s.plan, err = setUp(ctx, c, flags, dir, logger); err != nil {
+		return err
+	}
+	daemon.LimitMemory(ctx, s.plan.nameNode.Memory)
+	return daemon.Serve(ctx, s, logger)
+}

@@ -1,0 +1,156 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/gateway/s3"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/auth/audit"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/server/roles"
+	"github.com/dfs-go/dfs-go/server/serverdir"
+)
+
+const maxConfigCopy = 1 << 20 // bytes
+
+// gatewayConfig keeps the gateway of a server at the settings of the cluster. S3 and Addresses may be called at
+// any time; the other methods are for the rounds.
+type gatewayConfig struct {
+	dir    *serverdir.Dir
+	plan   *serverPlan
+	node   string // the name of the server
+	logger hclog.Logger
+
+	cluster   []health.Setting // as last heard; the directory has a copy, for a start without a leader
+	heard     bool             // from a leader, since the start
+	version   string           // of cluster, as the leader names it; "" if it is not known
+	s3        atomic.Pointer[s3.Config]
+	addresses atomic.Pointer[[]string]
+	audit     *audit.Log   // nil until the gateway starts
+	faces     *roles.Faces // nil until it has
+}
+
+func newGatewayConfig(dir *serverdir.Dir, plan *serverPlan, node string, logger hclog.Logger) *gatewayConfig {
+	g := &gatewayConfig{dir: dir, plan: plan, node: node, logger: logger}
+	content, err := owner.ReadFile(dir.File(serverdir.ClusterConfig), maxConfigCopy)
+	if err == nil {
+		err = json.Unmarshal(content, &g.cluster)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		logger.Warn("the copy of the cluster's settings cannot be read; they are fetched from the leader", "error", err)
+	}
+	g.s3.Store(g.wantedS3())
+	g.addresses.Store(new(clusterconfig.Hosts(g.value(clusterconfig.Address))))
+	return g
+}
+
+// S3 returns the settings in force.
+func (g *gatewayConfig) S3() *s3.Config { return g.s3.Load() }
+
+func (g *gatewayConfig) value(key *clusterconfig.Key) string {
+	value := key.ValueOn(g.node, g.plan.local.Load(), g.cluster)
+	if value == clusterconfig.None {
+		return ""
+	}
+	return value
+}
+
+func (g *gatewayConfig) wantedS3() *s3.Config {
+	config := g.plan.gateway.S3Config
+	config.Root = g.value(clusterconfig.S3Root)
+	config.Region = g.value(clusterconfig.S3Region)
+	config.Domain = g.value(clusterconfig.S3Domain)
+	config.ACLs = g.value(clusterconfig.S3ACLs) == "true"
+	config.CORSOrigins = g.value(clusterconfig.S3CORSOrigins)
+	config.TrimLeadingSlash = g.value(clusterconfig.S3TrimLeadingSlash) == "true"
+	return &config
+}
+
+// prepare gives a gateway that is about to start its settings.
+func (g *gatewayConfig) prepare(faces *roles.Faces) (err error) {
+	if faces.Gate.AuditFile == "" {
+		g.audit = audit.Standby(g.dir.File(serverdir.GatewayAudit), faces.Gate.Logger)
+	} else if g.audit, err = audit.Open(faces.Gate.AuditFile, audit.DefaultSize, faces.Gate.Logger); err != nil {
+		return err
+	}
+	faces.Gate.AuditLog, faces.S3Config = g.audit, *g.S3()
+	return g.apply()
+}
+
+// follow fetches the settings unless it has that version of them, and puts them into force.
+func (g *gatewayConfig) follow(ctx context.Context, c *client.Client, version string) error {
+	if version != "" && version == g.version {
+		return g.apply()
+	}
+	config, err := admin.New(c).Config(ctx)
+	if errors.Is(err, client.ErrNotFound) { // the leader runs a version before 0.8.0
+		g.heard = true
+		return g.apply()
+	}
+	if err != nil {
+		return err
+	}
+	g.heard = true
+	g.cluster = slices.DeleteFunc(config.Settings, func(s health.Setting) bool {
+		key, err := clusterconfig.Lookup(s.Key)
+		return err != nil || key.Role != clusterconfig.Server
+	})
+	content, err := json.Marshal(g.cluster)
+	if err == nil {
+		err = g.dir.Write(serverdir.ClusterConfig, content)
+	}
+	if err == nil {
+		g.version = version
+	}
+	return errors.Join(err, g.apply())
+}
+
+func (g *gatewayConfig) apply() error {
+	g.addresses.Store(new(clusterconfig.Hosts(g.value(clusterconfig.Address))))
+	if g.audit != nil {
+		g.audit.Configure(g.value(clusterconfig.GatewayAudit) == "true", audit.DefaultSize)
+	}
+	wanted := g.wantedS3()
+	if *wanted == *g.S3() {
+		return nil
+	}
+	if g.faces != nil {
+		if err := g.faces.ReconfigureS3(*wanted); err != nil {
+			return fmt.Errorf("the settings of S3 cannot be changed: %w", err)
+		}
+		g.logger.Info("the settings of S3 have changed", "root", wanted.Root, "region", wanted.Region, "domain", wanted.Domain, "acls", wanted.ACLs,
+			"cors_origins", wanted.CORSOrigins, "trim_leading_slash", wanted.TrimLeadingSlash)
+	}
+	g.s3.Store(wanted)
+	return nil
+}
+
+// rereadLocal reads the config file again, for what it says about settings of the cluster. Those of
+// the machine need a restart.
+func (s *server) rereadLocal() error {
+	from, err := roleSource(s.dir, s.record.Config, hclog.NewNullLogger()) // the start has given its warnings
+	if err != nil {
+		return err
+	}
+	_, nameNode, err := s.console.Loader().LoadNameNode(from)
+	if err != nil {
+		return err
+	}
+	_, gateway, err := gatewayFaces(s.console.Loader(), s.dir, from)
+	if err != nil {
+		return err
+	}
+	s.plan.local.Store(roles.LocalSettings(nameNode, gateway))
+	return nil
+}

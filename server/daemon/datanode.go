@@ -1,0 +1,38 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"flag"
+
+	"github.com/dfs-go/dfs-go/datanode"
+	"github.com/dfs-go/dfs-go/server/machine"
+	"github.com/dfs-go/dfs-go/server/roles"
+)
+
+// DataNode runs a DataNode until ctx ends or it cannot go on: args are those behind `dfs
+// datanode`.
+func (c *Console) DataNode(ctx context.Context, args []string) error {
+	if err := c.OpenLogs(); err != nil {
+		return err
+	}
+	config, flags, err := c.Loader().LoadDataNode(roles.Source{Args: args})
+	if errors.Is(err, flag.ErrHelp) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	machine.FromContext(ctx).PlaceDataNode(&config)
+	config.DroppedLogLines, config.RecentLog = c.DroppedLines, c.RecentLines
+	d, err := datanode.New(config)
+	if err != nil {
+		return flags.Locate(err)
+	}
+	LimitMemory(ctx, config.Memory)
+	if err := KeepPrivate(ctx, config.SecretFile != "" || config.Keyring.Master() != nil); err != nil {
+		return err
+	}
+	defer HeedSignals(ctx, config.Logger, nil, config.Keyring)()
+	return Serve(ctx, d, config.Logger)
+}

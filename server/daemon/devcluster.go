@@ -1,0 +1,145 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/datanode"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/server/roles"
+)
+
+// devCluster is the composition of roles that 'dfs dev' runs, all on 127.0.0.1.
+type devCluster struct {
+	Group
+	console *Console
+	flags   devFlags
+	logger  hclog.Logger
+
+	urls      []string // of the NameNodes
+	dataNodes []*datanode.DataNode
+	gateway   *roles.Faces
+}
+
+// open starts every role and returns when files can be stored. The caller stops the roles,
+// also after an error.
+func (d *devCluster) open(ctx context.Context) error {
+	if err := d.startNameNodes(ctx); err != nil {
+		return err
+	}
+	if err := d.startDataNodes(ctx); err != nil {
+		return err
+	}
+	if err := d.awaitDataNodes(ctx); err != nil {
+		return err
+	}
+	d.gateway = &roles.Faces{S3: localPort(d.flags.dataPort + 100), WebDAV: localPort(d.flags.dataPort + 101)}
+	d.gateway.Gate.Client.NameNodes, d.gateway.Gate.Logger = d.urls, d.logger
+	return d.Start(ctx, "the gateway", d.gateway)
+}
+
+// source gives a node the defaults of a separate daemon, and its variables.
+func (d *devCluster) source(id string) roles.Source {
+	return roles.Source{Host: "dfs dev", Logger: d.logger.Named(id), Owned: []string{"addr", "raft-addr", "self"}}
+}
+
+func (d *devCluster) startNameNodes(ctx context.Context) error {
+	peers := make([]cluster.Peer, d.flags.nameNodes)
+	for i := range peers {
+		url := "http://" + loopback(d.flags.httpPort+i)
+		peers[i] = cluster.Peer{ID: dfs.NodeID(fmt.Sprint("nn", i+1)), RaftAddr: loopback(d.flags.raftPort + i), URL: url}
+		d.urls = append(d.urls, url)
+	}
+	for i, peer := range peers {
+		id := string(peer.ID)
+		config, _, err := d.console.Loader().LoadNameNode(d.source(id))
+		if err != nil {
+			return err
+		}
+		config.ID, config.Addr, config.RaftAddr = peer.ID, loopback(d.flags.httpPort+i), peer.RaftAddr
+		config.MetaDir, config.RecentLog = filepath.Join(d.flags.dir, id), d.console.RecentLines
+		if len(peers) > 1 {
+			config.Peers = peers
+		}
+		roles.WithDashboard(&config, nil, "")
+		node, err := namenode.New(config)
+		if err != nil {
+			return err
+		}
+		if err := d.Start(ctx, "NameNode "+id, node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *devCluster) startDataNodes(ctx context.Context) error {
+	for i := range d.flags.dataNodes {
+		id := fmt.Sprint("dn", i+1)
+		config, _, err := d.console.Loader().LoadDataNode(d.source(id))
+		if err != nil {
+			return err
+		}
+		config.ID, config.Addr, config.NameNodes = dfs.NodeID(id), loopback(d.flags.dataPort+i), d.urls
+		config.DataDirs, config.RecentLog = []string{filepath.Join(d.flags.dir, id)}, d.console.RecentLines
+		node, err := datanode.New(config)
+		if err != nil {
+			return err
+		}
+		if err := d.Start(ctx, "DataNode "+id, node); err != nil {
+			return err
+		}
+		d.dataNodes = append(d.dataNodes, node)
+	}
+	return nil
+}
+
+// awaitDataNodes waits until the leader lists all DataNodes as up, and as writable unless they are full.
+// After a restart the leader lists what the last run had said, so each must also have reached it.
+func (d *devCluster) awaitDataNodes(ctx context.Context) error {
+	c, err := client.New(client.Config{NameNodes: d.urls, Logger: d.logger.Named("client")})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for {
+		nodes, err := admin.New(c).Nodes(ctx)
+		up := 0
+		for _, node := range nodes {
+			if node.State == "up" && (node.Writable || node.Free < dfs.DefaultChunkSize) {
+				up++
+			}
+		}
+		unaccepted := slices.ContainsFunc(d.dataNodes, func(n *datanode.DataNode) bool { return !n.Standing().Accepted })
+		if err == nil && up >= d.flags.dataNodes && !unaccepted {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%d of %d DataNodes are up: %w", up, d.flags.dataNodes, errors.Join(err, ctx.Err()))
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
+
+// localPort returns the address of a port on this machine, or of any port if that one is taken:
+// 'dfs dev' must not fail because of a gateway that nobody has asked for.
+func localPort(port int) string {
+	if l, err := net.Listen("tcp", loopback(port)); err != nil || l.Close() != nil {
+		return loopback(0)
+	}
+	return loopback(port)
+}

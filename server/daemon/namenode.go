@@ -1,0 +1,57 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"flag"
+
+	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/server/machine"
+	"github.com/dfs-go/dfs-go/server/roles"
+)
+
+// NameNode runs a NameNode until ctx ends or it cannot go on, or makes the meta-dir of
+// one anew: args are those behind `dfs namenode`.
+func (c *Console) NameNode(ctx context.Context, args []string) error {
+	if len(args) > 0 {
+		switch args[0] {
+		case "restore":
+			return c.restoreNameNode(ctx, args[1:])
+		case "recover":
+			return c.recoverNameNode(ctx, args[1:])
+		case "--help", "help":
+			args = []string{"-help"}
+		}
+	}
+	if err := c.OpenLogs(); err != nil {
+		return err
+	}
+	config, flags, err := c.Loader().LoadNameNode(roles.Source{Args: args})
+	if errors.Is(err, flag.ErrHelp) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	machine.FromContext(ctx).PlaceNameNode(&config)
+	config.DroppedLogLines, config.RecentLog = c.DroppedLines, c.RecentLines
+	roles.WithDashboard(&config, nil, "")
+	n, err := namenode.New(config)
+	if err != nil {
+		return flags.Locate(err)
+	}
+	LimitMemory(ctx, config.Memory)
+	if err := KeepPrivate(ctx, config.SecretFile != "" || config.Keyring.Master() != nil); err != nil {
+		return err
+	}
+	var reload func() error
+	if config.SecretFile != "" {
+		reload = n.ReloadSecrets
+	}
+	defer HeedSignals(ctx, config.Logger, reload, config.Keyring)()
+	err = Serve(ctx, n, config.Logger)
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) { // it was stopped while it loaded
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,99 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
+	"github.com/dfs-go/dfs-go/server/machine"
+)
+
+// Signals, the umask and the memory limit belong to the process. A daemon on a simulated machine
+// shares the process with others, and leaves them alone.
+func ownsProcess(ctx context.Context) bool { return machine.FromContext(ctx) == nil }
+
+// LimitMemory tells the garbage collector how much memory the process may take.
+func LimitMemory(ctx context.Context, memory admission.Memory) {
+	if ownsProcess(ctx) {
+		memory.Enforce()
+	}
+}
+
+// HeedSignals takes the signals that must not end a daemon, until the function
+// that it returns is called: SIGHUP and SIGPIPE. SIGHUP calls reload, and reloads the master
+// key of keyring. Both may be nil. Without either it stays ignored where it is, as nohup wants it.
+// For the same time, a keyring with a master key watches its directories.
+func HeedSignals(ctx context.Context, logger hclog.Logger, reload func() error, keyring *encryption.Keyring) (stop func()) {
+	if !ownsProcess(ctx) {
+		return func() {}
+	}
+	hasMasterKey := keyring != nil && keyring.Master() != nil
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGPIPE)
+	if reload != nil || hasMasterKey || !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(signals, syscall.SIGHUP)
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var heeding sync.WaitGroup
+	if hasMasterKey {
+		heeding.Go(func() { keyring.Watch(ctx, logger) })
+	}
+	heeding.Go(func() {
+		for {
+			select {
+			case s := <-signals:
+				if s == syscall.SIGHUP && hasMasterKey {
+					reloadMasterKey(logger, keyring)
+				}
+				if s == syscall.SIGHUP && (reload != nil || !hasMasterKey) {
+					hangUp(logger, reload)
+				}
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		signal.Stop(signals)
+		cancel()
+		heeding.Wait()
+	}
+}
+
+func hangUp(logger hclog.Logger, reload func() error) {
+	if reload == nil {
+		logger.Warn("SIGHUP changes nothing: no file is reopened and no setting is reloaded; SIGTERM stops this process")
+	} else if err := reload(); err != nil {
+		logger.Error("the secret file could not be reloaded; the previous secrets stay in use", "error", err)
+	} else {
+		logger.Info("the secret file was reloaded")
+	}
+}
+
+func reloadMasterKey(logger hclog.Logger, keyring *encryption.Keyring) {
+	if err := keyring.Reload(); err != nil {
+		logger.Error("the reload of the master key is not complete; keep the previous key", "error", err)
+	} else {
+		logger.Info("the master key was reloaded", "key", keyring.Master().Fingerprints[0])
+	}
+}
+
+// KeepPrivate keeps the secrets of a daemon, if it has any, out of core files, and other
+// users out of the files that its libraries make.
+func KeepPrivate(ctx context.Context, hasSecrets bool) error {
+	if !hasSecrets || !ownsProcess(ctx) {
+		return nil
+	}
+	syscall.Umask(0o077)
+	if err := syscall.Setrlimit(syscall.RLIMIT_CORE, new(syscall.Rlimit)); err != nil {
+		return fmt.Errorf("core files, which would hold the secret, cannot be turned off: %w", err)
+	}
+	return nil
+}

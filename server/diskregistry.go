@@ -1,0 +1,129 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/server/roles"
+	"github.com/dfs-go/dfs-go/server/serverdir"
+)
+
+// diskRegistry keeps the changes of 'dfs admin disk' in the record of a running server.
+type diskRegistry struct{ *server }
+
+// diskSettings is what the DataNode needs to know of its directories besides their names.
+func (s *server) diskSettings() chunkstore.DirSettings {
+	kinds := make(map[string]disk.Kind)
+	for dir, kind := range s.record.DataDirKinds {
+		if kind := disk.Kind(kind); kind == disk.SSD || kind == disk.HDD {
+			kinds[dir] = kind
+		}
+	}
+	// Any server may get a NameNode.
+	return chunkstore.DirSettings{Kinds: kinds, Draining: s.record.Draining, MetaDir: s.dir.Path, Registry: diskRegistry{s}}
+}
+
+// Prepare implements chunkstore.Registry.
+func (r diskRegistry) Prepare(dir string) error {
+	own := roles.Resolve(r.dir.Path)
+	if strings.HasPrefix(dir, own+"/") && dir != filepath.Join(own, serverdir.Data) {
+		return fmt.Errorf("%s cannot be added: in the directory of the server, only %s is for chunks", dir, filepath.Join(own, serverdir.Data))
+	}
+	return r.dir.Prepare(dir)
+}
+
+// Add implements chunkstore.Registry.
+func (r diskRegistry) Add(ctx context.Context, dir string, kind disk.Kind) error {
+	return r.change(ctx, func(record *serverdir.Record) {
+		if !slices.Contains(record.DataDirs, dir) {
+			record.DataDirs = append(slices.Clip(record.DataDirs), dir)
+		}
+		one := []string{dir}
+		record.Draining, record.Removed, record.IgnoredDataDirs = without(record.Draining, one), without(record.Removed, one), without(record.IgnoredDataDirs, one)
+		if kind != "" {
+			setKinds(record, map[string]string{dir: string(kind)})
+		}
+	})
+}
+
+// Drain implements chunkstore.Registry.
+func (r diskRegistry) Drain(ctx context.Context, dir string) error {
+	return r.change(ctx, func(record *serverdir.Record) { record.Draining = with(record.Draining, dir) })
+}
+
+// Remove implements chunkstore.Registry.
+func (r diskRegistry) Remove(ctx context.Context, dir string) error {
+	err := r.change(ctx, func(record *serverdir.Record) { noteRemoved(record, dir, r.flags) })
+	if err == nil {
+		r.dir.Keyring.Forget(dir)
+	}
+	return err
+}
+
+func noteRemoved(record *serverdir.Record, dir string, flags *serverFlags) {
+	record.DataDirs, record.Draining = without(record.DataDirs, []string{dir}), without(record.Draining, []string{dir})
+	record.Removed = with(record.Removed, dir)
+	record.Removed = record.Removed[max(0, len(record.Removed)-chunkstore.MaxDirs):]
+	if slices.Contains(flags.DataDirs, dir) {
+		record.IgnoredDataDirs = with(record.IgnoredDataDirs, dir)
+	}
+	setKinds(record, nil)
+}
+
+// WasRemoved implements chunkstore.Registry.
+func (r diskRegistry) WasRemoved(ctx context.Context, dir string) (bool, error) {
+	if err := r.lock(ctx); err != nil {
+		return false, err
+	}
+	defer r.mu.Unlock()
+	return slices.Contains(r.record.Removed, dir), nil
+}
+
+// change edits a copy of the record, which counts once it is saved. Edit must not change the
+// elements of its lists.
+func (r diskRegistry) change(ctx context.Context, edit func(*serverdir.Record)) error {
+	if err := r.lock(ctx); err != nil {
+		return err
+	}
+	defer r.mu.Unlock()
+	changed := *r.record
+	if len(changed.DataDirs) == 0 {
+		changed.DataDirs = []string{r.dir.File(serverdir.Data)}
+	}
+	edit(&changed)
+	if err := r.dir.Save(&changed); err != nil {
+		return dfs.Errorf(dfs.Unavailable, "the server cannot save the list of its disks: %w", err)
+	}
+	*r.record = changed
+	return nil
+}
+
+// lock takes mu unless ctx ends first: Close holds it while it waits for the DataNode.
+func (r diskRegistry) lock(ctx context.Context) error {
+	for !r.mu.TryLock() {
+		if dfs.Sleep(ctx, 10*time.Millisecond) != nil {
+			return dfs.Errorf(dfs.Unavailable, "the server is busy or stopping; try again")
+		}
+	}
+	return nil
+}
+
+// with returns the directories with one of them at the end.
+func with(dirs []string, last string) []string { return append(without(dirs, []string{last}), last) }
+
+// setKinds notes the kinds of some directories, and forgets those of directories that are not in use.
+func setKinds(record *serverdir.Record, given map[string]string) {
+	kinds := make(map[string]string)
+	maps.Copy(kinds, record.DataDirKinds)
+	maps.Copy(kinds, given)
+	maps.DeleteFunc(kinds, func(dir, _ string) bool { return len(record.DataDirs) > 0 && !slices.Contains(record.DataDirs, dir) })
+	record.DataDirKinds = kinds
+}

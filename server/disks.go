@@ -1,0 +1,344 @@
+package server
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/shell"
+	"github.com/dfs-go/dfs-go/server/roles/settings"
+)
+
+// diskTimeout is how long a disk may take to show its identity. A sleeping one must spin up.
+const diskTimeout = 20 * time.Second
+
+// checkPaths refuses paths that a shell was meant to expand, and makes lists of the directories.
+func (f *serverFlags) checkPaths() (err error) {
+	for name, path := range map[string]string{"--dir": f.dir, "--config": f.Config, "--secret-file": f.SecretFile, "--join-file": f.joinFile} {
+		if err := settings.CheckPath(path); err != nil {
+			return arguments.Errorf("%s: %s", name, err)
+		}
+	}
+	f.DataDirs, f.DataDirKinds, err = directoryList("--data-dir", f.DataDirs)
+	if err != nil {
+		return err
+	}
+	for _, dir := range f.DataDirs {
+		if err := disk.CheckSuffix(dir); err != nil {
+			return arguments.Errorf("--data-dir: %s", err)
+		}
+	}
+	f.dropDirs, _, err = directoryList("--drop-data-dir", f.dropDirs)
+	return err
+}
+
+// directoryList returns absolute paths, each once, and the kinds that their suffixes give. Commas
+// separate them, except in a path that exists.
+func directoryList(flag string, values []string) (dirs []string, kinds map[string]string, err error) {
+	kinds = make(map[string]string)
+	for _, value := range values {
+		items := []string{value}
+		whole, _ := disk.SplitKind(value)
+		if _, err := os.Lstat(whole); err != nil {
+			items = arguments.SplitList(value)
+		}
+		if len(items) == 0 {
+			return nil, nil, arguments.Empty(flag)
+		}
+		for _, item := range items {
+			item, kind := disk.SplitKind(item)
+			dir, err := filepath.Abs(item)
+			if err := cmp.Or(err, settings.CheckPath(item)); err != nil {
+				return nil, nil, arguments.Errorf("%s: %s", flag, err)
+			}
+			if len(items) > 1 && filepath.IsAbs(item) != filepath.IsAbs(items[0]) { // as in /mnt/a,b
+				return nil, nil, arguments.Errorf("%s: %.200q has full and relative paths; write each in full, or create the directory if the comma is part of its name", flag, value)
+			}
+			if !slices.Contains(dirs, dir) {
+				dirs = append(dirs, dir)
+			}
+			if kind != "" {
+				kinds[dir] = string(kind)
+			}
+		}
+	}
+	return dirs, kinds, nil
+}
+
+// without returns the directories that are not among others.
+func without(dirs, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return slices.Contains(others, dir) })
+}
+
+// dataDisk is a data directory, and the store that was found in it.
+type dataDisk struct {
+	identity.Found
+	fault error // why there is none
+}
+
+// lookAtDisks reads all directories at once. One that hangs has a fault, like one that is missing.
+func lookAtDisks(dirs []string) []dataDisk {
+	answers := make([]chan dataDisk, len(dirs))
+	for i, dir := range dirs {
+		answers[i] = make(chan dataDisk, 2) // the answer and the timeout
+		timer := time.AfterFunc(diskTimeout, func() {
+			answers[i] <- dataDisk{Found: identity.Found{Dir: dir}, fault: fmt.Errorf("it has not responded for %s", diskTimeout)}
+		})
+		defer timer.Stop()
+		go func() { // on a disk that hangs, it ends with the process
+			document, err := identity.Read(dir)
+			answers[i] <- dataDisk{Found: identity.Found{Dir: dir, Document: document}, fault: err}
+		}()
+	}
+	disks := make([]dataDisk, len(dirs))
+	for i := range disks {
+		disks[i] = <-answers[i]
+	}
+	return disks
+}
+
+// storesOn returns the stores that were found.
+func storesOn(disks []dataDisk) (stores []identity.Found) {
+	for _, disk := range disks {
+		if disk.fault == nil {
+			stores = append(stores, disk.Found)
+		}
+	}
+	return stores
+}
+
+// missedVolumes returns the directories that the stores know of, and whose content is on none of
+// the disks. The DataNode keeps those out of service. In any other empty one it makes a new store.
+func (s *serverSetup) missedVolumes(disks []dataDisk) (dirs []string, err error) {
+	stores := storesOn(disks)
+	_, volumes, err := identity.Agree(s.record.DataNodeID, stores)
+	for _, volume := range volumes {
+		if !slices.ContainsFunc(stores, func(store identity.Found) bool { return store.Volume == volume.ID }) {
+			dirs = append(dirs, volume.Dir)
+		}
+	}
+	return dirs, err
+}
+
+// adoptDisks adds, at a first start, the directories that the given ones were used with.
+func (s *serverSetup) adoptDisks() error {
+	given := s.dataDirs(s.record.Settings)
+	missed, err := s.missedVolumes(lookAtDisks(given))
+	if err != nil {
+		return err
+	}
+	drop := s.flags.dropDirs
+	if unknown := without(drop, missed); len(unknown) > 0 {
+		return arguments.Errorf("--drop-data-dir: this server has no data directory %s; leave the flag out", unknown[0])
+	}
+	s.record.Dropped = drop
+	if more := without(missed, slices.Concat(given, drop)); len(more) > 0 {
+		s.logger.Info("these data directories belong to the same DataNode, and are used too", "dirs", more)
+		s.record.DataDirs = slices.Concat(given, more)
+	}
+	return nil
+}
+
+// changeDisks applies --drop-data-dir and then --data-dir to the remembered directories, and makes
+// the plan. The record is saved once the DataNode has started with them.
+func (s *serverSetup) changeDisks() error {
+	s.forgetErased()
+	r, before := s.record, s.dataDirs(s.record.Settings)
+	if err := s.forgetDrops(); err != nil {
+		return err
+	}
+	drop := without(s.flags.dropDirs, slices.Concat(r.Dropped, without(r.Removed, before)))
+	if unknown := without(drop, before); len(unknown) > 0 {
+		return arguments.Errorf("--drop-data-dir: %s is none of the data directories of this server (%s)", unknown[0], strings.Join(before, ", "))
+	}
+	wanted := s.wantedDisks()
+	draining := s.drainable(without(drop, wanted), slices.Concat(without(before, drop), wanted))
+	drop = without(drop, draining)
+	kept := without(before, drop)
+	added := without(wanted, kept)
+	r.Draining = slices.Concat(without(r.Draining, slices.Concat(drop, draining)), draining)
+	if len(drop)+len(draining) > 0 && len(without(kept, r.Draining))+len(added) == 0 {
+		return arguments.Errorf("--drop-data-dir would leave no data directory; name the new one with --data-dir, which may be the same")
+	}
+	if len(drop)+len(draining)+len(added) > 0 {
+		r.DataDirs, r.Dropped = slices.Concat(kept, added), s.flags.dropDirs
+	}
+	r.Removed = without(r.Removed, added)
+	setKinds(r, s.flags.DataDirKinds)
+	if err := s.makePlan(); err != nil {
+		return err
+	}
+	disks := lookAtDisks(slices.Concat(kept, added))
+	if err := s.checkDisks(disks, kept); err != nil {
+		return err
+	}
+	if len(storesOn(disks)) == 0 && len(storesOn(lookAtDisks(drop))) > 0 {
+		return arguments.Errorf("--drop-data-dir would drop every working disk at once; add the new one first and drop the old one at a later start, or copy the old one into it")
+	}
+	if err := s.prepareDisks(disks[len(kept):]); err != nil {
+		return err
+	}
+	if err := s.releaseReplaced(disks, drop); err != nil {
+		return err
+	}
+	isEnrolled := func(store identity.Found) bool { return store.ClusterID != "" }
+	if len(drop) > 0 && r.ClusterID != "" && !slices.ContainsFunc(storesOn(disks), isEnrolled) {
+		r.Replaces = true // the key of the DataNode was on the dropped disks
+	}
+	for _, dir := range drop {
+		s.logger.Warn("this data directory is dropped; its chunks are re-replicated from other servers", "dir", dir)
+	}
+	for _, dir := range draining {
+		s.logger.Info("this data directory works, so it is dropped when its chunks have moved to the other disks", "dir", dir)
+	}
+	for _, dir := range added {
+		s.logger.Info("this data directory is added", "dir", dir)
+	}
+	for _, disk := range disks {
+		if disk.fault != nil && slices.Contains(s.flags.dropDirs, disk.Dir) && !slices.Contains(drop, disk.Dir) {
+			s.logger.Warn("--drop-data-dir is ignored, because the last start applied it; to replace this disk again, start once without the flag, and then with it", "dir", disk.Dir)
+		}
+	}
+	return nil
+}
+
+// forgetErased completes the removal of a directory that the last process had drained and erased.
+// The other stores no longer know of it, which tells it from one whose disk is not mounted.
+func (s *serverSetup) forgetErased() {
+	if len(s.record.Draining) == 0 {
+		return
+	}
+	disks := lookAtDisks(s.dataDirs(s.record.Settings))
+	missed, err := s.missedVolumes(disks)
+	if stores := len(storesOn(disks)); err != nil || stores == 0 || stores != len(disks)-1 {
+		return // the stores that are here may be outdated; checkDisks says what is wrong
+	}
+	for _, disk := range disks {
+		if errors.Is(disk.fault, fs.ErrNotExist) && slices.Contains(s.record.Draining, disk.Dir) && !slices.Contains(missed, disk.Dir) {
+			noteRemoved(s.record, disk.Dir, s.flags)
+			s.dir.Keyring.Forget(disk.Dir)
+		}
+	}
+}
+
+// wantedDisks returns the directories of --data-dir, but not those that were removed while the flag was there.
+func (s *serverSetup) wantedDisks() []string {
+	r := s.record
+	r.IgnoredDataDirs = slices.DeleteFunc(r.IgnoredDataDirs, func(dir string) bool { return !slices.Contains(s.flags.DataDirs, dir) })
+	for _, dir := range r.IgnoredDataDirs {
+		s.logger.Warn("--data-dir is ignored, because 'dfs admin disk remove' has removed this directory; leave the flag out, or use 'dfs admin disk add'", "dir", dir)
+	}
+	return without(s.flags.DataDirs, r.IgnoredDataDirs)
+}
+
+// drainable returns those of the dropped directories that work, and so may hold the last replica
+// of a chunk. One that belongs to somebody else, or whose copy remains, is not among them.
+func (s *serverSetup) drainable(drop, remaining []string) (dirs []string) {
+	if len(drop) == 0 {
+		return nil
+	}
+	stores := storesOn(lookAtDisks(slices.Compact(slices.Sorted(slices.Values(remaining)))))
+	for _, dropped := range storesOn(lookAtDisks(drop)) {
+		together := append(slices.Clip(stores), dropped)
+		agreed, _, err := identity.Agree(s.record.DataNodeID, together)
+		if err == nil && (agreed.ClusterID == "" || s.record.ClusterID == "" || agreed.ClusterID == s.record.ClusterID) {
+			stores, dirs = together, append(dirs, dropped.Dir)
+		}
+	}
+	return dirs
+}
+
+// forgetDrops notes at once that a --drop-data-dir has left the command line, so that it counts
+// again when it comes back, even if this start is refused.
+func (s *serverSetup) forgetDrops() error {
+	gone := without(s.record.Dropped, s.flags.dropDirs)
+	if len(gone) == 0 {
+		return nil
+	}
+	s.record.Dropped = without(s.record.Dropped, gone)
+	saved, err := s.dir.Load() // without the flags of this start, which may not work
+	if err != nil {
+		return err
+	}
+	saved.Dropped = s.record.Dropped
+	return s.dir.Save(saved)
+}
+
+// checkDisks refuses a start at which the DataNode would take a remembered directory for a new one.
+func (s *serverSetup) checkDisks(disks []dataDisk, remembered []string) error {
+	if !s.record.HasStore && !s.record.Welcomed {
+		return nil
+	}
+	missed, err := s.missedVolumes(disks)
+	if err != nil {
+		return err
+	}
+	for _, disk := range disks {
+		if disk.fault != nil && slices.Contains(remembered, disk.Dir) && !slices.Contains(missed, disk.Dir) {
+			return s.missingDisk(disk, len(storesOn(disks)) == 0)
+		}
+	}
+	return nil
+}
+
+func (s *serverSetup) missingDisk(disk dataDisk, noneLeft bool) error {
+	dir := shell.Quote(disk.Dir)
+	if errors.Is(disk.fault, fs.ErrPermission) {
+		return fmt.Errorf("the data directory %s cannot be read by this user; nothing was changed; mount its disk, or take it back: chown -R %d %s", disk.Dir, os.Geteuid(), dir)
+	}
+	state := "is missing or empty: its disk may not be mounted"
+	if !errors.Is(disk.fault, fs.ErrNotExist) {
+		state = fmt.Sprintf("cannot be read (%s)", disk.fault)
+	}
+	advice := "start with --drop-data-dir " + dir
+	if noneLeft {
+		advice += " --data-dir NEW, which may be the same path"
+	}
+	if slices.Contains(s.record.Dropped, disk.Dir) {
+		advice = "note that --drop-data-dir was applied at an earlier start: start once without it, and then with it"
+	}
+	return fmt.Errorf("the data directory %s %s; nothing was changed; mount it and start again; if the disk is dead or has moved, %s", disk.Dir, state, advice)
+}
+
+// prepareDisks checks and makes the directories that are to get a new store. One that is in use may be full.
+func (s *serverSetup) prepareDisks(disks []dataDisk) error {
+	for _, disk := range disks {
+		if disk.fault == nil {
+			continue
+		}
+		if err := s.dir.Prepare(disk.Dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// releaseReplaced has the other stores forget a directory that is dropped and added at one start.
+// Otherwise the DataNode would take the new disk there for the old one, not mounted.
+func (s *serverSetup) releaseReplaced(disks []dataDisk, drop []string) error {
+	var others []string
+	for _, disk := range disks {
+		if disk.fault == nil || !slices.Contains(drop, disk.Dir) {
+			others = append(others, disk.Dir)
+		}
+	}
+	if len(others) == len(disks) || len(storesOn(disks)) == 0 {
+		return nil
+	}
+	planned := &s.plan.dataNode
+	store, err := chunkstore.Open(chunkstore.Config{Dirs: others, NodeID: s.record.DataNodeID, Reserve: planned.Reserve, TrashKeep: planned.TrashKeep})
+	if err != nil {
+		return err
+	}
+	return store.Close()
+}

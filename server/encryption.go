@@ -1,0 +1,106 @@
+package server
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/pflag"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
+	"github.com/dfs-go/dfs-go/server/internal/entry"
+	"github.com/dfs-go/dfs-go/server/serverdir"
+)
+
+// Encryption at rest. New directories are encrypted by serverdir.Dir.Prepare, and the roles check
+// their own directories again.
+
+// checkMasterKey takes the default of --master-key. An empty name would leave new directories plain.
+func (f *serverFlags) checkMasterKey(set *pflag.FlagSet) (err error) {
+	if !set.Changed("master-key") {
+		f.masterKey, err = arguments.MasterKeyFile()
+	} else if f.masterKey == "" {
+		err = arguments.Empty("--master-key")
+	}
+	return err
+}
+
+// unlockServerDir reads the master key, unless file is "", and comes before anything else looks at dir.
+func unlockServerDir(dir, file string) (*encryption.Keyring, error) {
+	dir, err := filepath.Abs(dir) // the keyring is asked about it under this name
+	if err != nil {
+		return nil, err
+	}
+	keyring := encryption.NewServerKeyring(file, dir)
+	if err := keyring.Load(); err != nil {
+		return nil, err
+	}
+	if err := keyring.Unlock(dir); err != nil {
+		return nil, err
+	}
+	return keyring, keyring.CheckRequired(dir)
+}
+
+// unlockRoleDirs comes before anything else looks at the meta-dir and the data directories. Those
+// that are about to be dropped are among them: they may have the only copy of a chunk.
+func (s *serverSetup) unlockRoleDirs(settings serverdir.Settings) error {
+	if err := s.dir.Keyring.Unlock(s.dir.File(serverdir.Meta)); err != nil {
+		return err
+	}
+	dirs := s.dataDirs(settings)
+	return s.dir.Keyring.UnlockDisks(slices.Concat(dirs, without(s.flags.DataDirs, dirs)), s.logger)
+}
+
+// chooseRequirement is for the first start, and comes before the secret is written.
+func (s *serverSetup) chooseRequirement(found *entry.Cluster) error {
+	s.record.RequiresEncryption = found.EncryptionRequired || s.flags.init && s.flags.masterKey != ""
+	return s.checkRequirement()
+}
+
+// checkRequirement refuses a plain directory of a server whose cluster requires encryption.
+func (s *serverSetup) checkRequirement() error {
+	if s.record.RequiresEncryption {
+		s.dir.Keyring.SetRequired()
+	}
+	return s.dir.Keyring.CheckRequired(s.dir.Path)
+}
+
+// planRequirement hands the keyring to the roles. It comes before the record says who is the founder;
+// the cluster of any other new server has the requirement already.
+func (s *serverSetup) planRequirement(p *serverPlan) {
+	p.nameNode.Keyring, p.dataNode.Keyring = s.dir.Keyring, s.dir.Keyring
+	p.nameNode.RequireEncryption = s.record.RequiresEncryption && !s.record.Welcomed
+	if s.record.RequiresEncryption {
+		p.gateway.S3Config.DisksEncrypted = true // also before it has heard from a leader
+	}
+}
+
+// followRequirement records that the cluster requires encryption.
+func (s *server) followRequirement(group admin.Group) error {
+	if !group.EncryptionRequired || s.record.RequiresEncryption {
+		return nil
+	}
+	s.dir.Keyring.SetRequired()
+	learnt := *s.record
+	learnt.RequiresEncryption = true
+	if err := s.dir.Save(&learnt); err != nil {
+		return err
+	}
+	s.record.RequiresEncryption = true
+	return nil
+}
+
+// awaitRequirement keeps a founder from issuing a token before joining servers would learn of it.
+func (s *server) awaitRequirement(ctx context.Context) error {
+	if !s.plan.nameNode.RequireEncryption {
+		return nil
+	}
+	group, err := admin.New(s.client).Leader(ctx)
+	if err == nil && !group.EncryptionRequired {
+		return dfs.Errorf(dfs.Unavailable, "the leader has not noted yet that encryption at rest is required")
+	}
+	return err
+}

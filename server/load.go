@@ -1,0 +1,54 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/server/daemon"
+)
+
+// pendingLoad opens a NameNode in the background, since a large namespace takes minutes to load.
+type pendingLoad struct {
+	node   *namenode.NameNode
+	ctx    context.Context
+	cancel context.CancelFunc // ends the load
+	first  bool               // it has begun with the server
+
+	done chan struct{}
+	err  error // of Open; set before done is closed
+}
+
+// beginLoad calls wake when the load has succeeded, and end if it stalls. A failure waits for the next
+// round, because that round may begin another load.
+func beginLoad(ctx context.Context, node *namenode.NameNode, end func(error), wake func()) *pendingLoad {
+	l := &pendingLoad{node: node, done: make(chan struct{})}
+	l.ctx, l.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	opened := make(chan error, 1)
+	go func() { opened <- node.Open(l.ctx) }()
+	go func() { // the voter waits for done
+		select {
+		case l.err = <-opened:
+		case <-node.Failed():
+			// One that hangs on its disk keeps its ports and its lock, which only the end of the process frees.
+			hanging := time.AfterFunc(2*daemon.StopTimeout, func() { end(fmt.Errorf("the NameNode: %w", node.Wait())) })
+			l.err = <-opened
+			hanging.Stop()
+		}
+		close(l.done)
+		if l.err == nil {
+			wake()
+		}
+	}()
+	return l
+}
+
+func (l *pendingLoad) hasEnded() bool {
+	select {
+	case <-l.done:
+		return true
+	default:
+		return false
+	}
+}

@@ -1,0 +1,63 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/metadir"
+	"github.com/dfs-go/dfs-go/server/internal/entry"
+	"github.com/dfs-go/dfs-go/server/serverdir"
+)
+
+// An empty server that is one of its --peers, and finds no cluster, starts as a founder. The others
+// may only have been switched off, so it learns from the first leader whether it is one.
+
+// learnCluster records the cluster of a server that has started as a founder.
+func (s *server) learnCluster(ctx context.Context, group entry.Group) error {
+	learnt := *s.record
+	learnt.ClusterID = dfs.ClusterID(group.ClusterID)
+	learnt.Peers = ""
+	meta, _ := metadir.ReadIdentity(s.plan.nameNode.MetaDir) // the NameNode explains an error
+	if s.record.Peers != "" && meta.ClusterID == "" {
+		if err := s.joinIfOlder(ctx, group, &learnt); err != nil {
+			return err
+		}
+	}
+	if err := s.dir.Save(&learnt); err != nil {
+		return err
+	}
+	if learnt.Encrypted != s.record.Encrypted {
+		s.end(errors.New("the cluster encrypts its chunk traffic, and this server does so from its next start; start it again"))
+	}
+	*s.record = learnt
+	return nil
+}
+
+// joinIfOlder turns a founder into a server that joins, if the cluster is older than its directory:
+// the group has no member of its name, or another DataNode has had that name.
+func (s *server) joinIfOlder(ctx context.Context, group entry.Group, record *serverdir.Record) error {
+	security, err := admin.New(s.client).Security(ctx)
+	if err != nil {
+		return err
+	}
+	key := string(s.dataNode.Load().Standing().Key)
+	replaces := slices.ContainsFunc(security.DataNodes, func(n admin.GuardedNode) bool {
+		return n.ID == string(record.DataNodeID) && n.Key != key
+	})
+	if !replaces && s.voter.isListed(group) {
+		return nil
+	}
+	if err := errors.Join(s.voter.stop(), s.voter.setAside()); err != nil {
+		return err
+	}
+	s.voter.clearFailure()
+	s.plan.seed = seed{}
+	record.Founder = false
+	record.Replaces = replaces
+	record.Encrypted = security.EncryptTraffic
+	s.logger.Info("the cluster exists already, so this server joins it", "cluster", group.ClusterID)
+	return nil
+}

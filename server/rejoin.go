@@ -1,0 +1,209 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
+	"github.com/dfs-go/dfs-go/namenode/metadir"
+	"github.com/dfs-go/dfs-go/server/internal/entry"
+)
+
+// The states of a server's vote. The leader decides who votes (namenode/internal/votes); a server
+// derives its state in each round from its meta-dir and from the Raft group. In every state without
+// a NameNode, the relay answers on its port. While a NameNode loads, the state does not change.
+//
+//	state      NameNode  listed  meta-dir
+//	spare      no        no      none, or one without state
+//	invited    runs      no      without state
+//	member     runs      yes     it gets its vote from the leader when it has caught up
+//	failed     no        either  as it was, damaged or lost; the status shows voter.trouble
+//	removed    no        no      marked as removed
+//	kept out   no        no      marked as removed, or of an earlier generation; the status names the server
+//	witness    either    either  has commits that the group has lost in a rollback; it is never touched
+//
+//	spare    -> invited   the leader names this server
+//	invited  -> member    the leader has added it
+//	invited  -> spare     the leader has withdrawn the invitation
+//	member   -> failed    the NameNode ends with an error
+//	failed   -> member    a start succeeds; one is tried every restartPause
+//	failed   -> spare     its state is outdated, damaged or lost, and the group has a leader: see rejoin
+//	member   -> removed   the leader tells the NameNode that it is no member
+//	removed  -> spare     the leader has replaced it (see wasReplaced); the meta-dir is set aside
+//	removed  -> kept out  otherwise: an operator has removed it, or the group is of a later generation
+//	kept out -> spare     an operator runs 'dfs admin join', which sets the meta-dir aside, or deletes it
+
+// rejoinPause keeps a disk that damages every meta-dir from being filled with them.
+const rejoinPause = time.Hour
+
+// trouble is why the NameNode does not run although it should.
+type trouble struct {
+	failure  error // nil for none
+	at       time.Time
+	unusable bool // its state is; another start will hardly help
+	rejoined time.Time
+}
+
+func (v *voter) noteFailure(failure error, unusable bool) {
+	v.trouble.failure, v.trouble.at, v.trouble.unusable = failure, time.Now(), unusable
+	v.logger.Error("this server continues without its NameNode, and retries", "error", failure)
+	v.report(failure.Error())
+	v.away = true
+}
+
+func (v *voter) clearFailure() {
+	v.trouble.failure = nil
+	v.problem.Store(nil)
+}
+
+func (v *voter) report(problem string) {
+	problem = fmt.Sprintf("%.1000s", problem)
+	v.problem.Store(&problem)
+}
+
+// tendState clears away a meta-dir that keeps this server from voting. Ready says that none is in the way.
+func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, err error) {
+	dir, listed := v.plan.nameNode.MetaDir, v.isListed(group)
+	if listed && v.node != nil {
+		v.away = false
+	}
+	if proof, err := cluster.HoldsConflict(filepath.Join(dir, "raft")); err != nil || proof {
+		if proof {
+			v.report("its meta-dir has acknowledged changes that the other NameNodes have lost in a rollback; do not wipe it")
+		}
+		return false, err
+	}
+	meta, unread := metadir.ReadIdentity(dir)
+	// After a restore or a recovery, an earlier member may have changes that the new group never had.
+	sameHistory := meta.ClusterID == "" || string(meta.ClusterID) == group.ClusterID && meta.Generation == group.Generation
+	replaced, err := v.wasReplaced(ctx, group)
+	if err != nil {
+		return false, err
+	}
+	mayReturn := sameHistory && replaced
+	isFormer := meta.Removed || !sameHistory || v.node != nil && meta.ClusterID != ""
+	v.staysOut.Store(!listed && isFormer && !mayReturn)
+	lost := errors.Is(unread, fs.ErrNotExist) && v.node == nil
+	switch {
+	case lost && !listed:
+		v.away = false
+		v.clearFailure()
+		return true, nil
+	case lost && v.record.Welcomed:
+		v.report("its meta-dir is lost")
+		return false, v.rejoin(ctx, listed)
+	case v.staysOut.Load() && group.Readmits(v.record.DataNodeID):
+		return false, v.comeBack()
+	case meta.Removed && (v.node != nil || listed):
+		return false, nil // it is just ending, or the group is of before that
+	case meta.Removed && mayReturn:
+		v.clearFailure()
+		return false, v.setAside()
+	case meta.Removed:
+		v.stayOut()
+		return false, nil
+	case v.trouble.failure == nil:
+		return true, nil
+	case v.trouble.unusable && sameHistory && (v.trouble.rejoined.IsZero() || time.Since(v.trouble.rejoined) > rejoinPause):
+		return false, v.rejoin(ctx, listed)
+	}
+	return false, nil
+}
+
+// wasReplaced tells whether it was the cluster that removed this NameNode, and no operator. Below
+// dfs.ConvergenceLevel the state does not record that, so any removal while it was away counts.
+func (v *voter) wasReplaced(ctx context.Context, group entry.Group) (bool, error) {
+	recorded := group.HasReplaced(v.record.NameNodeID)
+	if recorded || !v.away || v.isListed(group) {
+		return recorded, nil
+	}
+	records, err := v.client.HasLevel(ctx, dfs.ConvergenceLevel)
+	return !records, err
+}
+
+func (v *voter) stayOut() {
+	v.clearFailure()
+	if !v.toldStaysOut {
+		v.toldStaysOut = true
+		v.logger.Info("this server continues without a NameNode; to let it vote again, run 'dfs admin join "+string(v.record.DataNodeID)+"'", "meta_dir", v.plan.nameNode.MetaDir)
+	}
+}
+
+// comeBack makes a server that was kept out a spare.
+func (v *voter) comeBack() error {
+	if err := v.stop(); err != nil {
+		return err
+	}
+	if err := v.setAside(); err != nil {
+		v.report(err.Error())
+		return err
+	}
+	v.clearFailure()
+	v.toldStaysOut = false
+	return nil
+}
+
+// rejoin gives up the state and the place of this member, which leaves a vacancy. A leader that was
+// elected without it has every commit, unless a member proves the opposite.
+func (v *voter) rejoin(ctx context.Context, listed bool) error {
+	operator, id := admin.New(v.client), string(v.record.NameNodeID)
+	status, err := operator.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if status.Leader == "" || status.Has(health.RolledBack) {
+		return dfs.Errorf(dfs.Unavailable, "the NameNode rejoins once there is a leader that has all changes; see 'dfs status'")
+	}
+	for _, n := range status.NameNodes {
+		if n.ID == id && n.Reachable {
+			return dfs.Errorf(dfs.Unavailable, "the NameNode does not rejoin while %s responds at %s", id, n.URL)
+		}
+	}
+	if err := v.setAside(); err != nil {
+		v.report(err.Error())
+		return err
+	}
+	if listed {
+		if err := operator.RemoveMember(entry.ByItself(ctx), id); err != nil {
+			return err
+		}
+	}
+	v.logger.Info("the NameNode has left the Raft group, to join it as a new member")
+	v.trouble.rejoined = time.Now()
+	v.clearFailure()
+	return nil
+}
+
+// setAside renames the meta-dir, if there is one.
+func (v *voter) setAside() error {
+	dir := filepath.Clean(v.plan.nameNode.MetaDir)
+	info, err := os.Lstat(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if entries, unread := os.ReadDir(dir); unread == nil && len(entries) == 0 {
+		return nil // it may be a mount point
+	}
+	if err == nil && !info.IsDir() {
+		err = errors.New("it is a link, and a new one would be on another disk")
+	}
+	aside := dir + ".old-" + time.Now().UTC().Format("20060102T150405")
+	if err == nil {
+		err = os.Rename(dir, aside)
+	}
+	if err != nil {
+		return fmt.Errorf("%s cannot be set aside (%w); move its content away, and the NameNode rejoins", dir, err)
+	}
+	v.rescueAuditLogs()
+	v.logger.Warn("the old meta-dir was set aside; delete it once the cluster is healthy", "path", aside)
+	return durable.SyncDir(filepath.Dir(dir))
+}

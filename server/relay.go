@@ -1,0 +1,123 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/network"
+	"github.com/dfs-go/dfs-go/server/internal/relay"
+	"github.com/dfs-go/dfs-go/server/serverdir"
+)
+
+const maxChainEnd = 16 << 10 // bytes
+
+// portRelay answers on the port of the NameNode while a server has none.
+type portRelay struct {
+	dir     *serverdir.Dir
+	plan    *serverPlan
+	members func() []string // base URLs
+	leader  func() string   // its base URL; "" if none is known
+	logger  hclog.Logger
+
+	certificate atomic.Pointer[tls.Certificate]
+	running     *relay.Relay // may be nil
+}
+
+// start does nothing if it runs, or if the first start has not written a certificate yet.
+func (p *portRelay) start(ctx context.Context) error {
+	if p.running != nil {
+		return nil
+	}
+	if _, err := os.Stat(p.dir.File(serverdir.Certificate)); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err := p.open(ctx); err != nil {
+		return fmt.Errorf("answer on the port of the NameNode: %w", err)
+	}
+	return nil
+}
+
+func (p *portRelay) open(ctx context.Context) error {
+	if err := p.issue(); err != nil {
+		return err
+	}
+	secret, err := credential.ReadPrivate(p.plan.secretFile)
+	if err != nil {
+		return err
+	}
+	party, err := credential.FollowParty(secret, p.plan.secretFile)
+	if err != nil {
+		return err
+	}
+	n := &p.plan.nameNode
+	listener, err := network.ListenAlso(ctx, n.Network, n.Addr, n.SharedIPs, func(err error) { p.logger.Warn("a shared address is not served", "error", err) })
+	if err != nil {
+		return err
+	}
+	others := func() []string {
+		return slices.DeleteFunc(slices.Clone(p.members()), func(url string) bool { return url == p.plan.self.URL() })
+	}
+	p.running, err = relay.Open(listener, relay.Config{
+		Certificate: p.certificate.Load, CertFile: n.CertFile, KeyFile: n.KeyFile, Proxies: n.TrustedProxies,
+		Members: others, Leader: p.leader, Party: party, Network: n.Network, Logger: p.logger,
+	})
+	return err
+}
+
+// renew gives a running relay the names and the CA that the certificate of the gateway has now.
+func (p *portRelay) renew() error {
+	if p.running == nil {
+		return nil
+	}
+	return p.issue()
+}
+
+func (p *portRelay) issue() error {
+	secrets, err := credential.ReadSecrets(p.plan.secretFile)
+	if err != nil {
+		return err
+	}
+	file := p.dir.File(serverdir.Certificate)
+	gateway, err := credential.LoadKeyPair(file, file)
+	if err != nil {
+		return err
+	}
+	// Browsers have the first CA in a file, and keys have only its fingerprint. So a relay must show it.
+	text, _ := owner.ReadFile(p.dir.File(serverdir.ChainEnd), maxChainEnd) // without it, keys of before a rotation ask other servers
+	if end, err := base64.StdEncoding.DecodeString(string(text)); err == nil && len(gateway.Certificate) > 1 && isCertificate(end) {
+		gateway.Certificate = append(gateway.Certificate, end)
+	}
+	certificate, err := relay.Issue(secrets.All, &gateway, p.plan.dataNode.Now())
+	if err == nil {
+		p.certificate.Store(certificate)
+	}
+	return err
+}
+
+// stop frees the port of the NameNode.
+func (p *portRelay) stop() error {
+	running := p.running
+	if running == nil {
+		return nil
+	}
+	p.running = nil
+	return running.Close()
+}
+
+// isCertificate keeps a damaged file from spoiling every handshake.
+func isCertificate(der []byte) bool {
+	_, err := x509.ParseCertificate(der)
+	return err == nil
+}

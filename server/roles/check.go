@@ -1,0 +1,131 @@
+package roles
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/gateway/sftp"
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/serve/certfile"
+)
+
+// checkTimeout bounds the check of one daemon: a disk may hang.
+const checkTimeout = 30 * time.Second
+
+// Check returns what a start would refuse, except for a port or a directory that another process
+// uses now, and for what only the cluster knows. It changes nothing. Errors: *arguments.Error.
+func (d Description) Check() error {
+	checked := make(chan error, 1)
+	go func() { // on a disk that hangs, it ends with the process
+		checked <- cmp.Or(d.CheckRole(), checkLocal(d.Listen), CheckOverlap(d))
+	}()
+	select {
+	case err := <-checked:
+		return d.Flags.Locate(err)
+	case <-time.After(checkTimeout):
+		return d.Flags.Locate(fmt.Errorf("the files of the %s could not be read within %s; a disk may be unresponsive", d.Role, checkTimeout))
+	}
+}
+
+// checkLocal refuses an address of another machine. It leaves the ports alone: the daemon may be
+// running or starting.
+func checkLocal(addresses []string) error {
+	for _, address := range addresses {
+		host, _, _ := net.SplitHostPort(address) // checkListen has seen it
+		if host == "" {
+			continue
+		}
+		listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", net.JoinHostPort(host, "0"))
+		if err == nil {
+			err = listener.Close()
+		}
+		if err != nil {
+			return fmt.Errorf("cannot listen on %s: %w; choose an address of this machine", address, err)
+		}
+	}
+	return nil
+}
+
+// CheckOverlap refuses daemons of one machine that need the same port or the same directory.
+// Errors: *arguments.Error.
+func CheckOverlap(daemons ...Description) error {
+	var addresses, dirs []string
+	for _, d := range daemons {
+		for _, address := range d.Listen {
+			if i := slices.IndexFunc(addresses, func(other string) bool { return samePort(address, other) }); i >= 0 {
+				return arguments.Errorf("the addresses %s and %s are the same port; change one of them", addresses[i], address)
+			}
+			addresses = append(addresses, address)
+		}
+		for _, dir := range d.Dirs {
+			if slices.Contains(dirs, Resolve(dir)) {
+				return arguments.Errorf("the directory %s is given twice; each daemon and each disk needs its own", dir)
+			}
+			dirs = append(dirs, Resolve(dir))
+		}
+	}
+	return nil
+}
+
+func samePort(a, b string) bool {
+	x, errX := net.ResolveTCPAddr("tcp", a)
+	y, errY := net.ResolveTCPAddr("tcp", b)
+	if errX != nil || errY != nil || x.Port == 0 || x.Port != y.Port {
+		return false
+	}
+	return x.IP == nil || y.IP == nil || x.IP.IsUnspecified() || y.IP.IsUnspecified() || x.IP.Equal(y.IP)
+}
+
+// Resolve returns the absolute path of a directory without symbolic links, as far as that is known.
+func Resolve(dir string) string {
+	if absolute, err := filepath.Abs(dir); err == nil {
+		dir = absolute
+	}
+	if target, err := filepath.EvalSymlinks(dir); err == nil {
+		return target
+	}
+	return dir
+}
+
+// CheckAuditFile accepts a file in a directory that the start creates first.
+func CheckAuditFile(flag, name string, created ...string) error {
+	if name == "" {
+		return nil
+	}
+	err := owner.CanUseFile(name)
+	creates := func(dir string) bool { return strings.HasPrefix(Resolve(dir)+"/", Resolve(filepath.Dir(name))+"/") }
+	if err == nil || errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(created, creates) {
+		return nil
+	}
+	return fmt.Errorf("%s cannot be written: %w", flag, err)
+}
+
+// Check returns what Open would refuse without asking the cluster.
+func (f *Faces) Check() error {
+	gate := &f.Gate
+	if gate.CertFile != "" {
+		if _, err := certfile.Load(gate.CertFile, gate.KeyFile); err != nil {
+			return err
+		}
+	}
+	if f.SFTP != "" {
+		if err := sftp.CheckHostKey(f.SFTPConfig.HostKeyFile); err != nil {
+			return fmt.Errorf("--sftp-host-key must name a private SSH key without a passphrase, or a place where one can be created: %w", err)
+		}
+	}
+	// Only a cluster with a secret serves HTTPS.
+	secured := slices.ContainsFunc(gate.Client.NameNodes, func(url string) bool { return strings.HasPrefix(url, "https:") })
+	if f.S3 != "" && secured && gate.Client.Credential == "" {
+		return errors.New("--s3 needs a credential to verify signatures: give the gateway --secret-file, or a key with admin or own in DFS_KEY_FILE")
+	}
+	return CheckAuditFile("--audit-file", gate.AuditFile)
+}

@@ -1,0 +1,133 @@
+package roles
+
+import (
+	"cmp"
+	"io"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/datanode"
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/server/roles/settings"
+)
+
+// Description is what a config file and the environment make of one daemon. Defaults are filled
+// in unless a field says otherwise.
+type Description struct {
+	Role       settings.Role `json:"role"`
+	ID         string        `json:"id,omitempty"`             // a gateway has none
+	Listen     []string      `json:"listen"`                   // [HOST]:PORT; of a NameNode HTTP, then Raft
+	URL        string        `json:"url,omitempty"`            // that others are told; "" when it is left to be guessed
+	RaftAddr   string        `json:"raft_advertise,omitempty"` // HOST:PORT that other NameNodes are told; likewise
+	NameNodes  []string      `json:"namenodes,omitempty"`      // base URLs of those that it calls, or that are its peers
+	Dirs       []string      `json:"directories,omitempty"`    // the meta-dir, or the data directories
+	BackupDir  string        `json:"backup_dir,omitempty"`
+	Reserve    int64         `json:"reserve,omitempty"` // bytes of each data disk; 0 for the default, which depends on the disk
+	SecretFile string        `json:"secret_file,omitempty"`
+
+	Flags     *settings.Flags `json:"-"`
+	CheckRole func() error    `json:"-"` // what only this role knows
+}
+
+// Describe returns the separate daemons of a config file, in its order. It reads no other file, and changes
+// nothing. Errors: *arguments.Error, with file and line.
+func (c *Loader) Describe(name string) ([]Description, error) {
+	file, err := settings.Read(name)
+	if err != nil {
+		return nil, err
+	}
+	if err := file.RequireSection(); err != nil {
+		return nil, err
+	}
+	quiet := &Loader{Stdout: io.Discard, ClientFlags: c.ClientFlags, Logger: func(_, _, _ string) hclog.Logger { return hclog.NewNullLogger() }}
+	describe := map[settings.Role]func(Source) (Description, error){
+		settings.NameNode: quiet.describeNameNode, settings.DataNode: quiet.describeDataNode, settings.Gateway: quiet.describeGateway,
+	}
+	daemons := make([]Description, len(file.Sections))
+	for i, section := range file.Sections {
+		if daemons[i], err = describe[section.Role](Source{File: file}); err != nil {
+			return nil, err
+		}
+	}
+	return daemons, nil
+}
+
+// DescribeNameNode describes a configuration as it stands. Check finds what a start would refuse.
+func DescribeNameNode(config namenode.Config, flags *settings.Flags, check func() error) Description {
+	d := Description{
+		Role: settings.NameNode, ID: string(config.ID), Listen: []string{config.Addr, config.RaftAddr}, URL: config.Advertise, RaftAddr: config.RaftAdvertise,
+		NameNodes: config.Join, Dirs: []string{config.MetaDir}, BackupDir: config.BackupDir, SecretFile: config.SecretFile, Flags: flags,
+		CheckRole: func() error { return cmp.Or(check(), CheckAuditFile("-audit-file", config.AuditFile, config.MetaDir)) },
+	}
+	if config.BackupInterval == 0 {
+		d.BackupDir = ""
+	}
+	for _, peer := range config.Peers {
+		d.NameNodes = append(d.NameNodes, peer.URL)
+	}
+	return d
+}
+
+// DescribeDataNode is DescribeNameNode for a DataNode.
+func DescribeDataNode(config datanode.Config, flags *settings.Flags, check func() error) Description {
+	return Description{
+		Role: settings.DataNode, ID: string(config.ID), Listen: []string{config.Addr}, URL: config.Self, NameNodes: config.NameNodes,
+		Dirs: config.DataDirs, Reserve: config.Reserve, SecretFile: config.SecretFile, Flags: flags, CheckRole: check,
+	}
+}
+
+// DescribeGateway is DescribeNameNode for a gateway. The caller adds how it finds its cluster.
+func DescribeGateway(faces *Faces, flags *settings.Flags, check func() error) Description {
+	return Description{Role: settings.Gateway, Listen: faces.Addresses(), Flags: flags, CheckRole: check}
+}
+
+func (c *Loader) describeNameNode(from Source) (Description, error) {
+	config, flags, err := c.LoadNameNode(from)
+	if err != nil {
+		return Description{}, err
+	}
+	full := config.WithDefaults()
+	full.BackupInterval = config.BackupInterval // here 0 means never
+	return DescribeNameNode(full, flags, func() error {
+		n, err := namenode.New(config)
+		if err != nil {
+			return err
+		}
+		return n.Check()
+	}), nil
+}
+
+func (c *Loader) describeDataNode(from Source) (Description, error) {
+	config, flags, err := c.LoadDataNode(from)
+	return DescribeDataNode(config, flags, func() error {
+		d, err := datanode.New(config)
+		if err != nil {
+			return err
+		}
+		return d.Check()
+	}), err
+}
+
+func (c *Loader) describeGateway(from Source) (Description, error) {
+	g, err := c.LoadGateway(from, func(*Faces) {})
+	if err != nil {
+		return Description{}, err
+	}
+	set := g.Settings.Set
+	d := DescribeGateway(&g.Faces, g.Settings, func() error {
+		if err := g.connect(set, &g.Faces.Gate); err != nil {
+			return err
+		}
+		return g.Faces.Check()
+	})
+	d.NameNodes = arguments.SplitList(set.Lookup("namenodes").Value.String())
+	d.SecretFile = cmp.Or(set.Lookup("secret-file").Value.String(), arguments.EnvOr(arguments.SecretFileVariable, ""))
+	return d, nil
+}
+
+// Addresses are those that a gateway listens on.
+func (f *Faces) Addresses() []string {
+	return slices.DeleteFunc([]string{f.S3, f.WebDAV, f.SFTP, f.Metrics}, func(address string) bool { return address == "" })
+}

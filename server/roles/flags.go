@@ -1,0 +1,129 @@
+package roles
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
+	"github.com/dfs-go/dfs-go/server/roles/settings"
+)
+
+// The help of the flags that all daemons have.
+const (
+	LogFormatUsage = "`format` of the log: text, or json for one object per line"
+	ConfigUsage    = "YAML `file` with settings"
+)
+
+// CheckLogFormat refuses an unknown format. The error names the flag.
+func CheckLogFormat(flag, format string) error {
+	if format != "text" && format != "json" {
+		return arguments.Errorf("%s cannot be %.40q: choose text or json", flag, format)
+	}
+	return nil
+}
+
+// daemonFlags are the flags that both daemons have, in the classic form with
+// one dash.
+type daemonFlags struct {
+	*flag.FlagSet
+	logLevel  string
+	logFormat string
+	version   bool
+	synopsis  string
+	from      Source
+	settings  *settings.Flags
+}
+
+// newDaemonFlags begins the flags of a daemon. Lists are those that take several values.
+func newDaemonFlags(role settings.Role, from Source, synopsis string, lists ...string) *daemonFlags {
+	f := &daemonFlags{FlagSet: flag.NewFlagSet(string(role), flag.ContinueOnError), from: from}
+	f.settings = &settings.Flags{Role: role, Set: pflag.NewFlagSet(string(role), pflag.ContinueOnError), Lists: lists, File: from.File}
+	f.synopsis = synopsis + "\n\n" + settings.Help(role, "log-level", "debug")
+	f.StringVar(&f.logLevel, "log-level", "info", "trace, debug, info, warn or error")
+	f.StringVar(&f.logFormat, "log-format", "text", LogFormatUsage)
+	f.String(settings.ConfigFlag, "", ConfigUsage)
+	f.BoolVar(&f.version, "version", false, "print the version and exit")
+	return f
+}
+
+// access adds the flags that say whom a daemon answers and dials. What is what its secret
+// file holds.
+func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLocal *bool) {
+	f.StringVar(secretFile, "secret-file", f.from.inherited(arguments.SecretFileVariable, ""), "`file` with "+what+"; without it, only this machine is served; the default is $"+arguments.SecretFileVariable)
+	f.BoolVar(insecure, "insecure", false, "give everyone on the network full access; with -secret-file, until 'dfs admin secure require'")
+	f.BoolVar(linkLocal, "allow-link-local", false, "also connect to link-local addresses, where clouds serve credentials; backups to S3 need it to use the role of the machine")
+}
+
+// masterKey adds that flag. What it returns is called after parse.
+func (f *daemonFlags) masterKey(what string) func() (*encryption.Keyring, error) {
+	file := f.String("master-key", "", "`file` with the key that unlocks or encrypts "+what+"; SIGHUP reloads it; the default is $"+arguments.MasterKeyVariable)
+	return func() (*encryption.Keyring, error) {
+		if *file != "" || f.from.Host != "" {
+			return encryption.NewKeyring(*file), nil
+		}
+		inherited, err := arguments.MasterKeyFile()
+		return encryption.NewKeyring(inherited), err
+	}
+}
+
+// parse reads the flags, their variables and the config file. It returns flag.ErrHelp after it has
+// printed the help or the version. Zero means "off" for those of zeroIsOff.
+func (f *daemonFlags) parse(stdout io.Writer, version string, zeroIsOff ...string) error {
+	var help strings.Builder
+	f.SetOutput(&help)
+	f.PrintDefaults()       // now, while the flag package knows the types of the values
+	f.SetOutput(io.Discard) // what is wrong is told below
+	f.Usage = func() {}
+	f.VisitAll(f.adapt)
+	err := f.Parse(f.from.Args)
+	switch {
+	case errors.Is(err, flag.ErrHelp):
+		fmt.Fprintf(stdout, "%s\n\nFlags:\n%s", strings.TrimSpace(f.synopsis), &help)
+		return err
+	case err != nil:
+		return arguments.Errorf("%s; -help lists the flags", arguments.PlainError(err))
+	case f.version:
+		if _, err := fmt.Fprintln(stdout, version); err != nil {
+			return err
+		}
+		return flag.ErrHelp
+	case f.NArg() > 0:
+		return arguments.Errorf("%q is not a flag; -help lists the flags", f.Arg(0))
+	}
+	if err := f.fill(); err != nil {
+		return err
+	}
+	if err := f.from.refuseOwned(f.settings); err != nil {
+		return err
+	}
+	if f.from.inherited(arguments.SecretFileVariable, "unset") == "" && !f.settings.Set.Changed("secret-file") {
+		return arguments.Empty("$" + arguments.SecretFileVariable) // the daemon would run without a secret
+	}
+	if dfs.CheckLogLevel(f.logLevel) != nil {
+		return f.settings.Locate(arguments.Errorf("-log-level cannot be %q: choose trace, debug, info, warn or error", f.logLevel))
+	}
+	return f.settings.Locate(cmp.Or(CheckLogFormat("-log-format", f.logFormat), f.checkGiven(zeroIsOff...)))
+}
+
+// fill sets what the command line has left open.
+func (f *daemonFlags) fill() error {
+	f.VisitAll(func(one *flag.Flag) {
+		if one.Name != "version" {
+			f.settings.Set.AddFlag(pflag.PFlagFromGoFlag(one))
+		}
+	})
+	f.Visit(func(given *flag.Flag) {
+		if setting := f.settings.Set.Lookup(given.Name); setting != nil {
+			setting.Changed = true
+		}
+	})
+	return f.settings.Fill()
+}

@@ -1,0 +1,204 @@
+package roles
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
+	"github.com/dfs-go/dfs-go/server/machine"
+	"github.com/dfs-go/dfs-go/server/roles/settings"
+)
+
+const nameNodeSynopsis = `
+Run a NameNode.
+
+Without -peers and -join it is a Raft group of one. Three form a group when they
+are started with the same -peers and the same secret:
+  -id nn1 -secret-file /etc/dfs/secret -peers nn1=host1:7000@https://host1:8000,nn2=...
+
+  dfs namenode restore -help    restore a cluster from a backup
+  dfs namenode recover -help    continue from one NameNode after losing the majority
+
+SIGTERM or SIGINT stops it gracefully; a second signal makes it exit immediately.`
+
+// LoadNameNode reads and checks the settings of a NameNode. The flags tell which were set, and where.
+func (c *Loader) LoadNameNode(from Source) (namenode.Config, *settings.Flags, error) {
+	var config namenode.Config
+	config.SetDefaults()
+	var id, peers, join, proxies string
+	timing := cluster.DefaultTiming()
+	f := newDaemonFlags(settings.NameNode, from, nameNodeSynopsis, "peers", "join", TrustedProxyFlag)
+	f.StringVar(&id, "id", "nn1", "`ID` in the Raft group; recorded in the meta-dir")
+	f.StringVar(&config.Addr, "addr", ":8000", "`address` to serve HTTP on")
+	f.StringVar(&config.MetaDir, "meta-dir", "./meta", "`directory` for the namespace, the log and the snapshots")
+	f.StringVar(&config.RaftAddr, "raft-addr", "", "`address` to listen on for Raft (default :7000; 127.0.0.1:7000 when alone)")
+	f.StringVar(&config.RaftAdvertise, "raft-advertise", "", "`host:port` at which the other NameNodes reach -raft-addr (default: from -peers, or -raft-addr)")
+	f.StringVar(&config.Advertise, "advertise", "", "base `URL` at which others reach -addr (default: from -peers, or http://localhost:PORT)")
+	f.StringVar(&peers, "peers", "", "initial members of a new Raft group, the same on all: `id=raft_host:port@http_url,...`")
+	f.StringVar(&join, "join", "", "comma-separated `URLs` of the NameNodes of an existing Raft group; this one waits until 'dfs admin join' adds it")
+	f.DurationVar(&timing.HeartbeatTimeout, "heartbeat-timeout", timing.HeartbeatTimeout, "time without contact with the leader after which an election starts")
+	f.DurationVar(&timing.ElectionTimeout, "election-timeout", timing.ElectionTimeout, "how long a candidate waits for votes")
+	f.Uint64Var(&config.SnapshotThreshold, "snapshot-threshold", 0, "log entries between two snapshots (default: take one when the log has taken as long to apply as the last took to load or write)")
+	f.DurationVar(&config.SnapshotInterval, "snapshot-interval", 30*time.Second, "how often to check whether a snapshot is due")
+	f.Uint64Var(&config.TrailingLogs, "trailing-logs", 0, "log entries kept after a snapshot (default: all since the previous snapshot; with -snapshot-threshold, 5/4 of it and at least 10240)")
+	f.DurationVar(&config.DiskTimeout, "disk-timeout", 10*time.Second, "the NameNode exits if a disk write takes longer than this")
+	f.DurationVar(&config.HeartbeatInterval, "heartbeat", config.HeartbeatInterval, "interval of the DataNodes' heartbeats")
+	f.DurationVar(&config.SuspectAfter, "suspect-after", config.SuspectAfter, "time without a heartbeat after which a DataNode gets no new chunks")
+	f.DurationVar(&config.DownAfter, "down-after", config.DownAfter, "time without a heartbeat after which a DataNode counts as down")
+	f.DurationVar(&config.UploadExpiry, "upload-expiry", config.UploadExpiry, "how long an upload is kept without a keepalive")
+	f.DurationVar(&config.MaxRetention, "max-retention", config.MaxRetention, "longest retention that object lock may be asked for")
+	f.DurationVar(&config.TrashExpiry, "trash-expiry", config.TrashExpiry, "how long items in the trash can be restored")
+	f.DurationVar(&config.ReclaimGrace, "reclaim-grace", config.ReclaimGrace, "how long chunks of deleted files are kept for open readers; 0 for not at all. Those that a namespace backup needs stay longer while there is space")
+	f.DurationVar(&config.TrimDelay, "trim-delay", config.TrimDelay, "how long an excess replica is kept, with no DataNode joining or leaving, before it is removed")
+	f.DurationVar(&config.ForgetAfter, "forget-after", config.ForgetAfter, "how long a DataNode must be down, with all its chunks re-replicated, before it is forgotten; 0 for never")
+	f.DurationVar(&config.RecodeAfter, "recode-after", config.RecodeAfter, "how long a DataNode must be down before coded files that need it are re-encoded for the others")
+	f.DurationVar(&config.FinalizeAfter, "finalize-after", 24*time.Hour, "how long all NameNodes must have been upgraded before the feature level is raised, which rules out a downgrade; 0 for 'dfs admin upgrade finalize' only")
+	f.StringVar(&config.BackupDir, "backup-dir", "", "`directory` for backups of the namespace, preferably on another machine's disk; or s3://BUCKET/PREFIX, with endpoint and key in the usual AWS_ variables or files (default: none)")
+	f.DurationVar(&config.BackupInterval, "backup-interval", time.Hour, "how often to write a backup to -backup-dir; 0 for never")
+	f.IntVar(&config.BackupKeep, "backup-keep", 24, "how many backups of this NameNode to keep in -backup-dir")
+	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
+	f.access("the secret of the cluster ('dfs secret new'), which SIGHUP reloads", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
+	f.BoolVar(&config.AdoptSecret, "adopt-secret", false, "replace a lost cluster secret with the one in -secret-file")
+	f.StringVar(&config.DashboardURL, "dashboard-url", "", "`URL` at which browsers reach the dashboard; needed to sign in at an identity provider")
+	f.StringVar(&config.CertFile, "tls-cert", "", "`file` with a certificate in PEM, for browsers that ask for a name in it; reloaded when it changes")
+	f.StringVar(&config.KeyFile, "tls-key", "", "`file` with the key of that certificate")
+	f.StringVar(&proxies, TrustedProxyFlag, "", TrustedProxyUsage)
+	f.StringVar(&config.AuditFile, "audit-file", "", "`file` that gets a line of JSON for each request (default: none)")
+	f.Var((*arguments.Size)(&config.AuditSize), "audit-size", "`size` at which -audit-file is rotated; eight old ones are kept (default 64MiB)")
+	keyring := f.masterKey("the meta-dir, and encrypts the backups")
+	balance := f.Bool("balance", true, "move chunks from fuller DataNodes to emptier ones")
+	if err := f.parse(c.Stdout, c.Version, "reclaim-grace", "forget-after", "finalize-after", "backup-interval"); err != nil {
+		return config, f.settings, err
+	}
+	if config.Memory == 0 {
+		config.Memory = admission.DefaultMemory()
+	}
+	if err := setBackupShelf(&config); err != nil && config.BackupInterval > 0 {
+		return config, f.settings, err
+	} else if err != nil {
+		config.BackupDir = "" // this NameNode is to write none
+	}
+	local := LocalSettings(f.settings)
+	config.LocalSettings = func() *health.LocalSettings { return local }
+	config.ExplicitGrace = f.settings.Set.Changed("reclaim-grace")
+	if config.Join = arguments.SplitList(join); join != "" && len(config.Join) == 0 { // it would found a cluster of its own
+		return config, f.settings, f.settings.Locate(arguments.Errorf("-join lists no NameNode"))
+	}
+	var err error
+	if config.Keyring, err = keyring(); err != nil {
+		return config, f.settings, err
+	}
+	if config.TrustedProxies, err = ParseProxies("-"+TrustedProxyFlag, proxies); err != nil {
+		return config, f.settings, f.settings.Locate(err)
+	}
+	if peers != "" {
+		if config.Peers, err = cluster.ParsePeers(peers); err != nil {
+			return config, f.settings, f.settings.Locate(arguments.Errorf("-peers: %s", err))
+		}
+	}
+	if err := checkNameNodeFlags(withZeroMeanings(config), timing, id); err != nil {
+		return config, f.settings, f.settings.Locate(err)
+	}
+	timing.LeaderLease = timing.HeartbeatTimeout * 3 / 4 // as in cluster.DefaultTiming
+	// Raft sends a message per commit timeout even when idle. It stays short, since a change of keys waits for it.
+	timing.CommitTimeout = max(timing.CommitTimeout, min(timing.HeartbeatTimeout/8, 250*time.Millisecond))
+	config.ID = dfs.NodeID(id)
+	config.Timing = timing
+	config.NoBalance = !*balance
+	config.Logger = c.roleLogger(from, f.settings, id, f.logLevel, f.logFormat)
+	if err := setDay(&config); err != nil {
+		return config, f.settings, err
+	}
+	config.Now, err = wallClock(config.Logger)
+	return withZeroMeanings(config), f.settings, err
+}
+
+// withZeroMeanings says what 0 means for some flags: to namenode.Config it means the default. It
+// changes a copy, because the flags point into the original, and LocalSettings reads them later.
+func withZeroMeanings(config namenode.Config) namenode.Config {
+	config.ForgetAfter = cmp.Or(config.ForgetAfter, namenode.Never)
+	config.ReclaimGrace = cmp.Or(config.ReclaimGrace, namenode.AtOnce)
+	config.FinalizeAfter = cmp.Or(config.FinalizeAfter, namenode.ByHand)
+	return config
+}
+
+// setBackupShelf opens the bucket, if -backup-dir names one. That is done here so that whoever
+// imports package namenode does not link the library of AWS.
+func setBackupShelf(config *namenode.Config) error {
+	if !bucket.IsURL(config.BackupDir) {
+		return nil
+	}
+	shelf, err := bucket.Options{AllowLinkLocal: config.AllowLinkLocal}.Open(context.Background(), config.BackupDir)
+	if err != nil {
+		return arguments.Errorf("-backup-dir: %s", err)
+	}
+	config.BackupShelf = shelf
+	return nil
+}
+
+// checkNameNodeFlags finds what is wrong with the flags, and names them.
+func checkNameNodeFlags(config namenode.Config, timing cluster.Timing, id string) error {
+	err := cmp.Or(
+		CheckEach("-id", dfs.ParseNodeID, id),
+		CheckEach("-addr", checkListen, config.Addr),
+		CheckEach("-raft-addr", checkListen, config.RaftAddr),
+		CheckEach("-raft-advertise", dfs.ParseHostPort, config.RaftAdvertise),
+		CheckEach("-advertise", dfs.ParseBaseURL, config.Advertise),
+		CheckEach("-join", dfs.ParseBaseURL, config.Join...),
+	)
+	if err != nil {
+		return err
+	}
+	own := slices.IndexFunc(config.Peers, func(p cluster.Peer) bool { return p.ID == dfs.NodeID(id) })
+	switch {
+	case len(config.Peers) > 0 && own < 0:
+		return arguments.Errorf("-peers does not list %s itself: give the same list to all, with -id %s in it", id, id)
+	case own >= 0 && config.RaftAdvertise != "" && config.RaftAdvertise != config.Peers[own].RaftAddr:
+		return arguments.Errorf("-raft-advertise is %s, and -peers says %s for %s: make them the same", config.RaftAdvertise, config.Peers[own].RaftAddr, id)
+	case timing.HeartbeatTimeout < shortestTimeout:
+		return arguments.Errorf("-heartbeat-timeout is %s and must be at least %s", timing.HeartbeatTimeout, shortestTimeout)
+	case timing.ElectionTimeout < timing.HeartbeatTimeout:
+		return arguments.Errorf("-election-timeout (%s) must not be shorter than -heartbeat-timeout (%s)", timing.ElectionTimeout, timing.HeartbeatTimeout)
+	case config.TrailingLogs > 0 && config.TrailingLogs < config.SnapshotThreshold:
+		return arguments.Errorf("-trailing-logs (%d) must not be less than -snapshot-threshold (%d)", config.TrailingLogs, config.SnapshotThreshold)
+	case config.TrailingLogs > 0 && config.SnapshotThreshold == 0 && config.TrailingLogs < fewestSnapshotEntries:
+		return arguments.Errorf("-trailing-logs (%d) must be at least %d, unless -snapshot-threshold is lower", config.TrailingLogs, fewestSnapshotEntries)
+	case config.SuspectAfter <= config.HeartbeatInterval || config.DownAfter <= config.SuspectAfter:
+		return arguments.Errorf("-heartbeat (%s) must be shorter than -suspect-after (%s), and that shorter than -down-after (%s)", config.HeartbeatInterval, config.SuspectAfter, config.DownAfter)
+	case config.UploadExpiry < time.Second:
+		return arguments.Errorf("-upload-expiry is %s and must be at least 1s", config.UploadExpiry)
+	}
+	return nil
+}
+
+// fewestSnapshotEntries is how often a small namespace is snapshotted by default.
+const fewestSnapshotEntries = 8192
+
+// shortestTimeout is the shortest -heartbeat-timeout that Raft can keep to.
+const shortestTimeout = 10 * time.Millisecond
+
+// dayVariable is machine.ShortenDay for tests of real processes.
+const dayVariable = "DFS_TEST_DAY"
+
+func setDay(config *namenode.Config) error {
+	text := os.Getenv(dayVariable)
+	if text == "" {
+		return nil
+	}
+	day, err := time.ParseDuration(text)
+	if err != nil || day < time.Second {
+		return arguments.Errorf("%s is %q and should be a duration of at least 1s; it is for tests only, so unset it", dayVariable, text)
+	}
+	machine.ShortenDay(config, day)
+	config.Logger.Warn("LIFECYCLE RULES EXPIRE OBJECTS EARLY, which is for tests only", "variable", dayVariable, "day", day)
+	return nil
+}

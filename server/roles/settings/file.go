@@ -1,0 +1,173 @@
+package settings
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+)
+
+// maxFile is the most bytes that a config file may have.
+const maxFile = 64 << 10
+
+// Role is a kind of daemon, and the name of its section in a file.
+type Role string
+
+// The roles.
+const (
+	NameNode Role = "namenode"
+	DataNode Role = "datanode"
+	Gateway  Role = "gateway"
+)
+
+// File is a config file that was read. Its keys are not judged yet.
+type File struct {
+	Name     string
+	Sections []Section // in their order, none twice; none if it has only comments
+}
+
+// section returns that of a role, nil if there is none or no file.
+func (f *File) section(role Role) *Section {
+	if f == nil {
+		return nil
+	}
+	i := slices.IndexFunc(f.Sections, func(s Section) bool { return s.Role == role })
+	if i < 0 {
+		return nil
+	}
+	return &f.Sections[i]
+}
+
+// RequireSection refuses a file that says nothing. Only a server can do without one.
+func (f *File) RequireSection() error {
+	if len(f.Sections) == 0 {
+		return noSettings(f.Name)
+	}
+	return nil
+}
+
+const begin = "begin a section with namenode:, datanode: or gateway:, and indent its settings below it"
+
+func noSettings(name string) error {
+	return arguments.Errorf("%s:1: there are no settings; %s", name, begin)
+}
+
+// Section is what a file says to one daemon.
+type Section struct {
+	Role    Role
+	entries []entry
+}
+
+type entry struct {
+	key, value string // the items of a list are joined by commas
+	list       bool
+	place      string // FILE:LINE
+}
+
+// Read reads a config file. Errors: *arguments.Error, which begins with the file and the line.
+func Read(name string) (*File, error) {
+	file, err := owner.OpenFile(name, maxFile)
+	if err != nil {
+		return nil, arguments.Errorf("the config file cannot be read: %s", err)
+	}
+	defer file.Close() // it was only read
+	text, err := io.ReadAll(io.LimitReader(file, maxFile))
+	if err != nil {
+		return nil, arguments.Errorf("the config file cannot be read: %s", err)
+	}
+	sections, err := parse(name, text)
+	if err != nil {
+		return nil, err
+	}
+	return &File{Name: name, Sections: sections}, nil
+}
+
+func parse(name string, text []byte) (sections []Section, err error) {
+	var document, second yaml.Node
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	if err = decoder.Decode(&document); err == nil {
+		err = decoder.Decode(&second)
+	}
+	switch {
+	case err == nil:
+		return nil, arguments.Errorf("%s:%d: a second document begins here; remove the ---", name, second.Line)
+	case !errors.Is(err, io.EOF):
+		problem, place := strings.TrimPrefix(err.Error(), "yaml: "), name+": "
+		if rest, numbered := strings.CutPrefix(problem, "line "); numbered {
+			problem, place = rest, name+":"
+		}
+		return nil, arguments.Errorf("%s%s; this is not YAML: indent with spaces, and put values with special characters in quotes", place, problem)
+	case len(document.Content) == 0 || isNull(document.Content[0]):
+		return nil, nil
+	case document.Content[0].Kind != yaml.MappingNode:
+		return nil, noSettings(name)
+	}
+	for pair := range slices.Chunk(document.Content[0].Content, 2) {
+		role, place := Role(pair[0].Value), fmt.Sprintf("%s:%d", name, pair[0].Line)
+		switch {
+		case role != NameNode && role != DataNode && role != Gateway:
+			return nil, arguments.Errorf("%s: %.40q is not a daemon; %s", place, role, begin)
+		case slices.ContainsFunc(sections, func(s Section) bool { return s.Role == role }):
+			return nil, arguments.Errorf("%s: there is a section %s already; give each %s a file of its own", place, role, role)
+		case pair[1].Kind != yaml.MappingNode && !isNull(pair[1]): // all its lines may be comments
+			return nil, arguments.Errorf("%s: the section %s has no settings; indent them below it, like 'log-level: info'", place, role)
+		}
+		entries, err := parseEntries(name, pair[1])
+		if err != nil {
+			return nil, err
+		}
+		sections = append(sections, Section{Role: role, entries: entries})
+	}
+	return sections, nil
+}
+
+func parseEntries(name string, section *yaml.Node) (entries []entry, err error) {
+	for pair := range slices.Chunk(section.Content, 2) {
+		value := resolved(pair[1])
+		e := entry{key: pair[0].Value, list: value.Kind == yaml.SequenceNode, place: fmt.Sprintf("%s:%d", name, pair[0].Line)}
+		if i := slices.IndexFunc(entries, func(other entry) bool { return other.key == e.key }); i >= 0 {
+			return nil, arguments.Errorf("%s: %.40q is set at %s already; keep one of them", e.place, e.key, entries[i].place)
+		}
+		items := []*yaml.Node{value}
+		if e.list {
+			items = value.Content
+		}
+		var texts []string
+		size := 0 // aliases can make a value larger than the file
+		for _, item := range items {
+			item = resolved(item)
+			switch size += len(item.Value); {
+			case item.Kind != yaml.ScalarNode || isNull(item):
+				return nil, arguments.Errorf("%s: %.40q needs a value, or a list of values; to use the default, leave it out", e.place, e.key)
+			case e.list && strings.Contains(item.Value, ","):
+				return nil, arguments.Errorf("%s: an item of %.40q has a comma in it; make two items of it", e.place, e.key)
+			case size > maxFile || len(entries) == maxEntries:
+				return nil, arguments.Errorf("%s: there are too many settings; is it the right file?", e.place)
+			}
+			texts = append(texts, item.Value) // as it is written: 010 and no are not YAML's to interpret
+		}
+		e.value = strings.Join(texts, ",")
+		entries = append(entries, e)
+	}
+	return entries, nil
+}
+
+// maxEntries is far more than any daemon has flags.
+const maxEntries = 256
+
+func isNull(node *yaml.Node) bool { return node.Kind == yaml.ScalarNode && node.ShortTag() == "!!null" }
+
+// resolved returns what an alias stands for, and any other node as it is.
+func resolved(node *yaml.Node) *yaml.Node {
+	if node.Kind == yaml.AliasNode {
+		return node.Alias
+	}
+	return node
+}

@@ -1,0 +1,425 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/client/members"
+	"github.com/dfs-go/dfs-go/datanode"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localread"
+	"github.com/dfs-go/dfs-go/server/daemon"
+	"github.com/dfs-go/dfs-go/server/internal/entry"
+	"github.com/dfs-go/dfs-go/server/roles"
+	"github.com/dfs-go/dfs-go/server/sdnotify"
+	"github.com/dfs-go/dfs-go/server/serverdir"
+)
+
+const (
+	startingPause = 200 * time.Millisecond // between rounds, until the server works
+	growingPause  = time.Second            // while the Raft group is not complete
+	steadyPause   = 3 * time.Second
+	roundTimeout  = 10 * time.Second // of one request in a round
+	// readyAfter is when a server counts as started although its cluster has no leader: the
+	// other machines may wait for this one.
+	readyAfter = 20 * time.Second
+)
+
+// server is the daemon of 'dfs server'. Open starts the roles that need nobody else. From then on
+// each round looks at the Raft group, and does what follows from it.
+type server struct {
+	console *daemon.Console
+	flags   *serverFlags
+	dir     *serverdir.Dir
+	logger  hclog.Logger
+	record  *serverdir.Record // these two come from setUp
+	plan    *serverPlan
+
+	client   *client.Client
+	members  atomic.Pointer[[]string]          // base URLs, as last seen
+	leader   atomic.Pointer[string]            // its base URL in the last round; "" if that found none
+	dataNode atomic.Pointer[datanode.DataNode] // nil until it is open
+	reporter *reporter                         // set by Open
+	config   *gatewayConfig                    // set by Open
+
+	mu           sync.Mutex // held by Open, by a round and by reload; guards the record and what follows
+	daemon.Group            // the DataNode, then the gateway
+	voter        voter
+	relay        portRelay
+	began        time.Time
+	serving      bool // the gateway is running
+	access       accessFiles
+	secret       secretFollower
+	next         nextStart
+
+	stopRounds context.CancelFunc
+	woken      chan struct{}  // ends the pause between two rounds; set by Open
+	tasks      sync.WaitGroup // rounds, reports, names and watchdog
+	watchers   sync.WaitGroup // one for each role
+	ending     sync.Once
+	done       chan struct{} // closed by end
+	fault      error         // set before that
+}
+
+// Open implements daemon.Daemon.
+func (s *server) Open(ctx context.Context) (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.began = time.Now()
+	s.woken = make(chan struct{}, 1)
+	s.config = newGatewayConfig(s.dir, s.plan, string(s.record.DataNodeID), s.logger)
+	s.reporter = &reporter{dir: s.dir, plan: s.plan, config: s.config, voter: &s.voter, nameNodeID: string(s.record.NameNodeID), voters: s.record.Voters}
+	tlsNames := s.record.TLSNames
+	s.plan.nameNode.TLSNames = func() []string { return slices.Concat(tlsNames, s.config.Addresses()) }
+	s.plan.nameNode.OwnDataNode = s.record.DataNodeID
+	roles.WithDashboard(&s.plan.nameNode, s.openReplica, s.plan.s3Endpoint)
+	s.plan.nameNode.MembersChanged = s.wake // a lone voter knows no other server until a round has saved the members
+	s.shareAddresses()
+	s.restoreNames()
+	s.leader.Store(new(""))
+	s.relay = portRelay{
+		dir: s.dir, plan: s.plan, logger: s.logger.Named("relay"),
+		members: func() []string { return *s.members.Load() }, leader: func() string { return *s.leader.Load() },
+	}
+	if err := s.openRoles(ctx); err != nil {
+		return errors.Join(err, s.closeRoles(ctx))
+	}
+	ctx, s.stopRounds = context.WithCancel(context.WithoutCancel(ctx))
+	s.tasks.Go(func() { s.run(ctx) })
+	s.tasks.Go(func() { s.reporter.run(ctx) })
+	s.tasks.Go(func() { s.keepNames(ctx) })
+	if within := sdnotify.Watchdog(); within > 0 {
+		s.tasks.Go(func() { s.keepAlive(ctx, within) })
+	}
+	return nil
+}
+
+func (s *server) openRoles(ctx context.Context) error {
+	urls := slices.Concat(members.Read(s.dir.File(serverdir.Members)), s.flags.peerURLs())
+	if s.plan.hasNameNode(s.record) {
+		urls = append(urls, s.plan.self.URL())
+	}
+	if urls = slices.Compact(slices.Sorted(slices.Values(urls))); len(urls) == 0 {
+		return fmt.Errorf("%s is missing, so this server does not know where its cluster is; start it once with --peers", s.dir.File(serverdir.Members))
+	}
+	s.members.Store(&urls)
+	config, err := s.clientConfig(client.Config{Timeout: roundTimeout, Logger: s.logger})
+	if err != nil {
+		return err
+	}
+	if s.client, err = client.New(config); err != nil {
+		return err
+	}
+	s.access = accessFiles{dir: s.dir, plan: s.plan, config: s.config, client: s.client, renewRelay: s.relay.renew}
+	s.secret = secretFollower{dir: s.dir, file: s.plan.secretFile, client: s.client, changed: s.access.expire}
+	s.voter = voter{
+		dir: s.dir, plan: s.plan, record: s.record, logger: s.logger, client: s.client,
+		members: func() []string { return *s.members.Load() }, freePort: s.relay.stop, end: s.end, wake: s.wake,
+	}
+	if err := s.voter.open(ctx); err != nil {
+		return err
+	}
+	if err := s.startRelay(ctx); err != nil {
+		s.logRetry(err)
+	}
+	s.reporter.report("")
+	s.plan.dataNode.Server = s.reporter.latest.Load
+	s.plan.dataNode.DoubtsLeader = s.voter.doubtsLeader
+	s.plan.dataNode.Disks = s.diskSettings()
+	s.plan.dataNode.Remembered = func() []string { return *s.members.Load() }
+	node, err := datanode.New(s.plan.dataNodeConfig(s.record, urls))
+	if err != nil {
+		return err
+	}
+	if err := s.startRole(ctx, "the DataNode", node); err != nil {
+		return err
+	}
+	s.dataNode.Store(node)
+	s.record.HasStore = true
+	return s.dir.Save(s.record) // it writes only when a flag has changed
+}
+
+// openReplica is the localread.Opener of the gateway and the dashboard, which may serve before the DataNode is open.
+func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) (localread.Replica, error) {
+	node := s.dataNode.Load()
+	if node == nil {
+		return nil, dfs.Errorf(dfs.Unavailable, "the DataNode of this server is still starting")
+	}
+	return node.OpenReplica(ctx, id, proof)
+}
+
+// clientConfig adds where the cluster is, and its secret.
+func (s *server) clientConfig(config client.Config) (_ client.Config, err error) {
+	config.NameNodes, config.Remembered = *s.members.Load(), func() []string { return *s.members.Load() }
+	config.SecretFile = s.plan.secretFile
+	config.Network = s.plan.nameNode.Network
+	config.Credential, err = credential.ReadPrivate(config.SecretFile)
+	return config, err
+}
+
+func (s *server) startRole(ctx context.Context, name string, role daemon.Daemon) error {
+	if err := s.Start(ctx, name, role); err != nil {
+		return err
+	}
+	s.watchers.Go(func() {
+		if err := role.Wait(); err != nil {
+			s.end(fmt.Errorf("%s: %w", name, err))
+		}
+	})
+	return nil
+}
+
+func (s *server) end(fault error) {
+	s.ending.Do(func() {
+		s.fault = fault
+		close(s.done)
+	})
+}
+
+// Wait implements daemon.Daemon.
+func (s *server) Wait() error {
+	<-s.done
+	return s.fault
+}
+
+// Close implements daemon.Daemon.
+func (s *server) Close(ctx context.Context) error {
+	s.notify(sdnotify.Stopping)
+	s.stopRounds()
+	s.tasks.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.end(nil)
+	s.announceRestart(ctx)
+	return s.closeRoles(ctx)
+}
+
+func (s *server) closeRoles(ctx context.Context) error {
+	err := errors.Join(s.relay.stop(), s.Stop(ctx), s.voter.stop())
+	s.watchers.Wait()
+	if s.client != nil {
+		s.client.Close()
+	}
+	return err
+}
+
+// run makes rounds until ctx ends. It logs a problem once, unless it passes while the server starts.
+func (s *server) run(ctx context.Context) {
+	began, ready, logged := time.Now(), false, ""
+	for {
+		wait, err := s.round(ctx)
+		late := time.Since(began) > readyAfter
+		loading := s.voter.loading.Load()
+		switch {
+		case err == nil:
+			logged = ""
+		case loading && isSilentPeer(err): // the NameNode logs its progress, and a leader may depend on it
+		case ctx.Err() == nil && (late || !isSilentPeer(err)) && err.Error() != logged:
+			logged = err.Error()
+			s.logRetry(err)
+		}
+		switch {
+		case ready:
+		case loading: // whoever restarts one server after another relies on its vote; the NameNode ends a load that stalls
+			s.notify(sdnotify.Extend)
+		case wait > startingPause || late:
+			ready = true
+			s.notify(sdnotify.Ready)
+		}
+		if late {
+			wait = max(wait, growingPause)
+		}
+		select {
+		case <-ctx.Done():
+		case <-s.woken:
+		case <-time.After(wait):
+		}
+		if ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// wake has the next round begin at once.
+func (s *server) wake() {
+	select {
+	case s.woken <- struct{}{}:
+	default:
+	}
+}
+
+func (s *server) logRetry(err error) {
+	if errors.As(err, new(leaderless)) {
+		s.logger.Warn("this server retries", "error", err, "hint", s.addressHint())
+	} else {
+		s.logger.Warn("this server retries", "error", err)
+	}
+}
+
+// leaderless is why a round has found no leader.
+type leaderless struct{ error }
+
+func (l leaderless) Unwrap() error { return l.error }
+
+// localFailure is a failure on this machine. Its code may be that of a silent peer, as for a port in use.
+type localFailure struct{ error }
+
+func (l localFailure) Unwrap() error { return l.error }
+
+// isSilentPeer tells whether a round has only waited in vain for other servers, which may be starting too.
+func isSilentPeer(err error) bool { return dfs.Unanswered(err) && !errors.As(err, new(localFailure)) }
+
+// round returns the time until the next one.
+func (s *server) round(ctx context.Context) (time.Duration, error) {
+	s.mu.Lock()
+	s.voter.reapLoad() // before the wait for a leader
+	s.mu.Unlock()
+	group, err := entry.AskLeader(ctx, s.client, *s.leader.Load())
+	s.leader.Store(new(group.LeaderURL()))
+	if dfs.Unanswered(err) {
+		err = leaderless{err}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err = errors.Join(s.voter.reap(), err); err == nil {
+		err = s.follow(ctx, group)
+	}
+	s.voter.restart(ctx)
+	err = errors.Join(err, s.serveFront(ctx, err))
+	switch {
+	case !s.serving || !s.access.known || !s.record.Welcomed || s.secret.leader.Rotating:
+		return startingPause, err
+	case s.voter.expectsChange(group):
+		return growingPause, err
+	}
+	return steadyPause, err
+}
+
+func (s *server) follow(ctx context.Context, group entry.Group) error {
+	r := s.record
+	switch {
+	case !group.Leads() || group.ClusterID == "":
+		return leaderless{dfs.Errorf(dfs.Unavailable, "the cluster has no leader")}
+	case r.ClusterID == "":
+		if err := s.learnCluster(ctx, group); err != nil {
+			return err
+		}
+	case group.ClusterID != string(r.ClusterID):
+		return dfs.Errorf(dfs.WrongCluster, "%s is of cluster %s, and this server of %s", group.Leader.URL, group.ClusterID, r.ClusterID)
+	}
+	urls := members.Update(*s.members.Load(), group.Group)
+	s.members.Store(&urls)
+	configErr := s.config.follow(ctx, s.client, group.ConfigVersion()) // before a port is opened
+	s.shareAddresses()
+	placed, err := s.holdPlace(entry.ByItself(ctx), group.Group)
+	if placed {
+		err = s.voter.follow(ctx, group)
+	}
+	// Each step is made whatever the others do: a full disk must not keep the gateway from serving.
+	err = errors.Join(err,
+		s.dir.Write(serverdir.Members, members.Format(urls)),
+		s.followRequirement(group.Group),
+		s.secret.follow(ctx, r, s.voter.current()),
+		configErr,
+		s.access.renew(ctx, r.Settings, &s.secret, s.reporter.gate.Load()),
+		s.startGateway(ctx, true))
+	if placed || r.Welcomed {
+		err = errors.Join(err, s.publish(entry.ByItself(ctx)))
+	}
+	knownHere := !s.voter.hasNameNode() || slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.URL == s.plan.self.URL() })
+	if placed && r.Welcomed && s.serving && knownHere {
+		err = errors.Join(err, s.next.finish(r))
+	}
+	return err
+}
+
+func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
+	if s.serving {
+		return nil
+	}
+	if !s.record.Welcomed && !s.config.heard {
+		return dfs.Errorf(dfs.Unavailable, "the leader has not told the settings of the cluster yet")
+	}
+	if err := s.applySeed(entry.ByItself(ctx)); err != nil {
+		return err
+	}
+	if hasLeader {
+		if err := s.fetchHostKey(entry.ByItself(ctx)); err != nil {
+			return fmt.Errorf("fetch the host key for SFTP: %w", err)
+		}
+	}
+	gateway := s.plan.gateway
+	gateway.Gate.Secured = !hasLeader
+	gateway.Gate.Starting = s.voter.loading.Load
+	gateway.Gate.Client.LocalDataNode = string(s.record.DataNodeID)
+	gateway.Gate.Client.LocalReplicas = localread.Opener(s.openReplica)
+	if gateway.Gate.CertFile == "" {
+		gateway.Gate.CertFile, gateway.Gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
+	}
+	if gateway.Gate.Client, err = s.clientConfig(gateway.Gate.Client); err == nil {
+		err = s.config.prepare(&gateway)
+	}
+	if err == nil {
+		err = s.startRole(ctx, "the gateway", &gateway)
+	}
+	s.serving = err == nil
+	if s.serving {
+		s.reporter.gate.Store(gateway.Opened)
+		s.config.faces = &gateway
+	}
+	if err != nil && !dfs.Unanswered(err) && ctx.Err() == nil {
+		s.end(err)
+	}
+	return err
+}
+
+// reload is what SIGHUP does.
+func (s *server) reload() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.client == nil {
+		return errors.New("this server is still starting; send the signal again")
+	}
+	s.access.expire()
+	if err := s.rereadLocal(); err != nil {
+		s.logger.Error("the config file could not be reloaded; its earlier values stay in use", "error", err)
+	}
+	if node := s.voter.current(); node != nil {
+		return node.ReloadSecrets()
+	}
+	_, err := credential.ReadSecrets(s.plan.secretFile)
+	return err
+}
+
+// keepAlive feeds the watchdog of systemd while the process responds. What ails a single role,
+// that role reports itself.
+func (s *server) keepAlive(ctx context.Context, within time.Duration) {
+	host, port, _ := net.SplitHostPort(s.plan.dataNode.Addr) // checkListen has seen it
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = "127.0.0.1"
+	}
+	for ok := true; ok; ok = dfs.Sleep(ctx, within/6) == nil {
+		asking, cancel := context.WithTimeout(ctx, within/6)
+		if entry.Responds(asking, "http://"+net.JoinHostPort(host, port)) {
+			s.notify(sdnotify.Alive)
+		}
+		cancel()
+	}
+}
+
+func (s *server) notify(message string) {
+	if err := sdnotify.Send(message); err != nil {
+		s.logger.Warn("systemd cannot be notified", "error", err)
+	}
+}

@@ -1,0 +1,343 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iolock"
+	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
+	"github.com/dfs-go/dfs-go/namenode/metadir"
+	"github.com/dfs-go/dfs-go/server/daemon"
+	"github.com/dfs-go/dfs-go/server/internal/entry"
+	"github.com/dfs-go/dfs-go/server/serverdir"
+)
+
+const (
+	restartPause = 15 * time.Second // before a NameNode that has failed is started again
+	loadPatience = time.Second      // for which a start of the NameNode holds up the rest of the server
+)
+
+// voter owns the NameNode of a server: it starts and stops it, and has it join the Raft
+// group when the leader invites it. rejoin.go lists its states. The server's lock guards all but the atomic fields.
+type voter struct {
+	dir      *serverdir.Dir
+	plan     *serverPlan
+	record   *serverdir.Record
+	logger   hclog.Logger
+	client   *client.Client
+	members  func() []string // base URLs
+	freePort func() error    // of the NameNode
+	end      func(error)     // the whole server
+	wake     func()          // has the next round begin at once
+
+	load     *pendingLoad       // nil unless a NameNode is being opened; node is nil then
+	node     *namenode.NameNode // nil while this machine has none
+	close    func() error       // of node; it may be called again
+	ended    chan error         // gets why node has ended, once it is closed
+	watching sync.WaitGroup
+
+	trouble      trouble
+	away         bool // its NameNode has not been seen in the group since the server started, or since it failed
+	toldStaysOut bool // the log says that it stays out
+	retired      bool // its backups were moved aside since it last had a NameNode
+
+	running  atomic.Pointer[namenode.NameNode] // node, for those without the lock
+	loading  atomic.Bool                       // there is a load
+	staysOut atomic.Bool                       // an operator, a recovery or a restore has removed it from the group
+	problem  atomic.Pointer[string]            // for the status; nil for none
+}
+
+// open starts the NameNode with the server. A damaged meta-dir does not keep the other roles from
+// starting; a wrong setting does.
+func (v *voter) open(ctx context.Context) error {
+	v.staysOut.Store(v.plan.wasRemoved())
+	if !v.plan.hasNameNode(v.record) {
+		v.rescueAuditLogs()
+		if v.plan.wasRemoved() {
+			v.linkAuditLog()
+		}
+		return nil
+	}
+	v.away = v.record.Welcomed
+	err := v.start(ctx)
+	if v.load != nil {
+		v.load.first = true
+	}
+	return v.judgeStart(err)
+}
+
+// judgeStart returns the failure of the first start if the server must end for it.
+func (v *voter) judgeStart(failure error) error {
+	if dfs.CodeOf(failure) != dfs.Corrupt || v.indispensable() {
+		return failure
+	}
+	v.noteFailure(failure, true)
+	return nil
+}
+
+// indispensable tells whether the server is of no use without its NameNode.
+func (v *voter) indispensable() bool {
+	return !v.record.Welcomed || slices.Equal(v.members(), []string{v.plan.self.URL()})
+}
+
+// start returns nil also while the NameNode still loads. Then reap takes the outcome.
+func (v *voter) start(ctx context.Context) error {
+	if err := v.freePort(); err != nil {
+		return err
+	}
+	v.rescueAuditLogs()
+	node, err := v.plan.newNameNode(v.record, v.members())
+	if err != nil {
+		return fmt.Errorf("start the NameNode: %w", err)
+	}
+	v.load = beginLoad(ctx, node, v.end, v.wake)
+	v.loading.Store(true)
+	select {
+	case <-v.load.done:
+		return v.finishLoad()
+	case <-time.After(loadPatience):
+		v.problem.Store(nil)
+		return nil
+	}
+}
+
+// finishLoad waits for the load, and takes over its NameNode.
+func (v *voter) finishLoad() error {
+	load := v.load
+	<-load.done
+	v.load = nil
+	defer v.loading.Store(false)
+	if load.err != nil {
+		return fmt.Errorf("start the NameNode: %w", load.err)
+	}
+	v.adopt(load.ctx, load.node)
+	return nil
+}
+
+// adopt takes over a NameNode that is open.
+func (v *voter) adopt(ctx context.Context, node *namenode.NameNode) {
+	v.linkAuditLog()
+	closeOnce := sync.OnceValue(func() error {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), daemon.StopTimeout)
+		defer cancel()
+		return node.Close(ctx)
+	})
+	var closing iolock.Mutex // a second caller that waits inside closeOnce would stop a virtual clock
+	closeNode := func() error {
+		closing.Lock()
+		defer closing.Unlock()
+		return closeOnce()
+	}
+	ended := make(chan error, 1)
+	v.node, v.close, v.ended = node, closeNode, ended
+	v.retired = false
+	v.clearFailure()
+	v.running.Store(node)
+	v.watching.Go(func() {
+		failure := node.Wait()
+		if failure == nil {
+			return
+		}
+		// One that hangs on its disk keeps its ports and its lock, which only the end of the process frees.
+		hanging := time.AfterFunc(2*daemon.StopTimeout, func() { v.end(fmt.Errorf("the NameNode: %w", failure)) })
+		defer hanging.Stop()
+		_ = closeNode() // stop returns the same
+		ended <- failure
+		v.wake() // nobody answers on its port until a round has started the relay
+	})
+}
+
+// doubtsLeader is datanode.Config.DoubtsLeader. A NameNode that loads has not compared its log with
+// the leader's yet.
+func (v *voter) doubtsLeader() bool {
+	if v.loading.Load() {
+		return true
+	}
+	node := v.running.Load()
+	return node != nil && node.DoubtsLeader()
+}
+
+func (v *voter) stop() error {
+	if v.load != nil {
+		v.load.cancel()
+		if err := v.finishLoad(); err != nil && !errors.Is(err, context.Canceled) {
+			return err
+		}
+	}
+	if v.node == nil {
+		return nil
+	}
+	err := v.close()
+	v.watching.Wait()
+	v.node, v.ended = nil, nil
+	v.running.Store(nil)
+	return err
+}
+
+// reapLoad takes note of a load that has ended.
+func (v *voter) reapLoad() {
+	if v.load == nil || !v.load.hasEnded() {
+		return
+	}
+	first := v.load.first
+	err := v.finishLoad()
+	switch {
+	case err == nil, errors.Is(err, context.Canceled): // the server stops
+	case !first:
+		v.noteFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
+	case v.judgeStart(err) != nil:
+		v.end(err)
+	}
+}
+
+// reap takes note of a NameNode that has ended by itself. It needs no leader.
+func (v *voter) reap() error {
+	select {
+	case failure := <-v.ended:
+		err := v.stop()
+		switch code := dfs.CodeOf(failure); {
+		case v.plan.wasRemoved():
+		case v.record.Peers != "" && code == dfs.Conflict: // an older cluster has refused it: see learnCluster
+			v.noteFailure(failure, false)
+		case v.indispensable():
+			v.end(fmt.Errorf("the NameNode: %w", failure))
+		default:
+			v.noteFailure(failure, code == dfs.Conflict || code == dfs.Corrupt)
+		}
+		return err
+	default:
+		return nil
+	}
+}
+
+// restart tries a NameNode again that has failed. It needs no leader, as the quorum may depend on it.
+func (v *voter) restart(ctx context.Context) {
+	if v.load != nil || v.trouble.failure == nil || time.Since(v.trouble.at) < restartPause || !v.plan.hasNameNode(v.record) {
+		return
+	}
+	if err := v.start(ctx); err != nil {
+		v.noteFailure(err, dfs.CodeOf(err) == dfs.Corrupt)
+	}
+}
+
+// rescueAuditLogs only logs a failure: a full disk must not keep the NameNode from voting.
+func (v *voter) rescueAuditLogs() {
+	if err := v.dir.RescueAuditLogs(v.plan.nameNode.AuditFile); err != nil {
+		v.logger.Warn("an audit log cannot be moved out of a meta-dir; do not delete that directory", "error", err)
+	}
+}
+
+func (v *voter) linkAuditLog() {
+	if err := v.dir.LinkAuditLog(); err != nil {
+		v.logger.Warn("meta/audit.log does not lead to the audit log", "path", v.dir.File(serverdir.Audit), "error", err)
+	}
+}
+
+// current returns the NameNode that runs or loads; nil for none.
+func (v *voter) current() *namenode.NameNode {
+	if v.load != nil {
+		return v.load.node
+	}
+	return v.node
+}
+
+func (v *voter) hasNameNode() bool { return v.current() != nil }
+
+func (v *voter) isListed(group entry.Group) bool {
+	return slices.ContainsFunc(group.Members, func(m admin.Member) bool { return m.ID == string(v.record.NameNodeID) })
+}
+
+// isInvited tells whether this server should ask to be added to the group.
+func (v *voter) isInvited(group entry.Group) bool {
+	if group.Plan == nil { // a leader before 0.9.0 invites nobody, and gives a vacant vote to the first that asks
+		return len(group.Members) < v.record.Voters
+	}
+	return group.Plan.Invited == v.record.DataNodeID
+}
+
+// expectsChange tells whether this server may soon have to start or stop its NameNode.
+func (v *voter) expectsChange(group entry.Group) bool {
+	return v.isInvited(group) || group.Plan != nil && len(group.Members) < group.Plan.Voters && !v.isListed(group)
+}
+
+// follow acts on the Raft group as its leader describes it.
+func (v *voter) follow(ctx context.Context, group entry.Group) error {
+	if v.load != nil {
+		return nil
+	}
+	ready, err := v.tendState(ctx, group)
+	if ready {
+		err = v.join(ctx, group)
+	}
+	if !v.hasNameNode() && !v.isListed(group) {
+		err = errors.Join(err, v.retireBackups())
+	}
+	return err
+}
+
+// join starts a NameNode and asks for it to be added, if the leader has invited this server.
+func (v *voter) join(ctx context.Context, group entry.Group) error {
+	meta, _ := metadir.ReadIdentity(v.plan.nameNode.MetaDir) // the NameNode explains an error
+	if meta.Removed || v.node != nil && meta.ClusterID != "" {
+		return nil // it is a member, or finds out by itself that it is none any more
+	}
+	listed := v.isListed(group)
+	if !listed && !v.isInvited(group) {
+		v.clearFailure()
+		return v.stop() // if it has one, the invitation was withdrawn
+	}
+	if v.node == nil {
+		if err := v.start(ctx); err != nil {
+			v.report(err.Error())
+			return localFailure{err}
+		}
+	}
+	if listed || v.load != nil {
+		return nil
+	}
+	self := admin.Address{ID: string(v.record.NameNodeID), RaftAddr: v.plan.nameNode.RaftAdvertise, URL: v.plan.self.URL()}
+	err := entry.Volunteer(ctx, v.client, self, max(v.record.Voters, len(group.Members)+1))
+	if dfs.CodeOf(err) == dfs.Forbidden { // this meta-dir was removed before it got any state
+		return errors.Join(v.stop(), v.setAside())
+	}
+	return err
+}
+
+// retireBackups keeps the backups of a former voter, which only grow older, from being taken for current ones.
+func (v *voter) retireBackups() error {
+	dir := v.plan.nameNode.BackupDir
+	if v.retired || dir == "" || bucket.IsURL(dir) { // a bucket has those of all voters
+		return nil
+	}
+	cluster, id := v.record.ClusterID, v.record.NameNodeID
+	done := make(chan error, 1)
+	go func() { // on a network file system that hangs, it ends with the process
+		moved, err := serverdir.RetireBackups(dir, cluster, id)
+		if moved > 0 {
+			v.logger.Info("this server has no vote, so its backups were set aside; the voters have the current ones", "path", filepath.Join(dir, serverdir.OutdatedBackups))
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		if err != nil {
+			return fmt.Errorf("set the backups of a former voter aside: %w", err)
+		}
+	case <-time.After(roundTimeout):
+		v.logger.Warn("the backup-dir does not respond, so outdated backups may still be there", "path", dir)
+	}
+	v.retired = true
+	return nil
+}

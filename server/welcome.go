@@ -1,0 +1,148 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/shell"
+	"github.com/dfs-go/dfs-go/server/serverdir"
+)
+
+// The end of a first start: what a new cluster gets, and what the operator is told.
+
+const (
+	firstKey       = "admin"
+	firstBucket    = "data"
+	firstTokenLife = time.Hour
+)
+
+// publish keeps the env file up to date. The first time it waits until all in it works, and says so.
+func (s *server) publish(ctx context.Context) error {
+	if !s.serving || !s.access.known {
+		return nil
+	}
+	if s.record.Welcomed {
+		return s.access.writeEnv(s.record, *s.members.Load())
+	}
+	status, err := admin.New(s.client).Status(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.works(&status); err != nil {
+		return err
+	}
+	if s.record.Founder {
+		if err := s.furnish(ctx, &status); err != nil {
+			return err
+		}
+	}
+	if err := s.access.lookUpKey(ctx); err != nil { // a founder may have made it just now
+		return err
+	}
+	token, err := s.firstToken(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.access.writeEnv(s.record, *s.members.Load()); err != nil {
+		return err
+	}
+	s.welcome(&status, token)
+	s.record.Welcomed = true
+	return s.dir.Save(s.record)
+}
+
+// works says what this server still lacks to be a full part of its cluster.
+func (s *server) works(status *health.Status) error {
+	r := s.record
+	stores := func(n health.DataNode) bool {
+		return n.ID == string(r.DataNodeID) && n.State != admin.StateDown && n.State != admin.StateSuspect && (n.Writable || n.Reason != "" && n.Reason != "reading" || n.Service != admin.InService)
+	}
+	votes := func(n health.NameNode) bool { return n.ID == string(r.NameNodeID) && n.Role != admin.RoleNonvoter }
+	switch {
+	case !slices.ContainsFunc(status.DataNodes, stores):
+		return dfs.Errorf(dfs.Unavailable, "the DataNode is not in service yet")
+	case s.voter.hasNameNode() && !slices.ContainsFunc(status.NameNodes, votes):
+		return dfs.Errorf(dfs.Unavailable, "the NameNode is not a voter yet")
+	case r.Voters > 0 && !slices.ContainsFunc(status.NameNodes, votes) && isFillingVacancy(status):
+		return dfs.Errorf(dfs.Unavailable, "the leader is still choosing its voters")
+	}
+	return nil
+}
+
+// isFillingVacancy tells whether the Raft group has too few voters, and a server is on its way to a vote.
+func isFillingVacancy(status *health.Status) bool {
+	voters := 0
+	for _, n := range status.NameNodes {
+		if n.Role != admin.RoleNonvoter {
+			voters++
+		}
+	}
+	joining := slices.ContainsFunc(status.NameNodes, func(n health.NameNode) bool { return n.Role == admin.RoleNonvoter && n.Reachable })
+	return status.Votes != nil && voters < status.Votes.Wanted && (status.Votes.Invited != "" || joining)
+}
+
+// furnish gives a new cluster its key and its bucket. It can be repeated.
+func (s *server) furnish(ctx context.Context, status *health.Status) error {
+	operator := admin.New(s.client)
+	if status.Level < fsm.MaxLevel { // a NameNode that was restarted does not know that its cluster is new
+		if _, err := operator.Finalize(ctx); err != nil {
+			return err
+		}
+	}
+	if !status.Servers {
+		return dfs.Errorf(dfs.Unavailable, "the leader has not marked the cluster as one of servers yet")
+	}
+	if err := s.awaitRequirement(ctx); err != nil {
+		return err
+	}
+	if err := s.awaitEncryption(ctx); err != nil {
+		return err
+	}
+	if _, err := operator.AddKey(ctx, admin.Key{ID: firstKey, Grants: []string{"admin"}}); err != nil && !errors.Is(err, client.ErrExists) {
+		return err
+	}
+	return s.makeBucket(ctx, firstBucket)
+}
+
+func (s *server) makeBucket(ctx context.Context, name string) error {
+	return s.client.MkdirAll(ctx, path.Join(s.config.S3().Root, name))
+}
+
+// firstToken makes the one that --init prints.
+func (s *server) firstToken(ctx context.Context) (admin.Token, error) {
+	if !s.record.Founder || len(s.flags.peers) > 0 {
+		return admin.Token{}, nil
+	}
+	token, err := admin.New(s.client).AddToken(ctx, firstTokenLife)
+	if err != nil {
+		return token, err
+	}
+	return token, s.dir.Write(serverdir.JoinToken, []byte(token.Text+"\n"))
+}
+
+// welcome tells the operator, once, how to go on. Only the founder prints credentials.
+func (s *server) welcome(status *health.Status, token admin.Token) {
+	env, dashboard := shell.Quote(s.dir.File(serverdir.Env)), s.plan.self.URL()
+	if s.flags.quiet {
+		s.logger.Info("this server is ready", "id", s.record.DataNodeID, "s3", s.plan.s3Endpoint, "dashboard", dashboard+"/", "env", s.dir.File(serverdir.Env))
+		return
+	}
+	text := fmt.Sprintf("\nServer %s is ready. Machines in its cluster: %d.\n\n  S3          %s\n", s.record.DataNodeID, len(status.DataNodes), s.plan.s3Endpoint)
+	if s.record.Founder {
+		text += fmt.Sprintf("  access key  %s\n  secret key  %s\n  bucket      %s\n", firstKey, s.access.key, firstBucket)
+	}
+	text += fmt.Sprintf("  dashboard   %s/ (log in with the secret key)\n  CA          %s\n\nFor dfs and aws, in another terminal:\n  . %s\n", dashboard, s.dir.File(serverdir.CA), env)
+	if token.Text != "" {
+		text += fmt.Sprintf("\nFiles survive the loss of a machine once there are three. On each other one, within an hour:\n  dfs server --join %s --dir %s\n", token.Text, shell.Quote(s.flags.dir))
+	}
+	fmt.Fprintln(*s.console.Stdout, text)
+}
