@@ -5,12 +5,12 @@ RELEASE_TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 MODULES = . packaging/csi test/summary test/apidiff test/outside test/browser test/suites test/bench/etcdload
 # 'make test' leaves these to the suite clusters, so that it takes less than five minutes on two cores.
 # In both lists, those that take longest begin first.
-CLUSTER_PACKAGES = ./internal/testbed/inproc ./cmd/internal/simulation ./cmd/internal/cli ./mount ./test/sim \
+CLUSTER_PACKAGES = ./test/testbed/inproc ./cmd/internal/simulation ./cmd/internal/cli ./mount ./test/sim \
 	./gateway/s3 ./datanode/chunkstore/... ./datanode/upkeep ./namenode/backup/... ./namenode/duties ./namenode/repair \
-	./namenode/internal/striping ./cmd/... ./gateway/... ./dashboard ./mount/... ./internal/lint ./internal/testbed/... ./test/...
+	./namenode/internal/striping ./cmd/... ./gateway/... ./dashboard ./mount/... ./test/lint ./test/testbed/... ./test/...
 OTHER_PACKAGES = ./fsm ./client ./datanode ./namenode ./cluster \
 	$(filter-out $(shell $(GO) list -e $(CLUSTER_PACKAGES)),$(shell $(GO) list -e ./...))
-# 'make test' shows the core on whole clusters with these tests of internal/testbed/inproc.
+# 'make test' shows the core on whole clusters with these tests of test/testbed/inproc.
 CORE_TESTS = FilesOfManySizes LeaderEndsDuringUpload DataNodeEndsDuringUploadAndDownload FirstCommitWins \
 	GrowAndShrinkUnderLoad LostDataNode DamagedChunk RestartOfEverything CallsAreLinearizable
 # It leaves these tests of the package client to the suite clusters: they take a third of the package's time.
@@ -55,7 +55,7 @@ lint: ## gofmt, go build, go vet and staticcheck, on every module with its tests
 test: ## the core's packages, and failovers of whole clusters; TEST_FLAGS go to 'go test'
 	cd test/summary && $(GO) test -vet=off .
 	@$(RUN_TESTS) $(OTHER_PACKAGES) -skip '$(LONG_CLIENT_TESTS)' $(TEST_FLAGS)
-	@$(RUN_TESTS) ./internal/testbed/inproc -run "^Test($$(echo $(CORE_TESTS) | tr ' ' '|'))$$" $(TEST_FLAGS)
+	@$(RUN_TESTS) ./test/testbed/inproc -run "^Test($$(echo $(CORE_TESTS) | tr ' ' '|'))$$" $(TEST_FLAGS)
 	@echo "Left out: the other tests of whole clusters, two long ones of the client, the chunk store, background work, the gateways, the command line and the mount."
 	@echo "Run them with 'make suite NAME=clusters'."
 
@@ -92,7 +92,7 @@ bin/dfs quick-build:
 
 # These two write files of the repository. CONTRIBUTING.md says when to run them.
 reference:
-	$(GO) test -vet=off -count=1 -run ReferenceIsCurrent ./cmd/internal/cli ./internal/lint -reference
+	$(GO) test -vet=off -count=1 -run ReferenceIsCurrent ./cmd/internal/cli ./test/lint -reference
 
 compat-record:
 	test -n "$(RELEASE)"

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/example"
+	"github.com/dfs-go/dfs-go/test/testbed/example"
 )
 
 func Example() {

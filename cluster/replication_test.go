@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // TestReturningMemberCatchesUpAtOnce, however long raft would pause after so many failures.

@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/memnet"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 const seedCluster = "0123456789abcdef0123456789abcdef"

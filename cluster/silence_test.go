@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/memnet"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func wantLeaderKept(t *testing.T, leader *node, trouble func()) {

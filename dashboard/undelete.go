@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/undelete"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/undelete"
 )
 
 // maxCountedVersions is how many versions are listed to find the deleted objects of a folder.

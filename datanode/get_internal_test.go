@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
 // idleCaller is a caller who tells how long the first piece of its answer is, and takes nothing

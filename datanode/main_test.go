@@ -3,7 +3,7 @@ package datanode_test
 import (
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func TestMain(m *testing.M) { virtual.Main(m) }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func dialPatiently(t *testing.T, d *datanode.DataNode) net.Conn {

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/mount"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func impatient(s *setup) { s.client.Timeout = 2 * time.Second }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 
 	"golang.org/x/sys/unix"
 )

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // TestPruningLeavesMountsOnFiles has a container with more mounts on files than the kernel may keep nodes.

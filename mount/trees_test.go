@@ -19,8 +19,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/mount/internal/escape"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 const accessACL, defaultACL = "system.posix_acl_access", "system.posix_acl_default"

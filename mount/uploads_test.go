@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 )
 
 func TestAKeyThatOnlyAdds(t *testing.T) {

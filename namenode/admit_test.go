@@ -17,9 +17,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // dial opens a connection to the HTTP port and sends something.

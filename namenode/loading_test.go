@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // loadSlowly restarts a NameNode that has a snapshot of some ten pieces, each of which takes that long to read.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func (n *nameNode) node(id dfs.NodeID) protocol.NodeInfo {

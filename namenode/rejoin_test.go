@@ -6,8 +6,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // TestWaitingToRejoin: a NameNode that was removed and waits with an empty

@@ -28,7 +28,7 @@ go_test() {
   "$GO" test -vet=off -count=1 -timeout 1h "$@" "${flags[@]}"
 }
 
-# process_test PACKAGE FLAG... runs tests that start DFS_BINARY with internal/testbed/faults.
+# process_test PACKAGE FLAG... runs tests that start DFS_BINARY with test/testbed/faults.
 process_test() {
   go_test -v "$1" -binary="$DFS_BINARY" -faults=20s "${@:2}"
 }
@@ -75,7 +75,7 @@ run_race() {
   if [[ ${PACKAGES:-} ]]; then
     read -ra packages <<<"$PACKAGES"
   else
-    go_test -race ./internal/testbed/inproc -run="$clusters"
+    go_test -race ./test/testbed/inproc -run="$clusters"
   fi
   go_test -race "${packages[@]}"
 }
@@ -137,7 +137,7 @@ run_compat() {
   go_test ./test/compare -parallel=4 -binary="$DFS_BINARY"
   go_test ./cmd/internal/cli -parallel=4 -run=ReleasedScripts -released-scripts
   # Results of 0.7.0 that no script can reach: they need a dead mount, a full disk, or days.
-  named_tests ./internal/testbed/inproc TestSilentExclusiveSessionEndsOnlyOnDemand TestALoneNameNodeWhoseClockHasJumped
+  named_tests ./test/testbed/inproc TestSilentExclusiveSessionEndsOnlyOnDemand TestALoneNameNodeWhoseClockHasJumped
   named_tests ./namenode/internal/striping TestOnlyTheDefaultOfEncodeAfterYieldsWhenSpaceIsShort
   named_tests ./namenode/reclaim TestHoldAgreesWithTheBackups TestTheStateKnowsWhichBackupsHaveLostChunks
 }
@@ -205,10 +205,10 @@ suite posix always root
 run_posix() { go_test ./mount -run=Posix -long-posix; }
 
 suite extents all any
-run_extents() { go_test -v ./internal/testbed/inproc -run='^TestWritesOutrunCompaction$' -outrun-compaction; }
+run_extents() { go_test -v ./test/testbed/inproc -run='^TestWritesOutrunCompaction$' -outrun-compaction; }
 
 suite testbed all root
-run_testbed() { process_test ./internal/testbed/faults -parallel=6; }
+run_testbed() { process_test ./test/testbed/faults -parallel=6; }
 
 suite s3-clients all root awscli docker-registry skopeo pgbackrest postgresql conda:minio-client conda:opentofu
 run_s3_clients() { process_test ./test/faces -run=RealClients -s3-clients; }

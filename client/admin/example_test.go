@@ -12,7 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/testbed/example"
+	"github.com/dfs-go/dfs-go/test/testbed/example"
 )
 
 // This makes a key for a user, connects with it, and removes it again.

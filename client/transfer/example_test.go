@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/internal/testbed/example"
+	"github.com/dfs-go/dfs-go/test/testbed/example"
 )
 
 // localTree makes a temporary directory with these files. Each has its name as its content.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/wal"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func openForTest(t *testing.T, dir string) *Store {

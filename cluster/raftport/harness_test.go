@@ -9,7 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
+	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/impostor"
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func someConfiguration(ids ...string) raft.Configuration {

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/gateways"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // Without it, botocore waits a minute for the response to its next request.

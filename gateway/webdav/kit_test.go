@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/gateway"
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/gateways"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
 // site is a gateway as one user sees it.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
 // TestUnsentAnswersAreBounded: the kernel takes little for a caller who does not read. By

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // slowingCaller takes some bytes at once, and the rest at a rate.

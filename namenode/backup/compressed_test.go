@@ -14,8 +14,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 	"github.com/dfs-go/dfs-go/namenode/backup"
+	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
 func compressed(t testing.TB, s *fsm.State) []byte {

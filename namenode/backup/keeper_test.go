@@ -19,8 +19,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode/backup"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // archiving is a shelf on which one backup can never be read.

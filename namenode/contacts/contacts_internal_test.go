@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
-	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
+	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
 // fakeNet is who reaches whom. To dial takes 100 ms.

@@ -16,9 +16,9 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 	"github.com/dfs-go/dfs-go/namenode/repair"
+	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
 var scaleChunks = flag.Int("chunks", 50_000_000, "how many chunks BenchmarkLargeFiles stores")

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
-	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
+	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
 // memorySink is a raft.SnapshotSink.

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
+	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
 // TestLifeOfAFile: it appears with the commit, and only when DataNodes hold what the

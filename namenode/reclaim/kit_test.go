@@ -8,7 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
+	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
 // world is a real state machine, fed with what a leader would propose, and

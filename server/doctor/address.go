@@ -11,9 +11,9 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/network"
-	"github.com/dfs-go/dfs-go/internal/s3bucket"
 )
 
 // addresses asks S3 and the dashboard under each name that the servers share, as a user would.

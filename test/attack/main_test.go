@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // -faults says how long each attack lasts. Twice that should be longer than a DataNode may be silent.

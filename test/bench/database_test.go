@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/peers"
+	"github.com/dfs-go/dfs-go/test/testbed/peers"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/peers"
+	"github.com/dfs-go/dfs-go/test/testbed/peers"
 )
 
 // mountAims are ratios to CephFS, and for the last one to a writer who is alone.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // The workloads of this file use the native client, through 'dfs bench'.

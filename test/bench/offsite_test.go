@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/peers"
+	"github.com/dfs-go/dfs-go/test/testbed/peers"
 )
 
 // rclone copies between the S3 gateway and MinIO. restic reads and writes a local directory, so it

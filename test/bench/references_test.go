@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/peers"
+	"github.com/dfs-go/dfs-go/test/testbed/peers"
 )
 
 // The references are what could limit a cluster on this machine: its disk, a web server, and etcd.

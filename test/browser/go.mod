@@ -1,5 +1,5 @@
 // The dashboard in a real browser. A module of its own, so that DFS-Go does not depend on
-// chromedp; its path lies below that of DFS-Go, so that it may use internal/testbed/faults.
+// chromedp; its path lies below that of DFS-Go, so that it may use test/testbed/faults.
 module github.com/dfs-go/dfs-go/test/browser
 
 go 1.26.0

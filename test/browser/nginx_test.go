@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // proxy is an nginx with the configuration of the runbook. Only addresses and file names differ.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
 // cluster is one NameNode and one DataNode of the binary, as daemons or as a server. It is secured

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 )
 
 // TestOutside lets programs of another module use the cluster.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
 // serverFile has the directory of a server, and the off-site archives that were made of it. Its

@@ -17,8 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/harddisk"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/harddisk"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 var wanted = flag.Bool("hard-disk", false, "run the tests on the model of a hard disk")

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // killedAt runs dfs, and kills it when it makes a system call on a directory for the nth time.

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/gateways"
 )
 
 func TestExistingClusterBecomesEncryptedAndStaysSo(t *testing.T) {

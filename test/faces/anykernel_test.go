@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // The tests of this file check what depends on the version of Linux. The suite guest runs them on Debian's.

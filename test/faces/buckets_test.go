@@ -18,8 +18,8 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/gateways"
 )
 
 // beforeVersions is the commit of release 0.5.0, which knows neither versions nor object lock.

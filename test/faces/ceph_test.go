@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // cephLeftOut are the markers of tests that Amazon fails itself, that need Ceph's own settings, or

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/gateways"
 )
 
 // registers is a way to use files as registers. Each call says whether it was answered. "" is no file.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // trustCA runs a command on a desktop that trusts the cluster's CA. LibreOffice 7.4 reads only this file.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // lateWriter leaves writes uncommitted, and makes its calls when it is told to. It is a process of its own, because

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // TestHardMountWaitsThroughAnOutage measures the outage by a mount with the same timeout, which gives up.

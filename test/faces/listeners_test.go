@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/test/testbed/gateways"
 )
 
 // listeningPolicy allows nothing but to listen.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // TestMappingAfterAnotherMountAppends maps a file without an fstat, at sizes around that of a page.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // In versity/versitygw#1082 a download was held in memory. The 8 GiB here are the same chunks again and again.

@@ -5,7 +5,7 @@ package faces
 import (
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // TestAMountIsTheLowerLayerOfAnOverlay has the kernel itself open directories, which it does not repeat after ESTALE.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 const pages = "../../docs/connect"

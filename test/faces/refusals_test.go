@@ -16,8 +16,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
-	"github.com/dfs-go/dfs-go/internal/testbed/idp"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/idp"
 )
 
 // refusal is a reason for which the cluster takes no commit, until end is called.

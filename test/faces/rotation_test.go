@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // TestRotation rotates the secret while S3, WebDAV and the mount write and read. Gateway and

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 const sambaUser = "nobody%secret"

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // newDisks is a cluster whose DataNodes have two data directories each, on disks

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // TestFiveLoseTwo: five NameNodes go on without any two of them, and without a

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
-	"github.com/dfs-go/dfs-go/internal/testbed/model"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/model"
 )
 
 // TestNothingIsHalfDone: all machines lose their power, or all processes are killed, while

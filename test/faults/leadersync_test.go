@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // TestSerialFsyncs holds how many fsyncs in a row a program on a mount waits for. Then the

@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // The sizes of scenarios, beside -rounds.

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
 	"github.com/dfs-go/dfs-go/test/faults/mutants"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 const mutantPatience = 10 * time.Minute

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // quickServer counts as down after a few seconds.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 func TestAServerGetsItsNameNodeBackByItself(t *testing.T) {

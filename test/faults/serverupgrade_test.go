@@ -21,8 +21,8 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/gateways"
 )
 
 // Each server has 96 MiB for chunks. The moved files take 64 of them at two replicas, and would take

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // TestElectionOnSlowDisks: with 100 ms for every fsync, a leader that is killed gets a successor.

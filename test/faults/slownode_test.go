@@ -5,7 +5,7 @@ package faults
 import (
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // TestStalledDataNode stops the process of one of three DataNodes, and then lets its only disk

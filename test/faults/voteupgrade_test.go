@@ -11,8 +11,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
-	"github.com/dfs-go/dfs-go/internal/testbed/membership"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/membership"
 )
 
 const (

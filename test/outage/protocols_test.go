@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 )
 
 // timeout is how long the clients wait for the NameNodes.

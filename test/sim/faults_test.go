@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
+	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 )
 
 // maxActive is how many faults overlap.

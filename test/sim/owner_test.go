@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 )
 
 // An owner is the only user of its files, which have up to four chunks. So it knows what each holds.

@@ -16,10 +16,10 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode/renewal"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/memnet"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // noticeTime is how long the NameNodes may take to notice a rollback, once they reach each other.

@@ -15,10 +15,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/nokernel"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/mount"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/memnet"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 const (

@@ -1,4 +1,4 @@
-// Package system runs the random histories of internal/testbed/scenario on real processes: with
+// Package system runs the random histories of test/testbed/scenario on real processes: with
 // network namespaces, small ext4 disks that lose what was not synced, and mounts through the kernel.
 // It has only tests; run them with 'make suite NAME=system', as docs/testing.md describes.
 //

@@ -8,7 +8,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/scenario"
+	"github.com/dfs-go/dfs-go/test/testbed/scenario"
 )
 
 // mountPoint is a scenario.FileSystem through the kernel.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 func kill(ids ...string) func(*scene) { return func(s *scene) { s.Kill(ids...) } }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 // trouble is a fault, what must be said of it, and what ends it.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/faults"
+	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
 func TestMain(m *testing.M) { os.Exit(faults.Main(m)) }

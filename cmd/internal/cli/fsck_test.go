@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // With two DataNodes the default of three replicas cannot be had: that is not

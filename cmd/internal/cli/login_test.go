@@ -10,9 +10,9 @@ import (
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/leak"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/leak"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // The command line of a secured cluster: where credentials come from, and what is said of bad ones.

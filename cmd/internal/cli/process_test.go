@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
 // programVariable makes the binary of this test one of the programs.

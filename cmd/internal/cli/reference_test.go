@@ -21,7 +21,7 @@ import (
 
 const referenceDir = "../../../docs/reference"
 
-// otherPages come from internal/lint, except the last three, which are written by hand.
+// otherPages come from test/lint, except the last three, which are written by hand.
 var otherPages = []string{"alerts.md", "findings.md", "metrics.md", "json.md", "policies.md", "signals.md"}
 
 var writeReference = flag.Bool("reference", false, "write docs/reference instead of checking it")

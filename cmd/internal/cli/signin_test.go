@@ -11,10 +11,10 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
-	"github.com/dfs-go/dfs-go/internal/testbed/idp"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/namenode"
+	"github.com/dfs-go/dfs-go/test/testbed/idp"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func TestSignInCommands(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func TestMain(m *testing.M) { Main(m) }

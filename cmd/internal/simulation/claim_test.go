@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // claimAtOnce lets all servers claim at the same moment, and returns those that get the turn.

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
-	"github.com/dfs-go/dfs-go/internal/testbed/samestate"
-	"github.com/dfs-go/dfs-go/internal/testbed/scenario"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
+	"github.com/dfs-go/dfs-go/test/testbed/memnet"
+	"github.com/dfs-go/dfs-go/test/testbed/samestate"
+	"github.com/dfs-go/dfs-go/test/testbed/scenario"
 )
 
 // reserve is the default for disks as small as these.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // The leader asks its witnesses every five seconds, so the firewall comes at different moments between two rounds.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // awaitFinding waits for one of a cause whose reason has these words.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/scenario"
+	"github.com/dfs-go/dfs-go/test/testbed/scenario"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // liveSite is a server with two disks, whose users have worked on since its off-site point.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // s3Health returns the status of one of MinIO's health checks at a server's gateway; 0 for no response.

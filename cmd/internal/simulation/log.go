@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/leak"
-	"github.com/dfs-go/dfs-go/internal/testbed/membership"
+	"github.com/dfs-go/dfs-go/test/testbed/leak"
+	"github.com/dfs-go/dfs-go/test/testbed/membership"
 )
 
 var logLines = flag.Int("server-log-lines", 80, "how many of the servers' last log lines a failed test prints")

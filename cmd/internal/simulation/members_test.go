@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/members"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/server/serverdir"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // A server that stops without the other voters in its file cannot find a cluster that one of them continues.

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/internal/nokernel"
-	"github.com/dfs-go/dfs-go/internal/testbed/scenario"
 	"github.com/dfs-go/dfs-go/mount"
+	"github.com/dfs-go/dfs-go/test/testbed/scenario"
 )
 
 // Mount runs a mount on a host of its own, with the defaults of 'dfs mount'.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/network"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // dialCounter counts the connections that are made over a network. Each costs a TLS handshake.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
+	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 )
 
 // plug is the network of one process. Goroutines cannot be killed, so a killed process runs on

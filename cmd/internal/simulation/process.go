@@ -16,9 +16,9 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	chunkdisk "github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
 	"github.com/dfs-go/dfs-go/server/daemon"
 	"github.com/dfs-go/dfs-go/server/machine"
+	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 )
 
 // syncTime is how long an fsync takes on a sound disk. A crash can fall into it.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/scenario"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/scenario"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 var (

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/testbed/membership"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/membership"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // voteWatch reads the status of a bed, as an operator does.

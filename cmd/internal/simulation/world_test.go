@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/scenario"
+	"github.com/dfs-go/dfs-go/test/testbed/scenario"
 )
 
 // tooFar is a round trip over which no leader lasts: "Keep the servers on one local network" (docs/plan.md).

@@ -16,9 +16,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
-	"github.com/dfs-go/dfs-go/internal/testbed/memnet"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/memnet"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // daemon is a server with a certificate of the secret.

@@ -18,8 +18,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
 func TestControlRefusesAnAddress(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"testing/iotest"
 
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
 // describe answers with what it got.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
 const heldBytes = 8 << 10

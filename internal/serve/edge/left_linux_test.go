@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
 // leaver is a caller that gives up as soon as it has sent its ClientHello.

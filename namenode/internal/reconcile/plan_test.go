@@ -6,7 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/fsmtest"
+	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
 const fileSize = 1000

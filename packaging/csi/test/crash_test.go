@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/controller"
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/plugin"
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/volumes"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 var errKilled = errors.New("the controller was killed")

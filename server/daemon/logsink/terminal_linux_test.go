@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/server/daemon/logsink"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // terminal returns both ends of a pseudo-terminal: what a person sees, and what

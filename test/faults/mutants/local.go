@@ -4,7 +4,7 @@ import "slices"
 
 // ofLocalReads are bugs of a server that reads its own replicas.
 func ofLocalReads() []Mutant {
-	const inproc = "internal/testbed/inproc"
+	const inproc = "test/testbed/inproc"
 	return slices.Concat(
 		in("internal/protocol/piece/replica.go", inproc, "TestDamagedLocalReplicasAreReported", "the download has other bytes",
 			cut{"local-footers-are-believed", "if whole != p.CRC32C {", "if false {"},

@@ -13,11 +13,11 @@ func ofReduction() []Mutant {
 		in("fsm/storage/content.go", "fsm", "TestAClaimOutlivesItsWitness", "references",
 			cut{"claim-holds-nothing", "l.Chunks.Retain([]dfs.ChunkID{claimed})", ""},
 		),
-		in("fsm/dedup.go", "internal/testbed/inproc", "TestDedupTellsAKeyOnlyWhatItMayRead", "was sent",
+		in("fsm/dedup.go", "test/testbed/inproc", "TestDedupTellsAKeyOnlyWhatItMayRead", "was sent",
 			cut{"claim-without-read", "v.DemandScope(scope) != nil", "false"},
 		),
 		[]Mutant{{
-			Name: "match-by-crc", Package: "internal/testbed/inproc", Scenario: "TestDedupTakesNoChecksumForIdentity", Symptom: "was sent",
+			Name: "match-by-crc", Package: "test/testbed/inproc", Scenario: "TestDedupTakesNoChecksumForIdentity", Symptom: "was sent",
 			Edits: []Edit{
 				{File: "client/internal/upload/reduce.go", Old: "sha256.Sum256(data)", New: "sha256.Sum256([]byte(dfs.ChecksumOf(data).String()))"},
 				{File: "datanode/content.go", Old: "sum.digest.Sum(sum.Digest[:0])", New: "sum.Digest = sha256.Sum256([]byte(sum.Checksum.String()))"},

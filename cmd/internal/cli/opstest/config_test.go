@@ -3,7 +3,7 @@ package opstest
 import (
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func TestAdminConfig(t *testing.T) {

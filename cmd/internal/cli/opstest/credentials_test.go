@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func TestImportsPoliciesAndWebhooks(t *testing.T) {

@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/offsite"
 	"github.com/dfs-go/dfs-go/offsite/archive"
 	"github.com/dfs-go/dfs-go/offsite/site"
 	"github.com/dfs-go/dfs-go/offsite/target"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // racedDestination calls a function after a restore has examined a file, and before it writes the file.

@@ -12,11 +12,11 @@ import (
 
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
-	"github.com/dfs-go/dfs-go/internal/s3bucket"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // foreignSettings has, by the SDK's operation that sets it, a setting's subresource, a document and the words that name it.

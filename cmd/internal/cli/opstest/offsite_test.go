@@ -22,10 +22,10 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/testbed/gateways"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/port"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
+	"github.com/dfs-go/dfs-go/test/testbed/gateways"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/port"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // sites is a cluster that the command line finds through the environment, and a far one with an S3

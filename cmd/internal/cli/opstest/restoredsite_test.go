@@ -13,11 +13,11 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/testbed/inproc"
-	"github.com/dfs-go/dfs-go/internal/testbed/virtual"
 	"github.com/dfs-go/dfs-go/offsite"
 	"github.com/dfs-go/dfs-go/offsite/archive"
 	"github.com/dfs-go/dfs-go/offsite/site"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func (s *sites) setLifecycle(c *client.Client, dir string, rules ...dfs.LifecycleRule) {

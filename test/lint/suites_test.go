@@ -1,0 +1,63 @@
+package lint
+
+import (
+	"maps"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestSuitesAreDocumented holds the table in docs/testing.md to the one that make and CI read.
+// The rows that measure are in docs/benchmarks.md instead.
+func TestSuitesAreDocumented(t *testing.T) {
+	type row struct {
+		when string
+		root bool
+	}
+	table := readText(t, "../../test/suites.sh")
+	benchmarks := readText(t, "../../docs/benchmarks.md")
+	declared := make(map[string]row)
+	for _, match := range regexp.MustCompile(`(?m)^suite (\S+) (\S+) (\S+)`).FindAllStringSubmatch(table, -1) {
+		name, when, user := match[1], match[2], match[3]
+		if !regexp.MustCompile(`^(always|rotation|all|manual) (root|any)$`).MatchString(when + " " + user) {
+			t.Errorf("test/suites.sh: %q is no valid row", match[0])
+		}
+		if !strings.Contains(table, "\nrun_"+strings.ReplaceAll(name, "-", "_")+"() {") {
+			t.Errorf("test/suites.sh: the suite %s has no command", name)
+		}
+		benchmark, measures := strings.CutPrefix(name, "bench-")
+		if !measures {
+			declared[name] = row{when, user == "root"}
+		} else if !strings.Contains(benchmarks, "make bench NAME="+benchmark) {
+			t.Errorf("docs/benchmarks.md lacks 'make bench NAME=%s'", benchmark)
+		}
+	}
+
+	documented := make(map[string]row)
+	rows := regexp.MustCompile("(?m)^\\| `(\\S+)` \\| (\\w+) \\| (yes )?\\|")
+	for _, match := range rows.FindAllStringSubmatch(readText(t, "../../docs/testing.md"), -1) {
+		documented[match[1]] = row{match[2], match[3] != ""}
+	}
+	if len(declared) == 0 || !maps.Equal(declared, documented) {
+		t.Errorf("test/suites.sh has %v\ndocs/testing.md has %v", declared, documented)
+	}
+}
+
+// TestCoreTestsExist is needed because 'go test -run' passes over a name that matches nothing.
+func TestCoreTestsExist(t *testing.T) {
+	list := regexp.MustCompile(`(?m)^CORE_TESTS = ((?:.*\\\n)*.*)`).FindStringSubmatch(readText(t, "../../Makefile"))
+	files, err := filepath.Glob("../testbed/inproc/*_test.go")
+	if list == nil || err != nil {
+		t.Fatalf("the Makefile has no CORE_TESTS, or there are no tests: %v", err)
+	}
+	var source strings.Builder
+	for _, file := range files {
+		source.WriteString(readText(t, file))
+	}
+	for _, name := range regexp.MustCompile(`\w+`).FindAllString(list[1], -1) {
+		if !strings.Contains(source.String(), "\nfunc Test"+name+"(") {
+			t.Errorf("test/testbed/inproc has no Test%s", name)
+		}
+	}
+}

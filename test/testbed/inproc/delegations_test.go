@@ -1,0 +1,149 @@
+package inproc_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
+)
+
+// queueing holds a write delegation on top/held, with the file f in its queue.
+type queueing struct {
+	top   string
+	inode uint64 // of top/held
+	token uint64
+}
+
+// hold stores the queue when it is recalled.
+func hold(ctx context.Context, t *testing.T, holder *client.Client, running *sync.WaitGroup, top string) queueing {
+	t.Helper()
+	if err := holder.MkdirAll(ctx, top+"/held"); err != nil {
+		t.Fatal(err)
+	}
+	dir, err := holder.Stat(ctx, top+"/held")
+	granted, refused := holder.Inodes().Delegate(ctx, dir.Path, true, 1)
+	if err := errors.Join(err, refused); err != nil {
+		t.Fatal(err)
+	}
+	running.Go(func() {
+		var err error
+		for recalled := false; !recalled && err == nil; {
+			recalled, err = holder.Inodes().RenewDelegation(ctx, granted.Token, time.Second)
+		}
+		create := client.Operation{Kind: client.OperationCreate, At: client.Ref{Dir: dir.Inode, Name: "f", Inode: granted.FirstInode}}
+		// On a slow machine it is revoked first, which the test takes for a recall, too.
+		_, _ = holder.Inodes().Apply(ctx, client.Operations{Delegation: granted.Token, List: []client.Operation{create}})
+		_ = holder.Release(ctx, granted.Token)
+	})
+	return queueing{top, dir.Inode, granted.Token}
+}
+
+// TestEveryReadRecallsAWriteDelegation asks each route for something that the holder has only queued.
+func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		cluster, operator := inproc.Run(t, 1, 1)
+		key := inproc.NewKey(t, operator, "bob", "admin")
+		holder := inproc.ClientWith(t, cluster, key)
+		var running sync.WaitGroup
+		defer running.Wait()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		session, err := holder.Inodes().NewSession(ctx, time.Hour, "test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		holder.Inodes().ActAs(session.Token)
+
+		file := func(q queueing) string { return q.top + "/held/f" }
+		get := func(route protocol.Route, query func(queueing) url.Values) func(queueing) {
+			return func(q queueing) {
+				visitor{bearer: key}.call(t, http.MethodGet, cluster.URLs()[0]+route.Pattern+"?"+query(q).Encode(), "")
+			}
+		}
+		ofFile := func(q queueing) url.Values { return url.Values{"path": {file(q)}} }
+		ofDir := func(q queueing) url.Values { return url.Values{"path": {path.Dir(file(q))}} }
+		ofTop := func(q queueing) url.Values { return url.Values{"path": {q.top}} }
+		// What these return does not matter here: the delegation must have ended by then.
+		reads := map[protocol.Route]func(queueing){
+			protocol.GetInode:     get(protocol.GetInode, func(q queueing) url.Values { return url.Values{"dir": {fmt.Sprint(q.inode)}, "path": {"f"}} }),
+			protocol.ListInodes:   get(protocol.ListInodes, func(q queueing) url.Values { return url.Values{"dir": {fmt.Sprint(q.inode)}} }),
+			protocol.GetObject:    get(protocol.GetObject, func(q queueing) url.Values { return url.Values{"path": {q.top}, "key": {"held/f"}} }),
+			protocol.BatchGet:     func(q queueing) { _, _ = operator.Layout(ctx, file(q)) },
+			protocol.BatchStat:    func(q queueing) { _, _ = operator.Lstat(ctx, file(q)) },
+			protocol.BatchObject:  func(q queueing) { _, _ = operator.Bucket(q.top).Stat(ctx, "held/f", "") },
+			protocol.Preflight:    func(q queueing) { _ = operator.Preflight(ctx).Edit(file(q)) },
+			protocol.BatchList:    func(q queueing) { drain(operator.List(ctx, q.top)) },
+			protocol.BatchTree:    func(q queueing) { drain(operator.Walk(ctx, q.top, client.WalkOptions{})) },
+			protocol.BatchObjects: func(q queueing) { drain(operator.Bucket(q.top).List(ctx, client.ListObjectsOptions{})) },
+			protocol.KeepOpen: func(q queueing) {
+				type opener interface {
+					OpenToEdit(context.Context, uint64, string, client.Ref, bool) (*client.File, *client.Room, error)
+				}
+				forMount := operator.Session().(interface{ ForMount() any }).ForMount().(opener)
+				_, _, _ = forMount.OpenToEdit(ctx, 1, file(q), client.Ref{Dir: q.inode, Name: "f"}, true)
+			},
+			protocol.LockFile: func(q queueing) {
+				_, _ = operator.Inodes().TestLock(ctx, client.Ref{Dir: q.inode, Name: "f"}, client.FileLock{Kind: client.LockShared})
+			},
+		}
+		for _, route := range []protocol.Route{protocol.GetFile, protocol.Stat} {
+			reads[route] = get(route, ofFile)
+		}
+		for _, route := range []protocol.Route{protocol.GetBucket, protocol.GetBucketAccess, protocol.ListAliases} {
+			reads[route] = get(route, ofDir)
+		}
+		for _, route := range []protocol.Route{protocol.List, protocol.ListTree, protocol.ListObjects, protocol.GetUsage, protocol.GetSettings, protocol.Export, protocol.GetPolicy, protocol.ListReplicas} {
+			reads[route] = get(route, ofTop)
+		}
+		showsNoFiles := []protocol.Route{
+			protocol.Invalidations, protocol.RenewDelegation, protocol.Events, protocol.NextEvents, protocol.ListTrash, protocol.ListLocks, protocol.ExportAccess, protocol.ReportUnreachable,
+			protocol.Relocate, protocol.NextRecords,
+		}
+		held := make(map[protocol.Route]queueing)
+		for i, route := range protocol.Routes() {
+			if reads[route] != nil {
+				held[route] = hold(ctx, t, holder, &running, fmt.Sprint("/top", i))
+			} else if route.Permission == protocol.Read && route.Server == dfs.RoleNameNode && !slices.Contains(showsNoFiles, route) {
+				t.Errorf("%s %s is not tried: add it to reads", route.Method, route.Pattern)
+			}
+		}
+		untouched := hold(ctx, t, holder, &running, "/untouched")
+		ended := func(q queueing) bool {
+			_, err := holder.Inodes().RenewDelegation(ctx, q.token, 0)
+			return errors.Is(err, client.ErrConflict)
+		}
+		for route, q := range held {
+			if ended(q) {
+				t.Errorf("the delegation for %s was recalled by a read elsewhere", route.Pattern)
+			}
+			reads[route](q)
+			if !ended(q) {
+				t.Errorf("%s %s has responded without a recall", route.Method, route.Pattern)
+			}
+		}
+		drain(operator.List(ctx, "/"))
+		if _, err := holder.Lstat(ctx, file(untouched)); !errors.Is(err, client.ErrNotFound) || ended(untouched) {
+			t.Errorf("a read of the holder, or one further up, has recalled a delegation: %v", err)
+		}
+		get(protocol.Fsck, func(queueing) url.Values { return nil })(untouched)
+		if !ended(untouched) {
+			t.Error("fsck has responded without a recall")
+		}
+	})
+}
+
+func drain[T any](all func(func(T, error) bool)) {
+	all(func(_ T, err error) bool { return err == nil })
+}

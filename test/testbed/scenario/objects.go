@@ -1,0 +1,204 @@
+package scenario
+
+import (
+	"cmp"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/test/testbed/gateways"
+)
+
+// The operations and checks in this file exist only in S3.
+
+func (r *run) someBucketArea() area {
+	return pick(r.random, filter(r.areas, func(dir area) bool { return bucketOf(dir) != "" }))
+}
+
+func putOddKey(r *run) {
+	base := r.newName(path.Dir(r.someBucketArea()) + "/odd")
+	for _, suffix := range sample(r.random, []string{"", "/below", "//twice", "/../up", "/./here", strings.Repeat("x", 260)}, 2) {
+		r.apply(route{s3Protocol, alice}, putting(base+suffix, r.newContent()))
+	}
+}
+
+// putFolder does what the "new folder" button of an S3 browser does. No listing may change.
+func putFolder(r *run) {
+	dir := r.someBucketArea()
+	_, err := r.as(alice).s3(http.MethodPut, objectURL(dir+"/"), "")
+	r.note("alice by S3: put the folder %s/: %v", dir, outcome(err))
+	if err != nil {
+		r.judgeError(route{s3Protocol, alice}, dir, "put the folder "+dir, err)
+	}
+}
+
+func multipart(r *run) {
+	if len(r.uploads) <= r.random.IntN(5) {
+		name := r.newName(r.someBucketArea())
+		err := beginUpload(r, name)
+		r.note("alice by S3: upload the parts of %s: %v", name, outcome(err))
+		if err != nil {
+			r.judgeError(route{s3Protocol, alice}, name, "upload parts of "+name, err)
+		}
+		return
+	}
+	upload := r.uploads[0]
+	r.uploads = r.uploads[1:]
+	ch := putting(upload.path, upload.content)
+	ch.what += ", by completing its upload"
+	ch.do = func(_ protocol, c caller) error {
+		return errorOf(c.s3(http.MethodPost, objectURL(upload.path)+"?uploadId="+upload.id, string(gateways.Completion(upload.etags...))))
+	}
+	r.apply(route{s3Protocol, alice}, ch)
+}
+
+func beginUpload(r *run, name string) error {
+	const smallestPart = 5 << 20 // but for the last
+	parts := []string{r.randomBytes(100 + r.random.IntN(200_000))}
+	if !r.hadLargeFile && r.random.IntN(8) == 0 {
+		r.hadLargeFile = true
+		parts = []string{r.randomBytes(smallestPart), parts[0]}
+	}
+	answer, err := r.as(alice).s3(http.MethodPost, objectURL(name)+"?uploads", "")
+	if err != nil {
+		return err
+	}
+	upload := object{path: name, id: answer.Field("UploadId"), content: strings.Join(parts, "")}
+	for i, part := range parts {
+		answer, err := r.as(alice).s3(http.MethodPut, fmt.Sprintf("%s?partNumber=%d&uploadId=%s", objectURL(name), i+1, upload.id), part)
+		if err != nil {
+			return err
+		}
+		upload.etags = append(upload.etags, answer.Header.Get("ETag"))
+	}
+	r.uploads = append(r.uploads, upload)
+	return nil
+}
+
+const (
+	versionedArea = "/s3/" + versionedBucket + "/d"
+	maxHeld       = 4
+)
+
+func putHeldVersion(r *run) {
+	if len(r.held) >= maxHeld {
+		return
+	}
+	version := object{path: r.newName(versionedArea), content: r.newContent()}
+	ch := putting(version.path, version.content)
+	ch.what += ", under legal hold"
+	ch.do = func(_ protocol, c caller) error {
+		answer, err := c.s3(http.MethodPut, objectURL(version.path), version.content, "X-Amz-Object-Lock-Legal-Hold", "ON")
+		version.id = answer.Header.Get("X-Amz-Version-Id")
+		return err
+	}
+	if r.apply(route{s3Protocol, root}, ch) {
+		r.held = append(r.held, version)
+		r.focus = version.path
+	}
+}
+
+func (o object) versionURL() string { return objectURL(o.path) + "?versionId=" + url.QueryEscape(o.id) }
+
+// fetch gets an S3 resource as root. It repeats all but a refusal.
+func (c *cluster) fetch(target string) (answer gateways.Answer, err error) {
+	_ = eventually(c.Patience/3, func() error { // err has the result
+		answer, err = c.as(root).s3(http.MethodGet, target, "")
+		if isRefusal(err) {
+			return nil
+		}
+		return err
+	})
+	return answer, err
+}
+
+// versions returns those of the versioned bucket without their content: of one file, or with "" of all.
+func (c *cluster) versions(name string) (found []object, _ error) {
+	const top = "/s3/" + versionedBucket + "/"
+	answer, err := c.fetch("/" + versionedBucket + "?versions&prefix=" + url.QueryEscape(strings.TrimPrefix(name, top)))
+	if err != nil {
+		return nil, err
+	}
+	var listing struct {
+		Version []struct {
+			Key string
+			ID  string `xml:"VersionId"`
+		}
+	}
+	err = xml.Unmarshal(answer.Body, &listing)
+	for _, v := range listing.Version {
+		if name == "" || name == top+v.Key {
+			found = append(found, object{path: top + v.Key, id: v.ID})
+		}
+	}
+	return found, err
+}
+
+// verifyVersions checks that each save of some files is a version, and that nobody can delete a
+// version under legal hold.
+func (r *run) verifyVersions(c *cluster, invariant string) {
+	for _, name := range sample(r.random, r.paths(func(_ string, f file) bool { return len(f.saves) > 0 }), 5) {
+		f := r.at(name)
+		missing := f.saves
+		versions, err := c.versions(name)
+		for _, version := range versions {
+			answer, failed := c.fetch(version.versionURL())
+			err = cmp.Or(err, failed)
+			missing = filter(missing, func(save string) bool { return save != string(answer.Body) })
+		}
+		if len(missing) > 0 {
+			r.violate(invariant, name, "none of the %d versions of %s has the save of %s (reading them: %v)", len(versions), name, describe(missing[0]), outcome(err))
+			f.saves = nil
+			r.files[name] = f
+		}
+	}
+	for _, version := range r.held {
+		_, refusal := c.as(root).s3(http.MethodDelete, version.versionURL(), "")
+		answer, err := c.fetch(version.versionURL())
+		if refusal == nil || string(answer.Body) != version.content {
+			r.violate(invariant, version.path, "a version of %s is under legal hold; deleting it: %v; reading it: %v", version.path, outcome(refusal), outcome(err))
+			return
+		}
+	}
+}
+
+// deleteVersions lifts the holds of the versions of a file, or with "" of all files, and deletes them.
+func (r *run) deleteVersions(name string) {
+	r.held = filter(r.held, func(o object) bool { return name != "" && o.path != name })
+	r.insist("delete the versions of "+name, func() error {
+		versions, err := r.versions(name)
+		for _, version := range versions {
+			_, failed := r.as(root).s3(http.MethodDelete, version.versionURL(), "")
+			if errors.Is(failed, fs.ErrPermission) { // the next attempt deletes it
+				r.configure(version.versionURL()+"&legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")
+			}
+			err = cmp.Or(err, failed)
+		}
+		return err
+	})
+}
+
+// abortUploads aborts the multipart uploads of the versioned bucket.
+func (c *cluster) abortUploads() error {
+	answer, err := c.fetch("/" + versionedBucket + "?uploads")
+	if err != nil {
+		return err
+	}
+	var listing struct {
+		Upload []struct {
+			Key string
+			ID  string `xml:"UploadId"`
+		}
+	}
+	err = xml.Unmarshal(answer.Body, &listing)
+	for _, upload := range listing.Upload {
+		_, failed := c.as(root).s3(http.MethodDelete, objectURL("/"+versionedBucket+"/"+upload.Key)+"?uploadId="+upload.ID, "")
+		err = cmp.Or(err, failed)
+	}
+	return err
+}
