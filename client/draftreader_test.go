@@ -16,14 +16,13 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/draftread"
 	"github.com/dfs-go/dfs-go/namenode"
-	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 // compactSoon has the leader replace the chunks of an edited file, and delete the old ones at once.
 var compactSoon = inproc.OnNameNodes(func(config *namenode.Config) {
-	config.CompactIdle, config.ReclaimGrace = time.Second, duties.AtOnce
+	config.CompactIdle, config.ReclaimGrace = time.Second, namenode.AtOnce
 })
 
 // racingReader reads a draft as a mount does, and checks each byte against the contents that it may see.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/cluster/raftdir"
+	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )

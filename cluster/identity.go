@@ -7,9 +7,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/dfs-go/dfs-go/cluster/internal/raftport"
+	"github.com/dfs-go/dfs-go/cluster/internal/seat"
 	"github.com/dfs-go/dfs-go/cluster/member"
-	"github.com/dfs-go/dfs-go/cluster/raftport"
-	"github.com/dfs-go/dfs-go/cluster/seat"
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )

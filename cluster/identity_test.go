@@ -13,9 +13,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
+	"github.com/dfs-go/dfs-go/cluster/internal/seat"
 	"github.com/dfs-go/dfs-go/cluster/member"
-	"github.com/dfs-go/dfs-go/cluster/raftdir"
-	"github.com/dfs-go/dfs-go/cluster/seat"
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/dfs-go/dfs-go/cluster/raftdir"
-	"github.com/dfs-go/dfs-go/cluster/raftport"
+	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
+	"github.com/dfs-go/dfs-go/cluster/internal/raftport"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/cluster/member"
-	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/fitness"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"

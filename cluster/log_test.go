@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/dfs-go/dfs-go/cluster/raftdir"
+	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )

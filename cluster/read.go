@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/dfs-go/dfs-go/cluster/raftport"
+	"github.com/dfs-go/dfs-go/cluster/internal/raftport"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

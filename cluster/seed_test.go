@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/cluster/member"
-	"github.com/dfs-go/dfs-go/cluster/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/dfs-go/dfs-go/cluster/raftport"
+	"github.com/dfs-go/dfs-go/cluster/internal/raftport"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/runclock"
 )

@@ -5,8 +5,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/dfs-go/dfs-go/cluster/internal/raftport"
 	"github.com/dfs-go/dfs-go/cluster/member"
-	"github.com/dfs-go/dfs-go/cluster/raftport"
 )
 
 // newView returns what the Raft port knows of this node. Raft may not run yet, and

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

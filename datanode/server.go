@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/enrolment"
 	"github.com/dfs-go/dfs-go/datanode/internal/stripe"
-	"github.com/dfs-go/dfs-go/datanode/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"

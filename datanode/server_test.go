@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/datanode/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/stall"

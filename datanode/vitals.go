@@ -5,7 +5,7 @@ import (
 	model "github.com/prometheus/client_model/go"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/datanode/upkeep"
+	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
 	"github.com/dfs-go/dfs-go/health"
 )
 

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
-	"github.com/dfs-go/dfs-go/fsm/roster"
+	"github.com/dfs-go/dfs-go/fsm/internal/roster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -8,11 +8,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/fsm/fleet"
+	"github.com/dfs-go/dfs-go/fsm/internal/roster"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/request"
-	"github.com/dfs-go/dfs-go/fsm/roster"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
-	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -43,7 +43,7 @@ func textOf(t *testing.T, pattern string) (text string) {
 
 // These are steps of "Add a state machine command" in CONTRIBUTING.md.
 func TestNoCommandLacksAStep(t *testing.T) {
-	handlers, formats := textOf(t, "../namenode/namespace/*.go"), textOf(t, "../docs/disk-formats.md")
+	handlers, formats := textOf(t, "../namenode/internal/namespace/*.go"), textOf(t, "../docs/disk-formats.md")
 	notForUsers := []string{"DropLost", "RecordContents", "RestoreVersion", "RestoreSettings"} // although their handlers propose them
 	noObjects := []string{"Symlink", "CreateBucket"}                                           // so an ACL among their attributes means nothing
 	for n, k := range kinds {

@@ -3,7 +3,7 @@ package fsm
 import (
 	"reflect"
 
-	"github.com/dfs-go/dfs-go/fsm/roster"
+	"github.com/dfs-go/dfs-go/fsm/internal/roster"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/fsm/tree"
-	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"

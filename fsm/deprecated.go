@@ -3,8 +3,8 @@ package fsm
 import (
 	"io"
 
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/snapshot"
-	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
-	"github.com/dfs-go/dfs-go/fsm/envelope"
+	"github.com/dfs-go/dfs-go/fsm/internal/envelope"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/fsm/envelope"
+	"github.com/dfs-go/dfs-go/fsm/internal/envelope"
 	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/fsm/envelope"
+	"github.com/dfs-go/dfs-go/fsm/internal/envelope"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

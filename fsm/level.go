@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dfs-go/dfs-go/fsm/envelope"
+	"github.com/dfs-go/dfs-go/fsm/internal/envelope"
 	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
-	"github.com/dfs-go/dfs-go/fsm/envelope"
+	"github.com/dfs-go/dfs-go/fsm/internal/envelope"
 	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/tree"

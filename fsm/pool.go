@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

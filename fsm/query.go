@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
-	"github.com/dfs-go/dfs-go/fsm/document"
 	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/roster"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/request"
-	"github.com/dfs-go/dfs-go/fsm/roster"
 	"github.com/dfs-go/dfs-go/fsm/tree"
-	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
-	"github.com/dfs-go/dfs-go/fsm/envelope"
+	"github.com/dfs-go/dfs-go/fsm/internal/envelope"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/tree"
-	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -11,7 +11,7 @@ import (
 )
 
 // A session that has not been renewed for its time is silent. It loses a lock only when somebody asks for that
-// lock. The leader measures the silence and decides (namenode/duties/leases.go); this file has what it needs to know.
+// lock. The leader measures the silence and decides (namenode/internal/duties/leases.go); this file has what it needs to know.
 
 func codeInodeTail(x *codec.Coder, inode **uint64) {
 	codec.Tail(x, dfs.ConvergenceLevel, inode, (*codec.Coder).Uint)

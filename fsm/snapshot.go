@@ -7,7 +7,7 @@ import (
 	"math"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
-	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
 	"github.com/dfs-go/dfs-go/fsm/snapshot"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )

@@ -3,8 +3,8 @@ package fsm
 import (
 	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/fleet"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/storage"
-	"github.com/dfs-go/dfs-go/fsm/upload"
 )
 
 // What commands and queries say of DataNodes and chunks, so that a caller needs only this package.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/tree"
-	"github.com/dfs-go/dfs-go/fsm/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

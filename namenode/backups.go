@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/backup"
-	"github.com/dfs-go/dfs-go/namenode/calls"
-	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/duties"
 )
 
 // maxBackups is how many callers may wait for a backup, that of the one who is

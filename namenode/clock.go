@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 	"github.com/dfs-go/dfs-go/namenode/internal/clustertime"
 )
 

@@ -22,9 +22,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/namenode/backup"
-	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/security"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
-	"github.com/dfs-go/dfs-go/namenode/security"
 )
 
 // Config says how a NameNode is to run. New fills in what is left empty and

@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
-	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 )
 
 // Encryption at rest: of this NameNode's meta-dir, and as a requirement of the cluster.

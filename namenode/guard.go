@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
-	"github.com/dfs-go/dfs-go/namenode/calls"
-	"github.com/dfs-go/dfs-go/namenode/guard"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/guard"
 )
 
 // currentTimeout bounds how long a caller who is not known yet can have this NameNode wait.

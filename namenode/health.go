@@ -5,7 +5,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 )
 
 // health says that the process is there and that its work goes on.

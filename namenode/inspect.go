@@ -4,7 +4,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
-	"github.com/dfs-go/dfs-go/namenode/inspection"
+	"github.com/dfs-go/dfs-go/namenode/internal/inspection"
 )
 
 func (n *self) newInspection() *inspection.Inspection {

@@ -13,12 +13,12 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/contacts"
-	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/namenode/internal/clustertime"
+	"github.com/dfs-go/dfs-go/namenode/internal/contacts"
+	"github.com/dfs-go/dfs-go/namenode/internal/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/members"
+	"github.com/dfs-go/dfs-go/namenode/internal/nodetable"
 	"github.com/dfs-go/dfs-go/namenode/internal/votes"
-	"github.com/dfs-go/dfs-go/namenode/members"
-	"github.com/dfs-go/dfs-go/namenode/nodetable"
 )
 
 // leadership is a leader's duties, and what only it knows of how others are

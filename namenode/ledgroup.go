@@ -8,9 +8,9 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/calls"
-	"github.com/dfs-go/dfs-go/namenode/contacts"
-	"github.com/dfs-go/dfs-go/namenode/proposals"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/contacts"
+	"github.com/dfs-go/dfs-go/namenode/internal/proposals"
 )
 
 // ledGroup is the group as the duties and the contacts of its leader see it. It is all

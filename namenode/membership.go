@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/namenode/members"
+	"github.com/dfs-go/dfs-go/namenode/internal/members"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 

@@ -13,8 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/diag/buildinfo"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/duties"
-	"github.com/dfs-go/dfs-go/namenode/proposals"
+	"github.com/dfs-go/dfs-go/namenode/internal/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/proposals"
 )
 
 // metrics is what GET /metrics shows.

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/overview"
+	"github.com/dfs-go/dfs-go/namenode/internal/overview"
 )
 
 func (n *NameNode) newOverview() *overview.Overview {

@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
-	"github.com/dfs-go/dfs-go/namenode/contacts"
+	"github.com/dfs-go/dfs-go/namenode/internal/contacts"
 )
 
 // selfDialTimeout is how long a new leader waits to see whether an address of

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
-	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 )
 
 // Page answers browsers: GET /, and all below /ui/. Close is called when nothing is served any more.

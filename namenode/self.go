@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
-	"github.com/dfs-go/dfs-go/namenode/guard"
+	"github.com/dfs-go/dfs-go/namenode/internal/guard"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 

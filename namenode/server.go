@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 )
 
 // endpoints is the table of everything this server answers, but for metrics and

@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/backup"
-	"github.com/dfs-go/dfs-go/namenode/calls"
-	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/duties"
 	"github.com/dfs-go/dfs-go/namenode/internal/settings"
 )
 

@@ -3,7 +3,7 @@ package namenode
 import (
 	"time"
 
-	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/duties"
 )
 
 // Config has seven settings twice: as fields of its own, which programs written for 0.1.0 name

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/namenode"
-	"github.com/dfs-go/dfs-go/namenode/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/duties"
 )
 
 func TestShadowedSettings(t *testing.T) {

@@ -69,7 +69,7 @@ run_mount_programs() { process_test ./test/faces -parallel=1 -run=TestProgram -p
 
 suite race rotation any gcc libc6-dev
 run_race() {
-  local packages=(./client ./client/internal/... ./cluster/raftport ./datanode/upkeep ./namenode/{calls,contacts,duties,proposals}
+  local packages=(./client ./client/internal/... ./cluster/internal/raftport ./datanode/internal/upkeep ./namenode/internal/{calls,contacts,duties,proposals}
     ./internal/{admission,batch,serve/bundle} ./internal/rpc/{transport,leader,peer} ./server/daemon/logsink ./test/sim)
   local clusters='Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents'
   if [[ ${PACKAGES:-} ]]; then
@@ -139,7 +139,7 @@ run_compat() {
   # Results of 0.7.0 that no script can reach: they need a dead mount, a full disk, or days.
   named_tests ./test/testbed/inproc TestSilentExclusiveSessionEndsOnlyOnDemand TestALoneNameNodeWhoseClockHasJumped
   named_tests ./namenode/internal/striping TestOnlyTheDefaultOfEncodeAfterYieldsWhenSpaceIsShort
-  named_tests ./namenode/reclaim TestHoldAgreesWithTheBackups TestTheStateKnowsWhichBackupsHaveLostChunks
+  named_tests ./namenode/internal/reclaim TestHoldAgreesWithTheBackups TestTheStateKnowsWhichBackupsHaveLostChunks
 }
 
 suite fuzz rotation any

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/inventory"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/inventory"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/segment"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/segment"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

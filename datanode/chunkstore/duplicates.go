@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/inventory"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/inventory"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/segment"
 )
 
 // inventoryOf returns the chunks that were found, each in one place. It reads none of them: the other

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/inventory"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/inventory"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

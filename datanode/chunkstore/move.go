@@ -9,7 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/segment"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/segment"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

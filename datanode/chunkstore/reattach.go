@@ -8,7 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/inventory"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/inventory"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/inventory"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/inventory"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

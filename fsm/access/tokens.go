@@ -3,7 +3,7 @@ package access
 import (
 	"slices"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

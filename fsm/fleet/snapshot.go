@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
-	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
 )
 
 // Code writes the rows into a snapshot, or reads them into an empty Table.

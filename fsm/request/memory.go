@@ -1,7 +1,7 @@
 package request
 
 import (
-	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
-	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -2,7 +2,7 @@ package storage
 
 import (
 	"github.com/dfs-go/dfs-go/fsm/fleet"
-	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 )
 
 // Bounds reports how full the table is.

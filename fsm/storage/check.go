@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
-	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -3,7 +3,7 @@ package storage
 import (
 	"slices"
 
-	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )

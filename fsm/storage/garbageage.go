@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
 )
 
 // Garbage is dated by log index, which costs nothing extra for each chunk. To tell its age, the

@@ -2,7 +2,7 @@ package storage
 
 import (
 	"github.com/dfs-go/dfs-go/fsm/chunk"
-	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

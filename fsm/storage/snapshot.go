@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
-	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/fleet"
-	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/chunk"
 	"github.com/dfs-go/dfs-go/fsm/fleet"
-	"github.com/dfs-go/dfs-go/fsm/upload"
+	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

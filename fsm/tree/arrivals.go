@@ -3,7 +3,7 @@ package tree
 import (
 	"math"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
 )
 
 // Lifecycle rules count the age of an object from its arrival under its key. MTime cannot tell that,

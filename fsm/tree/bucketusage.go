@@ -3,7 +3,7 @@ package tree
 import (
 	"iter"
 
-	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

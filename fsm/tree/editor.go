@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
 )
 
 // index holds the present inodes, and finds them by parent and name, and directories also by ID.

@@ -7,8 +7,8 @@ import (
 	"math"
 	"strings"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
-	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -1,7 +1,7 @@
 package tree
 
 import (
-	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
 )
 
 // pinTable counts how often sessions have each file open, and finds those files by ID. An index

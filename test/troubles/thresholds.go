@@ -27,10 +27,10 @@ var lowThresholds = []struct{ file, pattern, value string }{
 	{"health/webhooks.go", `(const webhookDelay = ).*`, "time.Second"},
 	{"fsm/internal/outbox/outbox.go", `(MaxEvents += ).*`, "4"},
 	{"cluster/snapshot.go", `(overdueAfter += ).*`, "time.Second"},
-	{"cluster/raftdir/stats.go", `(syncWindow += ).*`, "45 * time.Second"},
+	{"cluster/internal/raftdir/stats.go", `(syncWindow += ).*`, "45 * time.Second"},
 	{"namenode/internal/dedup/index.go", `(MaxEntries = ).*`, "4"},
-	{"namenode/overview/history.go", `(usageInterval += ).*`, "time.Second"},
-	{"namenode/overview/history.go", `(usageSpan += ).*`, "25 * time.Second"},
+	{"namenode/internal/overview/history.go", `(usageInterval += ).*`, "time.Second"},
+	{"namenode/internal/overview/history.go", `(usageSpan += ).*`, "25 * time.Second"},
 	{"namenode/config.go", `(return int64\(memory\) / )2`, "2048"},
 	{"health/limits.go", `(memoryForecast = ).*`, "70"}, // remembered requests alone can take a quarter of so little memory
 	{"namenode/progress.go", `(limit := )max\(standstillAfter.*`, "n.config.DiskTimeout / 100"},

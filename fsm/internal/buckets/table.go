@@ -3,8 +3,8 @@ package buckets
 import (
 	"math"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
-	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 )

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
 )
 
 // Revoke removes the locks of a session on a file, and records that until Acknowledge or Unpin.

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"math"
 
-	"github.com/dfs-go/dfs-go/fsm/document"
-	"github.com/dfs-go/dfs-go/fsm/ordered"
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

@@ -15,7 +15,7 @@ import (
 
 // Batched makes calls of one kind whose first try goes to the last leader in a batch. All
 // further tries are those of Caller.Do, so there is one way to follow a leader and to fail.
-// It is an interface so that its users' importers do not compile it again; see fsm/ordered.
+// It is an interface so that its users' importers do not compile it again; see fsm/internal/ordered.
 type Batched[Q, A any] interface {
 	// Do is Caller.Do for a question. Alone returns the same as a plain call, without Out, and
 	// with the request ID of the question if that has one.

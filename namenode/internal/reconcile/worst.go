@@ -6,7 +6,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
-	"github.com/dfs-go/dfs-go/namenode/repair"
+	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
 // Margin returns how many more DataNodes the least protected file or version at and below a path can

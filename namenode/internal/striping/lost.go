@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
-	"github.com/dfs-go/dfs-go/namenode/placement"
+	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
 // useBytes is about how many bytes a lost chunk, or a use without its path, takes in a response.

@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
-	"github.com/dfs-go/dfs-go/namenode/repair"
+	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
 // pairedWorld has shards-per-server 2, servers with so many drives for 160 chunks in all, and a file of 120 chunks under a code.

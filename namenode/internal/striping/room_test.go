@@ -9,7 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/namenode/repair"
+	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
 func (w *world) breakDisk(d *disk) {

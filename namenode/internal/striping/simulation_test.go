@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/repair"
+	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
 var clustersFlag = flag.Int("clusters", 36, "of the simulation")

@@ -9,8 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
-	"github.com/dfs-go/dfs-go/namenode/placement"
-	"github.com/dfs-go/dfs-go/namenode/repair"
+	"github.com/dfs-go/dfs-go/namenode/internal/placement"
+	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
 // View is a state that does not change, and what only the leader knows.

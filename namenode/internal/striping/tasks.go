@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/placement"
+	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
 const (

@@ -14,8 +14,8 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/placement"
-	"github.com/dfs-go/dfs-go/namenode/repair"
+	"github.com/dfs-go/dfs-go/namenode/internal/placement"
+	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/duties"
-	"github.com/dfs-go/dfs-go/namenode/guard"
+	"github.com/dfs-go/dfs-go/namenode/internal/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/guard"
 )
 
 const (

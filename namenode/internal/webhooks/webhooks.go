@@ -20,8 +20,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
-	"github.com/dfs-go/dfs-go/namenode/calls"
-	"github.com/dfs-go/dfs-go/namenode/guard"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/guard"
 )
 
 const (

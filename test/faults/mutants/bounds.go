@@ -23,7 +23,7 @@ func ofRequests() []Mutant {
 		{
 			Name: "digest-without-body",
 			Edits: []Edit{{
-				File: "namenode/calls/asked.go",
+				File: "namenode/internal/calls/asked.go",
 				Old:  "\th.Write(c.body)\n",
 				New:  "",
 			}},
@@ -32,7 +32,7 @@ func ofRequests() []Mutant {
 		{
 			Name: "digest-without-query",
 			Edits: []Edit{{
-				File: "namenode/calls/asked.go",
+				File: "namenode/internal/calls/asked.go",
 				Old:  "[]string{c.route.Method, path, c.URL.RawQuery}",
 				New:  "[]string{c.route.Method, path}",
 			}},
@@ -116,7 +116,7 @@ func ofTables() []Mutant {
 		{
 			Name: "promised-chunks-without-bound",
 			Edits: []Edit{{
-				File: "fsm/upload/bounds.go",
+				File: "fsm/internal/upload/bounds.go",
 				Old:  "case t.Promised+count > limit:",
 				New:  "case t.Promised+count > limit<<20:",
 			}},
@@ -125,7 +125,7 @@ func ofTables() []Mutant {
 		{
 			Name: "no-promised-chunks-for-others",
 			Edits: []Edit{{
-				File: "fsm/upload/bounds.go",
+				File: "fsm/internal/upload/bounds.go",
 				Old:  "\t\tlimit /= 2\n",
 				New:  "\t\tlimit /= 1\n",
 			}},
@@ -134,7 +134,7 @@ func ofTables() []Mutant {
 		{
 			Name: "promised-chunks-of-one-without-bound",
 			Edits: []Edit{{
-				File: "fsm/upload/bounds.go",
+				File: "fsm/internal/upload/bounds.go",
 				Old:  "case own > MaxPromisedEach:",
 				New:  "case own > MaxPromised:",
 			}},
@@ -143,7 +143,7 @@ func ofTables() []Mutant {
 		{
 			Name: "open-uploads-without-bound",
 			Edits: []Edit{{
-				File: "fsm/upload/bounds.go",
+				File: "fsm/internal/upload/bounds.go",
 				Old:  "if begins && t.Uploads.Len() >= Max {",
 				New:  "if begins && t.Uploads.Len() > Max {",
 			}},
@@ -152,7 +152,7 @@ func ofTables() []Mutant {
 		{
 			Name: "pooled-chunks-without-bound",
 			Edits: []Edit{{
-				File: "fsm/upload/bounds.go",
+				File: "fsm/internal/upload/bounds.go",
 				Old:  "t.Pooled+count <= MaxPooled }",
 				New:  "t.Pooled <= MaxPooled }",
 			}},
@@ -203,34 +203,34 @@ func ofLeaderTables() []Mutant {
 		{
 			Name: "uploads-without-a-byte-live-on",
 			Edits: []Edit{{
-				File: "namenode/duties/uploads.go",
+				File: "namenode/internal/duties/uploads.go",
 				Old:  "return silent > min(firstByte, life)",
 				New:  "return silent > life",
 			}},
-			Scenario: "TestWhenUploadsEnd", Package: "namenode/duties", Symptom: `it is not over`,
+			Scenario: "TestWhenUploadsEnd", Package: "namenode/internal/duties", Symptom: `it is not over`,
 		},
 		{
 			Name: "pools-live-on",
 			Edits: []Edit{{
-				File: "namenode/duties/uploads.go",
+				File: "namenode/internal/duties/uploads.go",
 				Old:  "return now.Sub(k.first) > min(poolAge, life)",
 				New:  "return now.Sub(k.first) > life",
 			}},
-			Scenario: "TestWhenUploadsEnd", Package: "namenode/duties", Symptom: `it is not over`,
+			Scenario: "TestWhenUploadsEnd", Package: "namenode/internal/duties", Symptom: `it is not over`,
 		},
 		{
 			Name: "room-for-uploads-that-send-nothing",
 			Edits: []Edit{{
-				File: "namenode/duties/uploads.go",
+				File: "namenode/internal/duties/uploads.go",
 				Old:  "\tcase u.Stored == 0:\n\t\treturn 0\n",
 				New:  "\tcase u.Stored == 0:\n\t\treturn idleWindow\n",
 			}},
-			Scenario: "TestWindowFollowsWhatIsStored", Package: "namenode/duties", Symptom: `room is kept for`,
+			Scenario: "TestWindowFollowsWhatIsStored", Package: "namenode/internal/duties", Symptom: `room is kept for`,
 		},
 		{
 			Name: "all-room-for-begun-uploads",
 			Edits: []Edit{{
-				File: "namenode/duties/flights.go",
+				File: "namenode/internal/duties/flights.go",
 				Old:  "return copying + min(f.moving+min(f.idle, free/4), free/4*3)",
 				New:  "return copying + f.moving + f.idle",
 			}},
@@ -239,7 +239,7 @@ func ofLeaderTables() []Mutant {
 		{
 			Name: "namespace-without-bound",
 			Edits: []Edit{{
-				File: "namenode/proposals/proposer.go",
+				File: "namenode/internal/proposals/proposer.go",
 				Old:  "if weight < limit {",
 				New:  "if weight < limit<<20 {",
 			}},
@@ -248,11 +248,11 @@ func ofLeaderTables() []Mutant {
 		{
 			Name: "strangers-keep-datanodes-out",
 			Edits: []Edit{{
-				File: "namenode/contacts/datanodes.go",
+				File: "namenode/internal/contacts/datanodes.go",
 				Old:  "if k == nil && !c.hasRoom() && !known {",
 				New:  "if k == nil && !c.hasRoom() {",
 			}},
-			Scenario: "TestCrowdOfStrangers", Package: "namenode/contacts", Symptom: `one that is registered`,
+			Scenario: "TestCrowdOfStrangers", Package: "namenode/internal/contacts", Symptom: `one that is registered`,
 		},
 	}
 }

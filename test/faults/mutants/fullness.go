@@ -57,13 +57,13 @@ func ofFullness() []Mutant {
 		},
 		{
 			Name:     "failed-snapshots-stay",
-			Edits:    []Edit{{File: "cluster/raftdir/snapshots.go", Old: "if failure == nil {", New: "if failure != nil {"}},
-			Scenario: "TestFailedSnapshotGivesBackItsRoom", Package: "cluster/raftdir", Symptom: `1 snapshots and 65536 bytes are left`,
+			Edits:    []Edit{{File: "cluster/internal/raftdir/snapshots.go", Old: "if failure == nil {", New: "if failure != nil {"}},
+			Scenario: "TestFailedSnapshotGivesBackItsRoom", Package: "cluster/internal/raftdir", Symptom: `1 snapshots and 65536 bytes are left`,
 		},
 		{
 			Name:     "whole-snapshot-is-emptied",
-			Edits:    []Edit{{File: "cluster/raftdir/snapshots.go", Old: "ok && stat.Nlink == 0 {", New: "ok && stat.Nlink <= 1 {"}},
-			Scenario: "TestFailedSnapshotGivesBackItsRoom", Package: "cluster/raftdir", Symptom: `1 snapshots and 0 bytes are left`,
+			Edits:    []Edit{{File: "cluster/internal/raftdir/snapshots.go", Old: "ok && stat.Nlink == 0 {", New: "ok && stat.Nlink <= 1 {"}},
+			Scenario: "TestFailedSnapshotGivesBackItsRoom", Package: "cluster/internal/raftdir", Symptom: `1 snapshots and 0 bytes are left`,
 		},
 		{
 			Name:     "slots-before-bodies",

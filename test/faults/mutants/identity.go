@@ -6,17 +6,17 @@ func ofIdentity() []Mutant {
 		{
 			Name: "seat-without-dialling-back",
 			Edits: []Edit{{
-				File: "cluster/seat/seat.go",
+				File: "cluster/internal/seat/seat.go",
 				Old:  "if verdict == wire.StatusOK && !sure && t.answersFor(s, c, check, said) {",
 				New:  "if verdict == wire.StatusOK && !sure && t.answersFor(s, c, check, said) && sure {",
 			}},
-			Scenario: "TestSeatOfTheOneThatAnswers", Package: "cluster/seat", Symptom: `status 0 instead of 5`,
+			Scenario: "TestSeatOfTheOneThatAnswers", Package: "cluster/internal/seat", Symptom: `status 0 instead of 5`,
 		},
 		{
 			Name: "seat-of-any-process",
 			Edits: []Edit{
-				{File: "cluster/seat/seat.go", Old: "if addr == \"\" {\n\t\treturn wire.StatusOK, \"\" // there is no seat to take", New: "if addr == \"\" || t != nil {\n\t\treturn wire.StatusOK, \"\" // there is no seat to take"},
-				{File: "fsm/roster/roster.go", Old: "&& !ordered {", New: "&& !ordered && m.Instance == \"\" {"},
+				{File: "cluster/internal/seat/seat.go", Old: "if addr == \"\" {\n\t\treturn wire.StatusOK, \"\" // there is no seat to take", New: "if addr == \"\" || t != nil {\n\t\treturn wire.StatusOK, \"\" // there is no seat to take"},
+				{File: "fsm/internal/roster/roster.go", Old: "&& !ordered {", New: "&& !ordered && m.Instance == \"\" {"},
 				{File: "cluster/identity.go", Old: "\tif err := member.Check(id, raftAddr); err != nil {\n\t\treturn err\n\t}\n\tif id == n.state.id {\n\t\treturn n.checkOwn(instance, inc)\n\t}", New: "\tif err := member.Check(id, raftAddr); err != nil || inc.Nonce != 0 {\n\t\treturn err\n\t}\n\tif id == n.state.id {\n\t\treturn n.checkOwn(instance, inc)\n\t}"},
 			},
 			Scenario: "TestClone", Symptom: `both run|was taken for|acknowledged and is gone|differ at index|waited in vain|does not say why`, Rounds: 10,
@@ -24,34 +24,34 @@ func ofIdentity() []Mutant {
 		{
 			Name: "leader-forgets-what-was-acknowledged",
 			Edits: []Edit{{
-				File: "cluster/seat/seat.go",
+				File: "cluster/internal/seat/seat.go",
 				Old:  "if c.LastIndex < s.acked.Index {",
 				New:  "if c.LastIndex < s.acked.Index && leads == 0 {",
 			}},
-			Scenario: "TestSeatNeedsMemory", Package: "cluster/seat", Symptom: `status 0 instead of 6`,
+			Scenario: "TestSeatNeedsMemory", Package: "cluster/internal/seat", Symptom: `status 0 instead of 6`,
 		},
 		{
 			Name: "followers-forget-what-was-acknowledged",
 			Edits: []Edit{{
-				File: "cluster/seat/seat.go",
+				File: "cluster/internal/seat/seat.go",
 				Old:  "if c.LastIndex < said.Index {",
 				New:  "if c.LastIndex < said.Index && leads != 0 {",
 			}},
-			Scenario: "TestFollowerRefusesAShortLog", Package: "cluster/seat", Symptom: `nonce b: status 0 instead of 6`,
+			Scenario: "TestFollowerRefusesAShortLog", Package: "cluster/internal/seat", Symptom: `nonce b: status 0 instead of 6`,
 		},
 		{
 			Name: "old-connections-stay",
 			Edits: []Edit{{
-				File: "cluster/seat/seat.go",
+				File: "cluster/internal/seat/seat.go",
 				Old:  "\tif replaced {\n\t\tt.HangUp(c.ID, c.Incarnation.Nonce)\n\t}",
 				New:  "\tif replaced && said.Removed {\n\t\tt.HangUp(c.ID, c.Incarnation.Nonce)\n\t}",
 			}},
-			Scenario: "TestOldConnectionsAreClosed", Package: "cluster/raftport", Symptom: `the old connection: `,
+			Scenario: "TestOldConnectionsAreClosed", Package: "cluster/internal/raftport", Symptom: `the old connection: `,
 		},
 		{
 			Name: "meta-dir-unwatched",
 			Edits: []Edit{{
-				File: "cluster/raftdir/dir.go",
+				File: "cluster/internal/raftdir/dir.go",
 				Old:  "if err := d.checkInTime(); err != nil {",
 				New:  "if err := d.checkInTime(); err != nil && d.path == \"\" {",
 			}},
@@ -60,7 +60,7 @@ func ofIdentity() []Mutant {
 		{
 			Name: "members-of-any-generation",
 			Edits: []Edit{{
-				File: "cluster/raftport/welcome.go",
+				File: "cluster/internal/raftport/welcome.go",
 				Old:  "case me.LastIndex > 0 && they.LastIndex > 0 && they.Generation != me.Generation:",
 				New:  "case me.LastIndex > 0 && they.LastIndex > 0 && they.Generation != me.Generation && me.Generation == 1:",
 			}},
@@ -84,7 +84,7 @@ func ofAddresses() []Mutant {
 		{
 			Name: "datanodes-not-dialled-back",
 			Edits: []Edit{{
-				File: "namenode/contacts/datanodes.go",
+				File: "namenode/internal/contacts/datanodes.go",
 				Old:  "k = &contact{claim: who, counts: settled, reached: c.running()}",
 				New:  "k = &contact{claim: who, counts: settled || who.URL != \"\", reached: c.running()}",
 			}},
@@ -93,16 +93,16 @@ func ofAddresses() []Mutant {
 		{
 			Name: "reached-by-the-leader-is-enough",
 			Edits: []Edit{{
-				File: "namenode/contacts/sightings.go",
+				File: "namenode/internal/contacts/sightings.go",
 				Old:  "return len(s.reachedBy) > 0 || len(s.deniedBy) == 0",
 				New:  "return true",
 			}},
-			Scenario: "TestSightings", Package: "namenode/contacts", Symptom: `admits true`,
+			Scenario: "TestSightings", Package: "namenode/internal/contacts", Symptom: `admits true`,
 		},
 		{
 			Name: "leader-that-is-cut-off-judges",
 			Edits: []Edit{{
-				File: "namenode/contacts/sightings.go",
+				File: "namenode/internal/contacts/sightings.go",
 				Old:  "case cutOff && len(s.deniedBy) == 0:",
 				New:  "case false:",
 			}},
@@ -111,7 +111,7 @@ func ofAddresses() []Mutant {
 		{
 			Name: "unreachable-datanodes-count",
 			Edits: []Edit{{
-				File: "namenode/contacts/datanodes.go",
+				File: "namenode/internal/contacts/datanodes.go",
 				Old:  "if begun.Sub(k.reached) > c.UnreachableAfter {",
 				New:  "if begun.Sub(k.reached) > 1000*c.UnreachableAfter {",
 			}},
@@ -129,7 +129,7 @@ func ofAddresses() []Mutant {
 		{
 			Name: "unreachable-leader-stays",
 			Edits: []Edit{{
-				File: "namenode/contacts/namenodes.go",
+				File: "namenode/internal/contacts/namenodes.go",
 				Old:  "if denied == 0 || reached || f.ctx.Err() != nil {",
 				New:  "if denied >= 0 || reached || f.ctx.Err() != nil {",
 			}},
@@ -162,7 +162,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "join-of-a-copy",
 			Edits: []Edit{{
-				File: "namenode/members/change.go",
+				File: "namenode/internal/members/change.go",
 				Old:  "\t\tif err := m.checkSeat(ctx, &command); err != nil {\n\t\t\treturn err\n\t\t}\n\t\tif err := m.Set(",
 				New:  "\t\tif err := m.checkSeat(ctx, &command); err != nil && joiner.ID == \"\" {\n\t\t\treturn err\n\t\t}\n\t\tif err := m.Set(",
 			}},
@@ -171,7 +171,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "deposed-leader-ends-others",
 			Edits: []Edit{{
-				File: "namenode/members/seat.go",
+				File: "namenode/internal/members/seat.go",
 				Old:  "if dfs.CodeOf(err) != dfs.Conflict {",
 				New:  "if dfs.CodeOf(err) != dfs.Conflict || m != nil {",
 			}},
@@ -180,7 +180,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "forged-heartbeat-ends-a-namenode",
 			Edits: []Edit{{
-				File: "namenode/nodetable/history.go",
+				File: "namenode/internal/nodetable/history.go",
 				Old:  "case !later(answer.Generation, answer.Term) ||",
 				New:  "case false &&",
 			}},
@@ -189,7 +189,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "one-datanode-ends-a-group",
 			Edits: []Edit{{
-				File: "namenode/nodetable/history.go",
+				File: "namenode/internal/nodetable/history.go",
 				Old:  "return 2*gone > present",
 				New:  "return 2*gone > 0*present",
 			}},
@@ -207,7 +207,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "old-generation-takes-part",
 			Edits: []Edit{
-				{File: "cluster/raftport/welcome.go", Old: "case me.LastIndex > 0 && they.LastIndex > 0 && they.Generation != me.Generation:", New: "case me.LastIndex > 0 && they.LastIndex > 0 && they.Generation != me.Generation && me.Generation == 1:"},
+				{File: "cluster/internal/raftport/welcome.go", Old: "case me.LastIndex > 0 && they.LastIndex > 0 && they.Generation != me.Generation:", New: "case me.LastIndex > 0 && they.LastIndex > 0 && they.Generation != me.Generation && me.Generation == 1:"},
 			},
 			Scenario: "TestRecover", Symptom: `has acknowledged: |does not say why it ended|waited in vain|differ at index|acknowledged and is gone`, Rounds: 4,
 		},
@@ -218,13 +218,13 @@ func ofRevival() []Mutant {
 		},
 		{
 			Name:     "later-generation-gets-a-seat",
-			Edits:    []Edit{{File: "cluster/raftport/probe.go", Old: "w.Info.Generation <= p.view.Self().Generation", New: "true"}},
+			Edits:    []Edit{{File: "cluster/internal/raftport/probe.go", Old: "w.Info.Generation <= p.view.Self().Generation", New: "true"}},
 			Scenario: "TestReplacedMajorityDoesNotLead", Package: "cluster", Symptom: `has taken over`,
 		},
 		{
 			Name: "needed-datanodes-forgotten",
 			Edits: []Edit{{
-				File: "namenode/duties/forget.go",
+				File: "namenode/internal/duties/forget.go",
 				Old:  "case lose == nil && count > 0:",
 				New:  "case lose == nil && count < 0:",
 			}},
@@ -239,11 +239,11 @@ func ofUpgrades() []Mutant {
 		{
 			Name: "level-without-all",
 			Edits: []Edit{{
-				File: "namenode/duties/upgrade.go",
+				File: "namenode/internal/duties/upgrade.go",
 				Old:  "next = min(next, m.MaxLevel)",
 				New:  "next = max(next, m.MaxLevel)",
 			}},
-			Scenario: "TestSupported", Package: "namenode/duties", Symptom: `one knows less`,
+			Scenario: "TestSupported", Package: "namenode/internal/duties", Symptom: `one knows less`,
 		},
 		{
 			Name: "entries-that-cannot-be-read-are-skipped",

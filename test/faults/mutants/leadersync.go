@@ -4,14 +4,14 @@ package mutants
 // replication.
 func ofLeaderSync() []Mutant {
 	const (
-		background = "cluster/wal/background.go"
+		background = "cluster/internal/wal/background.go"
 		early      = `has committed an entry before the leader's fsync`
 	)
 	return []Mutant{
 		{
 			Name: "response-before-the-leaders-fsync",
 			Edits: []Edit{{
-				File: "cluster/raftport/transport.go",
+				File: "cluster/internal/raftport/transport.go",
 				Old:  "t.accept(t.receiver.ctx, id, changes, args)",
 				New:  "t.seats.Remember(dfs.NodeID(id), changes, appended(args))",
 			}},
@@ -20,7 +20,7 @@ func ofLeaderSync() []Mutant {
 		{
 			Name: "pipelined-response-before-the-leaders-fsync",
 			Edits: []Edit{{
-				File: "cluster/raftport/pipeline.go",
+				File: "cluster/internal/raftport/pipeline.go",
 				Old:  "t.accept(ctx, id, changes, args)",
 				New:  "t.accept(ctx, id, changes, &raft.AppendEntriesRequest{Term: args.Term})",
 			}},
@@ -28,8 +28,8 @@ func ofLeaderSync() []Mutant {
 		},
 		{
 			Name:     "broken-response-is-not-held",
-			Edits:    []Edit{{File: "cluster/raftport/pipeline.go", Old: "good := response", New: "good := answer.Error() == nil && response"}},
-			Scenario: "TestPipelineChecksAResponseThatBrokeOff", Package: "cluster/raftport", Symptom: `a success that was not checked`,
+			Edits:    []Edit{{File: "cluster/internal/raftport/pipeline.go", Old: "good := response", New: "good := answer.Error() == nil && response"}},
+			Scenario: "TestPipelineChecksAResponseThatBrokeOff", Package: "cluster/internal/raftport", Symptom: `a success that was not checked`,
 		},
 		{
 			Name:     "follower-syncs-later",
@@ -43,38 +43,38 @@ func ofLeaderSync() []Mutant {
 		},
 		{
 			Name:     "configuration-syncs-later",
-			Edits:    []Edit{{File: "cluster/raftdir/store.go", Old: " && !slices.ContainsFunc(entries, isConfiguration)", New: ""}},
+			Edits:    []Edit{{File: "cluster/internal/raftdir/store.go", Old: " && !slices.ContainsFunc(entries, isConfiguration)", New: ""}},
 			Scenario: "TestShrinkToOneVoterWaitsForTheSync", Package: "cluster", Symptom: early,
 		},
 		{
 			Name:     "term-before-the-leaders-fsync",
-			Edits:    []Edit{{File: "cluster/raftdir/vote.go", Old: "s.enterTerm(value)", New: "s.votes.setTerm(value)"}},
+			Edits:    []Edit{{File: "cluster/internal/raftdir/vote.go", Old: "s.enterTerm(value)", New: "s.votes.setTerm(value)"}},
 			Scenario: "TestDeposedLeaderSyncsBeforeTheNextTerm", Package: "cluster", Symptom: `entered the next term`,
 		},
 		{
 			Name:     "changes-during-the-leaders-fsync",
 			Edits:    []Edit{{File: background, Old: "\tgo func() {\n\t\tdefer l.changes.Unlock()\n", New: "\tl.changes.Unlock()\n\tgo func() {\n"}},
-			Scenario: "TestChangesWaitForTheSync", Package: "cluster/wal", Symptom: `written during a sync|did not wait for the sync`,
+			Scenario: "TestChangesWaitForTheSync", Package: "cluster/internal/wal", Symptom: `written during a sync|did not wait for the sync`,
 		},
 		{
 			Name:     "close-during-the-leaders-fsync",
-			Edits:    []Edit{{File: "cluster/wal/carry.go", Old: "\t\tl.changes.Lock() // a background sync may still use the file\n\t\tdefer l.changes.Unlock()\n", New: ""}},
-			Scenario: "TestChangesWaitForTheSync", Package: "cluster/wal", Symptom: `closed during a sync`,
+			Edits:    []Edit{{File: "cluster/internal/wal/carry.go", Old: "\t\tl.changes.Lock() // a background sync may still use the file\n\t\tdefer l.changes.Unlock()\n", New: ""}},
+			Scenario: "TestChangesWaitForTheSync", Package: "cluster/internal/wal", Symptom: `closed during a sync`,
 		},
 		{
 			Name:     "checkpoint-of-unsynced-entries",
 			Edits:    []Edit{{File: background, Old: "count -= l.unsynced.count", New: "count -= 0"}},
-			Scenario: "TestCheckpointLeavesWhatIsNotDurable", Package: "cluster/wal", Symptom: `does not start after a power cut`,
+			Scenario: "TestCheckpointLeavesWhatIsNotDurable", Package: "cluster/internal/wal", Symptom: `does not start after a power cut`,
 		},
 		{
 			Name:     "failed-fsync-counts-as-done",
 			Edits:    []Edit{{File: background, Old: "\t\treturn pending.err\n", New: "\t\treturn nil\n"}},
-			Scenario: "TestFailedBackgroundSyncIsFinal", Package: "cluster/wal", Symptom: `after a failed sync: <nil>`,
+			Scenario: "TestFailedBackgroundSyncIsFinal", Package: "cluster/internal/wal", Symptom: `after a failed sync: <nil>`,
 		},
 		{
 			Name:     "failed-fsync-is-not-reported",
 			Edits:    []Edit{{File: background, Old: `l.guard("log entries", l.file.syncRecord)`, New: "l.file.syncRecord()"}},
-			Scenario: "TestFailedBackgroundSyncIsFinal", Package: "cluster/wal", Symptom: `reported: false`,
+			Scenario: "TestFailedBackgroundSyncIsFinal", Package: "cluster/internal/wal", Symptom: `reported: false`,
 		},
 	}
 }

@@ -88,7 +88,7 @@ func ofDurability() []Mutant {
 		{
 			Name: "journal-without-fsync",
 			Edits: []Edit{{
-				File: "cluster/wal/file.go",
+				File: "cluster/internal/wal/file.go",
 				Old:  "return syncData(f.File)",
 				New:  "return nil",
 			}},
@@ -97,7 +97,7 @@ func ofDurability() []Mutant {
 		{
 			Name: "log-without-fsync",
 			Edits: []Edit{{
-				File: "cluster/raftdir/store.go",
+				File: "cluster/internal/raftdir/store.go",
 				Old:  "Path: path,",
 				New:  "Path: path, NoSync: true,",
 			}},
@@ -132,7 +132,7 @@ func ofDurability() []Mutant {
 		{
 			Name: "commit-without-asking-datanodes",
 			Edits: []Edit{{
-				File: "namenode/namespace/verify.go",
+				File: "namenode/internal/namespace/verify.go",
 				Old:  "	inventory := n.askNodes(ctx, nodes, fresh, needed)\n",
 				New: `	_ = needed
 	inventory := &holdings{nodes: nodes, held: make(map[dfs.NodeID]Holding)}
@@ -174,7 +174,7 @@ func ofNameNodes() []Mutant {
 		{
 			Name: "expiry-by-wall-clock",
 			Edits: []Edit{{
-				File: "namenode/duties/uploads.go",
+				File: "namenode/internal/duties/uploads.go",
 				Old:  "silent := now.Sub(k.alive)",
 				New:  "silent := now.Sub(time.UnixMilli(k.touched)).Abs()",
 			}},
@@ -183,7 +183,7 @@ func ofNameNodes() []Mutant {
 		{
 			Name: "full-disk-unnoticed",
 			Edits: []Edit{{
-				File: "cluster/raftdir/room.go",
+				File: "cluster/internal/raftdir/room.go",
 				Old:  "r.full.Store(full)",
 				New:  "r.full.Store(false)",
 			}},
@@ -192,7 +192,7 @@ func ofNameNodes() []Mutant {
 		{
 			Name: "snapshot-without-log",
 			Edits: []Edit{{
-				File: "cluster/raftdir/dir.go",
+				File: "cluster/internal/raftdir/dir.go",
 				Old:  "term < metas[0].Term",
 				New:  "term > metas[0].Term && false",
 			}},
@@ -207,7 +207,7 @@ func ofNameNodes() []Mutant {
 					Old:  "return nil, err\n\t\t}\n\t\tif level := max(1, m.level()); !info.Levels.Contain(level) {",
 					New:  "m.logger.Debug(\"nobody is there\", \"error\", err)\n\t\t}\n\t\tif level := max(1, m.level()); err == nil && !info.Levels.Contain(level) {",
 				},
-				{File: "namenode/members/change.go", Old: "joiner, err := m.Group.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\treturn notThere(&command, err)\n\t}", New: "joiner, err := m.Group.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\tm.Logger.Debug(\"nobody is there\", \"error\", notThere(&command, err))\n\t}"},
+				{File: "namenode/internal/members/change.go", Old: "joiner, err := m.Group.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\treturn notThere(&command, err)\n\t}", New: "joiner, err := m.Group.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\tm.Logger.Debug(\"nobody is there\", \"error\", notThere(&command, err))\n\t}"},
 			},
 			Scenario: "TestMembershipChurn", Symptom: `a join that makes no sense|bad joins made`, Rounds: 1,
 		},
@@ -220,7 +220,7 @@ func ofDeletion() []Mutant {
 		{
 			Name: "orders-of-any-term",
 			Edits: []Edit{
-				{File: "datanode/upkeep/order.go", Old: "next.era.Before(now)", New: "next.era.Before(now) && now.Term == 0"},
+				{File: "datanode/internal/upkeep/order.go", Old: "next.era.Before(now)", New: "next.era.Before(now) && now.Term == 0"},
 				{File: "datanode/heartbeat.go", Old: "era.Before(h.era)", New: "era.Before(h.era) && h.era.Term == 0"},
 				{File: "datanode/chunkstore/identity.go", Old: "case next.Before(raised.Era()):", New: "case next.Before(raised.Era()) && raised.Term == 0:"},
 			},
@@ -229,7 +229,7 @@ func ofDeletion() []Mutant {
 		{
 			Name: "trims-without-asking-keepers",
 			Edits: []Edit{{
-				File: "datanode/upkeep/trim.go",
+				File: "datanode/internal/upkeep/trim.go",
 				Old:  "t.confirm(ctx, marked, func(confirmed []*trim) { t.remove(confirmed, asked) })",
 				New:  "t.remove(slices.Clone(marked), asked)",
 			}},
@@ -238,7 +238,7 @@ func ofDeletion() []Mutant {
 		{
 			Name: "reclaim-without-grace",
 			Edits: []Edit{{
-				File: "namenode/duties/reclaim.go",
+				File: "namenode/internal/duties/reclaim.go",
 				Old:  "reclaim.NewGrace(max(0, config.ReclaimGrace))",
 				New:  "reclaim.NewGrace(0)",
 			}},
@@ -247,7 +247,7 @@ func ofDeletion() []Mutant {
 		{
 			Name: "chunks-of-open-uploads-are-garbage",
 			Edits: []Edit{
-				{File: "fsm/upload/table.go", Old: "return !open", New: "return open || !open"},
+				{File: "fsm/internal/upload/table.go", Old: "return !open", New: "return open || !open"},
 				{
 					File: "fsm/storage/report.go",
 					Old:  "l.Chunks.Set(id, c)\n\tn.Hold(id)\n",

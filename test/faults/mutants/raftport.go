@@ -139,9 +139,9 @@ func ofRaftTransfers() []Mutant {
 		{
 			Name: "raft-waits-for-a-snapshot",
 			Edits: []Edit{
-				{File: "cluster/raftport/install.go", Old: "if err := snapshot.Receive(c.r); err != nil {", New: "if err := error(nil); err != nil {"},
-				{File: "cluster/raftport/install.go", Old: "if err := snapshot.Verify(); err != nil {", New: "if err := error(nil); err != nil {"},
-				{File: "cluster/raftport/install.go", Old: "io.LimitReader(snapshot, q.Size)", New: "io.LimitReader(c.r, q.Size)"},
+				{File: "cluster/internal/raftport/install.go", Old: "if err := snapshot.Receive(c.r); err != nil {", New: "if err := error(nil); err != nil {"},
+				{File: "cluster/internal/raftport/install.go", Old: "if err := snapshot.Verify(); err != nil {", New: "if err := error(nil); err != nil {"},
+				{File: "cluster/internal/raftport/install.go", Old: "io.LimitReader(snapshot, q.Size)", New: "io.LimitReader(c.r, q.Size)"},
 			},
 			Scenario: "TestPausedSender", Package: "cluster", Symptom: `waited in vain`,
 		},

@@ -5,7 +5,7 @@ func ofSimulation() []Mutant {
 	return []Mutant{
 		{
 			Name:     "repair-never-ends",
-			Edits:    []Edit{{File: "namenode/repair/backlog.go", Old: "if copies, _ := b.Open(); copies == 0 {", New: "if copies, _ := b.Open(); copies <= 1 {"}},
+			Edits:    []Edit{{File: "namenode/internal/repair/backlog.go", Old: "if copies, _ := b.Open(); copies == 0 {", New: "if copies, _ := b.Open(); copies <= 1 {"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `repair has not ended`,
 		},
 		{
@@ -15,7 +15,7 @@ func ofSimulation() []Mutant {
 		},
 		{
 			Name:     "delegation-is-revoked-early",
-			Edits:    []Edit{{File: "namenode/duties/delegations.go", Old: "revokeAfter = 3 * time.Second", New: "revokeAfter = time.Second"}},
+			Edits:    []Edit{{File: "namenode/internal/duties/delegations.go", Old: "revokeAfter = 3 * time.Second", New: "revokeAfter = time.Second"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `is older than a change that was acknowledged before it`,
 		},
 		{
@@ -25,7 +25,7 @@ func ofSimulation() []Mutant {
 		},
 		{
 			Name:     "garbage-of-a-backup-is-collected",
-			Edits:    []Edit{{File: "namenode/reclaim/plan.go", Old: "hold: limits.Hold,", New: "hold: Hold{},"}},
+			Edits:    []Edit{{File: "namenode/internal/reclaim/plan.go", Old: "hold: limits.Hold,", New: "hold: Hold{},"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `cannot be read after the faults`,
 		},
 	}
@@ -51,7 +51,7 @@ func ofServerSimulation() []Mutant {
 				{File: planner + "/encode.go", Old: "case w.encoder != 0:", New: "case w.encoder != 0 && s.trim(w, stripe, shards, w.keepers):\n\tcase w.encoder != 0:"},
 				{File: planner + "/tasks.go", Old: "stripe.Phase != fsm.Sealed", New: "stripe.Phase == fsm.Dissolving"},
 				// A DataNode would refuse, because parity has no checksum before the seal.
-				{File: "datanode/upkeep/stripes.go", Old: "o.Stripe.Shards {\n\t\tasking.Go(", New: "o.Stripe.Shards[:o.Stripe.Data] {\n\t\tasking.Go("},
+				{File: "datanode/internal/upkeep/stripes.go", Old: "o.Stripe.Shards {\n\t\tasking.Go(", New: "o.Stripe.Shards[:o.Stripe.Data] {\n\t\tasking.Go("},
 			},
 			Package: simulation, Scenario: "TestSimulation", Flags: []string{"-only=during coding", "-servers=3", "-rounds=3", "-seed=2"},
 			Symptom: `without one server, .* cannot be read`, Reruns: 2,

@@ -28,7 +28,7 @@ func ofTransfers() []Mutant {
 		},
 		{
 			Name:     "replication-backs-off",
-			Edits:    []Edit{{File: "cluster/raftport/followers.go", Old: "f.unreachable[id] = err != nil", New: "f.unreachable[id] = false"}},
+			Edits:    []Edit{{File: "cluster/internal/raftport/followers.go", Old: "f.unreachable[id] = err != nil", New: "f.unreachable[id] = false"}},
 			Scenario: "TestReturningMemberCatchesUpAtOnce", Package: "cluster", Symptom: `it got its entries in`,
 		},
 	}

@@ -21,7 +21,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode"
-	"github.com/dfs-go/dfs-go/namenode/duties"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/port"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -56,7 +55,7 @@ func fragment(t *testing.T, c *client.Client, name string) []byte {
 func TestCompactionOvertakesAReader(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 3, inproc.OnNameNodes(func(config *namenode.Config) {
-			config.CompactIdle, config.ReclaimGrace = time.Second, duties.AtOnce
+			config.CompactIdle, config.ReclaimGrace = time.Second, namenode.AtOnce
 		}))
 		content := fragment(t, c, "/f")
 		reader, err := c.Open(t.Context(), "/f")

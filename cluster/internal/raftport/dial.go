@@ -1,0 +1,150 @@
+package raftport
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/cluster/internal/seat"
+	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/cluster/wire"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Dial opens a connection for raft.
+func (p *Port) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(p.ctx, timeout)
+	defer cancel()
+	addr := string(address)
+	knew := p.view.Self().ClusterID != ""
+	q := question{kind: wire.KindRaft, expected: p.view.memberAt(addr)}
+	conn, w, err := p.dial(ctx, addr, q)
+	if err != nil && !knew && p.view.Self().ClusterID != "" { // it was refused for that, and has learnt it
+		conn, w, err = p.dial(ctx, addr, q)
+	}
+	if err == nil {
+		err = p.checkSeat(ctx, conn, w.Info, addr)
+	}
+	if err != nil {
+		p.NoteRefusal(addr, err)
+		return nil, err
+	}
+	if p.view.Connected != nil {
+		p.view.Connected(w.Info)
+	}
+	return newOutgoing(conn), nil
+}
+
+// checkSeat closes a connection to a process that may not act as the member it
+// says it is.
+func (p *Port) checkSeat(ctx context.Context, conn *trackedConn, info member.Info, addr string) error {
+	p.connections.belongsTo(conn, info.ID, info.Incarnation.Nonce)
+	verdict, reason := p.Seats.Admit(ctx, seat.Claim{Info: info, There: p.Seats.Address(info.ID) == addr})
+	if verdict == wire.StatusOK {
+		return nil
+	}
+	conn.Close()
+	return dfs.Errorf(verdict.Code(), "%s: this node refuses it: %s", addr, reason)
+}
+
+// dial greets in version 2, and when the other side hangs up without a word in
+// version 1, unless what the state holds needs more. A node that has hung up for
+// another reason understands that as well, and is greeted anew the next time. Who
+// is asked for who it is, is greeted anew each time: in version 1 one cannot say.
+func (p *Port) dial(ctx context.Context, addr string, q question) (*trackedConn, wire.Welcome, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	mayBeFirst := p.view.Self().Level <= wire.StandingOfFirst.Level
+	if !mayBeFirst || q.kind == wire.KindProbe || !p.addresses.speaksFirst(addr) {
+		conn, w, err := p.dialIn(ctx, p.speaks, addr, q)
+		switch {
+		case err == nil:
+			p.addresses.noteFirst(addr, false)
+			return conn, w, nil
+		case !errors.Is(err, errHungUp) || ctx.Err() != nil:
+			return conn, w, err
+		case !mayBeFirst:
+			return nil, wire.Welcome{}, dfs.Errorf(dfs.CodeOf(err), "%w; if it is of an earlier version, install version %s on it", err, orNewer(p.view.Self().Version))
+		}
+	}
+	conn, w, err := p.dialIn(ctx, wire.PreambleFirst, addr, q)
+	p.addresses.noteFirst(addr, err == nil)
+	return conn, w, err
+}
+
+// question says what for a node is dialled, and who.
+type question struct {
+	kind     wire.Kind
+	expected dfs.NodeID // "" when it is not known who is there
+	about    dfs.NodeID // whether this one is a member; "" for nobody
+}
+
+func (p *Port) dialIn(ctx context.Context, version byte, addr string, q question) (*trackedConn, wire.Welcome, error) {
+	conn, err := p.connect(ctx, p.moved.resolve(listing{q.expected, addr}))
+	if err != nil {
+		return nil, wire.Welcome{}, err
+	}
+	// Close the connection when ctx ends, whatever the handshake waits for.
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	w, err := p.introduce(conn, version, q)
+	if err == nil {
+		err = p.checkPeer(conn, w.Info.ID)
+	}
+	if !stop() && err == nil {
+		err = dfs.Errorf(dfs.Unavailable, "the NameNode at %s does not respond: %w", addr, ctx.Err())
+	}
+	if err != nil {
+		conn.Close()
+		return nil, wire.Welcome{}, dfs.Errorf(dfs.CodeOf(err), "%s: %w", addr, err)
+	}
+	return conn, w, nil
+}
+
+// introduce performs the dialling side of the handshake.
+func (p *Port) introduce(conn net.Conn, version byte, q question) (wire.Welcome, error) {
+	me := p.view.Self()
+	h := wire.Hello{
+		Version: version, Kind: q.kind, Cluster: me.ClusterID, ID: me.ID, Instance: me.Instance, Expected: q.expected,
+		PeersDigest: me.PeersDigest, Term: me.Term, LastIndex: me.LastIndex, Standing: me.Standing,
+		About: q.about, Address: string(p.address),
+	}
+	if _, err := conn.Write(h.Marshal()); err != nil {
+		return wire.Welcome{}, dfs.Errorf(dfs.Unavailable, "the connection broke: %w", err)
+	}
+	answered, body, err := wire.ReadFrame(conn)
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		err = dfs.Errorf(dfs.Unavailable, "%w (%v)", errHungUp, err)
+	}
+	if err != nil {
+		return wire.Welcome{}, err
+	}
+	if answered != version {
+		return wire.Welcome{}, dfs.Errorf(dfs.Invalid, "sent version %d of the Raft preamble, but the other side responded with version %d", version, answered)
+	}
+	w, err := wire.ParseWelcome(version, body)
+	if err != nil {
+		return wire.Welcome{}, err
+	}
+	if w.Status == wire.StatusOK {
+		return w, nil
+	}
+	err = dfs.Errorf(w.Status.Code(), "refused: %s", w.Reason)
+	switch w.Status {
+	case wire.StatusWrongCluster:
+		if me.ClusterID == "" && q.expected != "" && w.Info.ID == q.expected && w.Info.ClusterID != "" {
+			p.learn(w.Info.ClusterID)
+		}
+	case wire.StatusSuperseded, wire.StatusForgetful:
+		p.outcast(err)
+	case wire.StatusGeneration:
+		if w.Info.Generation > me.Generation {
+			p.outcast(err)
+		}
+	}
+	return wire.Welcome{}, err
+}

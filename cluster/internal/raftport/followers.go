@@ -1,0 +1,104 @@
+package raftport
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/cluster/internal/seat"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// reachablePoll is about the interval of raft's heartbeats.
+const reachablePoll = 50 * time.Millisecond
+
+var errOutdated = errors.New("the request has waited while the follower was unreachable, and is outdated")
+
+// followers is what this node, as leader, knows of the replication to each other member.
+type followers struct {
+	mu          sync.Mutex
+	replicated  map[raft.ServerID]seat.Memory // the furthest acknowledgement of the latest term
+	unreachable map[raft.ServerID]bool        // the last call failed
+}
+
+func newFollowers() *followers {
+	return &followers{replicated: make(map[raft.ServerID]seat.Memory), unreachable: make(map[raft.ServerID]bool)}
+}
+
+func (f *followers) noteReplicated(id raft.ServerID, acked seat.Memory) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	known := f.replicated[id]
+	if acked.Term > known.Term || acked.Term == known.Term && acked.Index > known.Index {
+		f.replicated[id] = acked
+	}
+}
+
+func (f *followers) noteCall(id raft.ServerID, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.unreachable[id] = err != nil
+}
+
+func (f *followers) isUnreachable(id raft.ServerID) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.unreachable[id]
+}
+
+// Replicated returns up to which index a follower has acknowledged the log of term. Those
+// entries are durable on this node, too.
+func (t *Transport) Replicated(id raft.ServerID, term uint64) uint64 {
+	t.followers.mu.Lock()
+	defer t.followers.mu.Unlock()
+	if acked := t.followers.replicated[id]; acked.Term == term {
+		return acked.Index
+	}
+	return 0
+}
+
+// awaitReachable holds replication to a follower back, after a call has failed, until it
+// responds to a heartbeat. Raft doubles its pause after each failed attempt to replicate,
+// up to ten seconds, and does not cut it short when the follower returns. Its heartbeats
+// pause for half a heartbeat timeout at most.
+//
+// The wait also ends when raft wants to stop replicating: with the term, or the membership.
+//
+// After a wait it returns errOutdated, so that raft makes its request anew.
+func (t *Transport) awaitReachable(id raft.ServerID, term uint64) error {
+	view := t.receiver.view
+	var outdated error
+	for t.followers.isUnreachable(id) && view.TermLed() == term && isIn(view.Members(), dfs.NodeID(id)) {
+		if err := dfs.Sleep(t.receiver.ctx, reachablePoll); err != nil {
+			return err
+		}
+		outdated = errOutdated
+	}
+	return outdated
+}
+
+// WasHandedOver tells whether a leader has told this node to stand for election in a term.
+func (t *Transport) WasHandedOver(term uint64) bool { return t.receiver.handedOver.Load() == term }
+
+// StartElection tells a follower to stand for election at once. It returns when the
+// follower has confirmed that, or when ctx ends.
+func (t *Transport) StartElection(ctx context.Context, follower raft.Server) error {
+	done := make(chan error, 1)
+	send := func() {
+		request := &raft.TimeoutNowRequest{RPCHeader: t.receiver.header}
+		done <- t.TimeoutNow(follower.ID, follower.Address, request, new(raft.TimeoutNowResponse))
+	}
+	if !t.spawn(send) {
+		return net.ErrClosed
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

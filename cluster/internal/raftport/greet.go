@@ -1,0 +1,119 @@
+package raftport
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cluster/internal/seat"
+	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/cluster/wire"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// admitConnection greets whoever has connected. Connections of which it is not
+// known whose they are have places of their own, and take none of a member's: when
+// there are too many, the oldest has to go. A member says who it is with its first
+// packet, so that it needs its place for as long as that takes.
+func (p *Port) admitConnection(raw net.Conn) {
+	conn := p.connections.track(raw)
+	if conn == nil {
+		return
+	}
+	p.connections.addStranger(conn)
+	p.tasks.Go(func() {
+		if h, keep := p.greet(conn); keep {
+			p.carry(conn, h)
+			return
+		}
+		conn.Close()
+	})
+}
+
+// listen reads the preamble of the dialling side.
+func (p *Port) listen(conn *trackedConn) (version byte, body []byte, err error) {
+	defer p.connections.isNoStranger(conn)
+	if err := conn.SetDeadline(time.Now().Add(firstWords)); err != nil {
+		return 0, nil, err
+	}
+	if err := p.answerTLS(conn); err != nil {
+		return 0, nil, err
+	}
+	version, body, err = wire.ReadFrame(conn)
+	if err == nil && version > p.speaks {
+		err = dfs.Errorf(dfs.Invalid, "greeted in version %d", version)
+	}
+	if err == nil {
+		err = conn.SetDeadline(time.Now().Add(handshakeTimeout))
+	}
+	return version, body, err
+}
+
+// greet performs the accepting side of the handshake and tells whether the
+// connection goes on to raft.
+func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
+	version, body, err := p.listen(conn)
+	if err != nil {
+		p.logger.Debug("no handshake on a Raft connection", "from", conn.RemoteAddr(), "error", err)
+		return h, false
+	}
+	me := p.view.Self()
+	answer := wire.Welcome{Version: version, Info: me}
+	h, err = wire.ParseHello(version, body)
+	if refusal := p.checkPeer(conn, h.ID); refusal != nil {
+		// A stranger learns the name of this node, and nothing of its state.
+		answer.Info, err = member.Info{ID: me.ID, Standing: nobody()}, refusal
+	}
+	if err != nil {
+		answer.Status, answer.Reason = wire.StatusInvalid, err.Error()
+	} else if answer.Status, answer.Reason = judge(h, me); answer.Status == wire.StatusOK {
+		answer.IsMember, answer.Answers = p.view.has(h.About)
+		answer.Status, answer.Reason = p.placeFor(conn, h)
+	}
+	if answer.Status == wire.StatusNotReady && !me.Ready && h.Cluster != "" {
+		p.contact(h.Cluster)
+	}
+	if answer.Status == wire.StatusGeneration && h.Generation > me.Generation {
+		p.outcast(dfs.Errorf(dfs.Conflict, "%s", replacedHistory(h.ID, h.Generation, me.Generation)))
+	}
+	if answer.Status != wire.StatusOK {
+		p.logger.Debug("refused a Raft connection", "from", conn.RemoteAddr(), "node", h.ID, "reason", answer.Reason)
+	}
+	if _, err := conn.Write(answer.Marshal()); err != nil {
+		return h, false
+	}
+	return h, p.connections.answered(conn) && answer.Status == wire.StatusOK && h.Kind == wire.KindRaft && conn.SetDeadline(time.Time{}) == nil
+}
+
+// placeFor decides whether the dialler is a member, and the process that may act
+// as that one. It gives up the connection that a member with too many has not
+// used for the longest time.
+func (p *Port) placeFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
+	if is, known := p.view.has(h.ID); h.Kind == wire.KindRaft && known && !is {
+		ctx, cancel := context.WithTimeout(p.ctx, vouchTimeout)
+		defer cancel()
+		if verdict, reason := p.vouchFor(ctx, h); verdict != wire.StatusOK {
+			return verdict, reason
+		}
+		conn.vouched = true
+	}
+	verdict, reason := p.seatFor(conn, h)
+	if verdict == wire.StatusOK && h.Kind == wire.KindRaft {
+		p.connections.makePlace(conn, h.ID)
+	}
+	return verdict, reason
+}
+
+// seatFor decides whether the dialler is the process that may act as the member
+// it says it is. Whoever only asks a question needs no seat.
+func (p *Port) seatFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
+	info := h.Info()
+	if h.Kind != wire.KindRaft {
+		p.Seats.HeardOf(info)
+		return wire.StatusOK, ""
+	}
+	p.connections.greets(conn, h.ID, info.Incarnation.Nonce)
+	ctx, cancel := context.WithTimeout(p.ctx, seat.DialBackTimeout+time.Second)
+	defer cancel()
+	return p.Seats.Admit(ctx, seat.Claim{Info: info, Blind: h.Version == wire.PreambleFirst})
+}

@@ -1,0 +1,199 @@
+package raftport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/cluster/internal/seat"
+	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/cluster/wire"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/network"
+)
+
+const (
+	handshakeTimeout = 5 * time.Second
+	ProbeTimeout     = 2 * time.Second // to find out who is where
+	firstWords       = 2 * time.Second // for a preamble, which comes in one packet
+)
+
+// errHungUp is how a node of before answers a greeting that it does not know.
+// It may also be one that is just ending, or has no place for more connections.
+var errHungUp = errors.New("hung up")
+
+// Port is the raft.StreamLayer: TCP with a handshake, so that a node never
+// talks raft with a stranger, with a member of another cluster or with whoever
+// took over the address of a member.
+type Port struct {
+	network  network.Network
+	listener net.Listener
+	party    func() *credential.Party
+	address  advertisedAddr
+	view     *View
+	contact  func(dfs.ClusterID)            // told when a cluster wants to talk raft to a node that is not ready
+	outcast  func(error)                    // told when this process may not act as the member it is
+	learn    func(dfs.ClusterID)            // told when the member at its address says to which cluster it belongs, and this node does not know
+	carry    func(*trackedConn, wire.Hello) // takes over a connection that was welcomed for raft
+	Seats    *seat.Table
+	vouching vouching
+	speaks   byte // newest version of the preamble
+	logger   hclog.Logger
+
+	accepted chan net.Conn // welcomed, for Accept
+	ctx      context.Context
+	cancel   context.CancelFunc
+	tasks    sync.WaitGroup
+
+	connections *connections
+	addresses   *addresses
+	moved       moved
+}
+
+type advertisedAddr string
+
+func (a advertisedAddr) Network() string { return "tcp" }
+
+func (a advertisedAddr) String() string { return string(a) }
+
+// Config is what a port needs. Listener, Address, View and Logger are required.
+type Config struct {
+	Network  network.Network // for dialling; nil is TCP
+	Listener net.Listener
+	Address  string // that peers dial
+	View     *View
+	Logger   hclog.Logger
+	Speaks   byte // newest version of the preamble; default the newest there is
+
+	Contact func(dfs.ClusterID) // told when a cluster wants to talk raft to a node that is not ready
+	Outcast func(error)         // told when this process may not act as the member it is
+	Learn   func(dfs.ClusterID) // told when the member at its address says to which cluster it belongs, and this node does not know
+
+	// Party returns what this node shows and whom it believes. Without it the port talks
+	// to everybody, without TLS.
+	Party func() *credential.Party
+}
+
+// New makes a port that serves nobody yet.
+func New(c Config) *Port {
+	p := &Port{
+		network:  c.Network,
+		listener: c.Listener,
+		party:    c.Party,
+		address:  advertisedAddr(c.Address),
+		view:     c.View,
+		contact:  c.Contact,
+		outcast:  c.Outcast,
+		learn:    c.Learn,
+		speaks:   cmp.Or(c.Speaks, wire.PreambleVersion),
+		logger:   c.Logger,
+		accepted: make(chan net.Conn),
+
+		connections: newConnections(),
+		addresses:   newAddresses(),
+	}
+	if p.party == nil {
+		p.party = func() *credential.Party { return &credential.Party{Mode: dfs.ModeOpen} }
+	}
+	if p.contact == nil {
+		p.contact = func(dfs.ClusterID) {}
+	}
+	if p.outcast == nil {
+		p.outcast = func(error) {}
+	}
+	if p.learn == nil {
+		p.learn = func(dfs.ClusterID) {}
+	}
+	p.carry = p.offer
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.Seats = seat.New(seat.Config{
+		Address: c.View.AddressOf, Known: c.View.Known, TermLed: c.View.TermLed,
+		Ask: p.whoIsAt, HangUp: p.connections.hangUp, Spawn: p.spawn,
+		Ahead: func(they member.Info) bool { return c.View.Leader() == "" && isAhead(they, c.View.Self()) },
+	})
+	return p
+}
+
+// Serve begins to welcome connections. Until then they wait in the kernel.
+func (p *Port) Serve() {
+	p.tasks.Go(func() {
+		delay := time.Duration(0)
+		for {
+			conn, err := p.listener.Accept()
+			if p.ctx.Err() != nil {
+				if conn != nil {
+					conn.Close()
+				}
+				return
+			}
+			if err != nil { // out of file descriptors, most likely
+				delay = min(max(2*delay, 5*time.Millisecond), time.Second)
+				p.logger.Error("cannot accept a Raft connection", "error", err, "retry_in", delay)
+				select {
+				case <-time.After(delay):
+				case <-p.ctx.Done():
+				}
+				continue
+			}
+			delay = 0
+			p.admitConnection(conn)
+		}
+	})
+}
+
+// NoteRefusal logs why a node does not talk to this one, but not at each of
+// raft's many attempts.
+func (p *Port) NoteRefusal(addr string, err error) {
+	if dfs.CodeOf(err) == dfs.Unavailable {
+		return // down; raft says so itself
+	}
+	if p.addresses.isNews(addr, err.Error()) {
+		p.logger.Warn("a member refuses the Raft connection", "error", err)
+	}
+}
+
+// offer hands a welcomed connection to Accept.
+func (p *Port) offer(conn *trackedConn, _ wire.Hello) {
+	select {
+	case p.accepted <- conn:
+	case <-p.ctx.Done():
+		conn.Close()
+	}
+}
+
+// Accept returns the next welcomed connection that nothing else carries. There is
+// none where a receiver does: then it returns when the port is closed.
+func (p *Port) Accept() (net.Conn, error) {
+	select {
+	case conn := <-p.accepted:
+		return conn, nil
+	case <-p.ctx.Done():
+		return nil, net.ErrClosed
+	}
+}
+
+// Addr returns the address that peers dial.
+func (p *Port) Addr() net.Addr { return p.address }
+
+// Close closes the listener and all connections, so that raft need not wait
+// for a peer that hangs.
+func (p *Port) Close() error {
+	p.cancel()
+	err := p.listener.Close()
+	p.connections.close()
+	return err
+}
+
+// spawn runs f in the background, unless the port is closed.
+func (p *Port) spawn(f func()) bool {
+	return p.connections.unlessClosed(func() { p.tasks.Go(f) })
+}
+
+// Wait returns after Close when nothing runs in the background any more.
+func (p *Port) Wait() { p.tasks.Wait() }

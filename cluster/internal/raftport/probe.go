@@ -1,0 +1,83 @@
+package raftport
+
+import (
+	"context"
+	"math"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/cluster/internal/seat"
+	"github.com/dfs-go/dfs-go/cluster/member"
+	"github.com/dfs-go/dfs-go/cluster/wire"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/network"
+)
+
+// Answer is what a member says when it is asked who it is.
+type Answer struct {
+	Info member.Info
+	Err  error
+}
+
+// ProbeAll asks members at once who they are; the answers come in their order.
+func (p *Port) ProbeAll(ctx context.Context, members []raft.Server) []Answer {
+	answers := make([]Answer, len(members))
+	var tasks sync.WaitGroup
+	for i, m := range members {
+		tasks.Go(func() { answers[i].Info, answers[i].Err = p.Probe(ctx, string(m.Address), dfs.NodeID(m.ID)) })
+	}
+	tasks.Wait()
+	return answers
+}
+
+// Probe asks who is at addr, and waits no longer than ProbeTimeout. expected may
+// be empty.
+func (p *Port) Probe(ctx context.Context, addr string, expected dfs.NodeID) (member.Info, error) {
+	ctx, cancel := context.WithTimeout(ctx, ProbeTimeout)
+	defer cancel()
+	w, err := p.probeAbout(ctx, addr, expected, "")
+	return w.Info, err
+}
+
+// probeAbout asks who is at addr, and asks whether a node is a member of the group.
+func (p *Port) probeAbout(ctx context.Context, addr string, expected, about dfs.NodeID) (wire.Welcome, error) {
+	conn, w, err := p.dial(ctx, addr, question{kind: wire.KindProbe, expected: expected, about: about})
+	if err != nil {
+		return wire.Welcome{}, err
+	}
+	conn.Close()
+	if w.Info.Generation <= p.view.Self().Generation { // one of a later history has no seat in this one
+		p.Seats.Meet(w.Info, addr)
+	}
+	return w, nil
+}
+
+// whoIsAt asks who is at addr, for a dial-back.
+func (p *Port) whoIsAt(addr string) (member.Info, error) {
+	ctx, cancel := context.WithTimeout(p.ctx, seat.DialBackTimeout)
+	defer cancel()
+	conn, w, err := p.dial(ctx, addr, question{kind: wire.KindProbe})
+	if err != nil {
+		return member.Info{}, err
+	}
+	conn.Close()
+	return w.Info, nil
+}
+
+// Ask asks who answers at the Raft port addr, on behalf of id, which does not
+// run. Unavailable means that nobody does; a refusal, too, is an answer.
+func Ask(ctx context.Context, id dfs.NodeID, addr string) (member.Info, error) {
+	v := noView()
+	v.Self = func() member.Info { return member.Info{ID: id, Standing: nobody()} }
+	s := New(Config{Network: network.FromContext(ctx), View: v, Logger: hclog.NewNullLogger()})
+	defer s.cancel()
+	w, err := s.probeAbout(ctx, addr, "", "")
+	return w.Info, err
+}
+
+// nobody is the standing of a node that takes part in nothing, and can be told anything.
+func nobody() member.Standing {
+	return member.Standing{Incarnation: member.Incarnation{Nonce: 1}, Levels: member.Levels{Min: 1, Max: math.MaxUint64}, Level: 1}
+}

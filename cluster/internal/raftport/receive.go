@@ -1,0 +1,216 @@
+package raftport
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"net"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
+	"github.com/dfs-go/dfs-go/cluster/wire"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	receiveBuffer  = 64 << 10         // bytes, of each connection
+	messageIdle    = 5 * time.Second  // for the next bytes of a message that has begun
+	messageGrace   = 15 * time.Second // beyond what its bytes take at slowestPace
+	slowestPace    = 32 << 10         // bytes a second
+	answerTimeout  = 10 * time.Second // for an answer to be taken
+	maxLargeAtOnce = 2                // messages beyond MaxMessage
+	maxIndexJump   = 1 << 40          // entries that another node may be ahead
+)
+
+// receiver is the accepting side of raft's transport. What comes from a connection
+// is read here, bounded in bytes and in time, and judged, before Raft's main loop
+// sees it: that loop never waits for another node, and nothing is made durable
+// that the loop could not go on from.
+//
+// It has no goroutine besides that of the connection, which waits for raft's
+// answer and writes it.
+type receiver struct {
+	consume    chan raft.RPC
+	ctx        context.Context // ends with the port
+	view       *View
+	header     raft.RPCHeader // of this node
+	terms      *terms
+	contacts   contacts
+	boycott    atomic.Pointer[boycott] // the latest; nil for none
+	reign      atomic.Pointer[reign]   // of the last message of a leader; nil for none
+	handedOver atomic.Uint64           // the last term for which a leader has told this node to stand
+	incoming   *raftdir.Incoming
+	large      chan struct{} // one token for each message beyond MaxMessage
+	logger     hclog.Logger
+}
+
+func newReceiver(p *Port, in *raftdir.Incoming, logger hclog.Logger) *receiver {
+	rc := &receiver{
+		consume:  make(chan raft.RPC),
+		ctx:      p.ctx,
+		view:     p.view,
+		header:   raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(p.view.ID), Addr: []byte(p.address)},
+		terms:    newTerms(),
+		incoming: in,
+		large:    make(chan struct{}, maxLargeAtOnce),
+		logger:   logger,
+	}
+	rc.terms.current, rc.terms.ask = p.view.Term, p.askTerms
+	return rc
+}
+
+// sender is who speaks on a connection.
+type sender struct {
+	id      dfs.NodeID
+	vouched bool   // others say that it is a member, though this node does not know it
+	addr    []byte // the last that was found good
+}
+
+// serve reads messages from a connection until it ends.
+func (rc *receiver) serve(conn *trackedConn, h wire.Hello) {
+	defer conn.Close()
+	defer rc.contacts.noteEnd(conn)
+	from := &sender{id: h.ID, vouched: conn.vouched}
+	paced := &pacedReader{conn: conn}
+	limit := wire.MaxMessage
+	if h.Version == wire.PreambleFirst {
+		limit = wire.MaxMessageFirst
+	}
+	c := &carried{receiver: rc, conn: conn, from: from, paced: paced, limit: limit,
+		r: bufio.NewReaderSize(paced, receiveBuffer), answers: make(chan raft.RPCResponse, 1)}
+	for {
+		err := c.next()
+		if err == nil {
+			continue
+		}
+		var said wire.Fault
+		if errors.As(err, &said) || errors.Is(err, os.ErrDeadlineExceeded) {
+			rc.logger.Warn("closed a connection from another NameNode", "node", from.id, "from", conn.RemoteAddr(), "error", err)
+		}
+		return
+	}
+}
+
+// carried is one connection while it is served.
+type carried struct {
+	*receiver
+	conn    *trackedConn
+	from    *sender
+	paced   *pacedReader
+	r       *bufio.Reader
+	limit   int  // bytes of a message
+	isLarge bool // it has a token of large
+	answers chan raft.RPCResponse
+	packed  []byte
+	until   time.Time // for the answers
+}
+
+var (
+	errAnswered = errors.New("sent the last response on this connection")
+	errNoMember = wire.Fault{Err: errors.New("it is not a member of the Raft group")}
+)
+
+// next carries one message to raft, and the answer back.
+func (c *carried) next() error {
+	c.paced.pause()
+	kind, err := c.r.ReadByte()
+	if err != nil {
+		return err
+	}
+	c.paced.begin()
+	c.conn.used.Store(c.conn.owner.uses.Add(1))
+	m, err := c.read(kind)
+	if err != nil {
+		return err
+	}
+	refusal := c.judge(m, c.from)
+	if errors.Is(refusal, errNoMember) { // any more; others may know better, when it dials again
+		return refusal
+	}
+	if refusal != nil && !c.view.preserved() { // which was logged once
+		c.logger.Warn("refused a message of another NameNode", "node", c.from.id, "from", c.conn.RemoteAddr(), "error", refusal)
+	}
+	switch {
+	case m.Snapshot != nil && refusal == nil:
+		if err := c.install(m.Snapshot); err != nil {
+			return err
+		}
+		return errAnswered
+	case m.Snapshot != nil:
+		return errors.Join(c.answer(raft.RPCResponse{Error: refusal}), errAnswered)
+	case refusal != nil:
+		return c.answer(raft.RPCResponse{Error: refusal})
+	}
+	if q, ok := m.Command.(*raft.AppendEntriesRequest); ok && q.Term >= c.view.Term() {
+		c.contacts.noteLeader(c.conn)
+	}
+	answer, err := c.ask(raft.RPC{Command: m.Command})
+	if err != nil {
+		return err
+	}
+	return c.answer(answer)
+}
+
+// read reads one message. One that only NameNodes of before send so long needs
+// one of a few places.
+func (c *carried) read(kind byte) (wire.Message, error) {
+	more := func() int {
+		if c.limit <= wire.MaxMessage || c.isLarge {
+			return 0
+		}
+		select {
+		case c.large <- struct{}{}:
+			c.isLarge = true
+			return c.limit - wire.MaxMessage
+		default:
+			return 0
+		}
+	}
+	defer func() {
+		if c.isLarge {
+			<-c.large
+			c.isLarge = false
+		}
+	}()
+	return wire.ReadMessage(c.r, kind, wire.MaxMessage, more)
+}
+
+// ask hands a message to raft and waits for its answer.
+func (c *carried) ask(rpc raft.RPC) (raft.RPCResponse, error) {
+	rpc.RespChan = c.answers
+	select {
+	case c.consume <- rpc:
+	default: // the main loop is busy
+		if c.isCurrentHeartbeat(rpc.Command) {
+			return c.acknowledgeHeartbeat(rpc.Command.(*raft.AppendEntriesRequest)), nil
+		}
+		select {
+		case c.consume <- rpc:
+		case <-c.ctx.Done():
+			return raft.RPCResponse{}, net.ErrClosed
+		}
+	}
+	select {
+	case answer := <-c.answers:
+		return answer, nil
+	case <-c.ctx.Done():
+		return raft.RPCResponse{}, net.ErrClosed
+	}
+}
+
+func (c *carried) answer(answer raft.RPCResponse) error {
+	if now := time.Now(); c.until.Sub(now) < answerTimeout/2 {
+		c.until = now.Add(answerTimeout)
+		if err := c.conn.SetWriteDeadline(c.until); err != nil {
+			return err
+		}
+	}
+	c.packed = wire.PackAnswer(c.packed[:0], answer)
+	_, err := c.conn.Write(c.packed)
+	return err
+}

@@ -1,0 +1,260 @@
+package raftport
+
+import (
+	"context"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
+	"github.com/dfs-go/dfs-go/cluster/internal/seat"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	maxPooledConnections = 3 // for each peer
+	rpcTimeout           = 10 * time.Second
+)
+
+// Transport is raft's own, with ten changes. One is in pipeline.go, and one in votes.go.
+//
+// The accepting side is another. See receiver.
+//
+// An answer of a term that cannot be is none. See terms.
+//
+// A follower hears of no commit beyond the entries that it was asked about. See
+// bound.
+//
+// Raft's fast path for heartbeats is off: it can raise the term behind the back of
+// a node that has just won an election (hashicorp/raft#695). heartbeat.go has a
+// safe one.
+//
+// It remembers when each peer last acknowledged this leader, by the time the
+// question was sent. Raft's VerifyLeader also counts an answer to a question
+// that was under way already when it was called: a leader that was paused for
+// longer than an election would find such answers in its sockets, and take
+// itself for the leader still.
+//
+// It remembers what each peer has acknowledged and voted for, and does not count
+// the answer of a process in whose place there is another one by now. See seats.
+//
+// Raft sees no acknowledgement of an entry before that is durable on this node. See
+// accept.
+//
+// A follower that returns gets its entries at once. See awaitReachable.
+type Transport struct {
+	*raft.NetworkTransport
+	seats     *seat.Table
+	receiver  *receiver
+	terms     *terms
+	followers *followers
+	spawn     func(func()) bool // the port's
+
+	clock atomic.Uint64 // counts events; orders them without trusting a wall clock
+	mu    sync.Mutex
+	acks  map[raft.ServerID]ack // guarded by mu
+	next  chan struct{}         // closed at the next acknowledgement; nil when nobody waits for it; guarded by mu
+	lines map[*pipeline]line    // that raft has open; guarded by mu
+}
+
+// line says to whom a pipeline leads: to the process that had the seat of id
+// after so many changes.
+type line struct {
+	id      raft.ServerID
+	changes uint64
+}
+
+// ack says that a peer was in term, and not in a later one, at some moment
+// after the event numbered sent.
+type ack struct {
+	term uint64
+	sent uint64
+}
+
+// NewTransport makes what raft speaks through p. Snapshots go to in first.
+func NewTransport(p *Port, in *raftdir.Incoming, logger hclog.Logger) *Transport {
+	receiver := newReceiver(p, in, logger)
+	p.carry = receiver.serve
+	return &Transport{
+		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+			Stream:  p,
+			MaxPool: maxPooledConnections,
+			Timeout: rpcTimeout,
+			Logger:  logger,
+		}),
+		seats:     p.Seats,
+		receiver:  receiver,
+		terms:     receiver.terms,
+		followers: newFollowers(),
+		spawn:     p.spawn,
+		acks:      make(map[raft.ServerID]ack),
+		lines:     make(map[*pipeline]line),
+	}
+}
+
+// Consumer is part of raft.Transport.
+func (t *Transport) Consumer() <-chan raft.RPC { return t.receiver.consume }
+
+// SetHeartbeatHandler does nothing, which raft.Transport allows.
+func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// AppendEntries also carries the heartbeats.
+func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	bound(args)
+	trim(args)
+	if !isHeartbeat(args) {
+		if err := t.awaitReachable(id, args.Term); err != nil {
+			return err
+		}
+	}
+	sent, changes := t.Now(), t.changes(id)
+	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+	t.followers.noteCall(id, err)
+	if err == nil {
+		err = t.terms.check(resp.Term, nil)
+	}
+	if err != nil || !resp.Success || resp.Term > args.Term {
+		return err
+	}
+	if err := t.accept(t.receiver.ctx, id, changes, args); err != nil {
+		return err
+	}
+	t.acknowledge(id, ack{term: args.Term, sent: sent})
+	return nil
+}
+
+// accept returns nil when raft may see that a follower has carried out args.
+//
+// A leader syncs its log while it replicates, and raft counts its copy from the start. But
+// each commit needs a follower's response, too: held back here, it keeps "committed"
+// meaning durable on a majority and on the leader. A heartbeat names no entry, and passes.
+// A snapshot holds only what is committed.
+func (t *Transport) accept(ctx context.Context, id raft.ServerID, changes uint64, args *raft.AppendEntriesRequest) error {
+	t.receiver.contacts.noteFollower(id)
+	acked := appended(args)
+	if await := t.receiver.view.AwaitDurable; await != nil {
+		if err := await(ctx, acked.Index); err != nil {
+			return err
+		}
+	}
+	if err := t.seats.Remember(dfs.NodeID(id), changes, acked); err != nil {
+		return err
+	}
+	t.followers.noteReplicated(id, acked)
+	return nil
+}
+
+// InstallSnapshot is part of raft.Transport.
+func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if err := t.awaitReachable(id, args.Term); err != nil {
+		return err
+	}
+	changes := t.changes(id)
+	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	t.followers.noteCall(id, err)
+	if err == nil {
+		err = t.terms.check(resp.Term, nil)
+	}
+	if err != nil || !resp.Success || resp.Term > args.Term {
+		return err
+	}
+	return t.seats.Remember(dfs.NodeID(id), changes, seat.Memory{Term: args.Term, Index: args.LastLogIndex, LastTerm: args.LastLogTerm})
+}
+
+func (t *Transport) changes(id raft.ServerID) uint64 {
+	_, _, changes := t.seats.State(dfs.NodeID(id))
+	return changes
+}
+
+func (t *Transport) addLine(p *pipeline, l line) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lines[p] = l
+}
+
+func (t *Transport) removeLine(p *pipeline) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.lines, p)
+}
+
+// HoldsOldLine tells whether raft still has a pipeline open to a process that has
+// lost the seat of id.
+func (t *Transport) HoldsOldLine(id raft.ServerID) bool {
+	changes := t.changes(id)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, l := range t.lines {
+		if l.id == id && l.changes != changes {
+			return true
+		}
+	}
+	return false
+}
+
+// appended is what a follower acknowledges that has carried out args.
+func appended(args *raft.AppendEntriesRequest) seat.Memory {
+	m := seat.Memory{Term: args.Term, Index: args.PrevLogEntry, LastTerm: args.PrevLogTerm}
+	if n := len(args.Entries); n > 0 {
+		m.Index, m.LastTerm = args.PrevLogEntry+uint64(n), args.Entries[n-1].Term
+	}
+	return m
+}
+
+// bound keeps the commit index within what the request compares: "the index of
+// the last new entry", as the Raft paper has it in figure 2. Raft takes the end
+// of the follower's log instead, and sends a commit index that is newer than the
+// entries beside it, by as much as it waited before it tried a peer again. After
+// a snapshot a follower may hold more entries than the request speaks of, that
+// were never committed: it would apply them.
+func bound(args *raft.AppendEntriesRequest) {
+	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
+}
+
+func (t *Transport) acknowledge(id raft.ServerID, a ack) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if a.sent <= t.acks[id].sent {
+		return
+	}
+	t.acks[id] = a
+	if t.next != nil {
+		close(t.next)
+		t.next = nil
+	}
+}
+
+// Heard returns a channel that is closed when a peer acknowledges something anew.
+func (t *Transport) Heard() <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.next == nil {
+		t.next = make(chan struct{})
+	}
+	return t.next
+}
+
+// Now returns a moment to compare acknowledgements with.
+func (t *Transport) Now() uint64 { return t.clock.Add(1) }
+
+// MajoritySince tells whether a majority of the voters, self among them,
+// acknowledged the leader of term in answer to a question sent after since.
+func (t *Transport) MajoritySince(since, term uint64, self raft.ServerID, c raft.Configuration) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	voters, votes := 0, 0
+	for _, s := range c.Servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if a := t.acks[s.ID]; s.ID == self || a.term == term && a.sent > since {
+			votes++
+		}
+	}
+	return votes > voters/2
+}

@@ -1,0 +1,178 @@
+package inventory
+
+import (
+	"github.com/tidwall/btree"
+
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/segment"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Entry has no pointers and few bytes: there are millions.
+type Entry struct {
+	Size          uint32 // bytes of data
+	CRC32C        dfs.Checksum
+	segment.Place       // of a file: At tells which it is of those that had its name
+	Volume        uint8 // index of its volume
+}
+
+// Info describes the chunk whose entry it is.
+func (e Entry) Info(id dfs.ChunkID) chunkfile.Info {
+	return chunkfile.Info{ID: id, Size: int64(e.Size), CRC32C: e.CRC32C}
+}
+
+// Record is how a segment knows the chunk, if it is packed.
+func (e Entry) Record(id dfs.ChunkID) segment.Record {
+	return segment.Record{ID: id, At: e.At, Size: e.Size, CRC32C: e.CRC32C}
+}
+
+// Inventory is the index of the chunks held, together with what of it is still to be
+// reported. It has no lock: its owner guards it. An empty one is ready for use.
+type Inventory struct {
+	held    table
+	used    int64 // bytes of data
+	digest  dfs.Digest
+	on      [disk.MaxDisks]Tally // what each volume has of it
+	pending btree.Map[dfs.ChunkID, change]
+
+	// The set as the last acknowledged report left it.
+	reportedCount  int64
+	reportedDigest dfs.Digest
+
+	open *Report // sent, neither acknowledged nor put back
+}
+
+// Tally sums up what one volume has.
+type Tally struct {
+	Count int64
+	Used  int64 // bytes of data
+}
+
+// Totals sums up what is held.
+type Totals struct {
+	Count  int64
+	Used   int64 // bytes of data
+	Digest dfs.Digest
+}
+
+// Totals sums up what is held.
+func (inv *Inventory) Totals() Totals {
+	return Totals{Count: int64(inv.held.Len()), Used: inv.used, Digest: inv.digest}
+}
+
+// On sums up what a volume has.
+func (inv *Inventory) On(volume uint8) Tally { return inv.on[volume] }
+
+// Get returns what is known of a chunk, if it is held.
+func (inv *Inventory) Get(id dfs.ChunkID) (Entry, bool) { return inv.held.Get(id) }
+
+// Ascend calls yield for the chunks from an ID on, in order, until it says no.
+func (inv *Inventory) Ascend(from dfs.ChunkID, yield func(dfs.ChunkID, Entry) bool) {
+	inv.held.Ascend(from, yield)
+}
+
+// Begin counts everything held so far as reported: what a node had when it
+// stopped, the NameNodes know, and the digest shows where they do not. Reports
+// of before, which were empty, do not count.
+func (inv *Inventory) Begin() {
+	inv.pending.Clear()
+	inv.open = nil
+	inv.reportedCount, inv.reportedDigest = int64(inv.held.Len()), inv.digest
+}
+
+// Add notes a chunk as held, in place of what was known of it.
+func (inv *Inventory) Add(id dfs.ChunkID, e Entry) {
+	old, had := inv.held.Set(id, e)
+	inv.used += int64(e.Size) - int64(old.Size)
+	if had {
+		inv.tally(old, -1)
+	} else {
+		inv.digest = inv.digest.Add(id)
+	}
+	inv.tally(e, 1)
+	inv.note(id, change{reported: had})
+}
+
+// Load takes in what was found at the start: that is no news.
+func (inv *Inventory) Load(id dfs.ChunkID, e Entry) {
+	inv.held.Set(id, e)
+	inv.used += int64(e.Size)
+	inv.digest = inv.digest.Add(id)
+	inv.tally(e, 1)
+}
+
+// Move notes that the bytes of a chunk lie elsewhere on its volume, if they
+// still were where they are said to have been. That is no news either.
+func (inv *Inventory) Move(id dfs.ChunkID, from, to segment.Place) bool {
+	e, held := inv.held.Get(id)
+	if !held || e.Place != from {
+		return false
+	}
+	e.Place = to
+	inv.held.Set(id, e)
+	return true
+}
+
+// Replace changes the entry of a chunk, and tells whether that is held. That is no news either.
+func (inv *Inventory) Replace(id dfs.ChunkID, e Entry) bool {
+	old, held := inv.held.Get(id)
+	if !held {
+		return false
+	}
+	inv.held.Set(id, e)
+	inv.used += int64(e.Size) - int64(old.Size)
+	inv.tally(old, -1)
+	inv.tally(e, 1)
+	return true
+}
+
+func (inv *Inventory) tally(e Entry, sign int64) {
+	t := &inv.on[e.Volume]
+	t.Count, t.Used = t.Count+sign, t.Used+sign*int64(e.Size)
+}
+
+// RemoveAll removes what is on a volume, and returns how much that was.
+func (inv *Inventory) RemoveAll(volume uint8) int {
+	var list []dfs.ChunkID
+	inv.held.Scan(func(id dfs.ChunkID, e Entry) bool {
+		if e.Volume == volume {
+			list = append(list, id)
+		}
+		return true
+	})
+	for _, id := range list {
+		inv.Remove(id)
+	}
+	return len(list)
+}
+
+// Remove notes that a chunk is not held any more, and tells whether it was.
+func (inv *Inventory) Remove(id dfs.ChunkID) bool { return inv.drop(id, change{reported: true}) }
+
+// Condemn removes a chunk because it is damaged.
+func (inv *Inventory) Condemn(id dfs.ChunkID) bool {
+	return inv.drop(id, change{reported: true, corrupt: true})
+}
+
+func (inv *Inventory) drop(id dfs.ChunkID, c change) bool {
+	e, had := inv.held.Delete(id)
+	if had {
+		inv.used -= int64(e.Size)
+		inv.tally(e, -1)
+		inv.digest = inv.digest.Remove(id)
+		inv.note(id, c)
+	}
+	return had
+}
+
+// Lost notes a chunk that was found damaged before it was ever counted.
+func (inv *Inventory) Lost(id dfs.ChunkID) { inv.note(id, change{corrupt: true}) }
+
+// note keeps what the reader believed before the first of several changes.
+func (inv *Inventory) note(id dfs.ChunkID, c change) {
+	if earlier, ok := inv.pending.Get(id); ok {
+		c.reported = earlier.reported
+	}
+	inv.pending.Set(id, c)
+}

@@ -1,0 +1,167 @@
+package roster
+
+import (
+	"math"
+
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Max bounds the NameNodes that are or were members.
+const Max = 1 << 10
+
+// Member is a NameNode.
+type Member struct {
+	ID       dfs.NodeID
+	Instance string
+	URL      string
+	RaftAddr string
+	Removed  bool
+	Replaced bool // it was removed by the leader, so its server may get a vote again
+
+	Incarnation Incarnation // that acts as the member; zero while it is not known
+	Term        uint64      // that it is known to have been in
+	Durable     uint64      // log index up to which it is known to hold what is committed
+}
+
+// Incarnation is one start of a NameNode: Count grows with each start from its
+// meta-dir, and Nonce, which is random and not 0, tells apart two processes that
+// count alike because one runs on a copy.
+type Incarnation struct {
+	Count uint64
+	Nonce uint64
+}
+
+// Supersedes returns nil when the incarnation may follow, or is, the one that is
+// known (zero for none), or else why not.
+func (i Incarnation) Supersedes(known Incarnation) error {
+	switch {
+	case i == known || i.Count > known.Count:
+		return nil
+	case i.Count == known.Count:
+		return dfs.Errorf(dfs.Conflict, "another process has been started from a copy of its meta-dir")
+	}
+	return dfs.Errorf(dfs.Conflict, "its meta-dir is an old copy: it was started %d times, and the one that the group knows %d times", i.Count, known.Count)
+}
+
+// Roster is the NameNodes that are or were members.
+type Roster struct {
+	members ordered.Map[dfs.NodeID, Member]
+}
+
+// New returns a Roster without anybody.
+func New() *Roster { return &Roster{ordered.NewMap[dfs.NodeID, Member]()} }
+
+// Copy returns a Roster that later changes of r do not reach, in O(1).
+func (r *Roster) Copy() *Roster { return &Roster{r.members.Copy()} }
+
+// Len returns how many NameNodes are known.
+func (r *Roster) Len() int { return r.members.Len() }
+
+// Get returns what is known of a NameNode.
+func (r *Roster) Get(id dfs.NodeID) (Member, bool) { return r.members.Get(id) }
+
+// All returns the NameNodes in order of IDs, removed ones included.
+func (r *Roster) All() []Member { return r.members.Values() }
+
+// Set takes note of the instance and the addresses of m; an empty instance leaves the known
+// one. Another meta-dir than a member's is a Conflict, one that was removed is Forbidden.
+func (r *Roster) Set(m Member) error {
+	old, known := r.Get(m.ID)
+	present := known && !old.Removed
+	if present && old.Instance != "" && m.Instance != "" && old.Instance != m.Instance {
+		return dfs.Errorf(dfs.Conflict, "NameNode %s is a member with another meta-dir; its votes and log were lost with that. Remove it with 'dfs admin remove %s', then start it with -join and let it in with 'dfs admin join'", m.ID, m.ID)
+	}
+	if old.Removed && old.Instance == m.Instance && m.Instance != "" {
+		return dfs.Errorf(dfs.Forbidden, "NameNode %s was removed; move its meta-dir away, and start it with -join and a new one", m.ID)
+	}
+	if !present || m.Instance != "" && m.Instance != old.Instance {
+		old = Member{ID: m.ID, Instance: m.Instance}
+	}
+	old.URL, old.RaftAddr = m.URL, m.RaftAddr
+	r.members.Set(m.ID, old)
+	return nil
+}
+
+// Seat is Set, and takes note of the incarnation that acts as the member. One that does
+// not supersede the known one is a Conflict, unless an operator has ordered it.
+func (r *Roster) Seat(m Member, ordered bool) error {
+	if old, known := r.Get(m.ID); known && !old.Removed && old.Instance == m.Instance && !ordered {
+		if err := m.Incarnation.Supersedes(old.Incarnation); err != nil {
+			return dfs.Errorf(dfs.Conflict, "NameNode %s: %w", m.ID, err)
+		}
+	}
+	if err := r.Set(m); err != nil {
+		return err
+	}
+	seated, _ := r.Get(m.ID)
+	seated.Incarnation = m.Incarnation
+	r.members.Set(m.ID, seated)
+	return nil
+}
+
+// Advance takes note that a member has been in a term and holds the log up to an index.
+// It ignores a process, named by its nonce, that is not the member any more.
+func (r *Roster) Advance(id dfs.NodeID, nonce, term, index uint64) {
+	if m, known := r.Get(id); known && !m.Removed && m.Incarnation.Nonce == nonce {
+		m.Term, m.Durable = max(m.Term, term), max(m.Durable, index)
+		r.members.Set(id, m)
+	}
+}
+
+// Remove marks a NameNode as removed, also one that was never announced.
+func (r *Roster) Remove(id dfs.NodeID) { r.remove(id, false) }
+
+// Replace is Remove for a NameNode whose vote the leader has moved.
+func (r *Roster) Replace(id dfs.NodeID) { r.remove(id, true) }
+
+func (r *Roster) remove(id dfs.NodeID, replaced bool) {
+	m, _ := r.Get(id)
+	m.ID, m.Removed, m.Replaced = id, true, replaced
+	r.members.Set(id, m)
+}
+
+// Renew removes all members and makes own the only one, which has acknowledged nothing yet.
+func (r *Roster) Renew(own Member) {
+	for _, m := range r.All() {
+		r.Remove(m.ID)
+	}
+	own.Removed, own.Replaced, own.Term, own.Durable = false, false, 0, 0
+	r.members.Set(own.ID, own)
+}
+
+// Code writes the members into a snapshot, or reads them into an empty Roster.
+func (r *Roster) Code(x *document.Coder) {
+	x.Section("members", func() {
+		for _, m := range r.All() {
+			m.code(x)
+		}
+	}, func() error {
+		var m Member
+		if m.code(x); !x.Good() {
+			return nil // x has the fault
+		}
+		if _, twice := r.members.Load(m.ID, m); twice {
+			return document.ErrTwice
+		}
+		return nil
+	})
+}
+
+func (m *Member) code(x *document.Coder) {
+	for x.Fields() {
+		document.Text(x, "id", &m.ID)
+		document.Text(x, "instance", &m.Instance)
+		document.Text(x, "url", &m.URL)
+		document.Text(x, "raft_addr", &m.RaftAddr)
+		document.SomeBool(x, "removed", &m.Removed)
+		document.SomeBool(x, "replaced", &m.Replaced)
+		document.SomeNumber(x, "incarnation", &m.Incarnation.Count, math.MaxUint64)
+		if x.Reads() || m.Incarnation != (Incarnation{}) {
+			document.Hex(x, "nonce", &m.Incarnation.Nonce, document.IDDigits)
+		}
+		document.SomeNumber(x, "term", &m.Term, math.MaxUint64)
+		document.SomeNumber(x, "durable", &m.Durable, math.MaxUint64)
+	}
+}

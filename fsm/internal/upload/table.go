@@ -1,0 +1,89 @@
+package upload
+
+import (
+	"github.com/dfs-go/dfs-go/fsm/chunk"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Table is the open uploads and pools. Its fields are for the packages of the state, which keep
+// them in step with the chunks.
+type Table struct {
+	Next     dfs.UploadID // of uploads and pools alike
+	Uploads  ordered.Map[dfs.UploadID, *Upload]
+	Pools    ordered.Map[dfs.UploadID, *Pool]
+	Promised int // chunks of open uploads that no node holds
+	Pooled   int // chunks left in pools
+	Sealed   int // chunks that open uploads have named or adopted
+}
+
+// NewTable returns a Table in which nothing is open.
+func NewTable() Table {
+	return Table{Next: 1, Uploads: ordered.NewMap[dfs.UploadID, *Upload](), Pools: ordered.NewMap[dfs.UploadID, *Pool]()}
+}
+
+// Copy returns a Table that later changes of t do not reach, in O(1).
+func (t Table) Copy() Table {
+	t.Uploads, t.Pools = t.Uploads.Copy(), t.Pools.Copy()
+	return t
+}
+
+// Get returns an open upload, or why there is none.
+func (t *Table) Get(id dfs.UploadID) (*Upload, error) {
+	u, ok := t.Uploads.Get(id)
+	if !ok {
+		return nil, Gone(id)
+	}
+	return u, nil
+}
+
+// Promise counts chunks of an open upload that no DataNode holds, or does not hold
+// any more; fewer when by is negative.
+func (t *Table) Promise(id dfs.UploadID, by int) {
+	u, ok := t.Uploads.Get(id)
+	if !ok {
+		return
+	}
+	changed := *u
+	changed.Promised += by
+	t.Promised += by
+	t.Uploads.Set(id, &changed)
+}
+
+// End takes an upload out of those that are open.
+func (t *Table) End(id dfs.UploadID, u *Upload) {
+	t.Uploads.Delete(id)
+	t.Promised -= u.Promised
+}
+
+// Summaries calls fn with each open upload, and then with each open pool.
+func (t *Table) Summaries(fn func(Summary)) {
+	t.Uploads.Scan(func(id dfs.UploadID, u *Upload) bool {
+		fn(Summary{ID: id, Touched: u.Touched, Chunks: len(u.Allocated), Sealed: len(u.Sealed), Stored: len(u.Allocated) - u.Promised})
+		return true
+	})
+	t.Pools.Scan(func(id dfs.UploadID, p *Pool) bool {
+		fn(Summary{ID: id, Pool: true, Touched: p.Touched, Chunks: p.Reserved})
+		return true
+	})
+}
+
+// PoolOpen tells whether PutFile may use chunks of the pool.
+func (t *Table) PoolOpen(id dfs.UploadID) bool {
+	_, open := t.Pools.Get(id)
+	return open
+}
+
+// Unused tells whether no file and no open upload or pool refers to c. Nothing
+// will then: only an open one names its chunks, none is opened twice, and only a chunk
+// with a reference can be copied or adopted.
+func (t *Table) Unused(c *chunk.Chunk) bool {
+	if c.Refs > 0 {
+		return false
+	}
+	_, open := t.Uploads.Get(c.Upload)
+	if !open {
+		_, open = t.Pools.Get(c.Upload)
+	}
+	return !open
+}

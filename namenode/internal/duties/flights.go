@@ -1,0 +1,230 @@
+package duties
+
+import (
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/placement"
+)
+
+const flightRefresh = time.Second
+
+// codingWait is about how long after the encoding of a stripe its excess replicas are reported gone.
+// It also bounds for how long uploads that find no space are told to wait for that.
+const codingWait = 10 * time.Second
+
+// Flights is what clients have been told to store and have not stored yet. It
+// decides where chunks go, because that depends on it.
+type Flights struct {
+	*group
+	uploads *uploads
+	stock   *Stock
+	orders  *orders   // copies take room, too
+	held    *HeldBack // may be nil
+	disks   *Disks
+
+	placedSinceRefresh atomic.Bool
+
+	mu       sync.Mutex
+	inFlight map[fsm.NodeNum]flight // guarded by mu, as are all below
+	shards   map[fsm.NodeNum]int64  // bytes that the work on stripes will add
+	codedAt  time.Time              // when a stripe was last being encoded
+	fullAt   time.Time              // of the first refusal for lack of space since a chunk was placed
+	random   *rand.Rand
+}
+
+func newFlights(g *group, u *uploads, stock *Stock, o *orders) *Flights {
+	return &Flights{group: g, uploads: u, stock: stock, orders: o, disks: new(Disks), inFlight: make(map[fsm.NodeNum]flight), random: newDice()}
+}
+
+func (f *Flights) forget(num fsm.NodeNum) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.inFlight, num)
+}
+
+// Place decides where chunks go and takes note that the first of them are on their
+// way, to an upload that has stored some, or to one that has not. If only garbage
+// is in the way, the error is dfs.OverLimit, and what is held back is released if that is needed.
+// So it is for a short time while erasure coding frees space.
+func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum, error) {
+	targets, err := f.place(request, moving)
+	if dfs.CodeOf(err) == dfs.NoSpace && f.placedSinceRefresh.Load() {
+		f.refresh() // what has arrived counts twice until then
+		targets, err = f.place(request, moving)
+	}
+	if dfs.CodeOf(err) != dfs.NoSpace || len(request.Exclude) > 0 {
+		return targets, err
+	}
+	if f.held == nil {
+		return nil, f.unlessCoding(err)
+	}
+	garbage := f.held.counted()
+	if !f.fitsWithout(garbage.freeable, nil, request) {
+		return nil, f.unlessCoding(err)
+	}
+	if total(garbage.held) > 0 && !f.fitsWithout(garbage.freeable, garbage.held, request) {
+		bytes := f.held.Release()
+		f.logger.Warn("garbage that was held back is released, because an upload needs the space", "bytes", bytes)
+	}
+	return nil, dfs.Errorf(dfs.OverLimit, "the space of deleted files is being freed for this upload; try again in a minute")
+}
+
+// unlessCoding turns a refusal for lack of space into one that clients retry, if coding is about to free some.
+func (f *Flights) unlessCoding(noSpace error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.codedAt) >= codingWait {
+		return noSpace
+	}
+	if f.fullAt.IsZero() {
+		f.fullAt = time.Now()
+	}
+	if time.Since(f.fullAt) >= codingWait {
+		return noSpace
+	}
+	return dfs.Errorf(dfs.OverLimit, "erasure coding is freeing space for this upload; try again in a moment")
+}
+
+// fitsWithout tells whether there is space for a request once the garbage is deleted, except for a part that is kept.
+func (f *Flights) fitsWithout(garbage, kept map[fsm.NodeNum]int64, request placement.Request) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	nodes, gained := f.view(f.shards), int64(0)
+	for i := range nodes {
+		num := fsm.NodeNum(nodes[i].Num)
+		bytes := garbage[num] - kept[num]
+		nodes[i].Free += bytes
+		if nodes[i].EmptiestDisk > 0 {
+			nodes[i].EmptiestDisk += bytes
+		}
+		gained += bytes
+	}
+	_, err := placement.Plan(nodes, request, f.random)
+	return gained > 0 && err == nil
+}
+
+func (f *Flights) place(request placement.Request, moving bool) ([][]fsm.NodeNum, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	plan, err := placement.Plan(f.view(f.shards), request, f.random)
+	if err != nil {
+		return nil, err
+	}
+	f.fullAt = time.Time{}
+	f.placedSinceRefresh.Store(true)
+	targets := make([][]fsm.NodeNum, len(plan))
+	for i, nodes := range plan {
+		for _, num := range nodes {
+			targets[i] = append(targets[i], fsm.NodeNum(num))
+			if i < idleWindow {
+				f.inFlight[fsm.NodeNum(num)] = f.inFlight[fsm.NodeNum(num)].with(moving, request.ChunkSize)
+			}
+		}
+	}
+	return targets, nil
+}
+
+// placeable is the DataNodes as placement sees them.
+func (f *Flights) placeable() []placement.Node {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.view(f.shards)
+}
+
+// placeableForStripes leaves out the shards on their way, which the planner of stripes counts itself.
+func (f *Flights) placeableForStripes() []placement.Node {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.view(nil)
+}
+
+func (f *Flights) setShards(incoming map[fsm.NodeNum]int64, coding bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.shards = incoming
+	if coding {
+		f.codedAt = time.Now()
+	}
+}
+
+// view is placeable for those who hold mu.
+func (f *Flights) view(shards map[fsm.NodeNum]int64) []placement.Node {
+	ordered := f.orders.totals.Load()
+	disks := f.disks.reports()
+	var nodes []placement.Node
+	f.Read(func(s *fsm.State) {
+		for _, node := range s.Nodes() {
+			free := freeNow(s, &node)
+			nodes = append(nodes, placement.Node{
+				Num: uint32(node.Num), ID: node.ID, Rack: node.Rack,
+				Live:     node.Liveness == fsm.Up,
+				Serving:  node.Service == fsm.InService,
+				Writable: node.Writable && node.URL != "",
+				Free:     free,
+				InFlight: f.inFlight[node.Num].with(true, shards[node.Num]).kept(free, ordered.stillToCopy(&node, s.Chunk)),
+
+				EmptiestDisk: disks[node.Num].emptiest,
+			})
+		}
+	})
+	return nodes
+}
+
+// freeNow takes off what was committed since the last heartbeat, if a DataNode is nearly full. The last
+// chunks of a cluster fit only if the emptiest nodes get their share, and a burst can use up the others.
+func freeNow(s *fsm.State, node *fsm.Node) int64 {
+	const lastChunks = 256
+	if node.Free > lastChunks*dfs.DefaultChunkSize {
+		return node.Free
+	}
+	return max(0, node.Free-s.UnreportedBytes(node.Num, lastChunks))
+}
+
+// flight is what is on its way to a DataNode, in bytes: from uploads that store chunks,
+// and to such as have stored none yet.
+type flight struct{ moving, idle int64 }
+
+// kept returns how much of the free room of a DataNode is kept for what is on its way.
+// Whoever only says that something will come gets no more than a quarter of it, and
+// all together no more than three, so that nobody who begins an upload can keep all
+// others out. These are shares of what the leader's copies leave.
+func (f flight) kept(free, copying int64) int64 {
+	free = max(0, free-copying)
+	return copying + min(f.moving+min(f.idle, free/4), free/4*3)
+}
+
+// refresh counts anew what is on its way to each DataNode.
+func (f *Flights) refresh() {
+	f.placedSinceRefresh.Store(false)
+	now, running := time.Now(), f.running.Now()
+	inFlight := make(map[fsm.NodeNum]flight)
+	// Uploads may be many, and Apply must not wait.
+	s := f.Freeze()
+	moving := false
+	s.InFlight(func(u fsm.Open) int {
+		moving = u.Stored > 0
+		return f.uploads.window(u, running)
+	}, func(target fsm.NodeNum, chunkSize int64) { inFlight[target] = inFlight[target].with(moving, chunkSize) })
+	f.stock.inFlight(s, func(target fsm.NodeNum, size int64, at time.Time) {
+		if now.Sub(at) < movingAge {
+			inFlight[target] = inFlight[target].with(false, size)
+		}
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.inFlight = inFlight
+}
+
+func (f flight) with(moving bool, size int64) flight {
+	if moving {
+		f.moving += size
+	} else {
+		f.idle += size
+	}
+	return f
+}

@@ -1,0 +1,156 @@
+package duties
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/reclaim"
+)
+
+const (
+	reclaimInterval = time.Second
+	reclaimShare    = 10                                               // a round takes at most one part in so many of the time
+	reclaimLook     = 50_000                                           // pieces of garbage, and orphans, looked at in a round
+	reclaimOrders   = dfs.MaxChunksPerReport / protocol.MaxOrderChunks // for small chunks, under way on a node: one heartbeat reports them
+)
+
+// reclaimer finds what no file and no upload uses, and orders it to be deleted.
+// The orders wait in its ledger for the heartbeats of the DataNodes.
+type reclaimer struct {
+	*group
+	timeout    time.Duration
+	deleting   func(replicas int)       // is told of what is handed out
+	underWay   atomic.Bool              // the ledger is not empty
+	backups    func() []fsm.NoteBackups // may be nil
+	rolledBack func() bool              // may be nil
+	held       *HeldBack
+	stock      *Stock
+
+	// Of the duty alone.
+	grace  *reclaim.Grace
+	period time.Duration // of grace
+	cursor reclaim.Cursor
+	limits reclaim.Limits
+	next   time.Time
+
+	mu     sync.Mutex // also held while more is planned, which takes a while when there is much to delete
+	ledger *reclaim.Ledger
+}
+
+func newReclaimer(g *group, config Config, held *HeldBack, deleting func(int)) *reclaimer {
+	return &reclaimer{
+		group: g, held: held, timeout: config.DeleteTimeout, deleting: deleting, ledger: reclaim.NewLedger(config.DeleteTimeout),
+		period: config.ReclaimGrace,
+		grace:  reclaim.NewGrace(max(0, config.ReclaimGrace)),
+		limits: reclaim.Limits{Look: reclaimLook, PerNode: protocol.MaxOrderChunks, Small: reclaimOrders},
+	}
+}
+
+// round is one of the duty.
+func (d *reclaimer) round() {
+	var applied uint64
+	var garbage, orphans int
+	d.Read(func(s *fsm.State) {
+		applied = s.AppliedIndex()
+		garbage, orphans = s.Reclaimable()
+	})
+	now := time.Now()
+	if period := d.settings().ReclaimGrace; period != d.period { // all garbage gets the new period in full
+		d.period, d.grace = period, reclaim.NewGrace(max(0, period))
+	}
+	d.grace.Note(now, applied)
+	if d.paused() || !d.noteBackups() {
+		return
+	}
+	if now.Before(d.next) || garbage+orphans == 0 && !d.underWay.Load() {
+		return
+	}
+	cutoff := d.grace.Cutoff(now)
+	if cutoff == 0 {
+		return
+	}
+	// What is ordered must follow from a state that is not stale.
+	if d.ReadIndex(d.ctx) != nil {
+		return
+	}
+	d.order(now, cutoff, d.Freeze())
+	d.next = now.Add(reclaimShare * time.Since(now))
+}
+
+func (d *reclaimer) paused() bool { return d.rolledBack != nil && d.rolledBack() }
+
+// noteBackups tells whether the state knows of all namespace backups, and so of the chunks to hold
+// back. It is safe for concurrent use.
+func (d *reclaimer) noteBackups() bool {
+	if d.backups == nil || d.Permitted(new(fsm.NoteBackups)) != nil {
+		return true
+	}
+	for _, note := range d.backups() {
+		known := false
+		d.Read(func(s *fsm.State) {
+			impossible := max(note.Begun, note.Complete) > s.AppliedIndex() // which must not stop deletion for ever
+			known = impossible || s.KnowsBackups(note.Begun, note.Complete)
+		})
+		if known {
+			continue
+		}
+		if _, ok := d.Try("noting a backup", &note); !ok {
+			return false
+		}
+		d.stock.drop() // files that got its IDs would seem older than the backup
+	}
+	return true
+}
+
+// NoteBackups has the state know of all namespace backups now, and not at the next round. A failure
+// is only logged, because that round tries again.
+func (d *Duties) NoteBackups() {
+	if !d.reclaim.paused() {
+		d.reclaim.noteBackups()
+	}
+}
+
+// order takes note of what was deleted, and plans more.
+func (d *reclaimer) order(now time.Time, cutoff uint64, state *fsm.State) {
+	d.limits.Census = d.held.counted().census
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if overdue := d.ledger.Settle(now, state); overdue > 0 {
+		d.logger.Warn("chunks were not deleted in time; the command will be sent again", "count", overdue, "after", d.timeout)
+	}
+	d.limits.Hold = d.held.hold(state, d.held.lastReleased())
+	plan := reclaim.Plan(state, cutoff, d.ledger, d.limits, &d.cursor)
+	d.ledger.Add(plan, now)
+	d.underWay.Store(!d.ledger.Empty())
+	count := 0
+	for _, o := range plan {
+		count += len(o.Chunks)
+	}
+	if count > 0 {
+		d.logger.Debug("chunks are ordered to be deleted", "replicas", count, "datanodes", len(plan))
+	}
+}
+
+// waiting tells whether there is something that the DataNode has not been told to delete.
+func (d *reclaimer) waiting(target fsm.NodeNum) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.ledger.Waiting(target)
+}
+
+// take returns what a DataNode is to delete. It is told
+// only once. The caller has made sure that this NameNode leads.
+func (d *reclaimer) take(target fsm.NodeNum) (orders []protocol.Order) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for chunks := range slices.Chunk(d.ledger.Take(d.Freeze(), target, reclaimOrders*protocol.MaxOrderChunks), protocol.MaxOrderChunks) {
+		d.deleting(len(chunks))
+		orders = append(orders, protocol.Order{Kind: protocol.OrderDelete, Chunks: chunks})
+	}
+	return orders
+}

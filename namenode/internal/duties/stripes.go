@@ -1,0 +1,249 @@
+package duties
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
+	"github.com/dfs-go/dfs-go/namenode/internal/repair"
+	"github.com/dfs-go/dfs-go/namenode/internal/striping"
+)
+
+// goneSeen bounds for how long a leader must have led before it re-encodes stripes without a DataNode
+// that is down: after an outage of the whole cluster, all of them have been silent for long.
+const goneSeen = 10 * time.Minute
+
+// Stripes codes chunks as their storage policies say, and keeps the stripes whole. What is decided
+// is in package striping. In a cluster without codes it only looks at the directories now and then.
+type Stripes struct {
+	*group
+	config Config
+	repair *Repair
+	disks  *Disks
+	began  time.Time
+
+	woken       atomic.Bool // the next round scans, if the last scan's pause is over
+	outdated    atomic.Bool // a replication or a policy has changed since the last scan began
+	busy        atomic.Bool
+	missingRoom atomic.Int64
+	scanTime    atomic.Int64 // nanoseconds
+
+	// Of the duty alone.
+	inUse       bool           // the last scan met codes or stripes
+	surveyed    *repair.Report // when the last scan began
+	pause, rest time.Time      // no scan begins before the first, and one does at the second
+
+	mu      sync.Mutex // guards all that follows
+	planner *striping.Planner
+	nodes   watchedNodes
+}
+
+func newStripes(g *group, config Config, r *Repair, disks *Disks) *Stripes {
+	limits := striping.Config{Timeout: config.CopyTimeout, TrimVoid: config.TrimAgain, BalanceSlack: config.BalanceSlack}
+	now := time.Now()
+	return &Stripes{group: g, config: config, repair: r, disks: disks, began: now, planner: striping.NewPlanner(limits, newDice(), g.running.Now())}
+}
+
+// Changed suspends trimming until all files have been looked at again.
+func (d *Stripes) Changed() {
+	d.outdated.Store(true)
+	d.woken.Store(true)
+}
+
+// MissingRoom returns about how many bytes of free space are lacking to re-encode what must be.
+func (d *Stripes) MissingRoom() int64 { return d.missingRoom.Load() }
+
+// ScanTime returns how long the last scan of all files took; 0 before the first.
+func (d *Stripes) ScanTime() time.Duration { return time.Duration(d.scanTime.Load()) }
+
+func (d *Stripes) round() {
+	now, surveyed := time.Now(), d.repair.Surveyed()
+	nodes := d.group.nodes()
+	d.mu.Lock()
+	d.nodes.look(nodes, now)
+	d.mu.Unlock()
+	due := !now.Before(d.pause) && (!now.Before(d.rest) || d.woken.Load() || d.inUse && surveyed != d.surveyed)
+	if !due && !d.busy.Load() || d.level() < fsm.PolicyLevel {
+		return
+	}
+	if due && !d.inUse && !d.needed(now) {
+		return
+	}
+	// What is ordered must follow from a state that is not stale.
+	if d.ReadIndex(d.ctx) != nil {
+		return
+	}
+	if due {
+		d.surveyed = surveyed
+		d.scan()
+	}
+	d.step()
+}
+
+// needed finds out whether a cluster that had no codes and no stripes has some now.
+func (d *Stripes) needed(now time.Time) bool {
+	d.woken.Store(false)
+	state := d.Freeze()
+	d.inUse = state.StripeCount() > 0 || state.HasCodes()
+	if !d.inUse {
+		d.pause, d.rest = now.Add(d.config.surveyRest(time.Since(now))), now.Add(d.config.SurveyAnyway)
+	}
+	return d.inUse
+}
+
+// scan looks at all files. Nothing waits for it.
+func (d *Stripes) scan() {
+	d.woken.Store(false)
+	changed := d.outdated.Swap(false) // before the view is taken
+	began := time.Now()
+	view := d.view(d.Freeze(), began)
+	findings := striping.Scan(view)
+	took := time.Since(began)
+	d.scanTime.Store(int64(took))
+	d.inUse = view.State.StripeCount() > 0 || view.State.HasCodes()
+	d.pause = began.Add(max(d.config.SurveyPause, surveyShare*took))
+	d.rest = began.Add(max(d.config.SurveyCalm, surveyShare*surveyShare*took))
+	d.missingRoom.Store(findings.MissingRoom)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.planner.Replace(findings, changed)
+}
+
+// step plans, and proposes what the plan needs.
+func (d *Stripes) step() {
+	now := time.Now()
+	view := d.view(d.Freeze(), now)
+	d.mu.Lock()
+	proposals := d.planner.Step(view, d.running.Now())
+	incoming, coding := d.planner.Incoming(), d.planner.Coding()
+	d.mu.Unlock()
+	d.repair.flights.setShards(incoming, coding)
+	var all sync.WaitGroup // so that they share entries of the log
+	for _, proposal := range proposals {
+		all.Go(func() {
+			result, err := d.Propose(d.ctx, proposal.Command, fsm.Asked{})
+			if err != nil {
+				d.logger.Debug("a change of a stripe was refused, and is left to the next scan", "error", err)
+				return
+			}
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			d.planner.Applied(proposal, result)
+		})
+	}
+	all.Wait()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, failure := range d.planner.Failures() {
+		d.logger.Warn("work on a stripe failed and will be tried again", "reason", failure)
+	}
+	d.busy.Store(d.planner.Busy())
+	if len(proposals) > 0 {
+		d.woken.Store(true) // what was dissolved or dropped is to be coded again
+		d.repair.Unsettle()
+	}
+}
+
+func (d *Stripes) view(state *fsm.State, now time.Time) *striping.View {
+	plain := repair.ViewOf(state)
+	d.repair.mark(&plain)
+	copies, _ := d.repair.UnderWay()
+	report, led := d.repair.Surveyed(), now.Sub(d.began)
+	disks, clock := d.disks.reports(), d.clock()
+	view := &striping.View{
+		Failing: make(map[fsm.NodeNum]bool), Reserves: make(map[fsm.NodeNum]int64),
+		NoBalance: d.settings().NoBalance,
+		State:     state, Time: clock, Targets: d.repair.takingOrders(d.repair.flights.placeableForStripes()), Partition: repair.MassLossIn(plain), Outdated: d.outdated.Load(), Expected: plain.Expected,
+		NewLeader: led < d.settings().DownAfter && countDown(plain.Nodes) > 0, Repairing: copies > 0 && report != nil && report.Under > report.Missing,
+		Gone: func(n *fsm.Node) bool {
+			if n.Liveness == fsm.Down && slices.Contains(plain.Expected, n.Num) {
+				return false
+			}
+			if since := disks[n.Num].failingSince; !since.IsZero() {
+				return now.Sub(since) >= d.settings().RecodeAfter
+			}
+			return n.Liveness == fsm.Down && led >= min(d.settings().RecodeAfter, goneSeen) && clock.Sub(n.LastHeartbeat) >= d.settings().RecodeAfter
+		},
+	}
+	view.Pairs = pairs.Of(state)
+	view.Pairs.Nodes = d.repair.pairNodes()
+	for num, disk := range disks {
+		view.Failing[num] = !disk.failingSince.IsZero()
+		if disk.maxLevel >= dfs.ReserveLevel {
+			view.Reserves[num] = disk.reserve
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	changes := d.nodes.changes()
+	view.Trouble = d.planner.Trouble(d.running.Now())
+	view.Steady = func(n *fsm.Node) bool {
+		changed, seen := changes[n.Num]
+		return seen && now.Sub(changed) >= d.settings().TrimDelay
+	}
+	return view
+}
+
+// Note takes in what a DataNode says has come of its orders.
+func (d *Stripes) Note(num fsm.NodeNum, results []protocol.StripeResult) {
+	if len(results) > 0 {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.planner.Note(num, results)
+	}
+}
+
+func (d *Stripes) waiting(target fsm.NodeNum) bool {
+	if !d.busy.Load() {
+		return false
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.planner.Waiting(target)
+}
+
+// take returns what a DataNode is to do. The caller has made sure that this NameNode leads.
+func (d *Stripes) take(target fsm.NodeNum) []protocol.Order {
+	if !d.busy.Load() {
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.planner.Take(d.Freeze(), target, !d.outdated.Load(), d.running.Now())
+}
+
+// Account looks at all files of a state, and tells how those at and below a path are stored.
+func (d *Stripes) Account(state *fsm.State, path dfs.Path, redundancy dfs.Redundancy) striping.Account {
+	return striping.AccountFor(d.viewWithGarbage(state), path, redundancy)
+}
+
+// viewWithGarbage is the view by which a request is refused for lack of space.
+func (d *Stripes) viewWithGarbage(state *fsm.State) *striping.View {
+	view := d.view(state, time.Now())
+	if held := d.repair.flights.held; held != nil {
+		view.Garbage = held.counted().freeable
+	}
+	return view
+}
+
+// mayDrain refuses to empty a DataNode if the drain could not end. Unless strict, it refuses only for
+// lack of room in a cluster with stripes.
+func (d *Stripes) mayDrain(node *fsm.Node, strict bool) error {
+	state := d.Freeze()
+	if !strict && state.StripeCount() == 0 {
+		return nil
+	}
+	outlook := striping.CheckDrain(d.viewWithGarbage(state), node.Num)
+	switch {
+	case strict && outlook.Replicas > 0:
+		return dfs.Errorf(dfs.Conflict, "%s cannot be emptied: some files need %d DataNodes, and %d would be left working: add a DataNode or lower their replication, then drain it", node.ID, outlook.Replicas, outlook.Nodes)
+	case outlook.MissingRoom > 0:
+		return dfs.Errorf(dfs.NoSpace, "%s cannot be emptied: the DataNodes that could take its chunks lack %d MiB of free space: add a DataNode or a disk, or delete files, then drain it", node.ID, outlook.MissingRoom>>20+1)
+	}
+	return nil
+}

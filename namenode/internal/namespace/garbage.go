@@ -1,0 +1,25 @@
+package namespace
+
+import (
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+)
+
+// releaseGarbage ends the hold on all that is garbage now.
+func (n *Namespace) releaseGarbage(c *calls.Call) (calls.Reply, error) {
+	if c.ContentLength != 0 {
+		if err := c.Decode(&protocol.Empty{}); err != nil {
+			return calls.Reply{}, err
+		}
+	}
+	if err := n.State.ReadIndex(c.Context()); err != nil {
+		return calls.Reply{}, err
+	}
+	l := n.Duties()
+	if l == nil {
+		return calls.Reply{}, calls.NotLeader()
+	}
+	reply := protocol.ReleaseGarbageReply{Bytes: l.HeldBack.Release()}
+	n.Logger.Warn("garbage that was held back is released", "bytes", reply.Bytes)
+	return calls.OK(reply), nil
+}

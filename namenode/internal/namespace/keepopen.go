@@ -1,0 +1,78 @@
+package namespace
+
+import (
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+)
+
+// keepOpen changes the pins of a session, and then describes the file that the caller opens for writing.
+func (n *Namespace) keepOpen(c *calls.Call) (calls.Reply, error) {
+	var r protocol.KeepOpenRequest
+	if err := c.Decode(&r); err != nil {
+		return calls.Reply{}, err
+	}
+	p := parser{call: c}
+	for _, ref := range r.Pin {
+		p.text("a name", ref.Name, dfs.MaxNameLength)
+	}
+	var edited dfs.Path
+	if r.Edit != "" {
+		edited = p.path(r.Edit)
+	}
+	if p.err != nil {
+		return calls.Reply{}, p.err
+	}
+	var result fsm.Result
+	var err error
+	if r.Edit != "" && len(r.Pin) == 0 && len(r.Unpin) == 0 { // a file that is pinned already costs no log entry
+		err = n.State.ReadIndex(c.Context())
+	} else {
+		command := &fsm.KeepOpen{Session: r.Session, Unpin: r.Unpin, Pin: r.Pin}
+		if r.Acknowledge != 0 {
+			command.Acknowledge = &r.Acknowledge
+		}
+		result, err = n.State.Propose(c.Context(), command, c.Asked())
+	}
+	reply := protocol.KeepOpenReply{Pinned: result.Count}
+	if err == nil && r.Edit == "" { // Apply has found the session to be the caller's
+		n.State.Read(func(s *fsm.State) { reply.Revoked = s.RevokedLocks(r.Session) })
+		reply.Revoked = reply.Revoked[:min(len(reply.Revoked), protocol.MaxRevoked)]
+	}
+	if err == nil && r.Edit != "" {
+		reply.File, reply.Room, err = n.describeEditable(c, edited)
+	}
+	return calls.OK(reply), err
+}
+
+// describeEditable refuses a file that the caller could not both read and edit.
+func (n *Namespace) describeEditable(c *calls.Call, path dfs.Path) (*protocol.File, *dfs.Room, error) {
+	var file fsm.File
+	var room *dfs.Room
+	locate := n.locatorForReaders(nil)
+	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+		if err := v.Preflight(dfs.Planned{Op: dfs.PlanEdit, Path: path}, make(map[uint64]dfs.Usage)); err != nil {
+			return err
+		}
+		if file, err = v.FilePart(fsm.Target{Path: path}, 0, fewChunks); err != nil {
+			return err
+		}
+		locate.add(s, &file)
+		room = quotaRoom(v, path.Parent())
+		return nil
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return new(locate.file(c, &file)), room, nil
+}
+
+// quotaRoom returns nil for a directory that is hidden from the caller.
+func quotaRoom(v fsm.View, dir dfs.Path) *dfs.Room {
+	room, err := v.Room(dir)
+	if err != nil {
+		return nil
+	}
+	return &room
+}
