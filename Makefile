@@ -7,7 +7,7 @@ MODULES = . packaging/csi test/summary test/apidiff test/outside test/browser te
 # In both lists, those that take longest begin first.
 CLUSTER_PACKAGES = ./test/testbed/inproc ./cmd/internal/simulation ./cmd/internal/cli ./mount ./test/sim \
 	./gateway/s3 ./datanode/chunkstore/... ./datanode/internal/upkeep ./namenode/backup/... ./namenode/internal/duties ./namenode/internal/repair \
-	./namenode/internal/striping ./cmd/... ./gateway/... ./dashboard ./mount/... ./test/lint ./test/testbed/... ./test/...
+	./namenode/internal/striping ./cmd/... ./server/... ./offsite/... ./migrate/... ./gateway/... ./dashboard ./mount/... ./test/...
 OTHER_PACKAGES = ./fsm ./client ./datanode ./namenode ./cluster \
 	$(filter-out $(shell $(GO) list -e $(CLUSTER_PACKAGES)),$(shell $(GO) list -e ./...))
 # 'make test' shows the core on whole clusters with these tests of test/testbed/inproc.
@@ -21,7 +21,7 @@ export GO
 # Data for debuggers would take a third of the time of compiler and linker.
 CHECK_FLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -ldflags=-w
 # Inlining takes almost half of the compiler's time in these packages, and gains the checks nothing. Releases and 'make build' inline.
-NOT_INLINED = github.com/dfs-go/dfs-go/cmd/... github.com/aws/... google.golang.org/protobuf/...
+NOT_INLINED = $(foreach dir,cmd server offsite migrate,github.com/dfs-go/dfs-go/$(dir)/...) github.com/aws/... google.golang.org/protobuf/...
 CHECK_FLAGS += $(foreach packages,$(NOT_INLINED),'-gcflags=$(packages)=-dwarf=false -l')
 test-clusters sim suite lint bin/dfs reference: export GOFLAGS := $(CHECK_FLAGS)
 # The README's two commands begin with an empty build cache, and save a tenth of their time by inlining in none of our packages.

@@ -18,7 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localread"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/internal/rpc/session"
 )
@@ -158,7 +158,7 @@ func newClient(config Config) (*Client, error) {
 	longRunning := config.LongRunning || config.Relayed
 	if config.LocalDataNode != "" {
 		c.data.Local = datanodes.LocalByID(dfs.NodeID(config.LocalDataNode))
-		c.data.Replicas, _ = config.LocalReplicas.(localread.Opener)
+		c.data.Replicas, _ = config.LocalReplicas.(piece.LocalOpener)
 	} else if longRunning {
 		c.data.Local = datanodes.LocalByAddress(c.crew)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
-	"github.com/dfs-go/dfs-go/internal/batch/stack"
+	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
@@ -158,7 +158,7 @@ func many[I, R any](ctx context.Context, items iter.Seq[I], work func(context.Co
 		for item := range items {
 			running++
 			workers.Go(func() {
-				stack.Grow()
+				batch.GrowStack()
 				result, err := work(ctx, item)
 				ended <- frame.Outcome[R]{Answer: result, Err: err}
 			})

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/internal/raftport"
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/logsync"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 )
 
 const notifyBuffer = 16 // raft waits while it is full
@@ -82,7 +82,7 @@ func (g *Group) open(ctx context.Context) error {
 		listener.Close()
 		return err
 	}
-	if g.dir, err = raftdir.Open(g.dirConfig(logsync.From(ctx))); err != nil {
+	if g.dir, err = raftdir.Open(g.dirConfig(testhook.LogSyncFrom(ctx))); err != nil {
 		listener.Close()
 		return err
 	}
@@ -124,7 +124,7 @@ func (g *Group) open(ctx context.Context) error {
 	return nil
 }
 
-func (g *Group) dirConfig(hook logsync.Hook) raftdir.Config {
+func (g *Group) dirConfig(hook testhook.LogSync) raftdir.Config {
 	c := raftdir.Config{
 		Path: g.cfg.Dir, Timeout: g.cfg.DiskTimeout, Report: g.fatal, Leads: g.leads,
 		Check: g.cfg.Check, Moved: g.cfg.Moved, Verify: g.verifySnapshot, Foresee: g.cfg.Foresee, Free: g.cfg.freeBytes,

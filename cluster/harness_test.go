@@ -23,7 +23,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/logsync"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -128,7 +128,7 @@ type node struct {
 	cfg     Config
 	machine *journal
 	fatal   chan error
-	disk    atomic.Pointer[logsync.Hook] // runs before each fsync of the log
+	disk    atomic.Pointer[testhook.LogSync] // runs before each fsync of the log
 
 	applyTime atomic.Int64 // see journal
 }
@@ -185,7 +185,7 @@ func (n *node) open() error {
 	if n.cfg.Lead == nil {
 		n.cfg.Lead = n.mintClusterID
 	}
-	g, err := Open(logsync.With(context.Background(), n.beforeSync), n.cfg)
+	g, err := Open(testhook.WithLogSync(context.Background(), n.beforeSync), n.cfg)
 	n.cfg.Listener = nil // it is closed with the member
 	if err != nil {
 		return err
@@ -200,7 +200,7 @@ func (n *node) beforeSync(committedEarly func() bool) {
 	}
 }
 
-func (n *node) onSync(hook logsync.Hook) { n.disk.Store(&hook) }
+func (n *node) onSync(hook testhook.LogSync) { n.disk.Store(&hook) }
 
 func (n *node) start() *node {
 	n.t.Helper()

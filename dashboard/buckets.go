@@ -15,7 +15,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3doc"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 func (c *call) bucket() client.Bucket { return c.client.Bucket(c.path()) }
@@ -162,7 +161,7 @@ func removeBucket(c *call) (any, error) {
 	case errors.Is(err, s3bucket.ErrHasObjects):
 		err = dfs.Errorf(dfs.NotEmpty, "the bucket %s is not empty", path.Base(c.path()))
 	case errors.Is(err, s3bucket.ErrHasVersions):
-		err = dfs.Errorf(dfs.Conflict, "the bucket %s still has versions of objects; delete them first: 'dfs versions rm --all %s' moves them all to the trash", path.Base(c.path()), shell.Quote(c.path()))
+		err = dfs.Errorf(dfs.Conflict, "the bucket %s still has versions of objects; delete them first: 'dfs versions rm --all %s' moves them all to the trash", path.Base(c.path()), dfs.ShellQuote(c.path()))
 	}
 	return nil, err
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 // protection is what the page of that name shows besides the status.
@@ -79,7 +78,7 @@ func findGap(dir string, schedules []client.ScheduledDirectory, copies []health.
 	covers := func(above string) bool { return strings.HasPrefix(dir+"/", strings.TrimSuffix(above, "/")+"/") }
 	row := gap{Path: dir}
 	if !slices.ContainsFunc(schedules, func(s client.ScheduledDirectory) bool { return covers(s.Path) }) {
-		row.Schedule = "dfs snapshot schedule " + shell.Quote(dir) + " --every 1h --keep 24 --keep-daily 7"
+		row.Schedule = "dfs snapshot schedule " + dfs.ShellQuote(dir) + " --every 1h --keep 24 --keep-daily 7"
 		if strings.Contains(dir, "*") {
 			row.Schedule += " --no-glob"
 		}
@@ -87,7 +86,7 @@ func findGap(dir string, schedules []client.ScheduledDirectory, copies []health.
 	if !slices.ContainsFunc(copies, func(c health.Offsite) bool {
 		return covers(c.Dir) && c.Point != "" && c.Target != health.NoOffsiteTarget
 	}) {
-		row.Offsite = "dfs offsite run " + shell.Quote(dir) + " TARGET --every 1h"
+		row.Offsite = "dfs offsite run " + dfs.ShellQuote(dir) + " TARGET --every 1h"
 	}
 	return row
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/signin"
+	rpcsession "github.com/dfs-go/dfs-go/internal/rpc/session"
 )
 
 const maxSignInBody = 16 << 10
@@ -73,7 +73,7 @@ func (d *Dashboard) authorize(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	url, err := signin.Begin(c.ctx, c.client, protocol.AuthorizeRequest{
+	url, err := rpcsession.BeginSignIn(c.ctx, c.client, protocol.AuthorizeRequest{
 		Provider: step.Provider, DashboardURL: d.signInURL(), Nonce: step.Nonce, TTLSeconds: step.TTLSeconds,
 		State: step.State, Challenge: step.Challenge,
 	})
@@ -86,7 +86,7 @@ func (d *Dashboard) redeem(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	issued, err := signin.Redeem(c.ctx, c.client, protocol.CodeRequest{
+	issued, err := rpcsession.RedeemSignIn(c.ctx, c.client, protocol.CodeRequest{
 		Provider: step.Provider, DashboardURL: d.signInURL(), Nonce: step.Nonce, TTLSeconds: step.TTLSeconds,
 		Code: step.Code, Issuer: step.Issuer, Verifier: step.Verifier,
 	})

@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/http"
 
-	"github.com/dfs-go/dfs-go/internal/serve/cork"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/internal/serve/malformed"
 )
 
@@ -15,7 +15,7 @@ const heldBytes = 8 << 10
 // corked is a connection of the server. It sends a chunk of 4 KiB and its header in one write, and
 // answers malformed requests in JSON.
 type corked struct {
-	cork.Conn
+	edge.CorkedConn
 	watch  malformed.Watch
 	buffer []byte
 }
@@ -27,7 +27,7 @@ type corkedListener struct{ net.Listener }
 func (l corkedListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if tcp, ok := conn.(*net.TCPConn); ok && err == nil {
-		return &corked{Conn: cork.Conn{TCPConn: tcp}}, nil
+		return &corked{CorkedConn: edge.CorkedConn{TCPConn: tcp}}, nil
 	}
 	return conn, err
 }
@@ -82,9 +82,9 @@ func (c *corked) release() error {
 // Write implements net.Conn.
 func (c *corked) Write(p []byte) (int, error) {
 	if c.Holding() {
-		return c.Conn.Write(p)
+		return c.CorkedConn.Write(p)
 	}
-	n, err := c.Conn.Write(c.watch.Instead(p))
+	n, err := c.CorkedConn.Write(c.watch.Instead(p))
 	if err == nil {
 		n = len(p) // whatever was said instead
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/diag/watchdog"
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/additive"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
@@ -343,7 +342,7 @@ func (h *heartbeater) obey(reply protocol.HeartbeatReply) {
 	switch {
 	case err == nil:
 		if h.doubts != nil && h.doubts() {
-			reply.Orders = additive.Orders(reply.Orders)
+			reply.Orders = protocol.AdditiveOrders(reply.Orders)
 		}
 		h.orders.Take(era, reply.Orders)
 	case len(reply.Orders) > 0:

@@ -10,7 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localread"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 )
@@ -22,9 +21,9 @@ var errNotCached = errors.New("the bytes are not in the page cache")
 
 var localBuffers = sync.Pool{New: func() any { return new([piece.ReplicaStep]byte) }}
 
-// OpenReplica is the localread.Opener of this DataNode, for a gateway in its process. It may be called after
+// OpenReplica is the piece.LocalOpener of this DataNode, for a gateway in its process. It may be called after
 // Open. It requires the same ticket as a GET, and also fails while the NameNodes refuse the DataNode.
-func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string) (localread.Replica, error) {
+func (d *DataNode) OpenReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
 	s := d.server
 	if err := s.standing.refused(); err != nil {
 		return nil, err
@@ -60,13 +59,13 @@ type localReplica struct {
 	err   error             // of the last step
 }
 
-// Blocks implements localread.Replica.
+// Blocks implements piece.LocalReplica.
 func (r *localReplica) Blocks() []dfs.Checksum { return r.chunk.Blocks() }
 
-// WillRead implements localread.Replica.
+// WillRead implements piece.LocalReplica.
 func (r *localReplica) WillRead(offset, length int64) { r.chunk.WillSend(offset, length) }
 
-// ReadCached implements localread.Replica.
+// ReadCached implements piece.LocalReplica.
 func (r *localReplica) ReadCached(ctx context.Context, p []byte, offset int64) error {
 	var cached bool
 	err := r.read(ctx, p, func(data []byte) error {
@@ -83,7 +82,7 @@ func (r *localReplica) ReadCached(ctx context.Context, p []byte, offset int64) e
 	return nil
 }
 
-// Read implements localread.Replica.
+// Read implements piece.LocalReplica.
 func (r *localReplica) Read(ctx context.Context, p []byte, offset int64) error {
 	err := r.read(ctx, p, func(data []byte) error { return watchedChunk{r.s, r.chunk}.read(data, offset) })
 	if err == nil {
@@ -162,7 +161,7 @@ func (r *localReplica) begin(ctx context.Context) (end func(), _ error) {
 	}, nil
 }
 
-// Close implements localread.Replica. To close a file may wait for its disk, too.
+// Close implements piece.LocalReplica. To close a file may wait for its disk, too.
 func (r *localReplica) Close() {
 	s := r.s
 	entered := s.gate.enter()

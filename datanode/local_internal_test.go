@@ -15,7 +15,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localread"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"
@@ -59,7 +58,7 @@ func (b *localBed) must(err error) {
 	}
 }
 
-func (b *localBed) open(id dfs.ChunkID) localread.Replica {
+func (b *localBed) open(id dfs.ChunkID) piece.LocalReplica {
 	b.t.Helper()
 	replica, err := b.OpenReplica(b.t.Context(), id, "")
 	b.must(err)

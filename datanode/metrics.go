@@ -12,7 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/internal/diag/buildinfo"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 )
 
 // metrics has a registry of its own, so that several nodes live in one process.
@@ -41,7 +41,7 @@ func newMetrics(store *chunkstore.Store) *metrics {
 		confirmations:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "dfs_datanode_confirmations_total", Help: "Replicas that other nodes checked before removing their own, by result: confirmed or refused."}, []string{"result"}),
 	}
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(buildinfo.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	registry.MustRegister(inspect.BuildInfo(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		m.requests, m.seconds, m.received, m.sent, m.forwardFailures, m.heartbeats, m.confirmations, m.degradedReads)
 	gauge := func(name, help string, value func() float64) {
 		registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))

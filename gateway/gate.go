@@ -27,7 +27,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/diag/buildinfo"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/lru"
 	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
@@ -231,7 +231,7 @@ func (g *Gate) register() {
 		Name: "dfs_gateway_request_duration_seconds", Help: "Time from a request to the end of its response.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 	}, []string{"face", "operation"})
 	g.registry = prometheus.NewRegistry()
-	g.registry.MustRegister(g.requests, g.bytes, g.seconds, buildinfo.Collector(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	g.registry.MustRegister(g.requests, g.bytes, g.seconds, inspect.BuildInfo(), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "dfs_gateway_transfers", Help: "Large transfers under way."}, func() float64 { return float64(g.transfers.Taken()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "dfs_gateway_turned_away_total", Help: "Requests and connections that were refused because the gateway was full."}, func() float64 { return float64(g.TurnedAway()) }))
 }

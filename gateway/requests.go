@@ -8,12 +8,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/latency"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 )
 
 // s3Meter counts the requests of S3 for the cluster's history.
 type s3Meter struct {
-	latency                    latency.Histogram
+	latency                    inspect.LatencyHistogram
 	clientErrors, serverErrors atomic.Int64
 }
 

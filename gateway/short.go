@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/dfs-go/dfs-go/internal/serve/cork"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
 // corkingListener lets sendWhole send a short response in one write.
@@ -17,7 +17,7 @@ type corkingListener struct{ net.Listener }
 func (l corkingListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		return &cork.Conn{TCPConn: tcp}, err
+		return &edge.CorkedConn{TCPConn: tcp}, err
 	}
 	return conn, err
 }
@@ -37,7 +37,7 @@ func tellConns(server *http.Server) {
 
 // sendWhole answers with a short body, whose length the headers say.
 func (x *Exchange) sendWhole(status int, body []byte) error {
-	conn, plain := x.Context.Value(connKey{}).(*cork.Conn)
+	conn, plain := x.Context.Value(connKey{}).(*edge.CorkedConn)
 	if plain = plain && x.whole.Load(); plain { // else a reader may write "100 Continue"
 		buffer := shortBodies.Get().(*bytes.Buffer)
 		defer shortBodies.Put(buffer)

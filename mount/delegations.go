@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/batch/stack"
+	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -102,7 +102,7 @@ func (fs *fileSystem) closeLater(h *handle) bool {
 	h.late.Store(late)
 	dirs := fs.nodes.Lineage(fs.nodes.Above(h.node))
 	fs.running.Go(func() {
-		stack.Grow()
+		batch.GrowStack()
 		if h.draft.Changed() {
 			<-late.Started()
 		}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/batch/stack"
+	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/draftread"
 	"github.com/dfs-go/dfs-go/internal/outage"
@@ -183,7 +183,7 @@ func (fs *fileSystem) seize(ctx context.Context, f *file, do func() error) (kept
 	}
 	done, left := make(chan error), make(chan struct{})
 	fs.running.Go(func() {
-		stack.Grow()
+		batch.GrowStack()
 		err := do()
 		select {
 		case done <- err:
@@ -216,7 +216,7 @@ func (fs *fileSystem) eventually(ctx context.Context, f *file, do func() error) 
 	taken := f.tryTake()
 	done := make(chan error, 1)
 	fs.running.Go(func() {
-		stack.Grow()
+		batch.GrowStack()
 		if !taken && f.take(fs.ctx) != nil {
 			return // the mount has ended, and so has ctx
 		}

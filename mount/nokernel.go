@@ -8,11 +8,11 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
-	"github.com/dfs-go/dfs-go/internal/nokernel"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 )
 
 // serveDriver is the rest of Serve when a test takes the kernel's place.
-func (fs *fileSystem) serveDriver(driver nokernel.Driver, end context.CancelFunc) error {
+func (fs *fileSystem) serveDriver(driver testhook.Kernel, end context.CancelFunc) error {
 	defer end()
 	fs.kernel = new(fuse.Server) // answers every notification with ENOSYS
 	fs.background()
@@ -22,7 +22,7 @@ func (fs *fileSystem) serveDriver(driver nokernel.Driver, end context.CancelFunc
 
 // leaseClock returns the clock by which delegations run out. The kernel's does not follow virtual time.
 func leaseClock(ctx context.Context) func() time.Duration {
-	if nokernel.From(ctx) == nil {
+	if testhook.KernelFrom(ctx) == nil {
 		return bootTime
 	}
 	boot := time.Now().Add(-bootTime())

@@ -21,7 +21,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/nokernel"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 )
 
 const (
@@ -58,7 +58,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	if config.probe != nil {
 		config.probe.Store(fs)
 	}
-	if driver := nokernel.From(ctx); driver != nil {
+	if driver := testhook.KernelFrom(ctx); driver != nil {
 		defer fs.close()
 		return fs.serveDriver(driver, end)
 	}

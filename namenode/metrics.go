@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/diag/buildinfo"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/duties"
 	"github.com/dfs-go/dfs-go/namenode/internal/proposals"
@@ -59,7 +59,7 @@ func newMetrics(n *NameNode) *metrics {
 		Name: "dfs_namenode_backup_failures_total",
 		Help: "Backups to the directory of backups that failed.",
 	})
-	m.registry.MustRegister(m.calls, m.commits, buildinfo.Collector(), m.deletes, m.compacted, m.backupFailures, collectors.NewGoCollector(),
+	m.registry.MustRegister(m.calls, m.commits, inspect.BuildInfo(), m.deletes, m.compacted, m.backupFailures, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), newStateCollector(n), n.calls.Collector())
 	m.registry.MustRegister(n.guard.Collectors()...)
 	m.registry.MustRegister(m.syncs,

@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/internal/arguments"
-	"github.com/dfs-go/dfs-go/internal/shell"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
@@ -292,7 +292,7 @@ func (s *serverSetup) checkDisks(disks []dataDisk, remembered []string) error {
 }
 
 func (s *serverSetup) missingDisk(disk dataDisk, noneLeft bool) error {
-	dir := shell.Quote(disk.Dir)
+	dir := dfs.ShellQuote(disk.Dir)
 	if errors.Is(disk.fault, fs.ErrPermission) {
 		return fmt.Errorf("the data directory %s cannot be read by this user; nothing was changed; mount its disk, or take it back: chown -R %d %s", disk.Dir, os.Geteuid(), dir)
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/internal/arguments"
-	"github.com/dfs-go/dfs-go/internal/shell"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/server/daemon"
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 	"github.com/dfs-go/dfs-go/server/roles"
@@ -170,7 +170,7 @@ func explainStored(failure error, dir *serverdir.Dir) error {
 		return failure
 	}
 	return fmt.Errorf("%w; this start had the stored flags %s; 'dfs server next-start --cancel --dir %s' removes them",
-		failure, strings.Join(withoutToken(stored), " "), shell.Quote(dir.Path))
+		failure, strings.Join(withoutToken(stored), " "), dfs.ShellQuote(dir.Path))
 }
 
 func printNextStart(out io.Writer, dir *serverdir.Dir, stored []string) (err error) {

@@ -18,11 +18,10 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localread"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/server/daemon"
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 	"github.com/dfs-go/dfs-go/server/roles"
-	"github.com/dfs-go/dfs-go/server/sdnotify"
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
@@ -99,7 +98,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	s.tasks.Go(func() { s.run(ctx) })
 	s.tasks.Go(func() { s.reporter.run(ctx) })
 	s.tasks.Go(func() { s.keepNames(ctx) })
-	if within := sdnotify.Watchdog(); within > 0 {
+	if within := daemon.SystemdWatchdog(); within > 0 {
 		s.tasks.Go(func() { s.keepAlive(ctx, within) })
 	}
 	return nil
@@ -150,8 +149,8 @@ func (s *server) openRoles(ctx context.Context) error {
 	return s.dir.Save(s.record) // it writes only when a flag has changed
 }
 
-// openReplica is the localread.Opener of the gateway and the dashboard, which may serve before the DataNode is open.
-func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) (localread.Replica, error) {
+// openReplica is the piece.LocalOpener of the gateway and the dashboard, which may serve before the DataNode is open.
+func (s *server) openReplica(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
 	node := s.dataNode.Load()
 	if node == nil {
 		return nil, dfs.Errorf(dfs.Unavailable, "the DataNode of this server is still starting")
@@ -195,7 +194,7 @@ func (s *server) Wait() error {
 
 // Close implements daemon.Daemon.
 func (s *server) Close(ctx context.Context) error {
-	s.notify(sdnotify.Stopping)
+	s.notify(daemon.NotifyStopping)
 	s.stopRounds()
 	s.tasks.Wait()
 	s.mu.Lock()
@@ -232,10 +231,10 @@ func (s *server) run(ctx context.Context) {
 		switch {
 		case ready:
 		case loading: // whoever restarts one server after another relies on its vote; the NameNode ends a load that stalls
-			s.notify(sdnotify.Extend)
+			s.notify(daemon.NotifyExtend)
 		case wait > startingPause || late:
 			ready = true
-			s.notify(sdnotify.Ready)
+			s.notify(daemon.NotifyReady)
 		}
 		if late {
 			wait = max(wait, growingPause)
@@ -363,7 +362,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	gateway.Gate.Secured = !hasLeader
 	gateway.Gate.Starting = s.voter.loading.Load
 	gateway.Gate.Client.LocalDataNode = string(s.record.DataNodeID)
-	gateway.Gate.Client.LocalReplicas = localread.Opener(s.openReplica)
+	gateway.Gate.Client.LocalReplicas = piece.LocalOpener(s.openReplica)
 	if gateway.Gate.CertFile == "" {
 		gateway.Gate.CertFile, gateway.Gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
 	}
@@ -412,14 +411,14 @@ func (s *server) keepAlive(ctx context.Context, within time.Duration) {
 	for ok := true; ok; ok = dfs.Sleep(ctx, within/6) == nil {
 		asking, cancel := context.WithTimeout(ctx, within/6)
 		if entry.Responds(asking, "http://"+net.JoinHostPort(host, port)) {
-			s.notify(sdnotify.Alive)
+			s.notify(daemon.NotifyAlive)
 		}
 		cancel()
 	}
 }
 
 func (s *server) notify(message string) {
-	if err := sdnotify.Send(message); err != nil {
+	if err := daemon.Notify(message); err != nil {
 		s.logger.Warn("systemd cannot be notified", "error", err)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/shell"
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
@@ -131,7 +130,7 @@ func (s *server) firstToken(ctx context.Context) (admin.Token, error) {
 
 // welcome tells the operator, once, how to go on. Only the founder prints credentials.
 func (s *server) welcome(status *health.Status, token admin.Token) {
-	env, dashboard := shell.Quote(s.dir.File(serverdir.Env)), s.plan.self.URL()
+	env, dashboard := dfs.ShellQuote(s.dir.File(serverdir.Env)), s.plan.self.URL()
 	if s.flags.quiet {
 		s.logger.Info("this server is ready", "id", s.record.DataNodeID, "s3", s.plan.s3Endpoint, "dashboard", dashboard+"/", "env", s.dir.File(serverdir.Env))
 		return
@@ -142,7 +141,7 @@ func (s *server) welcome(status *health.Status, token admin.Token) {
 	}
 	text += fmt.Sprintf("  dashboard   %s/ (log in with the secret key)\n  CA          %s\n\nFor dfs and aws, in another terminal:\n  . %s\n", dashboard, s.dir.File(serverdir.CA), env)
 	if token.Text != "" {
-		text += fmt.Sprintf("\nFiles survive the loss of a machine once there are three. On each other one, within an hour:\n  dfs server --join %s --dir %s\n", token.Text, shell.Quote(s.flags.dir))
+		text += fmt.Sprintf("\nFiles survive the loss of a machine once there are three. On each other one, within an hour:\n  dfs server --join %s --dir %s\n", token.Text, dfs.ShellQuote(s.flags.dir))
 	}
 	fmt.Fprintln(*s.console.Stdout, text)
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 )
 
 // unit is the size of the chunks of fillFiles. The tests give all sizes in units.
@@ -23,7 +23,7 @@ const unit = PackLimit + 1
 // that other programs use, for the test to change.
 func (m *managed) sizedDisk(name string, capacity int64) *atomic.Int64 {
 	foreign := new(atomic.Int64)
-	m.t.Cleanup(simulated.Mount(m.path(name), func() (int64, int64) {
+	m.t.Cleanup(testhook.Mount(m.path(name), func() (int64, int64) {
 		return capacity * unit, (capacity - foreign.Load() - m.chunksIn(name)) * unit
 	}))
 	m.Probe()

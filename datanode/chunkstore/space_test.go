@@ -13,14 +13,14 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 )
 
 // ownDisk makes a directory a file system of 1 GiB, and returns its free bytes for the test to change.
 func (m *managed) ownDisk(name string, free int64) *atomic.Int64 {
 	available := new(atomic.Int64)
 	available.Store(free)
-	m.t.Cleanup(simulated.Mount(m.path(name), func() (int64, int64) { return 1 << 30, available.Load() }))
+	m.t.Cleanup(testhook.Mount(m.path(name), func() (int64, int64) { return 1 << 30, available.Load() }))
 	m.Probe()
 	return available
 }

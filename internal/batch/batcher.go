@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/batch/stack"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -100,7 +99,7 @@ func (b *Batcher[Q, A]) Submit(ctx context.Context, questions ...Q) []Pending[Q,
 // had a chance to ask, too. It returns false when nothing can be begun any more.
 func (b *Batcher[Q, A]) startSender(company bool) bool {
 	return b.Start(func() {
-		stack.Grow()
+		GrowStack()
 		if company {
 			runtime.Gosched()
 		}

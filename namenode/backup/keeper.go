@@ -19,7 +19,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/namenode/internal/ctxio"
 )
 
 const (
@@ -280,7 +279,7 @@ func (k *Keeper) write(ctx context.Context) error {
 		written.name = encryptedName(header.ClusterID, k.ID, written.generation, written.index)
 	}
 	write := func(w io.Writer) error {
-		_, err := writerFor(state)(ctxio.Writer(ctx, w), state, header)
+		_, err := writerFor(state)(dfs.ContextWriter(ctx, w), state, header)
 		return err
 	}
 	if err := k.Shelf.Put(ctx, written.name, write, verify); err != nil {

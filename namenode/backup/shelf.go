@@ -15,7 +15,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/mounts"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
-	"github.com/dfs-go/dfs-go/namenode/internal/ctxio"
 )
 
 // Shelf is where backups are kept: a Directory, or a bucket. Each backup has a name
@@ -102,7 +101,7 @@ func Look(ctx context.Context, shelf Shelf, name string, read func(io.Reader) er
 		return err
 	}
 	defer content.Close() // only read from
-	err = read(ctxio.Reader(ctx, bufio.NewReaderSize(content, bufferSize)))
+	err = read(dfs.ContextReader(ctx, bufio.NewReaderSize(content, bufferSize)))
 	if err != nil && ctx.Err() != nil { // read has taken that for damage
 		return dfs.Errorf(dfs.Unavailable, "the reading of %s was interrupted%w", name, dfs.Private(errors.Join(ErrUnreachable, ctx.Err()), ""))
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 	"github.com/dfs-go/dfs-go/namenode/backup"
-	"github.com/dfs-go/dfs-go/namenode/internal/ctxio"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
@@ -306,7 +305,7 @@ func readBackup(ctx context.Context, path string) (*original, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "the backup cannot be read: %w", err)
 	}
 	defer f.Close() // only read from
-	return readStream(path, ctxio.Reader(ctx, bufio.NewReaderSize(f, 1<<20)))
+	return readStream(path, dfs.ContextReader(ctx, bufio.NewReaderSize(f, 1<<20)))
 }
 
 func readStream(name string, r io.Reader) (*original, error) {
@@ -330,7 +329,7 @@ func readPair(ctx context.Context, files, nodes string) (*original, error) {
 		if err != nil {
 			return nil, dfs.Errorf(dfs.Invalid, "the snapshot cannot be read: %w", err)
 		}
-		opened, sizes = append(opened, ctxio.Reader(ctx, f)), append(sizes, info.Size())
+		opened, sizes = append(opened, dfs.ContextReader(ctx, f)), append(sizes, info.Size())
 	}
 	state, err := fsm.ReadDocuments(opened[0], sizes[0], opened[1], sizes[1])
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/internal/logsync"
 	"github.com/dfs-go/dfs-go/internal/network"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 	"github.com/dfs-go/dfs-go/namenode"
 )
 
@@ -18,7 +18,7 @@ type Machine struct {
 	Network  network.Network
 	Now      func() time.Time // the wall clock
 	DiskHook disk.Hook        // sees each operation on a data directory
-	LogSync  logsync.Hook     // sees each fsync of the Raft log
+	LogSync  testhook.LogSync // sees each fsync of the Raft log
 	Day      time.Duration    // the length of a day for lifecycle rules; 0 for a true one
 
 	StateBytes int64 // of memory for the namespace, below what the setting memory allows; 0 to go by that
@@ -29,7 +29,7 @@ type contextKey struct{}
 // NewContext returns the context of a command that runs on a simulated machine.
 func NewContext(ctx context.Context, m *Machine) context.Context {
 	ctx = network.NewContext(ctx, m.Network)
-	ctx = logsync.With(ctx, m.LogSync)
+	ctx = testhook.WithLogSync(ctx, m.LogSync)
 	return context.WithValue(ctx, contextKey{}, m)
 }
 

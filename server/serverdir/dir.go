@@ -11,11 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 	"github.com/dfs-go/dfs-go/internal/localfs/mounts"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
-	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 // minFree is the space that a new server needs in each directory: a DataNode leaves 128 MiB free,
@@ -101,7 +101,7 @@ func unwritable(dir string, cause error) error {
 	if !errors.Is(cause, fs.ErrPermission) {
 		return err
 	}
-	return fmt.Errorf("%w; as root, run: install -d -o %s %s", err, userName(os.Geteuid()), shell.Quote(dir))
+	return fmt.Errorf("%w; as root, run: install -d -o %s %s", err, userName(os.Geteuid()), dfs.ShellQuote(dir))
 }
 
 // Close unlocks the directory.

@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
-	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 // Names in the directory.
@@ -57,7 +57,7 @@ func (d *Dir) WriteEnv(variables []Variable) error {
 	text := []byte("# For dfs and aws: source this file. 'dfs server' keeps it up to date.\n")
 	for _, v := range variables {
 		if v.Value != "" {
-			text = fmt.Appendf(text, "export %s=%s\n", v.Name, shell.Quote(v.Value))
+			text = fmt.Appendf(text, "export %s=%s\n", v.Name, dfs.ShellQuote(v.Value))
 		}
 	}
 	return d.Write(Env, text)

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
-	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 // checkUser refuses a start that would leave files which the usual user cannot read, or that meets such files.
@@ -23,13 +23,13 @@ func (d *Dir) checkUser(uid int) error {
 	}
 	if known && usual != uid {
 		return fmt.Errorf("%s belongs to the user %s, and this is %s; nothing was changed; start the server as %[2]s, or hand over this directory and each --data-dir: chown -R %[3]s %[4]s",
-			d.Path, userName(usual), userName(uid), shell.Quote(d.Path))
+			d.Path, userName(usual), userName(uid), dfs.ShellQuote(d.Path))
 	}
 	for _, name := range []string{Secret, Members, Meta, filepath.Join(Meta, owner.IdentityFile), filepath.Join(Data, owner.IdentityFile)} {
 		other, known := ownerOf(d.File(name))
 		if known && other != uid && errors.Is(unix.Access(d.File(name), unix.R_OK), unix.EACCES) {
 			return fmt.Errorf("%s was written by the user %s; nothing was changed; take back this directory and each --data-dir: chown -R %s %s",
-				d.File(name), userName(other), userName(uid), shell.Quote(d.Path))
+				d.File(name), userName(other), userName(uid), dfs.ShellQuote(d.Path))
 		}
 	}
 	return nil

@@ -53,7 +53,7 @@ func TestAllowancesCiteTheLastRelease(t *testing.T) {
 	}
 	cited := 0
 	for _, file := range sources(t) {
-		if file.test || within(file.dir, "test", "test/testbed", "cmd/internal/simulation") {
+		if file.test || within(file.dir, "test", "cmd/internal/simulation") {
 			count, breaches := m.checkAllowances(file)
 			cited += count
 			for _, breach := range breaches {

@@ -22,7 +22,7 @@ var metricName = regexp.MustCompile(`^dfs_[a-z0-9_]+$`)
 func declaredMetrics(t *testing.T) map[string]metric {
 	metrics := make(map[string]metric)
 	for _, file := range sources(t) {
-		if file.test || !within(file.dir, "namenode", "datanode", "gateway", "dashboard", "internal/diag/buildinfo") {
+		if file.test || !within(file.dir, "namenode", "datanode", "gateway", "dashboard", "internal/diag/inspect") {
 			continue
 		}
 		added := make(map[string][]string) // the labels that a local helper adds, by its name

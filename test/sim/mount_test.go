@@ -11,7 +11,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/nokernel"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 	"github.com/dfs-go/dfs-go/mount"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 )
@@ -59,7 +59,7 @@ func (m *mounter) run(ctx context.Context, allowFaults func()) {
 			time.Sleep(time.Duration(m.random.IntN(12)) * time.Second)
 		}
 	}
-	err := mount.Serve(nokernel.With(ctx, drive), inproc.NewClient(t, config), mount.Config{
+	err := mount.Serve(testhook.WithKernel(ctx, drive), inproc.NewClient(t, config), mount.Config{
 		Dir: t.TempDir(), Root: mountRoot, SpoolDir: t.TempDir(), Writeback: true, AttrTimeout: time.Second, Logger: config.Logger.ResetNamed(mountHost),
 	}, nil)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/nokernel"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 	"github.com/dfs-go/dfs-go/mount"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"
@@ -31,7 +31,7 @@ const (
 func withDefaultMount(t *testing.T, cluster *inproc.Cluster, host, root string, drive func(fuse.RawFileSystem)) {
 	config := cluster.ClientConfig()
 	config.Network = cluster.Network(host)
-	ctx := nokernel.With(t.Context(), func(fileSystem any) { drive(fileSystem.(fuse.RawFileSystem)) })
+	ctx := testhook.WithKernel(t.Context(), func(fileSystem any) { drive(fileSystem.(fuse.RawFileSystem)) })
 	err := mount.Serve(ctx, inproc.NewClient(t, config), mount.Config{
 		Dir: t.TempDir(), Root: root, SpoolDir: t.TempDir(), AttrTimeout: time.Second, Logger: config.Logger.ResetNamed(host),
 	}, nil)

@@ -17,7 +17,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localread"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
@@ -43,7 +42,7 @@ type Caller struct {
 	Slow  *SlowNodes
 	Local *Local // may be nil; set before any transfer
 	// Replicas, unless nil, opens those of the DataNode that Local knows by its ID.
-	Replicas localread.Opener
+	Replicas piece.LocalOpener
 
 	peers     *peer.Client
 	sightings *sightings

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dfs-go/dfs-go/client/internal/cutter"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
@@ -161,7 +160,7 @@ func (c *contentCutter) read(ctx context.Context, buffer *[]byte) (int, error) {
 	if len(c.carried) > len(*buffer) { // it was read into a buffer that had grown
 		*buffer = make([]byte, c.limit)
 	}
-	search, n, end := cutter.New(c.cutSize), copy(*buffer, c.carried), 0
+	search, n, end := newBoundarySearch(c.cutSize), copy(*buffer, c.carried), 0
 	for {
 		if !c.crowded() {
 			end = search.End((*buffer)[:n])

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dfs-go/dfs-go/client/internal/cutter"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -156,7 +155,7 @@ func (s *spooler) fill(ctx context.Context, buffer []byte) ([]unsent, error) {
 func (s *spooler) boundary(data []byte) int {
 	progress := contentCutter{limit: int(s.u.chunkSize), left: s.u.size - s.offset, chunks: int64(len(s.sent))}
 	if s.u.reduction.Dedup && !progress.crowded() {
-		search := cutter.New(s.u.cutSize())
+		search := newBoundarySearch(s.u.cutSize())
 		if end := search.End(data); end > 0 {
 			return end
 		}

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client/internal/cutter"
 	"github.com/dfs-go/dfs-go/client/internal/memory"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -132,7 +131,7 @@ func (s *Staging) Boundary(data []byte) int {
 	if !s.cutsByContent() {
 		return len(data)
 	}
-	search := cutter.New(s.Enough())
+	search := newBoundarySearch(s.Enough())
 	return cmp.Or(search.End(data), len(data))
 }
 

@@ -18,9 +18,9 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
-	"github.com/dfs-go/dfs-go/internal/fstab"
+	"github.com/dfs-go/dfs-go/internal/localfs/mounts"
 	"github.com/dfs-go/dfs-go/mount"
-	"github.com/dfs-go/dfs-go/server/sdnotify"
+	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
 // mountThreads may run Go code at once, at least. A thread that waits for the kernel's next request
@@ -50,7 +50,7 @@ func fromFstab(args []string) []string {
 		case option == "rw" || option == "exec": // as for mount(8), the last one counts
 			opposite := map[string]string{"rw": "--read-only", "exec": "--noexec"}[option]
 			translated = slices.DeleteFunc(translated, func(flag string) bool { return flag == opposite })
-		case fstab.Ignores(name):
+		case mounts.IgnoresOption(name):
 		case option == "ro":
 			translated = append(translated, "--read-only")
 		case name == "namenodes": // commas part options, so it comes once for each
@@ -147,7 +147,7 @@ See docs/connect/mount.md.`,
 		case m.remount:
 			return a.remount(command, m)
 		case m.foreground:
-			return a.serveMount(command.Context(), m, func() error { return sdnotify.Send(sdnotify.Ready) })
+			return a.serveMount(command.Context(), m, func() error { return daemon.Notify(daemon.NotifyReady) })
 		case os.Getenv(backgroundVariable) != "":
 			return a.serveInBackground(command.Context(), m)
 		}
@@ -268,7 +268,7 @@ func (u unitStatus) SetBusy(busy bool) {
 	if busy {
 		status += "busy"
 	}
-	if err := sdnotify.Send(status); err != nil {
+	if err := daemon.Notify(status); err != nil {
 		u.log.Warn("systemd cannot be told whether programs use the mount", "error", err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/server/sdnotify"
+	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
 // backgroundVariable tells a mount that it is the one in the background. Its first line of standard
@@ -78,7 +78,7 @@ func (a *app) serveInBackground(ctx context.Context, m mountFlags) error {
 		// makes all but the group of the automounter wait at the mount point.
 		_, err := syscall.Setsid()
 		if m.Replace && os.Getenv("MAINPID") != "" { // the reload of a unit
-			err = errors.Join(err, sdnotify.Send(fmt.Sprint("MAINPID=", os.Getpid())))
+			err = errors.Join(err, daemon.Notify(fmt.Sprint("MAINPID=", os.Getpid())))
 		}
 		return errors.Join(err, tell(""))
 	}

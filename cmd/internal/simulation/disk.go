@@ -12,7 +12,7 @@ import (
 	"time"
 
 	chunkdisk "github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 )
 
 const (
@@ -35,7 +35,7 @@ type disk struct {
 	touched  time.Time // by the last operation that writes
 }
 
-// disks has every *disk of the process by its simulated.FileSystem.
+// disks has every *disk of the process by its testhook.FileSystem.
 var disks sync.Map
 
 func (b *Bed) mountDisk(name string, free int64) *disk {
@@ -43,8 +43,8 @@ func (b *Bed) mountDisk(name string, free int64) *disk {
 	point := b.Path(name)
 	d := &disk{dir: filepath.Join(point, "dfs"), capacity: 4 * free, foreign: 3 * free}
 	b.must(os.MkdirAll(d.dir, 0o700))
-	unmount := simulated.Mount(point, d.space)
-	fileSystem := simulated.Of(point)
+	unmount := testhook.Mount(point, d.space)
+	fileSystem := testhook.FileSystemOf(point)
 	disks.Store(fileSystem, d)
 	b.unmounts = append(b.unmounts, func() {
 		disks.Delete(fileSystem)
@@ -62,7 +62,7 @@ func (b *Bed) unmountDisks() {
 
 // diskOf returns the disk that a path is on.
 func diskOf(path string) *disk {
-	d, _ := disks.Load(simulated.Of(path))
+	d, _ := disks.Load(testhook.FileSystemOf(path))
 	return d.(*disk)
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/dfs-go/dfs-go/internal/nokernel"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 	"github.com/dfs-go/dfs-go/mount"
 	"github.com/dfs-go/dfs-go/test/testbed/scenario"
 )
@@ -41,7 +41,7 @@ func (b *scenarioBed) Mount(key string, options scenario.MountOptions) (scenario
 		<-ctx.Done()
 	}
 	var serving sync.WaitGroup
-	serving.Go(func() { ended <- mount.Serve(nokernel.With(ctx, drive), c, config, nil) })
+	serving.Go(func() { ended <- mount.Serve(testhook.WithKernel(ctx, drive), c, config, nil) })
 	kill := sync.OnceFunc(func() {
 		network.pull()
 		cancel()

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 )
 
 // minReserve keeps room for two of the largest chunks.
@@ -70,7 +70,7 @@ func askDisk(dir string) (Figures, error) {
 	if err := unix.Statfs(dir, &stat); err != nil {
 		return Figures{}, err
 	}
-	if fileSystem := simulated.Of(dir); fileSystem != nil {
+	if fileSystem := testhook.FileSystemOf(dir); fileSystem != nil {
 		capacity, available := fileSystem.Space()
 		return Figures{device: fileSystem.Device, Capacity: capacity, Available: available}, nil
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 )
 
 // badStructure is what file systems say of damage of their own.
@@ -105,7 +105,7 @@ const noAccessTime = unix.O_NOATIME
 
 // mountDevice returns the device of the file system that a directory is on, if /proc tells.
 func mountDevice(dir string) (uint64, bool) {
-	if fileSystem := simulated.Of(dir); fileSystem != nil {
+	if fileSystem := testhook.FileSystemOf(dir); fileSystem != nil {
 		return fileSystem.Device, true
 	}
 	fd, err := unix.Open(dir, unix.O_PATH|unix.O_CLOEXEC, 0)

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/dfs-go/dfs-go/internal/shell"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Mount is a line of /proc/self/mountinfo; see proc(5).
@@ -74,5 +74,5 @@ func (t Tables) Check(dir string) error {
 	if point == "" {
 		return nil
 	}
-	return fmt.Errorf("/etc/fstab has a disk for %s, which is not mounted; nothing was changed; run: mount %s", point, shell.Quote(point))
+	return fmt.Errorf("/etc/fstab has a disk for %s, which is not mounted; nothing was changed; run: mount %s", point, dfs.ShellQuote(point))
 }

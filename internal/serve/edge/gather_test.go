@@ -18,7 +18,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/serve/cork"
 	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
@@ -150,7 +149,7 @@ func TestResponsesThatGatherAreBounded(t *testing.T) {
 
 // The listener of a gateway corks its connections.
 func TestCorkedConnectionsGather(t *testing.T) {
-	if gathererOf(new(listener).secure(&cork.Conn{TCPConn: new(net.TCPConn)})) == nil {
+	if gathererOf(new(listener).secure(&CorkedConn{TCPConn: new(net.TCPConn)})) == nil {
 		t.Error("TLS on a corked connection gathers no records")
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
-	"github.com/dfs-go/dfs-go/internal/serve/cork"
 )
 
 const (
@@ -130,7 +129,7 @@ func (l *listener) sort(conn net.Conn) bool {
 
 // secure puts TLS on a connection.
 func (l *listener) secure(conn net.Conn) *tls.Conn {
-	if corked, ok := conn.(*cork.Conn); ok { // nobody holds it beneath TLS
+	if corked, ok := conn.(*CorkedConn); ok { // nobody holds it beneath TLS
 		conn = corked.TCPConn
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {

@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/batch"
-	"github.com/dfs-go/dfs-go/internal/batch/stack"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
@@ -40,7 +39,7 @@ func (s *Server) changes(endpoints []Endpoint) Endpoint {
 			}
 			if item.Err = s.admitChange(item, *together, &e.Route, query); item.Err == nil {
 				running.Go(func() {
-					stack.Grow()
+					batch.GrowStack()
 					s.serveChange(item, e)
 				})
 			}

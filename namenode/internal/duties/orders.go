@@ -10,7 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/protocol/additive"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
@@ -120,7 +119,7 @@ func (d *Duties) Beat() time.Duration {
 func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
 	due := d.dueOrders(ctx, target, incarnation)
 	if d.reclaim.paused() { // what differs from this state may be the only replica of the lost history
-		return additive.Orders(due)
+		return protocol.AdditiveOrders(due)
 	}
 	return due
 }

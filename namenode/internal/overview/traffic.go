@@ -4,13 +4,13 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/latency"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 )
 
 // traffic turns the counters of DataNodes and the calls of clients into samples. All but
 // calls belongs to one goroutine.
 type traffic struct {
-	calls latency.Histogram
+	calls inspect.LatencyHistogram
 	last  time.Time
 	nodes map[string]counters
 }
@@ -19,7 +19,7 @@ type traffic struct {
 type counters struct {
 	incarnation                uint64
 	read, written              int64
-	s3                         latency.Counts
+	s3                         inspect.LatencyCounts
 	clientErrors, serverErrors int64
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/logsync"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 	"github.com/dfs-go/dfs-go/test/testbed/port"
@@ -199,7 +199,7 @@ func (c *Cluster) openNameNode(ctx context.Context, peer cluster.Peer, join []st
 	}
 	n, err := namenode.New(config)
 	if err == nil {
-		err = n.Open(logsync.With(ctx, c.machine(id).beforeLogSync))
+		err = n.Open(testhook.WithLogSync(ctx, c.machine(id).beforeLogSync))
 	}
 	if err != nil {
 		return fmt.Errorf("start NameNode %s: %w", id, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/health"
-	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -22,7 +22,7 @@ func TestANewDiskFillsWhileTheBalancerIsOn(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		const files, size, capacity = 8, 1 << 20, 16 << 20
 		mount := func(dir string) {
-			t.Cleanup(simulated.Mount(dir, func() (int64, int64) {
+			t.Cleanup(testhook.Mount(dir, func() (int64, int64) {
 				chunks, _ := filepath.Glob(dir + "/chunks/*/*") // the pattern is valid
 				return capacity, capacity - size*int64(len(chunks))
 			}))

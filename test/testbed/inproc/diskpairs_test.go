@@ -16,10 +16,10 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/simulated"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/internal/rpc/session"
+	"github.com/dfs-go/dfs-go/internal/testhook"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -42,7 +42,7 @@ func runOneStripe(t *testing.T, chunkSize int64) *oneStripe {
 		if _, again := mounted.LoadOrStore(dir, true); again {
 			return
 		}
-		t.Cleanup(simulated.Mount(dir, func() (capacity, available int64) {
+		t.Cleanup(testhook.Mount(dir, func() (capacity, available int64) {
 			if full.Load() {
 				return 10 << 30, 0
 			}

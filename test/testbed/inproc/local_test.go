@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localread"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -37,7 +37,7 @@ type localReader struct {
 
 // cachedReplica stands in for the page cache, which a DataNode with a disk hook does not use.
 type cachedReplica struct {
-	localread.Replica
+	piece.LocalReplica
 	cached bool // the page cache has all replicas; else it has what the DataNode says
 }
 
@@ -45,14 +45,14 @@ func (r cachedReplica) ReadCached(ctx context.Context, p []byte, offset int64) e
 	if r.cached {
 		return r.Read(ctx, p, offset)
 	}
-	return r.Replica.ReadCached(ctx, p, offset)
+	return r.LocalReplica.ReadCached(ctx, p, offset)
 }
 
 func newLocalReader(t *testing.T, cluster *inproc.Cluster, credential string, cached bool) *localReader {
 	r, node := &localReader{t: t, meter: &memnet.Meter{Network: cluster.Network("client")}}, cluster.DataNode("dn1")
 	config := cluster.ClientConfig()
 	config.Credential, config.Network, config.LocalDataNode = credential, r.meter, "dn1"
-	config.LocalReplicas = localread.Opener(func(ctx context.Context, id dfs.ChunkID, proof string) (localread.Replica, error) {
+	config.LocalReplicas = piece.LocalOpener(func(ctx context.Context, id dfs.ChunkID, proof string) (piece.LocalReplica, error) {
 		replica, err := node.OpenReplica(ctx, id, proof)
 		if err != nil {
 			return nil, err

@@ -18,7 +18,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/shell"
 )
 
 // maxFile bounds a JSON file, which may be indented.
@@ -239,9 +238,9 @@ func (r *run) remove(ctx context.Context, c *client.Client, arg string, ifExists
 	}
 	switch err := s3bucket.Remove(ctx, c, bucket.Path, nil); {
 	case errors.Is(err, s3bucket.ErrHasObjects):
-		return dfs.Errorf(dfs.NotEmpty, "the bucket %s is not empty; 'dfs rm -r %s' moves it to the trash with its objects", bucket.Name, shell.Quote(bucket.Path))
+		return dfs.Errorf(dfs.NotEmpty, "the bucket %s is not empty; 'dfs rm -r %s' moves it to the trash with its objects", bucket.Name, dfs.ShellQuote(bucket.Path))
 	case errors.Is(err, s3bucket.ErrHasVersions):
-		return dfs.Errorf(dfs.NotEmpty, "the bucket %s is not empty; 'dfs versions rm --all %s' moves all its versions to the trash", bucket.Name, shell.Quote(bucket.Path))
+		return dfs.Errorf(dfs.NotEmpty, "the bucket %s is not empty; 'dfs versions rm --all %s' moves all its versions to the trash", bucket.Name, dfs.ShellQuote(bucket.Path))
 	case err != nil:
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
-	"github.com/dfs-go/dfs-go/internal/shell"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // userAccess is all that the holder of a key needs on another machine.
@@ -80,7 +80,7 @@ func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, 
 // script is for a POSIX shell to source. S3 tools read a CA only from a file, so it writes one.
 func (a userAccess) script() string {
 	var text strings.Builder
-	export := func(name, value string) { fmt.Fprintf(&text, "export %s=%s\n", name, shell.Quote(value)) }
+	export := func(name, value string) { fmt.Fprintf(&text, "export %s=%s\n", name, dfs.ShellQuote(value)) }
 	text.WriteString("# Source this file, and keep it private: it has a key.\n")
 	export(arguments.NameNodesVariable, strings.Join(a.NameNodes, ","))
 	export("DFS_KEY", a.Key)
@@ -97,7 +97,7 @@ func (a userAccess) script() string {
 	if a.CA != "" {
 		sum := sha256.Sum256([]byte(a.CA))
 		fmt.Fprintf(&text, "export AWS_CA_BUNDLE=\"${XDG_CACHE_HOME:-$HOME/.cache}/dfs/ca-%x.pem\"\n", sum[:8])
-		fmt.Fprintf(&text, "[ -s \"$AWS_CA_BUNDLE\" ] || { mkdir -p \"${AWS_CA_BUNDLE%%/*}\" && printf %%s %s >\"$AWS_CA_BUNDLE\"; }\n", shell.Quote(a.CA))
+		fmt.Fprintf(&text, "[ -s \"$AWS_CA_BUNDLE\" ] || { mkdir -p \"${AWS_CA_BUNDLE%%/*}\" && printf %%s %s >\"$AWS_CA_BUNDLE\"; }\n", dfs.ShellQuote(a.CA))
 	}
 	return text.String()
 }

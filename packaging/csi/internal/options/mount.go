@@ -8,7 +8,7 @@ import (
 
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
-	"github.com/dfs-go/dfs-go/internal/fstab"
+	"github.com/dfs-go/dfs-go/internal/localfs/mounts"
 	"github.com/dfs-go/dfs-go/packaging/csi/internal/plugin"
 )
 
@@ -81,7 +81,7 @@ func ParseCapability(capability *csi.VolumeCapability) (c Capability, err error)
 // local files or privileges. It names an option that it refuses, but not its value, which may be secret.
 func (m *Mount) add(option string) error {
 	name, value, hasValue := strings.Cut(option, "=")
-	if option == "" || fstab.Ignores(name) {
+	if option == "" || mounts.IgnoresOption(name) {
 		return nil
 	}
 	if option == "delegations=false" {

@@ -1,4 +1,4 @@
-package cutter
+package upload
 
 import (
 	"math/rand/v2"
@@ -17,7 +17,7 @@ func noise(size int) []byte {
 // cut shows the search step bytes more at a time.
 func cut(data []byte, step int) (chunks []string) {
 	for len(data) > 0 {
-		search, most, end := New(limit), min(limit, len(data)), 0
+		search, most, end := newBoundarySearch(limit), min(limit, len(data)), 0
 		for seen := 0; end == 0 && seen < most; {
 			seen = min(seen+step, most)
 			end = search.End(data[:seen])

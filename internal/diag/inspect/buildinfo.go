@@ -1,4 +1,4 @@
-package buildinfo
+package inspect
 
 import (
 	"runtime"
@@ -8,8 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Collector returns dfs_build_info.
-func Collector() prometheus.Collector {
+// BuildInfo returns dfs_build_info.
+func BuildInfo() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "dfs_build_info", Help: "Always 1; its labels version and goversion say what runs.",
 		ConstLabels: prometheus.Labels{"version": dfs.Version, "goversion": runtime.Version()},

@@ -1,4 +1,4 @@
-package cork
+package edge
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 const heldBytes = 8 << 10
 
 // corkedPair returns a corked connection and what reads from its other end.
-func corkedPair(t *testing.T) (*Conn, net.Conn) {
+func corkedPair(t *testing.T) (*CorkedConn, net.Conn) {
 	t.Helper()
 	listener := port.Listen(t)
 	defer listener.Close()
@@ -26,7 +26,7 @@ func corkedPair(t *testing.T) (*Conn, net.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() }) // may be closed already
-	return &Conn{TCPConn: conn}, reader
+	return &CorkedConn{TCPConn: conn}, reader
 }
 
 // TestCork: whatever is written in whatever pieces arrives whole and in order, and

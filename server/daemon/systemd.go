@@ -1,4 +1,4 @@
-package sdnotify
+package daemon
 
 import (
 	"errors"
@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// Messages.
+// Messages to systemd, as sd_notify(3) describes them.
 const (
-	Ready    = "READY=1"
-	Stopping = "STOPPING=1"
-	Alive    = "WATCHDOG=1"
-	Extend   = "EXTEND_TIMEOUT_USEC=600000000" // the start may take ten minutes from now
+	NotifyReady    = "READY=1"
+	NotifyStopping = "STOPPING=1"
+	NotifyAlive    = "WATCHDOG=1"
+	NotifyExtend   = "EXTEND_TIMEOUT_USEC=600000000" // the start may take ten minutes from now
 )
 
-// Send sends a message. Outside a unit of Type=notify it does nothing.
-func Send(message string) error {
+// Notify sends a message to systemd. Outside a unit of Type=notify it does nothing.
+func Notify(message string) error {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {
 		return nil
@@ -32,8 +32,8 @@ func Send(message string) error {
 	return errors.Join(err, conn.Close())
 }
 
-// Watchdog returns within what time systemd expects each Alive, 0 if it expects none.
-func Watchdog() time.Duration {
+// SystemdWatchdog returns within what time systemd expects each NotifyAlive, 0 if it expects none.
+func SystemdWatchdog() time.Duration {
 	if pid := os.Getenv("WATCHDOG_PID"); pid != "" && pid != strconv.Itoa(os.Getpid()) {
 		return 0
 	}

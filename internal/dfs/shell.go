@@ -1,9 +1,9 @@
-package shell
+package dfs
 
 import "strings"
 
-// Quote makes one word for a shell of any text.
-func Quote(text string) string {
+// ShellQuote makes one word for a shell of any text, for commands that an operator may paste.
+func ShellQuote(text string) string {
 	if text != "" && strings.Trim(strings.ToLower(text), "abcdefghijklmnopqrstuvwxyz0123456789-_./:,") == "" {
 		return text
 	}

@@ -1,4 +1,4 @@
-package localread
+package piece
 
 import (
 	"context"
@@ -6,13 +6,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Opener opens a replica of the DataNode that runs in this process. The proof is that of an item of a
-// batch; see ticket.Prove. It returns when ctx ends, also if the disk hangs.
-type Opener func(ctx context.Context, id dfs.ChunkID, proof string) (Replica, error)
+// LocalOpener opens a replica of the DataNode that runs in this process, without a socket. The proof
+// is that of an item of a batch; see ticket.Prove. It returns when ctx ends, also if the disk hangs.
+type LocalOpener func(ctx context.Context, id dfs.ChunkID, proof string) (LocalReplica, error)
 
-// Replica is an open chunk of the DataNode in this process. It verifies nothing, and is for one goroutine.
+// LocalReplica is an open chunk of the DataNode in this process. It verifies nothing, and is for one goroutine.
 // After an error, only Close may be called.
-type Replica interface {
+type LocalReplica interface {
 	// Blocks returns the checksum of each block, as the DataNode has stored it.
 	Blocks() []dfs.Checksum
 	// WillRead announces the range that the following reads cover, from front to back.

@@ -1,4 +1,4 @@
-package stack
+package batch
 
 import (
 	"testing"
@@ -14,13 +14,13 @@ func descend(levels int) byte {
 	return room[levels/2]
 }
 
-// A compiler that drops the unused frame would undo Grow without a word.
+// A compiler that drops the unused frame would undo GrowStack without a word.
 func TestGrownStackStaysInPlace(t *testing.T) {
 	moved := make(chan bool)
 	for range 10 { // the collector may shrink a stack at any time
 		go func() {
 			var local byte
-			Grow()
+			GrowStack()
 			before := uintptr(unsafe.Pointer(&local))
 			descend(16)
 			moved <- before != uintptr(unsafe.Pointer(&local))

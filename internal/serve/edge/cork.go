@@ -1,4 +1,4 @@
-package cork
+package edge
 
 import (
 	"errors"
@@ -6,22 +6,25 @@ import (
 	"net"
 )
 
-// Conn is a TCP connection that can hold back what is written to it. From Hold to Release, only one
+// CorkedConn is a TCP connection that can hold back what is written to it. From Hold to Release, only one
 // goroutine may write.
-type Conn struct {
+//
+// It lets a server send a short HTTP response in one write. net/http buffers 4 KiB, so it would
+// send a body of that size and its headers in two packets, and wake the client twice.
+type CorkedConn struct {
 	*net.TCPConn
 	held []byte // nil unless it is holding
 }
 
 // Hold collects the following writes in the capacity of buffer. A write that does not fit is sent
 // together with those before it, and ends the holding. The caller must call Release.
-func (c *Conn) Hold(buffer []byte) { c.held = buffer[:0] }
+func (c *CorkedConn) Hold(buffer []byte) { c.held = buffer[:0] }
 
 // Holding tells whether the next write would be collected.
-func (c *Conn) Holding() bool { return c.held != nil }
+func (c *CorkedConn) Holding() bool { return c.held != nil }
 
 // Release sends what is held. If that fails, half a response may be out, so it closes the connection.
-func (c *Conn) Release() error {
+func (c *CorkedConn) Release() error {
 	held := c.held
 	if held == nil {
 		return nil
@@ -37,7 +40,7 @@ func (c *Conn) Release() error {
 }
 
 // Write implements net.Conn.
-func (c *Conn) Write(p []byte) (int, error) {
+func (c *CorkedConn) Write(p []byte) (int, error) {
 	held := c.held
 	if held == nil {
 		return c.TCPConn.Write(p)
@@ -53,7 +56,7 @@ func (c *Conn) Write(p []byte) (int, error) {
 }
 
 // ReadFrom implements io.ReaderFrom, so that the kernel can send a file.
-func (c *Conn) ReadFrom(source io.Reader) (int64, error) {
+func (c *CorkedConn) ReadFrom(source io.Reader) (int64, error) {
 	if err := c.Release(); err != nil {
 		return 0, err
 	}

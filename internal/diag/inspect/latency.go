@@ -1,4 +1,4 @@
-package latency
+package inspect
 
 import (
 	"math"
@@ -7,19 +7,20 @@ import (
 	"time"
 )
 
-// Counts has at index i the requests that took under 2^i microseconds, and no less than half of that.
-type Counts [32]int64
+// LatencyCounts has at index i the requests that took under 2^i microseconds, and no less than half of that.
+type LatencyCounts [32]int64
 
-// Histogram is safe for concurrent use.
-type Histogram [len(Counts{})]atomic.Int64
+// LatencyHistogram counts requests by how long they took, in buckets that can be added up across
+// servers. It is safe for concurrent use.
+type LatencyHistogram [len(LatencyCounts{})]atomic.Int64
 
 // Add counts one request.
-func (h *Histogram) Add(took time.Duration) {
+func (h *LatencyHistogram) Add(took time.Duration) {
 	h[min(bits.Len64(uint64(took.Microseconds())), len(h)-1)].Add(1)
 }
 
 // Load returns the counts so far.
-func (h *Histogram) Load() (counts Counts) {
+func (h *LatencyHistogram) Load() (counts LatencyCounts) {
 	for i := range h {
 		counts[i] = h[i].Load()
 	}
@@ -27,7 +28,7 @@ func (h *Histogram) Load() (counts Counts) {
 }
 
 // Take is Load, and starts again from zero.
-func (h *Histogram) Take() (counts Counts) {
+func (h *LatencyHistogram) Take() (counts LatencyCounts) {
 	for i := range h {
 		counts[i] = h[i].Swap(0)
 	}
@@ -35,7 +36,7 @@ func (h *Histogram) Take() (counts Counts) {
 }
 
 // Total returns the number of requests.
-func (c *Counts) Total() (total int64) {
+func (c *LatencyCounts) Total() (total int64) {
 	for _, count := range c {
 		total += count
 	}
@@ -43,7 +44,7 @@ func (c *Counts) Total() (total int64) {
 }
 
 // Quantile returns seconds, as if the requests of a bucket were spread evenly; 0 without requests.
-func (c *Counts) Quantile(q float64) float64 {
+func (c *LatencyCounts) Quantile(q float64) float64 {
 	rank := q * float64(c.Total())
 	for i, count := range c {
 		if count > 0 && rank <= float64(count) {

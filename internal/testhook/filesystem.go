@@ -1,4 +1,4 @@
-package simulated
+package testhook
 
 import (
 	"strings"
@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 )
 
-// FileSystem is the directory of one simulated disk.
+// FileSystem is a plain directory that counts as a file system of its own, with the size and the
+// free space that a test says. It needs no root.
 type FileSystem struct {
 	Device uint64                             // no real device has this number
 	Space  func() (capacity, available int64) // in bytes
@@ -23,8 +24,8 @@ func Mount(point string, space func() (capacity, available int64)) (unmount func
 	return func() { table.Delete(point) }
 }
 
-// Of returns the FileSystem that a path is on, or nil if that is a real one.
-func Of(path string) (found *FileSystem) {
+// FileSystemOf returns the FileSystem that a path is on, or nil if that is a real one.
+func FileSystemOf(path string) (found *FileSystem) {
 	for point, fileSystem := range table.Range {
 		if strings.HasPrefix(path+"/", point.(string)+"/") {
 			return fileSystem.(*FileSystem)

@@ -1,4 +1,4 @@
-package cutter
+package upload
 
 import "math"
 
@@ -13,23 +13,27 @@ var gear = func() (table [256]uint64) {
 	return table
 }()
 
-// Search looks for the end of one chunk.
-type Search struct {
+// boundarySearch finds the content-defined end of one chunk with a gear hash, as in FastCDC. A boundary
+// depends only on the 64 bytes before it, so an insertion changes the chunks around it and no others.
+//
+// The table and the sizes are a stored format in effect: with others, new uploads would no longer
+// match old ones.
+type boundarySearch struct {
 	below uint64 // a hash that ends the chunk
 	hash  uint64
 	next  int // of the bytes to look at
 	limit int
 }
 
-// New begins the search for a chunk of at most limit bytes. It has at least a sixteenth of that,
+// newBoundarySearch begins the search for a chunk of at most limit bytes. It has at least a sixteenth of that,
 // and about five sixteenths.
-func New(limit int) Search {
-	return Search{below: math.MaxUint64 / uint64(max(1, limit/4)), next: limit / 16, limit: limit}
+func newBoundarySearch(limit int) boundarySearch {
+	return boundarySearch{below: math.MaxUint64 / uint64(max(1, limit/4)), next: limit / 16, limit: limit}
 }
 
 // End returns the length of the chunk that begins with data, or 0 if it does not end there. Each
 // call must bring the data of the last one, and more.
-func (s *Search) End(data []byte) int {
+func (s *boundarySearch) End(data []byte) int {
 	data = data[:min(len(data), s.limit)]
 	if s.next >= len(data) {
 		return 0

@@ -1,2 +1,0 @@
-// Package buildinfo is the one metric that all daemons share: which version runs.
-package buildinfo

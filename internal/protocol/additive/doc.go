@@ -1,2 +1,0 @@
-// Package additive picks the orders to DataNodes that can destroy nothing.
-package additive

@@ -1,2 +1,0 @@
-// Package shell writes users' text into commands that an operator may paste.
-package shell

@@ -1,2 +1,0 @@
-// Package ctxio makes a long read or write end with a context.
-package ctxio
