@@ -5,15 +5,14 @@ import (
 	"go/ast"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-// publicPackages are what programs outside this module may import.
-var publicPackages = []string{"client", "health"}
-
+// isPublic tells whether a package is API, for programs outside this module.
 func isPublic(dir string) bool {
-	return within(dir, publicPackages...) && !within(dir, "client/internal")
+	return slices.Contains([]string{"client", "client/admin", "client/transfer", "health"}, dir)
 }
 
 // TestPublicAPI makes sure that a program outside this module can name all that
