@@ -89,7 +89,7 @@ func readBody(w http.ResponseWriter, r *http.Request, route protocol.Route, acco
 // The levels of disk and wire that this version reads and writes.
 const (
 	minLevel = 1
-	maxLevel = 12
+	maxLevel = 13
 )
 
 // identity says which process this is.

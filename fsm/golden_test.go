@@ -188,7 +188,7 @@ func goldenState(t *testing.T, level uint64) *State {
 		return r.m.Freeze()
 	case 7:
 		return stripesRig(t).m.Freeze()
-	case 8, 9, 10, 11, 12:
+	case 8, 9, 10, 11, 12, 13:
 		r := stripesRig(t)
 		r.raiseTo(level)
 		return r.m.Freeze()

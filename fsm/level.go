@@ -29,9 +29,10 @@ import (
 //	10 every change that 0.9.0 makes to the state machine
 //	11 every change that 0.10.0 makes to the state machine
 //	12 every change that 0.11.0 makes to the state machine
+//	13 every change that 0.12.0 makes to the state machine
 const (
 	MinLevel uint64 = 1  // the lowest that this version can work at
-	MaxLevel uint64 = 12 // the highest
+	MaxLevel uint64 = 13 // the highest
 )
 
 // FirstVersionOf returns the release that came with a level, "" when this
@@ -60,6 +61,8 @@ func FirstVersionOf(level uint64) string {
 		return "0.10.0"
 	case 12:
 		return "0.11.0"
+	case 13:
+		return "0.12.0"
 	}
 	return ""
 }

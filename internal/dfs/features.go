@@ -53,4 +53,6 @@ const (
 	MendingLevel = 11 // every change that 0.10.0 makes to the state machine
 
 	Level011 = 12 // every change that 0.11.0 makes to the state machine
+
+	Level012 = 13 // every change that 0.12.0 makes to the state machine
 )

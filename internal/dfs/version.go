@@ -2,7 +2,7 @@ package dfs
 
 // Version is that of this release, as daemons tell each other. The first
 // release did not say.
-const Version = "0.11.0"
+const Version = "0.12.0"
 
 const maxVersionLength = 32 // bytes
 

@@ -19,7 +19,7 @@ if [[ -e /var/lib/dfs || -e /etc/dfs ]]; then
   exit 0
 fi
 
-release=f1782791 # 0.10.0
+release=20d3ea68 # 0.11.0
 parts=${PARTS:-role upgrade power}
 top=$(mktemp -d -t dfs-ansible.XXXXXX)
 trap 'rm -rf --one-file-system "$top"' EXIT

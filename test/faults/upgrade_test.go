@@ -26,7 +26,7 @@ const beforeSignIn = "649bd596"
 const beforeExtents = "d605056"
 
 // previousLevel is the highest level of previousRelease.
-const previousLevel uint64 = 11
+const previousLevel uint64 = 12
 
 // rollout is a cluster whose processes are replaced by those of another version,
 // under a load whose calls are checked.

@@ -13,7 +13,7 @@ import (
 var runReleasedScripts = flag.Bool("released-scripts", false, "run the command-line scripts of earlier releases; needs the git history")
 
 // scriptedReleases has the commit of every release that has command-line scripts.
-var scriptedReleases = map[string]string{"0.4.0": "960a9d9", "0.5.0": "d605056", "0.6.0": "649bd596", "0.7.0": "15e0d419", "0.8.0": "4bfdb86f", "0.9.0": "9d2dcbd5", "0.10.0": "f1782791"}
+var scriptedReleases = map[string]string{"0.4.0": "960a9d9", "0.5.0": "d605056", "0.6.0": "649bd596", "0.7.0": "15e0d419", "0.8.0": "4bfdb86f", "0.9.0": "9d2dcbd5", "0.10.0": "f1782791", "0.11.0": "20d3ea68"}
 
 // changedIn060 lists every line of the earlier scripts that 0.6.0 did not keep, with what replaces
 // it. Both releases count, so these stay as 0.6.0 has them. No later release may add a row.

@@ -14,7 +14,7 @@ import (
 )
 
 // PreviousRelease is the commit of the last release, which tests upgrade from and compare with.
-const PreviousRelease = "f1782791"
+const PreviousRelease = "20d3ea68"
 
 // building is held while an earlier revision is looked for and built.
 var building sync.Mutex
