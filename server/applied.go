@@ -13,7 +13,7 @@ import (
 
 // isApplied tells whether a server has its cluster, and works with the wanted flags already. If it has
 // a cluster and they are those of a first start, the error names the flags that differ.
-func isApplied(dir *serverdir.Dir, flags *serverFlags, wanted []string) (bool, error) {
+func isApplied(dir *serverdir.Dir, flags *Config, wanted []string) (bool, error) {
 	record, err := dir.Load()
 	if err != nil || record == nil || !record.Welcomed {
 		return false, nil // checkAgainstRecord deals with these
@@ -36,7 +36,7 @@ func isApplied(dir *serverdir.Dir, flags *serverFlags, wanted []string) (bool, e
 
 // checkCluster refuses the token of another cluster than the server's. A --join-file may be gone
 // once it has been used.
-func (f *serverFlags) checkCluster(dir *serverdir.Dir, record *serverdir.Record) error {
+func (f *Config) checkCluster(dir *serverdir.Dir, record *serverdir.Record) error {
 	token := f.token
 	if f.joinFile != "" {
 		text, unreadable := credential.ReadPrivate(f.joinFile)
@@ -52,7 +52,7 @@ func (f *serverFlags) checkCluster(dir *serverdir.Dir, record *serverdir.Record)
 }
 
 // wouldChange tells whether a start with one of the given flags would change what a server remembers.
-func (f *serverFlags) wouldChange(name string, dir *serverdir.Dir, record *serverdir.Record) bool {
+func (f *Config) wouldChange(name string, dir *serverdir.Dir, record *serverdir.Record) bool {
 	disks := record.DataDirs
 	if len(disks) == 0 {
 		disks = []string{dir.File(serverdir.Data)}

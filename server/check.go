@@ -14,12 +14,13 @@ import (
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
-const defaultServerDir = "/var/lib/dfs"
+// DefaultDir is the directory of a server without --dir.
+const DefaultDir = "/var/lib/dfs"
 
 // LocalDir returns the directory of the server on this machine: that of the env file in use, or
 // the default. It returns "" if there is none.
 func LocalDir() string {
-	dir := filepath.Dir(arguments.EnvOr(arguments.MembersFileVariable, filepath.Join(defaultServerDir, serverdir.Members)))
+	dir := filepath.Dir(arguments.EnvOr(arguments.MembersFileVariable, filepath.Join(DefaultDir, serverdir.Members)))
 	if !serverdir.IsServer(dir) {
 		return ""
 	}
@@ -46,7 +47,7 @@ func DirOf(file string) string {
 // inspect plans the next start in a directory, and changes nothing. The record is nil if that would be the first.
 func inspect(c *daemon.Console, dir, file string) (*serverSetup, *serverdir.Record, error) {
 	s := &serverSetup{console: c, dir: serverdir.Inspect(roles.Resolve(dir)), logger: hclog.NewNullLogger()}
-	s.flags = &serverFlags{dir: dir, given: func(string) bool { return false }}
+	s.flags = &Config{dir: dir, given: func(string) bool { return false }}
 	masterKey, err := arguments.MasterKeyFile()
 	if err != nil {
 		return nil, nil, err

@@ -68,7 +68,7 @@ func (r diskRegistry) Remove(ctx context.Context, dir string) error {
 	return err
 }
 
-func noteRemoved(record *serverdir.Record, dir string, flags *serverFlags) {
+func noteRemoved(record *serverdir.Record, dir string, flags *Config) {
 	record.DataDirs, record.Draining = without(record.DataDirs, []string{dir}), without(record.Draining, []string{dir})
 	record.Removed = with(record.Removed, dir)
 	record.Removed = record.Removed[max(0, len(record.Removed)-chunkstore.MaxDirs):]

@@ -23,7 +23,7 @@ import (
 const diskTimeout = 20 * time.Second
 
 // checkPaths refuses paths that a shell was meant to expand, and makes lists of the directories.
-func (f *serverFlags) checkPaths() (err error) {
+func (f *Config) checkPaths() (err error) {
 	for name, path := range map[string]string{"--dir": f.dir, "--config": f.Config, "--secret-file": f.SecretFile, "--join-file": f.joinFile} {
 		if err := settings.CheckPath(path); err != nil {
 			return arguments.Errorf("%s: %s", name, err)

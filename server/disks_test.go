@@ -68,7 +68,7 @@ func (b diskBed) load() *serverdir.Record {
 func (b diskBed) start(add, drop string) error {
 	b.t.Helper()
 	record := b.load()
-	flags := &serverFlags{Settings: serverdir.Settings{DataDirs: b.paths(add)}, dropDirs: b.paths(drop)}
+	flags := &Config{Settings: serverdir.Settings{DataDirs: b.paths(add)}, dropDirs: b.paths(drop)}
 	s := quietSetup(b.dir, flags, record)
 	if err := s.changeDisks(); err != nil {
 		return cmp.Or(b.dir.Undo(), err)
@@ -195,7 +195,7 @@ func TestEncryptionOfARelativeDirIsReported(t *testing.T) {
 func TestAServerStartsWithOnlyADrainingDisk(t *testing.T) {
 	b := newDiskBed(t, "a b")
 	b.must(b.start("", "a"))
-	registry := diskRegistry{&server{flags: new(serverFlags), dir: b.dir, record: b.load()}}
+	registry := diskRegistry{&server{flags: new(Config), dir: b.dir, record: b.load()}}
 	b.must(registry.Remove(t.Context(), b.paths("b")[0]))
 	b.must(b.start("", ""))
 	b.expect("a", "a")
@@ -203,7 +203,7 @@ func TestAServerStartsWithOnlyADrainingDisk(t *testing.T) {
 
 func TestAFlagThatStaysBringsNoRemovedDiskBack(t *testing.T) {
 	b := newDiskBed(t, "a b")
-	flags := &serverFlags{Settings: serverdir.Settings{DataDirs: b.paths("a b")}}
+	flags := &Config{Settings: serverdir.Settings{DataDirs: b.paths("a b")}}
 	registry := diskRegistry{&server{flags: flags, dir: b.dir, record: b.load()}}
 	b.must(registry.Remove(t.Context(), b.paths("a")[0]))
 	b.must(os.RemoveAll("a"))

@@ -1,6 +1,6 @@
 // Package server is 'dfs server': all roles of one machine in one process.
 //
-// Start reading at command.go, which has the flags; nextstart.go stores some for one start.
+// Start reading at Run in run.go. flags.go has its Config; nextstart.go stores flags for one start.
 //
 //   - Set-up, which ends with a record and a plan: setup.go (who the server is), plan.go (the settings
 //     of its roles), disks.go (its data directories), seed.go (what only a new cluster gets), check.go

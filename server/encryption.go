@@ -19,7 +19,7 @@ import (
 // their own directories again.
 
 // checkMasterKey takes the default of --master-key. An empty name would leave new directories plain.
-func (f *serverFlags) checkMasterKey(set *pflag.FlagSet) (err error) {
+func (f *Config) checkMasterKey(set *pflag.FlagSet) (err error) {
 	if !set.Changed("master-key") {
 		f.masterKey, err = arguments.MasterKeyFile()
 	} else if f.masterKey == "" {

@@ -30,7 +30,7 @@ const leaderGrace = 3 * time.Second
 // forget is the value that clears a remembered flag. An empty one may be an unset variable of a script.
 const forget = "none"
 
-func (f *serverFlags) addFrontFlags(set *pflag.FlagSet) {
+func (f *Config) addFrontFlags(set *pflag.FlagSet) {
 	set.StringVar(&f.TLSCert, "tls-cert", "", "`FILE` with your own certificate in PEM, for S3, WebDAV and the dashboard; reloaded when it changes; 'none' forgets it")
 	set.StringVar(&f.TLSKey, "tls-key", "", "`FILE` with the key of that certificate")
 	set.StringArrayVar(&f.TrustedProxies, roles.TrustedProxyFlag, nil, roles.TrustedProxyUsage+"; 'none' forgets them")
@@ -38,7 +38,7 @@ func (f *serverFlags) addFrontFlags(set *pflag.FlagSet) {
 	set.BoolVar(&f.encrypt, "encrypt-traffic", false, "with --init: use TLS for all chunk traffic of the cluster")
 }
 
-func (f *serverFlags) checkFront() error {
+func (f *Config) checkFront() error {
 	if f.TLSCert == forget {
 		f.TLSCert = ""
 	}
@@ -63,7 +63,7 @@ func (f *serverFlags) checkFront() error {
 		normalize("--dashboard-url", dfs.ParseDashboardURL, &f.DashboardURL))
 }
 
-func (f *serverFlags) overFront(s *serverdir.Settings) {
+func (f *Config) overFront(s *serverdir.Settings) {
 	override(f.given("tls-cert"), &s.TLSCert, f.TLSCert)
 	override(f.given("tls-cert"), &s.TLSKey, f.TLSKey)
 	override(f.given("dashboard-url"), &s.DashboardURL, f.DashboardURL)

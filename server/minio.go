@@ -18,7 +18,7 @@ const minioSystemDir = ".minio.sys"
 
 // refuseMinIOData comes before anything is written. A server there would look empty, and its directory
 // data could be one of MinIO's buckets.
-func (f *serverFlags) refuseMinIOData() error {
+func (f *Config) refuseMinIOData() error {
 	if serverdir.IsServer(f.dir) {
 		return nil
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"crypto/tls"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -10,97 +9,64 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/server/daemon"
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 	"github.com/dfs-go/dfs-go/server/roles"
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
-const nextStartHelp = `Store flags of 'dfs server' for its next start, where a service manager starts it:
-to create or join a cluster, or to change what the server remembers, like its address.
-
-The flags are checked now, and replace any that were stored before. They override those
-of the command line. The server removes them once it works with them, so a start that
-fails can be repeated. Without flags, this command prints those that are stored.
-
-With --if-not-exists, a playbook can repeat the command: nothing is stored for a server
-that has its cluster and works with these flags already.
-
-Run it as root or as the server's user. --master-key is not stored: it unlocks the
-directory, or encrypts an empty one.`
-
 var (
-	// entryFlags exclude each other: they say how a new server gets its cluster.
-	entryFlags = []string{"init", "join", "join-file", "peers"}
+	// EntryFlags exclude each other: they say how a new server gets its cluster.
+	EntryFlags = []string{"init", "join", "join-file", "peers"}
 	// storedPaths are the stored flags that name files or directories.
 	storedPaths = []string{"join-file", "config", "secret-file", "tls-cert", "tls-key", "data-dir", "drop-data-dir"}
 )
 
-func nextStartCommand(c *daemon.Console) *cobra.Command {
-	flags := new(serverFlags)
-	command := &cobra.Command{
-		Use:   "next-start",
-		Short: "Store flags for the next start of this server",
-		Long:  nextStartHelp,
-		Example: `  dfs server next-start --init && systemctl enable --now dfs
-  dfs server next-start --advertise 10.0.1.3 && systemctl restart dfs
-  dfs server next-start --cancel`,
-		Args: cobra.NoArgs,
-	}
-	flags.define(command.Flags())
-	cancel := command.Flags().Bool("cancel", false, "remove the stored flags")
-	ifNotExists := command.Flags().Bool("if-not-exists", false, "store nothing if the server has its cluster, and works with these flags already")
-	command.MarkFlagsMutuallyExclusive(entryFlags...)
-	command.RunE = func(command *cobra.Command, _ []string) error {
-		set := command.Flags()
-		if err := flags.check(set); err != nil {
-			return err
-		}
-		if err := flags.refuseMinIOData(); err != nil {
-			return err
-		}
-		wanted := withoutFlags(flags.arguments, "dir", "master-key", "quiet")
-		if *cancel && len(wanted) > 0 {
-			return arguments.Errorf("--cancel takes no flags to store")
-		}
-		dir := serverdir.Inspect(roles.Resolve(flags.dir))
-		keyring, err := unlockServerDir(dir.Path, flags.masterKey)
-		if err != nil {
-			return err
-		}
-		dir.Keyring = keyring
-		before, unreadable := dir.NextStart()
-		if *cancel {
-			err = dir.ClearNextStart()
-		} else if len(wanted) > 0 {
-			err = storeNextStart(dir, flags, wanted, *ifNotExists)
-		}
-		if err != nil || flags.quiet {
-			return err
-		}
-		stored, err := dir.NextStart()
-		if err != nil {
-			return err
-		}
-		if set.Lookup("json").Value.String() != "true" {
-			return printNextStart(*c.Stdout, dir, stored)
-		}
-		result := map[string]any{"flags": withoutToken(stored)}
-		if *cancel || len(wanted) > 0 {
-			result["changed"] = unreadable != nil || !slices.Equal(stored, before)
-		}
-		return json.NewEncoder(*c.Stdout).Encode(result)
-	}
-	return command
+// NextStart is what a directory stores for the next start of its server.
+type NextStart struct {
+	Dir     string
+	Flags   []string // each like --name=value, without a token
+	Changed *bool    // nil unless a change was asked for
 }
 
-func storeNextStart(dir *serverdir.Dir, flags *serverFlags, wanted []string, ifNotExists bool) error {
+// SetNextStart stores the given flags for the next start, or with cancel removes the stored ones.
+// With neither, it only reads them. With ifNotExists it stores nothing that the server works with already.
+func SetNextStart(flags *Config, cancel, ifNotExists bool) (NextStart, error) {
+	if err := flags.refuseMinIOData(); err != nil {
+		return NextStart{}, err
+	}
+	wanted := withoutFlags(flags.arguments, "dir", "master-key", "quiet")
+	if cancel && len(wanted) > 0 {
+		return NextStart{}, arguments.Errorf("--cancel takes no flags to store")
+	}
+	dir := serverdir.Inspect(roles.Resolve(flags.dir))
+	keyring, err := unlockServerDir(dir.Path, flags.masterKey)
+	if err != nil {
+		return NextStart{}, err
+	}
+	dir.Keyring = keyring
+	before, unreadable := dir.NextStart()
+	if cancel {
+		err = dir.ClearNextStart()
+	} else if len(wanted) > 0 {
+		err = storeNextStart(dir, flags, wanted, ifNotExists)
+	}
+	if err != nil || flags.quiet {
+		return NextStart{}, err
+	}
+	stored, err := dir.NextStart()
+	next := NextStart{Dir: dir.Path, Flags: withoutToken(stored)}
+	if cancel || len(wanted) > 0 {
+		next.Changed = new(unreadable != nil || !slices.Equal(stored, before))
+	}
+	return next, err
+}
+
+func storeNextStart(dir *serverdir.Dir, flags *Config, wanted []string, ifNotExists bool) error {
 	for _, argument := range wanted {
 		name, value := splitFlag(argument)
 		if slices.Contains(storedPaths, name) && value != forget && !filepath.IsAbs(strings.TrimSpace(value)) {
@@ -122,7 +88,7 @@ func storeNextStart(dir *serverdir.Dir, flags *serverFlags, wanted []string, ifN
 }
 
 // checkAgainstRecord refuses flags that do not fit what the directory is.
-func checkAgainstRecord(dir *serverdir.Dir, flags *serverFlags) error {
+func checkAgainstRecord(dir *serverdir.Dir, flags *Config) error {
 	record, err := dir.Load()
 	switch {
 	case record == nil && flags.enters(): // the start explains a damaged record
@@ -138,7 +104,7 @@ func checkAgainstRecord(dir *serverdir.Dir, flags *serverFlags) error {
 }
 
 // checkAgainstMachine refuses an address or a file that is not there. A start waits for --join-file.
-func checkAgainstMachine(flags *serverFlags) error {
+func checkAgainstMachine(flags *Config) error {
 	if entry.IsForeignIP(flags.Bind) {
 		return arguments.Errorf("--bind: %s is not an address of this machine", flags.Bind)
 	}
@@ -173,16 +139,6 @@ func explainStored(failure error, dir *serverdir.Dir) error {
 		failure, strings.Join(withoutToken(stored), " "), dfs.ShellQuote(dir.Path))
 }
 
-func printNextStart(out io.Writer, dir *serverdir.Dir, stored []string) (err error) {
-	switch shown := withoutToken(stored); {
-	case len(shown) == 0:
-		_, err = fmt.Fprintf(out, "no flags wait for the next start of the server in %s\n", dir.Path)
-	default:
-		_, err = fmt.Fprintf(out, "the next start of the server in %s gets %s\n", dir.Path, strings.Join(shown, " "))
-	}
-	return err
-}
-
 // withoutToken returns flags as they may be printed or logged.
 func withoutToken(flags []string) []string {
 	shown := append([]string{}, flags...)
@@ -207,18 +163,18 @@ func withoutFlags(flags []string, names ...string) []string {
 }
 
 // newFlagSet has the flags of a server, with the global ones that it reads.
-func newFlagSet(flags *serverFlags) *pflag.FlagSet {
+func newFlagSet(flags *Config) *pflag.FlagSet {
 	set := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	set.SetOutput(io.Discard)
 	set.String("secret-file", "", "")
 	set.Bool("quiet", false, "")
-	flags.define(set)
+	flags.Define(set)
 	return set
 }
 
 // givenArguments returns the flags of a server that are set, each like --name=value.
 func givenArguments(set *pflag.FlagSet) (flags []string) {
-	known := newFlagSet(new(serverFlags))
+	known := newFlagSet(new(Config))
 	set.Visit(func(flag *pflag.Flag) {
 		if known.Lookup(flag.Name) == nil {
 			return
@@ -234,17 +190,17 @@ func givenArguments(set *pflag.FlagSet) (flags []string) {
 	return flags
 }
 
-func parseFlags(args []string) (*serverFlags, error) {
-	flags := new(serverFlags)
+func parseFlags(args []string) (*Config, error) {
+	flags := new(Config)
 	set := newFlagSet(flags)
 	if err := set.Parse(args); err != nil {
 		return nil, err
 	}
-	return flags, flags.check(set)
+	return flags, flags.Check(set)
 }
 
 // withNextStart returns the flags of a command line, overridden by those that the directory stores.
-func withNextStart(given *serverFlags, dir *serverdir.Dir) (*serverFlags, error) {
+func withNextStart(given *Config, dir *serverdir.Dir) (*Config, error) {
 	stored, err := dir.NextStart()
 	if err != nil || len(stored) == 0 {
 		return given, err
@@ -252,8 +208,8 @@ func withNextStart(given *serverFlags, dir *serverdir.Dir) (*serverFlags, error)
 	var overridden []string
 	for _, argument := range stored {
 		name, _ := splitFlag(argument)
-		if slices.Contains(entryFlags, name) {
-			overridden = append(overridden, entryFlags...)
+		if slices.Contains(EntryFlags, name) {
+			overridden = append(overridden, EntryFlags...)
 		} else if name != "data-dir" { // each one adds a disk
 			overridden = append(overridden, name)
 		}
@@ -266,18 +222,18 @@ func withNextStart(given *serverFlags, dir *serverdir.Dir) (*serverFlags, error)
 		return nil, arguments.Errorf("the flags of 'dfs server next-start' cannot be used: %s", err)
 	}
 	flags.stored = stored
-	flags.overridden = without(withoutFlags(given.arguments, entryFlags...), flags.arguments)
+	flags.overridden = without(withoutFlags(given.arguments, EntryFlags...), flags.arguments)
 	return flags, nil
 }
 
-// nextStart is the stored flags of this start, until they have had their effect.
-type nextStart struct {
+// storedFlags is the stored flags of this start, until they have had their effect.
+type storedFlags struct {
 	dir    *serverdir.Dir
 	stored []string // nil once they are removed
 }
 
 // finish removes them, unless the operator has stored others meanwhile.
-func (n *nextStart) finish(record *serverdir.Record) error {
+func (n *storedFlags) finish(record *serverdir.Record) error {
 	if n.stored == nil {
 		return nil
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
-func quietSetup(dir *serverdir.Dir, flags *serverFlags, record *serverdir.Record) *serverSetup {
+func quietSetup(dir *serverdir.Dir, flags *Config, record *serverdir.Record) *serverSetup {
 	console := &daemon.Console{Stdout: new(io.Discard), Stderr: new(io.Discard), ClientFlags: func(set *pflag.FlagSet) roles.Connect {
 		set.String("timeout", "", "")
 		return nil
@@ -34,7 +34,7 @@ func TestBindAppliesToEveryPort(t *testing.T) {
 		"192.0.2.1": "192.0.2.1:8000 192.0.2.1:7000 192.0.2.1:9005 192.0.2.1:9100 192.0.2.1:9101 192.0.2.9:22 192.0.2.1:9103",
 	} {
 		record := &serverdir.Record{Settings: serverdir.Settings{Host: "host1", Bind: bind}}
-		s := quietSetup(dir, new(serverFlags), record)
+		s := quietSetup(dir, new(Config), record)
 		if err := s.makePlan(); err != nil {
 			t.Fatal(err)
 		}
@@ -85,7 +85,7 @@ func TestTheCertificateHasTheHostname(t *testing.T) {
 func TestTheGatewayKnowsOfEncryptionWithoutALeader(t *testing.T) {
 	for _, required := range []bool{false, true} {
 		record := &serverdir.Record{Settings: serverdir.Settings{Host: "host1"}, RequiresEncryption: required}
-		s := quietSetup(serverdir.Inspect(t.TempDir()), new(serverFlags), record)
+		s := quietSetup(serverdir.Inspect(t.TempDir()), new(Config), record)
 		if err := s.makePlan(); err != nil {
 			t.Fatal(err)
 		}

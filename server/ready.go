@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -11,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -21,29 +21,14 @@ import (
 
 const readyTimeout = 5 * time.Second // a gateway responds within three
 
-func readyCommand(c *daemon.Console) *cobra.Command {
-	command := &cobra.Command{
-		Use:   "ready",
-		Short: "Tell whether the server on this machine serves S3",
-		Long: `Exit with 0 if the server on this machine serves S3, has loaded its namespace, and its
-cluster has a quorum; with 1 if not. Unlike 'dfs status' it needs no key, and does not judge
-the redundancy, so one server passes. It is the health check of the image.`,
-		Example: "  dfs server ready\n  dfs server ready --dir /srv/dfs",
-		Args:    cobra.NoArgs,
+// Ready fails unless the server of a directory serves S3. Without a directory it takes that of the
+// server that runs here. With ifRunning it also passes if none runs.
+func Ready(ctx context.Context, c *daemon.Console, dir string, ifRunning bool) error {
+	running, found := runningServerDir()
+	if !found && ifRunning {
+		return nil
 	}
-	dir := command.Flags().String("dir", "", "`DIRECTORY` of the server (default: that of the one that runs, or else "+defaultServerDir+")")
-	ifRunning := command.Flags().Bool("if-running", false, "also pass if no server runs here, as in a container with another command")
-	command.RunE = func(command *cobra.Command, _ []string) error {
-		running, found := runningServerDir()
-		switch {
-		case !found && *ifRunning:
-			return nil
-		case *dir == "":
-			*dir = running
-		}
-		return checkReady(command.Context(), c, *dir)
-	}
-	return command
+	return checkReady(ctx, c, cmp.Or(dir, running))
 }
 
 // runningServerDir returns the directory of a server among the processes, or else the default.
@@ -58,7 +43,7 @@ func runningServerDir() (dir string, found bool) {
 			return dir, true
 		}
 	}
-	return defaultServerDir, false
+	return DefaultDir, false
 }
 
 // serverDirIn returns the --dir of a command line, if that starts a server.
@@ -70,7 +55,7 @@ func serverDirIn(line []string) (dir string, found bool) {
 	flags := pflag.NewFlagSet("server", pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.ParseErrorsAllowlist.UnknownFlags = true
-	flags.StringVar(&dir, "dir", defaultServerDir, "")
+	flags.StringVar(&dir, "dir", DefaultDir, "")
 	err := flags.Parse(line[1:])
 	return dir, err == nil
 }

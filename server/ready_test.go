@@ -7,7 +7,7 @@ import (
 
 func TestTheHealthCheckFindsAServer(t *testing.T) {
 	for line, want := range map[string]string{
-		"/usr/bin/dfs server --init --quiet --advertise dfs":     defaultServerDir,
+		"/usr/bin/dfs server --init --quiet --advertise dfs":     DefaultDir,
 		"dfs --quiet server --init --dir /data --advertise=host": "/data",
 		"dfs server --dir=/data":                                 "/data",
 		"/usr/bin/dfs server ready --if-running":                 "",

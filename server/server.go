@@ -39,7 +39,7 @@ const (
 // each round looks at the Raft group, and does what follows from it.
 type server struct {
 	console *daemon.Console
-	flags   *serverFlags
+	flags   *Config
 	dir     *serverdir.Dir
 	logger  hclog.Logger
 	record  *serverdir.Record // these two come from setUp
@@ -60,7 +60,7 @@ type server struct {
 	serving      bool // the gateway is running
 	access       accessFiles
 	secret       secretFollower
-	next         nextStart
+	next         storedFlags
 
 	stopRounds context.CancelFunc
 	woken      chan struct{}  // ends the pause between two rounds; set by Open

@@ -39,7 +39,7 @@ const (
 // it writes the record, so that a refusal leaves nothing behind, and a kill nothing that is in the way.
 type serverSetup struct {
 	console *daemon.Console
-	flags   *serverFlags
+	flags   *Config
 	dir     *serverdir.Dir
 	logger  hclog.Logger
 	machine *machine.Machine // nil outside tests
@@ -50,7 +50,7 @@ type serverSetup struct {
 }
 
 // setUp returns who a server is, and the plan of its roles.
-func setUp(ctx context.Context, c *daemon.Console, flags *serverFlags, dir *serverdir.Dir, logger hclog.Logger) (*serverdir.Record, *serverPlan, error) {
+func setUp(ctx context.Context, c *daemon.Console, flags *Config, dir *serverdir.Dir, logger hclog.Logger) (*serverdir.Record, *serverPlan, error) {
 	s := &serverSetup{console: c, flags: flags, dir: dir, logger: logger, machine: machine.FromContext(ctx)}
 	if err := s.prepare(ctx); err != nil {
 		return nil, nil, errors.Join(err, dir.Undo())

@@ -24,7 +24,7 @@ import (
 type devCluster struct {
 	Group
 	console *Console
-	flags   devFlags
+	flags   DevConfig
 	logger  hclog.Logger
 
 	urls      []string // of the NameNodes
@@ -44,7 +44,7 @@ func (d *devCluster) open(ctx context.Context) error {
 	if err := d.awaitDataNodes(ctx); err != nil {
 		return err
 	}
-	d.gateway = &roles.Faces{S3: localPort(d.flags.dataPort + 100), WebDAV: localPort(d.flags.dataPort + 101)}
+	d.gateway = &roles.Faces{S3: localPort(d.flags.DataPort + 100), WebDAV: localPort(d.flags.DataPort + 101)}
 	d.gateway.Gate.Client.NameNodes, d.gateway.Gate.Logger = d.urls, d.logger
 	return d.Start(ctx, "the gateway", d.gateway)
 }
@@ -55,10 +55,10 @@ func (d *devCluster) source(id string) roles.Source {
 }
 
 func (d *devCluster) startNameNodes(ctx context.Context) error {
-	peers := make([]cluster.Peer, d.flags.nameNodes)
+	peers := make([]cluster.Peer, d.flags.NameNodes)
 	for i := range peers {
-		url := "http://" + loopback(d.flags.httpPort+i)
-		peers[i] = cluster.Peer{ID: dfs.NodeID(fmt.Sprint("nn", i+1)), RaftAddr: loopback(d.flags.raftPort + i), URL: url}
+		url := "http://" + loopback(d.flags.HTTPPort+i)
+		peers[i] = cluster.Peer{ID: dfs.NodeID(fmt.Sprint("nn", i+1)), RaftAddr: loopback(d.flags.RaftPort + i), URL: url}
 		d.urls = append(d.urls, url)
 	}
 	for i, peer := range peers {
@@ -67,8 +67,8 @@ func (d *devCluster) startNameNodes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		config.ID, config.Addr, config.RaftAddr = peer.ID, loopback(d.flags.httpPort+i), peer.RaftAddr
-		config.MetaDir, config.RecentLog = filepath.Join(d.flags.dir, id), d.console.RecentLines
+		config.ID, config.Addr, config.RaftAddr = peer.ID, loopback(d.flags.HTTPPort+i), peer.RaftAddr
+		config.MetaDir, config.RecentLog = filepath.Join(d.flags.Dir, id), d.console.RecentLines
 		if len(peers) > 1 {
 			config.Peers = peers
 		}
@@ -85,14 +85,14 @@ func (d *devCluster) startNameNodes(ctx context.Context) error {
 }
 
 func (d *devCluster) startDataNodes(ctx context.Context) error {
-	for i := range d.flags.dataNodes {
+	for i := range d.flags.DataNodes {
 		id := fmt.Sprint("dn", i+1)
 		config, _, err := d.console.Loader().LoadDataNode(d.source(id))
 		if err != nil {
 			return err
 		}
-		config.ID, config.Addr, config.NameNodes = dfs.NodeID(id), loopback(d.flags.dataPort+i), d.urls
-		config.DataDirs, config.RecentLog = []string{filepath.Join(d.flags.dir, id)}, d.console.RecentLines
+		config.ID, config.Addr, config.NameNodes = dfs.NodeID(id), loopback(d.flags.DataPort+i), d.urls
+		config.DataDirs, config.RecentLog = []string{filepath.Join(d.flags.Dir, id)}, d.console.RecentLines
 		node, err := datanode.New(config)
 		if err != nil {
 			return err
@@ -122,12 +122,12 @@ func (d *devCluster) awaitDataNodes(ctx context.Context) error {
 			}
 		}
 		unaccepted := slices.ContainsFunc(d.dataNodes, func(n *datanode.DataNode) bool { return !n.Standing().Accepted })
-		if err == nil && up >= d.flags.dataNodes && !unaccepted {
+		if err == nil && up >= d.flags.DataNodes && !unaccepted {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%d of %d DataNodes are up: %w", up, d.flags.dataNodes, errors.Join(err, ctx.Err()))
+			return fmt.Errorf("%d of %d DataNodes are up: %w", up, d.flags.DataNodes, errors.Join(err, ctx.Err()))
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

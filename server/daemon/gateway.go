@@ -5,8 +5,6 @@ import (
 	"os"
 	"runtime/debug"
 
-	"github.com/spf13/cobra"
-
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/server/roles"
 )
@@ -18,12 +16,8 @@ const (
 	transferMemory = 64 << 10 // the connection and the goroutines of each
 )
 
-// Gateway is the command that serves other protocols, with a command below it for each.
-func (c *Console) Gateway(connect roles.Connect) *cobra.Command {
-	return roles.GatewayCommand(connect, c.serveGateway)
-}
-
-func (c *Console) serveGateway(ctx context.Context, g *roles.Gateway) error {
+// Gateway runs a gateway until ctx ends. Its settings must have passed Connect.
+func (c *Console) Gateway(ctx context.Context, g *roles.Gateway) error {
 	if err := KeepPrivate(ctx, true); err != nil { // it sees the keys of users
 		return err
 	}

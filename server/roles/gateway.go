@@ -2,14 +2,11 @@ package roles
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/gateway"
@@ -24,7 +21,6 @@ type Connect func(*pflag.FlagSet, *gateway.Config) error
 
 // Gateway has the settings of a gateway.
 type Gateway struct {
-	serve     func(context.Context, *Gateway) error
 	connect   Connect
 	from      Source
 	Settings  *settings.Flags // set by configure
@@ -34,45 +30,16 @@ type Gateway struct {
 	logFormat string
 }
 
-// GatewayCommand returns 'dfs gateway', with a command below it for each protocol. They call serve
-// with settings that have been checked.
-func GatewayCommand(connect Connect, serve func(context.Context, *Gateway) error) *cobra.Command {
-	return (&Gateway{connect: connect, serve: serve}).command()
-}
+// NewGateway returns the settings of a gateway, for flags to fill.
+func NewGateway(connect Connect) *Gateway { return &Gateway{connect: connect} }
 
 // GatewayLogger returns the log of a gateway.
 func (c *Loader) GatewayLogger(g *Gateway) hclog.Logger {
 	return c.roleLogger(g.from, g.Settings, "gateway", g.logLevel, g.logFormat)
 }
 
-func (g *Gateway) command() *cobra.Command {
-	all := &cobra.Command{
-		Use:   "gateway",
-		Short: "Serve the cluster over S3, WebDAV or SFTP",
-		Long: `Serve the cluster over S3, WebDAV or SFTP, or several of them in one process.
-
-A gateway keeps no state, so any number can run side by side. Users present their
-own keys, and the NameNodes authorize each request. To verify S3 signatures the
-gateway looks up keys: give it --secret-file, or a key with admin or own.
-If the cluster does not respond within --timeout (here 20s), clients get 503.
-
-` + settings.Help(settings.Gateway, "s3-root", "/buckets") + `
-The subcommands for a single protocol take flags only.`,
-		Example: "  dfs gateway --s3 :9100 --webdav :9101 --sftp :9102\n  dfs gateway s3 --listen :9100 --tls-cert cert.pem --tls-key key.pem",
-		Args:    cobra.NoArgs,
-		RunE:    g.run,
-	}
-	g.commonFlags(all.PersistentFlags())
-	g.protocolFlags(all.Flags())
-	all.AddCommand(
-		g.single("s3", "S3", ":9100", &g.Faces.S3, g.s3Flags),
-		g.single("webdav", "WebDAV", ":9101", &g.Faces.WebDAV, g.webdavFlags),
-		g.single("sftp", "SFTP", ":9102", &g.Faces.SFTP, g.sftpFlags))
-	return all
-}
-
-// commonFlags are those that the commands for a single protocol have too.
-func (g *Gateway) commonFlags(f *pflag.FlagSet) {
+// CommonFlags defines the flags that the commands for a single protocol have too.
+func (g *Gateway) CommonFlags(f *pflag.FlagSet) {
 	config := &g.Faces.Gate
 	f.StringVar(&config.CertFile, "tls-cert", "", "`FILE` with a certificate in PEM: S3 and WebDAV then use TLS; reloaded when it changes")
 	f.StringVar(&config.KeyFile, "tls-key", "", "`FILE` with the key of that certificate")
@@ -84,33 +51,19 @@ func (g *Gateway) commonFlags(f *pflag.FlagSet) {
 	f.StringVar(&g.logFormat, "log-format", "text", LogFormatUsage)
 }
 
-func (g *Gateway) protocolFlags(f *pflag.FlagSet) {
+// ProtocolFlags defines the flags of a gateway for several protocols.
+func (g *Gateway) ProtocolFlags(f *pflag.FlagSet) {
 	f.String(settings.ConfigFlag, "", ConfigUsage)
 	f.StringVar(&g.Faces.S3, "s3", "", "`ADDRESS` for S3, like :9100")
 	f.StringVar(&g.Faces.WebDAV, "webdav", "", "`ADDRESS` for WebDAV, like :9101")
 	f.StringVar(&g.Faces.SFTP, "sftp", "", "`ADDRESS` for SFTP, like :9102")
-	g.s3Flags(f, "s3-")
-	g.webdavFlags(f, "webdav-")
-	g.sftpFlags(f, "sftp-")
+	g.S3Flags(f, "s3-")
+	g.WebDAVFlags(f, "webdav-")
+	g.SFTPFlags(f, "sftp-")
 }
 
-func (g *Gateway) single(name, protocol, usual string, address *string, flags func(*pflag.FlagSet, string)) *cobra.Command {
-	command := &cobra.Command{
-		Use:     name,
-		Short:   "Serve the cluster over " + protocol,
-		Example: fmt.Sprintf("  dfs gateway %s --listen %s", name, usual),
-		Args:    cobra.NoArgs,
-	}
-	listen := command.Flags().String("listen", usual, "`ADDRESS` to listen on")
-	flags(command.Flags(), "")
-	command.RunE = func(command *cobra.Command, args []string) error {
-		*address = *listen
-		return g.run(command, args)
-	}
-	return command
-}
-
-func (g *Gateway) s3Flags(f *pflag.FlagSet, prefix string) {
+// S3Flags defines the flags of S3, each with a prefix.
+func (g *Gateway) S3Flags(f *pflag.FlagSet, prefix string) {
 	f.StringVar(&g.Faces.S3Config.Root, prefix+"root", dfs.BucketsDir, "`DIRECTORY` of the cluster that holds the buckets")
 	f.StringVar(&g.Faces.S3Config.Region, prefix+"region", "", "`REGION` that requests must be signed for (default: any)")
 	f.BoolVar(&g.Faces.S3Config.ACLs, prefix+"acls", false, "give new buckets the ownership ObjectWriter, so that the ACLs of their objects count")
@@ -120,11 +73,13 @@ func (g *Gateway) s3Flags(f *pflag.FlagSet, prefix string) {
 	f.BoolVar(&g.Faces.S3Config.DisksEncrypted, "disks-encrypted", false, "state that all disks of the cluster are encrypted: S3 then accepts and reports server-side encryption with AES256")
 }
 
-func (g *Gateway) webdavFlags(f *pflag.FlagSet, prefix string) {
+// WebDAVFlags defines the flags of WebDAV, each with a prefix.
+func (g *Gateway) WebDAVFlags(f *pflag.FlagSet, prefix string) {
 	f.StringVar(&g.Faces.WebDAVConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that WebDAV serves")
 }
 
-func (g *Gateway) sftpFlags(f *pflag.FlagSet, prefix string) {
+// SFTPFlags defines the flags of SFTP, each with a prefix.
+func (g *Gateway) SFTPFlags(f *pflag.FlagSet, prefix string) {
 	f.StringVar(&g.Faces.SFTPConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that SFTP serves")
 	f.StringVar(&g.Faces.SFTPConfig.HostKeyFile, prefix+"host-key", "", "`FILE` with the SSH host key; created if it is missing (default: ~/.config/dfs/sftp_host_key)")
 }
@@ -196,12 +151,10 @@ func (g *Gateway) configure(set *pflag.FlagSet) error {
 	return flags.Locate(g.check(set))
 }
 
-func (g *Gateway) run(command *cobra.Command, _ []string) error {
-	if err := g.configure(command.Flags()); err != nil {
+// Connect checks the parsed flags, completes them from variables and the config file, and finds the cluster.
+func (g *Gateway) Connect(set *pflag.FlagSet) error {
+	if err := g.configure(set); err != nil {
 		return err
 	}
-	if err := g.connect(command.Flags(), &g.Faces.Gate); err != nil {
-		return g.Settings.Locate(err)
-	}
-	return g.serve(command.Context(), g)
+	return g.Settings.Locate(g.connect(set, &g.Faces.Gate))
 }

@@ -87,8 +87,8 @@ func (c *Loader) roleLogger(from Source, flags *settings.Flags, name, level, for
 func (c *Loader) LoadGateway(from Source, preset func(*Faces)) (*Gateway, error) {
 	set := pflag.NewFlagSet("gateway", pflag.ContinueOnError)
 	g := &Gateway{connect: c.ClientFlags(set), from: from}
-	g.commonFlags(set)
-	g.protocolFlags(set)
+	g.CommonFlags(set)
+	g.ProtocolFlags(set)
 	set.VisitAll(arguments.AdaptFlag)
 	preset(&g.Faces)
 	return g, g.configure(set)

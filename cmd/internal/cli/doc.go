@@ -1,6 +1,6 @@
 // Package cli makes the programs of the command line: `dfs`, and the three classic commands
 // made of parts of it. It owns the process (signals, timers), which verbs each program has,
-// and the few verbs that are about this machine: mount, config, doctor, man and version.
+// and the verbs that are about this machine: server, the separate daemons, mount, config, doctor, man and version.
 //
 // The other verbs are in the packages files, buckets, operator and benchmark, and all stand on
 // package verb. How a daemon is run is package daemon, and a server package server.

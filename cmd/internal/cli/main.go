@@ -16,7 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/operator"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/sites"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/server"
 	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
@@ -56,11 +55,11 @@ func Main(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io
 
 Run 'dfs server' on each machine. Its DataNode stores the chunks of files. Three
 servers also run a NameNode, which holds the metadata and replicates it with Raft.`)
-	verb.AddGroup(root, "Serve", server.Command(a.console))
+	verb.AddGroup(root, "Serve", a.server())
 	a.addClientVerbs(root)
 	args = a.addMountVerbs(root, args)
-	verb.AddUnlisted(root, verb.SeparateDaemons, append(a.console.Daemons(), verb.OwnChecks(a.console.Gateway(a.connectGateway))...)...)
-	root.AddCommand(a.config(), a.doctor(), verb.Unlisted(verb.SeparateDaemons, a.console.Dev(&a.Verbose)))
+	verb.AddUnlisted(root, verb.SeparateDaemons, a.nameNode(), a.dataNode(), verb.OwnChecks(a.gateway())[0])
+	root.AddCommand(a.config(), a.doctor(), verb.Unlisted(verb.SeparateDaemons, a.dev()))
 	return a.run(ctx, root, args)
 }
 

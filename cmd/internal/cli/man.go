@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra/doc"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
 func manCommand(root *cobra.Command) *cobra.Command {
@@ -21,7 +20,7 @@ func manCommand(root *cobra.Command) *cobra.Command {
 				return err
 			}
 			for _, command := range root.Commands() {
-				if manual := daemon.Manual(command.Name()); manual != "" {
+				if manual := daemonManual(command.Name()); manual != "" {
 					command.Long = "```\n" + manual + "```"
 				}
 			}

@@ -2,59 +2,23 @@ package server
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"io/fs"
 	"net/netip"
 	"path/filepath"
 	"strings"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/cluster/member"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/server/daemon"
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 	"github.com/dfs-go/dfs-go/server/roles"
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
 
-const serverHelp = `Run all roles of one machine in one process: a DataNode, a gateway for S3, and on
-three machines a NameNode. The leader moves these votes when a machine is lost. Every
-server answers clients and serves the dashboard, with or without a vote.
-
-The first start needs one of these, and later ones ignore it:
-  --init     create a secured cluster, a key and a bucket, and print how to use them
-  --join     join a cluster, with a token from --init or 'dfs admin token'
-  --peers    with --secret-file: join the cluster of these servers, or found it with
-             them. All servers can keep this one line: a wiped one takes its place
-             again. It also takes over the directories of separate daemons
-
-The directory remembers all flags except --master-key, --adopt-secret and those for the
-log. Under systemd, give them with 'dfs server next-start'. DIR/env has the variables
-for dfs and aws. With --quiet no credential is printed.
-
-It also remembers its disks: --data-dir adds one, and --drop-data-dir drops one.
-'dfs admin disk' does both without a restart. If a known disk is not mounted, the server
-reports it as failed, and does not write into the empty mount point.
-
-A new cluster also gets the S3 credentials in DFS_INIT_ACCESS_KEY and DFS_INIT_SECRET_KEY
-(each also as ..._FILE), and the comma-separated buckets in DFS_INIT_BUCKETS.
-Everybody may download from those in DFS_INIT_PUBLIC_BUCKETS.
-
-The ports are 8000 (NameNode, dashboard), 7000 (Raft), 9000 (DataNode) and 9100 (S3).
-'dfs admin config' changes the settings of the cluster. The other settings of
-'dfs namenode', 'dfs datanode' and 'dfs gateway' belong to this machine. They go into
-their sections of DIR/config.yaml, or into variables like DFS_DATANODE_RACK.
-
-SIGTERM or SIGINT stops it gracefully. SIGHUP reloads the secret file, the master key,
-and what the config file says about settings of the cluster.`
-
-// serverFlags is the command line of 'dfs server'.
-type serverFlags struct {
+// Config is the command line of 'dfs server'.
+type Config struct {
 	serverdir.Settings
 	given func(name string) bool
 
@@ -75,32 +39,9 @@ type serverFlags struct {
 	peers []entry.Peer
 }
 
-// Command returns 'dfs server'.
-func Command(c *daemon.Console) *cobra.Command {
-	flags := new(serverFlags)
-	command := &cobra.Command{
-		Use:   "server",
-		Short: "Run all roles of one machine",
-		Long:  serverHelp,
-		Example: `  dfs server --init --dir /var/lib/dfs          the first machine
-  dfs server --join TOKEN --dir /var/lib/dfs    the others
-  dfs server --dir /var/lib/dfs                 every later start`,
-		Args: cobra.NoArgs,
-		RunE: func(command *cobra.Command, _ []string) error {
-			if err := flags.check(command.Flags()); err != nil {
-				return err
-			}
-			return run(command.Context(), c, flags)
-		},
-	}
-	flags.define(command.Flags())
-	command.MarkFlagsMutuallyExclusive(entryFlags...)
-	command.AddCommand(nextStartCommand(c), readyCommand(c))
-	return command
-}
-
-func (f *serverFlags) define(set *pflag.FlagSet) {
-	set.StringVar(&f.dir, "dir", defaultServerDir, "`DIRECTORY` for all state of this machine")
+// Define adds the flags of a server to a set, and binds them to f.
+func (f *Config) Define(set *pflag.FlagSet) {
+	set.StringVar(&f.dir, "dir", DefaultDir, "`DIRECTORY` for all state of this machine")
 	set.BoolVar(&f.init, "init", false, "create a cluster")
 	set.StringVar(&f.join, "join", "", "join the cluster of `TOKEN`")
 	set.StringVar(&f.joinFile, "join-file", "", "like --join, with the token in `FILE`, out of sight of other users; waits for the file")
@@ -121,8 +62,8 @@ func (f *serverFlags) define(set *pflag.FlagSet) {
 	f.addFrontFlags(set)
 }
 
-// check validates and normalizes the flags, and reads the global ones.
-func (f *serverFlags) check(set *pflag.FlagSet) (err error) {
+// Check validates and normalizes the flags, and reads the global ones.
+func (f *Config) Check(set *pflag.FlagSet) (err error) {
 	f.given, f.arguments = set.Changed, givenArguments(set)
 	f.SecretFile, f.quiet = set.Lookup("secret-file").Value.String(), set.Lookup("quiet").Value.String() == "true"
 	switch {
@@ -187,7 +128,7 @@ func normalizeAll(name string, parse func(string) (string, error), values []stri
 }
 
 // over returns the remembered settings with those that are given. For the disks, see changeDisks.
-func (f *serverFlags) over(s serverdir.Settings) serverdir.Settings {
+func (f *Config) over(s serverdir.Settings) serverdir.Settings {
 	override(f.Bind != "" && s.Host == s.Bind, &s.Host, f.Bind) // it was the default
 	override(f.given("bind"), &s.Bind, f.Bind)
 	override(f.given("advertise"), &s.Host, f.Host)
@@ -207,11 +148,11 @@ func override[T any](given bool, setting *T, value T) {
 }
 
 // enters tells whether the flags say how a new server gets its cluster.
-func (f *serverFlags) enters() bool {
+func (f *Config) enters() bool {
 	return f.init || f.token != nil || f.joinFile != "" || len(f.peers) > 0
 }
 
-func (f *serverFlags) peerURLs() (urls []string) {
+func (f *Config) peerURLs() (urls []string) {
 	for _, peer := range f.peers {
 		urls = append(urls, peer.URL())
 	}
@@ -219,55 +160,13 @@ func (f *serverFlags) peerURLs() (urls []string) {
 }
 
 // checkID refuses another name than the server has.
-func (f *serverFlags) checkID(dir *serverdir.Dir, r *serverdir.Record) error {
+func (f *Config) checkID(dir *serverdir.Dir, r *serverdir.Record) error {
 	if f.id != "" && dfs.NodeID(f.id) != r.DataNodeID && dfs.NodeID(f.id) != r.NameNodeID {
 		return arguments.Errorf("%s belongs to the server %s, and an ID cannot be changed; leave --id out", dir.Path, r.DataNodeID)
 	}
 	return nil
 }
 
-func (f *serverFlags) notAServer() error {
+func (f *Config) notAServer() error {
 	return arguments.Errorf("%s is not the directory of a server: mount its disk if it was one; otherwise start with --init to create a cluster, or with --join TOKEN to join one (under systemd: 'dfs server next-start' with that flag)", f.dir)
-}
-
-func run(ctx context.Context, c *daemon.Console, flags *serverFlags) (err error) {
-	if err := cmp.Or(daemon.KeepPrivate(ctx, true), c.OpenLogs()); err != nil {
-		return err
-	}
-	if err := flags.refuseMinIOData(); err != nil {
-		return err
-	}
-	keyring, err := unlockServerDir(flags.dir, flags.masterKey)
-	if err != nil {
-		return err
-	}
-	inspected := serverdir.Inspect(roles.Resolve(flags.dir))
-	if flags, err = withNextStart(flags, inspected); err != nil {
-		return explainStored(err, inspected)
-	}
-	if flags.stored != nil {
-		defer func() { err = explainStored(err, inspected) }()
-	}
-	dir, err := serverdir.Open(flags.dir, flags.enters())
-	if errors.Is(err, fs.ErrNotExist) && !flags.enters() {
-		return flags.notAServer()
-	} else if err != nil {
-		return err
-	}
-	defer dir.Close() // it was only locked
-	dir.Keyring = keyring
-	logger := c.Logger("server", flags.logLevel, flags.logFormat)
-	if flags.stored != nil {
-		logger.Info("this start has flags from 'dfs server next-start'", "flags", withoutToken(flags.stored))
-	}
-	if len(flags.overridden) > 0 {
-		logger.Warn("these flags of the command line apply again at the next start; remove them there", "flags", flags.overridden)
-	}
-	s := &server{console: c, flags: flags, dir: dir, logger: logger, next: nextStart{dir, flags.stored}, done: make(chan struct{})}
-	defer daemon.HeedSignals(ctx, logger, s.reload, keyring)()
-	if s.record, s.plan, err = setUp(ctx, c, flags, dir, logger); err != nil {
-		return err
-	}
-	daemon.LimitMemory(ctx, s.plan.nameNode.Memory)
-	return daemon.Serve(ctx, s, logger)
 }
