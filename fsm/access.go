@@ -41,6 +41,8 @@ func (c *AddKey) code(x *codec.Coder) {
 	x.Grants(&c.Grants)
 }
 
+func (c *AddKey) tailLevel() uint64 { return levelOfGrants(c.Grants) }
+
 func (c *AddKey) permit(v View) error {
 	if v.Anywhere(dfs.RightOwn) {
 		return nil // access.Keys checks which grants it can give
@@ -158,6 +160,10 @@ func (c *ChangeGrants) code(x *codec.Coder) {
 	x.KeyID(&c.ID)
 	x.Grants(&c.Revoked)
 	x.Grants(&c.Given)
+}
+
+func (c *ChangeGrants) tailLevel() uint64 {
+	return max(levelOfGrants(c.Given), levelOfGrants(c.Revoked))
 }
 
 func (c *ChangeGrants) permit(v View) error { return v.state.keys.DemandKey(v.Rights, c.ID) }

@@ -119,14 +119,6 @@ func (s *tables) problemOf(c *backups.Copy) string {
 	return c.Problem
 }
 
-func (c *ImportKey) tailLevel() uint64 { return levelOfGrants(c.Grants) }
-
-func (c *AddKey) tailLevel() uint64 { return levelOfGrants(c.Grants) }
-
-func (c *ChangeGrants) tailLevel() uint64 {
-	return max(levelOfGrants(c.Given), levelOfGrants(c.Revoked))
-}
-
 func levelOfGrants(grants []dfs.Grant) uint64 {
 	if slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Right >= dfs.RightBackupAll }) {
 		return dfs.ArchiveLevel

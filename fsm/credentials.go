@@ -54,6 +54,8 @@ func (c *ImportKey) code(x *codec.Coder) {
 	})
 }
 
+func (c *ImportKey) tailLevel() uint64 { return levelOfGrants(c.Grants) }
+
 func (c *ImportKey) apply(tx *transaction) (Result, error) {
 	if len(c.Add) > MaxImportedCredentials {
 		return Result{}, dfs.Errorf(dfs.Invalid, "one request brings at most %d credentials", MaxImportedCredentials)

@@ -58,6 +58,8 @@ func (c *Write) code(x *codec.Coder) {
 	codeUnfinished(x, &c.Unfinished)
 }
 
+func (c *Write) tailLevel() uint64 { return c.Unfinished.level() }
+
 func (c *Write) permit(v View) error {
 	found, path, err := v.find(dfs.RightWrite, c.Target)
 	if err == nil {

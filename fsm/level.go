@@ -6,6 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/internal/envelope"
 	"github.com/dfs-go/dfs-go/fsm/snapshot"
+	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -135,6 +136,18 @@ func checkLevel(level uint64, needs string) error {
 // Newer tells whether an error is that a later version has written what was read.
 func Newer(err error) bool {
 	return errors.Is(err, snapshot.ErrNewer) || errors.Is(err, envelope.ErrUnknown)
+}
+
+// RaiseLevel allows what belongs to Level from here on in the log. Needs is the
+// version that a NameNode must have to go on.
+type RaiseLevel struct {
+	Level uint64
+	Needs string
+}
+
+func (c *RaiseLevel) code(x *codec.Coder) {
+	x.Uint(&c.Level)
+	codec.Text(x, &c.Needs, maxVersionLength)
 }
 
 func (c *RaiseLevel) apply(tx *transaction) (Result, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -263,6 +264,15 @@ func (m *Machine) News() <-chan struct{} {
 
 // Policy returns how the cluster is secured. It never waits for Apply.
 func (m *Machine) Policy() *access.Policy { return m.policy.Load() }
+
+// InitCluster gives the cluster its ID. The first one wins.
+type InitCluster struct {
+	ClusterID dfs.ClusterID
+}
+
+func (c *InitCluster) code(x *codec.Coder) {
+	codec.Text(x, &c.ClusterID, dfs.MaxNodeIDLength)
+}
 
 func (c *InitCluster) apply(tx *transaction) (Result, error) {
 	if tx.clusterID == "" {

@@ -1,12 +1,57 @@
 package fsm
 
-import "github.com/dfs-go/dfs-go/internal/dfs"
+import (
+	"github.com/dfs-go/dfs-go/fsm/internal/roster"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// SetMember takes note of a NameNode: where it is, and which meta-dir it runs
+// from. An empty Instance stays open for the member's first announcement.
+type SetMember struct {
+	ID       dfs.NodeID
+	Instance string
+	URL      string
+	RaftAddr string
+}
+
+func (c *SetMember) code(x *codec.Coder) {
+	x.NodeID(&c.ID)
+	codec.Text(x, &c.Instance, dfs.MaxNodeIDLength)
+	codec.Text(x, &c.URL, dfs.MaxURLLength)
+	codec.Text(x, &c.RaftAddr, dfs.MaxURLLength)
+}
 
 func (c *SetMember) apply(tx *transaction) (Result, error) {
 	if err := tx.mayAddMember(c.ID); err != nil {
 		return Result{}, err
 	}
 	return Result{}, tx.members.Set(Member{ID: c.ID, Instance: c.Instance, URL: c.URL, RaftAddr: c.RaftAddr})
+}
+
+// Incarnation is one start of a NameNode.
+type Incarnation = roster.Incarnation
+
+// SeatMember takes note of a NameNode as SetMember does, and of the incarnation
+// that acts as the member from here on. An earlier one, or another with the same
+// count, is refused unless an operator has ordered it.
+type SeatMember struct {
+	ID          dfs.NodeID
+	Instance    string
+	Incarnation Incarnation
+	URL         string
+	RaftAddr    string
+	Ordered     bool
+}
+
+func (c *SeatMember) code(x *codec.Coder) {
+	x.NodeID(&c.ID)
+	codec.Text(x, &c.Instance, dfs.MaxNodeIDLength)
+	x.Uint(&c.Incarnation.Count)
+	x.Uint64(&c.Incarnation.Nonce)
+	codec.Text(x, &c.URL, dfs.MaxURLLength)
+	codec.Text(x, &c.RaftAddr, dfs.MaxURLLength)
+	x.Bool(&c.Ordered)
 }
 
 func (c *SeatMember) apply(tx *transaction) (Result, error) {
@@ -19,11 +64,56 @@ func (c *SeatMember) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.members.Seat(Member{ID: c.ID, Instance: c.Instance, URL: c.URL, RaftAddr: c.RaftAddr, Incarnation: c.Incarnation}, c.Ordered)
 }
 
+// MemberProgress is what a member is known to have made durable: it has been in
+// Term, and holds all committed log entries up to Index.
+type MemberProgress struct {
+	ID    dfs.NodeID
+	Nonce uint64 // of the incarnation that acknowledged it
+	Term  uint64
+	Index uint64
+}
+
+func (p *MemberProgress) code(x *codec.Coder) {
+	x.NodeID(&p.ID)
+	x.Uint64(&p.Nonce)
+	x.Uint(&p.Term)
+	x.Uint(&p.Index)
+}
+
+// NoteProgress takes note of what members have made durable, so that one which
+// comes back with less is known to have lost its memory. It never goes down.
+type NoteProgress struct {
+	Members []MemberProgress
+}
+
+func (c *NoteProgress) code(x *codec.Coder) {
+	codec.List(x, &c.Members, (*MemberProgress).code)
+}
+
 func (c *NoteProgress) apply(tx *transaction) (Result, error) {
 	for _, p := range c.Members {
 		tx.members.Advance(p.ID, p.Nonce, p.Term, min(p.Index, tx.applied))
 	}
 	return Result{}, nil
+}
+
+// RemoveMember takes note that a NameNode was removed for good. Its ID can be
+// used again by another Instance.
+type RemoveMember struct {
+	ID       dfs.NodeID
+	Replaced *struct{} // from level 10 on: the leader has removed it, and no operator
+}
+
+func (c *RemoveMember) code(x *codec.Coder) {
+	x.NodeID(&c.ID)
+	codec.Tail(x, dfs.ConvergenceLevel, &c.Replaced, func(*codec.Coder, *struct{}) {})
+}
+
+func (c *RemoveMember) tailLevel() uint64 {
+	if c.Replaced != nil {
+		return dfs.ConvergenceLevel
+	}
+	return MinLevel
 }
 
 func (c *RemoveMember) apply(tx *transaction) (Result, error) {

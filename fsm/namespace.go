@@ -28,6 +28,22 @@ func codeMkdirTerms(x *codec.Coder, t *MkdirTerms) {
 	codec.Tail(x, FacesLevel, &t.Anchor, func(x *codec.Coder, steps *uint8) { codec.UpTo(x, steps, math.MaxUint8) })
 }
 
+// Mkdir makes a directory; with Parents also those above it, and then a
+// directory that exists is no error.
+type Mkdir struct {
+	Path    dfs.Path
+	Parents bool
+	Terms   *MkdirTerms // from level 4 on
+}
+
+func (c *Mkdir) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	x.Bool(&c.Parents)
+	codec.Tail(x, NamespaceLevel, &c.Terms, codeMkdirTerms)
+}
+
+func (c *Mkdir) tailLevel() uint64 { return levelOfTail(c.Terms != nil, orZero(c.Terms).Anchor != nil) }
+
 func (c *Mkdir) permit(v View) error {
 	if begins, err := v.demandMultipart(c); begins || err != nil {
 		return err
@@ -91,6 +107,22 @@ func codeDeleteTerms(x *codec.Coder, t *DeleteTerms) {
 	x.Bool(&t.Trash)
 	x.Bool(&t.Prune)
 }
+
+// Delete removes a file or a directory; a directory that is not empty only
+// when Recursive.
+type Delete struct {
+	Path      dfs.Path
+	Recursive bool
+	Terms     *DeleteTerms // from level 4 on
+}
+
+func (c *Delete) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	x.Bool(&c.Recursive)
+	codec.Tail(x, NamespaceLevel, &c.Terms, codeDeleteTerms)
+}
+
+func (c *Delete) tailLevel() uint64 { return levelOfTail(c.Terms != nil, false) }
 
 func (c *Delete) permit(v View) error {
 	terms := orZero(c.Terms)
@@ -159,12 +191,37 @@ func (tx *transaction) pruneLater(path dfs.Path, condition *dfs.Condition) error
 	return nil
 }
 
+// Purge works off deleted directories and large deleted files, at most Limit
+// names and chunks at a time.
+type Purge struct {
+	Limit int
+}
+
+func (c *Purge) code(x *codec.Coder) {
+	codec.UpTo(x, &c.Limit, maxPurge)
+}
+
 func (c *Purge) apply(tx *transaction) (Result, error) {
 	if tx.tree.Purge(c.Limit); !tx.tree.Purgeable() {
 		tx.forgetBuckets()
 	}
 	return Result{More: tx.tree.Purgeable()}, nil
 }
+
+// Rename moves a file or directory to a path that does not exist, unless Terms
+// let it replace something.
+type Rename struct {
+	From, To dfs.Path
+	Terms    *dfs.Placing // from level 4 on
+}
+
+func (c *Rename) code(x *codec.Coder) {
+	x.Path(&c.From)
+	x.Path(&c.To)
+	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Placing)
+}
+
+func (c *Rename) tailLevel() uint64 { return levelOfTail(c.Terms != nil, false) }
 
 func (c *Rename) permit(v View) error {
 	err := cmp.Or(v.demandDeparture(c.From, c.To), v.demandRemoval(c.To))
@@ -176,6 +233,18 @@ func (c *Rename) permit(v View) error {
 
 func (c *Rename) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.rename(c.From, c.To, orZero(c.Terms), false)
+}
+
+// RenameWithTrash is a Rename that moves what it replaces into the trash.
+type RenameWithTrash struct {
+	From, To dfs.Path
+	dfs.Placing
+}
+
+func (c *RenameWithTrash) code(x *codec.Coder) {
+	x.Path(&c.From)
+	x.Path(&c.To)
+	x.Placing(&c.Placing)
 }
 
 func (c *RenameWithTrash) permit(v View) error { return v.Permit(&Rename{From: c.From, To: c.To}) }
@@ -243,6 +312,17 @@ func (tx *transaction) placeFor(n *tree.Inode, from, to dfs.Path, how *dfs.Placi
 		err = dfs.Errorf(dfs.Invalid, "%s cannot replace %s, in which it lies", from, to)
 	}
 	return at, cmp.Or(err, tx.checkLocks(&how.If, to, true))
+}
+
+// SetReplication changes how many replicas a file should have.
+type SetReplication struct {
+	Path        dfs.Path
+	Replication int
+}
+
+func (c *SetReplication) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	x.Small(&c.Replication)
 }
 
 func (c *SetReplication) permit(v View) error { return v.Demand(dfs.RightWrite, c.Path) }

@@ -4,11 +4,41 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/fleet"
+	"github.com/dfs-go/dfs-go/fsm/storage"
+	"github.com/dfs-go/dfs-go/internal/codec"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
+
+// RegisterNode makes a DataNode known, or takes note of a new start
+// (Incarnation) or of another address.
+type RegisterNode struct {
+	ID          dfs.NodeID
+	URL         string
+	Rack        string
+	Instance    string
+	Incarnation uint64
+}
+
+func (c *RegisterNode) code(x *codec.Coder) {
+	x.NodeID(&c.ID)
+	codec.Text(x, &c.URL, dfs.MaxURLLength)
+	codec.Text(x, &c.Rack, dfs.MaxRackLength)
+	codec.Text(x, &c.Instance, dfs.MaxNodeIDLength)
+	x.Uint(&c.Incarnation)
+}
 
 func (c *RegisterNode) apply(tx *transaction) (Result, error) {
 	num, err := tx.store.Nodes.Register((*fleet.Registration)(c), tx.clock, tx.bounded())
 	return Result{Node: num}, err
+}
+
+// Heartbeats carries what all DataNodes reported in one tick.
+type Heartbeats struct {
+	Reports []NodeReport
+}
+
+func (c *Heartbeats) code(x *codec.Coder) {
+	codec.List(x, &c.Reports, (*NodeReport).Code)
 }
 
 func (c *Heartbeats) apply(tx *transaction) (Result, error) {
@@ -24,6 +54,27 @@ func (c *Heartbeats) apply(tx *transaction) (Result, error) {
 	return result, nil
 }
 
+// NodeLiveness is the liveness of one node.
+type NodeLiveness struct {
+	Node     NodeNum
+	Liveness Liveness
+}
+
+func (n *NodeLiveness) code(x *codec.Coder) {
+	codec.Node(x, &n.Node)
+	codec.UpTo(x, &n.Liveness, uint64(Down))
+}
+
+// SetLiveness takes note of DataNodes that fell silent. Heartbeats bring them
+// back.
+type SetLiveness struct {
+	Nodes []NodeLiveness
+}
+
+func (c *SetLiveness) code(x *codec.Coder) {
+	codec.List(x, &c.Nodes, (*NodeLiveness).code)
+}
+
 func (c *SetLiveness) apply(tx *transaction) (Result, error) {
 	for _, change := range c.Nodes {
 		tx.store.Nodes.SetLiveness(change.Node, change.Liveness)
@@ -31,12 +82,45 @@ func (c *SetLiveness) apply(tx *transaction) (Result, error) {
 	return Result{}, nil
 }
 
+// SetService changes the service of a DataNode.
+type SetService struct {
+	Node    NodeNum
+	Service Service
+}
+
+func (c *SetService) code(x *codec.Coder) {
+	codec.Node(x, &c.Node)
+	codec.UpTo(x, &c.Service, uint64(Drained))
+}
+
 func (c *SetService) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.store.Nodes.SetService(c.Node, c.Service)
 }
 
+// ForgetNode takes a DataNode that is down out of the node table, for good: its
+// ID can register anew, under another number. SweepNode removes what refers to it.
+type ForgetNode struct {
+	Node NodeNum
+}
+
+func (c *ForgetNode) code(x *codec.Coder) {
+	codec.Node(x, &c.Node)
+}
+
 func (c *ForgetNode) apply(tx *transaction) (Result, error) {
 	return Result{Node: c.Node}, tx.store.Nodes.Forget(c.Node)
+}
+
+// SweepNode removes what refers to a forgotten DataNode. It looks at the next
+// Limit chunks, and removes the row when nothing is left.
+type SweepNode struct {
+	Node  NodeNum
+	Limit int
+}
+
+func (c *SweepNode) code(x *codec.Coder) {
+	codec.Node(x, &c.Node)
+	codec.UpTo(x, &c.Limit, storage.MaxSweep)
 }
 
 func (c *SweepNode) apply(tx *transaction) (Result, error) {
@@ -44,9 +128,33 @@ func (c *SweepNode) apply(tx *transaction) (Result, error) {
 	return Result{More: more}, err
 }
 
+// SettleNode takes note that all chunks which a DataNode held that is down have
+// their replicas elsewhere. Its next report takes that back.
+type SettleNode struct {
+	Node NodeNum
+}
+
+func (c *SettleNode) code(x *codec.Coder) {
+	codec.Node(x, &c.Node)
+}
+
 func (c *SettleNode) apply(tx *transaction) (Result, error) {
 	tx.store.Nodes.Settle(c.Node)
 	return Result{}, nil
+}
+
+// DropLost lets go of chunks that are kept aside, at most Limit of those with
+// IDs above After and up to Through: they are deleted like other orphans.
+type DropLost struct {
+	After   dfs.ChunkID
+	Through dfs.ChunkID
+	Limit   int
+}
+
+func (c *DropLost) code(x *codec.Coder) {
+	x.ChunkID(&c.After)
+	x.ChunkID(&c.Through)
+	codec.UpTo(x, &c.Limit, storage.MaxSweep)
 }
 
 func (c *DropLost) apply(tx *transaction) (Result, error) {

@@ -113,6 +113,8 @@ func (c *MakeNode) code(x *codec.Coder) {
 // unnamedFile stands for the name of a file that never had one, when grants are judged.
 const unnamedFile = "(unnamed)"
 
+func (c *MakeNode) tailLevel() uint64 { return c.Unfinished.level() }
+
 func (c *MakeNode) byPath(s *tables, by View) (Command, dfs.Path, error) {
 	at := c.At
 	if at.Name == "" && c.Session != 0 {

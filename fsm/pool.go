@@ -2,8 +2,20 @@ package fsm
 
 import (
 	"github.com/dfs-go/dfs-go/fsm/internal/upload"
+	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
+
+// ReserveChunks makes a pool: Count chunks that files of one chunk may be made
+// of by PutFile. Like an upload it is open until it expires, which no use of it puts
+// off, or until all of its chunks are in files.
+type ReserveChunks struct {
+	Count int
+}
+
+func (c *ReserveChunks) code(x *codec.Coder) {
+	codec.UpTo(x, &c.Count, dfs.MaxChunksPerAllocation)
+}
 
 func (c *ReserveChunks) apply(tx *transaction) (Result, error) {
 	if c.Count < 1 || c.Count > dfs.MaxChunksPerAllocation {
@@ -15,6 +27,35 @@ func (c *ReserveChunks) apply(tx *transaction) (Result, error) {
 	id, first := tx.store.Reserve(tx.now(), c.Count)
 	return Result{Upload: id, First: first, Count: c.Count}, nil
 }
+
+// PutFile makes the missing parents of Path and the whole file, of one chunk of
+// a pool, or of none when Pool is 0. Base is the inode that stood at Path when
+// the chunk was handed out, 0 for none; something else there is a Conflict. An
+// empty file has no such moment, and takes the place of whatever stands there.
+type PutFile struct {
+	Path        dfs.Path
+	Replication int
+	ChunkSize   int64
+	Overwrite   bool
+	Pool        dfs.UploadID
+	Base        uint64      // not of an empty file
+	Chunk       StoredChunk // likewise
+	Terms       *dfs.Terms  // from level 4 on: in place of Base
+}
+
+func (c *PutFile) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	x.Small(&c.Replication)
+	x.Int(&c.ChunkSize)
+	x.Bool(&c.Overwrite)
+	if x.UploadID(&c.Pool); c.Pool != 0 {
+		x.Uint(&c.Base)
+		c.Chunk.Code(x)
+	}
+	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
+}
+
+func (c *PutFile) tailLevel() uint64 { return levelOfTerms(c.Terms) }
 
 func (c *PutFile) permit(v View) error {
 	return v.committing(c.Terms).demandWrite(c.Path, c.Overwrite, c.Terms)

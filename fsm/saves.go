@@ -29,9 +29,6 @@ func (u *Unfinished) level() uint64 {
 	return dfs.SavesLevel
 }
 
-func (c *Write) tailLevel() uint64    { return c.Unfinished.level() }
-func (c *MakeNode) tailLevel() uint64 { return c.Unfinished.level() }
-
 // mayFinish tells whether the caller could edit a new file at a path: by a grant, or as editsByPolicy says.
 func (v View) mayFinish(path dfs.Path) bool {
 	allows := func(action string) bool { return v.Allows(v.requestAt(action, dfs.RightWrite, path, nil)) }

@@ -6,8 +6,31 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
+
+// BeginUpload makes the missing parents of Path and an upload with one chunk
+// for each list of targets.
+type BeginUpload struct {
+	Path        dfs.Path
+	Replication int
+	ChunkSize   int64
+	Overwrite   bool
+	Targets     [][]NodeNum
+	Terms       *dfs.Terms // from level 4 on: makes it late, and is judged again by the Commit
+}
+
+func (c *BeginUpload) code(x *codec.Coder) {
+	x.Path(&c.Path)
+	x.Small(&c.Replication)
+	x.Int(&c.ChunkSize)
+	x.Bool(&c.Overwrite)
+	codec.Targets(x, &c.Targets)
+	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
+}
+
+func (c *BeginUpload) tailLevel() uint64 { return levelOfTerms(c.Terms) }
 
 func (c *BeginUpload) permit(v View) error { return v.demandWrite(c.Path, c.Overwrite, c.Terms) }
 
@@ -57,6 +80,18 @@ func checkFile(path dfs.Path, replication int, chunkSize int64) error {
 	return dfs.CheckChunkSize(chunkSize)
 }
 
+// AddChunks adds a chunk to an upload for each list of targets, and is a sign
+// of life of the upload also when there is none.
+type AddChunks struct {
+	Upload  dfs.UploadID
+	Targets [][]NodeNum
+}
+
+func (c *AddChunks) code(x *codec.Coder) {
+	x.UploadID(&c.Upload)
+	codec.Targets(x, &c.Targets)
+}
+
 func (c *AddChunks) permit(v View) error { return v.demandUpload(c.Upload, nil) }
 
 func (c *AddChunks) grows() bool { return true }
@@ -75,6 +110,27 @@ func (c *AddChunks) apply(tx *transaction) (Result, error) {
 	first := tx.store.Extend(tx.now(), c.Upload, u, c.Targets)
 	return Result{Upload: c.Upload, First: first, Count: len(c.Targets)}, nil
 }
+
+// Commit takes note of the chunks of an upload, in their order: Chunks are
+// those from Position on. A file with many chunks is committed by several
+// commands; the last, with Final, makes the file appear.
+type Commit struct {
+	Upload   dfs.UploadID
+	Position int
+	Chunks   []StoredChunk
+	Final    bool
+	Terms    *dfs.Terms // from level 4 on, of the final one of a late upload
+}
+
+func (c *Commit) code(x *codec.Coder) {
+	x.UploadID(&c.Upload)
+	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
+	x.Bool(&c.Final)
+	codec.List(x, &c.Chunks, (*StoredChunk).Code)
+	codec.Tail(x, NamespaceLevel, &c.Terms, (*codec.Coder).Terms)
+}
+
+func (c *Commit) tailLevel() uint64 { return levelOfTerms(c.Terms) }
 
 func (c *Commit) permit(v View) error { return v.committing(c.Terms).demandUpload(c.Upload, c.Terms) }
 
@@ -134,6 +190,15 @@ func (tx *transaction) checkPlace(u *upload.Upload) error {
 	return dfs.Errorf(dfs.Conflict, "%s/%s was changed by someone else during the upload; look at it, then upload again", dir, u.Name)
 }
 
+// AbortUpload gives an upload up.
+type AbortUpload struct {
+	Upload dfs.UploadID
+}
+
+func (c *AbortUpload) code(x *codec.Coder) {
+	x.UploadID(&c.Upload)
+}
+
 func (c *AbortUpload) permit(v View) error {
 	_, err := v.ownUpload(c.Upload)
 	return err
@@ -146,6 +211,27 @@ func (c *AbortUpload) apply(tx *transaction) (Result, error) {
 	}
 	tx.store.GiveUp(tx.now(), c.Upload, u)
 	return Result{}, nil
+}
+
+// ExpiredUpload names an upload and the sign of life it is judged by: a later
+// one saves it.
+type ExpiredUpload struct {
+	Upload  dfs.UploadID
+	Touched int64 // State clock, milliseconds
+}
+
+func (u *ExpiredUpload) code(x *codec.Coder) {
+	x.UploadID(&u.Upload)
+	x.Int(&u.Touched)
+}
+
+// ExpireUploads gives up uploads that nobody works on any more.
+type ExpireUploads struct {
+	Uploads []ExpiredUpload
+}
+
+func (c *ExpireUploads) code(x *codec.Coder) {
+	codec.List(x, &c.Uploads, (*ExpiredUpload).code)
 }
 
 func (c *ExpireUploads) apply(tx *transaction) (Result, error) {
