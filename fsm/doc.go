@@ -15,15 +15,15 @@
 // roster. Three types work on the tables, which know none of them:
 //
 //   - State answers read-only queries (query.go, references.go; stored.go has their terms).
-//     View is a State as one caller may see and change it (view.go, permit.go).
+//     View is a State as one caller may see and change it (view.go, access_permit.go).
 //   - transaction is one command being applied. It owns the caller's rights, the checks of
 //     conditions, and the events (transaction.go).
 //   - snapshotCodec writes, reads and validates files.json and nodes.json (snapshot.go,
 //     validate.go). Package document has their syntax, and package snapshot their frame.
 //
 // machine.go has Apply, which authorizes a command, runs its transaction, and makes it take effect
-// exactly once for a request ID. command.go numbers the commands for ever, with their fields as
-// they stand in the log; entry.go and the packages envelope and codec encode them.
+// exactly once for a request ID. command.go numbers the commands for ever; entry.go and the packages
+// envelope and codec encode them. A command's struct, encoding, permit and apply are in one file.
 //
 // The files by topic:
 //
@@ -31,21 +31,14 @@
 //     clock.go, bounds.go.
 //   - The state and its queries: state.go, query.go, stored.go, references.go, view.go, export.go,
 //     snapshot.go, validate.go, deprecated.go.
-//   - The namespace: namespace.go, link.go, copy.go, arrival.go, trash.go, expendable.go, trashpurge.go.
-//   - The content of files: write.go, edit.go, upload.go, pool.go, compact.go, dedup.go.
-//   - Storage policies: policy.go, copypolicy.go, reconcile.go, ownreplication.go, stripe.go,
-//     savings.go.
-//   - Access: permit.go, access.go, credentials.go, identity.go, workloads.go, preflight.go,
-//     preflights3.go. Unlike policy.go, policies.go is about access policies, as are
-//     policypermit.go, sessionpolicy.go, origins.go, bucketaccess.go and objectacl.go.
-//     selfservice.go extends grants into the snapshots of directories above them.
-//   - S3 objects: objects.go, objectquery.go, objectpermit.go, objectlock.go, folders.go,
-//     multipart.go, saves.go, notify.go, reads.go, listen.go.
-//   - Mounts and locks: nodes.go (the commands by inode), posix.go, leases.go, sessions.go,
-//     exclusive.go, invalidations.go, delegations.go, footprints.go, revocation.go.
-//   - The cluster: node.go (DataNodes), member.go (NameNodes), servers.go, maintenance.go,
-//     config.go, encryption.go.
-//   - Backups and recovery: backups.go, scheduled.go, archived.go, restorable.go, renew.go.
+//   - namespace*.go: directories, names, copies, snapshots and the trash.
+//   - content_*.go: uploads, edits, compaction and dedup.
+//   - storage_*.go: storage policies and stripes.
+//   - access_*.go: keys, sign-in, grants, and the policies and ACLs of S3.
+//   - s3_*.go: objects, versions, object lock, multipart uploads and their events.
+//   - mount_*.go: the commands by inode, sessions, locks and delegations.
+//   - cluster_*.go: DataNodes, NameNodes, servers and settings.
+//   - backup_*.go: snapshot schedules, off-site copies, namespace backups and recovery.
 //
 // A file of one chunk with three replicas takes about 160 bytes of memory: 80 for
 // the inode, 16 for its name, 17 for its place in the tree, 43 for its chunk.

@@ -74,7 +74,7 @@ func ofExtents() []Mutant {
 		{
 			Name: "commit-beyond-reach",
 			Edits: []Edit{{
-				File: "fsm/upload.go",
+				File: "fsm/content_upload.go",
 				Old:  "if tx.bounded() && !tree.Reachable(",
 				New:  "if !tx.bounded() && !tree.Reachable(",
 			}},

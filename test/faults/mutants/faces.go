@@ -27,7 +27,7 @@ func ofFaces() []Mutant {
 		in("namenode/internal/security/keys.go", "gateway/s3", "TestWhoseKeysAGatewayKnows", "is revealed",
 			cut{"any-key-is-revealed", "id == dfs.Anonymous || !v.Manages(known)", "id == dfs.Anonymous"},
 		),
-		in("fsm/write.go", "fsm", "TestAnchors", "want:not_found",
+		in("fsm/content_write.go", "fsm", "TestAnchors", "want:not_found",
 			cut{"commit-ignores-the-anchor", "checkAnchor(path, d.Anchor, len(d.Missing)), ", ""},
 		),
 		in("internal/dfs/lifecycle.go", "namenode/internal/duties", "TestLifecycle", "/backup/tmp/old",

@@ -198,7 +198,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "same-copy-same-ids",
 			Edits: []Edit{{
-				File: "fsm/renew.go",
+				File: "fsm/backup_renew.go",
 				Old:  "next = max(next, generation<<generationBits)",
 				New:  "next = max(next, 0*generation<<generationBits)",
 			}},

@@ -5,7 +5,7 @@ import "slices"
 // ofReduction are bugs of compression and dedup.
 func ofReduction() []Mutant {
 	return slices.Concat(
-		in("fsm/dedup.go", "fsm", "TestClaimRefusals", "ClaimChunk",
+		in("fsm/content_dedup.go", "fsm", "TestClaimRefusals", "ClaimChunk",
 			cut{"client-digest-believed", " || known.Content().Digest != c.Digest", ""},
 			cut{"claim-across-scopes", "own != scope.ID", "own+scope.ID == 0"},
 			cut{"claim-without-witness", " || witness.ChunkAt(c.Position) != c.Chunk", ""},
@@ -13,7 +13,7 @@ func ofReduction() []Mutant {
 		in("fsm/storage/content.go", "fsm", "TestAClaimOutlivesItsWitness", "references",
 			cut{"claim-holds-nothing", "l.Chunks.Retain([]dfs.ChunkID{claimed})", ""},
 		),
-		in("fsm/dedup.go", "test/testbed/inproc", "TestDedupTellsAKeyOnlyWhatItMayRead", "was sent",
+		in("fsm/content_dedup.go", "test/testbed/inproc", "TestDedupTellsAKeyOnlyWhatItMayRead", "was sent",
 			cut{"claim-without-read", "v.DemandScope(scope) != nil", "false"},
 		),
 		[]Mutant{{

@@ -14,7 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// A listener gets the events of notify.go without a rule. This file says who hears which.
+// A listener gets the events of s3_notify.go without a rule. This file says who hears which.
 //
 // The caller chooses the position from which it listens, so the events may be older than its rights. Each
 // record therefore has the keys and the settings of buckets of its time, and is judged twice: by those, and

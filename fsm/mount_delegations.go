@@ -12,8 +12,8 @@ import (
 )
 
 // A delegation is a lease on a subtree for the session of a mount. No command of anybody else changes the
-// subtree while it lasts, and none reads it under a write delegation: see footprints.go. EndLease returns
-// it, and ExpireLease revokes it: see revocation.go.
+// subtree while it lasts, and none reads it under a write delegation: see mount_footprints.go. EndLease returns
+// it, and ExpireLease revokes it: see mount_revocation.go.
 
 const (
 	// maxDelegations is few enough for each command to look at all. A key has a quarter of them.
