@@ -3,10 +3,10 @@
 // made with the key of whoever asks, and the NameNodes decide.
 //
 //   - gate.go: the cluster, TLS, metrics and the audit log of one process
-//   - users.go: from a key, or the name of one, to a client
+//   - users.go: from a key to a client
 //   - signers.go: from an access key ID to its secrets, and to calls on its behalf
 //   - lookups.go: the budget for names that are not known yet
-//   - keyforms.go: the texts that one key has after rotations of the secret
+//   - fingerprints.go: keys that name the secret of another cluster
 //   - health.go: whether the gateway can serve
 //   - quorum.go: when requests no longer wait for a leader
 //   - exchange.go: the HTTP server, and the bounds of one request

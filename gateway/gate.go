@@ -67,7 +67,6 @@ type Gate struct {
 	certificate *certfile.Pair // nil without TLS
 
 	users   lru.Cache[[sha256.Size]byte, User] // by the hash of the key
-	keys    lru.Cache[string, revealed]        // by name
 	signers lru.Cache[string, signers]         // by access key ID
 	missed  lru.Cache[string, time.Time]       // when an access key ID was not found
 	lookups singleflight.Group
@@ -113,7 +112,6 @@ func Open(ctx context.Context, config Config) (*Gate, error) {
 	g.divide(config.Memory)
 	g.ctx, g.end = context.WithCancel(context.WithoutCancel(ctx))
 	g.users = lru.New(maxUsers, func(_ [sha256.Size]byte, u User) { u.Close() })
-	g.keys = lru.New[string, revealed](maxUsers, nil)
 	g.signers = lru.New[string, signers](maxSigners, nil)
 	g.missed = lru.New[string, time.Time](maxSigners, nil)
 	g.register()

@@ -15,19 +15,22 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// From feature level 6 on, the gateway makes the requests of S3 with its own credential, on behalf
-// of the key that has signed. The NameNodes check that key each time, so a secret that is cached here
-// outlives no removal. Below that level each key has a client of its own: see users.go.
+// The gateway makes the requests of S3 with its own credential, on behalf of the key that has signed.
+// The NameNodes check that key each time, so a secret that is cached here outlives no removal.
 
-// signersFor is how long the secrets of an access key ID are used while signatures match.
-const signersFor = time.Minute
+const (
+	// signersFor is how long the secrets of an access key ID are used while signatures match.
+	signersFor = time.Minute
+	// revealedFor is how long a renewed key may not work yet. The earlier one stops at once, since
+	// each call shows it to the NameNodes.
+	revealedFor = time.Second
+)
 
 // Signer is who has signed a request of S3. The zero Signer is nobody.
 type Signer struct {
 	Key    string // its name
 	secret string
-	behalf string // a protocol.Behalf without a context; "" below level 6
-	login  string // below level 6, the text of the key
+	behalf string // a protocol.Behalf without a context
 	token  string // the session token of a temporary credential
 	person audit.Person
 }
@@ -40,11 +43,6 @@ func (s Signer) HasToken(token string) bool {
 type signers struct {
 	all []Signer
 	at  time.Time
-}
-
-// OnBehalf tells whether the cluster is at feature level 6. Errors: those of any call.
-func (g *Gate) OnBehalf() (bool, error) {
-	return g.Own.Client.HasLevel(g.ctx, 6)
 }
 
 // FindSigner returns the one whose secret signs accepts, of those that an access key ID has.
@@ -82,13 +80,8 @@ func (g *Gate) signersOf(accessKey string, maxAge time.Duration) ([]Signer, erro
 	if g.staysMissing(accessKey) {
 		return nil, dfs.Errorf(dfs.NotFound, "there is no key or credential %s", accessKey)
 	}
-	if onBehalf, err := g.OnBehalf(); err != nil {
-		return nil, err
-	} else if !onBehalf {
-		return g.formsOf(accessKey)
-	}
 	accessKey = strings.Clone(accessKey)
-	all, err, _ := g.lookups.Do("/"+accessKey, func() (any, error) {
+	all, err, _ := g.lookups.Do(accessKey, func() (any, error) {
 		all, err := g.askSigners(accessKey, known)
 		if err == nil {
 			g.signers.Add(accessKey, signers{all, time.Now()})
@@ -134,21 +127,14 @@ var nobody = protocol.Behalf{Key: dfs.Anonymous}.String()
 // ActFor returns the user for a signer, and the context that each of its calls must have: with any
 // other they may have the rights of the gateway. Facts are what policies may ask of the request, as
 // an iam.Context.
-func (g *Gate) ActFor(ctx context.Context, signer Signer, facts string) (context.Context, User, error) {
+func (g *Gate) ActFor(ctx context.Context, signer Signer, facts string) (context.Context, User) {
 	switch {
 	case signer.behalf != "":
-		return dfs.OnBehalf(ctx, signer.behalf+facts), User{Client: g.Own.Client, Name: signer.Key, Person: signer.person}, nil
-	case signer.login != "":
-		user, err := g.Login(ctx, signer.login)
-		return ctx, user, err
+		return dfs.OnBehalf(ctx, signer.behalf+facts), User{Client: g.Own.Client, Name: signer.Key, Person: signer.person}
 	case g.mode != dfs.ModeSecured:
-		return ctx, g.Anonymous, nil
+		return ctx, g.Anonymous
 	}
-	onBehalf, err := g.OnBehalf()
-	if !onBehalf {
-		return ctx, g.Anonymous, err
-	}
-	return dfs.OnBehalf(ctx, nobody+facts), User{Client: g.Own.Client}, nil
+	return dfs.OnBehalf(ctx, nobody+facts), User{Client: g.Own.Client}
 }
 
 // Vouch is ActFor for a user whom Login has returned for a password, or for Anonymous: policies then see
@@ -159,15 +145,12 @@ func (g *Gate) Vouch(ctx context.Context, user User, password, remote string, en
 		return ctx, user, nil
 	}
 	if !g.trusted {
-		understood, err := user.HasLevel(ctx, dfs.ConvergenceLevel)
-		if understood {
-			ctx = dfs.OnBehalf(ctx, protocol.Behalf{Key: dfs.KeyID(user.Name)}.String())
-		}
-		return ctx, user, err
+		return dfs.OnBehalf(ctx, protocol.Behalf{Key: dfs.KeyID(user.Name)}.String()), user, nil
 	}
 	facts := string(iam.Connection(remote, encrypted))
 	if user.Name == "" {
-		return g.ActFor(ctx, Signer{}, facts)
+		ctx, user = g.ActFor(ctx, Signer{}, facts)
+		return ctx, user, nil
 	}
 	shown, err := credential.ParseKey(credential.Clean(password))
 	if err != nil {
@@ -184,5 +167,6 @@ func (g *Gate) Vouch(ctx context.Context, user User, password, remote string, en
 		}
 		return ctx, user, err
 	}
-	return g.ActFor(ctx, signer, facts)
+	ctx, user = g.ActFor(ctx, signer, facts)
+	return ctx, user, nil
 }

@@ -3,9 +3,6 @@ package gateway
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
-	"strings"
-	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -17,9 +14,6 @@ import (
 const (
 	maxUsers   = 256  // that keep their connections
 	maxSigners = 4096 // access key IDs whose secrets are cached
-	// revealedFor is how long a renewed key may not work yet. The earlier one stops at once, since
-	// each call shows it to the NameNodes.
-	revealedFor = time.Second
 )
 
 // User makes calls with somebody's key.
@@ -88,52 +82,4 @@ func PersonOf(c admin.TemporaryCredential, user *admin.User) audit.Person {
 		person.Issuer, person.Sub = user.Issuer, user.Subject
 	}
 	return person
-}
-
-type revealed struct {
-	text string
-	at   time.Time
-}
-
-// KeyOf returns the key that has a name. Errors: dfs.NotFound, and those of any call.
-func (g *Gate) KeyOf(name string) (string, error) {
-	last, known := g.keys.Get(name)
-	if known && time.Since(last.at) < revealedFor {
-		return last.text, nil
-	}
-	name = strings.Clone(name)
-	text, err, _ := g.lookups.Do(name, func() (any, error) {
-		text, err := g.reveal(name, known)
-		if err == nil {
-			g.keys.Add(name, revealed{text, time.Now()})
-		} else if dfs.CodeOf(err) == dfs.NotFound {
-			g.keys.Remove(name)
-		}
-		return text, err
-	})
-	return text.(string), err
-}
-
-func (g *Gate) reveal(name string, known bool) (text string, err error) {
-	if own, err := credential.ParseKey(credential.Clean(g.config.Client.Credential)); err == nil && string(own.ID) == name {
-		return own.Text(), g.learnFingerprints()
-	}
-	if _, err := dfs.ParseKeyID(name); err != nil {
-		return "", dfs.Errorf(dfs.NotFound, "%w", err)
-	}
-	if !known {
-		done, refusal := g.admitLookup(name)
-		if refusal != nil {
-			return "", refusal
-		}
-		defer func() { done(err) }()
-	}
-	text, err = admin.New(g.Own.Client).RevealKey(g.ctx, name)
-	if errors.Is(err, client.ErrForbidden) {
-		err = dfs.Errorf(dfs.NotFound, "this gateway serves only its own key: %w", err)
-	}
-	if err == nil && !g.hasNewestFingerprint(text) {
-		err = g.learnFingerprints()
-	}
-	return text, err
 }

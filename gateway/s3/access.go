@@ -14,46 +14,13 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
-	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // The owner of a bucket, its policy, ownership controls and public access block. The NameNodes keep
 // and enforce them; this only translates.
 
-// accessControl is what depends on whether the cluster keeps those settings.
-type accessControl interface {
-	get(b bucket, setting iam.Setting) (admin.BucketAccess, error)
-	set(b bucket, setting iam.Setting, value string) error
-	createBucket(c *call, attributes client.Attributes, ownership string) error
-	addACL(m s3meta.Metadata, acl string)
-	putObjectACL(c *call, acl iam.ACL) error
-	// explainMissing returns the error, if any, for the deletion of a path that was not found.
-	explainMissing(b bucket, path string) error
-	// explainConflict words a refused change of versioning or object lock.
-	explainConflict(b bucket, conflict error) string
-}
-
-// clusterAccess is the accessControl of feature level 6 and above.
-type clusterAccess struct{}
-
-func (b bucket) accessControl() (accessControl, error) {
-	reached, err := b.gate.OnBehalf()
-	if !reached {
-		return level5Access{}, err
-	}
-	return clusterAccess{}, nil
-}
-
 // access returns a setting of a bucket; for "", only its owner and ownership.
 func (b bucket) access(setting iam.Setting) (admin.BucketAccess, error) {
-	control, err := b.accessControl()
-	if err != nil {
-		return admin.BucketAccess{}, err
-	}
-	return control.get(b, setting)
-}
-
-func (clusterAccess) get(b bucket, setting iam.Setting) (admin.BucketAccess, error) {
 	found, err := admin.New(b.user.Client).BucketAccess(b.Context, b.dir, string(setting))
 	return found, b.hidden(err)
 }
@@ -69,15 +36,7 @@ func (b bucket) hidden(err error) error {
 
 // setAccess replaces a setting of the bucket; "" removes it.
 func (b bucket) setAccess(setting iam.Setting, value string) error {
-	control, err := b.accessControl()
-	if err != nil {
-		return err
-	}
-	return b.hidden(control.set(b, setting, value))
-}
-
-func (clusterAccess) set(b bucket, setting iam.Setting, value string) error {
-	return admin.New(b.user.Client).SetBucketAccess(b.Context, b.dir, string(setting), value)
+	return b.hidden(admin.New(b.user.Client).SetBucketAccess(b.Context, b.dir, string(setting), value))
 }
 
 // owner returns the key that made a bucket. One that nobody has made is shown as the caller's.
@@ -108,14 +67,6 @@ func (c *call) makeBucket(attributes client.Attributes) error {
 	if ownership != "" && !slices.Contains(ownerships, ownership) {
 		return s3err.InvalidArgument("Invalid x-amz-object-ownership header: "+ownership, "x-amz-object-ownership", "")
 	}
-	control, err := c.bucket.accessControl()
-	if err != nil {
-		return err
-	}
-	return control.createBucket(c, attributes, ownership)
-}
-
-func (clusterAccess) createBucket(c *call, attributes client.Attributes, ownership string) error {
 	if ownership == "" && c.face.config.ACLs {
 		ownership = iam.ObjectWriter
 	}

@@ -72,24 +72,17 @@ func headerACL(h http.Header) (acl iam.ACL, given bool, _ error) {
 
 // addACL adds what the headers wish for a new object. Only the NameNodes know whether its bucket has
 // ACLs, and so whether a wish is kept, ignored or refused: they also get one that makes no sense.
-func (c *call) addACL(m s3meta.Metadata) error {
+func (c *call) addACL(m s3meta.Metadata) {
 	acl, given, bad := headerACL(c.header)
 	if !given || acl.Canned == iam.Private && bad == nil {
-		return nil
-	}
-	control, err := c.bucket.accessControl()
-	if err != nil {
-		return err
+		return
 	}
 	wished := acl.String()
 	if bad != nil {
 		wished = ":" + strings.ToValidUTF8(cmp.Or(c.header.Get("X-Amz-Acl"), "x-amz-grant"), "?") + " (" + s3err.From(bad).Message + ")"
 	}
-	control.addACL(m, wished)
-	return nil
+	m[dfs.AttrACL] = wished
 }
-
-func (clusterAccess) addACL(m s3meta.Metadata, acl string) { m[dfs.AttrACL] = acl }
 
 // requestACL returns the ACL in the headers or the body of PutBucketAcl or PutObjectAcl.
 func (c *call) requestACL() (iam.ACL, error) {
@@ -146,14 +139,6 @@ func (c *call) putBucketACL(acl iam.ACL) error {
 }
 
 func (c *call) putObjectACL(acl iam.ACL) error {
-	control, err := c.bucket.accessControl()
-	if err != nil {
-		return err
-	}
-	return control.putObjectACL(c, acl)
-}
-
-func (clusterAccess) putObjectACL(c *call, acl iam.ACL) error {
 	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrACL: acl.String()}.Stored())
 	if err != nil {
 		return err

@@ -116,9 +116,7 @@ func (c *call) createBucket() error {
 		return err
 	}
 	c.constraint = document.Region
-	if err := c.enter(); err != nil {
-		return err
-	}
+	c.enter()
 	tags, err := s3doc.EncodeTags(document.Tags, s3doc.MaxBucketTags)
 	if err != nil {
 		return err

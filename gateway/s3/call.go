@@ -86,9 +86,7 @@ func (c *call) serve() (err error) {
 	if err := cmp.Or(checkKeyText(c.key), c.checkFeatures()); err != nil {
 		return err
 	}
-	if err := c.enter(); err != nil {
-		return err
-	}
+	c.enter()
 	c.Admit(c.user)
 	if err := c.checkOwner("X-Amz-Expected-Bucket-Owner", c.bucket.name); err != nil {
 		return err

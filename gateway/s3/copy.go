@@ -185,9 +185,7 @@ func (c *call) copy(q *copyRequest) (out client.Entry, _ error) {
 		}
 		to.Match.Version = from.Version // or it could undo a write
 	} else if !q.replaceTags {
-		if err := c.requestTags(attribute(from.Entry, dfs.AttrTags)); err != nil {
-			return out, err
-		}
+		c.requestTags(attribute(from.Entry, dfs.AttrTags))
 	}
 	m, sum := q.metadata(from.Entry), s3meta.ChecksumOf(from.Attributes)
 	if q.algorithm != "" && q.algorithm != sum.Algorithm {

@@ -35,8 +35,8 @@ func (c *call) remove(key, version string, want conditions) (out client.DeletedO
 	}
 	out, err = c.bucket.objects().Delete(c.Context, key, client.DeleteObjectOptions{VersionID: version, Match: expected.forExisting(), BypassGovernance: bypassesGovernance(c.header)})
 	switch {
-	case errors.Is(err, client.ErrNoSuchKey): // S3 deletes with success what is not there, but this may only be hidden
-		return out, c.bucket.demandWrite(c.bucket.pathOf(key))
+	case errors.Is(err, client.ErrNoSuchKey): // S3 deletes with success what is not there
+		return out, nil
 	case errors.Is(err, client.ErrConflict) && expected != expectation{}:
 		return out, c.bucket.failedCondition(key, version, expected)
 	case errors.Is(err, client.ErrIsSymlink):
@@ -44,24 +44,6 @@ func (c *call) remove(key, version string, want conditions) (out client.DeletedO
 	}
 	return out, c.bucket.denied(err)
 }
-
-// pathOf returns the path by which grants cover a key.
-func (b bucket) pathOf(key string) string {
-	dir, _ := dfs.ParsePath(b.dir) // of a root and a name that were checked
-	return dfs.KeyPath(dir, key).String()
-}
-
-// demandWrite refuses a caller for whom a path is hidden, and not missing.
-func (b bucket) demandWrite(path string) error {
-	control, err := b.accessControl()
-	if err != nil {
-		return err
-	}
-	return control.explainMissing(b, path)
-}
-
-// explainMissing has nothing to add, since the NameNodes refuse by themselves.
-func (clusterAccess) explainMissing(bucket, string) error { return nil }
 
 func (c *call) deleteObject() error {
 	deleted, err := c.remove(c.key, c.query.Get("versionId"), c.conditions())

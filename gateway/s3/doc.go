@@ -10,7 +10,7 @@
 //   - operations.go, features.go: which operation it is, and whether it can do all that is asked
 //   - internal/signature: who has signed it
 //   - identity.go: from an access key to the key on whose behalf the calls are made
-//   - access.go, acl.go: policies, ownership, ACLs and notifications, which the NameNodes enforce; level5.go: without those
+//   - access.go, acl.go: policies, ownership, ACLs and notifications, which the NameNodes enforce
 //   - content.go, checksum.go, internal/s3xml: its body, which is verified before anything is stored
 //   - the handlers; those of objects are in read.go, write.go, delete.go, copy.go, multipart.go and complete.go
 //   - response.go, internal/s3err: the response

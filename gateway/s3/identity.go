@@ -45,21 +45,20 @@ func nameOf(user gateway.User) string { return cmp.Or(user.Name, string(dfs.Anon
 func (c *call) anonymous() bool { return c.signed.AccessKey == "" && !c.face.gate.Keyless() }
 
 // enter has all calls with c.user and c.Context act for the identity.
-func (c *call) enter() (err error) {
-	c.Context, c.user, err = c.face.gate.ActFor(c.Context, c.signed.Signer, string(c.facts()))
+func (c *call) enter() {
+	c.Context, c.user = c.face.gate.ActFor(c.Context, c.signed.Signer, string(c.facts()))
 	c.bucket = c.bucketNamed(c.bucket.name)
-	return err
 }
 
 // restate has policies judge the rest of the request as if it had a header with this value.
-func (c *call) restate(header, value string) error {
+func (c *call) restate(header, value string) {
 	c.header = c.header.Clone()
 	c.header.Set(header, value)
-	return c.enter()
+	c.enter()
 }
 
 // requestTags has policies judge the tags that the object really gets, whatever x-amz-tagging says.
-func (c *call) requestTags(tags string) error { return c.restate("X-Amz-Tagging", tags) }
+func (c *call) requestTags(tags string) { c.restate("X-Amz-Tagging", tags) }
 
 // policyHeaders are iam.Headers as net/http spells them.
 var policyHeaders = func() (all []string) {

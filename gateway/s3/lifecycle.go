@@ -65,11 +65,6 @@ func (c *call) putBucketLifecycle(bucket client.Entry) error {
 		return s3err.InvalidHeader(transitionHeader)
 	}
 	defer c.face.lifecycles.Remove(c.bucket.name)
-	if level := s3bucket.LevelOf(rules); level > 0 {
-		if reached, err := c.user.HasLevel(c.Context, level); !reached {
-			return cmp.Or[error](err, s3err.New(http.StatusNotImplemented, "NotImplemented", fmt.Sprintf("One of the rules needs feature level %d; see 'dfs admin upgrade status'.", level)))
-		}
-	}
 	if minimum != transitionMinimum(bucket) {
 		if err := c.bucket.annotate(bucket, s3meta.AttrTransitionMinimum, strings.TrimPrefix(minimum, transitionDefault)); err != nil {
 			return c.bucket.denied(err)

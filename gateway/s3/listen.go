@@ -3,11 +3,9 @@ package s3
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -34,11 +32,7 @@ func (c *call) listen() error {
 	if err != nil {
 		return err
 	}
-	err = c.relayEvents(ctx, options)
-	if errors.Is(err, client.ErrNotFound) {
-		return dfs.Errorf(dfs.Unavailable, "the leader has an earlier version, which serves no listeners of this gateway; finish the upgrade")
-	}
-	return err
+	return c.relayEvents(ctx, options)
 }
 
 func (c *call) relayEvents(ctx context.Context, options admin.ListenOptions) error {

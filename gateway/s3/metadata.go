@@ -43,9 +43,8 @@ func (c *call) newMetadata() (s3meta.Metadata, error) {
 		m[s3meta.AttrEncoding] = strings.TrimSpace(strings.Join(kept, ","))
 	}
 	tags, err := s3xml.ParseTagHeader(c.header.Get("X-Amz-Tagging"))
-	if m[dfs.AttrTags] = tags; err == nil {
-		err = c.addACL(m)
-	}
+	m[dfs.AttrTags] = tags
+	c.addACL(m)
 	if err == nil {
 		_, err = client.NewAttributes(m.Stored()) // before the body comes
 	}

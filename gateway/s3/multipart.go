@@ -101,9 +101,6 @@ func (c *call) createUpload() error {
 	if err := cmp.Or(bad, badLock, worse); err != nil {
 		return err
 	}
-	if err := c.bucket.demandWrite(c.bucket.pathOf(c.key)); err != nil {
-		return err
-	}
 	if lock != (client.ObjectLock{}) {
 		if err := c.demandLock(); err != nil {
 			return err

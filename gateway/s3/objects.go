@@ -87,11 +87,6 @@ func (c *call) update(change client.ObjectChange) error {
 	}
 	change.Match = expected.forExisting()
 	conditional := change.Match != client.ObjectMatch{}
-	if conditional {
-		if has, err := c.face.gate.Own.Client.HasLevel(c.Request.Context(), dfs.Level011); !has {
-			return cmp.Or[error](err, errNeedsLevel)
-		}
-	}
 	version, err := c.bucket.objects().Update(c.Context, c.key, change)
 	if conditional && errors.Is(err, client.ErrConflict) {
 		return c.bucket.failedCondition(c.key, change.VersionID, expected)
@@ -123,9 +118,7 @@ func (c *call) putObjectTagging(document s3xml.Tagging) error {
 }
 
 func (c *call) tagObject(tags string) error {
-	if err := c.requestTags(tags); err != nil {
-		return err
-	}
+	c.requestTags(tags)
 	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrTags: tags}.Stored())
 	if err != nil {
 		return err

@@ -114,8 +114,7 @@ func (c *call) putBucketVersioning(document s3xml.Versioning) error {
 func (b bucket) stateError(err error) error {
 	switch {
 	case errors.Is(err, client.ErrConflict):
-		control, _ := b.accessControl() // without an answer, the message stays as it is
-		return s3err.New(http.StatusConflict, "InvalidBucketState", control.explainConflict(b, err))
+		return s3err.New(http.StatusConflict, "InvalidBucketState", b.explainConflict(err))
 	case errors.Is(err, client.ErrIsSymlink):
 		return s3err.ErrNoSuchBucket.With("BucketName", b.name)
 	}
@@ -123,7 +122,7 @@ func (b bucket) stateError(err error) error {
 }
 
 // explainConflict has Amazon's words where versioning and object lock are in each other's way.
-func (clusterAccess) explainConflict(b bucket, conflict error) string {
+func (b bucket) explainConflict(conflict error) string {
 	switch config, err := b.config(); {
 	case err != nil:
 	case config.ObjectLock:

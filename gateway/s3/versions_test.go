@@ -6,20 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/test/testbed/gateways"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
-	"github.com/dfs-go/dfs-go/test/testbed/port"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
@@ -176,81 +171,6 @@ func TestAKeyForOnePrefixUploadsInParts(t *testing.T) {
 		team.want("204", "DELETE", given, nil)
 		team.want("403 AccessDenied", "POST", "/box/other?uploads", nil)
 		team.want("403 AccessDenied", "DELETE", b.begin("/box/other"), nil)
-	})
-}
-
-// A NameNode of 0.5.0 knows no GET /level, and is asked by path.
-func TestEarlierClustersAreServedByPath(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		b := newBed(t, inproc.Config{Open: true})
-		c := b.Operator
-		target, err := url.Parse(b.Cluster.URLs()[0])
-		check(t, err)
-		proxy := httputil.NewSingleHostReverseProxy(target)
-		proxy.Transport = port.Transport(t)
-		earlier := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/level" || strings.Contains(r.URL.Path, "object") {
-				r.URL.Path = "/no-such-route"
-			}
-			r.Header["X-Forwarded-For"] = nil // an open cluster refuses what was forwarded
-			proxy.ServeHTTP(w, r)
-		}))
-		old := inproc.NewClient(t, client.Config{NameNodes: []string{earlier.URL}})
-		if reached, err := old.HasLevel(t.Context(), 6); reached || err != nil {
-			t.Fatal(reached, err)
-		}
-		script := func(c *client.Client, dir string) (said []string) {
-			ctx, b := t.Context(), c.Bucket(dir)
-			note := func(err error) { said = append(said, string(client.CodeOf(err))) }
-			put := func(key, content, match string, overwrite bool) {
-				attributes, _ := client.NewAttributes(map[string]string{dfs.AttrETag: key + content})
-				_, err := b.Put(ctx, key, strings.NewReader(content), client.PutObjectOptions{
-					UploadOptions: client.UploadOptions{Overwrite: overwrite, Attributes: attributes}, Match: client.ObjectMatch{ETag: match},
-				})
-				note(err)
-			}
-			_, err := b.Stat(ctx, "a/b", "")
-			note(err)
-			check(t, c.Mkdir(ctx, dir))
-			put("a/b", "1", "*", true)
-			put("a/b", "1", "", false)
-			put("a/b", "2", "", false)
-			put("a/b", "2", "other", true)
-			put("a/b", "2", "a/b1", true)
-			put("a/", "", "", true)
-			put("c/d/e", "3", "", true)
-			put("f-g", "4", "", true)
-			_, err = b.Update(ctx, "a/b", client.ObjectChange{Remove: []string{"none"}})
-			note(err)
-			_, err = b.Delete(ctx, "c/d/e", client.DeleteObjectOptions{})
-			note(err)
-			for _, options := range []client.ListObjectsOptions{{}, {Delimiter: "/"}, {Prefix: "a/"}, {Delimiter: "-", After: "a/"}} {
-				for o, err := range b.List(ctx, options) {
-					note(err)
-					said = append(said, o.Key, attribute(o.Entry, dfs.AttrETag))
-				}
-			}
-			return said
-		}
-		if got, want := script(old, "/old"), script(c, "/new"); !slices.Equal(got, want) || !slices.Contains(want, "a/b2") {
-			t.Errorf("by path %q, and by key %q", got, want)
-		}
-		if err := old.Bucket("/old").SetVersioning(t.Context(), true); !errors.Is(err, client.ErrConflict) {
-			t.Errorf("versioning: %v", err)
-		}
-
-		s3 := newCaller(t, b.gateway(func(c *gateway.Config) { c.Client.NameNodes = []string{earlier.URL} }), "alice", "anything")
-		s3.want("200", "PUT", "/plain", nil)
-		s3.want("501 NotImplemented", "PUT", "/owned", nil, "X-Amz-Object-Ownership", "ObjectWriter")
-		s3.want("200", "PUT", "/plain/k", []byte("x"), "X-Amz-Acl", "public-read")
-		s3.want("200", "PUT", "/plain/k?acl", nil, "X-Amz-Acl", "private")
-		s3.want("501 NotImplemented", "PUT", "/plain/k?acl", nil, "X-Amz-Acl", "public-read")
-		s3.want("501 NotImplemented", "PUT", "/plain?acl", nil, "X-Amz-Acl", "public-read")
-		s3.want("404 NoSuchBucketPolicy", "GET", "/plain?policy", nil)
-		s3.want("204", "DELETE", "/plain?policy", nil)
-		s3.want("404 NoSuchBucket", "DELETE", "/none?policy", nil)
-		s3.want("409 InvalidBucketState", "PUT", "/plain?versioning", []byte(enabled))
-		s3.want("204", "DELETE", "/plain/missing", nil)
 	})
 }
 

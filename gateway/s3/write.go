@@ -43,7 +43,7 @@ func (c *call) prepare(lock client.ObjectLock, want conditions) (out commit, err
 	out.Match = out.expected.ObjectMatch
 	out.Overwrite = !out.expected.absent
 	if out.expected.absent && out.expected.optimistic && want.noneMatch != "" { // it will replace nothing
-		return out, c.restate("If-None-Match", "*")
+		c.restate("If-None-Match", "*")
 	}
 	return out, nil
 }
@@ -183,9 +183,7 @@ func (c *call) postObject() error {
 		if err != nil {
 			return err
 		}
-		if err := c.requestTags(tags); err != nil {
-			return err
-		}
+		c.requestTags(tags)
 	}
 	promised, err := c.promised()
 	if err != nil {

@@ -34,8 +34,8 @@ func wantS3(t *testing.T, c *gateways.S3, outcome, method, target, body string, 
 	return a
 }
 
-// TestBucketsOfAnEarlierRelease upgrades a cluster with a bucket, and locks that. The gateway and the
-// mount of the earlier release go on working, and destroy no version.
+// TestBucketsOfAnEarlierRelease upgrades a cluster with a bucket, and locks that. Its objects are
+// unchanged, and neither the gateway nor a mount destroys them.
 func TestBucketsOfAnEarlierRelease(t *testing.T) {
 	t.Parallel()
 	faults.Duration(t)
@@ -43,12 +43,16 @@ func TestBucketsOfAnEarlierRelease(t *testing.T) {
 	s := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2, Binary: binary})
 	earlier := *s
 	earlier.binary = binary
-	old := earlier.gateway("old-gateway").caller()
+	old := earlier.gateway("old-gateway")
 	keys := []string{"100% ü", "a.b", "a/b", "appended", "copied", "cut", "deleted", "folder/", "moved", "native", "parts", "put", "removed", "replaced", "~s3~a"}
-	etags := fillBucket(t, s, old, keys)
+	etags := fillBucket(t, s, old.caller(), keys)
 
-	for _, id := range slices.Concat(s.NameNodes(), s.DataNodes()) {
+	old.kill()
+	daemons := slices.Concat(s.NameNodes(), s.DataNodes())
+	for _, id := range daemons {
 		s.Stop(id)
+	}
+	for _, id := range daemons {
 		s.SetBinary(id, "")
 		s.Start(id)
 	}
@@ -80,20 +84,20 @@ func TestBucketsOfAnEarlierRelease(t *testing.T) {
 		wantS3(t, current, "200", "PUT", targetOf(key)+"?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>")
 	}
 	t.Run("mount", func(t *testing.T) {
-		here := earlier
+		here := *s
 		here.t = t
 		changeThroughMount(t, here.mount().dir+"/s3/box/")
 		unchanged(t, "?versionId=null")
 	})
-	wantS3(t, old, "200", "PUT", "/box/put", "other")
-	wantS3(t, old, "200", "PUT", "/box/copied", "", "X-Amz-Copy-Source", "/box/put")
-	uploadInParts(t, old, "/box/parts", "other")
+	wantS3(t, current, "200", "PUT", "/box/put", "other")
+	wantS3(t, current, "200", "PUT", "/box/copied", "", "X-Amz-Copy-Source", "/box/put")
+	uploadInParts(t, current, "/box/parts", "other")
 	written := "/box/put?versionId=" + wantS3(t, current, "200", "HEAD", "/box/put", "").Header.Get("X-Amz-Version-Id")
-	wantS3(t, old, "204", "DELETE", "/box/deleted?versionId=null", "")
+	wantS3(t, current, "403 AccessDenied", "DELETE", "/box/deleted?versionId=null", "")
 	for _, key := range append(slices.Clone(keys), "folder/") {
-		wantS3(t, old, "204", "DELETE", targetOf(key), "")
+		wantS3(t, current, "204", "DELETE", targetOf(key), "")
 	}
-	wantS3(t, old, "409 BucketNotEmpty", "DELETE", "/box", "")
+	wantS3(t, current, "409 BucketNotEmpty", "DELETE", "/box", "")
 	unchanged(t, "?versionId=null")
 	wantS3(t, current, "403 AccessDenied", "DELETE", written, "") // it has got the default retention
 }

@@ -58,8 +58,7 @@ var ofCluster = map[dfs.Code]name{
 	dfs.OverQuota:       {http.StatusBadRequest, "Throttling"},
 	dfs.TooLate:         {http.StatusBadRequest, "ExpiredTokenException"},
 	dfs.Unreachable:     {http.StatusBadRequest, "IDPCommunicationError"},
-	dfs.Conflict:        {http.StatusNotImplemented, "NotImplemented"}, // the cluster is not secured, or below the feature level
-	dfs.NotFound:        {http.StatusNotImplemented, "NotImplemented"}, // the leader is of an earlier release
+	dfs.Conflict:        {http.StatusNotImplemented, "NotImplemented"}, // the cluster is not secured
 }
 
 // From puts any error of an action into the words of STS.
