@@ -62,15 +62,11 @@ type ScheduledDirectory struct {
 }
 
 // Schedules returns the schedules of a directory and of those below it, the shallowest first. It
-// returns at most 500, and sets more if there are others. Errors: ErrConflict from a leader before
-// version 0.9.0.
+// returns at most 500, and sets more if there are others.
 func (c *Client) Schedules(ctx context.Context, dir string) (all []ScheduledDirectory, more bool, _ error) {
 	var page protocol.SettingsReply
 	if err := c.about(ctx, protocol.GetSettings, dir, namenodes.FollowLast, &page, url.Values{}); err != nil {
 		return nil, false, err
-	}
-	if page.Schedules == nil {
-		return nil, false, outcome(dfs.Errorf(dfs.Conflict, "the leader runs a version before 0.9.0, which does not list snapshot schedules"))
 	}
 	for _, row := range page.Schedules {
 		all = append(all, ScheduledDirectory{Path: row.Path, Schedule: Schedule(row.Schedule), Newest: row.Newest})

@@ -11,8 +11,6 @@ import (
 // Bucket is a directory as S3 sees it: its files are objects, named by keys. A key is any UTF-8, and
 // is never cleaned. One that cannot be a path, like "a//b", or "a" beside "a/b", is an ordinary
 // file whose name begins with "~s3~". Symbolic links in a bucket are no objects.
-//
-// Below feature level 6 only keys that are paths work, and there are no versions.
 type Bucket struct {
 	c   *Client
 	dir string
@@ -46,15 +44,13 @@ type BucketConfig struct {
 // Config returns the settings of the bucket, or of the versioned directory that it is in. It need not
 // exist.
 func (b Bucket) Config(ctx context.Context) (BucketConfig, error) {
-	requests, err := b.requests(ctx)
-	if err != nil {
-		return BucketConfig{}, err
-	}
-	return requests.config(ctx)
+	var reply protocol.Bucket
+	err := b.c.about(ctx, protocol.GetBucket, b.dir, namenodes.FollowLast, &reply, nil)
+	return BucketConfig{reply.Path, reply.Versioning, reply.ObjectLock, DefaultRetention(reply.Default)}, err
 }
 
 // SetVersioning enables versioning, which needs the right to write, or suspends it, which needs the
-// right own. Errors: ErrConflict for suspending with object lock, and below feature level 6;
+// right own. Errors: ErrConflict for suspending with object lock;
 // ErrInvalid when a directory above or below is versioned.
 func (b Bucket) SetVersioning(ctx context.Context, enabled bool) error {
 	if enabled {
@@ -70,15 +66,12 @@ func (b Bucket) SetObjectLock(ctx context.Context, retention DefaultRetention) e
 }
 
 func (b Bucket) configure(ctx context.Context, config dfs.BucketConfig) error {
-	if err := b.c.names.Needs(ctx, dfs.ObjectsLevel, "versioning"); err != nil {
-		return outcome(err)
-	}
 	return b.c.post(ctx, protocol.SetBucket, b.dir, namenodes.FollowLast, nil, func(path string) any {
 		return protocol.Bucket{Path: path, BucketConfig: config}
 	})
 }
 
-// HasLevel tells whether the cluster has reached a feature level, which must be 6 or above. It is
+// HasLevel tells whether the cluster has reached a feature level. It is
 // false with an error. Once it was true, it asks nobody.
 func (c *Client) HasLevel(ctx context.Context, level uint64) (bool, error) {
 	reached, err := c.names.Reached(ctx, level)

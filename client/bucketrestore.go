@@ -175,9 +175,6 @@ func (b Bucket) listTimes(ctx context.Context, prefix string, exact bool, visit 
 			if exact && o.Name != prefix {
 				return nil
 			}
-			if o.Stored.IsZero() {
-				return outcome(dfs.Errorf(dfs.Conflict, "a restore to a time needs NameNodes of version 0.8.0 or later"))
-			}
 			visit(&page.Objects[i])
 		}
 		if page.NextKey == "" {

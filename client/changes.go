@@ -107,8 +107,6 @@ func (c *Client) RenameWith(ctx context.Context, from, to string, how Placing) e
 }
 
 // RenameWithTrash is RenameWith that moves what it replaces into the trash, in the same step.
-// A cluster below feature level 6 changes nothing, and the error is ErrConflict; from NameNodes
-// older than 0.6.0 it is ErrInvalid.
 func (c *Client) RenameWithTrash(ctx context.Context, from, to string, how Placing) error {
 	return c.rename(ctx, from, to, how, true)
 }

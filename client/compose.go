@@ -16,7 +16,7 @@ import (
 
 // Append adds what r gives to the end of a file, in one piece, and makes the file if there is
 // none. The commit chooses the offset, so appenders never overwrite each other; the Size of the
-// result is where this piece ends. Below feature level 6 a file can take 131,072 appends.
+// result is where this piece ends.
 // Errors: those of Upload, and ErrConflict when the file is replaced meanwhile.
 func (c *Client) Append(ctx context.Context, name string, r io.Reader, options UploadOptions) (UploadResult, error) {
 	entry, err := c.Stat(ctx, name)
@@ -55,7 +55,7 @@ func (c *Client) Splice(ctx context.Context, name string, offset, length int64, 
 	return c.Compose(ctx, entry.Path, parts, options)
 }
 
-// Truncate cuts a file off, or lengthens it with zeros. From feature level 6 on those are a hole.
+// Truncate cuts a file off, or lengthens it with zeros, which are a hole.
 func (c *Client) Truncate(ctx context.Context, name string, size int64) error {
 	return c.resize(ctx, name, dfs.Edit{Op: dfs.OpResize, Offset: size}, ToTheEnd)
 }
@@ -66,19 +66,15 @@ func (c *Client) Grow(ctx context.Context, name string, size int64) error {
 }
 
 // resize makes an edit, or else a Splice of so many bytes at its offset. That keeps a file of whole
-// chunks one, works in any cluster, and says what is wrong.
+// chunks one, and says what is wrong.
 func (c *Client) resize(ctx context.Context, name string, edit dfs.Edit, length int64) error {
-	inPlace, err := c.names.Reached(ctx, dfs.ExtentsLevel)
-	if err != nil {
-		return outcome(err)
-	}
-	if inPlace && edit.Offset >= 0 {
+	if edit.Offset >= 0 {
 		if path, file, err := c.names.Find(ctx, name); err == nil && (file.Window != nil || edit.Offset > file.Size) {
 			request := protocol.WriteRequest{FileRef: protocol.FileRef{Path: path.String(), Inode: file.Inode}, Edits: []dfs.Edit{edit}}
 			return outcome(c.names.Call(ctx, protocol.WriteFile, leader.Call{Body: request}))
 		}
 	}
-	_, err = c.Splice(ctx, name, edit.Offset, length, strings.NewReader(""))
+	_, err := c.Splice(ctx, name, edit.Offset, length, strings.NewReader(""))
 	return err
 }
 

@@ -58,8 +58,8 @@ package client
 //     trash.go, usage.go, watch.go.
 //   - Snapshots and storage policies: snapshots.go, restore.go, backups.go, policy.go,
 //     redundancy.go.
-//   - Buckets: bucket.go, objects.go, objectkeys.go, objectpaths.go, bucketrestore.go.
-//   - Dry runs: preflight.go, preflights3.go, preflightguess.go.
+//   - Buckets: bucket.go, objects.go, objectkeys.go, objectsnapshots.go, bucketrestore.go.
+//   - Dry runs: preflight.go, preflights3.go. Free space: room.go.
 //   - Editing a file at any offset: draft.go, draftbuffer.go, draftcommit.go, draftlayout.go,
 //     draftmerge.go, draftread.go, draftreader.go, draftsave.go, scratch.go.
 //   - Locks and mounts: leases.go, exclusive.go, inodes.go, delegations.go, formount.go.

@@ -94,7 +94,7 @@ func newFakeCluster(t *testing.T, nodes int) *fakeCluster {
 	for route, handler := range map[*protocol.Route]http.HandlerFunc{
 		&protocol.CreateFile: f.create, &protocol.PutFile: f.put, &protocol.AddChunks: f.addChunks, &protocol.CommitUpload: f.commit,
 		&protocol.AbortUpload: f.abort, &protocol.GetFile: f.getFile, &protocol.FindHolders: f.findHolders,
-		&protocol.GetLevel: unknownRoute, &protocol.GetBucket: unknownRoute, &protocol.Relocate: unknownRoute,
+		&protocol.GetBucket: noBucket, &protocol.Relocate: noChunks,
 	} {
 		mux.HandleFunc(route.Method+" "+route.Pattern, handler)
 	}
@@ -117,9 +117,13 @@ func newFakeCluster(t *testing.T, nodes int) *fakeCluster {
 	return f
 }
 
-// unknownRoute responds as a NameNode before 0.6.0 does.
-func unknownRoute(w http.ResponseWriter, _ *http.Request) {
-	protocol.WriteError(w, dfs.Errorf(dfs.NotFound, "there is no such route"))
+func noBucket(w http.ResponseWriter, _ *http.Request) {
+	protocol.WriteJSON(w, http.StatusOK, protocol.Bucket{})
+}
+
+// noChunks responds as a leader that has kept no chunks for the download.
+func noChunks(w http.ResponseWriter, _ *http.Request) {
+	protocol.WriteJSON(w, http.StatusOK, struct{}{})
 }
 
 func serve(t *testing.T, handler http.HandlerFunc) *httptest.Server {
@@ -253,10 +257,6 @@ func (f *fakeCluster) commit(w http.ResponseWriter, r *http.Request) {
 // put believes nobody, either.
 func (f *fakeCluster) put(w http.ResponseWriter, r *http.Request) {
 	var request protocol.PutRequest
-	if !f.stock {
-		protocol.WriteError(w, dfs.Errorf(dfs.MethodNotAllowed, "/files takes POST, not PUT"))
-		return
-	}
 	if !f.decode(w, r, &request) {
 		return
 	}

@@ -116,12 +116,7 @@ func (c *Client) placeFileByFile(ctx context.Context, from, to string, how Placi
 	if err != nil {
 		return err
 	}
-	err = c.eachEntry(ctx, source.Path, func(e Entry) error {
-		if folder != nil && e.Name == dfs.AliasPrefix { // listed below feature level 8
-			return nil
-		}
-		return place(e)
-	})
+	err = c.eachEntry(ctx, source.Path, place)
 	if err == nil && folder != nil {
 		err = place(*folder)
 	}

@@ -48,7 +48,7 @@ type LinkOptions struct {
 
 // Link gives a file or a symbolic link another name, whose parent must exist. Both names stand for
 // one file; an upload that overwrites one of them replaces only that. It needs the grant write for
-// both, and feature level 6. Errors: ErrExists, ErrIsDirectory, and ErrTooLarge beyond 1,024 names.
+// both. Errors: ErrExists, ErrIsDirectory, and ErrTooLarge beyond 1,024 names.
 func (c *Client) Link(ctx context.Context, existing, name string, options LinkOptions) error {
 	return outcome(c.names.Between(ctx, existing, name, func(from, to string) error {
 		return c.names.Call(ctx, protocol.Link, leader.Call{Body: protocol.LinkRequest{FileRef: protocol.FileRef{Path: from, Inode: options.Inode}, To: to}})

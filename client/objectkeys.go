@@ -3,8 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"io"
-	"strings"
 
 	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
@@ -13,28 +11,21 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 
-// byKey is a Bucket by requests that name objects by their keys.
-type byKey struct{ Bucket }
-
-// inSnapshot tells whether a key that no object has may still lead into a snapshot.
-func inSnapshot(key string) bool { return strings.Contains("/"+key, "/"+dfs.SnapshotDir+"/") }
-
-func (b byKey) config(ctx context.Context) (BucketConfig, error) {
-	var reply protocol.Bucket
-	err := b.c.about(ctx, protocol.GetBucket, b.dir, namenodes.FollowLast, &reply, nil)
-	return BucketConfig{reply.Path, reply.Versioning, reply.ObjectLock, DefaultRetention(reply.Default)}, err
-}
-
-func (b byKey) find(ctx context.Context, ref protocol.ObjectRef, open *OpenOptions) (*File, Object, error) {
+// find opens nothing if open is nil.
+func (b Bucket) find(ctx context.Context, key, version string, open *OpenOptions) (*File, Object, error) {
+	ref, err := objectRef(key, version)
+	if err != nil {
+		return nil, Object{}, err
+	}
 	var found protocol.Object
-	err := b.c.names.At(ctx, b.dir, namenodes.FollowLast, func(dir dfs.Path) (err error) {
+	err = b.c.names.At(ctx, b.dir, namenodes.FollowLast, func(dir dfs.Path) (err error) {
 		ref.Path = dir.String()
 		found, err = b.c.names.Object(ctx, frame.WantedObject{ObjectRef: ref, Content: open != nil})
 		return err
 	})
 	switch code := dfs.CodeOf(err); {
 	case (code == dfs.NoSuchKey || code == dfs.NotFound || code == dfs.Forbidden) && inSnapshot(ref.Key):
-		return byPath(b).find(ctx, ref, open)
+		return b.findInSnapshot(ctx, ref, open)
 	case err != nil:
 		return nil, Object{}, outcome(err)
 	case found.DeleteMarker:
@@ -46,7 +37,7 @@ func (b byKey) find(ctx context.Context, ref protocol.ObjectRef, open *OpenOptio
 	return file, objectOf(&found), outcome(err)
 }
 
-func (b byKey) openContent(ctx context.Context, bucket string, o *protocol.Object, choose chooseRange) (*File, error) {
+func (b Bucket) openContent(ctx context.Context, bucket string, o *protocol.Object, choose chooseRange) (*File, error) {
 	path, err := dfs.ParsePath(o.Path)
 	if err != nil {
 		return nil, err
@@ -72,49 +63,7 @@ func (b byKey) openContent(ctx context.Context, bucket string, o *protocol.Objec
 	return newFile(ctx, v), nil
 }
 
-func (b byKey) store(_ context.Context, terms *dfs.ObjectTerms, options UploadOptions, _ io.Reader, write writer) (UploadResult, error) {
-	options.object = terms
-	return write(b.dir, options)
-}
-
-func (b byKey) delete(ctx context.Context, ref protocol.ObjectRef, options DeleteObjectOptions) (DeletedObject, error) {
-	var reply protocol.ObjectReply
-	err := b.c.post(ctx, protocol.DeleteObject, b.dir, namenodes.FollowLast, &reply, func(dir string) any {
-		ref.Path = dir
-		return protocol.DeleteObjectRequest{ObjectRef: ref, Match: options.Match.inside(), Bypass: options.BypassGovernance, Trash: options.Trash}
-	})
-	return DeletedObject{reply.VersionID.String(), reply.DeleteMarker}, err
-}
-
-func (b byKey) update(ctx context.Context, ref protocol.ObjectRef, change ObjectChange) (versionID string, err error) {
-	request := protocol.UpdateObjectRequest{ObjectRef: ref, Set: change.Set.packed, Remove: change.Remove, Hold: change.Hold, Bypass: change.BypassGovernance}
-	if change.Retention != nil {
-		request.Retention = new(change.Retention.inside())
-	}
-	if change.Match != (ObjectMatch{}) {
-		request.Match = new(change.Match.inside())
-	}
-	var reply protocol.ObjectReply
-	err = b.c.post(ctx, protocol.UpdateObject, b.dir, namenodes.FollowLast, &reply, func(dir string) any {
-		request.Path = dir
-		return request
-	})
-	return reply.VersionID.String(), err
-}
-
-func (b byKey) list(ctx context.Context, options ListObjectsOptions, yield func(Object) bool) error {
-	empty := true
-	err := b.listKeys(ctx, options, func(o Object) bool {
-		empty = false
-		return yield(o)
-	})
-	if err == nil && empty && inSnapshot(options.Prefix) {
-		return byPath(b).list(ctx, options, yield)
-	}
-	return err
-}
-
-func (b byKey) listKeys(ctx context.Context, options ListObjectsOptions, yield func(Object) bool) error {
+func (b Bucket) listKeys(ctx context.Context, options ListObjectsOptions, yield func(Object) bool) error {
 	after, err := dfs.ParseVersionID(options.AfterVersion)
 	for _, text := range []string{options.Prefix, options.Delimiter, options.After} {
 		if text != "" {

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -80,35 +81,10 @@ func (m ObjectMatch) inside() dfs.ObjectMatch {
 	return match
 }
 
-// objectRequests is how a Bucket asks its cluster: byKey, or byPath below feature level 6.
-type objectRequests interface {
-	config(ctx context.Context) (BucketConfig, error)
-	find(ctx context.Context, ref protocol.ObjectRef, open *OpenOptions) (*File, Object, error) // nil opens nothing
-	store(ctx context.Context, terms *dfs.ObjectTerms, options UploadOptions, content io.Reader, write writer) (UploadResult, error)
-	delete(ctx context.Context, ref protocol.ObjectRef, options DeleteObjectOptions) (DeletedObject, error)
-	update(ctx context.Context, ref protocol.ObjectRef, change ObjectChange) (versionID string, err error)
-	list(ctx context.Context, options ListObjectsOptions, yield func(Object) bool) error
-}
-
-func (b Bucket) requests(ctx context.Context) (objectRequests, error) {
-	knowsKeys, err := b.c.HasLevel(ctx, dfs.ObjectsLevel)
-	if err != nil {
-		return nil, err
-	}
-	if !knowsKeys {
-		return byPath{b}, nil
-	}
-	return byKey{b}, nil
-}
-
-// requestsFor first checks a key and a version ID.
-func (b Bucket) requestsFor(ctx context.Context, key, version string) (objectRequests, protocol.ObjectRef, error) {
+// objectRef checks a key and a version ID.
+func objectRef(key, version string) (protocol.ObjectRef, error) {
 	id, badVersion := dfs.ParseVersionID(version)
-	if err := cmp.Or(dfs.CheckKey(key), badVersion); err != nil {
-		return nil, protocol.ObjectRef{}, outcome(err)
-	}
-	requests, err := b.requests(ctx)
-	return requests, protocol.ObjectRef{Key: key, VersionID: id}, err
+	return protocol.ObjectRef{Key: key, VersionID: id}, outcome(cmp.Or(dfs.CheckKey(key), badVersion))
 }
 
 // Stat returns a version of an object: the current one for "". Errors: ErrNoSuchBucket, ErrNoSuchKey,
@@ -137,14 +113,6 @@ func (b Bucket) OpenWith(ctx context.Context, key, version string, options OpenO
 // maxReopens is how often Open begins again because a large object was replaced between its requests.
 const maxReopens = 8
 
-func (b Bucket) find(ctx context.Context, key, version string, open *OpenOptions) (*File, Object, error) {
-	requests, ref, err := b.requestsFor(ctx, key, version)
-	if err != nil {
-		return nil, Object{}, err
-	}
-	return requests.find(ctx, ref, open)
-}
-
 // PutObjectOptions say how an object is stored. Without Overwrite, one that exists is ErrExists.
 // Of the UploadOptions, If, Inode, Anchor and Journal are not used.
 type PutObjectOptions struct {
@@ -155,28 +123,20 @@ type PutObjectOptions struct {
 
 // Put is Client.Upload for an object. Its ETag and its metadata are attributes.
 func (b Bucket) Put(ctx context.Context, key string, r io.Reader, options PutObjectOptions) (UploadResult, error) {
-	return b.store(ctx, key, options, r, func(name string, options UploadOptions) (UploadResult, error) {
+	return b.store(key, options, func(name string, options UploadOptions) (UploadResult, error) {
 		return b.c.Upload(ctx, name, r, options)
 	})
 }
 
 // Compose is Client.Compose for an object. The parts may be noncurrent versions.
 func (b Bucket) Compose(ctx context.Context, key string, parts []Part, options PutObjectOptions) (UploadResult, error) {
-	var content []io.Reader
-	for _, p := range parts {
-		if p.File != nil {
-			content = append(content, io.NewSectionReader(p.File, p.Offset, p.Length))
-		} else if p.Data != nil {
-			content = append(content, p.Data)
-		}
-	}
-	return b.store(ctx, key, options, io.MultiReader(content...), func(name string, options UploadOptions) (UploadResult, error) {
+	return b.store(key, options, func(name string, options UploadOptions) (UploadResult, error) {
 		return b.c.Compose(ctx, name, parts, options)
 	})
 }
 
-// store has write make an object. Content is what that would store.
-func (b Bucket) store(ctx context.Context, key string, options PutObjectOptions, content io.Reader, write writer) (UploadResult, error) {
+// store has write make an object.
+func (b Bucket) store(key string, options PutObjectOptions, write func(name string, options UploadOptions) (UploadResult, error)) (UploadResult, error) {
 	lock := dfs.ObjectLock{Retention: Retention{options.Lock.Mode, options.Lock.Until}.inside(), Hold: options.Lock.Hold}
 	terms := &dfs.ObjectTerms{Key: key, Match: options.Match.inside(), Lock: lock}
 	if err := terms.Check(); err != nil { // it would spoil a batch that others share
@@ -184,15 +144,9 @@ func (b Bucket) store(ctx context.Context, key string, options PutObjectOptions,
 	}
 	upload := options.UploadOptions
 	upload.If, upload.Inode, upload.Anchor, upload.Journal = Condition{}, 0, 0, ""
-	requests, err := b.requests(ctx)
-	if err != nil {
-		return UploadResult{}, err
-	}
-	return requests.store(ctx, terms, upload, content, write)
+	upload.object = terms
+	return write(b.dir, upload)
 }
-
-// writer stores content that it knows.
-type writer func(name string, options UploadOptions) (UploadResult, error)
 
 // Restore makes a copy of a version the current one. No byte moves.
 func (b Bucket) Restore(ctx context.Context, key, version string) (UploadResult, error) {
@@ -226,13 +180,18 @@ type DeletedObject struct {
 
 // Delete deletes an object for good or, in a versioned bucket, adds a delete marker. With a VersionID
 // it destroys that version or marker, and the one before it takes its place. What is not there is no
-// error; below feature level 6 it is ErrNoSuchKey, like what the caller may not see. Errors: ErrRetained.
+// error. Errors: ErrRetained.
 func (b Bucket) Delete(ctx context.Context, key string, options DeleteObjectOptions) (DeletedObject, error) {
-	requests, ref, err := b.requestsFor(ctx, key, options.VersionID)
+	ref, err := objectRef(key, options.VersionID)
 	if err != nil {
 		return DeletedObject{}, err
 	}
-	return requests.delete(ctx, ref, options)
+	var reply protocol.ObjectReply
+	err = b.c.post(ctx, protocol.DeleteObject, b.dir, namenodes.FollowLast, &reply, func(dir string) any {
+		ref.Path = dir
+		return protocol.DeleteObjectRequest{ObjectRef: ref, Match: options.Match.inside(), Bypass: options.BypassGovernance, Trash: options.Trash}
+	})
+	return DeletedObject{reply.VersionID.String(), reply.DeleteMarker}, err
 }
 
 // ObjectChange removes some attributes of a version and then sets others, or changes its lock.
@@ -243,22 +202,29 @@ type ObjectChange struct {
 	Retention        *Retention // nil leaves it; the zero value removes it
 	Hold             *bool      // to lift it needs the right own
 	BypassGovernance bool
-	Match            ObjectMatch // needs feature level 12
+	Match            ObjectMatch
 }
 
 // Update changes a version without making a new one, and returns its ID. Errors: those of Stat,
 // ErrRetained for what would weaken a lock, and ErrConflict if the version does not match.
 func (b Bucket) Update(ctx context.Context, key string, change ObjectChange) (versionID string, err error) {
-	if change.Match != (ObjectMatch{}) {
-		if has, err := b.c.HasLevel(ctx, dfs.Level011); !has {
-			return "", cmp.Or(err, outcome(dfs.Errorf(dfs.Invalid, "a condition on an update needs feature level 12; see 'dfs admin upgrade status'")))
-		}
-	}
-	requests, ref, err := b.requestsFor(ctx, key, change.VersionID)
+	ref, err := objectRef(key, change.VersionID)
 	if err != nil {
 		return "", err
 	}
-	return requests.update(ctx, ref, change)
+	request := protocol.UpdateObjectRequest{ObjectRef: ref, Set: change.Set.packed, Remove: change.Remove, Hold: change.Hold, Bypass: change.BypassGovernance}
+	if change.Retention != nil {
+		request.Retention = new(change.Retention.inside())
+	}
+	if change.Match != (ObjectMatch{}) {
+		request.Match = new(change.Match.inside())
+	}
+	var reply protocol.ObjectReply
+	err = b.c.post(ctx, protocol.UpdateObject, b.dir, namenodes.FollowLast, &reply, func(dir string) any {
+		request.Path = dir
+		return request
+	})
+	return reply.VersionID.String(), err
 }
 
 // ListObjectsOptions choose a part of a bucket. The zero value is all current objects.
@@ -275,9 +241,13 @@ type ListObjectsOptions struct {
 // needs the right to read the directory of the Prefix. An error is the last thing it yields.
 func (b Bucket) List(ctx context.Context, options ListObjectsOptions) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
-		requests, err := b.requests(ctx)
-		if err == nil {
-			err = requests.list(ctx, options, func(o Object) bool { return yield(o, nil) })
+		empty := true
+		err := b.listKeys(ctx, options, func(o Object) bool {
+			empty = false
+			return yield(o, nil)
+		})
+		if err == nil && empty && inSnapshot(options.Prefix) {
+			err = b.listInSnapshot(ctx, options, func(o Object) bool { return yield(o, nil) })
 		}
 		if err != nil {
 			yield(Object{}, outcome(err))

@@ -43,12 +43,6 @@ func (c *Client) openVersion(ctx context.Context, name string, choose chooseRang
 	if choose == nil {
 		return c.downloads.Open(ctx, name)
 	}
-	// Older NameNodes refuse a limit.
-	if reached, err := c.names.Reached(ctx, dfs.ExtentsLevel); err != nil {
-		return nil, err
-	} else if !reached {
-		return c.downloads.Open(ctx, name)
-	}
 	var path dfs.Path
 	var file protocol.File
 	err := c.names.At(ctx, name, namenodes.FollowLast, func(at dfs.Path) (err error) {

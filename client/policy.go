@@ -1,16 +1,10 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"strings"
-	"sync/atomic"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -52,7 +46,7 @@ type Policy struct {
 	NoMatches bool `json:"no_matches,omitempty"`
 
 	// Margin is how many more DataNodes the least protected file can lose now: -1 when one is
-	// unreadable, and nil without data or before version 0.7.0.
+	// unreadable, and nil without data.
 	Margin *int `json:"margin,omitempty"`
 	// DiskMargin is Margin in disks. It is nil unless the cluster has or had shards-per-server 2.
 	DiskMargin *int `json:"disk_margin,omitempty"`
@@ -119,12 +113,9 @@ type PolicyChange struct {
 	AllowWeaker bool              // lower the replication of files that have a higher one
 }
 
-// replicationsAtATime is how many files get their replication at once, so that they share requests.
-const replicationsAtATime = 32
-
 // SetPolicy changes the storage policy of a directory. When the redundancy is set or inherited, it
 // then gives the files below their replication, except in directories with a redundancy of their own.
-// From feature level 8 on, a replication that a user has chosen for a file stays.
+// A replication that a user has chosen for a file stays.
 // Call it again after an interruption. Errors: ErrConflict when files would be weakened, and
 // ErrInvalid or ErrNoSpace when the cluster cannot keep the policy.
 func (c *Client) SetPolicy(ctx context.Context, dir string, change PolicyChange) (Policy, error) {
@@ -132,17 +123,7 @@ func (c *Client) SetPolicy(ctx context.Context, dir string, change PolicyChange)
 	for err == nil && progress.More {
 		policy, progress, err = c.postPolicy(ctx, dir, change)
 	}
-	if _, set := change.Set[SettingRedundancy]; err != nil || progress.Applied || !set && !change.Inherit {
-		return policy, err
-	}
-	changed, err := c.replicateBelow(ctx, policy.Path, policy.Replication, change.AllowWeaker)
-	if err != nil {
-		return policy, outcome(dfs.Errorf(dfs.CodeOf(err), "the policy is set, but not every file has its replication yet; set it again: %w", err))
-	}
-	if !changed {
-		return policy, nil
-	}
-	return c.Policy(ctx, policy.Path)
+	return policy, err
 }
 
 func (c *Client) postPolicy(ctx context.Context, dir string, change PolicyChange) (Policy, protocol.PolicyProgress, error) {
@@ -154,37 +135,4 @@ func (c *Client) postPolicy(ctx context.Context, dir string, change PolicyChange
 		return protocol.PolicyRequest{Path: path, Set: change.Set, Inherit: change.Inherit, AllowWeaker: change.AllowWeaker}
 	})
 	return reply.Policy, reply.PolicyProgress, err
-}
-
-// replicateBelow is for clusters below feature level 8.
-// It gives a replication to the files whose redundancy is that of a directory. One that
-// cannot have it does not stand in the way of the others.
-func (c *Client) replicateBelow(ctx context.Context, dir string, replication int, lower bool) (changed bool, err error) {
-	var setting errgroup.Group
-	var failed atomic.Bool
-	setting.SetLimit(replicationsAtATime)
-	skipped := "\x00" // the last directory with a redundancy of its own
-	for entry, failure := range c.Walk(ctx, dir, WalkOptions{}) {
-		if err = failure; err != nil || failed.Load() {
-			break
-		}
-		own, _ := entry.Attributes.packed.StoragePolicy() // what is no policy says nothing
-		switch {
-		case strings.HasPrefix(entry.Name, skipped):
-		case entry.IsDir() && own[SettingRedundancy] != "":
-			skipped = entry.Name
-		case entry.Type == TypeFile && (entry.Replication < replication || entry.Replication > replication && lower):
-			changed = true
-			setting.Go(func() error {
-				err := c.SetReplication(ctx, entry.Path, replication)
-				if code := CodeOf(err); code == ErrNotFound || code == ErrIsDirectory { // it was removed meanwhile
-					return nil
-				} else if code == ErrUnavailable || code == ErrTimeout {
-					failed.Store(true)
-				}
-				return err
-			})
-		}
-	}
-	return changed, cmp.Or(setting.Wait(), err)
 }

@@ -3,9 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/batch"
@@ -23,7 +21,6 @@ type Preflight struct {
 	// askInBatch is Ask of a batch.Batcher, which as a field would be compiled again by every importer.
 	askInBatch func(context.Context, dfs.Planned) (refusal error, begun bool, err error)
 	pending    []dfs.Growth // belongs to the one batch under way
-	guessed    atomic.Bool
 
 	mu      sync.Mutex
 	removed map[dfs.Path]bool
@@ -45,10 +42,6 @@ func (c *Client) Preflight(ctx context.Context) *Preflight {
 	return p
 }
 
-// Approximate tells whether a NameNode was too old for a check. Then only grants were checked, and
-// each put by itself against the quotas that the caller can read.
-func (p *Preflight) Approximate() bool { return p.guessed.Load() }
-
 func (p *Preflight) send(changes []dfs.Planned) []error {
 	var reply protocol.PreflightReply
 	err := p.c.names.Call(p.ctx, protocol.Preflight, leader.Call{Body: protocol.PreflightRequest{Changes: changes, Pending: p.pending}, Out: &reply})
@@ -65,10 +58,6 @@ func (p *Preflight) send(changes []dfs.Planned) []error {
 		} else if refusal := reply.Refusals[i]; refusal.Code != "" {
 			results[i] = &dfs.Error{Code: refusal.Code, Message: refusal.Message}
 		}
-	}
-	byKey := slices.ContainsFunc(changes, func(c dfs.Planned) bool { return c.Op == dfs.PlanS3 })
-	if dfs.CodeOf(err) == dfs.NotFound || dfs.CodeOf(err) == dfs.Invalid && byKey { // the route, or those fields
-		p.guessed.Store(true)
 	}
 	return results
 }
@@ -97,13 +86,8 @@ func (p *Preflight) ask(name string, change dfs.Planned) error {
 }
 
 func (p *Preflight) check(change dfs.Planned) error {
-	if !p.Approximate() {
-		refusal, _, err := p.askInBatch(context.WithoutCancel(p.ctx), change) // send ends with p.ctx
-		if !p.Approximate() {
-			return cmp.Or(err, refusal)
-		}
-	}
-	return p.c.guessRefusal(p.ctx, change)
+	refusal, _, err := p.askInBatch(context.WithoutCancel(p.ctx), change) // send ends with p.ctx
+	return cmp.Or(err, refusal)
 }
 
 // Delete checks Client.Delete with the options Recursive and Permanent.
@@ -146,45 +130,3 @@ func (p *Preflight) Edit(name string) error { return p.ask(name, dfs.Planned{Op:
 
 // Stage checks the rights to rename from and onto a path, which need not exist.
 func (p *Preflight) Stage(name string) error { return p.ask(name, dfs.Planned{Op: dfs.PlanStage}) }
-
-// Room is how much lies in a directory, and how much more fits with the default replication. A bound
-// that does not exist, or that the caller may not know, is math.MaxInt64.
-type Room struct {
-	Used         Amount // zero in a snapshot, and where the caller may not read
-	QuotaBytes   int64  // the least that a quota at or above the directory leaves
-	QuotaFiles   int64
-	ClusterBytes int64 // that the DataNodes have room for
-
-	// UsedBytes and FreeBytes are what df shows. The first leaves out holes. The second is the least that
-	// the quotas and the DataNodes take under the directory's storage policy, once garbage has given way.
-	UsedBytes, FreeBytes int64
-}
-
-// Room takes one request. The path has no symbolic link on the way.
-func (c *Client) Room(ctx context.Context, dir string) (Room, error) {
-	var reply protocol.PreflightReply
-	err := c.names.At(ctx, dir, namenodes.KeepLast, func(path dfs.Path) error {
-		err := c.names.Call(ctx, protocol.Preflight, leader.Call{Body: protocol.PreflightRequest{Room: path.String()}, Out: &reply})
-		if dfs.Hidden(err) { // the route, or the directory
-			reply.Room, err = c.guessRoom(ctx, path)
-		}
-		return err
-	})
-	room := roomOf(&reply.Room)
-	if reply.Space != nil {
-		room.UsedBytes = reply.Space.Used
-		room.FreeBytes = reply.Space.Free
-	}
-	return *room, outcome(err)
-}
-
-// roomOf returns nil for nil.
-func roomOf(r *dfs.Room) *Room {
-	if r == nil {
-		return nil
-	}
-	return &Room{
-		Used: Amount(r.Used), QuotaBytes: r.QuotaBytes, QuotaFiles: r.QuotaFiles, ClusterBytes: r.ClusterBytes,
-		UsedBytes: r.Used.Bytes, FreeBytes: min(r.QuotaBytes, r.ClusterBytes),
-	}
-}

@@ -176,7 +176,7 @@ func outer(before, after []byte) string {
 	return dfs.ChecksumOf(before).String() + "," + dfs.ChecksumOf(after).String()
 }
 
-// exactly responds as a DataNode from 0.8.0 on, with any bytes and checksums.
+// exactly responds as a DataNode that has the chunk, with any bytes and checksums.
 func exactly(respond func(data []byte, from, to int) (body []byte, sums string)) liar {
 	return func(w http.ResponseWriter, r *http.Request, data []byte) {
 		wanted, _ := dfs.ParseByteRange(r.Header.Get(protocol.HeaderExactRange))
@@ -305,7 +305,7 @@ func liesOfTwo(t *testing.T, f *fakeCluster, seed uint64) {
 	}
 }
 
-// DataNodes before 0.8.0 are asked for the blocks around what is wanted; a chunk that is
+// A DataNode that has to reconstruct sends the blocks around what is wanted; a chunk that is
 // wanted wholly is asked for as a whole.
 func TestWhatIsAskedFor(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {

@@ -130,7 +130,6 @@ func TestSmallFileIsUploadedAgain(t *testing.T) {
 	for name, spoil := range map[string]func(*fakeCluster){
 		"the stock has expired":     refused(dfs.Conflict),
 		"a DataNode lost the chunk": refused(dfs.Invalid),
-		"an earlier version leads":  refused(dfs.MethodNotAllowed),
 		"something else stands there": func(f *fakeCluster) {
 			f.atPuts(func(http.ResponseWriter, *http.Request) bool {
 				f.mu.Lock()

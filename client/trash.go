@@ -74,16 +74,9 @@ func (c *Client) EmptyTrash(ctx context.Context, ids ...string) error {
 
 // TrashExpendable moves a file or a tree into the trash, and marks it as Expendable. Unless
 // replacement is "", that is renamed into its place in the same step, as by RenameWithTrash.
-// Below feature level 8 there is no mark.
 func (c *Client) TrashExpendable(ctx context.Context, name, replacement string) error {
-	marks, err := c.names.Reached(ctx, dfs.ExpendableLevel)
-	if err != nil {
+	if err := c.trashMarked(ctx, name, replacement); !goesFileByFile(ctx, err) {
 		return outcome(err)
-	}
-	if marks {
-		if err := c.trashMarked(ctx, name, replacement); !goesFileByFile(ctx, err) {
-			return outcome(err)
-		}
 	}
 	if replacement == "" {
 		return c.Delete(ctx, name, DeleteOptions{Recursive: true})

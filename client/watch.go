@@ -28,7 +28,7 @@ type Event struct {
 	To    string `json:"to,omitempty"`
 	Tree  bool   `json:"tree,omitempty"` // of a mkdir: it came with content that has no events, so list it
 
-	Directory bool `json:"directory,omitempty"` // of a delete, from feature level 10 on: it is known to have been one
+	Directory bool `json:"directory,omitempty"` // of a delete: it is known to have been one
 }
 
 // LastEvent returns the index from which Watch sees all that happens after this call.

@@ -2,7 +2,6 @@ package s3bucket
 
 import (
 	"context"
-	"slices"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -13,17 +12,6 @@ import (
 func Lifecycle(bucket client.Entry) []dfs.LifecycleRule {
 	text, _ := bucket.Attributes.Get(dfs.AttrLifecycle)
 	return dfs.LifecycleOf(bucket.Inode, text)
-}
-
-// LevelOf returns the feature level from which every leader carries out the rules; 0 for any.
-func LevelOf(rules []dfs.LifecycleRule) uint64 {
-	switch {
-	case slices.ContainsFunc(rules, func(r dfs.LifecycleRule) bool { return r.NoncurrentDays == 0 && r.NewerNoncurrentVersions > 0 }):
-		return 8
-	case dfs.NewLifecycle(0, rules).Rules6 != nil:
-		return 6
-	}
-	return 0
 }
 
 // ChangeLifecycle replaces the rules of a bucket by what change makes of them, and returns those.
@@ -39,15 +27,6 @@ func ChangeLifecycle(ctx context.Context, c *client.Client, dir string, change f
 	}
 	if len(rules) > s3meta.MaxRules {
 		return nil, dfs.Errorf(dfs.TooLarge, "a bucket has at most %d rules", s3meta.MaxRules)
-	}
-	if level := LevelOf(rules); level > 0 {
-		reached, err := c.HasLevel(ctx, level)
-		if err != nil {
-			return nil, err
-		}
-		if !reached {
-			return nil, dfs.Errorf(dfs.Conflict, "one of the rules needs feature level %d; see 'dfs admin upgrade status'", level)
-		}
 	}
 	set, err := client.NewAttributes(s3meta.Metadata{dfs.AttrLifecycle: s3meta.EncodeLifecycle(bucket.Inode, rules)}.Stored())
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Settings are those of a cluster. They are nil if its leader runs a version before 0.8.0.
+// Settings are those of a cluster. They are nil, and so the defaults, if the caller may not read them.
 type Settings []health.Setting
 
 // ReadSettings asks the leader.

@@ -20,5 +20,5 @@ package transfer
 //   - scan.go, plan.go, run.go, remove.go: the phases of a transfer; report.go: steps and failures
 //   - tree.go, local.go, remote.go: the two kinds of trees; predict.go: what a dry run checks
 //   - limiter.go: the bandwidth limit
-//   - quota.go: how a file gets room under a quota; earlierfilter.go: the patterns of 0.5.0
+//   - quota.go: how a file gets room under a quota
 //   - notes.go: state that is kept for the next try

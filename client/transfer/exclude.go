@@ -8,5 +8,5 @@ func Excluder(patterns []string) (func(path string, isDir bool) bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	return m.decide, nil
+	return m.excludes, nil
 }

@@ -53,7 +53,6 @@ type matcher struct {
 	rules   []*rule
 	selects bool // see Filter
 	pruned  bool // the pattern * has excluded a directory
-	earlier *earlierFilter
 }
 
 type rule struct {
@@ -84,7 +83,6 @@ func newMatcher(f Filter) (*matcher, error) {
 			return nil, err
 		}
 	}
-	m.earlier = newEarlierFilter(m.rules)
 	var useless error
 	for i, r := range m.rules {
 		if !r.Include {
@@ -138,14 +136,8 @@ func (r *rule) selectsFile(key string) bool {
 	return false
 }
 
+// excludes tells whether the rules leave out an entry.
 func (m *matcher) excludes(key string, isDir bool) bool {
-	excluded := m.decide(key, isDir)
-	m.earlier.compare(key, isDir, excluded)
-	return excluded
-}
-
-// decide tells whether the rules leave out an entry.
-func (m *matcher) decide(key string, isDir bool) bool {
 	var first, exclude *rule
 	for _, r := range m.rules {
 		r.mistaken = r.mistaken || r.corrected != nil && r.corrected.matches(key, isDir)

@@ -5,13 +5,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"path"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -29,8 +27,7 @@ type remote struct {
 	receives            bool // it is the target of an upload
 	preflight           *client.Preflight
 	realRoot            func() (string, error)
-	replication         int         // of uploads
-	twoSteps            atomic.Bool // the cluster has no RenameWithTrash
+	replication         int // of uploads
 	quota               quotaState
 	notice              func(path string, err error) // of a target; set with the plan
 }
@@ -204,52 +201,14 @@ func (t *remote) stamp(ctx context.Context, it *item) error {
 // overwrites holds only without the trash: the cluster deletes for good what a commit replaces.
 func (t *remote) overwrites(_, _ *item) bool { return t.permanent }
 
-// swap is atomic, unless it uses the trash of a cluster below feature level 6.
+// swap is atomic.
 func (t *remote) swap(ctx context.Context, staged string, it, _ *item) error {
 	from, to, how := t.path(staged), t.path(it.key), client.Placing{ReplaceAll: true}
 	if t.permanent {
 		return t.c.RenameWith(ctx, from, to, how)
 	}
 	t.quota.trashed.Store(it.key, nil)
-	if !t.twoSteps.Load() {
-		if err := t.c.TrashExpendable(ctx, to, from); !errors.Is(err, client.ErrConflict) && !errors.Is(err, client.ErrInvalid) {
-			return err
-		}
-	}
-	err := t.swapInTwoSteps(ctx, staged, it)
-	if err == nil { // so the refusal was about the cluster, and not about this entry
-		t.twoSteps.Store(true)
-	}
-	return err
-}
-
-// swapInTwoSteps leaves the name missing between two requests. So it is not interrupted, and
-// undoes the first if the second fails.
-func (t *remote) swapInTwoSteps(ctx context.Context, staged string, it *item) error {
-	name := t.path(it.key)
-	ctx = context.WithoutCancel(ctx)
-	if err := t.remove(ctx, it.key); err != nil {
-		return err
-	}
-	err := t.c.Rename(ctx, t.path(staged), name)
-	if err != nil && (unanswered(err) || t.restore(ctx, name) != nil) {
-		return fmt.Errorf("%w; the previous %s is in the trash", err, name)
-	}
-	return err
-}
-
-// restore brings back what was last moved to the trash from a path.
-func (t *remote) restore(ctx context.Context, name string) error {
-	var id string
-	for trashed, err := range t.c.Trash(ctx, name, false) {
-		if err != nil {
-			return err
-		}
-		if trashed.Path == name {
-			id = trashed.ID
-		}
-	}
-	return t.c.Restore(ctx, id, name)
+	return t.c.TrashExpendable(ctx, to, from)
 }
 
 func (t *remote) remove(ctx context.Context, key string) error {

@@ -56,9 +56,6 @@ func scan(ctx context.Context, source, target tree, o Options, r *reporter) (lis
 	if err := s.scanTarget(ctx); err != nil {
 		return listing{}, err
 	}
-	if change := rules.changedResult(); change != nil {
-		r.notice(source.path(top), change)
-	}
 	return s.listing, rules.mistake()
 }
 

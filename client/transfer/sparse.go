@@ -14,7 +14,7 @@ import (
 var errDense = errors.New("holes cannot be kept")
 
 // uploadSparse is Upload for a file with holes. It is written under a temporary name, so that it
-// appears whole. That takes feature level 6 and a write grant; else the error is errDense.
+// appears whole. That takes a write grant; else the error is errDense.
 func (t *remote) uploadSparse(ctx context.Context, key string, file *client.Source, options client.UploadOptions) (sent int64, err error) {
 	staged := stagingKey(t, key)
 	if t.denied(toEdit, staged) != nil || t.denied(toStage, staged) != nil || t.denied(toStage, key) != nil {
@@ -40,12 +40,10 @@ func (t *remote) fillSparse(ctx context.Context, name string, file *client.Sourc
 	}
 	draft, err := t.c.EditShared(ctx, entry, nil, client.NewScratch("", 0, 1)) // it is written in order
 	if err != nil {
-		return 0, errDense
+		return 0, err
 	}
 	defer draft.Close()
-	if err := cmp.Or(draft.Grow(options.Size), draft.Merge(options.Attributes)); errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrNotFound) {
-		return 0, errDense
-	} else if err != nil {
+	if err := cmp.Or(draft.Grow(options.Size), draft.Merge(options.Attributes)); err != nil {
 		return 0, err
 	}
 	buffer := make([]byte, smallFile)

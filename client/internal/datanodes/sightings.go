@@ -64,7 +64,7 @@ func (s *sightings) missed(ctx context.Context, id dfs.NodeID) {
 		ctx, cancel := context.WithTimeout(s.ctx, sightingTimeout)
 		defer cancel()
 		err := s.names.Do(ctx, protocol.ReportUnreachable, leader.Call{Body: protocol.UnreachableRequest{IDs: []dfs.NodeID{id}}})
-		if err != nil { // an earlier version does not know the route
+		if err != nil {
 			s.log.Debug("the NameNodes could not be told of a DataNode that cannot be reached", "node", id, "error", err)
 		}
 	})

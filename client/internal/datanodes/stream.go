@@ -13,7 +13,7 @@ import (
 )
 
 // Stream sends a chunk through a pipeline while its buffer fills. No DataNode keeps it before
-// PutPipeline has added the checksum. DataNodes before 0.8.0 refuse it.
+// PutPipeline has added the checksum.
 type Stream struct {
 	Targets []protocol.Target
 

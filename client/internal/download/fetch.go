@@ -242,7 +242,7 @@ func (v *Version) relocate(ctx context.Context, located map[dfs.ChunkID][]protoc
 	}
 	for some := range slices.Chunk(missing, protocol.MaxRelocated) {
 		chunks, err := v.d.Names.Relocate(ctx, v.File.Path, some)
-		if err != nil && isFinal(err) { // the right is gone, or the NameNode is of 0.9.0 or earlier
+		if err != nil && isFinal(err) { // the right is gone
 			return nil
 		}
 		if err != nil {

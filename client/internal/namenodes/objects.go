@@ -18,8 +18,7 @@ const levelAge = time.Second
 
 // knownLevel is the feature level of the cluster, as it was last seen.
 type knownLevel struct {
-	last   atomic.Pointer[levelSighting]
-	asking atomic.Bool // in the background
+	last atomic.Pointer[levelSighting]
 }
 
 type levelSighting struct {
@@ -27,30 +26,13 @@ type levelSighting struct {
 	at    time.Time
 }
 
-// Reached tells whether the cluster has a feature level of 6 or above. It is false with an error.
+// Reached tells whether the cluster has a feature level. It is false with an error.
 func (c *Caller) Reached(ctx context.Context, level uint64) (bool, error) {
 	if last := c.level.last.Load(); last != nil && (last.level >= level || time.Since(last.at) < levelAge) {
 		return last.level >= level, nil
 	}
 	now, err := c.askLevel(ctx)
 	return now >= level, err
-}
-
-// KnownToHave is Reached without a wait: what is not known yet is false, and is asked in the background.
-func (c *Caller) KnownToHave(level uint64) bool {
-	last := c.level.last.Load()
-	if last != nil && (last.level >= level || time.Since(last.at) < levelAge) {
-		return last.level >= level
-	}
-	if c.level.asking.CompareAndSwap(false, true) {
-		c.crew.Start(func() {
-			defer c.level.asking.Store(false)
-			if _, err := c.askLevel(c.crew.Context()); err != nil {
-				c.log.Debug("cannot learn the feature level", "error", err)
-			}
-		})
-	}
-	return false
 }
 
 // Needs refuses a feature unless the cluster has a level of 6 or above.
@@ -65,10 +47,9 @@ func (c *Caller) Needs(ctx context.Context, level uint64, feature string) error 
 	return err
 }
 
-// askLevel returns 0 for NameNodes before 0.6.0, which do not know the route.
 func (c *Caller) askLevel(ctx context.Context) (uint64, error) {
 	var reply protocol.LevelReply
-	if err := c.Call(ctx, protocol.GetLevel, leader.Call{Out: &reply}); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+	if err := c.Call(ctx, protocol.GetLevel, leader.Call{Out: &reply}); err != nil {
 		return 0, err
 	}
 	c.level.last.Store(&levelSighting{reply.Level, time.Now()})

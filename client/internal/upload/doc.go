@@ -56,6 +56,4 @@
 //	              stored its chunk, the file is longer than announced or than the cluster's
 //	              chunks, or the leader has refused the put for a reason that an upload may
 //	              not meet (helped).
-//
-// Streams, early commits, and a stock for files above MaxSmall also need a feature level each.
 package upload

@@ -31,7 +31,7 @@ func (u *Upload) mayCommitEarly(chunk allocated, size int) bool {
 	if at := up.early.refused.Load(); at != nil && time.Since(*at) < earlyPause {
 		return false
 	}
-	return len(chunk.Targets) >= u.minReplicas && len(up.Data.Slow.Among(chunk.Targets)) == 0 && up.Names.KnownToHave(dfs.EarlyLevel)
+	return len(chunk.Targets) >= u.minReplicas && len(up.Data.Slow.Among(chunk.Targets)) == 0
 }
 
 // storeAndCommit stores the chunk of a small file or write, and commits it.

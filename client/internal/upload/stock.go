@@ -59,7 +59,7 @@ func (u *Upload) fromStock(s *stock) bool {
 	if s == nil {
 		return false
 	}
-	if u.size > MaxSmall && (s.empty() || !u.by.Names.KnownToHave(dfs.LargeStockLevel)) {
+	if u.size > MaxSmall && s.empty() {
 		return false
 	}
 	chunk, ok := s.take(time.Now())

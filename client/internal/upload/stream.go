@@ -25,7 +25,7 @@ func (u *Upload) streamLength(position int, buffer []byte) int {
 	case !u.by.Streams || u.stoppedStreaming.Load():
 	case length < dfs.LargeChunk || length <= int64(u.by.FanOut) || int64(len(buffer)) != u.chunkSize:
 	case reduces(u.reduction) || u.journal != nil || u.throttle != nil: // they need the whole chunk first
-	case u.by.Names.KnownToHave(dfs.StreamLevel):
+	default:
 		return int(length)
 	}
 	return 0
@@ -55,7 +55,7 @@ func (u *Upload) readStreaming(ctx context.Context, r io.Reader, buffer []byte, 
 }
 
 // finishStream takes the place of the first pipeline. It blames no node for a failed stream: the node
-// may be of an earlier release, and gets the whole chunk next.
+// gets the whole chunk next.
 func (p *placement) finishStream(ctx context.Context, stream *datanodes.Stream) {
 	write := p.write
 	write.Stream = stream

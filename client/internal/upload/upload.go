@@ -173,6 +173,7 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 		Replication: options.Replication,
 		Overwrite:   options.Overwrite,
 		Terms:       u.terms,
+		Editing:     options.Editing,
 	}
 	switch {
 	case options.Size < 0:
@@ -182,12 +183,6 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 	}
 	if options.ChunkSize != 0 {
 		request.ChunkSize = &options.ChunkSize
-	}
-	if options.Editing {
-		var err error
-		if request.Editing, err = u.by.Names.Reached(ctx, dfs.ExtentsLevel); err != nil { // older NameNodes would refuse the field
-			return err
-		}
 	}
 	var allocation protocol.Allocation
 	err := u.retry(ctx, func() error {

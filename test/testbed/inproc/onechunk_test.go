@@ -76,8 +76,8 @@ func TestOneChunkTakesOneCommit(t *testing.T) {
 	})
 }
 
-// warmUp stores files until the leader has pools, and the client has chunks in stock and knows the
-// feature level. Each of those follows from a file that needs it.
+// warmUp stores files until the leader has pools, and the client has chunks in stock.
+// Each of those follows from a file that needs it.
 func warmUp(t *testing.T, c *client.Client, prefix string) {
 	t.Helper()
 	for i := range 5 {

@@ -1,19 +1,13 @@
 package inproc_test
 
 import (
-	"bytes"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
-	"regexp"
-	"sync"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
-	"github.com/dfs-go/dfs-go/test/testbed/port"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
@@ -77,41 +71,6 @@ func TestSyncReplacesAtomically(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
 		if missing := syncOver(t, c, "/d", 20); missing != 0 {
 			t.Errorf("%d names were missing for a moment", missing)
-		}
-	})
-}
-
-func TestSyncReplacesInOlderClusters(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		t.Setenv("XDG_CACHE_HOME", t.TempDir())
-		cluster, _ := inproc.Run(t, 1, 2, open)
-		// A proxy provokes the errors of older clusters. It keeps the length, which batches record.
-		const fields = `"replace_all":true,"trash":true`
-		for name, provocation := range map[string]string{"invalid": `"replace_all":true,"other":true`, "conflict": `"if":{"version":99999999999999}`} {
-			const files = 150  // more than are in flight at once
-			var asked sync.Map // the targets of renames with the field
-			targets := regexp.MustCompile(`"to":"[^"]*"[^{}]*"trash":true`)
-			proxy := proxyTo(t, cluster.URLs()[0])
-			older := port.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				body, err := io.ReadAll(r.Body)
-				if err != nil {
-					return // the client has gone
-				}
-				for _, target := range targets.FindAll(body, -1) {
-					asked.Store(string(target), true)
-				}
-				r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(fields), []byte(provocation))))
-				proxy.ServeHTTP(w, r)
-			}))
-			c := inproc.NewClient(t, client.Config{NameNodes: []string{older.URL}})
-			missing, refused := syncOver(t, c, "/"+name, files), 0
-			for range asked.Range {
-				refused++
-			}
-			// Only the files that are in flight before the first has been replaced may try.
-			if missing != files || refused == 0 || refused == files {
-				t.Errorf("%s: %d of %d files took two steps, after %d refusals", name, missing, files, refused)
-			}
 		}
 	})
 }

@@ -50,9 +50,6 @@ func TestGatewaySendsAChunkWhileItArrives(t *testing.T) {
 				config := cluster.ClientConfig()
 				config.Relayed = true
 				gateway, data := inproc.NewClient(t, config), inproc.Content(size, 1)
-				if _, err := gateway.HasLevel(t.Context(), 9); err != nil {
-					t.Fatal(err)
-				}
 				var failure error
 				pause := onRead(func() error {
 					time.Sleep(100 * time.Millisecond)

@@ -31,7 +31,6 @@ to a new path without filters appears atomically, as a point-in-time copy.
 	flags.add(command)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		p := c.Preflight(ctx)
-		defer noteApproximate(r, p)
 		return eachPair(ctx, r, c, args, func(from, _ dfs.Path, o operands) error {
 			return placeTree(r, o, flags, func(text string, flags *treeFlags) error {
 				to, err := arguments.RemotePath(text)

@@ -33,7 +33,6 @@ atomic, and what is replaced does not go to the trash.`,
 		rename := func(from, to dfs.Path) error { return c.RenameWith(ctx, from.String(), to.String(), how) }
 		if dry {
 			p := c.Preflight(ctx)
-			defer noteApproximate(r, p)
 			rename = func(from, to dfs.Path) error { return p.Rename(from.String(), to.String(), how.Replace) }
 		}
 		return eachPair(ctx, r, c, args, func(from, to dfs.Path, o operands) error {

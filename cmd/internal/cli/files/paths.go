@@ -163,10 +163,3 @@ func completePath(r *verb.Run, command *cobra.Command, typed string) (found []st
 	}
 	return found, directive
 }
-
-// noteApproximate ends a dry run.
-func noteApproximate(r *verb.Run, p *client.Preflight) {
-	if p.Approximate() {
-		r.Notice("the NameNode is older than 0.7.0, so this dry run checks little more than grants")
-	}
-}

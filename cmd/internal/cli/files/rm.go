@@ -48,7 +48,6 @@ then they use space and count toward quotas. --permanent bypasses the trash.`,
 		report := func(path dfs.Path) error { return printPath(r, path) }
 		if dry {
 			p := c.Preflight(ctx)
-			defer noteApproximate(r, p)
 			remove = func(path dfs.Path) error { return p.Delete(path.String(), options) }
 			report = func(path dfs.Path) error { return showStep(r, step{Action: "delete", Path: path.String()}) }
 		}

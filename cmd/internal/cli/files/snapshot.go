@@ -256,7 +256,6 @@ func restoreTo(ctx context.Context, r *verb.Run, c *client.Client, dir, name, ta
 		return printPath(r, to)
 	}
 	p := c.Preflight(ctx)
-	defer noteApproximate(r, p)
 	if err := p.Copy(from.String(), to.String(), false); err != nil {
 		return hintTo(to, err)
 	}
@@ -269,7 +268,6 @@ func previewRestore(ctx context.Context, r *verb.Run, c *client.Client, dir dfs.
 		return err
 	}
 	p := c.Preflight(ctx)
-	defer noteApproximate(r, p)
 	var lines []step // printed only if all steps would succeed, since the restore is rolled back otherwise
 	for _, s := range steps {
 		line := step{Action: "copy", Path: s.Path}

@@ -1,0 +1,75 @@
+package client
+
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// Room is how much lies in a directory, and how much more fits with the default replication. A bound
+// that does not exist, or that the caller may not know, is math.MaxInt64.
+type Room struct {
+	Used         Amount // zero in a snapshot, and where the caller may not read
+	QuotaBytes   int64  // the least that a quota at or above the directory leaves
+	QuotaFiles   int64
+	ClusterBytes int64 // that the DataNodes have room for
+
+	// UsedBytes and FreeBytes are what df shows. The first leaves out holes. The second is the least that
+	// the quotas and the DataNodes take under the directory's storage policy, once garbage has given way.
+	UsedBytes, FreeBytes int64
+}
+
+// Room takes one request. The path has no symbolic link on the way.
+func (c *Client) Room(ctx context.Context, dir string) (Room, error) {
+	var reply protocol.PreflightReply
+	err := c.names.At(ctx, dir, namenodes.KeepLast, func(path dfs.Path) error {
+		err := c.names.Call(ctx, protocol.Preflight, leader.Call{Body: protocol.PreflightRequest{Room: path.String()}, Out: &reply})
+		if dfs.Hidden(err) { // the caller may not read the directory
+			reply.Room, err = c.roomFromUsage(ctx, path)
+		}
+		return err
+	})
+	room := roomOf(&reply.Room)
+	if reply.Space != nil {
+		room.UsedBytes = reply.Space.Used
+		room.FreeBytes = reply.Space.Free
+	}
+	return *room, outcome(err)
+}
+
+// roomOf returns nil for nil.
+func roomOf(r *dfs.Room) *Room {
+	if r == nil {
+		return nil
+	}
+	return &Room{
+		Used: Amount(r.Used), QuotaBytes: r.QuotaBytes, QuotaFiles: r.QuotaFiles, ClusterBytes: r.ClusterBytes,
+		UsedBytes: r.Used.Bytes, FreeBytes: min(r.QuotaBytes, r.ClusterBytes),
+	}
+}
+
+// roomFromUsage puts the room in a directory together from what the caller may know of those above it.
+func (c *Client) roomFromUsage(ctx context.Context, top dfs.Path) (dfs.Room, error) {
+	room := dfs.Unbounded()
+	var nodes protocol.NodesReply
+	if c.names.Call(ctx, protocol.ListNodes, leader.Call{Out: &nodes}) == nil { // it needs the grant metrics
+		room.ClusterBytes = nodes.UsableRoom()
+	}
+	for dir := top; ; dir = dir.Parent() {
+		var usage protocol.UsageReply
+		err := c.about(ctx, protocol.GetUsage, dir.String(), namenodes.KeepLast, &usage, nil)
+		if err != nil && !dfs.Hidden(err) && CodeOf(err) != ErrInvalid && CodeOf(err) != ErrNotDirectory {
+			return room, err
+		}
+		if dir == top {
+			room.Used = usage.Usage
+		}
+		room.Limit(usage.Quota, usage.Plus(usage.Trash))
+		if dir.IsRoot() {
+			return room, nil
+		}
+	}
+}
