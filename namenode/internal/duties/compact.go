@@ -83,7 +83,7 @@ func (d *compactor) round() {
 	d.seen, d.next = seen, time.Now().Add(compactShare*(time.Since(began)-waited))
 }
 
-// spared tells of a file whether a client before 0.6.0 may be using the positions of its chunks.
+// spared tells of a file whether a caller without protocol.HeaderExtents may be using the positions of its chunks.
 func (d *compactor) spared(s *fsm.State) func(*fsm.Entry) bool {
 	layouts, pinned := make(map[uint64]bool), make(map[uint64]bool)
 	for _, c := range s.PlainCopies() {

@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/compaction"
 )
 
@@ -28,7 +29,7 @@ const (
 	plainRate = 1 << 20
 )
 
-// PlainCopies gives clients before 0.6.0, which know no extents, files as whole chunks. A copy is
+// PlainCopies gives callers without protocol.HeaderExtents files as whole chunks. A copy is
 // made on demand, is held by a lease, and goes on where an earlier leader has left it.
 type PlainCopies struct {
 	*assembler
@@ -102,11 +103,11 @@ func (p *PlainCopies) await(ctx context.Context, job *plainJob, file *fsm.File) 
 	}
 	switch dfs.CodeOf(err) {
 	case "":
-		return nil, dfs.Errorf(dfs.OverLimit, "this file has extents, and a plain copy of it is being made for clients before 0.6.0; try again, or use version 0.6.0")
+		return nil, dfs.Errorf(dfs.OverLimit, "this file has extents, and a plain copy of it is being made for callers without the header %s; try again", protocol.HeaderExtents)
 	case dfs.NoSpace, dfs.TooLarge:
-		return nil, dfs.Errorf(dfs.CodeOf(err), "this file has extents, and the plain copy that clients before 0.6.0 need cannot be made (%w); version 0.6.0 needs none", err)
+		return nil, dfs.Errorf(dfs.CodeOf(err), "this file has extents, and the plain copy that callers without the header %s need cannot be made: %w", protocol.HeaderExtents, err)
 	}
-	return nil, dfs.Errorf(dfs.Unavailable, "this file has extents, and the plain copy that clients before 0.6.0 need could not be made; try again, or use version 0.6.0%w", dfs.Private(err, ""))
+	return nil, dfs.Errorf(dfs.Unavailable, "this file has extents, and the plain copy that callers without the header %s need could not be made; try again%w", protocol.HeaderExtents, dfs.Private(err, ""))
 }
 
 // enter returns the job for a file, nil when too many wait.
@@ -141,7 +142,7 @@ func (p *PlainCopies) work() error {
 			return p.ctx.Err()
 		case job := <-p.queue:
 			if job.err = p.complete(&job.file); job.err != nil && p.ctx.Err() == nil {
-				p.logger.Warn("a plain copy for a client before 0.6.0 could not be made", "inode", job.file.Inode, "error", job.err)
+				p.logger.Warn("a plain copy of a file with extents could not be made", "inode", job.file.Inode, "error", job.err)
 			}
 			p.mu.Lock()
 			delete(p.jobs, layoutOf(&job.file.Entry))
