@@ -81,11 +81,11 @@ func (c *call) isPublic(dir string) (bool, error) {
 	if iam.IsPublicPolicy(policy) {
 		return true, nil
 	}
-	if err != nil && !isHidden(err) {
+	if err != nil && !refused(err) {
 		return false, err
 	}
 	access, err := c.admin.BucketAccess(c.ctx, dir, string(iam.SettingACL))
-	if isHidden(err) {
+	if refused(err) {
 		return false, nil
 	}
 	if err != nil {
@@ -94,10 +94,6 @@ func (c *call) isPublic(dir string) (bool, error) {
 	acl, err := iam.ParseACL(access.Value)
 	return acl.Public(), err
 }
-
-// isHidden tells whether an error only says that a bucket's access settings are not shown, to this viewer or
-// at this feature level.
-func isHidden(err error) bool { return refused(err) || errors.Is(err, client.ErrConflict) }
 
 // sizeOf returns the bytes in a directory, earlier versions included; nil if the viewer may not know.
 func (c *call) sizeOf(dir string) (*int64, error) {
@@ -133,7 +129,7 @@ func bucketSettings(c *call) (any, error) {
 		return nil, err
 	}
 	settings.Policy, err = s3bucket.Policy(c.ctx, c.client, c.path())
-	if isHidden(err) {
+	if refused(err) {
 		settings.NoPolicy, err = dfs.MessageOf(err), nil
 	}
 	if err == nil {

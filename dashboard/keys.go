@@ -98,7 +98,7 @@ func revealKey(c *call) (any, error) {
 // listCredentials returns a page of the imported access keys of S3.
 func listCredentials(c *call) (any, error) {
 	all, err := c.admin.Credentials(c.ctx)
-	if err != nil && !errors.Is(err, client.ErrConflict) { // below their feature level there are none
+	if err != nil && !errors.Is(err, client.ErrConflict) { // a cluster that is not secured has none
 		return nil, err
 	}
 	return pageOf(all, c.query.Get("after"), func(c admin.Credential) string { return c.ID })

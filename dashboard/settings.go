@@ -2,20 +2,11 @@ package dashboard
 
 import (
 	"cmp"
-	"errors"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func listSettings(c *call) (any, error) {
-	config, err := c.admin.Config(c.ctx)
-	if errors.Is(err, client.ErrNotFound) {
-		return nil, dfs.Errorf(dfs.Conflict, "the leader runs a version before 0.8.0, which has its settings in config files only; upgrade it")
-	}
-	return config, err
-}
+func listSettings(c *call) (any, error) { return c.admin.Config(c.ctx) }
 
 // settingEffect says of a value what 'dfs admin config set' says before it asks. Without one, it is the default.
 func settingEffect(c *call) (any, error) {

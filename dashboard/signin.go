@@ -105,7 +105,7 @@ func (d *Dashboard) logOut(c *call) (any, error) {
 // listTemporary returns a page of the temporary credentials that the viewer may end, or of those of one "key".
 func listTemporary(c *call) (any, error) {
 	all, err := c.admin.TemporaryCredentials(c.ctx, c.query.Get("key"))
-	if err != nil && !errors.Is(err, client.ErrConflict) { // below their feature level there are none
+	if err != nil && !errors.Is(err, client.ErrConflict) { // a cluster that is not secured has none
 		return nil, err
 	}
 	return pageOf(all, c.query.Get("after"), func(c admin.TemporaryCredential) string { return c.ID })

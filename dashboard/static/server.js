@@ -113,7 +113,7 @@ const diskUsage = d => [
 
 function diskCard(server) {
   const node = server.datanode, all = node?.disks ?? [];
-  const changeable = has('admin') && all.some(d => d.kind) && !isSilent(node); // versions before 0.8.0 report no kind
+  const changeable = has('admin') && all.length > 0 && !isSilent(node);
   const action = d => d.draining && !d.reason ? button('Keep', () => keepDisk(server, d)) : button('Remove', () => removeDisk(server, d));
   return card('Disks', changeable && button('Add a disk', () => addDisk(server)), !all.length ? empty('No leader has heard of its disks.') : table([
     ['Directory', d => [h('strong', name(d.dir)), d.kind && sub(d.kind.toUpperCase())], 'lead'],

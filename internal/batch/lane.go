@@ -12,8 +12,7 @@ import (
 
 const (
 	lanePatience = 20 * time.Millisecond
-	// laneRest is how long a server gets no batches after it has refused one as a whole. One
-	// of an earlier version refuses all.
+	// laneRest is how long a server gets no batches after it has refused one as a whole.
 	laneRest = time.Second
 )
 

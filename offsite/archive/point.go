@@ -61,7 +61,7 @@ type Scope struct {
 func (s *Scope) LeftOut() []string {
 	all := []string{"trash, snapshots and unfinished uploads"}
 	if !s.Buckets {
-		all = append(all, "bucket settings, versions, locks and schedules, which need a run of 0.7.0 at feature level 8")
+		all = append(all, "bucket settings, versions, locks and schedules")
 	}
 	if s.InBucket {
 		all = append(all, "the settings, versions and locks of the bucket above the directory")

@@ -21,3 +21,12 @@ func call(ctx context.Context, c *client.Client, route protocol.Route, request l
 func refused(err error) bool {
 	return slices.Contains([]dfs.Code{dfs.Forbidden, dfs.NotFound, dfs.NoSuchBucket, dfs.Invalid, dfs.TooLarge, dfs.Conflict}, dfs.CodeOf(err))
 }
+
+// packed converts attributes, which are valid and come in order.
+func packed(attributes client.Attributes) dfs.Attributes {
+	var all []byte
+	for name, value := range attributes.All() {
+		all = append(append(append(append(all, name...), 0), value...), 0)
+	}
+	return dfs.Attributes(all)
+}

@@ -13,7 +13,7 @@ import (
 // exportConfig returns the settings of the cluster that are not at their default, by key.
 func exportConfig(ctx context.Context, c *client.Client) (map[string]string, error) {
 	config, err := admin.New(c).Config(ctx)
-	if refused(err) { // by a leader before 0.8.0, or because the caller has no key
+	if refused(err) { // the caller has no key
 		return nil, nil
 	}
 	var values map[string]string
@@ -37,7 +37,7 @@ func (d *Destination) restoreConfig(ctx context.Context, values map[string]strin
 	operator := admin.New(d.Client)
 	config, err := operator.Config(ctx)
 	if refused(err) {
-		d.Warn("the settings of the cluster are left out: they need version 0.8.0")
+		d.Warn("the settings of the cluster are left out: " + err.Error())
 		return nil
 	}
 	if err != nil {

@@ -57,16 +57,13 @@ func (d *Destination) findLimits(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	leveled, err := d.Client.HasLevel(ctx, dfs.ArchiveLevel)
 	switch {
 	case d.FilesOnly:
 		d.limited = "--files-only was given"
-	case !leveled:
-		d.limited = fmt.Sprintf("they need feature level %d; see 'dfs admin upgrade status'", dfs.ArchiveLevel)
 	case who.Key != nil && !slices.Contains(who.Key.Grants, "admin"):
 		d.limited = "they need the grant admin"
 	}
-	return err
+	return nil
 }
 
 // Start is part of offsite.Cluster.
@@ -347,7 +344,7 @@ func (d *Destination) uploadWith(ctx context.Context, name string, e *archive.En
 		if err := d.writeSparse(ctx, name, e, content, options); err != errDense {
 			return err
 		}
-		d.Warn("the holes of " + name + " are filled with zeros: they need feature level 6 and the grant write")
+		d.Warn("the holes of " + name + " are filled with zeros: they need the grant write")
 	}
 	r, w := io.Pipe()
 	var filler sync.WaitGroup

@@ -104,7 +104,7 @@ func (d *Destination) writeSparse(ctx context.Context, name string, e *archive.E
 	}, move)
 }
 
-// unsupported tells whether the cluster's level, the key or the place allows no edit or hard link.
+// unsupported tells whether the key or the place allows no edit or hard link.
 func unsupported(err error) bool {
 	code := client.CodeOf(err)
 	return code == client.ErrConflict || code == client.ErrForbidden || code == client.ErrCrossDevice

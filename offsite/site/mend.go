@@ -25,8 +25,6 @@ func (d *Destination) Losses(ctx context.Context, cursor string) (losses offsite
 	switch code := dfs.CodeOf(err); {
 	case code == dfs.Forbidden:
 		return losses, offsite.CannotMend{Err: dfs.Errorf(code, "only an admin can repair lost chunks: %w", err)}
-	case code == dfs.NotFound:
-		return losses, offsite.CannotMend{Err: dfs.Errorf(dfs.Conflict, "a NameNode runs version 0.9.0 or older, which cannot repair lost chunks; upgrade the NameNodes")}
 	case err != nil:
 		return losses, err
 	case len(losses.Chunks) == 0:

@@ -110,7 +110,7 @@ func (r *Runner) run(ctx context.Context, a archive.Archive, lease client.Lease)
 			r.Options.Warn(fmt.Sprintf("the snapshot %s stays until the next run: %s", name, err))
 		}
 	}()
-	tree, origin, err := r.takeSnapshot(ctx, name, options.Scope.Buckets)
+	tree, origin, err := r.takeSnapshot(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -161,9 +161,7 @@ func (r *Runner) plan(ctx context.Context) (options offsite.RunOptions, err erro
 	}
 	scope := &options.Scope
 	scope.Excluded = r.Exclude
-	if scope.Buckets, err = r.Client.HasLevel(ctx, dfs.ArchiveLevel); err != nil {
-		return options, err
-	}
+	scope.Buckets = true
 	if scope.Config, err = exportConfig(ctx, r.Client); err != nil {
 		return options, err
 	}
@@ -178,9 +176,6 @@ func (r *Runner) plan(ctx context.Context) (options offsite.RunOptions, err erro
 	scope.InBucket = around.Path != "" && around.Path != r.Dir
 	if !r.WithKeys {
 		return options, nil
-	}
-	if !scope.Buckets {
-		return options, dfs.Errorf(dfs.Invalid, "--with-keys needs feature level %d; see 'dfs admin upgrade status'", dfs.ArchiveLevel)
 	}
 	scope.Access = new(dfs.ArchivedAccess)
 	err = call(ctx, r.Client, protocol.ExportAccess, leader.Call{Out: scope.Access})
@@ -228,7 +223,7 @@ func problemOf(err error) string {
 	return strings.ToValidUTF8(text[:min(len(text), dfs.MaxProblemLength)], "")
 }
 
-// reportOutcome is silent about a copy that is not watched, and a cluster below dfs.ArchiveLevel.
+// reportOutcome is silent about a copy that is not watched.
 func (r *Runner) reportOutcome(ctx context.Context, outcome protocol.OutcomeRequest) {
 	outcome.Path, outcome.Target = r.Dir, r.Target
 	if err := call(ctx, r.Client, protocol.ReportOutcome, leader.Call{Body: outcome}); err != nil && !refused(err) {

@@ -33,7 +33,7 @@ type snapshot struct {
 }
 
 // takeSnapshot also lists it.
-func (r *Runner) takeSnapshot(ctx context.Context, name string, withBuckets bool) (*snapshot, archive.Origin, error) {
+func (r *Runner) takeSnapshot(ctx context.Context, name string) (*snapshot, archive.Origin, error) {
 	excludes, badPattern := transfer.Excluder(r.Exclude)
 	settings, err := r.Client.Settings(ctx, r.Dir)
 	origin := archive.Origin{Cluster: settings.ClusterID, Generation: settings.Generation, Dir: r.Dir, Time: settings.Time}
@@ -50,11 +50,7 @@ func (r *Runner) takeSnapshot(ctx context.Context, name string, withBuckets bool
 	if s.live, err = r.Client.Stat(ctx, r.Dir); err != nil {
 		return nil, origin, err
 	}
-	if withBuckets {
-		err = s.listAll(ctx)
-	} else {
-		err = s.listFiles(ctx)
-	}
+	err = s.listAll(ctx)
 	return s, origin, cmp.Or(err, s.seal())
 }
 

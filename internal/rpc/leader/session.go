@@ -35,7 +35,7 @@ func (s *ownSession) fence() chan struct{} {
 	return s.fenced
 }
 
-// noteGeneration takes the header of a leader's response. Releases before 0.10.0 send none.
+// noteGeneration takes the header of a leader's response.
 func (s *ownSession) noteGeneration(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

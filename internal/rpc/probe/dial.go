@@ -37,7 +37,7 @@ type Want struct {
 type Answer struct {
 	protocol.IdentityReply
 	// Skew is how far its clock is ahead of the dialler's, beyond what the time
-	// between question and answer explains. 0 from an earlier version.
+	// between question and answer explains.
 	Skew time.Duration
 	// Refuses says that a DataNode with the wanted ID did not accept the dialler's ticket.
 	Refuses bool
@@ -54,9 +54,7 @@ type Dialer struct {
 
 // Dial sees whether the daemon that is wanted answers at baseURL, on a
 // connection of its own: one that is kept open would say nothing of whether
-// others can connect. An earlier version, which does not know of identities, is
-// told by what it says of its health. When another daemon answers, the answer
-// says which.
+// others can connect. When another daemon answers, the answer says which.
 func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, Problem) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
@@ -69,8 +67,6 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 	defer response.Body.Close()
 	switch response.StatusCode {
 	case http.StatusOK:
-	case http.StatusNotFound:
-		return d.dialEarlier(ctx, baseURL, want)
 	case http.StatusUnauthorized:
 		named := want.refusesWith(response.Header)
 		// A DataNode has no ticket to ask another one with. As a witness it only has to
@@ -93,29 +89,6 @@ func (d *Dialer) Dial(ctx context.Context, baseURL string, want Want) (Answer, P
 	answer.Version = dfs.SaidVersion(answer.Version)
 	answer.Skew = Skew(time.UnixMilli(answer.Time), asked, d.now())
 	if !want.is(&answer.IdentityReply) {
-		return answer, protocol.ReachAnother
-	}
-	return answer, ""
-}
-
-// dialEarlier recognizes a daemon of an earlier version, which is not well in
-// any case when it has just been started.
-func (d *Dialer) dialEarlier(ctx context.Context, baseURL string, want Want) (Answer, Problem) {
-	response, err := d.get(ctx, baseURL, want, protocol.Health)
-	if err != nil {
-		return Answer{}, problemOf(ctx, err)
-	}
-	defer response.Body.Close()
-	var health protocol.HealthReply
-	if err := protocol.DecodeJSON(response.Body, protocol.Health.Answer.Bytes, false, &health); err != nil {
-		return Answer{}, protocol.ReachAnother
-	}
-	answer := Answer{IdentityReply: protocol.IdentityReply{ID: health.ID, ClusterID: health.ClusterID, Role: dfs.RoleDataNode}}
-	if response.Header.Get(protocol.HeaderAppliedIndex) != "" {
-		answer.Role = dfs.RoleNameNode // no DataNode says what it has applied
-	}
-	want.Instance, want.Incarnation, want.Nonce = "", 0, 0
-	if response.Header.Get(protocol.HeaderNodeID) != string(health.ID) || !want.is(&answer.IdentityReply) {
 		return answer, protocol.ReachAnother
 	}
 	return answer, ""
@@ -193,8 +166,7 @@ type Witness struct {
 }
 
 // Ask has a witness dial somebody. It returns false when nothing is to be had
-// from it: it cannot be reached, is of an earlier version, is busy, or is not
-// who it is taken for.
+// from it: it cannot be reached, is busy, or is not who it is taken for.
 func (d *Dialer) Ask(ctx context.Context, witness Witness, question protocol.ReachRequest) (reached, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -58,21 +58,6 @@ func daemon(change ...func(*protocol.IdentityReply)) http.HandlerFunc {
 	}
 }
 
-// earlier answers as daemons did that know of no identity.
-func earlier(id, header dfs.NodeID, of dfs.ClusterID, nameNode bool, status int) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(protocol.HeaderNodeID, string(header))
-		if nameNode {
-			w.Header().Set(protocol.HeaderAppliedIndex, "1")
-		}
-		if r.URL.Path != protocol.Health.Pattern {
-			protocol.WriteError(w, dfs.Errorf(dfs.NotFound, "nothing is here"))
-			return
-		}
-		protocol.WriteJSON(w, status, protocol.HealthReply{ID: id, ClusterID: of})
-	}
-}
-
 func nobody(t *testing.T) string { return "http://" + memnet.For(t).Addr() }
 
 // TestDial: only the daemon that is meant is reached.
@@ -84,22 +69,17 @@ func TestDial(t *testing.T) {
 			url  string
 			want probe.Problem
 		}{
-			"it":                    {server(t, daemon()), ""},
-			"it, not in a cluster":  {server(t, daemon(func(me *protocol.IdentityReply) { me.ClusterID = "" })), ""},
-			"another ID":            {server(t, daemon(func(me *protocol.IdentityReply) { me.ID = "dn2" })), protocol.ReachAnother},
-			"another role":          {server(t, daemon(func(me *protocol.IdentityReply) { me.Role = dfs.RoleNameNode })), protocol.ReachAnother},
-			"another cluster":       {server(t, daemon(func(me *protocol.IdentityReply) { me.ClusterID = another })), protocol.ReachAnother},
-			"another directory":     {server(t, daemon(func(me *protocol.IdentityReply) { me.Instance = strings.Repeat("2", 32) })), protocol.ReachAnother},
-			"no directory":          {server(t, daemon(func(me *protocol.IdentityReply) { me.Instance = "" })), protocol.ReachAnother},
-			"another start":         {server(t, daemon(func(me *protocol.IdentityReply) { me.Incarnation = 4 })), protocol.ReachAnother},
-			"another process":       {server(t, daemon(func(me *protocol.IdentityReply) { me.Nonce = 8 })), protocol.ReachAnother},
-			"an earlier version":    {server(t, earlier("dn1", "dn1", cluster, false, 200)), ""},
-			"an earlier one, ill":   {server(t, earlier("dn1", "dn1", cluster, false, 503)), ""},
-			"an earlier dn2":        {server(t, earlier("dn2", "dn2", cluster, false, 200)), protocol.ReachAnother},
-			"an earlier, two words": {server(t, earlier("dn1", "dn2", cluster, false, 200)), protocol.ReachAnother},
-			"an earlier NameNode":   {server(t, earlier("dn1", "dn1", cluster, true, 200)), protocol.ReachAnother},
-			"an earlier, elsewhere": {server(t, earlier("dn1", "dn1", another, false, 200)), protocol.ReachAnother},
-			"a web server":          {server(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>")) }), protocol.ReachAnother},
+			"it":                   {server(t, daemon()), ""},
+			"it, not in a cluster": {server(t, daemon(func(me *protocol.IdentityReply) { me.ClusterID = "" })), ""},
+			"another ID":           {server(t, daemon(func(me *protocol.IdentityReply) { me.ID = "dn2" })), protocol.ReachAnother},
+			"another role":         {server(t, daemon(func(me *protocol.IdentityReply) { me.Role = dfs.RoleNameNode })), protocol.ReachAnother},
+			"another cluster":      {server(t, daemon(func(me *protocol.IdentityReply) { me.ClusterID = another })), protocol.ReachAnother},
+			"another directory":    {server(t, daemon(func(me *protocol.IdentityReply) { me.Instance = strings.Repeat("2", 32) })), protocol.ReachAnother},
+			"no directory":         {server(t, daemon(func(me *protocol.IdentityReply) { me.Instance = "" })), protocol.ReachAnother},
+			"another start":        {server(t, daemon(func(me *protocol.IdentityReply) { me.Incarnation = 4 })), protocol.ReachAnother},
+			"another process":      {server(t, daemon(func(me *protocol.IdentityReply) { me.Nonce = 8 })), protocol.ReachAnother},
+			"no such route":        {server(t, http.NotFound), protocol.ReachAnother},
+			"a web server":         {server(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>")) }), protocol.ReachAnother},
 			"a redirect": {server(t, func(w http.ResponseWriter, r *http.Request) {
 				http.Redirect(w, r, elsewhere+r.URL.Path, http.StatusTemporaryRedirect)
 			}), protocol.ReachAnother},
@@ -267,11 +247,11 @@ func TestAsk(t *testing.T) {
 			witness, subject string
 			reached, ok      bool
 		}{
-			"reached":            {server(t, witness("nn2")), there, true, true},
-			"not reached":        {server(t, witness("nn2")), nobody(t), false, true},
-			"another witness":    {server(t, witness("nn3")), there, false, false},
-			"an earlier version": {server(t, earlier("nn2", "nn2", cluster, true, 200)), there, false, false},
-			"no witness":         {nobody(t), there, false, false},
+			"reached":         {server(t, witness("nn2")), there, true, true},
+			"not reached":     {server(t, witness("nn2")), nobody(t), false, true},
+			"another witness": {server(t, witness("nn3")), there, false, false},
+			"a web server":    {server(t, http.NotFound), there, false, false},
+			"no witness":      {nobody(t), there, false, false},
 		} {
 			question := protocol.ReachRequest{ID: "dn1", Role: dfs.RoleDataNode, URL: c.subject}
 			reached, ok := dialer(t).Ask(t.Context(), probe.Witness{ID: "nn2", URL: c.witness}, question)

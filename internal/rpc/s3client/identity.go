@@ -12,8 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Identity says whose S3 gateway an endpoint is. It has no Cluster for any other store, and for a
-// gateway before 0.7.0.
+// Identity says whose S3 gateway an endpoint is. It has no Cluster for any other store.
 type Identity struct {
 	Cluster string // its ID
 	Buckets string // the directory that holds them

@@ -3,7 +3,7 @@
 // mounter finds them in the state directory.
 //
 // The node plugin posts a Request as JSON to /stage, /resume or /unstage on a Unix socket. A mounter may be
-// some releases older than the plugin: it refuses a field that it does not know, so new ones are omitted when empty.
+// one release older than the plugin: it refuses a field that it does not know, so new ones are omitted when empty.
 //
 // Start reading at Run. All work on a volume happens under the turn of its staging path.
 package mounter

@@ -55,15 +55,10 @@ func NewClient(socket string) *Client {
 
 // Stage returns when the volume is mounted.
 func (c *Client) Stage(ctx context.Context, r Request) error {
-	err := c.call(ctx, stageRoute, r)
-	if r.InheritOwner && status.Code(err) == codes.InvalidArgument { // a mounter of 0.10.0 refuses the field
-		r.InheritOwner = false
-		return c.call(ctx, stageRoute, r)
-	}
-	return err
+	return c.call(ctx, stageRoute, r)
 }
 
-// Resume mounts a staged volume again if it was fenced or released. A mounter of 0.10.0 gives UNIMPLEMENTED.
+// Resume mounts a staged volume again if it was fenced or released.
 func (c *Client) Resume(ctx context.Context, volume, staging string) error {
 	return c.call(ctx, resumeRoute, Request{Volume: volume, Staging: staging})
 }

@@ -35,9 +35,9 @@ func (s *Service) NodePublishVolume(ctx context.Context, r *csi.NodePublishVolum
 	if err := cmp.Or(checkPath("staging_target_path", r.StagingTargetPath), err); err != nil {
 		return nil, err
 	}
-	// A mounter that is away or old cannot say why there is no mount. The mount table can.
+	// A mounter that is away cannot say why there is no mount. The mount table can.
 	err = s.Mounter.Resume(ctx, r.VolumeId, r.StagingTargetPath)
-	if !slices.Contains([]codes.Code{codes.OK, codes.Unavailable, codes.Unimplemented}, status.Code(err)) {
+	if err != nil && status.Code(err) != codes.Unavailable {
 		return nil, err
 	}
 	source, err := staged(root, mounts.Resolve(r.StagingTargetPath))
