@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -16,9 +15,6 @@ var release = flag.String("release", "20d3ea68", "the commit to compare with")
 // moved lists the internal packages that have another path than in the release, as far as
 // the exported API mentions their types. The types are compared at the new path.
 var moved = map[string]string{}
-
-// perRelease lists the constants that describe the release, so that their values change.
-var perRelease = []string{"fsm: MaxLevel"}
 
 func TestReleasedAPI(t *testing.T) {
 	archive := exec.Command("git", "archive", *release)
@@ -34,15 +30,15 @@ func TestReleasedAPI(t *testing.T) {
 		t.Fatalf("tar: %v: %s", err, out)
 	}
 	before := load(t, dir, moved)
-	if len(before.public) == 0 {
-		t.Fatalf("%s has no public packages", *release)
+	if len(before.public) != len(forUsers) {
+		t.Fatalf("%s has only %v of %v", *release, before.public, forUsers)
 	}
-	after := load(t, "../..", nil)
-	checkAdditions(t, before, after)
-	for _, change := range breaks(before, after) {
-		if name, _, _ := strings.Cut(change, ": value changed from "); !slices.Contains(perRelease, name) {
-			t.Error(change)
-		}
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, message := range breaks(before, load(t, "../..", nil), string(changelog)) {
+		t.Error(message)
 	}
 }
 
@@ -66,18 +62,25 @@ func TestBreaksAreFound(t *testing.T) {
 		return root
 	}
 	before := load(t, write(t, "internal/old", strings.NewReplacer()), map[string]string{"internal/old": "internal/new"})
-	for _, test := range []struct{ name, from, to, want string }{
-		{"a move alone", "\x00", "", ""},
-		{"a new field", "Name string", "Name, Owner string", ""},
-		{"a hidden type", "type Hidden int", "", ""},
-		{"a function", "func Stat", "func stat", "client: Stat: removed"},
-		{"a parameter", "Stat(string)", "Stat(int)", "client: Stat: changed from"},
-		{"a field behind the alias", "Name string;", "", "internal/new: Entry.Name: removed"},
-		{"a method behind that field", "Size()", "Length()", "internal/new: (*Part).Size: removed"},
+	for _, test := range []struct{ name, from, to, changes, want string }{
+		{"a move alone", "\x00", "", "", ""},
+		{"a new field", "Name string", "Name, Owner string", "", ""},
+		{"a hidden type", "type Hidden int", "", "", ""},
+		{"a function", "func Stat", "func stat", "", "client: Stat: removed"},
+		{"a parameter", "Stat(string)", "Stat(int)", "", "client: Stat: changed from"},
+		{"a field behind the alias", "Name string;", "", "", "internal/new: Entry.Name: removed"},
+		{"a method behind that field", "Size()", "Length()", "", "internal/new: (*Part).Size: removed"},
+		{"a listed function", "func Stat", "func stat", "`client.Stat`", ""},
+		{"a listed parameter", "Stat(string)", "Stat(int)", "`client.Stat`", ""},
+		{"a field listed by its alias", "Name string;", "", "`client.Entry.Name`", ""},
+		{"a listed method", "Size()", "Length()", "`old.Part.Size`", ""},
+		{"only the type is listed", "Name string;", "", "`client.Entry`", "internal/new: Entry.Name: removed"},
+		{"a longer name is listed", "func Stat", "func stat", "`client.Status`", "client: Stat: removed"},
+		{"listed in an earlier release", "func Stat", "func stat", "\n## 1.0.0\n`client.Stat`", "client: Stat: removed"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			after := load(t, write(t, "internal/new", strings.NewReplacer("internal/old", "internal/new", test.from, test.to)), nil)
-			got := strings.Join(breaks(before, after), "\n")
+			got := strings.Join(breaks(before, after, "# Changelog\n\n## 2.0.0\n"+test.changes), "\n")
 			if !strings.HasPrefix(got, test.want) || test.want == "" && got != "" {
 				t.Errorf("got %q; want %q", got, test.want)
 			}

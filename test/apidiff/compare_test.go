@@ -1,6 +1,7 @@
 package apidiff
 
 import (
+	"fmt"
 	"go/types"
 	"regexp"
 	"slices"
@@ -9,11 +10,51 @@ import (
 	"golang.org/x/exp/apidiff"
 )
 
-// subject is the name that a message of apidiff starts with: T in "(*T).M: removed".
-var subject = regexp.MustCompile(`^\(?\*?(\w+)`)
+// subject is the name that a message of apidiff starts with: T and .M in "(*T).M: removed".
+var subject = regexp.MustCompile(`^\(?\*?(\w+)\)?(\.\w+)?[:,]`)
 
-// breaks returns the incompatible changes that a program outside the module can notice.
-func breaks(before, after *version) []string {
+// incompatibility is a change that a program outside the module can notice.
+type incompatibility struct {
+	message string
+	names   []string // by which the changelog may list it, like client.Entry.Name
+}
+
+// breaks returns the incompatibilities that the newest section of the changelog does not name in backquotes.
+func breaks(before, after *version, changelog string) (messages []string) {
+	_, newest, _ := strings.Cut(changelog, "\n## ")
+	newest, _, _ = strings.Cut(newest, "\n## ")
+	for _, change := range incompatibilities(before, after) {
+		if !slices.ContainsFunc(change.names, func(name string) bool { return strings.Contains(newest, "`"+name+"`") }) {
+			messages = append(messages, fmt.Sprintf("%s; restore it, or name `%s` in CHANGELOG.md", change.message, change.names[0]))
+		}
+	}
+	slices.Sort(messages)
+	return messages
+}
+
+// namesOf returns the names of what a message about p concerns: through each alias in the API, and its own.
+func (v *version) namesOf(p *types.Package, message string) (names []string) {
+	match := subject.FindStringSubmatch(message)
+	if match == nil {
+		return []string{p.Name()}
+	}
+	name, member := match[1], match[2]
+	for _, api := range v.public {
+		for _, alias := range api.Scope().Names() {
+			object, isType := api.Scope().Lookup(alias).(*types.TypeName)
+			if !isType || !object.Exported() || !object.IsAlias() {
+				continue
+			}
+			if named, ok := types.Unalias(object.Type()).(*types.Named); ok && named.Obj() == p.Scope().Lookup(name) {
+				names = append(names, api.Name()+"."+alias+member)
+			}
+		}
+	}
+	slices.Sort(names)
+	return append(names, p.Name()+"."+name+member)
+}
+
+func incompatibilities(before, after *version) (all []incompatibility) {
 	exposed := exposure{}
 	compared := map[*types.Package]bool{}
 	for _, p := range before.public {
@@ -27,21 +68,20 @@ func breaks(before, after *version) []string {
 	for object := range exposed {
 		compared[object.Pkg()] = true
 	}
-	var all []string
 	for p := range compared {
 		name := strings.TrimPrefix(p.Path(), module)
 		now := after.checked[p.Path()]
 		if now == nil {
-			all = append(all, name+": removed")
+			all = append(all, incompatibility{name + ": removed", []string{p.Name()}})
 			continue
 		}
 		for _, change := range apidiff.Changes(p, now).Changes {
-			if !change.Compatible && !(isInternal(name) && exposed.hides(p, change.Message)) {
-				all = append(all, name+": "+strings.ReplaceAll(change.Message, module, ""))
+			if !change.Compatible && (isAPI(p.Path()) || !exposed.hides(p, change.Message)) {
+				message := strings.ReplaceAll(change.Message, module, "")
+				all = append(all, incompatibility{name + ": " + message, before.namesOf(p, message)})
 			}
 		}
 	}
-	slices.Sort(all)
 	return all
 }
 

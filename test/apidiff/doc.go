@@ -1,4 +1,5 @@
-// Package apidiff checks that a program written against the latest release still compiles.
+// Package apidiff compares client, client/admin, client/transfer and health with the last release.
+// A name may be removed or changed only if the newest section of CHANGELOG.md names it.
 // Run it with 'make suite NAME=compat'.
 //
 // It uses golang.org/x/exp/apidiff as a library, because the apidiff command misjudges internal

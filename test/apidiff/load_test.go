@@ -18,6 +18,9 @@ import (
 
 const module = "github.com/dfs-go/dfs-go/"
 
+// forUsers are the packages that programs are meant to import. No other package is API.
+var forUsers = []string{"client", "client/admin", "client/transfer", "health"}
+
 // listed is what 'go list -json' says of a package.
 type listed struct {
 	ImportPath, Name, Dir string
@@ -52,8 +55,8 @@ func load(t *testing.T, dir string, moved map[string]string) *version {
 		}
 		v.listed[p.ImportPath] = p
 	}
-	for path, p := range v.listed {
-		if !strings.HasPrefix(path, module) || isInternal(path) || p.Name == "main" || strings.HasPrefix(path, module+"test/") {
+	for path := range v.listed {
+		if !isAPI(path) {
 			continue
 		}
 		checked, err := v.check(path)
@@ -65,7 +68,10 @@ func load(t *testing.T, dir string, moved map[string]string) *version {
 	return v
 }
 
-func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
+func isAPI(path string) bool {
+	name, inModule := strings.CutPrefix(path, module)
+	return inModule && slices.Contains(forUsers, name)
+}
 
 func (v *version) check(path string) (*types.Package, error) {
 	p := v.listed[path]
@@ -73,7 +79,7 @@ func (v *version) check(path string) (*types.Package, error) {
 		return nil, fmt.Errorf("go list did not name %s", path)
 	}
 	if to, ok := v.moved[strings.TrimPrefix(path, module)]; ok {
-		if !isInternal(path) {
+		if isAPI(path) {
 			return nil, fmt.Errorf("%s cannot move: programs import it", path)
 		}
 		path = module + to
