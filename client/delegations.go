@@ -34,7 +34,7 @@ type Delegation struct {
 }
 
 // UnlessAudited returns an Inodes whose delegations hide no open from an audit log. While the leader writes such a log,
-// and below feature level 11, Delegate fails with ErrConflict. RenewDelegation reports a recall once the log is on.
+// Delegate fails with ErrConflict. RenewDelegation reports a recall once the log is on.
 func (i Inodes) UnlessAudited() Inodes {
 	i.unlessAudited = true
 	return i
@@ -49,17 +49,8 @@ func (i Inodes) delegationQuery() url.Values {
 }
 
 // Delegate asks for a delegation for the session of ActAs. One for writing reserves so many inode numbers.
-// It needs feature level 8. Errors: ErrLocked where none is granted, ErrUnavailable if none is just now.
+// Errors: ErrLocked where none is granted, ErrUnavailable if none is just now.
 func (i Inodes) Delegate(ctx context.Context, dir string, write bool, inodes int) (Delegation, error) {
-	if i.unlessAudited {
-		reached, err := i.c.names.Reached(ctx, dfs.MendingLevel)
-		if err != nil {
-			return Delegation{}, outcome(err)
-		}
-		if !reached {
-			return Delegation{}, outcome(dfs.Errorf(dfs.Conflict, "%s is not delegated: below feature level %d, the leader may write an audit log", dir, dfs.MendingLevel))
-		}
-	}
 	var reply protocol.Delegation
 	request := protocol.DelegateRequest{Path: dir, Write: write, Inodes: inodes}
 	err := i.c.names.Call(ctx, protocol.Delegate, leader.Call{Query: i.delegationQuery(), Body: request, Out: &reply})
@@ -120,7 +111,7 @@ func (o Operations) request() *protocol.Operations {
 	r := &protocol.Operations{Delegation: o.Delegation, After: o.After, Replay: o.Replay}
 	for _, op := range o.List {
 		sent := protocol.Operation{Kind: op.Kind, At: dfs.Ref(op.At), Attributes: op.Attributes.packed, Session: op.Session}
-		if o.Replay { // earlier versions refuse these fields
+		if o.Replay {
 			sent.Version, sent.Previous = op.Version, op.Previous.packed
 			sent.Time = max(0, op.Time.UnixMilli())
 		}

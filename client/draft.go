@@ -82,7 +82,7 @@ func (c *Client) Edit(ctx context.Context, entry Entry, opened *File, scratch *S
 
 func (c *Client) newDraft(ctx context.Context, entry Entry, opened *File, scratch *Scratch, shared bool) (*Draft, error) {
 	if entry.Type != TypeFile || entry.Version == 0 || dfs.CheckChunkSize(entry.ChunkSize) != nil {
-		return nil, outcome(dfs.Errorf(dfs.Invalid, "%s cannot be edited: it is no file, or the upgrade of the cluster is not finalized", entry.Path))
+		return nil, outcome(dfs.Errorf(dfs.Invalid, "%s cannot be edited: it is no file", entry.Path))
 	}
 	path, err := dfs.ParsePath(entry.Path)
 	if err != nil {
@@ -116,7 +116,7 @@ func (c *Client) newDraft(ctx context.Context, entry Entry, opened *File, scratc
 	return d, nil
 }
 
-// EditShared is Edit for a file that others write to as well, in a cluster at feature level 6. The
+// EditShared is Edit for a file that others write to as well. The
 // draft reads what they have committed once it learns of it, and Merge commits just the bytes that
 // it has changed. It also merges by itself: when appends alternate with other changes or are read,
 // when it has about 4,000 separate changes, and when its only change is a Truncate to its size.

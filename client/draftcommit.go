@@ -52,7 +52,7 @@ func (d *Draft) Commit(attributes Attributes) error {
 	return nil
 }
 
-// rewrite commits the draft as whole chunks, as a cluster of any feature level can take it.
+// rewrite commits the draft as whole chunks.
 func (d *Draft) rewrite(options UploadOptions, base *download.Version) (UploadResult, error) {
 	b := &d.buffer
 	if options.Size <= upload.MaxSmall {

@@ -67,10 +67,7 @@ func (d *Draft) Resize(size int64, attributes Attributes) error {
 
 // editNow commits an edit without a payload. The draft has no changes.
 func (d *Draft) editNow(edit dfs.Edit, source *protocol.FileRef, attributes Attributes) error {
-	write, err := d.newWrite(d.ctx, []dfs.Edit{edit}, attributes)
-	if err != nil {
-		return outcome(err)
-	}
+	write := d.newWrite([]dfs.Edit{edit}, attributes)
 	write.Request.Source = source
 	if err := d.c.uploads.SendWrite(d.ctx, write); err != nil {
 		return outcome(err)
@@ -79,15 +76,13 @@ func (d *Draft) editNow(edit dfs.Edit, source *protocol.FileRef, attributes Attr
 	return nil
 }
 
-func (d *Draft) newWrite(ctx context.Context, edits []dfs.Edit, attributes Attributes) (_ *upload.Write, err error) {
+func (d *Draft) newWrite(edits []dfs.Edit, attributes Attributes) *upload.Write {
 	if d.writer == 0 {
 		d.writer = rand.Uint64() // nobody else can guess it: the generator is ChaCha8, seeded by the system
 	}
 	request := protocol.WriteRequest{FileRef: d.ref(), Session: d.session, Base: d.entry.Version, Writer: d.writer, Edits: edits, Attributes: attributes.packed}
-	if d.saving {
-		request.Unfinished, err = d.c.names.Reached(ctx, dfs.SavesLevel)
-	}
-	return &upload.Write{Request: request, Reclaim: d.reclaim, Around: d.around}, err
+	request.Unfinished = d.saving
+	return &upload.Write{Request: request, Reclaim: d.reclaim, Around: d.around}
 }
 
 func (d *Draft) ref() protocol.FileRef {
@@ -105,10 +100,7 @@ func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err e
 	if !d.appending {
 		edits = append(edits, dfs.Edit{Op: dfs.OpGrow, Offset: d.end})
 	}
-	write, err := d.newWrite(d.sending, edits, attributes)
-	if err != nil {
-		return err
-	}
+	write := d.newWrite(edits, attributes)
 	write.Request.If = condition
 	options := d.uploadOptions()
 	options.Size, options.Write = rest.size, write

@@ -99,10 +99,7 @@ func (d *Draft) unstage() error {
 // sendBatch commits the first maxChanges changes.
 func (d *Draft) sendBatch() error {
 	edits, payload := d.edits(d.buffer.changes[:maxChanges], nil)
-	write, err := d.newWrite(d.sending, edits, Attributes{})
-	if err != nil {
-		return err
-	}
+	write := d.newWrite(edits, Attributes{})
 	options := d.uploadOptions()
 	options.Size, options.Write = payload.size, write
 	if _, err := d.c.uploads.Store(d.sending, d.path, payload, options, d.scratch.commits); err != nil {
@@ -119,10 +116,7 @@ func (d *Draft) sendBatch() error {
 func (d *Draft) shrinkRefused(size int64, attributes Attributes) error {
 	var write *upload.Write
 	if size < d.entry.Size {
-		var err error
-		if write, err = d.newWrite(d.ctx, []dfs.Edit{{Op: dfs.OpResize, Offset: size}}, attributes); err != nil {
-			return outcome(err)
-		}
+		write = d.newWrite([]dfs.Edit{{Op: dfs.OpResize, Offset: size}}, attributes)
 		if err := d.c.uploads.SendWrite(d.ctx, write); err != nil {
 			return outcome(err)
 		}

@@ -7,7 +7,7 @@ import (
 )
 
 // BeginSave says that a program has opened the file of a shared draft for writing. In a versioned bucket
-// the commits that follow make one new version. From feature level 8 on, webhooks hear of them only
+// the commits that follow make one new version. Webhooks hear of them only
 // after FinishSave.
 func (d *Draft) BeginSave() {
 	d.writer = 0
@@ -24,10 +24,7 @@ func (d *Draft) FinishSave() error {
 	if !d.shared || d.finished {
 		return nil
 	}
-	supported, err := d.c.names.Reached(d.sending, dfs.SavesLevel)
-	if supported {
-		err = d.c.uploads.SendWrite(d.sending, &upload.Write{Request: protocol.WriteRequest{FileRef: d.ref(), Edits: []dfs.Edit{}, Finish: true}})
-	}
+	err := d.c.uploads.SendWrite(d.sending, &upload.Write{Request: protocol.WriteRequest{FileRef: d.ref(), Edits: []dfs.Edit{}, Finish: true}})
 	d.finished = err == nil
 	return outcome(err)
 }

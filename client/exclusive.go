@@ -19,11 +19,8 @@ type ExclusiveSession struct {
 
 // NewExclusiveSession is NewSession with a deep lock on a directory, and binds the Client to it for good: once
 // the session has ended, every change of this Client fails with ErrFenced, also one that is already on its way.
-// It needs feature level 8. Errors: ErrLocked, which names the holder.
+// Errors: ErrLocked, which names the holder.
 func (i Inodes) NewExclusiveSession(ctx context.Context, dir string, ttl time.Duration, label string) (ExclusiveSession, error) {
-	if err := i.c.names.Needs(ctx, dfs.SessionLevel, "an exclusive mount"); err != nil {
-		return ExclusiveSession{}, outcome(err)
-	}
 	var lease Lease
 	err := i.c.names.At(ctx, dir, namenodes.FollowLast, func(path dfs.Path) (err error) {
 		lease, err = i.c.lease(ctx, ttl, protocol.LeaseRequest{Path: path.String(), Owner: label, Exclusive: true})

@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -36,18 +34,11 @@ func (m forMount) BindToGeneration() <-chan struct{} { return m.c.session.NameNo
 // The File is for Client.EditShared: of a long layout it has only the start, so do not read from it.
 // The Room has no ClusterBytes, and is nil if the caller may not know it.
 // After an error the file may be pinned all the same. Errors: those of the four; ErrNotFound if
-// the name has another file or the session is full; errors.ErrUnsupported below feature level 9.
+// the name has another file or the session is full.
 func (m forMount) OpenToEdit(ctx context.Context, session uint64, name string, at Ref, pinned bool) (*File, *Room, error) {
 	path, err := dfs.ParsePath(name)
 	if err != nil {
 		return nil, nil, outcome(err)
-	}
-	reached, err := m.c.names.Reached(ctx, dfs.OpenToEditLevel)
-	if err != nil {
-		return nil, nil, outcome(err)
-	}
-	if !reached {
-		return nil, nil, fmt.Errorf("%w below feature level %d", errors.ErrUnsupported, dfs.OpenToEditLevel)
 	}
 	request := protocol.KeepOpenRequest{Session: session, Edit: path.String()}
 	if !pinned {

@@ -14,10 +14,9 @@ import (
 )
 
 // Inodes is the namespace as a file system driver sees it: names are relative to the inode of a
-// directory, symbolic links are not followed, and a change returns what it has touched. It needs
-// feature level 6; below that its errors are ErrConflict, or from older NameNodes ErrNotFound.
+// directory, symbolic links are not followed, and a change returns what it has touched.
 //
-// ErrConflict otherwise says that a directory, an inode or a session is gone.
+// ErrConflict says that a directory, an inode or a session is gone.
 type Inodes struct {
 	c             *Client
 	expected      *[]Ref // may be nil
@@ -29,24 +28,19 @@ func (c *Client) Inodes() Inodes { return Inodes{c: c} }
 
 // Expecting returns an Inodes whose Make, Link, Remove, Move and Exchange fail with ErrConflict unless one or two
 // paths still lead to their inodes. The Name of each Ref is a path relative to its Dir. This costs no request.
-// Below feature level 10 nothing is checked.
 func (i Inodes) Expecting(paths ...Ref) Inodes {
 	i.expected = &paths
 	return i
 }
 
-// expectations returns those that the cluster can check.
-func (i Inodes) expectations(ctx context.Context) (paths []dfs.Ref, _ error) {
-	if i.expected == nil || len(*i.expected) == 0 {
-		return nil, nil
-	}
-	if reached, err := i.c.names.Reached(ctx, dfs.ConvergenceLevel); err != nil || !reached {
-		return nil, outcome(err)
+func (i Inodes) expectations() (paths []dfs.Ref) {
+	if i.expected == nil {
+		return nil
 	}
 	for _, ref := range *i.expected {
 		paths = append(paths, dfs.Ref(ref))
 	}
-	return paths, nil
+	return paths
 }
 
 // Ref names something by the directory that it is in.
@@ -172,7 +166,7 @@ type MakeOptions struct {
 	Target     string // makes it a symbolic link
 	Attributes Attributes
 	Session    uint64 // pins the file. With it the name may be "", for a file that is deleted from the start
-	Unfinished bool   // the file is about to be written: see Draft.FinishSave. It needs the right to edit. Ignored below feature level 8
+	Unfinished bool   // the file is about to be written: see Draft.FinishSave. It needs the right to edit
 }
 
 // Make makes something under a name that is free.
@@ -180,29 +174,15 @@ func (i Inodes) Make(ctx context.Context, at Ref, options MakeOptions) (Touched,
 	if _, err := NewAttributes(map[string]string{dfs.AttrTarget: options.Target}); err != nil {
 		return Touched{}, err
 	}
-	if options.Unfinished {
-		var err error
-		if options.Unfinished, err = i.c.names.Reached(ctx, dfs.SavesLevel); err != nil {
-			return Touched{}, outcome(err)
-		}
-	}
-	expect, err := i.expectations(ctx)
-	if err != nil {
-		return Touched{}, err
-	}
 	return i.change(ctx, protocol.MakeNode, protocol.MakeNodeRequest{
 		At: dfs.Ref(at), Directory: options.Directory, Target: options.Target, Attributes: options.Attributes.packed, Session: options.Session,
-		Unfinished: options.Unfinished, Expect: expect,
+		Unfinished: options.Unfinished, Expect: i.expectations(),
 	}, at.Name)
 }
 
 // Link gives a file another name. Errors: ErrTooLarge when it has too many.
 func (i Inodes) Link(ctx context.Context, source, to Ref) (Touched, error) {
-	expect, err := i.expectations(ctx)
-	if err != nil {
-		return Touched{}, err
-	}
-	return i.change(ctx, protocol.LinkName, protocol.LinkNameRequest{Source: dfs.Ref(source), To: dfs.Ref(to), Expect: expect}, to.Name)
+	return i.change(ctx, protocol.LinkName, protocol.LinkNameRequest{Source: dfs.Ref(source), To: dfs.Ref(to), Expect: i.expectations()}, to.Name)
 }
 
 // Keep has a session pin a file in the step in which it loses its name. The zero Keep pins nothing.
@@ -210,30 +190,17 @@ type Keep struct{ Session, Inode uint64 }
 
 // Remove is unlink(2) or, for a directory, rmdir(2). It does not use the trash.
 func (i Inodes) Remove(ctx context.Context, at Ref, directory bool, keep Keep) (Touched, error) {
-	expect, err := i.expectations(ctx)
-	if err != nil {
-		return Touched{}, err
-	}
-	return i.change(ctx, protocol.RemoveName, protocol.RemoveNameRequest{At: dfs.Ref(at), Directory: directory, Keep: protocol.Keeping(keep), Expect: expect}, at.Name)
+	return i.change(ctx, protocol.RemoveName, protocol.RemoveNameRequest{At: dfs.Ref(at), Directory: directory, Keep: protocol.Keeping(keep), Expect: i.expectations()}, at.Name)
 }
 
 // Move is rename(2). Keep is for what is replaced.
 func (i Inodes) Move(ctx context.Context, from, to Ref, replace bool, keep Keep) (Touched, error) {
-	expect, err := i.expectations(ctx)
-	if err != nil {
-		return Touched{}, err
-	}
-	return i.change(ctx, protocol.MoveName, protocol.MoveNameRequest{From: dfs.Ref(from), To: dfs.Ref(to), Replace: replace, Keep: protocol.Keeping(keep), Expect: expect}, from.Name, to.Name)
+	return i.change(ctx, protocol.MoveName, protocol.MoveNameRequest{From: dfs.Ref(from), To: dfs.Ref(to), Replace: replace, Keep: protocol.Keeping(keep), Expect: i.expectations()}, from.Name, to.Name)
 }
 
-// Exchange swaps two names atomically. Errors: ErrCrossDevice in a versioned bucket, ErrInvalid below
-// feature level 8.
+// Exchange swaps two names atomically. Errors: ErrCrossDevice in a versioned bucket.
 func (i Inodes) Exchange(ctx context.Context, a, b Ref) (Touched, error) {
-	expect, err := i.expectations(ctx)
-	if err != nil {
-		return Touched{}, err
-	}
-	return i.change(ctx, protocol.MoveName, protocol.MoveNameRequest{From: dfs.Ref(a), To: dfs.Ref(b), Exchange: true, Expect: expect}, a.Name, b.Name)
+	return i.change(ctx, protocol.MoveName, protocol.MoveNameRequest{From: dfs.Ref(a), To: dfs.Ref(b), Exchange: true, Expect: i.expectations()}, a.Name, b.Name)
 }
 
 // SetAttributes removes some attributes and then sets others.
@@ -303,11 +270,8 @@ func (i Inodes) Lock(ctx context.Context, at Ref, lock FileLock, wait time.Durat
 
 // ReclaimLocks gives a session all locks that an expired one had on a file, and returns the file. It may be
 // repeated. Errors: ErrLocked if somebody has taken a conflicting lock since, or has written to a file
-// that was locked exclusively; ErrConflict below feature level 8.
+// that was locked exclusively.
 func (i Inodes) ReclaimLocks(ctx context.Context, at Ref, expired, session uint64) (Touched, error) {
-	if err := i.c.names.Needs(ctx, dfs.ReclaimLevel, "reclaiming locks"); err != nil {
-		return Touched{}, outcome(err)
-	}
 	request := FileLock{Session: session, Kind: LockNone}.request(at)
 	request.Reclaim = expired
 	return i.change(ctx, protocol.LockFile, request)

@@ -25,7 +25,7 @@ const (
 // Linux 6.6 it could then not be mapped, so there only a handle does that no program can map.
 func (fs *fileSystem) appendsDirectly(flags uint32) bool {
 	mayBypass := fs.mapsUncached || flags&syscall.O_ACCMODE == syscall.O_WRONLY
-	return fs.nodes.Shared() && flags&syscall.O_APPEND != 0 && mayBypass
+	return flags&syscall.O_APPEND != 0 && mayBypass
 }
 
 // noteAppend records whether the kernel may have more of the same write. The caller has the turn.

@@ -148,11 +148,9 @@ func (fs *fileSystem) tellEntry(n *node, valid time.Duration, out *fuse.EntryOut
 	v := fs.hideHoles(n, fs.catchUp(n))
 	out.NodeId, out.Attr = n.ID, fs.attrIn(v)
 	out.Generation = uint64(fs.generation)
-	switch {
-	case !fs.nodes.Shared():
-	case v.IsDir() && valid > 0:
+	if v.IsDir() && valid > 0 {
 		fs.nodes.NoteEntry(n, valid)
-	default:
+	} else {
 		valid = 0
 	}
 	out.SetEntryTimeout(max(0, valid))
@@ -175,10 +173,7 @@ func (fs *fileSystem) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.A
 func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 	n := fs.nodes.Get(in.NodeId)
 	if fs.nodes.Due(n, 0) {
-		status := fs.serve(in, func(ctx context.Context) error {
-			defer fs.files.holdPaths()()
-			return fs.restat(ctx, n)
-		})
+		status := fs.serve(in, func(ctx context.Context) error { return fs.restat(ctx, n) })
 		if !status.Ok() && status != fuse.Status(syscall.ESTALE) {
 			return status
 		}
@@ -187,11 +182,11 @@ func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 }
 
 // restat asks the cluster for a node, and says ESTALE if it does not find it. A root that was deleted
-// gives way to the directory that has its path now. The caller holds the paths.
+// gives way to the directory that has its path now.
 func (fs *fileSystem) restat(ctx context.Context, n *node) error {
 	at, asked := fs.nodes.PlaceOf(n), time.Now()
 	info, err := fs.cluster.Stat(ctx, at)
-	if fs.nodes.Shared() && n.ID == inodes.RootID && errors.Is(err, client.ErrConflict) {
+	if n.ID == inodes.RootID && errors.Is(err, client.ErrConflict) {
 		info, err = fs.c.Inodes().Stat(ctx, client.Ref{Name: at.Path})
 	}
 	switch {
@@ -259,7 +254,7 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetA
 			return err
 		}
 	}
-	if len(set) == 0 && (resized || !fs.nodes.Shared()) {
+	if len(set) == 0 && resized {
 		return nil
 	}
 	if f.made && f.failure == nil && f.draft.Changed() { // as tar and cp do it; nobody else has seen the content yet
@@ -312,7 +307,6 @@ func keepATime(set map[string]string, info client.Inode) {
 
 // setAttributes changes some at once, whatever else is not committed. The caller has the turn.
 func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string]string, remove ...string) error {
-	defer fs.files.holdPaths()()
 	n := f.node
 	at, info, asked := fs.nodes.PlaceOf(n), fs.nodes.Info(n), time.Now()
 	if at.InSnapshot() {
@@ -327,7 +321,7 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 		return err
 	}
 	var outcome client.Touched
-	if !info.Deleted || fs.nodes.Shared() && f.draft != nil || fs.orphans.has(n) { // else only this mount knows it still
+	if !info.Deleted || f.draft != nil || fs.orphans.has(n) { // else only this mount knows it still
 		outcome, err = fs.cluster.SetAttributes(ctx, at, checked, remove)
 	}
 	if errors.Is(err, client.ErrTooLarge) {

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
@@ -49,7 +52,12 @@ func (fs *fileSystem) background() {
 	}
 	fs.running.Go(fs.awaitFence)
 	fs.running.Go(fs.cluster.Run)
-	fs.files.background()
+	if fs.config.CommitInterval > 0 {
+		fs.running.Go(fs.commitMappings)
+	}
+	if fs.config.AttrTimeout >= 3*minPoll {
+		fs.running.Go(fs.watch)
+	}
 }
 
 func (fs *fileSystem) every(task func(round int)) {
@@ -70,14 +78,26 @@ func (fs *fileSystem) every(task func(round int)) {
 // pinReaders pins the files that have been open for some time. To pin each at its open would cost an entry
 // in the log of the cluster.
 func (fs *fileSystem) pinReaders(openFor time.Duration) {
-	open := fs.nodes.OpenNodes()
-	due := slices.DeleteFunc(slices.Clone(open), func(n *node) bool {
+	var refs []client.Ref
+	for _, n := range fs.nodes.OpenNodes() {
 		at := fs.nodes.PlaceOf(n)
 		asked, _ := fs.session.state(at.Inode)
 		age, _, _ := fs.nodes.Ages(n)
-		return asked || age < openFor || at.InSnapshot()
-	})
-	fs.files.pinReaders(due, len(open))
+		if asked || age < openFor || at.InSnapshot() {
+			continue
+		}
+		// Its use ends after the request, so that no unpinning overtakes that.
+		if fs.session.use(fs.ctx, at.Inode) == nil {
+			defer fs.session.done(at.Inode)
+			refs = append(refs, at.Ref)
+		}
+	}
+	for batch := range slices.Chunk(refs, dfs.MaxPinsPerRequest) {
+		if _, err := fs.session.pin(fs.ctx, batch...); err != nil {
+			fs.log.Debug("open files are not pinned", "error", err)
+			return
+		}
+	}
 }
 
 // tend commits the open files whose changes have waited long enough, and has the others follow what
@@ -124,7 +144,7 @@ func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 func (fs *fileSystem) commitDue(n *node) bool {
 	_, waited, appends := fs.nodes.Ages(n)
 	interval := fs.config.CommitInterval
-	return fs.nodes.Shared() && waited > 0 && (appends && waited >= appendInterval || interval > 0 && waited >= interval-fs.config.round)
+	return waited > 0 && (appends && waited >= appendInterval || interval > 0 && waited >= interval-fs.config.round)
 }
 
 // prune bounds the memory of the mount. The kernel forgets nodes by itself only when it lacks memory.

@@ -28,9 +28,8 @@ import (
 // bed is a cluster, with a test that uses it.
 type bed struct {
 	*gateways.Bed
-	t      *testing.T
-	byPath bool // its mounts act as below level 6
-	eager  bool // its mounts ask for a delegation at their first operation
+	t     *testing.T
+	eager bool // its mounts ask for a delegation at their first operation
 }
 
 func newBed(t *testing.T, nameNodes int) bed {
@@ -43,7 +42,7 @@ func newBed(t *testing.T, nameNodes int) bed {
 func newSerialBed(t *testing.T, config inproc.Config) bed {
 	t.Helper()
 	needFUSE(t)
-	return bed{gateways.New(t, config), t, false, false}
+	return bed{gateways.New(t, config), t, false}
 }
 
 // program prepares a program of a test with a serial bed.
@@ -72,7 +71,7 @@ func needFUSE(t *testing.T) {
 func (b bed) run(name string, test func(b bed, root string)) {
 	b.t.Run(name, func(t *testing.T) {
 		must(t, b.Operator.Mkdir(t.Context(), name))
-		test(bed{b.Bed, t, b.byPath, b.eager}, "/"+name)
+		test(bed{b.Bed, t, b.eager}, "/"+name)
 	})
 }
 
@@ -95,7 +94,6 @@ func (b bed) mountUntil(ctx context.Context, root string, change ...func(*setup)
 		mount.Config{Dir: b.t.TempDir(), Root: root, AttrTimeout: time.Hour, CommitInterval: -1, Logger: b.Logger("mount")},
 		client.Config{NameNodes: b.URLs(), Credential: b.Credential()},
 	}
-	s.SetByPath(b.byPath)
 	if b.eager {
 		s.Writeback = true
 		s.SetAskAfter(1)

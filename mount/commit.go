@@ -44,7 +44,7 @@ func (fs *fileSystem) commit(f *file) error {
 		_, err = fs.cluster.SetAttributes(fs.persistent(), fs.nodes.PlaceOf(f.node), attributes, nil)
 	}
 	f.made = false
-	if err != nil && fs.nodes.Shared() && (outage.IsRefusal(err) || fs.session.extra.Refusal(f.draft) != nil) {
+	if err != nil && (outage.IsRefusal(err) || fs.session.extra.Refusal(f.draft) != nil) {
 		f.refusal.note(err, time.Since(asked), fs.log, fs.nodes.Info(f.node).Path)
 		return fs.edited(f, inodes.NoEdit, err)
 	}
@@ -58,7 +58,6 @@ func (fs *fileSystem) commit(f *file) error {
 	f.mapped = false
 	for _, h := range f.handles.all() {
 		h.wrote = false
-		h.emptied = false
 	}
 	fs.nodes.EndCommit(f.node, fs.stateOf(f))
 	if f.described.Inode != 0 && !fs.config.Writeback { // a queue may know better by now
@@ -77,7 +76,7 @@ func (fs *fileSystem) commitIfOpen(f *file) error {
 
 // Flush implements fuse.RawFileSystem. The kernel sends it for each close of a descriptor.
 func (fs *fileSystem) Flush(_ <-chan struct{}, in *fuse.FlushIn) fuse.Status {
-	h, thread, closer := fs.handles.get(in.Fh), in.Pid, lockHolder{owner: in.LockOwner}
+	h, closer := fs.handles.get(in.Fh), lockHolder{owner: in.LockOwner}
 	if h == nil {
 		return fuse.EBADF
 	}
@@ -85,25 +84,13 @@ func (fs *fileSystem) Flush(_ <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 		return fuse.OK
 	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		return fs.eventually(ctx, h.file, func() (err error) {
-			if !fs.closesAgain(h, thread) {
-				err = fs.flush(h)
-			}
+		return fs.eventually(ctx, h.file, func() error {
+			err := fs.flush(h)
 			unlocked := fs.unlockAll(h.file, func(holder lockHolder, _ *handle) bool { return holder == closer })
 			h.flushed = time.Now()
 			return cmp.Or(err, unlocked)
 		})
 	})
-}
-
-// closesAgain recognizes a shell that opens, duplicates and closes for "> file". Others need not see
-// the file empty meanwhile, when it is certain that another close will follow.
-func (fs *fileSystem) closesAgain(h *handle, thread uint32) bool {
-	if !h.emptied || h.released || !h.draft.Changed() {
-		return false
-	}
-	inode := fs.attrOf(h.node).Ino
-	return fs.mounted.heldBy(thread, inode) || fs.mounted.heldBy(h.opener, inode)
 }
 
 // flush leaves the changes of others alone: that a reader closes does not make them complete.
@@ -170,7 +157,7 @@ func (fs *fileSystem) release(ctx context.Context, id uint64, h *handle) error {
 // finishSave tells the cluster that a file is whole, once all handles that have changed it are gone.
 func (fs *fileSystem) finishSave(f *file) error {
 	stillSaving := f.handles.any(func(h *handle) bool { return h.saving.Load() })
-	if !fs.nodes.Shared() || !f.unfinished || f.failure != nil || f.keeps() || stillSaving {
+	if !f.unfinished || f.failure != nil || f.keeps() || stillSaving {
 		return nil
 	}
 	f.unfinished = false
@@ -243,7 +230,7 @@ func (fs *fileSystem) commitAll(ctx context.Context) error {
 		}
 		_, dirty, _ := fs.nodes.Ages(n)
 		written := dirty > 0 || f.handles.any(func(h *handle) bool { return h.writable })
-		if fs.nodes.Shared() && written && ctx.Err() == nil {
+		if written && ctx.Err() == nil {
 			err = cmp.Or(err, fs.collectMapped(ctx, f))
 			err = cmp.Or(err, fs.inTurn(ctx, f, func() error { return fs.commitIfOpen(f) }))
 		}
@@ -286,7 +273,7 @@ func (fs *fileSystem) finish(ctx context.Context) error {
 			continue
 		}
 		err = errors.Join(err, fs.inTurn(ctx, f, func() error {
-			if f.draft == nil || !fs.nodes.Shared() && f.draft.Changed() && !f.mapped { // it would replace the file by a part
+			if f.draft == nil {
 				return nil
 			}
 			if f.refusal.reported { // a close has said that the changes are not stored

@@ -24,7 +24,7 @@ type Config struct {
 	CommitInterval time.Duration
 	// A mount holds delegations of subtrees that nobody else changes, and looks up, lists and opens files there
 	// without asking the cluster. Every change is still committed when its call returns. It takes none with
-	// NoDelegations, if AttrTimeout is 0, while the leader writes an audit log, or below feature level 11.
+	// NoDelegations, if AttrTimeout is 0, or while the leader writes an audit log.
 	// With Delegations it takes them in all these cases.
 	Delegations, NoDelegations bool
 	// Writeback implies Delegations. In a subtree that nobody else uses, it also queues changes of names and
@@ -63,7 +63,6 @@ type Config struct {
 	maxNodes   int           // 0 means defaultMaxNodes
 	noPrune    bool          // act as before Linux 6.18 on any kernel
 	memory     int64         // bytes; 0 means admission.DefaultMemory
-	byPath     bool          // act as below level 6 at any level
 	counted    *atomic.Int64 // unless nil, gets the number of nodes in each round
 	prefetched *atomic.Int64 // unless nil, counts the reads of prefetched files
 

@@ -24,7 +24,7 @@ func (fs *fileSystem) Create(_ <-chan struct{}, in *fuse.CreateIn, text string, 
 		for range openTries {
 			err := fs.create(ctx, t, in, text, out)
 			switch {
-			case errors.Is(err, client.ErrForbidden) && fs.nodes.Shared() && canUpload(in.Flags):
+			case errors.Is(err, client.ErrForbidden) && canUpload(in.Flags):
 				return syscall.EACCES // the uploader tries next, and logs its own refusal
 			case in.Flags&syscall.O_EXCL != 0:
 				return err
@@ -47,9 +47,8 @@ func (fs *fileSystem) Create(_ <-chan struct{}, in *fuse.CreateIn, text string, 
 // openInstead opens the file that has taken the name of a new one: the kernel may have no try left. It takes the
 // file for new, and checks no permission. So all but the plain cases are left to it, with ESTALE.
 func (fs *fileSystem) openInstead(ctx context.Context, in *fuse.CreateIn, at name, out *fuse.CreateOut) error {
-	release := fs.files.holdPaths()
 	n, opened, err := fs.lookupToOpen(ctx, at, writes(in.Flags))
-	if release(); err != nil {
+	if err != nil {
 		return err
 	}
 	err = syscall.ESTALE
@@ -105,7 +104,7 @@ func (fs *fileSystem) Tmpfile(_ <-chan struct{}, in *fuse.CreateIn, out *fuse.Cr
 }
 
 func (fs *fileSystem) create(ctx context.Context, t try, in *fuse.CreateIn, name string, out *fuse.CreateOut) error {
-	n, err := fs.add(ctx, t, &in.InHeader, name, newNode{mode: syscall.S_IFREG | in.Mode, umask: in.Umask, pinned: fs.nodes.Shared()}, &out.EntryOut)
+	n, err := fs.add(ctx, t, &in.InHeader, name, newNode{mode: syscall.S_IFREG | in.Mode, umask: in.Umask, pinned: true}, &out.EntryOut)
 	if err != nil {
 		return err
 	}
@@ -113,7 +112,7 @@ func (fs *fileSystem) create(ctx context.Context, t try, in *fuse.CreateIn, name
 	flags := in.Flags &^ syscall.O_TRUNC // whatever it holds already was written after this open
 	if err = f.take(ctx); err == nil {
 		err = fs.open(ctx, f, nil, opening{by: in.Caller, flags: flags}, &out.OpenOut)
-		f.made = err == nil && fs.nodes.Shared() && out.Size == 0
+		f.made = err == nil && out.Size == 0
 		if err == nil {
 			h := fs.handles.get(out.Fh)
 			h.noteSave()

@@ -59,7 +59,7 @@ type pendingWrite struct {
 	ended   atomic.Bool // the draft has taken the bytes, or refused them
 }
 
-// Write implements fuse.RawFileSystem. Below level 6 the kernel has chosen the offset of an append.
+// Write implements fuse.RawFileSystem.
 func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	h := fs.handles.get(in.Fh)
 	if h == nil {
@@ -81,7 +81,7 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 		w.refusable = !hasPage || !fs.mayBeMappedByAny(h.file)
 	}
 	defer h.refills.reset()
-	w.appends = fs.nodes.Shared() && in.Flags&syscall.O_APPEND != 0
+	w.appends = in.Flags&syscall.O_APPEND != 0
 	if !w.appends {
 		h.refills.beginWrite(w.offset, data)
 	}
@@ -196,7 +196,7 @@ func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.St
 				err = h.draft.Punch(offset, length)
 			}
 			if err == nil && grows {
-				err = fs.files.grow(h.draft, offset+length)
+				err = h.draft.Grow(offset + length)
 			}
 			if err = fs.edited(h.file, inodes.Wrote, err); err != nil || mode&holes == 0 {
 				return err

@@ -20,14 +20,14 @@ func (c *Config) takesDelegations() bool {
 }
 
 // newDelegator returns the namespace of a mount.
-func newDelegator(fs *fileSystem, direct inodes.Namespace) *delegation.Delegator {
+func newDelegator(fs *fileSystem) *delegation.Delegator {
 	c, requests := &fs.config, fs.c.Inodes()
 	if !c.Delegations && !c.Writeback {
 		requests = requests.UnlessAudited()
 	}
-	return delegation.New(fs.ctx, grantor{direct, requests, fs.c}, holder{fs}, delegation.Config{
+	return delegation.New(fs.ctx, grantor{byInode{fs.c}, requests, fs.c}, holder{fs}, delegation.Config{
 		Log: fs.log, Go: fs.running.Go, Clock: leaseClock(fs.ctx), Outages: &fs.outages,
-		Off: !c.takesDelegations() || !fs.nodes.Shared(), Writeback: c.Writeback,
+		Off: !c.takesDelegations(), Writeback: c.Writeback,
 		AskAfter: c.askAfter, QueueDelay: c.queueDelay, DelegationTime: c.delegationTime, RoomWait: c.roomWait,
 	})
 }

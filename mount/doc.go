@@ -5,9 +5,6 @@
 // has one client.Draft, whose changed bytes close, fsync, unlocking and a timer merge into the file.
 // When somebody else has written to it, the kernel's pages are dropped before it learns the new size.
 //
-// Below feature level 6 the cluster knows only paths and whole versions. The node of a file is then
-// one version of it, a commit fails if there is a newer one, and the kernel keeps the locks.
-//
 // fileSystem answers the kernel, and these parts own the state:
 //
 //   - inodes.Table (internal/inodes): nodes, their names and attributes, and whether those are current
@@ -29,15 +26,14 @@
 //   - offsetCache (offsets.go): which name each offset of a directory stands for
 //   - prefetcher (prefetch.go): small files that a program is about to read
 //   - orphans (orphans.go): deleted files that can still be opened
-//   - fileAccess (access.go, bypathfiles.go): how files are edited and pinned, by inode or by path
-//   - namespace (namespace.go, bypath.go): the requests to the cluster, by inode or by path
+//   - byInode (namespace.go): the requests about names and attributes
 //
 // Start reading at internal/inodes, paths.go (names), open.go (close-to-open), read.go, data.go (writing) and commit.go.
 // background.go does what no request asks for, and interrupt.go ends waits for fatal signals and timeouts.
 // Commits and unlocks have no timeout: they keep the turn of their file until the cluster responds.
 //
 // Locks are taken in this order: the turn of a file (two only by the ID of their nodes) or listing.mu,
-// pathFiles.moving, session.calls, the mutex of the delegator, and then the mutex of one other part.
+// session.calls, the mutex of the delegator, and then the mutex of one other part.
 // No mutex of a part is held during a request to the cluster. Nobody holds a turn while
 // the kernel is told to drop pages of a file in use: it waits for the reads of those pages.
 package mount

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 )
 
-// exchange is RENAME_EXCHANGE. Below level 8 it says EINVAL, as file systems without it do.
+// exchange is RENAME_EXCHANGE.
 func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
 	placeA, errA := fs.writablePlace(t, a)
 	placeB, errB := fs.writablePlace(t, b)

@@ -36,9 +36,6 @@ func (c *Config) SetMaxNodes(count int) func() int {
 // SetNoPrune has the mount act as it does before Linux 6.18.
 func (c *Config) SetNoPrune() { c.noPrune = true }
 
-// SetByPath has the mount act as it does below level 6.
-func (c *Config) SetByPath(byPath bool) { c.byPath = byPath }
-
 // CountPrefetched has the mount count the reads that it answers with a prefetched file.
 func (c *Config) CountPrefetched(reads *atomic.Int64) { c.prefetched = reads }
 

@@ -59,7 +59,6 @@ type file struct {
 	holders          map[lockHolder]*holding // that may have locks
 	lockedIn         uint64                  // its directory when the first of those came
 	lossesBeforeLock int                     // losses.queuedIn of that directory then
-	pinning          uint64                  // below level 6: the session that a background task has tried to pin it with
 }
 
 func newFile(n *node) *file { return &file{node: n, turn: make(chan struct{}, 1)} }
@@ -75,7 +74,6 @@ type handle struct {
 	reader   atomic.Pointer[draftread.Reader] // nil unless check passes; see read.go
 	saving   atomic.Bool                      // it has made or changed the file
 	wrote    bool                             // something through it is not committed
-	emptied  bool                             // and that is only its O_TRUNC; below level 6
 	flushed  time.Time                        // when a descriptor of it was last closed
 	released bool
 }
@@ -129,7 +127,6 @@ func (h *handle) noteSave() {
 func (h *handle) noteWrite() {
 	h.noteSave()
 	h.wrote = true
-	h.emptied = false
 }
 
 // commits tells whether its close does. The kernel writes mapped pages through any mappable handle.
@@ -254,7 +251,7 @@ func (fs *fileSystem) enter(ctx context.Context, f *file, opened *client.File) (
 		entry = opened.Entry() // its replication may be newer
 	}
 	if err = fs.session.use(ctx, entry.Inode); err == nil {
-		if f.draft, err = fs.files.newDraft(f, entry, opened); err != nil {
+		if f.draft, err = fs.newDraft(f, entry, opened); err != nil {
 			fs.session.done(entry.Inode)
 		}
 	}
@@ -280,7 +277,7 @@ func (fs *fileSystem) exit(f *file) {
 	fs.nodes.EndEdits(f.node)
 	f.draft.Close()
 	fs.session.done(fs.nodes.Info(f.node).Inode)
-	f.draft, f.made, f.mapped, f.holders, f.pinning = nil, false, false, nil, 0
+	f.draft, f.made, f.mapped, f.holders = nil, false, false, nil
 	f.fence.Store(0)
 	f.everMapped.Store(false)
 	f.collected.Store(false)
@@ -319,11 +316,7 @@ func (fs *fileSystem) follow(f *file) error {
 
 func (fs *fileSystem) stateOf(f *file) inodes.DraftState {
 	d := f.draft
-	state := inodes.DraftState{Version: d.Version(), Size: d.Size(), Allocated: d.Size(), Changed: d.Changed()}
-	if fs.nodes.Shared() {
-		state.Allocated, state.Foreign = d.Allocated(), d.Foreign()
-	}
-	return state
+	return inodes.DraftState{Version: d.Version(), Size: d.Size(), Allocated: d.Allocated(), Changed: d.Changed(), Foreign: d.Foreign()}
 }
 
 // edited notes the outcome of a use of the draft, which may have committed or met another writer.
@@ -357,4 +350,24 @@ func closeFile(opened *client.File) {
 	if opened != nil {
 		_ = opened.Close() // only read from
 	}
+}
+
+func (fs *fileSystem) newDraft(f *file, entry client.Entry, opened *client.File) (*client.Draft, error) {
+	if inodes.SnapshotOf(entry.Path) != "" {
+		return fs.c.Edit(fs.ctx, entry, opened, fs.scratch)
+	}
+	draft, err := fs.c.EditShared(outage.KeepRefused(fs.persistent()), entry, opened, fs.scratch)
+	if err != nil {
+		return nil, err
+	}
+	draft.Around(func(ctx context.Context, send func(client.Operations) (client.Committed, error)) error {
+		return fs.cluster.Commit(ctx, entry.Inode, func(before client.Operations) (client.Committed, error) {
+			committed, err := send(before)
+			f.described = committed.File
+			return committed, err
+		})
+	})
+	draft.BeginSave()
+	draft.Fence(f.fence.Load())
+	return draft, nil
 }

@@ -40,7 +40,6 @@ type fileSystem struct {
 	config  Config
 	log     hclog.Logger
 	owner   fuse.Owner // of all that has none, and inherits none
-	files   fileAccess
 	scratch *client.Scratch
 	fenced  <-chan struct{} // closed when the cluster refuses the mount for good; see fence.go
 
@@ -99,23 +98,10 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		pacer:         pacer{wake: make(chan struct{}, 1)},
 	}
 	root, err := c.Inodes().Stat(ctx, client.Ref{Name: entry.Path})
-	if config.byPath {
-		err = dfs.Errorf(dfs.Conflict, "paths were asked for")
-	}
-	ttl := defaultSessionTTL
-	var direct inodes.Namespace
-	switch client.CodeOf(err) {
-	case "":
-		fs.files, direct = inodeFiles{fs}, byInode{c}
-	case client.ErrConflict, client.ErrNotFound, client.ErrInvalid:
-		fs.log.Warn("the cluster is below feature level 6, so this mount shares no locks or open files with others; mount again after the upgrade is finalized")
-		root, ttl, direct = inodes.Plain(entry), pathSessionTTL, byPath{c, life}
-		fs.files = &pathFiles{fs: fs}
-		fs.config.Writeback = false
-	default:
+	if err != nil {
 		return nil, err
 	}
-	fs.nodes = inodes.NewTable(root, err == nil, config.AttrTimeout, newFile)
+	fs.nodes = inodes.NewTable(root, config.AttrTimeout, newFile)
 	if config.InheritOwner {
 		fs.nodes.InheritOwner = true
 		above, err := fs.ownershipAbove(ctx, entry.Path)
@@ -124,9 +110,8 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		}
 		fs.nodes.SetAboveRoot(above)
 	}
-	fs.cluster = newDelegator(fs, direct)
-	fs.session = newSession(c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, ttl), fmt.Sprintf("%s%.200s", hostLabel(), config.Dir))
-	fs.session.byPath = !fs.nodes.Shared()
+	fs.cluster = newDelegator(fs)
+	fs.session = newSession(c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, defaultSessionTTL), fmt.Sprintf("%s%.200s", hostLabel(), config.Dir))
 	fs.session.files = sessionFilesOf(config)
 	if err := fs.meetPredecessors(ctx); err != nil {
 		return nil, err
@@ -145,9 +130,6 @@ func (fs *fileSystem) persistent() context.Context { return outage.Persist(fs.ct
 func (fs *fileSystem) close() {
 	fs.running.Wait()
 	fs.retries.expire(0)
-	for _, l := range fs.listings.drain() {
-		l.end()
-	}
 	for _, h := range fs.handles.drain() {
 		if h.draft != nil {
 			fs.exit(h.file)

@@ -43,12 +43,7 @@ type listed struct {
 	asked  time.Time
 }
 
-func (l *listing) end() {
-	if l.pager != nil {
-		l.pager.Stop()
-	}
-	l.pager, l.kept = nil, nil
-}
+func (l *listing) end() { l.pager, l.kept = nil, nil }
 
 // advance drops the entries up to an offset, and tells whether that was among those kept.
 func (l *listing) advance(offset uint64) bool {
@@ -79,7 +74,6 @@ func (fs *fileSystem) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.Open
 		return fs.checkPath(t, l.dir)
 	})
 	if !status.Ok() {
-		l.end()
 		return status
 	}
 	out.Fh = fs.listings.add(l)
@@ -88,10 +82,7 @@ func (fs *fileSystem) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.Open
 
 // ReleaseDir implements fuse.RawFileSystem.
 func (fs *fileSystem) ReleaseDir(in *fuse.ReleaseIn) {
-	l := fs.listings.remove(in.Fh)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.end()
+	fs.listings.remove(in.Fh)
 	fs.offsets.trim()
 }
 
@@ -118,7 +109,6 @@ func (fs *fileSystem) list(in *fuse.ReadIn, add func(*node, listed, fuse.DirEntr
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		defer fs.files.holdPaths()()
 		if err := l.failure; err != nil {
 			l.failure = nil
 			return err

@@ -126,7 +126,7 @@ func (fs *fileSystem) fail(f *file, cause error) error {
 		fs.losses.record(err, len(f.handles.all()) == 0 && !f.refusal.reported, info.Inode)
 	}
 	fs.disable(f, err)
-	if client.CodeOf(cause) == client.ErrConflict || neverStored || !fs.nodes.Shared() {
+	if client.CodeOf(cause) == client.ErrConflict || neverStored {
 		fs.nodes.Lose(f.node)
 	} else {
 		fs.nodes.Rewritten(f.node)
@@ -141,7 +141,7 @@ func (fs *fileSystem) disable(f *file, why error) {
 	for _, h := range f.handles.all() {
 		fs.resetReader(h)
 	}
-	if f.draft != nil && fs.nodes.Shared() {
+	if f.draft != nil {
 		f.draft.Close() // others may need its spool
 	}
 }

@@ -81,7 +81,6 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 
 // arrive has do give a name to something, and tells the kernel of its node.
 func (fs *fileSystem) arrive(ctx context.Context, t try, at name, out *fuse.EntryOut, do func(place) (client.Touched, error)) (*node, error) {
-	defer fs.files.holdPaths()()
 	p, err := fs.writablePlace(t, at)
 	if err != nil {
 		return nil, err
@@ -185,7 +184,18 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Ke
 		}
 		defer f.give()
 	}
-	outcome, err := fs.files.displace(ctx, n, f, free)
+	var keep client.Keep
+	orphaned := f != nil && fs.keepOrphan(ctx, n)
+	if orphaned || f != nil && f.draft != nil {
+		keep = client.Keep{Session: fs.session.current(), Inode: fs.nodes.Info(n).Inode}
+	}
+	outcome, err := free(keep)
+	if outcome.Inode == keep.Inode || unanswered(err) || ctx.Err() != nil {
+		fs.session.note(keep.Session, keep.Inode, false)
+	}
+	if orphaned && outcome.Inode != keep.Inode {
+		fs.releaseOrphan(n.ID)
+	}
 	if err != nil {
 		return err
 	}
@@ -204,7 +214,6 @@ func (fs *fileSystem) remove(in *fuse.InHeader, text string, directory bool) fus
 			if err := fs.cluster.BeforeRemove(ctx); err != nil {
 				return outcome, err
 			}
-			defer fs.files.holdPaths()()
 			p, err := fs.writablePlace(t, at)
 			asked := time.Now()
 			if err == nil {
@@ -306,7 +315,6 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 }
 
 func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bool, keep client.Keep) (outcome client.Touched, err error) {
-	defer fs.files.lockPaths()()
 	source, err := fs.writablePlace(t, from)
 	target, bad := fs.writablePlace(t, to)
 	asked := time.Now()
@@ -327,7 +335,7 @@ func (fs *fileSystem) move(ctx context.Context, t try, from, to name, replace bo
 // moveUnder calls move for a node, which may be nil, when a delegation allows that.
 func (fs *fileSystem) moveUnder(ctx context.Context, n *node, move func() error) error {
 	switch {
-	case !fs.config.takesDelegations() || !fs.nodes.Shared() || n == nil:
+	case !fs.config.takesDelegations() || n == nil:
 	case fs.nodes.Info(n).IsDir():
 		return fs.cluster.Alone(ctx, move)
 	case fs.nodes.IsOpen(n): // its reader may have yet to ask for the layout

@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-// byInode is the namespace from level 6 on.
+// byInode is the inodes.Namespace of a cluster.
 type byInode struct{ c *client.Client }
 
 // readRef goes by the path in a snapshot, whose directories have the inodes of their origins.
@@ -56,8 +56,6 @@ func (p *inodePager) Next(ctx context.Context) (client.InodePage, error) {
 	}
 	return page, err
 }
-
-func (p *inodePager) Stop() {}
 
 func (s byInode) Create(ctx context.Context, at place, what client.MakeOptions) (client.Touched, error) {
 	return expecting(s.c, at).Make(ctx, at.Ref, what)

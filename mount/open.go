@@ -28,7 +28,7 @@ func (fs *fileSystem) openPath(ctx context.Context, n *node, path string, pinned
 	life, cancel := context.WithCancel(context.WithoutCancel(fs.ctx))
 	stop := context.AfterFunc(ctx, cancel)
 	var options client.OpenOptions
-	if fs.nodes.Shared() && inodes.SnapshotOf(path) == "" && fs.session.current() != 0 {
+	if inodes.SnapshotOf(path) == "" && fs.session.current() != 0 {
 		options.Range = func(entry client.Entry) client.Range {
 			if at := fs.nodes.PlaceOf(n); at.Inode == entry.Inode && fs.session.hold(ctx, at.Ref) {
 				return client.Range{}
@@ -60,7 +60,7 @@ func (fs *fileSystem) openPath(ctx context.Context, n *node, path string, pinned
 
 // lookupToOpen is a lookup that also opens a regular file, and pins it for a writer. Opened is nil for all else.
 func (fs *fileSystem) lookupToOpen(ctx context.Context, at name, pins bool) (_ *node, opened *client.File, _ error) {
-	pins = pins && fs.nodes.Shared() && fs.session.current() != 0
+	pins = pins && fs.session.current() != 0
 	for tries := range openTries {
 		n, err := fs.lookup(ctx, at)
 		if err != nil {
@@ -151,7 +151,7 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 // If not, the result has no File, and the separate requests find out why.
 func (fs *fileSystem) askToWrite(ctx context.Context, n *node) (editable, error) {
 	at := fs.nodes.PlaceOf(n)
-	if fs.nodes.Shared() && !fs.config.Writeback && at.Attached && !at.InSnapshot() && !fs.orphans.has(n) {
+	if !fs.config.Writeback && at.Attached && !at.InSnapshot() && !fs.orphans.has(n) {
 		granted, err := fs.session.openToEdit(ctx, at)
 		if granted.File != nil || unanswered(err) || err != nil && ctx.Err() != nil {
 			return granted, err
@@ -165,10 +165,7 @@ func (fs *fileSystem) askToWrite(ctx context.Context, n *node) (editable, error)
 func (fs *fileSystem) completeOpen(ctx context.Context, id uint64, flags uint32, grown bool) (err error) {
 	h := fs.handles.get(id)
 	if flags&syscall.O_TRUNC != 0 { // the kernel drops the pages itself, and would hold their writes back
-		err = fs.inTurn(ctx, h.file, func() error {
-			h.emptied = !fs.nodes.Shared()
-			return fs.truncateOpen(ctx, h, 0)
-		})
+		err = fs.inTurn(ctx, h.file, func() error { return fs.truncateOpen(ctx, h, 0) })
 	} else {
 		fs.dropPages(h.node)
 		if grown && flags&syscall.O_ACCMODE != syscall.O_WRONLY {
@@ -206,7 +203,7 @@ func (fs *fileSystem) openAgain(ctx context.Context, f *file, r *retry) (*client
 		r.opened = nil
 		return opened, nil
 	}
-	if second && fs.nodes.Shared() && fs.nodes.PlaceOf(f.node).Attached { // a bind mount or O_PATH means the inode, wherever it is
+	if second && fs.nodes.PlaceOf(f.node).Attached { // a bind mount or O_PATH means the inode, wherever it is
 		return nil, fs.restat(ctx, f.node)
 	}
 	return fs.current(ctx, f.node)
@@ -215,7 +212,6 @@ func (fs *fileSystem) openAgain(ctx context.Context, f *file, r *retry) (*client
 // current opens the file of a node, or says ESTALE when its path leads to something else now.
 // An orphan has no path, so its result is nil.
 func (fs *fileSystem) current(ctx context.Context, n *node) (opened *client.File, err error) {
-	defer fs.files.holdPaths()()
 	if at := fs.nodes.PlaceOf(n); at.Attached {
 		if fs.orphans.has(n) {
 			return nil, fs.restat(ctx, n)
@@ -271,19 +267,20 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 // when it is moved or deleted, so the only errors are that the cluster does not respond, and that
 // the file is gone already.
 func (fs *fileSystem) pin(ctx context.Context, f *file) error {
-	defer fs.files.holdPaths()()
 	at := fs.nodes.PlaceOf(f.node)
 	if _, held := fs.session.state(at.Inode); held || !at.Attached || at.InSnapshot() {
 		return nil
 	}
-	return fs.files.pin(ctx, f, at)
-}
-
-// withoutPin returns what the caller is told of the error, which may be nil, of a request for a pin.
-func (fs *fileSystem) withoutPin(ctx context.Context, err error) error {
-	if err != nil && !unanswered(err) && ctx.Err() == nil {
-		fs.log.Debug("an open file is not pinned", "error", err)
+	all, err := fs.session.pin(ctx, at.Ref)
+	switch {
+	case all:
 		return nil
+	case err == nil:
+		_, err = fs.cluster.Stat(ctx, at) // the file is gone, or the session is full
+		return fs.nodes.Failed(f.node, err)
+	case unanswered(err) || ctx.Err() != nil:
+		return err
 	}
-	return err
+	fs.log.Debug("an open file is not pinned", "error", err)
+	return nil
 }

@@ -35,7 +35,7 @@ type try struct {
 // beginTry takes what is known of a thread's call, whose last name is at. The caller drops try.previous.
 func (fs *fileSystem) beginTry(thread uint32, at name) try {
 	t := try{trail: fs.retries.takeTrail(thread), previous: fs.retries.take(thread)}
-	t.first = fs.nodes.Shared() && !t.previous.repeats(at) && !fs.retries.mayRepeat(thread)
+	t.first = !t.previous.repeats(at) && !fs.retries.mayRepeat(thread)
 	return t
 }
 
@@ -86,13 +86,12 @@ func (fs *fileSystem) Lookup(_ <-chan struct{}, in *fuse.InHeader, text string, 
 	return fs.serve(in, func(ctx context.Context) (err error) {
 		var n *node
 		asked := time.Now()
-		release := fs.files.holdPaths()
 		if r != nil {
 			n, err = fs.lookupAgain(ctx, in.Pid, r, at)
 		} else {
 			n, err = fs.lookupFirst(ctx, in.Pid, at)
 		}
-		if release(); err == nil {
+		if err == nil {
 			fs.tellFound(in.Pid, at, n, fs.config.AttrTimeout-time.Since(asked), out)
 		}
 		return err
@@ -107,7 +106,7 @@ func (fs *fileSystem) tellFound(thread uint32, at name, n *node, valid time.Dura
 	}
 }
 
-// statName asks the cluster what a name stands for. The caller holds the paths.
+// statName asks the cluster what a name stands for.
 func (fs *fileSystem) statName(ctx context.Context, at name) (_ client.Inode, asked time.Time, _ error) {
 	p, err := fs.nodes.PlaceIn(at)
 	if err != nil {
@@ -160,9 +159,6 @@ func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (
 // missingByPath tells whether a name in a directory that is gone is also missing at the path of that directory. After
 // ESTALE for the name to be made, the kernel does not repeat mkdir, mknod, symlink or link. It does when their request says it.
 func (fs *fileSystem) missingByPath(ctx context.Context, at name) bool {
-	if !fs.nodes.Shared() {
-		return false
-	}
 	dir, err := fs.c.Inodes().Stat(ctx, client.Ref{Name: fs.nodes.Info(at.Dir).Path})
 	if errors.Is(err, client.ErrNotFound) {
 		return at.Dir.ID != inodes.RootID

@@ -166,11 +166,6 @@ func names(b bed, root string) {
 	b.refused("whiteout", rename(unix.RENAME_WHITEOUT), syscall.EINVAL)
 	b.refused("over a full directory", syscall.Rename(dir+"/empty", dir+"/d"), syscall.ENOTEMPTY)
 	b.refused("rmdir", syscall.Rmdir(dir+"/d"), syscall.ENOTEMPTY)
-	if b.byPath {
-		b.refused("exchange", rename(unix.RENAME_EXCHANGE), syscall.EINVAL)
-		b.refused("link", os.Link(dir+"/a", dir+"/c"), syscall.EPERM)
-		b.refused("mkfifo", syscall.Mkfifo(dir+"/c", 0o644), syscall.EPERM)
-	}
 	b.refused("a long name", writeFile(dir+"/"+strings.Repeat("x", 256), ""), syscall.ENAMETOOLONG)
 	must(b.t, b.Operator.Remove(b.t.Context(), root+"/was"))
 	b.put(root+"/was", "a file now")
@@ -260,7 +255,7 @@ func redirect(b bed, root string) {
 		opened := b.open(dir+"/f", os.O_WRONLY|os.O_TRUNC)
 		copied, err := syscall.Dup(int(opened.Fd()))
 		must(b.t, err, opened.Close())
-		b.stored(root+"/f", map[bool]string{true: "old", false: ""}[b.byPath])
+		b.stored(root+"/f", "")
 		f := os.NewFile(uintptr(copied), "f")
 		must(b.t, write(f, text), f.Close())
 		b.stored(root+"/f", text)

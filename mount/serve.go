@@ -109,7 +109,7 @@ func (fs *fileSystem) attach() (swap *replacement, err error) {
 		}
 		point = swap.staging
 	}
-	fs.kernel, err = newServer(fs.calls(), point, config.options(fs.nodes.Shared() && fs.session.isPossible()))
+	fs.kernel, err = newServer(fs.calls(), point, config.options(fs.session.isPossible()))
 	if err != nil {
 		swap.close()
 		return nil, notMounted(config.Dir, err, tryDevice())

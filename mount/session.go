@@ -21,23 +21,20 @@ import (
 
 const (
 	defaultSessionTTL = 30 * time.Second // after which a mount that is silent loses a lock to whoever asks for it
-	// pathSessionTTL is that below level 6, where a session only pins files.
-	pathSessionTTL = 2 * time.Minute
-	renewalsPerTTL = 6
-	pinLinger      = time.Second // so that a file which is opened again and again is pinned once
-	farewell       = 2 * time.Second
+	renewalsPerTTL    = 6
+	pinLinger         = time.Second // so that a file which is opened again and again is pinned once
+	farewell          = 2 * time.Second
 )
 
 // session is the lease of the mount, and the files that it pins. Without one, as for a key that may
 // open none, files are only lost sooner when they are moved or deleted.
 type session struct {
-	c      *client.Client
-	extra  clientCalls
-	log    hclog.Logger
-	ttl    time.Duration
-	label  string
-	byPath bool // the cluster is below level 6
-	files  sessionFiles
+	c     *client.Client
+	extra clientCalls
+	log   hclog.Logger
+	ttl   time.Duration
+	label string
+	files sessionFiles
 
 	cluster *delegation.Delegator // whose queue may have files to pin
 
@@ -130,9 +127,6 @@ func (s *session) renew(ctx context.Context) uint64 {
 
 // sendRenewal also acknowledges the loss of the locks of an inode, unless that is 0. The caller holds calls.
 func (s *session) sendRenewal(ctx context.Context, token, acknowledge uint64) error {
-	if s.byPath {
-		return s.c.Renew(ctx, token)
-	}
 	revoked, err := s.extra.Renew(ctx, token, acknowledge)
 	if err != nil {
 		return err
@@ -326,9 +320,7 @@ func (s *session) openToEdit(ctx context.Context, at place) (granted editable, e
 		}
 		_, held := s.state(at.Inode)
 		granted.File, granted.Room, err = s.extra.OpenToEdit(ctx, token, at.Path, at.Ref, held)
-		if !errors.Is(err, errors.ErrUnsupported) {
-			s.note(token, at.Inode, err == nil && !held)
-		}
+		s.note(token, at.Inode, err == nil && !held)
 		return err
 	})
 	return granted, err

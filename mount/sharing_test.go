@@ -29,19 +29,6 @@ func TestTwoMounts(t *testing.T) {
 	b.run("prefetch", prefetching)
 }
 
-// TestBelowLevel6 is the mount of a cluster whose upgrade is not finalized.
-func TestBelowLevel6(t *testing.T) {
-	b := newBed(t, 1)
-	b.byPath = true
-	for name, test := range map[string]func(bed, string){
-		"close-to-open": closeToOpen, "two-writers": twoWriters, "outdated-names": outdatedNames, "swapped-directory": swappedDirectory,
-		"rename-after-loss": renameAfterLoss, "long-reader": longReader, "attributes": attributes, "names": names, "unlink": unlinkWhileOpen,
-		"rename": renameWhileWriting, "redirect": redirect, "snapshot": snapshot, "hot": hotFile,
-	} {
-		b.run(name, test)
-	}
-}
-
 func closeToOpen(b bed, root string) {
 	one, two := b.mount(root)+"/f", b.mount(root)+"/f"
 	_, err := os.Stat(two)
@@ -61,7 +48,7 @@ func closeToOpen(b bed, root string) {
 	reader, before := b.open(two, os.O_RDONLY), b.stat(two)
 	must(b.t, writeFile(one, "in place"))
 	b.shows(two, "in place")
-	b.holds(reader, map[bool]string{true: "short", false: "in place"}[b.byPath])
+	b.holds(reader, "in place")
 	if b.stat(two).Ino != before.Ino {
 		b.t.Error("the inode has changed with the content")
 	}
@@ -78,23 +65,6 @@ func closeToOpen(b bed, root string) {
 	b.stored(root+"/f", "and again")
 }
 
-func twoWriters(b bed, root string) {
-	one, two := b.mount(root)+"/f", b.mount(root)+"/f"
-	for _, size := range []int{10, 200 << 10} {
-		b.put(root+"/f", "old")
-		winner, loser := b.open(one, os.O_WRONLY), b.open(two, os.O_WRONLY)
-		must(b.t, write(winner, "winner"), write(loser, random(size)), winner.Close())
-		b.refused("fsync", loser.Sync(), syscall.ESTALE)
-		b.shows(two, "winner")
-		b.refused("another write", write(loser, "x"), syscall.ESTALE)
-		b.refused("close", loser.Close(), syscall.ESTALE)
-		b.stored(root+"/f", "winner")
-	}
-	f := b.open(two, os.O_WRONLY)
-	must(b.t, write(f, "x"), os.Remove(one))
-	b.refused("close of what another has deleted", f.Close(), syscall.ESTALE)
-}
-
 // outdatedNames acts on names for which the kernel has what was there before.
 func outdatedNames(b bed, root string) {
 	name := b.mount(root) + "/log"
@@ -108,26 +78,6 @@ func outdatedNames(b bed, root string) {
 	b.stored(root+"/log", "")
 }
 
-// swappedDirectory is "rm -rf" in a directory whose place another has taken.
-func swappedDirectory(b bed, root string) {
-	dir, ctx := b.mount(root), b.t.Context()
-	for name, act := range map[string]func(int) error{
-		"/unlink": func(fd int) error { return syscall.Unlinkat(fd, "f") },
-		"/rename": func(fd int) error { return syscall.Renameat(fd, "f", fd, "g") },
-	} {
-		b.put(root+name+"/f", "old")
-		b.put(root+"/new/f", "new")
-		inside := b.open(dir+name, os.O_RDONLY)
-		b.stat(dir + name + "/f")
-		must(b.t, b.Operator.Rename(ctx, root+name, root+name+".old"), b.Operator.Rename(ctx, root+"/new", root+name))
-		b.refused(name, act(int(inside.Fd())), syscall.ESTALE)
-		b.stored(root+name+"/f", "new")
-		b.stat(dir + name + "/f")
-		b.put(root+name+"/f", "changed")
-		must(b.t, os.Remove(dir+name+"/f"))
-	}
-}
-
 // renameAfterLoss would put a file without its changes in the place of a good one.
 func renameAfterLoss(b bed, root string) {
 	dir := b.mount(root)
@@ -135,31 +85,21 @@ func renameAfterLoss(b bed, root string) {
 	for _, name := range []string{"/unsynced", "/synced"} {
 		f := b.open(dir+name, os.O_CREATE|os.O_WRONLY)
 		must(b.t, b.Operator.SetQuota(b.t.Context(), root, client.Quota{}), write(f, "ours"))
-		var err error
-		loss, told := syscall.ESTALE, syscall.EIO
-		if b.byPath {
-			_, err = b.Operator.Append(b.t.Context(), root+name, strings.NewReader("theirs"), client.UploadOptions{})
-		} else {
-			err = b.Operator.SetQuota(b.t.Context(), root, client.Quota{Bytes: 5})
-			loss, told = syscall.EDQUOT, syscall.EDQUOT
-		}
-		must(b.t, err)
+		must(b.t, b.Operator.SetQuota(b.t.Context(), root, client.Quota{Bytes: 5}))
 		if name == "/synced" {
-			b.refused("fsync", f.Sync(), loss)
+			b.refused("fsync", f.Sync(), syscall.EDQUOT)
 		}
-		b.refused("rename of "+name, os.Rename(f.Name(), dir+"/good"), told)
-		b.refused("another rename of "+name, os.Rename(f.Name(), dir+"/good"), told)
+		b.refused("rename of "+name, os.Rename(f.Name(), dir+"/good"), syscall.EDQUOT)
+		b.refused("another rename of "+name, os.Rename(f.Name(), dir+"/good"), syscall.EDQUOT)
 		b.stored(root+"/good", "good")
-		if !b.byPath {
-			b.refused("close", f.Close(), loss)
-			b.awaitDrop(f.Name(), "")
-			b.refused("a rename after the close", os.Rename(f.Name(), dir+"/good"), loss)
-		}
+		b.refused("close", f.Close(), syscall.EDQUOT)
+		b.awaitDrop(f.Name(), "")
+		b.refused("a rename after the close", os.Rename(f.Name(), dir+"/good"), syscall.EDQUOT)
 	}
 }
 
 // hotFile is read while it changes all the time. Each open works, and gets one whole version that is
-// no older than the last that was acknowledged. From level 6 on, a reader follows what is written in
+// no older than the last that was acknowledged. A reader follows what is written in
 // place, so only a rename gives it whole versions.
 func hotFile(b bed, root string) {
 	const versions = 40
@@ -184,11 +124,7 @@ func hotFile(b bed, root string) {
 		})
 	}
 	for i := int64(1); i <= versions; i++ {
-		if i%2 == 0 && b.byPath {
-			must(b.t, writeFile(writer, content(i)))
-		} else {
-			must(b.t, writeFile(writer+".new", content(i)), os.Rename(writer+".new", writer))
-		}
+		must(b.t, writeFile(writer+".new", content(i)), os.Rename(writer+".new", writer))
 		acknowledged.Store(i)
 	}
 }

@@ -6,7 +6,10 @@ import (
 	"context"
 	"io"
 	"syscall"
+	"time"
 
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -17,7 +20,22 @@ func (fs *fileSystem) truncate(ctx context.Context, f *file, size int64) error {
 	if size == 0 {
 		_ = fs.takeLoss(f.node) // what was lost earlier is not wanted any more
 	}
-	return fs.files.truncate(ctx, f, size)
+	if err := fs.commit(f); err != nil && !f.keeps() { // a draft that is kept can still shrink
+		return err
+	}
+	if err := ctx.Err(); err != nil { // the caller was told that it has failed
+		return err
+	}
+	attributes, err := client.NewAttributes(map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
+	if err != nil {
+		return err
+	}
+	if err = f.draft.Resize(size, attributes); err == nil {
+		f.unfinished = true
+		f.kernelSize = size
+		f.refusal.hurry()
+	}
+	return fs.edited(f, inodes.Wrote, err)
 }
 
 // truncateOpen is ftruncate(2), or the O_TRUNC of an open.
@@ -26,15 +44,13 @@ func (fs *fileSystem) truncateOpen(ctx context.Context, h *handle, size int64) e
 		return err
 	}
 	h.saving.Store(true)
-	h.wrote = h.wrote || !fs.nodes.Shared()
-	h.emptied = h.emptied && size == 0
 	return fs.truncate(ctx, h.file, size)
 }
 
 // resize is truncate(2), which has no close that would commit.
 func (fs *fileSystem) resize(ctx context.Context, f *file, t try, size int64) error {
 	opened, err := fs.current(ctx, f.node)
-	if err == syscall.ESTALE && fs.nodes.Shared() && !t.first { // a directory above it may have been moved
+	if err == syscall.ESTALE && !t.first { // a directory above it may have been moved
 		if err = fs.restat(ctx, f.node); err == nil {
 			opened, err = fs.current(ctx, f.node)
 		}

@@ -36,9 +36,6 @@ func TestWhatLocalTreesHave(t *testing.T) {
 	b.run("reopen", reopenByInode)
 	b.run("offsets", stableOffsets)
 	b.run("times", extremeTimes)
-	b.byPath = true
-	b.run("bytes-by-path", namesOfAnyBytes)
-	b.run("offsets-by-path", stableOffsets)
 }
 
 func forAll(s *setup) { s.AllowOther = true }
@@ -218,10 +215,8 @@ func namesOfAnyBytes(b bed, root string) {
 	}
 	must(b.t, os.Rename(one+names[0], one+long+"3"))
 	names[0] = long + "3"
-	if !b.byPath {
-		names = append(names, long+"4")
-		must(b.t, os.Link(one+names[0], one+long+"4"), swap(one+names[0], one+names[1]))
-	}
+	names = append(names, long+"4")
+	must(b.t, os.Link(one+names[0], one+long+"4"), swap(one+names[0], one+names[1]))
 	b.lists(two, names...)
 	b.put(root+"/"+escape.Name("\xff")+"/"+escape.Name(names[0]), "uploaded")
 	b.lists(two, names...)

@@ -96,7 +96,7 @@ func (d *Delegator) BeginClose(at client.Ref, size int64, changed time.Time) *La
 	if !covered || renaming || !d.window.admit(size) {
 		return nil
 	}
-	if g.Replay && changed.After(info.CTime) { // the commit keeps the ctime that it finds
+	if changed.After(info.CTime) { // the commit keeps the ctime that it finds
 		g.operations = append(g.operations, client.Operation{Kind: client.OperationSetattr, At: at, Time: changed})
 		d.schedule(g)
 	}

@@ -31,7 +31,6 @@ type fakeCluster struct {
 	leases    map[uint64]*fakeLease
 	acting    uint64
 	recalling int
-	replays   bool     // it is at feature level 9
 	log       []string // changes by the mount, in the order in which they were stored
 	lost      []client.Ref
 
@@ -101,7 +100,7 @@ func (c *fakeCluster) Delegate(ctx context.Context, dir string, write bool, rese
 		if c.recalling > 0 || write && c.full() {
 			return refusal(client.ErrUnavailable)
 		}
-		granted = client.Delegation{Token: c.lastID + 1, Index: c.index, FirstInode: c.lastID + 2, Replay: write && c.replays}
+		granted = client.Delegation{Token: c.lastID + 1, Index: c.index, FirstInode: c.lastID + 2}
 		c.lastID += uint64(1 + reserved)
 		c.leases[granted.Token] = &fakeLease{wish: wish{dir, write}, session: c.acting, heard: time.Now()}
 		return nil
@@ -238,7 +237,7 @@ func (c *fakeCluster) write(ctx context.Context, before client.Operations, inode
 		switch {
 		case !exists:
 			return refusal(client.ErrNotFound)
-		case delegation != 0 && (l == nil || l.revoked && (!c.replays || e.version != inode)):
+		case delegation != 0 && (l == nil || l.revoked && e.version != inode):
 			return refusal(client.ErrConflict)
 		}
 		c.tree.write(inode, content)
@@ -263,8 +262,6 @@ type fakePager struct {
 }
 
 func (c *fakeCluster) List(dir inodes.Place, _ string) inodes.Pager { return fakePager{c, dir.Dir} }
-
-func (p fakePager) Stop() {}
 
 func (p fakePager) Next(ctx context.Context) (page client.InodePage, _ error) {
 	c := p.c

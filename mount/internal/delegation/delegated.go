@@ -149,8 +149,6 @@ func (p *delegatedPager) Next(ctx context.Context) (client.InodePage, error) {
 	return p.remote.Next(ctx)
 }
 
-func (p *delegatedPager) Stop() {}
-
 func (d *Delegator) listLocally(dir inodes.Place, after string) (page client.InodePage, known bool) {
 	latest := d.mount.LatestIndex()
 	d.mu.Lock()

@@ -101,17 +101,21 @@ func TestQueueOutlastsFullNameNodes(t *testing.T) {
 	})
 }
 
-// TestRevocationBelowLevel9 has no replay. It is also gzip, which must not remove the original of a lost copy.
-func TestRevocationBelowLevel9(t *testing.T) {
+// TestOriginalOfALostCopyStays is gzip, while another client takes the name of its copy.
+func TestOriginalOfALostCopyStays(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		c := w.cluster
-		c.locked(func() { c.replays = false })
 		w.workIn(topInode)
 		w.storesAll()
 		dir := w.create(w.place(topInode, "d"), client.OperationMkdir)
 		c.locked(func() { c.cutUntil = time.Now().Add(time.Minute) })
 		w.writeFile(w.place(dir, "copy"), 1)
-		c.recall(w.ctx, func(bool) {})
+		c.recall(w.ctx, func(bool) {
+			c.lastID++
+			if _, err := c.tree.apply(client.Operation{Kind: client.OperationMkdir, At: client.Ref{Dir: dir, Name: "copy", Inode: c.lastID}}); err != nil {
+				w.t.Error(err)
+			}
+		})
 		if err := w.BeforeRemove(w.ctx); err != syscall.EIO {
 			w.t.Errorf("removing the original: %v", err)
 		}

@@ -51,7 +51,7 @@ func inWorld(t *testing.T, seed uint64, test func(*world)) { inWorldWith(t, seed
 func inWorldWith(t *testing.T, seed uint64, writeback bool, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, end := context.WithCancel(t.Context())
-		c := &fakeCluster{t: t, random: rand.New(rand.NewPCG(seed, 1)), tree: newTree(), lastID: topInode, leases: make(map[uint64]*fakeLease), replays: true}
+		c := &fakeCluster{t: t, random: rand.New(rand.NewPCG(seed, 1)), tree: newTree(), lastID: topInode, leases: make(map[uint64]*fakeLease)}
 		w := &world{t: t, ctx: ctx, cluster: c, random: rand.New(rand.NewPCG(seed, 2)), model: newTree(), closes: make(map[uint64]*LateClose), session: 1}
 		w.counts = make(map[string]int)
 		began := time.Now()

@@ -80,7 +80,7 @@ func (g *delegation) preceding(inode uint64) int {
 func (g *delegation) begin() client.Operations {
 	g.sending++
 	list := slices.Clone(g.operations[:min(len(g.operations), client.MaxOperations)])
-	return client.Operations{Delegation: g.Token, After: g.applied, List: list, Replay: g.Replay}
+	return client.Operations{Delegation: g.Token, After: g.applied, List: list, Replay: true}
 }
 
 func (q *queue) finish(applied uint64) {
@@ -149,34 +149,31 @@ func (d *Delegator) sendBatch(g *delegation) (pause time.Duration) {
 	case temporary(err) || errors.Is(err, client.ErrInternal):
 		return d.refused(g, err)
 	case batch.After < g.applied: // a commit has carried the first operation meanwhile
-	case g.Replay: // the others may be in no conflict
-		d.lose(g, 1, err)
-	default:
-		d.lose(g, len(g.operations), err)
+	default: // the others may be in no conflict
+		d.loseFirst(g, err)
 	}
 	return 0
 }
 
-// lose gives up the first operations of the queue, and reports them. The caller holds mu.
-func (d *Delegator) lose(g *delegation, count int, cause error) {
+// loseFirst gives up the first operation of the queue, and reports it. The caller holds mu.
+func (d *Delegator) loseFirst(g *delegation, cause error) {
 	d.retire(g)
 	if len(d.lostInodes) > maxLostInodes {
 		clear(d.lostInodes)
 	}
-	for _, o := range g.operations[:count] {
-		name := o.At.Name
-		if dir := g.dirs[o.At.Dir]; dir != nil {
-			name = path.Join(dir.path, name)
-		}
-		d.config.Log.Error("a change that was queued under a delegation is lost", "change", o.Kind, "path", name, "error", cause)
-		made := o.Kind == client.OperationCreate
-		if made {
-			d.lostInodes[o.At.Inode] = true
-		}
-		d.mount.Lost(o.At, made)
+	o := g.operations[0]
+	name := o.At.Name
+	if dir := g.dirs[o.At.Dir]; dir != nil {
+		name = path.Join(dir.path, name)
 	}
-	g.operations = g.operations[count:]
-	g.applied += uint64(count)
+	d.config.Log.Error("a change that was queued under a delegation is lost", "change", o.Kind, "path", name, "error", cause)
+	made := o.Kind == client.OperationCreate
+	if made {
+		d.lostInodes[o.At.Inode] = true
+	}
+	d.mount.Lost(o.At, made)
+	g.operations = g.operations[1:]
+	g.applied++
 }
 
 // await has batches sent until a condition holds, which it looks at with mu. Errors: those of waitFor.

@@ -100,9 +100,6 @@ func (t *Table[F]) validFor(n *Node[F]) time.Duration {
 func (t *Table[F]) Due(n *Node[F], ahead time.Duration) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.shared { // the node of a file is one version, and whoever comes by its name has looked it up
-		return n.info.IsDir()
-	}
 	return !n.lost && !n.missing && !n.queued && (!n.info.Deleted || n.edits != nil) && t.validFor(n) <= ahead
 }
 
@@ -124,7 +121,7 @@ func (t *Table[F]) View(n *Node[F]) View {
 	if t.InheritOwner {
 		v.Above = t.ownershipAbove(n)
 	}
-	if !t.shared && !n.info.IsDir() || n.missing || n.queued {
+	if n.missing || n.queued {
 		v.Valid = t.timeout
 	}
 	// A call may just have reached the file by a name that now leads to another. With a link count of 0

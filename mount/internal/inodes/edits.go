@@ -28,7 +28,7 @@ func (t *Table[F]) FileOf(n *Node[F]) *F {
 func (t *Table[F]) Opened(n *Node[F], entry client.Entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !t.shared || entry.Version <= n.info.Version {
+	if entry.Version <= n.info.Version {
 		return
 	}
 	info := n.info
@@ -43,9 +43,7 @@ func (t *Table[F]) BeginEdits(n *Node[F]) client.Entry {
 	defer t.mu.Unlock()
 	n.edits, t.open[n] = &edits{opened: time.Now()}, true
 	n.lookups++ // a commit may outlast the kernel's use of the node, and a later open must wait for it
-	entry := n.info.Entry
-	entry.Path, _ = t.pathOf(n)
-	return entry
+	return n.info.Entry
 }
 
 // EndEdits follows the last close of a node.
@@ -171,9 +169,6 @@ func (t *Table[F]) AttributesSet(n *Node[F], set map[string]string, remove []str
 	}
 	n.setAttributes(set, remove)
 	n.known = time.Now()
-	if !t.shared && len(n.names) > 0 {
-		n.names[0].Dir.changed = n.known
-	}
 }
 
 // BeginCommit returns the attributes that go with a commit, or nil when none is due. The time is
@@ -181,10 +176,9 @@ func (t *Table[F]) AttributesSet(n *Node[F], set map[string]string, remove []str
 func (t *Table[F]) BeginCommit(n *Node[F]) map[string]string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if !n.dirty() || !t.shared && n.info.Deleted {
+	if !n.dirty() {
 		return nil
 	}
-	n.edits.committing = true
 	set := map[string]string{dfs.AttrMTime: dfs.FormatTime(n.info.MTime)}
 	maps.Copy(set, n.edits.deferred)
 	return set
@@ -194,14 +188,8 @@ func (t *Table[F]) BeginCommit(n *Node[F]) map[string]string {
 func (t *Table[F]) EndCommit(n *Node[F], d DraftState) {
 	t.mu.Lock()
 	n.edits.deferred, n.known = nil, time.Now()
-	if !t.shared && len(n.names) > 0 {
-		n.names[0].Dir.changed = n.known
-	}
 	t.mu.Unlock()
 	t.NoteDraft(n, d, NoEdit)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	n.edits.committing = false
 }
 
 // Discard has a node describe its last commit again, before EndEdits. It returns false for a node that is lost.
@@ -224,7 +212,7 @@ func (t *Table[F]) Lose(n *Node[F]) {
 	defer t.mu.Unlock()
 	t.abandon(n)
 	if n.pages.outdate(); n.edits != nil {
-		n.edits.since, n.edits.committing = time.Time{}, false
+		n.edits.since = time.Time{}
 	}
 }
 

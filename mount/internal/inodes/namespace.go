@@ -24,5 +24,4 @@ type Namespace interface {
 type Pager interface {
 	// Next returns the next page, whose Dir may be zero.
 	Next(ctx context.Context) (client.InodePage, error)
-	Stop()
 }

@@ -4,13 +4,11 @@ package inodes
 
 import (
 	"maps"
-	"path"
 	"slices"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/mount/internal/escape"
 )
 
 // Node is an inode for as long as the kernel knows it. Table.mu guards all but ID, and the
@@ -43,7 +41,6 @@ type edits struct {
 	opened     time.Time
 	since      time.Time         // of the oldest change that is not committed; zero for none
 	appended   bool              // one of those is an append
-	committing bool              // so a newer version may be its own
 	deferred   map[string]string // attributes that go with the next commit
 	deferredAt time.Time         // when the first of those was set
 	replaced   client.Attributes // what the cluster had then
@@ -113,20 +110,6 @@ func (n *Node[F]) freeNames() {
 func (n *Node[F]) detachAll() {
 	n.freeNames()
 	n.names = n.names[:0]
-}
-
-// pathByNames follows the names up to the root. It also tells whether they still lead to the node,
-// as far as is known.
-func (n *Node[F]) pathByNames() (_ string, attached bool) {
-	if n.ID == RootID {
-		return n.info.Path, true
-	}
-	if len(n.names) == 0 {
-		return n.info.Path, false
-	}
-	at := n.names[0]
-	above, attached := at.Dir.pathByNames()
-	return path.Join(above, escape.Name(at.Name)), attached && at.Dir.children[at.Name] == n
 }
 
 // distrust has the cluster asked again for the names that lead to the node.

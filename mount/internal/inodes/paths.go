@@ -26,7 +26,7 @@ func (t *Table[F]) Cached(at Name[F], behind bool) (*Node[F], time.Duration) {
 		return n, t.timeout
 	}
 	// The kernel asks for a name that it still believes only to create, to replace, or after ESTALE.
-	if n == nil || !t.shared || t.believed(n) {
+	if n == nil || t.believed(n) {
 		return nil, 0
 	}
 	if behind && !n.info.IsDir() {
@@ -88,11 +88,11 @@ type Expected struct {
 }
 
 // Expect returns the path by which the kernel has reached a node under a name. It returns nil for the root, and
-// where the cluster goes by paths anyway. It says ESTALE if the path is known to have changed.
+// in a snapshot. It says ESTALE if the path is known to have changed.
 func (t *Table[F]) Expect(at Name[F], n *Node[F]) (*Expected, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n == t.root || !t.identifies(n.info) {
+	if n == t.root || !identifies(n.info) {
 		return nil, nil
 	}
 	var steps []string
@@ -117,7 +117,7 @@ func (t *Table[F]) FormerName(at Name[F], info client.Inode) (former Name[F], _ 
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.byInode[info.Inode]
-	if n == nil || !t.identifies(info) || info.Links > 1 || n.last == at || len(n.names) == 0 || n.last.Dir.children[n.last.Name] != n {
+	if n == nil || !identifies(info) || info.Links > 1 || n.last == at || len(n.names) == 0 || n.last.Dir.children[n.last.Name] != n {
 		return former, nil
 	}
 	if info.IsDir() && !t.believed(n) {

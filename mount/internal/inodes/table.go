@@ -30,7 +30,6 @@ const RootID = 1
 type Table[F any] struct {
 	InheritOwner bool // is set before the first use; see View
 
-	shared  bool // a node is an inode; else it is a version under one name
 	timeout time.Duration
 	root    *Node[F]
 	newFile func(*Node[F]) *F
@@ -38,7 +37,7 @@ type Table[F any] struct {
 	mu        sync.Mutex
 	lastID    uint64
 	byID      map[uint64]*Node[F]
-	byInode   map[uint64]*Node[F] // if shared; without those in snapshots, and those that are lost
+	byInode   map[uint64]*Node[F] // without those in snapshots, and those that are lost
 	open      map[*Node[F]]bool
 	stream    stream
 	aboveRoot Ownership
@@ -47,26 +46,21 @@ type Table[F any] struct {
 }
 
 // NewTable returns a table that has only the root. Attributes are believed for the timeout.
-func NewTable[F any](root client.Inode, shared bool, timeout time.Duration, newFile func(*Node[F]) *F) *Table[F] {
+func NewTable[F any](root client.Inode, timeout time.Duration, newFile func(*Node[F]) *F) *Table[F] {
 	n := &Node[F]{ID: RootID, info: root, lookups: 1}
 	t := &Table[F]{
-		shared: shared, timeout: timeout, root: n, newFile: newFile, lastID: RootID,
+		timeout: timeout, root: n, newFile: newFile, lastID: RootID,
 		byID: map[uint64]*Node[F]{RootID: n}, byInode: make(map[uint64]*Node[F]), open: make(map[*Node[F]]bool),
 		inKernel: make(map[*Node[F]]time.Time),
 	}
-	if t.identifies(root) {
+	if identifies(root) {
 		t.byInode[root.Inode] = n
 	}
 	return t
 }
 
 // identifies tells whether the inode of an entry is all that tells it from others.
-func (t *Table[F]) identifies(info client.Inode) bool {
-	return t.shared && SnapshotOf(info.Path) == ""
-}
-
-// Shared tells whether the cluster was at feature level 6 or above when it was mounted.
-func (t *Table[F]) Shared() bool { return t.shared }
+func identifies(info client.Inode) bool { return SnapshotOf(info.Path) == "" }
 
 // Root returns the node of the mount point.
 func (t *Table[F]) Root() *Node[F] { return t.root }
@@ -85,27 +79,17 @@ func (t *Table[F]) Child(at Name[F]) *Node[F] {
 	return at.Dir.children[at.Name]
 }
 
-func (t *Table[F]) pathOf(n *Node[F]) (_ string, attached bool) {
-	if t.shared {
-		return n.info.Path, !n.lost
-	}
-	return n.pathByNames()
-}
-
-// Info returns what is known of a node, with the path that it has now.
+// Info returns what is known of a node.
 func (t *Table[F]) Info(n *Node[F]) client.Inode {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	info := n.info
-	info.Path, _ = t.pathOf(n)
-	return info
+	return n.info
 }
 
 // Place is how the cluster is asked for a node or a name.
 type Place struct {
 	client.Ref
 	Path     string
-	Root     bool // Dir is the root of the mount
 	Attached bool // Path leads there, as far as is known
 	// Expected is the path by which the kernel has reached the place, if a change must check that. It may be nil.
 	Expected *Expected
@@ -118,8 +102,8 @@ func (p *Place) InSnapshot() bool { return SnapshotOf(p.Path) != "" }
 func (t *Table[F]) PlaceOf(n *Node[F]) Place {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	p := Place{Ref: client.Ref{Dir: t.root.info.Inode, Inode: n.info.Inode}, Root: n == t.root}
-	switch p.Path, p.Attached = t.pathOf(n); {
+	p := Place{Ref: client.Ref{Dir: t.root.info.Inode, Inode: n.info.Inode}, Path: n.info.Path, Attached: !n.lost}
+	switch {
 	case n.info.IsDir():
 		p.Dir = n.info.Inode
 	case len(n.names) > 0:
@@ -147,7 +131,7 @@ func (t *Table[F]) standsFor(n *Node[F], info client.Inode) bool {
 	if n.lost || info.Inode != n.info.Inode || TypeOf(info.Entry) != TypeOf(n.info.Entry) {
 		return false
 	}
-	return t.identifies(info) || info.IsDir() || info.Version <= n.info.Version || n.edits != nil && n.edits.committing
+	return identifies(info) || info.IsDir() || info.Version <= n.info.Version
 }
 
 // Matches is standsFor for who does not hold mu.
@@ -159,7 +143,7 @@ func (t *Table[F]) Matches(n *Node[F], entry client.Entry) bool {
 
 func (t *Table[F]) stampOf(info client.Inode) stamp {
 	top := strings.TrimSuffix(t.root.info.Path, "/") + "/"
-	if !t.identifies(info) || info.Deleted || !strings.HasPrefix(info.Path+"/", top) { // no change of it would be reported
+	if !identifies(info) || info.Deleted || !strings.HasPrefix(info.Path+"/", top) { // no change of it would be reported
 		return stamp{}
 	}
 	return t.stream.stamp(info.Index)
@@ -167,8 +151,8 @@ func (t *Table[F]) stampOf(info client.Inode) stamp {
 
 // take makes info that of the node, unless the node has something newer.
 func (t *Table[F]) take(n *Node[F], info client.Inode, asked time.Time) {
-	older := n.known.After(asked) && (!t.shared || info.Index <= n.info.Index)
-	if older || !info.IsDir() && (info.Version < n.info.Version || !t.shared && info.Version != n.info.Version) {
+	older := n.known.After(asked) && info.Index <= n.info.Index
+	if older || !info.IsDir() && info.Version < n.info.Version {
 		return
 	}
 	if n.queued {
@@ -176,10 +160,7 @@ func (t *Table[F]) take(n *Node[F], info client.Inode, asked time.Time) {
 		return
 	}
 	own := n.info
-	n.info, n.stamp, n.asked, n.known, n.missing = info, t.stampOf(info), asked, asked, false
-	if t.shared {
-		n.known = time.Now()
-	}
+	n.info, n.stamp, n.asked, n.known, n.missing = info, t.stampOf(info), asked, time.Now(), false
 	if n.edits == nil {
 		if info.Version != own.Version {
 			n.pages.outdate()
@@ -213,7 +194,7 @@ func (t *Table[F]) Learn(at Name[F], info client.Inode, asked time.Time) *Node[F
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := at.Dir.children[at.Name]
-	if t.identifies(info) {
+	if identifies(info) {
 		if n = t.byInode[info.Inode]; n == t.root { // which was moved into what is below it by now
 			n = nil
 		}
@@ -223,13 +204,10 @@ func (t *Table[F]) Learn(at Name[F], info client.Inode, asked time.Time) *Node[F
 		waiting.lookups++
 		return waiting
 	case n != nil && t.standsFor(n, info):
-	case n != nil && !t.shared && n.known.After(asked): // the response is older than the node
-		n.lookups++
-		return n
 	default:
 		t.lastID++
 		n = &Node[F]{ID: t.lastID, info: info, changedAt: t.stream.changedAt(info.Inode)}
-		if t.byID[n.ID] = n; t.identifies(info) {
+		if t.byID[n.ID] = n; identifies(info) {
 			t.byInode[info.Inode] = n
 		}
 	}
@@ -246,7 +224,7 @@ func (t *Table[F]) Refresh(n *Node[F], info client.Inode, asked time.Time) bool 
 	defer t.mu.Unlock()
 	if n == t.root && info.Inode != n.info.Inode && info.IsDir() { // another directory has its path
 		delete(t.byInode, n.info.Inode)
-		if n.info, n.children, n.changedAt = info, nil, info.Index+1; t.identifies(info) {
+		if n.info, n.children, n.changedAt = info, nil, info.Index+1; identifies(info) {
 			t.byInode[info.Inode] = n
 		}
 	}
@@ -320,9 +298,7 @@ func (t *Table[F]) Unnamed(at Name[F], n *Node[F], outcome client.Touched) {
 	if n == nil {
 		return
 	}
-	if t.nameChanged(n, outcome); !t.shared {
-		n.info.Path, _ = n.pathByNames()
-	}
+	t.nameChanged(n, outcome)
 	n.detach(at)
 	described := slices.ContainsFunc(outcome.Inodes, func(info client.Inode) bool { return info.Inode == outcome.Inode })
 	if outcome.Inode == n.info.Inode && !described {
@@ -338,9 +314,7 @@ func (t *Table[F]) Failed(n *Node[F], err error) error {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n.distrust(); !t.shared {
-		n.freeNames()
-	}
+	n.distrust()
 	return syscall.ESTALE
 }
 
@@ -348,9 +322,7 @@ func (t *Table[F]) Failed(n *Node[F], err error) error {
 func (t *Table[F]) NotFound(n *Node[F]) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if n.missing = true; !t.shared {
-		n.freeNames()
-	}
+	n.missing = true
 }
 
 // Vanished notes that nothing had a name when the cluster was asked.
@@ -358,11 +330,7 @@ func (t *Table[F]) Vanished(at Name[F], asked time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if n := at.Dir.children[at.Name]; n != nil && at.Dir.changed.Before(asked) {
-		if t.shared {
-			n.detach(at)
-		} else {
-			n.free(at)
-		}
+		n.detach(at)
 	}
 }
 
