@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"sync"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/client/internal/relogin"
 	"github.com/dfs-go/dfs-go/client/internal/upload"
+	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -80,6 +80,9 @@ type Config struct {
 	// several goroutines at once, and must not block.
 	Notice func(message string)
 
+	// NoNameNodeAdvice is added to that sentence if none of the addresses has a NameNode.
+	NoNameNodeAdvice string
+
 	// Network, when set, carries all connections in place of TCP.
 	Network Network
 }
@@ -134,9 +137,9 @@ func newClient(config Config) (*Client, error) {
 		return nil, dfs.Errorf(dfs.Invalid, "the credential cannot be used: %w", err)
 	}
 	var told sync.Once
-	nameNodes := leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", Party: party, Relayed: config.Relayed, Network: config.Network, Logger: config.Logger, Notice: func(reason string) {
+	nameNodes := leader.Config{Endpoints: config.NameNodes, Remembered: config.Remembered, Setting: "--namenodes", Party: party, Relayed: config.Relayed, Network: config.Network, Logger: config.Logger, NoNameNodeAdvice: config.NoNameNodeAdvice, Notice: func(reason string) {
 		told.Do(func() {
-			config.Notice(fmt.Sprintf("no NameNode responds yet (%s); trying for %gs, see --timeout", reason, timeout.Seconds()))
+			config.Notice(waiting.Notice("no NameNode responds yet ("+reason+")", timeout, ", see --timeout"))
 		})
 	}}
 	var logins *relogin.Follower

@@ -53,6 +53,22 @@ func (c Code) Error() string { return string(c) }
 // another, "" for nil.
 func CodeOf(err error) Code { return Code(dfs.CodeOf(err)) }
 
+// QuotaExcess is the limit of a directory's quota that a change would exceed.
+type QuotaExcess struct {
+	Dir    string
+	Unit   string // "bytes", "raw bytes" or "files"
+	Limit  int64
+	Needed int64 // the usage with the change, at least
+}
+
+// QuotaExcessOf returns the details of an ErrOverQuota. Some have none, such as those of limits on keys.
+func QuotaExcessOf(err error) (QuotaExcess, bool) {
+	if q := dfs.QuotaExcessOf(err); q != nil {
+		return QuotaExcess(*q), true
+	}
+	return QuotaExcess{}, false
+}
+
 // failure is an error as programs outside this module get it: with the sentence
 // and all causes of the one within.
 type failure struct{ error }

@@ -56,7 +56,7 @@ func (p *Preflight) send(changes []dfs.Planned) []error {
 		if err != nil {
 			results[i] = err
 		} else if refusal := reply.Refusals[i]; refusal.Code != "" {
-			results[i] = &dfs.Error{Code: refusal.Code, Message: refusal.Message}
+			results[i] = refusal.Err()
 		}
 	}
 	return results

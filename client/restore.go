@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -196,17 +197,22 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 	for _, dir := range slices.Sorted(maps.Keys(growth)) {
 		err := c.Preflight(ctx).Put(path.Join(dir, "_"), Amount(growth[dir]), false)
 		if CodeOf(err) == ErrOverQuota {
-			quota := strings.Replace(dfs.MessageOf(err), "this needs at least", "the restore needs", 1)
-			if i := strings.LastIndex(quota, "; "); i >= 0 { // the advice to delete, which is wrong while files are missed
-				quota = quota[:i]
-			}
-			return outcome(dfs.Errorf(dfs.OverQuota, "it would have to be rolled back, so nothing was restored: %s; what a restore replaces moves to the trash, which counts; have the quota raised", quota))
+			return outcome(restoreTooLarge(dir, dfs.QuotaExcessOf(err)))
 		}
 		if err != nil && !dfs.Hidden(err) { // a directory further down is bound by the same quotas
 			return err
 		}
 	}
 	return nil
+}
+
+// restoreTooLarge leaves out the NameNode's advice to delete, which is wrong while files are missed. q may be nil.
+func restoreTooLarge(dir string, q *dfs.QuotaExcess) error {
+	const format = "it would have to be rolled back, so nothing was restored: %s; what a restore replaces moves to the trash, which counts; have the quota raised"
+	if q == nil {
+		return dfs.Errorf(dfs.OverQuota, format, "it exceeds a quota at or above "+dir)
+	}
+	return q.Errorf(dfs.RestoreTooLarge, format, fmt.Sprintf("the quota of %s is %d %s, and the restore needs %d", q.Dir, q.Limit, q.Unit, q.Needed))
 }
 
 // RestoreSnapshot returns a directory or a file to its state in a snapshot, which FindSnapshot

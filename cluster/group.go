@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"io"
-	"strings"
 	"sync"
 	"time"
 
@@ -173,7 +172,7 @@ func (g *Group) openRaft(machine *stateMachine, notify chan<- bool) error {
 			err = *fault
 		}
 		advice := ": " + raftdir.RejoinAdvice
-		if strings.Contains(err.Error(), raftdir.RejoinAdvice) {
+		if dfs.ReasonOf(err) == raftdir.MustRejoin {
 			advice = ""
 		}
 		return dfs.Errorf(dfs.Corrupt, "cannot continue from the Raft log in %s: %w%s", g.cfg.Dir, err, advice)

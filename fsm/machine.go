@@ -195,7 +195,10 @@ func (m *Machine) endTransaction() {
 func (s *tables) remember(e *entry, index uint64, result Result, err error) {
 	r := &request.Answer{ID: e.Request, Index: index, Command: e.Number, Result: result}
 	if err != nil {
-		r.Err = &dfs.Error{Code: dfs.CodeOf(err), Message: dfs.MessageOf(err)}
+		r.Err = dfs.ErrorOf(err)
+		if s.level < dfs.Level012 {
+			r.Err.Reason, r.Err.Quota = "", nil
+		}
 	}
 	if !s.bounded() {
 		r.Result.Parent = 0

@@ -30,6 +30,9 @@ func (s *State) Miscounted() (wrong int64) {
 	return s.store.MiscountedWith(s.tree.CountHolders())
 }
 
+// IsNoncurrent tells whether the file is a noncurrent version in the present, not one that only snapshots show.
+func (f *File) IsNoncurrent() bool { return f.holding.Died == 0 && f.holding.IsNoncurrent() }
+
 // Walk calls fn with every file that somebody can read or get back, until fn returns false.
 // The file's Contents are reused for the next file. The time it takes grows with the
 // namespace: walk a frozen copy, so that Apply does not wait.

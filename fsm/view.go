@@ -147,7 +147,7 @@ func (v View) Stat(path dfs.Path) (Entry, error) {
 	// Clients look before they upload. Where they may only write, they find nothing. S3 has no such look.
 	overS3 := v.gateway == access.S3Gateway || v.Context().Get(iam.Operation) != ""
 	if dfs.CodeOf(hidden) == dfs.Forbidden && !overS3 && v.May(dfs.RightAdd, path) {
-		return Entry{}, dfs.Errorf(dfs.NotFound, "there is no %s that key %s may see", path, v.Key())
+		return Entry{}, dfs.NotVisible("there is no %s that key %s may see", path, v.Key())
 	}
 	return Entry{}, hidden
 }

@@ -11,6 +11,8 @@ type Event struct {
 	State    State     `json:"state,omitempty"` // of a finding that began
 	Subject  string    `json:"subject,omitempty"`
 	Message  string    `json:"message"`
+	// Unplanned marks an election in which no leader has handed over.
+	Unplanned bool `json:"unplanned,omitempty"`
 }
 
 // Kinds of events.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -25,6 +24,7 @@ import (
 //   - It doubts one that has the name of this host or a session file here, and that is not known to run. That is a
 //     predecessor from before a reboot, or a mount of a clone or a container. A program that meets a lock of such a
 //     session waits until the session shows a sign of life, or has been silent for long enough to lose the lock.
+//   - It also doubts one of which the leader does not say who holds it.
 
 // doubtTTLs is for how many times the length of a session a doubt lasts at most. Each new leader gives a silent
 // session its full time again.
@@ -35,6 +35,13 @@ type doubts struct {
 	mu       sync.Mutex
 	renewals map[uint64]uint64 // by token, as they were at the start
 	until    time.Time
+}
+
+// add comes before the mount serves.
+func (d *doubts) add(l protocol.Lock) {
+	if l.Renewals != nil {
+		d.renewals[l.Token] = *l.Renewals
+	}
 }
 
 func (d *doubts) any() bool {
@@ -69,18 +76,6 @@ func hostLabel() string {
 	return fmt.Sprintf("%.64s:", host)
 }
 
-// fileLockOwner is how the cluster describes the lock of a file: the label of its session, the process, and the kind.
-var fileLockOwner = regexp.MustCompile(`(?s)^(.*), pid (\d+), (?:flock|fcntl [a-z0-9 ]+)$`)
-
-// labelOf returns the label of the session that holds a lock. The lock of a file also has a process.
-func labelOf(l protocol.Lock) (label string, pid uint32, ofFile bool) {
-	match := fileLockOwner.FindStringSubmatch(l.Owner)
-	if match == nil {
-		return l.Owner, 0, false
-	}
-	return match[1], parseNumber(match[2], 10, 0), true
-}
-
 // meetPredecessors comes before the first session of the mount.
 func (fs *fileSystem) meetPredecessors(ctx context.Context) error {
 	locks, err := fs.session.extra.Locks(ctx, fs.config.Root)
@@ -108,7 +103,11 @@ func (fs *fileSystem) meetPredecessors(ctx context.Context) error {
 }
 
 func (fs *fileSystem) meetHolder(ctx context.Context, l protocol.Lock) error {
-	label, _, ofFile := labelOf(l)
+	if l.Holder == nil {
+		fs.doubts.add(l)
+		return nil
+	}
+	label, ofFile := l.Holder.Label, l.Holder.PID != nil
 	switch fs.session.files.livenessOf(label, l.Token) {
 	case running:
 		if ofFile && label == fs.session.label && !fs.config.Replace {
@@ -129,9 +128,7 @@ func (fs *fileSystem) meetHolder(ctx context.Context, l protocol.Lock) error {
 			return err
 		}
 	}
-	if l.Renewals != nil {
-		fs.doubts.renewals[l.Token] = *l.Renewals
-	}
+	fs.doubts.add(l)
 	return nil
 }
 

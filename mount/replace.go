@@ -110,8 +110,11 @@ func (r *replacement) checkUsers(lockHolders func(root string) ([]string, error)
 func (fs *fileSystem) lockHolders(ctx context.Context, root string) (holders []string, _ error) {
 	locks, err := fs.session.extra.Locks(ctx, root)
 	for _, l := range locks {
-		if label, pid, ofFile := labelOf(l); ofFile && label == fs.session.label {
-			holders = append(holders, describeUse(pid, fmt.Sprintf("has locked %q", l.Path)))
+		if l.Holder == nil {
+			return nil, dfs.Errorf(dfs.Unavailable, "the leader does not say who has locked %q; upgrade the servers first", l.Path)
+		}
+		if l.Holder.PID != nil && l.Holder.Label == fs.session.label {
+			holders = append(holders, describeUse(*l.Holder.PID, fmt.Sprintf("has locked %q", l.Path)))
 		}
 	}
 	slices.Sort(holders)

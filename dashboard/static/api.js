@@ -30,14 +30,14 @@ export const failure = ({ code, message }) => Object.assign(new Error(message), 
 const gone = () => failure({ code: 'unreachable', message: `The NameNode at ${through()} does not respond. Try again${members.length > 1 ? ': the page is looking for another one' : ''}.` });
 const authorization = () => key.get() ? { Authorization: `Bearer ${key.get()}` } : {};
 
-// explain rewords a full quota, whose message counts bytes and advises commands.
-function explain({ code, message }) {
-  const [, dir, limit, unit, restore, needed, advice] = code === 'over_quota' && /^(?:[^:]* nothing was restored: )?the quota of (.*) is (\d+) (\D+), and (?:this needs at least|(the restore) needs) (\d+); (.*)$/s.exec(message) || [];
-  if (!dir) return message;
-  const amount = n => unit.includes('bytes') ? unit.replace('bytes', size(Number(n))) : `${count(Number(n))} ${unit}`;
-  const shortage = `The quota of ${dir} is ${amount(limit)}, and this needs ${amount(needed)}.`;
-  if (restore) return `Nothing is restored. ${shortage} What a restore replaces goes into the trash, which counts too. Ask for more.`;
-  return `${shortage} ${advice.includes('versions') ? 'Delete earlier versions' : 'Delete files, also from the trash'}, or ask for more.`;
+// explain words a full quota for this page. Its message counts bytes and advises commands.
+function explain({ message, reason, quota }) {
+  if (!quota) return message;
+  const amount = n => quota.unit === 'files' ? `${count(n)} files` : `${quota.unit === 'raw bytes' ? 'raw ' : ''}${size(n)}`;
+  const shortage = `The quota of ${quota.dir} is ${amount(quota.limit)}, and this needs ${amount(quota.needed)}.`;
+  if (reason === 'restore_too_large') return `Nothing is restored. ${shortage} What a restore replaces goes into the trash, which counts too. Ask for more.`;
+  const advice = { versions_count: 'Delete earlier versions', uploads_count: 'Abort multipart uploads' }[reason];
+  return `${shortage} ${advice ?? 'Delete files, also from the trash'}, or ask for more.`;
 }
 
 // refusal makes an error of a response. One without our JSON is from a proxy.

@@ -186,7 +186,7 @@ func (r Rights) Demand(right dfs.Right, path dfs.Path) error {
 	case right != dfs.RightRead && (r.May(dfs.RightRead, path) || r.May(dfs.RightAdd, path)):
 		return dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant %s:%s", r.id, right, path)
 	}
-	return dfs.Errorf(dfs.NotFound, "there is no %s that key %s may see", path, r.id)
+	return dfs.NotVisible("there is no %s that key %s may see", path, r.id)
 }
 
 // Ways returns the names in dir that lead to a grant of the caller, in order, and whether

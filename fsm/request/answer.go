@@ -9,8 +9,8 @@ import (
 )
 
 // MaxSentence is how many bytes of the sentence of a refusal are remembered from
-// level 2 on. With that and a name of dfs.MaxNameLength bytes at most, and an ID
-// of dfs.MaxRequestIDLength, all answers take 70 MiB at most.
+// level 2 on. It also bounds the directory of a quota. With that, a name of dfs.MaxNameLength
+// bytes at most, and an ID of dfs.MaxRequestIDLength, all answers take 100 MiB at most.
 const MaxSentence = 160
 
 // Result is the typed answer of a command that was carried out. Only the
@@ -48,8 +48,12 @@ func (r *Answer) Shorten() {
 		r.Result.Path = strings.Clone(r.Result.Path[strings.LastIndexByte(r.Result.Path, '/')+1:])
 	}
 	r.Result.NeedInventory = nil
-	if r.Err != nil {
-		r.Err.Message = shortened(r.Err.Message)
+	if r.Err == nil {
+		return
+	}
+	r.Err.Message = shortened(r.Err.Message)
+	if r.Err.Quota != nil && len(r.Err.Quota.Dir) > MaxSentence {
+		r.Err.Quota = nil
 	}
 }
 

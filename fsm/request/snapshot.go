@@ -13,6 +13,7 @@ import (
 type record struct {
 	*Answer
 	refusal dfs.Error
+	quota   dfs.QuotaExcess // of the refusal
 	leveled bool
 }
 
@@ -39,6 +40,11 @@ func (r *record) code(x *document.Coder) {
 		document.SomeBool(x, "more", &r.Result.More)
 		document.SomeText(x, "code", &r.refusal.Code)
 		document.SomeText(x, "message", &r.refusal.Message)
+		document.SomeText(x, "reason", &r.refusal.Reason)
+		document.SomeText(x, "quota_dir", &r.quota.Dir)
+		document.SomeText(x, "quota_unit", &r.quota.Unit)
+		document.SomeInt(x, "quota_limit", &r.quota.Limit)
+		document.SomeInt(x, "quota_needed", &r.quota.Needed)
 	}
 }
 
@@ -46,6 +52,9 @@ func (r *record) code(x *document.Coder) {
 func (r *record) take(m Memory) error {
 	if r.refusal.Code != "" {
 		refusal := r.refusal
+		if r.quota != (dfs.QuotaExcess{}) {
+			refusal.Quota = new(r.quota)
+		}
 		r.Err = &refusal
 	}
 	if _, newest := m.Span(); r.Index < newest {
@@ -60,17 +69,21 @@ func (r *record) take(m Memory) error {
 // Code writes the answers into a snapshot, or reads them into a new Memory. leveled says
 // whether that snapshot is of level 2 or above.
 func (m Memory) Code(x *document.Coder, leveled bool) {
-	r := &record{leveled: leveled} // for one after the other
+	r := new(record) // for one after the other
 	x.Section("requests", func() {
 		m.Scan(func(a *Answer) bool {
-			if r.Answer, r.refusal = a, (dfs.Error{}); a.Err != nil {
+			*r = record{Answer: a, leveled: leveled}
+			if a.Err != nil {
 				r.refusal = *a.Err
+			}
+			if r.refusal.Quota != nil {
+				r.quota = *r.refusal.Quota
 			}
 			r.code(x)
 			return x.Good()
 		})
 	}, func() error {
-		r.Answer, r.refusal = new(Answer), dfs.Error{}
+		*r = record{Answer: new(Answer), leveled: leveled}
 		if r.code(x); !x.Good() {
 			return nil // x has the fault
 		}

@@ -233,15 +233,16 @@ func (a *accounts) checkQuota(live *index, trash *trashBin, dir uint64, growth d
 	if unit == "" || a.planPurge(live, trash, dir, growth) {
 		return nil
 	}
-	advice := "delete something with 'dfs rm --permanent'"
+	reason, advice := dfs.Reason(""), "delete something with 'dfs rm --permanent'"
 	if a.trashed.of(dir).Files > 0 {
-		advice = "the trash counts, so try 'dfs trash empty'"
+		reason, advice = dfs.TrashCounts, "the trash counts, so try 'dfs trash empty'"
 	}
 	if live.byKey.anyVersion(dir) != nil {
-		advice = "noncurrent versions count, so try 'dfs versions rm'"
+		reason, advice = dfs.VersionsCount, "noncurrent versions count, so try 'dfs versions rm'"
 	}
 	path, _ := live.PathOf(dir)
-	return dfs.Errorf(dfs.OverQuota, "the quota of %s is %d %s, and this needs at least %d; %s, or ask for more", cmp.Or(path, "/"), limit, unit, needed, advice)
+	excess := dfs.QuotaExcess{Dir: cmp.Or(path, "/"), Unit: unit, Limit: limit, Needed: needed}
+	return excess.Errorf(reason, "the quota of %s is %d %s, and this needs at least %d; %s, or ask for more", excess.Dir, limit, unit, needed, advice)
 }
 
 func (a *accounts) recount(live *index, trash *trashBin, past *history) {

@@ -237,7 +237,8 @@ func (t *Tree) CheckRoomWithin(s *Slot, growth func() dfs.Usage) error {
 	for _, dir := range t.quotasWithin(s.Top, s.deepest) {
 		if unit, limit, needed := t.accounts.quotaOf(dir).Exceeded(t.accounts.used(dir), growth()); unit != "" {
 			path, _ := t.PathOf(dir)
-			return dfs.Errorf(dfs.OverQuota, "the quota of %s is %d %s, and with the multipart uploads to it this needs %d; abort an upload, delete something, or ask for more", path, limit, unit, needed)
+			excess := dfs.QuotaExcess{Dir: path, Unit: unit, Limit: limit, Needed: needed}
+			return excess.Errorf(dfs.UploadsCount, "the quota of %s is %d %s, and with the multipart uploads to it this needs %d; abort an upload, delete something, or ask for more", path, limit, unit, needed)
 		}
 	}
 	return nil

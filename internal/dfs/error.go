@@ -48,10 +48,12 @@ const (
 )
 
 // Error is a failure with a code and a sentence for the person who caused it.
-// Cause, when set, is for errors.Is and errors.As; only the message is printed
-// and sent.
+// Programs go by the code, the reason and the details, and never by the sentence.
+// Cause, when set, is for errors.Is and errors.As; it is neither printed nor sent.
 type Error struct {
 	Code    Code
+	Reason  Reason
+	Quota   *QuotaExcess // of OverQuota, if the message says no more than that
 	Message string
 	Cause   error
 }
@@ -65,13 +67,35 @@ func (e *Error) Unwrap() error { return e.Cause }
 // Errorf makes an Error. An argument formatted with %w becomes its cause and
 // part of its message; only the end of a context at the end of a sentence is left
 // out, as what is said before says it in words that an operator understands.
+//
+// The Error has the reason of a wrapped one with the same code. Any other NotFound is Absent.
 func Errorf(code Code, format string, args ...any) error {
 	err := fmt.Errorf(format, args...)
 	message, cause := err.Error(), errors.Unwrap(err)
 	if cause == context.Canceled || cause == context.DeadlineExceeded {
 		message = strings.TrimSuffix(message, ": "+cause.Error())
 	}
-	return &Error{Code: code, Message: message, Cause: cause}
+	e := &Error{Code: code, Message: message, Cause: cause}
+	if inner, ok := errors.AsType[*Error](err); ok && inner.Code == code {
+		e.Reason = inner.Reason
+	} else if code == NotFound {
+		e.Reason = Absent
+	}
+	return e
+}
+
+// ErrorOf returns what the caller may be told of err: a new Error without a cause.
+func ErrorOf(err error) *Error {
+	told := &Error{Code: CodeOf(err), Message: MessageOf(err)}
+	if e, ok := errors.AsType[*Error](err); ok {
+		told.Reason, told.Quota = e.Reason, e.Quota
+	}
+	return told
+}
+
+// NotVisible is the NotFound for what a key may not see, whether that exists or not. It has no reason.
+func NotVisible(format string, args ...any) error {
+	return &Error{Code: NotFound, Message: fmt.Sprintf(format, args...)}
 }
 
 // Private keeps what err says out of every message that it becomes part of: there

@@ -2,7 +2,6 @@ package outage
 
 import (
 	"context"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -98,16 +97,16 @@ func KeepRefused(ctx context.Context) context.Context { return context.WithValue
 // KeepsRefused tells whether ctx comes from KeepRefused.
 func KeepsRefused(ctx context.Context) bool { return ctx.Value(keepKey{}) != nil }
 
-// IsRefusal tells whether an error says that nothing was changed, and that the same request can succeed later:
+// IsRefusal tells whether an error says that nothing was changed, and that the same request may succeed later:
 // after somebody has made room, signed in again, or lifted a restriction.
 func IsRefusal(err error) bool {
 	switch dfs.CodeOf(err) {
 	case dfs.OverQuota, dfs.NoSpace, dfs.OverLimit, dfs.Unauthenticated, dfs.Forbidden, dfs.Locked, dfs.Retained:
 		return true
 	case dfs.NotFound:
-		// A key that may not read a path is told this, whatever is there; see access.Rights.Demand. Only the
-		// words distinguish it from an upload or a chunk that is gone. A deleted inode gives dfs.Conflict.
-		return strings.Contains(err.Error(), " that key ") && strings.Contains(err.Error(), " may see")
+		// A key that may not read a path is told this, whatever is there; see dfs.NotVisible. So it is final only
+		// with its reason, as for an upload or a chunk that is gone. A deleted inode gives dfs.Conflict.
+		return dfs.ReasonOf(err) != dfs.Absent
 	}
 	return false
 }

@@ -54,3 +54,25 @@ func TestEachWaiterGetsTheWholeTimeout(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyTheReasonMakesANotFoundFinal(t *testing.T) {
+	gone := dfs.Errorf(dfs.NotFound, "there is no upload that key a may see") // the words do not count
+	hidden := dfs.NotVisible("x")
+	for name, c := range map[string]struct {
+		err     error
+		refusal bool
+	}{
+		"gone":                 {gone, false},
+		"gone, wrapped":        {dfs.Errorf(dfs.NotFound, "a: %w", gone), false},
+		"hidden":               {hidden, true},
+		"hidden, wrapped":      {dfs.Errorf(dfs.NotFound, "a: %w", hidden), true},
+		"hidden, one of two":   {dfs.Errorf(dfs.NotFound, "%w: %w", hidden, context.Canceled), true},
+		"sent with no reason":  {&dfs.Error{Code: dfs.NotFound, Message: "there is no upload"}, true},
+		"of a later version":   {&dfs.Error{Code: dfs.NotFound, Reason: "other"}, true},
+		"a file that has gone": {dfs.Errorf(dfs.Conflict, "%w", hidden), false},
+	} {
+		if IsRefusal(c.err) != c.refusal {
+			t.Errorf("%s: want %v", name, c.refusal)
+		}
+	}
+}

@@ -143,6 +143,14 @@ type Lock struct {
 	Seconds int    `json:"seconds"`
 	// Renewals rises while the holder is alive. It is nil from a leader before 0.10.0.
 	Renewals *uint64 `json:"renewals,omitempty"`
+	// Holder has what Owner says in words. If it is nil, anybody may hold the lock.
+	Holder *LockHolder `json:"holder,omitempty"`
+}
+
+// LockHolder says who holds a Lock.
+type LockHolder struct {
+	Label string  `json:"label"`         // of the session or the lease
+	PID   *uint32 `json:"pid,omitempty"` // nil unless it is a lock of flock or fcntl
 }
 
 // LocksReply answers GET /locks with those that cover the path or lie below it.

@@ -12,8 +12,10 @@ import (
 
 // ErrorBody is a failure on the wire.
 type ErrorBody struct {
-	Code    dfs.Code `json:"code"`
-	Message string   `json:"message"`
+	Code    dfs.Code         `json:"code"`
+	Message string           `json:"message"`
+	Reason  dfs.Reason       `json:"reason,omitempty"`
+	Quota   *dfs.QuotaExcess `json:"quota,omitempty"`
 }
 
 // ErrorReply is the body of every answer that is not 2xx.
@@ -91,7 +93,8 @@ func codeOfStatus(status int) dfs.Code {
 
 // BodyOf turns an error into what may be told of it, and shown as it is.
 func BodyOf(err error) ErrorBody {
-	return ErrorBody{Code: dfs.CodeOf(err), Message: dfs.Printable(dfs.MessageOf(err))}
+	e := dfs.ErrorOf(err)
+	return ErrorBody{Code: e.Code, Message: dfs.Printable(e.Message), Reason: e.Reason, Quota: e.Quota}
 }
 
 const (
@@ -112,12 +115,20 @@ func (b ErrorBody) Err() error {
 	if cut {
 		message += ellipsis
 	}
-	code := b.Code
-	if len(code) > maxCodeLength || dfs.Printable(string(code)) != string(code) {
-		code = dfs.Internal
+	if !isWord(string(b.Code), maxCodeLength) {
+		return &dfs.Error{Code: dfs.Internal, Message: message}
 	}
-	return &dfs.Error{Code: code, Message: message}
+	e := &dfs.Error{Code: b.Code, Message: message}
+	if isWord(string(b.Reason), dfs.MaxReasonLength) {
+		e.Reason = b.Reason
+	}
+	if q := b.Quota; q != nil && len(q.Dir) <= dfs.MaxPathLength && isWord(q.Unit, maxCodeLength) {
+		e.Quota = q
+	}
+	return e
 }
+
+func isWord(text string, limit int) bool { return len(text) <= limit && dfs.Printable(text) == text }
 
 // WriteError answers a request with err. Headers that the failure needs
 // besides (Location, Retry-After) are set before.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -23,10 +22,10 @@ const (
 	spaceWait  = 15 * time.Minute // for one file
 )
 
-// isBeingFreed tells whether the leader has refused a write until its garbage is deleted. The client
-// retries that until its timeout, and then has only the words left.
+// isBeingFreed tells whether the leader has told a write to come back later for all of the client's
+// timeout. It does that until its garbage is deleted.
 func isBeingFreed(err error) bool {
-	return dfs.CodeOf(err) == dfs.Unavailable && strings.Contains(err.Error(), "the space of deleted files is being freed")
+	return dfs.CodeOf(err) == dfs.Unavailable && dfs.ReasonOf(err) == dfs.Throttled
 }
 
 // writeFunc makes an entry at name. It leaves the trash to its caller.

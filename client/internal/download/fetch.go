@@ -3,7 +3,6 @@ package download
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync/atomic"
@@ -49,7 +48,7 @@ func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (succ
 		}
 		if time.Since(started) >= min(noticeAfter, v.d.Patience/4) {
 			v.noticed.Do(func() {
-				v.d.Notice(fmt.Sprintf("%s; trying for %gs", v.unreadable(p.ID, failures), v.d.Patience.Seconds()))
+				v.d.Notice(waiting.Notice(v.unreadable(p.ID, failures).Error(), v.d.Patience, ""))
 			})
 		}
 		// A layout that is kept for long names chunks that compaction has replaced. No wait brings them back.

@@ -80,6 +80,7 @@ func NotStored(ctx context.Context, path dfs.Path, err error) error {
 	case dfs.CodeOf(err) == dfs.UnknownOutcome:
 		return &dfs.Error{
 			Code:    dfs.Unavailable,
+			Reason:  dfs.ReasonOf(err),
 			Message: "nothing is stored as " + path.String() + ": no response came before the file was complete; try again (" + deepest(err).Error() + ")",
 			Cause:   err,
 		}

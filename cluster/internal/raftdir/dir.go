@@ -144,7 +144,7 @@ func (d *Dir) Check() error {
 		return err
 	}
 	if err := d.files.Check(); err != nil {
-		return dfs.Errorf(dfs.Internal, "the Raft log in %s was moved or replaced while open (%w), so writes that this NameNode acknowledges would be lost; put the directory back, and start this NameNode again; if it is lost: %s", d.path, err, RejoinAdvice)
+		return dfs.Because(MustRejoin, dfs.Errorf(dfs.Internal, "the Raft log in %s was moved or replaced while open (%w), so writes that this NameNode acknowledges would be lost; put the directory back, and start this NameNode again; if it is lost: %s", d.path, err, RejoinAdvice))
 	}
 	return nil
 }

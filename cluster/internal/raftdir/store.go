@@ -226,6 +226,9 @@ func DamageAsError(err *error) func() {
 // RejoinAdvice is what an operator is to do with a member that has forgotten something.
 const RejoinAdvice = "remove this NameNode from the group (dfs admin remove ID), move its whole meta-dir away, and let it join again with a new one"
 
+// MustRejoin is the reason of a fault of an open log whose message has RejoinAdvice.
+const MustRejoin dfs.Reason = "must_rejoin"
+
 func openFailure(path string, err error) error {
 	switch {
 	case errors.Is(err, bbolterrors.ErrTimeout):
@@ -318,7 +321,7 @@ func (s *Store) GetLog(index uint64, entry *raft.Log) error {
 		err = unseal(index, entry)
 	}
 	if err != nil {
-		return s.fail(dfs.Errorf(dfs.Corrupt, "entry %d of the Raft log is damaged (%w): %s", index, err, RejoinAdvice))
+		return s.fail(dfs.Because(MustRejoin, dfs.Errorf(dfs.Corrupt, "entry %d of the Raft log is damaged (%w): %s", index, err, RejoinAdvice)))
 	}
 	return nil
 }

@@ -220,10 +220,7 @@ func (a *app) serveMount(ctx context.Context, m mountFlags, announce func() erro
 		proof = config.Credential
 		if m.hard {
 			config.Timeout = hardTimeout
-			config.Notice = func(text string) {
-				cause, _, _ := strings.Cut(text, "; trying for") // --timeout does not apply
-				m.Logger.Warn("programs wait for the cluster", "cause", cause)
-			}
+			config.Notice = func(cause string) { m.Logger.Warn("programs wait for the cluster", "cause", cause) }
 		}
 		config.CacheSize, config.Logger = int64(m.cacheSize), m.Logger
 		config.LongRunning = true

@@ -15,6 +15,8 @@ import (
 const (
 	// ContentType is that of a batch and of its answer.
 	ContentType = "application/x-dfs-batch"
+	// HeaderReasons, with the value 1, says that the sender of a batch reads outcomes that have a reason.
+	HeaderReasons = "X-DFS-Reasons"
 	// MaxItems is how many items a frame has at most.
 	MaxItems = 64
 	// MaxChunk is how many bytes a chunk in a frame has at most.
@@ -75,9 +77,14 @@ func (k *Kind[Q, A]) Encode(questions []Q) []byte { return encode(k.version(), q
 // Decode reads a frame of questions. The data of chunks is not copied. Errors: dfs.Invalid.
 func (k *Kind[Q, A]) Decode(data []byte) ([]Q, error) { return decode(k.version(), data, k.question) }
 
-// EncodeOutcomes makes the frame that answers a batch.
+// EncodeOutcomes makes the frame that answers a batch. Errors lose their reasons.
 func (k *Kind[Q, A]) EncodeOutcomes(outcomes []Outcome[A]) []byte {
 	return encode(k.version(), outcomes, k.outcome)
+}
+
+// EncodeWithReasons is EncodeOutcomes for a batch with HeaderReasons.
+func (k *Kind[Q, A]) EncodeWithReasons(outcomes []Outcome[A]) []byte {
+	return encode(k.version(), outcomes, func(o *Outcome[A], x *codec.Coder) { k.outcomeWith(dfs.ReasonOf(o.Err), o, x) })
 }
 
 // ReadOutcomes reads the answer to count questions, which has length bytes. Errors: those
@@ -102,24 +109,35 @@ const (
 	done uint8 = iota
 	refused
 	alone
+	refusedWithReason
 )
 
-func (k *Kind[Q, A]) outcome(o *Outcome[A], x *codec.Coder) {
+func (k *Kind[Q, A]) outcome(o *Outcome[A], x *codec.Coder) { k.outcomeWith("", o, x) }
+
+// outcomeWith codes an outcome. A writer gives it the reason that is to be sent.
+func (k *Kind[Q, A]) outcomeWith(reason dfs.Reason, o *Outcome[A], x *codec.Coder) {
 	state, refusal := done, protocol.ErrorBody{}
 	switch {
 	case errors.Is(o.Err, ErrAlone):
 		state = alone
 	case o.Err != nil:
 		state, refusal = refused, protocol.BodyOf(o.Err)
-		refusal.Message = strings.ToValidUTF8(refusal.Message[:min(len(refusal.Message), maxMessage)], "")
+		limit := maxMessage
+		if reason != "" {
+			state, limit = refusedWithReason, maxMessage-1-dfs.MaxReasonLength
+		}
+		refusal.Message = strings.ToValidUTF8(refusal.Message[:min(len(refusal.Message), limit)], "")
 	}
 	var read error
-	switch codec.UpTo(x, &state, uint64(alone)); state {
+	switch codec.UpTo(x, &state, uint64(refusedWithReason)); state {
 	case done:
 		k.answer(&o.Answer, x)
-	case refused:
+	case refused, refusedWithReason:
 		codec.Text(x, &refusal.Code, maxCode)
 		codec.Text(x, &refusal.Message, maxMessage)
+		if state == refusedWithReason {
+			codec.Text(x, &refusal.Reason, dfs.MaxReasonLength)
+		}
 		refusal.Code = cmp.Or(refusal.Code, dfs.Internal) // the empty code means success
 		read = refusal.Err()
 	case alone:

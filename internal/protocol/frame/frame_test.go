@@ -183,3 +183,17 @@ func FuzzFrames(f *testing.F) {
 		}
 	})
 }
+
+func TestAReasonIsSentOnlyToWhoAsksForIt(t *testing.T) {
+	plain := []frame.Outcome[[]byte]{{Err: &dfs.Error{Code: dfs.NotFound, Message: "x"}}, {Err: frame.ErrAlone}}
+	reasoned := []frame.Outcome[[]byte]{{Err: &dfs.Error{Code: dfs.NotFound, Message: "x", Reason: dfs.Absent}}, {Err: frame.ErrAlone}}
+	if got, want := frame.Changes.EncodeOutcomes(reasoned), frame.Changes.EncodeOutcomes(plain); !bytes.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
+	}
+	for _, want := range [][]frame.Outcome[[]byte]{plain, reasoned} {
+		data := frame.Changes.EncodeWithReasons(want)
+		if got, err := frame.Changes.ReadOutcomes(bytes.NewReader(data), int64(len(data)), len(want)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%+v, %v; want %+v", got, err, want)
+		}
+	}
+}

@@ -146,7 +146,7 @@ func (b *batched[Q, A]) send(ctx context.Context, behalf string, questions []Q) 
 	if leader == "" {
 		return frame.Failed[A](len(questions), frame.ErrAlone)
 	}
-	t := &task{route: route, body: b.kind.Encode(questions), timeout: c.timeoutOf(route), setting: c.setting, behalf: behalf, relayed: c.relayed, failsOver: true}
+	t := &task{route: route, body: b.kind.Encode(questions), timeout: c.timeoutOf(route), setting: c.setting, behalf: behalf, relayed: c.relayed, failsOver: true, batch: true}
 	answered := false
 	t.read = func(body io.Reader, length int64) (err error) {
 		answered = true

@@ -53,6 +53,8 @@ type Config struct {
 	// Notice, when set, is told why when a call of Do has waited for 2 s; at most
 	// once in each call, from several goroutines at once. It must not block.
 	Notice func(reason string)
+	// NoNameNodeAdvice is added to that reason if no known address has a NameNode.
+	NoNameNodeAdvice string
 	// Relayed says that the calls are those of users elsewhere.
 	Relayed bool
 	Network network.Network // nil is TCP
@@ -91,6 +93,7 @@ type Caller struct {
 	tryTimeout time.Duration
 	setting    string
 	notice     func(reason string)
+	advice     string // Config.NoNameNodeAdvice
 	relayed    bool
 	session    ownSession
 	pins       atomic.Bool  // see PinsOpenFiles
@@ -127,6 +130,7 @@ func New(config Config) (*Caller, error) {
 		tryTimeout: config.TryTimeout,
 		setting:    config.Setting,
 		notice:     config.Notice,
+		advice:     config.NoNameNodeAdvice,
 		relayed:    config.Relayed,
 		probes:     newProbes(),
 	}, nil
@@ -178,7 +182,7 @@ func (c *Caller) do(ctx context.Context, t *task) error {
 			}
 		}
 		if t.onlyStrangers(c.known.all()) {
-			return dfs.Errorf(dfs.CodeOf(t.failures[0].err), "%s", t.reasons())
+			return t.withReason(dfs.Errorf(dfs.CodeOf(t.failures[0].err), "%s", t.reasons()))
 		}
 		select {
 		case <-ctx.Done():
@@ -242,7 +246,7 @@ func (c *Caller) watch(t *task) (stop func()) {
 	told := make(chan struct{})
 	timer := time.AfterFunc(noticeAfter-time.Since(t.begun), func() {
 		defer close(told)
-		c.notice(t.reasonsSoFar())
+		c.notice(t.reasonsSoFar(len(c.known.all()), c.advice))
 	})
 	return func() {
 		if !timer.Stop() {

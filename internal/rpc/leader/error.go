@@ -11,7 +11,26 @@ import (
 )
 
 // givenUp is the error of a call whose context ended before anybody answered.
-func (t *task) givenUp(ctx context.Context) error {
+func (t *task) givenUp(ctx context.Context) error { return t.withReason(t.unanswered(ctx)) }
+
+// withReason gives the error of a call that has failed everywhere the reason that its failures show, if any.
+func (t *task) withReason(err error) error {
+	switch {
+	case slices.ContainsFunc(t.failures, func(f failure) bool { return dfs.CodeOf(f.err) == dfs.OverLimit }):
+		return dfs.Because(dfs.Throttled, err)
+	case t.foundNoNameNode():
+		return dfs.Because(dfs.NoNameNode, err)
+	}
+	return err
+}
+
+// foundNoNameNode tells whether each address that was tried refuses connections, or has another program.
+func (t *task) foundNoNameNode() bool {
+	return len(t.failures) > 0 && !slices.ContainsFunc(t.failures, func(f failure) bool { return !f.vacant })
+}
+
+// unanswered words the error of givenUp.
+func (t *task) unanswered(ctx context.Context) error {
 	tried := t.reasons()
 	if tried == "" {
 		tried = "no NameNode was contacted"

@@ -579,6 +579,29 @@ func TestNotice(t *testing.T) {
 	})
 }
 
+func TestAGivenUpCallHasAReason(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		busy := newNameNode(t, refuse(dfs.OverLimit, "later", "Retry-After", "1")).URL
+		electing := newNameNode(t, noLeader).URL
+		for _, c := range []struct {
+			endpoints []string
+			want      dfs.Reason
+		}{
+			{[]string{deadURL(t), deadURL(t)}, dfs.NoNameNode},
+			{[]string{deadURL(t), electing}, ""},
+			{[]string{deadURL(t), busy}, dfs.Throttled},
+		} {
+			notices := make(chan string, 1)
+			caller := callerWith(t, leader.Config{Endpoints: c.endpoints, NoNameNodeAdvice: "log in", Notice: func(reason string) { notices <- reason }})
+			err := stat(within(t, 10*time.Second), caller)
+			wantCode(t, err, dfs.Unavailable)
+			if notice := <-notices; dfs.ReasonOf(err) != c.want || strings.HasSuffix(notice, "; log in") != (c.want == dfs.NoNameNode) {
+				t.Errorf("%v has the reason %q and the notice %q; want %q", err, dfs.ReasonOf(err), notice, c.want)
+			}
+		}
+	})
+}
+
 func TestSchemeIsMissing(t *testing.T) {
 	_, err := leader.New(leader.Config{Endpoints: []string{"localhost:8000"}})
 	wantCode(t, err, dfs.Invalid, "http:// is missing", "http://localhost:8000")

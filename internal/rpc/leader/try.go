@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -35,6 +36,7 @@ type verdict struct {
 	hint   string // base URL of the leader, or ""
 
 	stranger   bool // what answered is not a NameNode
+	vacant     bool // the connection was refused, or another program has responded
 	over       bool // the caller's time ended the try
 	failedOver bool // the try was ended because hint has taken over
 }
@@ -104,7 +106,7 @@ func fromNameNode(response *http.Response) bool {
 // says, it does not know; only where it points to may be looked at.
 func (c *Caller) stranger(t *task, baseURL string, response *http.Response) verdict {
 	c.known.down(baseURL)
-	v := verdict{err: dfs.Errorf(dfs.Unavailable, "is not a NameNode (it responded %s); check %s", protocol.StatusText(response.StatusCode), t.setting), stranger: true}
+	v := verdict{err: dfs.Errorf(dfs.Unavailable, "is not a NameNode (it responded %s); check %s", protocol.StatusText(response.StatusCode), t.setting), stranger: true, vacant: true}
 	if response.StatusCode/100 == 3 {
 		v.hint = c.hintOf(response.Header)
 	}
@@ -134,7 +136,7 @@ func (c *Caller) noAnswer(ctx context.Context, t *task, baseURL string, x *peer.
 	default:
 		c.known.down(baseURL)
 	}
-	return verdict{err: dfs.Errorf(dfs.Unavailable, "%s", peer.Reason(err))}
+	return verdict{err: dfs.Errorf(dfs.Unavailable, "%s", peer.Reason(err)), vacant: errors.Is(err, syscall.ECONNREFUSED)}
 }
 
 // refusal judges an answer that is not 2xx.
@@ -221,6 +223,7 @@ type task struct {
 	behalf     string // for whom it is made; "" for the caller itself
 	relayed    bool
 	early      bool
+	batch      bool
 	impatience int // tries that ended because nobody answered in time
 
 	failures []failure // the last one of each endpoint
@@ -247,10 +250,14 @@ func (f failure) reason() string {
 	return f.baseURL + ": " + f.err.Error()
 }
 
-// reasonsSoFar may be called while the task is under way.
-func (t *task) reasonsSoFar() string {
+// reasonsSoFar may be called while the task is under way. It adds the advice if none of the known
+// addresses has a NameNode.
+func (t *task) reasonsSoFar(known int, advice string) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if advice != "" && len(t.failures) >= known && t.foundNoNameNode() {
+		return t.reasons() + "; " + advice
+	}
 	return cmp.Or(t.reasons(), "no response yet")
 }
 
@@ -326,6 +333,9 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	x, err := peers.Begin(ctx, peer.Call{Route: t.route, Role: dfs.RoleNameNode, To: protocol.Target{URL: baseURL}, Target: target, Patience: t.patience()})
 	if err != nil {
 		return nil, err
+	}
+	if t.batch {
+		x.Header.Set(frame.HeaderReasons, "1")
 	}
 	if t.behalf != "" {
 		x.Header.Set(protocol.HeaderOnBehalf, t.behalf)

@@ -43,7 +43,11 @@ func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) err
 		if err := serve(c, items); err != nil {
 			return Reply{}, err
 		}
-		answer := kind.EncodeOutcomes(outcomes)
+		encode := kind.EncodeOutcomes
+		if c.Header.Get(frame.HeaderReasons) == "1" {
+			encode = kind.EncodeWithReasons
+		}
+		answer := encode(outcomes)
 		if kind.Alone.Mutates() { // what is done is answered, whether there is room or not
 			c.Account.Owe(int64(len(answer)))
 		} else if err := c.Account.TryTake(int64(len(answer))); err != nil {

@@ -21,7 +21,7 @@ func (n *Namespace) preflight(c *calls.Call) (calls.Reply, error) {
 	reply := protocol.PreflightReply{Refusals: make([]protocol.ErrorBody, len(request.Changes))}
 	for i, change := range request.Changes {
 		if err := n.checkPlanned(c, change, pending); err != nil {
-			reply.Refusals[i] = protocol.ErrorBody{Code: dfs.CodeOf(err), Message: dfs.MessageOf(err)}
+			reply.Refusals[i] = protocol.BodyOf(err)
 		}
 	}
 	for dir, size := range pending {

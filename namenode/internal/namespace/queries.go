@@ -168,14 +168,17 @@ func (n *Namespace) listLocks(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	var found []*lease.Lease
+	var holders []protocol.LockHolder // of each that is found
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		for l := range s.Leases {
 			if l.Overlaps(path, true) && (v.May(dfs.RightRead, path) || v.May(dfs.RightRead, l.Path)) {
 				found = append(found, l)
+				holders = append(holders, protocol.LockHolder{Label: l.Owner})
 			}
 		}
 		for _, held := range v.FileLocks(path, protocol.MaxListLimit-len(found)) {
 			found = append(found, asLease(&held))
+			holders = append(holders, protocol.LockHolder{Label: held.Holder.Owner, PID: new(held.PID)})
 		}
 		return nil
 	})
@@ -184,7 +187,7 @@ func (n *Namespace) listLocks(c *calls.Call) (calls.Reply, error) {
 			l := found[i]
 			return protocol.Lock{
 				Token: l.Token, Path: cmp.Or(c.Shown(l.Path.String()), "/"), Key: string(l.Key), Owner: l.Owner, Deep: l.Deep, Shared: l.Shared, Seconds: l.Seconds,
-				Renewals: &l.Renewals,
+				Renewals: &l.Renewals, Holder: &holders[i],
 			}
 		})
 	}}), err

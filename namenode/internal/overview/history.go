@@ -208,16 +208,12 @@ func (h *history) open() map[topic]health.Event {
 	return open
 }
 
-// handedOver ends the message of an election that was planned. A field of the event would not survive
-// the history of an earlier version, which passes events on.
-const handedOver = " The leadership was handed over."
-
 // trends returns the samples of usage, and how many unplanned elections there were lately.
 func (h *history) trends(now time.Time) (usage []health.Usage, elections int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, e := range h.all.Events {
-		if e.Kind == health.Elected && !strings.HasSuffix(e.Message, handedOver) && now.Sub(e.Time).Abs() < health.ElectionWindow {
+		if e.Unplanned && now.Sub(e.Time).Abs() < health.ElectionWindow {
 			elections++
 		}
 	}

@@ -281,9 +281,9 @@ func (o *Overview) round(ctx context.Context) {
 		o.term, previous = l.Term, nil
 		message := fmt.Sprintf("NameNode %s leads in term %d.", o.ID, l.Term)
 		if l.HandedOver {
-			message += handedOver
+			message += " The leadership was handed over."
 		}
-		o.note(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: message})
+		o.note(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: message, Unplanned: !l.HandedOver})
 	}
 	if sample, servers, ok := o.traffic.sample(status); ok {
 		o.history.sample(sample, status.Capacity.RawUsed, servers...)

@@ -142,7 +142,7 @@ func (s *Security) listTemporary(c *calls.Call) (calls.Reply, error) {
 	var keys []*access.Key
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
 		if only != "" && only != v.Key() && !v.Manages(state.Key(only)) { // what is hidden must not look empty
-			return dfs.Errorf(dfs.NotFound, "there is no key %.80q whose credentials key %s may see", only, v.Key())
+			return dfs.NotVisible("there is no key %.80q whose credentials key %s may see", only, v.Key())
 		}
 		all = v.Temporary(func(t *access.Temporary) bool { return t.Expires > now && (only == "" || t.Key == only) })
 		keys = state.KeysOf(all)

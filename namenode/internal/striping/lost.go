@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -131,7 +130,7 @@ func NameDamaged(state *fsm.State, reply *protocol.FsckReply, bytes int) {
 			continue
 		}
 		state.NoteSnapshots(file, snapshots)
-		if strings.HasPrefix(file.Path, "(version ") {
+		if file.IsNoncurrent() {
 			add(&reply.DamagedVersions, &room, file.Path)
 		}
 	}

@@ -41,7 +41,7 @@ func ofStrict() []Mutant {
 		one("headers-there-twice", "internal/protocol/header.go",
 			"case len(values) > 1 &&", "case len(values) > 9 &&", namenode, "TestStrictHeaders", `X-Dfs-Request-Id`),
 		one("control-characters-told", "internal/protocol/error.go",
-			"Message: dfs.Printable(dfs.MessageOf(err))", "Message: dfs.MessageOf(err)", "internal/protocol", "TestMessagesCanBeShown", `is told as`),
+			"Message: dfs.Printable(e.Message)", "Message: e.Message", "internal/protocol", "TestMessagesCanBeShown", `is told as`),
 		one("direction-of-lines-shown", "internal/dfs/text.go",
 			"unicode.Cc, unicode.Cf, ", "unicode.Cc, ", "internal/dfs", "TestPrintable", `u202e`),
 		one("commit-quotes-a-stranger", "namenode/internal/namespace/verify.go",

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -60,6 +61,10 @@ func (r *Run) Client(change ...func(*client.Config)) (*client.Client, error) {
 		return nil, arguments.Errorf("%s", err)
 	}
 	config.Timeout, config.Notice = r.Timeout, r.Notice
+	if slices.Equal(config.NameNodes, arguments.SplitList(arguments.DefaultNameNodes)) {
+		r.namesNoCluster.Store(true)
+		config.NoNameNodeAdvice = loginAdvice
+	}
 	config.StallTimeout, err = stallTimeout()
 	if err != nil {
 		return nil, err

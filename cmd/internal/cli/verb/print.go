@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -58,8 +57,7 @@ func (r *Run) PrintLines(lines []string) error {
 // Notice tells, on one line, something that is no failure.
 func (r *Run) Notice(message string) {
 	if !r.Quiet {
-		all := len(arguments.SplitList(r.NameNodes)) // one that is not named may be about to respond
-		r.printError(r.withLoginAdvice(display.Sentence(message), all))
+		r.printError(display.Sentence(message))
 	}
 }
 
@@ -69,28 +67,21 @@ func (r *Run) Complain(err error) {
 	if r.Verbose && dfs.CodeOf(err) != "" {
 		code = fmt.Sprintf(" (%s)", display.Line(string(dfs.CodeOf(err))))
 	}
-	r.printError(r.withLoginAdvice(fullAdvice(plainTime(display.Sentence(err.Error()))), 1) + code)
+	r.printError(plainTime(display.Sentence(err.Error())) + r.adviceOn(err) + code)
 }
 
-// withLoginAdvice completes a failure to find a NameNode at the default addresses, which is what a
-// user sees who has named no cluster. During a failover some of those addresses have a NameNode. So
-// the text must say of all that it names, and of at least so many, that nobody is there.
-func (r *Run) withLoginAdvice(text string, least int) string {
-	named, empty := 0, 0
-	for _, address := range arguments.SplitList(arguments.DefaultNameNodes) {
-		named += strings.Count(text, address)
-		empty += strings.Count(text, address+": connection refused") + strings.Count(text, address+" is not a NameNode")
-	}
-	if r.NameNodes != arguments.DefaultNameNodes || empty < named || empty < least {
-		return text
-	}
-	return text + "; if the cluster is elsewhere, run 'dfs login https://HOST:8000' first"
-}
+// loginAdvice is for a user who has named no cluster, and finds no NameNode at the default addresses.
+const loginAdvice = "if the cluster is elsewhere, run 'dfs login https://HOST:8000' first"
 
-// fullAdvice completes the advice on a full quota. A NameNode cannot reword it, because its
-// refusals are part of the replicated state.
-func fullAdvice(text string) string {
-	return strings.Replace(text, "so try 'dfs trash empty'", "so run 'dfs trash empty' on that directory (what other keys deleted takes an admin, with --all)", 1)
+// adviceOn returns what the command line adds to the message of an error, or "".
+func (r *Run) adviceOn(err error) string {
+	switch reason, quota := dfs.ReasonOf(err), dfs.QuotaExcessOf(err); {
+	case reason == dfs.NoNameNode && r.namesNoCluster.Load():
+		return "; " + loginAdvice
+	case reason == dfs.TrashCounts && quota != nil:
+		return display.Line("; `dfs trash empty " + dfs.ShellQuote(quota.Dir) + "` empties your trash there, and that of other keys takes an admin, with --all")
+	}
+	return ""
 }
 
 // plainTime replaces what Go says of a context that has ended, and what nobody

@@ -4,13 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"reflect"
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Names from elsewhere must not play with the terminal in JSON, either, and stay
@@ -49,40 +48,28 @@ func TestPlainTime(t *testing.T) {
 	}
 }
 
-func TestOneWhoNamesNoClusterIsToldToLogIn(t *testing.T) {
-	const (
-		first   = "http://localhost:8000: connection refused"
-		others  = "http://localhost:8001: connection refused; http://localhost:8002: connection refused"
-		refused = "no NameNode responded in time (" + first + "; " + others + ")"
-	)
+func TestAdviceGoesByTheReason(t *testing.T) {
+	nobody := dfs.Because(dfs.NoNameNode, dfs.Errorf(dfs.Unavailable, "x"))
+	quota := dfs.QuotaExcess{Dir: "/a b", Unit: "files", Limit: 3, Needed: 4}
 	for _, c := range []struct {
-		nameNodes, failure string
-		advised            bool
+		namesNoCluster bool
+		err            error
+		want           string
 	}{
-		{arguments.DefaultNameNodes, refused, true},
-		{arguments.DefaultNameNodes, "(http://localhost:8000 is not a NameNode (it responded 404 Not Found); " + others + ")", true},
-		{arguments.DefaultNameNodes, "(http://localhost:8000: no NameNode is the leader at the moment; " + others + ")", false},
-		{"http://localhost:8000", refused, false},
-		{arguments.DefaultNameNodes, "the NameNode did not respond (https://host1:8000: connection refused)", false}, // of a login
-		{arguments.DefaultNameNodes, "/a does not exist", false},
+		{true, nobody, "x; " + loginAdvice},
+		{true, fmt.Errorf("/a: %w", nobody), "/a: x; " + loginAdvice},
+		{false, nobody, "x"},
+		{true, dfs.Errorf(dfs.Unavailable, "http://localhost:8000: connection refused"), "http://localhost:8000: connection refused"},
+		{false, quota.Errorf(dfs.TrashCounts, "x"), "x; `dfs trash empty '/a b'` empties your trash there, and that of other keys takes an admin, with --all"},
+		{false, quota.Errorf(dfs.VersionsCount, "x"), "x"},
+		{false, dfs.Errorf(dfs.OverQuota, "so try 'dfs trash empty'"), "so try 'dfs trash empty'"},
 	} {
 		var printed strings.Builder
-		r := Run{NameNodes: c.nameNodes, Stderr: &printed}
-		r.Notice(c.failure)
-		r.Complain(errors.New(c.failure))
-		if n := strings.Count(printed.String(), "dfs login"); c.advised && n != 2 || !c.advised && n != 0 {
-			t.Errorf("%+v: %s", c, &printed)
+		r := Run{Name: "dfs", Stderr: &printed}
+		r.namesNoCluster.Store(c.namesNoCluster)
+		r.Complain(c.err)
+		if got := printed.String(); got != "dfs: "+c.want+"\n" {
+			t.Errorf("got %q, want %q", got, c.want)
 		}
-	}
-
-	var printed strings.Builder
-	r := Run{NameNodes: arguments.DefaultNameNodes, Stderr: &printed}
-	r.Notice("no NameNode responds yet (" + first + ")")
-	if strings.Contains(printed.String(), "dfs login") {
-		t.Errorf("while a new leader replays its log: %s", &printed)
-	}
-	r.Complain(errors.New("the NameNode did not respond (" + first + ")"))
-	if !strings.Contains(printed.String(), "dfs login") {
-		t.Errorf("after 'dfs status', which names only its first failure: %s", &printed)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,6 +38,8 @@ type Run struct {
 	namesGiven  func() bool // by the flag
 	membersFile string      // in which the members of the cluster are remembered; "" for none
 	printing    sync.Mutex  // held while a line goes to stderr: notices come from elsewhere
+
+	namesNoCluster atomic.Bool // a client was made for the default addresses
 }
 
 // AddFlags gives the root of all verbs the global flags, which fill r.

@@ -1,0 +1,71 @@
+package dfs
+
+import "errors"
+
+// Reason tells apart failures that have one Code, for a program that must act on the difference.
+// Reasons cross the network and lie in snapshots: they are only ever added. Any error may lack its
+// reason, as a result that was remembered below Level012 does. So the empty reason must always get
+// the treatment that loses nothing.
+type Reason string
+
+// The reasons, each with its code.
+const (
+	// Absent is of NotFound: the cause is not that the caller lacks a grant on the path. Without it,
+	// the path may be missing or hidden.
+	Absent Reason = "absent"
+
+	TrashCounts     Reason = "trash_counts"      // of OverQuota: the directory has files in the trash
+	VersionsCount   Reason = "versions_count"    // of OverQuota: the directory has noncurrent versions
+	UploadsCount    Reason = "uploads_count"     // of OverQuota: multipart uploads to the directory are counted
+	RestoreTooLarge Reason = "restore_too_large" // of OverQuota: a restore would not fit, and has not begun
+
+	// Throttled is of Unavailable and UnknownOutcome: the client has retried OverLimit until its timeout.
+	Throttled Reason = "throttled"
+	// NoNameNode is the client's too: each address that it has tried refuses connections, or has another program.
+	NoNameNode Reason = "no_namenode"
+)
+
+// MaxReasonLength is in bytes.
+const MaxReasonLength = 32
+
+// ReasonOf returns the reason that goes with CodeOf.
+func ReasonOf(err error) Reason {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Reason
+	}
+	return ""
+}
+
+// Because gives a reason to an error that Errorf has made. Its code, its message and its cause stay.
+func Because(reason Reason, err error) error {
+	e := ErrorOf(err)
+	e.Reason, e.Cause = reason, errors.Unwrap(err)
+	return e
+}
+
+// QuotaExcess is the limit of a directory's quota that a change would exceed.
+type QuotaExcess struct {
+	Dir    string `json:"dir"`
+	Unit   string `json:"unit"` // see Quota.Exceeded
+	Limit  int64  `json:"limit"`
+	Needed int64  `json:"needed"` // the usage with the change, at least
+}
+
+// Errorf makes an OverQuota with these details.
+func (q QuotaExcess) Errorf(reason Reason, format string, args ...any) error {
+	e := ErrorOf(Errorf(OverQuota, format, args...))
+	e.Reason, e.Quota = reason, &q
+	return e
+}
+
+// QuotaExcessOf returns the details of an OverQuota, also of one that was wrapped; nil if there are none.
+func QuotaExcessOf(err error) *QuotaExcess {
+	e, ok := errors.AsType[*Error](err)
+	switch {
+	case !ok || e.Code != OverQuota:
+		return nil
+	case e.Quota != nil:
+		return e.Quota
+	}
+	return QuotaExcessOf(e.Cause)
+}
