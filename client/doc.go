@@ -51,7 +51,7 @@ package client
 // internal: upload and download move the bytes, namenodes and datanodes make the
 // calls, and localfile is the local end. The files here, by topic:
 //
-//   - Basics: client.go, errors.go, entry.go, attributes.go, trace.go, status.go, deprecated.go.
+//   - Basics: client.go, errors.go, entry.go, attributes.go, trace.go, status.go.
 //   - Transfers: upload.go, create.go, download.go, file.go, range.go, openrange.go, localfile.go,
 //     many.go, fs.go.
 //   - The namespace: namespace.go, granted.go, changes.go, compose.go, links.go, filebyfile.go,

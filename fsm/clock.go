@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"slices"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/codec"
@@ -40,18 +39,3 @@ func (c *SetClock) apply(tx *transaction) (Result, error) {
 // ClockSetAt returns the time that SetClock last gave the state, or the Unix epoch. Whatever has
 // a date in the future happened before that.
 func (s *State) ClockSetAt() time.Time { return time.UnixMilli(s.clockSet) }
-
-// MayRetainByDefault tells whether a command changes something in a bucket with a default
-// retention, which counts from the time of the state.
-//
-// Deprecated: a NameNode takes such changes whatever it knows of the time.
-func (s *State) MayRetainByDefault(command Command) bool {
-	touched, _ := s.footprintOf(command)
-	return slices.ContainsFunc(touched.changes, func(path dfs.Path) bool {
-		if path.IsZero() {
-			return false
-		}
-		config, _ := s.tree.BucketAround(path)
-		return config.Default.Mode != ""
-	})
-}

@@ -30,7 +30,7 @@
 //   - The log: machine.go, command.go, entry.go, level.go, foresight.go, transaction.go, target.go,
 //     clock.go, bounds.go.
 //   - The state and its queries: state.go, query.go, stored.go, references.go, view.go, export.go,
-//     snapshot.go, validate.go, deprecated.go.
+//     snapshot.go, validate.go.
 //   - namespace*.go: directories, names, copies, snapshots and the trash.
 //   - content_*.go: uploads, edits, compaction and dedup.
 //   - storage_*.go: storage policies and stripes.

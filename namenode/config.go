@@ -62,22 +62,10 @@ type Config struct {
 
 	duties.Config // how often, how fast and how patiently a leader does its work
 
-	// These shadow the fields of duties.Config, and take precedence when they are set. They
-	// show the values of duties.Config only after SetDefaults or WithDefaults.
-	HeartbeatInterval time.Duration
-	SuspectAfter      time.Duration
-	DownAfter         time.Duration
-	UploadExpiry      time.Duration
-	ReclaimGrace      time.Duration
-	TrimDelay         time.Duration
-	NoBalance         bool
-
 	// LocalSettings returns what this machine says about the settings of the cluster, in place of the
 	// fields for them; never nil. Where NameNodes differ, the value that deletes least applies.
 	// By default it returns the fields that are not at their default.
 	LocalSettings func() *health.LocalSettings
-
-	merged duties.Config // as SetDefaults left it
 
 	// StateBytes is how much memory the namespace may take, as it is estimated, before
 	// changes that make it grow are refused; default half of Memory, which leaves room

@@ -74,29 +74,10 @@ if [[ ${SECURE:-0} != 0 ]]; then
   echo "bench.sh: servers are always secured; unset SECURE, and run the workload security to compare" >&2
   exit 2
 fi
-if [[ -n ${CODING_MIB:-} ]]; then export MIB=$CODING_MIB; fi # its deprecated name
-for unused in BENCH_PORT BENCH_INSTALL; do
-  if [[ -n ${!unused:-} ]]; then echo "bench.sh: $unused has no effect: clusters choose their ports, and nothing is installed" >&2; fi
-done
 if [[ -n ${WEED:-} ]]; then PATH=$(dirname "$WEED"):$PATH; fi
 
-# Deprecated: the names of rows, and the workloads that have them.
-declare -A rows=(
-  [put]=disk [put4]=disk [get]=reads [get8]=reads [small]="disk reads" [weed]=s3 [processes]=curves
-  [mkdir]=metadata [create]=metadata [stat]=metadata [list]="metadata bucket" [failover]=failures [recover]=failures
-  [files]=scale [chunks]=scale [concurrency]=curves [size]="disk reads" [names]=metadata [large]=gateway
-  [faces]="gateway mount memory bucket"
-)
-
 test=TestMeasure quick=false workloads=()
-IFS=, read -ra words <<<"${ROWS:-}"
-for word in "$@" "${words[@]}"; do
-  if [[ -n $word && -n ${rows[$word]:-} ]]; then
-    echo "bench.sh: the name $word is deprecated; measuring the workloads ${rows[$word]}" >&2
-    read -ra named <<<"${rows[$word]}"
-    workloads+=("${named[@]}")
-    continue
-  fi
+for word in "$@"; do
   case $word in
     -h | --help | help) usage; exit 0 ;;
     quick) quick=true ;;
@@ -112,7 +93,7 @@ exec 9>"$home/lock"
 flock -n 9 || { echo "bench.sh: another run, or a server of one, uses $home; wait for it" >&2; exit 1; }
 cd "$root/test/bench"
 go test -c -vet=off -o "$home/bench" .
-isolate=() binary=${DFS_BINARY:-${DFS_FAULT_BINARY:-}} # the second name is deprecated
+isolate=() binary=${DFS_BINARY:-}
 if [[ $test == TestMeasure ]]; then
   if [[ -z $binary ]]; then
     binary=$home/dfs

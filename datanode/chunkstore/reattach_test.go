@@ -247,3 +247,10 @@ func TestFilesThatWereCutShortAreFoundWithoutAReader(t *testing.T) {
 		}
 	})
 }
+
+// trustedPeers have a copy of every chunk, and discard with this function.
+type trustedPeers func(context.Context, []Info)
+
+func (trustedPeers) Lacking(context.Context, []Info) []Info { return nil }
+
+func (discard trustedPeers) Discard(ctx context.Context, chunks []Info) { discard(ctx, chunks) }

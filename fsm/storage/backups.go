@@ -2,7 +2,6 @@ package storage
 
 import (
 	"math"
-	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/internal/document"
 	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
@@ -21,18 +20,6 @@ type Backups struct {
 // chunk that has been garbage since a log index.
 func (b Backups) MayHave(id dfs.ChunkID, garbageSince uint64) bool {
 	return garbageSince > b.Complete && id < b.NextChunk
-}
-
-// BackupProtection is for how long 0.7.0 holds chunks back for the newest backup.
-//
-// Deprecated: chunks are held back for the newest backup however old it is.
-const BackupProtection = 7 * 24 * time.Hour
-
-// Expired tells whether BackupProtection has passed.
-//
-// Deprecated: chunks are held back for the newest backup however old it is.
-func (b Backups) Expired(now time.Time) bool {
-	return now.Sub(time.UnixMilli(b.Noted)) > BackupProtection
 }
 
 // backupTable is Backups with what only some levels keep.
@@ -113,8 +100,3 @@ func (l *Ledger) CodeBackups(x *document.Coder) {
 
 // NamespaceBackups returns what is known of them.
 func (r Reader) NamespaceBackups() Backups { return r.ledger.backups.Backups }
-
-// BackupNeeds tells whether compaction has replaced a chunk that a protected backup may refer to.
-//
-// Deprecated: it is false from level 9 on. Use Backups.MayHave.
-func (r Reader) BackupNeeds(id dfs.ChunkID) bool { return r.ledger.backups.needs(id) }

@@ -173,14 +173,6 @@ func (l *Ledger) holds(num chunk.NodeNum, id dfs.ChunkID) bool {
 	return ok && n.Liveness != fleet.Down && l.Reader().Reported(num, id)
 }
 
-// SealStripe makes the parity of a stripe count. Keepers hold its shards, and the checksums are
-// those that the audit found for the parity.
-//
-// Deprecated: use SealStripeAt, which dates the garbage that a replaced stripe leaves.
-func (l *Ledger) SealStripe(id dfs.ChunkID, keepers []chunk.NodeNum, checksums []dfs.Checksum) error {
-	return l.SealStripeAt(Moment{}, id, keepers, checksums)
-}
-
 // SealStripeAt makes the parity of a stripe count, and drops the stripe that it replaces. Keepers hold
 // its shards, and the checksums are those that the audit found for the parity.
 func (l *Ledger) SealStripeAt(now Moment, id dfs.ChunkID, keepers []chunk.NodeNum, checksums []dfs.Checksum) error {

@@ -27,6 +27,18 @@ func TestPublicAPI(t *testing.T) {
 	}
 }
 
+// TestNoNameIsFrozen: what has been replaced is deleted, and the changelog names its replacement.
+func TestNoNameIsFrozen(t *testing.T) {
+	mark := regexp.MustCompile(`(?m)^Deprecated:`)
+	for _, file := range sources(t) {
+		for _, comment := range file.tree.Comments {
+			if mark.MatchString(comment.Text()) {
+				t.Errorf("%s: delete what is deprecated; if users could call it, list it in CHANGELOG.md under Removed", file.place(comment.Pos()))
+			}
+		}
+	}
+}
+
 // insideShown finds what of the module's inside go doc would show of a file.
 func insideShown(file *source) (breaches []string) {
 	inside := make(map[string]bool) // names that packages have in the file
@@ -68,14 +80,14 @@ func insideShown(file *source) (breaches []string) {
 	for _, declaration := range file.tree.Decls {
 		switch d := declaration.(type) {
 		case *ast.FuncDecl:
-			if d.Name.IsExported() && exportedReceiver(d) && !deprecated(d.Doc) {
+			if d.Name.IsExported() && exportedReceiver(d) {
 				look(d.Type, d.Doc)
 			}
 		case *ast.GenDecl:
 			for _, spec := range d.Specs {
 				switch s := spec.(type) {
 				case *ast.TypeSpec:
-					if s.Name.IsExported() && !deprecated(d.Doc) {
+					if s.Name.IsExported() {
 						look(s.Type, d.Doc, s.Doc)
 					}
 				case *ast.ValueSpec:
@@ -88,9 +100,6 @@ func insideShown(file *source) (breaches []string) {
 	}
 	return breaches
 }
-
-// deprecated tells whether a name only remains for earlier programs, with the types that it had.
-func deprecated(doc *ast.CommentGroup) bool { return strings.Contains(doc.Text(), "\nDeprecated: ") }
 
 var insideWord = regexp.MustCompile(`\b(dfs|protocol|leader)\.[A-Z]\w*`)
 

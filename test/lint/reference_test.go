@@ -38,7 +38,7 @@ func withLinks(text string) string {
 
 // findingsPage lists the constants of the type health.Cause. Each has a comment "STATE: WHEN" on its line.
 func findingsPage(t *testing.T) string {
-	declaration := regexp.MustCompile(`(// Deprecated.*\s+)?\w+ +Cause = "(\w+)"(.*)`)
+	declaration := regexp.MustCompile(`\w+ +Cause = "(\w+)"(.*)`)
 	comment := regexp.MustCompile(`^ +// (no quorum|at risk|repairing|notice): (.+)$`)
 	var rows []string
 	for _, file := range sources(t) {
@@ -46,15 +46,12 @@ func findingsPage(t *testing.T) string {
 			continue
 		}
 		for _, match := range declaration.FindAllStringSubmatch(readText(t, "../../"+file.name), -1) {
-			if deprecated := match[1] != ""; deprecated {
-				continue
-			}
-			parts := comment.FindStringSubmatch(match[3])
+			parts := comment.FindStringSubmatch(match[2])
 			if parts == nil {
-				t.Errorf("%s: the cause %s needs a comment like \"// at risk: a disk hangs\" on its line", file.name, match[2])
+				t.Errorf("%s: the cause %s needs a comment like \"// at risk: a disk hangs\" on its line", file.name, match[1])
 				continue
 			}
-			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", match[2], parts[1], withLinks(parts[2])))
+			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", match[1], parts[1], withLinks(parts[2])))
 		}
 	}
 	if len(rows) == 0 {

@@ -55,10 +55,8 @@ func TestEveryCauseHasATrouble(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, match := range regexp.MustCompile(`(// Deprecated.*\s+)?\w+ +Cause = "(\w+)"`).FindAllSubmatch(source, -1) {
-			if deprecated := len(match[1]) > 0; !deprecated {
-				declared = append(declared, string(match[2]))
-			}
+		for _, match := range regexp.MustCompile(`\w+ +Cause = "(\w+)"`).FindAllSubmatch(source, -1) {
+			declared = append(declared, string(match[1]))
 		}
 	}
 	for _, cause := range declared {

@@ -53,11 +53,6 @@ func (k *Keyring) Mend() error {
 	return errors.Join(err, k.eachResponsive(k.encryptedDirs(), k.mendDirectory))
 }
 
-// Rewrap is reachable from outside, through the Keyring of a node's Config.
-//
-// Deprecated: use Mend.
-func (k *Keyring) Rewrap() error { return k.Mend() }
-
 func (k *Keyring) encryptedDirs() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -55,9 +55,6 @@ type Config struct {
 	LifecycleDay      time.Duration // the length of a day in those rules; only tests change it
 
 	FinalizeAfter time.Duration // for which all NameNodes must have supported a higher level before it is raised; ByHand for never
-
-	// Deprecated: RefillPause has no effect; repair plans whenever a copy is reported.
-	RefillPause time.Duration
 }
 
 // AtOnce as Config.ReclaimGrace has chunks taken from DataNodes as soon as they

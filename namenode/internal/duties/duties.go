@@ -86,10 +86,6 @@ type Options struct {
 	Stat func(fsm.Node, []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error)
 	// MemberBackups tells of the newest namespace backups of each NameNode; may be nil.
 	MemberBackups func() []fsm.NoteBackups
-	// Backups tells of the newest of them all.
-	//
-	// Deprecated: use MemberBackups.
-	Backups func() fsm.NoteBackups
 	// RolledBack tells whether the state may be an old one. Its garbage may then be the files of the
 	// true one, so nothing is collected. It may be nil.
 	RolledBack func() bool
@@ -157,9 +153,6 @@ func New(ctx context.Context, o Options) *Duties {
 	d.reclaim.stock = d.Stock
 	d.reclaim.rolledBack = o.RolledBack
 	d.reclaim.backups = o.MemberBackups
-	if o.MemberBackups == nil && o.Backups != nil {
-		d.reclaim.backups = func() []fsm.NoteBackups { return []fsm.NoteBackups{o.Backups()} }
-	}
 	d.Services = &Services{
 		group: g, config: o.Config, turn: make(turn, 1), surveys: o.Surveys, stock: d.Stock, repair: d.Repair, stripes: d.Stripes, healed: d.healed,
 		forgotten: func(num fsm.NodeNum) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -56,8 +55,6 @@ type Config struct {
 
 	// MoveDataNode takes an operator's word for where a DataNode is.
 	MoveDataNode func(context.Context, *protocol.ReaddressRequest) error
-	// Deprecated: FinalizeAfter has no effect; the duties of the leader know it.
-	FinalizeAfter time.Duration
 }
 
 // Leadership is what a leader knows of the other NameNodes, from its election to its loss.

@@ -33,29 +33,6 @@ type Copy struct {
 	Sources []fsm.NodeNum // best first
 }
 
-// Plan returns the copies to be ordered now, besides those that are under way:
-// chunks with the fewest replicas first, then those on too few racks, then those
-// whose nodes are being emptied; at most one copy of each. Nodes are all
-// DataNodes; what is on its way to them, the copies of the ledger included, has
-// been taken from their room.
-//
-// Deprecated: it knows only the problems that the report lists. Use Backlog.PlanCopies.
-func Plan(report *Report, nodes []placement.Node, ledger *Ledger, limits Limits, random *rand.Rand) []Copy {
-	p := newPlanner(nodes, ledger, limits, random)
-	var plan []Copy
-	for _, candidate := range p.candidates(report) {
-		if p.full() {
-			break
-		}
-		if c, ok := p.choose(candidate); ok {
-			p.account(&c)
-			p.reserve(&c)
-			plan = append(plan, c)
-		}
-	}
-	return plan
-}
-
 // candidate is a chunk that is to get another replica.
 type candidate struct {
 	*Problem

@@ -86,13 +86,6 @@ func TestPlan(t *testing.T) {
 			if !slices.Equal(targets, test.targets) {
 				t.Fatalf("%s: copies to %v, want %v", test.name, targets, test.targets)
 			}
-
-			ledger := NewLedger(time.Minute)
-			fromReport := Plan(w.survey(), w.placement(ledger), ledger, wide(), dice(seed))
-			w.check(t, fromReport, ledger, wide())
-			if !slices.EqualFunc(fromReport, plan, func(a, b Copy) bool { return a.Target == b.Target && a.Kind == b.Kind }) {
-				t.Fatalf("%s: the deprecated Plan gives %+v, want %+v", test.name, fromReport, plan)
-			}
 		}
 	}
 }

@@ -102,38 +102,6 @@ const (
 	Unsteady              // a holder has just come, or was just started anew
 )
 
-// PlanTrims returns the trims to be ordered now, at most one of each chunk.
-// Nothing is trimmed unless every holder is known to have its replica, and the
-// surplus has been there, with all holders quiet, for the delay.
-//
-// Deprecated: it knows only the surplus that the report lists. Use Backlog.PlanTrims.
-func PlanTrims(v *TrimView) []Trim {
-	p := newTrimPlanner(v)
-	var plan []Trim
-	for _, problem := range p.oldestFirst() {
-		if obstacle, _ := p.obstacle(problem); obstacle != NoObstacle || !problem.trimmable() {
-			continue
-		}
-		if trim, ok := p.choose(problem); ok {
-			plan = append(plan, trim)
-		}
-	}
-	return plan
-}
-
-// oldestFirst returns the surplus that has been watched for the longest first:
-// what was ordered in vain comes after all others.
-func (p *trimPlanner) oldestFirst() []*Problem {
-	surplus := make([]*Problem, len(p.Report.Surplus))
-	for i := range surplus {
-		surplus[i] = &p.Report.Surplus[i]
-	}
-	slices.SortStableFunc(surplus, func(a, b *Problem) int {
-		return p.Watch.since[a.Chunk.ID].Compare(p.Watch.since[b.Chunk.ID])
-	})
-	return surplus
-}
-
 // ObstacleTo tells why the surplus of a chunk is not being trimmed, and which
 // nodes it is waiting for.
 func ObstacleTo(v *TrimView) func(*Problem) (Obstacle, []fsm.NodeNum) {

@@ -20,15 +20,11 @@ func ripe(t *testing.T, w *world) *sim {
 	return s
 }
 
-// planTrims plans from the backlog, and checks that the listed surplus gives as many trims.
+// planTrims plans from the backlog.
 func (s *sim) planTrims() []Trim {
 	s.t.Helper()
 	view := s.trimView(Refresh(s.survey(), s.view()))
-	plan := s.backlog.PlanTrims(view)
-	if listed := PlanTrims(view); len(listed) != len(plan) {
-		s.t.Errorf("%d trims from the backlog, %d from the report", len(plan), len(listed))
-	}
-	return plan
+	return s.backlog.PlanTrims(view)
 }
 
 // TestTrimConditions has a chunk with a replica too many on each of four nodes,
@@ -171,8 +167,8 @@ func TestNoTrimOfTheLastOnes(t *testing.T) {
 	w.set(fsm.Down, 4)
 	report.Surplus[0].Live, report.Surplus[0].Serving = nums(1, 3), nums(1, 3)
 	view := s.trimView(report)
-	if plan, listed := s.backlog.PlanTrims(view), PlanTrims(view); len(plan)+len(listed) != 0 {
-		t.Fatalf("from the backlog %+v, from the report %+v", plan, listed)
+	if plan := s.backlog.PlanTrims(view); len(plan) != 0 {
+		t.Fatalf("%+v", plan)
 	}
 }
 
