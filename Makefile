@@ -31,7 +31,6 @@ test quick-build: export GOFLAGS := $(CHECK_FLAGS) '-gcflags=github.com/dfs-go/d
 test test-clusters sim lint bin/dfs quick-build: export GOGC ?= 400
 
 # The suites test the program DFS_BINARY. Unless that is given, it is built first.
-DFS_BINARY ?= $(DFS_FAULT_BINARY)
 PROGRAM = $(if $(DFS_BINARY),,bin/dfs)
 RUN_SUITE = DFS_BINARY='$(abspath $(or $(DFS_BINARY),bin/dfs))' scripts/suite.sh
 SIMULATE = $(GO) test -vet=off -count=1 -timeout 0 -run TestSimulation
@@ -101,5 +100,3 @@ compat-record:
 	version=$$(sed -n 's/^const Version = "\(.*\)"$$/\1/p' bin/release/internal/dfs/*.go); \
 	$(GO) test -count=1 ./test/compat -run Record -binary $(CURDIR)/bin/release/dfs -record $${version:-0.1.0}
 	rm -rf bin/release
-
-include scripts/deprecated.mk
