@@ -52,11 +52,6 @@ func corkOf(r *http.Request) *corked {
 	return c
 }
 
-// withoutCork is the request without its connection, for those who must not write to it.
-func withoutCork(r *http.Request) *http.Request {
-	return r.WithContext(context.WithValue(r.Context(), corkKey{}, (*corked)(nil)))
-}
-
 // Watch implements malformed.Watched.
 func (c *corked) Watch() *malformed.Watch { return &c.watch }
 

@@ -22,7 +22,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/internal/serve/malformed"
 )
@@ -33,7 +32,6 @@ import (
 const transferBuffer = 128 << 10
 
 const (
-	bundlesAtATime   = 256
 	questionsAtATime = 64 // of NameNodes and other DataNodes
 
 	gatheringAtATime = edge.MaxGathering
@@ -153,8 +151,6 @@ func (s *server) handler() http.Handler {
 	for _, e := range s.endpoints() {
 		byPattern[e.Pattern] = append(byPattern[e.Pattern], e)
 	}
-	// Those that come by themselves do not get here.
-	byPattern[protocol.Bundle.Pattern] = []endpoint{{protocol.Bundle, refuse(dfs.Errorf(dfs.Invalid, "a bundle holds no other bundles"))}}
 	mux := http.NewServeMux()
 	for pattern, endpoints := range byPattern {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -174,30 +170,12 @@ func (s *server) handler() http.Handler {
 		return dfs.Errorf(dfs.NotFound, "a DataNode has no %.120q; %s", path, whereS3Is(s.s3Endpoint))
 	})
 	mux.HandleFunc("/", nothing)
-	return refusingS3(s.s3Endpoint, s.bundles(malformed.Paths(mux, nothing)))
+	return refusingS3(s.s3Endpoint, malformed.Paths(mux, nothing))
 }
-
-// bundles serves next, and bundles of requests for it.
-func (s *server) bundles(next http.Handler) http.Handler {
-	handler := &bundle.Handler{
-		Next: next, Pace: admission.Calls, Places: admission.NewPlaces("bundles", bundlesAtATime), Budget: s.budget,
-	}
-	bundled := endpoint{protocol.Bundle, handler.Serve}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != protocol.Bundle.Pattern || r.Method != protocol.Bundle.Method {
-			next.ServeHTTP(w, r)
-			return
-		}
-		s.answer(w, withoutCork(r), bundled) // the requests in it share the connection
-	})
-}
-
-// unknownPattern stands for all paths that a DataNode does not have.
-const unknownPattern = "unknown"
 
 func (s *server) refuseUnknown(why func(path string) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		s.answer(w, r, endpoint{protocol.Route{Pattern: unknownPattern}, refuse(why(r.URL.Path))})
+		s.answer(w, r, endpoint{protocol.Route{Pattern: protocol.Unknown.Pattern}, refuse(why(r.URL.Path))})
 	}
 }
 
@@ -290,7 +268,7 @@ func (s *server) guarded(w *recorder, r *http.Request, e endpoint) (err error) {
 		}
 	}()
 	if w.pass, err = s.enrolment.Admit(r, &e.Route); err != nil {
-		if e.Pattern == unknownPattern { // it may be the download of a public object, which has no signature
+		if e.Pattern == protocol.Unknown.Pattern { // it may be the download of a public object, which has no signature
 			return dfs.Errorf(dfs.CodeOf(err), "%w; %s", err, whereS3Is(s.s3Endpoint))
 		}
 		return err

@@ -55,7 +55,7 @@ func TestBodiesWhereNoneIsTaken(t *testing.T) {
 			conn net.Conn
 		}
 		var attempts []attempt
-		for _, target := range []string{"GET /list?path=/", "GET /stat?path=/", "DELETE /files?path=/x", "GET /nothing", "GET /metrics", "GET /health", "PATCH /mkdir", "GET /bundle", "POST /bundle"} {
+		for _, target := range []string{"GET /list?path=/", "GET /stat?path=/", "DELETE /files?path=/x", "GET /nothing", "GET /metrics", "GET /health", "PATCH /mkdir"} {
 			for _, header := range []string{"Content-Length: 1", "Content-Length: 100000000", "Transfer-Encoding: chunked"} {
 				conn := n.dial(fmt.Sprintf("%s HTTP/1.1\r\nHost: x\r\n%s\r\n\r\n", target, header))
 				attempts = append(attempts, attempt{target + ", " + header, conn})
@@ -89,9 +89,9 @@ func TestSlowBodiesHoldNoPlace(t *testing.T) {
 			n.dial("POST /nodes/drain HTTP/1.1\r\nHost: x\r\nContent-Length: 60000\r\n\r\n{")
 		}
 		var slow []net.Conn
-		for _, target := range []string{"/heartbeat", "/uploads/0000000000000001/commit", "/mkdir", "/bundle"} {
+		for _, target := range []string{"/heartbeat", "/uploads/0000000000000001/commit", "/mkdir"} {
 			for range 30 {
-				slow = append(slow, n.dial("POST "+target+" HTTP/1.1\r\nHost: x\r\nContent-Type: application/x-dfs-bundle\r\nContent-Length: 60000\r\n\r\n{"))
+				slow = append(slow, n.dial("POST "+target+" HTTP/1.1\r\nHost: x\r\nContent-Length: 60000\r\n\r\n{"))
 			}
 		}
 		if status, failure := n.call(http.MethodPost, "/mkdir", protocol.MkdirRequest{Path: "/a"}, nil); status != http.StatusCreated {
@@ -103,7 +103,7 @@ func TestSlowBodiesHoldNoPlace(t *testing.T) {
 		if status, failure := n.call(http.MethodGet, "/health", nil, nil); status != http.StatusOK {
 			t.Errorf("a probe: %d %+v", status, failure)
 		}
-		for _, class := range []string{"client", "node", "waiting", "bundle"} {
+		for _, class := range []string{"client", "node", "waiting"} {
 			if taken := n.value(`dfs_namenode_places_taken{class="` + class + `"}`); taken != 0 {
 				t.Errorf("%g places of class %s are taken", taken, class)
 			}

@@ -29,7 +29,6 @@ func TestEveryFailureHasABody(t *testing.T) {
 		"a tunnel":           {"CONNECT 127.0.0.1:22 HTTP/1.1\r\nHost: x\r\n\r\n", dfs.NotFound},
 		"options of a path":  {"OPTIONS /stat HTTP/1.1\r\nHost: x\r\n\r\n", dfs.MethodNotAllowed},
 		"method of metrics":  {"POST /metrics HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", dfs.MethodNotAllowed},
-		"method of bundles":  {"GET /bundle HTTP/1.1\r\nHost: x\r\n\r\n", dfs.MethodNotAllowed},
 		"upwards":            {"GET /../../etc/passwd HTTP/1.1\r\nHost: x\r\n\r\n", dfs.NotFound},
 		"two slashes":        {"GET //evil/../stat HTTP/1.1\r\nHost: x\r\n\r\n", dfs.NotFound},
 		"a slash at the end": {"GET /stat/ HTTP/1.1\r\nHost: x\r\n\r\n", dfs.NotFound},

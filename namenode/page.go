@@ -64,7 +64,7 @@ func (s Site) Admit(r *http.Request) error {
 // Vouch is that of the guard.
 func (s Site) Vouch(r *http.Request, key dfs.KeyID) (string, error) { return s.n.guard.Vouch(r, key) }
 
-// withPage puts the page, if there is one, before the routes. So no bundle leads to it.
+// withPage puts the page, if there is one, before the routes.
 func (n *NameNode) withPage(routes http.Handler) http.Handler {
 	if n.config.Page == nil {
 		return routes

@@ -11,8 +11,8 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 )
 
-// endpoints is the table of everything this server answers, but for metrics and
-// bundles. See calls.Reply for what is answered.
+// endpoints is the table of everything this server answers, but for metrics.
+// See calls.Reply for what is answered.
 func (n *NameNode) endpoints() []calls.Endpoint {
 	all := slices.Concat(n.namespace.Endpoints(), n.nodes.Endpoints(), n.members.Endpoints(), n.security.Endpoints(), n.webhooks.Endpoints(), n.overview.Endpoints(), n.settings.Endpoints(), n.inspection.Endpoints(), []calls.Endpoint{
 		{Route: protocol.TakeSnapshot, Serve: n.backups.takeSnapshot},

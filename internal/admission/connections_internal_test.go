@@ -60,7 +60,7 @@ func newDoor(t *testing.T, most int) *door {
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/busy" {
 			ConnectionOf(r.Context()).Busy()
-			ConnectionOf(r.Context()).Busy() // as each part of a bundle does
+			ConnectionOf(r.Context()).Busy() // a second time changes nothing
 			d.busy.Add(1)
 			<-d.release
 		}

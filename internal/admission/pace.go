@@ -165,8 +165,7 @@ const linger = time.Second
 // rest of the body. After the answer comes Linger.
 func TurnAway(w http.ResponseWriter) {
 	w.Header().Set("Connection", "close")
-	// It fails only when the connection is closed, or is that of a bundle, whose bodies
-	// are here.
+	// It fails only when the connection is closed.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(linger))
 }
 

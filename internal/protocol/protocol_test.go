@@ -227,7 +227,7 @@ func TestRoutes(t *testing.T) {
 				t.Errorf("%s %s asks for no permission; %s would be the explicit choice", route.Method, route.Pattern, protocol.Public)
 			}
 			// The bodies of these two have bounds of their own, or are not read.
-			if route.Method == http.MethodPost && route.MaxBody == 0 && route != protocol.Bundle && route != protocol.VerifyChunk {
+			if route.Method == http.MethodPost && route.MaxBody == 0 && route != protocol.VerifyChunk {
 				t.Errorf("%s %s reads a body without limit", route.Method, route.Pattern)
 			}
 			if route.MaxBody > 0 && route.Method == http.MethodGet {

@@ -280,11 +280,10 @@ var (
 	NodeFindPlaces  = relayed(FindPlaces)
 	NodeAddDisk     = relayed(AddDisk)
 	NodeRemoveDisk  = relayed(RemoveDisk)
-
-	// Bundle is several requests at once, from clients up to 0.5.0. Each needs
-	// its own permission and follows its own rule.
-	Bundle = add(Route{post, "/bundle", everyone, Public, AnyNode, ProbeClass, noBody, rawAnswer, noQuery, 0})
 )
+
+// Unknown stands for the route of a request whose method and path match none. It is not in the table.
+var Unknown = Route{Method: "*", Pattern: "unknown", Permission: Public, Rule: AnyNode, Class: ProbeClass}
 
 // relayed returns the route by which a NameNode makes a call to a DataNode for its caller.
 func relayed(r Route) Route {

@@ -5,18 +5,18 @@ package attack
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 )
 
 const (
@@ -36,25 +36,6 @@ func TestBytes(t *testing.T) {
 		{name: "unread listings", prepare: makeLong, do: func(ctx context.Context, f *field, h *hostility) {
 			h.crowd(ctx, heavy, func(ctx context.Context, i int) {
 				h.hold(ctx, sloth{addr: f.nameNodes()[i%nameNodes].addr, begin: head("GET", f.listing(10000, i%3 > 0)), unread: true})
-			})
-		}},
-		{name: "unread bundles of listings", prepare: makeLong, do: func(ctx context.Context, f *field, h *hostility) {
-			h.crowd(ctx, heavy, func(ctx context.Context, i int) {
-				limit := 240 // just fits into a bundle's answer
-				if i%4 == 0 {
-					limit = 10000
-				}
-				h.hold(ctx, sloth{addr: f.leader.addr, unread: true, begin: bundled(bundle.MaxParts, part("GET", f.listing(limit, i%2 > 0), nil, nil))})
-			})
-		}},
-		{name: "read bundles of listings", prepare: makeLong, do: func(ctx context.Context, f *field, h *hostility) {
-			h.crowd(ctx, largeBodies, func(ctx context.Context, i int) {
-				h.hold(ctx, sloth{addr: f.leader.addr, begin: bundled(bundle.MaxParts, part("GET", f.listing(10000, true), nil, nil))})
-			})
-		}},
-		{name: "unread bundles of chunks", prepare: makeChunk("/bundled", 900_000), do: func(ctx context.Context, f *field, h *hostility) {
-			h.crowd(ctx, heavy, func(ctx context.Context, i int) {
-				h.hold(ctx, sloth{addr: f.holders[i%len(f.holders)].addr, unread: true, begin: bundled(bundle.MaxParts, part("GET", "/chunks/"+f.chunk, nil, nil))})
 			})
 		}},
 		{name: "unread large chunks, and ranges and blocks of them", prepare: makeChunk("/large", 64<<20), do: func(ctx context.Context, f *field, h *hostility) {
@@ -173,9 +154,7 @@ func makeLong(t *testing.T, f *field) {
 			t.Fatal(err)
 		}
 	}
-	f.callInBundles(t, longNames, func(i int) (string, string, string) {
-		return "PUT", protocol.PutFile.Path(), fmt.Sprintf(`{"path":"/long/%06d%s"}`, i, strings.Repeat("n", 240))
-	})
+	f.putFiles(t, longNames, func(i int) string { return fmt.Sprintf(`{"path":"/long/%06d%s"}`, i, strings.Repeat("n", 240)) })
 	if err := c.Rename(t.Context(), "/long", names+"/here"); err != nil {
 		t.Fatal(err)
 	}
@@ -219,41 +198,39 @@ func makeChunk(path string, size int) func(*testing.T, *field) {
 	}
 }
 
-// part is a request as it stands in a bundle.
-func part(method, target string, header map[string]string, body []byte) []byte {
-	b := append([]byte{byte(len(method))}, method...)
-	b = binary.BigEndian.AppendUint16(b, uint16(len(target)))
-	b = append(append(b, target...), byte(len(header)))
-	for key, value := range header {
-		b = append(append(b, byte(len(key))), key...)
-		b = append(binary.BigEndian.AppendUint16(b, uint16(len(value))), value...)
-	}
-	b = append(b, body...)
-	return append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)
-}
-
-// bundled is a bundle of the same request, as many times as it has room for it.
-func bundled(most int, part []byte) []byte {
-	body := bytes.Repeat(part, min(most, bundle.MaxBytes/len(part)))
-	return append(head("POST", protocol.Bundle.Path(), "Content-Type: "+bundle.ContentType, fmt.Sprintf("Content-Length: %d", len(body))), body...)
-}
-
-// callInBundles makes at least count calls at the leader. The ith is what of returns.
-func (f *field) callInBundles(t *testing.T, count int, of func(i int) (method, target, body string)) {
+// putFiles makes count empty files at the leader, some at a time. The ith request has the body that of returns.
+func (f *field) putFiles(t *testing.T, count int, of func(i int) string) {
 	t.Helper()
-	for made := 0; made < count; made += bundle.MaxParts {
-		var parts []byte
-		for i := range bundle.MaxParts {
-			method, target, body := of(made + i)
-			parts = append(parts, part(method, target, map[string]string{"Content-Type": "application/json"}, []byte(body))...)
-		}
-		response, err := http.Post(f.leader.url+protocol.Bundle.Path(), bundle.ContentType, bytes.NewReader(parts))
+	const writers = 64
+	caller := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: writers}}
+	defer caller.CloseIdleConnections()
+	put := func(body string) error {
+		request, err := http.NewRequestWithContext(t.Context(), protocol.PutFile.Method, f.leader.url+protocol.PutFile.Path(), strings.NewReader(body))
 		if err != nil {
-			t.Fatal(err)
+			return err
 		}
-		if _, err := io.Copy(io.Discard, response.Body); err != nil || response.StatusCode != http.StatusOK {
-			t.Fatalf("%d %v", response.StatusCode, err)
+		response, err := caller.Do(request)
+		if err != nil {
+			return err
 		}
-		_ = response.Body.Close() // it has been read
+		defer response.Body.Close()
+		answer, err := io.ReadAll(response.Body)
+		if err == nil && response.StatusCode/100 != 2 {
+			err = fmt.Errorf("status %d: %s", response.StatusCode, answer)
+		}
+		return err
+	}
+	errs := make([]error, writers)
+	var writing sync.WaitGroup
+	for writer := range writers {
+		writing.Go(func() {
+			for i := writer; i < count && errs[writer] == nil; i += writers {
+				errs[writer] = put(of(i))
+			}
+		})
+	}
+	writing.Wait()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
 	}
 }

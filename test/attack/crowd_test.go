@@ -66,9 +66,7 @@ func fillHistories(t *testing.T, f *field) {
 	if f.filled {
 		return
 	}
-	f.callInBundles(t, answers.Max, func(i int) (string, string, string) {
-		return "PUT", protocol.PutFile.Path(), fmt.Sprintf(`{"path":"/filler-%d","overwrite":true}`, i%connections)
-	})
+	f.putFiles(t, answers.Max, func(i int) string { return fmt.Sprintf(`{"path":"/filler-%d","overwrite":true}`, i%connections) })
 	f.filled = true
 }
 

@@ -1,6 +1,6 @@
 // Package attack lets strangers attack a cluster of real processes while honest
 // clients use it, and holds that nobody's slowness, size or mistake stops anybody
-// else. It also makes up requests, bundles and Raft messages without end and looks
+// else. It also makes up requests and Raft messages without end and looks
 // whether anything of the cluster breaks. See docs/testing.md.
 //
 // It runs with 'make suite NAME=attack', and is skipped otherwise.

@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -23,7 +22,6 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -39,18 +37,6 @@ func TestFuzzRequests(t *testing.T) {
 	fuzz(t, false, func(ctx context.Context, f *field, d *dealer, r *reports) {
 		q := d.request(f)
 		r.answer(q, f.send(ctx, q, r), d.known)
-	})
-}
-
-// TestFuzzBundles makes up bundles of requests, with damage.
-func TestFuzzBundles(t *testing.T) {
-	fuzz(t, false, func(ctx context.Context, f *field, d *dealer, r *reports) {
-		q := d.bundle(f)
-		answer := f.send(ctx, q, r)
-		r.answer(q, answer, d.known)
-		if answer != nil && answer.status == http.StatusOK {
-			r.parts(q, answer.body, d.known)
-		}
 	})
 }
 
@@ -328,45 +314,6 @@ func isRequest(data []byte) bool {
 	return err == nil && reader.Buffered() == 0
 }
 
-// bundle makes one up.
-func (d *dealer) bundle(f *field) request {
-	q := request{to: f.daemons[d.IntN(len(f.daemons))], route: protocol.Bundle, proper: true}
-	if d.IntN(2) > 0 {
-		q.to = f.leader
-	}
-	var body []byte
-	for range 1 + d.IntN(20) {
-		routes := routesOf(dfs.RoleDataNode)
-		if q.to.raft != "" {
-			routes = routesOf(dfs.RoleNameNode)
-		}
-		if d.IntN(10) == 0 {
-			routes = routesOf("")
-		}
-		route := routes[d.IntN(len(routes))]
-		target := d.target(route)
-		if query := d.query(route); query != "" {
-			target += "?" + query
-		}
-		text := d.text(route)
-		header := make(map[string]string)
-		for _, line := range d.header(f, route, text) {
-			name, value, _ := strings.Cut(line, ": ")
-			header[name] = value
-		}
-		one := part(route.Method, target, header, text)
-		if route != protocol.DeleteFile && byOperators[route] == nil {
-			one = d.damage(one, 10)
-		}
-		body = append(body, one...)
-	}
-	if len(body) > bundle.MaxBytes && d.IntN(3) > 0 {
-		body = body[:d.IntN(bundle.MaxBytes)]
-	}
-	q.bytes = append(head("POST", protocol.Bundle.Path(), "Content-Type: "+bundle.ContentType, fmt.Sprintf("Content-Length: %d", len(body))), body...)
-	return q
-}
-
 // send sends a request as it is. The answer is nil when there is none.
 func (f *field) send(ctx context.Context, q request, r *reports) *answer {
 	r.count(1)
@@ -461,24 +408,6 @@ func (r *reports) status(q request, status int, body []byte, proper bool) {
 	var reply protocol.ErrorReply
 	if err := json.Unmarshal(body, &reply); err != nil || reply.Error.Code == "" || reply.Error.Message == "" {
 		r.fail("%s answered %d without the documented body: %.300q to %.600q", q.to.id, status, body, q.bytes)
-	}
-}
-
-// parts judges the answers in that to a bundle.
-func (r *reports) parts(q request, body []byte, k *known) {
-	for len(body) >= 8 {
-		length := int(binary.BigEndian.Uint32(body))
-		if length < 4 || length > len(body)-4 {
-			r.fail("%s: the answer to a bundle is cut off", q.to.id)
-			return
-		}
-		status := int(binary.BigEndian.Uint16(body[6:]))
-		r.count(1)
-		if status >= 200 { // or the answer had no room, or was cut off
-			r.status(q, status, body[8:4+length], false)
-			k.learn(body[8 : 4+length])
-		}
-		body = body[4+length:]
 	}
 }
 

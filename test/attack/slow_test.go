@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 )
 
 // TestSlow: attackers who are slow on purpose. Their requests begin, and do not
@@ -28,15 +27,13 @@ func TestSlow(t *testing.T) {
 		)},
 		{name: "slow heartbeats", long: true, do: atLeader(sloth{begin: announced(protocol.Heartbeat.Path(), 64<<20, `{"id":"`), drip: []byte("x")})},
 		{name: "slow commits that announce 32 MiB", do: atLeader(sloth{begin: announced("/uploads/0000000000000001/commit", 32<<20, `{"chunks":[`), drip: []byte("{},")})},
-		{name: "slow calls, calls of operators and bundles", do: spread(
+		{name: "slow calls, and calls of operators", do: spread(
 			[]sloth{
 				{begin: announced(protocol.Mkdir.Path(), 60<<10, `{"path":"/`), drip: []byte("x")},
 				{begin: announced(protocol.DrainNode.Path(), 60<<10, `{"id":"`), drip: []byte("x")},
-				slowBundle,
 			},
 			[]sloth{
 				{begin: announced(protocol.StatChunks.Path(), 8<<20, `{"ids":[`), drip: []byte("0,")},
-				slowBundle,
 			},
 		)},
 		{name: "slow headers", do: spread(
@@ -47,9 +44,6 @@ func TestSlow(t *testing.T) {
 		{name: "silent chunks with pipelines", do: silentChunks},
 	})
 }
-
-// slowBundle is a bundle of which hardly anything comes.
-var slowBundle = sloth{begin: head("POST", "/bundle", "Content-Type: "+bundle.ContentType, "Content-Length: 60000"), drip: []byte{0}}
 
 // announced is the beginning of a POST whose body is to be so long.
 func announced(target string, length int64, begin string) []byte {

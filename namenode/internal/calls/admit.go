@@ -15,7 +15,6 @@ const (
 	maxProbes  = 256  // of probes and operators
 	maxWaiting = 256  // that wait for something
 	maxFeeds   = 512
-	maxBundles = 256 // of calls
 )
 
 // decodedFactor is how many bytes a body takes for each of its own: itself, and what it
@@ -25,7 +24,6 @@ const decodedFactor = 2
 // entrance is what decides which calls are served.
 type entrance struct {
 	places      [protocol.Classes]*admission.Places
-	bundles     *admission.Places
 	budget      *admission.Budget
 	connections *admission.Connections
 	shares      [protocol.Classes]*keyShares
@@ -47,7 +45,6 @@ func newEntrance(memory admission.Memory) *entrance {
 		},
 		feeds:       admission.NewPlaces("event streams", maxFeeds),
 		feedShares:  newKeyShares(maxFeeds),
-		bundles:     admission.NewPlaces("request bundles", maxBundles),
 		budget:      admission.NewBudget(memory.Bytes()),
 		connections: admission.NewConnections(memory.Connections()),
 	}
@@ -93,12 +90,11 @@ func (s *Server) leave(r *http.Request, class protocol.Class) {
 	s.entrance.places[class].Give(admission.Address(r.RemoteAddr))
 }
 
-// guarded has the guard judge a request that no Handler answers: a bundle, or one for no
-// route. It tells whether the request may go on.
+// guarded has the guard judge a request for no route. It tells whether the request may go on.
 func (s *Server) guarded(w http.ResponseWriter, r *http.Request) bool {
-	caller, err := s.Guard.Admit(r, &protocol.Bundle)
+	caller, err := s.Guard.Admit(r, &protocol.Unknown)
 	if err != nil {
-		s.Guard.Audit(&Call{Request: r, Caller: caller}, &protocol.Bundle, err)
+		s.Guard.Audit(&Call{Request: r, Caller: caller}, &protocol.Unknown, err)
 		s.fail(w, r, err)
 	}
 	return err == nil

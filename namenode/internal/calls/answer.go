@@ -15,8 +15,6 @@ const (
 	// PageBytes bounds the JSON of one page of a listing, but for its last entry. What
 	// is longer goes on with a cursor.
 	PageBytes = 768 << 10
-	// SharedPageBytes does so in a bundle, where others wait for theirs.
-	SharedPageBytes = 128 << 10
 	// flushBytes is how much of an answer that is written as it is made lies in memory.
 	flushBytes = 32 << 10
 	// wholeBytes is the largest answer that is handed to the system without watching

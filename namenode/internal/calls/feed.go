@@ -12,7 +12,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 	"github.com/dfs-go/dfs-go/internal/serve/proxy"
 )
 
@@ -23,9 +22,6 @@ type Feed func(context.Context) (protocol.EventPage, error)
 // sendFeed sends events until the caller leaves or the feed fails. An error means that nothing
 // has been sent.
 func (s *Server) sendFeed(c *Call, next Feed) error {
-	if bundle.Within(c.Context()) {
-		return dfs.Errorf(dfs.Invalid, "events cannot be sent in a bundle of requests: ask for them alone")
-	}
 	address := admission.Address(c.RemoteAddr)
 	if err := s.entrance.feeds.Take(address); err != nil {
 		return err

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 )
 
 // filePace is how fast a caller has to take a file, of which the state is kept as it was
@@ -28,10 +26,6 @@ type File struct {
 func (s *Server) sendFile(w http.ResponseWriter, r *http.Request, f *File) {
 	defer f.Close()
 	controller := http.NewResponseController(w)
-	if bundle.Within(r.Context()) {
-		s.fail(w, r, dfs.Errorf(dfs.Invalid, "a file cannot be sent in a bundle of requests: ask for it alone"))
-		return
-	}
 	// When the NameNode stops, nobody waits for a slow caller.
 	stop := context.AfterFunc(s.Serving, func() { _ = controller.SetWriteDeadline(time.Now()) })
 	defer stop()

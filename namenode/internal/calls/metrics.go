@@ -21,7 +21,7 @@ func newEntranceCollector(of *entrance) *entranceCollector {
 	}
 	return &entranceCollector{
 		of:          of,
-		places:      describe("dfs_namenode_places_taken", "Requests in progress, by class; bundles count in addition to the requests in them.", "class"),
+		places:      describe("dfs_namenode_places_taken", "Requests in progress, by class.", "class"),
 		refused:     describe("dfs_namenode_refused_total", "Requests refused at a limit, by limit: the concurrency slots of a class, memory, or connections.", "reason"),
 		size:        describe("dfs_namenode_budget_bytes", "Memory budget for bodies, decoded requests and responses."),
 		taken:       describe("dfs_namenode_budget_taken_bytes", "Bytes of the request memory budget in use."),
@@ -47,8 +47,6 @@ func (e *entranceCollector) Collect(values chan<- prometheus.Metric) {
 		show(e.places, gauge, float64(e.of.places[class].Taken()), className[class])
 		show(e.refused, counter, float64(e.of.places[class].Refused()), className[class])
 	}
-	show(e.places, gauge, float64(e.of.bundles.Taken()), "bundle")
-	show(e.refused, counter, float64(e.of.bundles.Refused()), "bundle")
 	show(e.refused, counter, float64(e.of.budget.Refused()), "memory")
 	show(e.refused, counter, float64(e.of.connections.Refused()), "connections")
 	show(e.size, gauge, float64(e.of.budget.Size()))

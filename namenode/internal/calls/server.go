@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -18,11 +17,9 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
-	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/internal/serve/malformed"
 	"github.com/dfs-go/dfs-go/namenode/internal/proposals"
@@ -140,7 +137,7 @@ func (s *Server) HTTPServer(ctx context.Context, listener net.Listener, handler 
 	return server, malformed.Listener{Listener: s.entrance.connections.Listen(listener)}
 }
 
-// Routes returns what serves the endpoints, batches of their changes, metrics, and bundles.
+// Routes returns what serves the endpoints, batches of their changes, and metrics.
 func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	methods := make(map[string][]string) // by pattern
@@ -154,7 +151,6 @@ func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler
 		return OK(sent{}), nil
 	}))
 	methods[protocol.Metrics.Pattern] = []string{protocol.Metrics.Method}
-	methods[protocol.Bundle.Pattern] = []string{protocol.Bundle.Method}
 	for pattern, allowed := range methods {
 		allow := strings.Join(allowed, ", ")
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -172,25 +168,7 @@ func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler
 		s.fail(w, r, dfs.Errorf(dfs.NotFound, "a NameNode has nothing at %.200q; docs/http-api.md lists its routes", r.URL.Path))
 	}
 	mux.HandleFunc("/", nothing)
-	return s.bundles(malformed.Paths(mux, nothing))
-}
-
-// bundles serves next, and bundles of requests for it.
-func (s *Server) bundles(next http.Handler) http.Handler {
-	handler := &bundle.Handler{Next: next, Pace: admission.Calls, Places: s.entrance.bundles, Budget: s.entrance.budget}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != protocol.Bundle.Pattern || r.Method != protocol.Bundle.Method {
-			next.ServeHTTP(w, r)
-			return
-		}
-		if !s.guarded(w, r) {
-			return
-		}
-		shared := r.WithContext(context.WithValue(batch.Together(r.Context()), confirmationKey{}, new(confirmation)))
-		if err := handler.Serve(w, shared); err != nil {
-			s.fail(w, shared, err)
-		}
-	})
+	return malformed.Paths(mux, nothing)
 }
 
 // around is what happens to every call: limits, identity, the leader rule, and
@@ -352,30 +330,9 @@ func (s *Server) checkLead(c *Call, route *protocol.Route) error {
 		if !s.Leads() {
 			return NotLeader()
 		}
-		if shared, ok := c.Context().Value(confirmationKey{}).(*confirmation); ok {
-			return shared.get(func() error { return s.ReadIndex(c.Context()) })
-		}
 		return s.ReadIndex(c.Context())
 	}
 	return nil
-}
-
-// confirmation is that this NameNode leads, made sure of once for all reads in a
-// bundle: they had all come before the first of them asks.
-type confirmation struct {
-	once sync.Once
-	err  error
-}
-
-// confirmationKey is the key of a bundle's confirmation in its context.
-type confirmationKey struct{}
-
-func (c *confirmation) get(confirm func() error) error {
-	c.once.Do(func() {
-		c.err = NotLeader() // should it panic
-		c.err = confirm()
-	})
-	return c.err
 }
 
 // NotLeader refuses what only the leader may do; the caller is sent on to it.

@@ -78,8 +78,8 @@ func (g *Guard) judge(k *Keyring, r *http.Request, route *protocol.Route, caller
 		return "", nil
 	case caller.Mode == dfs.ModeLocal:
 		return notLocal, edge.CheckLocal(r, g.Hosts)
-	case *route == protocol.Bundle:
-		return "", nil // each request in it is judged
+	case *route == protocol.Unknown:
+		return "", nil // anybody may learn that there is no such route
 	}
 	caller.By.Key = dfs.Anonymous
 	hasKey := r.Header[protocol.HeaderAuthorization] != nil

@@ -9,7 +9,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 	"github.com/dfs-go/dfs-go/namenode/internal/duties"
 )
@@ -182,18 +181,14 @@ func (n *Namespace) list(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	cursor := c.Query.Get(protocol.QueryCursor)
-	page := int64(calls.PageBytes)
-	if bundle.Within(c.Context()) {
-		page = calls.SharedPageBytes
-	}
-	entries, more, err := n.entries(c, path, cursor, limit, page)
+	entries, more, err := n.entries(c, path, cursor, limit, calls.PageBytes)
 	if err != nil {
 		return calls.Reply{}, err
 	}
 	for i := range entries {
 		entries[i].Path = c.Shown(entries[i].Path)
 	}
-	answer, err := encodeListing(entries, more, int(page))
+	answer, err := encodeListing(entries, more, calls.PageBytes)
 	if err != nil {
 		return calls.Reply{}, err
 	}

@@ -129,10 +129,9 @@ func ofShares() []Mutant {
 	}
 }
 
-// ofPaces are bugs in how long bytes may take, which connections go, and what a bundle
-// may hold.
+// ofPaces are bugs in how long bytes may take, and which connections go.
 func ofPaces() []Mutant {
-	const admission, bundle = "internal/admission", "internal/serve/bundle"
+	const admission = "internal/admission"
 	return []Mutant{
 		{
 			Name: "deadline-follows-what-is-announced",
@@ -188,29 +187,6 @@ func ofPaces() []Mutant {
 			}},
 			Scenario: "TestBusyConnectionsStay", Package: admission, Symptom: `the third: |was not answered`,
 		},
-		{
-			Name: "answers-of-a-bundle-unbounded",
-			Edits: []Edit{{
-				File: "internal/serve/bundle/recorder.go",
-				Old:  "t.answers+bytes > maxAnswers:",
-				New:  "t.answers+bytes < 0:",
-			}},
-			Scenario: "TestAnswersAreBounded", Package: bundle, Symptom: `large: map`,
-		},
-		{
-			Name:     "reads-of-a-spent-bundle",
-			Edits:    []Edit{{File: "internal/serve/bundle/recorder.go", Old: "r.held.spent = true", New: "r.held.spent = false"}},
-			Scenario: "TestWorkOfReadsIsBounded", Package: bundle, Symptom: `/later /change\] were served`,
-		},
-		{
-			Name: "bundles-hold-places-while-answers-are-sent",
-			Edits: []Edit{{
-				File: "internal/serve/bundle/handler.go",
-				Old:  "\th.Places.Give(address)",
-				New:  "\tdefer h.Places.Give(address)",
-			}},
-			Scenario: "TestPlacesOfBundles", Package: bundle, Symptom: `are held while the answers are sent`,
-		},
 	}
 }
 
@@ -231,11 +207,6 @@ func ofUnreadAnswers() []Mutant {
 			Name:     "listing-charged-for-a-page",
 			Edits:    []Edit{{File: "namenode/internal/namespace/files.go", Old: "return min(bytes, page), err", New: "return page, err"}},
 			Scenario: "TestListingsAreChargedForWhatIsThere", Package: "namenode/internal/namespace", Symptom: `charged for`,
-		},
-		{
-			Name:     "answers-grow-piece-by-piece",
-			Edits:    []Edit{{File: "internal/serve/bundle/recorder.go", Old: "r.grow(max(size, r.announced()))", New: "r.grow(size)"}},
-			Scenario: "TestAnnouncedAnswersGetRoomAtOnce", Package: "internal/serve/bundle", Symptom: `made in vain`,
 		},
 	}...)
 }

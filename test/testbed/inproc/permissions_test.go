@@ -1,11 +1,9 @@
 package inproc_test
 
 import (
-	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"io"
 	"maps"
@@ -23,7 +21,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/serve/bundle"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/port"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -35,7 +32,6 @@ type visitor struct {
 	certificate *tls.Certificate
 	header      http.Header
 	sign        func(*http.Request)
-	bundled     bool
 }
 
 func certified(t *testing.T, by credential.Secret, role dfs.Role, id dfs.NodeID) visitor {
@@ -113,9 +109,6 @@ func (v visitor) call(t *testing.T, method, url, body string) (dfs.Code, string)
 	if v.sign != nil {
 		v.sign(r)
 	}
-	if v.bundled {
-		r = inBundle(t, r, body)
-	}
 	if v.bearer != "" {
 		r.Header.Set("Authorization", "Bearer "+v.bearer)
 	}
@@ -125,7 +118,7 @@ func (v visitor) call(t *testing.T, method, url, body string) (dfs.Code, string)
 	}
 	defer response.Body.Close()
 	answer, err := io.ReadAll(response.Body)
-	if err != nil || response.Header.Get("X-Content-Type-Options") != "nosniff" || v.bundled && response.StatusCode != http.StatusOK {
+	if err != nil || response.Header.Get("X-Content-Type-Options") != "nosniff" {
 		t.Fatalf("%s %s: %v, %v, %s", method, url, err, response.Header, answer)
 	}
 	_, refusal, _ := strings.Cut(string(answer), `{"error":{"code":"`)
@@ -142,37 +135,16 @@ func (v visitor) expect(t *testing.T, want dfs.Code, method, url, body string) s
 	return answer
 }
 
-// inBundle returns a bundle of one request.
-func inBundle(t *testing.T, r *http.Request, body string) *http.Request {
-	pair := func(to []byte, short, long string) []byte {
-		to = append(append(to, byte(len(short))), short...)
-		return append(binary.BigEndian.AppendUint16(to, uint16(len(long))), long...)
-	}
-	part := append(pair(nil, r.Method, r.URL.RequestURI()), byte(len(r.Header)))
-	for name := range r.Header {
-		part = pair(part, name, r.Header.Get(name))
-	}
-	all := slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(len(part)+len(body))), part, []byte(body))
-	outer, err := http.NewRequestWithContext(t.Context(), "POST", r.URL.Scheme+"://"+r.URL.Host+"/bundle", bytes.NewReader(all))
-	if err != nil {
-		t.Fatal(err)
-	}
-	outer.Header.Set("Content-Type", bundle.ContentType)
-	return outer
-}
-
-// walk calls a route alone and in a bundle. Its parameter is one that none knows, so who
+// walk calls a route. Its parameter is one that none knows, so who
 // is let in is told "invalid", and nothing is done.
 func (v visitor) walk(t *testing.T, name, baseURL string, route protocol.Route, want dfs.Code) {
 	t.Helper()
 	if want == dfs.Invalid && slices.Contains([]protocol.Route{protocol.Health, protocol.Ready, protocol.Metrics, protocol.GetLeader, protocol.GetLoginOptions}, route) {
 		want = "" // probes may add what they like
 	}
-	for _, v.bundled = range []bool{false, true} {
-		url := baseURL + strings.Replace(route.Pattern, "{id}", dfs.ChunkID(7).String(), 1) + "?nobody=knows"
-		if got, answer := v.call(t, route.Method, url, ""); got != want {
-			t.Errorf("%s at %s %s, bundled %t: %.200q; want %q", name, route.Method, route.Pattern, v.bundled, answer, want)
-		}
+	url := baseURL + strings.Replace(route.Pattern, "{id}", dfs.ChunkID(7).String(), 1) + "?nobody=knows"
+	if got, answer := v.call(t, route.Method, url, ""); got != want {
+		t.Errorf("%s at %s %s: %.200q; want %q", name, route.Method, route.Pattern, answer, want)
 	}
 }
 
@@ -242,7 +214,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 		}
 		maps.Copy(all, known)
 		for _, route := range protocol.Routes() {
-			if !route.ServedBy(dfs.RoleNameNode) || route == protocol.Bundle {
+			if !route.ServedBy(dfs.RoleNameNode) {
 				continue
 			}
 			who := admins
@@ -321,7 +293,7 @@ func TestWhoMayCallADataNode(t *testing.T) {
 		baseURL := cluster.DataNode("dn1").URL()
 		walk := func(hasKeys bool) {
 			for _, route := range protocol.Routes() {
-				if !route.ServedBy(dfs.RoleDataNode) || route == protocol.Bundle {
+				if !route.ServedBy(dfs.RoleDataNode) {
 					continue
 				}
 				for _, bearer := range []string{"", key} {
@@ -359,7 +331,7 @@ func TestOpenClusterRefusesWebPages(t *testing.T) {
 			{header: fromAfar()}, {sign: func(r *http.Request) { r.Host = "evil.example" }},
 		} {
 			for _, baseURL := range []string{cluster.URLs()[0], cluster.DataNode("dn1").URL()} {
-				for _, path := range []string{"/mkdir", "/bundle", "/chunks/stat", "/health"} {
+				for _, path := range []string{"/mkdir", "/nothing", "/chunks/stat", "/health"} {
 					v.expect(t, dfs.Forbidden, "POST", baseURL+path, `{"path":"/a"}`)
 				}
 			}
