@@ -167,7 +167,6 @@ type Config struct {
 
 	freeBytes      func(dir string) (int64, error) // for tests; default: what the disk says
 	beforeHandOver func() error                    // for tests; an error is that of the attempt
-	speaks         byte                            // for tests: the newest version of the preamble; default the newest there is
 
 	// Party returns what this node shows and whom it believes. Without it the port talks
 	// to everybody, without TLS.
@@ -186,7 +185,6 @@ func (c Config) prepared() (Config, error) {
 	setDefault(&c.BootstrapWait, 10*time.Second)
 	setDefault(&c.DiskTimeout, 10*time.Second)
 	setDefault(&c.Levels, member.Levels{Min: 1, Max: 1})
-	setDefault(&c.speaks, wire.PreambleVersion)
 	c.closing = new(atomic.Bool)
 	if loading, closing := c.Loading, c.closing; loading != nil {
 		c.Loading = func(read, size int64) error {

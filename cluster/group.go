@@ -97,7 +97,7 @@ func (g *Group) open(ctx context.Context) error {
 		view.NewLeader = func() { g.cfg.NewLeader(g.LastCommitted()) }
 	}
 	g.port = raftport.New(raftport.Config{
-		Network: g.cfg.Network, Listener: listener, Address: g.address, View: view, Logger: g.cfg.Logger, Speaks: g.cfg.speaks,
+		Network: g.cfg.Network, Listener: listener, Address: g.address, View: view, Logger: g.cfg.Logger,
 		Contact: g.formation.noteContact, Outcast: refused.note, Learn: g.formation.learn, Party: g.cfg.Party,
 	})
 	g.transport = raftport.NewTransport(g.port, g.dir.Incoming, quiet(g.cfg.Logger.Named("transport"), g.cfg.closing))

@@ -137,9 +137,6 @@ func (n *identity) seatOf(ctx context.Context, c seat.Claim, raftAddr string) er
 	if err == nil && found.Instance == instance && found.Incarnation.Nonce == inc.Nonce {
 		return n.admit(ctx, seat.Claim{Info: found, Ordered: c.Ordered}, raftAddr)
 	}
-	if err == nil && found.Instance == instance && found.Incarnation.Nonce == 0 { // of an earlier version, or taken for one
-		return dfs.Errorf(dfs.Unavailable, "%s at %s does not identify its process; try again", id, raftAddr)
-	}
 	// It cannot be reached; it may have to end all the same.
 	c.Blind = true
 	verdict, reason := n.port.Seats.Decide(ctx, c, false)

@@ -16,7 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/cluster/internal/seat"
 	"github.com/dfs-go/dfs-go/cluster/member"
-	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/test/testbed/memnet"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -385,53 +384,6 @@ func TestReplacedMajorityDoesNotLead(t *testing.T) {
 		if led.Load() {
 			t.Error("a member of the replaced generation has taken over")
 		}
-	})
-}
-
-// TestGroupOfTwoVersions: earlier members know neither incarnations nor how to
-// say so.
-func TestGroupOfTwoVersions(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		var level atomic.Uint64
-		level.Store(1)
-		nodes := newPeers(t, 3)
-		for i, n := range nodes {
-			counting(&n.cfg)
-			n.cfg.Level, n.cfg.Levels, n.cfg.Version = level.Load, member.Levels{Min: 1, Max: 2}, "v2.0"
-			if i < 2 {
-				n.cfg.speaks = wire.PreambleFirst
-				n.cfg.Level = nil
-			}
-			n.start()
-		}
-		apply(t, nodes, "a")
-		awaitEntryOnAll(t, nodes, "a")
-		ctx := testContext(t)
-		// Whoever announces itself may be the next process there, of a later version.
-		wantCode(t, nodes[2].CheckSeat(ctx, nodes[0].cfg.ID, nodes[0].cfg.Instance, member.Incarnation{Count: 1, Nonce: 5}, nodes[0].RaftAddr()), dfs.Unavailable)
-		for i, n := range nodes[:2] {
-			n.stop()
-			n.cfg.speaks = 0
-			n.cfg.Level = level.Load
-			n.startAgain()
-			entry := string(rune('b' + i))
-			apply(t, nodes, entry)
-			awaitEntryOnAll(t, nodes, entry)
-		}
-		settle(t, nodes...)
-		level.Store(2)
-		nodes[0].stop()
-		nodes[0].cfg.speaks = wire.PreambleFirst
-		nodes[0].cfg.Level = nil
-		nodes[0].start()
-		_, err := nodes[0].port.Dial(raft.ServerAddress(nodes[1].RaftAddr()), virtual.Timeout)
-		if dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), "install version v2.0 or newer") {
-			t.Errorf("an earlier version at a later level: %v", err)
-		}
-		if _, err := nodes[1].port.Dial(raft.ServerAddress(nodes[0].RaftAddr()), virtual.Timeout); dfs.CodeOf(err) != dfs.Unavailable || !strings.Contains(err.Error(), "install version v2.0 or newer") {
-			t.Errorf("an earlier version was greeted at a later level: %v", err)
-		}
-		apply(t, nodes[1:], "d")
 	})
 }
 

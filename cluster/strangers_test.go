@@ -50,31 +50,29 @@ func TestImpostor(t *testing.T) {
 		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(gone)}
 		config := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(id), Address: raft.ServerAddress(gone)}}})
 		garbage := &raft.InstallSnapshotRequest{RPCHeader: header, SnapshotVersion: 1, Term: term, LastLogIndex: 1 << 20, LastLogTerm: term, Configuration: config, ConfigurationIndex: 1, Size: 1 << 16}
-		for _, version := range []byte{wire.PreambleFirst, wire.PreambleVersion} {
-			from := impostor.NewOn(t, memnet.For(t).Host("impostor"), impostor.Greeting(version, id, leader.machine.clusterID(), gone))
-			for _, to := range nodes {
-				addr := raft.ServerAddress(to.cfg.RaftAddr)
-				refused := func(what string, err error) {
-					t.Helper()
-					if err == nil || errors.Is(err, impostor.ErrUnwelcome) {
-						t.Errorf("%s, in version %d: %v", what, version, err)
-					}
+		from := impostor.NewOn(t, memnet.For(t).Host("impostor"), impostor.Greeting(id, leader.machine.clusterID(), gone))
+		for _, to := range nodes {
+			addr := raft.ServerAddress(to.cfg.RaftAddr)
+			refused := func(what string, err error) {
+				t.Helper()
+				if err == nil || errors.Is(err, impostor.ErrUnwelcome) {
+					t.Errorf("%s: %v", what, err)
 				}
-				for _, far := range []uint64{1<<64 - 1, 1 << 63, 1 << 40} {
-					refused("a term", from.AppendEntries("x", addr, &raft.AppendEntriesRequest{RPCHeader: header, Term: far}, new(raft.AppendEntriesResponse)))
-					refused("a vote", from.RequestVote("x", addr, &raft.RequestVoteRequest{RPCHeader: header, Term: far, LeadershipTransfer: true}, new(raft.RequestVoteResponse)))
-					refused("a pre-vote", from.RequestPreVote("x", addr, &raft.RequestPreVoteRequest{RPCHeader: header, Term: far}, new(raft.RequestPreVoteResponse)))
-				}
-				refused("a hand-over", from.TimeoutNow("x", addr, &raft.TimeoutNowRequest{RPCHeader: header}, new(raft.TimeoutNowResponse)))
-				members := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, Entries: []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: []byte("garbage")}}}
-				refused("members", from.AppendEntries("x", addr, members, new(raft.AppendEntriesResponse)))
-				for range 2 {
-					refused("a snapshot", from.InstallSnapshot("x", addr, garbage, new(raft.InstallSnapshotResponse), io.LimitReader(zeros{}, garbage.Size)))
-				}
-				other := *garbage
-				other.Configuration = []byte("garbage")
-				refused("a snapshot with odd members", from.InstallSnapshot("x", addr, &other, new(raft.InstallSnapshotResponse), io.LimitReader(zeros{}, garbage.Size)))
 			}
+			for _, far := range []uint64{1<<64 - 1, 1 << 63, 1 << 40} {
+				refused("a term", from.AppendEntries("x", addr, &raft.AppendEntriesRequest{RPCHeader: header, Term: far}, new(raft.AppendEntriesResponse)))
+				refused("a vote", from.RequestVote("x", addr, &raft.RequestVoteRequest{RPCHeader: header, Term: far, LeadershipTransfer: true}, new(raft.RequestVoteResponse)))
+				refused("a pre-vote", from.RequestPreVote("x", addr, &raft.RequestPreVoteRequest{RPCHeader: header, Term: far}, new(raft.RequestPreVoteResponse)))
+			}
+			refused("a hand-over", from.TimeoutNow("x", addr, &raft.TimeoutNowRequest{RPCHeader: header}, new(raft.TimeoutNowResponse)))
+			members := &raft.AppendEntriesRequest{RPCHeader: header, Term: term, Entries: []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: []byte("garbage")}}}
+			refused("members", from.AppendEntries("x", addr, members, new(raft.AppendEntriesResponse)))
+			for range 2 {
+				refused("a snapshot", from.InstallSnapshot("x", addr, garbage, new(raft.InstallSnapshotResponse), io.LimitReader(zeros{}, garbage.Size)))
+			}
+			other := *garbage
+			other.Configuration = []byte("garbage")
+			refused("a snapshot with odd members", from.InstallSnapshot("x", addr, &other, new(raft.InstallSnapshotResponse), io.LimitReader(zeros{}, garbage.Size)))
 		}
 		apply(t, nodes, "two")
 		awaitEntry(t, follower, "two")
@@ -100,19 +98,17 @@ func TestStrangers(t *testing.T) {
 		leader := leaderOf(t, nodes...)
 		cluster := leader.machine.clusterID()
 		listener := listen(t, "other", "127.0.0.1:0") // answers, though not as a NameNode
-		for _, version := range []byte{wire.PreambleFirst, wire.PreambleVersion} {
-			for name, h := range map[string]wire.Hello{
-				"a stranger":             impostor.Greeting(version, "stranger", cluster, listener.Addr().String()),
-				"a stranger, no address": impostor.Greeting(version, "stranger", cluster, ""),
-				"a member, no cluster":   impostor.Greeting(version, nodes[1].cfg.ID, "", nodes[1].cfg.RaftAddr),
-				"a member that lives":    impostor.Greeting(version, nodes[1].cfg.ID, cluster, nodes[1].cfg.RaftAddr),
-				"itself":                 impostor.Greeting(version, nodes[0].cfg.ID, cluster, ""),
-			} {
-				conn := port.Dial(t, nodes[0].cfg.RaftAddr)
-				w, err := impostor.Greet(conn, h)
-				if conn.Close(); err != nil || w.Status == wire.StatusOK {
-					t.Errorf("%s in version %d: status %d, %v", name, version, w.Status, err)
-				}
+		for name, h := range map[string]wire.Hello{
+			"a stranger":             impostor.Greeting("stranger", cluster, listener.Addr().String()),
+			"a stranger, no address": impostor.Greeting("stranger", cluster, ""),
+			"a member, no cluster":   impostor.Greeting(nodes[1].cfg.ID, "", nodes[1].cfg.RaftAddr),
+			"a member that lives":    impostor.Greeting(nodes[1].cfg.ID, cluster, nodes[1].cfg.RaftAddr),
+			"itself":                 impostor.Greeting(nodes[0].cfg.ID, cluster, ""),
+		} {
+			conn := port.Dial(t, nodes[0].cfg.RaftAddr)
+			w, err := impostor.Greet(conn, h)
+			if conn.Close(); err != nil || w.Status == wire.StatusOK {
+				t.Errorf("%s: status %d, %v", name, w.Status, err)
 			}
 		}
 		if got, _, _ := nodes[0].Leader(); got != leader.cfg.ID {
@@ -129,7 +125,7 @@ func TestPausedSender(t *testing.T) {
 		nodes := []*node{leader, follower}
 		header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(gone)}
 		config := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(id), Address: raft.ServerAddress(gone)}}})
-		from := impostor.NewOn(t, memnet.For(t).Host("impostor"), impostor.Greeting(wire.PreambleVersion, id, leader.machine.clusterID(), gone))
+		from := impostor.NewOn(t, memnet.For(t).Host("impostor"), impostor.Greeting(id, leader.machine.clusterID(), gone))
 		pausing, paused := io.Pipe()
 		sent := make(chan error, 1)
 		go func() {

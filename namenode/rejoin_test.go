@@ -23,6 +23,10 @@ func TestWaitingToRejoin(t *testing.T) {
 			t.Fatal(err)
 		}
 		request := protocol.AnnounceRequest{ID: member.ID(), URL: member.URL(), RaftAddr: member.RaftAddr(), Instance: identity.Instance}
+		if _, failure := leader.call(http.MethodPost, "/cluster/announce", request, nil); failure.Code != dfs.Invalid {
+			t.Errorf("without a nonce: %+v", failure)
+		}
+		request.Nonce = member.Incarnation().Nonce
 		member.stop()
 		leader.must(http.MethodPost, "/cluster/remove", protocol.MemberRequest{ID: request.ID}, nil)
 		_, failure := leader.call(http.MethodPost, "/cluster/announce", request, nil)

@@ -18,7 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 )
 
-// impostor speaks raft as earlier versions do, after whatever greeting it likes.
+// impostor speaks raft with raft's own transport, after whatever greeting it likes.
 type impostor struct {
 	network  network.Network
 	greeting wire.Hello
@@ -54,11 +54,11 @@ func Greet(conn net.Conn, h wire.Hello) (wire.Welcome, error) {
 	if err := conn.SetReadDeadline(time.Now().Add(forAnswer)); err != nil {
 		return wire.Welcome{}, err
 	}
-	version, body, err := wire.ReadFrame(conn)
+	body, err := wire.ReadFrame(conn)
 	if err != nil {
 		return wire.Welcome{}, err
 	}
-	w, err := wire.ParseWelcome(version, body)
+	w, err := wire.ParseWelcome(body)
 	return w, errors.Join(err, conn.SetReadDeadline(time.Time{}))
 }
 
@@ -91,9 +91,9 @@ func NewOn(t testing.TB, over network.Network, greeting wire.Hello) *raft.Networ
 const forAnswer = 60 * time.Second
 
 // Greeting is what a member of the group says of itself, or who takes its part.
-func Greeting(version byte, id dfs.NodeID, cluster dfs.ClusterID, addr string) wire.Hello {
+func Greeting(id dfs.NodeID, cluster dfs.ClusterID, addr string) wire.Hello {
 	return wire.Hello{
-		Version: version, Kind: wire.KindRaft, Cluster: cluster, ID: id, Instance: "impostor", Term: 1 << 30, LastIndex: 1 << 30, Address: addr,
+		Kind: wire.KindRaft, Cluster: cluster, ID: id, Instance: "impostor", Term: 1 << 30, LastIndex: 1 << 30, Address: addr,
 		Standing: member.Standing{Incarnation: member.Incarnation{Count: 1 << 30, Nonce: member.NewNonce()}, Levels: member.Levels{Min: 1, Max: 2}, Level: 1, LastTerm: 1 << 30, Ready: true},
 	}
 }

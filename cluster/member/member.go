@@ -23,10 +23,10 @@ type Info struct {
 	PeersDigest  dfs.Checksum
 	Standing
 
-	Facts *fitness.Facts // only in a welcome; nil of a version up to 0.9.0
+	Facts *fitness.Facts // only in a welcome
 }
 
-// Standing is what version 2 adds: which process it is, of which history of the
+// Standing says which process a NameNode is, of which history of the
 // cluster, and what it can read.
 type Standing struct {
 	Incarnation Incarnation // zero of a NameNode of before
@@ -41,7 +41,7 @@ type Standing struct {
 // Incarnation is one process among all that were started from a meta-dir.
 type Incarnation struct {
 	Count uint64 // of starts; 0 when they are not counted
-	Nonce uint64 // random; 0 of a NameNode of before, which does not say
+	Nonce uint64 // random; 0 only in a Known of a member that has no seat yet
 }
 
 // ReplacedBy tells whether a process of the same directory must be older than
@@ -73,7 +73,7 @@ type Levels struct {
 // Contain tells whether a binary of these levels can read a level.
 func (l Levels) Contain(level uint64) bool { return l.Min <= level && level <= l.Max }
 
-// NewNonce returns the random part of an Incarnation. It is never zero, which stands for a NameNode that has none.
+// NewNonce returns the random part of an Incarnation. It is never zero, which stands for no process.
 func NewNonce() uint64 {
 	for {
 		var b [8]byte

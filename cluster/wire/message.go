@@ -33,11 +33,9 @@ const (
 
 	// MaxSent is how many bytes of entries are sent in one message, one entry at
 	// least: then no message is longer than MaxMessage.
-	MaxSent    = 4 << 20
-	MaxMessage = 8 << 20 // bytes
-	// NameNodes of before send MaxAppendEntries of MaxEntrySize at once.
-	MaxMessageFirst = MaxAppendEntries*(MaxEntrySize+1<<10) + 1<<20 // bytes
-	maxSmallMessage = 64 << 10                                      // bytes, of all messages without entries
+	MaxSent         = 4 << 20
+	MaxMessage      = 8 << 20  // bytes
+	maxSmallMessage = 64 << 10 // bytes, of all messages without entries
 
 	maxPeerAddress   = 512      // bytes
 	maxMembers       = 64       // of a configuration
@@ -62,17 +60,16 @@ type Message struct {
 }
 
 // ReadMessage reads what follows the byte that says which message it is. limit
-// bounds a message with entries, in bytes; more is asked how many may come besides
-// when it is reached, and may be nil.
+// bounds a message with entries, in bytes.
 //
 // Fields that an earlier protocol of raft needs are passed over: that of the address
 // is in the header as well, and the peers are in the configuration.
-func ReadMessage(r *bufio.Reader, kind byte, limit int, more func() int) (Message, error) {
+func ReadMessage(r *bufio.Reader, kind byte, limit int) (Message, error) {
 	m := Message{kind: kind}
 	u := &unpacker{r: r, left: maxSmallMessage}
 	switch kind {
 	case messageAppend:
-		u.left, u.more = limit, more
+		u.left = limit
 		q := u.appendEntries()
 		m.Command, m.Header, m.Term = q, &q.RPCHeader, q.Term
 	case messageVote:

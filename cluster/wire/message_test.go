@@ -63,7 +63,7 @@ func TestHostileMessages(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		rest := &io.LimitedReader{R: zeros{}, N: 1 << 40}
 		r := bufio.NewReaderSize(io.MultiReader(strings.NewReader(data[1:]), rest), receiveBuffer)
-		_, err := ReadMessage(r, data[0], MaxMessage, nil)
+		_, err := ReadMessage(r, data[0], MaxMessage)
 		runtime.ReadMemStats(&after)
 		if code := dfs.CodeOf(err); code != dfs.Invalid && code != dfs.TooLarge {
 			t.Errorf("%s: %v", name, err)

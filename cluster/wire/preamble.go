@@ -15,23 +15,18 @@ import (
 //	magic "DFSR" | version 1 byte | length of the body, 2 bytes | body
 //
 // Numbers are big-endian; a string is one length byte and its bytes. The body
-// from the dialler is a hello, the body of the answer a welcome. The answer is
-// in the version of the question.
+// from the dialler is a hello, the body of the answer a welcome.
 //
-// Version 1 is what NameNodes of before speak, who hang up when they are
-// greeted in another one. The bodies of version 2 begin with those of version 1
-// and go on with more; whoever reads one ignores what follows the fields that
-// it knows, so that more can be said without another version.
+// Whoever reads a body ignores what follows the fields that it knows, so that
+// more can be said without another version.
 const (
 	preambleMagic   = "DFSR"
-	PreambleFirst   = 1 // version
-	PreambleVersion = 2
+	preambleVersion = 2
 	frameHeader     = len(preambleMagic) + 1 + 2
 	maxFrameBody    = 4096 // bytes; the longest welcome fits
 	MaxInstance     = 64   // bytes
 	MaxVersion      = 64   // bytes
 	maxAddress      = 255  // bytes
-	maxReasonFirst  = 200  // bytes, in version 1
 	maxReason       = 255  // bytes
 	maxReaches      = 48   // members that the facts name
 )
@@ -55,25 +50,12 @@ const (
 	StatusWrongNode    Status = 2 // another node was meant, or both claim one ID
 	StatusNotReady     Status = 3 // not admitted to a group yet
 	StatusInvalid      Status = 4
-
-	// In version 2.
-	StatusSuperseded Status = 5 // another process holds the seat of the dialler
-	StatusForgetful  Status = 6 // the dialler lacks what it has acknowledged
-	StatusGeneration Status = 7 // the dialler belongs to another generation of the cluster
-	StatusLevel      Status = 8 // one of the two cannot read what the other writes
-	StatusStranger   Status = 9 // the dialler is no member of the group
+	StatusSuperseded   Status = 5 // another process holds the seat of the dialler
+	StatusForgetful    Status = 6 // the dialler lacks what it has acknowledged
+	StatusGeneration   Status = 7 // the dialler belongs to another generation of the cluster
+	StatusLevel        Status = 8 // one of the two cannot read what the other writes
+	StatusStranger     Status = 9 // the dialler is no member of the group
 )
-
-// first is what a status is called in version 1.
-func (s Status) first() Status {
-	switch s {
-	case StatusSuperseded, StatusForgetful, StatusGeneration, StatusStranger:
-		return StatusWrongNode
-	case StatusLevel:
-		return StatusInvalid
-	}
-	return s
-}
 
 // Flags in a welcome.
 const (
@@ -81,7 +63,7 @@ const (
 	flagFull
 )
 
-// Flags at the end of the standing, which version 2 adds to both; unknown ones are
+// Flags at the end of the standing, in a hello and a welcome; unknown ones are
 // ignored. The last three are for a welcome.
 const (
 	flagReady   byte = 1 << iota
@@ -112,7 +94,6 @@ type Hello struct {
 	Expected    dfs.NodeID // "" when the dialler does not know who is there
 	PeersDigest dfs.Checksum
 
-	Version   byte // of the preamble
 	Term      uint64
 	LastIndex uint64
 	member.Standing
@@ -122,18 +103,13 @@ type Hello struct {
 
 // Welcome is the answer.
 type Welcome struct {
-	Version byte
-	Status  Status
-	Reason  string // a sentence, when refused
-	Info    member.Info
+	Status Status
+	Reason string // a sentence, when refused
+	Info   member.Info
 
-	// In version 2.
 	Answers  bool // it says whether the node that was asked about is a member
 	IsMember bool // it is one
 }
-
-// StandingOfFirst is that of a NameNode that speaks version 1.
-var StandingOfFirst = member.Standing{Levels: member.Levels{Min: 1, Max: 1}, Level: 1}
 
 // Info is what the dialler has said of itself.
 func (h Hello) Info() member.Info {
@@ -151,30 +127,24 @@ func (h Hello) Marshal() []byte {
 	b = appendString(b, string(h.ID))
 	b = appendString(b, h.Instance)
 	b = appendString(b, string(h.Expected))
-	if h.Version != PreambleFirst {
-		b = binary.BigEndian.AppendUint64(b, h.Term)
-		b = binary.BigEndian.AppendUint64(b, h.LastIndex)
-		b = appendStanding(b, h.Standing, 0)
-		b = appendString(b, string(h.About))
-		b = appendString(b, h.Address[:min(len(h.Address), maxAddress)])
-	}
-	return Frame(h.Version, b)
+	b = binary.BigEndian.AppendUint64(b, h.Term)
+	b = binary.BigEndian.AppendUint64(b, h.LastIndex)
+	b = appendStanding(b, h.Standing, 0)
+	b = appendString(b, string(h.About))
+	b = appendString(b, h.Address[:min(len(h.Address), maxAddress)])
+	return Frame(b)
 }
 
 // ParseHello reads the body of a frame.
-func ParseHello(version byte, body []byte) (Hello, error) {
+func ParseHello(body []byte) (Hello, error) {
 	d := decoder{rest: body}
-	h := Hello{Version: version, Kind: Kind(d.byte()), PeersDigest: dfs.Checksum(d.uint32())}
+	h := Hello{Kind: Kind(d.byte()), PeersDigest: dfs.Checksum(d.uint32())}
 	h.Cluster = d.clusterID()
 	h.ID = d.nodeID()
 	h.Instance = d.string(MaxInstance)
 	h.Expected = d.optionalNodeID()
 	if h.Kind != KindRaft && h.Kind != KindProbe {
 		d.fail("unknown kind of connection")
-	}
-	if version == PreambleFirst {
-		h.Standing = StandingOfFirst
-		return h, d.end()
 	}
 	h.Term = d.uint64()
 	h.LastIndex = d.uint64()
@@ -188,12 +158,8 @@ func ParseHello(version byte, body []byte) (Hello, error) {
 
 // Marshal returns the frame that answers a dialler.
 func (w Welcome) Marshal() []byte {
-	said, limit := w.Status, maxReason
-	if w.Version == PreambleFirst {
-		said, limit = w.Status.first(), maxReasonFirst
-	}
-	b := []byte{byte(said)}
-	b = appendString(b, w.Reason[:min(len(w.Reason), limit)])
+	b := []byte{byte(w.Status)}
+	b = appendString(b, w.Reason[:min(len(w.Reason), maxReason)])
 	b = binary.BigEndian.AppendUint32(b, uint32(w.Info.PeersDigest))
 	b = appendString(b, string(w.Info.ClusterID))
 	b = appendString(b, string(w.Info.ID))
@@ -209,31 +175,25 @@ func (w Welcome) Marshal() []byte {
 		flags |= flagFull
 	}
 	b = append(b, flags)
-	if w.Version != PreambleFirst {
-		var flags byte
-		if w.Answers {
-			flags |= flagAnswers
-		}
-		if w.IsMember {
-			flags |= flagMember
-		}
-		if w.Info.Facts != nil {
-			flags |= flagFacts
-		}
-		b = appendStanding(b, w.Info.Standing, flags)
-		b = appendFacts(b, w.Info.Facts)
+	flags = 0
+	if w.Answers {
+		flags |= flagAnswers
 	}
-	return Frame(w.Version, b)
+	if w.IsMember {
+		flags |= flagMember
+	}
+	if w.Info.Facts != nil {
+		flags |= flagFacts
+	}
+	b = appendStanding(b, w.Info.Standing, flags)
+	b = appendFacts(b, w.Info.Facts)
+	return Frame(b)
 }
 
 // ParseWelcome reads the body of a frame.
-func ParseWelcome(version byte, body []byte) (Welcome, error) {
+func ParseWelcome(body []byte) (Welcome, error) {
 	d := decoder{rest: body}
-	limit, highest := maxReason, StatusStranger
-	if version == PreambleFirst {
-		limit, highest = maxReasonFirst, StatusInvalid
-	}
-	w := Welcome{Version: version, Status: Status(d.byte()), Reason: d.string(limit)}
+	w := Welcome{Status: Status(d.byte()), Reason: d.string(maxReason)}
 	w.Info.PeersDigest = dfs.Checksum(d.uint32())
 	w.Info.ClusterID = d.clusterID()
 	w.Info.ID = d.nodeID()
@@ -243,13 +203,8 @@ func ParseWelcome(version byte, body []byte) (Welcome, error) {
 	w.Info.AppliedIndex = d.uint64()
 	flags := d.byte()
 	w.Info.HasState, w.Info.Full = flags&flagHasState != 0, flags&flagFull != 0
-	if w.Status > highest || flags&^(flagHasState|flagFull) != 0 {
+	if w.Status > StatusStranger || flags&^(flagHasState|flagFull) != 0 {
 		d.fail("unknown status")
-	}
-	if version == PreambleFirst {
-		w.Info.Standing = StandingOfFirst
-		w.Info.Ready = w.Info.HasState
-		return w, d.end()
 	}
 	w.Info.Standing, flags = d.standing()
 	w.Answers, w.IsMember = flags&flagAnswers != 0, flags&flagMember != 0
@@ -312,34 +267,34 @@ func (d *decoder) standing() (s member.Standing, flags byte) {
 }
 
 // Frame puts the header before a body.
-func Frame(version byte, body []byte) []byte {
-	b := append([]byte(preambleMagic), version)
+func Frame(body []byte) []byte {
+	b := append([]byte(preambleMagic), preambleVersion)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(body)))
 	return append(b, body...)
 }
 
 // ReadFrame takes exactly one frame from r, so that what follows is left to
-// raft, and returns its version and its body.
-func ReadFrame(r io.Reader) (version byte, body []byte, err error) {
+// raft, and returns its body.
+func ReadFrame(r io.Reader) (body []byte, err error) {
 	var header [frameHeader]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
-		return 0, nil, dfs.Errorf(dfs.Unavailable, "no preamble on a Raft connection: %w", err)
+		return nil, dfs.Errorf(dfs.Unavailable, "no preamble on a Raft connection: %w", err)
 	}
-	version = header[len(preambleMagic)]
+	version := header[len(preambleMagic)]
 	size := int(binary.BigEndian.Uint16(header[frameHeader-2:]))
 	switch {
 	case string(header[:len(preambleMagic)]) != preambleMagic:
-		return 0, nil, dfs.Errorf(dfs.Invalid, "the other side is not the Raft port of a NameNode")
-	case version < PreambleFirst || version > PreambleVersion:
-		return 0, nil, dfs.Errorf(dfs.Invalid, "the other side speaks version %d of the Raft preamble, this node versions %d to %d: run the same release on both", version, PreambleFirst, PreambleVersion)
+		return nil, dfs.Errorf(dfs.Invalid, "the other side is not the Raft port of a NameNode")
+	case version != preambleVersion:
+		return nil, dfs.Errorf(dfs.Invalid, "the other side speaks version %d of the Raft preamble, this node version %d: run the same release on both", version, preambleVersion)
 	case size > maxFrameBody:
-		return 0, nil, dfs.Errorf(dfs.Invalid, "a Raft preamble of %d bytes is too long", size)
+		return nil, dfs.Errorf(dfs.Invalid, "a Raft preamble of %d bytes is too long", size)
 	}
 	body = make([]byte, size)
 	if _, err := io.ReadFull(r, body); err != nil {
-		return 0, nil, dfs.Errorf(dfs.Unavailable, "incomplete preamble on a Raft connection: %w", err)
+		return nil, dfs.Errorf(dfs.Unavailable, "incomplete preamble on a Raft connection: %w", err)
 	}
-	return version, body, nil
+	return body, nil
 }
 
 // appendString needs len(s) <= 255, which the limits above ensure.
@@ -418,11 +373,4 @@ func (d *decoder) clusterID() dfs.ClusterID {
 		d.fail("not a cluster ID")
 	}
 	return id
-}
-
-func (d *decoder) end() error {
-	if len(d.rest) > 0 {
-		d.fail("it has trailing bytes")
-	}
-	return d.err
 }

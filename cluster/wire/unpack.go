@@ -22,8 +22,7 @@ const (
 // what was announced. It remembers the first fault; after that all is empty.
 type unpacker struct {
 	r    *bufio.Reader
-	left int        // bytes that may still be taken for this message
-	more func() int // asked for more when it is not enough; may be nil
+	left int // bytes that may still be taken for this message
 	err  error
 
 	name   [maxFieldName]byte // of the field that is being read
@@ -50,20 +49,12 @@ func (u *unpacker) take(n int) bool {
 	switch {
 	case u.err != nil:
 		return false
-	case n > u.left && !u.extend(n):
+	case n > u.left:
 		u.err = Fault{Err: dfs.Errorf(dfs.TooLarge, "the message is longer than is possible")}
 		return false
 	}
 	u.left -= n
 	return true
-}
-
-// extend asks for more bytes, and tells whether n may be taken now.
-func (u *unpacker) extend(n int) bool {
-	if u.more != nil {
-		u.left += u.more()
-	}
-	return n <= u.left
 }
 
 func (u *unpacker) byte() byte {

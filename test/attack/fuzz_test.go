@@ -47,17 +47,13 @@ func TestFuzzRaftPort(t *testing.T) {
 	h := newHostility()
 	fuzz(t, true, func(ctx context.Context, f *field, d *dealer, r *reports) {
 		to, as := f.nameNodes()[d.IntN(nameNodes)], f.nameNodes()[d.IntN(nameNodes)]
-		version := byte(2)
-		if d.IntN(8) == 0 {
-			version = 1
-		}
-		g, err := f.as(as, version)
+		g, err := f.as(as)
 		if err != nil {
 			r.fail("%v", err)
 			return
 		}
 		if d.IntN(8) == 0 {
-			g = f.stranger(g.version, g.cluster)
+			g = f.stranger(g.cluster)
 		}
 		words := d.speech(f, g)
 		r.count(1)

@@ -39,24 +39,24 @@ func TestRaftPort(t *testing.T) {
 			if i%3 == 0 {
 				cluster = ""
 			}
-			return f.nameNodes()[i%nameNodes], f.stranger(byte(1+i%2), cluster), nil
+			return f.nameNodes()[i%nameNodes], f.stranger(cluster), nil
 		})},
 		{name: "what somebody with the ID of a follower says to the leader", do: speak(func(f *field, i int) (daemon, guise, error) {
-			g, err := f.as(f.followers()[0], byte(1+i%2))
+			g, err := f.as(f.followers()[0])
 			return f.leader, g, err
 		})},
 		{name: "what somebody with the ID of a follower says to the other one", do: speak(func(f *field, i int) (daemon, guise, error) {
-			g, err := f.as(f.followers()[0], byte(1+i%2))
+			g, err := f.as(f.followers()[0])
 			return f.followers()[1], g, err
 		})},
 		{name: "what somebody without a cluster says with the ID of a follower", do: speak(func(f *field, i int) (daemon, guise, error) {
-			g, err := f.as(f.followers()[0], byte(1+i%2))
+			g, err := f.as(f.followers()[0])
 			g.cluster = ""
 			return f.nameNodes()[i%nameNodes], g, err
 		})},
 		{name: "connections of a member that says nothing more", do: func(ctx context.Context, f *field, h *hostility) {
 			h.crowd(ctx, connections, func(ctx context.Context, i int) {
-				g, err := f.as(f.followers()[0], byte(1+i%2))
+				g, err := f.as(f.followers()[0])
 				if err != nil {
 					h.count(err.Error())
 					return

@@ -85,7 +85,6 @@ func (p *paper) SetWriteDeadline(time.Time) error { return nil }
 
 // guise is who somebody on a Raft port says he is.
 type guise struct {
-	version     byte // of the preamble
 	cluster     string
 	id, address string
 	identity    protocol.IdentityReply // what only a member knows, or who has asked it
@@ -101,28 +100,25 @@ func (g guise) hello() []byte {
 	for _, s := range []string{g.cluster, g.id, g.identity.Instance, ""} {
 		b = append(append(b, byte(len(s))), s...)
 	}
-	if g.version > 1 {
-		numbers := []uint64{g.term, g.last, g.identity.Incarnation, max(1, g.identity.Nonce), g.identity.Generation, max(1, g.identity.MinLevel), max(1, g.identity.MaxLevel), 1, g.term}
-		for _, v := range numbers {
-			b = binary.BigEndian.AppendUint64(b, v)
-		}
-		b = append(append(b, byte(len(g.identity.Version))), g.identity.Version...)
-		b = append(b, 1)
+	numbers := []uint64{g.term, g.last, g.identity.Incarnation, max(1, g.identity.Nonce), g.identity.Generation, max(1, g.identity.MinLevel), max(1, g.identity.MaxLevel), 1, g.term}
+	for _, v := range numbers {
+		b = binary.BigEndian.AppendUint64(b, v)
 	}
-	frame := append([]byte("DFSR"), g.version)
+	b = append(append(b, byte(len(g.identity.Version))), g.identity.Version...)
+	b = append(b, 1)
+	frame := []byte("DFSR\x02")
 	return append(binary.BigEndian.AppendUint16(frame, uint16(len(b))), b...)
 }
 
 // as is the guise of a member, with all that can be found out of it. It is asked
 // for once in each attack.
-func (f *field) as(d daemon, version byte) (guise, error) {
+func (f *field) as(d daemon) (guise, error) {
 	f.guises.Lock()
 	defer f.guises.Unlock()
 	if known, ok := f.known[d.id]; ok {
-		known.version = version
 		return known, nil
 	}
-	g := guise{version: version, cluster: f.cluster, id: d.id, address: d.raft, term: f.term}
+	g := guise{cluster: f.cluster, id: d.id, address: d.raft, term: f.term}
 	data, err := fetch(d.url + protocol.Identity.Path())
 	if err == nil {
 		err = json.Unmarshal(data, &g.identity)
@@ -140,9 +136,9 @@ func (f *field) as(d daemon, version byte) (guise, error) {
 }
 
 // stranger is the guise of nobody in particular.
-func (f *field) stranger(version byte, cluster string) guise {
+func (f *field) stranger(cluster string) guise {
 	return guise{
-		version: version, cluster: cluster, id: "stranger", address: "127.0.0.1:9", term: f.term, last: 1,
+		cluster: cluster, id: "stranger", address: "127.0.0.1:9", term: f.term, last: 1,
 		identity: protocol.IdentityReply{Generation: f.history, MinLevel: 1, MaxLevel: 3, Version: "1.0.0"},
 	}
 }

@@ -2,10 +2,7 @@ package raftport
 
 import (
 	"context"
-	"errors"
-	"io"
 	"net"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -52,31 +49,6 @@ func (p *Port) checkSeat(ctx context.Context, conn *trackedConn, info member.Inf
 	return dfs.Errorf(verdict.Code(), "%s: this node refuses it: %s", addr, reason)
 }
 
-// dial greets in version 2, and when the other side hangs up without a word in
-// version 1, unless what the state holds needs more. A node that has hung up for
-// another reason understands that as well, and is greeted anew the next time. Who
-// is asked for who it is, is greeted anew each time: in version 1 one cannot say.
-func (p *Port) dial(ctx context.Context, addr string, q question) (*trackedConn, wire.Welcome, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	mayBeFirst := p.view.Self().Level <= wire.StandingOfFirst.Level
-	if !mayBeFirst || q.kind == wire.KindProbe || !p.addresses.speaksFirst(addr) {
-		conn, w, err := p.dialIn(ctx, p.speaks, addr, q)
-		switch {
-		case err == nil:
-			p.addresses.noteFirst(addr, false)
-			return conn, w, nil
-		case !errors.Is(err, errHungUp) || ctx.Err() != nil:
-			return conn, w, err
-		case !mayBeFirst:
-			return nil, wire.Welcome{}, dfs.Errorf(dfs.CodeOf(err), "%w; if it is of an earlier version, install version %s on it", err, orNewer(p.view.Self().Version))
-		}
-	}
-	conn, w, err := p.dialIn(ctx, wire.PreambleFirst, addr, q)
-	p.addresses.noteFirst(addr, err == nil)
-	return conn, w, err
-}
-
 // question says what for a node is dialled, and who.
 type question struct {
 	kind     wire.Kind
@@ -84,14 +56,17 @@ type question struct {
 	about    dfs.NodeID // whether this one is a member; "" for nobody
 }
 
-func (p *Port) dialIn(ctx context.Context, version byte, addr string, q question) (*trackedConn, wire.Welcome, error) {
+// dial connects and greets.
+func (p *Port) dial(ctx context.Context, addr string, q question) (*trackedConn, wire.Welcome, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
 	conn, err := p.connect(ctx, p.moved.resolve(listing{q.expected, addr}))
 	if err != nil {
 		return nil, wire.Welcome{}, err
 	}
 	// Close the connection when ctx ends, whatever the handshake waits for.
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
-	w, err := p.introduce(conn, version, q)
+	w, err := p.introduce(conn, q)
 	if err == nil {
 		err = p.checkPeer(conn, w.Info.ID)
 	}
@@ -106,27 +81,21 @@ func (p *Port) dialIn(ctx context.Context, version byte, addr string, q question
 }
 
 // introduce performs the dialling side of the handshake.
-func (p *Port) introduce(conn net.Conn, version byte, q question) (wire.Welcome, error) {
+func (p *Port) introduce(conn net.Conn, q question) (wire.Welcome, error) {
 	me := p.view.Self()
 	h := wire.Hello{
-		Version: version, Kind: q.kind, Cluster: me.ClusterID, ID: me.ID, Instance: me.Instance, Expected: q.expected,
+		Kind: q.kind, Cluster: me.ClusterID, ID: me.ID, Instance: me.Instance, Expected: q.expected,
 		PeersDigest: me.PeersDigest, Term: me.Term, LastIndex: me.LastIndex, Standing: me.Standing,
 		About: q.about, Address: string(p.address),
 	}
 	if _, err := conn.Write(h.Marshal()); err != nil {
 		return wire.Welcome{}, dfs.Errorf(dfs.Unavailable, "the connection broke: %w", err)
 	}
-	answered, body, err := wire.ReadFrame(conn)
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
-		err = dfs.Errorf(dfs.Unavailable, "%w (%v)", errHungUp, err)
-	}
+	body, err := wire.ReadFrame(conn)
 	if err != nil {
 		return wire.Welcome{}, err
 	}
-	if answered != version {
-		return wire.Welcome{}, dfs.Errorf(dfs.Invalid, "sent version %d of the Raft preamble, but the other side responded with version %d", version, answered)
-	}
-	w, err := wire.ParseWelcome(version, body)
+	w, err := wire.ParseWelcome(body)
 	if err != nil {
 		return wire.Welcome{}, err
 	}

@@ -31,35 +31,32 @@ func (p *Port) admitConnection(raw net.Conn) {
 }
 
 // listen reads the preamble of the dialling side.
-func (p *Port) listen(conn *trackedConn) (version byte, body []byte, err error) {
+func (p *Port) listen(conn *trackedConn) (body []byte, err error) {
 	defer p.connections.isNoStranger(conn)
 	if err := conn.SetDeadline(time.Now().Add(firstWords)); err != nil {
-		return 0, nil, err
+		return nil, err
 	}
 	if err := p.answerTLS(conn); err != nil {
-		return 0, nil, err
+		return nil, err
 	}
-	version, body, err = wire.ReadFrame(conn)
-	if err == nil && version > p.speaks {
-		err = dfs.Errorf(dfs.Invalid, "greeted in version %d", version)
-	}
+	body, err = wire.ReadFrame(conn)
 	if err == nil {
 		err = conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	}
-	return version, body, err
+	return body, err
 }
 
 // greet performs the accepting side of the handshake and tells whether the
 // connection goes on to raft.
 func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
-	version, body, err := p.listen(conn)
+	body, err := p.listen(conn)
 	if err != nil {
 		p.logger.Debug("no handshake on a Raft connection", "from", conn.RemoteAddr(), "error", err)
 		return h, false
 	}
 	me := p.view.Self()
-	answer := wire.Welcome{Version: version, Info: me}
-	h, err = wire.ParseHello(version, body)
+	answer := wire.Welcome{Info: me}
+	h, err = wire.ParseHello(body)
 	if refusal := p.checkPeer(conn, h.ID); refusal != nil {
 		// A stranger learns the name of this node, and nothing of its state.
 		answer.Info, err = member.Info{ID: me.ID, Standing: nobody()}, refusal
@@ -115,5 +112,5 @@ func (p *Port) seatFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
 	p.connections.greets(conn, h.ID, info.Incarnation.Nonce)
 	ctx, cancel := context.WithTimeout(p.ctx, seat.DialBackTimeout+time.Second)
 	defer cancel()
-	return p.Seats.Admit(ctx, seat.Claim{Info: info, Blind: h.Version == wire.PreambleFirst})
+	return p.Seats.Admit(ctx, seat.Claim{Info: info})
 }

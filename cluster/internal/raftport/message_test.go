@@ -59,40 +59,38 @@ func TestWireIsThatOfRaft(t *testing.T) {
 			&raft.InstallSnapshotResponse{RPCHeader: h, Term: 9, Success: true},
 			&raft.TimeoutNowResponse{RPCHeader: h},
 		}
-		for _, version := range []byte{wire.PreambleFirst, wire.PreambleVersion} {
-			from := impostor.NewOn(t, host(t), impostor.Greeting(version, "nn1", clusterA, ""))
-			to := raft.ServerAddress(s.Addr().String())
-			got := []any{new(raft.AppendEntriesResponse), new(raft.RequestVoteResponse), new(raft.RequestPreVoteResponse), new(raft.InstallSnapshotResponse), new(raft.TimeoutNowResponse)}
-			sends := []func() error{
-				func() error { return from.AppendEntries("nn2", to, appends, got[0].(*raft.AppendEntriesResponse)) },
-				func() error { return from.RequestVote("nn2", to, vote, got[1].(*raft.RequestVoteResponse)) },
-				func() error { return from.RequestPreVote("nn2", to, preVote, got[2].(*raft.RequestPreVoteResponse)) },
-				func() error {
-					return from.InstallSnapshot("nn2", to, snapshot, got[3].(*raft.InstallSnapshotResponse), strings.NewReader("state"))
-				},
-				func() error { return from.TimeoutNow("nn2", to, now, got[4].(*raft.TimeoutNowResponse)) },
-			}
-			for i, want := range []any{appends, vote, preVote, snapshot, now} {
-				received := make(chan raft.RPC, 1)
-				go func() {
-					rpc := <-at.Consumer()
-					if rpc.Reader != nil {
-						if state, err := io.ReadAll(rpc.Reader); err != nil || string(state) != "state" {
-							t.Errorf("the snapshot holds %q, %v", state, err)
-						}
+		from := impostor.NewOn(t, host(t), impostor.Greeting("nn1", clusterA, ""))
+		to := raft.ServerAddress(s.Addr().String())
+		got := []any{new(raft.AppendEntriesResponse), new(raft.RequestVoteResponse), new(raft.RequestPreVoteResponse), new(raft.InstallSnapshotResponse), new(raft.TimeoutNowResponse)}
+		sends := []func() error{
+			func() error { return from.AppendEntries("nn2", to, appends, got[0].(*raft.AppendEntriesResponse)) },
+			func() error { return from.RequestVote("nn2", to, vote, got[1].(*raft.RequestVoteResponse)) },
+			func() error { return from.RequestPreVote("nn2", to, preVote, got[2].(*raft.RequestPreVoteResponse)) },
+			func() error {
+				return from.InstallSnapshot("nn2", to, snapshot, got[3].(*raft.InstallSnapshotResponse), strings.NewReader("state"))
+			},
+			func() error { return from.TimeoutNow("nn2", to, now, got[4].(*raft.TimeoutNowResponse)) },
+		}
+		for i, want := range []any{appends, vote, preVote, snapshot, now} {
+			received := make(chan raft.RPC, 1)
+			go func() {
+				rpc := <-at.Consumer()
+				if rpc.Reader != nil {
+					if state, err := io.ReadAll(rpc.Reader); err != nil || string(state) != "state" {
+						t.Errorf("the snapshot holds %q, %v", state, err)
 					}
-					rpc.Respond(answers[i], nil)
-					received <- rpc
-				}()
-				if err := sends[i](); err != nil {
-					t.Fatalf("%T: %v", want, err)
 				}
-				if rpc := <-received; !sameMessage(rpc.Command, want) {
-					t.Errorf("version %d: %T arrives as\n%+v, was sent as\n%+v", version, want, rpc.Command, want)
-				}
-				if !reflect.DeepEqual(got[i], answers[i]) {
-					t.Errorf("version %d: answered %+v, read as %+v", version, answers[i], got[i])
-				}
+				rpc.Respond(answers[i], nil)
+				received <- rpc
+			}()
+			if err := sends[i](); err != nil {
+				t.Fatalf("%T: %v", want, err)
+			}
+			if rpc := <-received; !sameMessage(rpc.Command, want) {
+				t.Errorf("%T arrives as\n%+v, was sent as\n%+v", want, rpc.Command, want)
+			}
+			if !reflect.DeepEqual(got[i], answers[i]) {
+				t.Errorf("answered %+v, read as %+v", answers[i], got[i])
 			}
 		}
 	})
@@ -129,20 +127,17 @@ func TestLongestMessages(t *testing.T) {
 			_ = tr.AppendEntries("nn2", "x", args, new(raft.AppendEntriesResponse))
 		})
 	}
-	grants := func() int { return wire.MaxMessageFirst - wire.MaxMessage }
 	for name, c := range map[string]struct {
 		count, size int
-		more        func() int
 		want        dfs.Code
 	}{
-		"as long as is sent":         {wire.MaxSent / wire.MaxEntrySize, wire.MaxEntrySize, nil, ""},
-		"too long":                   {33, wire.MaxEntrySize, nil, dfs.TooLarge},
-		"as long as was sent before": {wire.MaxAppendEntries, wire.MaxEntrySize, grants, ""},
-		"an entry too long":          {1, wire.MaxEntrySize + 1, nil, dfs.Invalid},
-		"entries too many":           {wire.MaxAppendEntries + 1, 1, nil, dfs.Invalid},
+		"as long as is sent": {wire.MaxSent / wire.MaxEntrySize, wire.MaxEntrySize, ""},
+		"too long":           {33, wire.MaxEntrySize, dfs.TooLarge},
+		"an entry too long":  {1, wire.MaxEntrySize + 1, dfs.Invalid},
+		"entries too many":   {wire.MaxAppendEntries + 1, 1, dfs.Invalid},
 	} {
 		data := whole(c.count, c.size)
-		m, err := wire.ReadMessage(bufio.NewReader(bytes.NewReader(data[1:])), data[0], wire.MaxMessage, c.more)
+		m, err := wire.ReadMessage(bufio.NewReader(bytes.NewReader(data[1:])), data[0], wire.MaxMessage)
 		if dfs.CodeOf(err) != c.want {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -177,7 +172,7 @@ func FuzzMessage(f *testing.F) {
 			return
 		}
 		r := bytes.NewReader(data[1:])
-		m, err := wire.ReadMessage(bufio.NewReaderSize(r, 16), data[0], 1<<16, nil)
+		m, err := wire.ReadMessage(bufio.NewReaderSize(r, 16), data[0], 1<<16)
 		if err != nil {
 			return
 		}

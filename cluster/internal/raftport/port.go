@@ -1,9 +1,7 @@
 package raftport
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"net"
 	"sync"
 	"time"
@@ -24,10 +22,6 @@ const (
 	firstWords       = 2 * time.Second // for a preamble, which comes in one packet
 )
 
-// errHungUp is how a node of before answers a greeting that it does not know.
-// It may also be one that is just ending, or has no place for more connections.
-var errHungUp = errors.New("hung up")
-
 // Port is the raft.StreamLayer: TCP with a handshake, so that a node never
 // talks raft with a stranger, with a member of another cluster or with whoever
 // took over the address of a member.
@@ -43,7 +37,6 @@ type Port struct {
 	carry    func(*trackedConn, wire.Hello) // takes over a connection that was welcomed for raft
 	Seats    *seat.Table
 	vouching vouching
-	speaks   byte // newest version of the preamble
 	logger   hclog.Logger
 
 	accepted chan net.Conn // welcomed, for Accept
@@ -69,7 +62,6 @@ type Config struct {
 	Address  string // that peers dial
 	View     *View
 	Logger   hclog.Logger
-	Speaks   byte // newest version of the preamble; default the newest there is
 
 	Contact func(dfs.ClusterID) // told when a cluster wants to talk raft to a node that is not ready
 	Outcast func(error)         // told when this process may not act as the member it is
@@ -91,7 +83,6 @@ func New(c Config) *Port {
 		contact:  c.Contact,
 		outcast:  c.Outcast,
 		learn:    c.Learn,
-		speaks:   cmp.Or(c.Speaks, wire.PreambleVersion),
 		logger:   c.Logger,
 		accepted: make(chan net.Conn),
 

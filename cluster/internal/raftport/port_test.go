@@ -64,50 +64,14 @@ func TestOldConnectionsAreClosed(t *testing.T) {
 	})
 }
 
-// TestEarlierVersionIsRemembered: one that hangs up once is greeted in version 1,
-// and one that was upgraded since in version 2 when it is asked who it is.
-func TestEarlierVersionIsRemembered(t *testing.T) {
-	virtual.Run(t, func(t *testing.T) {
-		a, _ := newTestPort(t, ready("nn1", clusterA))
-		b, _ := newTestPort(t, ready("nn2", clusterA))
-		ctx := t.Context()
-		addr := b.Addr().String()
-		ask := func() member.Info {
-			t.Helper()
-			info, err := a.Probe(ctx, addr, "nn2")
-			if err != nil {
-				t.Fatal(err)
-			}
-			return info
-		}
-		if got := ask(); got.Incarnation != b.view.Self().Incarnation || a.addresses.speaksFirst(addr) {
-			t.Errorf("%+v", got)
-		}
-		b.speaks = wire.PreambleFirst
-		if got := ask(); got.Incarnation.Nonce != 0 || got.Levels != (member.Levels{Min: 1, Max: 1}) || !a.addresses.speaksFirst(addr) {
-			t.Errorf("%+v", got)
-		}
-		if got := ask(); got.Incarnation.Nonce != 0 {
-			t.Errorf("%+v", got)
-		}
-		b.speaks = wire.PreambleVersion
-		if got := ask(); got.Incarnation != b.view.Self().Incarnation || a.addresses.speaksFirst(addr) {
-			t.Errorf("%+v", got)
-		}
-	})
-}
-
 func TestJudge(t *testing.T) {
 	me := member.Info{ID: "nn2", ClusterID: clusterA, Standing: member.Standing{Ready: true}}
 	empty := member.Info{ID: "nn2"}
 	second := me
 	second.LastIndex, second.Standing = 9, member.Standing{Generation: 4, Levels: member.Levels{Min: 1, Max: 2}, Level: 2, Version: "v2", Ready: true}
 	from := func(level uint64, levels member.Levels, generation, last uint64) wire.Hello {
-		return wire.Hello{Version: wire.PreambleVersion, Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1", LastIndex: last, Standing: member.Standing{Level: level, Levels: levels, Generation: generation}}
+		return wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1", LastIndex: last, Standing: member.Standing{Level: level, Levels: levels, Generation: generation}}
 	}
-	first := wire.Hello{Version: wire.PreambleFirst, Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1", Standing: wire.StandingOfFirst}
-	asks := first
-	asks.Kind = wire.KindProbe
 	cases := []struct {
 		name string
 		h    wire.Hello
@@ -124,8 +88,6 @@ func TestJudge(t *testing.T) {
 		{"same ID", wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn2"}, me, wire.StatusWrongNode},
 		{"probing itself", wire.Hello{Kind: wire.KindProbe, Cluster: clusterA, ID: "nn2"}, me, wire.StatusOK},
 		{"not ready", wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1"}, empty, wire.StatusNotReady},
-		{"version 1, and the state has level 2", first, second, wire.StatusInvalid},
-		{"question in version 1, and the state has level 2", asks, second, wire.StatusInvalid},
 		{"same level and generation", from(2, member.Levels{Min: 1, Max: 2}, 4, 9), second, wire.StatusOK},
 		{"new member", from(1, member.Levels{Min: 1, Max: 2}, 0, 0), second, wire.StatusOK},
 		{"new member that is too old", from(1, member.Levels{Min: 1, Max: 1}, 0, 0), second, wire.StatusLevel},
@@ -162,19 +124,17 @@ func (c *scriptedConn) RemoteAddr() net.Addr { return advertisedAddr("there:1") 
 // a byte of what follows is taken away; whoever sends a frame gets an answer that
 // can be read.
 func FuzzGreet(f *testing.F) {
-	for version := range byte(wire.PreambleVersion) {
-		say := func(h wire.Hello) []byte {
-			h.Version, h.Standing = version+1, member.Standing{
-				Incarnation: member.Incarnation{Count: 3, Nonce: 0xabcd}, Generation: 4, Levels: member.Levels{Min: 1, Max: 2}, Level: 2, LastTerm: 5, Version: "v1.2", Ready: true,
-			}
-			return h.Marshal()
+	say := func(h wire.Hello) []byte {
+		h.Standing = member.Standing{
+			Incarnation: member.Incarnation{Count: 3, Nonce: 0xabcd}, Generation: 4, Levels: member.Levels{Min: 1, Max: 2}, Level: 2, LastTerm: 5, Version: "v1.2", Ready: true,
 		}
-		f.Add(append(say(wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1", Instance: "i1", Expected: "nn2"}), "raft"...), true)
-		f.Add(say(wire.Hello{Kind: wire.KindProbe, ID: "nn1"}), true)
-		f.Add(say(wire.Hello{Kind: wire.KindRaft, Cluster: clusterB, ID: "nn1"}), true)
-		f.Add(say(wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn2"}), true)
-		f.Add(say(wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1"}), false)
+		return h.Marshal()
 	}
+	f.Add(append(say(wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1", Instance: "i1", Expected: "nn2"}), "raft"...), true)
+	f.Add(say(wire.Hello{Kind: wire.KindProbe, ID: "nn1"}), true)
+	f.Add(say(wire.Hello{Kind: wire.KindRaft, Cluster: clusterB, ID: "nn1"}), true)
+	f.Add(say(wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn2"}), true)
+	f.Add(say(wire.Hello{Kind: wire.KindRaft, Cluster: clusterA, ID: "nn1"}), false)
 	f.Add([]byte("DFSR\x01\x00\x01x"), true)
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"), true)
 	f.Fuzz(func(t *testing.T, data []byte, ready bool) {
@@ -182,26 +142,26 @@ func FuzzGreet(f *testing.F) {
 		me := asProcess(member.Info{ID: "nn2", Instance: "i2", ClusterID: clusterA, LastIndex: 1, Standing: member.Standing{Ready: ready}})
 		v := noView()
 		v.ID, v.Self = me.ID, func() member.Info { return me }
-		s := &Port{logger: hclog.NewNullLogger(), view: v, contact: func(dfs.ClusterID) { contacted = true }, outcast: func(error) {}, Seats: seat.New(seat.Config{Address: v.AddressOf}), speaks: wire.PreambleVersion, ctx: t.Context(), connections: newConnections()}
+		s := &Port{logger: hclog.NewNullLogger(), view: v, contact: func(dfs.ClusterID) { contacted = true }, outcast: func(error) {}, Seats: seat.New(seat.Config{Address: v.AddressOf}), ctx: t.Context(), connections: newConnections()}
 		s.party = func() *credential.Party { return &credential.Party{Mode: dfs.ModeOpen} }
 		conn := &scriptedConn{in: bytes.NewReader(data)}
 		_, through := s.greet(&trackedConn{Conn: conn, socket: conn, owner: s.connections})
-		version, body, err := wire.ReadFrame(bytes.NewReader(data))
+		body, err := wire.ReadFrame(bytes.NewReader(data))
 		if err != nil {
 			if through || conn.out.Len() > 0 {
 				t.Fatalf("%x was answered with %x, and let through: %t", data, conn.out.Bytes(), through)
 			}
 			return
 		}
-		answered, answer, err := wire.ReadFrame(&conn.out)
-		if err != nil || answered != version {
-			t.Fatalf("answered in version %d: %v", answered, err)
+		answer, err := wire.ReadFrame(&conn.out)
+		if err != nil {
+			t.Fatal(err)
 		}
-		w, err := wire.ParseWelcome(version, answer)
+		w, err := wire.ParseWelcome(answer)
 		if err != nil || w.Info.ID != "nn2" || conn.out.Len() > 0 {
 			t.Fatalf("%x was answered with %+v, %v", data, w, err)
 		}
-		h, err := wire.ParseHello(version, body)
+		h, err := wire.ParseHello(body)
 		fits, _ := judgeStanding(h.Info(), me)
 		meant := err == nil && fits == wire.StatusOK && h.Kind == wire.KindRaft && h.ID != "nn2" && h.Cluster == clusterA && (h.Expected == "" || h.Expected == "nn2")
 		if through != (meant && ready) || through != (w.Status == wire.StatusOK && h.Kind == wire.KindRaft) {
@@ -210,7 +170,7 @@ func FuzzGreet(f *testing.F) {
 		if contacted && (ready || h.Cluster != clusterA) {
 			t.Fatalf("%+v counts as a contact", h)
 		}
-		if conn.in.Len() != len(data)-len(wire.Frame(version, body)) {
+		if conn.in.Len() != len(data)-len(wire.Frame(body)) {
 			t.Fatalf("of %d bytes, %d are left for raft", len(data), conn.in.Len())
 		}
 	})
@@ -246,7 +206,7 @@ func TestVouching(t *testing.T) {
 		me := ready("nn9", clusterA)
 		me.Incarnation.Nonce = 99
 		dialler, _ := newTestPort(t, me)
-		h := impostor.Greeting(wire.PreambleVersion, "nn9", clusterA, dialler.Addr().String())
+		h := impostor.Greeting("nn9", clusterA, dialler.Addr().String())
 		h.Incarnation.Nonce = 99
 		ahead := h
 		h.LastIndex = 0
@@ -473,9 +433,9 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 		s, _ := newTestPort(t, ready("nn1", clusterA))
 		for _, greeting := range []string{
 			"GET / HTTP/1.1\r\nHost: nn1\r\n\r\n",
-			string(wire.Frame(wire.PreambleFirst, []byte{9})),
-			string(wire.Frame(wire.PreambleVersion, []byte{9})),
-			string(wire.Welcome{Version: wire.PreambleFirst, Status: wire.StatusWrongNode, Info: member.Info{ID: "nn3"}}.Marshal()),
+			"DFSR\x01\x00\x01\x09",
+			string(wire.Frame([]byte{9})),
+			string(wire.Welcome{Status: wire.StatusWrongNode, Info: member.Info{ID: "nn3"}}.Marshal()),
 		} {
 			conn := port.Dial(t, s.Addr().String())
 			if _, err := io.WriteString(conn, greeting); err != nil {
@@ -488,11 +448,11 @@ func TestStrangersAreTurnedAway(t *testing.T) {
 			if len(answer) == 0 {
 				continue
 			}
-			version, body, err := wire.ReadFrame(bytes.NewReader(answer))
+			body, err := wire.ReadFrame(bytes.NewReader(answer))
 			if err != nil {
 				t.Fatalf("%q was answered with %q: %v", greeting, answer, err)
 			}
-			w, err := wire.ParseWelcome(version, body)
+			w, err := wire.ParseWelcome(body)
 			if err != nil || w.Status == wire.StatusOK {
 				t.Errorf("%q was answered with %+v, error %v", greeting, w, err)
 			}

@@ -18,13 +18,12 @@ import (
 )
 
 const (
-	receiveBuffer  = 64 << 10         // bytes, of each connection
-	messageIdle    = 5 * time.Second  // for the next bytes of a message that has begun
-	messageGrace   = 15 * time.Second // beyond what its bytes take at slowestPace
-	slowestPace    = 32 << 10         // bytes a second
-	answerTimeout  = 10 * time.Second // for an answer to be taken
-	maxLargeAtOnce = 2                // messages beyond MaxMessage
-	maxIndexJump   = 1 << 40          // entries that another node may be ahead
+	receiveBuffer = 64 << 10         // bytes, of each connection
+	messageIdle   = 5 * time.Second  // for the next bytes of a message that has begun
+	messageGrace  = 15 * time.Second // beyond what its bytes take at slowestPace
+	slowestPace   = 32 << 10         // bytes a second
+	answerTimeout = 10 * time.Second // for an answer to be taken
+	maxIndexJump  = 1 << 40          // entries that another node may be ahead
 )
 
 // receiver is the accepting side of raft's transport. What comes from a connection
@@ -45,7 +44,6 @@ type receiver struct {
 	reign      atomic.Pointer[reign]   // of the last message of a leader; nil for none
 	handedOver atomic.Uint64           // the last term for which a leader has told this node to stand
 	incoming   *raftdir.Incoming
-	large      chan struct{} // one token for each message beyond MaxMessage
 	logger     hclog.Logger
 }
 
@@ -57,7 +55,6 @@ func newReceiver(p *Port, in *raftdir.Incoming, logger hclog.Logger) *receiver {
 		header:   raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(p.view.ID), Addr: []byte(p.address)},
 		terms:    newTerms(),
 		incoming: in,
-		large:    make(chan struct{}, maxLargeAtOnce),
 		logger:   logger,
 	}
 	rc.terms.current, rc.terms.ask = p.view.Term, p.askTerms
@@ -77,11 +74,7 @@ func (rc *receiver) serve(conn *trackedConn, h wire.Hello) {
 	defer rc.contacts.noteEnd(conn)
 	from := &sender{id: h.ID, vouched: conn.vouched}
 	paced := &pacedReader{conn: conn}
-	limit := wire.MaxMessage
-	if h.Version == wire.PreambleFirst {
-		limit = wire.MaxMessageFirst
-	}
-	c := &carried{receiver: rc, conn: conn, from: from, paced: paced, limit: limit,
+	c := &carried{receiver: rc, conn: conn, from: from, paced: paced,
 		r: bufio.NewReaderSize(paced, receiveBuffer), answers: make(chan raft.RPCResponse, 1)}
 	for {
 		err := c.next()
@@ -103,8 +96,6 @@ type carried struct {
 	from    *sender
 	paced   *pacedReader
 	r       *bufio.Reader
-	limit   int  // bytes of a message
-	isLarge bool // it has a token of large
 	answers chan raft.RPCResponse
 	packed  []byte
 	until   time.Time // for the answers
@@ -124,7 +115,7 @@ func (c *carried) next() error {
 	}
 	c.paced.begin()
 	c.conn.used.Store(c.conn.owner.uses.Add(1))
-	m, err := c.read(kind)
+	m, err := wire.ReadMessage(c.r, kind, wire.MaxMessage)
 	if err != nil {
 		return err
 	}
@@ -154,30 +145,6 @@ func (c *carried) next() error {
 		return err
 	}
 	return c.answer(answer)
-}
-
-// read reads one message. One that only NameNodes of before send so long needs
-// one of a few places.
-func (c *carried) read(kind byte) (wire.Message, error) {
-	more := func() int {
-		if c.limit <= wire.MaxMessage || c.isLarge {
-			return 0
-		}
-		select {
-		case c.large <- struct{}{}:
-			c.isLarge = true
-			return c.limit - wire.MaxMessage
-		default:
-			return 0
-		}
-	}
-	defer func() {
-		if c.isLarge {
-			<-c.large
-			c.isLarge = false
-		}
-	}()
-	return wire.ReadMessage(c.r, kind, wire.MaxMessage, more)
 }
 
 // ask hands a message to raft and waits for its answer.

@@ -230,7 +230,7 @@ func TestOneMemberTakesNoPlaceOfAnother(t *testing.T) {
 		at, s := newTestTransport(t, "nn1")
 		answerAll(t, at, func(any) any { return &raft.AppendEntriesResponse{Term: 3, Success: true} })
 		to := raft.ServerAddress(s.Addr().String())
-		used := impostor.NewOn(t, host(t), impostor.Greeting(wire.PreambleVersion, "nn2", clusterA, ""))
+		used := impostor.NewOn(t, host(t), impostor.Greeting("nn2", clusterA, ""))
 		heartbeat := func() {
 			t.Helper()
 			request := &raft.AppendEntriesRequest{RPCHeader: spokenBy("nn2"), Term: 3}
@@ -241,7 +241,7 @@ func TestOneMemberTakesNoPlaceOfAnother(t *testing.T) {
 		heartbeat()
 		for range 5 * maxPerMember {
 			conn := port.Dial(t, s.Addr().String())
-			if w, err := impostor.Greet(conn, impostor.Greeting(wire.PreambleVersion, "nn2", clusterA, "")); err != nil || w.Status != wire.StatusOK {
+			if w, err := impostor.Greet(conn, impostor.Greeting("nn2", clusterA, "")); err != nil || w.Status != wire.StatusOK {
 				t.Fatalf("status %d, %v", w.Status, err)
 			}
 			heartbeat() // on the same connection

@@ -15,8 +15,6 @@ func judge(h wire.Hello, me member.Info) (wire.Status, string) {
 		return wire.StatusWrongCluster, "this is " + string(me.ID) + " of cluster " + string(me.ClusterID)
 	case h.Expected != "" && h.Expected != me.ID:
 		return wire.StatusWrongNode, "this is " + string(me.ID)
-	case h.Version == wire.PreambleFirst && me.Level > wire.StandingOfFirst.Level:
-		return wire.StatusInvalid, "this Raft group writes a format that " + string(h.ID) + " cannot read: install version " + orNewer(me.Version) + " on it"
 	case h.Kind != wire.KindRaft:
 		return wire.StatusOK, ""
 	case h.ID == me.ID:

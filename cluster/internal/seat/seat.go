@@ -158,9 +158,7 @@ func (t *Table) answersFor(s *seat, c Claim, check *dialBack, said member.Known)
 	}
 	there := Claim{Info: a, There: true}
 	if verdict, _, _ := s.look(there, said, t.TermLed()); verdict != wire.StatusOK {
-		// Whoever answers in version 2 does not greet in version 1, but when it
-		// took a hang-up for a sign of it.
-		return c.Incarnation.Nonce == 0 && a.Incarnation.Nonce != 0
+		return false
 	}
 	t.give(s, there, said)
 	return true
@@ -173,7 +171,7 @@ func (s *seat) look(c Claim, said member.Known, leads uint64) (verdict wire.Stat
 	if s.holds(c) && !news {
 		return wire.StatusOK, "", true
 	}
-	confirmed := c.Incarnation.Nonce != 0 && c.Incarnation == said.Incarnation && (news || !s.taken)
+	confirmed := c.Incarnation == said.Incarnation && (news || !s.taken)
 	if !c.Ordered {
 		if again := s.comesAgain(c, said, news); again != "" {
 			return wire.StatusSuperseded, again, true
@@ -195,7 +193,7 @@ func (s *seat) comesAgain(c Claim, said member.Known, news bool) string {
 	const advice = ": stop one of the two permanently"
 	id := string(c.ID)
 	switch {
-	case c.Incarnation.Nonce != 0 && c.Incarnation.Nonce == s.lost:
+	case c.Incarnation.Nonce == s.lost:
 		return "another process has replaced this " + id + advice
 	case said.Instance != "" && said.Instance != c.Instance:
 		return "the Raft group knows " + id + " by another meta-dir than this one; if that is lost, 'dfs admin remove " + id + "', then let it join again"
@@ -235,7 +233,7 @@ func (s *seat) lacks(c Claim, said member.Known, news bool, leads uint64) string
 	if c.LastIndex < s.acked.Index {
 		return forgetful(c.ID, "acknowledged entries up to", s.acked.Index, c.LastIndex)
 	}
-	if c.Incarnation.Nonce != 0 && c.LastTerm < s.acked.LastTerm {
+	if c.LastTerm < s.acked.LastTerm {
 		return forgetful(c.ID, "acknowledged an entry of term", s.acked.LastTerm, c.LastTerm)
 	}
 	return ""

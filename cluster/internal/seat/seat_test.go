@@ -263,35 +263,6 @@ func TestSeatByOrder(t *testing.T) {
 	follower.claims(t, process(6, 0xb), wire.StatusOK)
 }
 
-// TestSeatOfTheFirstVersion: who does not say which process it is has the seat
-// as long as nobody who does answers there.
-func TestSeatOfTheFirstVersion(t *testing.T) {
-	k := newSeatKit()
-	old := process(0, 0)
-	k.answers(old)
-	k.claims(t, old, wire.StatusOK)
-	k.claims(t, old, wire.StatusOK)
-	if k.asked != 1 {
-		t.Errorf("dialled back %d times", k.asked)
-	}
-	k.answers(process(1, 0xa)) // upgraded
-	k.claims(t, process(1, 0xa), wire.StatusOK)
-	k.claims(t, old, wire.StatusSuperseded)
-	k.answers(old) // and back
-	k.claims(t, old, wire.StatusOK)
-	blind := Claim{Info: member.Info{ID: "nn2", Instance: "i2"}, Blind: true}
-	if got, _ := k.Admit(t.Context(), blind); got != wire.StatusOK {
-		t.Errorf("a greeting that says nothing of the log: status %d", got)
-	}
-	// An old copy cannot hide behind version 1, when it took a hang-up for one.
-	k = newSeatKit()
-	k.says(member.Known{Instance: "i2", Incarnation: member.Incarnation{Count: 4, Nonce: 9}, Index: 101})
-	k.answers(process(5, 0xa))
-	if got, _ := k.Admit(t.Context(), blind); got != wire.StatusSuperseded {
-		t.Errorf("status %d", got)
-	}
-}
-
 func TestClaimsShareADialBack(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		k := newSeatKit()

@@ -30,6 +30,9 @@ func (m *Members) announce(c *calls.Call) (calls.Reply, error) {
 	if !dfs.IsRandomHex(request.Instance) {
 		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "the instance of a NameNode is 32 hexadecimal digits")
 	}
+	if request.Nonce == 0 {
+		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "a NameNode must announce the nonce of its process")
+	}
 	var known cluster.Member
 	err = m.State.Confirmed(c.Context(), func() (err error) {
 		known, err = m.memberOrWhyNot(&request)
@@ -92,7 +95,7 @@ func (m *Members) ConflictWith(ctx context.Context, member dfs.NodeID, its proto
 // announcedRaftAddr returns where peers are to dial a member that announces
 // itself: where it says, unless it only guesses and answers where it is known.
 func (m *Members) announcedRaftAddr(ctx context.Context, request *protocol.AnnounceRequest, known string) string {
-	if !request.GuessedRaftAddr || known == request.RaftAddr || request.Nonce == 0 {
+	if !request.GuessedRaftAddr || known == request.RaftAddr {
 		return request.RaftAddr
 	}
 	found, err := m.Group.Probe(ctx, known)

@@ -263,10 +263,8 @@ func (m *Members) readdressMember(ctx context.Context, l *Leadership, request *p
 		return err
 	}
 	seat := cluster.Incarnation{Count: answer.Incarnation, Nonce: answer.Nonce}
-	if seat.Nonce != 0 { // an earlier version does not say
-		if err := m.Group.TakeSeat(ctx, command.ID, answer.Instance, seat, command.RaftAddr); err != nil {
-			return err
-		}
+	if err := m.Group.TakeSeat(ctx, command.ID, answer.Instance, seat, command.RaftAddr); err != nil {
+		return err
 	}
 	if err := m.Group.UpdateAddress(ctx, command.ID, command.RaftAddr); err != nil {
 		return err

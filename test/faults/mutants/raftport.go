@@ -53,7 +53,7 @@ func ofRaftMessages() []Mutant {
 			"if depth == 0 {", "if depth == -1<<30 {",
 			"wire.TestHostileMessages", `nested deeply: `),
 		raftBug("raft-sends-all-at-once", "internal/raftport/outgoing.go",
-			"size > wire.MaxSent && i > 0", "size > wire.MaxMessageFirst && i > 0",
+			"size > wire.MaxSent && i > 0", "size > 1<<40 && i > 0",
 			"internal/raftport.TestTrim", `are sent`),
 	}
 }

@@ -58,7 +58,7 @@ func (v visitor) greet(t *testing.T, addr string, kind wire.Kind, group admin.Gr
 	if v.certificate != nil {
 		conn = tls.Client(conn, v.tlsConfig())
 	}
-	hello := impostor.Greeting(wire.PreambleVersion, "nn2", dfs.ClusterID(group.ClusterID), "127.0.0.1:1")
+	hello := impostor.Greeting("nn2", dfs.ClusterID(group.ClusterID), "127.0.0.1:1")
 	hello.Kind, hello.Levels.Max = kind, fsm.MaxLevel
 	welcome, err := impostor.Greet(conn, hello)
 	if err != nil {
