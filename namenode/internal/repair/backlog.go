@@ -187,7 +187,7 @@ func (b *Backlog) PlanCopies(view View, nodes []placement.Node, ledger *Ledger, 
 
 // PlanTrims returns the trims to be ordered now, at most one of each chunk. Nothing is trimmed
 // unless every holder is known to have its replica, and the surplus has been there, with all
-// holders steady, for the delay. It uses neither v.Watch nor v.Report.
+// holders steady, for the delay.
 func (b *Backlog) PlanTrims(v *TrimView) (plan []Trim) {
 	if b.surplus.open == 0 {
 		return nil
@@ -201,7 +201,7 @@ func (b *Backlog) PlanTrims(v *TrimView) (plan []Trim) {
 		if it.closed = !used || !problem.trimmable(); it.closed {
 			return false
 		}
-		if obstacle, _ := p.holdersObstacle(&problem); obstacle != NoObstacle {
+		if obstacle, _ := p.obstacle(&problem); obstacle != NoObstacle {
 			return false
 		}
 		trim, ok := p.choose(&problem)

@@ -115,18 +115,6 @@ func (p *planner) full() bool {
 	return p.total/dfs.BatchCost >= p.limits.InCluster || !slices.ContainsFunc(p.nodes, func(n placement.Node) bool { return n.Takes(1) })
 }
 
-// candidates returns the chunks that may be copied, the most urgent first.
-func (p *planner) candidates(report *Report) []candidate {
-	var found []candidate
-	for i := range report.Problems {
-		if c, needed := p.candidate(&report.Problems[i], report.MassLoss()); needed {
-			found = append(found, c)
-		}
-	}
-	slices.SortStableFunc(found, func(a, b candidate) int { return a.urgency.compare(b.urgency) })
-	return found
-}
-
 // candidate tells whether a chunk is to get another copy besides those under way.
 func (p *planner) candidate(problem *Problem, massLoss bool) (candidate, bool) {
 	t := p.copies[problem.Chunk.ID]

@@ -21,7 +21,6 @@ type sim struct {
 	changed  map[fsm.NodeNum]time.Time
 	ledger   *Ledger
 	trims    *Trims
-	watch    *Watch
 	backlog  Backlog
 	balancer *Balancer
 	delay    time.Duration
@@ -42,7 +41,7 @@ func newSim(t *testing.T, w *world, seed uint64) *sim {
 	}
 	return &sim{
 		t: t, w: w, random: dice(seed), clock: begin, changed: changed,
-		ledger: NewLedger(time.Minute), trims: NewTrims(15 * time.Second), watch: NewWatch(5 * time.Second), balancer: NewBalancer(4 * chunkSize),
+		ledger: NewLedger(time.Minute), trims: NewTrims(15 * time.Second), balancer: NewBalancer(4 * chunkSize),
 		delay: 5 * time.Second, flapping: make(map[fsm.NodeNum]bool),
 		repairs: Limits{PerTarget: 8, PerSource: 8, InCluster: 64}, moves: Limits{PerTarget: 2, PerSource: 4, InCluster: 8},
 	}
@@ -56,7 +55,7 @@ func (s *sim) view() View {
 
 func (s *sim) trimView(report *Report) *TrimView {
 	return &TrimView{
-		View: s.view(), Report: report, Clock: s.clock, Delay: s.delay, Changed: s.changed, Watch: s.watch,
+		View: s.view(), Report: report, Clock: s.clock, Delay: s.delay, Changed: s.changed,
 		Copies: s.ledger, Trims: s.trims, Flapping: func(num fsm.NodeNum) bool { return s.flapping[num] },
 	}
 }
@@ -64,16 +63,14 @@ func (s *sim) trimView(report *Report) *TrimView {
 // settle and plan do what the leader does with these.
 func (s *sim) settle() {
 	s.ledger.Settle(s.clock, NeededIn(s.view()), TargetsIn(s.view()))
-	s.watch.Forget(s.trims.Settle(s.clock, DoomedIn(s.view()), MissedIn(s.view())))
+	s.trims.Settle(s.clock, DoomedIn(s.view()), MissedIn(s.view()))
 }
 
 func (s *sim) survey() *Report {
 	view := s.view()
-	view.Watched = s.watch.Holds(s.clock)
 	view.Imbalance = s.balancer.Look(view, s.ledger, s.trims)
 	report, backlog := SurveyBacklog(view, 1000, s.random, &s.backlog, s.clock)
 	s.backlog.Replace(backlog)
-	s.watch.Note(report.Surplus, s.clock)
 	s.trims.Want(report.WantedOf)
 	return report
 }
@@ -161,7 +158,7 @@ func (s *sim) run(limit int) {
 		}
 	}
 	report := s.survey()
-	report.Movable, report.Problems, report.Surplus = nil, nil, nil
+	report.Movable, report.Problems = nil, nil
 	s.t.Fatalf("not at rest after %d steps: %d copies, %d moves, %d trims, fills %v, %+v", limit, s.copied, s.moved, s.trimmed, s.w.fills(), *report)
 }
 
@@ -338,7 +335,7 @@ func (s *sim) shake(random *rand.Rand) {
 		}
 	case 8: // another leads
 		fresh := newSim(s.t, s.w, random.Uint64())
-		s.ledger, s.trims, s.watch, s.balancer = fresh.ledger, fresh.trims, fresh.watch, fresh.balancer
+		s.ledger, s.trims, s.balancer = fresh.ledger, fresh.trims, fresh.balancer
 		s.backlog = Backlog{}
 	}
 }

@@ -52,8 +52,7 @@ type View struct {
 	Pairs  pairs.View
 
 	Doomed    Doomed
-	Watched   func(dfs.ChunkID) bool // surplus that is being watched is listed before any other
-	Imbalance *Imbalance             // asks for chunks to move; nil for none
+	Imbalance *Imbalance // asks for chunks to move; nil for none
 }
 
 // ViewOf returns the view of a state that does not change any more.
@@ -90,8 +89,6 @@ type Report struct {
 	Problems  []Problem // the worst first
 	Truncated bool      // there are more problems than are listed
 
-	// Surplus is chunks that have enough replicas in service and others besides.
-	Surplus []Problem
 	// Movable is, for each node that is too full, chunks which are as they should
 	// be and which a node that is too empty lacks.
 	Movable map[fsm.NodeNum][]Problem
@@ -215,7 +212,6 @@ func Refresh(report *Report, view View) *Report {
 	fresh := *report
 	fresh.InService, fresh.Down = f.inService, f.down
 	fresh.Problems = f.again(report.Problems, &view, func(p *Problem) bool { return p.Kind > Over })
-	fresh.Surplus = f.again(report.Surplus, &view, (*Problem).trimmable)
 	return &fresh
 }
 
@@ -278,8 +274,6 @@ type surveyor struct {
 	backlog    *Backlog              // nil when only a report is wanted
 	maxMovable int
 	found      map[degree]*sample
-	watched    []Problem // surplus
-	surplus    sample
 	movable    map[fsm.NodeNum]*sample
 	report     Report
 }
@@ -344,13 +338,6 @@ func (s *surveyor) judge(p Problem, path string) {
 	}
 	p.Files = []string{path}
 	s.list(p)
-	if p.trimmable() {
-		if s.view.Watched != nil && len(s.watched) < s.limit && s.view.Watched(p.Chunk.ID) {
-			s.watched = append(s.watched, p)
-		} else {
-			s.surplus.add(p, s.limit, s.random)
-		}
-	}
 }
 
 func (s *surveyor) count(p *Problem) {
@@ -438,7 +425,6 @@ func (s *surveyor) finish() *Report {
 		s.report.Truncated = s.report.Truncated || groups[i].seen > int64(count)
 		s.report.Problems = append(s.report.Problems, groups[i].listed[:count]...)
 	}
-	s.report.Surplus = append(s.watched, s.surplus.listed[:min(len(s.surplus.listed), s.limit-len(s.watched))]...)
 	s.report.Movable = make(map[fsm.NodeNum][]Problem, len(s.movable))
 	for num, group := range s.movable {
 		s.shuffle(group.listed)

@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -14,61 +13,6 @@ const (
 	maxTrimsInCluster = 1 << 14 // trims: each is looked at several times a second
 )
 
-// Watch is since when chunks have been seen to have replicas too many, by one
-// leader. It holds what the last survey listed, so it is bounded by that. A Backlog
-// needs none.
-type Watch struct {
-	long  time.Duration
-	since map[dfs.ChunkID]time.Time
-}
-
-// watchOn is how long a chunk is watched beyond the delay after which it may be
-// trimmed. What could not be trimmed by then is passed over once, so that others
-// come up in a survey that cannot list all.
-const watchOn = 10 * time.Minute
-
-// NewWatch returns one that has seen nothing. Surplus may be trimmed after delay.
-func NewWatch(delay time.Duration) *Watch {
-	return &Watch{long: delay + watchOn, since: make(map[dfs.ChunkID]time.Time)}
-}
-
-// Note takes in the surplus of a survey. What is not in it is forgotten: it has
-// to be seen all the time.
-func (w *Watch) Note(surplus []Problem, now time.Time) {
-	fresh := make(map[dfs.ChunkID]time.Time, len(surplus))
-	for i := range surplus {
-		id := surplus[i].Chunk.ID
-		first, known := w.since[id]
-		if !known || now.Sub(first) >= w.long {
-			first = now
-		}
-		fresh[id] = first
-	}
-	w.since = fresh
-}
-
-// Forget has chunks be watched anew, so that others have their turn first.
-func (w *Watch) Forget(trims []Trim) {
-	if len(trims) == 0 {
-		return
-	}
-	since := maps.Clone(w.since) // others look at it
-	for i := range trims {
-		delete(since, trims[i].Chunk.ID)
-	}
-	w.since = since
-}
-
-// Holds tells whether the chunk is being watched, and not for long enough that
-// others should have their turn.
-func (w *Watch) Holds(now time.Time) func(dfs.ChunkID) bool {
-	since := w.since // replaced, never changed
-	return func(id dfs.ChunkID) bool {
-		first, known := since[id]
-		return known && now.Sub(first) < w.long
-	}
-}
-
 // TrimView is what trims are planned by.
 type TrimView struct {
 	View
@@ -78,7 +22,6 @@ type TrimView struct {
 	// Changed is when each node was last seen to change its liveness or to start
 	// anew. One that is not in it was not seen yet.
 	Changed map[fsm.NodeNum]time.Time
-	Watch   *Watch // nil with a Backlog
 	Copies  *Ledger
 	Trims   *Trims
 	// Flapping tells whether the node keeps going down and coming back.
@@ -93,7 +36,6 @@ const (
 	NoObstacle   Obstacle = iota
 	BeingTrimmed          // on its way already
 	Partition             // so many nodes are down that the rest is left alone
-	TooNew                // has not been seen for long enough
 	Copying               // a copy of the chunk is under way
 	Silent                // a holder is suspect
 	NoOrders              // a holder only knows the short heartbeat
@@ -134,19 +76,8 @@ func (p *trimPlanner) account(t *Trim) {
 
 func (p *trimPlanner) full() bool { return p.count >= maxTrimsInCluster }
 
+// obstacle returns any obstacle but the age of the surplus.
 func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
-	if obstacle, nodes := p.holdersObstacle(problem); obstacle != NoObstacle || p.Watch == nil {
-		return obstacle, nodes
-	}
-	first, watched := p.Watch.since[problem.Chunk.ID]
-	if !watched || p.Clock.Sub(first) < p.Delay {
-		return TooNew, nil
-	}
-	return NoObstacle, nil
-}
-
-// holdersObstacle returns any obstacle but the age of the surplus.
-func (p *trimPlanner) holdersObstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 	switch {
 	case len(problem.Doomed) > 0:
 		return BeingTrimmed, problem.Doomed

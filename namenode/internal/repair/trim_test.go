@@ -23,8 +23,8 @@ func ripe(t *testing.T, w *world) *sim {
 // planTrims plans from the backlog.
 func (s *sim) planTrims() []Trim {
 	s.t.Helper()
-	view := s.trimView(Refresh(s.survey(), s.view()))
-	return s.backlog.PlanTrims(view)
+	s.survey()
+	return s.backlog.PlanTrims(s.trimView(nil))
 }
 
 // TestTrimConditions has a chunk with a replica too many on each of four nodes,
@@ -57,8 +57,8 @@ func TestTrimConditions(t *testing.T) {
 			s.ledger.Add([]Copy{{Chunk: *s.w.chunk(1), Target: 5, Sources: nums(1, 1)}}, s.clock.Add(-70*time.Second))
 			s.ledger.Settle(s.clock, always, nil)
 		}, 0, Copying},
-		{"it has just been seen", func(s *sim) { s.watch, s.backlog = NewWatch(5*time.Second), Backlog{} }, 0, TooNew},
-		{"it was not seen in between", func(s *sim) { s.watch.Note(nil, s.clock); s.backlog.Replace(new(Backlog)) }, 0, TooNew},
+		{"it has just been seen", func(s *sim) { s.backlog = Backlog{} }, 0, NoObstacle},
+		{"it was not seen in between", func(s *sim) { s.backlog.Replace(new(Backlog)) }, 0, NoObstacle},
 		{"a holder has come or gone meanwhile", func(s *sim) { s.changed[4] = s.clock.Add(-s.delay + 1) }, 0, Unsteady},
 		{"a holder has come or gone before", func(s *sim) { s.changed[4] = s.clock.Add(-s.delay) }, 1, NoObstacle},
 		{"a holder was not seen yet", func(s *sim) { delete(s.changed, 4) }, 0, Unsteady},
@@ -74,17 +74,16 @@ func TestTrimConditions(t *testing.T) {
 		w.file(3, 1, 2, 3, 4)
 		s := ripe(t, w)
 		test.set(s)
-		report := Refresh(s.survey(), s.view())
-		if got := s.backlog.PlanTrims(s.trimView(report)); len(got) != test.want {
+		if got := s.planTrims(); len(got) != test.want {
 			t.Errorf("%s: %+v", test.name, got)
-		}
-		if len(report.Surplus) == 0 && test.obstacle != BeingTrimmed {
-			continue
 		}
 		p := Problem{Chunk: *w.chunk(1), Wanted: 3}
 		view := s.view()
 		newFleet(&view).judge(&p)
-		if got, _ := ObstacleTo(s.trimView(report))(&p); got != test.obstacle {
+		if !p.trimmable() && test.obstacle != BeingTrimmed {
+			continue
+		}
+		if got, _ := ObstacleTo(s.trimView(nil))(&p); got != test.obstacle {
 			t.Errorf("%s: the obstacle is %d, want %d", test.name, got, test.obstacle)
 		}
 	}
@@ -158,14 +157,13 @@ func TestOneVictimAtATime(t *testing.T) {
 	}
 }
 
-// A report that was not refreshed lists what may have been solved.
+// The backlog lists what may have been solved.
 func TestNoTrimOfTheLastOnes(t *testing.T) {
 	w := newWorld(4)
 	w.file(3, 1, 2, 3, 4)
 	s := ripe(t, w)
 	report := s.survey()
 	w.set(fsm.Down, 4)
-	report.Surplus[0].Live, report.Surplus[0].Serving = nums(1, 3), nums(1, 3)
 	view := s.trimView(report)
 	if plan := s.backlog.PlanTrims(view); len(plan) != 0 {
 		t.Fatalf("%+v", plan)
@@ -373,50 +371,12 @@ func TestTrimsAreGivenUp(t *testing.T) {
 	}
 }
 
-// TestWatchIsBounded has more surplus than a survey lists: what is watched stays
-// listed until its time has come, and then others have their turn.
-func TestWatchIsBounded(t *testing.T) {
-	w := newWorld(3)
-	for range 100 {
-		w.file(1, 1, 2)
-	}
-	watch, now := NewWatch(5*time.Second), time.Unix(1000, 0)
-	look := func(seed uint64) map[dfs.ChunkID]bool {
-		view := w.view()
-		view.Watched = watch.Holds(now)
-		report := Survey(view, 10, dice(seed))
-		watch.Note(report.Surplus, now)
-		if len(report.Surplus) != 10 || report.Over != 100 {
-			t.Fatalf("%d listed of %d", len(report.Surplus), report.Over)
-		}
-		listed := make(map[dfs.ChunkID]bool)
-		for _, p := range report.Surplus {
-			listed[p.Chunk.ID] = true
-		}
-		return listed
-	}
-	first, seen := look(0), make(map[dfs.ChunkID]bool)
-	for seed := range uint64(200) {
-		now = now.Add(time.Minute)
-		listed := look(seed)
-		if seed < 8 && fmt.Sprint(listed) != fmt.Sprint(first) {
-			t.Fatalf("%d minutes later others are watched", seed+1)
-		}
-		for id := range listed {
-			seen[id] = true
-		}
-	}
-	if len(seen) < 80 {
-		t.Errorf("in 200 minutes only %d of 100 chunks had their turn", len(seen))
-	}
-}
-
 // What has been solved since the survey is not planned for again.
 func TestRefresh(t *testing.T) {
 	w := newWorld(6).set(fsm.Down, 4)
 	solved, open, deleted, surplus := w.file(3, 1, 2, 4), w.file(3, 1, 2, 4), w.file(3, 1, 2, 4), w.file(2, 1, 2, 3)
 	report := w.survey()
-	if len(report.Problems) != 4 || len(report.Surplus) != 1 {
+	if len(report.Problems) != 4 {
 		t.Fatalf("%+v", report)
 	}
 	w.put(solved, 5)
@@ -424,7 +384,7 @@ func TestRefresh(t *testing.T) {
 	w.chunk(deleted).Refs = 0
 	w.drop(surplus, 3)
 	fresh := Refresh(report, w.view())
-	if len(fresh.Problems) != 1 || fresh.Problems[0].Chunk.ID != open || len(fresh.Surplus) != 0 || fresh.Under != 3 {
+	if len(fresh.Problems) != 1 || fresh.Problems[0].Chunk.ID != open || fresh.Under != 3 {
 		t.Fatalf("%+v", fresh)
 	}
 	if len(report.Problems) != 4 || len(report.Problems[0].Live) != 2 {
