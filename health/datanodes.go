@@ -102,7 +102,7 @@ func (d Disk) Fault() string {
 	return ""
 }
 
-// diskAdvice is for the directories of a DataNode that have one trouble. An earlier version names none.
+// diskAdvice is for the directories of a DataNode that have one trouble. They may be unknown.
 func diskAdvice(p process, n *DataNode, cause Cause, dirs []string) []string {
 	on := "On " + p.host + ", "
 	switch cause {
@@ -111,22 +111,15 @@ func diskAdvice(p process, n *DataNode, cause Cause, dirs []string) []string {
 			return []string{on + "check `dmesg`, mount or replace the disk, and run " + p.systemctl("restart") + "."}
 		}
 		advice := []string{on + "check `dmesg` and the log of the server, and mount the disk. If the server does not take it back by itself, run " + p.systemctl("restart") + "."}
-		if n.Disks[0].Kind != "" { // its version has 'dfs admin disk'
-			var commands []string
-			for _, dir := range dirs {
-				commands = append(commands, "`dfs admin disk remove "+p.server+" "+shellWord(dir)+"`")
-			}
-			remove := strings.Join(commands, " and ")
-			if len(dirs) == len(n.Disks) { // the removal is refused until another disk works
-				return append(advice, "If the disk is lost, mount a new one at another path, run `dfs admin disk add "+p.server+" DIRECTORY`, and then "+remove+"; docs/runbooks/disks.md also says how to keep the path.")
-			}
-			return append(advice, "If the disk is lost, run "+remove+"; docs/runbooks/disks.md also says how to add a new one.")
-		}
-		var drop []string
+		var commands []string
 		for _, dir := range dirs {
-			drop = append(drop, "--drop-data-dir "+shellWord(dir))
+			commands = append(commands, "`dfs admin disk remove "+p.server+" "+shellWord(dir)+"`")
 		}
-		return append(advice, "If the disk is lost, put `"+strings.Join(drop, " ")+"` into FLAGS in /etc/default/dfs for that restart, in place of its --data-dir; docs/runbooks/disks.md also says how to add a new one.")
+		remove := strings.Join(commands, " and ")
+		if len(dirs) == len(n.Disks) { // the removal is refused until another disk works
+			return append(advice, "If the disk is lost, mount a new one at another path, run `dfs admin disk add "+p.server+" DIRECTORY`, and then "+remove+"; docs/runbooks/disks.md also says how to keep the path.")
+		}
+		return append(advice, "If the disk is lost, run "+remove+"; docs/runbooks/disks.md also says how to add a new one.")
 	case DiskSilent:
 		return []string{on + "check `dmesg`. After five minutes its chunks are re-replicated; then replace the disk."}
 	case DiskReadOnly:
@@ -156,7 +149,7 @@ func (j *judge) disks(n *DataNode) {
 		switch {
 		case len(dirs) > 0:
 			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, the disk of %s %s.", n.ID, quoted(listed(dirs)), trouble.is), diskAdvice(p, n, trouble.cause, dirs)...)
-		case n.Reason == trouble.reason: // an earlier version does not name its disks
+		case n.Reason == trouble.reason: // the report does not name the disk
 			j.add(trouble.cause, trouble.state, n.ID, fmt.Sprintf("On DataNode %s, a disk %s.", n.ID, trouble.is), diskAdvice(p, n, trouble.cause, nil)...)
 		}
 	}

@@ -35,8 +35,7 @@ type Limit struct {
 
 // BackupLoss tells of the namespace backups whose chunks could not all be held back.
 type BackupLoss struct {
-	Chunks  int64 `json:"chunks"`  // that the newest backup may need, and that are deleted
-	Expired bool  `json:"expired"` // only 0.7.0 sets it: the backup is too old to be protected
+	Chunks int64 `json:"chunks"` // that the newest backup may need, and that are deleted
 
 	// Until is the time up to which backups may lack chunks. It is zero if that is over a day ago.
 	Until time.Time `json:"until,omitzero"`

@@ -48,7 +48,7 @@ func (j *judge) quorum() {
 	}
 	for _, n := range j.NameNodes {
 		if n.ID == j.AnsweredBy && n.Follows != "" && n.Follows != n.ID {
-			j.add(LeaderMute, AtRisk, n.Follows, fmt.Sprintf("NameNode %s is the leader, but returns no status: it is cut off or overloaded, runs an earlier version, or has just exited.", n.Follows),
+			j.add(LeaderMute, AtRisk, n.Follows, fmt.Sprintf("NameNode %s is the leader, but returns no status: it is cut off or overloaded, or has just exited.", n.Follows),
 				"Try again in a moment. If this lasts, check that the others reach its URL, and use `dfs admin members`, `dfs nodes` and `dfs fsck`.")
 			return
 		}
@@ -181,7 +181,7 @@ func (j *judge) nameNode(n *NameNode) {
 	case n.Problem != "":
 		j.add(NameNodeStalled, AtRisk, n.ID, fmt.Sprintf("NameNode %s is stalled: %s.", n.ID, n.Problem),
 			fmt.Sprintf("It exits if this lasts. On %s, check its disk and %s.", host, p.log()))
-	case n.Term == 0: // an earlier version, which says no more than that it is there
+	case n.Term == 0: // it has said no more than that it is there
 	case n.Follows != j.Leader:
 		j.add(NameNodeCutOff, AtRisk, n.ID, fmt.Sprintf("NameNode %s is running, but gets no heartbeats from the leader %s.", n.ID, j.Leader),
 			fmt.Sprintf("Check that the other NameNodes can reach it at %s; `dfs admin members` shows the view of each.", n.RaftAddr))

@@ -21,10 +21,9 @@ type ServerStatus struct {
 // Votes tells whether the server counts for the quorum.
 func (s *ServerStatus) Votes() bool { return s.NameNode != nil && s.NameNode.Role != "nonvoter" }
 
-// GivesUpVote tells whether the server is a member, and was started with --voters 0. Before 0.9.0, that
-// flag cannot be told from a server that reports none.
+// GivesUpVote tells whether the server is a member, and was started with --voters 0.
 func (s *ServerStatus) GivesUpVote() bool {
-	return s.NameNode != nil && s.Report.NameNode != "" && s.Report.Level > 0 && s.Report.Voters == 0 && !s.Report.KeptOut
+	return s.NameNode != nil && s.Report.NameNode != "" && s.Report.Voters == 0 && !s.Report.KeptOut
 }
 
 // ServerList joins DataNodes and NameNodes into servers, by name. Each is in exactly one.

@@ -119,9 +119,6 @@ func (j *judge) settings() {
 			effect = "Until they agree the largest applies."
 		}
 		advice := fmt.Sprintf("Run `%s`, or that with another value, to give the whole cluster one.", s.CommandFor(s.Value))
-		if j.Level < settingsLevel {
-			advice = fmt.Sprintf("Once the upgrade is finalized, run `%s`, or that with another value, to give the whole cluster one.", s.CommandFor(s.Value))
-		}
 		j.add(SettingDiffers, Healthy, s.Key, fmt.Sprintf("The setting %s differs: %s. %s", s.Key, s.Difference(), effect), advice)
 	}
 }
@@ -137,6 +134,3 @@ func (j *judge) sparedSettings() {
 		j.add(SettingSpared, Healthy, s.Key, reason, fmt.Sprintf("To take the change back, run `dfs admin config set %s %s`.", s.Key, shellWord(s.Earlier)))
 	}
 }
-
-// settingsLevel is the feature level from which a cluster stores settings.
-const settingsLevel = 9

@@ -68,9 +68,6 @@ func (c *Client) confirmsDisks(ctx context.Context, node health.DataNode) bool {
 }
 
 func (c *Client) confirmsDisk(ctx context.Context, node string, disk health.Disk) bool {
-	if disk.Kind == "" { // a version before 0.8.0 cannot be asked
-		return disk.Reason != "silent"
-	}
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	reply, err := c.askAboutDisk(ctx, node, protocol.NodeRemoveDisk, protocol.RemoveDiskRequest{Dir: disk.Dir, ReportOnly: true})

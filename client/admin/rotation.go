@@ -86,8 +86,6 @@ func (c *Client) RotateSecret(ctx context.Context, options RotateOptions) (Rotat
 // explainRotation adds what an error means after the last response.
 func explainRotation(err error, last protocol.RotateReply) error {
 	switch code := dfs.CodeOf(err); {
-	case code == dfs.NotFound:
-		return dfs.Errorf(dfs.Conflict, "the leader runs an earlier version, which cannot distribute a secret; upgrade all servers, or rotate by hand, as docs/runbooks/secret.md says")
 	case last.InUse == last.Old:
 		return err
 	case code == dfs.Unauthenticated:

@@ -178,8 +178,3 @@ func (c *Client) BucketAccess(ctx context.Context, path, setting string) (access
 func (c *Client) SetBucketAccess(ctx context.Context, path, setting, value string) error {
 	return c.call(ctx, protocol.SetBucketAccess, leader.Call{Body: protocol.BucketAccessRequest{Path: path, Setting: setting, Value: value}})
 }
-
-// ServesOnBehalf tells whether the cluster is at the feature level of everything here.
-func (c *Client) ServesOnBehalf(ctx context.Context) (bool, error) {
-	return c.session.HasLevel(ctx, 6)
-}

@@ -131,7 +131,7 @@ func (s *search) run(ctx context.Context, top dfs.Path, followLink bool) error {
 		return err
 	}
 	if entry.Type == client.TypeSymlink {
-		s.r.Notice(display.Quoted(top.String()) + " is a symbolic link, which is not followed as it was up to dfs 0.5.0; add a trailing slash to search the directory that it leads to")
+		s.r.Notice(display.Quoted(top.String()) + " is a symbolic link, which is not followed; add a trailing slash to search the directory that it leads to")
 	}
 	entry.Path = top.String() // as it was named, not where links lead
 	if err := s.visit(entry, 0); err != nil || !entry.IsDir() {

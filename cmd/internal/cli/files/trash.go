@@ -189,7 +189,7 @@ func trashEmptyCommand(r *verb.Run) *cobra.Command {
 // snapshotLoss says which snapshots are destroyed along with an item.
 func snapshotLoss(item client.Trashed) string {
 	text := fmt.Sprintf("deleting %s from the trash destroys its snapshots (%d)", display.Quoted(item.Path), item.Snapshots)
-	if item.SnapshotNames == "" { // a NameNode before 0.8.0, or a large tree
+	if item.SnapshotNames == "" { // a large tree
 		return text
 	}
 	if named := int64(strings.Count(item.SnapshotNames, dfs.SnapshotDir+"/")); named < item.Snapshots {

@@ -110,9 +110,6 @@ func (w *groupWatch) stop() {
 func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) {
 	for begun := time.Now(); ; {
 		status, err := c.Status(ctx)
-		if dfs.CodeOf(err) == dfs.NotFound {
-			return status, dfs.Errorf(dfs.Conflict, "the NameNodes run an earlier version, which reports no status; use 'dfs admin members', 'dfs nodes' and 'dfs fsck'")
-		}
 		if err == nil && status.Chunks.Surveyed || err != nil && !dfs.Unanswered(err) {
 			return status, err
 		}

@@ -42,7 +42,7 @@ its NameNodes: see 'dfs namenode restore -help'. FILE "-" is standard output.
 
 The backup holds every change acknowledged before it. It is verified as it arrives,
 and replaces FILE only when it is complete. With --compress it has about a fifth of
-the size, like the scheduled backups, once the upgrade to 0.10.0 is finalized.`,
+the size, like the scheduled backups.`,
 		Example: `  dfs admin backup /mnt/safe/dfs.dfsbackup
   dfs admin backup --from http://host2:8000 - | ssh safe 'cat > dfs.dfsbackup'`,
 		Args: cobra.ExactArgs(1),

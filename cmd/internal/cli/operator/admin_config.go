@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,7 +34,7 @@ stand in its config file.`,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			config, err := c.Config(ctx)
 			if err != nil {
-				return explainOldLeader(err)
+				return err
 			}
 			if run.JSON {
 				return run.PrintJSON(config)
@@ -52,7 +51,7 @@ stand in its config file.`,
 				noteDifference(run, &s, s.Value)
 			}
 			if len(config.Unheard) > 0 {
-				run.Notice("the trash does not expire until these NameNodes are upgraded and have reported their settings: " + strings.Join(config.Unheard, ", "))
+				run.Notice("the trash does not expire until these NameNodes have reported their settings: " + strings.Join(config.Unheard, ", "))
 			}
 			return nil
 		}),
@@ -141,20 +140,13 @@ func configArguments(count int) cobra.PositionalArgs {
 // settingIn returns one setting from the result of a call.
 func settingIn(config admin.ClusterConfig, key string, err error) (*health.Setting, error) {
 	if err != nil {
-		return nil, explainOldLeader(err)
+		return nil, err
 	}
 	i := slices.IndexFunc(config.Settings, func(s health.Setting) bool { return s.Key == key })
 	if i < 0 {
 		return nil, dfs.Errorf(dfs.NotFound, "the leader does not know the setting %s; upgrade it", key)
 	}
 	return &config.Settings[i], nil
-}
-
-func explainOldLeader(err error) error {
-	if errors.Is(err, client.ErrNotFound) {
-		return dfs.Errorf(dfs.Conflict, "the leader runs a version before 0.8.0, which has its settings in config files only; upgrade it")
-	}
-	return err
 }
 
 // noteDifference says so if a setting has several values, and how to make one of them apply.

@@ -75,11 +75,7 @@ func listDisks(ctx context.Context, run *verb.Run, c *admin.Client) error {
 		if state == "loading" {
 			state += fmt.Sprintf(" %d%%", row.LoadedPercent)
 		}
-		var chunks, scrubbed any = row.Chunks, fmt.Sprintf("%d%%", row.ScrubbedPercent)
-		if row.Kind == "" { // an earlier version
-			chunks, scrubbed = "", ""
-		}
-		t.Row(row.Server, row.Dir, row.Kind, state, display.Size(row.Used), display.Size(row.Free), display.Size(row.Capacity), chunks, scrubbed)
+		t.Row(row.Server, row.Dir, row.Kind, state, display.Size(row.Used), display.Size(row.Free), display.Size(row.Capacity), row.Chunks, fmt.Sprintf("%d%%", row.ScrubbedPercent))
 	}
 	if err := t.Flush(); err != nil {
 		return err

@@ -147,11 +147,8 @@ func joinServer(ctx context.Context, run *verb.Run, c *admin.Client, name string
 	return run.Show(verb.WithChanged(group, changed), "%s %s; leader: %s", name, outcome, group.Leader.ID)
 }
 
-// takesNoVote explains a server that asks for no vote. One of 0.9.0 or earlier does so also when it was removed.
+// takesNoVote explains a server that asks for no vote.
 func takesNoVote(server *health.ServerStatus) error {
 	const undo = "restart it with --voters 3, since it remembers the flag; under systemd, run `dfs server next-start --voters 3 && systemctl restart dfs` there"
-	if server.Report.Level < dfs.MendingLevel {
-		return dfs.Errorf(dfs.Conflict, "%s takes no vote: it was started with --voters 0, or it was removed and its version cannot return by this command; upgrade it, or move its meta-dir away; after --voters 0, %s", server.Name, undo)
-	}
 	return dfs.Errorf(dfs.Conflict, "%s takes no vote, because it was started with --voters 0; %s", server.Name, undo)
 }

@@ -46,7 +46,6 @@ type membersReply struct {
 }
 
 func adminMembers(run *verb.Run) *cobra.Command {
-	var stale bool
 	command := &cobra.Command{
 		Use:   "members",
 		Short: "Show the members of the Raft group",
@@ -76,7 +75,6 @@ be reached by the others at its address.
 			return nil
 		}, inquiry.Unannounced),
 	}
-	command.Flags().BoolVar(&stale, "stale", false, "has no effect: members never needs a leader")
 	return command
 }
 

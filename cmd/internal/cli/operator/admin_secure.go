@@ -18,8 +18,8 @@ import (
 
 const openWarning = "This cluster is OPEN: anyone who can reach it can read, change and delete everything. See docs/security.md."
 
-// warnIfOpen returns a line for the end of a status, or none. A cluster that does not say,
-// like one of an earlier version, does not spoil the status.
+// warnIfOpen returns a line for the end of a status, or none. A cluster that does not say
+// does not spoil the status.
 func warnIfOpen(ctx context.Context, c *admin.Client) []string {
 	ctx, cancel := context.WithTimeout(ctx, inquiry.Patience)
 	defer cancel()

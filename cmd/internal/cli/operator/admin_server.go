@@ -46,8 +46,7 @@ func serverList(run *verb.Run) *cobra.Command {
 		Long: `List the servers, rack by rack, with their address, state, vote, disks, gateways, the day on which
 their first certificate expires, and their version. Problems follow below the table.
 
-Only the leader knows disks, gateways and certificates. Servers before 0.7.0 report
-no gateways and no certificates. The command needs the metrics grant.`,
+Only the leader knows disks, gateways and certificates. The command needs the metrics grant.`,
 		Example: "  dfs admin server ls\n  dfs admin server ls --json | jq -r '.servers[].gateways[].url'",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {

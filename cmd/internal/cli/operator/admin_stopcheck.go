@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"slices"
 	"strings"
@@ -35,7 +34,7 @@ type stopVerdict struct {
 	claiming, allowOutage bool // the flags
 }
 
-// adminUpgradeCheck is reboot-check under the name that it had up to 0.7.0.
+// adminUpgradeCheck is another name of reboot-check.
 func adminUpgradeCheck(run *verb.Run) *cobra.Command {
 	command := adminRebootCheck(run)
 	command.Use = strings.Replace(command.Use, "reboot-check", "upgrade-check", 1)
@@ -180,41 +179,10 @@ func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health
 			v.Warnings = append(v.Warnings, describeMark(n)+", so it may stop at any moment; --claim waits for that")
 		}
 	}
-	if warning := memoryAfterUpgrade(status); warning != "" {
-		v.Warnings = append(v.Warnings, warning)
-	}
 	if status.Leader == "" || len(v.DataNodes) == 0 {
 		return nil
 	}
 	return v.checkChunks(ctx, c, status)
-}
-
-// What releases before 0.8.0 left out of the namespace's memory, in bytes for a chunk at most.
-const (
-	uncountedOfReduced = 112
-	uncountedOfCoded   = 96
-)
-
-// memoryAfterUpgrade warns if this release may count more memory than the limit, where the leader's counts less.
-func memoryAfterUpgrade(status *health.Status) string {
-	leader := slices.IndexFunc(status.NameNodes, func(n health.NameNode) bool { return n.ID == status.Leader })
-	limit := slices.IndexFunc(status.Limits, func(l health.Limit) bool { return l.Name == health.NamespaceMemory })
-	if leader < 0 || limit < 0 || !strings.HasPrefix(status.NameNodes[leader].Version, "0.7.") {
-		return ""
-	}
-	memory, totals := status.Limits[limit], status.Totals
-	counted := memory.Used
-	if totals.SavedByCompression > 0 || totals.SavedByDedup > 0 {
-		counted += totals.Chunks * uncountedOfReduced
-	}
-	if totals.Coded > 0 {
-		counted += totals.Chunks * uncountedOfCoded
-	}
-	if memory.Max <= 0 || counted == memory.Used || counted < memory.Max {
-		return ""
-	}
-	return fmt.Sprintf("this release counts the memory of coded, compressed and deduplicated chunks in full: the namespace may then take up to %s of its %s, and writes would fail; give the NameNodes more memory first",
-		health.Size(counted), health.Size(memory.Max))
 }
 
 func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *health.Status) error {
@@ -237,8 +205,6 @@ func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *
 	}
 	unreadable, err := c.UnreadableWithout(ctx, v.DataNodes, down)
 	switch {
-	case dfs.CodeOf(err) == dfs.NotFound:
-		return v.checkByFsck(ctx, c, down)
 	case dfs.Unanswered(err):
 		return verb.NoAnswer(err)
 	case unreadable > 0:
@@ -259,24 +225,6 @@ func (v *stopVerdict) noteWritesFail(status *health.Status) {
 		v.Outage = len(status.DataNodes)-len(v.DataNodes) < dfs.MinReplicas(dfs.DefaultReplication)
 	}
 	v.Reasons = append(v.Reasons, text)
-}
-
-// checkByFsck does what can be done with a leader before 0.6.0.
-func (v *stopVerdict) checkByFsck(ctx context.Context, c *admin.Client, down []string) error {
-	report, err := c.Fsck(ctx)
-	if err != nil {
-		return err
-	}
-	v.Warnings = append(v.Warnings, "the leader runs an earlier version, so files with replication 1 were not checked")
-	switch {
-	case len(v.DataNodes) > 1:
-		v.Reasons = append(v.Reasons, "with a leader of an earlier version only one DataNode can be checked")
-	case len(down) > 0:
-		v.Reasons = append(v.Reasons, "other DataNodes do not respond: "+strings.Join(down, ", "))
-	case report.UnderReplicated > 0:
-		v.Reasons = append(v.Reasons, "replicas of "+chunks(report.UnderReplicated)+" are missing")
-	}
-	return nil
 }
 
 // unresponsive asks DataNodes themselves: the leader takes seconds to miss one that has just stopped.

@@ -64,8 +64,6 @@ func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, finalize b
 		return reply, err
 	})
 	switch code := dfs.CodeOf(err); {
-	case code == dfs.NotFound:
-		return dfs.Errorf(code, "the leader runs an earlier version, which has no feature levels: upgrade all NameNodes")
 	case code == dfs.UnknownOutcome || err != nil && dfs.Unanswered(err):
 		return verb.NoAnswer(err)
 	case err != nil:

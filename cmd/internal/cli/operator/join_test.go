@@ -14,7 +14,6 @@ func TestJoinWaitsForAWorkingMember(t *testing.T) {
 		says   string // "" when it is done
 	}{
 		{admin.Member{ID: "nn4", Role: admin.RoleVoter, Version: "0.2.0"}, ""},
-		{admin.Member{ID: "nn4", Role: admin.RoleVoter}, ""}, // an earlier version
 		{admin.Member{ID: "nn4", Role: admin.RoleLeader, Version: "0.2.0"}, ""},
 		{admin.Member{ID: "nn4", Role: admin.RoleVoter, Version: "0.2.0", Problem: "its clock is 2s ahead of that of nn1"}, ""},
 		{admin.Member{ID: "nn4", Role: admin.RoleVoter, Problem: "nn1 cannot reach it"}, "cannot reach it"},

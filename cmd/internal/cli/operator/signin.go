@@ -41,7 +41,7 @@ func printLoginLink(ctx context.Context, run *verb.Run, urls []string, ttl time.
 	defer c.Close()
 	options, err := admin.New(c).LoginOptions(ctx)
 	switch {
-	case err != nil && dfs.CodeOf(err) != dfs.NotFound:
+	case err != nil:
 		return err
 	case len(options.Providers) == 0:
 		return dfs.Errorf(dfs.NotFound, "this cluster has no identity provider for people; an operator adds one with 'dfs admin oidc set'")
@@ -187,9 +187,6 @@ func listTemporary(ctx context.Context, run *verb.Run, c *admin.Client) error {
 }
 
 func rightsCells(rights *admin.CredentialRights) (groups, grants string) {
-	if rights == nil { // the NameNode is older
-		return "unknown", "unknown"
-	}
 	groups = strings.Join(rights.Groups, ",")
 	if rights.SharedGroups {
 		groups += " (shared)"
@@ -206,7 +203,7 @@ func removeCredential(ctx context.Context, c *admin.Client, id string) (admin.Ch
 	if err == nil {
 		return change, nil
 	}
-	if code := dfs.CodeOf(err); code == dfs.NotFound || code == dfs.Conflict { // Conflict: the feature level has none
+	if dfs.CodeOf(err) == dfs.NotFound {
 		if change, other := c.RemoveCredential(ctx, id); other == nil {
 			return change, nil
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -155,28 +154,6 @@ func TestDescribeMembers(t *testing.T) {
 		}
 		if lag := reply.Members[1].Lag; (name == "behind") != (lag == 2) {
 			t.Errorf("%s: nn2 is %d entries behind", name, lag)
-		}
-	}
-}
-
-func TestMemoryAfterUpgrade(t *testing.T) {
-	for name, test := range map[string]struct {
-		version string
-		totals  health.Totals
-		warns   bool
-	}{
-		"plain chunks":           {"0.7.0", health.Totals{Chunks: 5000}, false},
-		"compressed chunks":      {"0.7.0", health.Totals{Chunks: 5000, SavedByCompression: 1}, true},
-		"few coded chunks":       {"0.7.0", health.Totals{Chunks: 100, Coded: 1}, false},
-		"many coded chunks":      {"0.7.0", health.Totals{Chunks: 5000, Coded: 1}, true},
-		"the leader counts them": {"0.8.0", health.Totals{Chunks: 5000, Coded: 1}, false},
-	} {
-		status := &health.Status{
-			Leader: "nn1", NameNodes: []health.NameNode{{ID: "nn1", Version: test.version}}, Totals: test.totals,
-			Limits: []health.Limit{{Name: health.NamespaceMemory, Used: 600_000, Max: 1_000_000}},
-		}
-		if warning := memoryAfterUpgrade(status); (warning != "") != test.warns {
-			t.Errorf("%s: %q", name, warning)
 		}
 	}
 }
