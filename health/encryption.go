@@ -14,7 +14,7 @@ const (
 
 // Encryption says how a directory is encrypted at rest.
 type Encryption struct {
-	// Method is "" for a node that is down or older than 0.8.0, and for a disk that is missing.
+	// Method is "" for a node that is down, and for a disk that is missing.
 	Method string `json:"method"`
 	// Key is the fingerprint of the master key. It is "" if the directory has no key that is encrypted
 	// to a master key: another tool keeps its key, or the key is lost.
@@ -30,7 +30,7 @@ type Encryption struct {
 }
 
 // KeyLost tells whether only the kernel still has the key of the directory, which can therefore be
-// read until its disk is unmounted, and never again. The reports of 0.8.0 show that, too.
+// read until its disk is unmounted, and never again.
 func (e Encryption) KeyLost() bool {
 	return e.Method == Fscrypt && e.Key == "" && e.HasMasterKey && !e.ExternalKey
 }

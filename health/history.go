@@ -35,7 +35,7 @@ type Traffic struct {
 	P50          float64   `json:"p50_seconds"`              // of those calls; 0 without any
 	P99          float64   `json:"p99_seconds"`
 
-	// The S3 gateways of servers, from version 0.8.0 on. A request lasts until the end of its response.
+	// The S3 gateways of servers. A request lasts until the end of its response.
 	S3Requests     float64 `json:"s3_requests_per_second,omitempty"`
 	S3ClientErrors float64 `json:"s3_client_errors_per_second,omitempty"` // status 4xx
 	S3ServerErrors float64 `json:"s3_server_errors_per_second,omitempty"` // status 5xx

@@ -13,23 +13,23 @@ type Server struct {
 
 	// NameNodeProblem says why its NameNode has failed and does not run.
 	NameNodeProblem string `json:"namenode_problem,omitempty"`
-	// Voters is its --voters; 0 also while an operator keeps it out of the Raft group, and before 0.8.0.
+	// Voters is its --voters; 0 also while an operator keeps it out of the Raft group.
 	Voters int `json:"voters,omitempty"`
 	// KeptOut says that it would take a vote, but was removed from the Raft group by an operator, a
-	// recovery or a restore. It is false up to 0.9.0.
+	// recovery or a restore.
 	KeptOut bool `json:"kept_out,omitempty"`
-	// Level is the highest feature level that its version supports; 0 before 0.9.0.
+	// Level is the highest feature level that its version supports.
 	Level uint64 `json:"level,omitempty"`
-	// StateLimit and Free are what its NameNode would report in Fitness; 0 up to 0.9.0.
+	// StateLimit and Free are what its NameNode would report in Fitness.
 	StateLimit int64 `json:"state_limit,omitempty"`
 	Free       int64 `json:"free,omitempty"`
 
 	// Unresolved are names of servers that DNS does not resolve for it. It dials the addresses that they had.
 	Unresolved []string `json:"unresolved,omitempty" dfs:"max=8"`
 
-	Settings *LocalSettings `json:"settings,omitempty"` // nil before 0.8.0
+	Settings *LocalSettings `json:"settings,omitempty"`
 
-	S3 *Requests `json:"s3,omitempty"` // nil until its gateway has started, and before version 0.8.0
+	S3 *Requests `json:"s3,omitempty"` // nil until its gateway has started
 
 	// TurnedAway counts the requests that its gateway has refused for being full. It is 0 again after
 	// five minutes without one.

@@ -13,7 +13,7 @@ type ServerStatus struct {
 	DataNode *DataNode // nil if the cluster knows only its NameNode
 	NameNode *NameNode // nil if it has no place in the Raft group
 
-	// Report is empty for a server before 0.7.0, without a leader, and for a server that has
+	// Report is empty without a leader, and for a server that has
 	// been silent since the last election.
 	Report Server
 }

@@ -62,7 +62,7 @@ type Status struct {
 
 	Addresses []string `json:"addresses,omitempty"` // that all servers share: the setting address
 
-	Votes *Votes `json:"votes,omitempty"` // nil without a leader, without servers, and before 0.9.0
+	Votes *Votes `json:"votes,omitempty"` // nil without a leader, and without servers
 
 	Settings []Setting `json:"settings,omitempty"` // of the cluster: only those that differ between nodes
 
@@ -70,7 +70,7 @@ type Status struct {
 
 	Limits []Limit `json:"limits,omitempty"`
 
-	MemoryLimitSetBy []string `json:"memory_limit_set_by,omitempty"` // the voters whose memory is the limit NamespaceMemory; empty up to 0.10.0
+	MemoryLimitSetBy []string `json:"memory_limit_set_by,omitempty"` // the voters whose memory is the limit NamespaceMemory
 
 	SilentMounts []SilentMount `json:"silent_mounts,omitempty"` // up to five; known to the leader only
 
@@ -103,7 +103,7 @@ type Capacity struct {
 
 	// Fits is how many bytes of files can still be written, if they are stored with Redundancy. That is
 	// a number of replicas or a code like "2+1": the one that new files get in the root directory.
-	// Garbage that gives way to an upload counts as free. Only a leader from 0.9.0 on sets the two.
+	// Garbage that gives way to an upload counts as free. Only a leader sets the two.
 	Fits       int64  `json:"fits"`
 	Redundancy string `json:"redundancy,omitempty"`
 
@@ -175,7 +175,7 @@ type NameNode struct {
 	// and of the fields below only Version, Level and ClockOffset are known.
 	Loading bool `json:"loading,omitempty"`
 
-	Incarnation uint64 `json:"incarnation,omitempty"` // counts its starts; 0 while it is not reachable, and up to 0.10.0
+	Incarnation uint64 `json:"incarnation,omitempty"` // counts its starts; 0 while it is not reachable
 
 	// Of one that is not reachable, these two rule out that it has merely stopped.
 	Unresolved bool   `json:"unresolved,omitempty"` // DNS does not resolve its name
@@ -197,10 +197,10 @@ type NameNode struct {
 
 	Encryption Encryption `json:"encryption,omitzero"` // of MetaDir
 
-	Settings *LocalSettings `json:"settings,omitempty"` // nil before 0.8.0
+	Settings *LocalSettings `json:"settings,omitempty"`
 
-	Fitness *Fitness `json:"fitness,omitempty"` // nil up to 0.9.0
-	Steps   uint64   `json:"steps,omitempty"`   // grows while it receives a snapshot or applies the log
+	Fitness *Fitness `json:"fitness,omitempty"`
+	Steps   uint64   `json:"steps,omitempty"` // grows while it receives a snapshot or applies the log
 
 	// Conflict says that it has committed entries which a leader has lost. It stays set while the NameNode is down.
 	Conflict bool `json:"conflict,omitempty"`
@@ -267,7 +267,7 @@ type Vitals struct {
 	ReadBytes    int64  `json:"read_bytes"`
 	WrittenBytes int64  `json:"written_bytes"`
 
-	Server *Server `json:"server,omitempty"` // nil for a separate daemon, and for a server before 0.7.0
+	Server *Server `json:"server,omitempty"` // nil for a separate daemon
 }
 
 // MaxDisks bounds Vitals.Disks.
@@ -286,7 +286,6 @@ type Disk struct {
 
 	Encryption Encryption `json:"encryption,omitzero"`
 
-	// Versions before 0.8.0 report none of the following.
 	Kind            string `json:"kind,omitempty"` // ssd or hdd
 	Chunks          int64  `json:"chunks,omitempty"`
 	Loading         bool   `json:"loading,omitempty"`          // its DataNode has started, and does not know yet what it holds
@@ -295,7 +294,7 @@ type Disk struct {
 	Draining        bool   `json:"draining,omitempty"`         // it is being emptied, and is removed then
 	DrainProblem    string `json:"drain_problem,omitempty"`    // why that is held up
 
-	// ToBalance estimates the bytes that its server will still move to its emptier disks. Versions before 0.11.0 move none.
+	// ToBalance estimates the bytes that its server will still move to its emptier disks.
 	ToBalance int64 `json:"to_balance,omitempty"`
 }
 

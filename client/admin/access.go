@@ -38,8 +38,7 @@ type Change struct {
 	Unreached []string `json:"unreached,omitempty"` // daemons that learn of the change when they are back
 	Warnings  []string `json:"warnings,omitempty"`  // about grants that were given and cannot apply
 
-	// Unchanged says that what ImportKey or SetProvider was given was in force already. A leader
-	// before version 0.9.0 never sets it.
+	// Unchanged says that what ImportKey or SetProvider was given was in force already.
 	Unchanged bool `json:"unchanged,omitempty"`
 }
 
@@ -64,7 +63,6 @@ func (c *Client) Whoami(ctx context.Context, fresh Freshness) (who Identity, err
 }
 
 // Fingerprints returns those of the secrets that the cluster has used, the current one first.
-// NameNodes before version 0.6.0 tell none.
 func (c *Client) Fingerprints(ctx context.Context) ([]string, error) {
 	var reply struct {
 		Fingerprints []string `json:"fingerprints"`
@@ -112,8 +110,8 @@ func (c *Client) RemoveKey(ctx context.Context, id string, now bool) (Change, er
 	return c.change(ctx, protocol.RemoveKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
 }
 
-// DisableKey suspends a key, its credentials and the keys that it has made, until EnableKey. It needs
-// feature level 8. Now and errors are as in RenewKey.
+// DisableKey suspends a key, its credentials and the keys that it has made, until EnableKey.
+// Now and errors are as in RenewKey.
 func (c *Client) DisableKey(ctx context.Context, id string, now bool) (Change, error) {
 	return c.change(ctx, protocol.DisableKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
 }
@@ -168,7 +166,7 @@ type Security struct {
 	Secret    string          `json:"secret,omitempty"` // in use
 	NameNodes []GuardedMember `json:"namenodes"`
 	DataNodes []GuardedNode   `json:"datanodes"`
-	CA        string          `json:"ca,omitempty"` // the root certificates of the secrets, in PEM; "" before 0.7.0
+	CA        string          `json:"ca,omitempty"` // the root certificates of the secrets, in PEM
 
 	EncryptTraffic bool `json:"encrypt_traffic,omitempty"` // chunks travel only over TLS
 }

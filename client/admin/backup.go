@@ -24,9 +24,7 @@ func (c *Client) Backup(ctx context.Context, from string, read func(io.Reader) e
 	return c.backup(ctx, from, url.Values{}, read)
 }
 
-// BackupCompressed is Backup in a format of about a fifth of the size, which 0.10.0 and later can
-// restore. Below feature level 11 the backup is not compressed. A NameNode of 0.9.0 or earlier
-// refuses it with client.ErrInvalid.
+// BackupCompressed is Backup in a format of about a fifth of the size.
 func (c *Client) BackupCompressed(ctx context.Context, from string, read func(io.Reader) error) error {
 	return c.backup(ctx, from, url.Values{protocol.QueryCompressed: {strconv.FormatBool(true)}}, read)
 }

@@ -11,12 +11,12 @@ import (
 // ClusterConfig is the settings of a cluster.
 type ClusterConfig struct {
 	Settings []health.Setting `json:"settings"` // all of them, by key
-	// Unheard are the NameNodes whose config files are unknown, because they run an earlier version or
-	// are down during an upgrade. The trash does not expire meanwhile.
+	// Unheard are the NameNodes whose config files are unknown, because they have not reported them.
+	// The trash does not expire meanwhile.
 	Unheard []string `json:"unheard,omitempty"`
 }
 
-// Config returns the settings of the cluster. A leader before 0.8.0 responds with client.ErrNotFound.
+// Config returns the settings of the cluster.
 func (c *Client) Config(ctx context.Context) (ClusterConfig, error) {
 	var reply protocol.ConfigReply
 	err := c.call(ctx, protocol.GetConfig, leader.Call{Out: &reply})

@@ -24,8 +24,7 @@ type ListenOptions struct {
 // once and in order, also when leaders change. It yields an empty batch as soon as it listens, and after
 // each second without events. The caller needs the grant read, or the action s3:ListenBucketNotification.
 //
-// It ends with an error: that of ctx, client.ErrTooLate if the caller would miss events, or
-// client.ErrNotFound while the leader has version 0.9.0 or an earlier one.
+// It ends with an error: that of ctx, or client.ErrTooLate if the caller would miss events.
 func (c *Client) Listen(ctx context.Context, options ListenOptions) iter.Seq2[[]json.RawMessage, error] {
 	return func(yield func([]json.RawMessage, error) bool) {
 		query := url.Values{

@@ -93,7 +93,7 @@ func (c *Client) Drain(ctx context.Context, id string) (Node, error) {
 }
 
 // DrainChecked is Drain that refuses, with the reason, if the other DataNodes are too few
-// (client.ErrConflict) or too full (client.ErrNoSpace). NameNodes before 0.7.0 take it for Drain.
+// (client.ErrConflict) or too full (client.ErrNoSpace).
 func (c *Client) DrainChecked(ctx context.Context, id string) (Node, error) {
 	var node Node
 	err := c.call(ctx, protocol.DrainNode, leader.Call{Body: protocol.DrainRequest{ID: dfs.NodeID(id), Check: true}, Out: &node})

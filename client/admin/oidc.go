@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// Everything here needs a secured cluster at feature level 8.
+// Everything here needs a secured cluster.
 
 // Provider is an OpenID Connect provider: one with a ClientID for people, or with an Audience for workloads.
 type Provider struct {
@@ -25,7 +25,7 @@ type Provider struct {
 	NameClaim    string        `json:"name_claim"`       // "" means preferred_username, and sub for workloads
 	GroupsClaim  string        `json:"groups_claim"`     // "" means groups
 	MaxTTL       time.Duration `json:"max_ttl_ns"`       // of a credential; 0 means 12 hours
-	// TrustEmail lets an address count that comes without the claim email_verified. It needs feature level 9.
+	// TrustEmail lets an address count that comes without the claim email_verified.
 	TrustEmail bool `json:"trust_email,omitempty"`
 
 	Rules   []Rule `json:"rules"`             // ignored by SetProvider
@@ -47,7 +47,6 @@ type User struct {
 	Subject  string   `json:"sub"`
 	Groups   []string `json:"groups,omitempty"` // of the last login, or of a workload's credential, as far as rules named them
 
-	// The rest is known from feature level 9 on.
 	Workload      bool      `json:"workload,omitempty"` // its provider has an Audience
 	Name          string    `json:"name,omitempty"`     // of a person, as the provider has told it; so is the address
 	Email         string    `json:"email,omitempty"`
@@ -123,7 +122,7 @@ type LoginOptions struct {
 	Providers    []string `json:"providers"`               // the names of those with a client ID
 }
 
-// LoginOptions needs no credential. Errors: client.ErrNotFound from a NameNode before 0.7.0.
+// LoginOptions needs no credential.
 func (c *Client) LoginOptions(ctx context.Context) (options LoginOptions, err error) {
 	err = c.call(ctx, protocol.GetLoginOptions, leader.Call{Out: &options})
 	return options, err

@@ -10,8 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// Everything here needs feature level 6.
-
 // KeyImport changes what S3 attaches to a key, in one step.
 type KeyImport struct {
 	ID     string
@@ -105,8 +103,7 @@ type Webhook struct {
 
 	Blocking WebhookEvent `json:"blocking,omitzero"` // the event of that delivery
 
-	// Unchanged is set by AddWebhook if the webhook had this URL and token already. A leader before
-	// version 0.9.0 never sets it.
+	// Unchanged is set by AddWebhook if the webhook had this URL and token already.
 	Unchanged bool `json:"unchanged,omitempty"`
 }
 

@@ -11,7 +11,7 @@ import (
 
 // UnreadableWithout counts the chunks that can be read now, and could not if the DataNodes of
 // stopping were stopped. Down names others that are not to be relied on, although the leader may
-// not miss them yet. With a leader before version 0.6.0 the error is client.ErrNotFound.
+// not miss them yet.
 func (c *Client) UnreadableWithout(ctx context.Context, stopping, down []string) (int64, error) {
 	query := url.Values{protocol.QueryNodes: {strings.Join(stopping, ",")}}
 	if len(down) > 0 {

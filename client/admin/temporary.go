@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// Everything here needs a secured cluster at feature level 8.
+// Everything here needs a secured cluster.
 
 // Session is what is asked of a temporary credential for S3.
 type Session struct {
@@ -41,7 +41,7 @@ type TemporaryCredential struct {
 	SessionPolicy bool      `json:"session_policy,omitempty"`
 	SessionName   string    `json:"session_name,omitempty"`
 
-	Rights *CredentialRights `json:"rights,omitempty"` // in TemporaryCredentials, from version 0.8.0 on
+	Rights *CredentialRights `json:"rights,omitempty"` // in TemporaryCredentials
 }
 
 // CredentialRights is what a temporary credential has at present. A session policy narrows it.

@@ -29,13 +29,13 @@ type Info struct {
 // Standing says which process a NameNode is, of which history of the
 // cluster, and what it can read.
 type Standing struct {
-	Incarnation Incarnation // zero of a NameNode of before
+	Incarnation Incarnation
 	Generation  uint64
-	Levels      Levels // those of a NameNode of before are 1 to 1
+	Levels      Levels
 	Level       uint64 // of its state
 	LastTerm    uint64 // of the last entry of its log
-	Version     string // "" of a NameNode of before
-	Ready       bool   // takes part in raft
+	Version     string
+	Ready       bool // takes part in raft
 }
 
 // Incarnation is one process among all that were started from a meta-dir.

@@ -25,7 +25,7 @@ type DeleteRequest struct {
 	Prune     bool          `json:"prune,omitempty"`     // the implicit directories above it that are empty then
 	If        dfs.Condition `json:"if,omitzero"`
 
-	Expendable bool `json:"expendable,omitempty"` // marks a recursive deletion into the trash; from level 8 on
+	Expendable bool `json:"expendable,omitempty"` // marks a recursive deletion into the trash
 }
 
 // CopyRequest is the body of POST /copy. While the answer has a Job, the request is sent again
@@ -124,7 +124,7 @@ type LeaseRequest struct {
 	Shared  bool   `json:"shared,omitempty"`
 	Seconds int    `json:"seconds" dfs:"required"`
 
-	Exclusive bool `json:"exclusive,omitempty"` // a session that locks the directory at Path; from level 8 on
+	Exclusive bool `json:"exclusive,omitempty"` // a session that locks the directory at Path
 }
 
 // Token names a lease. It is the body of POST /leases/renew and POST /leases/end.
@@ -141,7 +141,7 @@ type Lock struct {
 	Deep    bool   `json:"deep,omitempty"`
 	Shared  bool   `json:"shared,omitempty"`
 	Seconds int    `json:"seconds"`
-	// Renewals rises while the holder is alive. It is nil from a leader before 0.10.0.
+	// Renewals rises while the holder is alive.
 	Renewals *uint64 `json:"renewals,omitempty"`
 	// Holder has what Owner says in words. If it is nil, anybody may hold the lock.
 	Holder *LockHolder `json:"holder,omitempty"`
@@ -178,7 +178,7 @@ type Event struct {
 	To    string `json:"to,omitempty"`
 	Tree  bool   `json:"tree,omitempty"` // of a mkdir: it came with content that has no events, so list it
 
-	Directory bool `json:"directory,omitempty"` // of a delete, from feature level 10 on: it is known to have been one
+	Directory bool `json:"directory,omitempty"` // of a delete: it is known to have been one
 }
 
 // MaxEvents bounds an EventPage.

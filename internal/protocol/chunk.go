@@ -32,12 +32,10 @@ type StatChunksRequest struct {
 	Verify bool          `json:"verify,omitempty" dfs:"nullable"`
 	// Lately lets a reading of the last seconds count, so that one serves all who trim a stripe.
 	Lately bool `json:"lately,omitempty"`
-	// Await has the DataNode wait for a single chunk that is on its way, MaxAwait at most. It needs
-	// feature level 8.
+	// Await has the DataNode wait for a single chunk that is on its way, MaxAwait at most.
 	Await bool `json:"await,omitempty"`
 	// Partner, with a single chunk, asks whether the two are on different disks. With Verify the
 	// DataNode only looks, and separates them later. Without Verify it separates them before it responds.
-	// Versions before 0.11.0 refuse it.
 	Partner dfs.ChunkID `json:"partner,omitempty"`
 }
 

@@ -44,7 +44,7 @@ type ContentRequest struct {
 	IDs    []dfs.ChunkID `json:"ids" dfs:"required,max=64"`
 	Digest bool          `json:"sha256,omitempty"`
 
-	// From version 0.7.0 on, for the adoption of parity after a restore.
+	// For the adoption of parity after a restore.
 	Describe bool    `json:"describe,omitempty"` // read only the description that ends a parity chunk
 	Stripe   *Stripe `json:"stripe,omitempty"`   // in place of IDs: compute its parity chunks, and store nothing
 }

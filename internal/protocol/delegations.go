@@ -6,7 +6,6 @@ const (
 	// QueryDelegation is the token of a delegation.
 	QueryDelegation = "delegation"
 	// QueryUnlessAudited is true if a leader that writes an audit log is to refuse or recall the delegation.
-	// NameNodes know it from level 11 on.
 	QueryUnlessAudited = "unless_audited"
 )
 
@@ -25,7 +24,7 @@ type Delegation struct {
 	Quota      bool   `json:"quota,omitempty"`       // a quota on bytes applies
 	Snapshots  bool   `json:"snapshots,omitempty"`   // some directory in it has one
 	Recalled   bool   `json:"recalled,omitempty"`
-	Replay     bool   `json:"replay,omitempty"` // Operations.Replay may be set; from level 9 on
+	Replay     bool   `json:"replay,omitempty"` // Operations.Replay may be set
 }
 
 // DelegationState answers GET /inodes/delegation.

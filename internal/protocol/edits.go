@@ -7,8 +7,7 @@ import (
 )
 
 // HeaderExtents, with any value, says that the caller of GET /files understands extents, and that
-// the caller of PUT /files follows storage policies. It is a header because
-// NameNodes before 0.6.0 refuse a parameter that they do not know.
+// the caller of PUT /files follows storage policies.
 const HeaderExtents = "X-Dfs-Extents"
 
 // QueryOffset is where the part of a file begins that GET /files describes, with QueryLimit.
@@ -21,7 +20,7 @@ type Extent struct {
 	Skip   int64 `json:"skip,omitempty"`
 }
 
-// Edited is what level 6 adds to an Entry and a File.
+// Edited is what editing in place adds to an Entry and a File.
 type Edited struct {
 	// ContentVersion is the version that the file had before compaction changed it, if it has.
 	ContentVersion uint64 `json:"content_version,omitempty"`
@@ -61,7 +60,6 @@ type WriteRequest struct {
 	Source     *FileRef       `json:"source,omitempty"` // of a clone
 	Edits      []dfs.Edit     `json:"edits" dfs:"required,max=8192"`
 
-	// These need feature level 8.
 	Unfinished bool `json:"unfinished,omitempty"` // the file is still open, so webhooks are not told
 	Finish     bool `json:"finish,omitempty"`     // the file is whole; the request has no edits
 	// Before are operations of a delegation that come first, in the same commit.
@@ -101,6 +99,6 @@ type AssembleRequest struct {
 	ID     dfs.ChunkID    `json:"id" dfs:"required"`
 	Size   int64          `json:"size" dfs:"required"`
 	Ranges []LocatedChunk `json:"ranges,omitempty" dfs:"max=4096"`
-	// Compress, from version 0.7.0 on, stores it compressed if that pays. Then it is shorter than Size.
+	// Compress stores it compressed if that pays. Then it is shorter than Size.
 	Compress bool `json:"compress,omitempty"`
 }

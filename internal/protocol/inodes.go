@@ -34,7 +34,7 @@ type MakeNodeRequest struct {
 	Attributes dfs.Attributes `json:"attributes,omitempty"`
 	Session    uint64         `json:"session,omitempty"`    // pins the file; with it, the name may be left out
 	Unfinished bool           `json:"unfinished,omitempty"` // as in a WriteRequest
-	// Expect refuses the change unless each Name, a path relative to Dir, leads to its Inode. It needs level 10.
+	// Expect refuses the change unless each Name, a path relative to Dir, leads to its Inode.
 	Expect []dfs.Ref `json:"expect,omitempty" dfs:"max=2"`
 }
 
@@ -65,7 +65,7 @@ type MoveNameRequest struct {
 	To       dfs.Ref   `json:"to" dfs:"required"`
 	Replace  bool      `json:"replace,omitempty"`
 	Keep     Keeping   `json:"keep,omitzero"`
-	Exchange bool      `json:"exchange,omitempty"`           // swap the two, from level 8 on
+	Exchange bool      `json:"exchange,omitempty"`           // swap the two
 	Expect   []dfs.Ref `json:"expect,omitempty" dfs:"max=2"` // see MakeNodeRequest
 }
 
@@ -81,9 +81,9 @@ type KeepOpenRequest struct {
 	Session uint64    `json:"session" dfs:"required"`
 	Unpin   []uint64  `json:"unpin,omitempty" dfs:"max=512"`
 	Pin     []dfs.Ref `json:"pin,omitempty" dfs:"max=512"`
-	// Edit is the path of a file that the caller opens for writing. NameNodes know it from level 9 on.
+	// Edit is the path of a file that the caller opens for writing.
 	Edit string `json:"edit,omitempty"`
-	// Acknowledge is an inode of KeepOpenReply.Revoked that the session may then lock and write again. It needs level 10.
+	// Acknowledge is an inode of KeepOpenReply.Revoked that the session may then lock and write again.
 	Acknowledge uint64 `json:"acknowledge,omitempty"`
 }
 
@@ -105,7 +105,7 @@ type LockFileRequest struct {
 	Lock dfs.FileLock `json:"lock" dfs:"required"`
 	Test bool         `json:"test,omitempty"`    // only look for a conflict
 	Wait uint64       `json:"wait_ms,omitempty"` // for a conflict to end; a second at most
-	// Reclaim is an expired session, whose locks on the file go to the session of Lock. It needs feature level 8.
+	// Reclaim is an expired session, whose locks on the file go to the session of Lock.
 	Reclaim uint64 `json:"reclaim,omitempty"`
 }
 

@@ -24,9 +24,9 @@ type PathReply struct {
 // MoveRequest is the body of POST /rename.
 type MoveRequest struct {
 	RenameRequest
-	Trash bool `json:"trash,omitempty"` // what is replaced goes into the trash; from level 6 on
+	Trash bool `json:"trash,omitempty"` // what is replaced goes into the trash
 
-	Expendable bool `json:"expendable,omitempty"` // with Trash and ReplaceAll, marks it there; from level 8 on
+	Expendable bool `json:"expendable,omitempty"` // with Trash and ReplaceAll, marks it there
 }
 
 // RenameRequest is what a rename and a copy have in common. To must not exist, unless it may be replaced.

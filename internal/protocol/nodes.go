@@ -42,16 +42,16 @@ type HeartbeatRequest struct {
 	Unreachable []dfs.NodeID `json:"unreachable,omitempty" dfs:"max=64"`
 	// Starting says that the node is unwritable only until this heartbeat is accepted. The leader
 	// registers it and takes no report, so that it is not up before it takes chunks. The node
-	// repeats the report at once. Before 0.8.0 a node did not say.
+	// repeats the report at once.
 	Starting bool `json:"starting,omitempty"`
 	// Stamp is that of the EnrollReply by which the node works.
 	Stamp string `json:"stamp,omitempty"`
 	// Batching says that the node copies and trims small chunks in batches, and queues
-	// MaxQueuedOrders of each kind. Before 0.6.0 a node queued 256.
+	// MaxQueuedOrders of each kind.
 	Batching bool `json:"batching,omitempty"`
-	// MaxLevel is the highest feature level that the node supports. Before 0.6.0 a node did not say.
+	// MaxLevel is the highest feature level that the node supports.
 	MaxLevel uint64 `json:"max_level,omitempty"`
-	// Reserve is how many bytes beyond Free an order with Order.Reserve may take. Before 0.7.0 a node did not say.
+	// Reserve is how many bytes beyond Free an order with Order.Reserve may take.
 	Reserve int64 `json:"reserve,omitempty"`
 	// Stripes is what has come of orders about stripes since the last acknowledged heartbeat.
 	Stripes []StripeResult `json:"stripes,omitempty" dfs:"max=1024"`
@@ -113,7 +113,7 @@ const (
 	OrderTrim   = "trim"   // give up the replica of Chunk, if enough keepers confirm theirs
 
 	// OrderSalvage rebuilds Chunk, which has no good replica, from the good blocks on its Sources and in
-	// its Stripe, or from Twin. DataNodes know it from feature level 8 on.
+	// its Stripe, or from Twin.
 	OrderSalvage = "salvage"
 )
 
@@ -155,7 +155,7 @@ type Order struct {
 	// node encodes only the parity that it is to hold itself.
 	Reserve bool `json:"reserve,omitempty"`
 	// Urgent, of an order to copy or to reconstruct, says that the chunk would not survive the loss of
-	// another DataNode. It is not paced. Versions before 0.8.0 ignore this.
+	// another DataNode. It is not paced.
 	Urgent bool `json:"urgent,omitempty"`
 }
 
@@ -232,7 +232,7 @@ type LeaderReply struct {
 
 	EncryptionRequired bool `json:"encryption_required,omitempty"` // all directories are encrypted at rest
 
-	ForServers *ServerPlan `json:"for_servers,omitempty"` // only from the leader, and not before 0.9.0
+	ForServers *ServerPlan `json:"for_servers,omitempty"` // only from the leader
 }
 
 // ServerPlan is what the leader tells the servers of its cluster.
@@ -263,7 +263,7 @@ type JoinRequest struct {
 // are answered with the NodeInfo of the DataNode.
 type DrainRequest struct {
 	ID dfs.NodeID `json:"id" dfs:"required"`
-	// Check refuses a drain that cannot end in the cluster as it is. NameNodes know it from 0.7.0 on.
+	// Check refuses a drain that cannot end in the cluster as it is.
 	Check bool `json:"check,omitempty"`
 }
 
@@ -271,8 +271,7 @@ type DrainRequest struct {
 // POST /cluster/transfer, where the leader chooses when there is no ID.
 type MemberRequest struct {
 	ID dfs.NodeID `json:"id,omitempty" dfs:"nullable"`
-	// Keep, when above 0, refuses a removal that would leave fewer members. A server of 0.8.0 sends
-	// it to move a vote, and is refused: the leader moves them.
+	// Keep, when above 0, refuses a removal that would leave fewer members.
 	Keep int `json:"keep,omitempty"`
 }
 
@@ -286,7 +285,7 @@ type AnnounceRequest struct {
 	URL      string     `json:"url" dfs:"required"`
 	RaftAddr string     `json:"raft_addr" dfs:"required"`
 
-	Incarnation uint64 `json:"incarnation,omitempty"` // 0 from an earlier version
+	Incarnation uint64 `json:"incarnation,omitempty"`
 	Nonce       uint64 `json:"nonce,omitempty,string"`
 	// The addresses that nobody has said, but that were guessed from where it
 	// listens. One that an operator has told the group counts for more.

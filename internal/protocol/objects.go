@@ -41,7 +41,7 @@ type UpdateObjectRequest struct {
 	Retention *dfs.Retention   `json:"retention,omitempty"` // {} removes it
 	Hold      *bool            `json:"hold,omitempty"`
 	Bypass    bool             `json:"bypass_governance,omitempty"`
-	Match     *dfs.ObjectMatch `json:"match,omitempty"` // from level 12 on
+	Match     *dfs.ObjectMatch `json:"match,omitempty"`
 }
 
 // ObjectReply names the version that was changed or deleted, or the delete marker that was made.

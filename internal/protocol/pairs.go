@@ -5,7 +5,7 @@ import "github.com/dfs-go/dfs-go/internal/dfs"
 // A pair is two shards of one stripe that a DataNode keeps; each is the partner of the other. The
 // leader knows no disks. It names the partners, and the DataNode keeps them on different disks.
 
-// PairReport is what a heartbeat says about pairs. It is empty before version 0.11.0.
+// PairReport is what a heartbeat says about pairs.
 type PairReport struct {
 	// Slots is 2 if two disks serve large chunks, and else 1.
 	Slots int `json:"slots,omitempty"`

@@ -30,7 +30,7 @@ type PolicyReply struct {
 	NoMatches          bool  `json:"no_matches,omitempty"` // dedup is on, and the caller may not read all of its directory
 
 	// Margin is how many more DataNodes the least protected file can lose now: -1 when one is
-	// unreadable, and nil without data or before version 0.7.0.
+	// unreadable, and nil without data.
 	Margin *int `json:"margin,omitempty"`
 	// DiskMargin is Margin in disks. It is nil unless the cluster has or had shards-per-server 2.
 	DiskMargin *int `json:"disk_margin,omitempty"`

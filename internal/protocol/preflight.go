@@ -22,7 +22,7 @@ type PreflightReply struct {
 	Refusals []ErrorBody  `json:"refusals"` // one for each change; without a code if it would be accepted
 	Pending  []dfs.Growth `json:"pending,omitempty"`
 	Room     dfs.Room     `json:"room,omitzero"`
-	Space    *dfs.Space   `json:"space,omitempty"` // comes with Room, from 0.9.0 on
+	Space    *dfs.Space   `json:"space,omitempty"` // comes with Room
 }
 
 // UsableRoom is how many bytes of files still fit on the DataNodes, with the default replication.

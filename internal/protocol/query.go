@@ -28,7 +28,7 @@ func (q Query) Get(name string) string {
 	return ""
 }
 
-// mayBeEmpty are the optional parameters of 0.1.0, for which an empty value is the same as
+// mayBeEmpty are the optional parameters for which an empty value is the same as
 // none. For all others it is an error: it may be a variable that was never set.
 var mayBeEmpty = []string{QueryCursor, QueryLimit, QueryConsistency, QueryRecursive}
 
@@ -72,7 +72,7 @@ func (r *Route) ParseQuery(raw string) (Query, error) {
 
 func parseParameter(pair string) (p parameter, err error) {
 	name, value, hasValue := strings.Cut(pair, "=")
-	// A bare "recursive" reads like true, and 0.1.0 took it for false.
+	// A bare "recursive" reads like true, so it must not pass for false.
 	hasValue = hasValue || name != QueryRecursive && slices.Contains(mayBeEmpty, name)
 	if !hasValue || strings.Contains(pair, ";") {
 		return p, dfs.Errorf(dfs.Invalid, "the query has %.40q, which is not name=value; a ';' in a value is written %%3B, and an '&' %%26", pair)

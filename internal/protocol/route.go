@@ -191,7 +191,7 @@ const (
 	HeaderAuthorization = "Authorization"       // to NameNodes: "Bearer " and the key of a user
 )
 
-// Headers of a range of a chunk that is verified without its blocks, from 0.8.0 on.
+// Headers of a range of a chunk that is verified without its blocks.
 const (
 	HeaderExactRange     = "X-Dfs-Exact-Range"  // the bytes of the Range that are needed, in the same form
 	HeaderOuterChecksums = "X-Dfs-Outer-Crc32c" // with a response that has only those: of all bytes before them, and after them

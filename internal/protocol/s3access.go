@@ -25,8 +25,8 @@ const (
 const (
 	// HeaderOnBehalf has a request judged as that of another key. It is the text of a Behalf.
 	HeaderOnBehalf = "X-Dfs-On-Behalf"
-	// OnBehalfMark must end the query of such a request. A NameNode of an earlier version then refuses
-	// it; it would ignore the header, and serve the request with the rights of the gateway.
+	// OnBehalfMark must end the query of such a request. A NameNode refuses it without the header,
+	// so a request that has lost the header is not served with the rights of the gateway.
 	OnBehalfMark = "on_behalf=true"
 	// HeaderRelayed is "1" when the connection is not that of the user, so that its address says nothing.
 	HeaderRelayed = "X-Dfs-Relayed"

@@ -33,7 +33,7 @@ var anything = &shape{}
 
 // tagName is the key in struct tags of what encoding/json does not know:
 // "required", "nonempty" of a text that may be missing, "nullable", and "max=N" of a list,
-// separated by commas. The optional fields of 0.1.0 are nullable. Later ones are not: a
+// separated by commas. Make no new field nullable: a
 // condition that is null by mistake must not make a change unconditional.
 const tagName = "dfs"
 

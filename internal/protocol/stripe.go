@@ -2,7 +2,7 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// Kinds of orders that are about a stripe, from feature level 7 on. Each has Order.Stripe, and is
+// Kinds of orders that are about a stripe. Each has Order.Stripe, and is
 // answered with a StripeResult.
 const (
 	OrderEncode      = "encode"      // compute the parity chunks, and store each on its holder

@@ -27,8 +27,8 @@ const (
 // So the members that this node knows are asked. Only when none of them can be
 // reached is the dialler taken at its word, provided that the same process, of the
 // same cluster, answers where it says to be: all of them may have been replaced.
-// NameNodes of before cannot be asked; while there are some, and none that can
-// be, everybody of the cluster is taken for a member, as they do themselves.
+// A member that has no configuration yet cannot say; while only such members are
+// reached, everybody of the cluster is taken for a member.
 type vouching struct {
 	mu        sync.Mutex
 	underWay  int

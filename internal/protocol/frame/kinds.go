@@ -40,7 +40,7 @@ const (
 	// ReservedLife is for how long a client may begin to store a Reserved chunk. After that
 	// the leader might choose other DataNodes.
 	ReservedLife = time.Second
-	// MaxReserved is how many bytes a Reserved chunk may have. Up to 0.7.0 it was dfs.BlockSize.
+	// MaxReserved is how many bytes a Reserved chunk may have.
 	MaxReserved = 1 << 20
 
 	// MaxChange bounds the bytes of the target and body of a Change, and those of its answer.

@@ -40,7 +40,7 @@ func (p Piece) Blocks() Piece {
 func (p Piece) byteRange() string { return fmt.Sprintf("bytes=%d-%d", p.From, p.To-1) }
 
 // Ask puts into a request what the DataNode is to send: the exact range, or else the blocks around it.
-// It sends blocks if it is older than 0.8.0, or has to reconstruct the chunk.
+// It sends blocks if it has to reconstruct the chunk.
 func (p Piece) Ask(header http.Header) {
 	if p.Whole() {
 		return
