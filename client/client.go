@@ -155,7 +155,7 @@ func newClient(config Config) (*Client, error) {
 	c := &Client{config: config, crew: batch.NewCrew(), notice: config.Notice, logins: logins}
 	log := config.Logger.Named("client")
 	parallelism, patience := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultPatience)
-	c.session = &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, HasLevel: c.HasLevel, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, ReadChunk: readChunk, RemoveMember: c.removeMember, Mount: forMount{c}}
+	c.session = &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, ReadChunk: readChunk, RemoveMember: c.removeMember, Mount: forMount{c}}
 	c.names = namenodes.New(c.session, c.crew, log)
 	c.data = datanodes.New(config.Network, names, party, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
 	longRunning := config.LongRunning || config.Relayed

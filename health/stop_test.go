@@ -14,7 +14,7 @@ func asServers(s *Status) {
 		n := &s.DataNodes[i]
 		n.Chunks = 1
 		if n.Server == nil {
-			n.Server = new(Server)
+			n.Server = &Server{Voters: 3}
 		}
 		n.Server.Dir, n.Server.NameNode = "/var/lib/dfs", fmt.Sprint("nn", i+1)
 	}

@@ -17,8 +17,6 @@ type Session struct {
 	Outcome func(error) error
 	// CheckDataNode asks the DataNode at a base URL whether it is well.
 	CheckDataNode func(ctx context.Context, baseURL string) error
-	// HasLevel tells whether the cluster has reached a feature level. It remembers the answer.
-	HasLevel func(ctx context.Context, level uint64) (bool, error)
 	// Metrics asks the daemon at a base URL what it measures of itself.
 	Metrics func(ctx context.Context, baseURL string) (string, error)
 	// MendChunk stores a lost chunk again, as an admin. The bytes must have the size and the checksum

@@ -47,7 +47,7 @@ func ofRaftMessages() []Mutant {
 			"case n > uint64(limit):\n\t\tu.fail(\"a field is too long\")", "case n > uint64(limit) && limit == 0:\n\t\tu.fail(\"a field is too long\")",
 			"internal/raftport.TestLongestMessages", `an entry too long: <nil>`),
 		raftBug("raft-message-of-any-length", "wire/message.go",
-			"MaxMessage = 8 << 20 // bytes", "MaxMessage = 64 << 20 // bytes",
+			"= 8 << 20 ", "= 64 << 20 ",
 			"internal/raftport.TestLongestMessages", `too long: <nil>`),
 		raftBug("raft-nesting-of-any-depth", "wire/unpack.go",
 			"if depth == 0 {", "if depth == -1<<30 {",
