@@ -35,18 +35,6 @@ func (c *Caller) Reached(ctx context.Context, level uint64) (bool, error) {
 	return now >= level, err
 }
 
-// Needs refuses a feature unless the cluster has a level of 6 or above.
-func (c *Caller) Needs(ctx context.Context, level uint64, feature string) error {
-	if last := c.level.last.Load(); last != nil && last.level >= level {
-		return nil
-	}
-	now, err := c.askLevel(ctx)
-	if err == nil && now < level {
-		err = dfs.Errorf(dfs.Conflict, "%s needs feature level %d, which the cluster has not reached; see 'dfs admin upgrade status'", feature, level)
-	}
-	return err
-}
-
 func (c *Caller) askLevel(ctx context.Context) (uint64, error) {
 	var reply protocol.LevelReply
 	if err := c.Call(ctx, protocol.GetLevel, leader.Call{Out: &reply}); err != nil {
