@@ -270,13 +270,17 @@ func TestRoutesAreAll(t *testing.T) {
 }
 
 func TestRoutesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/http-api.md")
-	if err != nil {
-		t.Fatal(err)
+	var pages string
+	for _, name := range []string{"http-api.md", "internal-api.md"} {
+		page, err := os.ReadFile("../../docs/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages += string(page)
 	}
 	for _, route := range protocol.Routes() {
-		if !strings.Contains(string(page), strings.TrimPrefix(route.Pattern, "/nodes/{id}")) {
-			t.Errorf("docs/http-api.md lacks %s %s", route.Method, route.Pattern)
+		if !strings.Contains(pages, strings.TrimPrefix(route.Pattern, "/nodes/{id}")) {
+			t.Errorf("docs/http-api.md and docs/internal-api.md lack %s %s", route.Method, route.Pattern)
 		}
 	}
 }
