@@ -86,6 +86,7 @@ type Config struct {
 	Incarnation member.Incarnation
 	Version     string        // of the binary, for messages
 	Levels      member.Levels // that this binary reads and writes; default 1 to 1
+	Floor       uint64        // the level that another member must support, whatever the level of the state
 
 	FSM raft.FSM
 

@@ -13,7 +13,7 @@ import (
 // then says nothing.
 func (g *Group) newView() *raftport.View {
 	return &raftport.View{
-		ID: g.cfg.ID, Self: g.introduction, Members: g.servers,
+		ID: g.cfg.ID, Floor: g.cfg.Floor, Self: g.introduction, Members: g.servers,
 		Term: g.currentTerm, TermLed: g.askRaft(termLed), Leader: g.leaderID,
 		Committed: g.askRaft((*raft.Raft).CommitIndex), Last: g.askRaft((*raft.Raft).LastIndex), EntryTerm: g.dir.Log.Term,
 		Proven: g.provenCommitted, Preserved: g.Preserved,

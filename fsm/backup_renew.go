@@ -43,9 +43,9 @@ type Renewal struct {
 // files. Other members are removed: they can only join as new. DataNodes are
 // suspect until they report, and are asked for their inventory.
 func (s *State) Renew(r Renewal) {
-	s.raiseLevel(PolicyLevel-1, FirstVersionOf(PolicyLevel-1)) // the next waits for the DataNodes
+	s.raiseLevel(dfs.FloorLevel, dfs.FloorVersion)
 	s.generation = max(s.generation+1, r.Generation)
-	if s.level >= dfs.RestoreLevel && r.FromBackup {
+	if r.FromBackup {
 		s.store.NoteBackups(s.now(), s.applied, s.applied)
 	}
 	s.store.Renew(s.now(), func(counter uint64) uint64 { return afterJump(counter, s.generation) })

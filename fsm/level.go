@@ -13,7 +13,7 @@ import (
 // A level says what may stand in the log and in snapshots. The state has one,
 // and it only rises: by RaiseLevel, which the leader proposes when every member
 // of the group can read what belongs to the next. Until then nobody writes it,
-// and each member can go back to its earlier version.
+// and each member can go back to its earlier version. Levels below dfs.FloorLevel are only replayed.
 //
 //	1  what the first release writes
 //	2  the commands that kinds gives it; entries that say what was asked;
@@ -32,7 +32,7 @@ import (
 //	12 every change that 0.11.0 makes to the state machine
 //	13 every change that 0.12.0 makes to the state machine
 const (
-	MinLevel uint64 = 1  // the lowest that this version can work at
+	MinLevel uint64 = 1  // of an empty state; the lowest that this version reads
 	MaxLevel uint64 = 13 // the highest
 )
 

@@ -44,6 +44,7 @@ func (j *judge) dataNode(n *DataNode) {
 	case n.Service == "drained":
 		j.add(DataNodeDrained, Healthy, n.ID, fmt.Sprintf("DataNode %s is drained: it holds nothing that is needed.", n.ID),
 			fmt.Sprintf("%s %s, or put it back into service with `dfs admin undrain %s`.", p.either("Remove it with", "Shut it down and run"), p.removal(), n.ID))
+	case n.Outdated: // it has a finding of its own
 	case n.Unreachable != "" && (n.answers() || n.Refused):
 		j.add(DataNodeCutOff, AtRisk, n.ID, fmt.Sprintf("DataNode %s sends heartbeats, but cannot be reached: %s.", n.ID, n.Unreachable),
 			fmt.Sprintf("Open its port in the firewall, or set its %s that every node can reach; `dfs nodes` shows the result.", p.either("--advertise to a host", "-self to a URL")))

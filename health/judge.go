@@ -83,6 +83,7 @@ func (s State) rank() int { return slices.Index([]State{Healthy, Repairing, AtRi
 func (s *Status) Judge() {
 	j := &judge{Status: s, servers: s.ServerList(), found: []Finding{}}
 	j.rolledBack()
+	j.outdated()
 	if s.Leader == "" {
 		j.quorum() // what a follower knows of all else may be old
 	} else {
@@ -107,6 +108,7 @@ func (s *Status) Judge() {
 		j.versions()
 		j.settings()
 		j.sparedSettings()
+		j.unheard()
 		j.rotation()
 		j.keyProblems()
 		j.encryption()

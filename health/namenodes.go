@@ -53,6 +53,11 @@ func (j *judge) quorum() {
 			return
 		}
 	}
+	if j.lacksCurrentMajority() {
+		j.add(NoElection, NoQuorum, "", fmt.Sprintf("NameNode %s has no leader: too few of the others run a version that it works with.", j.AnsweredBy),
+			fmt.Sprintf("Either stop all daemons and start them with the new version, or install the old version on %s again.", j.AnsweredBy))
+		return
+	}
 	loading, progress := 0, ""
 	for _, n := range j.NameNodes {
 		if n.Loading && n.Role != "nonvoter" {
@@ -168,6 +173,8 @@ func (j *judge) nameNode(n *NameNode) {
 	switch {
 	case n.Conflict: // the advice for one that is down or cut off would destroy what it has
 		return
+	case n.Outdated: // it has a finding of its own
+		return
 	case p.silence.what != "":
 		j.add(NameNodeDown, AtRisk, n.ID, fmt.Sprintf("NameNode %s %s %s", n.ID, p.silence.what, j.voteMargin()), p.start())
 		return
@@ -181,7 +188,7 @@ func (j *judge) nameNode(n *NameNode) {
 	case n.Problem != "":
 		j.add(NameNodeStalled, AtRisk, n.ID, fmt.Sprintf("NameNode %s is stalled: %s.", n.ID, n.Problem),
 			fmt.Sprintf("It exits if this lasts. On %s, check its disk and %s.", host, p.log()))
-	case n.Term == 0: // it has said no more than that it is there
+	case n.Term == 0: // it has seen no election yet
 	case n.Follows != j.Leader:
 		j.add(NameNodeCutOff, AtRisk, n.ID, fmt.Sprintf("NameNode %s is running, but gets no heartbeats from the leader %s.", n.ID, j.Leader),
 			fmt.Sprintf("Check that the other NameNodes can reach it at %s; `dfs admin members` shows the view of each.", n.RaftAddr))

@@ -14,6 +14,9 @@ const SettingDiffers Cause = "setting_differs" // notice: a setting of the clust
 // SettingSpared is the cause of a finding about a SparedSetting. Its subject is the key.
 const SettingSpared Cause = "setting_spared" // notice: a setting was changed to a value that keeps less, and for ten minutes that can be taken back without a loss
 
+// SettingsUnheard is the cause of a finding about Status.Unheard.
+const SettingsUnheard Cause = "settings_unheard" // notice: the trash does not expire, because a NameNode has never reported its settings
+
 // SparedSetting is a recent change to a value that keeps less. Until a time, the earlier value still
 // applies to what was stored before.
 type SparedSetting struct {
@@ -132,5 +135,17 @@ func (j *judge) sparedSettings() {
 			reason += " Then " + s.Loss + "."
 		}
 		j.add(SettingSpared, Healthy, s.Key, reason, fmt.Sprintf("To take the change back, run `dfs admin config set %s %s`.", s.Key, shellWord(s.Earlier)))
+	}
+}
+
+// unheard gives notice of the NameNodes that may have promised to keep more than the others know of.
+func (j *judge) unheard() {
+	for i := range j.NameNodes {
+		n := &j.NameNodes[i]
+		if n.Loading || !slices.Contains(j.Unheard, n.ID) {
+			continue
+		}
+		j.add(SettingsUnheard, Healthy, n.ID, fmt.Sprintf("NameNode %s has not reported its settings. Until it does, the trash does not expire, and no vote moves to a spare.", n.ID),
+			fmt.Sprintf("Start %s with the version of the others. If it is permanently lost, first set any longer `trash-expiry` that it had with `dfs admin config set`, and then remove it with %s.", n.ID, j.ofNameNode(n).removal()))
 	}
 }

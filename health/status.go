@@ -66,6 +66,9 @@ type Status struct {
 
 	Settings []Setting `json:"settings,omitempty"` // of the cluster: only those that differ between nodes
 
+	// Unheard are the NameNodes that have never reported their settings. Nothing expires while there are some.
+	Unheard []string `json:"unheard,omitempty"`
+
 	Spared []SparedSetting `json:"spared,omitempty"` // the changes of settings that can still be taken back
 
 	Limits []Limit `json:"limits,omitempty"`
@@ -171,6 +174,8 @@ type NameNode struct {
 	Problem   string `json:"problem,omitempty"` // why it is not reachable, or is ill
 	Lag       uint64 `json:"lag"`               // log entries behind the leader
 
+	Outdated bool `json:"outdated,omitempty"` // it runs, and is refused because its version is too old
+
 	// Loading says that it has started, and still reads its namespace. Problem then says how far it is,
 	// and of the fields below only Version, Level and ClockOffset are known.
 	Loading bool `json:"loading,omitempty"`
@@ -245,7 +250,8 @@ type DataNode struct {
 	Version     string  `json:"version"`
 	Reason      string  `json:"reason,omitempty"`      // why it takes no chunks: full, inodes, quota, read_only, silent, broken or reading
 	Unreachable string  `json:"unreachable,omitempty"` // a sentence: who cannot reach it
-	Refused     bool    `json:"refused,omitempty"`     // its heartbeats arrive, and do not count for that
+	Refused     bool    `json:"refused,omitempty"`     // its heartbeats arrive, and do not count: for that, or as it is Outdated
+	Outdated    bool    `json:"outdated,omitempty"`    // it runs, and is refused because its version is too old
 	ClockOffset float64 `json:"clock_offset_seconds"`  // ahead of Status.Time, beyond doubt
 	Unreported  bool    `json:"unreported,omitempty"`  // after a restore or a recovery: the chunks were counted before it had confirmed what it holds
 	LaterTerm   bool    `json:"later_term,omitempty"`  // it has followed a leader that the NameNodes have forgotten, and takes no commands

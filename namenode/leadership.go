@@ -72,7 +72,6 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 	l.compareClocks(l.members.Contacts.DialForClock) // before the first entry: the cluster may have been off for days
 	n.clock.Store(l.clock)
 	defer n.clock.Store(nil)
-	l.undoJump()
 	if err := l.establish(); err != nil {
 		return err
 	}
@@ -150,10 +149,14 @@ func (l *leadership) encryptTraffic() {
 	}
 }
 
-// establish mints the cluster's ID when there is none, and makes this
-// NameNode's address known.
+// establish raises the level to the floor, mints the cluster's ID when there is none, and makes this
+// NameNode's address and settings known.
 func (l *leadership) establish() error {
 	n, ctx := l.n, l.ctx
+	if err := n.raiseToFloor(ctx); err != nil {
+		return err
+	}
+	l.undoJump()
 	if n.clusterID() == "" {
 		if _, err := n.proposals.Propose(ctx, &fsm.InitCluster{ClusterID: dfs.NewClusterID()}, fsm.Asked{}); err != nil {
 			return err
@@ -162,15 +165,15 @@ func (l *leadership) establish() error {
 	if err := n.security.Establish(ctx); err != nil {
 		return err
 	}
-	err := n.members.Set(ctx, n.ownSeat(n.urlToLeadWith(ctx)))
-	if err == nil {
-		n.urlSettled.Store(true) // not before the state says it
+	if err := n.members.Set(ctx, n.ownSeat(n.urlToLeadWith(ctx))); err != nil {
+		return err
 	}
-	if err == nil && n.founding() {
+	n.urlSettled.Store(true) // not before the state says it
+	n.settings.StoreReports(ctx)
+	if n.founding() {
 		l.members.Upgrade.RaiseFounded()
-		err = n.members.Set(ctx, n.ownSeat(n.ownURL())) // with what the level allows
 	}
-	return err
+	return nil
 }
 
 // leading returns the duties of this NameNode if it leads, else nil.

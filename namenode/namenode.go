@@ -276,6 +276,7 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 		Incarnation:       n.incarnation,
 		Version:           dfs.Version,
 		Levels:            cluster.Levels{Min: fsm.MinLevel, Max: fsm.MaxLevel},
+		Floor:             dfs.FloorLevel,
 		Generation:        n.generation,
 		Level:             n.level,
 		Known:             n.knownMember,

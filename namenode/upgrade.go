@@ -1,9 +1,11 @@
 package namenode
 
 import (
+	"context"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // foundingTime is how long a new group may take to have all its members up, to
@@ -14,4 +16,18 @@ const foundingTime = 10 * time.Minute
 // nobody has to wait before it is at the highest level.
 func (n *NameNode) founding() bool {
 	return n.group.Founded() && time.Since(n.began) < n.config.foundingTime && n.level() < fsm.MaxLevel
+}
+
+// raiseToFloor asks nobody: a NameNode talks Raft only with members that support the floor, so a majority
+// of those has elected this leader.
+func (n *NameNode) raiseToFloor(ctx context.Context) error {
+	before := n.level()
+	if before >= dfs.FloorLevel {
+		return nil
+	}
+	if _, err := n.proposals.Propose(ctx, &fsm.RaiseLevel{Level: dfs.FloorLevel, Needs: dfs.FloorVersion}, fsm.Asked{}); err != nil {
+		return err
+	}
+	n.logger.Info("the feature level of the cluster was raised to the lowest that this version works at", "from", before, "level", dfs.FloorLevel, "needs", dfs.FloorVersion)
+	return nil
 }

@@ -11,8 +11,8 @@ import (
 // ClusterConfig is the settings of a cluster.
 type ClusterConfig struct {
 	Settings []health.Setting `json:"settings"` // all of them, by key
-	// Unheard are the NameNodes whose config files are unknown, because they have not reported them.
-	// The trash does not expire meanwhile.
+	// Unheard are the NameNodes whose config files are unknown, because they have never
+	// reported them. Nothing expires until they do, or are removed.
 	Unheard []string `json:"unheard,omitempty"`
 }
 

@@ -59,10 +59,15 @@ func (t Table) Update(reports map[Node]*health.LocalSettings, exists func(Node) 
 		}
 	}
 	if !slices.ContainsFunc(next, func(row dfs.ConfigValue) bool { return row.Key != "" }) {
-		return nil // a cluster that has only defaults stores nothing
+		next = next.without(func(row dfs.ConfigValue) bool { return row.Role != NameNode }) // only Reported needs rows then
 	}
 	slices.SortFunc(next, dfs.ConfigValue.Compare)
 	return next
+}
+
+// Reported tells whether a NameNode has ever reported its settings, be they only defaults.
+func (t Table) Reported(nameNode string) bool {
+	return slices.ContainsFunc(t, func(row dfs.ConfigValue) bool { return nodeOf(row) == Node{NameNode, nameNode} })
 }
 
 // overrides tells whether a local value was overridden, in either role of its server.

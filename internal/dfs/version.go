@@ -1,8 +1,30 @@
 package dfs
 
+import "fmt"
+
 // Version is that of this release, as daemons tell each other. The first
 // release did not say.
 const Version = "0.12.0"
+
+// The floor is the feature level of the release before this one. A leader raises a lower level to it
+// before it serves, and daemons that do not support it are refused. So outside the state machine and the
+// readers of stored formats, nothing asks for a level up to the floor.
+const (
+	FloorLevel   = 12
+	FloorVersion = "0.11.0" // the first that supports FloorLevel
+)
+
+// BelowFloor tells whether a version is known to be older than FloorVersion.
+func BelowFloor(version string) bool {
+	rank := func(version string) (int, error) {
+		var major, minor int
+		_, err := fmt.Sscanf(version, "%d.%d.", &major, &minor)
+		return major<<16 + minor, err
+	}
+	floor, _ := rank(FloorVersion) // it is well-formed
+	own, err := rank(version)
+	return err == nil && own < floor
+}
 
 const maxVersionLength = 32 // bytes
 

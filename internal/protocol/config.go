@@ -5,8 +5,8 @@ import "github.com/dfs-go/dfs-go/health"
 // ConfigReply answers GET and POST /cluster/config.
 type ConfigReply struct {
 	Settings []health.Setting `json:"settings"`
-	// Unheard are the NameNodes whose local values are unknown, because they have not reported them.
-	// The trash does not expire meanwhile.
+	// Unheard are the NameNodes whose local values are unknown, because they have never
+	// reported them. Nothing expires until they do, or are removed.
 	Unheard []string `json:"unheard,omitempty"`
 }
 

@@ -65,7 +65,7 @@ func (e *exam) cluster(ctx context.Context) {
 	}{
 		{"leadership", fmt.Sprintf("%s is the leader. Unplanned elections in the last ten minutes: %d.", s.Leader, s.Elections), []health.Cause{health.MajorityDown, health.NoElection, health.LeaderUnstable}},
 		{"clocks", "The clocks of all daemons agree within a second.", []health.Cause{health.ClockWrong}},
-		{"versions", fmt.Sprintf("All daemons run the same version, at feature level %d.", s.Level), []health.Cause{health.MixedVersions, health.UpgradeOpen}},
+		{"versions", fmt.Sprintf("All daemons run the same version, at feature level %d.", s.Level), []health.Cause{health.VersionRefused, health.MixedVersions, health.UpgradeOpen}},
 		{"latency", "No NameNode reports slow fsyncs of its Raft log.", []health.Cause{health.MetaDirSlow}},
 		{"snapshots", "No snapshot is overdue. " + newest(s, "snapshot", func(n *health.NameNode) time.Time { return n.SnapshotAt }), []health.Cause{health.SnapshotOverdue}},
 		{"backups", "No backup is failing. " + newest(s, "backup", func(n *health.NameNode) time.Time { return n.Backup.At }), []health.Cause{health.BackupFailing, health.BackupOld, health.NoBackups}},

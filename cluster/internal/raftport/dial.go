@@ -37,9 +37,13 @@ func (p *Port) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	return newOutgoing(conn), nil
 }
 
-// checkSeat closes a connection to a process that may not act as the member it
+// checkSeat closes a connection to a process that is too old, or may not act as the member it
 // says it is.
 func (p *Port) checkSeat(ctx context.Context, conn *trackedConn, info member.Info, addr string) error {
+	if err := p.view.checkFloor(info); err != nil {
+		conn.Close()
+		return err
+	}
 	p.connections.belongsTo(conn, info.ID, info.Incarnation.Nonce)
 	verdict, reason := p.Seats.Admit(ctx, seat.Claim{Info: info, There: p.Seats.Address(info.ID) == addr})
 	if verdict == wire.StatusOK {

@@ -86,6 +86,9 @@ func (p *Port) greet(conn *trackedConn) (h wire.Hello, keep bool) {
 // as that one. It gives up the connection that a member with too many has not
 // used for the longest time.
 func (p *Port) placeFor(conn *trackedConn, h wire.Hello) (wire.Status, string) {
+	if err := p.view.checkFloor(h.Info()); err != nil && h.Kind == wire.KindRaft {
+		return wire.StatusLevel, err.Error()
+	}
 	if is, known := p.view.has(h.ID); h.Kind == wire.KindRaft && known && !is {
 		ctx, cancel := context.WithTimeout(p.ctx, vouchTimeout)
 		defer cancel()

@@ -15,6 +15,7 @@ import (
 // quick.
 type View struct {
 	ID         dfs.NodeID                                // of this node
+	Floor      uint64                                    // the level that another member must support
 	Self       func() member.Info                        // what this node says of itself
 	Members    func() []raft.Server                      // the latest configuration, this node included; empty while none is known
 	Term       func() uint64                             // of this node
@@ -90,4 +91,14 @@ func (v *View) has(id dfs.NodeID) (is, known bool) {
 
 func isIn(servers []raft.Server, id dfs.NodeID) bool {
 	return slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == raft.ServerID(id) })
+}
+
+// checkFloor refuses Raft with a member that does not support the floor. That holds in both directions:
+// members that may be dialled would elect this node, and then halt at its first entry.
+func (v *View) checkFloor(other member.Info) error {
+	if other.Levels.Max >= v.Floor {
+		return nil
+	}
+	return dfs.Errorf(dfs.Conflict, "%s runs version %q, and %s works only with members that support feature level %d; install version %s on all of them",
+		other.ID, other.Version, v.ID, v.Floor, orNewer(v.Self().Version))
 }

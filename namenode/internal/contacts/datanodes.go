@@ -62,6 +62,7 @@ type contact struct {
 	dialing chan struct{} // closed when the attempt under way is over; nil when there is none
 
 	stranger bool // its ID was not registered when it was last heard
+	outdated bool // its heartbeats are refused for its version
 
 	problem string
 	reason  string        // why it takes no chunks, as it said last; "" while it takes some
@@ -156,7 +157,7 @@ func (c *DataNodes) look(who Claim, known, settled bool) (dialing <-chan struct{
 		k = &contact{claim: who, counts: settled, reached: c.running()}
 		c.nodes[who.ID] = k
 	}
-	k.heard, k.stranger = now, !known
+	k.heard, k.stranger, k.outdated = now, !known, false
 	if k.counts {
 		return nil, nil
 	}
@@ -246,6 +247,25 @@ func (c *DataNodes) refuse(k *contact, seen *Sightings) {
 	k.refusal = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach (on a server, --advertise to such a host)", k.claim.URL, why)
 	if news {
 		c.Logger.Warn("DataNode is not used: it cannot be reached", "id", k.claim.ID, "url", k.claim.URL, "because", why)
+	}
+}
+
+// NoteOutdated takes note of a registered DataNode whose heartbeat was refused for its version. It is dialled
+// until it has said which version that is.
+func (c *DataNodes) NoteOutdated(who Claim) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k := c.nodes[who.ID]
+	if k != nil && k.claim != who && k.counts && time.Since(k.heard) < c.SuspectAfter {
+		return // another process has that ID, and works
+	}
+	if k == nil || k.claim != who {
+		k = &contact{claim: who}
+		c.nodes[who.ID] = k
+	}
+	k.heard, k.counts, k.outdated = time.Now(), false, true
+	if k.version == "" && k.dialing == nil && time.Since(k.tried) >= hintPause {
+		c.begin(k, func(k *contact) { c.dialOwn(k) })
 	}
 }
 

@@ -149,7 +149,8 @@ func (c *DataNodes) Describe(node *health.DataNode) {
 	if k.heard.After(k.lost) { // else it may simply have ended
 		node.Unreachable = k.problem
 	}
-	node.Refused = k.refusal != nil && time.Since(k.heard) < c.SuspectAfter
+	node.Refused = (k.refusal != nil || k.outdated) && time.Since(k.heard) < c.SuspectAfter
+	node.Outdated = node.Refused && k.outdated
 	if !node.Writable {
 		node.Reason = k.reason
 	}
@@ -172,7 +173,9 @@ func (c *DataNodes) Show(info *protocol.NodeInfo) {
 	}
 	k.forgetHints(time.Now())
 	var problems []string
-	if k.problem != "" {
+	if k.outdated {
+		problems = append(problems, "it is refused, because its version is older than "+dfs.FloorVersion)
+	} else if k.problem != "" {
 		problems = append(problems, k.problem)
 	} else if len(k.hints) > 0 {
 		problems = append(problems, listed(slices.Sorted(maps.Keys(k.hints)))+" cannot reach it")

@@ -35,7 +35,10 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
-	if err := cmp.Or(c.SpeaksFor(request.ID), checkHeartbeat(&request), t.checkLevel(&request), t.checkEncrypted(request.URL)); err != nil {
+	if err := cmp.Or(c.SpeaksFor(request.ID), checkHeartbeat(&request), t.checkEncrypted(request.URL)); err != nil {
+		return calls.Reply{}, err
+	}
+	if err := t.checkFloor(l, &request); err != nil {
 		return calls.Reply{}, err
 	}
 	if err := t.checkEncryptedAtRest(&request); err != nil {
@@ -111,6 +114,26 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 		}
 	}
 	return calls.OK(answer), nil
+}
+
+// checkFloor refuses a DataNode that does not support the floor. A heartbeat in the short form names no
+// level, and is taken while the cluster has neither stripes nor pairs, of which its sender knows nothing.
+func (t *Table) checkFloor(l *Leadership, request *protocol.HeartbeatRequest) error {
+	if request.MaxLevel >= dfs.FloorLevel {
+		return nil
+	}
+	var registered, coded bool
+	t.State.Read(func(s *fsm.State) {
+		_, registered = s.Node(request.ID)
+		coded = s.StripeCount() > 0 || pairs.Of(s).Used
+	})
+	if request.Incarnation == 0 && !coded {
+		return nil
+	}
+	if registered && request.Incarnation > 0 {
+		l.Contacts.NoteOutdated(contacts.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation})
+	}
+	return dfs.Errorf(dfs.Conflict, "DataNode %s is refused, because this cluster needs version %s or later: install version %s on it", request.ID, dfs.FloorVersion, dfs.Version)
 }
 
 // checkEncrypted refuses an address to which clients would send chunks in the clear.

@@ -9,27 +9,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/calls"
-	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 )
-
-// checkLevel refuses a DataNode of an earlier version once the cluster has storage policies or pairs. A
-// heartbeat without vitals is not known to be from one, and is taken as long as there are no stripes.
-func (t *Table) checkLevel(request *protocol.HeartbeatRequest) (err error) {
-	if request.MaxLevel >= dfs.Level011 {
-		return nil
-	}
-	t.State.Read(func(s *fsm.State) {
-		if pairs.Of(s).Used {
-			err = dfs.Errorf(dfs.Conflict, "the cluster has or had shards-per-server 2, which DataNode %s does not support: upgrade it to version %s or later",
-				request.ID, fsm.FirstVersionOf(dfs.Level011))
-		} else if request.MaxLevel < fsm.PolicyLevel && s.Level() >= fsm.PolicyLevel && (request.Vitals != nil || s.StripeCount() > 0) {
-			err = dfs.Errorf(dfs.Conflict, "the cluster is at feature level %d, which DataNode %s does not support: upgrade it to version %s or later",
-				s.Level(), request.ID, fsm.FirstVersionOf(fsm.PolicyLevel))
-		}
-	})
-	return err
-}
 
 // signStripe adds the tickets that an order of a kind needs for the holders of a stripe.
 func signStripe(tickets *ticket.Mint, kind string, stripe *protocol.Stripe) {

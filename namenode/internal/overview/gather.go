@@ -366,12 +366,13 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 	err := o.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
 	answered := o.Now()
 	switch {
-	case dfs.CodeOf(err) == dfs.NotFound: // an earlier version
-		return health.NameNode{Reachable: true, Version: m.Version}, time.Time{}
+	case dfs.CodeOf(err) == dfs.NotFound:
+		return health.NameNode{Reachable: true, Outdated: true, Version: m.Version}, time.Time{}
 	case err != nil:
 		return health.NameNode{Problem: dfs.MessageOf(err), Unresolved: errors.As(err, new(*net.DNSError))}, time.Time{}
 	}
 	reply.NameNode.Reachable = true
+	reply.NameNode.Outdated = reply.NameNode.Level < dfs.FloorLevel
 	reply.NameNode.ClockOffset = probe.Skew(reply.Time, asked, answered).Seconds()
 	if reply.NameNode.Loading {
 		return reply.NameNode, time.Time{}

@@ -96,16 +96,14 @@ type Settings struct {
 	current atomic.Pointer[Values]
 	writing iolock.Mutex // held while a change is proposed
 
-	mu         sync.Mutex                                   // guards what follows
-	reports    map[clusterconfig.Node]*health.LocalSettings // in the latest status; nil while there is none that counts
-	heard      map[string]bool                              // the NameNodes that have ever reported
-	remembered clusterconfig.Table                          // in place of the state's, until that has one
-	upToDate   int                                          // refreshes in a row, up to catchUpRounds
+	mu       sync.Mutex                                   // guards what follows
+	reports  map[clusterconfig.Node]*health.LocalSettings // in the latest status; nil while there is none that counts
+	upToDate int                                          // refreshes in a row, up to catchUpRounds
 }
 
 // New applies the settings as far as they are known. Run keeps them up to date.
 func New(config Config) *Settings {
-	s := &Settings{config: config, heard: map[string]bool{config.ID: true}}
+	s := &Settings{config: config}
 	s.refresh()
 	return s
 }
@@ -118,13 +116,17 @@ func (s *Settings) Run(ctx context.Context) {
 	_ = duties.Every(ctx, refreshInterval, func() { // ends with ctx alone
 		s.noteProgress(!s.config.Behind())
 		s.refresh()
-		if !s.config.Leads() || !s.canStore() {
-			return
-		}
-		if err := s.store(ctx, func(t clusterconfig.Table) clusterconfig.Table { return t }); err != nil {
-			s.config.Logger.Debug("the settings of the nodes are stored later", "error", err)
+		if s.config.Leads() {
+			s.StoreReports(ctx)
 		}
 	})
+}
+
+// StoreReports has the leader store what the nodes have reported, itself included. Run repeats what fails.
+func (s *Settings) StoreReports(ctx context.Context) {
+	if err := s.store(ctx, func(t clusterconfig.Table) clusterconfig.Table { return t }); err != nil {
+		s.config.Logger.Debug("the settings of the nodes are stored later", "error", err)
+	}
 }
 
 func (s *Settings) noteProgress(upToDate bool) {
@@ -161,19 +163,14 @@ func (s *Settings) Observe(status *health.Status) {
 			reports[clusterconfig.Node{Role: clusterconfig.Server, ID: n.ID}] = settingsOf(n.Server)
 		}
 	}
-	tableIsNewer := status.Leader == "" && s.canStore() // a follower asks less often than its leader
 	s.mu.Lock()
 	s.reports = reports
-	if tableIsNewer {
+	if status.Leader == "" { // the table is newer: a follower asks less often than its leader
 		s.reports = nil
-	}
-	for node := range reports {
-		if node.Role == clusterconfig.NameNode {
-			s.heard[node.ID] = true
-		}
 	}
 	s.mu.Unlock()
 	values := s.refresh()
+	status.Unheard = values.Unheard
 	status.Addresses = clusterconfig.Hosts(values.Setting(clusterconfig.Address).Value)
 	for _, setting := range values.Settings {
 		if setting.Differs {
@@ -197,8 +194,6 @@ func settingsOf(server *health.Server) *health.LocalSettings {
 	return local
 }
 
-func (s *Settings) canStore() bool { return s.config.State.Permitted(new(fsm.SetConfig)) == nil }
-
 // view is the stored table, and what it should be by the latest reports.
 type view struct {
 	stored, table clusterconfig.Table
@@ -209,20 +204,15 @@ type view struct {
 // look returns the view. The caller holds mu.
 func (s *Settings) look() (v view) {
 	members, err := s.config.Members()
-	canStore := s.canStore()
 	reports := map[clusterconfig.Node]*health.LocalSettings{}
-	if !canStore || s.config.Leads() {
+	if s.config.Leads() {
 		maps.Copy(reports, s.reports)
 	}
 	own := clusterconfig.Node{Role: clusterconfig.NameNode, ID: s.config.ID}
 	reports[own] = s.config.Local()
 	s.config.State.Read(func(state *fsm.State) {
 		v.stored, v.revision = state.Config()
-		before := v.stored
-		if v.revision == 0 {
-			before = s.remembered
-		}
-		v.table = before.Update(reports, func(node clusterconfig.Node) bool {
+		v.table = v.stored.Update(reports, func(node clusterconfig.Node) bool {
 			if node.Role == clusterconfig.Server {
 				_, exists := state.Node(dfs.NodeID(node.ID))
 				return exists
@@ -231,12 +221,9 @@ func (s *Settings) look() (v view) {
 			return node == own || unknown || slices.ContainsFunc(members, func(m protocol.Target) bool { return string(m.ID) == node.ID })
 		})
 	})
-	if v.revision == 0 {
-		s.remembered = v.table
-	}
 	v.table = v.table.Inherit(v.stored).EndSparing(s.config.Now())
 	for _, m := range members {
-		if !canStore && !s.heard[string(m.ID)] {
+		if !v.table.Reported(string(m.ID)) {
 			v.unheard = append(v.unheard, string(m.ID))
 		}
 	}
@@ -302,9 +289,6 @@ func (s *Settings) set(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	c.Subject = key.Name + "=" + value
-	if err := s.config.State.Permitted(new(fsm.SetConfig)); err != nil {
-		return calls.Reply{}, err
-	}
 	if err := s.config.State.ReadIndex(c.Context()); err != nil { // it may find nothing to propose
 		return calls.Reply{}, err
 	}

@@ -188,7 +188,7 @@ func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, 
 	k.spares = nil
 
 	setting := k.config.Voters()
-	g := &group{wanted: wanted(setting, status), mayReplace: status.Level >= dfs.ServerCareLevel && !k.config.RolledBack()}
+	g := &group{wanted: wanted(setting, status), mayReplace: !k.config.RolledBack()}
 	for _, s := range servers {
 		n := s.NameNode
 		if n == nil {
@@ -221,6 +221,9 @@ func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, 
 		if absent.crashLoop {
 			m.crashLoop = true
 			m.silent = now.Sub(absent.since)
+		}
+		if m.votes && slices.Contains(status.Unheard, n.ID) {
+			g.mayReplace = false // its removal would let expire what it may have promised to keep
 		}
 		if s.DataNode == nil || n.Reachable && s.DataNode.Server == nil {
 			g.mayReplace = false // it may be a separate daemon, which only an operator adds and removes

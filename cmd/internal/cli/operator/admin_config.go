@@ -51,7 +51,7 @@ stand in its config file.`,
 				noteDifference(run, &s, s.Value)
 			}
 			if len(config.Unheard) > 0 {
-				run.Notice("the trash does not expire until these NameNodes have reported their settings: " + strings.Join(config.Unheard, ", "))
+				run.Notice("the trash does not expire until these NameNodes have reported their settings, or are removed: " + strings.Join(config.Unheard, ", "))
 			}
 			return nil
 		}),

@@ -50,7 +50,8 @@ func adminRebootCheck(run *verb.Run) *cobra.Command {
 		Short: "Check whether this machine can be rebooted or stopped now",
 		Long: `Check whether this machine can be stopped now: a majority of the NameNodes remains
 and is fit to lead, every chunk that can be read now can still be read, and the
-machine's encrypted directories can be unlocked again.
+machine's encrypted directories can be unlocked again. It also fails in a cluster
+that is too old for a rolling upgrade to this version, and says what to do.
 
 Without arguments it checks the server of $` + arguments.ServerIDVariable + `, which the env file of a
 server sets, or else all daemons with an address of this machine. Arguments name other
@@ -169,6 +170,10 @@ func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health
 	if obstacle := status.LockedOutByReboot(v.NameNodes, v.DataNodes); obstacle != "" {
 		v.refuse(obstacle)
 	}
+	if obstacle := belowFloor(status); obstacle != "" {
+		v.refuse(obstacle)
+		return nil
+	}
 	others := v.markedOthers(status)
 	if v.claiming && len(others) > 0 {
 		v.giveWay(others)
@@ -183,6 +188,36 @@ func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health
 		return nil
 	}
 	return v.checkChunks(ctx, c, status)
+}
+
+// belowFloor says why this version cannot come into a cluster by one restart after another, and what to do
+// in its place; "" if it can.
+func belowFloor(status *health.Status) string {
+	var old []string
+	note := func(id, version string) {
+		if dfs.BelowFloor(version) {
+			old = append(old, id+" runs "+version)
+		}
+	}
+	for _, n := range status.NameNodes {
+		note(n.ID, n.Version)
+	}
+	for _, n := range status.DataNodes {
+		if n.State != admin.StateDown || n.Refused {
+			note(n.ID, n.Version)
+		}
+	}
+	slices.Sort(old)
+	tooOld := fmt.Sprintf("version %s works only with %s or later, and %s", dfs.Version, dfs.FloorVersion, strings.Join(slices.Compact(old), ", "))
+	switch raised := status.Level >= dfs.FloorLevel; {
+	case len(old) > 0 && raised:
+		return tooOld + ": upgrade and restart those first, without this check"
+	case len(old) > 0:
+		return tooOld + ": take a backup, stop all daemons, and start them with the new version, as docs/runbooks/upgrade.md describes"
+	case !raised && status.Leader != "": // without a leader, the log may not be applied yet
+		return fmt.Sprintf("the cluster is at feature level %d, and version %s needs %d: run 'dfs admin upgrade finalize' first", status.Level, dfs.Version, dfs.FloorLevel)
+	}
+	return ""
 }
 
 func (v *stopVerdict) checkChunks(ctx context.Context, c *admin.Client, status *health.Status) error {
