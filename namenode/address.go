@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// checkSharedAddress refuses a value of the setting address that a server would not follow, or that
+// checkSharedAddress refuses a value of the setting address that
 // is a node's own: the cluster would lose that node whenever the address moves.
 func checkSharedAddress(value string, status *health.Status) error {
 	hosts := clusterconfig.Hosts(value)
@@ -20,11 +20,8 @@ func checkSharedAddress(value string, status *health.Status) error {
 		return dfs.Errorf(dfs.Conflict, "address cannot be set: it is for clusters that 'dfs server' runs; give separate daemons a certificate with that name")
 	}
 	for _, s := range status.ServerList() {
-		switch {
-		case slices.Contains(hosts, strings.ToLower(s.Host)):
+		if slices.Contains(hosts, strings.ToLower(s.Host)) {
 			return dfs.Errorf(dfs.Conflict, "address cannot be set: %s is the address of server %s; choose one that no server has for itself", s.Host, s.Name)
-		case s.DataNode != nil && s.DataNode.Server != nil && s.Report.Level < dfs.ConvergenceLevel:
-			return dfs.Errorf(dfs.Conflict, "address cannot be set: server %s runs a version that does not know it; upgrade that server first", s.Name)
 		}
 	}
 	return nil

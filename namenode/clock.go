@@ -135,16 +135,8 @@ func (n *NameNode) checkTime(command fsm.Command) error {
 
 // setClock makes the leader's clock the cluster's time, and returns the reading from before.
 func (l *leadership) setClock(ctx context.Context) (clustertime.Reading, error) {
-	command := new(fsm.SetClock)
-	tooOld := l.n.proposals.Permitted(command)
-	if now := l.clock.Read(); tooOld != nil && now.Ahead > clustertime.Tolerance {
-		return now, tooOld
-	}
 	return l.clock.Accept(func() error {
-		if tooOld != nil { // going forward needs no command: the state follows the stamps
-			return nil
-		}
-		_, err := l.n.proposals.Propose(ctx, command, fsm.Asked{})
+		_, err := l.n.proposals.Propose(ctx, new(fsm.SetClock), fsm.Asked{})
 		return err
 	})
 }

@@ -121,9 +121,6 @@ func (n *NameNode) requireEncryption(c *calls.Call) (calls.Reply, error) {
 		return calls.OK(protocol.Empty{}), nil
 	}
 	command := new(fsm.RequireEncryption)
-	if err := n.proposals.Permitted(command); err != nil {
-		return calls.Reply{}, err
-	}
 	status, err := n.overview.Status(c.Context())
 	if err != nil {
 		return calls.Reply{}, err
@@ -152,7 +149,7 @@ func checkAllEncrypted(dirs []health.Directory) error {
 		case dir.Encryption.Method == health.Plain:
 			faults = append(faults, dir.String()+" is plain")
 		default:
-			faults = append(faults, dir.String()+" is not reported (it is down, has failed, or is older than 0.8.0)")
+			faults = append(faults, dir.String()+" is not reported (it is down, or has failed)")
 		}
 	}
 	if len(faults) == 0 {
@@ -184,7 +181,7 @@ func (n *self) checkJoiner(ctx context.Context, joiner protocol.Target) error {
 // proposeEncryption requires encryption in a cluster that was founded with a master key.
 func (l *leadership) proposeEncryption() {
 	command := new(fsm.RequireEncryption)
-	if l.n.machine.Policy().EncryptedAtRest || l.n.proposals.Permitted(command) != nil {
+	if l.n.machine.Policy().EncryptedAtRest {
 		return
 	}
 	if _, err := l.n.proposals.Propose(l.ctx, command, fsm.Asked{}); err != nil {

@@ -59,7 +59,7 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 	options := duties.Options{
 		Settings: n.applied.duties.Load, SettingsComplete: func() bool { return n.settings.Current().Complete },
 		Config: *n.applied.duties.Load(), Reader: led, Proposer: led, Members: led, Now: n.clusterTime, Logger: n.logger,
-		Surveys: n.surveys, Down: l.dataNodes.Lost, Forgotten: histories.Forget, AskDataNodes: n.members.AskDataNodes,
+		Surveys: n.surveys, Down: l.dataNodes.Lost, Forgotten: histories.Forget,
 		Timely:   func() bool { return l.clock.Read().Trusted() },
 		Deleting: func(replicas int) { n.metrics.deletes.Add(float64(replicas)) },
 		Examine:  n.examine, MemberBackups: n.memberBackups, StateLimit: n.stateLimit, RolledBack: n.overview.RolledBack,
@@ -127,10 +127,10 @@ func (l *leadership) run(tasks *errgroup.Group) {
 	}
 }
 
-// markServers notes in the state that the cluster is run by 'dfs server', once its level allows.
+// markServers notes in the state that the cluster is run by 'dfs server'.
 func (l *leadership) markServers() {
 	command, marked := new(fsm.MarkServers), false
-	if l.n.machine.Read(func(s *fsm.State) { marked = s.Servers() }); marked || l.n.proposals.Permitted(command) != nil {
+	if l.n.machine.Read(func(s *fsm.State) { marked = s.Servers() }); marked {
 		return
 	}
 	if _, err := l.n.proposals.Propose(l.ctx, command, fsm.Asked{}); err != nil {
@@ -138,10 +138,10 @@ func (l *leadership) markServers() {
 	}
 }
 
-// encryptTraffic notes in the state that chunks travel only over TLS, once its level allows.
+// encryptTraffic notes in the state that chunks travel only over TLS.
 func (l *leadership) encryptTraffic() {
 	command := new(fsm.EncryptTraffic)
-	if l.n.machine.Policy().Encrypted || l.n.proposals.Permitted(command) != nil {
+	if l.n.machine.Policy().Encrypted {
 		return
 	}
 	if _, err := l.n.proposals.Propose(l.ctx, command, fsm.Asked{}); err != nil {

@@ -45,11 +45,7 @@ func (g ledGroup) Progress() []fsm.MemberProgress {
 
 // TakeSeat is part of duties.Members.
 func (g ledGroup) TakeSeat(ctx context.Context) error {
-	own := g.n.ownSeat(g.n.ownURL())
-	if g.Permitted(&own) != nil {
-		return nil // the state cannot say it yet
-	}
-	return g.n.members.Set(ctx, own)
+	return g.n.members.Set(ctx, g.n.ownSeat(g.n.ownURL()))
 }
 
 func (g ledGroup) prober() *contacts.Prober {

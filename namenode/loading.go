@@ -132,7 +132,6 @@ func (l *loading) respond(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == protocol.Health.Pattern:
 		body = protocol.BareHealth(true)
 	case r.URL.Path == protocol.MemberStatus.Pattern:
-		// The problem keeps a leader of 0.9.0 from counting on this member.
 		own := health.NameNode{Loading: true, Incarnation: l.incarnation.Count, Problem: "it " + l.describe(), Version: dfs.Version, Level: fsm.MaxLevel}
 		body = protocol.MemberStatusReply{NameNode: own, Time: l.config.Now()}
 	default:

@@ -121,7 +121,7 @@ type membershipWatch struct {
 	member     bool   // was one at some time
 	compared   bool   // -peers with what the group knows
 	problem    string // why its announcement was refused
-	announced  uint64 // level of the state when it was last, in this run
+	announced  bool   // in this run
 	lastLeader time.Time
 }
 
@@ -211,13 +211,12 @@ func (w *membershipWatch) comparePeers() {
 // announceOnce makes the address known; what fails is tried again later, but
 // for the refusal of a member that has lost its memory.
 func (w *membershipWatch) announceOnce(ctx context.Context) {
-	level := w.level()
-	known := w.announced >= level || w.knownAsIs() && !w.group.NeedsAddressUpdate()
+	known := w.announced || w.knownAsIs() && !w.group.NeedsAddressUpdate()
 	if known && !w.doubts.any() {
 		return
 	}
 	if w.announce(ctx) {
-		w.announced = level
+		w.announced = true
 	}
 }
 

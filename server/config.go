@@ -94,10 +94,6 @@ func (g *gatewayConfig) follow(ctx context.Context, c *client.Client, version st
 		return g.apply()
 	}
 	config, err := admin.New(c).Config(ctx)
-	if errors.Is(err, client.ErrNotFound) { // the leader runs a version before 0.8.0
-		g.heard = true
-		return g.apply()
-	}
 	if err != nil {
 		return err
 	}

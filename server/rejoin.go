@@ -38,7 +38,7 @@ import (
 //	failed   -> member    a start succeeds; one is tried every restartPause
 //	failed   -> spare     its state is outdated, damaged or lost, and the group has a leader: see rejoin
 //	member   -> removed   the leader tells the NameNode that it is no member
-//	removed  -> spare     the leader has replaced it (see wasReplaced); the meta-dir is set aside
+//	removed  -> spare     the leader has replaced it; the meta-dir is set aside
 //	removed  -> kept out  otherwise: an operator has removed it, or the group is of a later generation
 //	kept out -> spare     an operator runs 'dfs admin join', which sets the meta-dir aside, or deletes it
 
@@ -57,7 +57,6 @@ func (v *voter) noteFailure(failure error, unusable bool) {
 	v.trouble.failure, v.trouble.at, v.trouble.unusable = failure, time.Now(), unusable
 	v.logger.Error("this server continues without its NameNode, and retries", "error", failure)
 	v.report(failure.Error())
-	v.away = true
 }
 
 func (v *voter) clearFailure() {
@@ -73,9 +72,6 @@ func (v *voter) report(problem string) {
 // tendState clears away a meta-dir that keeps this server from voting. Ready says that none is in the way.
 func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, err error) {
 	dir, listed := v.plan.nameNode.MetaDir, v.isListed(group)
-	if listed && v.node != nil {
-		v.away = false
-	}
 	if proof, err := cluster.HoldsConflict(filepath.Join(dir, "raft")); err != nil || proof {
 		if proof {
 			v.report("its meta-dir has acknowledged changes that the other NameNodes have lost in a rollback; do not wipe it")
@@ -85,17 +81,12 @@ func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, e
 	meta, unread := metadir.ReadIdentity(dir)
 	// After a restore or a recovery, an earlier member may have changes that the new group never had.
 	sameHistory := meta.ClusterID == "" || string(meta.ClusterID) == group.ClusterID && meta.Generation == group.Generation
-	replaced, err := v.wasReplaced(ctx, group)
-	if err != nil {
-		return false, err
-	}
-	mayReturn := sameHistory && replaced
+	mayReturn := sameHistory && group.HasReplaced(v.record.NameNodeID)
 	isFormer := meta.Removed || !sameHistory || v.node != nil && meta.ClusterID != ""
 	v.staysOut.Store(!listed && isFormer && !mayReturn)
 	lost := errors.Is(unread, fs.ErrNotExist) && v.node == nil
 	switch {
 	case lost && !listed:
-		v.away = false
 		v.clearFailure()
 		return true, nil
 	case lost && v.record.Welcomed:
@@ -117,17 +108,6 @@ func (v *voter) tendState(ctx context.Context, group entry.Group) (ready bool, e
 		return false, v.rejoin(ctx, listed)
 	}
 	return false, nil
-}
-
-// wasReplaced tells whether it was the cluster that removed this NameNode, and no operator. Below
-// dfs.ConvergenceLevel the state does not record that, so any removal while it was away counts.
-func (v *voter) wasReplaced(ctx context.Context, group entry.Group) (bool, error) {
-	recorded := group.HasReplaced(v.record.NameNodeID)
-	if recorded || !v.away || v.isListed(group) {
-		return recorded, nil
-	}
-	records, err := v.client.HasLevel(ctx, dfs.ConvergenceLevel)
-	return !records, err
 }
 
 func (v *voter) stayOut() {

@@ -25,7 +25,7 @@ type secretFollower struct {
 	changed func() // is told when the certificate and the keys must be looked at again
 
 	report entry.SecretReport // for the next round
-	leader entry.SecretReply  // the last one, without a secret; empty from a leader of an earlier version
+	leader entry.SecretReply  // the last one, without a secret
 	heard  bool               // a leader has responded since the start
 }
 
@@ -44,10 +44,6 @@ func (f *secretFollower) follow(ctx context.Context, r *serverdir.Record, nameNo
 		report.Problem = err.Error()
 	}
 	reply, err := entry.SyncSecret(ctx, f.client, *report)
-	if dfs.CodeOf(err) == dfs.NotFound { // a NameNode of an earlier version
-		f.heard, f.leader = true, reply
-		return nil
-	}
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,6 @@ type voter struct {
 	watching sync.WaitGroup
 
 	trouble      trouble
-	away         bool // its NameNode has not been seen in the group since the server started, or since it failed
 	toldStaysOut bool // the log says that it stays out
 	retired      bool // its backups were moved aside since it last had a NameNode
 
@@ -70,7 +69,6 @@ func (v *voter) open(ctx context.Context) error {
 		}
 		return nil
 	}
-	v.away = v.record.Welcomed
 	err := v.start(ctx)
 	if v.load != nil {
 		v.load.first = true
@@ -261,15 +259,12 @@ func (v *voter) isListed(group entry.Group) bool {
 
 // isInvited tells whether this server should ask to be added to the group.
 func (v *voter) isInvited(group entry.Group) bool {
-	if group.Plan == nil { // a leader before 0.9.0 invites nobody, and gives a vacant vote to the first that asks
-		return len(group.Members) < v.record.Voters
-	}
 	return group.Plan.Invited == v.record.DataNodeID
 }
 
 // expectsChange tells whether this server may soon have to start or stop its NameNode.
 func (v *voter) expectsChange(group entry.Group) bool {
-	return v.isInvited(group) || group.Plan != nil && len(group.Members) < group.Plan.Voters && !v.isListed(group)
+	return v.isInvited(group) || len(group.Members) < group.Plan.Voters && !v.isListed(group)
 }
 
 // follow acts on the Raft group as its leader describes it.

@@ -14,7 +14,7 @@ import (
 const SparePeriod = 10 * time.Minute
 
 // The table remembers such a change in a row of the cluster. Its key is that of the setting with
-// earlierSuffix, which older versions ignore. Its value is the earlier value, a space, and the end of
+// earlierSuffix. Its value is the earlier value, a space, and the end of
 // the period in Unix milliseconds.
 const earlierSuffix = "/earlier"
 

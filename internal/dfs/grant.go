@@ -13,11 +13,11 @@ const (
 	RightOwn     Right = 4 // all of that, and give it to other keys
 	RightMetrics Right = 5 // read the metrics of the daemons
 	RightAdmin   Right = 6 // everything, as whoever has the secret of the cluster
-	RightBackup  Right = 7 // read, and keep off-site copies: their snapshots, lock and reports; from level 6 on
-	RightBuckets Right = 8 // create buckets directly in the path, and own those; from level 6 on
+	RightBackup  Right = 7 // read, and keep off-site copies: their snapshots, lock and reports
+	RightBuckets Right = 8 // create buckets directly in the path, and own those
 
-	RightBackupAll  Right = 9  // backup, and no bucket policy denies its reads; from level 8 on
-	RightBackupKeys Right = 10 // export all keys, credentials and webhooks with their secrets; from level 8 on
+	RightBackupAll  Right = 9  // backup, and no bucket policy denies its reads
+	RightBackupKeys Right = 10 // export all keys, credentials and webhooks with their secrets
 )
 
 // rightNames are the rights as people write them.

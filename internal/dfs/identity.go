@@ -64,7 +64,7 @@ type ProviderSettings struct {
 	NameClaim     string   `json:"name_claim,omitempty"`
 	GroupsClaim   string   `json:"groups_claim,omitempty"`
 	MaxTTLSeconds int64    `json:"max_ttl_seconds,omitempty"`
-	TrustEmail    bool     `json:"trust_email,omitempty"` // an address counts without the claim email_verified; from level 9 on
+	TrustEmail    bool     `json:"trust_email,omitempty"` // an address counts without the claim email_verified
 }
 
 // TokenAudience returns what the claim aud of its tokens must contain.

@@ -29,10 +29,10 @@ type Terms struct {
 	Attributes Attributes `json:"attributes,omitempty"`
 	Consume    Path       `json:"consume,omitzero"` // a directory that is deleted in the same step
 	// Anchor names a directory that must exist, by how many steps it lies above the file: 1 is
-	// the parent. Only what is missing below it is made. From level 5 on.
+	// the parent. Only what is missing below it is made.
 	Anchor uint8 `json:"anchor,omitempty"`
 	// Object makes the path that of a bucket, and names the file by its key. Of the other terms
-	// only Attributes and Consume go with it. From level 6 on.
+	// only Attributes and Consume go with it.
 	Object *ObjectTerms `json:"object,omitempty"`
 }
 

@@ -37,15 +37,10 @@ const MaxSize = 1 << 42
 
 // Write writes a backup of a state that does not change. The state is gone
 // through twice, as the archive needs the sizes first; next to no memory is taken.
-// Every release from 0.9.0 on can verify the backup, whatever its feature level.
 func Write(w io.Writer, s *fsm.State, h Header) (Header, error) { return write(w, s, h, plainFormat) }
 
-// WriteCompressed is Write with compression. It is Write itself while the feature level
-// allows a downgrade to a release that could not restore the backup.
+// WriteCompressed is Write with compression.
 func WriteCompressed(w io.Writer, s *fsm.State, h Header) (Header, error) {
-	if s.Level() < dfs.MendingLevel {
-		return Write(w, s, h)
-	}
 	return write(w, s, h, compressedFormat)
 }
 
@@ -63,7 +58,7 @@ func write(w io.Writer, s *fsm.State, h Header, format uint64) (Header, error) {
 	buffered := bufio.NewWriterSize(w, bufferSize)
 	passed := &tally{w: buffered}
 	archive := tar.NewWriter(passed)
-	if err := addJSON(archive, headerDocument, h.stored()); err != nil {
+	if err := addJSON(archive, headerDocument, h); err != nil {
 		return h, err
 	}
 	for _, d := range []document{files, nodes} {

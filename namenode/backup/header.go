@@ -57,20 +57,11 @@ type Header struct {
 	NodesSize int64 `json:"nodes_size"`
 }
 
-// storedHeader is a Header as backup.json has it.
+// storedHeader is a Header as backup.json may have it.
 type storedHeader struct {
 	Header
-	// StateLevel is the feature level, if Level is not. 'dfs admin backup' of 0.9.0 refuses to store
-	// a backup whose Level it does not know. Its restore refuses the documents themselves.
+	// StateLevel is the feature level in the plain backups of 0.10.0 and 0.11.0, whose Level is 10.
 	StateLevel uint64 `json:"state_level,omitempty"`
-}
-
-func (h Header) stored() storedHeader {
-	stored := storedHeader{Header: h}
-	if h.Format == plainFormat && h.Level > dfs.ConvergenceLevel {
-		stored.Level, stored.StateLevel = dfs.ConvergenceLevel, h.Level
-	}
-	return stored
 }
 
 // describe fills in what the state says.

@@ -290,11 +290,11 @@ func (k *Keeper) write(ctx context.Context) error {
 	return k.prune(ctx, append(kept, written), written.name)
 }
 
-// writerFor follows the setting backup-compress. It takes that from the state, which gets the setting in the same
-// entry as the feature level that allows compression. The settings that a NameNode applies lag behind.
+// writerFor follows the setting backup-compress. It takes that from the state, in which the raise to the floor
+// may store it. The settings that a NameNode applies lag behind.
 func writerFor(state *fsm.State) func(io.Writer, *fsm.State, Header) (Header, error) {
 	values, _ := state.Config()
-	if clusterconfig.Table(values).Resolve(clusterconfig.BackupCompress).Value == "true" {
+	if state.Level() >= dfs.FloorLevel && clusterconfig.Table(values).Resolve(clusterconfig.BackupCompress).Value == "true" {
 		return WriteCompressed
 	}
 	return Write

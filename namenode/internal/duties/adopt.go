@@ -53,7 +53,7 @@ func (d *adopter) round() {
 	if !kept {
 		d.examined, d.found = nil, nil
 	}
-	if !kept || began.Before(d.next) || d.examine == nil || d.Permitted(new(fsm.AdoptStripe)) != nil {
+	if !kept || began.Before(d.next) || d.examine == nil {
 		return
 	}
 	if d.examined == nil {
@@ -105,7 +105,7 @@ func (d *adopter) describe(node protocol.Target, ids []dfs.ChunkID) {
 	for batch := range slices.Chunk(ids, protocol.MaxContents) {
 		reply, err := d.examine(d.ctx, node, protocol.ContentRequest{IDs: batch, Describe: true})
 		if err != nil {
-			d.logger.Debug("a DataNode cannot describe its retained chunks; before version 0.7.0 none can", "datanode", node.ID, "error", err)
+			d.logger.Debug("a DataNode cannot describe its retained chunks", "datanode", node.ID, "error", err)
 			return
 		}
 		for i, c := range reply.Chunks {

@@ -43,7 +43,7 @@ type fileSighting struct {
 
 func (d *compactor) round() {
 	began := time.Now()
-	if began.Before(d.next) || d.Permitted(new(fsm.Compact)) != nil {
+	if began.Before(d.next) {
 		return
 	}
 	some := false
@@ -73,9 +73,6 @@ func (d *compactor) round() {
 			c, _ := frozen.Chunk(id)
 			return compaction.Chunk{Size: c.Length(), Reduced: c.Content != nil, Refs: c.Refs - surplus[id], Lost: len(c.Replicas) == 0}
 		})
-		if frozen.Level() < fsm.CompressedCompactionLevel && !isUrgent(&e) { // they would be stored plain
-			windows = slices.DeleteFunc(windows, func(window []dfs.Extent) bool { return hasCompressed(frozen, window) })
-		}
 		working := time.Now()
 		d.compact(&e, known, file.Idle, windows[:min(len(windows), compactPerRound)])
 		waited += time.Since(working)
@@ -155,19 +152,11 @@ func (d *compactor) rewrite(e *fsm.Entry, window []dfs.Extent) (err error) {
 	return d.plain.unlessCopied(e.Inode, commit) // a client may have come since the plan was made
 }
 
-// assembleWindow compresses what was compressed, or is to be. A DataNode before 0.7.0 refuses that;
-// then the window stays plain or as it is.
+// assembleWindow compresses what was compressed, or is to be.
 func (d *compactor) assembleWindow(e *fsm.Entry, window []dfs.Extent) (dfs.UploadID, fsm.StoredChunk, error) {
-	var was, wanted bool
-	d.Read(func(s *fsm.State) {
-		was = hasCompressed(s, window)
-		wanted = s.Level() >= fsm.CompressedCompactionLevel && (was || s.FragmentedPolicy(e.Inode).Compresses())
-	})
-	pool, stored, err := d.assemble(window, e.Replication, wanted)
-	if err != nil && wanted && (!was || isUrgent(e)) {
-		return d.assemble(window, e.Replication, false)
-	}
-	return pool, stored, err
+	var compress bool
+	d.Read(func(s *fsm.State) { compress = hasCompressed(s, window) || s.FragmentedPolicy(e.Inode).Compresses() })
+	return d.assemble(window, e.Replication, compress)
 }
 
 func hasCompressed(s *fsm.State, window []dfs.Extent) bool {

@@ -18,7 +18,6 @@ type Disks struct {
 }
 
 type diskReport struct {
-	maxLevel     uint64
 	reserve      int64     // see protocol.HeartbeatRequest.Reserve
 	emptiest     int64     // see placement.Node.EmptiestDisk
 	failingSince time.Time // zero while a disk works, however full it is
@@ -36,7 +35,7 @@ var diskFailures = []string{"broken", "silent", "read_only"}
 func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	report := diskReport{maxLevel: heartbeat.MaxLevel, reserve: max(0, heartbeat.Reserve)}
+	report := diskReport{reserve: max(0, heartbeat.Reserve)}
 	if free := heartbeat.FreeByFileSystem(); len(free) > 1 {
 		report.emptiest = slices.Max(free)
 	}

@@ -33,8 +33,6 @@ type Reader interface {
 type Proposer interface {
 	// Propose returns what the state machine answered, or its refusal.
 	Propose(ctx context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error)
-	// Permitted returns nil when the state has the level that the command needs.
-	Permitted(command fsm.Command) error
 }
 
 // Members are the NameNodes of the group.
@@ -89,8 +87,6 @@ type Options struct {
 	// RolledBack tells whether the state may be an old one. Its garbage may then be the files of the
 	// true one, so nothing is collected. It may be nil.
 	RolledBack func() bool
-	// AskDataNodes asks each DataNode what it supports; nil when none is to be waited for.
-	AskDataNodes func(context.Context) []protocol.UpgradeMember
 }
 
 // Duties are those of one leader, from its election to its loss. What they know is

@@ -55,9 +55,6 @@ func (v *Services) lostWith(ctx context.Context, node *fsm.Node, lose *int64) (i
 		}
 		return 0, dfs.Errorf(dfs.Conflict, "DataNode %s is %s: stop it first, and forget it when 'dfs nodes' says that it is down", node.ID, StateOf(node))
 	}
-	if err := v.Permitted(new(fsm.ForgetNode)); err != nil {
-		return 0, err
-	}
 	select {
 	case v.surveys <- struct{}{}: // it costs as much as one
 		defer func() { <-v.surveys }()
@@ -115,9 +112,6 @@ func (v *Services) forgetNodes() func() {
 // asked to: seen is for how long this leader has known that it is down, silent for
 // how long it has said nothing.
 func (v *Services) mayForget(node *fsm.Node, seen, silent time.Duration) bool {
-	if v.Permitted(new(fsm.ForgetNode)) != nil {
-		return false
-	}
 	if node.Service == fsm.Drained {
 		return seen >= v.config.ForgetDrained
 	}

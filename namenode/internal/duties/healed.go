@@ -75,8 +75,6 @@ func (d *Repair) heal(surveyed []fsm.Node, report *repair.Report) {
 		if d.healed.note(n.Num, last) {
 			d.logger.Info("a DataNode is down, and all its chunks are fully re-replicated", "id", n.ID)
 		}
-		if command := (&fsm.SettleNode{Node: n.Num}); d.Permitted(command) == nil {
-			d.Try("settling a DataNode", command)
-		}
+		d.Try("settling a DataNode", &fsm.SettleNode{Node: n.Num})
 	}
 }

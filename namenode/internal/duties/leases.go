@@ -7,7 +7,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/lease"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
@@ -143,18 +142,14 @@ func (d *Duties) MakeWay(command fsm.Command, request fsm.Asked) {
 	d.EndIfSilent(holders)
 }
 
-// RevokeIfSilent takes the locks on a file from a session, if that is silent. Below feature level 10 it ends the
-// session. It tells whether it has proposed either.
+// RevokeIfSilent takes the locks on a file from a session, if that is silent. It tells whether it has
+// proposed that.
 func (d *Duties) RevokeIfSilent(session, inode uint64) bool {
 	command, silent := d.leases.silentSessions()[session]
-	d.leases.Read(func(s *fsm.State) {
-		if s.Level() >= dfs.ConvergenceLevel {
-			command.File = &inode
-		}
-	})
 	if !silent {
 		return false
 	}
+	command.File = &inode
 	_, ok := d.Try("revocation of the locks of a silent session", &command)
 	return ok
 }

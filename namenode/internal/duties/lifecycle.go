@@ -2,7 +2,6 @@ package duties
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -27,9 +26,6 @@ func (d *lifecycle) round() {
 
 func (d *lifecycle) expire(now time.Time) {
 	frozen := d.Freeze()
-	if frozen.Level() < fsm.FacesLevel {
-		return
-	}
 	for _, dir := range frozen.DirectoriesWith(dfs.AttrLifecycle) {
 		pass := &expiryPass{dir: dir, now: now, day: d.day, timely: d.Timely()}
 		d.inBatches(pass, pass.uploads)
@@ -155,7 +151,7 @@ func (p *expiryPass) judge(s *fsm.State, o *fsm.Object) {
 	case o.Latest:
 		arrival := s.Arrival(p.inode, o)
 		if rule := p.expiring(o, func(r *dfs.LifecycleRule) bool { return p.aged(arrival, r) }); rule != nil && !o.Directory {
-			p.deleteCurrent(s, o, rule)
+			p.deleteCurrent(o, rule)
 		}
 	default:
 		locked := o.Lock.Hold || o.Lock.Mode != "" && (!p.timely || o.Lock.Until > p.now.UnixMilli())
@@ -182,15 +178,8 @@ func (p *expiryPass) endKey() {
 	p.marker, p.newer = nil, 0
 }
 
-func (p *expiryPass) deleteCurrent(s *fsm.State, o *fsm.Object, rule *dfs.LifecycleRule) {
-	var command fsm.Command = &fsm.DeleteObject{ObjectRef: fsm.ObjectRef{Bucket: p.dir, Key: o.Name}, Match: dfs.ObjectMatch{Version: o.Version}, Trash: true}
-	if s.Level() < fsm.ObjectsLevel {
-		path, err := dfs.ParsePath(strings.TrimSuffix(p.dir.String(), "/") + "/" + o.Name)
-		if err != nil {
-			return // no command of this level can name it
-		}
-		command = &fsm.Delete{Path: path, Terms: &fsm.DeleteTerms{If: dfs.Condition{Version: o.Version}, Trash: true, Prune: true}}
-	}
+func (p *expiryPass) deleteCurrent(o *fsm.Object, rule *dfs.LifecycleRule) {
+	command := &fsm.DeleteObject{ObjectRef: fsm.ObjectRef{Bucket: p.dir, Key: o.Name}, Match: dfs.ObjectMatch{Version: o.Version}, Trash: true}
 	p.due = append(p.due, expiry{command, "an object", o.Name, o.VersionID, rule})
 }
 

@@ -1,9 +1,7 @@
 package duties
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -60,39 +58,14 @@ func (d *Duties) Pairs(state *fsm.State) pairs.View {
 	return view
 }
 
-// MaySetPairs refuses shards-per-server 2 until every node knows pairs, and 1 unless the result fits.
+// MaySetPairs refuses shards-per-server 1 unless the result fits.
 func (d *Duties) MaySetPairs(allowed bool) error {
 	state := d.Freeze()
-	switch {
-	case allowed == pairs.Of(state).Allowed:
+	if allowed || !pairs.Of(state).Allowed {
 		return nil
-	case allowed:
-		return d.mayBeginPairs()
 	}
 	if missing := striping.RoomToEndPairs(d.Stripes.viewWithGarbage(state)); missing > 0 {
 		return dfs.Errorf(dfs.NoSpace, "shards-per-server stays 2: with 1, coded files would take more space, and the cluster lacks %d MiB for that: add a server or a disk, or delete files", missing>>20+1)
-	}
-	return nil
-}
-
-func (d *Duties) mayBeginPairs() error {
-	if level := d.level(); level < dfs.Level011 {
-		return dfs.Errorf(dfs.Conflict, "shards-per-server 2 needs feature level %d, and the cluster is at %d: upgrade all servers to version %s or later, and run 'dfs admin upgrade finalize'",
-			dfs.Level011, level, fsm.FirstVersionOf(dfs.Level011))
-	}
-	disks := d.Disks.reports()
-	var obstacles []string
-	for _, n := range d.Repair.healed.knownNodes() {
-		switch disk := disks[n.Num]; {
-		case MissedByNobody(&n), disk.maxLevel >= dfs.Level011:
-		case disk.pairs.heard:
-			obstacles = append(obstacles, fmt.Sprintf("DataNode %s runs an earlier version: upgrade it", n.ID))
-		default:
-			obstacles = append(obstacles, fmt.Sprintf("DataNode %s has not reported to this leader: start it, or remove it", n.ID))
-		}
-	}
-	if len(obstacles) > 0 {
-		return dfs.Errorf(dfs.Conflict, "shards-per-server 2 needs version %s or later on every DataNode; %s", fsm.FirstVersionOf(dfs.Level011), strings.Join(obstacles, "; "))
 	}
 	return nil
 }

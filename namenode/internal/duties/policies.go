@@ -32,7 +32,7 @@ func (d *Policies) NoRoom() int64 { return d.noRoom.Load() }
 
 func (d *Policies) round() {
 	began := time.Now()
-	if began.Before(d.next) || d.level() < fsm.ReconcileLevel {
+	if began.Before(d.next) {
 		return
 	}
 	plan := reconcile.For(d.Freeze(), fsm.Asked{}, dfs.Root, fsm.RaiseToPolicies)

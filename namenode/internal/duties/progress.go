@@ -24,7 +24,7 @@ func (p *progress) note() {
 	var command fsm.NoteProgress
 	members := p.members.Progress()
 	p.Read(func(s *fsm.State) {
-		if s.Level() < fsm.LevelOf(new(fsm.SeatMember)) || len(members) < 2 {
+		if len(members) < 2 {
 			return
 		}
 		for _, m := range members {

@@ -87,7 +87,7 @@ func (d *reclaimer) paused() bool { return d.rolledBack != nil && d.rolledBack()
 // noteBackups tells whether the state knows of all namespace backups, and so of the chunks to hold
 // back. It is safe for concurrent use.
 func (d *reclaimer) noteBackups() bool {
-	if d.backups == nil || d.Permitted(new(fsm.NoteBackups)) != nil {
+	if d.backups == nil {
 		return true
 	}
 	for _, note := range d.backups() {

@@ -52,8 +52,8 @@ func (d *salvager) round() {
 	}
 	state, disks := d.Freeze(), d.disks.reports()
 	all := striping.Salvages(state, func(n *fsm.Node, size int64) bool {
-		disk := disks[n.Num]
-		return disk.maxLevel >= dfs.SalvageLevel && disk.failingSince.IsZero() && n.Free+disk.reserve > size
+		disk, heard := disks[n.Num]
+		return heard && disk.failingSince.IsZero() && n.Free+disk.reserve > size
 	})
 	d.next = now.Add(surveyShare * time.Since(now))
 

@@ -68,7 +68,7 @@ func (d *Stripes) round() {
 	d.nodes.look(nodes, now)
 	d.mu.Unlock()
 	due := !now.Before(d.pause) && (!now.Before(d.rest) || d.woken.Load() || d.inUse && surveyed != d.surveyed)
-	if !due && !d.busy.Load() || d.level() < fsm.PolicyLevel {
+	if !due && !d.busy.Load() {
 		return
 	}
 	if due && !d.inUse && !d.needed(now) {
@@ -174,9 +174,7 @@ func (d *Stripes) view(state *fsm.State, now time.Time) *striping.View {
 	view.Pairs.Nodes = d.repair.pairNodes()
 	for num, disk := range disks {
 		view.Failing[num] = !disk.failingSince.IsZero()
-		if disk.maxLevel >= dfs.ReserveLevel {
-			view.Reserves[num] = disk.reserve
-		}
+		view.Reserves[num] = disk.reserve
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

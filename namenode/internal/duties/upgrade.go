@@ -3,7 +3,6 @@ package duties
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,9 +22,8 @@ const (
 // long enough. That is in the leader's memory only, so a new one waits anew.
 type Upgrade struct {
 	*group
-	members   Members
-	dataNodes *func(context.Context) []protocol.UpgradeMember // a pointer, so that the type stays comparable
-	asked     time.Time                                       // when the members were asked last
+	members Members
+	asked   time.Time // when the members were asked last
 
 	mu    sync.Mutex
 	since time.Time // all members have supported a higher level since then; zero when they do not
@@ -34,7 +32,7 @@ type Upgrade struct {
 // NewUpgrade returns the duty alone: the level of a new group is raised before the
 // others begin.
 func NewUpgrade(ctx context.Context, o Options) *Upgrade {
-	return &Upgrade{group: newGroup(ctx, &o), members: o.Members, dataNodes: &o.AskDataNodes}
+	return &Upgrade{group: newGroup(ctx, &o), members: o.Members}
 }
 
 // Run performs the duty until the leadership ends.
@@ -63,7 +61,7 @@ func (u *Upgrade) round() {
 		u.RaiseFounded()
 		return
 	}
-	next, obstacle := u.supported(u.ctx, u.level())
+	next, obstacle := Supported(u.level(), u.members.AskMembers(u.ctx))
 	waited := u.note(next > u.level() && obstacle == "")
 	if after == ByHand || !u.knowsSettings() || waited < after {
 		return
@@ -115,7 +113,7 @@ func (u *Upgrade) RaiseFounded() {
 func (u *Upgrade) Raise(ctx context.Context) error {
 	return u.members.Steady(ctx, func() error {
 		level := u.level()
-		next, obstacle := u.supported(ctx, level)
+		next, obstacle := Supported(level, u.members.AskMembers(ctx))
 		if next <= level {
 			if obstacle != "" {
 				return dfs.Errorf(dfs.Conflict, "the cluster stays at feature level %d: %s", level, obstacle)
@@ -128,38 +126,6 @@ func (u *Upgrade) Raise(ctx context.Context) error {
 		u.logger.Info("the feature level of the cluster was raised; NameNodes of earlier versions cannot take part any more", "level", next, "needs", fsm.FirstVersionOf(next))
 		return nil
 	})
-}
-
-// supported asks the members and, if they are ready for a level that needs them, the DataNodes.
-func (u *Upgrade) supported(ctx context.Context, level uint64) (next uint64, obstacle string) {
-	next, obstacle = Supported(level, u.members.AskMembers(ctx))
-	if obstacle != "" || *u.dataNodes == nil {
-		return next, obstacle
-	}
-	return WithDataNodes(level, next, u.nodes(), (*u.dataNodes)(ctx))
-}
-
-// WithDataNodes lowers the level that all members support to what the DataNodes allow. Those that
-// nobody waits for have no say. The obstacle is named only when the level cannot rise at all.
-func WithDataNodes(level, next uint64, nodes []fsm.Node, answers []protocol.UpgradeMember) (_ uint64, obstacle string) {
-	var obstacles []string
-	for _, m := range answers {
-		switch {
-		case level >= fsm.PolicyLevel || m.MaxLevel >= fsm.PolicyLevel:
-		case slices.ContainsFunc(nodes, func(n fsm.Node) bool { return n.ID == m.ID && MissedByNobody(&n) }):
-		case m.Problem != "":
-			obstacles = append(obstacles, fmt.Sprintf("DataNode %s could not be asked (%s): start it, or remove it with 'dfs admin forget %[1]s', or its whole server with 'dfs admin server remove'", m.ID, m.Problem))
-		default:
-			obstacles = append(obstacles, fmt.Sprintf("DataNode %s runs %s: upgrade it", m.ID, versionOf(m)))
-		}
-	}
-	if len(obstacles) > 0 {
-		next = min(next, fsm.PolicyLevel-1)
-	}
-	if next > level {
-		return next, ""
-	}
-	return next, strings.Join(obstacles, "; ")
 }
 
 // Supported returns the highest level that all members can work at, and what
@@ -175,23 +141,16 @@ func Supported(level uint64, members []protocol.UpgradeMember) (next uint64, obs
 			obstacles = append(obstacles, fmt.Sprintf("%s could not be asked (%s): start it, or take it out with 'dfs admin remove %s', or its whole server with 'dfs admin server remove'", m.ID, m.Problem, m.ID))
 		case m.MaxLevel < fsm.MaxLevel:
 			next = min(next, m.MaxLevel)
-			obstacles = append(obstacles, fmt.Sprintf("%s runs %s: upgrade it", m.ID, versionOf(m)))
+			obstacles = append(obstacles, fmt.Sprintf("%s runs version %s: upgrade it", m.ID, m.Version))
 		}
 	}
 	for _, m := range members {
 		if m.Problem == "" && m.MinLevel > next {
 			next = level
-			obstacles = append(obstacles, fmt.Sprintf("%s runs %s, which requires feature level %d or higher", m.ID, versionOf(m), m.MinLevel))
+			obstacles = append(obstacles, fmt.Sprintf("%s runs version %s, which requires feature level %d or higher", m.ID, m.Version, m.MinLevel))
 		}
 	}
 	return max(next, level), strings.Join(obstacles, "; ")
-}
-
-func versionOf(m protocol.UpgradeMember) string {
-	if m.Version == "" {
-		return "an earlier version"
-	}
-	return "version " + m.Version
 }
 
 func (g *group) level() (level uint64) {

@@ -142,7 +142,7 @@ func (g *Guard) authorize(r *http.Request, route *protocol.Route, caller *calls.
 		if s.NeedsContext() && caller.By.Key != "" && !caller.Delegated {
 			caller.By.Context = contextOf(r)
 		}
-		if s.NeedsContext() && caller.By.Key != "" && s.Level() >= dfs.StampLevel {
+		if s.NeedsContext() && caller.By.Key != "" {
 			caller.By.Context = caller.By.Context.At(at.now)
 		}
 		var view fsm.View

@@ -36,7 +36,7 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *calls.C
 	behind := false
 	at := g.timeOfRequest(route)
 	look := func(s *fsm.State) {
-		if behind = s.AppliedIndex() < behalf.Generation || s.Level() < fsm.GrantsLevel; !behind {
+		if behind = s.AppliedIndex() < behalf.Generation; !behind {
 			err = actFor(s, behalf, caller, at)
 		}
 	}
@@ -59,7 +59,7 @@ func (g *Guard) purgesTrash(by access.Caller) (purges bool) {
 	}
 	g.Machine.Read(func(s *fsm.State) {
 		values, _ := s.Config()
-		purges = s.Level() >= dfs.Level011 && clusterconfig.Table(values).Resolve(clusterconfig.TrashPurgeOnQuota).Value == "true"
+		purges = clusterconfig.Table(values).Resolve(clusterconfig.TrashPurgeOnQuota).Value == "true"
 	})
 	return purges
 }
@@ -117,7 +117,7 @@ func contextLabel(key dfs.KeyID) string { return "context of " + string(key) }
 func (g *Guard) Vouch(r *http.Request, key dfs.KeyID) (string, error) {
 	behalf := protocol.Behalf{Key: key}
 	needed := false
-	g.Machine.Read(func(s *fsm.State) { needed = s.Level() >= dfs.VouchLevel && s.NeedsContext() })
+	g.Machine.Read(func(s *fsm.State) { needed = s.NeedsContext() })
 	if !needed || g.Party().Mode != dfs.ModeSecured {
 		return "", nil
 	}

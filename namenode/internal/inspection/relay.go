@@ -119,7 +119,7 @@ func (r *relayed) refused(err error) error {
 	case dfs.Invalid, dfs.NotFound, dfs.TooLarge, dfs.Conflict, dfs.OverLimit, dfs.Forbidden:
 		return dfs.Errorf(code, "DataNode %s: %w", r.To.ID, err)
 	case dfs.Unauthenticated:
-		return proposals.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not trust this NameNode: it runs an earlier version, or has not heard from a leader since its start or for an hour", r.To.ID)}
+		return proposals.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not trust this NameNode: it has not heard from a leader since its start or for an hour", r.To.ID)}
 	}
 	return proposals.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s: %w", r.To.ID, err)}
 }

@@ -159,9 +159,6 @@ func (m *Members) removeMember(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	c.Subject = string(id)
-	if request.Keep > 0 && mayBeServer(c) { // one of 0.8.0 gives up its vote
-		return calls.Reply{}, dfs.Errorf(dfs.Conflict, "%s is not removed at the request of a server, as the leader moves the votes", id)
-	}
 	m.resizing.Lock()
 	defer m.resizing.Unlock()
 	if request.Keep > 0 {

@@ -31,15 +31,14 @@ func (m *Members) serverPlan() *protocol.ServerPlan {
 				plan.Replaced = append(plan.Replaced, record.ID)
 			}
 		}
-		if _, revision := s.Config(); s.Level() >= fsm.LevelOf(new(fsm.SetConfig)) {
-			plan.Config = fmt.Sprintf("%d.%d.%d", s.Generation(), term, revision)
-		}
+		_, revision := s.Config()
+		plan.Config = fmt.Sprintf("%d.%d.%d", s.Generation(), term, revision)
 	})
 	return plan
 }
 
 // mayBeServer tells a server, which shows the certificate of the secret, from a program with a key.
-// An operator with the secret shows the same, but the command line sends neither a limit nor a keep.
+// An operator with the secret shows the same, but the command line sends no limit.
 func mayBeServer(c *calls.Call) bool { return c.Peer.Role == dfs.RoleOperator }
 
 // joinServer lets in the NameNode of the server that is invited. It is called with resizing held.
@@ -109,10 +108,6 @@ func (m *Members) FinishRemovals(ctx context.Context, ids []string) error {
 }
 
 func (m *Members) recordReplaced(ctx context.Context, id dfs.NodeID) error {
-	command := &fsm.RemoveMember{ID: id, Replaced: new(struct{})}
-	if m.State.Permitted(command) != nil { // the upgrade is not finalized
-		command.Replaced = nil
-	}
-	_, err := m.State.Propose(ctx, command, fsm.Asked{})
+	_, err := m.State.Propose(ctx, &fsm.RemoveMember{ID: id, Replaced: new(struct{})}, fsm.Asked{})
 	return err
 }

@@ -63,9 +63,8 @@ func silence(member *cluster.Member, err error) string {
 	return "the process at " + member.RaftAddr + " does not identify itself"
 }
 
-// AskDataNodes asks all DataNodes but those that are down. One of an earlier
-// version cannot say what it supports, which is level 1.
-func (m *Members) AskDataNodes(ctx context.Context) []protocol.UpgradeMember {
+// askDataNodes asks all DataNodes but those that are down.
+func (m *Members) askDataNodes(ctx context.Context) []protocol.UpgradeMember {
 	var nodes []fsm.Node
 	m.State.Read(func(s *fsm.State) { nodes = s.Nodes() })
 	answers := make([]protocol.UpgradeMember, len(nodes))
@@ -91,7 +90,7 @@ func (m *Members) askDataNode(ctx context.Context, node *fsm.Node) protocol.Upgr
 	if problem != "" {
 		return protocol.UpgradeMember{ID: node.ID, Problem: node.URL + ": " + contacts.Describe(problem)}
 	}
-	return protocol.UpgradeMember{ID: node.ID, Version: answer.Version, MinLevel: max(1, answer.MinLevel), MaxLevel: max(1, answer.MaxLevel)}
+	return protocol.UpgradeMember{ID: node.ID, Version: answer.Version, MinLevel: answer.MinLevel, MaxLevel: answer.MaxLevel}
 }
 
 // getUpgrade says what the daemons of the cluster support, and what that means.
@@ -123,16 +122,11 @@ func (m *Members) upgradeReply(ctx context.Context) (calls.Reply, error) {
 	}
 	answer := protocol.UpgradeReply{FinalizeIn: -1}
 	var asking sync.WaitGroup
-	asking.Go(func() { answer.DataNodes = m.AskDataNodes(ctx) })
+	asking.Go(func() { answer.DataNodes = m.askDataNodes(ctx) })
 	answer.Members = m.Ask(ctx)
 	asking.Wait()
 	answer.Level = m.level()
 	answer.Next, answer.Obstacle = duties.Supported(answer.Level, answer.Members)
-	if answer.Obstacle == "" {
-		m.State.Read(func(s *fsm.State) {
-			answer.Next, answer.Obstacle = duties.WithDataNodes(answer.Level, answer.Next, s.Nodes(), answer.DataNodes)
-		})
-	}
 	if after := l.Upgrade.Remaining(); after != duties.ByHand && answer.Obstacle == "" && answer.Next > answer.Level {
 		answer.FinalizeIn = after.Milliseconds()
 	}

@@ -138,7 +138,7 @@ func tokenReply(_ *protocol.LeaseRequest, result fsm.Result) any {
 }
 
 // renewLeaseCommand first ends a session that has lost locks. Only KeepOpen reports those, so a caller that renews
-// here, as mounts before 0.9.0 do, would go on relying on them. It can reclaim its other locks.
+// here would go on relying on them. It can reclaim its other locks.
 func (n *Namespace) renewLeaseCommand(p *parser, r *protocol.Token) fsm.Command {
 	renewal := &fsm.RenewLease{Token: r.Token}
 	var revoked bool

@@ -44,7 +44,7 @@ func (n *Namespace) examineChunk(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	var request protocol.ExamineRequest
-	if err := cmp.Or(c.Decode(&request), n.State.Reached(fsm.PolicyLevel)); err != nil {
+	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
 	chunk := &request.Chunk
@@ -205,7 +205,7 @@ func (n *Namespace) examineSmall(ctx context.Context, files []*smallFile, nodes 
 		}
 		chunk := f.asked.Chunk
 		switch r := orZero(n.reductionAt(f.call, f.command.Terms.Target(f.command.Path))); {
-		case chunk.Form == "" && !knowsExtents(f.call): // a client up to 0.5.0
+		case chunk.Form == "" && !knowsExtents(f.call): // a caller that knows no storage policies
 		case r.Dedup, r.Compress != (chunk.Form != ""), chunk.Form != protocol.FormCompressed && checkForm(chunk, dfs.Content{}) != nil:
 			f.chunk.stored.Nodes = nil
 		case chunk.Form == protocol.FormCompressed:
@@ -246,7 +246,7 @@ func (n *Namespace) claimChunk(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	var request protocol.ClaimRequest
-	if err := cmp.Or(c.Decode(&request), n.State.Reached(fsm.PolicyLevel)); err != nil {
+	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
 	var scope fsm.Scope

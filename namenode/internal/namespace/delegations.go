@@ -19,7 +19,7 @@ func (n *Namespace) delegate(c *calls.Call) (calls.Reply, error) {
 	dir, err := c.ParsePath(r.Path)
 	audited, bad := n.yieldsToAudit(c)
 	command := &fsm.Delegate{Dir: dir, Write: r.Write, Inodes: r.Inodes}
-	if err := cmp.Or(err, bad, n.State.Permitted(command)); err != nil {
+	if err := cmp.Or(err, bad); err != nil {
 		return calls.Reply{}, err
 	}
 	l := n.Duties()

@@ -30,7 +30,7 @@ type watcher struct {
 func (n *Namespace) watch(c *calls.Call) (w *watcher, resumed bool, err error) {
 	w = &watcher{n: n, call: c}
 	w.dir, err = c.ParsePath(cmp.Or(c.Query.Get(protocol.QueryPath), "/"))
-	if err := cmp.Or(err, n.State.ReadIndex(c.Context()), n.State.Reached(fsm.NamespaceLevel)); err != nil {
+	if err := cmp.Or(err, n.State.ReadIndex(c.Context())); err != nil {
 		return nil, false, err
 	}
 	since := cmp.Or(c.Header.Get("Last-Event-Id"), c.Query.Get(protocol.QuerySince))

@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 )
 
-// versionsOf returns the version that clients see, and what goes with it. Those before 0.6.0 name
+// versionsOf returns the version that clients see, and what goes with it. Those without extents name
 // chunks by their positions in a version, so it has to change with the layout.
 func versionsOf(e *fsm.Entry) (uint64, protocol.Edited) {
 	edited := protocol.Edited{Holes: e.Holes, Links: e.Links}

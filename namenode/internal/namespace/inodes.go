@@ -18,7 +18,7 @@ func (n *Namespace) refOf(c *calls.Call) (dfs.Ref, error) {
 	dir, err := c.Index(protocol.QueryDir)
 	inode, bad := c.Index(protocol.QueryInode)
 	ref := dfs.Ref{Dir: dir, Name: c.Query.Get(protocol.QueryPath), Inode: inode}
-	if err := cmp.Or(err, bad, n.State.Reached(fsm.GrantsLevel)); err != nil || dir != 0 {
+	if err := cmp.Or(err, bad); err != nil || dir != 0 {
 		return ref, err
 	}
 	path, err := c.Path()
@@ -232,11 +232,6 @@ func (n *Namespace) exchangeNames(c *calls.Call, r *protocol.MoveNameRequest) (c
 	if r.Replace || r.Keep != (protocol.Keeping{}) {
 		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "an exchange replaces nothing; leave out replace and keep")
 	}
-	var level uint64
-	n.State.Read(func(s *fsm.State) { level = s.Level() })
-	if level < fsm.PosixLevel { // as from a NameNode that does not know the field; a conflict would mean a stale inode
-		return calls.Reply{}, dfs.Errorf(dfs.Invalid, "exchanging names needs feature level %d; run 'dfs admin upgrade finalize'", fsm.PosixLevel)
-	}
 	return n.changeNames(c, &fsm.ExchangeNames{A: r.From, B: r.To}, r.Expect, r.From, r.To)
 }
 
@@ -263,7 +258,7 @@ func (n *Namespace) lockFile(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&r); err != nil {
 		return calls.Reply{}, err
 	}
-	if err := cmp.Or(r.Lock.Check(), n.State.Reached(fsm.GrantsLevel), n.admitRefs(c, r.At)); err != nil {
+	if err := cmp.Or(r.Lock.Check(), n.admitRefs(c, r.At)); err != nil {
 		return calls.Reply{}, err
 	}
 	if r.Reclaim != 0 {
@@ -335,7 +330,7 @@ func (n *Namespace) invalidations(c *calls.Call) (calls.Reply, error) {
 	top, err := c.Index(protocol.QueryDir)
 	since, bad := c.Index(protocol.QuerySince)
 	wait, worse := c.Index(protocol.QueryWait)
-	if err := cmp.Or(err, bad, worse, n.State.Reached(fsm.GrantsLevel)); err != nil {
+	if err := cmp.Or(err, bad, worse); err != nil {
 		return calls.Reply{}, err
 	}
 	page := protocol.InvalidationPage{Changes: []protocol.Invalidation{}, Index: since}

@@ -110,8 +110,7 @@ func policyReply(c *calls.Call, l *duties.Duties, state *fsm.State, path dfs.Pat
 	return reply
 }
 
-// setPolicy changes the storage policy of a directory. Below fsm.ReconcileLevel, the caller then
-// gives its files their replication.
+// setPolicy changes the storage policy of a directory.
 func (n *Namespace) setPolicy(c *calls.Call) (calls.Reply, error) {
 	var request protocol.PolicyRequest
 	if err := c.Decode(&request); err != nil {
@@ -119,7 +118,7 @@ func (n *Namespace) setPolicy(c *calls.Call) (calls.Reply, error) {
 	}
 	path, err := c.ParsePath(request.Path)
 	set, bad := dfs.NewStoragePolicy(request.Set)
-	if err := cmp.Or(err, bad, n.State.Confirmed(c.Context(), func() error { return n.State.Reached(fsm.PolicyLevel) })); err != nil {
+	if err := cmp.Or(err, bad); err != nil {
 		return calls.Reply{}, err
 	}
 	l, state, leave, err := n.enterPolicy(c, dfs.RightWrite, path)
@@ -152,15 +151,14 @@ func (n *Namespace) setPolicy(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	l.Stripes.Changed()
-	applies := state.Level() >= fsm.ReconcileLevel
 	more := false
-	if applies && (request.Inherit || request.Set[dfs.SettingRedundancy] != "") {
+	if request.Inherit || request.Set[dfs.SettingRedundancy] != "" {
 		if more, err = applyPolicy(c, l, path, request.AllowWeaker); err != nil {
 			return calls.Reply{}, err
 		}
 	}
 	reply := policyReply(c, l, n.State.Freeze(), path)
-	reply.Applied, reply.More = applies, more
+	reply.Applied, reply.More = true, more
 	return calls.OK(reply), nil
 }
 

@@ -259,7 +259,7 @@ func (t *Table) reachedAt(ctx context.Context, l *Leadership, who contacts.Claim
 func (t *Table) usedIncarnation(request *protocol.HeartbeatRequest) uint64 {
 	var known fsm.Node
 	t.State.Read(func(s *fsm.State) { known, _ = s.Node(request.ID) })
-	if request.MaxLevel < dfs.RaisesIncarnationLevel || known.Instance != request.Instance || known.URL != request.URL {
+	if request.Incarnation == 0 || known.Instance != request.Instance || known.URL != request.URL {
 		return 0
 	}
 	repeated := known.Incarnation == request.Incarnation && known.Seq > request.Seq
@@ -323,11 +323,10 @@ func reportOf(num fsm.NodeNum, request *protocol.HeartbeatRequest) (fsm.NodeRepo
 	return report, page
 }
 
-// copyingDisks counts the disks that work. Versions that report no kinds copy no more chunks at a
-// time with several disks than with one.
+// copyingDisks counts the disks that work.
 func copyingDisks(disks []health.Disk) (working int) {
 	for _, disk := range disks {
-		if disk.Kind != "" && disk.Fault() == "" {
+		if disk.Fault() == "" {
 			working++
 		}
 	}

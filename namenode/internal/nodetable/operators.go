@@ -166,7 +166,7 @@ func (t *Table) Readdress(ctx context.Context, request *protocol.ReaddressReques
 	if err != nil {
 		return err
 	}
-	incarnation := max(answer.Incarnation, node.Incarnation) // an earlier version does not say
+	incarnation := max(answer.Incarnation, node.Incarnation) // a DataNode with the short heartbeat has none
 	_, err = t.State.Propose(ctx, &fsm.RegisterNode{ID: node.ID, URL: request.URL, Rack: node.Rack, Instance: node.Instance, Incarnation: incarnation}, fsm.Asked{})
 	if err != nil {
 		return err

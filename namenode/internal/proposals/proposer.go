@@ -216,15 +216,6 @@ func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.R
 			return nil, fsm.Result{}, refusal
 		}
 	}
-	if level < fsm.SessionLevel { // earlier versions could not read it
-		if request.By.Session.Exclusive {
-			return nil, fsm.Result{}, checkLevel(level, fsm.SessionLevel)
-		}
-		request.By.Session = dfs.Session{}
-	}
-	if level < fsm.AskedLevel { // earlier versions could not read what was asked
-		request.Digest = 0
-	}
 	entry := fsm.EncodeAsked(command, request, p.config.Now())
 	if err := fsm.Check(entry); err != nil {
 		return nil, fsm.Result{}, err
@@ -245,24 +236,11 @@ func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.Outcome]) (fs
 	return outcome.Result, outcome.Err
 }
 
-// Permitted returns nil when the state has the level that the command needs.
-func (p *Proposer) Permitted(command fsm.Command) error { return p.Reached(fsm.LevelOf(command)) }
-
-// Reached returns nil when the state has a level.
-func (p *Proposer) Reached(level uint64) error { return checkLevel(p.Level(), level) }
-
 func checkLevel(level, needed uint64) error {
 	if needed > level {
 		return dfs.Errorf(dfs.Conflict, "this needs feature level %d and the cluster is at level %d, which all NameNodes of earlier versions can still read: upgrade them all, then 'dfs admin upgrade finalize'", needed, level)
 	}
 	return nil
-}
-
-// Level returns the level of the state. It only rises, so what it allows now is
-// allowed when the entry is applied.
-func (p *Proposer) Level() uint64 {
-	level, _ := p.measures()
-	return level
 }
 
 // measures returns the level of the state, and how many bytes of memory it takes.

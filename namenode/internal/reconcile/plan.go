@@ -78,11 +78,7 @@ func Waiting(s *fsm.State, path dfs.Path) (all []protocol.PolicyWaiting) {
 	}
 	add(p.NoRoom, "raise_no_space", protocol.WaitingBlocked, ", and too few DataNodes have free space: delete files, or add a disk or a DataNode")
 	add(p.refused, "raise_over_quota", protocol.WaitingBlocked, ", and more replicas would exceed a quota of raw bytes: delete files, or raise the quota")
-	if s.Level() < fsm.ReconcileLevel {
-		add(p.ready, "raise_needs_upgrade", protocol.WaitingBlocked, ": run 'dfs policy set' again, or 'dfs admin upgrade finalize'")
-	} else {
-		add(p.ready, "raising", protocol.WaitingConverts, ", and are being raised")
-	}
+	add(p.ready, "raising", protocol.WaitingConverts, ", and are being raised")
 	add(p.own, "own_replication", protocol.WaitingNotDue, " because a user chose it; 'dfs setrep' changes it")
 	return all
 }

@@ -103,8 +103,8 @@ func formsOf(k *guard.Keyring, key credential.Key) (texts []string) {
 	return texts
 }
 
-// adaptDetails leaves of an archived user what the state can keep at its level.
-func (s *Security) adaptDetails(details *dfs.UserDetails) error {
+// adaptDetails leaves of an archived user what the state can keep.
+func adaptDetails(details *dfs.UserDetails) error {
 	for _, text := range []string{details.Name, details.Email} {
 		if err := dfs.CheckClaimValue("the name or address of a user", text); text != "" && err != nil {
 			return err
@@ -112,9 +112,6 @@ func (s *Security) adaptDetails(details *dfs.UserDetails) error {
 	}
 	if details.LastLogin.Unix() <= 0 || details.LastLogin.UTC().Year() > 9999 {
 		details.LastLogin = time.Time{}
-	}
-	if s.State.Level() < dfs.WorkloadsLevel {
-		*details = dfs.UserDetails{}
 	}
 	return nil
 }
@@ -145,7 +142,7 @@ func (s *Security) restoreKey(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	if request.User != nil {
-		if err := s.adaptDetails(&request.User.UserDetails); err != nil {
+		if err := adaptDetails(&request.User.UserDetails); err != nil {
 			return calls.Reply{}, err
 		}
 	}

@@ -50,9 +50,6 @@ func (s *Security) admitLogin(c *calls.Call) error {
 	case c.TLS == nil && edge.CheckLocal(c.Request, s.Guard.Hosts) != nil:
 		return dfs.Errorf(dfs.Invalid, "signing in needs TLS: use https://")
 	}
-	if err := s.State.Reached(fsm.IdentityLevel); err != nil {
-		return err
-	}
 	return s.State.ReadIndex(c.Context()) // a new leader may not have applied the latest provider or rule
 }
 
@@ -193,9 +190,6 @@ func (s *Security) logIn(c *calls.Call, p *access.Provider, claims federation.Ve
 	}
 	command := &fsm.LogIn{Provider: p.Name, Generation: p.Generation, Claims: claims.Claims, Credential: wanted, Login: login}
 	command.Claims.Groups = p.NamedGroups(claims.Groups)
-	if s.State.Level() < dfs.WorkloadsLevel {
-		command.Claims.Profile = nil
-	}
 	var made fsm.Result
 	for range loginTries {
 		if made, err = s.proposeLogin(c, p, claims, command); dfs.CodeOf(err) != dfs.Conflict {

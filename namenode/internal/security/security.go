@@ -1,7 +1,6 @@
 package security
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -119,7 +118,7 @@ func (s *Security) secured(serve calls.Handler) calls.Handler {
 		case c.By.Key == "" && c.Peer.Role == "":
 			return calls.Reply{}, dfs.Errorf(dfs.Unauthenticated, "this needs credentials, also while the cluster is open: set DFS_SECRET_FILE")
 		}
-		if err := cmp.Or(s.State.Permitted(new(fsm.UseSecret)), s.Establish(c.Context())); err != nil {
+		if err := s.Establish(c.Context()); err != nil {
 			return calls.Reply{}, err
 		}
 		return serve(c)
@@ -130,15 +129,10 @@ func (s *Security) secured(serve calls.Handler) calls.Handler {
 // A leader calls it before it answers anybody. A NameNode that lacks the secret in use ends.
 func (s *Security) Establish(ctx context.Context) error {
 	k := s.Guard.Keyring()
-	if len(k.Issuer.Secrets) == 0 || k.Party.Mode == dfs.ModeMixed && s.State.Level() < fsm.AccessLevel {
+	if len(k.Issuer.Secrets) == 0 {
 		return nil
 	}
 	var commands []fsm.Command
-	if s.State.Level() < fsm.AccessLevel {
-		// No member has to be asked: a majority has voted over TLS, and earlier versions
-		// cannot talk to this NameNode any more.
-		commands = append(commands, &fsm.RaiseLevel{Level: fsm.AccessLevel, Needs: fsm.FirstVersionOf(fsm.AccessLevel)})
-	}
 	// A cluster that got its secret while it was open is closed by its operator, not by
 	// one NameNode whose -insecure was forgotten.
 	if k.Party.Mode == dfs.ModeSecured && k.Policy.InUse() == "" {

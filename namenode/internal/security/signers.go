@@ -1,7 +1,6 @@
 package security
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -16,7 +15,7 @@ import (
 // imported credential, and the key of this name as it was printed under each secret of the cluster.
 func (s *Security) getSigners(c *calls.Call) (calls.Reply, error) {
 	id := c.Query.Get(protocol.QueryAccessKey)
-	if err := cmp.Or(s.State.Reached(fsm.GrantsLevel), dfs.CheckAccessKeyID(id)); err != nil {
+	if err := dfs.CheckAccessKeyID(id); err != nil {
 		return calls.Reply{}, err
 	}
 	c.Subject = id

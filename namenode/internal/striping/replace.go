@@ -14,7 +14,7 @@ func inUse(shards []fsm.Chunk) []fsm.Chunk {
 
 // replaceable tells whether the chunks of a stripe that are in use can get new parity in place.
 func (s *site) replaceable(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
-	return s.State.Level() >= fsm.LevelOf(new(fsm.ReplaceStripe)) && len(inUse(shards)) >= 2 && s.margin(stripe, shards) >= 0
+	return len(inUse(shards)) >= 2 && s.margin(stripe, shards) >= 0
 }
 
 // layOutReplacement returns nil if there is no room for the new parity.

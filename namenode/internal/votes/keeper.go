@@ -167,8 +167,6 @@ func (k *Keeper) joinProblem(status *health.Status, s *health.ServerStatus, now 
 		return ""
 	case k.invitation.refusal != "":
 		return k.invitation.refusal
-	case s.Report.Level < dfs.ConvergenceLevel:
-		return "its version takes only a vote that is vacant; upgrade it"
 	}
 	return "it has not asked to be added"
 }
@@ -199,8 +197,7 @@ func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, 
 				delete(k.failures, s.Name) // this says it better
 				g.unfitSpares = append(g.unfitSpares, health.JoinFailure{Server: s.Name, Problem: lack})
 			default:
-				outdated := s.Report.Level < dfs.ConvergenceLevel
-				g.spares = append(g.spares, spare{name: s.Name, rack: s.DataNode.Rack, failures: k.failures[s.Name].count, outdated: outdated})
+				g.spares = append(g.spares, spare{name: s.Name, rack: s.DataNode.Rack, failures: k.failures[s.Name].count})
 			}
 			continue
 		}
@@ -233,19 +230,14 @@ func (k *Keeper) describe(status *health.Status, servers []health.ServerStatus, 
 		}
 		g.members = append(g.members, m)
 	}
-	// Below that level the state cannot tell a running server that it was not an operator who removed it.
-	g.mayMove = g.mayReplace && status.Level >= dfs.ConvergenceLevel
 	return g
 }
 
 // catchesUp tells whether a member is behind the leader, and has made progress since it had so many
-// steps. A large snapshot takes minutes. Of a version that reports no progress, it is assumed.
+// steps. A large snapshot takes minutes.
 func catchesUp(status *health.Status, n *health.NameNode, stepsBefore uint64) bool {
-	if !n.Reachable || n.Follows != status.Leader || n.MetaFull || n.Conflict {
+	if !n.Reachable || n.Follows != status.Leader || n.MetaFull || n.Conflict || n.Fitness == nil {
 		return false
-	}
-	if n.Fitness == nil {
-		return n.Problem == ""
 	}
 	return isBehind(status, n) && n.Steps > stepsBefore
 }
@@ -271,7 +263,7 @@ func (k *Keeper) mayInvite(s *health.ServerStatus, setting *health.Setting, size
 	if node.State != "up" || !node.MaintenanceUntil.IsZero() || report.NameNodeProblem != "" || now.Before(k.failures[s.Name].retryAt) {
 		return false
 	}
-	stillLeaving := report.NameNode != "" && s.Name != k.invitation.server && report.Level >= dfs.ConvergenceLevel && k.config.WasRemoved(report.NameNode)
+	stillLeaving := report.NameNode != "" && s.Name != k.invitation.server && k.config.WasRemoved(report.NameNode)
 	if stillLeaving || report.Voters == 0 {
 		return false
 	}

@@ -40,8 +40,7 @@ type member struct {
 type spare struct {
 	name     string
 	rack     string
-	failures int  // of its earlier invitations
-	outdated bool // its version ignores invitations, and asks only for a vacant vote
+	failures int // of its earlier invitations
 }
 
 // group is what a decision depends on.
@@ -52,8 +51,7 @@ type group struct {
 
 	unfitSpares []health.JoinFailure // that could be invited otherwise
 
-	mayReplace bool // members that are not well may be removed
-	mayMove    bool // members that are well may be removed, too
+	mayReplace bool // members may be removed
 }
 
 // step is a change of the Raft group. The zero value is none.
@@ -80,7 +78,7 @@ func (g *group) next() step {
 		return g.shrink()
 	case slices.ContainsFunc(g.members, member.isGone):
 		return g.grow()
-	case g.mayMove && g.leaver() != nil:
+	case g.leaver() != nil:
 		return g.grow()
 	}
 	return g.spread()
@@ -95,7 +93,7 @@ func (g *group) grow() step {
 }
 
 // missesOneThatStays tells whether a voter is unreachable that is not about to be replaced. One more
-// voter could raise the quorum while that one is away, and up to 0.9.0 it would not vote for the new one.
+// voter could raise the quorum while that one is away.
 func (g *group) missesOneThatStays() bool {
 	return slices.ContainsFunc(g.members, func(m member) bool { return m.votes && !m.follows && !(g.mayReplace && m.isGone()) })
 }
@@ -141,21 +139,15 @@ func (g *group) bestSpare() spare {
 	if len(g.spares) == 0 {
 		return spare{}
 	}
-	doubts := func(s spare) int {
-		if s.outdated {
-			return s.failures + 1
-		}
-		return s.failures
-	}
 	return slices.MinFunc(g.spares, func(a, b spare) int {
-		return cmp.Or(cmp.Compare(doubts(a), doubts(b)), cmp.Compare(g.inRack(a.rack), g.inRack(b.rack)))
+		return cmp.Or(cmp.Compare(a.failures, b.failures), cmp.Compare(g.inRack(a.rack), g.inRack(b.rack)))
 	})
 }
 
 // spread invites a spare whose rack has at least two votes fewer than another. A group of two
 // stays together, since it would then stop with either rack.
 func (g *group) spread() step {
-	if !g.mayMove || !g.settled() || g.wanted < 3 {
+	if !g.settled() || g.wanted < 3 {
 		return step{}
 	}
 	fullest := 0
@@ -163,7 +155,7 @@ func (g *group) spread() step {
 		fullest = max(fullest, g.inRack(m.rack))
 	}
 	gaining := *g
-	gaining.spares = slices.DeleteFunc(slices.Clone(g.spares), func(s spare) bool { return s.outdated || g.inRack(s.rack)+2 > fullest })
+	gaining.spares = slices.DeleteFunc(slices.Clone(g.spares), func(s spare) bool { return g.inRack(s.rack)+2 > fullest })
 	return step{invite: gaining.bestSpare().name}
 }
 
@@ -179,11 +171,11 @@ func (g *group) shrink() step {
 		return step{remove: worst, why: "its NameNode dies in every start"}
 	case worst.silent >= surplusAfter:
 		return step{remove: worst, why: "it does not respond"}
-	case g.mayMove && g.leaver() != nil:
+	case g.leaver() != nil:
 		return step{remove: *g.leaver(), why: "it was started with --voters 0"}
 	case worst.silent == 0 && worst.unwell >= surplusAfter:
 		return step{remove: worst, why: "it is not fit to lead"}
-	case !g.mayMove || !g.settled():
+	case !g.settled():
 		return step{}
 	}
 	slices.Reverse(followers) // the first servers are those that clients were told of

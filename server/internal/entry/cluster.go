@@ -88,7 +88,7 @@ func Survey(ctx context.Context, urls []string, secrets credential.Secrets) (*Cl
 		cluster.Enrolled = append(cluster.Enrolled, node.ID)
 	}
 	config, err := operator.Config(ctx)
-	if err != nil && !errors.Is(err, client.ErrNotFound) { // a leader before 0.8.0 has no settings
+	if err != nil {
 		return nil, err
 	}
 	cluster.Addresses = clusterconfig.Hosts(clusterconfig.Address.ValueOn("", new(health.LocalSettings), config.Settings))

@@ -19,7 +19,7 @@ const viewTimeout = time.Second
 // Group is the Raft group, with what its leader tells the servers.
 type Group struct {
 	admin.Group
-	Plan *protocol.ServerPlan `json:"for_servers"` // nil from a leader before 0.9.0
+	Plan protocol.ServerPlan `json:"for_servers"` // empty unless the leader has responded
 }
 
 // LeaderURL returns "" unless the leader itself has described the group.
@@ -32,21 +32,16 @@ func (g Group) LeaderURL() string {
 
 // HasReplaced tells whether it was the leader that removed a NameNode, and no operator.
 func (g Group) HasReplaced(id dfs.NodeID) bool {
-	return g.Plan != nil && slices.Contains(g.Plan.Replaced, id)
+	return slices.Contains(g.Plan.Replaced, id)
 }
 
 // Readmits tells whether an operator lets a server vote again that is kept out.
 func (g Group) Readmits(server dfs.NodeID) bool {
-	return g.Plan != nil && slices.Contains(g.Plan.Readmitted, server)
+	return slices.Contains(g.Plan.Readmitted, server)
 }
 
 // ConfigVersion changes with the settings of the cluster. It is "" if they must be fetched to know.
-func (g Group) ConfigVersion() string {
-	if g.Plan == nil {
-		return ""
-	}
-	return g.Plan.Config
-}
+func (g Group) ConfigVersion() string { return g.Plan.Config }
 
 // AskLeader returns the group as its leader describes it, or else as another NameNode does. That
 // takes one request while the NameNode at lastLeader still leads.
@@ -64,7 +59,7 @@ func AskLeader(ctx context.Context, c *client.Client, lastLeader string) (Group,
 		return group, nil
 	}
 	// The leader has responded at another address than its own, which the next round may have corrected.
-	return Group{Group: found, Plan: new(protocol.ServerPlan)}, nil
+	return Group{Group: found}, nil
 }
 
 func viewAt(ctx context.Context, c *client.Client, baseURL string) (group Group, err error) {

@@ -16,7 +16,7 @@ type (
 	SecretReply = protocol.SyncSecretReply
 )
 
-// SyncSecret reports to the leader. Errors: dfs.NotFound from one of an earlier version.
+// SyncSecret reports to the leader.
 func SyncSecret(ctx context.Context, c *client.Client, report SecretReport) (reply SecretReply, err error) {
 	err = c.Session().(*session.Session).Call(ctx, protocol.SyncSecretFile, leader.Call{Body: report, Out: &reply})
 	return reply, err
