@@ -518,6 +518,35 @@ func TestJoinOfOneThatIsTooOld(t *testing.T) {
 	})
 }
 
+// The others must not elect a member whose floor they do not reach, and it must not follow them.
+func TestNoRaftWithMembersBelowTheFloor(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		nodes := newGroup(t, 3)
+		leader := leaderOf(t, nodes...)
+		raised := nodes[0]
+		if raised == leader {
+			raised = nodes[1]
+		}
+		restart := func(floor uint64) {
+			raised.stop()
+			raised.cfg.Floor, raised.cfg.Levels = floor, member.Levels{Min: 1, Max: 2}
+			raised.start()
+		}
+		expectNoLeader := func(when string) {
+			time.Sleep(time.Minute)
+			if id, _, ok := raised.Leader(); ok {
+				t.Fatalf("%s, it takes %s for the leader", when, id)
+			}
+		}
+		restart(2)
+		expectNoLeader("while another leads")
+		leader.stop()
+		expectNoLeader("when it could get the vote of another")
+		restart(0)
+		virtual.Eventually(t, "it takes part again", func() bool { _, _, ok := raised.Leader(); return ok })
+	})
+}
+
 // TestSnapshotNeedsItsDirectory: what lies there now may be somebody else's.
 func TestSnapshotNeedsItsDirectory(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {

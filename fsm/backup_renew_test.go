@@ -41,7 +41,7 @@ func TestRenew(t *testing.T) {
 			tree, content := r.tree(), r.file("/d/e/b")
 			r.renewed(3)
 			s := r.m.Freeze()
-			if s.Level() != PolicyLevel-1 || s.Generation() != max(3, before.Generation()+1) || s.ClusterID() != before.ClusterID() || s.AppliedIndex() != before.AppliedIndex() {
+			if s.Level() != dfs.FloorLevel || s.Generation() != max(3, before.Generation()+1) || s.ClusterID() != before.ClusterID() || s.AppliedIndex() != before.AppliedIndex() {
 				t.Errorf("level %d, generation %d", s.Level(), s.Generation())
 			}
 			if s.store.Open.Uploads.Len()+s.store.Open.Pools.Len() > 0 {

@@ -111,6 +111,15 @@ var cases = []struct {
 	{SettingSpared, Healthy, func(s *Status) {
 		s.Spared = []SparedSetting{{Key: "trash-expiry", Value: "1m", Earlier: "7d", Until: noon.Add(9 * time.Minute), Loss: "the trash goes"}}
 	}, "spared for 9 minutes more. Then the trash goes.To take the change back, run `dfs admin config set trash-expiry 7d`"},
+	{SettingsUnheard, Healthy, func(s *Status) { s.Unheard = []string{"nn2"} }, "dfs admin remove nn2"},
+	{VersionRefused, AtRisk, func(s *Status) {
+		s.NameNodes[1] = NameNode{ID: "nn2", Role: "voter", Reachable: true, Outdated: true, Version: "0.10.0"}
+		s.DataNodes[0].State, s.DataNodes[0].Refused, s.DataNodes[0].Outdated, s.DataNodes[0].Version = "down", true, true, "0.9.0"
+	}, "NameNode nn2 (0.10.0) and DataNode dn1 (0.9.0)"},
+	{NoElection, NoQuorum, func(s *Status) {
+		s.Leader, s.NameNodes[0].Follows = "", ""
+		s.NameNodes[1].Outdated, s.NameNodes[2].Outdated = true, true
+	}, "install the old version on nn1 again"},
 	{LeaderUnstable, Healthy, func(s *Status) { s.Elections = 6 }, "6 times"},
 	{ClusterTimeOff, AtRisk, func(s *Status) { s.TimeAhead = -10 * 86400 }, "10 days behind the clock of"},
 	{ClusterTimeOff, AtRisk, func(s *Status) { s.ClockJumpedFrom = s.Time.AddDate(0, 0, -10) }, "dfs admin accept-clock"},
@@ -239,7 +248,7 @@ func TestNoAdviceToDeleteChunksDuringARollback(t *testing.T) {
 
 func TestEachCauseIsTested(t *testing.T) {
 	var source []byte
-	for _, file := range []string{"judge.go", "fitness.go", "gateways.go", "settings.go", "silence.go", "votes.go"} {
+	for _, file := range []string{"judge.go", "fitness.go", "gateways.go", "outdated.go", "settings.go", "silence.go", "votes.go"} {
 		more, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

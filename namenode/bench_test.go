@@ -196,7 +196,7 @@ func (g *benchGroup) register(count int) {
 		server := httptest.NewServer(http.HandlerFunc(g.statChunks))
 		g.b.Cleanup(server.Close)
 		beat := protocol.HeartbeatRequest{
-			ID: dfs.NodeID(fmt.Sprintf("dn%d", i+1)), URL: server.URL, Instance: dfs.RandomHex(), Incarnation: 1, Capacity: 1 << 50, Free: 1 << 50,
+			ID: dfs.NodeID(fmt.Sprintf("dn%d", i+1)), URL: server.URL, Instance: dfs.RandomHex(), Incarnation: 1, MaxLevel: dfs.FloorLevel, Capacity: 1 << 50, Free: 1 << 50,
 		}
 		send := func() {
 			beat.Seq++

@@ -118,18 +118,6 @@ func TestDigestIsOfTheRequestAlone(t *testing.T) {
 	})
 }
 
-// At the first level other versions of the group could not read what was asked.
-func TestRequestIDAtTheFirstLevel(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		n := single(t, func(config *namenode.Config) { config.SetFoundingTime(1) })
-		n.must(http.MethodPost, "/mkdir", `{"path":"/a"}`, nil, protocol.HeaderRequestID, "one")
-		n.must(http.MethodPost, "/mkdir", `{"path":"/b"}`, nil, protocol.HeaderRequestID, "one")
-		if status, _ := n.call(http.MethodGet, "/stat?path=/b", nil, nil); status != http.StatusNotFound {
-			t.Errorf("/b: %d", status)
-		}
-	})
-}
-
 // A namespace that would take more memory than there is for it does not grow, and can
 // be made smaller.
 func TestMemoryOfTheNamespace(t *testing.T) {

@@ -128,6 +128,7 @@ type Config struct {
 	// For tests.
 	room         func() error                              // default: what the group says
 	foundingTime time.Duration                             // default: 10 minutes
+	maxLevel     uint64                                    // that it tells the other members; 0 for fsm.MaxLevel
 	carry        func(http.RoundTripper) http.RoundTripper // wraps what dials others
 	wrapFSM      func(*metadir.StateMachine) raft.FSM      // wraps what Raft applies entries to
 }

@@ -4,18 +4,15 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-// TestExclusiveSessionsNeedTheirLevel: until then no entry names a session, which earlier versions could not read.
-func TestExclusiveSessionsNeedTheirLevel(t *testing.T) {
+func TestExclusiveSessionsAreChecked(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		f := newFleet(single(t, func(config *namenode.Config) { config.SetFoundingTime(time.Nanosecond) }), "dn1")
+		f := newFleet(single(t), "dn1")
 		refused := func(code dfs.Code, says string, route protocol.Route, body any, headers ...string) {
 			t.Helper()
 			_, failure := f.n.call(http.MethodPost, route.Pattern, body, nil, headers...)
@@ -24,11 +21,6 @@ func TestExclusiveSessionsNeedTheirLevel(t *testing.T) {
 			}
 		}
 		const lease, mkdir = `{"path":"/","seconds":30,"exclusive":true}`, `{"path":"/d"}`
-		refused(dfs.Conflict, "needs feature level 8", protocol.TakeLease, lease)
-		refused(dfs.Conflict, "needs feature level 8", protocol.Mkdir, mkdir, protocol.HeaderSession, "7;exclusive")
-		f.n.must(http.MethodPost, protocol.Mkdir.Pattern, `{"path":"/early"}`, nil, protocol.HeaderSession, "7")
-
-		f.raise()
 		refused(dfs.Fenced, "mount again", protocol.Mkdir, mkdir, protocol.HeaderSession, "7;exclusive")
 		refused(dfs.Invalid, "not a session", protocol.Mkdir, mkdir, protocol.HeaderSession, "7;exclusiv")
 		refused(dfs.Invalid, "needs a path", protocol.TakeLease, `{"seconds":30,"exclusive":true}`)

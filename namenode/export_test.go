@@ -44,6 +44,9 @@ func (n *NameNode) NumberOf(id dfs.NodeID) (num fsm.NodeNum) {
 // level at once.
 func (c *Config) SetFoundingTime(long time.Duration) { c.foundingTime = long }
 
+// SetMaxLevel has the NameNode pass for one that supports no higher level.
+func (c *Config) SetMaxLevel(level uint64) { c.maxLevel = level }
+
 // Outgrow puts a command into the log that only a later version can read. A Proposer
 // would refuse it.
 func (n *NameNode) Outgrow() error {

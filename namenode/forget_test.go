@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -170,29 +169,6 @@ func TestForgetWhatIsNeeded(t *testing.T) {
 		if report.Missing != 2 || report.Problems[0].Action != "no replica is left: restore the file from elsewhere" || len(report.Problems[0].Lost) != 0 {
 			t.Errorf("%+v", report)
 		}
-	})
-}
-
-// TestForgetNeedsItsLevel: before the level is raised, a DataNode heals in the
-// memory of the leader alone, and none is forgotten.
-func TestForgetNeedsItsLevel(t *testing.T) {
-	virtual.Parallel(t, func(t *testing.T) {
-		f := newFleet(single(t, func(config *namenode.Config) {
-			config.SetFoundingTime(time.Nanosecond) // it is not raised as that of a new group
-			config.ForgetAfter = time.Millisecond
-		}), "dn1", "dn2", "dn3", "dn4")
-		_, on := f.upload("/f")
-		f.mute[on[0]] = true
-		virtual.Eventually(t, "it is healed", func() bool { f.obey(); return f.n.node(on[0]).Healed })
-		if down, healed := f.n.metric(datanodes("down")), f.n.metric(datanodes("healed")); down != "0" || healed != "1" {
-			t.Errorf("down: %s, healed: %s", down, healed)
-		}
-		failure := f.n.forget(on[0], -1)
-		if failure.Code != dfs.Conflict || !strings.Contains(failure.Message, "this needs feature level 2 and the cluster is at level 1") {
-			t.Errorf("%+v", failure)
-		}
-		f.raise()
-		virtual.Eventually(t, "it is forgotten by itself", func() bool { f.beat(); return !f.n.knows(on[0]) })
 	})
 }
 

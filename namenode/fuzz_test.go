@@ -95,7 +95,7 @@ func (n *fuzzedNode) keepUp(t *testing.T) {
 	for _, id := range []dfs.NodeID{"dn1", "dn2", "dn3"} {
 		beats.Go(func() {
 			body, err := json.Marshal(protocol.HeartbeatRequest{
-				ID: id, URL: "http://" + string(id) + ":9000", Instance: strings.Repeat("0", 32), Incarnation: 1, Seq: n.seq, Capacity: 1 << 40, Free: 1 << 40,
+				ID: id, URL: "http://" + string(id) + ":9000", Instance: strings.Repeat("0", 32), Incarnation: 1, MaxLevel: dfs.FloorLevel, Seq: n.seq, Capacity: 1 << 40, Free: 1 << 40,
 			})
 			if err != nil {
 				t.Error(err)

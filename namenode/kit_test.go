@@ -101,6 +101,13 @@ func lead(t *testing.T, config namenode.Config) *nameNode {
 // group starts three NameNodes with the same list of peers, and waits until one leads.
 func group(t *testing.T, changes ...func(*namenode.Config)) (nodes []*nameNode, leader *nameNode) {
 	t.Helper()
+	nodes = startGroup(t, changes...)
+	return nodes, waitLeader(t, nodes)
+}
+
+// startGroup is group without the wait.
+func startGroup(t *testing.T, changes ...func(*namenode.Config)) (nodes []*nameNode) {
+	t.Helper()
 	var peers []cluster.Peer
 	configs := make([]namenode.Config, 3)
 	for i := range configs {
@@ -114,7 +121,7 @@ func group(t *testing.T, changes ...func(*namenode.Config)) (nodes []*nameNode, 
 		}
 		nodes = append(nodes, open(t, configs[i]))
 	}
-	return nodes, waitLeader(t, nodes)
+	return nodes
 }
 
 func others(nodes []*nameNode, not *nameNode) (rest []*nameNode) {
@@ -272,6 +279,7 @@ type fakeDataNode struct {
 	held      map[dfs.ChunkID]protocol.ChunkInfo
 	heartbeat protocol.HeartbeatRequest
 	identity  protocol.IdentityReply // as the last heartbeat has it
+	version   string
 	dialled   int
 	hidden    bool                   // does not say who it is
 	believes  protocol.IdentityReply // what it says of the leader it has believed
@@ -282,7 +290,7 @@ func newDataNode(t *testing.T, id dfs.NodeID) *fakeDataNode {
 	d := &fakeDataNode{t: t, id: id, held: make(map[dfs.ChunkID]protocol.ChunkInfo)}
 	d.server = port.Serve(t, http.HandlerFunc(d.stat))
 	d.heartbeat = protocol.HeartbeatRequest{
-		ID: id, URL: d.server.URL, Instance: dfs.RandomHex(), Incarnation: 1,
+		ID: id, URL: d.server.URL, Instance: dfs.RandomHex(), Incarnation: 1, MaxLevel: dfs.FloorLevel,
 		Capacity: 1 << 40, Free: 1 << 40,
 	}
 	return d
@@ -335,7 +343,7 @@ func (d *fakeDataNode) beat(n *nameNode, change ...func(*protocol.HeartbeatReque
 		c(&request)
 	}
 	d.mu.Lock()
-	d.identity = protocol.IdentityReply{ID: request.ID, Role: dfs.RoleDataNode, Instance: request.Instance, Incarnation: request.Incarnation}
+	d.identity = protocol.IdentityReply{ID: request.ID, Role: dfs.RoleDataNode, Instance: request.Instance, Incarnation: request.Incarnation, Version: d.version}
 	d.identity.Generation, d.identity.Term, d.identity.ClusterID = d.believes.Generation, d.believes.Term, d.believes.ClusterID
 	d.mu.Unlock()
 	var reply protocol.HeartbeatReply

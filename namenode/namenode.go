@@ -1,6 +1,7 @@
 package namenode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -275,7 +276,7 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 		Party:             n.guard.Party,
 		Incarnation:       n.incarnation,
 		Version:           dfs.Version,
-		Levels:            cluster.Levels{Min: fsm.MinLevel, Max: fsm.MaxLevel},
+		Levels:            cluster.Levels{Min: fsm.MinLevel, Max: cmp.Or(n.config.maxLevel, fsm.MaxLevel)},
 		Floor:             dfs.FloorLevel,
 		Generation:        n.generation,
 		Level:             n.level,

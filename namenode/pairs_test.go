@@ -2,7 +2,6 @@ package namenode_test
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/health"
@@ -18,28 +17,20 @@ func (n *nameNode) setShards(value string) protocol.ErrorBody {
 	return failure
 }
 
-func (f *fleet) upgrade(ids ...dfs.NodeID) {
+func (f *fleet) reportPairs(ids ...dfs.NodeID) {
 	for _, id := range ids {
-		f.nodes[id].heartbeat.MaxLevel = dfs.Level011
 		f.nodes[id].heartbeat.PairReport = protocol.PairReport{Slots: 2, PairsChecked: true}
 	}
 	f.beat()
 }
 
-func TestPairsWaitForEveryDataNode(t *testing.T) {
+func TestDataNodesAreToldOfPairsOnceThereWereAny(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		f := newFleet(single(t), "dn1", "dn2", "dn3")
-		earlier := func(r *protocol.HeartbeatRequest) { r.MaxLevel, r.PairReport = dfs.MendingLevel, protocol.PairReport{} }
-		earlier(&f.nodes["dn3"].heartbeat)
-		f.upgrade("dn1", "dn2")
-		f.raise() // the level itself does not wait
-		if failure := f.n.setShards("2"); failure.Code != dfs.Conflict || !strings.Contains(failure.Message, "dn3 runs an earlier version") {
-			t.Fatalf("with a DataNode of 0.10.0: %+v", failure)
-		}
+		f.reportPairs("dn1", "dn2", "dn3")
 		if reply, _ := f.nodes["dn1"].beat(f.n); reply.Pairs {
 			t.Fatal("a DataNode is told of pairs in a cluster that never had any")
 		}
-		f.upgrade("dn3")
 		if failure := f.n.setShards("3"); failure.Code != dfs.Invalid {
 			t.Fatalf("three shards: %+v", failure)
 		}
@@ -50,8 +41,8 @@ func TestPairsWaitForEveryDataNode(t *testing.T) {
 			if reply, _ := f.nodes["dn1"].beat(f.n); !reply.Pairs {
 				t.Fatalf("with the value %q, a DataNode is not told that pairs may be left", value)
 			}
-			if _, failure := f.nodes["dn3"].beat(f.n, earlier); failure.Code != dfs.Conflict {
-				t.Fatalf("with the value %q, a DataNode of 0.10.0 gets %+v", value, failure)
+			if _, failure := f.n.call(http.MethodPost, "/heartbeat", `{"id":"dn9"}`, nil); failure.Code != dfs.Conflict {
+				t.Fatalf("with the value %q, a short heartbeat gets %+v", value, failure)
 			}
 		}
 	})
@@ -60,7 +51,7 @@ func TestPairsWaitForEveryDataNode(t *testing.T) {
 func TestStatusFollowsWhatDataNodesSayOfPairs(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		f := newFleet(single(t), "dn1", "dn2", "dn3")
-		f.upgrade("dn1", "dn2", "dn3")
+		f.reportPairs("dn1", "dn2", "dn3")
 		f.raise()
 		f.upload("/f")
 		if failure := f.n.setShards("2"); failure.Code != "" {

@@ -135,7 +135,7 @@ func TestRestore(t *testing.T) {
 }
 
 // TestRestoreOfAPairGoesOn above the terms that its members were in, which a
-// DataNode of an earlier version has obeyed.
+// DataNode has obeyed.
 func TestRestoreOfAPairGoesOn(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		const term = 5 << 20

@@ -1,14 +1,8 @@
 package namenode_test
 
 import (
-	"context"
-	"io"
-	"net"
 	"net/http"
-	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,8 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode"
-	"github.com/dfs-go/dfs-go/test/testbed/memnet"
-	"github.com/dfs-go/dfs-go/test/testbed/port"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
@@ -27,78 +19,26 @@ func (n *nameNode) upgrade() (status protocol.UpgradeReply) {
 	return status
 }
 
-// front stands before the Raft port of a NameNode, and hangs up as one of the
-// release before would when it is greeted in a version that it does not know.
-type front struct {
-	net.Listener
-	host    *memnet.Host
-	target  string
-	earlier atomic.Bool
-	carried sync.WaitGroup
-}
-
-func newFront(t *testing.T, target string) *front {
-	t.Helper()
-	f := &front{Listener: port.Listen(t), host: memnet.For(t).Host("nn3"), target: target}
-	ctx, cancel := context.WithCancel(context.Background()) // it outlasts the NameNodes
-	f.earlier.Store(true)
-	f.carried.Go(func() {
-		for {
-			conn, err := f.Accept()
-			if err != nil {
-				return
-			}
-			f.carried.Go(func() { f.carry(ctx, conn) })
-		}
-	})
-	t.Cleanup(func() {
-		_ = f.Close()
-		cancel()
-		f.carried.Wait()
-	})
-	return f
-}
-
-func (f *front) carry(ctx context.Context, conn net.Conn) {
-	defer conn.Close()
-	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	var greeting [5]byte // ends with the version
-	if _, err := io.ReadFull(conn, greeting[:]); err != nil || f.earlier.Load() && greeting[4] > 1 {
-		return
-	}
-	behind, err := f.host.DialContext(ctx, "tcp", f.target)
-	if err != nil {
-		return
-	}
-	defer behind.Close()
-	context.AfterFunc(ctx, func() { _ = behind.Close() })
-	if _, err := behind.Write(greeting[:]); err != nil {
-		return
-	}
-	f.carried.Go(func() {
-		_, _ = io.Copy(conn, behind)
-		_ = conn.Close()
-	})
-	_, _ = io.Copy(behind, conn)
-}
-
-// fronted starts three NameNodes, of which nn3 looks like an earlier version. It
+// mixed starts three NameNodes, of which nn3 passes for one that supports no more than a level. It
 // never stands for election: it would know itself better.
-func fronted(t *testing.T, change func(*namenode.Config)) ([]*nameNode, *front) {
+func mixed(t *testing.T, level uint64, change func(*namenode.Config)) []*nameNode {
 	t.Helper()
-	var f *front
 	nodes, _ := group(t, func(config *namenode.Config) {
-		if f == nil {
-			f = newFront(t, config.Peers[2].RaftAddr)
-		}
-		config.Peers = slices.Clone(config.Peers)
-		config.Peers[2].RaftAddr = f.Addr().String()
 		if config.ID == "nn3" {
 			neverStands(config)
+			config.SetMaxLevel(level)
 		}
+		config.FinalizeAfter = namenode.ByHand
 		change(config)
 	})
-	return nodes, f
+	return nodes
+}
+
+// upgraded restarts a NameNode of mixed as what it is.
+func (n *nameNode) upgraded() *nameNode {
+	n.stop()
+	n.config.SetMaxLevel(0)
+	return open(n.t, n.config)
 }
 
 func TestNewGroupIsAtTheHighestLevel(t *testing.T) {
@@ -119,13 +59,13 @@ func TestNewGroupIsAtTheHighestLevel(t *testing.T) {
 // the level of that one, and is raised at once when it is upgraded soon.
 func TestNewGroupWaitsForAll(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes, nn3 := fronted(t, func(config *namenode.Config) { config.FinalizeAfter = namenode.ByHand })
+		nodes := mixed(t, dfs.FloorLevel, func(*namenode.Config) {})
 		leader := waitLeader(t, nodes[:2])
 		status := leader.upgrade()
-		if status.Level != 1 || status.Next != 1 || status.Obstacle != "nn3 runs an earlier version: upgrade it" || status.FinalizeIn != -1 {
+		if status.Level != dfs.FloorLevel || status.Next != dfs.FloorLevel || status.Obstacle != "nn3 runs version "+dfs.Version+": upgrade it" || status.FinalizeIn != -1 {
 			t.Fatalf("%+v", status)
 		}
-		nn3.earlier.Store(false)
+		nodes[2] = nodes[2].upgraded()
 		virtual.Eventually(t, "the level is raised", func() bool { return waitLeader(t, nodes).upgrade().Level == fsm.MaxLevel })
 	})
 }
@@ -134,21 +74,17 @@ func TestNewGroupWaitsForAll(t *testing.T) {
 // says so, and that is refused while one member runs an earlier version.
 func TestFinalizeByHand(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		nodes, nn3 := fronted(t, func(config *namenode.Config) {
-			config.FinalizeAfter = namenode.ByHand
-			config.SetFoundingTime(-1)
-		})
+		nodes := mixed(t, dfs.FloorLevel, func(config *namenode.Config) { config.SetFoundingTime(-1) })
 		leader := waitLeader(t, nodes[:2])
 		leader.must(http.MethodPost, "/mkdir", `{"path":"/a"}`, nil)
 		code, failure := leader.call(http.MethodPost, "/cluster/upgrade", nil, nil)
-		if code != http.StatusPreconditionFailed || !strings.Contains(failure.Message, "nn3 runs an earlier version: upgrade it") {
+		if code != http.StatusPreconditionFailed || !strings.Contains(failure.Message, "nn3 runs version "+dfs.Version+": upgrade it") {
 			t.Fatalf("with an earlier member: %d %s", code, failure.Message)
 		}
-		nn3.earlier.Store(false)
+		nodes[2] = nodes[2].upgraded()
 		register(t, leader, "dn1")
 		status := leader.upgrade()
-		const next = fsm.PolicyLevel - 1 // dn1 does not say that it supports more
-		if status.Level != 1 || status.Next != next || status.Obstacle != "" || status.FinalizeIn != -1 || len(status.Members) != 3 || len(status.DataNodes) != 1 {
+		if status.Level != dfs.FloorLevel || status.Next != fsm.MaxLevel || status.Obstacle != "" || status.FinalizeIn != -1 || len(status.Members) != 3 || len(status.DataNodes) != 1 {
 			t.Fatalf("when all are upgraded: %+v", status)
 		}
 		for _, m := range status.Members {
@@ -157,11 +93,8 @@ func TestFinalizeByHand(t *testing.T) {
 			}
 		}
 		leader.must(http.MethodPost, "/cluster/upgrade", protocol.Empty{}, &status)
-		if status.Level != next || status.Next != next {
+		if status.Level != fsm.MaxLevel || status.Next != fsm.MaxLevel {
 			t.Errorf("after it was finalized: %+v", status)
-		}
-		if code, failure = leader.call(http.MethodPost, "/cluster/upgrade", nil, nil); code != http.StatusPreconditionFailed || !strings.Contains(failure.Message, "DataNode dn1") {
-			t.Errorf("with an earlier DataNode: %d %s", code, failure.Message)
 		}
 	})
 }
@@ -173,7 +106,7 @@ func TestFinalizeByItself(t *testing.T) {
 		config.SetFoundingTime(-1)
 		n := lead(t, config)
 		began := time.Now()
-		if status := n.upgrade(); status.Level != 1 || status.FinalizeIn <= 0 || status.FinalizeIn > 2000 {
+		if status := n.upgrade(); status.Level != dfs.FloorLevel || status.FinalizeIn <= 0 || status.FinalizeIn > 2000 {
 			t.Errorf("at first: %+v", status)
 		}
 		virtual.Eventually(t, "the level is raised", func() bool { return n.upgrade().Level == fsm.MaxLevel })
@@ -194,7 +127,7 @@ func TestGroupOfBeforeIsNotRaisedAtOnce(t *testing.T) {
 		n := lead(t, before)
 		n.stop()
 		n = lead(t, config) // a new group is raised before
-		if status := n.upgrade(); status.Level != 1 || status.Next != fsm.MaxLevel || status.FinalizeIn <= time.Hour.Milliseconds() {
+		if status := n.upgrade(); status.Level != dfs.FloorLevel || status.Next != fsm.MaxLevel || status.FinalizeIn <= time.Hour.Milliseconds() {
 			t.Errorf("%+v", status)
 		}
 	})

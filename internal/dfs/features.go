@@ -24,29 +24,24 @@ const (
 	PosixLevel                = 8 // POSIX ACLs, and the exchange of two names
 	ReclaimLevel              = 8 // the locks of an expired session are remembered
 	ReconcileLevel            = 8 // files get the replication of their storage policy
-	ReserveLevel              = 8 // DataNodes know protocol.Order.Reserve
 	RestoreLevel              = 8 // background work keeps namespace backups restorable
-	SalvageLevel              = 8 // DataNodes know protocol.OrderSalvage
 	SavesLevel                = 8 // the commits of one save are one version
 	SessionLevel              = 8 // entries may name a session, and sessions may be exclusive
 	SharingLevel              = 8 // records share the pages of long chunk lists
-	StampLevel                = 8 // the facts of a request have its time
-	VouchLevel                = 8 // all NameNodes understand Vouch
 
-	ClockLevel             = 9 // leaders stamp only times that a majority confirms, so the state takes them as they are
-	ConfigLevel            = 9 // the state holds the settings of the cluster
-	CopyPolicyLevel        = 9 // a copy has no weaker redundancy than is set at its destination
-	EncryptionLevel        = 9 // a cluster can require encryption at rest
-	HoldLevel              = 9 // the state knows the age of all garbage
-	LargeStockLevel        = 9 // a preallocated chunk may have any size
-	OpenToEditLevel        = 9 // all NameNodes know protocol.KeepOpenRequest.Edit
-	OwningPagesLevel       = 9 // the pages of versioned files hold their chunks
-	RaisesIncarnationLevel = 9 // DataNodes act on protocol.HeartbeatReply.UsedIncarnation
-	ReplayLevel            = 9 // a revoked delegation stays, and queued operations have terms
-	ScheduledLevel         = 9 // scheduled snapshots are the operator's
-	ServerCareLevel        = 9 // the state knows of maintenance
-	StreamLevel            = 9 // DataNodes take a chunk whose CRC is a trailer
-	WorkloadsLevel         = 9 // credentials keep the claims of their tokens, and idle workloads are removed
+	ClockLevel       = 9 // leaders stamp only times that a majority confirms, so the state takes them as they are
+	ConfigLevel      = 9 // the state holds the settings of the cluster
+	CopyPolicyLevel  = 9 // a copy has no weaker redundancy than is set at its destination
+	EncryptionLevel  = 9 // a cluster can require encryption at rest
+	HoldLevel        = 9 // the state knows the age of all garbage
+	LargeStockLevel  = 9 // a preallocated chunk may have any size
+	OpenToEditLevel  = 9 // all NameNodes know protocol.KeepOpenRequest.Edit
+	OwningPagesLevel = 9 // the pages of versioned files hold their chunks
+	ReplayLevel      = 9 // a revoked delegation stays, and queued operations have terms
+	ScheduledLevel   = 9 // scheduled snapshots are the operator's
+	ServerCareLevel  = 9 // the state knows of maintenance
+	StreamLevel      = 9 // DataNodes take a chunk whose CRC is a trailer
+	WorkloadsLevel   = 9 // credentials keep the claims of their tokens, and idle workloads are removed
 
 	ConvergenceLevel = 10 // every change that 0.9.0 makes to the state machine
 

@@ -163,7 +163,7 @@ func TestParts(t *testing.T) {
 		"another header":    {func(p []part) { p[0] = partsOf(t, other)[0] }, "was expected", dfs.Corrupt},
 		"no header":         {func(p []part) { p[0].name = "files.json" }, "backup.json was expected", dfs.Corrupt},
 		"a newer format":    {func(p []part) { p[0].replace(`"format": 1`, `"format": 3`) }, "needs version", dfs.Invalid},
-		"a newer level":     {func(p []part) { p[0].replace(`"level": 10`, `"level": 99`) }, "level 99, which needs version", dfs.Invalid},
+		"a newer level":     {func(p []part) { p[0].replace(fmt.Sprint(`"level": `, fsm.MaxLevel), `"level": 99`) }, "level 99, which needs version", dfs.Invalid},
 		"no level":          {func(p []part) { p[0].replace(`level": `, `unknown": `) }, "level 0", dfs.Corrupt},
 		"another index":     {func(p []part) { p[0].replace(`"index": 8`, `"index": 9`) }, "does not match the documents", dfs.Corrupt},
 		"another cluster":   {func(p []part) { p[0].replace("0123456789abcdef", "1123456789abcdef") }, "does not match the documents", dfs.Corrupt},

@@ -2,7 +2,6 @@ package backup_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +14,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/backup"
-	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
 func compressed(t testing.TB, s *fsm.State) []byte {
@@ -67,24 +65,6 @@ func TestDamageOfACompressedBackupIsSeen(t *testing.T) {
 		if _, err := backup.Verify(io.MultiReader(bytes.NewReader(data[:at]), iotest.ErrReader(backup.ErrUnreachable))); !errors.Is(err, backup.ErrUnreachable) {
 			t.Fatalf("cut off after %d of %d bytes: %v", at, len(data), err)
 		}
-	}
-}
-
-func TestNothingIsCompressedWhileADowngradeIsPossible(t *testing.T) {
-	m := fsmtest.New(t)
-	m.Apply(&fsm.InitCluster{ClusterID: "0123456789abcdef0123456789abcdef"})
-	m.Apply(&fsm.RaiseLevel{Level: dfs.ConvergenceLevel, Needs: fsm.FirstVersionOf(dfs.ConvergenceLevel)})
-	if header, err := backup.Verify(bytes.NewReader(compressed(t, m.Freeze()))); err != nil || header.Format != 1 {
-		t.Errorf("%+v, %v", header, err)
-	}
-}
-
-// 0.9.0 stores a backup only if its header has format 1 and a level up to 10.
-func TestAPlainBackupHasAHeaderThatReleasesAccept(t *testing.T) {
-	data, _ := written(t, stateWith(t, 1))
-	var stored struct{ Format, Level int }
-	if err := json.Unmarshal(partsOf(t, data)[0].content, &stored); err != nil || stored.Format != 1 || stored.Level != 10 {
-		t.Errorf("%+v, %v", stored, err)
 	}
 }
 

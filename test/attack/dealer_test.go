@@ -314,6 +314,7 @@ func (d *dealer) heartbeat() any {
 		return beat
 	}
 	beat["instance"], beat["incarnation"], beat["seq"] = strings.Repeat("0", 32), 1+d.IntN(3), d.IntN(100)
+	beat["max_level"] = dfs.FloorLevel
 	beat["added"], beat["removed"], beat["corrupt"] = d.chunks(4), d.chunks(4), d.chunks(2)
 	beat["chunk_count"], beat["digest"], beat["term"], beat["generation"] = d.IntN(5), "0000000000000000", d.IntN(5), d.IntN(3)
 	if d.IntN(3) == 0 {

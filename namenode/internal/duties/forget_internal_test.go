@@ -15,30 +15,26 @@ func TestMayForget(t *testing.T) {
 	healed := fsm.Node{Num: 1, Liveness: fsm.Down, Healed: true}
 	for _, test := range []struct {
 		name         string
-		level        uint64
 		after        time.Duration
 		node         fsm.Node
 		report       *repair.Report
 		seen, silent time.Duration
 		want         bool
 	}{
-		{"healed and silent for long", 2, week, healed, new(repair.Report), time.Hour, week + 1, true},
-		{"not for long enough", 2, week, healed, new(repair.Report), week, week, false},
-		{"a leader that has only just come", 2, week, healed, new(repair.Report), time.Hour - 1, week + 1, false},
-		{"a short time, which the leader has seen itself", 2, time.Minute, healed, new(repair.Report), time.Minute, time.Minute + 1, true},
-		{"a short time, not seen", 2, time.Minute, healed, new(repair.Report), time.Minute - 1, time.Minute + 1, false},
-		{"not healed", 2, week, fsm.Node{Num: 1, Liveness: fsm.Down}, new(repair.Report), week, 2 * week, false},
-		{"needed again", 2, week, healed, needed, week, 2 * week, false},
-		{"no survey yet", 2, week, healed, nil, week, 2 * week, false},
-		{"none is to be", 2, Never, healed, new(repair.Report), week, 2 * week, false},
-		{"before the level is raised", 1, week, healed, new(repair.Report), week, 2 * week, false},
-		{"drained", 2, Never, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Drained}, nil, time.Minute, time.Minute, true},
-		{"drained just now", 2, week, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Drained}, nil, time.Minute - 1, time.Hour, false},
-		{"draining", 2, week, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Draining}, nil, time.Hour, time.Hour, false},
-		{"drained, before the level is raised", 1, week, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Drained}, nil, time.Hour, time.Hour, false},
+		{"healed and silent for long", week, healed, new(repair.Report), time.Hour, week + 1, true},
+		{"not for long enough", week, healed, new(repair.Report), week, week, false},
+		{"a leader that has only just come", week, healed, new(repair.Report), time.Hour - 1, week + 1, false},
+		{"a short time, which the leader has seen itself", time.Minute, healed, new(repair.Report), time.Minute, time.Minute + 1, true},
+		{"a short time, not seen", time.Minute, healed, new(repair.Report), time.Minute - 1, time.Minute + 1, false},
+		{"not healed", week, fsm.Node{Num: 1, Liveness: fsm.Down}, new(repair.Report), week, 2 * week, false},
+		{"needed again", week, healed, needed, week, 2 * week, false},
+		{"no survey yet", week, healed, nil, week, 2 * week, false},
+		{"none is to be", Never, healed, new(repair.Report), week, 2 * week, false},
+		{"drained", Never, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Drained}, nil, time.Minute, time.Minute, true},
+		{"drained just now", week, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Drained}, nil, time.Minute - 1, time.Hour, false},
+		{"draining", week, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Draining}, nil, time.Hour, time.Hour, false},
 	} {
 		g := newFakeGroup(t)
-		g.apply(&fsm.RaiseLevel{Level: test.level, Needs: "x"})
 		v := &Services{group: g.group(), config: DefaultConfig(), repair: new(Repair)}
 		v.settings().ForgetAfter = test.after
 		v.repair.surveyed.Store(test.report)

@@ -73,16 +73,6 @@ func (f *fakeGroup) Propose(_ context.Context, command fsm.Command, asked fsm.As
 	return f.Apply(f.index, fsm.EncodeAsked(command, asked, time.Now()))
 }
 
-// Permitted is part of Proposer.
-func (f *fakeGroup) Permitted(command fsm.Command) (err error) {
-	f.Read(func(s *fsm.State) {
-		if s.Level() < fsm.LevelOf(command) {
-			err = dfs.Errorf(dfs.Conflict, "this needs another level")
-		}
-	})
-	return err
-}
-
 // apply is Propose for tests.
 func (f *fakeGroup) apply(command fsm.Command) fsm.Result {
 	f.t.Helper()

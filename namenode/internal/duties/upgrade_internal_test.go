@@ -21,7 +21,7 @@ func TestSupported(t *testing.T) {
 		return protocol.UpgradeMember{ID: dfs.NodeID(id), Version: "9", MinLevel: lowest, MaxLevel: highest}
 	}
 	own := member("nn1", fsm.MinLevel, fsm.MaxLevel)
-	earlier := protocol.UpgradeMember{ID: "nn2", MinLevel: 1, MaxLevel: level}
+	earlier := protocol.UpgradeMember{ID: "nn2", Version: "8", MinLevel: 1, MaxLevel: level}
 	later := member("nn2", 1, fsm.MaxLevel+5)
 	silent := protocol.UpgradeMember{ID: "nn3", MinLevel: 1, MaxLevel: fsm.MaxLevel, Problem: "it sleeps"}
 	for _, test := range []struct {
@@ -32,9 +32,9 @@ func TestSupported(t *testing.T) {
 	}{
 		{"all", []protocol.UpgradeMember{own, member("nn2", 1, fsm.MaxLevel)}, fsm.MaxLevel, nil},
 		{"one knows more", []protocol.UpgradeMember{own, later}, fsm.MaxLevel, nil},
-		{"one knows less", []protocol.UpgradeMember{own, earlier}, level, []string{"nn2 runs an earlier version: upgrade it"}},
+		{"one knows less", []protocol.UpgradeMember{own, earlier}, level, []string{"nn2 runs version 8: upgrade it"}},
 		{"one is silent", []protocol.UpgradeMember{own, silent}, level, []string{"nn3 could not be asked (it sleeps)"}},
-		{"both", []protocol.UpgradeMember{own, earlier, silent}, level, []string{"nn2 runs an earlier version: upgrade it; nn3 could not be asked"}},
+		{"both", []protocol.UpgradeMember{own, earlier, silent}, level, []string{"nn2 runs version 8: upgrade it; nn3 could not be asked"}},
 		{"one is too new", []protocol.UpgradeMember{own, member("nn2", fsm.MaxLevel+1, fsm.MaxLevel+1)}, level, []string{"nn2 runs version 9, which requires feature level"}},
 	} {
 		next, obstacle := Supported(level, test.members)
@@ -135,27 +135,4 @@ func TestProgressIsNoted(t *testing.T) {
 			t.Errorf("an earlier process of nn2 is believed: %+v", other)
 		}
 	})
-}
-
-func TestPoliciesWaitForEveryDataNode(t *testing.T) {
-	const before = fsm.PolicyLevel - 1
-	current, old := protocol.UpgradeMember{ID: "dn1", MaxLevel: fsm.PolicyLevel}, protocol.UpgradeMember{ID: "dn2", Version: "0.5.0", MaxLevel: 5}
-	down, healed := protocol.UpgradeMember{ID: "dn3", Problem: "it is down"}, protocol.UpgradeMember{ID: "dn4", Problem: "it is down"}
-	nodes := []fsm.Node{{ID: "dn3", Liveness: fsm.Down}, {ID: "dn4", Liveness: fsm.Down, Healed: true}}
-	for _, c := range []struct {
-		level, next uint64
-		answers     []protocol.UpgradeMember
-		obstacle    string
-	}{
-		{1, fsm.PolicyLevel, nil, ""},
-		{before, fsm.PolicyLevel, []protocol.UpgradeMember{current, healed}, ""},
-		{before - 1, before, []protocol.UpgradeMember{current, old}, ""},
-		{before, before, []protocol.UpgradeMember{current, old}, "DataNode dn2 runs version 0.5.0: upgrade it"},
-		{before, before, []protocol.UpgradeMember{down}, "DataNode dn3 could not be asked (it is down): start it, or remove it with 'dfs admin forget dn3', or its whole server with 'dfs admin server remove'"},
-		{fsm.PolicyLevel, fsm.PolicyLevel, []protocol.UpgradeMember{down}, ""},
-	} {
-		if next, obstacle := WithDataNodes(c.level, fsm.PolicyLevel, nodes, c.answers); next != c.next || obstacle != c.obstacle {
-			t.Errorf("%+v: level %d, %q", c, next, obstacle)
-		}
-	}
 }

@@ -201,8 +201,6 @@ func TestStripesThatCannotFinishDissolvingAreTakenBack(t *testing.T) {
 		w.must(&fsm.DissolveStripe{Stripe: stripe.ID})
 	}
 	w.fillUp()
-	w.settle()
-	w.wantWaiting("/d", "no_space")
 	w.must(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 	w.settle()
 	w.want("4+2:6", 2, 1.5)

@@ -97,11 +97,11 @@ func (w *world) replace(_ context.Context, id string, _ []health.NameNode) error
 }
 
 func (w *world) status() *health.Status {
-	s := &health.Status{Level: dfs.ConvergenceLevel, Servers: true, Leader: w.leader.name}
+	s := &health.Status{Level: dfs.FloorLevel, Servers: true, Leader: w.leader.name}
 	for _, m := range w.machines {
 		node := health.DataNode{ID: m.name, Rack: m.rack, State: "down"}
 		if m.up {
-			node.State, node.Server = "up", &health.Server{Voters: 3, Level: dfs.ConvergenceLevel}
+			node.State, node.Server = "up", &health.Server{Voters: 3, Level: dfs.FloorLevel}
 		}
 		s.DataNodes = append(s.DataNodes, node)
 		if m.member {
@@ -245,13 +245,12 @@ func TestWhenASilentVoterKeepsItsVote(t *testing.T) {
 		want    string
 	}{
 		"it is gone":               {func(*world) {}, "acd"},
-		"an upgrade is open":       {status(func(s *health.Status) { s.Level = dfs.ServerCareLevel }), "acd"},
 		"it is in maintenance":     {status(func(s *health.Status) { s.DataNodes[1].MaintenanceUntil = time.Unix(1, 0) }), "aBc"},
 		"the spare never votes":    {status(func(s *health.Status) { s.DataNodes[3].Server.Voters = 0 }), "aBc"},
 		"the spare is small":       {status(func(s *health.Status) { s.DataNodes[3].Server.Voters = 2 }), "aBc"},
 		"the spare is draining":    {status(func(s *health.Status) { s.DataNodes[3].State = "draining" }), "aBc"},
 		"the spare cannot join":    {func(w *world) { w.machines[3].cannotJoin = true }, "aBc"},
-		"an older upgrade":         {status(func(s *health.Status) { s.Level = dfs.ServerCareLevel - 1 }), "aBc"},
+		"it is unheard":            {status(func(s *health.Status) { s.Unheard = []string{"s01"} }), "aBc"},
 		"after a rollback":         {func(w *world) { w.rolledBack = true }, "aBc"},
 		"beside a separate daemon": {status(func(s *health.Status) { s.DataNodes[2].Server = nil }), "aBc"},
 	} {
@@ -286,20 +285,6 @@ func TestOnlyTheSettingOfTheClusterShrinksAGroup(t *testing.T) {
 		w.setting.Cluster = "3"
 		if w.run(time.Minute); len(w.group()) != 3 {
 			t.Errorf("by the setting, the group is %s", w.group())
-		}
-	})
-}
-
-func TestNoRunningVoterIsMovedBeforeTheUpgradeIsFinalized(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 1, 3).with("aaab", 3)
-		w.change = func(s *health.Status) { s.Level = dfs.ServerCareLevel }
-		if w.run(time.Minute); w.changes > 0 {
-			t.Errorf("the group is %s", w.group())
-		}
-		w.change = nil
-		if w.run(time.Minute); w.group() != "aab" {
-			t.Errorf("afterwards the group is %s", w.group())
 		}
 	})
 }
