@@ -241,13 +241,9 @@ outline() {
   sed -E "s#$work(/host[1-9]|/desk)?##g; s/localhost/0/g; s/[[:space:]]+/ /g; s/[^ ]*[0-9][^ ]*/0/g; s/0 ([KMGT]i)?B\\b/0/g; s/AT RISK://" <<<"$1"
 }
 
-# translate_next_start FLAGS is translate for that command. Versions before 0.8.0 lack it, and read FLAGS.
+# translate_next_start FLAGS is translate for that command.
 translate_next_start() {
-  if [[ $(dfs server --help) == *next-start* ]]; then
-    translate "dfs server next-start --dir /var/lib/dfs ${1//--advertise host[1-9]/--advertise localhost}"
-  else
-    translated="echo FLAGS=$1 >$work/$host/etc/default/dfs"
-  fi
+  translate "dfs server next-start --dir /var/lib/dfs ${1//--advertise host[1-9]/--advertise localhost}"
 }
 
 run() {
@@ -568,10 +564,10 @@ start_cluster() {
   say "three NameNodes and three DataNodes run, under load"
 }
 
-# earlier_version [REVISION] has the hosts begin with an earlier version. It is built once,
+# earlier_version has the hosts begin with the last release. It is built once,
 # into bin/, without optimizing, unless the fault tests have left it there.
 earlier_version() {
-  local revision=${1:-960a9d9} # the last commit of 0.4.0
+  local revision=20d3ea68 # 0.11.0
   installed=$root/bin/dfs-$revision
   mkdir -p "$root/bin" "$work/earlier"
   {

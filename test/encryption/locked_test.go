@@ -16,9 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
-// lastWithoutEncryption is the commit of release 0.7.0.
-const lastWithoutEncryption = "15e0d419"
-
 func TestLockedIsNeitherEmptyNorLost(t *testing.T) {
 	s := newSite(t, faults.Options{})
 	id := s.found(server(2))
@@ -67,43 +64,6 @@ func TestLockedIsNeitherEmptyNorLost(t *testing.T) {
 	})
 
 	s.start(id)
-	s.expectStored()
-}
-
-// Before encryption is required, the last release runs on directories that were unlocked for it.
-func TestRollbackNeedsOnlyUnlock(t *testing.T) {
-	s := newSite(t, faults.Options{})
-	old := faults.Earlier(t, lastWithoutEncryption)
-	id := s.NewServer(server(1))
-	dirs := append(s.Dirs(id), s.Dir(id))
-	s.dfs(slices.Concat([]string{"encryption", "init", "--master-key", s.MasterKey()}, dirs)...)
-	s.SetBinary(id, old)
-	s.StartServer(id, "--init", "--quiet")
-	s.ServerFile(id, "env")
-	s.UseSecretOf(id)
-	s.WaitReady()
-	s.store()
-	s.Stop(id)
-	s.SetBinary(id, "")
-	s.start(id)
-	s.awaitDirectories("all are encrypted", isFscrypt)
-	s.refuses("level", s.Command("admin", "encryption", "require"))
-	s.Stop(id)
-
-	s.Remount(id, nil)
-	before := s.listing(dirs...)
-	for _, flags := range [][]string{nil, {"--init"}} {
-		cmd := s.local(append([]string{"server", "--advertise", s.Address(id), "--dir", s.Dir(id)}, flags...)...)
-		cmd.Path = old
-		s.refuses(s.Dir(id), cmd)
-	}
-	if after := s.listing(dirs...); after != before {
-		t.Fatalf("the last release has changed the disks from\n%s\nto\n%s", before, after)
-	}
-	s.dfs(slices.Concat([]string{"encryption", "unlock", "--master-key", s.MasterKey()}, dirs)...)
-	s.SetBinary(id, old)
-	s.StartServer(id)
-	s.WaitReady()
 	s.expectStored()
 }
 

@@ -118,8 +118,9 @@ func fillBucket(t *testing.T, s *site, c *gateways.S3, keys []string) map[string
 	for _, key := range keys {
 		switch key {
 		case "native":
-			_, err := s.Client().Upload(t.Context(), "/s3/box/"+key, strings.NewReader(key), client.UploadOptions{})
-			check(t, err)
+			upload := s.CommandWith(s.binary, "upload", "-", "/s3/box/"+key)
+			upload.Stdin = strings.NewReader(key)
+			check(t, upload.Run())
 		case "parts":
 			uploadInParts(t, c, targetOf(key), key)
 		default:

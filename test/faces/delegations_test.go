@@ -108,7 +108,7 @@ func throughCommands(site *site, binary string) registers {
 func TestDelegationsKeepHistoriesLinearizable(t *testing.T) {
 	faults.Duration(t)
 	need(t, "/dev/fuse")
-	released := faults.Earlier(t, "649bd596")
+	released := faults.Earlier(t, faults.PreviousRelease)
 	site := newSite(t, faults.Options{NameNodes: 3, DataNodes: 2})
 	mounts := []*mount{site.mount("--delegations"), site.mount("--writeback")}
 	s3 := site.gateway("gateway").caller()

@@ -305,36 +305,3 @@ func (r *rotationBed) refusesManualRotationWithout(missed string, inUse credenti
 		return bytes.Contains(out, []byte("server "+missed))
 	})
 }
-
-func TestSecretRotationInAClusterOf060(t *testing.T) {
-	faults.Duration(t)
-	t.Parallel()
-	earlier := faults.Earlier(t, beforeSignIn)
-	b := faults.New(t, faults.Options{})
-	founder, other := b.NewServer(faults.Server{}), b.NewServer(faults.Server{})
-	b.SetBinary(founder, earlier)
-	b.SetBinary(other, earlier)
-	b.StartServer(founder, "--init", "--quiet", "--voters", "1")
-	b.ServerFile(founder, "env")
-	b.UseSecretOf(founder)
-	b.StartServer(other, "--join", b.ServerFile(founder, "join-token"), "--quiet", "--voters", "1")
-	b.ServerFile(other, "env")
-	r := newRotationBed(t, b)
-	first := r.awaitOneSecret()
-	upgrade := func(id string) {
-		b.Stop(id)
-		b.SetBinary(id, b.Command().Path)
-		r.restart([]string{id})
-		r.allServe(r.firstCA)
-	}
-
-	r.expect(r.rotate(), 1, "earlier version", "upgrade")
-	upgrade(founder)
-	r.expect(r.rotate(), 1, other, "runs version 0.6.0", "upgrade it")
-	upgrade(other)
-	r.expect(r.rotate(), 0, "The secret is rotated")
-	if r.awaitOneSecret() == first {
-		t.Fatal("the secret is the same")
-	}
-	r.allServe(r.firstCA)
-}

@@ -7,10 +7,8 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -151,36 +149,4 @@ func TestCrashesWhileCoding(t *testing.T) {
 	}
 	b.WaitUntil("all conversions are finished", func() bool { return b.converted("/") })
 	b.readWithoutTwo()
-}
-
-// TestAReleaseWithoutStripes: its clients read and write them, and its DataNodes are refused.
-func TestAReleaseWithoutStripes(t *testing.T) {
-	faults.Duration(t)
-	t.Parallel()
-	old := faults.Earlier(t, beforeExtents)
-	b := newCodedBed(t, faults.Disk{})
-	run := func(input []byte, args ...string) []byte {
-		t.Helper()
-		line := b.Command(args...)
-		cmd := exec.CommandContext(t.Context(), old, args...)
-		var errors bytes.Buffer
-		cmd.Env, cmd.SysProcAttr, cmd.Stdin, cmd.Stderr = line.Env, line.SysProcAttr, bytes.NewReader(input), &errors
-		out, err := cmd.Output()
-		if err != nil {
-			t.Fatalf("%v: %v: %s", args, err, errors.Bytes())
-		}
-		return out
-	}
-	run(nil, "mkdir", "/c")
-	b.set("/c", "4+2")
-	data := randomData(b.random, codedChunks*codedChunk)
-	run(data, "upload", "--chunk-size", fmt.Sprint(codedChunk), "-", "/c/f")
-	b.WaitUntil("the file is coded", func() bool { return b.converted("/c") && b.policy("/c").Coded == int64(len(data)) })
-	b.Kill("dn1", "dn2")
-	if !bytes.Equal(run(nil, "cat", "/c/f"), data) || !bytes.Equal(run(nil, "tail", "-c", "200000", "/c/f"), data[len(data)-200_000:]) {
-		t.Error("a coded file comes back different")
-	}
-	b.SetBinary("dn1", old)
-	b.Start("dn1")
-	b.WaitUntil("the old DataNode is told to upgrade", func() bool { return strings.Contains(b.Log("dn1"), "upgrade it to version") })
 }

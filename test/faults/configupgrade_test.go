@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
@@ -22,8 +21,8 @@ const (
 	shortTrash = 3 * time.Second
 )
 
-// The leader keeps its trash for 30 days, and the others would keep it for a second or two. As the
-// runbook says, the leader is upgraded last.
+// The leader keeps its trash for 30 days, and the others would keep it for a second or two. They are
+// started with the new program long before it.
 func TestServersWithDifferentFilesAreUpgraded(t *testing.T) {
 	faults.Duration(t)
 	t.Parallel()
@@ -31,20 +30,15 @@ func TestServersWithDifferentFilesAreUpgraded(t *testing.T) {
 		"namenode: {trash-expiry: 30d}",
 		"namenode: {trash-expiry: 1s, backup-keep: 48}",
 		"namenode: {trash-expiry: 2s, forget-after: 0}")
-	r.moveWeakFiles()
-	stopLoad := r.startLoad()
-	defer stopLoad()
 	operator := admin.New(r.c)
 	lead := func(id string) {
 		r.b.WaitUntil(id+" leads", func() bool { return r.b.Leader() == id || operator.Transfer(t.Context(), id) == nil })
 	}
 	lead("s1")
-	if _, err := r.c.Upload(t.Context(), "/precious", strings.NewReader("precious"), client.UploadOptions{Size: 8}); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.c.Delete(t.Context(), "/precious", client.DeleteOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	runWith(t, r.b, r.old, []byte("precious"), "upload", "-", "/precious")
+	runWith(t, r.b, r.old, nil, "rm", "/precious")
+	r.b.Stop("s2") // so that neither leads with the old program
+	r.b.Kill("s3")
 	trashStays := func() {
 		time.Sleep(shortTrash)
 		if r.trashKeptFor() == 0 {
@@ -52,9 +46,12 @@ func TestServersWithDifferentFilesAreUpgraded(t *testing.T) {
 		}
 	}
 
-	r.upgrade("s2")
-	r.upgrade("s3")
-	r.upgradeAround("s1", trashStays) // its successor has never heard its settings
+	r.b.UpgradeAll("s2", "s3")
+	lead("s3")
+	r.b.WaitUntil("the status names the unheard member", func() bool { return r.finds(health.SettingsUnheard) })
+	trashStays()
+	r.b.Start("s1")
+	r.b.WaitReady()
 	lead("s2")
 	r.b.WaitUntil("the status names the difference", func() bool { return r.finds(health.SettingDiffers) })
 	trashStays()
@@ -77,7 +74,6 @@ func TestServersWithDifferentFilesAreUpgraded(t *testing.T) {
 	if kept := r.trashKeptFor(); kept < 10*time.Minute || kept > time.Hour {
 		t.Errorf("once the operator has shortened it, the trash is kept for %s", kept)
 	}
-	r.loadGoesOn()
 }
 
 // trashKeptFor returns that of the first item in the trash, 0 for none.

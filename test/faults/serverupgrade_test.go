@@ -37,6 +37,7 @@ type serverRollout struct {
 	t     *testing.T
 	b     *faults.Bed
 	c     *client.Client
+	old   string // the binary of the servers at first
 	mount string
 	s3    map[string]*gateways.S3
 
@@ -46,31 +47,28 @@ type serverRollout struct {
 
 	s3Rounds, mountRounds atomic.Int64
 	// A file over 64 KiB reserves up to four whole chunks: more than the tenth that raising leaves free here.
-	onlySmall atomic.Bool
+	onlySmall bool
 }
 
-// TestServersAreUpgradedUnderLoad follows the runbook from the release before, with a mount of that release.
+// TestServersAreUpgradedUnderLoad follows the runbook from the release before, back to it, and forward
+// again, with a mount of that release.
 func TestServersAreUpgradedUnderLoad(t *testing.T) {
 	faults.Duration(t)
 	t.Parallel()
 	r := newServerRollout(t, faults.Earlier(t, previousRelease))
 	r.moveWeakFiles() // the load reads them
-	stopLoad := r.startLoad()
+	stopLoad := r.startLoad(r.old)
 	defer stopLoad()
-	r.upgradeAll(previousLevel)
-	r.loadGoesOn()
+	for _, binary := range []string{"", r.old, ""} {
+		for _, id := range r.b.Servers() {
+			r.restartWith(id, binary)
+		}
+		if status, err := admin.New(r.c).Upgrade(t.Context()); err != nil || status.Level != previousLevel {
+			t.Fatalf("before finalizing: %+v, %v", status, err)
+		}
+	}
 	r.finalize()
 	r.loadGoesOn()
-}
-
-// upgradeAll upgrades one server after the other, which leaves the cluster at its level.
-func (r *serverRollout) upgradeAll(level uint64) {
-	for _, id := range r.b.Servers() {
-		r.upgrade(id)
-	}
-	if status, err := admin.New(r.c).Upgrade(r.t.Context()); err != nil || status.Level != level {
-		r.t.Fatalf("before finalizing: %+v, %v", status, err)
-	}
 }
 
 func (r *serverRollout) finalize() {
@@ -80,22 +78,20 @@ func (r *serverRollout) finalize() {
 	})
 }
 
-// 0.6.0 left files as they were when they were moved under a stronger policy. An upgrade under
-// load raises them, as far as there is room.
+// beforeReconciling is 0.6.0, which left files as they were when they were moved under a stronger policy.
+const beforeReconciling = "649bd596"
+
+// After the upgrade such files are raised under load, as far as there is room.
 func TestServersOf060RaiseMovedFiles(t *testing.T) {
 	faults.Duration(t)
 	t.Parallel()
-	r := newServerRollout(t, faults.Earlier(t, beforeSignIn))
+	r := newServerRollout(t, faults.Earlier(t, beforeReconciling))
 	r.moveWeakFiles()
-	stopLoad := r.startLoad()
+	r.b.UpgradeAll()
+	r.b.WaitReady()
+	r.onlySmall = true
+	stopLoad := r.startLoad("")
 	defer stopLoad()
-	r.upgradeAll(fsm.PolicyLevel)
-	if raised := r.raised(movedFiles); raised != 0 {
-		t.Fatalf("%d files were raised before finalizing", raised)
-	}
-	r.onlySmall.Store(true)
-	r.loadGoesOn()
-	r.finalize()
 
 	r.b.WaitUntil("the files that fit are raised, and the status names the rest", func() bool {
 		return r.finds(health.BelowPolicy) && r.raised(movedFiles) > 0 && r.replicated()
@@ -137,13 +133,7 @@ func newServerRollout(t *testing.T, old string, configs ...string) *serverRollou
 		servers[i].Flags = []string{"--config", file}
 	}
 	b := faults.New(t, faults.Options{Servers: servers, Binary: old})
-	r := &serverRollout{t: t, b: b, c: b.Client(), s3: make(map[string]*gateways.S3), inPool: b.Servers()}
-	key := b.Key("load", "write:/")
-	for _, id := range b.Servers() {
-		r.s3[id] = gateways.NewS3(b.S3URL(id), "load", key).Over(b.GatewayClient())
-	}
-	r.mount, _ = b.MountWith(old, key)
-	return r
+	return &serverRollout{t: t, b: b, c: b.Client(), old: old, s3: make(map[string]*gateways.S3), inPool: b.Servers()}
 }
 
 func movedPath(i int) string { return fmt.Sprintf("/strong/moved/%d", i) }
@@ -153,17 +143,13 @@ func numbered(number, size int) []byte {
 	return bytes.Repeat(fmt.Appendf(nil, "%7d\n", number), size/8)
 }
 
+// moveWeakFiles uses the command line of the old release.
 func (r *serverRollout) moveWeakFiles() {
 	for i := range movedFiles {
-		options := client.UploadOptions{Size: movedSize, Replication: new(2)}
-		if _, err := r.c.Upload(r.t.Context(), fmt.Sprintf("/weak/%d", i), bytes.NewReader(numbered(i, movedSize)), options); err != nil {
-			r.t.Fatal(err)
-		}
+		runWith(r.t, r.b, r.old, numbered(i, movedSize), "upload", "--replication", "2", "-", fmt.Sprintf("/weak/%d", i))
 	}
 	for _, args := range [][]string{{"mkdir", "/strong"}, {"policy", "set", "/strong", "--redundancy", "3"}, {"mv", "/weak", "/strong/moved"}} {
-		if out, err := r.b.Command(args...).CombinedOutput(); err != nil {
-			r.t.Fatalf("%q: %v: %s", args, err, out)
-		}
+		runWith(r.t, r.b, r.old, nil, args...)
 	}
 }
 
@@ -192,17 +178,14 @@ func (r *serverRollout) finds(cause health.Cause) bool {
 	return slices.ContainsFunc(status.Findings, func(f health.Finding) bool { return f.Cause == cause })
 }
 
-// upgrade restarts a server with the product.
-func (r *serverRollout) upgrade(id string) { r.upgradeAround(id, func() {}) }
-
-func (r *serverRollout) upgradeAround(id string, whileStopped func()) {
+// restartWith restarts a server with a binary; "" means the product.
+func (r *serverRollout) restartWith(id, binary string) {
 	r.loadGoesOn()
-	r.b.WaitUntil(id+" may be stopped", func() bool { return r.b.Command("admin", "upgrade-check", id).Run() == nil })
+	r.b.WaitUntil(id+" may be stopped", func() bool { return r.b.CommandWith(binary, "admin", "reboot-check", id).Run() == nil })
 	r.setPool(slices.DeleteFunc(r.b.Servers(), func(other string) bool { return other == id }))
 	r.b.Stop(id)
 	r.loadGoesOn()
-	whileStopped()
-	r.b.SetBinary(id, "")
+	r.b.SetBinary(id, binary)
 	r.b.Start(id)
 	r.b.WaitReady()
 	r.setPool(r.b.Servers())
@@ -226,14 +209,20 @@ func (r *serverRollout) loadGoesOn() {
 	})
 }
 
-func (r *serverRollout) startLoad() (stop func()) {
+// startLoad mounts with a binary; "" means the product.
+func (r *serverRollout) startLoad(binary string) (stop func()) {
+	key := r.b.Key("load", "write:/")
+	for _, id := range r.b.Servers() {
+		r.s3[id] = gateways.NewS3(r.b.S3URL(id), "load", key).Over(r.b.GatewayClient())
+	}
+	r.mount, _ = r.b.MountWith(r.b.CommandWith(binary).Path, key)
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var both sync.WaitGroup
 	repeat := func(name string, rounds *atomic.Int64, round func(number int, content []byte) error) {
 		for ctx.Err() == nil {
 			number := int(rounds.Load())
 			size := [...]int{104, 4 << 10, 80 << 10, 1 << 10}[number%4]
-			if r.onlySmall.Load() {
+			if r.onlySmall {
 				size = min(size, 1<<10)
 			}
 			if err := round(number, numbered(number, size)); err != nil {

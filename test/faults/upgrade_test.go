@@ -19,12 +19,6 @@ import (
 
 const previousRelease = faults.PreviousRelease
 
-// beforeSignIn is the commit of 0.6.0, which knows neither logins nor the rotation of a server's secret.
-const beforeSignIn = "649bd596"
-
-// beforeExtents is the commit of 0.5.0, whose clients know no extents, stripes or compression.
-const beforeExtents = "d605056"
-
 // previousLevel is the highest level of previousRelease.
 const previousLevel uint64 = 12
 
@@ -42,7 +36,7 @@ type rollout struct {
 // TestEarlierReleasesBuild leaves them in bin/. Run ahead of the suites, it spares those the wait.
 func TestEarlierReleasesBuild(t *testing.T) {
 	faults.Duration(t)
-	for _, revision := range []string{previousRelease, beforeInvitations, beforeClusterConfig, beforeSignIn, beforeExtents} {
+	for _, revision := range []string{previousRelease, faults.ReleaseBelowFloor, beforeClusterConfig, beforeReconciling} {
 		faults.Earlier(t, revision)
 	}
 }
@@ -72,10 +66,8 @@ func TestUpgrade(t *testing.T) {
 		r.level(previousLevel)
 		r.finalize()
 		r.phase("after", "", nil)
-		earlier := *r
-		earlier.old = faults.Earlier(t, beforeExtents)
-		earlier.oldClientsMeetExtents()
-		earlier.oldClientsMeetReducedFiles()
+		r.oldClientsMeetExtents()
+		r.oldClientsMeetReducedFiles()
 		r.refuseTheOld()
 		if t.Failed() {
 			return

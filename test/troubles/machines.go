@@ -269,6 +269,25 @@ func upgradeTroubles() []trouble {
 	}}
 }
 
+// floorTroubles befall three servers of a release that is too old for a rolling upgrade.
+func floorTroubles() []trouble {
+	startOld := func(s *scene) {
+		s.SetBinary("s3", faults.Earlier(s.t, faults.ReleaseBelowFloor))
+		s.Start("s3")
+	}
+	return []trouble{{
+		name:   "a server stays off",
+		bring:  func(s *scene) { s.Stop("s3"); s.UpgradeAll("s1", "s2") },
+		finds:  []finding{{health.SettingsUnheard, health.Healthy, "s3"}},
+		remedy: []step{byHand(startOld)},
+	}, {
+		name:    "it has the old version",
+		follows: true,
+		finds:   []finding{{health.VersionRefused, health.AtRisk, "NameNode s3 (0.10.0)"}},
+		remedy:  []step{byHand(func(s *scene) { s.SetBinary("s3", ""); s.restart("s3") })},
+	}}
+}
+
 // openTroubles befall separate daemons.
 func openTroubles() []trouble {
 	restartAs := func(mode dfs.Mode) func(*scene) {

@@ -42,3 +42,26 @@ func (b *Bed) ContinueProcess(pid int) {
 		b.t.Fatalf("continue process %d: %v", pid, err)
 	}
 }
+
+// CommandWith is Command with another dfs; "" means the product.
+func (b *Bed) CommandWith(binary string, args ...string) *exec.Cmd {
+	cmd := b.Command(args...)
+	if binary != "" {
+		cmd.Path = binary
+	}
+	return cmd
+}
+
+// UpgradeAll stops all nodes, and then starts them, or only those that are named, with the product.
+func (b *Bed) UpgradeAll(ids ...string) {
+	b.t.Helper()
+	for _, n := range b.nodes {
+		if b.Running(n.id) {
+			b.Stop(n.id)
+		}
+		b.SetBinary(n.id, "")
+	}
+	for _, n := range b.some(ids) {
+		b.Start(n.id)
+	}
+}

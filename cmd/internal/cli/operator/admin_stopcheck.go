@@ -171,7 +171,7 @@ func (v *stopVerdict) check(ctx context.Context, c *admin.Client, status *health
 		v.refuse(obstacle)
 	}
 	if obstacle := belowFloor(status); obstacle != "" {
-		v.refuse(obstacle)
+		v.refuse("a rolling upgrade is not possible: " + obstacle) // the Ansible role stops waiting at these words
 		return nil
 	}
 	others := v.markedOthers(status)

@@ -2,7 +2,7 @@
   ansible.builtin.command:
     argv: "{{ dfs_command + ['admin', 'reboot-check', '--claim'] + (['--allow-outage'] if groups[dfs_group] | length < 3 else []) }}"
   register: dfs_claim
-  until: dfs_claim.rc not in [1, 3]
+  until: dfs_claim.rc not in [1, 3] or 'a rolling upgrade is not possible' in dfs_claim.stdout
   retries: 120
   delay: 5
   changed_when: false
