@@ -111,7 +111,7 @@ var cases = []struct {
 	{SettingSpared, Healthy, func(s *Status) {
 		s.Spared = []SparedSetting{{Key: "trash-expiry", Value: "1m", Earlier: "7d", Until: noon.Add(9 * time.Minute), Loss: "the trash goes"}}
 	}, "spared for 9 minutes more. Then the trash goes.To take the change back, run `dfs admin config set trash-expiry 7d`"},
-	{SettingsUnheard, Healthy, func(s *Status) { s.Unheard = []string{"nn2"} }, "dfs admin remove nn2"},
+	{SettingsUnheard, Healthy, func(s *Status) { s.Unheard = []string{"nn2"} }, "give the cluster that value before you remove it"},
 	{VersionRefused, AtRisk, func(s *Status) {
 		s.NameNodes[1] = NameNode{ID: "nn2", Role: "voter", Reachable: true, Outdated: true, Version: "0.10.0"}
 		s.DataNodes[0].State, s.DataNodes[0].Refused, s.DataNodes[0].Outdated, s.DataNodes[0].Version = "down", true, true, "0.9.0"

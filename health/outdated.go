@@ -26,7 +26,7 @@ func (j *judge) outdated() {
 	}
 	if len(daemons) > 0 {
 		j.add(VersionRefused, AtRisk, "", fmt.Sprintf("Refused for a version that is too old: %s.", listed(daemons)),
-			"Install the version of the others there, and restart those daemons without `dfs admin reboot-check`. docs/runbooks/upgrade.md has the steps.")
+			"Install the version of the others there, and restart those daemons without the reboot check. docs/runbooks/upgrade.md has the steps.")
 	}
 }
 

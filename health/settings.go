@@ -146,6 +146,6 @@ func (j *judge) unheard() {
 			continue
 		}
 		j.add(SettingsUnheard, Healthy, n.ID, fmt.Sprintf("NameNode %s has not reported its settings. Until it does, the trash does not expire, and no vote moves to a spare.", n.ID),
-			fmt.Sprintf("Start %s with the version of the others. If it is permanently lost, first set any longer `trash-expiry` that it had with `dfs admin config set`, and then remove it with %s.", n.ID, j.ofNameNode(n).removal()))
+			j.ofNameNode(n).start(), "If it is permanently lost and had a longer trash-expiry, give the cluster that value before you remove it.")
 	}
 }

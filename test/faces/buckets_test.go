@@ -16,7 +16,6 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 	"github.com/dfs-go/dfs-go/test/testbed/gateways"
@@ -45,22 +44,11 @@ func TestBucketsOfAnEarlierRelease(t *testing.T) {
 	earlier.binary = binary
 	old := earlier.gateway("old-gateway")
 	keys := []string{"100% ü", "a.b", "a/b", "appended", "copied", "cut", "deleted", "folder/", "moved", "native", "parts", "put", "removed", "replaced", "~s3~a"}
-	etags := fillBucket(t, s, old.caller(), keys)
+	etags := fillBucket(t, &earlier, old.caller(), keys)
 
 	old.kill()
-	daemons := slices.Concat(s.NameNodes(), s.DataNodes())
-	for _, id := range daemons {
-		s.Stop(id)
-	}
-	for _, id := range daemons {
-		s.SetBinary(id, "")
-		s.Start(id)
-	}
+	s.UpgradeAll()
 	s.WaitReady()
-	s.WaitUntil("the upgrade is finalized", func() bool {
-		_, err := admin.New(s.Client()).Finalize(t.Context())
-		return err == nil
-	})
 	s.setPolicy()
 	current := s.gateway("gateway").caller()
 	if page, err := wantS3(t, current, "200", "GET", "/box", "").Listing(); err != nil || !slices.Equal(page.Keys, keys) {

@@ -271,15 +271,15 @@ func upgradeTroubles() []trouble {
 
 // floorTroubles befall three servers of a release that is too old for a rolling upgrade.
 func floorTroubles() []trouble {
-	startOld := func(s *scene) {
-		s.SetBinary("s3", faults.Earlier(s.t, faults.ReleaseBelowFloor))
-		s.Start("s3")
-	}
 	return []trouble{{
-		name:   "a server stays off",
-		bring:  func(s *scene) { s.Stop("s3"); s.UpgradeAll("s1", "s2") },
+		name: "a server stays off",
+		bring: func(s *scene) {
+			s.Stop("s3")
+			s.UpgradeAll("s1", "s2")
+			s.SetBinary("s3", faults.Earlier(s.t, faults.ReleaseBelowFloor))
+		},
 		finds:  []finding{{health.SettingsUnheard, health.Healthy, "s3"}},
-		remedy: []step{byHand(startOld)},
+		remedy: []step{run("systemctl start dfs")},
 	}, {
 		name:    "it has the old version",
 		follows: true,
