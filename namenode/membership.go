@@ -10,7 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/namenode/internal/members"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
@@ -285,7 +284,7 @@ func (n *self) knownAsIs() (same bool) {
 	n.machine.Read(func(s *fsm.State) {
 		m, ok := s.Member(n.config.ID)
 		same = ok && !m.Removed && m.Instance == n.meta.Current().Instance && m.URL == url && m.RaftAddr == n.group.RaftAddr() &&
-			(!members.SeatsIn(s) || m.Incarnation == fsm.Incarnation(n.incarnation))
+			m.Incarnation == fsm.Incarnation(n.incarnation)
 	})
 	return same
 }

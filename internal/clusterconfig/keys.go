@@ -62,7 +62,7 @@ var (
 	}
 	BackupCompress = &Key{
 		Name: "backup-compress", Default: "true", Role: NameNode, kind: boolean,
-		Help: "whether scheduled backups of the namespace are compressed; finalizing an upgrade from 0.9.0 sets it to false, unless it is set",
+		Help: "whether scheduled backups of the namespace are compressed; an upgrade from 0.9.0 sets it to false, unless it is set",
 	}
 	BackupInterval = &Key{
 		Name: "backup-interval", Default: "1h", Role: NameNode, kind: duration, least: time.Second, zeroIsOff: true, keeps: largerOrNever,
@@ -138,7 +138,7 @@ var (
 	}
 	SnapshotSelfService = &Key{
 		Name: "snapshot-self-service", Default: "true", Role: NameNode, kind: boolean,
-		Help: "whether a key may read a directory that it may write to in the snapshots of directories above; finalizing an upgrade from 0.10.0 or earlier sets it to false, unless it is set",
+		Help: "whether a key may read a directory that it may write to in the snapshots of directories above; an upgrade from 0.10.0 or earlier sets it to false, unless it is set",
 	}
 	TrashExpiry = &Key{
 		Name: "trash-expiry", Default: "1d", Role: NameNode, kind: duration, safety: larger, least: time.Second, sticky: true, keeps: larger,
@@ -146,7 +146,7 @@ var (
 	}
 	TrashPurgeOnQuota = &Key{
 		Name: "trash-purge-on-quota", Default: "true", Role: NameNode, kind: boolean, safety: smaller,
-		Help: "whether a write over WebDAV or SFTP purges the oldest trash of its key when a quota is full; finalizing an upgrade from 0.10.0 or earlier sets it to false, unless it is set",
+		Help: "whether a write over WebDAV or SFTP purges the oldest trash of its key when a quota is full; an upgrade from 0.10.0 or earlier sets it to false, unless it is set",
 	}
 	TrimDelay = &Key{
 		Name: "trim-delay", Default: "10s", Role: NameNode, kind: duration, safety: larger, least: time.Second,

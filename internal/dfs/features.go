@@ -15,8 +15,6 @@ const (
 	CompressedCompactionLevel = 8 // the chunk of a compaction may be compressed
 	ConditionsLevel           = 8 // policies have all operators and keys, and rules all events
 	DelegationLevel           = 8 // mounts hold delegations
-	EarlyLevel                = 8 // DataNodes wait for a chunk whose commit comes first
-	ExpendableLevel           = 8 // the trash has the mark Expendable
 	FoldersLevel              = 8 // the marker of an S3 folder is part of its directory
 	IdentityLevel             = 8 // identity providers, temporary credentials and disabled keys
 	OriginsLevel              = 8 // a bucket's rules follow its bytes into parts, snapshots and the trash
@@ -34,13 +32,10 @@ const (
 	CopyPolicyLevel  = 9 // a copy has no weaker redundancy than is set at its destination
 	EncryptionLevel  = 9 // a cluster can require encryption at rest
 	HoldLevel        = 9 // the state knows the age of all garbage
-	LargeStockLevel  = 9 // a preallocated chunk may have any size
-	OpenToEditLevel  = 9 // all NameNodes know protocol.KeepOpenRequest.Edit
 	OwningPagesLevel = 9 // the pages of versioned files hold their chunks
 	ReplayLevel      = 9 // a revoked delegation stays, and queued operations have terms
 	ScheduledLevel   = 9 // scheduled snapshots are the operator's
 	ServerCareLevel  = 9 // the state knows of maintenance
-	StreamLevel      = 9 // DataNodes take a chunk whose CRC is a trailer
 	WorkloadsLevel   = 9 // credentials keep the claims of their tokens, and idle workloads are removed
 
 	ConvergenceLevel = 10 // every change that 0.9.0 makes to the state machine

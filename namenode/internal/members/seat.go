@@ -25,16 +25,12 @@ func (m *Members) checkSeat(ctx context.Context, command *fsm.SeatMember) error 
 	return check()
 }
 
-// SeatsIn tells whether the state can say which incarnations act as members.
-func SeatsIn(s *fsm.State) bool { return s.Level() >= fsm.LevelOf(new(fsm.SeatMember)) }
-
-// Set takes note of a member, unless the state says the same already. Which
-// incarnation it is can be told from level 2 on, and of those that say it.
+// Set takes note of a member, unless the state says the same already. A command without
+// an incarnation leaves that as it is.
 func (m *Members) Set(ctx context.Context, command fsm.SeatMember) error {
-	var known, seated bool
+	known, seated := false, command.Incarnation.Nonce != 0
 	m.State.Read(func(s *fsm.State) {
 		m, ok := s.Member(command.ID)
-		seated = SeatsIn(s) && command.Incarnation.Nonce != 0
 		known = ok && !m.Removed && m.Instance == command.Instance && m.URL == command.URL && m.RaftAddr == command.RaftAddr &&
 			(!seated || m.Incarnation == command.Incarnation)
 	})
