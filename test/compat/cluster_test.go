@@ -1,9 +1,11 @@
 package compat
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,35 +13,56 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/port"
 )
 
-// cluster is one NameNode and one DataNode of the binary, as daemons or as a server. It is secured
-// when its directory has a secret.
+// cluster is one NameNode and one DataNode of the binary, as daemons or as a server, and the command
+// line that talks to them. Daemons are secured when their directory has a secret.
 type cluster struct {
 	t         *testing.T
 	dir       string
 	nameNode  string   // base URL
 	env       []string // of the command line
+	enter     []string // the command that runs another in the cluster's namespaces, if it has any
+	daemons   []daemon // all that were launched
 	processes []*exec.Cmd
 }
+
+type daemon struct{ env, args []string }
 
 // start starts a cluster in dir, on new ports, and waits until its DataNode is up.
 func start(t *testing.T, dir string, nameNodeFlags ...string) *cluster {
 	t.Helper()
-	addr, dataAddr := port.Addr(t), port.Addr(t)
-	c := &cluster{t: t, dir: dir, nameNode: "http://" + addr}
-	c.env = []string{"HOME=" + t.TempDir(), "DFS_NAMENODES=" + c.nameNode}
-	nameNode := append([]string{"namenode", "-addr", addr, "-advertise", c.nameNode, "-raft-addr", port.Addr(t), "-meta-dir", "meta", "-heartbeat", "200ms", "-suspect-after", "20s", "-down-after", "1m"}, nameNodeFlags...)
-	dataNode := []string{"datanode", "-id", "dn1", "-addr", dataAddr, "-self", "http://" + dataAddr, "-namenode", c.nameNode, "-data-dir", "data", "-heartbeat", "200ms", "-reserve", "1MiB"}
-	if _, err := os.Stat(filepath.Join(dir, "secret")); err == nil {
-		nameNode, dataNode = append(nameNode, "-secret-file", "secret"), append(dataNode, "-secret-file", "join")
-		c.env = append(c.env, "DFS_SECRET_FILE=secret")
+	c := startNameNode(t, dir, nameNodeFlags...)
+	addr := port.Addr(t)
+	dataNode := []string{"datanode", "-id", "dn1", "-addr", addr, "-self", "http://" + addr, "-namenode", c.nameNode, "-data-dir", "data", "-heartbeat", "200ms", "-reserve", "1MiB"}
+	if isSecured(dir) {
+		dataNode = append(dataNode, "-secret-file", "join")
 	}
-	c.launch(nil, nameNode, dataNode)
-	c.waitFor(dataAddr, "nodes")
+	c.launch(nil, dataNode)
+	c.waitFor(addr, "nodes")
 	return c
 }
 
-// launch starts a process for each list of arguments, with these variables.
-func (c *cluster) launch(env []string, commands ...[]string) {
+func isSecured(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "secret"))
+	return err == nil
+}
+
+// startNameNode starts only the NameNode of the cluster in dir.
+func startNameNode(t *testing.T, dir string, flags ...string) *cluster {
+	t.Helper()
+	addr := port.Addr(t)
+	c := &cluster{t: t, dir: dir, nameNode: "http://" + addr}
+	c.env = []string{"HOME=" + t.TempDir(), "DFS_NAMENODES=" + c.nameNode}
+	nameNode := append([]string{"namenode", "-addr", addr, "-advertise", c.nameNode, "-raft-addr", port.Addr(t), "-meta-dir", "meta", "-heartbeat", "200ms", "-suspect-after", "20s", "-down-after", "1m"}, flags...)
+	if isSecured(dir) {
+		nameNode = append(nameNode, "-secret-file", "secret")
+		c.env = append(c.env, "DFS_SECRET_FILE=secret")
+	}
+	c.launch(nil, nameNode)
+	return c
+}
+
+// launch starts a daemon with these variables.
+func (c *cluster) launch(env, args []string) {
 	t := c.t
 	t.Helper()
 	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
@@ -49,18 +72,29 @@ func (c *cluster) launch(env []string, commands ...[]string) {
 	t.Cleanup(func() {
 		c.kill()
 		if text, err := os.ReadFile(log.Name()); t.Failed() {
-			t.Logf("the daemons logged (%v):\n%s", err, text)
+			t.Logf("dfs %s logged (%v):\n%s", args, err, text)
 		}
 		log.Close()
 	})
-	for _, args := range commands {
-		cmd := exec.Command(*binary, args...)
-		cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = c.dir, append(c.env[:1:1], env...), log, log
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		c.processes = append(c.processes, cmd)
+	cmd := c.program(context.Background(), *binary, args...) // kill ends it
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(c.env[:1:1], env...), log, log
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
 	}
+	c.daemons, c.processes = append(c.daemons, daemon{env, args}), append(c.processes, cmd)
+}
+
+// restart kills the daemons of a sample, and starts them again. They keep their addresses, since a
+// DataNode at a new one is accepted only when the leader has given up on the old one.
+func (c *cluster) restart() {
+	c.t.Helper()
+	c.kill()
+	daemons := c.daemons
+	c.daemons = nil
+	for _, d := range daemons {
+		c.launch(d.env, d.args)
+	}
+	c.waitFor(files["small"], "cat", halves[0]+"/small")
 }
 
 // kill leaves the directories as a crash does, with a journal and an open segment.
@@ -70,15 +104,23 @@ func (c *cluster) kill() {
 			c.t.Error(err)
 		}
 		if _ = cmd.Wait(); cmd.ProcessState.Exited() {
-			c.t.Errorf("dfs %s has exited by itself: %s", cmd.Args[1], cmd.ProcessState)
+			c.t.Errorf("%s has exited by itself: %s", cmd, cmd.ProcessState)
 		}
 	}
 	c.processes = nil
 }
 
+// program returns a command that runs in the cluster's directory and namespaces.
+func (c *cluster) program(ctx context.Context, name string, args ...string) *exec.Cmd {
+	line := slices.Concat(c.enter, []string{name}, args)
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
+	cmd.Dir = c.dir
+	return cmd
+}
+
 func (c *cluster) command(args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(c.t.Context(), *binary, args...)
-	cmd.Dir, cmd.Env = c.dir, c.env
+	cmd := c.program(c.t.Context(), *binary, args...)
+	cmd.Env = c.env
 	return cmd
 }
 

@@ -9,35 +9,70 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // commandsFile has a line for each subcommand and alias, like "dfs upload: -f --force --parallel=".
 // A flag that takes a value ends in "=".
 const commandsFile = "commands.txt"
 
-// TestCommands: every subcommand, alias and flag of every release is still there. They are read
-// from the help, so 'dfs help --all' has to keep listing a deprecated one.
+// TestCommands: every subcommand, alias and flag of the last release is still in the help, unless
+// the newest section of the changelog names it.
 func TestCommands(t *testing.T) {
 	needBinary(t)
-	now := readCommands(t)
-	forEachRelease(t, commandsFile, func(t *testing.T, _, file string) {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
+	released, err := os.ReadFile(sample(dfs.FloorVersion, commandsFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	changelog, err := os.ReadFile("../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range unannounced(string(released), readCommands(t), string(changelog)) {
+		t.Errorf("`%s` is gone: bring it back, or name it in the newest section of CHANGELOG.md", name)
+	}
+}
+
+// unannounced returns the removed commands and flags that the newest section of the changelog does not
+// name. It names a command in backquotes, and a flag behind its command, like `dfs upload --force`.
+func unannounced(released string, now map[string][]string, changelog string) (names []string) {
+	_, newest, _ := strings.Cut(changelog, "\n## ")
+	newest, _, _ = strings.Cut(newest, "\n## ")
+	removed := func(name string) {
+		if !strings.Contains(newest, "`"+name+"`") {
+			names = append(names, name)
 		}
-		for line := range strings.Lines(string(text)) {
-			command, flags, _ := strings.Cut(line, ":")
-			if now[command] == nil {
-				t.Errorf("%s is gone", command)
-				continue
-			}
-			for flag := range strings.FieldsSeq(flags) {
-				if !slices.Contains(now[command], flag) {
-					t.Errorf("%s has no %s any more", command, flag)
-				}
+	}
+	for line := range strings.Lines(released) {
+		command, flags, _ := strings.Cut(line, ":")
+		if now[command] == nil {
+			removed(command)
+			continue
+		}
+		for flag := range strings.FieldsSeq(flags) {
+			if !slices.Contains(now[command], flag) {
+				removed(command + " " + strings.TrimSuffix(flag, "="))
 			}
 		}
-	})
+	}
+	return names
+}
+
+func TestRemovedCommandsAreFound(t *testing.T) {
+	const released = "dfs ls: -l --sort= --stale\ndfs tree: --stale\n"
+	now := map[string][]string{"dfs ls": {"-l", "--sort"}}
+	all := []string{"dfs ls --sort", "dfs ls --stale", "dfs tree"}
+	for newest, want := range map[string][]string{
+		"":                                all,
+		"`dfs ls`, `dfs tree --stale`":    all,
+		"\n## 1.0.0\n`dfs tree`":          all,
+		"`dfs tree` and `dfs ls --stale`": all[:1],
+	} {
+		if got := unannounced(released, now, "# Changelog\n\n## 2.0.0\n"+newest); !slices.Equal(got, want) {
+			t.Errorf("with %q: %q; want %q", newest, got, want)
+		}
+	}
 }
 
 var (
@@ -101,7 +136,8 @@ func parseHelp(help string) (flags, aliases, subcommands []string) {
 	return flags, aliases, subcommands
 }
 
-func formatCommands(commands map[string][]string) (text []byte) {
+func writeCommands(t *testing.T, _ string) (text []byte) {
+	commands := readCommands(t)
 	for _, command := range slices.Sorted(maps.Keys(commands)) {
 		text = fmt.Appendf(text, "%s: %s\n", command, strings.Join(commands[command], " "))
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // dataFile has the meta-dir and the data directory. From level 3 on it also has the secret of
@@ -75,14 +76,15 @@ func (c *cluster) save(name, content string) {
 }
 
 func (c *cluster) writeHalves(level uint64) {
-	for i, half := range halves {
-		c.writeFiles(half, level)
-		if level >= fsm.AccessLevel {
-			c.save(half[1:]+".key", c.dfs("admin", "key", "new", half[1:], "--grant", "read:"+half))
-		}
-		if i == 0 {
-			c.dfs("admin", "snapshot")
-		}
+	c.writeHalf(halves[0], level)
+	c.dfs("admin", "snapshot")
+	c.writeHalf(halves[1], level)
+}
+
+func (c *cluster) writeHalf(half string, level uint64) {
+	c.writeFiles(half, level)
+	if level >= fsm.AccessLevel {
+		c.save(half[1:]+".key", c.dfs("admin", "key", "new", half[1:], "--grant", "read:"+half))
 	}
 }
 
@@ -119,29 +121,31 @@ func (c *cluster) writeFiles(dir string, level uint64) {
 	}
 }
 
-// TestData opens what each release wrote, at the level of that release and again after an upgrade.
-func TestData(t *testing.T) {
-	needBinary(t)
-	forEachRelease(t, dataFile, func(t *testing.T, version, file string) {
-		level, dir := levelOf(t, version), t.TempDir()
-		output(t, exec.Command("tar", "-xzf", file, "--no-same-owner", "-C", dir))
-		flags := []string{"-finalize-after", "0", "-trash-expiry", "876000h"} // the recording only gets older
+// unchanging are the flags of a NameNode that finalizes nothing by itself, and keeps the trash of a
+// sample, which only gets older.
+var unchanging = []string{"-finalize-after", "0", "-trash-expiry", "876000h"}
 
-		c := start(t, dir, flags...)
-		c.check(level, level)
+// levelAtStart is the level of a sample that has been started, and not finalized.
+func levelAtStart(written uint64) uint64 { return max(written, dfs.FloorLevel) }
+
+// TestData opens what each release wrote, and again after a kill, and after finalizing the upgrade.
+func TestData(t *testing.T) {
+	forEachRelease(t, dataFile, func(t *testing.T, version, file string) {
+		level, dir := levelOf(t, version), unpack(t, file)
+		c := start(t, dir, unchanging...)
+		c.check(level, levelAtStart(level))
+
+		c.restart()
+		c.check(level, levelAtStart(level))
 		c.dfs("admin", "upgrade", "finalize")
 		c.pipe(lines(2000), "upload", "--replication", "1", "-", "/new")
 		c.dfs("admin", "snapshot")
-		c.kill()
 
-		c = start(t, dir, flags...)
+		c.restart()
 		c.check(level, fsm.MaxLevel)
 		c.wantFile("/new", lines(2000))
 		if level >= fsm.NamespaceLevel {
-			for _, half := range halves {
-				c.dfs("trash", "restore", half+"/deleted")
-				c.wantFile(half+"/deleted", "deleted")
-			}
+			c.restoreTrash()
 		}
 		if level >= fsm.PolicyLevel {
 			for _, half := range halves {
@@ -152,13 +156,25 @@ func TestData(t *testing.T) {
 	})
 }
 
-// check reads all that was written at a level, from a cluster that is now at another.
-func (c *cluster) check(written, now uint64) {
+func (c *cluster) restoreTrash() {
+	for _, half := range halves {
+		c.dfs("trash", "restore", half+"/deleted")
+		c.wantFile(half+"/deleted", "deleted")
+	}
+}
+
+func (c *cluster) wantLevel(level uint64) {
+	c.t.Helper()
 	var upgrade struct{ Level uint64 }
 	status, _ := c.command("admin", "upgrade", "status", "--json").Output() // exits 1 while there is a level to finalize
-	if err := json.Unmarshal(status, &upgrade); err != nil || upgrade.Level != now {
-		c.t.Fatalf("%s, %v; want level %d", status, err, now)
+	if err := json.Unmarshal(status, &upgrade); err != nil || upgrade.Level != level {
+		c.t.Fatalf("%s, %v; want level %d", status, err, level)
 	}
+}
+
+// check reads all that was written at a level, from a cluster that is now at another.
+func (c *cluster) check(written, now uint64) {
+	c.wantLevel(now)
 	c.waitFor("", "fsck")
 	for _, half := range halves {
 		c.checkFiles(half, written)

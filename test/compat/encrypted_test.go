@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // encryptedFile has an ext4 image with the encrypted directory of a server, and the master key,
@@ -18,8 +17,6 @@ const encryptedFile = "encrypted.tar.gz"
 
 // clusterSettings are stored by the cluster in that image.
 var clusterSettings = map[string]string{"backup-keep": "7", "s3-region": "eu-2", "balance": "false"}
-
-func hasEncryption(t *testing.T, version string) bool { return levelOf(t, version) >= dfs.ConfigLevel }
 
 // mountImage mounts dir/disk.img at dir/disk. Its next mount is as after a reboot: without keys.
 func mountImage(t *testing.T, dir string) (unmount func()) {
@@ -63,32 +60,43 @@ func writeEncrypted(t *testing.T, version string) []byte {
 	return pack(t, dir)
 }
 
-// TestEncryptedServer starts the encrypted server that each release wrote, and again after an
-// upgrade and a reboot.
+// TestEncryptedServer starts the encrypted server that each release wrote, and again after a
+// reboot, and after finalizing the upgrade and another reboot.
 func TestEncryptedServer(t *testing.T) {
-	needBinary(t)
 	forEachRelease(t, encryptedFile, func(t *testing.T, version, file string) {
-		if !hasEncryption(t, version) {
-			t.Skip("this release has no encryption at rest")
-		}
-		level, dir := levelOf(t, version), t.TempDir()
-		output(t, exec.Command("tar", "-xzf", file, "--no-same-owner", "-C", dir))
-		for _, levelNow := range []uint64{level, fsm.MaxLevel} {
-			unmount := mountImage(t, dir)
+		level, dir := levelOf(t, version), unpack(t, file)
+		mountLocked := func() (unmount func()) {
+			unmount = mountImage(t, dir)
 			if _, err := os.Stat(filepath.Join(dir, "disk/server/secret")); err == nil {
 				t.Fatal("the directory can be read without the master key")
 			}
-			c := startEncrypted(t, dir)
-			c.check(level, levelNow)
-			for key, value := range clusterSettings {
-				if got := strings.TrimSpace(c.dfs("admin", "config", "get", key)); got != value {
-					t.Errorf("at level %d, %s is %s; want %s", levelNow, key, got, value)
-				}
-			}
-			c.waitFor("Encryption at rest is required.", "admin", "encryption", "status")
-			c.dfs("admin", "upgrade", "finalize")
+			return unmount
+		}
+		unmount := mountLocked()
+		c := startEncrypted(t, dir)
+		reboot := func() {
 			c.kill()
 			unmount()
+			unmount = mountLocked()
+			c.restart()
 		}
+		c.checkEncrypted(level, levelAtStart(level))
+
+		reboot()
+		c.checkEncrypted(level, levelAtStart(level))
+		c.dfs("admin", "upgrade", "finalize")
+
+		reboot()
+		c.checkEncrypted(level, fsm.MaxLevel)
 	})
+}
+
+func (c *cluster) checkEncrypted(written, now uint64) {
+	c.check(written, now)
+	for key, value := range clusterSettings {
+		if got := strings.TrimSpace(c.dfs("admin", "config", "get", key)); got != value {
+			c.t.Errorf("at level %d, %s is %s; want %s", now, key, got, value)
+		}
+	}
+	c.waitFor("Encryption at rest is required.", "admin", "encryption", "status")
 }

@@ -10,6 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 var (
@@ -24,52 +27,67 @@ func needBinary(t *testing.T) {
 	}
 }
 
-// forEachRelease runs check with a file of each release in testdata.
+// forEachRelease runs check with the file of that name of each release that has one.
 func forEachRelease(t *testing.T, name string, check func(t *testing.T, version, file string)) {
-	dirs, err := filepath.Glob("testdata/[0-9]*")
-	if err != nil || len(dirs) == 0 {
-		t.Fatalf("no release is recorded: %v", err)
+	needBinary(t)
+	files, err := filepath.Glob(sample("[0-9]*", name))
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no release has recorded %s: %v", name, err)
 	}
-	for _, dir := range dirs {
-		version := filepath.Base(dir)
+	for _, file := range files {
+		version := filepath.Base(filepath.Dir(file))
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			check(t, version, filepath.Join(dir, name))
+			check(t, version, file)
 		})
 	}
 }
 
+func sample(version, name string) string { return filepath.Join("testdata", version, name) }
+
+// unpack returns a new directory with the content of a sample.
+func unpack(t *testing.T, file string) string {
+	dir := t.TempDir()
+	output(t, exec.Command("tar", "-xzf", file, "--no-same-owner", "-C", dir))
+	return dir
+}
+
+// TestRecord adds the samples that a release lacks.
 func TestRecord(t *testing.T) {
 	if *record == "" {
 		t.Skip("run by 'make compat-record'")
 	}
-	writers := map[string]func() []byte{
-		commandsFile: func() []byte { return formatCommands(readCommands(t)) },
-		dataFile:     func() []byte { return writeData(t, *record) },
-	}
-	if hasServers(t, *record) {
-		writers[serverFile] = func() []byte { return writeServer(t, *record) }
-	}
-	if hasEncryption(t, *record) {
-		writers[encryptedFile] = func() []byte { return writeEncrypted(t, *record) }
-	}
-	dir := filepath.Join("testdata", *record)
-	missing := make(map[string][]byte)
-	for name, write := range writers {
-		if _, err := os.Stat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
-			missing[name] = write()
-		}
-	}
-	if len(missing) == 0 {
-		t.Fatalf("%s is recorded already", dir)
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(sample(*record, ""), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for name, content := range missing {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o644); err != nil {
+	recorded := 0
+	for _, kind := range []struct {
+		name  string
+		since uint64 // the first level that has it
+		write func(t *testing.T, version string) []byte
+	}{
+		{commandsFile, fsm.MinLevel, writeCommands},
+		{dataFile, fsm.MinLevel, writeData},
+		{serverFile, fsm.PolicyLevel, writeServer},
+		{backupsFile, fsm.PolicyLevel, writeBackups}, // reads dataFile
+		{threeServersFile, fsm.PolicyLevel, writeThreeServers},
+		{encryptedFile, dfs.ConfigLevel, writeEncrypted},
+	} {
+		file := sample(*record, kind.name)
+		if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) || levelOf(t, *record) < kind.since {
+			continue
+		}
+		content := kind.write(t, *record)
+		if t.Failed() {
+			return
+		}
+		if err := os.WriteFile(file, content, 0o644); err != nil {
 			t.Fatal(err)
 		}
+		recorded++
+	}
+	if recorded == 0 {
+		t.Fatalf("%s is recorded already", *record)
 	}
 }
 

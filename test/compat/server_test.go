@@ -21,9 +21,10 @@ var archives = map[string][]string{
 	"encrypted": {"./encrypted", "--encryption-key", "offsite.key"},
 }
 
-// hasServers tells whether a release has 'dfs server' and 'dfs offsite'.
-func hasServers(t *testing.T, version string) bool {
-	return levelOf(t, version) >= fsm.PolicyLevel
+// serverSettings make a server quick, and patient with a busy machine. It finalizes nothing by itself.
+var serverSettings = []string{
+	"DFS_NAMENODE_HEARTBEAT=200ms", "DFS_NAMENODE_SUSPECT_AFTER=20s", "DFS_NAMENODE_DOWN_AFTER=1m", "DFS_NAMENODE_FINALIZE_AFTER=0",
+	"DFS_DATANODE_HEARTBEAT=200ms", "DFS_DATANODE_RESERVE=1MiB",
 }
 
 // startServer starts the server in dir/name on new ports, and waits until its DataNode is up.
@@ -34,11 +35,9 @@ func startServer(t *testing.T, dir, name string, flags ...string) *cluster {
 	c.env = []string{"HOME=" + t.TempDir(), "DFS_NAMENODES=" + c.nameNode, "DFS_SECRET_FILE=" + name + "/secret"}
 	settings := []string{
 		"DFS_NAMENODE_ADDR=" + addr, "DFS_NAMENODE_RAFT_ADDR=" + port.Addr(t), "DFS_DATANODE_ADDR=" + dataAddr, "DFS_GATEWAY_S3=" + port.Addr(t),
-		"DFS_NAMENODE_HEARTBEAT=200ms", "DFS_NAMENODE_SUSPECT_AFTER=20s", "DFS_NAMENODE_DOWN_AFTER=1m",
-		"DFS_NAMENODE_FINALIZE_AFTER=0", "DFS_NAMENODE_TRASH_EXPIRY=876000h",
-		"DFS_DATANODE_HEARTBEAT=200ms", "DFS_DATANODE_RESERVE=1MiB",
+		"DFS_NAMENODE_TRASH_EXPIRY=876000h",
 	}
-	c.launch(settings, append([]string{"server", "--dir", name}, flags...))
+	c.launch(append(settings, serverSettings...), append([]string{"server", "--dir", name}, flags...))
 	c.waitFor(dataAddr, "nodes")
 	return c
 }
@@ -67,14 +66,8 @@ func writeServer(t *testing.T, version string) []byte {
 
 // forEachServer runs check in a copy of what each release with servers wrote.
 func forEachServer(t *testing.T, check func(t *testing.T, level uint64, dir string)) {
-	needBinary(t)
 	forEachRelease(t, serverFile, func(t *testing.T, version, file string) {
-		if !hasServers(t, version) {
-			t.Skip("this release has no servers")
-		}
-		dir := t.TempDir()
-		output(t, exec.Command("tar", "-xzf", file, "--no-same-owner", "-C", dir))
-		check(t, levelOf(t, version), dir)
+		check(t, levelOf(t, version), unpack(t, file))
 	})
 }
 
@@ -83,12 +76,14 @@ func TestServerDirectory(t *testing.T) {
 	forEachServer(t, func(t *testing.T, level uint64, dir string) {
 		key := adminKey(t, filepath.Join(dir, "server", "env"))
 		c := startServer(t, dir, "server")
-		c.check(level, level)
+		c.check(level, levelAtStart(level))
+
+		c.restart()
+		c.check(level, levelAtStart(level))
 		c.dfs("admin", "upgrade", "finalize")
 		c.pipe(lines(2000), "upload", "--replication", "1", "-", "/new")
-		c.kill()
 
-		c = startServer(t, dir, "server")
+		c.restart()
 		c.check(level, fsm.MaxLevel)
 		admin := *c
 		admin.env = append(c.env[:2:2], "DFS_KEY="+key)
