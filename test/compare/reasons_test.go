@@ -8,4 +8,6 @@ package compare
 //	{"s3: *If-Unmodified-Since*", "status: 501 * -> 200 OK", "the condition holds"},
 //
 // A changed result also belongs in the changelog, with its test. A release empties the table.
-var reasons = []reason{}
+var reasons = []reason{
+	{"operator: tar xOf manual.dfsbackup backup.json*", `json.state_level: "number" -> absent`, "level has the real level, and the last release reads that too"},
+}
