@@ -4,7 +4,9 @@ package faults
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
@@ -140,9 +143,15 @@ func TestAnUpgradeInTheWrongOrder(t *testing.T) {
 
 	c.restartWith("s1", "")
 	c.WaitUntil("s1 refuses the others", func() bool { return strings.Contains(c.Log("s1"), `runs version \"0.10.0\"`) })
+	direct := http.Client{Transport: c.Transport(), Timeout: time.Minute} // the command line would ask the leader
 	c.WaitUntil("s1 says why it has no leader", func() bool {
-		status, err := admin.New(c.ClientOf(c.URL("s1"))).Status(c.t.Context())
-		return err == nil && status.Has(health.VersionRefused)
+		response, err := direct.Get(strings.Replace(c.URL("s1"), "https:", "http:", 1) + protocol.GetStatus.Pattern)
+		if err != nil {
+			return false
+		}
+		defer response.Body.Close()
+		var status health.Status
+		return json.NewDecoder(response.Body).Decode(&status) == nil && status.Has(health.VersionRefused)
 	})
 	c.write(c.old)
 	c.awaitLevel(dfs.FloorLevel - 1)

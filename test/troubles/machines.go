@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"testing"
 
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -249,14 +250,15 @@ func networkTroubles() []trouble {
 	}}
 }
 
+func upgrade(id string) func(*scene) {
+	return func(s *scene) {
+		s.SetBinary(id, "")
+		s.restart(id)
+	}
+}
+
 // upgradeTroubles befall two servers of the previous release.
 func upgradeTroubles() []trouble {
-	upgrade := func(id string) func(*scene) {
-		return func(s *scene) {
-			s.SetBinary(id, "")
-			s.restart(id)
-		}
-	}
 	return []trouble{{
 		name:   "one server is upgraded",
 		bring:  upgrade("s1"),
@@ -269,22 +271,26 @@ func upgradeTroubles() []trouble {
 	}}
 }
 
-// floorTroubles befall three servers of a release that is too old for a rolling upgrade.
-func floorTroubles() []trouble {
+// belowFloor is a release that is too old for a rolling upgrade.
+func belowFloor(t testing.TB) string { return faults.Earlier(t, faults.ReleaseBelowFloor) }
+
+// refusedTroubles befall a voter and a spare of belowFloor.
+func refusedTroubles() []trouble {
 	return []trouble{{
-		name: "a server stays off",
-		bring: func(s *scene) {
-			s.Stop("s3")
-			s.UpgradeAll("s1", "s2")
-			s.SetBinary("s3", faults.Earlier(s.t, faults.ReleaseBelowFloor))
-		},
+		name:   "the spare is not upgraded",
+		bring:  upgrade("s1"),
+		finds:  []finding{{health.VersionRefused, health.AtRisk, "DataNode s2 (0.10.0)"}},
+		remedy: []step{byHand(upgrade("s2"))},
+	}}
+}
+
+// unheardTroubles befall three servers of belowFloor with default settings, of which that stores nothing.
+func unheardTroubles() []trouble {
+	return []trouble{{
+		name:   "a voter stays off",
+		bring:  func(s *scene) { s.Stop("s3"); s.UpgradeAll("s1", "s2") },
 		finds:  []finding{{health.SettingsUnheard, health.Healthy, "s3"}},
 		remedy: []step{run("systemctl start dfs")},
-	}, {
-		name:    "it has the old version",
-		follows: true,
-		finds:   []finding{{health.VersionRefused, health.AtRisk, "NameNode s3 (0.10.0)"}},
-		remedy:  []step{byHand(func(s *scene) { s.SetBinary("s3", ""); s.restart("s3") })},
 	}}
 }
 

@@ -92,7 +92,8 @@ func allSeries() []series {
 		{name: "encryption", options: servers(withDisks(voter(patient), 0), withDisks(spare(patient), 0)), troubles: encryptionTroubles()},
 		{name: "quota", options: servers(voter(), spare()), troubles: quotaTroubles()},
 		{name: "upgrade", options: servers(voter(), spare()), binary: func(t testing.TB) string { return faults.Earlier(t, faults.PreviousRelease) }, troubles: upgradeTroubles()},
-		{name: "floor", options: thrice(voter(patient)), binary: func(t testing.TB) string { return faults.Earlier(t, faults.ReleaseBelowFloor) }, troubles: floorTroubles()},
+		{name: "refused", options: servers(voter(), spare()), binary: belowFloor, troubles: refusedTroubles()},
+		{name: "unheard", options: thrice(faults.Server{}), binary: belowFloor, troubles: unheardTroubles()},
 		{name: "open", options: faults.Options{NameNodes: 1, DataNodes: 2, Open: true}, page: true, troubles: openTroubles()}, // a server never is
 	}
 }
