@@ -20,6 +20,7 @@ func (n *NameNode) newOverview() *overview.Overview {
 		TimeOfDay:     n.guard.Time,
 		LastCommitted: func() protocol.LastCommitted { return n.describeCommitted(n.entryToCompare()) },
 		ConflictWith:  n.members.ConflictWith,
+		AskMembers:    n.members.Ask,
 		RetryLinks:    n.group.RetryLinks,
 		InServer:      n.config.Server,
 		Providers:     n.security.ProviderHealth,

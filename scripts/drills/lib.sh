@@ -21,7 +21,7 @@
 # blocks of a page, such as settings. Lines on a host see the env file of its server, and the
 # others that of host1, or of the host given to `be_operator`. To run one drill:
 #
-#   DFS_BINARY=bin/dfs scripts/drills/NAME
+#   DFS_BINARY=$PWD/bin/dfs scripts/drills/NAME
 #
 # A drill fails when a line fails, is not run, or lacks the output that the page shows; when a call
 # of the load fails outside an outage that the page announces; and when a file that was acknowledged
@@ -557,7 +557,7 @@ start_servers() {
 start_cluster() {
   make_hosts
   be_operator host1
-  follow daemons/start "export DFS_NAMENODES" # an earlier version has no `dfs status`
+  follow daemons/start "export DFS_NAMENODES"
   until_true "the cluster does not get ready" ready 3 3
   start_load
   more 6

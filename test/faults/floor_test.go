@@ -145,7 +145,7 @@ func TestAnUpgradeInTheWrongOrder(t *testing.T) {
 	c.WaitUntil("s1 refuses the others", func() bool { return strings.Contains(c.Log("s1"), `runs version \"0.10.0\"`) })
 	direct := http.Client{Transport: c.Transport(), Timeout: time.Minute} // the command line would ask the leader
 	c.WaitUntil("s1 says why it has no leader", func() bool {
-		response, err := direct.Get(strings.Replace(c.URL("s1"), "https:", "http:", 1) + protocol.GetStatus.Pattern)
+		response, err := direct.Get(c.URL("s1") + protocol.GetStatus.Pattern)
 		if err != nil {
 			return false
 		}

@@ -357,7 +357,7 @@ func (o *Overview) RolledBack() bool {
 // history is fetched again from one that did not answer: it may have learnt of older events.
 func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.Time) (health.NameNode, time.Time) {
 	if m.URL == "" {
-		return health.NameNode{Problem: "it has not announced its URL yet"}, time.Time{}
+		return o.withoutURL(ctx, m.ID), time.Time{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -391,6 +391,19 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 		known = now
 	}
 	return reply.NameNode, known.Add(-overlap)
+}
+
+// withoutURL describes a member whose URL the state lacks. Among outdated members, a NameNode applies no
+// entry, and so may know no URL: only their Raft ports tell that they run.
+func (o *Overview) withoutURL(ctx context.Context, id dfs.NodeID) health.NameNode {
+	if o.AskMembers != nil {
+		for _, m := range o.AskMembers(ctx) {
+			if m.ID == id && m.Problem == "" && m.MaxLevel < dfs.FloorLevel {
+				return health.NameNode{Reachable: true, Outdated: true, Version: m.Version, Level: m.MaxLevel}
+			}
+		}
+	}
+	return health.NameNode{Problem: "it has not announced its URL yet"}
 }
 
 // Backups returns what each NameNode has last said of its backups.

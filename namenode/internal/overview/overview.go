@@ -70,6 +70,9 @@ type Config struct {
 	StateBytes int64 // of memory that the namespace may take
 	// StateLimit returns a limit that takes the place of StateBytes, and the voters that set it. It may be nil.
 	StateLimit func() (bytes int64, setBy []string)
+
+	// AskMembers asks the Raft ports of all members what they support. It may be nil.
+	AskMembers func(context.Context) []protocol.UpgradeMember
 }
 
 // Leadership is what only a leader knows.
@@ -131,9 +134,10 @@ func (o *Overview) getStatus(c *calls.Call) (calls.Reply, error) {
 	if err != nil || own || status.Leader != "" {
 		return calls.OK(status), err
 	}
-	// Whoever says that it leads is asked, also if this NameNode does not hear it over Raft.
+	// Whoever says that it leads is asked, also if this NameNode does not hear it over Raft. An outdated
+	// one would blame the network for that.
 	for _, n := range status.NameNodes {
-		if n.Follows == n.ID && n.ID != string(o.ID) {
+		if n.Follows == n.ID && n.ID != string(o.ID) && !n.Outdated {
 			if leaders := o.relay(c.Context(), &n); leaders != nil {
 				return calls.OK(leaders), nil
 			}
