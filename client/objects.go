@@ -48,12 +48,23 @@ type Object struct {
 	DeleteMarker bool       `json:"delete_marker,omitempty"`
 	Prefix       bool       `json:"prefix,omitempty"` // it has only a Key
 	Lock         ObjectLock `json:"lock,omitzero"`
+	// Modified is since when the key has had this content, if that is not MTime, which a writer may
+	// choose and a copy keeps.
+	Modified time.Time `json:"-"`
+}
+
+// LastModified returns the time that S3 shows.
+func (o Object) LastModified() time.Time {
+	if o.Modified.IsZero() {
+		return o.MTime
+	}
+	return o.Modified
 }
 
 func objectOf(o *protocol.Object) Object {
 	object := Object{
 		Entry: entryOf(o.Entry), Key: o.Name, VersionID: o.VersionID.String(), Latest: o.Latest, DeleteMarker: o.DeleteMarker, Prefix: o.Prefix,
-		Lock: ObjectLock{Mode: o.Lock.Mode, Hold: o.Lock.Hold},
+		Lock: ObjectLock{Mode: o.Lock.Mode, Hold: o.Lock.Hold}, Modified: o.Modified,
 	}
 	if o.Lock.Mode != "" {
 		object.Lock.Until = time.UnixMilli(o.Lock.Until).UTC()
@@ -101,6 +112,7 @@ func (b Bucket) Open(ctx context.Context, key, version string) (file *File, obje
 }
 
 // OpenWith is Open for a caller who may need only a part of the object, as in Client.OpenWith.
+// The entry that Range gets has the LastModified as its MTime.
 func (b Bucket) OpenWith(ctx context.Context, key, version string, options OpenOptions) (file *File, object Object, err error) {
 	for range maxReopens {
 		if file, object, err = b.find(ctx, key, version, &options); CodeOf(err) != ErrConflict {

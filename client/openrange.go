@@ -82,7 +82,9 @@ func (c *Client) extendTo(ctx context.Context, path dfs.Path, start protocol.Fil
 // describeObject returns the layout of an object that has not come with it. Choose may be nil.
 func (c *Client) describeObject(ctx context.Context, path dfs.Path, o *protocol.Object, choose chooseRange) (protocol.File, error) {
 	if choose != nil {
-		if offset, length := choose.within(entryOf(o.Entry)); length < o.Size {
+		object := objectOf(o)
+		object.MTime = object.LastModified()
+		if offset, length := choose.within(object.Entry); length < o.Size {
 			return c.downloads.Describe(ctx, path, o.Inode, offset, offset+length, guessExtents(o.Chunks, o.Size, length))
 		}
 	}

@@ -103,6 +103,7 @@ func (c *RestoreVersion) insertNewest(tx *transaction, slot *tree.Slot, content 
 		return err
 	}
 	inserted := tx.tree.InsertVersion(slot, content, version)
+	goesBack := tx.tree.GoesBack(slot.Current, inserted)
 	switch {
 	case slot.Current == nil:
 	case slot.Current.Directory:
@@ -114,7 +115,10 @@ func (c *RestoreVersion) insertNewest(tx *transaction, slot *tree.Slot, content 
 	if !version.Marker {
 		tx.clearSlot(slot)
 		tx.emitParents(slot.Dir, slot.Missing())
-		tx.tree.Promote(inserted, at, tx.clock)
+		current := tx.tree.Promote(inserted, at, tx.clock)
+		if !goesBack {
+			tx.tree.ShowImportedTime(current)
+		}
 		tx.emitContent(path, nil)
 	}
 	return nil

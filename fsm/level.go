@@ -193,6 +193,7 @@ func (s *tables) configureTree() {
 	}
 	s.tree.Reserved, s.tree.StripsCopies = s.level >= NamespaceLevel, s.level >= GrantsLevel
 	s.tree.KeepsOrigins = s.level >= dfs.OriginsLevel
+	s.tree.DatesObjects = s.level >= dfs.Level012
 	if s.level >= dfs.WorkloadsLevel {
 		s.keys.UseTokenRights()
 	}

@@ -166,7 +166,7 @@ func (tx *transaction) publishDirectory(d *destination, path dfs.Path) Result {
 
 // DeleteObject without a Version deletes an object for good or, in a versioned bucket, adds a
 // delete marker. With one it destroys that version or marker; no other command does. What is not
-// there is no error.
+// there is no error, unless it is to have an ETag.
 type DeleteObject struct {
 	ObjectRef
 	Match dfs.ObjectMatch
@@ -195,6 +195,9 @@ func (c *DeleteObject) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	n, marks := tx.tree.Version(&slot, c.Version), c.Version == 0 && slot.Config().Versioning != ""
+	if n == nil && c.Match.ETag != "" && tx.level >= dfs.Level012 {
+		return Result{}, c.missing()
+	}
 	if n == nil && (!marks || c.Match != dfs.ObjectMatch{} || c.Expired) {
 		return Result{Version: c.Version}, nil
 	}

@@ -25,6 +25,7 @@ type Object struct {
 	Prefix    bool
 	Lock      dfs.ObjectLock
 	Since     time.Time // in a listing, when it became noncurrent
+	Modified  time.Time // as S3 shows it; only a View tells it
 
 	record *tree.Inode
 }
@@ -68,6 +69,7 @@ func (v View) Object(ref ObjectRef) (Object, error) {
 		return Object{}, ref.missing()
 	}
 	o := objectOf(tree.Object{Key: ref.Key, Record: n, VersionID: versionOf(&slot, n), Latest: n == latest})
+	o.Modified = v.state.tree.LastModified(slot.Top, n)
 	if operation == "GetObject" || operation == "HeadObject" { // their headers show the lock
 		if o.Lock.Hold && denied("s3:GetObjectLegalHold") != nil {
 			o.Lock.Hold = false
@@ -107,7 +109,16 @@ func (v View) Objects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool) (*Ob
 	if err := v.demandListing(action, bucket, q); err != nil {
 		return nil, err
 	}
-	return v.state.ListObjects(bucket, q, fn)
+	top, err := v.state.tree.Bucket(bucket)
+	if err != nil {
+		return nil, err
+	}
+	return v.state.ListObjects(bucket, q, func(o Object) bool {
+		if !o.Prefix {
+			o.Modified = v.state.tree.LastModified(top.ID, o.record)
+		}
+		return fn(o)
+	})
 }
 
 // ListObjects lists a page of a bucket: see tree.Tree.ListObjects. The objects have no Path.

@@ -96,6 +96,7 @@ var cases = []struct {
 	{OffsiteLate, AtRisk, func(s *Status) {
 		s.Offsite = []Offsite{{"/a", "/t", 60, "p", 120, ""}, {"/b", "/t", 0, "p", 9999, ""}, {"/it's", "/t", 3600, "p", 4 * 3600, ""}}
 	}, "/it's to /t is late: 4 hours behind"},
+	{OffsiteCold, Healthy, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 60, "p", 1, "2 are in GLACIER" + ColdEnding}} }, "cold storage: 2 are in GLACIER"},
 	{OffsiteFailed, AtRisk, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 60, "p", 1, "no disk"}} }, "/a to /t failed: no disk"},
 	{OffsiteFailed, Healthy, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 0, "p", 1, "no disk"}} }, "/a to /t failed: no disk"},
 	{NoOffsite, Healthy, func(s *Status) { s.Offsite = []Offsite{{Dir: "/", Target: "(none)"}} }, "has no off-site copy"},

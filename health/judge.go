@@ -29,6 +29,7 @@ const (
 	BackupFailing    Cause = "backup_failing"     // at risk: the last backup of the namespace failed
 	BackupOld        Cause = "backup_old"         // at risk: the newest backup is three intervals old
 	OffsiteLate      Cause = "offsite_late"       // at risk: an off-site copy is two intervals behind
+	OffsiteCold      Cause = "offsite_cold"       // notice: a part of the last restore point is in a storage class that has to be thawed, such as GLACIER
 	OffsiteFailed    Cause = "offsite_failed"     // at risk: the last off-site run failed; a notice if it has no `--every`
 	NoOffsite        Cause = "no_offsite"         // notice: the site was restored, and has no off-site copy yet
 	NoBackups        Cause = "no_backups"         // notice: no NameNode writes backups

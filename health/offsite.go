@@ -22,8 +22,11 @@ type Offsite struct {
 	Interval float64 `json:"interval_seconds"`  // 0: its runs follow no schedule, so it is never late
 	Point    string  `json:"point,omitempty"`   // the last complete restore point
 	Lag      float64 `json:"lag_seconds"`       // since that point's snapshot, or else since the first run began
-	Problem  string  `json:"problem,omitempty"` // why the last run has failed or left something out
+	Problem  string  `json:"problem,omitempty"` // why the last run has failed or left something out; or what is in cold storage
 }
+
+// ColdEnding ends the Problem of a run that has succeeded, and has found a part of its point in cold storage.
+const ColdEnding = ", and a restore needs them thawed"
 
 // Progress says how far the copy is behind.
 func (c Offsite) Progress() string {
@@ -43,7 +46,10 @@ func (j *judge) offsite() {
 			j.add(NoOffsite, Healthy, subject, "This site was restored, and has no off-site copy: its old archive takes no points of a new cluster.",
 				fmt.Sprintf("Run `dfs offsite run / TARGET`, with a new place as TARGET. If you want no copy, run `dfs offsite forget %s`.", subject))
 		}
-		if c.Problem != "" {
+		if strings.HasSuffix(c.Problem, ColdEnding) {
+			j.add(OffsiteCold, Healthy, subject, fmt.Sprintf("The off-site copy of %s to %s is in cold storage: %s.", c.Dir, c.Target, quoted(c.Problem)),
+				fmt.Sprintf("If a restore cannot wait for that, keep the archive out of the lifecycle rules of its bucket, and move its objects back. If the copy is no longer wanted, run `dfs offsite forget %s`.", subject))
+		} else if c.Problem != "" {
 			state := Healthy // a copy by hand does not change the exit code of 'dfs status'
 			if c.Interval > 0 {
 				state = AtRisk

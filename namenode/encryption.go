@@ -12,9 +12,11 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 )
 
@@ -67,6 +69,18 @@ func (c *Config) backupKey() func() *agekey.Key {
 		return nil
 	}
 	return c.Keyring.Master
+}
+
+// freezeForKeeper fails a scheduled backup that would leave a cluster which requires encryption in plain.
+func (n *NameNode) freezeForKeeper() (*fsm.State, backup.Header, error) {
+	state, header, err := n.backups.freeze()
+	if err != nil || !state.RequiresEncryption() || n.keeper.Key != nil {
+		return state, header, err
+	}
+	if isBucket := strings.Contains(n.config.BackupDir, "://"); !isBucket && encryption.Protects(n.config.BackupDir) {
+		return state, header, nil
+	}
+	return nil, backup.Header{}, dfs.Errorf(dfs.Invalid, "this cluster requires encryption at rest, and %s is not encrypted; start with a master key, or choose an encrypted backup-dir", n.config.BackupDir)
 }
 
 // describeEncryption says how the meta-dir is encrypted. While a kept backup needs a previous master

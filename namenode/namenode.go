@@ -136,7 +136,7 @@ func New(config Config) (*NameNode, error) {
 	if config.BackupDir != "" {
 		n.keeper = backup.NewKeeper(backup.KeeperConfig{
 			ID: config.ID, Shelf: config.BackupShelf, Dir: config.BackupDir, Interval: config.BackupInterval, Keep: config.BackupKeep, Key: config.backupKey(),
-			ClusterID: n.clusterToBackUp, Freeze: n.backups.freeze, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
+			ClusterID: n.clusterToBackUp, Freeze: n.freezeForKeeper, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
 		})
 	}
 	return n, nil

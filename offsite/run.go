@@ -1,6 +1,7 @@
 package offsite
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -154,17 +155,20 @@ func (r *run) loadBase(ctx context.Context) error {
 		return err
 	}
 	r.basePages = make(map[archive.Hash]archive.Hash)
-	for page, err := range r.archive.ReadPages(ctx, pages, r.base.Pages) {
-		if err != nil {
-			return err
-		}
-		if page.Damage != nil {
-			r.Warn(page.Damage.Error() + "; its files are sent again")
-			continue
-		}
-		r.basePages[page.Sum] = page.Name
-		for i := range page.Entries {
-			r.loadEntry(&page.Entries[i])
+	for rest := r.base.Pages; len(rest) > 0; { // an error ends ReadPages
+		for page, err := range r.archive.ReadPages(ctx, pages, rest) {
+			rest = rest[1:]
+			if err != nil && !errors.Is(err, archive.ErrCold) { // new points must not wait for a thaw
+				return err
+			}
+			if lost := cmp.Or(err, page.Damage); lost != nil {
+				r.Warn(lost.Error() + "; its files are sent again")
+				continue
+			}
+			r.basePages[page.Sum] = page.Name
+			for i := range page.Entries {
+				r.loadEntry(&page.Entries[i])
+			}
 		}
 	}
 	const consequence = "so this run reads all files once, and sends what differs"
@@ -385,7 +389,9 @@ func (r *run) secure(ctx context.Context) error {
 		stale, r.archive.LockUntil, r.point.LockedUntil = !until.Equal(r.archive.LockUntil), until, until
 	}
 	var extend []archive.Object
+	var cold coldObjects
 	need := func(dir string, name archive.Hash, o archive.Object, there, locked bool) {
+		cold.add(o)
 		if !there {
 			err = dfs.Errorf(dfs.Conflict, "%s/%s has vanished or changed during the run; the next run sends it again", dir, name)
 		} else if r.LockFor > 0 && (stale || !locked) {
@@ -407,6 +413,9 @@ func (r *run) secure(ctx context.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if r.point.Cold = cold.String(); r.point.Cold != "" {
+		r.Warn(r.point.Cold)
 	}
 	return eachObject(ctx, extend, func(ctx context.Context, o archive.Object) error {
 		return r.archive.Store.(archive.Locker).Extend(ctx, o, r.archive.LockUntil) // checkLock has seen the type

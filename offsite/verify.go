@@ -36,6 +36,8 @@ type Verified struct {
 	Packs   int   `json:"packs"`
 	Damaged int   `json:"damaged"` // objects
 	Files   int64 `json:"damaged_files"`
+	Cold    int   `json:"cold_packs,omitempty"`   // by the listing
+	Unread  int   `json:"unread_packs,omitempty"` // that ReadData could not check, since they are not thawed
 }
 
 // usedPack is what the pages say of a pack.
@@ -196,9 +198,11 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 		}
 	}
 	var intact []archive.Hash
+	var cold coldObjects
 	for _, name := range slices.SortedFunc(maps.Keys(v.used), func(a, b archive.Hash) int { return bytes.Compare(a[:], b[:]) }) {
 		o, there := listing[name.String()]
 		v.Packs++
+		cold.add(o)
 		v.bad[name] = !there || o.Size != v.used[name].size || noted[name]
 		if !v.bad[name] {
 			intact = append(intact, name)
@@ -212,6 +216,9 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 			v.report(archive.Packs, name.String(), archive.Packs+"/"+name.String()+" is missing")
 		}
 	}
+	if v.Cold = cold.count; v.Cold > 0 {
+		v.Warn(cold.String())
+	}
 	if !v.ReadData {
 		return nil
 	}
@@ -223,13 +230,19 @@ func (v *verifier) checkPacks(ctx context.Context) error {
 	whole := make(map[archive.Hash]bool)
 	for result, err := range archive.Ahead(3, intact, func(name archive.Hash) (outcome, error) {
 		err := v.readPack(ctx, listing[name.String()], name)
-		if useless(err) {
+		if useless(err) || errors.Is(err, archive.ErrCold) {
 			return outcome{name, err}, nil
 		}
 		return outcome{pack: name}, err
 	}) {
 		if err != nil {
 			return err
+		}
+		if errors.Is(result.damage, archive.ErrCold) {
+			if v.Unread++; v.Unread == 1 {
+				v.Warn(result.damage.Error())
+			}
+			continue
 		}
 		whole[result.pack] = result.damage == nil
 		if result.damage != nil {

@@ -97,7 +97,7 @@ run_sim_dealt() { # by the commit's date in UTC; the histories take the seeds th
 suite sim-daemons always any
 run_sim_daemons() { go_test ./test/sim -run=TestSimulation -seeds=50; }
 
-suite import-stores all root awscli nginx conda:garage conda:minio-client conda:minio-server conda:seaweedfs
+suite import-stores all root awscli ceph-mon ceph-osd nginx radosgw conda:garage conda:minio-client conda:minio-server conda:seaweedfs
 run_import_stores() {
   process_test ./test/faces -run='ImportFromOtherStores|SameResponsesAsMinIO|NobodyGainsARightByTheMove' -other-stores -exec="unshare -n sh -c 'ip link set lo up && exec \"\$@\"' -"
 }

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/dfs-go/dfs-go/fsm/internal/document"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Lifecycle rules count the age of an object from its arrival under its key. MTime cannot tell that,
@@ -35,13 +36,21 @@ func (t *Tree) Arrival(top uint64, n *Inode) int64 {
 	return arrival
 }
 
-// keepArrival is told of a file whose ctime is about to advance.
+// keepArrival is told of a file whose ctime has advanced, as changed is about to replace old.
 func (t *Tree) keepArrival(old, changed *Inode) {
+	goesBack := t.GoesBack(old, changed)
+	slack := int64(arrivalSlack)
+	if _, put := changed.Attributes().Get(dfs.AttrETag); put && t.DatesObjects { // new tags must not change its Last-Modified
+		slack = 0
+	}
 	switch {
 	case changed.MTime != old.MTime:
 		t.arrivals.Delete(old.ID)
-	case t.KeepsOrigins && t.moment.Clock-old.MTime > arrivalSlack:
+	case t.KeepsOrigins && t.moment.Clock-old.MTime > slack:
 		t.arrivals.Set(old.ID, t.ownArrival(old)-old.MTime)
+	}
+	if goesBack {
+		t.showArrival(changed)
 	}
 }
 

@@ -29,6 +29,7 @@ func (t *Tree) Supersede(at Place, next *Inode, how Supersession) {
 	if !how.exact {
 		next = t.makeVersions(at, next, &how)
 	}
+	goesBack := next != nil && t.GoesBack(at.Old, next)
 	if at.Old != nil {
 		t.leaving(at.Old)
 	}
@@ -48,6 +49,9 @@ func (t *Tree) Supersede(at Place, next *Inode, how Supersession) {
 	if next = t.arriving(next); next.ID == 0 {
 		next.Parent, next.Name = parent, name
 		t.Add(next)
+		if goesBack {
+			t.showArrival(next)
+		}
 		return
 	}
 	t.move(next, parent, name)

@@ -108,8 +108,8 @@ func (t *Tree) stampChange(old, changed *Inode) {
 	switch now := t.moment.Clock; {
 	case now == 0:
 	case !old.Directory:
-		t.keepArrival(old, changed)
 		changed.setCTime(now)
+		t.keepArrival(old, changed)
 	default:
 		times := t.TimesOf(old.ID)
 		before, _ := old.Attributes().Get(dfs.AttrMTime)

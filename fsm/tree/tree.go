@@ -42,6 +42,7 @@ type Tree struct {
 	KeepsCTime   bool // files may have one
 	// KeepsOrigins has the tree note when things arrive, and from which directories they go into the trash.
 	KeepsOrigins bool
+	DatesObjects bool // see LastModified
 	refs         References
 
 	index
@@ -79,7 +80,7 @@ func (t *Tree) Copy(refs References) Tree {
 		index: t.index.copy(), history: t.history.copy(), accounts: t.accounts.copy(),
 		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(), pages: t.pages.copy(),
 		links: t.links.copy(), fragments: t.fragments.copy(), buckets: t.buckets.copy(),
-		times: dirTimes{t.times.Copy()}, arrivals: t.arrivals.Copy(), KeepsOrigins: t.KeepsOrigins,
+		times: dirTimes{t.times.Copy()}, arrivals: t.arrivals.Copy(), KeepsOrigins: t.KeepsOrigins, DatesObjects: t.DatesObjects,
 	}
 }
 

@@ -328,8 +328,8 @@ func (t *Tree) CheckPromotion(at Place, n *Inode) error {
 }
 
 // Promote makes a noncurrent version the current one, at the place that was claimed for its key.
-// What stood there has been destroyed.
-func (t *Tree) Promote(n *Inode, at Place, now int64) {
+// What stood there has been destroyed. It returns the new record.
+func (t *Tree) Promote(n *Inode, at Place, now int64) *Inode {
 	current, o := t.duplicateVersion(n), n.getObject()
 	o.rest, o.noncurrent, at.Old = at.rest, nil, nil
 	current.setObject(o)
@@ -337,6 +337,7 @@ func (t *Tree) Promote(n *Inode, at Place, now int64) {
 	defer t.releasePages(current)
 	t.Discard(n)
 	t.Supersede(at, current, Supersession{Now: now, Implicit: true, exact: true})
+	return current
 }
 
 // TrashPath returns the path to which a version in a slot can be restored from the trash.

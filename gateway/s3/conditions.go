@@ -159,8 +159,19 @@ func (b bucket) parseMatch(key, version string, want conditions) (out client.Obj
 			return out, s3err.InvalidArgument("The size of a condition cannot be read.", "x-amz-if-match-size", want.size)
 		}
 	}
-	out.ETag, err = b.oneETag(key, version, want.match)
-	return out, err
+	if out.ETag, err = b.oneETag(key, version, want.match); err != nil || want.modified == "" {
+		return out, err
+	}
+	// The NameNodes compare the time of the file, so they get the content version which has this Last-Modified.
+	found, err := b.objects().Stat(b.Context, key, version)
+	if err != nil { // they have their own say about what is missing, or may not be read
+		return out, nil
+	}
+	if found.LastModified().Unix() != out.MTime.Unix() {
+		return out, s3err.PreconditionFailed("If-Match-Last-Mod-Time")
+	}
+	out.MTime, out.Version = time.Time{}, found.Version
+	return out, nil
 }
 
 var errChangedMeanwhile = s3err.New(http.StatusConflict, "ConditionalRequestConflict", "The object was changed during this conditional write. Try again.")

@@ -2,6 +2,8 @@ package s3
 
 import (
 	"bytes"
+	"crypto/md5"
+	"encoding/base64"
 	"io"
 	"net/http"
 	"testing"
@@ -115,5 +117,57 @@ func TestAConditionHoldsUntilTheChange(t *testing.T) {
 		if client.CodeOf(err) != client.ErrConflict {
 			t.Errorf("an update of the replaced object: %v", err)
 		}
+	})
+}
+
+func TestAConditionalDeleteOfAMissingObjectFails(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		b.want("200", "PUT", "/versioned", nil, "X-Amz-Bucket-Object-Lock-Enabled", "true")
+		for _, bucket := range []string{"/box", "/versioned"} {
+			etag := b.want("200", "PUT", bucket+"/lock", []byte("job")).Header.Get("ETag")
+			b.want("204", "DELETE", bucket+"/lock", nil, "If-Match", etag)
+			for _, match := range []string{etag, "*"} {
+				b.want("404 NoSuchKey", "DELETE", bucket+"/lock", nil, "If-Match", match)
+			}
+			if code := b.deleteWithETag(bucket, "lock", etag); code != "NoSuchKey" {
+				t.Errorf("in a batch for %s: %q", bucket, code)
+			}
+			b.want("204", "DELETE", bucket+"/lock", nil, "If-None-Match", "*")
+			b.want("204", "DELETE", bucket+"/lock", nil, "X-Amz-If-Match-Size", "3")
+		}
+		version := b.want("200", "PUT", "/versioned/k", nil).Header.Get("X-Amz-Version-Id")
+		b.want("204", "DELETE", "/versioned/k?versionId="+version, nil, "If-Match", "*")
+		b.want("404 NoSuchVersion", "DELETE", "/versioned/k?versionId="+version, nil, "If-Match", "*")
+		b.want("204", "DELETE", "/versioned/k?versionId="+version, nil, "X-Amz-If-Match-Size", "0")
+	})
+}
+
+// deleteWithETag sends a batch of one, and returns the code of its error.
+func (c *caller) deleteWithETag(bucket, key, etag string) string {
+	return c.deleteBatch(bucket, "<Delete><Object><Key>"+key+"</Key><ETag>"+etag+"</ETag></Object></Delete>")
+}
+
+func (c *caller) deleteBatch(bucket, document string) (code string) {
+	sum := md5.Sum([]byte(document))
+	return c.want("200", "POST", bucket+"?delete", []byte(document), "Content-MD5", base64.StdEncoding.EncodeToString(sum[:])).Field("Code")
+}
+
+func TestTheETagsOfABatchDeletePassAPolicyThatDemandsIfMatch(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		job := b.user("job", "write:/s3/box")
+		b.want("204", "PUT", "/box?policy", []byte(`{"Statement":{"Effect":"Deny","Principal":"*","Action":"s3:DeleteObject","Resource":"arn:aws:s3:::box/*","Condition":{"Null":{"s3:if-match":"true"}}}}`))
+		etag := job.want("200", "PUT", "/box/k", []byte("data")).Header.Get("ETag")
+		job.want("200", "PUT", "/box/other", []byte("data"))
+		if code := job.deleteWithETag("/box", "k", `"other"`); code != "PreconditionFailed" {
+			t.Errorf("with a wrong ETag: %q", code)
+		}
+		mixed := "<Delete><Object><Key>k</Key><ETag>" + etag + "</ETag></Object><Object><Key>other</Key></Object></Delete>"
+		if code := job.deleteBatch("/box", mixed); code != "AccessDenied" {
+			t.Errorf("without an ETag: %q", code)
+		}
+		job.want("404 NoSuchKey", "GET", "/box/k", nil)
+		job.holds("/box/other", []byte("data"))
 	})
 }

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"cmp"
+	"context"
 	"encoding/xml"
 	"errors"
 	"net/http"
@@ -24,7 +25,7 @@ type doomed struct {
 	Other                        s3xml.Unknown `xml:",any"` // a condition that is overlooked would delete too much
 }
 
-func (c *call) remove(key, version string, want conditions) (out client.DeletedObject, _ error) {
+func (c *call) remove(ctx context.Context, key, version string, want conditions) (out client.DeletedObject, _ error) {
 	key = c.face.objectKey(key)
 	if err := cmp.Or(checkKeyText(key), checkVersionID("versionId", version)); err != nil {
 		return out, err
@@ -33,10 +34,12 @@ func (c *call) remove(key, version string, want conditions) (out client.DeletedO
 	if err != nil {
 		return out, err
 	}
-	out, err = c.bucket.objects().Delete(c.Context, key, client.DeleteObjectOptions{VersionID: version, Match: expected.forExisting(), BypassGovernance: bypassesGovernance(c.header)})
+	out, err = c.bucket.objects().Delete(ctx, key, client.DeleteObjectOptions{VersionID: version, Match: expected.forExisting(), BypassGovernance: bypassesGovernance(c.header)})
 	switch {
-	case errors.Is(err, client.ErrNoSuchKey): // S3 deletes with success what is not there
-		return out, nil
+	case errors.Is(err, client.ErrNoSuchKey), errors.Is(err, client.ErrNoSuchVersion):
+		if want.match == "" { // S3 deletes with success what is not there
+			return out, nil
+		}
 	case errors.Is(err, client.ErrConflict) && expected != expectation{}:
 		return out, c.bucket.failedCondition(key, version, expected)
 	case errors.Is(err, client.ErrIsSymlink):
@@ -46,7 +49,7 @@ func (c *call) remove(key, version string, want conditions) (out client.DeletedO
 }
 
 func (c *call) deleteObject() error {
-	deleted, err := c.remove(c.key, c.query.Get("versionId"), c.conditions())
+	deleted, err := c.remove(c.Context, c.key, c.query.Get("versionId"), c.conditions())
 	if err != nil {
 		return err
 	}
@@ -67,6 +70,19 @@ type deletion struct {
 
 var errNotTried = s3err.New(http.StatusServiceUnavailable, "NotTried", "The request failed before it came to this object.")
 
+// removeItem has policies take the ETag of an item for its If-Match.
+func (c *call) removeItem(o doomed) (client.DeletedObject, error) {
+	ctx := c.Context
+	if o.ETag != "" {
+		item := *c
+		item.header = c.header.Clone()
+		item.header.Set("If-Match", o.ETag)
+		ctx, _ = c.face.gate.ActFor(ctx, c.signed.Signer, string(item.facts()))
+	}
+	want := conditions{match: o.ETag, modified: o.LastModifiedTime, size: o.Size, unmodifiedSince: c.header.Get("If-Unmodified-Since")}
+	return c.remove(ctx, o.Key, o.VersionID, want)
+}
+
 func (c *call) deleteObjects() error {
 	var list deletion
 	if err := c.readXML(maxListXML, &list); err != nil {
@@ -86,9 +102,7 @@ func (c *call) deleteObjects() error {
 	deleted, failures := make([]client.DeletedObject, len(list.Objects)), slices.Repeat([]error{errNotTried}, len(list.Objects))
 	err := each(len(list.Objects), func(i int) error {
 		var err error
-		o := list.Objects[i]
-		want := conditions{match: o.ETag, modified: o.LastModifiedTime, size: o.Size, unmodifiedSince: c.header.Get("If-Unmodified-Since")}
-		deleted[i], err = c.remove(o.Key, o.VersionID, want)
+		deleted[i], err = c.removeItem(list.Objects[i])
 		if failures[i] = err; err != nil && gateway.Status(err) == http.StatusServiceUnavailable {
 			return err // each of the others would wait as long
 		}

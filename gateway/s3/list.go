@@ -93,7 +93,7 @@ func (b bucket) list(l listing, options client.ListObjectsOptions) (out page, _ 
 		if o.Prefix {
 			out.prefixes = append(out.prefixes, o.Key)
 		} else {
-			out.objects = append(out.objects, o)
+			out.objects = append(out.objects, dated(o))
 		}
 	}
 	return out, nil

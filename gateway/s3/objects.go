@@ -23,13 +23,19 @@ func checkVersionID(name, text string) error {
 	return nil
 }
 
+// dated gives an object the time that S3 shows. All that the gateway looks at have passed it.
+func dated(o client.Object) client.Object {
+	o.MTime = o.LastModified()
+	return o
+}
+
 // stat finds a version of an object, the current one for "".
 func (b bucket) stat(key, version string) (client.Object, error) {
 	if err := checkVersionID("versionId", version); err != nil {
 		return client.Object{}, err
 	}
 	o, err := b.objects().Stat(b.Context, key, version)
-	return o, b.notFound(o, version, err)
+	return dated(o), b.notFound(o, version, err)
 }
 
 // object is one that is open until the end of the request.
@@ -54,7 +60,7 @@ func (b bucket) open(key, version string, needed func(client.Entry) (span, error
 	if file != nil {
 		b.Defer(func() { _ = file.Close() }) // only read from
 	}
-	return object{o, file}, b.notFound(o, version, err)
+	return object{dated(o), file}, b.notFound(o, version, err)
 }
 
 // notFound puts the outcome of a lookup into the words of S3.

@@ -57,6 +57,8 @@ type Object struct {
 	Latest bool           `json:"latest,omitempty"`
 	Prefix bool           `json:"prefix,omitempty"` // a common prefix, which has only a Name
 	Lock   dfs.ObjectLock `json:"lock,omitzero"`
+	// Modified is S3's Last-Modified, if that is not the MTime: since when the key has had this content.
+	Modified time.Time `json:"last_modified,omitzero"`
 	// Stored is when the content was committed, whatever the attribute mtime says. Superseded is when the
 	// version became noncurrent, or the delete marker was made. No batch tells them, only GET /objects
 	// with versions.

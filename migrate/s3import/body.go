@@ -1,6 +1,7 @@
 package s3import
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -76,26 +77,49 @@ type body struct {
 	offset   int64
 }
 
+// get returns a response with the listed version as it is stored. If-Match would not do: SeaweedFS applies
+// it to the current version.
+func (b *bucket) get(ctx context.Context, v s3client.Version) (*s3.GetObjectOutput, error) {
+	request := &s3.GetObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), ChecksumMode: types.ChecksumModeEnabled}
+	hasETag := func(o *s3.GetObjectOutput) bool { return strings.Trim(aws.ToString(o.ETag), `"`) == v.ETag }
+	isListed := func(o *s3.GetObjectOutput) bool {
+		return hasETag(o) && o.ContentLength != nil && *o.ContentLength == v.Size
+	}
+	plain, err := s3client.Get(ctx, b.s3, request)
+	if err != nil || isListed(plain) {
+		return plain, objectError(err)
+	}
+	// The store may have decompressed it. Bodies are only read from, so closing them cannot fail.
+	zipped, err := s3client.Get(s3client.AcceptGzip(ctx), b.s3, request)
+	if err == nil && isListed(zipped) {
+		_ = plain.Body.Close()
+		return zipped, nil
+	}
+	if err == nil {
+		_ = zipped.Body.Close()
+	}
+	if hasETag(plain) && plain.ContentLength == nil { // as through some proxies; the bytes are counted
+		return plain, nil
+	}
+	_ = plain.Body.Close()
+	return nil, cmp.Or(objectError(err), errChanged)
+}
+
 func (b *bucket) open(ctx context.Context, v s3client.Version) (*body, error) {
 	parts, err := b.readParts(ctx, v)
 	if err != nil {
 		return nil, err
 	}
-	request := &s3.GetObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: optional(v.ID), ChecksumMode: types.ChecksumModeEnabled}
-	response, err := s3client.Get(ctx, b.s3, request)
+	response, err := b.get(ctx, v)
 	if err != nil {
-		return nil, objectError(err)
-	}
-	etag := strings.Trim(aws.ToString(response.ETag), `"`)
-	if etag != v.ETag || response.ContentLength != nil && *response.ContentLength != v.Size {
-		return nil, errChanged // If-Match would not do: SeaweedFS applies it to the current version
+		return nil, err
 	}
 	r := &body{bucket: b, version: v, response: response, parts: parts, checksum: checksumIn(response.ResultMetadata)}
 	encrypted := response.ServerSideEncryption != "" || response.SSECustomerAlgorithm != nil // then the ETag need not be an MD5
-	if e := expectETag(etag, parts.sizes); e != nil && !encrypted {
+	if e := expectETag(v.ETag, parts.sizes); e != nil && !encrypted && !b.OpaqueETags {
 		r.expected = append(r.expected, e)
 	}
-	if e := expectChecksum(r.checksum, strings.Contains(etag, "-"), parts.sizes); e != nil {
+	if e := expectChecksum(r.checksum, strings.Contains(v.ETag, "-"), parts.sizes); e != nil {
 		r.expected = append(r.expected, e)
 	}
 	return r, nil

@@ -36,8 +36,11 @@ type Options struct {
 	Dir         string
 	Replication *int // nil for the default
 
-	Versions, Verify, DryRun bool
-	Overwrite                bool // also replace what was written here
+	Verify, DryRun bool
+	CurrentOnly    bool // leave out versioning, noncurrent versions and locks
+	Overwrite      bool // also replace what was written here
+	Unencrypted    bool // accept encrypted objects although the cluster does not require encryption
+	OpaqueETags    bool // the ETags of the source are no MD5s, whatever they look like
 
 	Planned  func(url string, size int64) // with DryRun: is told what would be copied
 	Failed   func(err error)              // an object or a bucket that is left out, or that differs
@@ -60,11 +63,10 @@ type importer struct {
 	s3      *s3.Client
 	cluster *client.Client
 
-	encrypts bool // the cluster requires encryption at rest
+	takesEncrypted bool // objects that are encrypted at the source
 
-	mu                sync.Mutex // guards what follows, and the calls of the Options' functions
-	result            Result
-	warnedOfPlainText map[string]bool // by bucket
+	mu     sync.Mutex // guards what follows, and the calls of the Options' functions
+	result Result
 }
 
 // bucket is one whose objects are being imported.
@@ -89,14 +91,16 @@ func Import(ctx context.Context, cluster *client.Client, options Options) (Resul
 	if err != nil {
 		return Result{}, err
 	}
-	m := &importer{Options: options, s3: source, cluster: cluster, result: Result{LeftBehind: []string{}}, warnedOfPlainText: make(map[string]bool)}
+	m := &importer{Options: options, s3: source, cluster: cluster, result: Result{LeftBehind: []string{}}}
 	if err := m.refuseItself(ctx); err != nil {
 		return m.result, err
 	}
 	group, err := admin.New(cluster).Leader(ctx)
-	m.encrypts = err == nil && group.EncryptionRequired // in doubt it warns; the next call reports a cluster that is down
+	if err != nil {
+		return m.result, err
+	}
+	m.takesEncrypted = group.EncryptionRequired || m.Unencrypted || m.Verify
 	if m.Bucket != "" {
-		m.warnOfEncrypted(ctx, m.Bucket)
 		err = m.importBucket(ctx, m.Bucket, m.Dir, "")
 	} else {
 		err = m.importAll(ctx)
@@ -147,7 +151,6 @@ func (m *importer) importAll(ctx context.Context) error {
 	if len(names) == 0 {
 		return dfs.Errorf(dfs.NotFound, "the source lists no bucket for this key; name one as s3://BUCKET")
 	}
-	m.warnOfEncrypted(ctx, names...)
 	for _, name := range names {
 		err := m.importBucket(ctx, name, path.Join(m.Dir, name), created[name])
 		if err == nil {
@@ -171,11 +174,14 @@ func (m *importer) importBucket(ctx context.Context, name, dir, created string) 
 	if err != nil {
 		return err
 	}
+	if err := b.checkDefaultEncryption(ctx); err != nil {
+		return err
+	}
 	if b.before, err = b.to.Config(ctx); err != nil && !absent(err) {
 		return err
 	}
-	b.versioned = m.Versions && settings.versioning != ""
-	b.locks = settings.locked && (m.Versions || b.before.ObjectLock)
+	b.versioned = !m.CurrentOnly && settings.versioning != ""
+	b.locks = settings.locked && (!m.CurrentOnly || b.before.ObjectLock)
 	switch {
 	case m.Verify:
 		return b.verify(ctx, settings)
@@ -217,6 +223,9 @@ func (b *bucket) importKeys(ctx context.Context, seen *keySet) (err error) {
 
 // list yields the versions of one key after the other, the oldest first.
 func (b *bucket) list(ctx context.Context, prefix string, versioned bool) iter.Seq2[[]s3client.Version, error] {
+	if versioned && b.Verify {
+		return s3client.VersionsInOtherPages(ctx, b.s3, b.name, prefix)
+	}
 	if versioned {
 		return s3client.Versions(ctx, b.s3, b.name, prefix)
 	}
@@ -257,7 +266,7 @@ func (b *bucket) outcome(v s3client.Version, err error) error {
 		b.sourceFailures.Store(0)
 		return nil
 	}
-	goesOn := concernsOneItem(err)
+	goesOn := concernsOneItem(err) && !errors.Is(err, errEncrypted) // once is enough for a bucket
 	if errors.Is(err, errSource) && !errors.Is(err, context.Canceled) {
 		goesOn = b.sourceFailures.Add(1) < maxSourceFailures
 	}

@@ -28,7 +28,7 @@ func expectETag(etag string, partSizes []int64) *expectation {
 	if err != nil || len(want) != md5.Size || synthetic || multipart && partSizes == nil {
 		return nil
 	}
-	e := &expectation{name: "the MD5 of its ETag", want: want}
+	e := &expectation{name: "the MD5 of its ETag; if no ETag of this store is an MD5, give --opaque-etags", want: want}
 	if multipart {
 		e.parts = newPartHash(md5.New, partSizes)
 	} else {

@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 )
 
@@ -175,7 +176,6 @@ func (b *bucket) nameQuota(ctx context.Context) error {
 // nameUnimportedOf names what a version has at the source and will not have here, once for each bucket.
 func (b *bucket) nameUnimportedOf(o *s3.GetObjectOutput) {
 	if o.ServerSideEncryption != "" {
-		b.warnOfPlainText(b.name)
 		b.leave("the server-side encryption of its objects")
 	}
 	if o.ObjectLockEventHold == types.ObjectLockEventHoldOn {
@@ -186,26 +186,17 @@ func (b *bucket) nameUnimportedOf(o *s3.GetObjectOutput) {
 	}
 }
 
-// warnOfEncrypted warns of each bucket with default encryption, before any object is copied. If that
-// setting cannot be read, the first encrypted object brings the warning.
-func (m *importer) warnOfEncrypted(ctx context.Context, buckets ...string) {
-	if m.Verify || m.encrypts {
-		return
-	}
-	for _, name := range buckets {
-		if document, err := m.readDocument(ctx, name, "encryption"); err == nil && has("SSEAlgorithm")(document) {
-			m.warnOfPlainText(name)
-		}
-	}
-}
+var errEncrypted = dfs.Errorf(dfs.Invalid, "it is encrypted at the source, and this cluster does not require encryption at rest; "+
+	"run 'dfs admin encryption require' first, or give --unencrypted")
 
-// warnOfPlainText warns once for each bucket. No caller returns before the warning is out.
-func (m *importer) warnOfPlainText(bucket string) {
-	m.count(func(*Result) {
-		if !m.encrypts && !m.warnedOfPlainText[bucket] {
-			m.warnedOfPlainText[bucket] = true
-			m.Warn("s3://" + bucket + " is encrypted at the source, and this cluster does not require encryption at rest: " +
-				"its objects will lie here in plain text, unless the disks are encrypted in another way; see docs/encryption.md")
-		}
-	})
+// checkDefaultEncryption refuses a bucket before anything is copied. If that setting cannot be read, the
+// first encrypted object is refused.
+func (b *bucket) checkDefaultEncryption(ctx context.Context) error {
+	if b.takesEncrypted {
+		return nil
+	}
+	if document, err := b.readDocument(ctx, b.name, "encryption"); err == nil && has("SSEAlgorithm")(document) {
+		return dfs.Errorf(dfs.Invalid, "s3://%s: %w", b.name, errEncrypted)
+	}
+	return nil
 }

@@ -111,6 +111,9 @@ func (b *bucket) copy(ctx context.Context, v s3client.Version, how client.PutObj
 	if err != nil {
 		return err
 	}
+	if r.response.ServerSideEncryption != "" && !b.takesEncrypted {
+		return errEncrypted
+	}
 	b.nameUnimportedOf(r.response)
 	all, err := r.describe(reading)
 	if err != nil {

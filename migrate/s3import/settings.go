@@ -44,7 +44,7 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 		ofBucket bool // and of no prefix
 		read     func(context.Context, *settings) error
 	}{
-		{"versioning", b.Versions, false, b.readVersioning}, {"object lock", b.Versions, false, b.readLock},
+		{"versioning", !b.CurrentOnly, false, b.readVersioning}, {"object lock", !b.CurrentOnly, false, b.readLock},
 		{"tags", false, true, b.readTags}, {"CORS rules", false, true, b.readCORS}, {"lifecycle rules", false, true, b.readLifecycle},
 		{"policy", false, true, b.readPolicy},
 	} {
@@ -58,6 +58,8 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 		case strings.HasPrefix(code, "NoSuch") && code != "NoSuchBucket":
 		case code == "AccessDenied" && !reader.needed:
 			b.leave("its %s, if any, which the key may not read", reader.what)
+		case code == "AccessDenied":
+			return nil, sourceError(fmt.Sprintf("the key may not read the %s of s3://%s; allow that, or give --current-only", reader.what, b.name), err)
 		default:
 			return nil, sourceError(fmt.Sprintf("the settings of s3://%s cannot be read", b.name), err)
 		}
@@ -65,10 +67,10 @@ func (b *bucket) readSettings(ctx context.Context, created string) (*settings, e
 	if b.Prefix == "" {
 		b.nameUnimported(ctx)
 	}
-	if s.versioning != "" && !b.Versions {
-		b.leave("versioning, noncurrent versions and object locks; --versions brings them")
+	if s.versioning != "" && b.CurrentOnly {
+		b.leave("versioning, noncurrent versions and object locks, because of --current-only")
 	}
-	for _, err := range b.list(ctx, b.Prefix, b.Versions && s.versioning != "") {
+	for _, err := range b.list(ctx, b.Prefix, !b.CurrentOnly && s.versioning != "") {
 		return s, sourceError("s3://"+b.name+" cannot be listed", err)
 	}
 	if b.Prefix != "" {
@@ -136,8 +138,8 @@ func (b *bucket) readLifecycle(ctx context.Context, s *settings) error {
 		} else if transitions {
 			b.leave("the transitions of the lifecycle rule %.80q", rule.ID)
 		}
-		if (s.versioning != "" || s.hidden) && !b.Versions && (rule.Days > 0 || rule.Date > 0) {
-			b.leave("the expiration of the lifecycle rule %.80q, which without versions would delete for good; --versions brings it", rule.ID)
+		if (s.versioning != "" || s.hidden) && b.CurrentOnly && (rule.Days > 0 || rule.Date > 0) {
+			b.leave("the expiration of the lifecycle rule %.80q, which without versions would delete for good, because of --current-only", rule.ID)
 			rule.Days, rule.Date = 0, 0
 		}
 		if s3meta.HasAction(rule) {

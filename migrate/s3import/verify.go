@@ -38,6 +38,9 @@ func (b *bucket) verify(ctx context.Context, s *settings) error {
 	if err := b.importKeys(ctx, seen); err != nil {
 		return err
 	}
+	if err := b.nameSkipped(ctx, seen); err != nil {
+		return err
+	}
 	dir, err := b.cluster.Stat(ctx, b.dir)
 	if absent(err) {
 		b.fail(differs("s3://%s: %s is missing", b.name, b.dir))
@@ -61,6 +64,20 @@ func (b *bucket) verify(ctx context.Context, s *settings) error {
 		if !seen.has(o.Key) {
 			seen.add(o.Key) // once for all its versions
 			b.fail(differs("%.300q in %s %s; '%s' removes it", o.Key, b.dir, onlyHere, remedy))
+		}
+	}
+	return nil
+}
+
+// nameSkipped lists the source in another way than the copy does, so that the two share no blind spot.
+func (b *bucket) nameSkipped(ctx context.Context, seen *keySet) error {
+	for v, err := range s3client.ObjectsByMarker(ctx, b.s3, b.name, b.Prefix) {
+		if err != nil {
+			return sourceError("s3://"+b.name+" cannot be listed a second time", err)
+		}
+		if v.Key != b.Prefix && !seen.has(b.key(v)) {
+			seen.add(b.key(v))
+			b.fail(differs("%.300q: only a second listing has it: it was written just now, or the listing that an import goes by skips it", b.url(v)))
 		}
 	}
 	return nil

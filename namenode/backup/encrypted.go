@@ -55,16 +55,9 @@ func decrypt(name string, stored io.Reader, key *agekey.Key) (io.Reader, error) 
 	return content, err
 }
 
-// Put is part of Shelf.
-func (s encryptedShelf) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
-	if !strings.HasSuffix(name, EncryptedSuffix) {
-		return s.Shelf.Put(ctx, name, write, check)
-	}
-	key := s.key()
-	if key == nil {
-		return dfs.Errorf(dfs.Invalid, "%s cannot be written without a master key", name)
-	}
-	writeEncrypted := func(stored io.Writer) error {
+// Encrypting returns a function that writes what write does, as an age file.
+func Encrypting(write func(io.Writer) error, key *agekey.Key) func(io.Writer) error {
+	return func(stored io.Writer) error {
 		w, err := age.Encrypt(stored, key.Recipient)
 		if err != nil {
 			return err
@@ -74,6 +67,17 @@ func (s encryptedShelf) Put(ctx context.Context, name string, write func(io.Writ
 		}
 		return w.Close()
 	}
+}
+
+// Put is part of Shelf.
+func (s encryptedShelf) Put(ctx context.Context, name string, write func(io.Writer) error, check func(io.Reader) error) error {
+	if !strings.HasSuffix(name, EncryptedSuffix) {
+		return s.Shelf.Put(ctx, name, write, check)
+	}
+	key := s.key()
+	if key == nil {
+		return dfs.Errorf(dfs.Invalid, "%s cannot be written without a master key", name)
+	}
 	checkEncrypted := func(stored io.Reader) error {
 		content, err := decrypt(name, stored, key)
 		if err != nil {
@@ -81,5 +85,5 @@ func (s encryptedShelf) Put(ctx context.Context, name string, write func(io.Writ
 		}
 		return check(content)
 	}
-	return s.Shelf.Put(ctx, name, writeEncrypted, checkEncrypted)
+	return s.Shelf.Put(ctx, name, Encrypting(write, key), checkEncrypted)
 }

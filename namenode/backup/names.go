@@ -31,6 +31,14 @@ func IsName(name string) bool {
 	return strings.HasPrefix(name, namePrefix) && strings.HasSuffix(strings.TrimSuffix(name, EncryptedSuffix), nameSuffix)
 }
 
+// Precedes tells whether two names are those of backups of one NameNode, and the first has the lower index.
+func Precedes(earlier, later string) bool {
+	own := later[:strings.LastIndexByte(later, '-')+1]
+	a, okEarlier := indexIn(earlier, own)
+	b, okLater := indexIn(later, own)
+	return okEarlier && okLater && a < b
+}
+
 // IsNameOf tells whether a name is that of a backup which one NameNode has made.
 func IsNameOf(name string, cluster dfs.ClusterID, id dfs.NodeID) bool {
 	_, ok := indexIn(name, ownPrefix(cluster, id))

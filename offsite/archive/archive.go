@@ -226,7 +226,7 @@ func (a *Archive) get(ctx context.Context, o Object, offset, length int64) ([]by
 	if dfs.CodeOf(err) == dfs.NotFound {
 		return nil, missing(o.Dir, o.Name)
 	}
-	if err != nil && !IsDamage(err) && (o.Dir == Packs || o.Dir == Pages) && a.serves(ctx) {
+	if err != nil && !IsDamage(err) && !errors.Is(err, ErrCold) && (o.Dir == Packs || o.Dir == Pages) && a.serves(ctx) {
 		if data, again := a.Store.Get(ctx, o, offset, length); again == nil || ctx.Err() != nil { // an outage may just have ended
 			return data, again
 		}

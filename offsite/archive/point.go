@@ -40,6 +40,9 @@ type Point struct {
 	LockedUntil time.Time `json:"locked_until,omitzero"` // of all that it uses
 	Pages       []PageRef `json:"pages"`
 
+	// Cold is only in the point that a run returns: what of it lies in cold storage, or "".
+	Cold string `json:"-"`
+
 	Scope
 	Versions  int64      `json:"versions,omitempty"`  // noncurrent ones, and delete markers
 	Omitted   int64      `json:"omitted,omitempty"`   // items that the run could not read

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -23,7 +24,11 @@ type Object struct {
 	Size      int64
 	Stored    time.Time // by the store's own clock; zero when the writer could have chosen it
 	Versions  []string  // in a store with versions: the first, which counts, then all others and the delete markers
+	Cold      string    // its storage class, if it has to be thawed before it can be read
 }
+
+// ErrCold is in the error for an object that has to be thawed. That is no damage.
+var ErrCold = errors.New("cold storage")
 
 // Path is relative to the archive.
 func (o Object) Path() string { return o.Dir + "/" + o.Name }
@@ -32,7 +37,7 @@ func (o Object) Path() string { return o.Dir + "/" + o.Name }
 type Store interface {
 	// List returns all objects of a directory, or fails. One that was never written to is empty.
 	List(ctx context.Context, dir string) ([]Object, error)
-	// Get returns a range within an object. Errors: dfs.NotFound and dfs.Corrupt for damage.
+	// Get returns a range within an object. Errors: dfs.NotFound and dfs.Corrupt for damage; ErrCold.
 	Get(ctx context.Context, o Object, offset, length int64) ([]byte, error)
 	// Put makes an object appear whole and durable, and replaces none. Only a Locker is given
 	// a time. Errors: dfs.Exists.

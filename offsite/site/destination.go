@@ -34,6 +34,7 @@ type Destination struct {
 	Force       bool // replace settings
 	DryRun      bool // Start and Begin change nothing
 	AllowWeaker bool // lower the redundancy that is set at Path
+	Unencrypted bool // take the copy of a cluster that required encryption, although this one does not
 	Warn        func(message string)
 
 	point       *archive.Point
@@ -70,7 +71,7 @@ func (d *Destination) findLimits(ctx context.Context) error {
 func (d *Destination) Start(ctx context.Context, point *archive.Point, whole bool, failed func(error)) error {
 	d.point = point
 	d.writers = semaphore.NewWeighted(allWriters)
-	if err := d.warnIfPlain(ctx, point); err != nil {
+	if err := d.refusePlain(ctx, point); err != nil {
 		return err
 	}
 	if err := d.findLimits(ctx); err != nil || !whole || d.DryRun {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
@@ -17,14 +18,14 @@ func requiresEncryption(ctx context.Context, c *client.Client) (bool, error) {
 	return group.EncryptionRequired, err
 }
 
-// warnIfPlain warns before the files of an encrypted cluster go into one that may store them in plain.
-func (d *Destination) warnIfPlain(ctx context.Context, point *archive.Point) error {
-	if !point.RequiresEncryption {
+// refusePlain keeps the files of an encrypted cluster out of one that may store them in plain.
+func (d *Destination) refusePlain(ctx context.Context, point *archive.Point) error {
+	if !point.RequiresEncryption || d.Unencrypted {
 		return nil
 	}
 	required, err := requiresEncryption(ctx, d.Client)
-	if err == nil && !required {
-		d.Warn("this is a copy of a cluster that required encryption at rest, and this cluster does not: the files may be stored in plain; see 'dfs admin encryption status'")
+	if err != nil || required {
+		return err
 	}
-	return err
+	return dfs.Errorf(dfs.Invalid, "this is a copy of a cluster that required encryption at rest, and this cluster does not; run 'dfs admin encryption require' first, or give --unencrypted")
 }

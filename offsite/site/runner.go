@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -36,6 +37,8 @@ type Runner struct {
 	Every    time.Duration
 	Exclude  []string // patterns of transfer.Filter
 	WithKeys bool
+	// Unencrypted lets a cluster that requires encryption be copied to an archive without a key.
+	Unencrypted bool
 	// Prepare checks the target. It creates it only if isNew: the cluster knows of no point there.
 	Prepare func(ctx context.Context, isNew bool) error
 	Options offsite.RunOptions // MaxDelete, LockFor, Warn and Progress
@@ -88,7 +91,7 @@ func (r *Runner) lock(ctx context.Context) (client.Lease, error) {
 
 func (r *Runner) run(ctx context.Context, a archive.Archive, lease client.Lease) (*archive.Point, error) {
 	r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token})
-	options, err := r.plan(ctx)
+	options, err := r.plan(ctx, a.Key != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -138,15 +141,22 @@ func (r *Runner) record(ctx context.Context, point *archive.Point, tree *snapsho
 		return
 	}
 	r.report(ctx, point)
-	r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: problemOf(Incomplete(point))})
+	r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: cmp.Or(problemOf(Incomplete(point)), point.Cold)})
 	if err := r.Client.ForgetOffsite(ctx, "/", health.NoOffsiteTarget); err != nil && !refused(err) { // mostly there is no such report
 		r.Options.Warn("'dfs status' may go on saying that there is no off-site copy: " + err.Error())
 	}
 }
 
 // plan prepares the target, and finds out what the point can hold.
-func (r *Runner) plan(ctx context.Context) (options offsite.RunOptions, err error) {
+func (r *Runner) plan(ctx context.Context, encrypted bool) (options offsite.RunOptions, err error) {
 	options = r.Options
+	scope := &options.Scope
+	if scope.RequiresEncryption, err = requiresEncryption(ctx, r.Client); err != nil {
+		return options, err
+	}
+	if scope.RequiresEncryption && !encrypted && !r.Unencrypted {
+		return options, dfs.Errorf(dfs.Invalid, "this cluster requires encryption at rest, and the copy would not be encrypted; give --encryption-key and a new place as the target, or --unencrypted")
+	}
 	copies, err := knownCopies(ctx, r.Client, r.Dir)
 	if err != nil {
 		return options, err
@@ -159,13 +169,9 @@ func (r *Runner) plan(ctx context.Context) (options offsite.RunOptions, err erro
 	if err := r.Prepare(ctx, options.Known == ""); err != nil {
 		return options, err
 	}
-	scope := &options.Scope
 	scope.Excluded = r.Exclude
 	scope.Buckets = true
 	if scope.Config, err = exportConfig(ctx, r.Client); err != nil {
-		return options, err
-	}
-	if scope.RequiresEncryption, err = requiresEncryption(ctx, r.Client); err != nil {
 		return options, err
 	}
 	var around protocol.Bucket

@@ -2,6 +2,7 @@ package target
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -25,8 +26,10 @@ import (
 
 const maxObjects = 1 << 24 // of one directory: 512 TiB of packs
 
-// withMD5 adds the checksum that every store knows. A bucket with object lock demands one.
-var withMD5 = s3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware)
+var withMD5 = s3.WithAPIOptions(s3client.WithMD5)
+
+// coldClasses are the storage classes whose objects must be thawed before they can be read.
+var coldClasses = []string{"GLACIER", "DEEP_ARCHIVE"}
 
 // Bucket is an archive.Store and an archive.Locker below a prefix in an S3 bucket. Of each name it
 // takes the first version and ignores delete markers, so whoever can only add hides nothing.
@@ -88,7 +91,11 @@ func (b *Bucket) add(all []archive.Object, dir string, v s3client.Version, versi
 		return all, fmt.Errorf("it has more than %d objects", maxObjects)
 	}
 	if name := strings.TrimPrefix(v.Key, b.prefix+dir+"/"); !strings.Contains(name, "/") {
-		all = append(all, archive.Object{Dir: dir, Name: name, Size: v.Size, Stored: v.Modified, Versions: versions})
+		o := archive.Object{Dir: dir, Name: name, Size: v.Size, Stored: v.Modified, Versions: versions}
+		if i := slices.Index(coldClasses, v.Class); i >= 0 {
+			o.Cold = coldClasses[i]
+		}
+		all = append(all, o)
 	}
 	return all, nil
 }
@@ -132,8 +139,11 @@ func (b *Bucket) Get(ctx context.Context, o archive.Object, offset, length int64
 		defer response.Body.Close() // only read from
 		_, err = io.ReadFull(response.Body, data)
 	}
-	if code := s3client.Code(err); code == "NoSuchKey" || code == "NoSuchVersion" {
+	switch s3client.Code(err) {
+	case "NoSuchKey", "NoSuchVersion":
 		return nil, dfs.Errorf(dfs.NotFound, "there is no %s", o.Path())
+	case "InvalidObjectState": // also in the archive tiers of INTELLIGENT_TIERING, which no listing shows
+		return nil, dfs.Errorf(dfs.Unavailable, "s3://%s/%s is in %w (%s); thaw it at the store, as with 'aws s3api restore-object'", b.name, *b.key(o), archive.ErrCold, cmp.Or(o.Cold, "an archive tier"))
 	}
 	return data, b.failed("read", o.Path(), err)
 }

@@ -98,7 +98,7 @@ runbook=docs/runbooks/power.md
 store "$cut"
 before=$(points)
 on host2 "$(block $runbook 'systemctl stop')"
-on host1 "mkdir -p /backup; . /var/lib/dfs/env; $(block $runbook 'admin backup'); $(block $runbook '--for')" >/dev/null
+on host1 "mkdir -p /backup; . /var/lib/dfs/env; $(block $runbook 'admin backup') --unencrypted; $(block $runbook '--for')" >/dev/null
 for host in "${hosts[@]}"; do
   on "$host" "$(block $runbook poweroff)" || true # its end may cut the command off
   wait "${nspawn[$host]}" || fail "$host has not shut down"

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -133,19 +132,22 @@ func TestInitsWithTwoKeysAtOnceLoseNoKey(t *testing.T) {
 	}
 }
 
-func TestRestoreOfAnEncryptedSiteIntoAPlainClusterSaysSo(t *testing.T) {
+func TestAnEncryptedSiteIsNotCopiedOrRestoredInPlain(t *testing.T) {
 	encrypted := newSite(t, faults.Options{})
 	id := encrypted.found(server(0))
 	encrypted.store()
-	archive := encrypted.Path("offsite")
-	encrypted.dfs("offsite", "run", "/", archive)
-	const warning = "required encryption at rest, and this cluster does not"
-	if said := encrypted.dfs("offsite", "restore", archive, "dfs:/again"); strings.Contains(said, warning) {
-		t.Errorf("a restore into the encrypted cluster says %q", said)
-	}
+	archive, key := encrypted.Path("offsite"), encrypted.Path("offsite.key")
+	encrypted.refuses("--unencrypted", encrypted.Command("offsite", "run", "/", archive))
+	encrypted.shell("test ! -e %s", archive)
+	encrypted.dfs("offsite", "run", "/", encrypted.Path("plain"), "--unencrypted")
+	encrypted.dfs("offsite", "keygen", key)
+	encrypted.dfs("offsite", "run", "/", archive, "--encryption-key", key)
+	restore := []string{"offsite", "restore", archive, "dfs:/again", "--encryption-key", key}
+	encrypted.dfs(restore...)
 	encrypted.Stop(id)
+
 	plain := &site{faults.New(t, faults.Options{Servers: []faults.Server{server(0)}}), t}
-	if said := plain.dfs("offsite", "restore", archive, "dfs:/again"); !strings.Contains(said, warning) {
-		t.Errorf("a restore into a plain cluster says %q", said)
-	}
+	plain.refuses("required encryption at rest, and this cluster does not", plain.Command(restore...))
+	plain.refuses("/again", plain.Command("stat", "/again"))
+	plain.dfs(append(restore, "--unencrypted")...)
 }

@@ -190,17 +190,30 @@ func TestBackupsThatALinkLeadsOutOfTheDirectoryAreEncrypted(t *testing.T) {
 	s.shell("! grep -rq -e precious -e files.json %s", outside) // compression alone would hide the first
 }
 
+// The directory is still unlocked, as LUKS would be, so the server starts without a master key.
+func TestScheduledBackupsAreNotWrittenInPlain(t *testing.T) {
+	s := newSite(t, faults.Options{})
+	shelf := s.Path("backups")
+	id := s.found(server(0, "DFS_NAMENODE_BACKUP_DIR="+shelf, "DFS_NAMENODE_BACKUP_INTERVAL=1s"))
+	s.Stop(id)
+	s.StartServer(id)
+	s.WaitReady()
+	s.store()
+	s.WaitUntil("a backup is refused", func() bool { return strings.Contains(s.Log(id), "choose an encrypted backup-dir") })
+	s.shell("! ls %s/*.dfsbackup", shelf)
+}
+
 func TestBackupOpensWithAgeAndRestoresOnAnEmptyMachine(t *testing.T) {
 	s := newSite(t, faults.Options{}, "age", "zstd")
 	shelf := s.Path("backups")
 	id := s.found(server(1, "DFS_NAMENODE_BACKUP_DIR="+shelf, "DFS_NAMENODE_BACKUP_INTERVAL=1s"))
 	s.store()
-	if said := s.dfs("admin", "backup", s.Path("by-hand.dfsbackup")); !strings.Contains(said, "this backup is not encrypted") {
-		t.Errorf("admin backup says %q", said)
-	}
-	if said := s.dfs("offsite", "run", "/", s.Path("offsite")); !strings.Contains(said, "the copy is not encrypted") {
-		t.Errorf("offsite run says %q", said)
-	}
+	s.refuses("--unencrypted", s.Command("admin", "backup", s.Path("by-hand.dfsbackup")))
+	s.refuses("--unencrypted", s.Command("admin", "backup", "-"))
+	s.dfs("admin", "backup", s.Path("by-hand.dfsbackup"), "--unencrypted")
+	s.dfs("admin", "backup", filepath.Join(s.Dir(id), "inside.dfsbackup")) // that directory is encrypted
+	s.dfs("admin", "backup", s.Path("by-hand.dfsbackup.age"), "--master-key", s.MasterKey())
+	s.shell("! grep -q precious %[1]s && age -d -i %[2]s %[1]s | grep -qa precious", s.Path("by-hand.dfsbackup.age"), s.MasterKey())
 	const committed = `"name":"precious","type":"file"` // an open upload has the name too
 	search := fmt.Sprintf("for f in %s/*.dfsbackup.age; do age -d -i %s $f | tar xOf - files.json.zst | zstd -dq; done | grep -q '%s'", shelf, s.MasterKey(), committed)
 	s.WaitUntil("age finds the file in a backup", func() bool {

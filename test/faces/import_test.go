@@ -16,7 +16,7 @@ func TestImportFromOtherStores(t *testing.T) {
 	if !*otherStoresFlag {
 		t.Skip("run by 'make suite NAME=import-stores', in a network namespace of its own")
 	}
-	for name, start := range map[string]func(testing.TB) *peers.Store{"MinIO": peers.MinIO, "SeaweedFS": peers.SeaweedFS, "Garage": peers.Garage} {
+	for name, start := range map[string]func(testing.TB) *peers.Store{"MinIO": peers.MinIO, "SeaweedFS": peers.SeaweedFS, "Garage": peers.Garage, "Ceph": peers.Ceph} {
 		t.Run(name, func(t *testing.T) {
 			source := start(t)
 			b := faults.New(t, faults.Options{Servers: make([]faults.Server, 1)})
@@ -35,9 +35,10 @@ func TestImportFromOtherStores(t *testing.T) {
 			boto := func(step string) *exec.Cmd { return exec.Command("/usr/bin/python3", "testdata/import.py", step) }
 
 			run(boto("fill"), there, "")
-			t.Log(run(b.Command("import", "s3://", "/s3", "--versions"), there, " 0 already there, 0 failed"))
-			run(b.Command("import", "s3://", "/s3", "--versions", "--json"), there, `"copied":0`)
-			run(b.Command("import", "s3://", "/s3", "--versions", "--verify"), there, " 0 differ")
+			t.Log(run(b.Command("import", "s3://", "/s3"), there, " 0 already there, 0 failed"))
+			run(b.Command("import", "s3://", "/s3", "--json"), there, `"copied":0`)
+			run(b.Command("import", "s3://", "/s3", "--verify"), there, " 0 differ")
+			run(boto("count"), here, run(boto("count"), there, ""))
 			want := run(boto("show"), there, "multipart")
 			if got := run(boto("show"), here, ""); got != want {
 				t.Errorf("a client sees\n%s\nand saw\n%s", got, want)

@@ -220,7 +220,7 @@ var (
 
 // followManual takes the steps of docs/migrate.md, and returns what the import of keys has said.
 func (m *move) followManual() string {
-	said := m.shell("dfs import s3:// /s3 --versions --overwrite")
+	said := m.shell("dfs import s3:// /s3 --overwrite")
 	keys := m.shell("rm -f old-iam-info.zip; mc admin cluster iam export old; dfs admin key import old-iam-info.zip --root-user $AWS_ACCESS_KEY_ID")
 	m.shell("echo $AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY | dfs admin key import --grant own:/s3")
 	for _, found := range givenPolicy.FindAllStringSubmatch(said, -1) {

@@ -20,6 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/offsite/site"
 	"github.com/dfs-go/dfs-go/test/testbed/gateways"
 	"github.com/dfs-go/dfs-go/test/testbed/idp"
 )
@@ -151,6 +152,15 @@ func backupTroubles() []trouble {
 		alerts: []string{"DFSOffsiteLate"},
 		remedy: []step{run("dfs offsite forget")},
 	}, restoredSiteTrouble(), {
+		name: "the packs of an off-site copy are in cold storage",
+		bring: func(s *scene) {
+			s.must(s.client.ReportOffsite(s.t.Context(), "/", client.OffsiteReport{Target: "s3://cold/vault"}))
+			runner := site.Runner{Client: s.client, Dir: "/", Target: "s3://cold/vault"}
+			runner.ReportFailure(s.t.Context(), dfs.Errorf(dfs.Invalid, "2 objects are in the storage class GLACIER%s", health.ColdEnding)) // in the words of a run
+		},
+		finds:  []finding{{health.OffsiteCold, health.Healthy, "GLACIER"}},
+		remedy: []step{run("dfs offsite forget")},
+	}, {
 		name: "an off-site run fails",
 		bring: func(s *scene) {
 			s.do("echo a | dfs put - /docs/a && dfs offsite run /docs '%[1]s' && dfs rm --permanent /docs/a && ! dfs offsite run /docs '%[1]s'", s.Path("it is far"))

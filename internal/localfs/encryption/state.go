@@ -12,3 +12,13 @@ func StateOf(dir string) (State, error) {
 	defer d.close()
 	return State{Encrypted: d.encrypted, Locked: d.locked}, nil
 }
+
+// Protects tells whether what is written into a directory is encrypted at rest, by fscrypt or dm-crypt.
+func Protects(dir string) bool {
+	d, err := openDirectory(dir)
+	if err != nil {
+		return false
+	}
+	defer d.close()
+	return d.encrypted || systemSysfs().DMCrypt(devicesOf(d.File)...) == Encrypted
+}

@@ -84,7 +84,12 @@ func samples() map[string]sample {
 		Entry: rich, ObjectReply: protocol.ObjectReply{VersionID: 8}, Latest: true, Lock: dfs.ObjectLock{Retention: dfs.Retention{Mode: dfs.Compliance, Until: 9}, Hold: true},
 		Content: &protocol.File{MTime: at, Chunks: []protocol.LocatedChunk{{ID: 300, Size: 4, Locations: targets}}},
 	}
+	moved := object
+	moved.Modified = at.Add(time.Hour)
 	return map[string]sample{
+		"level-13/object": sampleOf(&frame.Object, frame.WantedObject{ObjectRef: protocol.ObjectRef{Path: "/a", Key: "b"}}, moved),
+		"level-13/objects": sampleOf(&frame.Objects, frame.ObjectQuery{Path: "/a", Limit: 3},
+			protocol.ObjectPage{Objects: []protocol.Object{moved, object, {Entry: protocol.Entry{Name: "b/"}, Prefix: true}}}),
 		"level-6/tree":   sampleOf(&frame.Tree, frame.Keys{Path: "/a", Limit: 16}, protocol.Listing{Entries: []protocol.Entry{edited}}),
 		"level-6/stat":   sampleOf(&frame.Stat, "/a/b", edited),
 		"level-6/list":   sampleOf(&frame.List, frame.Page{Path: "/a"}, protocol.Listing{Entries: []protocol.Entry{edited}}),
@@ -93,8 +98,8 @@ func samples() map[string]sample {
 		"level-6/put-object": sampleOf(&frame.PutObject, frame.File{PutRequest: protocol.PutRequest{Path: "/a", Terms: &dfs.Terms{Object: &dfs.ObjectTerms{
 			Key: "b//c", Match: dfs.ObjectMatch{ETag: "e", Size: new(int64(4))}, Lock: object.Lock,
 		}}}}, protocol.PutReply{CommitReply: protocol.CommitReply{Version: 7, VersionID: 8}}),
-		"level-6/object": sampleOf(&frame.Object, frame.WantedObject{ObjectRef: protocol.ObjectRef{Path: "/a", Key: "b", VersionID: 8}, Content: true}, object),
-		"level-6/objects": sampleOf(&frame.Objects, frame.ObjectQuery{Path: "/a", Prefix: "b", Delimiter: "/", Versions: true, AfterKey: "b", AfterVersion: 1, Limit: 2},
+		"level-6/object": sampleOf(frame.Object.Of(first), frame.WantedObject{ObjectRef: protocol.ObjectRef{Path: "/a", Key: "b", VersionID: 8}, Content: true}, object),
+		"level-6/objects": sampleOf(frame.Objects.Of(first), frame.ObjectQuery{Path: "/a", Prefix: "b", Delimiter: "/", Versions: true, AfterKey: "b", AfterVersion: 1, Limit: 2},
 			protocol.ObjectPage{Objects: []protocol.Object{object, {Entry: protocol.Entry{Name: "b/"}, Prefix: true}}, NextKey: "b/", NextVersion: 8}),
 		"level-5/tree":   sampleOf(frame.Tree.Of(first), frame.Keys{Path: "/a", Prefix: "b", Cursor: "b/", Shallow: true, Limit: 16}, protocol.Listing{Entries: []protocol.Entry{rich}, Cursor: "b"}),
 		"level-4/stat":   sampleOf(frame.Stat.Of(second), "/a/b", rich),

@@ -1,6 +1,8 @@
 package frame
 
 import (
+	"time"
+
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -11,9 +13,9 @@ var (
 	// PutObject is Put, and its answers have the version ID.
 	PutObject = Kind[File, protocol.PutReply]{protocol.BatchPutObject, protocol.PutFile, Put.question, codeObjectPut, nil}
 	// Object asks for versions of objects.
-	Object = Kind[WantedObject, protocol.Object]{protocol.BatchObject, protocol.GetObject, (*WantedObject).code, codeObject, nil}
+	Object = Kind[WantedObject, protocol.Object]{protocol.BatchObject, protocol.GetObject, (*WantedObject).code, codeObject, nil}.next((*WantedObject).code, codeObject2)
 	// Objects asks for pages of buckets.
-	Objects = Kind[ObjectQuery, protocol.ObjectPage]{protocol.BatchObjects, protocol.ListObjects, (*ObjectQuery).code, codeObjectPage, nil}
+	Objects = Kind[ObjectQuery, protocol.ObjectPage]{protocol.BatchObjects, protocol.ListObjects, (*ObjectQuery).code, objectPageOf(codeObject), nil}.next((*ObjectQuery).code, objectPageOf(codeObject2))
 )
 
 // WantedObject names a version, and says whether its chunks are wanted.
@@ -73,8 +75,21 @@ func codeObject(o *protocol.Object, x *codec.Coder) {
 	codec.Optional(x, &o.Content, func(x *codec.Coder, f *protocol.File) { Get.answer(f, x) })
 }
 
-func codeObjectPage(p *protocol.ObjectPage, x *codec.Coder) {
-	codec.ListUpTo(x, &p.Objects, protocol.MaxListLimit, codeObject)
-	codePath(&p.NextKey, x)
-	x.VersionID(&p.NextVersion)
+// codeObject2 adds the time that S3 shows, as 0 if there is none.
+func codeObject2(o *protocol.Object, x *codec.Coder) {
+	if codeObject(o, x); o.Prefix {
+		return
+	}
+	milliseconds := dfs.MillisOf(o.Modified)
+	if x.Int(&milliseconds); x.Reads() && milliseconds != 0 {
+		o.Modified = time.UnixMilli(milliseconds).UTC()
+	}
+}
+
+func objectPageOf(object func(*protocol.Object, *codec.Coder)) func(*protocol.ObjectPage, *codec.Coder) {
+	return func(p *protocol.ObjectPage, x *codec.Coder) {
+		codec.ListUpTo(x, &p.Objects, protocol.MaxListLimit, object)
+		codePath(&p.NextKey, x)
+		x.VersionID(&p.NextVersion)
+	}
 }

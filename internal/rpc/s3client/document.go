@@ -31,13 +31,12 @@ func MinIOQuota(ctx context.Context, c *s3.Client, bucket string) (string, error
 
 // getText borrows GetBucketPolicy, the one operation that returns its response as text.
 func getText(ctx context.Context, c *s3.Client, bucket, path string, query url.Values) (string, error) {
-	redirect := middleware.FinalizeMiddlewareFunc("Redirect", func(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
-		target := in.Request.(*smithyhttp.Request).URL
+	redirect := finalizer("Redirect", func(_ context.Context, request *smithyhttp.Request) {
+		target := request.URL
 		target.RawQuery = query.Encode()
 		if path != "" {
 			*target = *target.JoinPath(path)
 		}
-		return next.HandleFinalize(ctx, in)
 	})
 	limit := middleware.DeserializeMiddlewareFunc("Limit", func(ctx context.Context, in middleware.DeserializeInput, next middleware.DeserializeHandler) (middleware.DeserializeOutput, middleware.Metadata, error) {
 		out, metadata, err := next.HandleDeserialize(ctx, in)

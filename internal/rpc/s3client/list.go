@@ -1,6 +1,7 @@
 package s3client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -27,6 +28,14 @@ type Version struct {
 	Modified     time.Time
 	Latest       bool
 	DeleteMarker bool
+	Class        string // of storage
+}
+
+func current(objects []types.Object) (found []Version) {
+	for _, o := range objects {
+		found = append(found, Version{Key: aws.ToString(o.Key), ETag: aws.ToString(o.ETag), Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified), Latest: true, Class: string(o.StorageClass)})
+	}
+	return found
 }
 
 // Objects yields the current objects with a prefix. An error is the last thing it yields, and a
@@ -39,11 +48,37 @@ func Objects(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2
 			if err != nil {
 				return nil, "", false, err
 			}
-			for _, o := range page.Contents {
-				found = append(found, Version{Key: aws.ToString(o.Key), ETag: aws.ToString(o.ETag), Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified), Latest: true})
-			}
+			found = current(page.Contents)
 			request.ContinuationToken = page.NextContinuationToken
 			return found, aws.ToString(page.NextContinuationToken), aws.ToBool(page.IsTruncated), tidy(found, prefix, page.EncodingType, page.IsTruncated)
+		})
+	}
+}
+
+// otherPageSize is for checking a copy: its pages end elsewhere than those that the copy went by.
+const otherPageSize = 997
+
+// ObjectsByMarker is Objects by the older operation, and continues after the last key of each page. So it
+// depends on none of the store's tokens and markers, and shows what another listing has skipped.
+func ObjectsByMarker(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2[Version, error] {
+	return func(yield func(Version, error) bool) {
+		request := &s3.ListObjectsInput{Bucket: &bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl, MaxKeys: new(int32(otherPageSize))}
+		pages(yield, func() (found []Version, next string, more bool, err error) {
+			page, err := c.ListObjects(ctx, request)
+			if err != nil {
+				return nil, "", false, err
+			}
+			found = current(page.Contents)
+			if err := tidy(found, prefix, page.EncodingType, page.IsTruncated); err != nil {
+				return nil, "", false, err
+			}
+			if len(found) > 0 {
+				next = found[len(found)-1].Key
+			} else {
+				next, err = decode(aws.ToString(page.NextMarker), page.EncodingType)
+			}
+			request.Marker = &next
+			return found, next, aws.ToBool(page.IsTruncated), err
 		})
 	}
 }
@@ -51,9 +86,18 @@ func Objects(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2
 // Versions yields the versions and delete markers of one key after the other, the oldest first.
 // Errors are as with Objects.
 func Versions(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2[[]Version, error] {
+	return byKey(versions(ctx, c, bucket, prefix, nil))
+}
+
+// VersionsInOtherPages is Versions that shows what a store has lost between two pages of that.
+func VersionsInOtherPages(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2[[]Version, error] {
+	return byKey(versions(ctx, c, bucket, prefix, new(int32(otherPageSize))))
+}
+
+func byKey(listing iter.Seq2[Version, error]) iter.Seq2[[]Version, error] {
 	return func(yield func([]Version, error) bool) {
 		var key []Version
-		for v, err := range versions(ctx, c, bucket, prefix) {
+		for v, err := range listing {
 			if err != nil {
 				yield(nil, err)
 				return
@@ -72,9 +116,9 @@ func Versions(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq
 	}
 }
 
-func versions(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq2[Version, error] {
+func versions(ctx context.Context, c *s3.Client, bucket, prefix string, pageSize *int32) iter.Seq2[Version, error] {
 	return func(yield func(Version, error) bool) {
-		request := &s3.ListObjectVersionsInput{Bucket: &bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl}
+		request := &s3.ListObjectVersionsInput{Bucket: &bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl, MaxKeys: pageSize}
 		pages(yield, func() (found []Version, next string, more bool, err error) {
 			page, err := c.ListObjectVersions(ctx, request)
 			if err != nil {
@@ -82,16 +126,37 @@ func versions(ctx context.Context, c *s3.Client, bucket, prefix string) iter.Seq
 			}
 			var markers []Version
 			for _, o := range page.Versions {
-				found = append(found, Version{aws.ToString(o.Key), aws.ToString(o.VersionId), aws.ToString(o.ETag), aws.ToInt64(o.Size), aws.ToTime(o.LastModified), aws.ToBool(o.IsLatest), false})
+				found = append(found, Version{aws.ToString(o.Key), aws.ToString(o.VersionId), aws.ToString(o.ETag), aws.ToInt64(o.Size), aws.ToTime(o.LastModified), aws.ToBool(o.IsLatest), false, string(o.StorageClass)})
 			}
 			for _, o := range page.DeleteMarkers {
 				markers = append(markers, Version{Key: aws.ToString(o.Key), ID: aws.ToString(o.VersionId), Modified: aws.ToTime(o.LastModified), Latest: aws.ToBool(o.IsLatest), DeleteMarker: true})
 			}
-			next, err = decode(aws.ToString(page.NextKeyMarker), page.EncodingType)
-			request.KeyMarker, request.VersionIdMarker = new(next), page.NextVersionIdMarker
-			err = errors.Join(err, tidy(found, prefix, page.EncodingType, page.IsTruncated), tidy(markers, prefix, page.EncodingType, page.IsTruncated))
-			return merge(found, markers), next + aws.ToString(page.NextVersionIdMarker), aws.ToBool(page.IsTruncated), err
+			if err := cmp.Or(tidy(found, prefix, page.EncodingType, page.IsTruncated), tidy(markers, prefix, page.EncodingType, page.IsTruncated)); err != nil {
+				return nil, "", false, err
+			}
+			found = merge(found, markers)
+			key, id, err := continuation(page, found)
+			request.KeyMarker, request.VersionIdMarker = &key, id
+			return found, key + aws.ToString(id), aws.ToBool(page.IsTruncated), err
 		})
+	}
+}
+
+// continuation returns the markers for the page after one. Amazon encodes NextKeyMarker like the keys,
+// and Ceph does not. Taken the wrong way it skips objects, so the last key of the page decides.
+func continuation(page *s3.ListObjectVersionsOutput, found []Version) (key string, id *string, _ error) {
+	sent := aws.ToString(page.NextKeyMarker)
+	decoded, err := decode(sent, page.EncodingType)
+	if len(found) == 0 || err == nil && decoded == sent {
+		return decoded, page.NextVersionIdMarker, err
+	}
+	switch last := found[len(found)-1]; {
+	case err == nil && strings.HasPrefix(decoded, last.Key): // MinIO adds the name of a cached listing
+		return decoded, page.NextVersionIdMarker, nil
+	case sent == last.Key:
+		return sent, page.NextVersionIdMarker, nil
+	default:
+		return last.Key, &last.ID, nil
 	}
 }
 

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -48,12 +51,17 @@ type Options struct {
 // New calls nobody yet. Settings count before the environment, and after the Options.
 // Errors: dfs.Invalid.
 func (o Options) New(ctx context.Context, settings ...func(*config.LoadOptions) error) (*s3.Client, error) {
-	found, err := config.LoadDefaultConfig(ctx, append(settings, o.settings(ctx)...)...)
+	settings = slices.Concat(settings, o.settings(ctx))
+	found, err := config.LoadDefaultConfig(ctx, settings...)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "the settings of AWS cannot be read: %w", err)
 	}
+	if !aws.IsCredentialsProvider(found.Credentials, aws.AnonymousCredentials{}) { // the SDK goes by that type
+		found.Credentials = aws.NewCredentialsCache(&rotating{settings: settings, first: found.Credentials})
+	}
 	return s3.NewFromConfig(found, func(o *s3.Options) {
 		o.UsePathStyle = o.BaseEndpoint != nil // other stores seldom have a host name for each bucket
+		o.APIOptions = append(o.APIOptions, portable)
 		// Not all stores know the checksums of AWS, and a backup has its own.
 		o.RequestChecksumCalculation, o.ResponseChecksumValidation = aws.RequestChecksumCalculationWhenRequired, aws.ResponseChecksumValidationWhenRequired
 	}), nil
@@ -153,5 +161,21 @@ func Reason(err error) string {
 	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
 		why = refusal.ErrorCode() + ": " + cmp.Or(refusal.ErrorMessage(), "the object store gave no details")
 	}
+	if region := otherRegion(err); region != "" {
+		why = fmt.Sprintf("the bucket is in the region %.40s; set AWS_REGION to that: %s", region, why)
+	}
 	return dfs.Printable(why[:min(len(why), 500)])
+}
+
+// otherRegion returns the region that a refusal names, unless the request was signed for it.
+func otherRegion(err error) string {
+	response := responseOf(err)
+	if response == nil || response.Request == nil {
+		return ""
+	}
+	region := response.Header.Get("X-Amz-Bucket-Region")
+	if strings.Contains(response.Request.Header.Get("Authorization"), "/"+region+"/s3/") {
+		return ""
+	}
+	return region
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -15,7 +16,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/feature/s3/transfermanager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/middleware"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/dfs-go/dfs-go/internal/auth/agekey"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -30,6 +30,7 @@ const (
 	abortTimeout = 2 * time.Second // for giving up the parts of an upload that failed
 	partBytes    = 8 << 20         // of which a few lie in memory; S3 takes 10,000
 	maxPages     = 100             // of a listing, each of 1000 names
+	maxFreed     = 100             // backups whose versions one removal deletes
 )
 
 // Bucket is a backup.Shelf below a prefix in a bucket. It is safe for concurrent use.
@@ -75,8 +76,7 @@ func (o Options) open(ctx context.Context, url string, settings ...func(*config.
 	if prefix != "" {
 		prefix += "/"
 	}
-	// A bucket with Object Lock refuses an object or a part without a checksum. Every store knows Content-MD5.
-	withMD5 := config.WithAPIOptions([]func(*middleware.Stack) error{smithyhttp.AddContentChecksumMiddleware})
+	withMD5 := config.WithAPIOptions([]func(*middleware.Stack) error{s3client.WithMD5})
 	client, err := s3client.Options{AllowLinkLocal: o.AllowLinkLocal}.New(ctx, append(settings, withMD5)...)
 	if err != nil {
 		return nil, err
@@ -191,8 +191,40 @@ func (b *Bucket) upload(ctx context.Context, name string, write func(io.Writer) 
 func (b *Bucket) Remove(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	if _, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: new(b.prefix + name)}); err != nil {
+	deleted, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: new(b.prefix + name)})
+	if err != nil {
 		return b.failed("removed", name, err)
+	}
+	if !aws.ToBool(deleted.DeleteMarker) {
+		return nil
+	}
+	// A refusal is the owner's choice: an object lock, or a key that may not delete versions.
+	if err := b.free(ctx, name); err != nil && s3client.Status(err)/100 != 4 && s3client.Status(err) != http.StatusNotImplemented {
+		return b.failed("freed", name, err)
+	}
+	return nil
+}
+
+// free deletes the versions of a backup that a delete marker hides, and those of the hidden backups before
+// it, whose locks may have ended since. A later one that somebody else has hidden can still be recovered.
+func (b *Bucket) free(ctx context.Context, name string) error {
+	series := name[:strings.LastIndexByte(name, '-')+1] // of one NameNode
+	var hidden [][]s3client.Version
+	for versions, err := range s3client.Versions(ctx, b.client, b.name, b.prefix+series) {
+		if err != nil {
+			return err
+		}
+		newest := versions[len(versions)-1]
+		other := strings.TrimPrefix(newest.Key, b.prefix)
+		if newest.DeleteMarker && (other == name || backup.Precedes(other, name)) {
+			hidden = append(hidden, versions)
+		}
+	}
+	slices.SortFunc(hidden, func(a, b []s3client.Version) int { return a[0].Modified.Compare(b[0].Modified) }) // locks end in this order
+	for _, v := range slices.Concat(hidden[:min(len(hidden), maxFreed)]...) {                                  // the marker last
+		if _, err := b.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &b.name, Key: &v.Key, VersionId: &v.ID}); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -94,7 +94,11 @@ func objectOf(o *fsm.Object) protocol.Object {
 	if o.Prefix {
 		return protocol.Object{Entry: protocol.Entry{Name: o.Name}, Prefix: true}
 	}
-	return protocol.Object{Entry: entryOf(o.Entry), ObjectReply: protocol.ObjectReply{VersionID: o.VersionID, DeleteMarker: o.Marker}, Latest: o.Latest, Lock: o.Lock}
+	shown := protocol.Object{Entry: entryOf(o.Entry), ObjectReply: protocol.ObjectReply{VersionID: o.VersionID, DeleteMarker: o.Marker}, Latest: o.Latest, Lock: o.Lock}
+	if !o.Modified.Equal(shown.MTime) {
+		shown.Modified = o.Modified
+	}
+	return shown
 }
 
 func (n *Namespace) getObject(c *calls.Call) (calls.Reply, error) {

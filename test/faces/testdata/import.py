@@ -1,4 +1,5 @@
 """Fills the store at AWS_ENDPOINT_URL, or shows what a client sees of it."""
+import concurrent.futures
 import hashlib
 import os
 import sys
@@ -7,6 +8,7 @@ import boto3
 from botocore.exceptions import ClientError
 
 s3 = boto3.client("s3", endpoint_url=os.environ["AWS_ENDPOINT_URL"])
+LAKE = "zone/ts=2026-01-01 "
 
 
 def put_in_parts(key, **checksum):
@@ -36,6 +38,9 @@ def fill():
         s3.put_object(Bucket="box", Key="replaced", Body=body, ContentType="a/b")
     s3.put_object(Bucket="box", Key="deleted", Body=b"3")
     s3.delete_object(Bucket="box", Key="deleted")
+    # More than a page, of names as Spark writes them. A marker that is decoded once too often skips the rest.
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda i: s3.put_object(Bucket="box", Key=f"{LAKE}10%3A{i:04}/part", Body=b""), range(1050)))
 
 
 def tags(key):
@@ -47,12 +52,20 @@ def tags(key):
         return []
 
 
+def keys():
+    return sorted(o["Key"] for page in s3.get_paginator("list_objects_v2").paginate(Bucket="box") for o in page["Contents"])
+
+
+def count():
+    print("it has", len(keys()), "objects")
+
+
 def show():
-    for key in sorted(o["Key"] for o in s3.list_objects_v2(Bucket="box")["Contents"]):
+    for key in (key for key in keys() if not key.startswith(LAKE)):
         head = s3.head_object(Bucket="box", Key=key, ChecksumMode="ENABLED")
         content = hashlib.sha256(s3.get_object(Bucket="box", Key=key)["Body"].read()).hexdigest()
         metadata = {name.lower(): value for name, value in head["Metadata"].items()}
         print(ascii(key), content, metadata, tags(key), [str(head.get(name)) for name in ("ETag", "LastModified", "ChecksumSHA256", "ChecksumCRC32")])
 
 
-{"fill": fill, "show": show}[sys.argv[1]]()
+{"fill": fill, "count": count, "show": show}[sys.argv[1]]()

@@ -195,6 +195,26 @@ func Garage(b testing.TB) *Store {
 	return p.bucket(peerS3)
 }
 
+// Ceph has a monitor, one OSD that keeps its objects in memory, and the gateway.
+func Ceph(b testing.TB) *Store {
+	const fsid = "7d6f3a52-1c0e-4b7a-9f11-2a5c8e4d6b90"
+	p := newPeer(b, "ceph-mon", "ceph-osd", "radosgw", "radosgw-admin", "monmaptool", "ceph")
+	p.write("ceph.conf", "[global]", "fsid = "+fsid, "mon host = v2:127.0.0.1:3300", "public addr = 127.0.0.1",
+		"auth cluster required = none", "auth service required = none", "auth client required = none",
+		"ms mon client mode = crc", // the gateway prefers the mode secure, which needs keys
+		"run dir = "+p.dir, "admin socket =", "log file = "+p.dir+"/$name.log", "mon cluster log file = /dev/null", "crash dir = "+p.dir,
+		"mon data = "+p.dir+"/mon", "mon data avail crit = 0", "osd data = "+p.dir+"/osd", "rgw data = "+p.dir,
+		"osd objectstore = memstore", "osd pool default size = 1", "osd pool default pg num = 4", "osd pool default pgp num = 4", "osd crush chooseleaf type = 0",
+		"rgw frontends = beast endpoint="+peerS3, "rgw thread pool size = 16", "")
+	p.run("monmaptool --clobber --create --addv a '[v2:127.0.0.1:3300]' --fsid %s monmap && ceph-mon -c ceph.conf --mkfs -i a --monmap monmap", fsid)
+	p.daemon("ceph-mon -c ceph.conf -f -i a")
+	p.run("ceph -c ceph.conf --connect-timeout 10 osd create %s && mkdir -p osd && ceph-osd -c ceph.conf -i 0 --mkfs --osd-uuid %[1]s", fsid)
+	p.daemon("ceph-osd -c ceph.conf -f -i 0")
+	p.run("radosgw-admin -c ceph.conf user create --uid owner --display-name owner --access-key %s --secret %s", peerKey, peerSecret)
+	p.daemon("radosgw -c ceph.conf -f")
+	return p.bucket(peerS3)
+}
+
 // Nginx serves a directory, and returns its URL.
 func Nginx(b testing.TB, root string) string {
 	p := newPeer(b, "nginx")

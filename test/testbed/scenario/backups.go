@@ -33,7 +33,11 @@ func (c *cluster) metaDir(id string) string { return filepath.Join(c.bed.Dir(id)
 func (c *cluster) backUp() string {
 	c.backups++
 	backup := c.bed.Path(fmt.Sprintf("%d.dfsbackup", c.backups))
-	c.must("admin", "backup", backup)
+	args := []string{"admin", "backup", backup}
+	if c.Encrypted {
+		args = append(args, "--unencrypted")
+	}
+	c.must(args...)
 	return backup
 }
 

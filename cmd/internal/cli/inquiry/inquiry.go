@@ -136,12 +136,3 @@ func AdminNote(ctx context.Context, c *admin.Client, advice []string) []string {
 	}
 	return []string{fmt.Sprintf("This advice is for an administrator: key %s does not have the admin grant. Pass it on to whoever runs the cluster.", who.Key.ID)}
 }
-
-// RequiresEncryption tells whether the cluster requires encryption at rest. It is for warnings, so
-// a cluster that does not respond counts as one that does not.
-func RequiresEncryption(ctx context.Context, c *admin.Client) bool {
-	ctx, cancel := context.WithTimeout(ctx, Patience)
-	defer cancel()
-	group, err := c.Leader(ctx)
-	return err == nil && group.EncryptionRequired
-}

@@ -1,10 +1,12 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -12,10 +14,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/auth/agekey"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 )
 
@@ -31,8 +34,8 @@ type backupRow struct {
 }
 
 func adminBackup(run *verb.Run) *cobra.Command {
-	var from string
-	var compress bool
+	var from, keyFile string
+	var compress, unencrypted bool
 	command := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Write a backup of the namespace",
@@ -42,13 +45,19 @@ its NameNodes: see 'dfs namenode restore -help'. FILE "-" is standard output.
 
 The backup holds every change acknowledged before it. It is verified as it arrives,
 and replaces FILE only when it is complete. With --compress it has about a fifth of
-the size, like the scheduled backups.`,
+the size, like the scheduled backups.
+
+A FILE that ends in .age, or - with --master-key, is encrypted with the master key. A cluster
+that requires encryption at rest gives a plain backup only to an encrypted directory.`,
 		Example: `  dfs admin backup /mnt/safe/dfs.dfsbackup
   dfs admin backup --from http://host2:8000 - | ssh safe 'cat > dfs.dfsbackup'`,
 		Args: cobra.ExactArgs(1),
 	}
 	command.Flags().StringVar(&from, "from", "", "base `URL` of the NameNode to take it from, leader or not; it may lag a little")
 	command.Flags().BoolVar(&compress, "compress", false, "compress it with zstd; a restore reads it as it is")
+	command.Flags().StringVar(&keyFile, "master-key", "", "`FILE` with the key that encrypts it (default for a name that ends in .age: $"+arguments.MasterKeyVariable+")")
+	command.Flags().BoolVar(&unencrypted, "unencrypted", false, "write it in plain although the cluster requires encryption at rest")
+	command.MarkFlagsMutuallyExclusive("master-key", "unencrypted")
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		if command.Flags().Changed("from") {
 			var err error
@@ -61,20 +70,51 @@ the size, like the scheduled backups.`,
 			request = c.BackupCompressed
 		}
 		fetch := func(read func(io.Reader) error) error { return request(ctx, from, read) }
-		if err := takeBackup(ctx, run, fetch, args[0]); err != nil {
+		if unencrypted {
+			return takeBackup(ctx, run, fetch, args[0], nil)
+		}
+		key, err := backupKey(keyFile, args[0])
+		if err == nil && key == nil {
+			err = refusePlain(ctx, c, args[0])
+		}
+		if err != nil {
 			return err
 		}
-		if inquiry.RequiresEncryption(ctx, c) {
-			run.Notice("this cluster requires encryption at rest, and this backup is not encrypted: it has all names; keep it in an encrypted place, or pipe it through age")
-		} else if strings.HasSuffix(args[0], backup.EncryptedSuffix) {
-			run.Notice("despite its name, this backup is not encrypted; write it to - and pipe it through age")
-		}
-		return nil
+		return takeBackup(ctx, run, fetch, args[0], key)
 	})
 	return command
 }
 
-func takeBackup(ctx context.Context, run *verb.Run, fetch func(read func(io.Reader) error) error, path string) error {
+// backupKey returns nil for a plain backup. A restore knows an encrypted one by its name.
+func backupKey(file, path string) (*agekey.Key, error) {
+	named := strings.HasSuffix(path, backup.EncryptedSuffix)
+	if named {
+		file = cmp.Or(file, arguments.EnvOr(arguments.MasterKeyVariable, ""))
+	}
+	switch {
+	case file == "" && named:
+		return nil, arguments.Errorf("a backup whose name ends in %s is encrypted; give --master-key FILE", backup.EncryptedSuffix)
+	case file == "":
+		return nil, nil
+	case !named && path != "-":
+		return nil, arguments.Errorf("the name of an encrypted backup ends in %s", backup.EncryptedSuffix)
+	}
+	keyring := encryption.NewKeyring(file)
+	err := keyring.Load()
+	return keyring.Master(), err
+}
+
+// refusePlain keeps the names in a cluster that requires encryption off plain disks.
+func refusePlain(ctx context.Context, c *admin.Client, path string) error {
+	group, err := c.Leader(ctx)
+	if err != nil || !group.EncryptionRequired || path != "-" && encryption.Protects(filepath.Dir(path)) {
+		return err
+	}
+	return dfs.Errorf(dfs.Invalid, "this cluster requires encryption at rest, and the backup would have all its names in plain; give --master-key and a name that ends in %s, or --unencrypted", backup.EncryptedSuffix)
+}
+
+// takeBackup encrypts with a key that is not nil.
+func takeBackup(ctx context.Context, run *verb.Run, fetch func(read func(io.Reader) error) error, path string, key *agekey.Key) error {
 	row := backupRow{Path: path}
 	take := func(w io.Writer) error {
 		return fetch(func(r io.Reader) error {
@@ -87,6 +127,9 @@ func takeBackup(ctx context.Context, run *verb.Run, fetch func(read func(io.Read
 			row.Files, row.Chunks, row.Bytes = header.Files, header.Chunks, counted.count
 			return err
 		})
+	}
+	if key != nil {
+		take = backup.Encrypting(take, key)
 	}
 	if number, open := client.Descriptor(path); path == "-" || open && number == syscall.Stdout {
 		if err := take(run.Stdout); err != nil {

@@ -33,7 +33,9 @@ type keyImporter struct {
 	run     *verb.Run
 	grants  []string
 	buckets string
-	root    string // MinIO's root user, if the admin has named it
+	root    string   // MinIO's root user, if it is known
+	keep    []string // access key IDs that may work although an archive lacks them
+	replace []string // users of MinIO who may replace the secret that their name has here
 	dryRun  bool
 	failed  bool
 
@@ -61,7 +63,8 @@ their policies and expiry. Those of the root user stand for the key minio-root-k
 What cannot be represented is skipped and reported, and the exit code is 1.
 
 An import can be repeated, and prints no secret. It disables the users and removes the
-access keys that the archive shows as disabled, and names the credentials that it lacks.`,
+access keys that the archive shows as disabled, and exits 1 while a credential works here that
+the archive lacks: MinIO may have removed it. A user whose name has another secret here is skipped.`,
 		Example: "  dfs admin key import --grant write:/s3/photos < pairs.txt\n  dfs admin key import --dry-run myminio-iam-info.zip",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
@@ -79,6 +82,8 @@ access keys that the archive shows as disabled, and names the credentials that i
 	command.Flags().StringArrayVar(&m.grants, "grant", nil, "a `GRANT` for each key that is created; may be repeated")
 	command.Flags().BoolVar(&m.dryRun, "dry-run", false, "show what would be imported, and change nothing")
 	command.Flags().StringVar(&m.root, "root-user", "", "`NAME` of MinIO's root user; by default the only credential here that owns all buckets")
+	command.Flags().StringArrayVar(&m.keep, "keep", nil, "an access key `ID` here that does not come from this MinIO; may be repeated")
+	command.Flags().StringArrayVar(&m.replace, "replace-secret", nil, "a `USER` who has another secret here, and is the same person; may be repeated")
 	bucketsFlag(command, &m.buckets)
 	return command
 }
@@ -87,7 +92,8 @@ func (m *keyImporter) importAll(ctx context.Context, c *admin.Client, data []byt
 	if err := m.load(ctx, c); err != nil {
 		return err
 	}
-	users, skipped, err := keyimport.Read(data, cmp.Or(m.root, m.onlyOwner()))
+	m.root = cmp.Or(m.root, m.onlyOwner())
+	users, skipped, err := keyimport.Read(data, m.root)
 	if err != nil {
 		return err
 	}
@@ -215,16 +221,18 @@ func (m *keyImporter) skip(ctx context.Context, c *admin.Client, s keyimport.Ski
 	return m.report(action, s.Name, s.Reason, action != "skip")
 }
 
-// nameUnlisted names the credentials that work here and are not in an archive. It ends none, because
-// they may come from another store.
+// nameUnlisted fails the import for each credential that works here and is not in an archive. It ends
+// none, because nothing tells one that MinIO has removed from one of another origin.
 func (m *keyImporter) nameUnlisted() error {
 	for _, id := range slices.Sorted(maps.Keys(m.credentials)) {
-		if m.listed[id] || !m.works(id) {
+		if m.listed[id] || !m.works(id) || slices.Contains(m.keep, id) {
 			continue
 		}
-		reason := fmt.Sprintf("it is not in the archive, and is still a credential of key %s; if MinIO has removed it, run 'dfs admin credential rm'", m.credentials[id].Key)
-		if m.ownsAllBuckets(id) {
-			reason = fmt.Sprintf("it is not in the archive, and has all buckets through key %s; that is right for MinIO's present root user and for DFS_INIT_ACCESS_KEY", m.credentials[id].Key)
+		key := m.credentials[id].Key
+		reason := fmt.Sprintf("it is taken for MinIO's root user, whom no archive has, and is a credential of key %s", key)
+		if id != m.root {
+			m.failed = true
+			reason = fmt.Sprintf("it is not in the archive, and still works here, with the rights of key %s; if MinIO has removed it, run 'dfs admin credential rm', or else give --keep %s", key, dfs.ShellQuote(id))
 		}
 		if err := m.report("keep", id, reason, false); err != nil {
 			return err
@@ -267,8 +275,13 @@ func (m *keyImporter) credentialObstacle(user keyimport.User, id string) string 
 }
 
 // importUser skips an access key of MinIO that has an obstacle, and still gives its user the new policy.
-func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyimport.User) error {
+func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyimport.User) (err error) {
 	obstacle := m.keyObstacle(user)
+	if obstacle == "" {
+		if obstacle, err = m.secretObstacle(ctx, c, user); err != nil {
+			return err
+		}
+	}
 	if obstacle != "" && user.Own == "" {
 		m.failed = true
 		return m.report("skip", user.Key, obstacle, false)
@@ -295,26 +308,20 @@ func (m *keyImporter) importUser(ctx context.Context, c *admin.Client, user keyi
 	return m.store(ctx, c, user)
 }
 
-// gainedGrants returns the grants of a key whose secret a user of MinIO replaces. That user has changed
-// its password, or is a namesake of the key's holder.
-func (m *keyImporter) gainedGrants(ctx context.Context, c *admin.Client, user keyimport.User) ([]string, error) {
-	grants := m.keys[user.Key].Grants
-	own := user.Credentials[0]
-	if len(grants) == 0 || own.ID != user.Own {
-		return nil, nil
+// secretObstacle says why a user of MinIO may not replace the secret of its name, or "". That user has
+// changed its password, or is a namesake, who would lock the holder out and gain the holder's rights.
+func (m *keyImporter) secretObstacle(ctx context.Context, c *admin.Client, user keyimport.User) (string, error) {
+	old, exists := m.credentials[user.Own]
+	if !exists || old.Lost || user.Root || slices.Contains(m.replace, user.Own) {
+		return "", nil
 	}
-	same, err := hasSecret(ctx, c, own.ID, own.Secret)
-	if same || err != nil {
-		return nil, err
+	if same, err := hasSecret(ctx, c, user.Own, user.Credentials[0].Secret); same || err != nil {
+		return "", err
 	}
-	return grants, nil
+	return fmt.Sprintf("the user %s has another secret at MinIO, and may be somebody else; if it is the same person, give --replace-secret %s", user.Own, dfs.ShellQuote(user.Own)), nil
 }
 
 func (m *keyImporter) store(ctx context.Context, c *admin.Client, user keyimport.User) error {
-	gained, err := m.gainedGrants(ctx, c, user)
-	if err != nil {
-		return err
-	}
 	m.stored[user.Key] = true
 	grants := m.grants
 	if user.Root {
@@ -345,16 +352,12 @@ func (m *keyImporter) store(ctx context.Context, c *admin.Client, user keyimport
 		note = "; it stays disabled until you run 'dfs admin key enable'"
 	case user.Root:
 		note = "; they are the access keys of " + display.Line(user.Own) + ", who is taken for MinIO's root user"
-	case exists && gained == nil && (len(grants) > 0 || user.Own != "" && len(key.Grants) > 0):
+	case exists && (len(grants) > 0 || user.Own != "" && len(key.Grants) > 0):
 		note = "; its grants stay as they are"
 	case !exists && !hasPolicy && len(grants) == 0:
 		note = "; it may do nothing until it gets a grant or a policy"
 	}
 	line := map[string]any{"action": action, "name": user.Key, "credentials": ids, "policy": hasPolicy}
-	if gained != nil {
-		line["gained_grants"] = gained
-		note = "; its secret is replaced, so MinIO's user gains the grants " + display.Line(fmt.Sprint(gained)) + note
-	}
 	if hasPolicy {
 		note = ", and a policy" + note
 	}

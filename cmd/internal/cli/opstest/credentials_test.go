@@ -6,9 +6,11 @@ import (
 	"cmp"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	adminclient "github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -118,16 +120,18 @@ func TestASecondImportLeavesNobodyIn(t *testing.T) {
 			t.Errorf("the key of the root user has a grant:\n%s", keys)
 		}
 
-		lines := []string{"disable leaver", "skip native", "remove anns", "remove leavers", "keep removed: it is not in the archive"}
-		says(t, admin(0, "key", "import", "--dry-run", second), lines...)
+		lines := []string{"disable leaver", "skip native", "remove anns", "remove leavers", "keep removed: it is not in the archive, and still works here", "keep root: it is taken for MinIO's root user"}
+		says(t, admin(1, "key", "import", "--dry-run", second), lines...)
 		if after := admin(0, "key", "ls"); after != keys {
 			t.Errorf("after a dry run:\n%s", after)
 		}
-		says(t, admin(0, "key", "import", second), lines...)
+		says(t, admin(1, "key", "import", second), lines...)
 		says(t, admin(0, "credential", "ls"), `\AACCESS.*\nann .*\nleaver .*\nreader +minio-root-keys .*2100.*\nremoved .*\nroot .*\n\z`)
 		if after := admin(0, "--json", "key", "ls"); strings.Count(after, `"disabled"`) != 1 {
 			t.Errorf("only leaver should be disabled:\n%s", after)
 		}
+		admin(0, "key", "import", "--keep", "removed", second)
+		admin(0, "key", "rm", "removed")
 		says(t, admin(0, "key", "import", second), "skip leaver: it is disabled")
 		says(t, admin(0, "key", "import", first), "update key leaver.*stays disabled", `ann with the credentials \[ann anns\]`)
 	})
@@ -152,15 +156,15 @@ func TestAnImportDoesNotGuessTheRootUser(t *testing.T) {
 		says(t, admin(1, "key", "import", "--root-user", "present", archive), skipped)
 
 		admin(0, "key", "import", "--grant", "own:/s3", pairFile(t, "present a-secret"))
-		says(t, admin(1, "key", "import", archive), skipped, `keep present: .*all buckets.*DFS_INIT_ACCESS_KEY\n`)
+		says(t, admin(1, "key", "import", archive), skipped, `keep present: .*--keep present\n`)
 		says(t, admin(0, "credential", "ls"), `\AACCESS.*\nformer .*\npresent .*\n\z`)
-		says(t, admin(0, "key", "import", "--root-user", "former", archive), imported)
+		says(t, admin(0, "key", "import", "--root-user", "former", "--keep", "present", archive), imported)
 	})
 }
 
-func TestAnImportNamesNamesakes(t *testing.T) {
+func TestAnImportSkipsNamesakes(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		cluster, _ := inproc.Run(t, 1, 1)
+		cluster, c := inproc.Run(t, 1, 1)
 		admin := func(want int, args ...string) string {
 			t.Helper()
 			return operator(t, cluster, want, append([]string{"admin"}, args...)...)
@@ -169,18 +173,30 @@ func TestAnImportNamesNamesakes(t *testing.T) {
 		const on, off = `"secretKey":"a-secret","status":"enabled"}`, `"secretKey":"a-secret","status":"disabled"}`
 		archive := minioArchive(t, map[string]string{
 			"users":    `{"backup":{` + off + `,"report":{` + on + `}`,
-			"svcaccts": `{"job":{"parent":"backup",` + off + `}`,
+			"svcaccts": `{"job":{"parent":"backup",` + off + `,"reports":{"parent":"report",` + on + `}`,
 		})
 		lines := []string{
 			"skip backup: it still works here.*another secret", "skip job: it still works here.*another secret",
-			`update key report .*its secret is replaced, so MinIO's user gains the grants \[write:/s3\]`,
+			"skip report: .*another secret at MinIO.*--replace-secret report", "skip reports: .*the user report has another secret",
 		}
-		says(t, admin(1, "--json", "key", "import", "--dry-run", archive), `"gained_grants": ?\[\s*"write:/s3"`)
+		secretOfReport := func() string {
+			t.Helper()
+			signers, err := adminclient.New(c).Signers(t.Context(), "report")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return signers[slices.IndexFunc(signers, func(s adminclient.Signer) bool { return s.Credential == "report" })].Secret
+		}
 		says(t, admin(1, "key", "import", archive), lines...)
-		says(t, admin(0, "credential", "ls"), `\nbackup .*\njob .*\nreport `)
-		if keys := admin(0, "--json", "key", "ls"); strings.Contains(keys, `"disabled"`) {
-			t.Errorf("a key is disabled:\n%s", keys)
+		says(t, admin(0, "credential", "ls"), `\nbackup .*\njob .*\nreport .*\n\z`)
+		if keys := admin(0, "--json", "key", "ls"); strings.Contains(keys, `"disabled"`) || secretOfReport() != "local-secret" {
+			t.Errorf("a key is disabled, or has lost its secret:\n%s", keys)
 		}
-		says(t, admin(1, "key", "import", archive), `update key report with the credentials \[report\]; its grants stay as they are`)
+		const updated = `update key report with the credentials \[report reports\]; its grants stay as they are`
+		says(t, admin(1, "key", "import", "--replace-secret", "report", archive), updated)
+		says(t, admin(1, "key", "import", archive), updated)
+		if secretOfReport() != "a-secret" {
+			t.Error("--replace-secret has not replaced it")
+		}
 	})
 }

@@ -146,7 +146,7 @@ func (s *sites) importVersions() {
 	}
 	expect := func(copied int) {
 		s.Helper()
-		if result := s.importing(0, "", "s3://versioned", "/versioned", "--versions"); result.Copied != int64(copied*len(oddKeys)) {
+		if result := s.importing(0, "", "s3://versioned", "/versioned"); result.Copied != int64(copied*len(oddKeys)) {
 			s.Errorf("%+v", result)
 		}
 		if got, want := history(s.near.Bucket("/versioned")), history(source); got != want {
@@ -158,20 +158,21 @@ func (s *sites) importVersions() {
 	write("", client.ObjectLock{})
 	write("333", client.ObjectLock{})
 	s.must(source.SetObjectLock(ctx, client.DefaultRetention{Mode: client.Governance, Days: 1}))
-	s.dfs(0, "--versions brings them", "import", "s3://versioned", "/current")
+	s.dfs(0, "because of --current-only", "import", "s3://versioned", "/current", "--current-only")
+	s.dfs(1, "it is missing", "import", "s3://versioned", "/current", "--verify")
 	expect(4)
 	expect(0)
 
 	_, err := source.Update(ctx, oddKeys[0], client.ObjectChange{Hold: new(true), Retention: &client.Retention{Mode: client.Governance, Until: until}})
 	s.must(err)
-	s.dfs(1, "legal hold is missing", "import", "s3://versioned", "/versioned", "--versions", "--verify")
+	s.dfs(1, "legal hold is missing", "import", "s3://versioned", "/versioned", "--verify")
 	write("", client.ObjectLock{})
 	expect(1)
 	write("4444", client.ObjectLock{Mode: client.Governance, Until: until})
 	_, err = source.Update(ctx, oddKeys[0], client.ObjectChange{Retention: new(client.Retention), BypassGovernance: true})
 	s.must(err)
 	expect(1) // and the default retention, which is here by now, locks nothing
-	s.dfs(0, " 0 differ", "import", "s3://versioned", "/versioned", "--versions", "--verify")
+	s.dfs(0, " 0 differ", "import", "s3://versioned", "/versioned", "--verify")
 }
 
 type replaced struct {

@@ -60,7 +60,7 @@ func (s *sites) failEachRequest() {
 		status.Store(code)
 		for n, reached := int64(1), true; reached; n++ {
 			dir := fmt.Sprintf("/copy-%d-%d", code, n)
-			args := []string{"import", "s3://locked", dir, "--versions"}
+			args := []string{"import", "s3://locked", dir}
 			requests.Store(0)
 			first.Store(n)
 			last.Store(n + more)
@@ -149,8 +149,8 @@ func (s *sites) interruptSuspendedImport() {
 	}{{there, true}, {here, false}, {here, true}, {there, false}, {there, false}, {there, true}} {
 		s.must(step.changed.SetVersioning(ctx, step.enabled))
 		failSecondListing()
-		s.dfs(1, "cannot be listed", "import", "s3://paused", "/paused", "--versions")
-		s.dfs(0, "", "import", "s3://paused", "/paused", "--versions")
+		s.dfs(1, "cannot be listed", "import", "s3://paused", "/paused")
+		s.dfs(0, "", "import", "s3://paused", "/paused")
 		config, err := here.Config(ctx)
 		s.must(err)
 		if enabled := config.Versioning == client.VersioningEnabled; enabled != step.enabled {
@@ -168,7 +168,7 @@ func (s *sites) importPrefixIntoSuspended() {
 	s.must(s.near.MkdirAll(ctx, "/year"))
 	failSecondListing := s.interceptListings()
 	expect := func(dir, when, want string) {
-		s.dfs(0, "", "import", "s3://years/2030", dir, "--versions")
+		s.dfs(0, "", "import", "s3://years/2030", dir)
 		if config, err := here.Config(ctx); err != nil || config.Versioning != want {
 			s.Errorf("%s, versioning is %s: %v", when, config.Versioning, err)
 		}
@@ -178,18 +178,18 @@ func (s *sites) importPrefixIntoSuspended() {
 
 	s.must(here.SetVersioning(ctx, false))
 	failSecondListing()
-	s.dfs(1, "cannot be listed", "import", "s3://years/2030", "/year", "--versions")
+	s.dfs(1, "cannot be listed", "import", "s3://years/2030", "/year")
 	expect("/year", "after an import that was interrupted and repeated", client.VersioningSuspended)
 
 	s.must(here.SetVersioning(ctx, false))
-	s.dfs(1, "do not nest", "import", "s3://years/2030", "/year/below", "--versions")
+	s.dfs(1, "do not nest", "import", "s3://years/2030", "/year/below")
 	s.must(here.SetVersioning(ctx, true))
 	expect("/year", "after it was enabled here", client.VersioningEnabled)
 	expect("/year/below", "after an import below the bucket", client.VersioningEnabled)
 
 	s.must(here.SetVersioning(ctx, false))
 	s.must(there.SetObjectLock(ctx, client.DefaultRetention{}))
-	s.dfs(0, "stays enabled", "import", "s3://years/2030", "/year", "--versions")
+	s.dfs(0, "stays enabled", "import", "s3://years/2030", "/year")
 }
 
 // No imported rule may delete more than it does at the source.

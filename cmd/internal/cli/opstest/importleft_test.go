@@ -1,11 +1,9 @@
 package opstest
 
 import (
-	"bytes"
 	"io"
 	"net/http"
 	"reflect"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,7 +11,6 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/dfs-go/dfs-go/client/s3bucket"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/port"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -69,7 +66,7 @@ func TestImportNamesWhatItLeavesBehind(t *testing.T) {
 		s.farKey("mover", "own:/s3")
 		inproc.Put(t, s.far.Operator, "/s3/box/k", []byte("data"))
 		leftBehind := func(dir string) string {
-			result := s.importing(0, "", "s3://box", dir)
+			result := s.importing(0, "", "s3://box", dir, "--unencrypted")
 			if result.Copied != 1 {
 				t.Errorf("into %s: %+v", dir, result)
 			}
@@ -125,57 +122,34 @@ func TestImportNamesWhatItLeavesBehind(t *testing.T) {
 	})
 }
 
-// watchedOutput calls a function with each warning about plain text.
-type watchedOutput func(warning string)
-
-func (w watchedOutput) Write(p []byte) (int, error) {
-	if bytes.Contains(p, []byte("plain text")) {
-		w(string(p))
-	}
-	return len(p), nil
-}
-
-func TestImportWarnsBeforeEncryptedObjectsLieInPlainText(t *testing.T) {
+func TestImportRefusesToStoreEncryptedObjectsInPlain(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		s := newSites(t)
 		s.farKey("mover", "own:/s3")
-		for _, path := range []string{"/s3/a-plain/k", "/s3/by-default/k", "/s3/by-object/k"} {
+		for _, path := range []string{"/s3/by-default/k", "/s3/by-object/k", "/s3/by-object/l", "/s3/plain/k"} {
 			inproc.Put(t, s.far.Operator, path, []byte("data"))
 		}
-		var downloads atomic.Int64
 		s.behindProxy(func(w http.ResponseWriter, r *http.Request) bool {
 			if r.URL.Path == "/by-default" && r.URL.Query().Has("encryption") {
 				io.WriteString(w, "<Document>"+foreignSettings["PutBucketEncryption"][1]+"</Document>")
 				return true
 			}
-			if r.URL.Query().Get("x-id") == "GetObject" {
-				downloads.Add(1)
-			}
-			if strings.HasPrefix(r.URL.Path, "/by-") {
+			if strings.HasPrefix(r.URL.Path, "/by-object/") {
 				w.Header().Set("X-Amz-Server-Side-Encryption", "AES256")
 			}
 			return false
 		})
-		run := func(want []string, args ...string) {
-			t.Helper()
-			var warned []string
-			downloads.Store(0)
-			stderr := watchedOutput(func(warning string) {
-				_, bucket, _ := strings.Cut(warning, "s3://")
-				bucket, _, _ = strings.Cut(bucket, " ")
-				warned = append(warned, bucket)
-				usage, err := s.near.Usage(t.Context(), "/s3/"+bucket)
-				if err == nil && usage.Bytes > 0 || bucket == "by-default" && downloads.Load() > 0 {
-					t.Errorf("the warning about %s comes late", bucket)
-				}
-			})
-			if exit := cli.ClientMain(port.Context(t), append([]string{"import", "s3://", "/s3"}, args...), new(bytes.Buffer), io.Discard, stderr); exit != 0 || !slices.Equal(warned, want) {
-				t.Errorf("%q: exit code %d, and warnings about %q; want %q", args, exit, warned, want)
-			}
+		s.dfs(1, "s3://by-default: it is encrypted", "import", "s3://", "/s3", "--dry-run")
+		if result := s.importing(1, "--unencrypted", "s3://", "/s3"); result.Copied != 1 || result.Failed != 2 {
+			t.Errorf("%+v", result)
 		}
-		run([]string{"by-default"}, "--dry-run")
-		run([]string{"by-default", "by-object"})
-		run(nil, "--verify")
+		if usage, err := s.near.Usage(t.Context(), "/s3"); err != nil || usage.Files != 1 {
+			t.Errorf("more than the plain object is here: %+v, %v", usage, err)
+		}
+		if result := s.importing(0, "", "s3://", "/s3", "--unencrypted"); result.Copied != 3 {
+			t.Errorf("with --unencrypted: %+v", result)
+		}
+		s.dfs(0, "4 objects are equal, 0 differ", "import", "s3://", "/s3", "--verify")
 	})
 }
 

@@ -113,14 +113,14 @@ func TestImportGoesOnAndSaysWhatIsMissing(t *testing.T) {
 			return 0
 		})
 		for _, words := range []string{"s3://denied is incomplete", "s3://elsewhere is incomplete", "s3://locked/broken", "s3:GetObjectLegalHold"} {
-			if result := s.importing(1, words, "s3://", "/s3", "--versions"); result.Failed != 4 {
+			if result := s.importing(1, words, "s3://", "/s3"); result.Failed != 4 {
 				t.Errorf("%+v", result)
 			}
 		}
 		inproc.Expect(t, s.near, "/s3/locked/k", []byte("data"))
 
 		t.Setenv("AWS_ENDPOINT_URL", s.farS3)
-		s.importing(0, "", "s3://", "/s3", "--versions")
+		s.importing(0, "", "s3://", "/s3")
 		if o, err := s.near.Bucket("/s3/locked").Stat(ctx, "k", ""); err != nil || !o.Lock.Hold {
 			t.Errorf("the hold has not come: %+v, %v", o.Lock, err)
 		}

@@ -125,8 +125,8 @@ func TestNoRestoreOrImportBringsARuleThatDeletesMore(t *testing.T) {
 		}
 		s.must(s.far.Operator.Bucket("/s3/source").SetVersioning(ctx, true))
 		s.setLifecycle(s.far.Operator, "/s3/source", rule)
-		s.dfs(0, "would delete for good", "import", "s3://source", "/current")
-		s.dfs(0, "", "import", "s3://source", "/all", "--versions")
+		s.dfs(0, "would delete for good", "import", "s3://source", "/current", "--current-only")
+		s.dfs(0, "", "import", "s3://source", "/all")
 		for dir, want := range map[string][]dfs.LifecycleRule{
 			"/trial/above": nil, "/trial/plain": {rule}, "/data/plain": nil, "/current": {{ID: "r", UploadDays: 7}}, "/all": {rule},
 		} {

@@ -21,20 +21,24 @@ func Import(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "import s3://[BUCKET[/PREFIX]] DIR",
 		Short: "Copy buckets from another S3 store",
-		Long: `Copy objects with their keys, metadata, tags, times, ETags and checksums, and a bucket's CORS and
-lifecycle rules. DIR becomes the bucket or the prefix. Without one, each bucket becomes a directory in DIR.
-AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY name the source.
+		Long: `Copy objects with their versions, locks, metadata, tags, times, ETags and checksums, and a bucket's
+CORS and lifecycle rules. DIR becomes the bucket or the prefix. Without one, each bucket becomes a
+directory in DIR. AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY name the source.
+What is encrypted there goes only into a cluster that requires encryption at rest.
 
 Objects with the same size, ETag and time are skipped, so running it again resumes and catches
 up. What was written here since is named and kept, unless --overwrite is given. Nothing is deleted.`,
-		Example: `  dfs import s3:// /s3 --versions
-  dfs import s3:// /s3 --versions --verify
-  dfs import s3://photos/2030 /photos --dry-run`,
+		Example: `  dfs import s3:// /s3
+  dfs import s3:// /s3 --verify
+  dfs import s3://photos/2030 /photos --current-only --dry-run`,
 		Args: cobra.ExactArgs(2),
 	}
 	var options s3import.Options
 	flags := command.Flags()
-	flags.BoolVar(&options.Versions, "versions", false, "also bring versioning, noncurrent versions, delete markers, retention and legal holds")
+	flags.BoolVar(&options.CurrentOnly, "current-only", false, "leave out versioning, noncurrent versions, delete markers, retention and legal holds")
+	versions := flags.Bool("versions", true, "the opposite of --current-only")
+	flags.BoolVar(&options.Unencrypted, "unencrypted", false, "also copy encrypted objects into a cluster that does not require encryption at rest")
+	flags.BoolVar(&options.OpaqueETags, "opaque-etags", false, "do not check content against ETags that look like an MD5, for a store whose ETags are none")
 	flags.BoolVar(&options.Verify, "verify", false, "change nothing; name each difference in objects, locks and settings, and exit 1 if there is one")
 	flags.BoolVar(&options.Overwrite, "overwrite", false, "also replace objects and settings that were changed here")
 	flags.BoolVarP(&options.DryRun, "dry-run", "n", false, "print what would be copied")
@@ -55,6 +59,10 @@ up. What was written here since is named and kept, unless --overwrite is given. 
 		if options.Verify && options.DryRun {
 			return arguments.Errorf("--verify changes nothing, so it takes no --dry-run")
 		}
+		if options.CurrentOnly && flags.Changed("versions") && *versions {
+			return arguments.Errorf("--current-only leaves out what --versions brings; give one of them")
+		}
+		options.CurrentOnly = options.CurrentOnly || !*versions
 		options.Dir, options.Failed, options.Warn = dir.String(), r.Complain, warner(r)
 		options.Planned = func(url string, size int64) { // the run fails by itself when its output does
 			_ = r.Show(map[string]any{"action": "copy", "url": url, "size": size}, "copy %s", display.Quoted(url))

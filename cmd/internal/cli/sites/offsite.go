@@ -122,7 +122,10 @@ func verifyCommand(r *verb.Run) *cobra.Command {
 		Short: "Check that the restore points are whole",
 		Long: `Check the manifests of all restore points, and that their packs exist with the right size.
 Damage gives exit code 1 and names the files. The next run sends their data again, if the
-source still has it; older points stay damaged.`,
+source still has it; older points stay damaged.
+
+Packs in cold storage, such as GLACIER, are counted, and are no damage. With --read-data,
+one that is not thawed gives exit code 1.`,
 		Example: `  dfs offsite verify s3://vault/dfs --read-data`,
 		Args:    cobra.ExactArgs(1),
 	}
@@ -150,13 +153,23 @@ source still has it; older points stay damaged.`,
 		err = r.Show(struct {
 			offsite.Verified
 			Damage []offsite.Damage `json:"damage"`
-		}{result, found}, "%d points, %d pages and %d packs checked: %d damaged objects, %d damaged files", result.Points, result.Pages, result.Packs, result.Damaged, result.Files)
-		if result.Damaged > 0 {
+		}{result, found}, "%d points, %d pages and %d packs checked: %d damaged objects, %d damaged files%s", result.Points, result.Pages, result.Packs, result.Damaged, result.Files, andCold(result))
+		if result.Damaged > 0 || result.Unread > 0 {
 			return cmp.Or(err, verb.ErrReported)
 		}
 		return err
 	})
 	return command
+}
+
+func andCold(result offsite.Verified) string {
+	switch {
+	case result.Unread > 0:
+		return fmt.Sprintf("; %d packs in cold storage could not be read", result.Unread)
+	case result.Cold > 0:
+		return fmt.Sprintf("; %d packs are in cold storage", result.Cold)
+	}
+	return ""
 }
 
 func pruneCommand(r *verb.Run) *cobra.Command {

@@ -52,6 +52,7 @@ A local directory gets mode and time, and the owner if you are root.`,
 	cluster := new(site.Destination)
 	command.Flags().BoolVar(&cluster.FilesOnly, "files-only", false, "leave out keys, bucket settings, versions, locks and schedules, as for a trial")
 	command.Flags().BoolVar(&cluster.AllowWeaker, "allow-weaker", false, "restore storage policies even if their redundancy is lower than that of DST")
+	command.Flags().BoolVar(&cluster.Unencrypted, "unencrypted", false, "restore the copy of a cluster that required encryption at rest into one that does not")
 	addReplicationFlag(command, &cluster.Replication, "in a cluster, give all files `N` replicas (default: what they had)")
 	command.RunE = addTargetFlags(command).with(r, func(ctx context.Context, a *archive.Archive, args []string) error {
 		if options.Path = path.Clean(strings.TrimLeft(options.Path, "/")); options.Path == "." {

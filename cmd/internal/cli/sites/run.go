@@ -15,7 +15,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/transfer"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
@@ -53,6 +52,7 @@ out, with exit code 1.`,
 	addReplicationFlag(command, &reach.replication, "in a dfs:// target, keep `N` replicas (default: its cluster's)")
 	flags.StringArrayVar(&runner.Exclude, "exclude", nil, "leave out what matches `PATTERN`, as in 'dfs sync'; repeatable")
 	flags.BoolVar(&runner.WithKeys, "with-keys", false, "also keep all keys, S3 credentials, webhooks and identity providers; needs DIR /, --encryption-key and the grant backup-keys")
+	flags.BoolVar(&runner.Unencrypted, "unencrypted", false, "copy without --encryption-key although the cluster requires encryption at rest")
 	sameCluster := flags.Bool("allow-same-cluster", false, "accept a TARGET in this very cluster, outside DIR")
 	addMaxDelete(command, &runner.Options.MaxDelete)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
@@ -73,9 +73,6 @@ out, with exit code 1.`,
 		defer to.close()
 		to.sameCluster = *sameCluster
 		runner.Client, runner.Target, runner.Options.Warn = c, to.String(), warner(r)
-		if reach.keyFile == "" && inquiry.RequiresEncryption(ctx, admin.New(c)) {
-			r.Notice("this cluster requires encryption at rest, and the copy is not encrypted; give --encryption-key")
-		}
 		if os.Getenv("GOGC") == "" { // the heap is mostly an index without pointers, which is cheap to collect
 			defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
 		}

@@ -1,0 +1,68 @@
+package tree
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Caches and mirrors take S3's Last-Modified for the time at which a key got its content. So it is the
+// arrival, and not the time of the file, which a writer may choose and a copy keeps.
+//
+// The exception is an object from another store. Only that has both an ETag and a time among its
+// attributes, and it shows that time for as long as its arrival is the commit that has brought it.
+
+// importedTime returns the time that n had at another store, if it comes from one.
+func importedTime(n *Inode) (at time.Time, imported bool) {
+	_, hasETag := n.Attributes().Get(dfs.AttrETag)
+	_, hasTime := n.Attributes().Get(dfs.AttrMTime)
+	if !hasETag || !hasTime {
+		return time.Time{}, false
+	}
+	return n.Attributes().MTime(time.Time{}), true
+}
+
+// LastModified returns the time that S3 shows for a record in the bucket top.
+func (t *Tree) LastModified(top uint64, n *Inode) time.Time {
+	if !t.DatesObjects || n.Directory {
+		return n.Attributes().MTime(time.UnixMilli(n.MTime))
+	}
+	arrival := n.MTime
+	if !n.IsNoncurrent() {
+		arrival = t.ownArrival(n)
+		for dir, ok := t.dirs.Get(n.Parent); ok && dir.ID != top; dir, ok = t.dirs.Get(dir.Parent) {
+			if lag, moved := t.arrivals.Get(dir.ID); moved {
+				arrival = max(arrival, dir.MTime+lag)
+			}
+		}
+	}
+	if at, imported := importedTime(n); imported && arrival == n.MTime {
+		return at
+	}
+	return time.UnixMilli(arrival).UTC()
+}
+
+// GoesBack tells whether next, in the place of old, would show an earlier time. Old may be nil.
+func (t *Tree) GoesBack(old, next *Inode) bool {
+	if !t.DatesObjects || old == nil {
+		return false
+	}
+	at, imported := importedTime(next)
+	return imported && at.Before(t.LastModified(old.Parent, old))
+}
+
+// showArrival has a file show its arrival, whatever its attributes say. A millisecond is enough for that.
+func (t *Tree) showArrival(n *Inode) {
+	if t.ownArrival(n) == n.MTime {
+		t.arrivals.Set(n.ID, 1)
+	}
+}
+
+// ShowImportedTime makes the commit of a file its arrival. It is for a version that a restore has staged.
+func (t *Tree) ShowImportedTime(n *Inode) {
+	if _, imported := importedTime(n); imported && t.DatesObjects {
+		changed := *n
+		changed.setCTime(n.MTime)
+		t.Update(n, &changed)
+	}
+}

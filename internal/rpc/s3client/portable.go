@@ -1,0 +1,53 @@
+package s3client
+
+import (
+	"context"
+
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+)
+
+type acceptsGzip struct{}
+
+// AcceptGzip has the requests with a context accept that encoding. Otherwise Google and Cloudflare R2
+// decompress an object that is stored in it. It is not the default, since proxies then compress others.
+func AcceptGzip(ctx context.Context) context.Context {
+	return context.WithValue(ctx, acceptsGzip{}, true)
+}
+
+// portable leaves out what only the SDK sends, and other stores than Amazon refuse: the parameter x-id,
+// and a signature over Accept-Encoding, which the front ends of Google and Cloudflare rewrite.
+func portable(stack *middleware.Stack) error {
+	before := finalizer("BeforeSigning", func(_ context.Context, request *smithyhttp.Request) {
+		request.Header.Del("Accept-Encoding")
+		query := request.URL.Query()
+		query.Del("x-id")
+		request.URL.RawQuery = query.Encode()
+	})
+	after := finalizer("AfterSigning", func(ctx context.Context, request *smithyhttp.Request) {
+		encoding := "identity" // without any, net/http would decompress
+		if ctx.Value(acceptsGzip{}) != nil {
+			encoding = "gzip"
+		}
+		request.Header.Set("Accept-Encoding", encoding)
+	})
+	if err := stack.Finalize.Insert(before, "Signing", middleware.Before); err != nil {
+		return err
+	}
+	return stack.Finalize.Insert(after, "Signing", middleware.After)
+}
+
+// finalizer returns a step that changes each attempt of a request.
+func finalizer(id string, change func(context.Context, *smithyhttp.Request)) middleware.FinalizeMiddleware {
+	return middleware.FinalizeMiddlewareFunc(id, func(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
+		change(ctx, in.Request.(*smithyhttp.Request))
+		return next.HandleFinalize(ctx, in)
+	})
+}
+
+// WithMD5 gives a request the checksum that every store knows, and none of the newer ones. A bucket with
+// object lock demands one, and for some operations the SDK would add a CRC32, which some stores refuse.
+func WithMD5(stack *middleware.Stack) error {
+	_, _ = stack.Initialize.Remove("AWSChecksum:SetupInputContext") // operations without a body lack it
+	return smithyhttp.AddContentChecksumMiddleware(stack)
+}
