@@ -12,7 +12,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/mount/internal/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/mount/internal/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 )
 
 // Cached counts a lookup of the node of a name, and returns it with the time for which the name may be

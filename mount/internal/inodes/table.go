@@ -14,7 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/mount/internal/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 )
 
 // RootID is the node ID that FUSE gives the root.
