@@ -33,7 +33,7 @@ func TestEveryTableIsArchivedOrLeftOut(t *testing.T) {
 		"archived":                  "inodes buckets bucket_access quotas schedules directory_times config",
 		"archived with --with-keys": "keys credentials webhooks identity_providers",
 
-		"left out, as runs and restores say":      "snapshots past trash uploads",
+		"left out, as runs and restores say":      "snapshots past trash uploads removed_directories",
 		"left out: a restore writes data anew":    "chunks stripes lost pages orphans unconfirmed arrivals garbage_ages backup_marks",
 		"left out: of clients that are connected": "leases requests events copies pools outbox open_files file_locks expired_file_locks temporary_credentials",
 		"left out: of the machines of a cluster":  "nodes members secrets enrolments tokens offsite",

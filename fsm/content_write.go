@@ -236,6 +236,9 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		tx.blindPins(file.ID, path)
 		tx.replaceContent(d, sealed)
 	} else {
+		if d.Object != nil && len(d.Missing) > 0 && tx.tree.Latest(&d.slot) != nil {
+			d.Place = tx.tree.ParentsOfVersion(d.Place, file)
+		}
 		tx.clearSlot(&d.slot)
 		tx.emitParents(path.Parent(), len(d.Missing))
 		tx.tree.Supersede(d.Place, file, tree.Supersession{Now: tx.clock, Implicit: d.Implicit, Lock: orZero(d.Object).Lock})

@@ -197,6 +197,7 @@ func (s *tables) configureTree() {
 	if s.level >= dfs.WorkloadsLevel {
 		s.keys.UseTokenRights()
 	}
+	s.tree.KeepsParents = s.level >= dfs.Level012
 	s.tree.KeepsCTime = s.level >= GrantsLevel
 	s.leases.ExemptsDelegations = s.level >= dfs.Level011
 }

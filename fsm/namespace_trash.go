@@ -66,7 +66,7 @@ func (c *Restore) apply(tx *transaction) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if err := tx.reveal(n, item.Path, c.To, at); err != nil {
+	if err := tx.reveal(n, item.Path, c.To, tx.tree.ParentsFromTrash(at, c.To, item, n)); err != nil {
 		return Result{}, err
 	}
 	for _, dir := range governed {

@@ -15,6 +15,8 @@ type Place struct {
 	Old     *Inode   // that stands there now, or nil
 	byKey   bool     // Claim has made it
 	rest    string   // then the object.rest of the file
+
+	parents []dfs.Attributes // of those that are Missing, or nil
 }
 
 // Place returns the place at which n stands.
@@ -114,9 +116,11 @@ func (t *Tree) MakeParents(at Place, now int64, implicit bool) uint64 {
 	t.namesChanged(parent)
 	t.widen(parent, below)
 	t.accounts.charge(&t.index, parent, inside)
-	for _, name := range at.Missing {
+	attributes := t.takeParents(at)
+	for i, name := range at.Missing {
 		// The name is cloned so that its path need not stay in memory.
 		dir := &Inode{ID: t.newInodeID(), Parent: parent, Name: strings.Clone(name), Directory: true, Implicit: implicit, MTime: now, born: t.history.epoch}
+		dir.SetAttributes(attributes[i])
 		if t.measured {
 			below = Extent{below.Names - 1, below.Bytes - 1 - uint16(len(name))}
 			dir.Below = below

@@ -84,6 +84,7 @@ func (t *Tree) unlink(n *Inode) {
 	t.dropDirectory(n.ID)
 	t.times.Delete(n.ID)
 	t.accounts.forget(n.ID)
+	t.removed.forgetBucket(n.ID)
 	if t.buckets.get(n.ID) != nil && !t.Remembers(n.ID) {
 		t.buckets.Delete(n.ID)
 	}

@@ -37,7 +37,7 @@ func (t *Tree) directoriesOn(path dfs.Path) (ids []uint64) {
 }
 
 // Origin returns the IDs of the directories on the Path of an item when it was deleted, from the
-// top and without the root. It is empty for what was deleted without a key, or below level 8.
+// top and without the root. It is empty for what was deleted below level 8, or without a key below level 13.
 func (item *Trashed) Origin() []uint64 { return item.origin }
 
 // KeyUnder returns the key, as seen from its directory, that a file had when it had a name.

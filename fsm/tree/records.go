@@ -148,6 +148,9 @@ func (t *Tree) Code(x *document.Coder, measured bool) {
 	if t.KeepsOrigins {
 		t.codeArrivals(x)
 	}
+	if t.KeepsParents {
+		t.removed.code(x)
+	}
 }
 
 const maxEpoch = uint64(present - 1)

@@ -131,6 +131,7 @@ func (t *Tree) TimeWasSet(dir *Inode) {
 
 // leaving is told of a record that is about to lose its name.
 func (t *Tree) leaving(n *Inode) {
+	t.noteRemoved(n)
 	if t.namesChanged(n.Parent); t.moment.Changes != nil && n.Directory && t.firstChild(n.ID) != nil {
 		t.note(0, n.Parent)
 	}

@@ -110,7 +110,7 @@ func (t *Tree) MoveToTrash(n *Inode, path dfs.Path, key dfs.KeyID, now int64) {
 	case n.Size > 0: // no quota counts an empty version, and deleting it must not exceed one
 		item.payers = slices.Concat(v.payers, t.accounts.trashPayers(&t.index, v.bucket))
 	}
-	if t.KeepsOrigins && key != "" { // only admins can restore the rest
+	if t.KeepsParents || t.KeepsOrigins && key != "" {
 		item.origin = t.directoriesOn(path.Parent())
 	}
 	t.trash.add(item)

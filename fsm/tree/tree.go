@@ -43,6 +43,7 @@ type Tree struct {
 	// KeepsOrigins has the tree note when things arrive, and from which directories they go into the trash.
 	KeepsOrigins bool
 	DatesObjects bool // see LastModified
+	KeepsParents bool // see parents.go
 	refs         References
 
 	index
@@ -58,6 +59,7 @@ type Tree struct {
 	buckets   bucketTable
 	times     dirTimes
 	arrivals  ordered.Map[uint64, int64] // see arrivals.go
+	removed   removedDirectories
 	moment    Moment
 	reserved  uint64 // see UseReservedID
 }
@@ -70,6 +72,7 @@ func New(refs References) Tree {
 		trash: newTrashBin(), copies: newCopyJobs(), pins: newPinTable(), pages: newPageTable(),
 		links: newLinkTable(), fragments: newFragmentTable(), buckets: newBucketTable(),
 		times: dirTimes{ordered.NewMap[uint64, DirTimes]()}, arrivals: ordered.NewMap[uint64, int64](),
+		removed: newRemovedDirectories(),
 	}
 }
 
@@ -81,6 +84,7 @@ func (t *Tree) Copy(refs References) Tree {
 		trash: t.trash.copy(), copies: t.copies.copy(), pins: t.pins.copy(), pages: t.pages.copy(),
 		links: t.links.copy(), fragments: t.fragments.copy(), buckets: t.buckets.copy(),
 		times: dirTimes{t.times.Copy()}, arrivals: t.arrivals.Copy(), KeepsOrigins: t.KeepsOrigins, DatesObjects: t.DatesObjects,
+		removed: t.removed.copy(), KeepsParents: t.KeepsParents,
 	}
 }
 
@@ -104,7 +108,7 @@ func (t *Tree) newInodeID() uint64 {
 
 // RareBytes estimates the memory that the tree takes beyond plain inodes and their names.
 func (t *Tree) RareBytes() int64 {
-	return t.index.rareBytes + t.pages.bytes + t.history.bytes + t.trash.bytes + t.accounts.bytes() + t.byKey.bytes() + int64(max(0, t.times.Len()-1)+t.subdirs.Len()+t.arrivals.Len())*recordBytes/4
+	return t.index.rareBytes + t.pages.bytes + t.history.bytes + t.trash.bytes + t.removed.bytes + t.accounts.bytes() + t.byKey.bytes() + int64(max(0, t.times.Len()-1)+t.subdirs.Len()+t.arrivals.Len())*recordBytes/4
 }
 
 // Lookup finds the inode at path, to change it. A file in the middle of the path is

@@ -318,6 +318,9 @@ func (t *Tree) MarkDeleted(s *Slot, how Supersession) *Inode {
 func (t *Tree) DestroyVersion(n *Inode, how Supersession) {
 	how.exact = true
 	t.Supersede(n.Place(), nil, how)
+	if v := n.asNoncurrent(); v != nil {
+		t.forgetRemoved(v)
+	}
 }
 
 // CheckPromotion tells whether all quotas hold after Promote: one may be newer than the version.
@@ -336,7 +339,7 @@ func (t *Tree) Promote(n *Inode, at Place, now int64) *Inode {
 	t.retainPages(current)
 	defer t.releasePages(current)
 	t.Discard(n)
-	t.Supersede(at, current, Supersession{Now: now, Implicit: true, exact: true})
+	t.Supersede(t.ParentsOfVersion(at, current), current, Supersession{Now: now, Implicit: true, exact: true})
 	return current
 }
 

@@ -130,9 +130,13 @@ func (a Attributes) HasSettings() bool {
 
 // Without returns the attributes other than one.
 func (a Attributes) Without(unwanted string) Attributes {
+	return a.only(func(name string) bool { return name != unwanted })
+}
+
+func (a Attributes) only(wanted func(name string) bool) Attributes {
 	var rest strings.Builder
 	for name, value := range a.All() {
-		if name != unwanted {
+		if wanted(name) {
 			rest.WriteString(name + "\x00" + value + "\x00")
 		}
 	}

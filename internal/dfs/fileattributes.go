@@ -34,3 +34,35 @@ func (a Attributes) withoutPOSIX() map[string]string {
 	})
 	return rest
 }
+
+// IsPermission tells whether an attribute is the owner, the group, the mode or a POSIX ACL.
+func IsPermission(name string) bool {
+	return name == AttrMode || name == AttrUID || name == AttrGID || name == AttrAccessACL || name == AttrDefaultACL
+}
+
+// HasPermissions is false for what has come through S3 or a plain upload.
+func (a Attributes) HasPermissions() bool {
+	for name := range a.All() {
+		if IsPermission(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// Permissions returns what a directory gets when a restore makes it again for something that lay in
+// it: its owner, group, mode and POSIX ACLs, and the long form of its name.
+func (a Attributes) Permissions() Attributes {
+	return a.only(func(name string) bool { return IsPermission(name) || strings.HasPrefix(name, AttrLongNamePrefix) })
+}
+
+// ClosedParent takes the place of Permissions if those of the directory are unknown. It lets in only
+// the owner of a, which is what the restore brings.
+func (a Attributes) ClosedParent() Attributes {
+	owner := a.only(func(name string) bool { return name == AttrUID || name == AttrGID })
+	const closed Attributes = AttrMode + "\x00700\x00"
+	if both, err := closed.Change(owner, nil); err == nil {
+		return both
+	}
+	return closed // an owner that long is no number
+}

@@ -1,0 +1,169 @@
+package tree
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// A file may have been private only by a directory above it. So with KeepsParents, the directories
+// that are made for something that comes back have the permissions that they had last. Where those are
+// unknown, they let in only its owner.
+
+// ParentsFromTrash returns the place at to, with the permissions of its missing parents, for the
+// inode n of an item. A directory that has gone into the trash, or has moved, still has them.
+func (t *Tree) ParentsFromTrash(at Place, to dfs.Path, item *Trashed, n *Inode) Place {
+	if !t.KeepsParents {
+		return at
+	}
+	at.parents = make([]dfs.Attributes, len(at.Missing))
+	for i := range slices.Backward(at.Missing) {
+		to = to.Parent()
+		at.parents[i] = n.Attributes().ClosedParent()
+		if depth := len(to.Names()); depth <= len(item.origin) && item.Path.Within(to) {
+			if dir, exists := t.DirectoryByID(item.origin[depth-1]); exists {
+				at.parents[i] = dir.Attributes().Permissions()
+			}
+		}
+	}
+	return at
+}
+
+// ParentsOfVersion is ParentsFromTrash for a file that takes the place of a delete marker. MakeParents
+// finds those that the bucket has removed. Any other was a folder of S3, or was removed too long ago.
+func (t *Tree) ParentsOfVersion(at Place, file *Inode) Place {
+	if t.KeepsParents && file.Attributes().HasPermissions() {
+		at.parents = slices.Repeat([]dfs.Attributes{file.Attributes().ClosedParent()}, len(at.Missing))
+	}
+	return at
+}
+
+// takeParents returns the attributes of the directories that are about to be made above a place.
+func (t *Tree) takeParents(at Place) []dfs.Attributes {
+	parents := make([]dfs.Attributes, len(at.Missing))
+	copy(parents, at.parents)
+	if t.removed.Len() == 0 {
+		return parents
+	}
+	if b := t.bucketAt(at); b != nil {
+		prefix := t.prefixOf(b.dir, at.deepest)
+		for i, name := range at.Missing {
+			prefix += name + "/"
+			if dir, found := t.removed.take(b.dir, prefix); found {
+				parents[i] = dir.permissions
+			}
+		}
+	}
+	return parents
+}
+
+// removedDirectory is one that a versioned bucket had. It is kept while a version has a key below it.
+type removedDirectory struct {
+	bucket      uint64
+	prefix      string // of those keys, with a slash at its end
+	permissions dfs.Attributes
+}
+
+func (d removedDirectory) size() int64 {
+	return recordBytes/2 + int64(len(d.prefix)+len(d.permissions))
+}
+
+type removedDirectories struct {
+	ordered.Set[removedDirectory]
+	bytes int64 // of memory
+}
+
+func newRemovedDirectories() removedDirectories {
+	return removedDirectories{Set: ordered.NewSet(func(a, b removedDirectory) bool {
+		return cmp.Or(cmp.Compare(a.bucket, b.bucket), strings.Compare(a.prefix, b.prefix)) < 0
+	})}
+}
+
+func (r removedDirectories) copy() removedDirectories { return removedDirectories{r.Copy(), r.bytes} }
+
+func (r *removedDirectories) add(dir removedDirectory) (twice bool) {
+	r.bytes += dir.size()
+	_, twice = r.Set.Set(dir)
+	return twice
+}
+
+func (r *removedDirectories) take(bucket uint64, prefix string) (removedDirectory, bool) {
+	dir, found := r.Delete(removedDirectory{bucket: bucket, prefix: prefix})
+	if found {
+		r.bytes -= dir.size()
+	}
+	return dir, found
+}
+
+func (r *removedDirectories) forgetBucket(bucket uint64) {
+	var prefixes []string
+	r.Ascend(removedDirectory{bucket: bucket}, func(dir removedDirectory) bool {
+		if dir.bucket == bucket {
+			prefixes = append(prefixes, dir.prefix)
+		}
+		return dir.bucket == bucket
+	})
+	for _, prefix := range prefixes {
+		r.take(bucket, prefix)
+	}
+}
+
+// noteRemoved is told of a record that is about to lose its name.
+func (t *Tree) noteRemoved(dir *Inode) {
+	if !t.KeepsParents || !dir.Directory {
+		return
+	}
+	b := t.bucketAt(dir.Place())
+	if b == nil {
+		return
+	}
+	removed := removedDirectory{b.dir, t.prefixOf(b.dir, dir.ID), dir.Attributes().Permissions()}
+	t.removed.take(b.dir, removed.prefix)
+	if folder := dir.Implicit && removed.permissions == ""; !folder && t.hasVersionBelow(b.dir, removed.prefix) {
+		t.removed.add(removed)
+	}
+}
+
+// forgetRemoved is told of a noncurrent version that has ended.
+func (t *Tree) forgetRemoved(v *noncurrent) {
+	for end := len(v.key); t.removed.Len() > 0; {
+		if end = strings.LastIndexByte(v.key[:end], '/'); end < 0 || t.hasVersionBelow(v.bucket, v.key[:end+1]) {
+			return
+		}
+		t.removed.take(v.bucket, v.key[:end+1])
+	}
+}
+
+func (t *Tree) hasVersionBelow(bucket uint64, prefix string) (found bool) {
+	t.byKey.versions.Ascend(keyed{dir: bucket, key: prefix, serial: math.MaxUint64}, func(k keyed) bool {
+		found = k.dir == bucket && strings.HasPrefix(k.key, prefix)
+		return false
+	})
+	return found
+}
+
+func (r *removedDirectories) code(x *document.Coder) {
+	const name = "removed_directories"
+	if !x.Optional(name, r.Len() > 0) {
+		return
+	}
+	document.Records(x, name, func(yield func(*removedDirectory) bool) {
+		r.Scan(func(dir removedDirectory) bool { return yield(&dir) })
+	}, func(dir *removedDirectory, x *document.Coder) {
+		for x.Fields() {
+			document.Number(x, "bucket", &dir.bucket, math.MaxUint64)
+			document.Text(x, "prefix", &dir.prefix)
+			document.SomeText(x, "attributes", &dir.permissions)
+		}
+	}, func(dir *removedDirectory) error {
+		if !dir.permissions.Valid() {
+			return errAttributes
+		}
+		return once(r.add(*dir))
+	})
+}
