@@ -4,76 +4,31 @@ package mount
 
 import (
 	"context"
-	"encoding/binary"
 	"maps"
-	"math"
-	"os"
-	"slices"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // The kernel enforces ACLs. The mount stores them, keeps them in step with the mode, and applies
 // default ACLs and the umask to new files.
 const (
-	xattrAccessACL  = "system.posix_acl_access"
-	xattrDefaultACL = "system.posix_acl_default"
-
-	// In those attributes a version is followed by entries of tag, permissions and ID.
-	aclVersion    = 2
-	aclHeaderSize = 4
-	aclEntrySize  = 8
+	xattrAccessACL  = posix.AccessACL
+	xattrDefaultACL = posix.DefaultACL
 )
-
-func encodeACL(acl dfs.PosixACL) []byte {
-	data := binary.LittleEndian.AppendUint32(nil, aclVersion)
-	for _, e := range acl {
-		if !e.Tag.Named() {
-			e.ID = math.MaxUint32
-		}
-		data = binary.LittleEndian.AppendUint16(data, uint16(e.Tag))
-		data = binary.LittleEndian.AppendUint16(data, uint16(e.Perm))
-		data = binary.LittleEndian.AppendUint32(data, e.ID)
-	}
-	return data
-}
-
-func decodeACL(data []byte) (acl dfs.PosixACL, valid bool) {
-	if len(data)%aclEntrySize != aclHeaderSize || binary.LittleEndian.Uint32(data) != aclVersion {
-		return nil, false
-	}
-	for entry := range slices.Chunk(data[aclHeaderSize:], aclEntrySize) {
-		e := dfs.ACLEntry{Tag: dfs.ACLTag(binary.LittleEndian.Uint16(entry)), Perm: os.FileMode(binary.LittleEndian.Uint16(entry[2:]))}
-		if e.Tag.Named() {
-			e.ID = binary.LittleEndian.Uint32(entry[4:])
-		}
-		acl = append(acl, e)
-	}
-	return acl, acl.Valid()
-}
-
-func isACL(xattr string) bool { return xattr == xattrAccessACL || xattr == xattrDefaultACL }
 
 // aclOf returns the access or the default ACL, or nil.
 func aclOf(entry client.Entry, xattr string) dfs.PosixACL {
-	if xattr == xattrAccessACL {
-		return dfs.AccessACL(entry.Attributes.Get)
-	}
-	text, _ := entry.Attributes.Get(dfs.AttrDefaultACL)
-	return dfs.ParsePosixACL(text)
+	return posix.ACLOf(entry.Attributes, xattr)
 }
 
 // modeOf returns the twelve bits that stat shows.
 func modeOf(entry client.Entry) uint32 {
-	mode := number(entry, dfs.AttrMode, 8, uint32(entry.Mode().Perm())) & modeBits
-	if acl := aclOf(entry, xattrAccessACL); acl != nil {
-		return mode&^0o777 | uint32(acl.Perm())
-	}
-	return mode
+	return dfs.UnixMode(posix.ShownMode(entry.Mode(), entry.Attributes))
 }
 
 // permissions returns the attributes for a mode and an ACL, which may be nil.

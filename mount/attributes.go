@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -287,14 +288,7 @@ func changesOf(in *fuse.SetAttrIn, of client.Entry) map[string]string {
 	return set
 }
 
-// formatTime clamps a time to the years that can be stored, as Linux does for other file systems.
-func formatTime(t time.Time) string {
-	const first, last = -62167219200, 253402300799 // seconds of the years 0 to 9999
-	if clamped := min(max(t.Unix(), first), last); clamped != t.Unix() {
-		t = time.Unix(clamped, 0)
-	}
-	return dfs.FormatTime(t)
-}
+func formatTime(t time.Time) string { return dfs.FormatTime(posix.StorableTime(t)) }
 
 // keepATime adds the atime to a change of the mtime, which it would otherwise follow.
 func keepATime(set map[string]string, info client.Inode) {

@@ -5,60 +5,23 @@ package mount
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"slices"
 	"strings"
 	"syscall"
-	"unicode/utf8"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
-const (
-	aliveAttribute = "security.alive" // is read to learn whether the process of a mount still runs
-	// encodedPrefix marks a value in base64, as getfattr does: attributes of a cluster are text.
-	encodedPrefix = "0s"
-)
-
-// splitXAttr also tells whether the class is one that is kept. The kernel checks who may use each.
-func splitXAttr(name string) (class, rest string, kept bool) {
-	class, rest, dotted := strings.Cut(name, ".")
-	return class, rest, dotted && (class == "user" || class == "trusted" || class == "security")
-}
+const aliveAttribute = "security.alive" // is read to learn whether the process of a mount still runs
 
 // attributeOf returns the attribute that stores an extended attribute other than an ACL.
 func attributeOf(name string) (string, fuse.Status) {
-	class, rest, kept := splitXAttr(name)
-	if !kept {
-		return "", fuse.ENOTSUP
-	}
-	stored := escape.Name(rest)
-	attribute := class + "." + stored
-	if len(attribute) > dfs.MaxNameLength || escape.Decode(stored) != rest {
-		return "", fuse.ERANGE
-	}
-	return attribute, fuse.OK
-}
-
-func encodeValue(data []byte) string {
-	if text := string(data); utf8.Valid(data) && !strings.Contains(text, "\x00") && !strings.HasPrefix(text, encodedPrefix) {
-		return text
-	}
-	return encodedPrefix + base64.StdEncoding.EncodeToString(data)
-}
-
-func decodeValue(text string) []byte {
-	if encoded, ok := strings.CutPrefix(text, encodedPrefix); ok {
-		if data, err := base64.StdEncoding.DecodeString(encoded); err == nil {
-			return data
-		}
-	}
-	return []byte(text)
+	attribute, refusal := posix.AttributeOf(name)
+	return attribute, fuse.Status(refusal)
 }
 
 // fill returns the size also when there is no room: that is how programs ask for it.
@@ -79,7 +42,7 @@ func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string
 		return 0, cmp.Or(status, fuse.ENOATTR)
 	}
 	attribute, status := attributeOf(name)
-	if !status.Ok() && !isACL(name) {
+	if !status.Ok() && !posix.IsACL(name) {
 		return 0, status
 	}
 	// These two never wait for the cluster. The kernel asks for the first before writes.
@@ -89,12 +52,12 @@ func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string
 		}
 	}
 	entry := fs.nodes.Info(fs.nodes.Get(in.NodeId)).Entry
-	if isACL(name) {
+	if posix.IsACL(name) {
 		if acl := aclOf(entry, name); acl != nil {
-			return fill(dest, encodeACL(acl))
+			return fill(dest, posix.EncodeACL(acl))
 		}
 	} else if text, ok := entry.Attributes.Get(attribute); ok {
-		return fill(dest, decodeValue(text))
+		return fill(dest, posix.DecodeValue(text))
 	} else if name == "security.selinux" { // ls -l then stops asking, which spares it two of five requests for each name
 		return 0, fuse.ENOTSUP
 	}
@@ -109,9 +72,9 @@ func (fs *fileSystem) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byt
 	entry := fs.nodes.Info(fs.nodes.Get(in.NodeId)).Entry
 	var names []byte
 	for attribute := range entry.Attributes.All() {
-		class, rest, kept := splitXAttr(attribute)
-		if kept && (class != "trusted" || capable(in.Caller, unix.CAP_SYS_ADMIN)) {
-			names = append(names, class+"."+escape.Decode(rest)+"\x00"...)
+		name, kept := posix.XattrOf(attribute)
+		if kept && (!strings.HasPrefix(name, "trusted.") || capable(in.Caller, unix.CAP_SYS_ADMIN)) {
+			names = append(names, name+"\x00"...)
 		}
 	}
 	for _, name := range []string{xattrAccessACL, xattrDefaultACL} {
@@ -124,8 +87,8 @@ func (fs *fileSystem) ListXAttr(_ <-chan struct{}, in *fuse.InHeader, dest []byt
 
 // SetXAttr implements fuse.RawFileSystem.
 func (fs *fileSystem) SetXAttr(_ <-chan struct{}, in *fuse.SetXAttrIn, name string, data []byte) fuse.Status {
-	if isACL(name) {
-		acl, valid := decodeACL(data)
+	if posix.IsACL(name) {
+		acl, valid := posix.DecodeACL(data)
 		if !valid {
 			return fuse.EINVAL
 		}
@@ -136,13 +99,13 @@ func (fs *fileSystem) SetXAttr(_ <-chan struct{}, in *fuse.SetXAttrIn, name stri
 		return status
 	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		return fs.changeXAttr(ctx, in.NodeId, attribute, in.Flags, map[string]string{attribute: encodeValue(data)})
+		return fs.changeXAttr(ctx, in.NodeId, attribute, in.Flags, map[string]string{attribute: posix.EncodeValue(data)})
 	})
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
 func (fs *fileSystem) RemoveXAttr(_ <-chan struct{}, in *fuse.InHeader, name string) fuse.Status {
-	if isACL(name) {
+	if posix.IsACL(name) {
 		return fs.setACL(in, name, nil)
 	}
 	attribute, status := attributeOf(name)

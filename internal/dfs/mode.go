@@ -14,16 +14,19 @@ var specialModes = [...]struct {
 	octal uint64
 }{{fs.ModeSetuid, 0o4000}, {fs.ModeSetgid, 0o2000}, {fs.ModeSticky, 0o1000}}
 
-// FormatMode writes the value of AttrMode.
-func FormatMode(mode fs.FileMode) string {
+// UnixMode returns the ModeBits as chmod(2) takes them.
+func UnixMode(mode fs.FileMode) uint32 {
 	octal := uint64(mode.Perm())
 	for _, special := range specialModes {
 		if mode&special.mode != 0 {
 			octal |= special.octal
 		}
 	}
-	return strconv.FormatUint(octal, 8)
+	return uint32(octal)
 }
+
+// FormatMode writes the value of AttrMode.
+func FormatMode(mode fs.FileMode) string { return strconv.FormatUint(uint64(UnixMode(mode)), 8) }
 
 // Mode returns the ModeBits that AttrMode stores, and whether it is set.
 func (a Attributes) Mode() (fs.FileMode, bool) {
@@ -42,18 +45,6 @@ func ParseMode(text string) fs.FileMode {
 		if octal&special.octal != 0 {
 			mode |= special.mode
 		}
-	}
-	return mode
-}
-
-// CopiedMode returns the mode of a local copy of a file. As with cp -p, a copy with another owner or
-// group than the original loses the set-ID bit: a user's program must not run as root after a restore.
-func CopiedMode(mode fs.FileMode, sameOwner, sameGroup bool) fs.FileMode {
-	if !sameOwner {
-		mode &^= fs.ModeSetuid
-	}
-	if !sameGroup {
-		mode &^= fs.ModeSetgid
 	}
 	return mode
 }

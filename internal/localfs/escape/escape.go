@@ -26,6 +26,9 @@ func Name(name string) string {
 	return encode(name)
 }
 
+// Path is Name for each name of a path.
+func Path(path string) string { return eachName(path, Name) }
+
 func encode(name string) string {
 	stored := marker + hash(name) + "~" + percent(name)
 	if len(stored) <= dfs.MaxNameLength {
@@ -98,7 +101,7 @@ func DecodeName(stored string, of Attributes) string {
 // Target returns the stored form of the target of a symbolic link. Its names are mapped one by one, so
 // that other clients can follow the link. Unless long is "", the link needs it as dfs.AttrLongTarget.
 func Target(target string) (stored, long string) {
-	stored = eachName(target, Name)
+	stored = Path(target)
 	if len(stored) > dfs.MaxPathLength {
 		stored = encode(target)
 	}

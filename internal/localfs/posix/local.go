@@ -1,0 +1,224 @@
+package posix
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// ErrNotKept is the cause of an error about a copy that has its content, and lacks something else. It is
+// no more open than its source.
+var ErrNotKept = errors.New("the copy is not whole")
+
+// NotKept returns an error that is ErrNotKept.
+func NotKept(format string, args ...any) error {
+	return &dfs.Error{Code: dfs.Invalid, Message: fmt.Sprintf(format, args...), Cause: ErrNotKept}
+}
+
+// Read returns the metadata of a local file, of which info is the Lstat.
+func Read(name string, info fs.FileInfo, s Scope) (Metadata, error) {
+	return file{name: name}.read(info, s)
+}
+
+// Give makes the metadata of an open file or directory m.OverLocal. It never lets anybody in whom neither
+// the old nor the new metadata does. Errors: ErrNotKept, after it has given all that it can.
+func (m Metadata) Give(f *os.File, s Scope) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	return m.give(file{f, f.Name()}, info, s)
+}
+
+// GiveLink is Give for a symbolic link.
+func (m Metadata) GiveLink(name string, s Scope) error {
+	info, err := os.Lstat(name)
+	if err != nil {
+		return err
+	}
+	if info.Mode().Type() != fs.ModeSymlink {
+		return dfs.Errorf(dfs.Conflict, "%s is no longer a symbolic link", name)
+	}
+	return m.give(file{name: name}, info, s)
+}
+
+func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
+	now, err := f.read(info, s)
+	if err != nil {
+		return err
+	}
+	want := m.OverLocal(now, s)
+	differs := want.Compare(now)
+	if differs&^InMode != 0 && !m.isLink() { // closed meanwhile, and writable for the extended attributes
+		if err := f.open.Chmod(now.Mode&0o700 | 0o600); err != nil {
+			return err
+		}
+	}
+	var lost []string
+	if differs&InOwner != 0 {
+		if err := f.chown(want.UID, want.GID); err != nil {
+			lost = append(lost, fmt.Sprintf("its owner %d:%d (%v; --no-owner leaves owners out)", want.UID, want.GID, errors.Unwrap(err)))
+			s.Unprivileged = true
+			limited := m.OverLocal(now, s)
+			want.Mode, want.ACL = limited.Mode, limited.ACL
+		}
+	}
+	if differs&(InOwner|InXattrs) != 0 { // chown(2) removes capabilities
+		if xattr, err := f.setXattrs(want.Xattrs, now.Xattrs); err != nil {
+			lost = append(lost, fmt.Sprintf("its extended attribute %.80q (%v; --no-xattrs leaves them out)", xattr, err))
+		}
+	}
+	if err := f.setACL(DefaultACL, want.DefaultACL, now.DefaultACL); err != nil {
+		lost = append(lost, fmt.Sprintf("its default ACL (%v)", err))
+	}
+	if err := f.setACL(AccessACL, want.ACL, now.ACL); err != nil {
+		lost = append(lost, fmt.Sprintf("its ACL (%v)", err))
+		want.Mode = want.Mode&^fs.ModePerm | want.PlainPerm()
+	}
+	if differs != 0 && !m.isLink() {
+		if err := f.open.Chmod(want.Mode); err != nil {
+			return err
+		}
+	}
+	if lost != nil {
+		return NotKept("it lacks %s", strings.Join(lost, ", and "))
+	}
+	return nil
+}
+
+// SetMTime sets the modification time of a file, or of a symbolic link itself, in the open directory dir
+// or in unix.AT_FDCWD. os.Chtimes counts nanoseconds in an int64, which reaches only from 1678 to 2262.
+func SetMTime(dir int, name string, mtime time.Time) error {
+	modified, err := unix.TimeToTimespec(mtime)
+	if err != nil {
+		return err
+	}
+	accessed := unix.NsecToTimespec(time.Now().UnixNano())
+	return unix.UtimesNanoAt(dir, name, []unix.Timespec{accessed, modified}, unix.AT_SYMLINK_NOFOLLOW)
+}
+
+// file is one that is open, or else what has a name. No method follows a link there.
+type file struct {
+	open *os.File
+	name string
+}
+
+func (f file) read(info fs.FileInfo, s Scope) (Metadata, error) {
+	stat := info.Sys().(*syscall.Stat_t)
+	m := Metadata{Mode: info.Mode() & (fs.ModeType | dfs.ModeBits), UID: int(stat.Uid), GID: int(stat.Gid), Xattrs: make(map[string]string)}
+	names, err := sized(f.list)
+	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		return m, &fs.PathError{Op: "list the extended attributes of", Path: f.name, Err: err}
+	}
+	for xattr := range strings.SplitSeq(string(names), "\x00") {
+		if !s.Covers(xattr) && !IsACL(xattr) {
+			continue
+		}
+		value, err := sized(func(into []byte) (int, error) { return f.get(xattr, into) })
+		acl, isACL := DecodeACL(value)
+		switch {
+		case errors.Is(err, unix.ENODATA): // it has just been removed
+		case err != nil || IsACL(xattr) && !isACL:
+			return m, &fs.PathError{Op: fmt.Sprintf("read %.80q of", xattr), Path: f.name, Err: cmp.Or[error](err, unix.EINVAL)}
+		case xattr == DefaultACL:
+			m.DefaultACL = acl
+		case xattr != AccessACL:
+			m.Xattrs[xattr] = string(value)
+		case acl.Extended():
+			m.ACL = acl
+		}
+	}
+	return m, nil
+}
+
+// sized returns what a call writes into a buffer.
+func sized(call func(into []byte) (int, error)) ([]byte, error) {
+	const usual, most = 512, 64 << 10 // Linux has no longer list or value
+	buffer := make([]byte, usual)
+	n, err := call(buffer)
+	if errors.Is(err, unix.ERANGE) {
+		buffer = make([]byte, most)
+		n, err = call(buffer)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return buffer[:n], nil
+}
+
+// setXattrs goes on after a failure, and returns the first.
+func (f file) setXattrs(want, now map[string]string) (failed string, failure error) {
+	all := maps.Clone(now)
+	maps.Copy(all, want)
+	for _, xattr := range slices.Sorted(maps.Keys(all)) {
+		var err error
+		if value, wanted := want[xattr]; wanted {
+			err = f.set(xattr, []byte(value))
+		} else if err = f.remove(xattr); errors.Is(err, unix.ENODATA) {
+			err = nil
+		}
+		if err != nil && failure == nil {
+			failed, failure = xattr, err
+		}
+	}
+	return failed, failure
+}
+
+func (f file) setACL(xattr string, want, now dfs.PosixACL) error {
+	switch {
+	case slices.Equal(want, now):
+		return nil
+	case runtime.GOOS != "linux": // it would be stored, and mean nothing
+		return unix.ENOTSUP
+	case want == nil:
+		return f.remove(xattr)
+	}
+	return f.set(xattr, EncodeACL(want))
+}
+
+func (f file) chown(uid, gid int) error {
+	if f.open == nil {
+		return os.Lchown(f.name, uid, gid)
+	}
+	return f.open.Chown(uid, gid)
+}
+
+func (f file) list(into []byte) (int, error) {
+	if f.open == nil {
+		return unix.Llistxattr(f.name, into)
+	}
+	return unix.Flistxattr(int(f.open.Fd()), into)
+}
+
+func (f file) get(xattr string, into []byte) (int, error) {
+	if f.open == nil {
+		return unix.Lgetxattr(f.name, xattr, into)
+	}
+	return unix.Fgetxattr(int(f.open.Fd()), xattr, into)
+}
+
+func (f file) set(xattr string, value []byte) error {
+	if f.open == nil {
+		return unix.Lsetxattr(f.name, xattr, value, 0)
+	}
+	return unix.Fsetxattr(int(f.open.Fd()), xattr, value, 0)
+}
+
+func (f file) remove(xattr string) error {
+	if f.open == nil {
+		return unix.Lremovexattr(f.name, xattr)
+	}
+	return unix.Fremovexattr(int(f.open.Fd()), xattr)
+}

@@ -1,0 +1,241 @@
+package posix
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// NoID is the owner or the group of a file for which none is stored.
+const NoID = -1
+
+// Metadata is what a file has besides its name, its content and its times. No method changes it.
+type Metadata struct {
+	Mode            fs.FileMode // the type, and the dfs.ModeBits that stat shows
+	Bare            bool        // no permissions are stored, so Mode is made up
+	UID, GID        int
+	ACL, DefaultACL dfs.PosixACL      // nil for none
+	Xattrs          map[string]string // by the names and with the values of Linux
+}
+
+// Scope says what a copy keeps. The zero value is all but the label of SELinux, which belongs to a machine.
+type Scope struct {
+	NoOwner      bool // user and group IDs mean nothing on the other side
+	NoXattrs     bool // ACLs are kept all the same
+	Unprivileged bool // as for all but root: no owner, and only the extended attributes in user.*
+	Exact        bool // a copy loses the extended attributes that its source lacks
+}
+
+// Local returns the scope for a copy from or to this machine.
+func (s Scope) Local() Scope {
+	s.Unprivileged = os.Geteuid() != 0
+	return s
+}
+
+func (s Scope) keepsOwner() bool { return !s.NoOwner && !s.Unprivileged }
+
+// Covers tells whether an extended attribute other than an ACL is kept.
+func (s Scope) Covers(xattr string) bool {
+	class, _, kept := splitXattr(xattr)
+	return kept && !s.NoXattrs && xattr != "security.selinux" && (class == "user" || !s.Unprivileged)
+}
+
+// ShownMode returns the type of kind, with the bits that stat shows of a stored file.
+func ShownMode(kind fs.FileMode, a Attributes) fs.FileMode {
+	mode := fs.FileMode(0o644)
+	if kind.IsDir() {
+		mode = 0o755
+	} else if kind.Type() == fs.ModeSymlink {
+		mode = fs.ModePerm
+	}
+	if text, stored := a.Get(dfs.AttrMode); stored {
+		mode = dfs.ParseMode(text)
+	}
+	if acl := ACLOf(a, AccessACL); acl != nil {
+		mode = mode&^fs.ModePerm | acl.Perm()
+	}
+	return kind.Type() | mode
+}
+
+// FromStored returns the metadata of a stored file with the type of kind.
+func FromStored(kind fs.FileMode, a Attributes) Metadata {
+	m := Metadata{Mode: ShownMode(kind, a), Bare: true, UID: idOf(a, dfs.AttrUID), GID: idOf(a, dfs.AttrGID), Xattrs: make(map[string]string)}
+	if acl := ACLOf(a, AccessACL); acl.Extended() && !m.isLink() {
+		m.ACL = acl
+	}
+	if kind.IsDir() {
+		m.DefaultACL = ACLOf(a, DefaultACL)
+	}
+	for name, value := range a.All() {
+		if xattr, extended := XattrOf(name); extended {
+			m.Xattrs[xattr] = string(DecodeValue(value))
+		}
+		m.Bare = m.Bare && !dfs.IsPermission(name)
+	}
+	return m
+}
+
+func idOf(a Attributes, name string) int {
+	text, _ := a.Get(name)
+	if id, err := strconv.ParseUint(text, 10, 32); err == nil && uint32(id)+1 != 0 {
+		return int(id)
+	}
+	return NoID
+}
+
+// Stored reverses FromStored. Errors: dfs.TooLarge.
+func (m Metadata) Stored() (map[string]string, error) {
+	all := make(map[string]string)
+	if !m.Bare {
+		all = dfs.PosixPermissions(m.Mode, m.ACL)
+	}
+	for name, id := range map[string]int{dfs.AttrUID: m.UID, dfs.AttrGID: m.GID} {
+		if id != NoID {
+			all[name] = strconv.Itoa(id)
+		}
+	}
+	if m.DefaultACL != nil {
+		all[dfs.AttrDefaultACL] = m.DefaultACL.String()
+	}
+	for xattr, value := range m.Xattrs {
+		attribute, refusal := AttributeOf(xattr)
+		if refusal != 0 {
+			return nil, dfs.Errorf(dfs.TooLarge, "the name of the extended attribute %.80q is too long", xattr)
+		}
+		all[attribute] = EncodeValue([]byte(value))
+	}
+	return all, nil
+}
+
+// StorableTime clamps a time to the years 0 to 9999, as Linux does for the range of other file systems.
+func StorableTime(t time.Time) time.Time {
+	const first, last = -62167219200, 253402300799 // seconds
+	if clamped := min(max(t.Unix(), first), last); clamped != t.Unix() {
+		return time.Unix(clamped, 0)
+	}
+	return t
+}
+
+func (m Metadata) isLink() bool { return m.Mode.Type() == fs.ModeSymlink }
+
+// Private tells whether somebody may not read the file, or may not list or enter the directory.
+func (m Metadata) Private() bool {
+	open := fs.FileMode(0o044)
+	if m.Mode.IsDir() {
+		open = 0o055
+	}
+	return !m.isLink() && m.PlainPerm()&open != open
+}
+
+// PlainPerm returns the nine bits for a copy without the ACL. They give nobody more than that did.
+func (m Metadata) PlainPerm() fs.FileMode {
+	perm := m.Mode.Perm()
+	mask := perm >> 3 & 7
+	for _, e := range m.ACL {
+		switch denied := 7 &^ (e.Perm & mask); {
+		case e.Tag == dfs.ACLOwningGroup:
+			perm &^= denied << 3
+		case e.Tag.Named():
+			perm &^= denied<<3 | denied
+		}
+	}
+	return perm
+}
+
+// Within returns what a stored copy keeps. A set-ID bit needs its owner, in any scope.
+func (m Metadata) Within(s Scope) Metadata {
+	if setID := m.Mode.IsRegular() && m.Mode&(fs.ModeSetuid|fs.ModeSetgid) != 0; !setID && !s.keepsOwner() {
+		m.UID, m.GID = NoID, NoID
+	}
+	m.Xattrs = maps.Clone(m.Xattrs)
+	maps.DeleteFunc(m.Xattrs, func(xattr, _ string) bool { return !s.Covers(xattr) })
+	return m
+}
+
+// Over returns what a stored copy that has the metadata now is to have. It keeps what m is silent about.
+func (m Metadata) Over(now Metadata, s Scope) Metadata {
+	want := m.Within(s)
+	if m.Bare || m.isLink() {
+		want.Mode, want.ACL, want.DefaultACL = now.Mode, now.ACL, now.DefaultACL
+	}
+	for xattr, value := range now.Xattrs {
+		if _, has := want.Xattrs[xattr]; !has && !(s.Exact && s.Covers(xattr)) {
+			want.Xattrs[xattr] = value
+		}
+	}
+	return want
+}
+
+// OverLocal is Over for a copy on this machine, which may have to stay with another owner or group.
+// Then it loses their set-ID bits, as with cp -p, and that group gets no more than everybody has.
+func (m Metadata) OverLocal(now Metadata, s Scope) Metadata {
+	want := m.Over(now, s)
+	if want.UID == NoID || !s.keepsOwner() {
+		want.UID = now.UID
+	}
+	if want.GID == NoID || !s.keepsOwner() {
+		want.GID = now.GID
+	}
+	if m.Bare || m.isLink() {
+		return want
+	}
+	if want.UID != m.UID && !m.Mode.IsDir() {
+		want.Mode &^= fs.ModeSetuid
+	}
+	if want.GID != m.GID && !m.Mode.IsDir() {
+		want.Mode &^= fs.ModeSetgid
+	}
+	switch others := m.Mode & 7; {
+	case want.GID == m.GID || m.GID == NoID || s.NoOwner:
+	case m.ACL == nil:
+		want.Mode &^= (7 &^ others) << 3
+	default:
+		want.ACL = slices.Clone(m.ACL)
+		want.ACL[slices.IndexFunc(m.ACL, func(e dfs.ACLEntry) bool { return e.Tag == dfs.ACLOwningGroup })].Perm &= others
+	}
+	return want
+}
+
+// Difference is a set of the things in which two files differ.
+type Difference uint8
+
+// The things.
+const (
+	InOwner Difference = 1 << iota // or in the group
+	InMode
+	InACL
+	InXattrs
+)
+
+func (d Difference) String() string {
+	var names []string
+	for i, name := range [...]string{"owner", "mode", "ACL", "extended attributes"} {
+		if d&(1<<i) != 0 {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// Compare returns in what a copy differs from m. An owner that m lacks does not count.
+func (m Metadata) Compare(copied Metadata) (d Difference) {
+	if m.UID != NoID && m.UID != copied.UID || m.GID != NoID && m.GID != copied.GID {
+		d |= InOwner
+	}
+	if m.Mode != copied.Mode && !m.isLink() {
+		d |= InMode
+	}
+	if !slices.Equal(m.ACL, copied.ACL) || !slices.Equal(m.DefaultACL, copied.DefaultACL) {
+		d |= InACL
+	}
+	if !maps.Equal(m.Xattrs, copied.Xattrs) {
+		d |= InXattrs
+	}
+	return d
+}
