@@ -135,6 +135,9 @@ func (c *Client) CopyAll(ctx context.Context, from, to string, how Placing) erro
 }
 
 func (c *Client) copy(ctx context.Context, from, to string, how Placing, recursive bool) error {
+	if err := c.RestoreParents(ctx, from, to); err != nil {
+		return err
+	}
 	err := c.copyInOneStep(ctx, from, to, how, recursive)
 	if goesFileByFile(ctx, err) {
 		return c.placeFileByFile(ctx, from, to, how, false, func(from, to string, how Placing) error { return c.copy(ctx, from, to, how, recursive) })

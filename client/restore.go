@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // RestoreStep is what RestoreSnapshot does at one path. With neither Trash nor Copy, it resets
@@ -29,9 +31,15 @@ type RestoreStep struct {
 // rank orders the steps. A replacement needs every right that the others need, so a restore
 // that lacks one fails at its first step. What has no replacement is removed last, except for an
 // alias: a file under its plain name would displace it, and a rollback could not bring it back.
+// A directory is closed before anything comes into it, and opened after all has left it.
 func (s *RestoreStep) rank() int {
 	plainName, isAlias := strings.CutPrefix(path.Base(s.Path), dfs.AliasPrefix)
 	switch {
+	case s.before.packed.Permissions() != s.after.packed.Permissions():
+		if posix.FromStored(fs.ModeDir, s.after).Private() {
+			return -2
+		}
+		return 3
 	case s.Trash && !s.Copy && isAlias && plainName != "":
 		return -1
 	case s.Trash && s.Copy:
@@ -218,10 +226,11 @@ func restoreTooLarge(dir string, q *dfs.QuotaExcess) error {
 // RestoreSnapshot returns a directory or a file to its state in a snapshot, which FindSnapshot
 // chooses. What was created or changed since moves to the trash, and the rest is left alone. Directories
 // get their storage policies back, except for a redundancy that is weaker. Buckets keep their settings.
+// Names that were one file are one again; if that fails, all else stays restored.
 //
 // It takes the steps of PlanRestore one by one, and other clients see each. When a step fails or
 // ctx ends, it rolls back the earlier steps. If that fails too, the error says so, and calling it
-// again completes the restore. For an atomic copy at another path, use CopyAll.
+// again completes the restore. For a copy at another path, use RestoreTo.
 func (c *Client) RestoreSnapshot(ctx context.Context, dir, name string) error {
 	source, err := FindSnapshot(ctx, c, dir, name)
 	if err != nil {
@@ -253,7 +262,16 @@ func (c *Client) RestoreFrom(ctx context.Context, source, dir string) error {
 		}
 		return outcome(dfs.Errorf(dfs.CodeOf(err), "the restore was rolled back, and %s is unchanged: %w", dir, err))
 	}
-	return nil
+	return c.restoreLinks(ctx, source, dir)
+}
+
+// RestoreTo copies what a snapshot has at source to a path that is free. The copy appears at once,
+// as with CopyAll, and then gets its hard links.
+func (c *Client) RestoreTo(ctx context.Context, source, to string) error {
+	if err := c.CopyAll(ctx, source, to, Placing{}); err != nil {
+		return err
+	}
+	return c.restoreLinks(ctx, source, to)
 }
 
 func (c *Client) restore(ctx context.Context, step *RestoreStep) error {

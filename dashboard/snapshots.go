@@ -114,7 +114,7 @@ func setSchedule(c *call) (any, error) {
 // copyFromSnapshot copies "source" to the path if that is free, and says whether it was.
 func (d *Dashboard) copyFromSnapshot(c *call) (any, error) {
 	defer d.toTheEnd(c)()
-	err := c.client.CopyAll(client.WithoutLinks(c.ctx), c.query.Get("source"), c.path(), client.Placing{})
+	err := c.client.RestoreTo(client.WithoutLinks(c.ctx), c.query.Get("source"), c.path())
 	if client.CodeOf(err) == client.ErrExists {
 		return map[string]bool{"copied": false}, nil
 	}

@@ -153,9 +153,11 @@ trash, where it still counts toward quotas. A restore that does not fit is refus
 that fails or is interrupted is rolled back. If the process is killed, run it again.
 
 DIR may also be a subdirectory or a file, deleted or not. The snapshot is then that of the
-nearest directory above it that has one with this NAME.
+nearest directory above it that has one with this NAME. Missing directories above DIR get the
+owner, mode and ACLs that they have in it. Hard links among the restored names are kept.
 
-With --to, DIR stays as it is, and a copy of the snapshot appears atomically at a new path.`,
+With --to, DIR stays as it is, and a copy of the snapshot appears atomically at a new path.
+Only the directories above that path guard it; missing ones let in only its owner.`,
 		Example: `  dfs snapshot restore --dry-run /docs monday
   dfs snapshot restore /docs monday
   dfs snapshot restore /docs/2030/offers monday
@@ -250,7 +252,7 @@ func restoreTo(ctx context.Context, r *verb.Run, c *client.Client, dir, name, ta
 		return err
 	}
 	if !dry {
-		if err := c.CopyAll(ctx, snapshot, to.String(), client.Placing{}); err != nil {
+		if err := c.RestoreTo(ctx, snapshot, to.String()); err != nil {
 			return hintTo(to, err)
 		}
 		return printPath(r, to)

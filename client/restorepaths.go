@@ -1,0 +1,127 @@
+package client
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client/internal/localfile"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// What comes back from a snapshot is a copy. This file has what a copy lacks: the directories above
+// it, and its hard links.
+
+// RestoreParents makes the missing directories above the path to, if from is in a snapshot. Those in
+// which from lay get the owner, mode and ACLs that they have there. Any other lets in only the owner
+// of from. Copy and CopyAll do this by themselves.
+func (c *Client) RestoreParents(ctx context.Context, from, to string) error {
+	from, dir := path.Join("/", from), path.Dir(path.Join("/", to))
+	top, inside, inSnapshot := strings.Cut(from, "/"+dfs.SnapshotDir+"/")
+	if !inSnapshot || dir == "/" {
+		return nil
+	}
+	if _, err := c.Lstat(ctx, dir); CodeOf(err) != ErrNotFound {
+		if dfs.Unanswered(err) {
+			return err
+		}
+		return nil // the copy says what else is wrong with it
+	}
+	source, err := c.Lstat(ctx, from)
+	if err != nil {
+		return err
+	}
+	permissions := source.Attributes.packed.ClosedParent()
+	snapshot, inside, _ := strings.Cut(inside, "/")
+	if below, within := strings.CutPrefix(dir, top+"/"); within && strings.HasPrefix(inside, below+"/") {
+		old, err := c.Lstat(ctx, path.Join(SnapshotPath(top, snapshot), below))
+		if err == nil {
+			permissions = old.Attributes.packed.Permissions()
+		} else if !dfs.Hidden(err) {
+			return err
+		}
+	}
+	if err := c.RestoreParents(ctx, from, dir); err != nil {
+		return err
+	}
+	return c.MkdirWith(ctx, dir, MkdirOptions{Parents: true, Attributes: Attributes{permissions}})
+}
+
+// restoreLinks makes the names below dir one file that are one below source, of which dir is a copy.
+func (c *Client) restoreLinks(ctx context.Context, source, dir string) error {
+	if top, err := c.Lstat(ctx, source); err != nil || !top.IsDir() {
+		return err
+	}
+	failed := func(err error) error {
+		return outcome(dfs.Errorf(dfs.CodeOf(err), "%s is restored, but not all its hard links: %w", dir, err))
+	}
+	files := make(map[uint64][]Entry) // by inode
+	for e, err := range c.Walk(ctx, source, WalkOptions{}) {
+		if err != nil {
+			return failed(err)
+		}
+		if e.Links > 1 {
+			files[e.Inode] = append(files[e.Inode], e)
+		}
+	}
+	var group errgroup.Group
+	group.SetLimit(filesAtOnce)
+	for _, names := range files {
+		if len(names) > 1 {
+			group.Go(func() error { return c.join(ctx, names, dir) })
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return failed(err)
+	}
+	return nil
+}
+
+// join takes the names of one file from a walk of a snapshot, and makes their copies in dir one file.
+// It prefers the original, which may have names elsewhere.
+func (c *Client) join(ctx context.Context, names []Entry, dir string) error {
+	var copies []Entry
+	for _, old := range names {
+		now, err := c.Lstat(ctx, path.Join(dir, old.Name))
+		if err != nil {
+			return err
+		}
+		switch d, err := c.compare(ctx, old, now); {
+		case err != nil:
+			return err
+		case d.Type == EventModify || old.Type != now.Type:
+			return dfs.Errorf(dfs.Conflict, "another client has written to %s", now.Path)
+		}
+		copies = append(copies, now)
+	}
+	first := copies[max(0, slices.IndexFunc(copies, func(e Entry) bool { return e.Inode == names[0].Inode }))]
+	for _, e := range copies {
+		if e.Inode == first.Inode {
+			continue
+		}
+		if err := c.replaceByLink(ctx, first, e); err != nil {
+			return dfs.Errorf(dfs.CodeOf(err), "%s is a copy of %s: %w", e.Path, first.Path, err)
+		}
+	}
+	return nil
+}
+
+// replaceByLink deletes a copy only when the link is made, and only if nobody has written to it.
+func (c *Client) replaceByLink(ctx context.Context, file, copied Entry) error {
+	if err := ctx.Err(); err != nil {
+		return dfs.Errorf(dfs.Unavailable, "%w", err)
+	}
+	ctx = WithoutLinks(context.WithoutCancel(ctx)) // an interrupt must not leave the name free
+	link := path.Join(path.Dir(copied.Path), localfile.PartialName(copied.Path))
+	if err := c.Link(ctx, file.Path, link, LinkOptions{Inode: file.Inode}); err != nil {
+		return err
+	}
+	if err := c.Delete(ctx, copied.Path, DeleteOptions{Permanent: true, If: Condition{Version: copied.Version}}); err != nil {
+		_ = c.Remove(ctx, link) // or the next restore does
+		return err
+	}
+	return c.Rename(ctx, link, copied.Path)
+}
