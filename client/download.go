@@ -13,7 +13,11 @@ type DownloadOptions struct {
 	Progress func(bytes int64)
 
 	// The rest is for DownloadFile.
-	Preserve    bool              // give the local file the time and, if one is stored, the mode; a set-ID bit only if the stored owner is its owner
+	// Preserve gives the local file the time and what is stored of mode, ACL and extended attributes; as root, the
+	// owner too. A file that cannot get one of those is in its place all the same, and the error is ErrInvalid.
+	Preserve          bool
+	NoOwner, NoXattrs bool // leave those out of Preserve
+
 	KeepPartial bool              // leave what has arrived when the download is interrupted
 	Resumed     func(bytes int64) // is told, in place of Progress, of what an earlier download had left
 }

@@ -7,27 +7,50 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/internal/download"
 	"github.com/dfs-go/dfs-go/client/internal/localfile"
-	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 // DownloadFile is Download into a local file, as WriteLocal writes one. A named
 // pipe is waited for until somebody reads it; Config.Notice is told so. What an earlier download
 // of the same version to the same place has left is verified, and not fetched again. Holes stay holes.
+// A new file gets the stored mode, less the umask.
 func (c *Client) DownloadFile(ctx context.Context, name, local string, options DownloadOptions) (layout Layout, err error) {
-	err = localfile.Write(ctx, local, 0o666, c.notice, func(w *localfile.Writer) error {
+	var v *download.Version
+	open := func() error {
+		if v == nil && err == nil {
+			v, err = c.downloads.Open(ctx, name)
+		}
+		return err
+	}
+	permissions := func() fs.FileMode {
+		if open() != nil {
+			return 0o666 // nothing is written, and an earlier partial file has at most that
+		}
+		switch stored := posix.FromStored(0, v.File.Attributes); {
+		case stored.Bare:
+			return 0o666
+		case !options.Preserve:
+			return stored.PlainPerm()
+		}
+		return 0o600 // until it is complete
+	}
+	defer func() {
+		if v != nil {
+			v.Close()
+		}
+	}()
+	err = localfile.Write(ctx, local, permissions, c.notice, func(w *localfile.Writer) error {
 		w.Keep = options.KeepPartial
-		v, err := c.downloads.Open(ctx, name)
-		if err != nil {
+		if err := open(); err != nil {
 			return err
 		}
-		defer v.Close()
 		if layout = layoutOf(v.File); options.Start != nil {
 			options.Start(layout.Size)
 		}
 		if options.Preserve {
-			_, hasMode := layout.Attributes.Get(dfs.AttrMode)
-			w.Preserved = &localfile.Preserved{MTime: layout.MTime, Mode: layout.Entry().Mode(), HasMode: hasMode, Owner: localfile.StoredOwner(layout.Attributes.Get)}
+			scope := posix.Scope{NoOwner: options.NoOwner, NoXattrs: options.NoXattrs}.Local()
+			w.Preserved = &localfile.Preserved{Metadata: posix.FromStored(0, layout.Attributes), Scope: scope, MTime: layout.MTime}
 		}
 		from, err := w.Begin(v.File)
 		if err != nil {
@@ -70,7 +93,7 @@ func writeSparse(ctx context.Context, v *download.Version, w *localfile.Writer, 
 // the new file. What is no regular file, like a named pipe or a device, is written
 // to as it is; so is an open descriptor of the process, as in /dev/fd/3.
 func WriteLocal(ctx context.Context, local string, permissions fs.FileMode, write func(io.Writer) error) error {
-	return outcome(localfile.Write(ctx, local, permissions, func(string) {}, func(w *localfile.Writer) error {
+	return outcome(localfile.Write(ctx, local, func() fs.FileMode { return permissions }, func(string) {}, func(w *localfile.Writer) error {
 		if _, err := w.Begin(protocol.File{}); err != nil {
 			return err
 		}

@@ -5,10 +5,12 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // Location is a directory or a file, in the cluster or on this machine.
@@ -19,7 +21,7 @@ type Location struct {
 
 // Actions of the Steps of Compare, beside Failed and Noticed. Their Path is that in the target.
 const (
-	Differs = "differ"  // in type, content or link target
+	Differs = "differ"  // in what Step.What says
 	Missing = "missing" // only the source has it
 	Extra   = "extra"   // only the target has it
 )
@@ -29,6 +31,10 @@ type CompareOptions struct {
 	Filter
 	OneWay bool       // ignore what only the target has
 	Report func(Step) // is called one at a time, and may be nil
+
+	// Metadata also compares what Options.Preserve keeps, but for times. NoOwner, NoXattrs and HardLinks are as in
+	// Options. Of a plain upload, which stores no metadata, only the mode counts, and only if its source is private.
+	Metadata, NoOwner, NoXattrs, HardLinks bool
 }
 
 // Comparison counts the outcome of Compare.
@@ -44,16 +50,23 @@ type Comparison struct {
 func (c Comparison) Equal() bool { return c == Comparison{Same: c.Same} }
 
 // Compare compares the names, types, link targets and content of two trees. It reads files of
-// equal size in full and compares their SHA-256, whatever their modes and times. A difference is
+// equal size in full and compares their SHA-256, whatever their times. A difference is
 // no error.
 func Compare(ctx context.Context, c *client.Client, from, to Location, o CompareOptions) (result Comparison, err error) {
-	open := func(l Location) tree {
-		if l.Remote {
-			return newRemote(ctx, c, l.Path, Options{}, nil)
+	kept := Options{Preserve: o.Metadata, NoOwner: o.NoOwner, NoXattrs: o.NoXattrs}
+	open := func(l Location, other Location) tree {
+		here := newLocal(l.Path, kept)
+		here.scope.Exact = !o.OneWay
+		if !l.Remote {
+			return here
 		}
-		return newLocal(l.Path, Options{})
+		there := newRemote(ctx, c, l.Path, kept, nil)
+		if there.scope.Exact = !o.OneWay; !other.Remote {
+			there.facing(here)
+		}
+		return there
 	}
-	source, target := open(from), open(to)
+	source, target := open(from, to), open(to, from)
 	counters := map[string]*int64{Differs: &result.Differ, Missing: &result.Missing, Extra: &result.Extra, Failed: &result.Failed}
 	r := &reporter{callback: func(step Step) {
 		if counter := counters[step.Action]; counter != nil {
@@ -70,12 +83,34 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 		return result, err
 	}
 	var small, large []*item
+	links := newHardLinks()
 	for _, key := range slices.Sorted(maps.Keys(l.wanted)) {
-		switch it, old := l.wanted[key], l.found[key]; {
-		case old == nil:
+		it, old := l.wanted[key], l.found[key]
+		if old == nil {
 			r.report(Step{Action: Missing, Path: target.path(key)})
-		case !mayBeSame(it, old):
-			r.report(Step{Action: Differs, Path: target.path(key)})
+			continue
+		}
+		var what []string
+		upload := !from.Remote && old.metadata().Bare
+		switch {
+		case it.mode.Type() != old.mode.Type():
+			what = append(what, "type")
+		case o.Metadata && !it.unlisted:
+			if d := metadataDifference(target, it, old, upload); d != 0 {
+				what = append(what, d.String())
+			}
+		}
+		if o.HardLinks && !upload && it.mode.IsRegular() && old.mode.IsRegular() {
+			if leader, joined := links.add(it, old); joined || leader != nil && l.found[leader.key].id != old.id {
+				what = append(what, "hard links")
+			}
+		}
+		if it.mode.Type() == old.mode.Type() && !mayBeSame(it, old) {
+			what = append(what, "content")
+		}
+		switch {
+		case what != nil:
+			r.report(Step{Action: Differs, Path: target.path(key), What: strings.Join(what, ", ")})
 		case it.size > smallFile:
 			large = append(large, it)
 		case it.size > 0:
@@ -102,7 +137,7 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 		case errTarget != nil:
 			r.fail(ctx, target.path(it.key), errTarget)
 		case a != b:
-			r.report(Step{Action: Differs, Path: target.path(it.key)})
+			r.report(Step{Action: Differs, Path: target.path(it.key), What: "content"})
 		default:
 			r.count(&result.Same, 1)
 		}
@@ -114,4 +149,19 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 		return result, dfs.Errorf(dfs.Unavailable, "the comparison has stopped before its end: %w", context.Cause(ctx))
 	}
 	return result, nil
+}
+
+// metadataDifference compares an item with old, which is in the target and may be a plain upload of it.
+func metadataDifference(target tree, it, old *item, upload bool) posix.Difference {
+	source, copied := it.metadata(), old.metadata()
+	if upload && source.Private() {
+		return posix.InMode
+	} else if upload {
+		return 0
+	}
+	d := target.differences(it, old)
+	if _, inCluster := target.(*remote); inCluster && source.Bare { // a transfer would leave these alone
+		d |= source.Compare(copied) & (posix.InMode | posix.InACL)
+	}
+	return d
 }

@@ -47,8 +47,8 @@ func (t faulty) hardLink(ctx context.Context, existing, key string) error {
 	return t.try("hard link", existing, func() error { return t.local.hardLink(ctx, existing, key) })
 }
 
-func (t faulty) stamp(ctx context.Context, it *item) error {
-	return t.try("stamp", it.key, func() error { return t.local.stamp(ctx, it) })
+func (t faulty) stamp(ctx context.Context, it, old *item) error {
+	return t.try("stamp", it.key, func() error { return t.local.stamp(ctx, it, old) })
 }
 
 func (t faulty) swap(ctx context.Context, staged string, it, old *item) error {

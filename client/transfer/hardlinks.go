@@ -2,20 +2,52 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"os"
+	"path"
+	"slices"
+	"syscall"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
+
+// hardLinks knows the first name of each file that has several: in the source, and in the target.
+type hardLinks struct{ source, target map[fileID]*item }
+
+func newHardLinks() hardLinks { return hardLinks{make(map[fileID]*item), make(map[fileID]*item)} }
+
+// add takes a file of the source and its counterpart, which may be nil. It returns the earlier name of
+// the file, or nil, and tells whether the counterpart is one with that of another file.
+func (h hardLinks) add(it, old *item) (leader *item, joined bool) {
+	if it.linked {
+		if leader = h.source[it.id]; leader == nil {
+			h.source[it.id] = it
+		}
+	}
+	if old == nil || !old.linked || leader != nil {
+		return leader, false
+	}
+	if h.target[old.id] == nil {
+		h.target[old.id] = it
+	}
+	return nil, h.target[old.id] != it
+}
 
 // follows tells whether an item is to be a link to one that was planned before it, and notes which.
 func (r *run) follows(p *plan, it *item) bool {
-	if !r.HardLinks || !it.linked || !it.mode.IsRegular() {
-		return false
-	}
-	if it.leader = p.leaders[it.id]; it.leader == nil {
-		p.leaders[it.id] = it
+	if r.HardLinks && it.mode.IsRegular() {
+		it.leader, it.parted = p.links.add(it, r.found[it.key])
 	}
 	return it.leader != nil
+}
+
+// refusesLinks tells whether an error means that a target takes no hard link there, but may take a copy.
+func refusesLinks(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	return slices.Contains([]syscall.Errno{syscall.EPERM, syscall.EMLINK, syscall.EXDEV, syscall.ENOTSUP}, errno) ||
+		slices.Contains([]client.Code{client.ErrCrossDevice, client.ErrForbidden, client.ErrTooLarge}, client.CodeOf(err))
 }
 
 // follow makes a name one more of the file that its leader has become. If that is not a copy of the
@@ -42,10 +74,20 @@ func (r *run) follow(ctx context.Context, it *item) error {
 	if old != nil {
 		key = stagingKey(r.target, it.key)
 	}
-	if err := r.prepareStaging(ctx, it, key); err != nil {
-		return err
+	err := r.prepareStaging(ctx, it, key)
+	if err == nil {
+		err = r.target.hardLink(ctx, leaderKey, key)
 	}
-	if err := r.target.hardLink(ctx, leaderKey, key); err != nil {
+	if refusesLinks(err) {
+		if err := r.file(ctx, it); err != nil {
+			return err
+		}
+		return posix.NotKept("%s is a copy of %s, and no hard link: %v; --hard-links=false accepts that", r.target.path(it.key), r.target.path(it.leader.key), err)
+	}
+	if err == nil {
+		err = r.target.name(ctx, key, it)
+	}
+	if err != nil {
 		return err
 	}
 	if old != nil {
@@ -83,11 +125,25 @@ func (t *local) hardLink(_ context.Context, existing, key string) error {
 	return os.Link(t.path(existing), t.path(key))
 }
 
+func (t *local) name(context.Context, string, *item) error { return nil }
+
 func (t *remote) identify(ctx context.Context, key string) (fileID, error) {
 	e, err := t.c.Lstat(ctx, t.path(key))
-	return fileID{inode: e.Inode}, err
+	return fileID{e.Version, e.Inode}, err
 }
 
 func (t *remote) hardLink(ctx context.Context, existing, key string) error {
 	return t.c.Link(ctx, t.path(existing), t.path(key), client.LinkOptions{})
+}
+
+func (t *remote) name(ctx context.Context, key string, it *item) error {
+	attribute, value := escape.Long(path.Base(it.key))
+	if attribute == "" {
+		return nil
+	}
+	set, err := client.NewAttributes(map[string]string{attribute: value})
+	if err != nil {
+		return err
+	}
+	return t.c.SetAttributes(ctx, t.path(key), client.AttributeChange{Set: set})
 }

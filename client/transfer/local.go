@@ -13,13 +13,13 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/internal/localfile"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // local is a tree on this machine.
@@ -27,10 +27,12 @@ type local struct {
 	root     string
 	rootID   fileID // as scanned
 	preserve bool
+	scope    posix.Scope
 
 	opening sync.Mutex // held while remove has made a directory writable
 }
 
+// fileID has, in a cluster, the version as its device: two snapshots may have one inode with different content.
 type fileID struct{ device, inode uint64 }
 
 func idOf(info fs.FileInfo) fileID {
@@ -38,7 +40,9 @@ func idOf(info fs.FileInfo) fileID {
 	return fileID{uint64(stat.Dev), stat.Ino}
 }
 
-func newLocal(root string, o Options) *local { return &local{root: root, preserve: o.Preserve} }
+func newLocal(root string, o Options) *local {
+	return &local{root: root, preserve: o.Preserve, scope: o.scope().Local()}
+}
 
 func (t *local) path(key string) string { return filepath.Join(t.root, key) }
 
@@ -98,24 +102,28 @@ func (t *local) item(key string) (*item, error) {
 }
 
 func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
-	it = &item{key: key, mode: info.Mode() & (fs.ModeType | dfs.ModeBits), mtime: storable(info.ModTime()), id: idOf(info)}
+	it = &item{key: key, mode: info.Mode() & (fs.ModeType | dfs.ModeBits), mtime: posix.StorableTime(info.ModTime()), id: idOf(info)}
 	switch it.mode.Type() {
 	case 0:
-		it.linked = info.Sys().(*syscall.Stat_t).Nlink > 1
-		if it.size = info.Size(); it.mode&(fs.ModeSetuid|fs.ModeSetgid) != 0 {
-			owner := localfile.OwnerOf(info)
-			it.stored, err = client.NewAttributes(map[string]string{localfile.AttrUID: owner.UID, localfile.AttrGID: owner.GID})
-		}
+		it.size, it.linked = info.Size(), info.Sys().(*syscall.Stat_t).Nlink > 1
 	case fs.ModeSymlink:
 		it.target, err = os.Readlink(t.path(key))
 	}
-	return it, err
-}
-
-// storable clamps a time to the years 0 to 9999, which are all that RFC 3339 has.
-func storable(mtime time.Time) time.Time {
-	const first, last = -62167219200, 253402300799
-	return time.Unix(min(max(mtime.Unix(), first), last), int64(mtime.Nanosecond()))
+	if err != nil || !t.preserve {
+		return it, err
+	}
+	metadata, err := posix.Read(t.path(key), info, t.scope)
+	if err != nil {
+		return nil, err
+	}
+	all, err := metadata.Stored()
+	if err == nil {
+		it.stored, err = client.NewAttributes(all)
+	}
+	if err != nil {
+		return nil, isolated{dfs.Errorf(dfs.CodeOf(err), "%s cannot be stored: %w; --no-xattrs leaves extended attributes out", t.path(key), err)}
+	}
+	return it, nil
 }
 
 func isGone(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
@@ -196,13 +204,24 @@ func (t *local) sha256(ctx context.Context, key string) (string, error) {
 
 func (t *local) accepts(*item) error { return nil }
 
-// enter leaves a directory open to its owner, whatever it is to be in the end.
+// enter leaves a directory open to its owner, whatever it is to be in the end. To others it is no more open
+// than its source, also before leave.
 func (t *local) enter(_ context.Context, key string, it, old *item) error {
-	name, permissions := t.path(key), fs.ModePerm
-	if t.preserve && !it.noMode && !it.unlisted {
-		permissions = it.mode&(fs.ModePerm|fs.ModeSticky) | 0o700
-		if old != nil && old.mode&0o700 != 0o700 {
-			return os.Chmod(name, permissions)
+	source := it.metadata()
+	permissions := fs.ModePerm
+	if !source.Bare && !it.unlisted {
+		permissions = source.PlainPerm() | 0o700
+		if t.preserve && old == nil { // its group and its ACL are still to come
+			permissions = 0o700
+		}
+		if t.preserve && old != nil {
+			meanwhile := old.mode | 0o700
+			if source.Private() && t.differences(it, old)&^posix.InXattrs != 0 {
+				meanwhile &^= 0o077
+			}
+			if meanwhile != old.mode {
+				return os.Chmod(t.path(key), meanwhile)
+			}
 		}
 	}
 	if old != nil {
@@ -211,14 +230,15 @@ func (t *local) enter(_ context.Context, key string, it, old *item) error {
 	if err := t.prepare(key); err != nil {
 		return err
 	}
-	return os.Mkdir(name, permissions)
+	return os.Mkdir(t.path(key), permissions)
 }
 
-func (t *local) leave(ctx context.Context, it, _ *item) error {
-	if now, err := t.item(it.key); err != nil || t.stamped(it, now) {
+func (t *local) leave(ctx context.Context, it, old *item) error {
+	now, err := t.item(it.key)
+	if err != nil || t.stamped(it, now) {
 		return err
 	}
-	return t.stamp(ctx, it)
+	return t.stamp(ctx, it, cmp.Or(old, now))
 }
 
 // prepare makes the parents of the top, and makes sure that a new entry replaces nothing that the
@@ -240,44 +260,56 @@ func (t *local) link(_ context.Context, key string, it *item, _ bool) error {
 	if err := os.Symlink(it.target, t.path(key)); err != nil || !t.preserve {
 		return err
 	}
-	return t.setMTime(key, it.mtime)
+	return t.give(key, it, 0)
 }
 
-// modeFor returns the mode that the copy of an item is to have.
-func (t *local) modeFor(it *item) (fs.FileMode, error) {
-	if it.mode&(fs.ModeSetuid|fs.ModeSetgid) == 0 {
-		return it.mode & dfs.ModeBits, nil
-	}
-	info, err := os.Lstat(t.path(it.key))
-	if err != nil {
-		return 0, err
-	}
-	return localfile.Preserved{Mode: it.mode, Owner: localfile.StoredOwner(it.stored.Get)}.ModeFor(info), nil
+func (t *local) differences(it, old *item) posix.Difference {
+	now := old.metadata()
+	return it.metadata().OverLocal(now, t.scope).Compare(now)
 }
 
 func (t *local) stamped(it, old *item) bool {
-	mode, err := t.modeFor(it)
-	return err == nil && it.mtime.Equal(old.mtime) && (!it.hasMode() || mode == old.mode&dfs.ModeBits)
+	return it.mtime.Equal(old.mtime) && t.differences(it, old) == 0
 }
 
-func (t *local) stamp(_ context.Context, it *item) error {
-	if it.hasMode() {
-		mode, err := t.modeFor(it)
-		if err == nil {
-			err = os.Chmod(t.path(it.key), mode)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return t.setMTime(it.key, it.mtime)
+func (t *local) stamp(_ context.Context, it, old *item) error {
+	return t.give(it.key, it, old.id.inode)
 }
 
-func (t *local) setMTime(key string, mtime time.Time) error {
-	if err := localfile.SetMTime(t.path(key), mtime); err != nil {
-		return fmt.Errorf("the time of %s cannot be set: %w", t.path(key), err)
+// give gives the metadata and the time of an item to a symbolic link, or to the file or directory with an inode.
+func (t *local) give(key string, it *item, inode uint64) (err error) {
+	name := t.path(key)
+	if it.target != "" {
+		err = it.metadata().GiveLink(name, t.scope)
+	} else {
+		err = t.giveOpened(name, it, inode)
 	}
-	return nil
+	if errors.Is(err, posix.ErrNotKept) {
+		err = dfs.Errorf(dfs.Invalid, "%s is copied, but %w", t.path(it.key), err)
+	} else if err != nil {
+		return err
+	}
+	if err := posix.SetMTime(unix.AT_FDCWD, name, it.mtime); err != nil {
+		return fmt.Errorf("the time of %s cannot be set: %w", name, err)
+	}
+	return err
+}
+
+// giveOpened makes sure that root gives away nothing that the owner of a directory has put in the place of a file.
+func (t *local) giveOpened(name string, it *item, inode uint64) error {
+	const flags = os.O_RDONLY | unix.O_NOFOLLOW | unix.O_NONBLOCK
+	f, err := os.OpenFile(name, flags, 0)
+	if errors.Is(err, fs.ErrPermission) && !it.metadata().Bare && os.Chmod(name, 0o700) == nil { // its owner may not read it
+		f, err = os.OpenFile(name, flags, 0)
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close() // nothing is written through it
+	if info, err := f.Stat(); err != nil || idOf(info).inode != inode {
+		return cmp.Or(err, dfs.Errorf(dfs.Conflict, "%s was replaced during the transfer; run it again", name))
+	}
+	return it.metadata().Give(f, t.scope)
 }
 
 // overwrites accepts a regular file, which a download replaces by a rename of its own, and a

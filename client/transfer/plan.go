@@ -19,7 +19,7 @@ type plan struct {
 	small, large []*item
 	lookalikes   []*item // come last: a local file system may take one for its twin
 	followers    []*item // hard links to those
-	leaders      map[fileID]*item
+	links        hardLinks
 	bytes        int64
 
 	replacements []*item          // directories in the place of something else, and the other way round
@@ -28,7 +28,7 @@ type plan struct {
 }
 
 func (r *run) plan(ctx context.Context) (*plan, error) {
-	p := &plan{files: make(map[string]int64), leaders: make(map[fileID]*item)}
+	p := &plan{files: make(map[string]int64), links: newHardLinks()}
 	if r.Delete {
 		r.planDeletion(p)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 )
 
 func (t *local) predictRead(key string) error {
@@ -80,7 +81,7 @@ func (t *remote) predictRead(string) error { return nil }
 
 func (t *remote) predictChange(_ context.Context, it, old *item) error {
 	root, err := t.realRoot()
-	name := path.Join(root, cmp.Or(it, old).key)
+	name := path.Join(root, escape.Path(cmp.Or(it, old).key))
 	changesType := it != nil && old != nil && it.mode.IsDir() != old.mode.IsDir()
 	if err == nil && changesType {
 		err = t.preflight.Stage(name)

@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
+	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 )
 
 // What a transfer replaces or deletes goes to the trash, which counts toward quotas. So that a job
@@ -209,15 +210,15 @@ func (t *remote) quotaScope(ctx context.Context, it *item) (name, scope string, 
 	if err != nil {
 		return "", "", err
 	}
-	name = path.Join(root, it.key)
+	name = path.Join(root, escape.Path(it.key))
 	for key := path.Dir(it.key); key != top; key = path.Dir(key) {
-		u, err := t.c.Usage(ctx, path.Join(root, key))
+		u, err := t.c.Usage(ctx, path.Join(root, escape.Path(key)))
 		if err != nil && !isMissing(err) && !errors.Is(err, fs.ErrPermission) {
 			return "", "", err
 		}
 		used := dfs.Usage(u.Amount).Plus(dfs.Usage(u.Trash))
 		if unit, _, _ := dfs.Quota(u.Quota).Exceeded(used, dfs.Usage(t.amountOf(it, it.size, 1))); unit != "" {
-			return name, path.Join(root, key), nil
+			return name, path.Join(root, escape.Path(key)), nil
 		}
 	}
 	return name, root, nil

@@ -10,11 +10,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
+	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // remote is a tree in a cluster.
@@ -25,6 +26,8 @@ type remote struct {
 	preserve, permanent bool
 	partial             bool // a scan may leave out what the grants hide; a deletion must not go by that
 	receives            bool // it is the target of an upload
+	scope               posix.Scope
+	facesLocal          bool // the other tree is local
 	preflight           *client.Preflight
 	realRoot            func() (string, error)
 	replication         int // of uploads
@@ -34,6 +37,7 @@ type remote struct {
 
 func newRemote(ctx context.Context, c *client.Client, root string, o Options, limit *limiter) *remote {
 	t := &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, partial: !o.Delete, preflight: c.Preflight(ctx)}
+	t.scope = o.scope()
 	resolve := sync.OnceValues(func() (string, error) { return t.resolveRoot(ctx) })
 	var resolving iolock.Mutex // or others would wait for the call on the sync.Mutex inside resolve
 	t.realRoot = func() (string, error) {
@@ -45,18 +49,28 @@ func newRemote(ctx context.Context, c *client.Client, root string, o Options, li
 	return t
 }
 
-func (t *remote) path(key string) string { return path.Join("/", t.root, key) }
+// facing returns the tree for a transfer from or to this machine.
+func (t *remote) facing(other *local) *remote {
+	t.scope, t.facesLocal = other.scope, true
+	return t
+}
+
+func (t *remote) path(key string) string { return path.Join("/", t.root, escape.Path(key)) }
 
 func (t *remote) spellings() []string {
 	return []string{t.path(top), "dfs:" + t.path(top), t.path(top)[1:]}
 }
 
-func itemOf(key string, e *client.Entry) *item {
-	_, stored := e.Attributes.Get(dfs.AttrMode)
-	return &item{
-		key: key, mode: e.Mode(), noMode: !stored, size: e.Size, mtime: e.MTime, target: e.Target(), stored: e.Attributes, replication: e.Replication,
-		id: fileID{inode: e.Inode}, linked: e.Links > 1,
+func (t *remote) itemOf(key string, e *client.Entry) *item {
+	it := &item{
+		key: key, mode: e.Mode(), size: e.Size, mtime: e.MTime, target: escape.DecodeTarget(e.Target(), e.Attributes), stored: e.Attributes,
+		replication: e.Replication, id: fileID{e.Version, e.Inode}, linked: e.Links > 1,
 	}
+	text, _ := e.Attributes.Get(dfs.AttrNode)
+	if node, special := dfs.ParseNode(text); special && t.facesLocal && e.Type == client.TypeFile && e.Size == 0 {
+		it.mode |= node.Type
+	}
+	return it
 }
 
 func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, _ func(string, error)) error {
@@ -68,10 +82,11 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 	if err != nil {
 		return err
 	}
-	if t.root = entry.Path; !visit(itemOf(top, &entry)) || !entry.IsDir() {
+	if t.root = entry.Path; !visit(t.itemOf(top, &entry)) || !entry.IsDir() {
 		return nil
 	}
 	skipped := "/"
+	escaped := make(map[string]string) // the keys of directories, where they differ from their names in the walk
 	for e, err := range t.c.Walk(ctx, t.root, client.WalkOptions{GrantedOnly: t.partial}) {
 		if t.receives && t.partial && errors.Is(err, client.ErrForbidden) { // a policy may allow only uploads, which then replace nothing
 			return nil
@@ -79,7 +94,15 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 		if err != nil {
 			return err
 		}
-		if !strings.HasPrefix(e.Name, skipped) && !visit(itemOf(strings.TrimSuffix(e.Name, "/"), &e)) && e.IsDir() {
+		if strings.HasPrefix(e.Name, skipped) {
+			continue
+		}
+		dir, name := path.Split(strings.TrimSuffix(e.Name, "/"))
+		key := cmp.Or(escaped[dir], dir) + escape.DecodeName(name, e.Attributes)
+		if e.IsDir() && key+"/" != e.Name {
+			escaped[e.Name] = key + "/"
+		}
+		if !visit(t.itemOf(key, &e)) && e.IsDir() {
 			skipped = e.Name
 		}
 	}
@@ -143,8 +166,6 @@ func (t *remote) accepts(it *item) error {
 		err = cmp.Or(errors.Unwrap(err), err) // without the path once more
 	case name.Name() == dfs.SnapshotDir:
 		err = errors.New("the cluster reserves this name for snapshots")
-	case !utf8.ValidString(it.target):
-		err = errors.New("the target of the link is not valid UTF-8")
 	default:
 		return nil
 	}
@@ -153,13 +174,26 @@ func (t *remote) accepts(it *item) error {
 
 func (t *remote) enter(ctx context.Context, key string, it, old *item) error {
 	if old != nil {
-		return nil
+		return t.close(ctx, it, old)
 	}
 	attributes, err := t.directoryAttributes(ctx, it, nil)
 	if err != nil {
 		return err
 	}
 	return t.c.MkdirWith(ctx, t.path(key), client.MkdirOptions{Parents: true, Attributes: attributes})
+}
+
+// close gives a private directory its permissions before its files arrive. A key that may only add fails
+// here if they would be open.
+func (t *remote) close(ctx context.Context, it, old *item) error {
+	if !t.preserve || it.unlisted || !it.metadata().Private() {
+		return nil
+	}
+	differs := t.differences(it, old) &^ posix.InXattrs
+	if differs == 0 || differs == posix.InOwner && t.denied(toEdit, it.key) != nil {
+		return nil
+	}
+	return t.leave(ctx, it, old)
 }
 
 func (t *remote) leave(ctx context.Context, it, old *item) error {
@@ -170,32 +204,51 @@ func (t *remote) leave(ctx context.Context, it, old *item) error {
 	if err != nil {
 		return err
 	}
-	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes})
+	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes, Remove: t.surplus(it, old)})
 }
 
 func (t *remote) link(ctx context.Context, key string, it *item, overwrite bool) error {
-	attributes, err := it.attributes(t.preserve)
+	attributes, err := it.attributes(t.preserve, t.scope)
 	if err != nil {
 		return err
 	}
-	return t.c.Symlink(ctx, it.target, t.path(key), client.SymlinkOptions{Overwrite: overwrite, Attributes: attributes})
+	target, _ := escape.Target(it.target)
+	return t.c.Symlink(ctx, target, t.path(key), client.SymlinkOptions{Overwrite: overwrite, Attributes: attributes})
+}
+
+func (t *remote) differences(it, old *item) posix.Difference {
+	now := old.metadata()
+	return it.metadata().Over(now, t.scope).Compare(now)
 }
 
 func (t *remote) stamped(it, old *item) bool {
 	for name, value := range it.stored.All() {
-		if has, _ := old.stored.Get(name); has != value && name != dfs.AttrLifecycle {
+		if has, _ := old.stored.Get(name); has != value && isOpaque(name) {
 			return false
 		}
 	}
-	return it.mtime.Equal(old.mtime) && (!it.hasMode() || it.mode == old.mode)
+	return it.mtime.Equal(old.mtime) && t.differences(it, old) == 0
 }
 
-func (t *remote) stamp(ctx context.Context, it *item) error {
-	attributes, err := it.attributes(true)
+// surplus returns the ACLs and extended attributes that old loses when it gets the attributes of it.
+func (t *remote) surplus(it, old *item) (names []string) {
+	want := it.metadata().Over(old.metadata(), t.scope)
+	for name := range old.stored.All() {
+		xattr, extended := posix.XattrOf(name)
+		_, wanted := want.Xattrs[xattr]
+		if extended && !wanted || name == dfs.AttrAccessACL && want.ACL == nil || name == dfs.AttrDefaultACL && want.DefaultACL == nil {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (t *remote) stamp(ctx context.Context, it, old *item) error {
+	attributes, err := it.attributes(true, t.scope)
 	if err != nil {
 		return err
 	}
-	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes})
+	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes, Remove: t.surplus(it, old)})
 }
 
 // overwrites holds only without the trash: the cluster deletes for good what a commit replaces.
@@ -207,7 +260,7 @@ func (t *remote) swap(ctx context.Context, staged string, it, _ *item) error {
 	if t.permanent {
 		return t.c.RenameWith(ctx, from, to, how)
 	}
-	t.quota.trashed.Store(it.key, nil)
+	t.quota.trashed.Store(escape.Path(it.key), nil)
 	return t.c.TrashExpendable(ctx, to, from)
 }
 
@@ -215,7 +268,7 @@ func (t *remote) remove(ctx context.Context, key string) error {
 	if t.permanent {
 		return t.discard(ctx, key)
 	}
-	t.quota.trashed.Store(key, nil)
+	t.quota.trashed.Store(escape.Path(key), nil)
 	if err := t.c.TrashExpendable(ctx, t.path(key), ""); !isMissing(err) {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // isolated is a failure that is part of everyday use and concerns only its own entry, such as a
@@ -35,7 +36,7 @@ func (r *reporter) report(step Step) {
 		r.summary.Bytes += step.Bytes
 	case Failed:
 		r.summary.Failed++
-		r.unsafe = r.unsafe || !errors.As(step.Err, new(isolated))
+		r.unsafe = r.unsafe || !errors.As(step.Err, new(isolated)) && !errors.Is(step.Err, posix.ErrNotKept)
 	}
 	if r.callback != nil {
 		r.callback(step)

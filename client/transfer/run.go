@@ -1,7 +1,9 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 const (
@@ -150,10 +153,10 @@ func (r *run) leave(ctx context.Context, it *item) error {
 	old := there.(*item)
 	differs := old != nil && !r.target.stamped(it, old)
 	switch {
-	case differs && (it.noMode || it.mode == old.mode) && r.target.denied(toEdit, it.key) != nil:
+	case differs && r.target.differences(it, old)&(posix.InMode|posix.InACL) == 0 && r.target.denied(toEdit, it.key) != nil:
 		// Each new file changes the time of its directory, and a key that may add files should not fail for that.
 		r.timesDenied.Do(func() {
-			r.notice(r.target.path(top), fmt.Errorf("the times of directories in %s are not updated, because the key has no write grant on them", r.target.path(top)))
+			r.notice(r.target.path(top), fmt.Errorf("the times, owners and extended attributes of directories in %s are not updated, because the key has no write grant on them", r.target.path(top)))
 		})
 	case !r.DryRun:
 		return r.target.leave(ctx, it, old)
@@ -170,7 +173,7 @@ func mayBeSame(it, old *item) bool {
 
 // forced tells whether a file is copied without comparing it.
 func (r *run) forced(it *item) bool {
-	return r.IgnoreTimes && r.Existing != Refuse && it.mode.IsRegular()
+	return (r.IgnoreTimes || it.parted) && r.Existing != Refuse && it.mode.IsRegular()
 }
 
 func (r *run) looksSame(it, old *item) bool {
@@ -234,7 +237,7 @@ func (r *run) file(ctx context.Context, it *item) error {
 		r.noticeVanished(r.source.path(it.key))
 		return nil
 	}
-	if err == nil && it.linked {
+	if (err == nil || errors.Is(err, posix.ErrNotKept)) && it.linked {
 		r.led.Store(it, nil)
 	}
 	return err
@@ -269,6 +272,10 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 	}
 	j := job{it, key, r.found[it.key] != nil, progress}
 	moved, err := r.writeWithinQuota(ctx, &j)
+	var lacks error
+	if errors.Is(err, posix.ErrNotKept) {
+		lacks, err = err, nil
+	}
 	staged = staged && j.to == key
 	switch code := client.CodeOf(err); {
 	case staged && code == client.ErrOverQuota:
@@ -284,17 +291,19 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 	if it.copied = err == nil; it.copied {
 		r.done(it, Copied, moved)
 	}
-	return err
+	return cmp.Or(err, lacks)
 }
 
-// restamp gives a file whose content is up to date its mode and time.
+// restamp gives a file whose content is up to date its metadata and time.
 func (r *run) restamp(ctx context.Context, it, old *item) error {
 	if r.Preserve && !r.target.stamped(it, old) {
-		stamp, what := r.target.stamp, it
+		var err error
 		if r.DryRun {
-			stamp, what = r.target.predictStamp, old
+			err = r.target.predictStamp(ctx, old)
+		} else {
+			err = r.target.stamp(ctx, it, old)
 		}
-		if err := stamp(ctx, what); err != nil {
+		if err != nil {
 			return err
 		}
 		r.done(it, Updated, 0)

@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/internal/localfile"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // Existing says what becomes of a file that exists at the target with other content.
@@ -26,7 +27,9 @@ const (
 // Existing: Overwrite, Preserve and Delete together make the target a mirror.
 type Options struct {
 	Existing Existing
-	Preserve bool // modes and times; symbolic links stay links in any case
+	// Preserve keeps modes, times, ACLs and extended attributes. Owners, and extended attributes outside
+	// user.*, are kept within a cluster, and else only by root. Symbolic links stay links in any case.
+	Preserve bool
 	Checksum bool // compare the content by SHA-256 even if size and time are the same
 	Delete   bool // what the source does not have: into the trash of a cluster, locally for good
 	DryRun   bool // only report what would be done
@@ -41,6 +44,8 @@ type Options struct {
 	Progress func(bytes int64) // with bytes of those that are dealt with
 	Report   func(Step)
 
+	NoOwner        bool   // leave owners out of Preserve, from and to this machine
+	NoXattrs       bool   // likewise extended attributes; ACLs are kept all the same
 	HardLinks      bool   // names of one file in the source become names of one file in the target
 	IgnoreTimes    bool   // copy every file that may be replaced, without comparing it
 	Permanent      bool   // what is replaced or deleted in a cluster skips the trash
@@ -54,11 +59,15 @@ type Options struct {
 	AllowEmptySource bool
 }
 
+func (o Options) scope() posix.Scope {
+	return posix.Scope{NoOwner: o.NoOwner, NoXattrs: o.NoXattrs, Exact: o.Delete}
+}
+
 // Actions of a Step.
 const (
 	Copied  = "copy"
 	Made    = "mkdir"
-	Updated = "update" // permissions or time
+	Updated = "update" // metadata or time
 	Deleted = "delete"
 	Failed  = "fail"
 	Noticed = "notice" // nothing is wrong, but somebody should know
@@ -68,8 +77,9 @@ const (
 type Step struct {
 	Action string
 	Path   string
-	Bytes  int64 // that have moved
-	Err    error // of Failed and Noticed
+	Bytes  int64  // that have moved
+	Err    error  // of Failed and Noticed
+	What   string // of Differs, like "content" or "owner, mode"
 }
 
 // Summary counts what became of files and links.
@@ -94,7 +104,8 @@ const (
 // UploadTree makes the remote path a copy of a local directory or file.
 func UploadTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
 	limit := newLimiter(o.BandwidthLimit)
-	source, target := newLocal(from, o), newRemote(ctx, c, to, o, limit)
+	source := newLocal(from, o)
+	target := newRemote(ctx, c, to, o, limit).facing(source)
 	target.receives = true
 	upload := func(ctx context.Context, j job) (int64, error) {
 		file, it, err := source.open(ctx, c, j.item)
@@ -107,7 +118,7 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 			Overwrite: j.overwrite, Late: true, Check: file.Check, Progress: j.progress, Throttle: limit.wait,
 		}
 		options.Journal = Journal(source.path(it.key), target.path(j.to), options)
-		if options.Attributes, err = it.attributes(o.Preserve); err != nil {
+		if options.Attributes, err = it.attributes(o.Preserve, source.scope); err != nil {
 			return 0, err
 		}
 		if file.HasHoles() {
@@ -133,7 +144,8 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 // DownloadTree makes the local path a copy of a remote directory or file.
 func DownloadTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
 	limit := newLimiter(o.BandwidthLimit)
-	source, target := newRemote(ctx, c, from, o, limit), newLocal(to, o)
+	target := newLocal(to, o)
+	source := newRemote(ctx, c, from, o, limit).facing(target)
 	return newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
 		if !j.overwrite {
 			if err := target.prepare(j.to); err != nil {
@@ -142,7 +154,8 @@ func DownloadTree(ctx context.Context, c *client.Client, from, to string, o Opti
 		}
 		var resumed int64
 		layout, err := c.DownloadFile(ctx, source.path(j.key), target.path(j.to), client.DownloadOptions{
-			Preserve: o.Preserve, KeepPartial: j.size > smallFile, Resumed: func(bytes int64) { resumed = bytes },
+			Preserve: o.Preserve, NoOwner: o.NoOwner, NoXattrs: o.NoXattrs,
+			KeepPartial: j.size > smallFile, Resumed: func(bytes int64) { resumed = bytes },
 			Progress: func(bytes int64) {
 				j.progress(bytes)
 				limit.pause(ctx, bytes)
@@ -156,6 +169,7 @@ func DownloadTree(ctx context.Context, c *client.Client, from, to string, o Opti
 // Where nothing has to be merged or left out, Client.CopyAll does that at once.
 func CopyTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
 	o.Checksum = true // files of one commit have the same time, and copies are recognized by their chunks
+	o.NoOwner, o.NoXattrs = false, false
 	realFrom, errFrom := c.RealPath(ctx, from)
 	realTo, errTo := c.RealPath(ctx, to)
 	if err := cmp.Or(errFrom, errTo); err != nil {
@@ -163,6 +177,11 @@ func CopyTree(ctx context.Context, c *client.Client, from, to string, o Options)
 	}
 	if contains(realFrom, realTo) || contains(realTo, realFrom) {
 		return Summary{}, dfs.Errorf(dfs.Invalid, "%s cannot be copied into itself or over a directory that contains it; choose a destination other than %s", from, to)
+	}
+	if !o.DryRun {
+		if err := c.RestoreParents(ctx, realFrom, realTo); err != nil {
+			return Summary{}, err
+		}
 	}
 	limit := newLimiter(o.BandwidthLimit)
 	source, target := newRemote(ctx, c, from, o, limit), newRemote(ctx, c, to, o, limit)

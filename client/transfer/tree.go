@@ -3,13 +3,14 @@ package transfer
 import (
 	"context"
 	"io/fs"
-	"maps"
 	"path"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/internal/localfile"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // top is the key of the tree itself.
@@ -17,46 +18,62 @@ const top = "."
 
 // item is a file, a link or a directory in a tree.
 type item struct {
-	key    string // its path within the tree
+	key    string // its path within the tree, with the names that it has on a local disk
 	mode   fs.FileMode
-	noMode bool // no permissions are stored, so those in mode are made up
 	size   int64
 	mtime  time.Time
 	target string            // of a link
-	stored client.Attributes // in a cluster; of a local set-ID file, its owner
+	stored client.Attributes // of a local item, those that stand for its metadata
 
 	replication int // of a file in a cluster
 
 	id     fileID
 	linked bool  // it has other names
 	copied bool  // by this run
+	parted bool  // it is copied anew: its counterpart is one with a file that it is not
 	leader *item // the first of those in the source, if this is to be a link to it
 
 	// Of a local item.
 	parent  fileID
 	mounted bool // it is a mount point, or below one
 
-	unlisted    bool         // the top, if a list of files lacks it: its mode and time are not copied
+	unlisted    bool         // the top, if a list of files lacks it: its metadata and time are not copied
 	replacement *replacement // that it is a part of, or nil
 }
 
 func (it *item) isSpecial() bool { return it.mode.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 }
 
-func (it *item) attributes(preserve bool) (client.Attributes, error) {
-	if !preserve || it.unlisted {
-		return client.Attributes{}, nil
+func (it *item) metadata() posix.Metadata { return posix.FromStored(it.mode, it.stored) }
+
+// attributes returns those of a copy in a cluster. Without preserve, that is only the long forms of its names.
+func (it *item) attributes(preserve bool, scope posix.Scope) (_ client.Attributes, err error) {
+	all := make(map[string]string)
+	if preserve && !it.unlisted {
+		if all, err = it.metadata().Within(scope).Stored(); err != nil {
+			return client.Attributes{}, err
+		}
+		for name, value := range it.stored.All() {
+			if isOpaque(name) {
+				all[name] = value
+			}
+		}
+		all[dfs.AttrMTime] = dfs.FormatTime(it.mtime)
 	}
-	all := maps.Collect(it.stored.All())
-	delete(all, dfs.AttrTarget)
-	delete(all, dfs.AttrLifecycle) // a copy has none; from a snapshot, a removed rule would delete again
-	if all[dfs.AttrMTime] = dfs.FormatTime(it.mtime); !it.noMode {
-		all[dfs.AttrMode] = dfs.FormatMode(it.mode)
+	if name, value := escape.Long(path.Base(it.key)); name != "" {
+		all[name] = value
+	}
+	if _, long := escape.Target(it.target); long != "" {
+		all[dfs.AttrLongTarget] = long
 	}
 	return client.NewAttributes(all)
 }
 
-// hasMode tells whether it has a mode to preserve. That of a link means nothing.
-func (it *item) hasMode() bool { return !it.noMode && it.target == "" }
+// isOpaque tells whether a copy within a cluster takes an attribute as it is. It has no lifecycle rules:
+// from a snapshot, a removed one would delete again.
+func isOpaque(attribute string) bool {
+	_, extended := posix.XattrOf(attribute)
+	return !extended && !dfs.IsPermission(attribute) && attribute != dfs.AttrTarget && attribute != dfs.AttrLifecycle
+}
 
 // stagingKey is where the successor of an entry is written until it is complete. Every run uses
 // the same, so that a large file can be resumed and a leftover is recognized.
@@ -83,6 +100,8 @@ type tree interface {
 	vanished(ctx context.Context, key string, err error) bool
 	fingerprint(ctx context.Context, key string) (fingerprint, error)
 	sha256(ctx context.Context, key string) (string, error)
+	// differences returns in which metadata old, an item of this tree, differs from a copy of it.
+	differences(it, old *item) posix.Difference
 	// predictRead returns the error that reading a file would meet, as far as it can be foreseen.
 	predictRead(key string) error
 }
@@ -95,12 +114,12 @@ type destination interface {
 	accepts(it *item) error
 	// predictChange is predictRead for a change from old to it, either of which may be nil.
 	predictChange(ctx context.Context, it, old *item) error
-	// predictStamp is predictRead for a change of the mode and time of old.
+	// predictStamp is predictRead for a change of the metadata and time of old.
 	predictStamp(ctx context.Context, old *item) error
 	// denied returns an error if the client lacks the rights for something.
 	denied(ask question, key string) error
 
-	// enter gets a directory ready for its files, and leave gives it its mode and time afterwards.
+	// enter gets a directory ready for its files, and leave gives it its metadata and time afterwards.
 	// Old is nil when it was missing.
 	enter(ctx context.Context, key string, it, old *item) error
 	leave(ctx context.Context, it, old *item) error
@@ -108,9 +127,11 @@ type destination interface {
 	// hardLink gives the file at existing a key that is free, and identify tells which file a key is.
 	hardLink(ctx context.Context, existing, key string) error
 	identify(ctx context.Context, key string) (fileID, error)
-	// stamped tells whether old has the mode and time of it, and stamp gives it those.
+	// name gives the new hard link at a key what it needs to have the name of it.
+	name(ctx context.Context, key string, it *item) error
+	// stamped tells whether old has the metadata and time of it, and stamp gives it those.
 	stamped(it, old *item) bool
-	stamp(ctx context.Context, it *item) error
+	stamp(ctx context.Context, it, old *item) error
 
 	// overwrites tells whether it can be written straight over old. If not, it is written to a
 	// staging key, and swap puts it in the place of old. If that fails, old stays.

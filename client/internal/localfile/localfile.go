@@ -16,6 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 const (
@@ -25,8 +26,9 @@ const (
 
 // Write has a local file written by write, which must call Begin first. A regular file is
 // written beside its place and renamed when it is whole and on disk; anything else is written to
-// as it is. Notice is told when a named pipe is waited for.
-func Write(ctx context.Context, local string, permissions fs.FileMode, notice func(string), write func(*Writer) error) error {
+// as it is. Only a new regular file asks for its permissions, of which the umask takes some. Notice is
+// told when a named pipe is waited for.
+func Write(ctx context.Context, local string, permissions func() fs.FileMode, notice func(string), write func(*Writer) error) error {
 	if local == "" {
 		return dfs.Errorf(dfs.Invalid, "the name of the file to write is empty")
 	}
@@ -42,7 +44,7 @@ func Write(ctx context.Context, local string, permissions fs.FileMode, notice fu
 		return err
 	}
 	if info == nil || info.Mode().IsRegular() {
-		return replace(local, place, info, permissions, write)
+		return replace(local, place, info, permissions(), write)
 	}
 	f, err := openLocal(ctx, place, os.O_WRONLY, notice)
 	if err != nil {
@@ -62,7 +64,8 @@ func writeInto(f *os.File, local string, write func(*Writer) error) error {
 // inherit gives a file what the one has that it replaces: owner, group, permissions
 // and extended attributes. What the process may not give, and what a file system
 // does not know, stays as it is. Nobody gets a right by that which he had not.
-func inherit(f *os.File, place string, replaced fs.FileInfo) error {
+// A file that brings its own permissions gets only the owner, and what it is not going to bring.
+func inherit(f *os.File, place string, replaced fs.FileInfo, own *Preserved) error {
 	permissions := replaced.Mode().Perm()
 	old, ok := replaced.Sys().(*syscall.Stat_t)
 	info, err := f.Stat()
@@ -74,19 +77,23 @@ func inherit(f *os.File, place string, replaced fs.FileInfo) error {
 			permissions &^= 0o070 &^ (permissions << 3) // another group gets what everybody has
 		}
 	}
+	if own != nil && !own.Bare {
+		inheritAttributes(f, place, func(name string) bool { return posix.IsACL(name) || own.Scope.Covers(name) })
+		return nil
+	}
 	if info.Mode().Perm() != permissions {
 		if err := f.Chmod(permissions); err != nil && !errors.Is(err, fs.ErrPermission) {
 			return err
 		}
 	}
-	inheritAttributes(f, place)
+	inheritAttributes(f, place, func(string) bool { return false })
 	return nil
 }
 
 // inheritAttributes hands on what is the owner's to give: his own attributes, lists
 // of who may do what, labels. The rest, like the rights of a program, is about the
 // old content.
-func inheritAttributes(f *os.File, place string) {
+func inheritAttributes(f *os.File, place string, except func(name string) bool) {
 	names := make([]byte, 64<<10) // Linux has no longer list
 	n, err := unix.Listxattr(place, names)
 	if err != nil {
@@ -94,7 +101,7 @@ func inheritAttributes(f *os.File, place string) {
 	}
 	value := make([]byte, 64<<10) // nor a longer value
 	for name := range strings.SplitSeq(strings.TrimRight(string(names[:n]), "\x00"), "\x00") {
-		if !strings.HasPrefix(name, "user.") && name != "system.posix_acl_access" && name != "security.selinux" {
+		if !strings.HasPrefix(name, "user.") && name != posix.AccessACL && name != "security.selinux" || except(name) {
 			continue
 		}
 		if n, err := unix.Getxattr(place, name, value); err == nil {

@@ -12,12 +12,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
@@ -45,6 +47,13 @@ func InUse(name string) bool {
 	return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) == unix.EWOULDBLOCK
 }
 
+// Preserved is what a file gets of the one that it is a copy of.
+type Preserved struct {
+	posix.Metadata
+	Scope posix.Scope
+	MTime time.Time
+}
+
 // Writer is a local file that is being written. It names the place in its errors,
 // not what is there meanwhile.
 type Writer struct {
@@ -55,7 +64,7 @@ type Writer struct {
 	trailer []byte // follows the content until it is complete; nil if it cannot be resumed
 
 	Keep      bool       // the partial file, after a failure that may pass
-	Preserved *Preserved // nil for nothing; to be set before Begin
+	Preserved *Preserved // nil for nothing
 }
 
 // Write implements io.Writer.
@@ -99,9 +108,6 @@ func (w *Writer) Begin(file protocol.File) (good int64, err error) {
 	if err = CutAt(w.f, good); err == nil && good > 0 {
 		_, err = w.f.WriteAt(w.trailer, good)
 	}
-	if err == nil && w.Preserved != nil && w.Preserved.HasMode {
-		err = w.f.Chmod(0o600) // private until it is complete
-	}
 	return good, localError(w.local, err)
 }
 
@@ -138,36 +144,50 @@ func (w *Writer) intact(chunks []protocol.LocatedChunk) (good int64) {
 	return good
 }
 
-// finish makes the file what it is to be, and durable.
-func (w *Writer) finish(place string, replaced fs.FileInfo) (err error) {
+// finish makes the file what it is to be, and durable. Lacks is what it has not got of Preserved.
+func (w *Writer) finish(place string, replaced fs.FileInfo, permissions fs.FileMode) (lacks, err error) {
 	if w.trailer != nil {
 		err = w.f.Truncate(w.size)
 	}
 	if err == nil && replaced != nil {
-		err = inherit(w.f, place, replaced)
+		err = inherit(w.f, place, replaced, w.Preserved)
+	}
+	if err == nil && replaced == nil && permissions&ownerBits != ownerBits {
+		var info fs.FileInfo
+		if info, err = w.f.Stat(); err == nil {
+			err = w.f.Chmod(info.Mode() & permissions)
+		}
 	}
 	if err == nil && w.Preserved != nil {
-		err = w.Preserved.apply(w.f)
+		if err = w.Preserved.Give(w.f, w.Preserved.Scope); errors.Is(err, posix.ErrNotKept) {
+			lacks, err = dfs.Errorf(dfs.Invalid, "%s is copied, but %w", w.local, err), nil
+		}
+		err = cmp.Or(err, posix.SetMTime(unix.AT_FDCWD, w.f.Name(), w.Preserved.MTime))
 	}
 	if err = cmp.Or(err, w.f.Sync()); err != nil {
-		return err
+		return nil, err
 	}
-	return os.Rename(w.f.Name(), place)
+	return lacks, os.Rename(w.f.Name(), place)
 }
+
+// ownerBits are what a partial file has in any case, so that its download can be resumed.
+const ownerBits = 0o600
 
 // replace writes a file to a place where there is none, or the one that info is of.
 func replace(local, place string, info fs.FileInfo, permissions fs.FileMode, write func(*Writer) error) error {
-	f, err := createBeside(place, info, permissions)
+	f, err := createBeside(place, info, permissions|ownerBits)
 	if err != nil {
 		return dfs.Errorf(dfs.CodeOf(localError(local, err)), "%s: no file can be made in its directory: %s", local, reason(err))
 	}
 	defer owner.UnlockAndClose(f) // last, for its lock; Sync has said what there is to say
 	w := &Writer{f: f, local: local, partial: true}
+	var lacks error
 	if err = write(w); err == nil {
-		err = localError(local, w.finish(place, info))
+		lacks, err = w.finish(place, info, permissions)
+		err = localError(local, err)
 	}
 	if err == nil {
-		return SyncDirectory(filepath.Dir(place))
+		return cmp.Or(SyncDirectory(filepath.Dir(place)), lacks)
 	}
 	if left, _ := f.Stat(); !w.Keep || !waiting.Passes(err) || left == nil || left.Size() == 0 {
 		_ = os.Remove(f.Name()) // the first error is the one to tell

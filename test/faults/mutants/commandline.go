@@ -42,7 +42,7 @@ func ofLocalFiles() []Mutant {
 			Name: "replaced-file-loses-its-owner",
 			Edits: []Edit{{
 				File: "client/internal/localfile/partial.go",
-				Old:  "inherit(w.f, place, replaced)",
+				Old:  "inherit(w.f, place, replaced, w.Preserved)",
 				New:  "nil",
 			}},
 			Scenario: "TestReplacedFileHandsOnWhatItHas", Package: "client", Symptom: `owner \d+, group`,

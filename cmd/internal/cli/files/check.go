@@ -11,6 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 )
 
@@ -21,11 +22,15 @@ func checkCommand(r *verb.Run) *cobra.Command {
 		Use:   "check SRC DST",
 		Short: "Compare two trees by SHA-256",
 		Long: `Compare the names, types, link targets and content of two trees, and change nothing.
-SRC and DST are written as for sync. Files of equal size are read in full on both
-sides; modes and times do not count.
+SRC and DST are written as for sync. Files of equal size are read in full on both sides.
+
+Modes, ACLs, extended attributes and hard links count too, and so do owners where sync
+keeps them. Times do not. An upload without --preserve has none of those, and differs
+only if its source is private.
 
 Each difference is a line with its path in DST: "differ", "missing" (only SRC has it)
-or "extra" (only DST has it). The exit code is 0 only if all was read and is equal.
+or "extra" (only DST has it). --verbose and --json say what differs. The exit code is
+0 only if all was read and is equal.
 
 ` + filterHelp,
 		Example: `  dfs check photos dfs:/photos
@@ -35,6 +40,8 @@ or "extra" (only DST has it). The exit code is 0 only if all was read and is equ
 	}
 	command.Flags().BoolVar(&options.OneWay, "one-way", false, "ignore what only DST has")
 	command.Flags().BoolVarP(&options.RecurseFiles, "recursive", "r", false, "directories in --files-from stand for all that is below them")
+	contentOnly := command.Flags().Bool("content-only", false, "compare only names, types, link targets and content")
+	addKept(command, &options.NoOwner, &options.NoXattrs, &options.HardLinks)
 	filters.addPatterns(command)
 	filters.addScope(command, &options.Filter)
 	command.PreRunE = func(*cobra.Command, []string) error { return filters.load(command, &options.Filter) }
@@ -43,6 +50,8 @@ or "extra" (only DST has it). The exit code is 0 only if all was read and is equ
 		if err != nil {
 			return err
 		}
+		options.Metadata = !*contentOnly
+		options.HardLinks = options.HardLinks && options.Metadata
 		var steps []transfer.Step
 		options.Report = func(s transfer.Step) { steps = append(steps, s) }
 		result, err := transfer.Compare(ctx, c, from.Location, to.Location, options)
@@ -70,10 +79,14 @@ or "extra" (only DST has it). The exit code is 0 only if all was read and is equ
 func showDifferences(r *verb.Run, steps []transfer.Step) error {
 	slices.SortStableFunc(steps, func(a, b transfer.Step) int { return strings.Compare(a.Path, b.Path) })
 	for _, s := range steps {
-		if r.JSON || s.Err == nil {
-			if err := showStep(r, stepOf(s)); err != nil {
-				return err
-			}
+		var err error
+		if r.Verbose && s.What != "" {
+			err = r.Show(stepOf(s), "%s %s (%s)", s.Action, display.Quoted(s.Path), s.What)
+		} else if r.JSON || s.Err == nil {
+			err = showStep(r, stepOf(s))
+		}
+		if err != nil {
+			return err
 		}
 	}
 	tellTroubles(r, slices.DeleteFunc(steps, func(s transfer.Step) bool { return s.Err == nil }))

@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 )
 
 type downloadFlags struct {
@@ -35,7 +36,8 @@ the working directory under its own name. DST "-" is standard output.
 
 Every byte is verified before it is written. DST is replaced when all of it has
 arrived, and left alone when something fails. It keeps its permissions, and its
-owner where that is possible. A named pipe or a device is written to directly.
+owner where that is possible. A new file or directory gets the stored mode, less the
+umask. A named pipe or a device is written to directly.
 A killed download resumes if the file is unchanged; with --partial or -r, so does one
 that Ctrl-C has stopped.
 
@@ -50,6 +52,7 @@ that Ctrl-C has stopped.
 	f.IntVar(&chunks, "parallel", 0, "most chunks fetched at once (default 4)")
 	f.BoolVar(&flags.partial, "partial", false, "keep what has arrived of a file when the download is interrupted")
 	flags.add(command)
+	flags.addKept(command)
 	command.ValidArgsFunction = completeMixed(r, func(n int, _ string) bool { return n == 0 })
 	command.RunE = func(command *cobra.Command, args []string) error {
 		atOnce, err := parallel(command, chunks)
@@ -86,7 +89,7 @@ func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest 
 		if err != nil {
 			return err
 		}
-		local := localTarget(name, rest)
+		local := localTarget(escape.Decode(name), rest)
 		if flags.recursive || flags.compares() {
 			if err := checkTarget(ctx, c, path, local, &flags.treeFlags); err != nil {
 				return err
@@ -161,6 +164,7 @@ func fetch(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, lo
 	defer saving.end()
 	options := client.DownloadOptions{Progress: func(n int64) { bar.add(n); saving.add(n) }}
 	options.Resumed, options.KeepPartial, options.Preserve = options.Progress, flags.partial, flags.Preserve
+	options.NoOwner, options.NoXattrs = flags.NoOwner, flags.NoXattrs
 	if !flags.noProgress && (local != "-" || !verb.IsTerminal(r.Stdout)) {
 		options.Start = func(size int64) { bar = newProgress(ctx, r, path.Name(), size) }
 	}

@@ -21,8 +21,9 @@ func syncCommand(r *verb.Run) *cobra.Command {
 		Use:     "sync SRC DST",
 		Aliases: []string{"mirror"},
 		Short:   "Make one tree like another, and copy only what differs",
-		Long: `Make DST like SRC, with modes, times, holes and symbolic links. Write a path in
-the cluster as dfs:/path. A directory SRC becomes DST, with or without a trailing slash.
+		Long: `Make DST like SRC, with modes, times, ACLs, extended attributes, holes and links.
+Root also keeps owners. A file that cannot get one of those is copied, and counts as failed.
+Write a path in the cluster as dfs:/path. A directory SRC becomes DST, with or without a trailing slash.
 A file SRC goes into DST if that is a directory or ends in a slash.
 
 Files of the same size and time count as equal. If only the time differs, SHA-256
@@ -43,7 +44,6 @@ devices and files that vanish are reported and skipped.
 	f.BoolVar(&flags.AllowEmptySource, "allow-empty-source", false, "let --delete empty DST when SRC has no files")
 	f.BoolVar(&flags.IgnoreErrors, "ignore-errors", false, "let --delete work even after errors")
 	f.BoolVar(&flags.Permanent, "permanent", false, "replace and delete in the cluster without using the trash")
-	f.BoolVarP(&flags.HardLinks, "hard-links", "H", false, "keep hard links among the files of SRC")
 	f.BoolVarP(&flags.Checksum, "checksum", "c", false, "compare by SHA-256 even if size and time are the same")
 	f.BoolVarP(&flags.IgnoreTimes, "ignore-times", "I", false, "copy every file, without comparing it")
 	f.Var((*arguments.Bandwidth)(&flags.BandwidthLimit), "bwlimit", "average `RATE` per second, like 500K or 1.5M; a bare number is KiB, and 0 no limit")

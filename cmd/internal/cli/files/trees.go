@@ -48,7 +48,7 @@ func (t *treeFlags) add(command *cobra.Command) {
 	}
 	f.BoolVarP(&t.recursive, "recursive", "r", t.recursive, recursion)
 	f.Lookup("recursive").DefValue = "false" // sync is recursive anyway, but --files-from is not
-	f.BoolVarP(&t.Preserve, "preserve", "p", t.Preserve, "keep modes and times")
+	f.BoolVarP(&t.Preserve, "preserve", "p", t.Preserve, "keep modes, times, ACLs, extended attributes and, as root, owners")
 	f.BoolVar(&t.overwrite, "overwrite", false, "replace files that exist, without comparing them")
 	f.BoolVarP(&t.overwrite, "force", "f", false, "the same as --overwrite")
 	f.BoolVar(&t.skip, "skip-existing", false, "leave files that exist alone")
@@ -56,6 +56,19 @@ func (t *treeFlags) add(command *cobra.Command) {
 	f.BoolVar(&t.noProgress, "no-progress", false, "show no progress bar")
 	t.filters.addPatterns(command)
 	command.PreRunE = func(*cobra.Command, []string) error { return t.settle(command) }
+}
+
+// addKept is for the subcommands that compare, or copy from or to this machine.
+func addKept(command *cobra.Command, noOwner, noXattrs, hardLinks *bool) {
+	f := command.Flags()
+	f.BoolVar(noOwner, "no-owner", false, "leave out owners and groups, whose IDs mean nothing on the other side")
+	f.BoolVar(noXattrs, "no-xattrs", false, "leave out extended attributes, but not ACLs")
+	f.BoolVarP(hardLinks, "hard-links", "H", true, "hard links among the files of SRC count")
+}
+
+func (t *treeFlags) addKept(command *cobra.Command) {
+	addKept(command, &t.NoOwner, &t.NoXattrs, &t.HardLinks)
+	command.Flags().Lookup("hard-links").Usage = "keep hard links among the files of SRC, with --preserve"
 }
 
 func dryRunFlag(command *cobra.Command, dry *bool) {
@@ -73,6 +86,7 @@ func (t *treeFlags) settle(command *cobra.Command) error {
 	case t.ifNewer:
 		t.Existing = transfer.IfNewer
 	}
+	t.HardLinks = t.HardLinks && (t.Preserve || command.Flags().Changed("hard-links"))
 	return t.filters.load(command, &t.Filter)
 }
 
@@ -108,10 +122,11 @@ type step struct {
 	To     string `json:"to,omitempty"`
 	Bytes  int64  `json:"bytes,omitempty"`
 	Error  string `json:"error,omitempty"`
+	What   string `json:"what,omitempty"`
 }
 
 func stepOf(s transfer.Step) step {
-	line := step{Action: s.Action, Path: s.Path, Bytes: s.Bytes}
+	line := step{Action: s.Action, Path: s.Path, Bytes: s.Bytes, What: s.What}
 	if s.Err != nil {
 		line.Error = s.Err.Error()
 	}

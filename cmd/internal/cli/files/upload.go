@@ -60,6 +60,7 @@ run it again within an hour.
 // uploading gives a verb the flags of an upload, and a client that goes by them.
 func uploading(r *verb.Run, command *cobra.Command, flags *uploadFlags, run func(context.Context, *client.Client, []string) error) *cobra.Command {
 	flags.add(command)
+	flags.addKept(command)
 	f := command.Flags()
 	f.IntVar(&flags.replication, "replication", 0, fmt.Sprintf("replicas of each chunk, 1 to %d (default: the cluster's)", dfs.MaxReplication))
 	f.Var(&flags.chunkSize, "chunk-size", "like 4MiB, 512k (default: the cluster's)")
