@@ -7,6 +7,7 @@
 //   - unused.go: the overwritten parts of chunks, which a run stores too
 //   - census.go: the deletion check, for runs and prunes
 //   - restore.go, local.go: a restore, and a local Destination; existing.go: what is in the place of a file
+//   - parents.go: the permissions of directories that a restore needs, and does not bring
 //   - rehearsal.go: which files a forced restore replaces without the trash
 //   - mend.go: lost chunks of a cluster; finder.go finds their bytes, and lostchunk.go joins them
 //   - sharing.go: which restored files share chunks

@@ -11,24 +11,29 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strconv"
+	"strings"
+	"sync"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// Local is a Destination on this machine. Of the attributes it keeps mode and time, and the owner
-// when it runs as root.
+// Local is a Destination on this machine. Of the attributes it keeps the time, and what package posix knows.
 type Local struct {
 	Path   string
 	Warn   func(message string)
 	DryRun bool // make no directory
+	Scope  posix.Scope
 
 	root *os.Root // which no path and no symbolic link can leave
 	top  string   // the name of the first entry in it
+
+	escaped sync.Map // by Entry.Path, the names of directories and linked files that are not stored as they are
 }
 
 // Close releases the directory.
@@ -54,21 +59,37 @@ func localError(err error) error {
 	return dfs.Errorf(code, "%w", err)
 }
 
-func (l *Local) name(e *archive.Entry) string { return path.Join(l.top, e.Path) }
+// name is called for a directory before it is called for what is in it.
+func (l *Local) name(e *archive.Entry) string {
+	stored := strings.TrimSuffix(e.Path[len(e.Parent()):], "/")
+	name := path.Join(l.nameAt(e.Parent()), escape.DecodeName(stored, e.Attributes))
+	if name != path.Join(l.top, e.Path) && (e.Type == archive.Directory || e.Links > 1) {
+		l.escaped.Store(e.Path, name)
+	}
+	return name
+}
 
-// createMode keeps what has a stored mode private until it gets that.
+// nameAt returns the name of an earlier directory or linked file.
+func (l *Local) nameAt(entryPath string) string {
+	if name, differs := l.escaped.Load(entryPath); differs {
+		return name.(string)
+	}
+	return path.Join(l.top, entryPath)
+}
+
+// createMode keeps what has stored permissions private until it gets those.
 func createMode(e *archive.Entry, usual fs.FileMode) fs.FileMode {
-	if _, stored := e.Attributes.Mode(); stored {
+	if e.Attributes.HasPermissions() {
 		return usual & 0o700
 	}
 	return usual
 }
 
 // Begin is part of Destination.
-func (l *Local) Begin(_ context.Context, top *archive.Entry) (empty bool, err error) {
+func (l *Local) Begin(_ context.Context, top *archive.Entry, parents Parents) (empty bool, err error) {
 	dir := filepath.Clean(l.Path)
 	if !l.DryRun {
-		if err := makeTop(dir, top); err != nil {
+		if err := l.makeTop(dir, top, parents); err != nil {
 			return false, localError(err)
 		}
 	}
@@ -89,14 +110,55 @@ func (l *Local) Begin(_ context.Context, top *archive.Entry) (empty bool, err er
 	return err == io.EOF, nil // anything else only costs lookups
 }
 
-func makeTop(dir string, top *archive.Entry) error {
-	if err := os.MkdirAll(filepath.Dir(dir), 0o777); err != nil || top.Type != archive.Directory {
+func (l *Local) makeTop(dst string, top *archive.Entry, parents Parents) error {
+	absolute, err := filepath.Abs(dst)
+	if err == nil {
+		err = l.makeParents(absolute, filepath.Dir(absolute), parents)
+	}
+	if err != nil || top.Type != archive.Directory {
 		return err
 	}
-	if err := os.Mkdir(dir, createMode(top, 0o777)); !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(dst, createMode(top, 0o777)); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return nil
+	info, err := os.Stat(dst)
+	if err != nil || !info.IsDir() {
+		return err
+	}
+	return closeExisting(top, info, func(mode fs.FileMode) error { return os.Chmod(dst, mode) })
+}
+
+// makeParents makes dir, which is above dst, and what is missing above it. They stay open to their owners.
+func (l *Local) makeParents(dst, dir string, parents Parents) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := l.makeParents(dst, filepath.Dir(dir), parents); err != nil {
+		return err
+	}
+	permissions, _ := parents(dst, dir)
+	if err := os.Mkdir(dir, createMode(&archive.Entry{Attributes: permissions}, 0o777)); err != nil {
+		return err
+	}
+	opened, err := os.OpenFile(dir, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return err
+	}
+	defer opened.Close() // nothing is written through it
+	metadata := posix.FromStored(fs.ModeDir, permissions)
+	metadata.Mode |= 0o700
+	if err := metadata.Give(opened, l.Scope.Local()); !errors.Is(err, posix.ErrNotKept) {
+		return err
+	}
+	return nil // what is restored below it will lack the same, and is reported
+}
+
+// closeExisting keeps others out of a directory that is to be private, until Finish.
+func closeExisting(dir *archive.Entry, there fs.FileInfo, chmod func(fs.FileMode) error) error {
+	if dir.MTime.IsZero() || !posix.FromStored(fs.ModeDir, dir.Attributes).Private() {
+		return nil
+	}
+	return chmod(there.Mode()&^0o077 | 0o700)
 }
 
 // Mkdir is part of Destination.
@@ -106,8 +168,10 @@ func (l *Local) Mkdir(_ context.Context, dir *archive.Entry, replace bool) error
 	if !errors.Is(err, fs.ErrExist) {
 		return localError(err)
 	}
-	if info, err := l.root.Lstat(name); err != nil || info.IsDir() {
+	if info, err := l.root.Lstat(name); err != nil {
 		return localError(err)
+	} else if info.IsDir() {
+		return localError(closeExisting(dir, info, func(mode fs.FileMode) error { return l.root.Chmod(name, mode) }))
 	}
 	if !replace {
 		return dfs.Errorf(dfs.Exists, "a file or a link is in its place; give --force to replace that")
@@ -139,6 +203,7 @@ func (l *Local) Find(_ context.Context, e *archive.Entry) (*Existing, error) {
 	case fs.ModeSymlink:
 		there.Type = archive.Symlink
 		there.Target, err = l.root.Readlink(name)
+		there.Target, _ = escape.Target(there.Target)
 	}
 	return there, localError(err)
 }
@@ -161,22 +226,30 @@ func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how 
 		l.Warn(fmt.Sprintf("%.300q is left out: a special file (%s) is restored only into a cluster", e.Path, node))
 		return nil
 	}
-	return l.place(e, how != Keep, func(partial string) error {
+	var lacks error
+	describe := func(partial string, file *os.File) error {
+		if lacks = l.describe(partial, file, e); errors.Is(lacks, posix.ErrNotKept) {
+			return nil
+		}
+		return lacks
+	}
+	err := l.place(e, how != Keep, func(partial string) error {
 		if target, ok := e.Attributes.Get(dfs.AttrTarget); ok {
-			if err := l.root.Symlink(target, partial); err != nil {
+			if err := l.root.Symlink(escape.DecodeTarget(target, e.Attributes), partial); err != nil {
 				return err
 			}
-			return l.describe(partial, e)
+			return describe(partial, nil)
 		}
 		file, err := l.root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, createMode(e, 0o666))
 		if err != nil {
 			return err
 		}
 		if err = fill(file, e, content); err == nil {
-			err = cmp.Or(l.describe(partial, e), file.Sync())
+			err = cmp.Or(describe(partial, file), file.Sync())
 		}
 		return cmp.Or(err, file.Close())
 	})
+	return cmp.Or(err, lacks)
 }
 
 func fill(file *os.File, e *archive.Entry, content Content) error {
@@ -197,7 +270,7 @@ func fill(file *os.File, e *archive.Entry, content Content) error {
 
 // Link is part of Destination.
 func (l *Local) Link(_ context.Context, e *archive.Entry, to string, how Replacing) error {
-	return l.place(e, how != Keep, func(partial string) error { return l.root.Link(to, partial) })
+	return l.place(e, how != Keep, func(partial string) error { return l.root.Link(l.nameAt(to), partial) })
 }
 
 // place has create make an entry under another name, and then moves it.
@@ -226,50 +299,30 @@ func (l *Local) place(e *archive.Entry, replace bool, create func(partial string
 
 // Finish is part of Destination.
 func (l *Local) Finish(_ context.Context, dir *archive.Entry, _ bool) error {
-	return localError(l.describe(l.name(dir), dir))
+	name := l.name(dir)
+	opened, err := l.root.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_DIRECTORY, 0)
+	if err != nil {
+		return localError(err)
+	}
+	defer opened.Close() // nothing is written through it
+	return localError(l.describe(name, opened, dir))
 }
 
-// describe sets time, owner and mode. Only the mode would follow a symbolic link, which has none.
-func (l *Local) describe(name string, e *archive.Entry) error {
+// describe gives an entry its time and its metadata. It is open, unless it is a symbolic link.
+func (l *Local) describe(name string, opened *os.File, e *archive.Entry) error {
 	dir, err := l.root.Open(path.Dir(name))
 	if err != nil {
 		return err
 	}
 	defer dir.Close() // only read from
-	at, err := unix.TimeToTimespec(e.MTime)
-	if err == nil {
-		err = unix.UtimesNanoAt(int(dir.Fd()), path.Base(name), []unix.Timespec{at, at}, unix.AT_SYMLINK_NOFOLLOW)
-	}
-	if err != nil {
+	if err := posix.SetMTime(int(dir.Fd()), path.Base(name), e.MTime); err != nil {
 		return fmt.Errorf("set the time: %w", err)
 	}
-	uid, gid := ownerID(e, dfs.AttrUID), ownerID(e, dfs.AttrGID)
-	if os.Geteuid() == 0 && max(uid, gid) >= 0 {
-		if err := l.root.Lchown(name, uid, gid); err != nil { // as on NFS, or in a container
-			l.Warn(fmt.Sprintf("the owner of %.300q is not restored: %s", e.Path, errors.Unwrap(err)))
-		}
+	switch e.Type {
+	case archive.Symlink:
+		return posix.FromStored(fs.ModeSymlink, e.Attributes).GiveLink(filepath.Join(l.root.Name(), name), l.Scope.Local())
+	case archive.Directory:
+		return posix.FromStored(fs.ModeDir, e.Attributes).Give(opened, l.Scope.Local())
 	}
-	mode, stored := e.Attributes.Mode()
-	if !stored || e.Type == archive.Symlink {
-		return nil
-	}
-	if e.Type == archive.File && mode&(fs.ModeSetuid|fs.ModeSetgid) != 0 {
-		info, err := l.root.Lstat(name)
-		if err != nil {
-			return err
-		}
-		owner := info.Sys().(*syscall.Stat_t)
-		mode = dfs.CopiedMode(mode, int(owner.Uid) == uid, int(owner.Gid) == gid)
-	}
-	return l.root.Chmod(name, mode)
-}
-
-// ownerID returns -1 for none.
-func ownerID(e *archive.Entry, attribute string) int {
-	text, _ := e.Attributes.Get(attribute)
-	id, err := strconv.ParseUint(text, 10, 32)
-	if err != nil {
-		return -1
-	}
-	return int(id)
+	return posix.FromStored(0, e.Attributes).Give(opened, l.Scope.Local())
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
@@ -40,11 +41,12 @@ var (
 
 // Destination is where a restore writes. Paths are relative to it, so that the first entry has "".
 // It follows no symbolic link out of itself, and is safe for concurrent use after Begin.
+// Write, Link and Finish fail with posix.ErrNotKept if an entry is in its place, and lacks something.
 // A dry run calls only Begin and Find, of a Destination that was told to change nothing.
 type Destination interface {
 	// Begin makes the top directory, or the one above a single file. It tells whether it is empty.
-	Begin(ctx context.Context, top *archive.Entry) (empty bool, err error)
-	// Mkdir accepts a directory that exists.
+	Begin(ctx context.Context, top *archive.Entry, parents Parents) (empty bool, err error)
+	// Mkdir accepts a directory that exists. From then on, it is no more open than the archived one.
 	Mkdir(ctx context.Context, dir *archive.Entry, replace bool) error
 	// Find returns nil when the place of an entry is free.
 	Find(ctx context.Context, e *archive.Entry) (*Existing, error)
@@ -117,6 +119,7 @@ type restore struct {
 	mender      *mender // nil unless the destination lets its chunks be repaired
 	sameCluster bool    // the point is of that cluster
 
+	parents      func(top *archive.Entry) Parents
 	begun, empty bool
 	above        []*task          // the directories above the entry that comes next
 	linked       map[uint64]*task // by inode
@@ -200,6 +203,7 @@ func (r *restore) writePoint(ctx context.Context, a *archive.Archive, point *arc
 		}
 	}
 	r.failOmissions(point)
+	r.parents = r.parentsOf(ctx, a, point, pages)
 	var writing context.Context
 	r.workers, writing = NewWorkers(ctx)
 	r.reader = a.NewReader(writing, packs) // when a worker fails, the others do not wait for the target
@@ -284,10 +288,10 @@ func (r *restore) relative(e *archive.Entry) (wanted bool) {
 func (r *restore) begin(ctx context.Context, e *archive.Entry) (err error) {
 	top := e
 	if e.Path != "" { // its page is damaged
-		top = &archive.Entry{Type: archive.Directory}
+		top = lostDirectory("", e)
 	}
 	r.begun = true
-	if r.empty, err = r.to.Begin(ctx, top); err != nil {
+	if r.empty, err = r.to.Begin(ctx, top, r.parents(top)); err != nil {
 		return err
 	}
 	root := &task{entry: top, done: make(chan struct{}), ok: true}
@@ -310,7 +314,7 @@ func (r *restore) start(ctx context.Context, e *archive.Entry) error {
 		r.above = r.above[:len(r.above)-1]
 	}
 	if parent := e.Parent(); parent != r.above[len(r.above)-1].entry.Path { // its page is damaged
-		if err := r.start(ctx, &archive.Entry{Path: parent, Type: archive.Directory}); err != nil {
+		if err := r.start(ctx, lostDirectory(parent, e)); err != nil {
 			return err
 		}
 	}
@@ -347,6 +351,10 @@ func (u unreadable) Unwrap() error { return u.error }
 // outcome reports an error that concerns only one entry, and returns any other.
 func (r *restore) outcome(e *archive.Entry, err error) error {
 	if err == nil {
+		return nil
+	}
+	if errors.Is(err, posix.ErrNotKept) {
+		r.fail(dfs.Errorf(dfs.Invalid, "%.300q is restored, but %w", r.nameOf(e), err))
 		return nil
 	}
 	err = dfs.Errorf(dfs.CodeOf(err), "%.300q is not restored: %w", r.nameOf(e), err)
@@ -410,6 +418,9 @@ func (r *restore) writeFile(ctx context.Context, e *archive.Entry, first *task) 
 		err = r.writeSharing(ctx, e, found.how)
 	default:
 		err = r.to.Write(ctx, e, r.content(e, e.Content), found.how)
+	}
+	if errors.Is(err, posix.ErrNotKept) {
+		err = r.outcome(e, err)
 	}
 	if err != nil {
 		return err

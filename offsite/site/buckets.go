@@ -66,7 +66,7 @@ func (d *Destination) prepare(ctx context.Context, name string, e *archive.Entry
 	if dir.policy.Weakens(dir.floor) || dir.policy[dfs.SettingRedundancy] == "" {
 		dir.policy = dir.policy.WithRedundancyOf(dir.floor)
 	}
-	if !e.Implicit || e.Bucket != nil {
+	if comesFirst(e) {
 		dir.anchor = name
 		if err := d.mkdir(ctx, name, e, own, dir.floor); err != nil {
 			return err
@@ -95,7 +95,7 @@ func (d *Destination) Foresee(e *archive.Entry) {
 	dir, name := d.homeOf(e), path.Join(d.Path, e.Path)
 	own, _ := e.Attributes.StoragePolicy() // what is no policy has no effect
 	dir.policy = own.Over(dir.policy)
-	if !e.Implicit || e.Bucket != nil {
+	if comesFirst(e) {
 		dir.anchor = name
 	}
 	if e.Bucket != nil && e.Bucket.Config.Versioning != "" && d.limited == "" && name != "/" {

@@ -107,14 +107,16 @@ func (d *Destination) at(ctx context.Context, e *archive.Entry) (context.Context
 }
 
 // Begin is part of offsite.Destination.
-func (d *Destination) Begin(ctx context.Context, top *archive.Entry) (empty bool, err error) {
+func (d *Destination) Begin(ctx context.Context, top *archive.Entry, parents offsite.Parents) (empty bool, err error) {
 	if top.Type != archive.Directory {
 		if d.top, err = d.Client.RealPath(ctx, path.Dir(d.Path)); err != nil {
 			return false, err
 		}
 		d.Path = path.Join(d.top, path.Base(d.Path))
-		d.floor, err = d.floorAt(ctx, d.Path, top, nil)
-		return false, err
+		if d.floor, err = d.floorAt(ctx, d.Path, top, nil); err != nil || d.DryRun {
+			return false, err
+		}
+		return false, d.makeParents(ctx, d.top, parents)
 	}
 	if d.Path, err = d.Client.RealPath(ctx, d.Path); err != nil {
 		return false, err
@@ -124,6 +126,8 @@ func (d *Destination) Begin(ctx context.Context, top *archive.Entry) (empty bool
 	explicit.Implicit = false
 	if d.DryRun {
 		d.Foresee(&explicit)
+	} else if err := d.makeParents(ctx, path.Dir(d.Path), parents); err != nil {
+		return false, err
 	} else if err := d.prepare(ctx, d.Path, &explicit); err != nil {
 		return false, err
 	}
@@ -155,19 +159,24 @@ func (d *Destination) Mkdir(ctx context.Context, dir *archive.Entry, replace boo
 	return d.put(ctx, dir, offsite.Keep, func(string, offsite.Replacing) error { return d.prepare(ctx, name, dir) })
 }
 
-// mkdir brings the storage policy at once, since it says how the files are written.
+// mkdir brings the permissions at once, and the storage policy, since it says how the files are written.
 func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry, policy, floor dfs.StoragePolicy) (err error) {
 	options := client.MkdirOptions{Parents: true, Anchor: uint8(min(strings.Count(dir.Path, "/"), math.MaxUint8))}
 	policy = maps.Clone(policy)
 	if policy.EncodeAfter() > 0 { // restoreEncodeAfter brings it
 		delete(policy, dfs.SettingEncodeAfter)
 	}
+	first := maps.Collect(dir.Attributes.Permissions().All())
 	if len(policy) > 0 {
-		if options.Attributes, err = client.NewAttributes(map[string]string{dfs.AttrStorage: policy.String()}); err != nil {
-			return err
-		}
+		first[dfs.AttrStorage] = policy.String()
 	}
-	if err := d.Client.MkdirWith(ctx, name, options); err != nil || options.Attributes == (client.Attributes{}) {
+	if options.Attributes, err = client.NewAttributes(first); err != nil {
+		return err
+	}
+	if err := d.Client.MkdirWith(ctx, name, options); err != nil {
+		return err
+	}
+	if err := d.closeExisting(ctx, name, dir); err != nil || len(policy) == 0 {
 		return err
 	}
 	there, err := d.Client.Lstat(ctx, name) // it may have existed
@@ -175,12 +184,13 @@ func (d *Destination) mkdir(ctx context.Context, name string, dir *archive.Entry
 		return err
 	}
 	if policy[dfs.SettingRedundancy] == "" && floor != nil {
-		kept := policy.WithRedundancyOf(ownPolicy(there))
-		if options.Attributes, err = client.NewAttributes(map[string]string{dfs.AttrStorage: kept.String()}); err != nil {
-			return err
-		}
+		policy = policy.WithRedundancyOf(ownPolicy(there))
 	}
-	return d.Client.SetAttributes(ctx, name, client.AttributeChange{Set: options.Attributes, Inode: there.Inode})
+	set, err := client.NewAttributes(map[string]string{dfs.AttrStorage: policy.String()})
+	if err != nil {
+		return err
+	}
+	return d.Client.SetAttributes(ctx, name, client.AttributeChange{Set: set, Inode: there.Inode})
 }
 
 // Find is part of offsite.Destination.
@@ -501,14 +511,5 @@ func (d *Destination) describe(ctx context.Context, there client.Entry, dir *arc
 	} else {
 		delete(all, dfs.AttrLifecycle)
 	}
-	for name := range there.Attributes.All() {
-		if !replace && name != dfs.AttrMTime {
-			delete(all, name)
-		}
-	}
-	set, err := client.NewAttributes(all)
-	if err != nil {
-		return err
-	}
-	return d.Client.SetAttributes(ctx, there.Path, client.AttributeChange{Set: set, Inode: there.Inode})
+	return d.setAttributes(ctx, there, dir, all, replace)
 }

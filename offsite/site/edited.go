@@ -11,6 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/offsite"
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
@@ -114,21 +115,23 @@ func unsupported(err error) bool {
 func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, how offsite.Replacing) error {
 	ctx, _ = d.at(ctx, e)
 	to = path.Join(d.Path, to)
+	var lacks error
 	link := func(name string) error {
 		err := d.Client.Link(ctx, to, name, client.LinkOptions{})
 		if client.CodeOf(err) == client.ErrNotFound { // an implicit directory
 			err = cmp.Or(d.Client.MkdirAll(ctx, path.Dir(name)), d.Client.Link(ctx, to, name, client.LinkOptions{}))
 		}
 		if unsupported(err) {
-			d.Warn(name + " is a copy, and no hard link: " + err.Error())
+			lacks = posix.NotKept("as a copy of %.300q, and no hard link: %v", to, err)
 			return d.Client.Copy(ctx, to, name, client.Placing{})
 		}
 		return err
 	}
-	return d.put(ctx, e, how, func(name string, how offsite.Replacing) error {
+	err := d.put(ctx, e, how, func(name string, how offsite.Replacing) error {
 		if how.Replace {
 			return d.place(ctx, name, link, d.renaming(ctx, name, true, client.Condition{Version: how.Version}))
 		}
 		return link(name)
 	})
+	return cmp.Or(err, lacks)
 }

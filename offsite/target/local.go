@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -21,7 +22,7 @@ import (
 // Throttle may block before so many bytes are sent.
 type Throttle = func(ctx context.Context, bytes int64) error
 
-// Local is an archive.Store in a directory of this machine.
+// Local is an archive.Store in a directory of this machine. Only the owner of the archive can read it.
 type Local struct {
 	Dir      string
 	Throttle Throttle // may be nil
@@ -91,7 +92,9 @@ func (l Local) Get(ctx context.Context, o archive.Object, offset, length int64) 
 // Put is part of archive.Store.
 func (l Local) Put(ctx context.Context, o archive.Object, data []byte, _ time.Time) error {
 	dir := filepath.Join(l.Dir, o.Dir)
-	if err := os.Mkdir(dir, 0o777); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Mkdir(dir, 0o700); err == nil {
+		l.handOver(dir)
+	} else if !errors.Is(err, fs.ErrExist) {
 		return l.failed(err)
 	}
 	partial, name := filepath.Join(dir, archive.PartialPrefix+rand.Text()), filepath.Join(dir, o.Name)
@@ -109,11 +112,19 @@ func (l Local) Put(ctx context.Context, o archive.Object, data []byte, _ time.Ti
 	return l.failed(cmp.Or(durable.SyncDir(dir), durable.SyncDir(l.Dir)))
 }
 
+// handOver gives what root has added to the owner of the points, whose next run has to read it.
+func (l Local) handOver(name string) {
+	if points, err := os.Stat(filepath.Join(l.Dir, archive.Points)); err == nil && os.Geteuid() == 0 {
+		_ = os.Lchown(name, int(points.Sys().(*syscall.Stat_t).Uid), -1) // some file systems have no owners
+	}
+}
+
 func (l Local) write(ctx context.Context, name string, data []byte) error {
-	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
+	l.handOver(name)
 	for step := range slices.Chunk(data, 1<<20) {
 		if err = context.Cause(ctx); err == nil && l.Throttle != nil {
 			err = l.Throttle(ctx, int64(len(step)))

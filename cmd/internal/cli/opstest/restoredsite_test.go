@@ -220,7 +220,7 @@ func TestRestoreOutlivesTheFileWhoseChunksItWouldShare(t *testing.T) {
 
 				to := &site.Destination{Client: s.near, Path: "/data", Warn: func(message string) { t.Error(message) }}
 				s.must(to.Start(t.Context(), new(archive.Point), false, func(err error) { t.Error(err) }))
-				_, err := to.Begin(t.Context(), &archive.Entry{Type: archive.Directory})
+				_, err := to.Begin(t.Context(), &archive.Entry{Type: archive.Directory}, nil)
 				s.must(err)
 				s.must(to.Write(t.Context(), donor, read(donor.Content), offsite.Keep))
 

@@ -37,7 +37,8 @@ or renamed since, and gives exit code 1 if any file stays damaged.
 
 A cluster gets all attributes, replication, quotas and snapshot schedules. With the grant admin
 it also gets bucket settings, versions and object locks, and at dfs:/ the keys of the point.
-A local directory gets mode and time, and the owner if you are root.`,
+A local directory gets modes, times, ACLs and extended attributes, and owners if you are root.
+A file that cannot get one of those, or a hard link, is restored and counts as failed.`,
 		Example: `  dfs offsite restore s3://vault/dfs dfs:/
   dfs offsite restore s3://vault/dfs dfs:/ --mend-only --dry-run
   dfs offsite restore /mnt/usb/docs plan.txt --path 2030/plan.txt --point 20300131T12`,
@@ -53,6 +54,9 @@ A local directory gets mode and time, and the owner if you are root.`,
 	command.Flags().BoolVar(&cluster.FilesOnly, "files-only", false, "leave out keys, bucket settings, versions, locks and schedules, as for a trial")
 	command.Flags().BoolVar(&cluster.AllowWeaker, "allow-weaker", false, "restore storage policies even if their redundancy is lower than that of DST")
 	command.Flags().BoolVar(&cluster.Unencrypted, "unencrypted", false, "restore the copy of a cluster that required encryption at rest into one that does not")
+	local := new(offsite.Local)
+	command.Flags().BoolVar(&local.Scope.NoOwner, "no-owner", false, "in a local directory, leave out owners and groups")
+	command.Flags().BoolVar(&local.Scope.NoXattrs, "no-xattrs", false, "in a local directory, leave out extended attributes, but not ACLs")
 	addReplicationFlag(command, &cluster.Replication, "in a cluster, give all files `N` replicas (default: what they had)")
 	command.RunE = addTargetFlags(command).with(r, func(ctx context.Context, a *archive.Archive, args []string) error {
 		if options.Path = path.Clean(strings.TrimLeft(options.Path, "/")); options.Path == "." {
@@ -65,7 +69,7 @@ A local directory gets mode and time, and the owner if you are root.`,
 		}
 		cluster.Force = options.Force
 		cluster.DryRun = options.DryRun
-		to, done, err := destination(r, args[0], cluster)
+		to, done, err := destination(r, args[0], cluster, local)
 		if err != nil {
 			return err
 		}
@@ -142,9 +146,9 @@ func showRestored(r *verb.Run, options *offsite.RestoreOptions, result shownRest
 	return err
 }
 
-func destination(r *verb.Run, text string, cluster *site.Destination) (to offsite.Destination, done func(), err error) {
+func destination(r *verb.Run, text string, cluster *site.Destination, local *offsite.Local) (to offsite.Destination, done func(), err error) {
 	if first, _, _ := strings.Cut(text, "/"); !strings.Contains(first, ":") {
-		local := &offsite.Local{Path: text, Warn: warner(r), DryRun: cluster.DryRun}
+		local.Path, local.Warn, local.DryRun = text, warner(r), cluster.DryRun
 		return local, local.Close, nil
 	}
 	if !strings.HasPrefix(text, "dfs:/") || strings.HasPrefix(text, "dfs://") {
