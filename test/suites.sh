@@ -85,7 +85,7 @@ run_system() {
   process_test ./test/system -timeout=0 -parallel=3 -faults="${TIME:-2m}" -seeds="${SEED:-821 2039 2434}" -only="${ONLY:-}"
 }
 
-suite clusters always any litmus openssh-client postgresql rsync zstd
+suite clusters always any acl litmus openssh-client postgresql rsync zstd
 run_clusters() { env -u DFS_BINARY -u MAKEFLAGS make -s test-clusters TEST_FLAGS="${TEST_FLAGS:-} ${FLAGS:-}"; }
 
 suite sim-dealt always any

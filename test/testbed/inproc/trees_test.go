@@ -241,7 +241,7 @@ func TestTreesInUse(t *testing.T) {
 	})
 }
 
-// Owners are not preserved, so the set-ID bits of a file come back only for the owner it had.
+// Without owners, the set-ID bits of a file come back only for the owner it had.
 func TestTreesKeepSetIDBitsOfTheSameOwner(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 2)
@@ -254,6 +254,7 @@ func TestTreesKeepSetIDBitsOfTheSameOwner(t *testing.T) {
 		other, errOwner := client.NewAttributes(map[string]string{"uid": fmt.Sprint(os.Geteuid() + 1)})
 		must(t, errUpload, errOwner, c.SetAttributes(t.Context(), "/t/theirs", client.AttributeChange{Set: other}))
 		options := mirroring()
+		options.NoOwner = true
 		for range 2 {
 			_, err := transfer.DownloadTree(t.Context(), c, "/t", back, options)
 			mine, errMine := os.Stat(back + "/mine")

@@ -27,7 +27,7 @@ var seedsFlag = flag.String("seeds", "1-4", "the first and the last seed of the 
 //
 //   - A source directory always means its content, so rsync gets a trailing slash.
 //   - Times count to the nanosecond (--modify-window=-1).
-//   - Pipes, sockets, devices and owners are not copied (--no-D; all files have one owner).
+//   - Pipes, sockets and devices are not copied (--no-D).
 //   - An empty source needs --allow-empty-source.
 //   - A directory and a file do not replace each other if that would delete something excluded.
 //   - An include that is no exception to a later exclude selects files, and patterns have some
