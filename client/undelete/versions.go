@@ -27,13 +27,14 @@ type marker struct {
 }
 
 // Objects yields those that were deleted at or after a time. It takes a listing of versions, and
-// yields a key only when the listing has left it: the caller may change the key then.
+// yields a key only when the listing has left it: the caller may change the key then. It leaves out
+// the temporary names under which a transfer has written files.
 func Objects(versions iter.Seq2[client.Object, error], since time.Time) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {
 		var key Object
 		hasContent := false
 		finish := func() bool {
-			return !hasContent || len(key.markers) == 0 || key.Deleted.Before(since) || yield(key, nil)
+			return !hasContent || len(key.markers) == 0 || key.Deleted.Before(since) || client.IsPartial(key.Key) || yield(key, nil)
 		}
 		for v, err := range versions {
 			if err != nil {

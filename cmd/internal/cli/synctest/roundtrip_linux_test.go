@@ -196,8 +196,10 @@ func (r trip) versions() {
 		for key, l := range got {
 			if l.isDir() { // it gets back its permissions, and no other attributes
 				l.xattrs, want[key] = acls(l), look{mode: want[key].mode, uid: want[key].uid, gid: want[key].gid, xattrs: acls(want[key])}
-				got[key] = l
+			} else if args[1] == "restore" { // it fills holes
+				l.sparse = want[key].sparse
 			}
+			got[key] = l
 		}
 		expectLooks(r.T, got, want)
 	}

@@ -1,6 +1,7 @@
 package synctest
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
@@ -14,8 +15,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -214,13 +215,14 @@ func secrets(t *testing.T, root string) map[person][]string {
 
 // spyOn has each person try to read her secrets in the tree at root while something is done, and after it.
 func spyOn(t *testing.T, root string, secrets map[person][]string, do func()) {
-	var done atomic.Bool
+	watched, end := context.WithCancel(t.Context())
 	var spy sync.WaitGroup
 	defer spy.Wait()
-	defer done.Store(true)
+	defer end()
 	spy.Go(func() {
 		for last := false; !last && !t.Failed(); {
-			last = done.Load()
+			last = watched.Err() != nil
+			began := time.Now()
 			for p, keys := range secrets {
 				p.as(t, filepath.Dir(root), func(dir int) {
 					for _, key := range keys {
@@ -229,6 +231,10 @@ func spyOn(t *testing.T, root string, secrets map[person][]string, do func()) {
 						}
 					}
 				})
+			}
+			select { // it leaves the processors to what it watches
+			case <-watched.Done():
+			case <-time.After(time.Millisecond + time.Since(began)):
 			}
 		}
 	})
