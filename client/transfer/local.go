@@ -211,8 +211,10 @@ func (t *local) enter(_ context.Context, key string, it, old *item) error {
 	permissions := fs.ModePerm
 	if !source.Bare && !it.unlisted {
 		permissions = source.PlainPerm() | 0o700
-		if t.preserve && old == nil { // its group and its ACL are still to come
+		if t.preserve && source.Private() { // its group and its ACL are still to come
 			permissions = 0o700
+		} else if t.preserve {
+			permissions &^= 0o022
 		}
 		if t.preserve && old != nil {
 			meanwhile := old.mode | 0o700

@@ -32,10 +32,8 @@ func newTrip(t *testing.T) trip {
 	if _, err := os.Stat("/dev/fuse"); err != nil || os.Geteuid() != 0 {
 		t.Skip("needs root and /dev/fuse")
 	}
-	for _, program := range []string{"rsync", "setfacl"} {
-		if _, err := exec.LookPath(program); err != nil {
-			lacking(t, program)
-		}
+	if _, err := exec.LookPath("setfacl"); err != nil {
+		lacking(t, "setfacl")
 	}
 	seed := *tripSeed
 	if seed == 0 {
@@ -84,7 +82,7 @@ func (r trip) local(side string) string {
 func (r trip) arrives(side string, args ...string) {
 	r.Helper()
 	spyOn(r.T, r.local(side), r.secrets, func() {
-		if args[0] == "rsync" {
+		if args[0] == "cp" {
 			mustRun(r.T, exec.CommandContext(r.Context(), args[0], args[1:]...))
 		} else {
 			mustDFS(r.T, args...)
@@ -118,7 +116,7 @@ func TestATreeComesBackWholeAndPrivate(t *testing.T) {
 	waysIn := []func(to string) []string{
 		func(to string) []string { return []string{"sync", r.source, "dfs:" + to} },
 		func(to string) []string { return []string{"upload", "-r", "--preserve", r.source, to} },
-		func(to string) []string { return []string{"rsync", "-aHAXS", r.source + "/", r.mnt + to} },
+		func(to string) []string { return []string{"cp", "-a", r.source, r.mnt + to} },
 	}
 	for i, to := range []string{"/in", "/second", "/third"} {
 		r.arrives("dfs:"+to, waysIn[(i+len(r.want))%len(waysIn)](to)...)
