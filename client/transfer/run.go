@@ -156,7 +156,7 @@ func (r *run) leave(ctx context.Context, it *item) error {
 	case differs && r.target.differences(it, old)&(posix.InMode|posix.InACL) == 0 && r.target.denied(toEdit, it.key) != nil:
 		// Each new file changes the time of its directory, and a key that may add files should not fail for that.
 		r.timesDenied.Do(func() {
-			r.notice(r.target.path(top), fmt.Errorf("the times, owners and extended attributes of directories in %s are not updated, because the key has no write grant on them", r.target.path(top)))
+			r.notice(r.target.path(top), fmt.Errorf("the times of directories in %s are not updated, because the key has no write grant on them; nor are their owners and extended attributes", r.target.path(top)))
 		})
 	case !r.DryRun:
 		return r.target.leave(ctx, it, old)

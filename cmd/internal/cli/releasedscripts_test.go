@@ -15,6 +15,12 @@ var runReleasedScripts = flag.Bool("released-scripts", false, "run the command-l
 // lastRelease is the commit whose scripts must still pass.
 const lastRelease = "20d3ea68"
 
+// changedResults rewrites the lines of those scripts that expect a result which the changelog lists as changed.
+var changedResults = strings.NewReplacer(
+	// Sync stores a name with a newline, so another name stands for one that it cannot store.
+	`"$(printf "src/two\nlines")"`, "src/.snapshot", "two.nlines cannot", ".snapshot cannot", "src/pipe src/two*", "src/pipe src/.snapshot",
+)
+
 func gitOutput(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), "git", args...).Output()
@@ -36,7 +42,7 @@ func TestReleasedScripts(t *testing.T) {
 			continue
 		}
 		file := filepath.Join(dir, path.Base(name))
-		if err := os.WriteFile(file, []byte(gitOutput(t, "show", lastRelease+":"+name)), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(changedResults.Replace(gitOutput(t, "show", lastRelease+":"+name))), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		files = append(files, file)
