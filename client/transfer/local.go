@@ -28,6 +28,7 @@ type local struct {
 	rootID   fileID // as scanned
 	preserve bool
 	scope    posix.Scope
+	receives bool // it is the target of a download
 
 	opening sync.Mutex // held while remove has made a directory writable
 }
@@ -113,7 +114,7 @@ func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
 		return it, err
 	}
 	metadata, err := posix.Read(t.path(key), info, t.scope)
-	if err != nil {
+	if err != nil && !(t.receives && errors.Is(err, fs.ErrPermission)) { // what its owner may not read is set anew
 		return nil, err
 	}
 	all, err := metadata.Stored()

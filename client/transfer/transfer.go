@@ -145,6 +145,7 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 func DownloadTree(ctx context.Context, c *client.Client, from, to string, o Options) (Summary, error) {
 	limit := newLimiter(o.BandwidthLimit)
 	target := newLocal(to, o)
+	target.receives = true
 	source := newRemote(ctx, c, from, o, limit).facing(target)
 	return newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
 		if !j.overwrite {
