@@ -60,11 +60,33 @@ func (c *AddKey) apply(tx *transaction) (Result, error) {
 	if err := tx.checkSealed(c.Secret); err != nil {
 		return Result{}, err
 	}
+	if err := tx.checkNamesake(c.ID); err != nil {
+		return Result{}, err
+	}
 	if err := tx.keys.Add(key); err != nil {
 		return Result{}, err
 	}
 	tx.makeWritable(c.Grants)
 	return Result{}, nil
+}
+
+// checkNamesake refuses the name of a removed key while a bucket gives that name something.
+func (tx *transaction) checkNamesake(id dfs.KeyID) error {
+	if !tx.keys.WasRemoved(id) {
+		return nil
+	}
+	dir, named := tx.buckets.Favoured()[id]
+	if !named {
+		return nil
+	}
+	bucket := "a bucket"
+	if path, there := tx.tree.PathOf(dir); !there {
+		bucket = "a deleted bucket, which the trash or a snapshot still holds,"
+	} else if tx.acting.Admin() {
+		bucket = path
+	}
+	return dfs.Errorf(dfs.Conflict, "the policy or the ACL of %s still names the removed key %s, and a new key would get its rights; "+
+		"choose another name, or take the name out there first", bucket, id)
 }
 
 // makeWritable makes the directories in which a new key may write.
@@ -130,7 +152,12 @@ func (c *RemoveKey) permit(v View) error { return v.state.keys.DemandKey(v.Right
 func (c *RemoveKey) apply(tx *transaction) (Result, error) {
 	defer tx.endLeasesOfRemovedKeys()
 	defer tx.disownBuckets()
-	return Result{}, tx.keys.Remove(c.ID)
+	earlier := tx.keys.All()
+	err := tx.keys.Remove(c.ID)
+	if err == nil && tx.level >= dfs.Level012 {
+		tx.keys.NoteRemoved(earlier, tx.buckets.Favoured())
+	}
+	return Result{}, err
 }
 
 // DisableKey suspends a key, or ends its suspension.

@@ -141,6 +141,9 @@ func (s snapshotCodec) codeNodes(x *document.Coder) {
 	if s.level >= dfs.ConfigLevel {
 		s.config.code(x)
 	}
+	if s.level >= dfs.Level012 {
+		s.keys.CodeRemoved(x)
+	}
 	s.store.CodeReplicas(x, s.now())
 }
 

@@ -53,20 +53,21 @@ type Keys struct {
 	policyBytes int // of both
 	providers   ordered.Map[string, *Provider]
 	temporary   temporaries
+	removed     ordered.Map[dfs.KeyID, removedKey]
 	perToken    bool  // see UseTokenRights
 	frozen      *Keys // see Frozen; nil after a change
 }
 
 // NewKeys returns Keys without any.
 func NewKeys() *Keys {
-	k := &Keys{temporary: newTemporaries()}
+	k := &Keys{temporary: newTemporaries(), removed: ordered.NewMap[dfs.KeyID, removedKey]()}
 	k.use(ordered.NewMap[dfs.KeyID, *Key](), ordered.NewMap[string, *Credential](), ordered.NewMap[string, *Provider]())
 	return k
 }
 
 // Copy returns keys that later changes of k do not reach.
 func (k *Keys) Copy() *Keys {
-	c := &Keys{policyBytes: k.policyBytes, temporary: k.temporary.copy(), perToken: k.perToken}
+	c := &Keys{policyBytes: k.policyBytes, temporary: k.temporary.copy(), removed: k.removed.Copy(), perToken: k.perToken}
 	c.use(k.byID.Copy(), k.credentials.Copy(), k.providers.Copy())
 	return c
 }

@@ -181,7 +181,7 @@ func (k *Keys) findUser(user *dfs.FederatedUser) (found *Key) {
 // nameUser returns a free name for a new user: PROVIDER.NAME, or else a cleaned form with a hash.
 func (k *Keys) nameUser(user *dfs.FederatedUser, name string) (dfs.KeyID, error) {
 	plain := user.Provider + "." + name
-	if id, err := dfs.ParseKeyID(plain); err == nil && k.Get(id) == nil {
+	if id, err := dfs.ParseKeyID(plain); err == nil && k.isFreeFor(user, id) {
 		return id, nil
 	}
 	cleaned := strings.Map(func(r rune) rune {
@@ -194,7 +194,7 @@ func (k *Keys) nameUser(user *dfs.FederatedUser, name string) (dfs.KeyID, error)
 	for _, bytes := range []int{4, 8, 16} { // somebody may have chosen the short form as their name
 		suffix := "-" + hex.EncodeToString(sum[:bytes])
 		id := dfs.KeyID(cleaned[:min(len(cleaned), dfs.MaxNodeIDLength-len(suffix))] + suffix)
-		if k.Get(id) == nil {
+		if k.isFreeFor(user, id) {
 			return id, nil
 		}
 	}

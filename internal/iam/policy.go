@@ -81,6 +81,27 @@ func (p *Policy) AllowsStrangers() bool {
 	return p.any(func(s *statement) bool { return !s.deny && s.names("") })
 }
 
+// Favoured returns the names of keys that a statement allows something, or exempts from a deny.
+func (p *Policy) Favoured() (names []string) {
+	if p == nil {
+		return nil
+	}
+	for _, s := range p.statements {
+		if s.deny == s.notPrincipal {
+			names = append(names, s.principals...)
+		}
+		for _, c := range s.conditions {
+			if s.deny != c.negated || c.key != "aws:username" && c.key != "aws:userid" && c.key != "aws:principalarn" {
+				continue
+			}
+			for _, value := range c.values {
+				names = append(names, value[strings.LastIndexByte(value, '/')+1:])
+			}
+		}
+	}
+	return names
+}
+
 // AsksAnonymousUploads recognizes the statement that MinIO's tools write for "upload" and "public".
 // Other statements for everybody may be meant for all keys, for which they hold.
 func (p *Policy) AsksAnonymousUploads() bool {

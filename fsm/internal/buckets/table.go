@@ -58,6 +58,21 @@ func (t *Table) Denying(yield func(uint64, *iam.Bucket) bool) { t.denying.Scan(y
 // Denies tells whether there is any such.
 func (t *Table) Denies() bool { return t.denying.Len() > 0 }
 
+// Favoured returns the names of the keys to which a policy or an ACL gives something, each with the ID
+// of one such directory.
+func (t *Table) Favoured() map[dfs.KeyID]uint64 {
+	names := make(map[dfs.KeyID]uint64)
+	for dir, b := range t.All {
+		for _, name := range b.Policy.Favoured() {
+			names[dfs.KeyID(name)] = dir
+		}
+		for _, g := range b.ACL.Grants {
+			names[dfs.KeyID(g.Grantee)] = dir
+		}
+	}
+	return names
+}
+
 // Admit tells whether there is room for a bucket in the place of old, which may be nil. Errors:
 // dfs.OverLimit.
 func (t *Table) Admit(old, b *iam.Bucket) error {

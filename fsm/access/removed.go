@@ -1,0 +1,73 @@
+package access
+
+import (
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Home directories, policies and ACLs outlive a key, and know it only by its name. So from level 13
+// on, the names of removed keys are remembered, and their rights do not pass to a namesake. It would
+// not do to look for a home or a policy instead: operators prepare both before a key exists.
+
+// removedKey is who had a name. The name of a person is kept for good, and any other while a bucket
+// gives it something.
+type removedKey struct {
+	id              dfs.KeyID
+	issuer, subject string // of a federated user
+	person          bool
+}
+
+// NoteRemoved remembers the names of those earlier keys that are gone, and forgets the names that
+// need no protection any more. Favoured has the names to which a bucket gives something.
+func (k *Keys) NoteRemoved(earlier []*Key, favoured map[dfs.KeyID]uint64) {
+	for _, key := range earlier {
+		if old, _ := k.removed.Get(key.ID); k.Get(key.ID) != nil || old.person {
+			continue
+		}
+		gone := removedKey{id: key.ID}
+		if key.User != nil {
+			gone.issuer, gone.subject, gone.person = key.User.Issuer, key.User.Subject, !key.isWorkload()
+		}
+		k.removed.Set(key.ID, gone)
+	}
+	for _, gone := range k.removed.Values() {
+		if _, named := favoured[gone.id]; !named && !gone.person {
+			k.removed.Delete(gone.id)
+		}
+	}
+}
+
+// WasRemoved tells whether a name is free, and remembered as that of a removed key.
+func (k *Keys) WasRemoved(id dfs.KeyID) bool {
+	_, removed := k.removed.Get(id)
+	return removed && k.Get(id) == nil
+}
+
+// isFreeFor tells whether a new user can have a name. One who comes back gets the old name again.
+func (k *Keys) isFreeFor(user *dfs.FederatedUser, id dfs.KeyID) bool {
+	gone, removed := k.removed.Get(id)
+	return k.Get(id) == nil && (!removed || gone.issuer == user.Issuer && gone.subject == user.Subject)
+}
+
+// CodeRemoved writes the section of the removed keys, or reads it into Keys that are new.
+func (k *Keys) CodeRemoved(x *document.Coder) {
+	const name = "removed_keys"
+	if !x.Optional(name, k.removed.Len() > 0) {
+		return
+	}
+	document.Records(x, name, func(yield func(*removedKey) bool) {
+		k.removed.Scan(func(_ dfs.KeyID, gone removedKey) bool { return yield(&gone) })
+	}, func(gone *removedKey, x *document.Coder) {
+		for x.Fields() {
+			document.Text(x, "id", &gone.id)
+			document.SomeText(x, "issuer", &gone.issuer)
+			document.SomeText(x, "sub", &gone.subject)
+			document.SomeBool(x, "person", &gone.person)
+		}
+	}, func(gone *removedKey) error {
+		if _, twice := k.removed.Set(gone.id, *gone); twice {
+			return document.ErrTwice
+		}
+		return nil
+	})
+}
