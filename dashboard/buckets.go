@@ -74,25 +74,13 @@ func listBuckets(c *call) (any, error) {
 	}{buckets, mayCreate, c.path()}, checks.failure()
 }
 
-// isPublic tells whether the policy or the ACL of a bucket allows something to everybody, as S3's
-// GetBucketPolicyStatus does. It returns false if the viewer may not know.
+// isPublic returns false if the viewer may not know.
 func (c *call) isPublic(dir string) (bool, error) {
-	policy, err := s3bucket.Policy(c.ctx, c.client, dir)
-	if iam.IsPublicPolicy(policy) {
-		return true, nil
-	}
-	if err != nil && !refused(err) {
-		return false, err
-	}
-	access, err := c.admin.BucketAccess(c.ctx, dir, string(iam.SettingACL))
+	access, err := c.admin.BucketAccess(c.ctx, dir, "")
 	if refused(err) {
 		return false, nil
 	}
-	if err != nil {
-		return false, err
-	}
-	acl, err := iam.ParseACL(access.Value)
-	return acl.Public(), err
+	return access.Public != nil && *access.Public, err
 }
 
 // sizeOf returns the bytes in a directory, earlier versions included; nil if the viewer may not know.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/gateway/s3"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -97,6 +98,14 @@ func TestPublicBucketsAreMarked(t *testing.T) {
 		boss := s.key("boss", "admin")
 		must(t, s.operator.MkdirAll(t.Context(), "/s3/site"))
 		s.expect(200, `"public":false`, "GET buckets", nil, boss)
+		_, err := admin.New(s.operator).Grant(t.Context(), admin.Anonymous, "read:/s3/site/assets")
+		must(t, err)
+		s.expect(200, `"public":true`, "GET buckets", nil, boss)
+		must(t, admin.New(s.operator).SetBucketAccess(t.Context(), "/s3/site", "public-access-block", "0001"))
+		s.expect(200, `"public":false`, "GET buckets", nil, boss)
+		must(t, admin.New(s.operator).SetBucketAccess(t.Context(), "/s3/site", "public-access-block", ""))
+		_, err = admin.New(s.operator).Revoke(t.Context(), admin.Anonymous, false, "read:/s3/site/assets")
+		must(t, err)
 		must(t, s3bucket.Publish(t.Context(), s.operator, "/s3/site"))
 		s.expect(200, `"public":true`, "GET buckets", nil, boss)
 		s.expect(200, `"public":true`, "GET bucket?path=/s3/site", nil, boss)

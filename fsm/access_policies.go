@@ -23,7 +23,7 @@ type need struct {
 // refused returns the first of the needs that is not met, or nil. A grant of right at path must meet
 // them all: where no policy can deny anything, it answers alone, and needs is not called.
 func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.Path) []need) *access.Request {
-	mayDeny := v.HasPolicy() || v.state.buckets.Denies()
+	mayDeny := v.HasPolicy() || v.state.buckets.Denies() || v.OnlyPublished(path)
 	if v.Admin() || !mayDeny && v.Rights.May(right, path) {
 		return nil
 	}

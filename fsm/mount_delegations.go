@@ -99,7 +99,7 @@ func (c *Delegate) permit(v View) error {
 		}
 	}
 	subtree := Delegation{Dir: c.Dir}
-	denies := v.HasPolicy()
+	denies := v.HasPolicy() || v.BlockedBelow(c.Dir)
 	for dir := range v.state.buckets.Denying {
 		denies = denies || subtree.Overlaps(v.state.pathOfDirectory(dir))
 	}

@@ -238,7 +238,7 @@ func (v View) hearingThen(by access.Caller, q eventRequests, r *outbox.Record) h
 	if err != nil { // the key did not exist, or was disabled
 		return hearsNothing
 	}
-	v.Rights = rights.WithPrivateSnapshots()
+	v.Rights = v.state.withBlocks(rights.WithPrivateSnapshots())
 	q.listen.Above = r.Above
 	q.listWatched.Above = r.Above
 	q.get.Above = r.Above

@@ -39,6 +39,7 @@ func (s *State) view(by access.Caller, privateFrom uint64) (View, error) {
 	if s.level >= privateFrom {
 		rights = rights.WithPrivateSnapshots()
 	}
+	rights = s.withBlocks(rights)
 	return View{Rights: rights, state: s, purgesTrash: by.PurgesTrash && s.level >= dfs.Level011}, err
 }
 

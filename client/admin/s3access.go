@@ -158,6 +158,10 @@ type BucketAccess struct {
 	Owner     string `json:"owner"` // the key that made the bucket; "" for none
 	Ownership string `json:"ownership"`
 	Value     string `json:"value"` // "" when it is not set
+
+	// Public says whether a policy, an ACL or a grant to Anonymous opens the bucket, or a part of it, to
+	// everybody, and no public access block prevents that. It is nil if the NameNode is too old to tell.
+	Public *bool `json:"public,omitempty"`
 }
 
 // BucketAccess returns a setting of a directory; with "", only owner and ownership.

@@ -55,8 +55,8 @@ func (r Rights) Allows(q *Request) bool {
 	if r.Denies(q) || r.OutsideSession(q) {
 		return false
 	}
-	if q.Versions {
-		r.public = nil
+	if q.Versions || r.blocks != nil && BlockOf(q.Above).RestrictPublicBuckets { // for an event, those of its time
+		r = r.unpublished()
 	}
 	if r.May(q.Right, q.Path) {
 		return true
@@ -70,7 +70,12 @@ func (r Rights) Allows(q *Request) bool {
 // Denies tells whether a policy denies a request. What is denied to a key is denied to the keys
 // that it has made.
 func (r Rights) Denies(q *Request) bool {
-	return !r.admin && (r.denies(q, r.own) || r.maker != nil && r.denies(q, r.maker) || r.session.denies(q, r.ask(q, r.own)) || r.forfeitsPut(q))
+	return !r.admin && (r.denies(q, r.own) || r.maker != nil && r.denies(q, r.maker) || r.session.denies(q, r.ask(q, r.own)) || r.forfeitsPut(q) || r.reachesBlock(q))
+}
+
+// reachesBlock tells whether a request would read all of a published directory, and so a blocked bucket.
+func (r Rights) reachesBlock(q *Request) bool {
+	return q.Below && q.Right == dfs.RightRead && r.BlockedBelow(q.Path) && !r.unpublished().Allows(q)
 }
 
 // forfeitsPut tells whether a request sets an ACL or tags where the caller may only put objects without.

@@ -44,6 +44,7 @@ type Rights struct {
 	own, maker, public *Key       // each may be nil
 	temporary          *Temporary // that was shown, or nil
 	privateSnapshots   bool       // see WithPrivateSnapshots
+	blocks             Blocks     // see WithBlocks
 	session            KeyPolicy
 	strict             bool // see Strict
 	limited            bool // the credential expires, or has a session policy
@@ -147,6 +148,35 @@ func (r Rights) WithPrivateSnapshots() Rights {
 	return r
 }
 
+// Blocks knows where public access blocks have RestrictPublicBuckets.
+type Blocks interface {
+	Restricts(dfs.Path) bool      // the path is, or lies in, such a bucket
+	RestrictsBelow(dfs.Path) bool // such a bucket lies in the directory
+}
+
+// WithBlocks returns rights in which public access blocks also cover the grants to dfs.Anonymous.
+func (r Rights) WithBlocks(blocks Blocks) Rights {
+	r.blocks = blocks
+	return r
+}
+
+// OnlyPublished tells whether the only grant to read at a path is one to dfs.Anonymous, which a public
+// access block may keep from what lies below.
+func (r Rights) OnlyPublished(path dfs.Path) bool {
+	return r.blocks != nil && r.published(dfs.RightRead, path) && !r.unpublished().May(dfs.RightRead, path)
+}
+
+// BlockedBelow tells whether one does.
+func (r Rights) BlockedBelow(dir dfs.Path) bool {
+	return r.OnlyPublished(dir) && r.blocks.RestrictsBelow(dir)
+}
+
+// unpublished returns the rights without the grants to dfs.Anonymous.
+func (r Rights) unpublished() Rights {
+	r.public = nil
+	return r
+}
+
 // WithLock returns the rights for a command that asks for a lock, which conditions may bound.
 func (r Rights) WithLock(lock *dfs.ObjectLock) Rights {
 	r.lock = lock
@@ -157,7 +187,7 @@ func (r Rights) WithLock(lock *dfs.ObjectLock) Rights {
 func (r Rights) published(right dfs.Right, path dfs.Path) bool {
 	return slices.ContainsFunc(r.public.grants(), func(g dfs.Grant) bool {
 		return g.Includes(dfs.Grant{Right: right, Path: path}) && !(r.privateSnapshots && entersSnapshot(g.Path, path))
-	})
+	}) && (r.blocks == nil || !r.blocks.Restricts(path))
 }
 
 // entersSnapshot tells whether the way from dir down to path leads through dfs.SnapshotDir.

@@ -125,16 +125,11 @@ func (c *call) putBucketPolicy() error {
 }
 
 func (c *call) getBucketPolicyStatus(found admin.BucketAccess) error {
-	granted, err := c.bucket.access(iam.SettingACL)
-	if err != nil {
-		return err
-	}
-	acl, err := iam.ParseACL(granted.Value)
-	if err != nil {
-		return dfs.Errorf(dfs.Internal, "%w", err)
+	if found.Public == nil {
+		return dfs.Errorf(dfs.Unavailable, "the leader is too old to tell whether the bucket is public; upgrade it")
 	}
 	w := s3xml.NewDocument("PolicyStatus", 64)
-	w.Flag("IsPublic", acl.Public() || iam.IsPublicPolicy(found.Value))
+	w.Flag("IsPublic", *found.Public)
 	return c.out.reply(w, "PolicyStatus")
 }
 

@@ -80,6 +80,7 @@ type BucketAccessReply struct {
 	Owner     string `json:"owner,omitempty"`
 	Ownership string `json:"ownership,omitempty"`
 	Value     string `json:"value,omitempty"`
+	Public    *bool  `json:"public,omitempty"` // see fsm.State.IsPublic
 }
 
 // ImportRequest is the body of POST /keys/import.

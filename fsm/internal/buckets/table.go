@@ -19,9 +19,10 @@ const (
 // of which there is none.
 type Table struct {
 	Count
-	all     ordered.Map[uint64, *iam.Bucket]
-	denying ordered.Map[uint64, *iam.Bucket]
-	bytes   int
+	all        ordered.Map[uint64, *iam.Bucket]
+	denying    ordered.Map[uint64, *iam.Bucket]
+	restricted ordered.Map[uint64, *iam.Bucket]
+	bytes      int
 }
 
 // Count says how many buckets have something.
@@ -34,11 +35,13 @@ type Count struct {
 
 // NewTable returns a Table without buckets.
 func NewTable() Table {
-	return Table{all: ordered.NewMap[uint64, *iam.Bucket](), denying: ordered.NewMap[uint64, *iam.Bucket]()}
+	return Table{all: ordered.NewMap[uint64, *iam.Bucket](), denying: ordered.NewMap[uint64, *iam.Bucket](), restricted: ordered.NewMap[uint64, *iam.Bucket]()}
 }
 
 // Copy returns a Table that later changes of t do not reach.
-func (t *Table) Copy() Table { return Table{t.Count, t.all.Copy(), t.denying.Copy(), t.bytes} }
+func (t *Table) Copy() Table {
+	return Table{t.Count, t.all.Copy(), t.denying.Copy(), t.restricted.Copy(), t.bytes}
+}
 
 // Len returns how many buckets there are.
 func (t *Table) Len() int { return t.all.Len() }
@@ -57,6 +60,9 @@ func (t *Table) Denying(yield func(uint64, *iam.Bucket) bool) { t.denying.Scan(y
 
 // Denies tells whether there is any such.
 func (t *Table) Denies() bool { return t.denying.Len() > 0 }
+
+// Restricted is All for those whose public access block has RestrictPublicBuckets.
+func (t *Table) Restricted(yield func(uint64, *iam.Bucket) bool) { t.restricted.Scan(yield) }
 
 // Favoured returns the names of the keys to which a policy or an ACL gives something, each with the ID
 // of one such directory.
@@ -93,6 +99,9 @@ func (t *Table) Set(dir uint64, b *iam.Bucket) {
 	if t.count(b, 1); b.Policy.HasDeny() {
 		t.denying.Set(dir, b)
 	}
+	if b.Block.RestrictPublicBuckets {
+		t.restricted.Set(dir, b)
+	}
 }
 
 // Delete forgets a directory.
@@ -100,6 +109,7 @@ func (t *Table) Delete(dir uint64) {
 	if old, found := t.all.Delete(dir); found {
 		t.count(old, -1)
 		t.denying.Delete(dir)
+		t.restricted.Delete(dir)
 	}
 }
 

@@ -27,7 +27,8 @@ func (n *Namespace) getBucketAccess(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	var reply protocol.BucketAccessReply
-	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+	err = n.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) (err error) {
+		reply.Public = new(state.IsPublic(path))
 		reply.Owner, reply.Ownership, reply.Value, err = v.BucketAccess(path, iam.Setting(c.Query.Get(protocol.QuerySetting)))
 		return err
 	})

@@ -97,6 +97,13 @@ func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.
 	if err != nil {
 		return err
 	}
+	public, err := isPublic(ctx, c, bucket)
+	if err != nil {
+		return err
+	}
+	if public && !iam.IsPublicPolicy(policy) {
+		r.Notice("the bucket " + bucket.Name + " is still public: look at its ACL, and at 'dfs admin key show anonymous'")
+	}
 	switch {
 	case r.JSON && policy == "" && !*f.ifExists: // scripts expect null for no policy
 		return r.PrintJSON(nil)

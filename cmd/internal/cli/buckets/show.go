@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/s3doc"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
@@ -126,6 +126,7 @@ type details struct {
 	Lifecycle    s3doc.LifecycleJSON `json:"lifecycle"`
 	Policy       json.RawMessage     `json:"policy,omitempty"`
 	PolicyHidden bool                `json:"policy_hidden,omitempty"` // the caller may not read it
+	Public       bool                `json:"public,omitempty"`
 }
 
 func (r *run) show() *cobra.Command {
@@ -144,7 +145,10 @@ func (r *run) show() *cobra.Command {
 				return err
 			}
 			rules := s3bucket.Lifecycle(bucket)
-			d := details{s, s3doc.FormatLifecycleJSON(rules), json.RawMessage(policy), err != nil}
+			d := details{summary: s, Lifecycle: s3doc.FormatLifecycleJSON(rules), Policy: json.RawMessage(policy), PolicyHidden: err != nil}
+			if d.Public, err = isPublic(ctx, c, bucket); err != nil {
+				return err
+			}
 			if r.JSON {
 				return r.PrintJSON(d)
 			}
@@ -153,15 +157,22 @@ func (r *run) show() *cobra.Command {
 	}
 }
 
+// isPublic returns false if the caller may not know.
+func isPublic(ctx context.Context, c *client.Client, bucket client.Entry) (bool, error) {
+	access, err := admin.New(c).BucketAccess(ctx, bucket.Path, "")
+	if dfs.Hidden(err) {
+		return false, nil
+	}
+	return access.Public != nil && *access.Public, err
+}
+
 func (r *run) printDetails(d details, rules []dfs.LifecycleRule) error {
 	policy := "none"
 	switch {
 	case d.PolicyHidden:
 		policy = "hidden; reading it needs the grant own:" + d.Path
-	case iam.IsPublicPolicy(string(d.Policy)):
-		policy = "public; 'dfs bucket policy " + d.Name + "' shows it"
 	case len(d.Policy) > 0:
-		policy = "not public; 'dfs bucket policy " + d.Name + "' shows it"
+		policy = "set; 'dfs bucket policy " + d.Name + "' shows it"
 	}
 	t := display.NewTable(r.Stdout)
 	t.Row("Directory:", d.Path)
@@ -170,6 +181,9 @@ func (r *run) printDetails(d details, rules []dfs.LifecycleRule) error {
 	t.Row("Versioning:", d.Versioning)
 	t.Row("Object lock:", d.lock())
 	t.Row("Policy:", policy)
+	if d.Public {
+		t.Row("Access:", "public")
+	}
 	if len(rules) == 0 {
 		t.Row("Lifecycle:", "no rules")
 	}
