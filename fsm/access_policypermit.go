@@ -84,11 +84,12 @@ func attributeActionsOf(directory bool, set dfs.Attributes, remove []string) (ac
 	return slices.Compact(actions)
 }
 
-// demandUndenied is for attributes that come with an edit of a file.
+// demandUndenied is for attributes that come with an edit of a file. Of those, only tags need an allow.
 func (v View) demandUndenied(path dfs.Path, n *tree.Inode, set dfs.Attributes) error {
 	for _, action := range attributeActionsOf(n.Directory, set, nil) {
 		if action != "" {
-			if q := v.requestAt(action, dfs.RightWrite, path, n); v.Denies(q) {
+			q := v.requestAt(action, dfs.RightWrite, path, n)
+			if v.Denies(q) || action == iam.PutObjectTagging && v.state.level >= dfs.Level012 && !v.Allows(q) {
 				return v.refusal(q)
 			}
 		}
@@ -140,7 +141,7 @@ func (v View) demandFolder(bucket dfs.Path, key string, set dfs.Attributes) erro
 	return err
 }
 
-// demandTags refuses tags that come with an object, where a policy denies setting them.
+// demandTags judges the tags that come with an object.
 func (v View) demandTags(attributes dfs.Attributes, bucket dfs.Path, key string) error {
 	tags, _ := attributes.Get(dfs.AttrTags)
 	if tags == "" {
@@ -148,7 +149,11 @@ func (v View) demandTags(attributes dfs.Attributes, bucket dfs.Path, key string)
 	}
 	q := v.objectRequest(iam.PutObjectTagging, dfs.RightAdd, bucket, key, v.versionOf(&ObjectRef{Bucket: bucket, Key: key}))
 	q.NewTags = tags
-	return v.undenied(q)
+	if v.state.level < dfs.Level012 {
+		return v.undenied(q)
+	}
+	q.Brings = iam.PutObjectTagging
+	return v.demand(q)
 }
 
 // demandTagsAt is demandTags by path. A file that replaces an alias takes over its key.

@@ -13,7 +13,7 @@ import (
 
 // What arrives at a path by a move, a link, a copy or a restore brings nothing that the caller could
 // not set there. The files of a tree are not looked at, and a file with several names can be changed
-// under another, so both count as having any tags and any ACL.
+// under another, so for a deny both count as having any tags and any ACL.
 
 // checkDisplaced keeps a caller who may only add from replacing an object that is not at the path.
 func (tx *transaction) checkDisplaced(at tree.Place, file *tree.Inode, path string) error {
@@ -61,7 +61,7 @@ func (tx *transaction) checkOwnAttributes(n *tree.Inode, path dfs.Path) error {
 
 // checkAnyAttributes is checkOwnAttributes for a tree, or a file with several names.
 func (tx *transaction) checkAnyAttributes(n *tree.Inode, path dfs.Path) error {
-	if err := tx.acting.demandAny(iam.PutObjectTagging, n, path); err != nil || tx.buckets.ObjectACLs == 0 || !tx.holdsFiles(n) {
+	if err := tx.acting.demandAnyTags(n, path); err != nil || tx.buckets.ObjectACLs == 0 || !tx.holdsFiles(n) {
 		return err
 	}
 	scopes := tx.scopesOf(path)
@@ -87,10 +87,40 @@ func (v View) demandAny(action string, n *tree.Inode, path dfs.Path) error {
 	return v.undenied(v.requestTree(action, dfs.RightAdd, path, n))
 }
 
+// demandAnyTags is demandAny for tags. A caller who is not allowed to set any can bring only files without.
+func (v View) demandAnyTags(n *tree.Inode, path dfs.Path) error {
+	if err := v.demandAny(iam.PutObjectTagging, n, path); err != nil || v.state.level < dfs.Level012 {
+		return err
+	}
+	q := v.requestTree(iam.PutObjectTagging, dfs.RightAdd, path, n)
+	q.Brings = iam.PutObjectTagging
+	if v.Allows(q) || !v.state.mayHoldTags(n) {
+		return nil
+	}
+	return v.refusal(q)
+}
+
+// mayHoldTags is false only if a search of bounded length shows that no file of a tree has tags.
+func (s *tables) mayHoldTags(top *tree.Inode) bool {
+	found := []*tree.Inode{top}
+	for i := 0; i < len(found); i++ {
+		n := found[i]
+		_, tagged := n.Attributes().Get(dfs.AttrTags)
+		if tagged && !n.Directory || n.Linked() || len(found) > maxRestoreSearch {
+			return true
+		}
+		s.tree.Children(n.ID, "", func(child *tree.Inode) bool {
+			found = append(found, child)
+			return len(found) <= maxRestoreSearch
+		})
+	}
+	return false
+}
+
 // demandTagsOf is demandTags for a file or a tree that comes to a path.
 func (v View) demandTagsOf(n *tree.Inode, to dfs.Path) error {
 	if n.Directory {
-		return v.demandAny(iam.PutObjectTagging, n, to)
+		return v.demandAnyTags(n, to)
 	}
 	return v.demandTagsAt(n.Attributes(), to)
 }

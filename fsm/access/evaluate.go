@@ -28,7 +28,7 @@ type Request struct {
 	Object    *dfs.Attributes // nil when they are unknown
 	NewTags   string          // that the object is to get; "" leaves that to the caller's context
 	Version   dfs.VersionID   // of the object; 0 when it is unknown
-	brings    string          // see iam.Request.Brings
+	Brings    string          // see iam.Request.Brings
 
 	Above  []Scope       // the buckets that Name is or lies in
 	Inside []*iam.Bucket // those with a deny that a request for Below reaches besides
@@ -87,14 +87,14 @@ func (r Rights) forfeitsPut(q *Request) bool {
 	with := *q
 	with.Action, with.Right = iam.PutObject, dfs.RightAdd
 	without := with
-	without.NewTags = ""
-	with.brings = q.Action
+	without.NewTags, without.Brings = "", ""
+	with.Brings = q.Action
 	return r.Allows(&without) && !r.Allows(&with)
 }
 
 // ask returns what all policies are asked about a request, without the resource. The key may be nil.
 func (r Rights) ask(q *Request, key *Key) iam.Request {
-	asked := iam.Request{Action: q.Action, Context: r.context, Delimiter: q.Delimiter, NewTags: q.NewTags, Version: q.Version, Lock: r.lock, Brings: q.brings}
+	asked := iam.Request{Action: q.Action, Context: r.context, Delimiter: q.Delimiter, NewTags: q.NewTags, Version: q.Version, Lock: r.lock, Brings: q.Brings}
 	if key != nil {
 		asked.Principal = string(key.ID)
 		asked.Claims, asked.ClaimsUnknown = r.claimsOf(key)

@@ -84,7 +84,7 @@ func TestACopyIsJudgedByTheTagsThatItGets(t *testing.T) {
 			b.want("200", "PUT", "/box/"+class, []byte("x"), tags, "class="+class)
 		}
 		b.want("200", "PUT", "/box/untagged", nil)
-		only := b.withPolicy("only", rule("Allow", "GetObject"), rule("Allow", "PutObject", `"StringEquals":{"s3:RequestObjectTag/class":"plain"}`))
+		only := b.withPolicy("only", rule("Allow", "GetObject"), rule("Allow", "PutObjectTagging"), rule("Allow", "PutObject", `"StringEquals":{"s3:RequestObjectTag/class":"plain"}`))
 		never := b.withPolicy("never", rule("Allow", "*"), rule("Deny", "PutObject", `"StringEquals":{"s3:RequestObjectTag/class":"secret"}`))
 		for _, c := range []*caller{only, never} {
 			c.want("403 AccessDenied", "PUT", "/box/copy", nil, source, "/box/secret")

@@ -55,6 +55,7 @@ func TestAFileHasOnlyTheACLAndTagsThatItBrings(t *testing.T) {
 		b.want("204", "PUT", "/team?policy", statements(
 			`"Effect":"Deny","Principal":{"AWS":"bob"},`+put+`{"StringEquals":{"s3:x-amz-acl":"public-read"}}`,
 			`"Effect":"Deny","Principal":{"AWS":"bob"},`+put+`{"StringEquals":{"s3:RequestObjectTag/a":"bad"}}`,
+			`"Effect":"Allow","Principal":{"AWS":"eve"},"Action":"s3:PutObjectTagging","Resource":"arn:aws:s3:::team/*"`,
 			`"Effect":"Allow","Principal":{"AWS":"eve"},`+put+`{"StringNotEquals":{"s3:x-amz-acl":"public-read","s3:RequestObjectTag/a":"bad"}}`))
 		for name, grant := range map[string]string{"bob": "write:/s3", "eve": "buckets:/s3"} {
 			native := inproc.ClientWith(t, b.Cluster, b.Bed.Key(name, grant))

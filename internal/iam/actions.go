@@ -126,3 +126,11 @@ func Versioned(action string) string {
 	}
 	return action
 }
+
+// Covers tells whether one of the patterns matches an action.
+func Covers(patterns []string, action string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		matched := actionsLike(pattern)
+		return matched.has(actionNumbers[action])
+	})
+}

@@ -182,7 +182,7 @@ func readNewerFact(r *Request, c condition) ([]string, bool) {
 func readCreation(r *Request, _ condition) ([]string, bool) {
 	operation := r.Context.Get(Operation)
 	creates := !slices.Contains(multipartSteps, operation) || operation == "CompleteMultipartUpload"
-	return single(strconv.FormatBool(creates), r.Action == PutObject), operation != "" || r.Context.OutsideS3()
+	return single(strconv.FormatBool(creates), r.Action == PutObject || r.Brings == PutObjectTagging), operation != "" || r.Context.OutsideS3()
 }
 
 func readLock(r *Request, c condition) ([]string, bool) {

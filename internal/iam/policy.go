@@ -46,7 +46,7 @@ type Request struct {
 
 	Version dfs.VersionID   // of the object; 0 when it is unknown
 	Lock    *dfs.ObjectLock // that it is to get; nil unless the request could set one
-	Brings  string          // PutObjectACL or PutObjectTagging, for a write from outside S3 that sets that too
+	Brings  string          // PutObjectACL or PutObjectTagging, for a write that sets that too
 
 	NoPublic bool // statements that allow something to the public do not count
 }

@@ -72,3 +72,30 @@ func TestActionsOnVersionsGiveNoMoreThanAtMinIO(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUploadMayBringTagsAsAtMinIO(t *testing.T) {
+	statements, err := Translate(policyOf("Allow - PutObject shop/in/*", "Allow - GetObject shop/*"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := KeyPolicy(statements)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := iam.ParseKeyPolicy(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		operation, brings, resource string
+		allowed                     bool
+	}{
+		{"PutObject", iam.PutObjectTagging, "shop/in/a", true}, {"UploadPart", iam.PutObjectTagging, "shop/in/a", true},
+		{"PutObject", iam.PutObjectTagging, "shop/a", false}, {"PutObjectTagging", "", "shop/in/a", false},
+	} {
+		r := &iam.Request{Action: iam.PutObjectTagging, Resource: test.resource, Brings: test.brings, Context: iam.Context(iam.Operation + "=" + test.operation)}
+		if p.Allows(r) != test.allowed {
+			t.Errorf("%+v does not hold in %s", test, text)
+		}
+	}
+}

@@ -89,7 +89,27 @@ func actionsHere(given []any, restricts bool) (actions []string) {
 
 // KeyPolicy returns a policy for a key that the cluster accepts; "" without statements.
 func KeyPolicy(statements []Statement) (string, error) {
-	return documentOf(statements, iam.CheckNewKeyPolicy)
+	all := slices.Clone(statements)
+	for _, s := range statements {
+		if actions, _ := s["Action"].([]string); s["Effect"] == "Allow" && iam.Covers(actions, iam.PutObject) && !iam.Covers(actions, iam.PutObjectTagging) {
+			all = append(all, s.forTagsOfUploads())
+		}
+	}
+	return documentOf(all, iam.CheckNewKeyPolicy)
+}
+
+// forTagsOfUploads returns the statement that lets the uploads of s bring tags, as they may at MinIO.
+// Its condition keeps it from allowing PutObjectTagging itself.
+func (s Statement) forTagsOfUploads() Statement {
+	tagging := maps.Clone(s)
+	delete(tagging, "Sid")
+	tagging["Action"] = []string{iam.PutObjectTagging}
+	conditions := maps.Clone(childOf(tagging, "Condition"))
+	null := maps.Clone(childOf(conditions, "Null"))
+	null["s3:ObjectCreationOperation"] = "false"
+	conditions["Null"] = null
+	tagging["Condition"] = conditions
+	return tagging
 }
 
 func documentOf(statements []Statement, check func(text string) error) (string, error) {
