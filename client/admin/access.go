@@ -98,9 +98,9 @@ func (c *Client) AddKey(ctx context.Context, key Key) (Change, error) {
 	return c.change(ctx, protocol.AddKey, protocol.Key{ID: dfs.KeyID(key.ID), Grants: key.Grants, Root: key.Root})
 }
 
-// RenewKey gives a key a new secret, and makes the earlier one worthless. Tickets for
-// chunks live for up to 20 minutes more, unless now ends those of everybody; transfers
-// with valid keys go on then. Errors: client.ErrNotFound.
+// RenewKey gives a key a new secret, and makes the earlier one worthless. Within seconds
+// the DataNodes refuse everybody's access tokens for chunks, and transfers with valid keys go on
+// with new ones. With now, the call waits for the DataNodes. Errors: client.ErrNotFound.
 func (c *Client) RenewKey(ctx context.Context, id string, now bool) (Change, error) {
 	return c.change(ctx, protocol.RenewKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
 }

@@ -49,7 +49,7 @@ type WhoamiReply struct {
 // KeyRequest is the body of POST /keys/renew, /keys/remove, /keys/disable and /keys/enable.
 type KeyRequest struct {
 	ID  dfs.KeyID `json:"id" dfs:"required"`
-	Now bool      `json:"now,omitempty"` // also end all tickets that were given out, to anybody
+	Now bool      `json:"now,omitempty"` // wait until the DataNodes refuse the tickets that were given out
 }
 
 // GrantsRequest is the body of POST /keys/grants.

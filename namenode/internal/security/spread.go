@@ -20,20 +20,15 @@ const (
 	nodePoll       = 20 * time.Millisecond
 )
 
-// change carries a command out, and waits until the daemons know it that can be reached.
-// With now it also ends all tickets. Everybody has to ask for new ones then, so that is
-// for admins.
+// change carries a command out, and waits until the NameNodes know it that can be reached. A command
+// that takes rights away also ends all tickets, since a ticket does not say whose it is. The DataNodes
+// learn of that with their next heartbeat; with now, it waits for them too.
 func (s *Security) change(c *calls.Call, command fsm.Command, now bool) (result fsm.Result, answer protocol.AccessReply, err error) {
 	ctx := c.Context()
-	if now {
-		if err := s.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Permit(new(fsm.AdvanceEpoch)) }); err != nil {
-			return result, answer, err
-		}
-	}
 	if result, err = s.State.Propose(ctx, command, c.Asked()); err != nil {
 		return result, answer, err
 	}
-	if now {
+	if now || takesRights(command) {
 		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: s.Guard.Keyring().Policy.Epoch + 2}, fsm.Asked{}); err != nil {
 			return result, answer, err
 		}
@@ -48,6 +43,20 @@ func (s *Security) change(c *calls.Call, command fsm.Command, now bool) (result 
 		answer.Unreached = append(answer.Unreached, s.awaitNodes(ctx)...)
 	}
 	return result, answer, err
+}
+
+func takesRights(command fsm.Command) bool {
+	switch c := command.(type) {
+	case *fsm.RemoveKey, *fsm.RenewKey, *fsm.RemoveProvider:
+		return true
+	case *fsm.DisableKey:
+		return c.Disabled
+	case *fsm.ChangeGrants:
+		return len(c.Revoked) > 0
+	case *fsm.ChangeRule:
+		return c.Revoke
+	}
+	return false
 }
 
 // changeEverywhere is change for what DataNodes have to know, too.

@@ -149,6 +149,33 @@ func TestRevocationInFlight(t *testing.T) {
 	})
 }
 
+func TestTakingARightEndsItsDownloads(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		cluster, c := inproc.Run(t, 1, 2)
+		ctx := t.Context()
+		inproc.Put(t, c, "/d/f", inproc.Content(100, 1))
+		maker := inproc.ClientWith(t, cluster, inproc.NewKey(t, c, "maker", "own:/d"))
+		for name, take := range map[string]func() (admin.Change, error){
+			"removed":  func() (admin.Change, error) { return admin.New(c).RemoveKey(ctx, "removed", false) },
+			"renewed":  func() (admin.Change, error) { return admin.New(c).RenewKey(ctx, "renewed", false) },
+			"disabled": func() (admin.Change, error) { return admin.New(c).DisableKey(ctx, "disabled", false) },
+			"revoked":  func() (admin.Change, error) { return admin.New(c).Revoke(ctx, "revoked", false, "read:/d") },
+			"made":     func() (admin.Change, error) { return admin.New(maker).RemoveKey(ctx, "made", false) },
+		} {
+			hers, errHers := inproc.ClientWith(t, cluster, inproc.NewKey(t, maker, name, "read:/d")).Open(ctx, "/d/f")
+			ours, errOurs := c.Open(ctx, "/d/f")
+			_, err := take()
+			must(t, errHers, errOurs, err)
+			time.Sleep(10 * time.Second)
+			if _, err := io.ReadAll(hers); err == nil {
+				t.Errorf("the key %s reads on", name)
+			}
+			_, err = io.ReadAll(ours)
+			must(t, err, hers.Close(), ours.Close())
+		}
+	})
+}
+
 // Tickets expire by themselves, and an upload that is slower than that goes on.
 func TestUploadOutlivesItsTickets(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {

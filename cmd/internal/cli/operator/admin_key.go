@@ -225,7 +225,7 @@ func printChange(run *verb.Run, change admin.Change, err error, format string, a
 }
 
 func nowFlag(command *cobra.Command, now *bool) *cobra.Command {
-	command.Flags().BoolVar(now, "now", false, "also revoke chunk access tokens, which stay valid for up to 20 minutes; other clients get new ones")
+	command.Flags().BoolVar(now, "now", false, "wait the few seconds until the DataNodes refuse its chunk access tokens, and name those that are unreachable")
 	return command
 }
 
