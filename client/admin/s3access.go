@@ -15,7 +15,7 @@ type KeyImport struct {
 	ID     string
 	Create bool     // the key, if there is none,
 	Grants []string // with these
-	// Buckets is the directory of the buckets that the policies name; "" means /s3.
+	// Buckets is the directory of the buckets that the policies name; "" means the cluster's s3-root.
 	Buckets     string
 	Policy      *string            // unless nil, it replaces that of the key; "" removes it
 	Credentials []SecretCredential // at most 4; each replaces the one with its ID

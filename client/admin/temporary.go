@@ -15,7 +15,7 @@ import (
 type Session struct {
 	TTL     time.Duration // in whole seconds; 0 means an hour
 	Policy  string        // unless "", it must allow a request too; at most 2 KiB
-	Buckets string        // the directory of the buckets that Policy names; "" means /s3
+	Buckets string        // the directory of the buckets that Policy names; "" means the cluster's s3-root
 	Name    string        // for the audit log; at most 64 bytes
 }
 

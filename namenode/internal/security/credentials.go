@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -19,13 +20,22 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/guard"
 )
 
+// bucketsDir returns the directory of the buckets that a policy names, unless its request has another.
+func (s *Security) bucketsDir() (dir string) {
+	s.State.Read(func(state *fsm.State) {
+		values, _ := state.Config()
+		dir = clusterconfig.Table(values).Resolve(clusterconfig.S3Root).Value
+	})
+	return dir
+}
+
 func (s *Security) importKey(c *calls.Call) (calls.Reply, error) {
 	var request protocol.ImportRequest
 	if err := decodeAbout(c, &request, &request.ID); err != nil {
 		return calls.Reply{}, err
 	}
 	k := s.Guard.Keyring()
-	buckets, badBuckets := dfs.ParsePath(cmp.Or(request.Buckets, dfs.BucketsDir))
+	buckets, badBuckets := dfs.ParsePath(cmp.Or(request.Buckets, s.bucketsDir()))
 	grants, badGrant := dfs.ParseGrants(request.Grants)
 	sealed, err := k.Seal(request.ID, credential.NewKeySecret())
 	if err := cmp.Or(badBuckets, badGrant, err, checkNewKeyPolicy(request.Policy)); err != nil {

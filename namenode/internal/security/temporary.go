@@ -65,7 +65,7 @@ func (s *Security) newTemporary(session protocol.Session, usual, longest time.Du
 		return fsm.NewTemporary{}, dfs.Errorf(dfs.TooLarge, "a session policy has at most %d bytes, not %d", dfs.MaxSessionPolicy, len(session.Policy))
 	}
 	ttl, badTTL := chooseTTL(session.TTLSeconds, usual, longest)
-	buckets, badBuckets := dfs.ParsePath(cmp.Or(session.Buckets, dfs.BucketsDir))
+	buckets, badBuckets := dfs.ParsePath(cmp.Or(session.Buckets, s.bucketsDir()))
 	if err := cmp.Or(badTTL, badBuckets, dfs.CheckSessionName(session.Name), checkSessionPolicy(session.Policy)); err != nil {
 		return fsm.NewTemporary{}, err
 	}
@@ -118,7 +118,7 @@ func (s *Security) assumeRole(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	if request.Policy != "" { // it names the buckets that the key sees, below its root
-		buckets, err := c.ParsePath(cmp.Or(request.Buckets, dfs.BucketsDir))
+		buckets, err := c.ParsePath(cmp.Or(request.Buckets, s.bucketsDir()))
 		if err != nil {
 			return calls.Reply{}, err
 		}

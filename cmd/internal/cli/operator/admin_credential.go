@@ -47,6 +47,9 @@ func keyPolicy(run *verb.Run) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if buckets, err = bucketsDir(ctx, c, buckets); err != nil {
+				return err
+			}
 			change, err := c.ImportKey(ctx, admin.KeyImport{ID: args[0], Buckets: buckets, Policy: new(string(text))})
 			return printChange(run, change, err, "key %s has the policy, for the buckets in %s", args[0], buckets)
 		}, inquiry.Unannounced),

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
@@ -25,7 +26,17 @@ import (
 const credentialsAtOnce = 4
 
 func bucketsFlag(command *cobra.Command, dir *string) {
-	command.Flags().StringVar(dir, "buckets", dfs.BucketsDir, "`DIRECTORY` of the buckets that policies name, as the gateway serves it")
+	command.Flags().StringVar(dir, "buckets", "", "`DIRECTORY` of the buckets that policies name (default: the cluster's s3-root)")
+}
+
+// bucketsDir returns the directory that the flag means.
+func bucketsDir(ctx context.Context, c *admin.Client, flag string) (string, error) {
+	if flag != "" {
+		_, err := arguments.Named("--buckets", dfs.ParsePath, flag)
+		return flag, err
+	}
+	settings, err := s3bucket.ReadSettings(ctx, c)
+	return settings.Root(), err
 }
 
 // keyImporter is one run of 'dfs admin key import'.
@@ -68,12 +79,14 @@ the archive lacks: MinIO may have removed it. A user whose name has another secr
 		Example: "  dfs admin key import --grant write:/s3/photos < pairs.txt\n  dfs admin key import --dry-run myminio-iam-info.zip",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			_, bad := arguments.Named("--buckets", dfs.ParsePath, m.buckets)
-			if err := cmp.Or(bad, checkKey(append([]string{"any"}, m.grants...)), checkSeparate(m.grants)); err != nil {
+			if err := cmp.Or(checkKey(append([]string{"any"}, m.grants...)), checkSeparate(m.grants)); err != nil {
 				return err
 			}
 			data, err := run.ReadInput(ctx, append(args, "-")[0], keyimport.MaxInput)
 			if err != nil {
+				return err
+			}
+			if m.buckets, err = bucketsDir(ctx, c, m.buckets); err != nil {
 				return err
 			}
 			return m.importAll(ctx, c, data)
