@@ -214,7 +214,8 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	case dfs.ModeLocal:
 		return Pass{}, e.count("not_local", edge.CheckLocal(r, e.config.Hosts))
 	}
-	diagnosis := (*route == protocol.Metrics || *route == protocol.Profile) && edge.CheckLocal(r, e.config.Hosts) == nil
+	// The metrics name no file, bucket or key, and must be readable while no NameNode is.
+	diagnosis := *route == protocol.Metrics && edge.CheckLocal(r, e.config.Hosts) == nil
 	if r.TLS == nil && e.tlsOnly.Load() && route.Permission != protocol.Public && !diagnosis {
 		return Pass{}, e.count("no_tls", dfs.Errorf(dfs.Unauthenticated, "this cluster encrypts its chunk traffic: use https://"))
 	}

@@ -36,7 +36,7 @@ func (r *Relay) routes() http.Handler {
 				refuse(w, request, dfs.Errorf(dfs.Invalid, "%s %s takes no body; send none", route.Method, route.Pattern))
 			case request.TLS == nil && !local && (hasKey || route.Permission != protocol.Public):
 				refuse(w, request, dfs.Errorf(dfs.Unauthenticated, "this server serves plain HTTP only on its own machine: use https://, and log in with 'dfs login'"))
-			case hasCertificate && r.isOperator(request), route == protocol.Metrics && local && !hasKey:
+			case hasCertificate && r.isOperator(request):
 				pass(asOperator, w, request)
 			case hasCertificate && !hasKey: // a node, or an operator with another secret
 				r.redirect(w, request)

@@ -28,20 +28,25 @@ func TestWhoGetsProfiles(t *testing.T) {
 	secured, c := inproc.Run(t, 1, 1)
 	insecure, _ := inproc.Run(t, 1, 1, open, inproc.OnNameNodes(func(n *namenode.Config) { n.Insecure = true }), inproc.OnDataNodes(func(d *datanode.Config) { d.Insecure = true }))
 	near, far, boss := visitor{}, visitor{header: fromAfar()}, visitor{bearer: inproc.NewKey(t, c, "boss", "admin"), header: fromAfar()}
-	for cluster, refusal := range map[*inproc.Cluster]dfs.Code{secured: dfs.Unauthenticated, insecure: dfs.Forbidden} {
-		for _, daemon := range []string{strings.Replace(cluster.URLs()[0], "https", "http", 1), cluster.DataNode("dn1").URL()} {
-			if got := near.expect(t, "", http.MethodGet, daemon+"/debug/pprof/goroutine?debug=1", ""); !strings.HasPrefix(got, "goroutine profile") {
-				t.Errorf("the goroutines are %.100q", got)
-			}
-			far.expect(t, refusal, http.MethodGet, daemon+"/debug/pprof/heap", "")
-			near.expect(t, dfs.NotFound, http.MethodGet, daemon+"/debug/pprof/cmdline", "")
-			near.expect(t, "", http.MethodGet, daemon+"/debug/pprof/heap?gc=1", "")
-			near.expect(t, dfs.Invalid, http.MethodGet, daemon+"/debug/pprof/goroutine?gc=1", "")
-			for _, wrong := range []string{"goroutine?debug=2", "heap?seconds=1", "profile?seconds=31", "profile?seconds=0"} {
-				near.expect(t, dfs.Invalid, http.MethodGet, daemon+"/debug/pprof/"+wrong, "")
-			}
+	plain := strings.Replace(secured.URLs()[0], "https", "http", 1)
+	for daemon, allowed := range map[string]visitor{
+		insecure.URLs()[0]: near, insecure.DataNode("dn1").URL(): near, secured.URLs()[0]: boss, secured.URLs()[0] + "/nodes/dn1": boss,
+	} {
+		if got := allowed.expect(t, "", http.MethodGet, daemon+"/debug/pprof/goroutine?debug=1", ""); !strings.HasPrefix(got, "goroutine profile") {
+			t.Errorf("the goroutines are %.100q", got)
 		}
-		far.expect(t, refusal, http.MethodGet, cluster.URLs()[0]+"/nodes/dn1/debug/pprof/heap", "")
+		allowed.expect(t, dfs.NotFound, http.MethodGet, daemon+"/debug/pprof/cmdline", "")
+		allowed.expect(t, "", http.MethodGet, daemon+"/debug/pprof/heap?gc=1", "")
+		for _, wrong := range []string{"goroutine?gc=1", "goroutine?debug=2", "heap?seconds=1", "profile?seconds=31", "profile?seconds=0"} {
+			allowed.expect(t, dfs.Invalid, http.MethodGet, daemon+"/debug/pprof/"+wrong, "")
+		}
+	}
+	for _, daemon := range []string{insecure.URLs()[0], insecure.DataNode("dn1").URL(), insecure.URLs()[0] + "/nodes/dn1"} {
+		far.expect(t, dfs.Forbidden, http.MethodGet, daemon+"/debug/pprof/heap", "")
+	}
+	for _, daemon := range []string{plain, secured.URLs()[0], secured.DataNode("dn1").URL(), secured.URLs()[0] + "/nodes/dn1"} {
+		near.expect(t, dfs.Unauthenticated, http.MethodGet, daemon+"/debug/pprof/heap", "")
+		far.expect(t, dfs.Unauthenticated, http.MethodGet, daemon+"/debug/pprof/heap", "")
 	}
 	near.expect(t, dfs.Unauthenticated, http.MethodGet, secured.URLs()[0]+"/debug/log", "")
 	if _, err := gzip.NewReader(strings.NewReader(boss.expect(t, "", http.MethodGet, secured.URLs()[0]+"/nodes/dn1/debug/pprof/profile?seconds=1", ""))); err != nil {

@@ -237,7 +237,10 @@ func TestWhoMayCallANameNode(t *testing.T) {
 
 		plain, boss := strings.Replace(cluster.URLs()[0], "https", "http", 1), known["admin"]
 		boss.expect(t, "", "GET", plain+"/nodes", "")
-		visitor{}.expect(t, "", "GET", plain+"/metrics", "")
+		known["metrics"].expect(t, "", "GET", plain+"/metrics", "")
+		for _, baseURL := range []string{plain, cluster.URLs()[0]} { // they name the buckets
+			visitor{}.expect(t, dfs.Unauthenticated, "GET", baseURL+"/metrics", "")
+		}
 		boss.header = fromAfar()
 		boss.expect(t, dfs.Unauthenticated, "GET", plain+"/nodes", "")
 		for _, baseURL := range []string{plain, cluster.DataNode("dn1").URL()} {

@@ -210,7 +210,7 @@ func TestRotation(t *testing.T) {
 
 		backup, _ := takeBackup(t, inproc.ClientWith(t, cluster, second.Text()), "")
 		for _, baseURL := range append(cluster.URLs(), cluster.DataNode("dn1").URL()) {
-			fmt.Fprintln(log, visitor{}.expect(t, "", "GET", baseURL+"/metrics", ""))
+			fmt.Fprintln(log, certified(t, second, dfs.RoleOperator, "operator").expect(t, "", "GET", baseURL+"/metrics", ""))
 			_, refusal := visitor{bearer: key + "a"}.call(t, "GET", baseURL+"/whoami", "")
 			fmt.Fprintln(log, refusal)
 		}
