@@ -43,8 +43,8 @@ type Config struct {
 func (f *Config) Define(set *pflag.FlagSet) {
 	set.StringVar(&f.dir, "dir", DefaultDir, "`DIRECTORY` for all state of this machine")
 	set.BoolVar(&f.init, "init", false, "create a cluster")
-	set.StringVar(&f.join, "join", "", "join the cluster of `TOKEN`")
-	set.StringVar(&f.joinFile, "join-file", "", "like --join, with the token in `FILE`, out of sight of other users; waits for the file")
+	set.StringVar(&f.join, "join", "", "join the cluster of `TOKEN`; - reads it from standard input")
+	set.StringVar(&f.joinFile, "join-file", "", "like --join, with the token in `FILE`; waits for the file")
 	set.StringVar(&f.peerList, "peers", "", "comma-separated `HOSTS` of the first servers, each with the :PORT of its NameNode unless that is 8000")
 	set.StringVar(&f.Host, "advertise", "", "`HOST` name or address at which others reach this machine (default: its address on the route to them)")
 	set.StringVar(&f.Bind, "bind", "", "listen only on this `IP` address, which is also the default of --advertise; 'none' forgets it (default: all addresses)")

@@ -30,9 +30,8 @@ import (
 )
 
 const (
-	setupPause   = 250 * time.Millisecond // between looks for a token file or a leader
-	leaderWait   = 20 * time.Second       // for a cluster that has just accepted a token
-	maxTokenFile = 16 << 10               // bytes
+	setupPause = 250 * time.Millisecond // between looks for a token file or a leader
+	leaderWait = 20 * time.Second       // for a cluster that has just accepted a token
 )
 
 // serverSetup finds out who a server is. At a first start it checks all that can be checked before
@@ -212,8 +211,11 @@ func (s *serverSetup) obtainSecrets(ctx context.Context) (credential.Secrets, er
 	return credential.ParseSecrets(secret.Text())
 }
 
+// MaxTokenInput bounds the bytes of a file, or of standard input, with a token.
+const MaxTokenInput = 16 << 10
+
 func readToken(file string) (credential.Token, error) {
-	content, err := owner.ReadFile(file, maxTokenFile)
+	content, err := owner.ReadFile(file, MaxTokenInput)
 	if err != nil {
 		return credential.Token{}, err
 	}

@@ -141,7 +141,7 @@ func (s *server) welcome(status *health.Status, token admin.Token) {
 	}
 	text += fmt.Sprintf("  dashboard   %s/ (log in with the secret key)\n  CA          %s\n\nFor dfs and aws, in another terminal:\n  . %s\n", dashboard, s.dir.File(serverdir.CA), env)
 	if token.Text != "" {
-		text += fmt.Sprintf("\nFiles survive the loss of a machine once there are three. On each other one, within an hour:\n  dfs server --join %s --dir %s\n", token.Text, dfs.ShellQuote(s.flags.dir))
+		text += fmt.Sprintf("\nFiles survive the loss of a machine once there are three. On each other one, within an hour:\n  echo %s | dfs server --join - --dir %s\n", token.Text, dfs.ShellQuote(s.flags.dir))
 	}
 	fmt.Fprintln(*s.console.Stdout, text)
 }

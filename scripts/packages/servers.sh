@@ -55,7 +55,7 @@ head -c 9000000 /dev/urandom >file
 . m1/dfs/env
 aws --endpoint-url "$AWS_ENDPOINT_URL" s3 cp --quiet file s3://data/
 await grep -q -- '--join ' m1.log
-token=$(sed -n 's/.*--join \([^ ]*\).*/\1/p' m1.log)
+token=$(sed -n 's/.*echo \([^ ]*\) | dfs server --join .*/\1/p' m1.log)
 
 step "what a first start refuses"
 ip -netns m4 address add 10.98.0.4/32 dev lo

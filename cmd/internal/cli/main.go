@@ -26,6 +26,7 @@ type Program func(ctx context.Context, args []string, stdin io.Reader, stdout, s
 // context, so that it can stop in good order; the second ends the process. One
 // that was ignored when the process began stays ignored.
 func Execute(program Program) int {
+	hideSecretArguments()
 	relaxTimers()
 	signalled, stop := endingContext(os.Interrupt, syscall.SIGTERM)
 	defer stop()

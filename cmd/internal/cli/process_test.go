@@ -24,7 +24,7 @@ import (
 // programVariable makes the binary of this test one of the programs.
 const programVariable = "DFS_TEST_PROGRAM"
 
-var programs = map[string]cli.Program{"dfs": withoutWaiting, "lingers": lingers}
+var programs = map[string]cli.Program{"dfs": withoutWaiting, "lingers": lingers, "arguments": showsArguments}
 
 // lagging is what an upload says when it has not waited for the third replica.
 var lagging = regexp.MustCompile(`(?m)^dfs: .*stored, but .* 2 of 3 replicas.*\n`)
@@ -43,6 +43,13 @@ func (f waitingFilter) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	return f.to.Write(p)
+}
+
+// showsArguments prints its arguments, and then its command line as other users see it.
+func showsArguments(_ context.Context, args []string, _ io.Reader, stdout, _ io.Writer) int {
+	line, err := os.ReadFile("/proc/self/cmdline")
+	fmt.Fprintf(stdout, "%s\n%q %v", strings.Join(args, " "), line, err)
+	return 0
 }
 
 // lingers says when it has begun and when its terminal has ended; then it stays

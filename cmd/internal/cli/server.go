@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/server"
 )
 
@@ -63,23 +64,42 @@ func (a *app) server() *cobra.Command {
   dfs server --join TOKEN --dir /var/lib/dfs    the others
   dfs server --dir /var/lib/dfs                 every later start`,
 	}
-	withServerFlags(command, func(config *server.Config) error { return server.Run(command.Context(), a.console, config) })
+	a.withServerFlags(command, func(config *server.Config) error { return server.Run(command.Context(), a.console, config) })
 	command.AddCommand(a.nextStart(), a.serverReady())
 	return command
 }
 
 // withServerFlags gives a command the flags of a server, and has it call run with their checked values.
-func withServerFlags(command *cobra.Command, run func(*server.Config) error) {
+func (a *app) withServerFlags(command *cobra.Command, run func(*server.Config) error) {
 	config := new(server.Config)
 	config.Define(command.Flags())
 	command.MarkFlagsMutuallyExclusive(server.EntryFlags...)
 	command.Args = cobra.NoArgs
 	command.RunE = func(*cobra.Command, []string) error {
+		if err := a.readToken(command); err != nil {
+			return err
+		}
 		if err := config.Check(command.Flags()); err != nil {
 			return err
 		}
 		return run(config)
 	}
+}
+
+// readToken replaces --join - with the token on standard input.
+func (a *app) readToken(command *cobra.Command) error {
+	if command.Flag("join").Value.String() != "-" {
+		return nil
+	}
+	input, err := a.ReadInput(command.Context(), "-", server.MaxTokenInput)
+	if err != nil {
+		return err
+	}
+	token := strings.TrimSpace(string(input))
+	if token == "" {
+		return arguments.Errorf("--join - reads the token from standard input, which is empty")
+	}
+	return command.Flags().Set("join", token)
 }
 
 func (a *app) nextStart() *cobra.Command {
@@ -93,7 +113,7 @@ func (a *app) nextStart() *cobra.Command {
 	}
 	cancel := command.Flags().Bool("cancel", false, "remove the stored flags")
 	ifNotExists := command.Flags().Bool("if-not-exists", false, "store nothing if the server has its cluster, and works with these flags already")
-	withServerFlags(command, func(config *server.Config) error {
+	a.withServerFlags(command, func(config *server.Config) error {
 		next, err := server.SetNextStart(config, *cancel, *ifNotExists)
 		if err != nil || a.Quiet {
 			return err
