@@ -2,7 +2,7 @@ module github.com/dfs-go/dfs-go
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require (
 	filippo.io/age v1.4.0

@@ -4,7 +4,7 @@ module github.com/dfs-go/dfs-go/packaging/csi
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require (
 	github.com/container-storage-interface/spec v1.13.0

@@ -50,10 +50,26 @@ manual() {
   cp -r --parents --no-preserve=mode docs "${linked[@]}" "$1"
 }
 
+# package_version prints the version of the Debian package. A program contains the standard library of the Go
+# that builds it, and GOTOOLCHAIN=local ignores the toolchain of go.mod. So a package from an older Go names
+# that after a tilde, which makes dpkg prefer the package that has the security fixes.
+package_version() {
+  local patched found
+  patched=$(sed -n 's/^toolchain //p' go.mod)
+  found=$("$GO" env GOVERSION)
+  found=${found%%[ r-]*} # without a suffix such as rc1 or -X:nodwarf5
+  if printf '%s\n' "$patched" "$found" | sort -VC; then
+    echo "$version"
+  else
+    echo "$version~$found"
+  fi
+}
+
 # deb DIST ARCH DFS makes the Debian package of DIST/dfs-linux-ARCH and DIST/LICENSES.txt.
 # DFS runs on this machine, and writes the manual pages and the completions.
 deb() (
-  local dist=$1 arch=$2 dfs=$3 root doc maintainer
+  local dist=$1 arch=$2 dfs=$3 root doc maintainer packaged
+  packaged=$(package_version)
   root=$(mktemp -d)
   trap 'rm -rf "$root"' EXIT
   doc=$root/usr/share/doc/dfs-go
@@ -66,7 +82,7 @@ deb() (
   install -D -m 644 "$dist/LICENSES.txt" "$doc/copyright"
   manual "$doc"
   maintainer=$(sed -n 's/^Maintainer: //p' packaging/debian/control)
-  printf 'dfs-go (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' "$version" "$maintainer" "$(date -R -d "@$SOURCE_DATE_EPOCH")" >"$doc/changelog"
+  printf 'dfs-go (%s) stable; urgency=medium\n\n  * See CHANGELOG.md.\n\n -- %s  %s\n' "$packaged" "$maintainer" "$(date -R -d "@$SOURCE_DATE_EPOCH")" >"$doc/changelog"
 
   # Without the environment, whose variables would show as defaults.
   env -i SOURCE_DATE_EPOCH="$SOURCE_DATE_EPOCH" TZ=UTC "$dfs" man "$root/usr/share/man/man1"
@@ -78,7 +94,7 @@ deb() (
   local size # in KiB, and not by du, which depends on the file system
   size=$(find "$root" -type f -printf '%s\n' | awk '{ sum += int(($1 + 1023) / 1024) } END { print sum }')
   install -D -t "$root/DEBIAN" packaging/debian/{postinst,prerm,postrm}
-  sed "s/@VERSION@/$version/; s/@ARCH@/$arch/; s/@SIZE@/$size/" packaging/debian/control >"$root/DEBIAN/control"
+  sed "s/@VERSION@/$packaged/; s/@ARCH@/$arch/; s/@SIZE@/$size/" packaging/debian/control >"$root/DEBIAN/control"
   (cd "$root" && printf '/%s\n' etc/dfs/* >DEBIAN/conffiles && find lib sbin usr -type f | sort | xargs md5sum >DEBIAN/md5sums)
   chmod 755 "$root"
   find "$root" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +

@@ -10,13 +10,9 @@ for tool in jq dpkg-deb; do
   command -v "$tool" >/dev/null || { echo "a release needs $tool: install it" >&2; exit 1; }
 done
 
-# A release contains the standard library of the Go that builds it. GOTOOLCHAIN=local ignores the toolchain of go.mod.
-patched=$(sed -n 's/^toolchain //p' go.mod)
-found=$("$GO" env GOVERSION)
-found=${found%%[ r-]*} # without a suffix such as rc1 or -X:nodwarf5
-if ! printf '%s\n' "$patched" "$found" | sort -VC; then
-  echo "a release needs $patched or later for its security fixes, and this is $found: install it, or set GOTOOLCHAIN=auto" >&2
-  exit 1
+packaged=$(package_version)
+if [[ $packaged != "$version" ]]; then
+  echo "this Go lacks security fixes of the toolchain in go.mod, so the package is version $packaged; to publish it, build with GOTOOLCHAIN=auto" >&2
 fi
 
 # build OS ARCH DIRECTORY FILE, whatever the environment of Go says.

@@ -4,7 +4,7 @@ module github.com/dfs-go/dfs-go/test/apidiff
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
 

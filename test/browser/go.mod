@@ -4,7 +4,7 @@ module github.com/dfs-go/dfs-go/test/browser
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require (
 	github.com/chromedp/cdproto v0.160.1

@@ -28,14 +28,14 @@ func TestEveryModuleNamesTheSameToolchain(t *testing.T) {
 	}
 }
 
-func TestAReleaseRefusesAnOlderGo(t *testing.T) {
+func TestAPackageFromAnOlderGoSaysSo(t *testing.T) {
 	root := t.TempDir()
 	if err := os.CopyFS(filepath.Join(root, "scripts/release"), os.DirFS("../../scripts/release")); err != nil {
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{
 		"go.mod":                  "toolchain go1.26.8\n",
-		"internal/dfs/version.go": "",
+		"internal/dfs/version.go": "const Version = \"1.2.3\"\n",
 		"bin/go":                  "#!/bin/sh\n[ \"$*\" = 'env GOVERSION' ] || { echo it builds; exit 1; }\necho \"$FOUND\"\n",
 		"bin/jq":                  "",
 		"bin/dpkg-deb":            "",
@@ -48,14 +48,16 @@ func TestAReleaseRefusesAnOlderGo(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const refuses, builds = "a release needs go1.26.8 or later", "it builds"
-	for found, want := range map[string]string{
-		"go1.26.0": refuses, "go1.26.7": refuses, "go1.26rc2": refuses, "go1.25.12": refuses,
-		"go1.26.8": builds, "go1.26.8-X:nodwarf5": builds, "go1.26.10": builds, "go1.27.0": builds,
+	const builds = "building for linux/amd64\nit builds\n"
+	for found, version := range map[string]string{
+		"go1.26.0": "1.2.3~go1.26.0", "go1.26.7-X:nodwarf5": "1.2.3~go1.26.7", "go1.26rc2": "1.2.3~go1.26",
+		"go1.26.8": "", "go1.26.8-X:nodwarf5": "", "go1.26.10": "", "go1.27.0": "",
 	} {
 		release := exec.Command("bash", filepath.Join(root, "scripts/release/run.sh"), "linux/amd64")
 		release.Env = []string{"PATH=" + root + "/bin:" + os.Getenv("PATH"), "SOURCE_DATE_EPOCH=1", "FOUND=" + found}
-		if output, err := release.CombinedOutput(); !strings.Contains(string(output), want) {
+		output, err := release.CombinedOutput()
+		warning, built := strings.CutSuffix(string(output), builds)
+		if !built || (warning == "") != (version == "") || version != "" && !strings.Contains(warning, "is version "+version+";") {
 			t.Errorf("%s: %v: %s", found, err, output)
 		}
 	}

@@ -4,7 +4,7 @@ module github.com/dfs-go/outside
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require github.com/dfs-go/dfs-go v0.0.0
 

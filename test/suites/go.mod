@@ -4,7 +4,7 @@ module github.com/dfs-go/suites
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require (
 	github.com/minio/minio-go/v7 v7.4.1

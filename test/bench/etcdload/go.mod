@@ -3,7 +3,7 @@ module github.com/dfs-go/dfs-go/test/bench/etcdload
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.12
 
 require (
 	go.etcd.io/etcd/client/v3 v3.7.3
