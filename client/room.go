@@ -16,6 +16,7 @@ type Room struct {
 	QuotaBytes   int64  // the least that a quota at or above the directory leaves
 	QuotaFiles   int64
 	ClusterBytes int64 // that the DataNodes have room for
+	Full         bool  // the DataNodes are up, and too full for the smallest file
 
 	// UsedBytes and FreeBytes are what df shows. The first leaves out holes. The second is the least that
 	// the quotas and the DataNodes take under the directory's storage policy, once garbage has given way.
@@ -46,7 +47,7 @@ func roomOf(r *dfs.Room) *Room {
 		return nil
 	}
 	return &Room{
-		Used: Amount(r.Used), QuotaBytes: r.QuotaBytes, QuotaFiles: r.QuotaFiles, ClusterBytes: r.ClusterBytes,
+		Used: Amount(r.Used), QuotaBytes: r.QuotaBytes, QuotaFiles: r.QuotaFiles, ClusterBytes: r.ClusterBytes, Full: r.Full,
 		UsedBytes: r.Used.Bytes, FreeBytes: min(r.QuotaBytes, r.ClusterBytes),
 	}
 }

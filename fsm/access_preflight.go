@@ -45,7 +45,14 @@ func (v View) Preflight(c dfs.Planned, pending map[uint64]dfs.Usage) error {
 	if err := v.demandPlanned(c); err != nil || c.Op != dfs.PlanPut {
 		return err
 	}
-	return tx.tree.PlanGrowth(pending, c.Path, c.Size, c.Permanent, nil)
+	if c.Size.Raw == 0 { // the caller leaves the replication to the storage policy
+		c.Size.Raw = c.Size.Bytes * int64(v.state.PolicyAt(c.Path).Redundancy().Replication())
+	}
+	planner := &tx.tree
+	if v.purgesTrash {
+		planner = planner.AsIfPurging(v.purger())
+	}
+	return planner.PlanGrowth(pending, c.Path, c.Size, c.Permanent, nil)
 }
 
 // maxEmptied is how many names of a directory Preflight counts.

@@ -48,6 +48,13 @@ func (t *Tree) Purging(by Purger, change func() error) error {
 	return err
 }
 
+// AsIfPurging returns the tree for reading only, with quota checks that pass as they would in Purging.
+func (t *Tree) AsIfPurging(by Purger) *Tree {
+	planner := *t
+	planner.accounts.plan = &purgePlan{Purger: by}
+	return &planner
+}
+
 // purgeable calls visit with the items that count toward a directory, the oldest first, and with what
 // each frees there, until it returns false. Items with snapshots never expire, and are left out.
 func (a *accounts) purgeable(live *index, trash *trashBin, by Purger, dir uint64, visit func(id string, frees dfs.Usage) bool) {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"net/http"
 	"path"
@@ -20,18 +21,21 @@ import (
 
 const (
 	maxHead      = dfs.BlockSize // bytes of a new file that need no allowance
-	maxZeros     = 1 << 30       // bytes that a commit may add without their having been sent: others wait for its turn
 	tidyPatience = 5 * time.Second
 )
 
 // file is one that is open. One that exists is a draft. A new one is a plain upload for as long as it
 // is written in order, which needs no more than the grant add; anything else takes a draft, and so
 // a file that exists. It is then stored as far as it has come, and removed if it is given up.
+//
+// sshfs would tell nobody of a conflict at the close. So a draft is shared: the last writer of a byte
+// wins, and appends go to the end that the file has at the commit.
 type file struct {
 	s                   *session
 	ctx                 context.Context
 	name, path          string // for the client, and in the cluster
 	writable, exclusive bool   // as it was first opened
+	appends             bool   // it was new, and opened to append by a key that may edit it
 	handles, writers    int    // that share it; those of them that may change it
 	gone                bool   // the session has removed or replaced it
 
@@ -43,9 +47,12 @@ type file struct {
 	upload      *upload       // nil once the file exists
 	draft       *client.Draft // nil until it is needed
 	provisional bool          // it exists only for the sake of the draft
+	emptied     bool          // the draft keeps nothing of the last commit
 
 	layout admission.Account // for the list of chunks that the draft holds
-	backed int64             // bytes of the draft that were stored or sent, at most; the rest are zeros
+
+	uncommitted int64 // bytes that were written since the last commit
+	credit      int64 // bytes that are known to fit; see admit
 }
 
 // upload is a new file.
@@ -73,7 +80,7 @@ func (f *file) open(flags sftp.FileOpenFlags) (existed bool, _ error) {
 		f.exclusive = true
 	}
 	if flags.Creat && (unreadable || errors.Is(err, client.ErrNotFound)) {
-		return false, f.create()
+		return false, f.create(flags)
 	} else if errors.Is(err, client.ErrNotFound) {
 		return false, f.s.user.ExplainMissing(f.ctx, f.path, err)
 	} else if err != nil {
@@ -103,7 +110,7 @@ func (f *file) openStart() (opened *client.File, chunks int, err error) {
 }
 
 // create makes nothing yet, unless one client alone is to succeed: the file may be a lock.
-func (f *file) create() error {
+func (f *file) create(flags sftp.FileOpenFlags) error {
 	preflight := f.s.user.Preflight(f.ctx) // sshfs tells nobody of a refusal at the close
 	writes := preflight.Edit(f.path) == nil
 	var err error
@@ -116,6 +123,10 @@ func (f *file) create() error {
 		return err
 	}
 	f.entry, f.upload, f.attributes = client.Entry{Type: client.TypeFile, MTime: time.Now()}, new(upload), firstAttributes(f.s.request)
+	f.appends = flags.Append && writes && !f.exclusive
+	if err := f.admit(0, 0); err != nil {
+		return err
+	}
 	if f.exclusive && writes {
 		return f.needDraft()
 	}
@@ -124,14 +135,14 @@ func (f *file) create() error {
 
 // edit takes a file over, and reserves the memory for its whole list of so many chunks.
 func (f *file) edit(opened *client.File, chunks int) (err error) {
-	scratch := f.s.reading
+	begin, scratch := f.s.user.Edit, f.s.reading
 	if f.writable {
-		scratch = f.s.writing
+		begin, scratch = f.s.user.EditShared, f.s.writing
 	}
 	f.entry = opened.Entry()
-	f.path, f.backed = f.entry.Path, f.entry.Size
+	f.path = f.entry.Path
 	if err = f.layout.TryTake(int64(chunks) * gateway.ChunkRecord); err == nil {
-		f.draft, err = f.s.user.Edit(f.ctx, f.entry, opened, scratch)
+		f.draft, err = begin(f.ctx, f.entry, opened, scratch)
 	}
 	if f.draft == nil {
 		_ = opened.Close() // only read from
@@ -147,13 +158,13 @@ func (f *file) needDraft() error {
 		if err := f.publish(); err != nil {
 			return err
 		}
-		f.provisional = true
+		f.provisional = !f.appends // others may have appended to it
 	}
 	opened, chunks, err := f.openStart()
 	if err != nil {
 		return f.fail(err)
 	}
-	if opened.Entry().Version != f.entry.Version {
+	if opened.Entry().Version != f.entry.Version && !f.appends {
 		_ = opened.Close() // only read from
 		return f.fail(dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", f.name))
 	}
@@ -210,27 +221,47 @@ func (f *file) moved(to string) {
 // live tells whether the file is what the session sees at its path.
 func (f *file) live() bool { return f.writers > 0 && !f.gone && f.failure == nil }
 
-func (f *file) write(p []byte, offset int64) (err error) {
-	if f.upload != nil && offset == f.entry.Size {
+// write ignores the offset if it appends.
+func (f *file) write(p []byte, offset int64, appends bool) error {
+	if appends {
+		offset = f.entry.Size
+	}
+	length := int64(len(p))
+	// An upload that streams could not go behind what somebody else has appended meanwhile.
+	uploads := f.upload != nil && offset == f.entry.Size && !(f.appends && offset+length > maxHead)
+	if !uploads {
+		if err := f.needDraft(); err != nil {
+			return err
+		}
+	}
+	size := max(f.entry.Size, offset+length)
+	if appends {
+		size = f.entry.Size + length
+	}
+	err := f.admit(length, size)
+	switch {
+	case err != nil:
+	case uploads:
 		err = f.send(p)
-	} else if err = f.needDraft(); err == nil {
+	case appends:
+		_, err = f.draft.Append(p)
+	default:
 		_, err = f.draft.WriteAt(p, offset)
 	}
 	if err == nil {
-		f.backed += int64(len(p))
-		f.resized(max(f.entry.Size, offset+int64(len(p))))
+		f.resized(size)
 	}
 	return f.fail(err)
 }
 
 func (f *file) resized(size int64) {
-	f.entry.Size, f.entry.MTime, f.backed = size, time.Now(), min(f.backed, size)
+	f.entry.Size, f.entry.MTime = size, time.Now()
 	delete(f.attributes, dfs.AttrMTime)
 }
 
 func (f *file) uploadOptions(size int64) client.UploadOptions {
 	describe := func() (client.Attributes, error) { return client.NewAttributes(f.attributes) }
-	return client.UploadOptions{Size: size, Overwrite: !f.exclusive, Anchor: 1, Describe: describe}
+	return client.UploadOptions{Size: size, Overwrite: !f.exclusive && !f.appends, Anchor: 1, Describe: describe}
 }
 
 // send adds to the upload.
@@ -265,11 +296,18 @@ func (f *file) send(p []byte) error {
 func (f *file) truncate(size int64) error {
 	if !f.writable {
 		return dfs.Errorf(dfs.Forbidden, "%s was opened for reading; open it again", f.name)
-	} else if size == f.entry.Size { // scp ends each upload so
+	}
+	f.emptied = f.emptied || size == 0
+	if size == f.entry.Size { // scp ends each upload so
 		return f.failure
 	}
 	if err := f.needDraft(); err != nil {
 		return err
+	}
+	if size > f.entry.Size {
+		if err := f.admit(0, size); err != nil {
+			return err
+		}
 	}
 	if err := f.draft.Truncate(size); err != nil {
 		return f.fail(err)
@@ -298,7 +336,8 @@ func (f *file) setAttributes(set map[string]string) error {
 // publish makes the changes durable and visible.
 func (f *file) publish() error {
 	if f.changed() && f.fail(f.commit()) == nil {
-		f.entry, f.backed = f.stat(), f.entry.Size
+		f.entry = f.stat()
+		f.emptied, f.uncommitted, f.credit = false, 0, 0
 		clear(f.attributes)
 	}
 	f.provisional = f.provisional && f.failure != nil
@@ -306,29 +345,61 @@ func (f *file) publish() error {
 }
 
 func (f *file) commit() (err error) {
+	if f.draft != nil && f.emptied && !f.exclusive && !f.gone {
+		if err := f.uploadIfReplaced(); err != nil {
+			return err
+		}
+	}
 	u := f.upload
 	if u == nil {
-		if f.entry.Size-f.backed > maxZeros {
-			return dfs.Errorf(dfs.TooLarge, "%s would grow by more than %d bytes that were never written; there are no holes, so write them", f.name, maxZeros)
-		}
 		attributes, err := client.NewAttributes(f.attributes)
 		if err != nil {
 			return err
 		}
-		err = f.draft.Commit(attributes)
-		f.committed = f.draft.Version()
+		err = f.draft.Merge(attributes)
+		f.committed, f.entry.Size = f.draft.Version(), f.draft.Size()
 		return err
 	}
 	defer u.end()
 	var result client.UploadResult
 	if f.upload = nil; u.writer == nil {
 		result, err = f.s.user.Upload(f.ctx, f.path, bytes.NewReader(u.head), f.uploadOptions(f.entry.Size))
+		if f.appends && errors.Is(err, client.ErrExists) {
+			result, err = f.s.user.Append(f.ctx, f.path, bytes.NewReader(u.head), client.UploadOptions{Size: f.entry.Size})
+		}
 	} else {
 		err = u.writer.Close()
 		result = u.writer.Result()
 	}
 	f.entry.Version, f.committed = result.Version, result.Version
 	return err
+}
+
+// uploadIfReplaced turns a draft that has the whole content into an upload, if its file has left the path.
+func (f *file) uploadIfReplaced() error {
+	now, err := f.s.user.Lstat(f.ctx, f.path)
+	if err == nil && now.Inode == f.entry.Inode || err != nil && !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	all := f.stat().Attributes
+	for _, name := range []string{dfs.AttrMode, dfs.AttrUID, dfs.AttrGID} {
+		if value, has := all.Get(name); has {
+			f.attributes[name] = value
+		}
+	}
+	draft := f.draft
+	defer draft.Close()
+	f.draft, f.upload, f.appends, f.entry.Inode = nil, new(upload), false, 0
+	content, block := io.NewSectionReader(draft, 0, draft.Size()), make([]byte, maxPacket)
+	for {
+		n, err := content.Read(block)
+		if err != nil && err != io.EOF {
+			return err
+		}
+		if err := f.send(block[:n]); err != nil || n == 0 {
+			return err
+		}
+	}
 }
 
 // release is called for each handle. The last gives up what was not published.

@@ -12,7 +12,7 @@ import (
 )
 
 // handle is one open of a file. While a session has a file open for writing, its further handles
-// share that: else the first to be closed would win, and sshfs would not tell the others.
+// share that: else they would not see each other's writes.
 type handle struct {
 	file   *file
 	flags  sftp.FileOpenFlags
@@ -106,10 +106,7 @@ func (h *handle) WriteAt(p []byte, offset int64) (int, error) {
 	if err := h.allow(h.flags.Write, kindWrite); err != nil || len(p) == 0 {
 		return 0, refusalOf(err)
 	}
-	if h.flags.Append {
-		offset = h.file.entry.Size
-	}
-	if err := h.file.write(p, offset); err != nil {
+	if err := h.file.write(p, offset, h.flags.Append); err != nil {
 		return 0, refusalOf(err)
 	}
 	h.record.In += int64(len(p))

@@ -22,6 +22,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/gateway"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/test/testbed/gateways"
@@ -230,6 +231,7 @@ func TestFileThatLostItsChangesIsNotRenamed(t *testing.T) {
 		other, _ := s.connect("alice", s.key)
 		s.put(c, "/good", []byte("good"))
 		f := s.begin(c, "/next", anew|os.O_EXCL, []byte("ours"))
+		s.must(other.Remove("/next"))
 		s.put(other, "/next", []byte("theirs"))
 		s.fails(f.Sync(), nil)
 		s.fails(c.PosixRename("/next", "/good"), nil)
@@ -240,15 +242,17 @@ func TestFileThatLostItsChangesIsNotRenamed(t *testing.T) {
 	})
 }
 
-func TestZerosAndLayoutsAreBounded(t *testing.T) {
+func TestHolesAreKeptAndLayoutsAreBounded(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := newSite(t, inproc.Config{}, "")
 		c, _ := s.connect("alice", s.key)
 		s.put(c, "/file", nil)
-		s.fails(c.Truncate("/file", maxZeros+1), nil)
+		s.must(c.Truncate("/file", 2<<30))
 		f := s.begin(c, "/file", os.O_WRONLY, nil)
-		s.must(second(f.WriteAt([]byte("x"), maxZeros+1)))
-		s.fails(f.Close(), nil)
+		s.must(errors.Join(second(f.WriteAt([]byte("x"), 4<<30)), f.Close()))
+		if e, err := s.Operator.Stat(t.Context(), "/file"); err != nil || e.Size != 4<<30+1 || e.Holes != 4<<30 {
+			t.Fatal(e, err)
+		}
 		s.must(c.Truncate("/file", 3))
 		s.holds("/file", make([]byte, 3))
 
@@ -313,7 +317,8 @@ func TestHandlesShareAFile(t *testing.T) {
 	})
 }
 
-func TestCloseTellsOfFailure(t *testing.T) {
+// sshfs ignores the result of a close, so no close may fail for what another client has done.
+func TestTheLastWriterWins(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := newSite(t, inproc.Config{}, "")
 		c, _ := s.connect("alice", s.key)
@@ -321,19 +326,109 @@ func TestCloseTellsOfFailure(t *testing.T) {
 		s.put(c, "/file", []byte("first"))
 		late := s.begin(c, "/file", os.O_WRONLY, []byte("late"))
 		s.put(other, "/file", []byte("other"))
-		s.fails(late.Close(), nil)
-		s.holds("/file", []byte("other"))
+		s.must(late.Close())
+		s.holds("/file", []byte("later"))
+
+		for name, interfere := range map[string]func(path string) error{
+			"rewritten": func(path string) error { return s.begin(other, path, anew, random(100)).Close() },
+			"removed":   other.Remove,
+			"replaced": func(path string) error {
+				return second(s.Operator.Upload(t.Context(), path, strings.NewReader("other"), client.UploadOptions{Size: 5, Overwrite: true}))
+			},
+		} {
+			for _, size := range []int{0, 7, 9 << 20} {
+				path := fmt.Sprint("/", name, size)
+				s.put(c, path, []byte("first"))
+				s.must(c.Chmod(path, 0o600))
+				late := s.begin(c, path, anew, random(size))
+				s.must(errors.Join(interfere(path), late.Close()))
+				s.holds(path, random(size))
+				if info, err := c.Stat(path); err != nil || info.Mode() != 0o600 {
+					t.Fatal(path, info, err)
+				}
+			}
+		}
 
 		s.begin(c, "/lock", anew|os.O_EXCL, nil)
 		s.fails(second(other.OpenFile("/lock", anew|os.O_EXCL)), nil)
+	})
+}
 
-		s.must(errors.Join(c.Mkdir("/tight"), s.Operator.SetQuota(t.Context(), "/tight", client.Quota{Bytes: 8192})))
-		if err := s.begin(c, "/tight/file", anew, random(9000)).Close(); err == nil || !strings.Contains(err.Error(), "quota") {
-			t.Fatal(err)
+func TestAppendsOfTwoSessionsAreAllKept(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := newSite(t, inproc.Config{}, "")
+		c, _ := s.connect("alice", s.key)
+		other, _ := s.connect("alice", s.key)
+		const appending = os.O_WRONLY | os.O_CREATE | os.O_APPEND
+		for _, size := range []int{5, 9 << 20} {
+			path := fmt.Sprint("/log", size)
+			var want []byte
+			for range 2 { // a new file, and then one that exists
+				late := s.begin(c, path, appending, []byte("a"))
+				s.must(s.begin(other, path, appending, []byte("b")).Close())
+				for piece := range slices.Chunk(random(size), 32<<10) {
+					s.must(second(late.Write(piece)))
+				}
+				s.must(late.Close())
+				want = slices.Concat(want, []byte("ba"), random(size))
+				s.holds(path, want)
+			}
 		}
-		if room, err := c.StatVFS("/tight"); err != nil || room.FreeSpace() != 8192 {
+	})
+}
+
+// sshfs reports the error of a write, and ignores that of a close.
+func TestTheWriteThatPassesAQuotaIsRefused(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := newSite(t, inproc.Config{}, "")
+		c, _ := s.connect("alice", s.key)
+		refused := func(err error) {
+			if t.Helper(); err == nil || !strings.Contains(err.Error(), "quota") {
+				t.Fatalf("the error is %v; want one about the quota", err)
+			}
+		}
+		for i, test := range []struct {
+			quota client.Quota
+			fits  int
+		}{{client.Quota{Bytes: 8192}, 8192}, {client.Quota{Bytes: 6 << 20}, 6 << 20}, {client.Quota{Raw: 3 * 100_000}, 100_000}} {
+			dir := fmt.Sprint("/tight", i)
+			s.must(errors.Join(c.Mkdir(dir), s.Operator.SetQuota(t.Context(), dir, test.quota)))
+			one, two := s.begin(c, dir+"/one", anew, nil), s.begin(c, dir+"/two", anew, nil)
+			s.must(errors.Join(second(one.Write(random(test.fits/2))), second(two.Write(random(test.fits/2)))))
+			refused(second(two.Write([]byte("x"))))
+			s.must(one.Close())
+			refused(two.Close())
+			s.lacks(dir + "/two")
+
+			s.put(c, dir+"/one", random(test.fits)) // what it replaces does not count
+			for _, flags := range []int{os.O_WRONLY, os.O_WRONLY | os.O_APPEND} {
+				f := s.begin(c, dir+"/one", flags, nil)
+				refused(second(f.WriteAt([]byte("x"), int64(test.fits))))
+				refused(f.Close())
+			}
+			s.holds(dir+"/one", random(test.fits))
+		}
+
+		s.must(errors.Join(c.Mkdir("/few"), s.Operator.SetQuota(t.Context(), "/few", client.Quota{Files: 1, Bytes: 8192})))
+		s.put(c, "/few/one", nil)
+		refused(second(c.Create("/few/two")))
+		refused(c.Truncate("/few/one", 8193))
+		if room, err := c.StatVFS("/few"); err != nil || room.FreeSpace() != 8192 {
 			t.Fatal(room, err)
 		}
+	})
+}
+
+func TestTheWriteThatPassesTheFreeSpaceIsRefused(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := newSite(t, inproc.Config{ChangeDataNode: func(d *datanode.Config) { d.Reserve = 1 << 60 }}, "")
+		c, _ := s.connect("alice", s.key)
+		f := s.begin(c, "/file", anew, nil)
+		if _, err := f.Write([]byte("small")); err == nil || !strings.Contains(err.Error(), "no space") {
+			t.Fatal(err)
+		}
+		s.fails(f.Close(), nil)
+		s.lacks("/file")
 	})
 }
 
@@ -689,7 +784,9 @@ func TestDeletingMakesRoom(t *testing.T) {
 			t.Errorf("%d bytes are free; want the whole quota", space.FreeSpace())
 		}
 
-		s.fails(s.begin(c, "/home/new", anew, make([]byte, 8*mib+1)).Close(), nil)
+		tooLarge := s.begin(c, "/home/new", anew, make([]byte, 8*mib))
+		s.fails(second(tooLarge.Write([]byte{0})), nil)
+		s.fails(tooLarge.Close(), nil)
 		other, cut := s.connect("alice", s.key)
 		s.begin(other, "/home/new", anew, make([]byte, 6*mib))
 		s.must(cut.Close())

@@ -58,6 +58,7 @@ type Room struct {
 	QuotaBytes   int64 `json:"quota_bytes"`
 	QuotaFiles   int64 `json:"quota_files"`
 	ClusterBytes int64 `json:"cluster_bytes"`
+	Full         bool  `json:"full,omitempty"` // the DataNodes are up, and too full for the smallest file
 }
 
 // Space is what df shows of a directory.

@@ -74,6 +74,23 @@ func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum
 	return nil, dfs.Errorf(dfs.OverLimit, "the space of deleted files is being freed for this upload; try again in a minute")
 }
 
+// Full tells whether Place would refuse even the smallest chunk with dfs.NoSpace. In doubt it says no.
+func (f *Flights) Full(replication int) bool {
+	request := placement.Request{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}
+	f.mu.Lock()
+	nodes := f.view(nil)
+	for i := range nodes {
+		nodes[i].InFlight = 0 // those chunks may never arrive
+	}
+	_, err := placement.Plan(nodes, request, f.random)
+	coding := time.Since(f.codedAt) < codingWait
+	f.mu.Unlock()
+	if dfs.CodeOf(err) != dfs.NoSpace || coding {
+		return false
+	}
+	return f.held == nil || !f.fitsWithout(f.held.counted().freeable, nil, request)
+}
+
 // unlessCoding turns a refusal for lack of space into one that clients retry, if coding is about to free some.
 func (f *Flights) unlessCoding(noSpace error) error {
 	f.mu.Lock()

@@ -80,6 +80,7 @@ func (n *Namespace) addRoom(c *calls.Call, dir string, reply *protocol.Preflight
 			nodes[i] = capacity.Node{ID: string(d.ID), Rack: d.Rack, State: d.State, Reason: d.Reason, Writable: d.Writable, Free: d.Free - d.SharedFree}
 		}
 		fits, _ = l.Fits(nodes, policy)
+		reply.Room.Full = l.Flights.Full(policy.Redundancy().Replication())
 	}
 	space.Free = min(space.Free, fits)
 	return nil

@@ -1,0 +1,95 @@
+package sftp
+
+import (
+	"errors"
+	"path"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// sshfs reports the error of a write, and never that of a close. So the write that would not fit is
+// refused, and not only its commit. Nothing is reserved: another client can still take the space first.
+
+const (
+	// One check covers as many further bytes as the file has, within these bounds.
+	minCredit, maxCredit = 256 << 10, 16 << 20
+	// maxUnsent is about how many bytes of a file wait for its commit. The DataNodes refuse the others as they are sent.
+	maxUnsent = 4 * dfs.DefaultChunkSize
+)
+
+// admit refuses a change that writes so many bytes and leaves the file with a size, if its commit would not fit.
+func (f *file) admit(written, size int64) error {
+	f.uncommitted += written
+	if f.credit -= max(written, size-f.entry.Size); f.credit > 0 || f.gone {
+		return nil
+	}
+	own := f.amount(size, written)
+	f.credit = min(max(size, minCredit), maxCredit)
+	if f.checkWithCredit(own) == nil {
+		return nil
+	}
+	return f.checkExactly(own)
+}
+
+// amount returns what the file counts toward quotas with a size, after so many more bytes are written.
+func (f *file) amount(size, written int64) client.Amount {
+	amount := client.Amount{Bytes: size, Files: 1} // the NameNode knows the replication of a new file
+	if f.draft != nil {
+		amount.Raw = max(1, min(size, f.draft.Allocated()+written)*int64(f.entry.Replication))
+	}
+	return amount
+}
+
+// rivals returns the other files of the session that have something to commit.
+func (f *file) rivals() map[*file]bool {
+	rivals := make(map[*file]bool)
+	for _, other := range f.s.files {
+		if other != f && other.live() && (other.changed() || other.credit > 0) {
+			rivals[other] = true
+		}
+	}
+	return rivals
+}
+
+// checkWithCredit takes the worst case: all files of the session use up their credit, below the same quota.
+func (f *file) checkWithCredit(own client.Amount) error {
+	extra := f.credit
+	for other := range f.rivals() {
+		extra += other.entry.Size + max(0, other.credit)
+		own.Files++
+	}
+	own.Bytes += extra
+	if own.Raw > 0 {
+		own.Raw += extra * int64(f.entry.Replication)
+	}
+	return f.check(f.s.user.Preflight(f.ctx), own, f.uncommitted+extra)
+}
+
+// checkExactly leaves no file of the session with credit.
+func (f *file) checkExactly(own client.Amount) error {
+	preflight, unsent := f.s.user.Preflight(f.ctx), f.uncommitted
+	f.credit = 0
+	for other := range f.rivals() {
+		other.credit = 0
+		unsent += other.uncommitted
+		_ = preflight.Put(other.path, other.amount(other.entry.Size, 0), true) // it counts unless it is refused
+	}
+	return f.check(preflight, own, unsent)
+}
+
+func (f *file) check(preflight *client.Preflight, amount client.Amount, unsent int64) error {
+	err := preflight.Put(f.path, amount, true)
+	if err != nil && !errors.Is(err, client.ErrForbidden) { // the open has checked the rights, which differ for an edit
+		return err
+	}
+	room, err := f.s.user.Client.Room(f.ctx, path.Dir(f.path))
+	if err != nil || unsent == 0 {
+		return err
+	}
+	free := max(room.ClusterBytes, room.FreeBytes)              // the second knows the storage policy, but also the quotas
+	if room.Full || free > 0 && free < min(unsent, maxUnsent) { // 0 may also mean DataNodes that are away, for which a commit waits
+		return dfs.Errorf(dfs.NoSpace, "the DataNodes have no space for %s; delete something, or add disks", f.name)
+	}
+	return nil
+}
