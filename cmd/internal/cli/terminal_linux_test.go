@@ -12,17 +12,24 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 )
 
+// openTerminal returns the two ends of a pseudo-terminal.
+func openTerminal(t *testing.T) (keyboard, terminal *os.File) {
+	t.Helper()
+	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	succeed(t, err)
+	number, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
+	succeed(t, err, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
+	terminal, err = os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	succeed(t, err)
+	return keyboard, terminal
+}
+
 // onTerminal runs dfs on a pseudo-terminal at which somebody has typed, and returns all that it shows.
 func (s session) onTerminal(typed string, args ...string) (code int, shown string) {
 	s.t.Helper()
-	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	succeed(s.t, err)
+	keyboard, terminal := openTerminal(s.t)
 	defer keyboard.Close()
-	number, err := unix.IoctlGetUint32(int(keyboard.Fd()), unix.TIOCGPTN)
-	succeed(s.t, err, unix.IoctlSetPointerInt(int(keyboard.Fd()), unix.TIOCSPTLCK, 0))
-	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	succeed(s.t, err)
-	_, err = keyboard.WriteString(typed)
+	_, err := keyboard.WriteString(typed)
 	succeed(s.t, err)
 	code = cli.Main(s.t.Context(), append([]string{"--namenodes", s.names}, args...), terminal, terminal, terminal)
 	succeed(s.t, terminal.Close())

@@ -54,9 +54,11 @@ func lockRunCommand(r *verb.Run) *cobra.Command {
 		Use:   "run PATH [--] COMMAND [ARG...]",
 		Short: "Run a command while holding a lock",
 		Long: `Run a command while holding a lock, and exit with its exit code. All arguments after
-COMMAND are its own. It finds the fencing token in $DFS_LOCK_TOKEN. If the lock cannot be
-renewed, the command gets SIGTERM, and SIGKILL before the lock expires. It must stop its
-own child processes.`,
+COMMAND are its own. It finds the fencing token in $DFS_LOCK_TOKEN.
+
+The command runs in a process group of its own. When it ends, or the lock cannot be renewed,
+the whole group gets SIGTERM, and SIGKILL before the lock is free. Start a program that is to
+outlive the lock with setsid. Ctrl-Z has no effect.`,
 		Example: `  dfs lock run --wait 10m /jobs/nightly -- ./backup.sh`,
 		Args:    cobra.MinimumNArgs(2),
 	}
@@ -69,10 +71,8 @@ own child processes.`,
 		return c.Hold(ctx, lease, func(ctx context.Context) error {
 			child := exec.CommandContext(ctx, args[1], args[2:]...)
 			r.Attach(child)
-			child.WaitDelay = lease.TTL / 6
 			child.Env = append(os.Environ(), fmt.Sprint("DFS_LOCK_TOKEN=", lease.Token))
-			child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
-			err := child.Run()
+			err := runInGroup(child, lease.TTL/6)
 			if code := child.ProcessState.ExitCode(); code > 0 {
 				return verb.ChildExit(code)
 			}

@@ -1,0 +1,168 @@
+package files
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// guardScript leads the group. It kills the group when its input ends, as it does if dfs is killed.
+	guardScript = `trap '' HUP INT QUIT TERM; echo; read line; kill -s KILL 0`
+
+	flushTime = time.Second // for programs that end by themselves after the command, like the tee of its output
+	// maxStopTime bounds the wait for programs that outlive the command. One that nobody reaps seems never to end.
+	maxStopTime = 10 * time.Second
+)
+
+// processGroup holds a command and all programs that it starts, so that they can be ended together.
+type processGroup struct {
+	id       int
+	lifeline *os.File      // the input of the guard; nil on a system without a shell
+	watched  chan struct{} // closed when the guard has ended
+	terminal *os.File      // nil until the group asks for it
+}
+
+// runInGroup runs a command that was made by exec.CommandContext, and returns when none of its programs is left.
+// They get SIGTERM when the command or its context ends, and SIGKILL after the grace period.
+func runInGroup(child *exec.Cmd, grace time.Duration) error {
+	suspensions := make(chan os.Signal, 1) // Ctrl-Z would stop only dfs, and so its renewals
+	signal.Notify(suspensions, syscall.SIGTSTP)
+	defer signal.Stop(suspensions)
+
+	var g processGroup
+	if err := g.startGuard(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	defer g.takeTerminalBack()
+	var canceled time.Time
+	child.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: g.id}
+	child.WaitDelay = grace
+	child.Cancel = func() error {
+		canceled = time.Now()
+		signalGroup(cmp.Or(g.id, child.Process.Pid), syscall.SIGTERM)
+		return nil
+	}
+	err := child.Run()
+	g.stopGuard()
+	if child.Process == nil {
+		return err
+	}
+	id := cmp.Or(g.id, child.Process.Pid)
+	if canceled.IsZero() {
+		if awaitGroup(id, min(flushTime, grace/2)) {
+			return err
+		}
+		signalGroup(id, syscall.SIGTERM)
+		grace /= 2
+	} else {
+		grace -= time.Since(canceled)
+	}
+	if !awaitGroup(id, min(grace, maxStopTime)) {
+		signalGroup(id, syscall.SIGKILL)
+	}
+	return err
+}
+
+// signalGroup also wakes the programs that are stopped.
+func signalGroup(id int, s syscall.Signal) {
+	_ = syscall.Kill(-id, s) // they may all have ended
+	_ = syscall.Kill(-id, syscall.SIGCONT)
+}
+
+// awaitGroup tells whether all programs of a group have ended within a timeout.
+func awaitGroup(id int, timeout time.Duration) bool {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(10 * time.Millisecond) {
+		_, _ = syscall.Wait4(-id, nil, syscall.WNOHANG, nil) // as process 1 of a container, dfs inherits orphans
+		if syscall.Kill(-id, 0) != nil {
+			return true
+		}
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+}
+
+func (g *processGroup) startGuard() error {
+	input, lifeline, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer input.Close()
+	guard := exec.Command("/bin/sh", "-c", guardScript)
+	guard.Stdin, guard.SysProcAttr = input, &syscall.SysProcAttr{Setpgid: true}
+	ready, err := guard.StdoutPipe()
+	if err == nil {
+		err = guard.Start()
+	}
+	if err != nil {
+		return errors.Join(err, lifeline.Close())
+	}
+	defer ready.Close()
+	if _, err := ready.Read(make([]byte, 1)); err != nil {
+		return errors.Join(err, lifeline.Close(), guard.Wait())
+	}
+	g.id, g.lifeline, g.watched = guard.Process.Pid, lifeline, make(chan struct{})
+	go g.watchGuard()
+	return guard.Process.Release()
+}
+
+func (g *processGroup) stopGuard() {
+	if g.lifeline == nil {
+		return
+	}
+	_ = syscall.Kill(g.id, syscall.SIGKILL) // it may have ended
+	<-g.watched
+	_ = g.lifeline.Close() // nothing was written
+}
+
+// watchGuard hands the terminal over when a program of the group uses it, for which the kernel stops the whole
+// group. Until then the terminal stays with dfs, and with a pager behind it.
+func (g *processGroup) watchGuard() {
+	defer close(g.watched)
+	for {
+		var status syscall.WaitStatus
+		_, err := syscall.Wait4(g.id, &status, syscall.WUNTRACED, nil)
+		if err == syscall.EINTR {
+			continue
+		}
+		if err != nil || status.Exited() || status.Signaled() {
+			return
+		}
+		switch status.StopSignal() {
+		case syscall.SIGTTIN, syscall.SIGTTOU:
+			if g.giveTerminal() != nil {
+				signalGroup(g.id, syscall.SIGHUP)
+			}
+			signalGroup(g.id, syscall.SIGCONT)
+		case syscall.SIGTSTP: // the user's shell would not notice, and never take the terminal back
+			signalGroup(g.id, syscall.SIGCONT)
+		}
+	}
+}
+
+// giveTerminal stops dfs while that is in the background itself.
+func (g *processGroup) giveTerminal() (err error) {
+	if g.terminal == nil {
+		if g.terminal, err = os.Open("/dev/tty"); err != nil {
+			return err
+		}
+	}
+	return unix.IoctlSetPointerInt(int(g.terminal.Fd()), unix.TIOCSPGRP, g.id)
+}
+
+func (g *processGroup) takeTerminalBack() {
+	if g.terminal == nil {
+		return
+	}
+	defer g.terminal.Close()
+	signal.Ignore(syscall.SIGTTOU)
+	_ = unix.IoctlSetPointerInt(int(g.terminal.Fd()), unix.TIOCSPGRP, syscall.Getpgrp()) // it may have hung up
+}
