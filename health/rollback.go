@@ -76,7 +76,7 @@ func (j *judge) rolledBack() {
 		state = NoQuorum // so that it comes before the finding that there is no leader
 	}
 	if silent := j.undecided(); len(silent) > 0 {
-		reason := fmt.Sprintf("Acknowledged changes may be MISSING: most NameNodes were rolled back to an earlier state, and the log of %s conflicts with another. Without a response from %s it is not known which has the changes. No garbage is collected.",
+		reason := fmt.Sprintf("Acknowledged changes may be MISSING: most NameNodes were rolled back to an earlier state, and the log of %s conflicts with another. Without a response from %s it is not known which has the changes. The cluster is read-only, and no garbage is collected.",
 			survivor.ID, strings.Join(silent, ", "))
 		j.add(RolledBack, state, "", reason,
 			"Do not wipe or remove any NameNode. Copy out what was written since the rollback, and continue from a NameNode whose machine was not rolled back, as docs/runbooks/recovery.md describes.")
@@ -84,7 +84,7 @@ func (j *judge) rolledBack() {
 	}
 	advice := fmt.Sprintf("Do not wipe or remove %s. Copy out what was written since the rollback, and continue from %s, as docs/runbooks/recovery.md describes:", survivor.ID, survivor.ID)
 	j.add(RolledBack, state, survivor.ID,
-		fmt.Sprintf("Acknowledged changes are MISSING: most NameNodes were rolled back to an earlier state, and only %s still has them. No garbage is collected.", survivor.ID),
+		fmt.Sprintf("Acknowledged changes are MISSING: most NameNodes were rolled back to an earlier state, and only %s still has them. The cluster is read-only, and no garbage is collected.", survivor.ID),
 		append([]string{advice}, j.continueFrom(survivor)...)...)
 }
 

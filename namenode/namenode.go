@@ -195,7 +195,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 		}
 		return err
 	}
-	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateLimit: n.stateLimit, Now: n.clusterTime, Check: n.checkTime, MakeWay: n.makeWay, Recall: n.recall, HandsOver: n.group.HandsOver})
+	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateLimit: n.stateLimit, Now: n.clusterTime, Check: n.checkCommand, MakeWay: n.makeWay, Recall: n.recall, HandsOver: n.group.HandsOver})
 	n.openSettings(auditLog)
 	n.openHandlers()
 	close(n.opened)

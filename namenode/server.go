@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/proposals"
 )
 
 // endpoints is the table of everything this server answers, but for metrics.
@@ -71,4 +72,18 @@ func (n *NameNode) observe(route *protocol.Route, status int, took time.Duration
 		route.Pattern != protocol.Invalidations.Pattern && route.Pattern != protocol.LockFile.Pattern && route.Pattern != protocol.RenewDelegation.Pattern {
 		n.overview.Called(took)
 	}
+}
+
+// checkCommand refuses what must not enter the log now. The recovery from a rollback continues from the NameNode
+// that proves it, and so would lose each change that this one acknowledges.
+func (n *NameNode) checkCommand(command fsm.Command) error {
+	conflicts, changes := n.overview.Conflicts(), false
+	if len(conflicts) > 0 {
+		n.machine.Read(func(s *fsm.State) { changes = s.ChangesUserData(command) })
+	}
+	if changes {
+		return proposals.Final{Err: dfs.Errorf(dfs.Unavailable,
+			"the cluster is read-only: most NameNodes were rolled back, as the log of %s proves, and the recovery would lose this change; follow 'dfs status'", conflicts[0])}
+	}
+	return n.checkTime(command)
 }

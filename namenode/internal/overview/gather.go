@@ -304,7 +304,7 @@ func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []h
 		}
 		o.cursors[m.ID] = cursors[i]
 		if n.Term == 0 { // it has not said how it is
-			n.Conflict = slices.Contains(o.conflicts(), n.ID)
+			n.Conflict = slices.Contains(o.Conflicts(), n.ID)
 		}
 	}
 	o.noteWitnesses(nodes)
@@ -335,8 +335,8 @@ func (o *Overview) noteWitnesses(nodes []health.NameNode) {
 	}
 }
 
-// conflicts returns the members that had health.NameNode.Conflict when they were last heard.
-func (o *Overview) conflicts() (ids []string) {
+// Conflicts returns the members that had health.NameNode.Conflict when they were last heard.
+func (o *Overview) Conflicts() (ids []string) {
 	if status := o.latest.Load(); status != nil {
 		for _, n := range status.NameNodes {
 			if n.Conflict {

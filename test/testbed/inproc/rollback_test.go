@@ -1,7 +1,9 @@
 package inproc_test
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -12,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -36,6 +39,23 @@ func (n slowDials) Dial(ctx context.Context, dialer *net.Dialer, address string)
 	return conn, err
 }
 
+func expectReadOnly(t *testing.T, c *client.Client) {
+	t.Helper()
+	upload := func(size int) error {
+		_, err := c.Upload(t.Context(), "/lost", bytes.NewReader(make([]byte, size)), client.UploadOptions{Size: int64(size)})
+		return err
+	}
+	_, addKey := admin.New(c).AddKey(t.Context(), admin.Key{ID: "lost", Grants: []string{"read:/"}})
+	for what, err := range map[string]error{
+		"an empty file": upload(0), "a small file": upload(10), "a large file": upload(5 << 20), "a key": addKey,
+		"mkdir": c.Mkdir(t.Context(), "/lost"), "remove": c.Remove(t.Context(), "/kept"), "rename": c.Rename(t.Context(), "/kept", "/lost"),
+	} {
+		if !errors.Is(err, client.ErrUnavailable) || !strings.Contains(err.Error(), "rolled back") {
+			t.Fatalf("%s: %v", what, err)
+		}
+	}
+}
+
 // nn2 and nn3 go back to copies of their meta-dirs, and outvote nn1.
 func TestARolledBackMajorityIsFound(t *testing.T) {
 	t.Parallel()
@@ -45,8 +65,10 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 		justElected                      bool // the survivor, so that its log ends with no command
 		justSnapshot                     bool // of the survivor, before the leader has noted its progress
 		slowToAsk                        bool // the survivor, so that the leader appends to its log first
+		intended                         bool // the operator wants the old state
 	}{
 		"the survivor runs on":                 {},
+		"the rollback is intended":             {intended: true},
 		"the survivor restarts, too":           {survivorRestarts: true},
 		"the survivor knows of a later start":  {restartedSince: true},
 		"a term is used twice":                 {elections: 1},
@@ -59,7 +81,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
 				var slow atomic.Bool
 				cluster, c := inproc.Run(t, 3, 3, inproc.OnNameNodes(func(n *namenode.Config) {
-					n.ReclaimGrace = time.Second
+					n.ReclaimGrace = 10 * time.Second // so that the rollback is found first
 					if n.ID == "nn1" {
 						n.Network = slowDials{n.Network, &slow}
 					}
@@ -73,6 +95,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 				start := func(id dfs.NodeID) error { return cluster.Start(t.Context(), id) }
 				data, copies := inproc.Content(100<<10, 1), t.TempDir()
 				inproc.Put(t, c, "/old", data)
+				inproc.Put(t, c, "/kept", data)
 				if test.justElected {
 					must(t, admin.New(c).Transfer(t.Context(), "nn2"))
 				}
@@ -92,6 +115,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 					must(t, admin.New(c).Transfer(t.Context(), string(next)))
 					time.Sleep(2 * time.Second)
 				}
+				must(t, c.Copy(t.Context(), "/old", "/copy", client.Placing{}))
 				inproc.Put(t, c, "/new", data)
 				if test.justSnapshot {
 					time.Sleep(200 * time.Millisecond) // until nn1 knows that it is committed
@@ -128,6 +152,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 					must(t, c.Mkdir(t.Context(), fmt.Sprint("/d", i)))
 				}
 				time.Sleep(5 * time.Second)
+				must(t, c.Remove(t.Context(), "/old")) // its chunks must stay, for /copy
 				slow.Store(test.slowToAsk)
 				cluster.Heal()
 				if test.survivorRestarts {
@@ -156,21 +181,29 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 						!strings.HasPrefix(status.MayStop(), "no ") {
 						t.Fatalf("%s %q; may stop: %s", status.Reason, status.Advice, status.MayStop())
 					}
+					expectReadOnly(t, c)
+					inproc.Expect(t, c, "/kept", data)
 				}
 				expectFindingAfter(0)
 
 				// Neither its absence nor its restart ends that.
 				must(t, cluster.Stop("nn1"))
-				must(t, c.Remove(t.Context(), "/old")) // its chunks must stay
 				expectFindingAfter(8 * time.Second)
 				must(t, start("nn1"))
 				expectFindingAfter(3 * time.Second)
 
+				if test.intended {
+					must(t, admin.New(c).RemoveMember(t.Context(), "nn1"))
+					time.Sleep(5 * time.Second)
+					inproc.Put(t, c, "/later", data)
+					return
+				}
 				stopNameNodes(t, cluster)
 				renewed, err := renewal.Recover(network.NewContext(t.Context(), cluster.Network("nn1")), renewal.RecoverConfig{ID: "nn1", MetaDir: cluster.MetaDir("nn1")})
 				must(t, err)
 				beginAlone(t, cluster, c, renewed)
-				inproc.Expect(t, c, "/old", data)
+				inproc.Expect(t, c, "/kept", data)
+				inproc.Expect(t, c, "/copy", data)
 				inproc.Expect(t, c, "/new", data)
 			})
 		})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -87,6 +88,9 @@ func (w *availabilityWatch) probe(ctx context.Context, before World, name string
 				return
 			}
 			w.note("the watch: mkdir %s after %s: %v", name, time.Since(began).Round(time.Millisecond), outcome(err))
+			if w.awaitsRecovery.Load() && err != nil && strings.Contains(err.Error(), "most NameNodes were rolled back") {
+				return // "a change while a NameNode proves `rolled_back`" fails (CHANGELOG.md)
+			}
 			w.writes++
 			w.longest = max(w.longest, time.Since(began))
 			if err != nil {

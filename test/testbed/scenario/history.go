@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -29,6 +30,8 @@ const (
 
 // history records what has happened in a run, and reports violations.
 type history struct {
+	awaitsRecovery atomic.Bool // a majority of the voters was rolled back, so the cluster may be read-only
+
 	t          *testing.T
 	seed       uint64
 	began      time.Time

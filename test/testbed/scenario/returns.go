@@ -240,6 +240,7 @@ func rollBackVoters(r *run, voters []string, count int) {
 		r.heal()
 		return
 	}
+	r.awaitsRecovery.Store(true)
 	partition(r, survivors)
 	r.bed.Start(victims...)
 	time.Sleep(r.DownAfter / 2)
@@ -250,6 +251,7 @@ func rollBackVoters(r *run, voters []string, count int) {
 	r.heal()
 	time.Sleep(2 * r.DownAfter) // servers must not set the true history aside meanwhile
 	recoverAsAdvised(r, survivors)
+	r.awaitsRecovery.Store(false)
 	r.verify(r.cluster, durability, "after a rollback", r.below(""))
 }
 
