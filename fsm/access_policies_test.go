@@ -2,9 +2,12 @@ package fsm
 
 import (
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
@@ -404,6 +407,75 @@ func TestTreesNotifyOfTheirFiles(t *testing.T) {
 	want := []string{"Delete secret/f", "Delete open/d/g", "Delete open/f", "Put secret/d/g", "Put secret/f", "Delete secret/d/g", "Delete secret/f", "Put secret"}
 	if !slices.Equal(got, want) {
 		t.Errorf("%d events, %q; want %q", len(got), got[:min(len(got), 12)], want)
+	}
+}
+
+func TestWebhooksHearOfEachObjectOfALargeTree(t *testing.T) {
+	r := policyRig(t)
+	r.raiseTo(dfs.Level012)
+	const files = 2*maxAnnounced + 2
+	for i := range files {
+		r.must(r.empty(fmt.Sprint("/tree/", i%2, "/", i), false))
+	}
+	r.must(&SetWebhook{Name: "hook", URL: "http://hook"})
+	r.must(r.setting(iam.SettingNotifications, someRule))
+	for _, step := range []struct {
+		command Command
+		want    map[string]int // by event and top directory
+	}{
+		{&Copy{From: r.path("/tree"), To: r.path("/s3/b/copy"), Recursive: true, Limit: maxCopyStep}, map[string]int{"Put copy": files}},
+		{r.move("/tree", "/s3/b/in"), map[string]int{"Put in": files}},
+		{r.move("/s3/b/in", "/s3/b/on"), map[string]int{"Delete in": files, "Put on": files}},
+		{r.move("/s3/b/on", "/out"), map[string]int{"Delete on": files}},
+		{r.move("/out", "/away"), nil},
+		{r.toTrash("/s3/b/copy"), map[string]int{"Delete copy": files}},
+	} {
+		r.must(&AcknowledgeEvents{Name: "hook", Through: math.MaxUint64})
+		if result := r.must(step.command); result.More { // a copy goes in steps
+			step.command.(*Copy).Job = result.ID
+			for r.must(step.command).More {
+			}
+		}
+		heard := namesAndKeys(r.m.Freeze().Webhooks()[0].Events)
+		slices.Sort(heard)
+		got := make(map[string]int)
+		for i, e := range heard {
+			if i > 0 && heard[i-1] == e {
+				t.Fatalf("%+v: twice %s", step.command, e)
+			}
+			top, _, _ := strings.Cut(e, "/")
+			got[top]++
+		}
+		if !maps.Equal(got, step.want) {
+			t.Errorf("%+v: %v; want %v", step.command, got, step.want)
+		}
+	}
+}
+
+func TestATreeBeyondTheQueueCountsAsDropped(t *testing.T) {
+	r := policyRig(t)
+	r.raiseTo(dfs.Level012)
+	for i := range outbox.MaxEvents {
+		r.must(r.empty(fmt.Sprint("/tree/", i), false))
+	}
+	r.must(&SetWebhook{Name: "hook", URL: "http://hook"})
+	r.must(r.setting(iam.SettingNotifications, strings.Replace(someRule, `"id"`, `"prefix":"in/","id"`, 1)))
+	for _, step := range []struct {
+		command         Command
+		queued, dropped int
+	}{
+		{r.move("/tree", "/s3/b/in"), outbox.MaxEvents, 0},
+		{r.empty("/s3/b/in/more", false), 1, 0},
+		{r.move("/s3/b/in", "/s3/b/unheard"), 0, outbox.MaxEvents + 1},
+		{r.toTrash("/s3/b/unheard"), 0, outbox.MaxEvents + 1},
+	} {
+		r.must(&AcknowledgeEvents{Name: "hook", Through: math.MaxUint64})
+		began := time.Now()
+		r.must(step.command)
+		t.Logf("%T took %v", step.command, time.Since(began))
+		if w := r.m.Freeze().Webhooks()[0]; len(w.Events) != step.queued || w.Dropped != uint64(step.dropped) {
+			t.Errorf("%+v: %d events are queued, and %d dropped; want %d and %d", step.command, len(w.Events), w.Dropped, step.queued, step.dropped)
+		}
 	}
 }
 

@@ -111,14 +111,13 @@ func (s *tables) eventAbout(name string, n *tree.Inode) Notification {
 }
 
 // notifyBelow calls tell for the entries of a directory that comes to or leaves a path. Webhooks are told
-// only if that is in a bucket with rules. A command is bounded, so a tree beyond maxAnnounced names
-// has no events: the listeners for events like the given one are cut off.
+// only if that is in a bucket with rules.
 func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode, tell func(dfs.Path, *tree.Inode)) {
 	if isUploadDir(path) {
 		return
 	}
-	if inside, _ := tx.tree.Usage(dir); inside.Files+inside.Directories > maxAnnounced {
-		tx.recordGap(event, path)
+	if inside, _ := tx.tree.Usage(dir); inside.Files+inside.Directories > maxAnnounced && !tx.onlyWebhooks {
+		tx.notifyLarge(event, path, dir, tell)
 		return
 	}
 	before := tx.onlyListeners
@@ -130,6 +129,42 @@ func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode,
 		return true
 	})
 	tx.onlyListeners = before
+}
+
+// notifyLarge is notifyBelow for a tree beyond maxAnnounced names. The listeners for events like the given one
+// are cut off. Webhooks get their events, unless the tree has more names than a queue holds: a command is bounded.
+// Then each file counts as dropped.
+func (tx *transaction) notifyLarge(event string, path dfs.Path, dir *tree.Inode, tell func(dfs.Path, *tree.Inode)) {
+	tx.recordGap(event, path)
+	if tx.level < dfs.Level012 || tx.onlyListeners {
+		return
+	}
+	webhooks := tx.webhooksBelow(event, path)
+	if inside, _ := tx.tree.Usage(dir); inside.Files+inside.Directories > outbox.MaxEvents {
+		for _, name := range webhooks {
+			tx.outbox.Drop(name, uint64(inside.Files))
+		}
+	} else if len(webhooks) > 0 {
+		tx.onlyWebhooks = true
+		tx.notifyBelow(event, path, dir, tell)
+		tx.onlyWebhooks = false
+	}
+}
+
+// webhooksBelow returns the webhook of each rule above a directory that may want an event about something in it.
+func (tx *transaction) webhooksBelow(event string, dir dfs.Path) (names []string) {
+	if event == iam.ObjectPut {
+		event = cmp.Or(tx.acting.operation().Event, event)
+	}
+	for _, scope := range tx.scopesOf(dir.Parent()) {
+		prefix := strings.TrimPrefix(dir.String(), scope.Dir.String()+"/") + "/"
+		for _, rule := range scope.Bucket.Rules {
+			if rule.Matches(event, prefix+rule.Suffix) || strings.HasPrefix(rule.Prefix, prefix) && rule.Matches(event, rule.Prefix+rule.Suffix) {
+				names = append(names, rule.Webhook())
+			}
+		}
+	}
+	return names
 }
 
 // hasRules tells whether a path is or lies in a bucket with notification rules.
@@ -237,6 +272,9 @@ func (tx *transaction) recordGap(event string, dir dfs.Path) {
 }
 
 func (tx *transaction) record(path dfs.Path, r outbox.Record) {
+	if tx.onlyWebhooks {
+		return
+	}
 	r.Above = append(tx.scopesOf(path), tx.departed...)
 	r.Keys = tx.keys.Frozen()
 	tx.history.Add(r)

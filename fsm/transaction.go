@@ -24,6 +24,7 @@ type transaction struct {
 
 	history       *outbox.History
 	onlyListeners bool           // the events are of a tree that no rule covers as a whole
+	onlyWebhooks  bool           // the events are of a tree that is too large for listeners
 	departed      []access.Scope // the directories with settings that the events are below, and that have left their paths
 }
 
@@ -48,7 +49,7 @@ func (tx *transaction) dropSettings(id uint64) {
 	}
 }
 
-// maxAnnounced is how many names a tree that appears at once may have for each to get an event.
+// maxAnnounced is how many names a tree that appears at once may have for watchers and listeners to hear of each.
 const maxAnnounced = 1024
 
 func (tx *transaction) emit(e event.Event) {
@@ -115,7 +116,7 @@ func (tx *transaction) emitArrival(path dfs.Path, n, old *tree.Inode) {
 	tx.emit(event.Event{Type: event.Mkdir, Path: path, Tree: large})
 	tx.recordDirectory(iam.BucketCreated, path)
 	if large {
-		tx.recordGap(iam.ObjectPut, path)
+		tx.notifyLarge(iam.ObjectPut, path, n, tx.notifyArrived)
 		return
 	}
 	tx.tree.Children(n.ID, "", func(child *tree.Inode) bool {

@@ -30,7 +30,7 @@ func (j *judge) webhooks() {
 				"`dfs admin webhook ls` shows why deliveries fail.")
 		}
 		if w.Dropped > 0 {
-			j.add(WebhookDropped, Healthy, w.Name, fmt.Sprintf("Webhook %s has missed %s, because its queue was full.", w.Name, counted(w.Dropped, "event", "events")),
+			j.add(WebhookDropped, Healthy, w.Name, fmt.Sprintf("Webhook %s has missed %s, which did not fit into its queue.", w.Name, counted(w.Dropped, "event", "events")),
 				fmt.Sprintf("Have the receiver list its buckets. Adding the webhook again with `dfs admin webhook add %s URL` resets the count.", shellWord(w.Name)))
 		}
 	}

@@ -111,6 +111,13 @@ func (t *Table) Add(name string, e Event) {
 	}
 }
 
+// Drop counts events that a webhook never gets, if there is such a webhook.
+func (t *Table) Drop(name string, events uint64) {
+	if w := t.Get(name); w != nil {
+		w.Dropped += events
+	}
+}
+
 func (w *Webhook) push(e Event) {
 	w.Events, w.bytes = append(w.Events, e), w.bytes+e.bytes()
 	for len(w.Events) > MaxEvents || w.bytes > maxBytes {
