@@ -106,7 +106,7 @@ func noteSnapshotsAbove(r *verb.Run, held dfs.Path, above []client.Snapshot) {
 		}
 		list := strings.Join(names[max(0, len(names)-mostNamed):], ", ")
 		if len(names) > mostNamed {
-			list += fmt.Sprintf(" and %d older ones, which 'dfs snapshot ls %s' lists", len(names)-mostNamed, display.Quoted(s.Dir))
+			list += fmt.Sprintf(" and %d older ones, which `dfs snapshot ls %s` lists", len(names)-mostNamed, display.Line(dfs.ShellQuote(s.Dir)))
 		}
 		r.Notice(fmt.Sprintf("snapshots of %s hold %s: %s", display.Quoted(s.Dir), display.Quoted(held.String()), list))
 		names = nil
