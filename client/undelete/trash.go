@@ -117,7 +117,7 @@ type folderRun struct {
 }
 
 func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
-	blocked, superseded, olderTree := r.judge(item)
+	blocked, superseded, inOlderTree := r.judge(item)
 	if blocked { // it would make a plain directory in the place of the one that is in the trash
 		return nil
 	}
@@ -137,8 +137,11 @@ func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
 			return nil
 		}
 		err = dfs.Errorf(dfs.Exists, "%s exists", to)
-		if olderTree != "" {
-			err = dfs.Errorf(dfs.Exists, "%s exists, but is an older copy that came back with an earlier deletion of %s", to, olderTree)
+		if inOlderTree && failure == nil { // an older copy has just come back, and returns to the trash
+			err = r.client.Delete(ctx, to, client.DeleteOptions{Recursive: true, If: client.Condition{Version: now.Version}})
+			if err == nil {
+				err = r.client.Restore(ctx, item.ID, to)
+			}
 		}
 	}
 	if err != nil && !concernsOne(err) {
@@ -157,17 +160,17 @@ func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
 }
 
 // judge tells whether a directory above an item was refused, and whether one has come back that was
-// deleted later. If that one has the name of the item, the item is an earlier version. olderTree is
-// a directory above that has come back and was deleted earlier, or "".
-func (r *folderRun) judge(item client.Trashed) (blocked, superseded bool, olderTree string) {
+// deleted later. If that one has the name of the item, the item is an earlier version. inOlderTree tells
+// whether a directory above has come back that was deleted earlier.
+func (r *folderRun) judge(item client.Trashed) (blocked, superseded, inOlderTree bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for dir := range Above(item.Path) {
 		blocked = blocked || r.blocked[dir]
 		superseded = superseded || r.trees[dir] > item.ID
 		if id, back := r.trees[dir]; back && id < item.ID {
-			olderTree = dir
+			inOlderTree = true
 		}
 	}
-	return blocked, superseded, olderTree
+	return blocked, superseded, inOlderTree
 }
