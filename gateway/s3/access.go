@@ -111,10 +111,7 @@ func (c *call) putBucketPolicy() error {
 	}
 	policy := string(bytes.TrimPrefix(text, []byte("\ufeff")))
 	parsed, err := iam.ParseBucketPolicy(policy, c.bucket.name)
-	if err == nil {
-		err = iam.CheckNewBucketPolicy(policy)
-	}
-	if err != nil {
+	if err := cmp.Or(iam.CheckNewBucketPolicy(policy), err); err != nil {
 		_, lacking := c.bucket.entry()
 		return cmp.Or[error](lacking, s3err.New(http.StatusBadRequest, "MalformedPolicy", err.Error()))
 	}

@@ -1,6 +1,9 @@
 package iam
 
 import (
+	"cmp"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -12,16 +15,33 @@ import (
 
 const arnPrefix = "arn:aws:s3:::"
 
-// CheckNewBucketPolicy refuses a policy with a resource that can match nothing. It leaves other
-// faults to ParseBucketPolicy. Errors: dfs.Invalid.
-func CheckNewBucketPolicy(text string) error { return checkStatements(text, ofBucket) }
+// CheckNewBucketPolicy refuses a policy that is no JSON, or has a resource that can match nothing. It leaves
+// other faults to ParseBucketPolicy. Errors: dfs.Invalid.
+func CheckNewBucketPolicy(text string) error {
+	return cmp.Or(checkSyntax(text), checkStatements(text, ofBucket))
+}
+
+// checkSyntax names the line and the cause. Parsing cannot: the decoder's words may change with Go's version,
+// and all NameNodes must remember the same error.
+func checkSyntax(text string) error {
+	var syntax *json.SyntaxError
+	if !errors.As(json.Unmarshal([]byte(text), new(json.RawMessage)), &syntax) {
+		return nil
+	}
+	read := text[:min(int(syntax.Offset), len(text))] // it ends with the byte that is wrong
+	before := strings.TrimRight(read[:max(0, len(read)-1)], " \t\r\n")
+	if strings.HasSuffix(before, ",") && strings.ContainsAny(read[len(before):], "]},") {
+		return malformed("line %d has a comma too many", 1+strings.Count(before, "\n"))
+	}
+	return malformed("in line %d, %v", 1+strings.Count(strings.TrimRight(read, "\n"), "\n"), syntax)
+}
 
 // CheckNewKeyPolicy is ParseKeyPolicy for a new policy, which it also checks like
 // CheckNewBucketPolicy. As at Amazon, only some of the actions of a statement need to apply to its
 // resources. Errors: dfs.Invalid.
 func CheckNewKeyPolicy(text string) error {
 	if _, err := ParseKeyPolicy(text); err != nil {
-		return err
+		return cmp.Or(checkSyntax(text), err)
 	}
 	return checkStatements(text, ofKey)
 }
@@ -31,7 +51,7 @@ func CheckNewKeyPolicy(text string) error {
 // what they mean. Errors: dfs.Invalid.
 func CheckSessionPolicy(text string) error {
 	if _, err := ParseKeyPolicy(text); err != nil {
-		return err
+		return cmp.Or(checkSyntax(text), err)
 	}
 	return checkStatements(text, ofSession)
 }
