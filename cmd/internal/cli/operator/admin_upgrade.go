@@ -3,6 +3,8 @@ package operator
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -69,6 +71,7 @@ func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, finalize b
 	case err != nil:
 		return err
 	}
+	reply.Obstacle = obstacle(reply)
 	switch {
 	case run.JSON && finalize:
 		err = run.PrintJSON(verb.WithChanged(reply, changed))
@@ -81,6 +84,20 @@ func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, finalize b
 		return verb.ErrReported
 	}
 	return err
+}
+
+// obstacle also finds the one that a leader of an earlier version cannot see: that it knows no higher level itself.
+func obstacle(reply admin.Upgrade) string {
+	if reply.Obstacle != "" || !slices.ContainsFunc(reply.Members, func(m admin.Daemon) bool { return m.MaxLevel > reply.Next }) {
+		return reply.Obstacle
+	}
+	var obstacles []string
+	for _, m := range reply.Members {
+		if m.MaxLevel <= reply.Level {
+			obstacles = append(obstacles, fmt.Sprintf("%s runs version %s: upgrade it", m.ID, m.Version))
+		}
+	}
+	return strings.Join(obstacles, "; ")
 }
 
 // upgraded tells whether there is nothing to do for anybody.

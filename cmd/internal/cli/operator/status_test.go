@@ -120,6 +120,23 @@ func TestUpgraded(t *testing.T) {
 	}
 }
 
+func TestAnOldLeaderDoesNotMakeItsLevelTheHighest(t *testing.T) {
+	old, newer := admin.Daemon{ID: "nn1", Version: "0.11.0", MaxLevel: 12}, admin.Daemon{ID: "nn2", Version: "0.12.0", MaxLevel: 13}
+	for _, test := range []struct {
+		reply admin.Upgrade
+		want  string
+	}{
+		{admin.Upgrade{Level: 12, Next: 12, Members: []admin.Daemon{old, newer}}, "nn1 runs version 0.11.0: upgrade it"},
+		{admin.Upgrade{Level: 12, Next: 12, Members: []admin.Daemon{old}}, ""},
+		{admin.Upgrade{Level: 12, Next: 13, Members: []admin.Daemon{newer}}, ""},
+		{admin.Upgrade{Level: 12, Next: 12, Members: []admin.Daemon{old, newer}, Obstacle: "its own"}, "its own"},
+	} {
+		if got := obstacle(test.reply); got != test.want {
+			t.Errorf("%+v: %q", test.reply, got)
+		}
+	}
+}
+
 func TestDescribeMembers(t *testing.T) {
 	led := admin.Group{
 		Term: 3, NodeID: "nn1", AppliedIndex: 9, Leader: &admin.Address{ID: "nn1"},
