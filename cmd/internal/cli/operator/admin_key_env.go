@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
@@ -59,7 +60,7 @@ func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, 
 	if err != nil {
 		return userAccess{}, err
 	}
-	status, err := c.Status(ctx)
+	status, err := statusWithGateways(ctx, c)
 	if err != nil {
 		return userAccess{}, err
 	}
@@ -75,6 +76,22 @@ func findAccess(ctx context.Context, c *admin.Client, name string) (userAccess, 
 	security, err := c.Security(ctx)
 	access.CA = security.CA
 	return access, err
+}
+
+// statusWithGateways waits for the heartbeats from which a new leader learns of the gateways.
+func statusWithGateways(ctx context.Context, c *admin.Client) (health.Status, error) {
+	const pause, timeout = 250 * time.Millisecond, 30 * time.Second
+	unheard := func(n health.DataNode) bool { return n.State == admin.StateUp && n.Version == "" }
+	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); {
+		status, err := c.Status(ctx)
+		if server, _ := s3bucket.WorkingGateway(&status); err != nil || server != nil || !status.Servers || !slices.ContainsFunc(status.DataNodes, unheard) {
+			return status, err
+		}
+		if err := dfs.Sleep(ctx, pause); err != nil {
+			return status, err
+		}
+	}
+	return health.Status{}, dfs.Errorf(dfs.Unavailable, "the servers have not reported their gateways to the leader; see 'dfs status', and try again")
 }
 
 // script is for a POSIX shell to source. S3 tools read a CA only from a file, so it writes one.
