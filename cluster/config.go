@@ -158,6 +158,7 @@ type Config struct {
 	SnapshotThreshold uint64        // entries between two snapshots; default: as many as take as long to replay as the last one took to load or to write
 	SnapshotInterval  time.Duration // how often to look whether one is due; default 30s
 	TrailingLogs      uint64        // entries kept behind a snapshot, >= SnapshotThreshold; default 10240, and without a threshold all since the previous one
+	BootstrapWithAll  bool          // silent peers are waited for without end: they may have a group that the others have lost
 	BootstrapWait     time.Duration // for silent peers, before a majority of empty ones begins; default 10s
 	DiskTimeout       time.Duration // a write that takes longer is Fatal; default 10s
 

@@ -95,7 +95,7 @@ func (f *formation) formWithPeers(ctx context.Context) error {
 			return nil
 		case found.cluster != "":
 			return f.seekAdmission(ctx, found.cluster)
-		case found.mayBootstrap(time.Since(begun) >= f.cfg.BootstrapWait):
+		case found.mayBootstrap(!f.cfg.BootstrapWithAll && time.Since(begun) >= f.cfg.BootstrapWait):
 			return f.bootstrap(f.cfg.Peers)
 		}
 		if time.Since(logged) >= surveyLogEvery {

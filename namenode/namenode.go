@@ -272,6 +272,7 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 		Listener:          n.config.RaftListener,
 		Network:           n.config.Network,
 		Peers:             n.config.Peers,
+		BootstrapWithAll:  n.config.Server,
 		MovedTo:           n.config.MovedTo,
 		Party:             n.guard.Party,
 		Incarnation:       n.incarnation,

@@ -96,3 +96,22 @@ func TestPeersSurviveTheWipeOfAnyServer(t *testing.T) {
 		})
 	}
 }
+
+// Two empty servers cannot know whether they are new, or have lost the cluster that the third still has.
+func TestPeersFoundAClusterOnlyWithAll(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := New(t)
+		b.must(os.WriteFile(b.Path(secretFile), []byte(credential.NewSecret().Text()), 0o600))
+		for range 3 {
+			b.NewServer(Server{Disks: []int64{8 << 30}})
+		}
+		w := &voteWatch{b, admin.New(b.Client())}
+		w.startWithPeers("s1", "s2")
+		time.Sleep(2 * time.Minute)
+		if status, err := w.operator.Status(t.Context()); err == nil && status.Leader != "" {
+			t.Fatalf("%s leads a cluster without s3", status.Leader)
+		}
+		w.startWithPeers("s3")
+		w.awaitWhole()
+	})
+}
