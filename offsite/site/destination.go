@@ -48,7 +48,7 @@ type Destination struct {
 	dirs    sync.Map // of directory, by Entry.Path
 	quotas  sync.Map // in a dry run, the archived client.Quota of each directory, by its path in the cluster
 	refused sync.Map // the replication factors for which the cluster has too few DataNodes
-	lost    sync.Map // the bucket and key of each current version that could not be written
+	lost    sync.Map // each *lostVersion by its bucket and key
 
 	writers *semaphore.Weighted // see put
 }
@@ -453,7 +453,7 @@ func (zeros) Read(p []byte) (int, error) {
 func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bool) error {
 	ctx, name := d.at(ctx, dir)
 	if d.isVersionedBucket(name, dir) {
-		if err := d.removeStages(ctx, name); err != nil {
+		if err := cmp.Or(d.hideStale(ctx, name), d.removeStages(ctx, name)); err != nil {
 			return err
 		}
 	}

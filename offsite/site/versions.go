@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -75,22 +76,62 @@ func (d *Destination) stage(ctx context.Context, name string, e *archive.Entry, 
 	return d.Client.Copy(ctx, kept, name, client.Placing{Replace: true})
 }
 
-// noteStale takes the outcome of writeVersion, and returns it. It warns when an older version has
-// become current in the place of one that failed, since applications then read old data.
+// lostVersion is the current version of a key that could not be written.
+type lostVersion struct {
+	bucket, key string
+	serial      uint64
+
+	mu      sync.Mutex
+	standIn *dfs.ArchivedVersion // the older one that this restore has made current, or nil
+}
+
+// noteStale takes the outcome of writeVersion, and returns it. It finds the older versions that
+// become current in the place of one that failed.
 func (d *Destination) noteStale(ctx context.Context, e *archive.Entry, outcome error) error {
 	bucket, key, version := d.versionOf(e)
 	object := bucket + "/" + key
 	if outcome != nil && !e.Noncurrent() {
-		d.lost.Store(object, true)
+		d.lost.Store(object, &lostVersion{bucket: bucket, key: key, serial: version.Serial})
 	}
-	if _, lost := d.lost.Load(object); outcome != nil || !lost || version.Marker {
+	value, isLost := d.lost.Load(object)
+	if outcome != nil || !isLost {
 		return outcome
 	}
+	lost := value.(*lostVersion)
+	lost.mu.Lock()
+	defer lost.mu.Unlock()
 	_, there, err := d.stat(ctx, e)
 	if err == nil && there.Latest {
-		d.Warn(fmt.Sprintf("%.300q shows the older version %s, since its current one is not restored; a later restore needs --force for it", object, version.ID()))
+		lost.standIn = &version
 	}
 	return err
+}
+
+// hideStale puts a delete marker over each of those in a bucket, or applications would read old data.
+func (d *Destination) hideStale(ctx context.Context, bucket string) error {
+	for object, value := range d.lost.Range {
+		lost := value.(*lostVersion)
+		lost.mu.Lock()
+		standIn := lost.standIn
+		lost.mu.Unlock()
+		if lost.bucket != bucket || standIn == nil || standIn.Marker {
+			continue
+		}
+		// Just below the lost version, the marker lets a later restore give that its ID.
+		marker := dfs.ArchivedVersion{Serial: lost.serial - 1, Marker: true, Since: time.Now().UnixMilli()}
+		var err error
+		if lost.serial > standIn.Serial+1 && marker.Check() == nil {
+			request := protocol.RestoreVersionRequest{Path: bucket, Key: lost.key, Version: marker, Replace: true}
+			err = call(ctx, d.Client, protocol.RestoreVersion, leader.Call{Body: request, Out: new(protocol.ObjectReply)})
+		} else {
+			_, err = d.Client.Bucket(bucket).Delete(ctx, lost.key, client.DeleteObjectOptions{})
+		}
+		if err != nil {
+			return dfs.Errorf(dfs.CodeOf(err), "%.300q shows the older version %s, since its current one is not restored: %w", object, standIn.ID(), err)
+		}
+		d.Warn(fmt.Sprintf("%.300q has a delete marker in the place of its current version, which is not restored", object))
+	}
+	return nil
 }
 
 // stat looks at what has the key of an entry that is an alias or Versioned.

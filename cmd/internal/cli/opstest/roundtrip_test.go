@@ -435,6 +435,14 @@ func TestARestoreIntoASmallerCluster(t *testing.T) {
 		s.dfs(0, "3 files", "offsite", "run", "/", target)
 		s.must(s.near.MkdirAll(ctx, "/limited"))
 		s.must(s.near.SetQuota(ctx, "/limited", client.Quota{Bytes: 450_000}))
-		s.dfs(1, `"/limited/b/dedup/a" shows the older version`, "offsite", "restore", target, "dfs:/limited")
+		s.dfs(1, `"/limited/b/dedup/a" has a delete marker`, "offsite", "restore", target, "dfs:/limited")
+		s.dfs(1, "", "cat", "/limited/b/dedup/a")
+		s.must(s.near.SetQuota(ctx, "/limited", client.Quota{}))
+		s.dfs(0, "", "offsite", "restore", target, "dfs:/limited")
+		original, err := s.near.Bucket("/b").Stat(ctx, "dedup/a", "")
+		s.must(err)
+		if restored, err := s.near.Bucket("/limited/b").Stat(ctx, "dedup/a", ""); err != nil || restored.VersionID != original.VersionID || restored.Size != original.Size {
+			t.Errorf("the second restore has brought %+v, %v; want %+v", restored, err, original)
+		}
 	})
 }
