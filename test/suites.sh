@@ -199,7 +199,7 @@ run_quickstart() {
 }
 
 suite mount-kernel always root
-run_mount_kernel() { process_test ./test/faces -timeout=0 -run='^TestThroughTheKernel(WithRefusals)?$' -kernel -faults="${TIME:-30s}"; }
+run_mount_kernel() { process_test ./test/faces -timeout=0 -run='^TestThroughTheKernel(WithRefusals|NoAcceptedWriteIsLost)?$' -kernel -faults="${TIME:-30s}"; }
 
 suite posix always root
 run_posix() { go_test ./mount -run=Posix -long-posix; }

@@ -12,6 +12,8 @@ var (
 	programsFlag    = flag.Bool("programs", false, "run git, Go, SQLite, PostgreSQL and others on mounts")
 	kernelFlag      = flag.Bool("kernel", false, "make random calls on two mounts, for as long as -faults says")
 	kernelPauseFlag = flag.Duration("kernel-pause", 2*time.Millisecond, "the longest pause between two calls of a thread in TestThroughTheKernel")
+	sideBySideFlag  = flag.Int("side-by-side", 25, "how many of the -rounds seeds of TestThroughTheKernelNoAcceptedWriteIsLost run at once")
+	oneSeedFlag     = flag.Uint64("one-seed", 0, "run only this seed of that test")
 	mountsFlag      = flag.String("mounts", "", "three mounts of one directory, with commas between, for the tests of the suite guest")
 	s3ClientsFlag   = flag.Bool("s3-clients", false, "run mc, OpenTofu, pgBackRest and the Docker registry")
 	desktopsFlag    = flag.Bool("desktops", false, "run GNOME's GIO and LibreOffice")

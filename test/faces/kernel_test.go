@@ -59,7 +59,7 @@ func (s *slot) check(floor uint32, read func([]byte) error) error {
 
 // machine is a mount, with the shared file open and mapped.
 type machine struct {
-	dir            string
+	dir, name      string // of the mount, and of the file in it
 	top, file, log *os.File
 	mapped         []byte
 	slots          []*slot
@@ -71,7 +71,6 @@ type history struct {
 	holders, count atomic.Int64 // of the lock, and of the updates under it
 	lines, calls   atomic.Int64
 
-	// A call that is refused may or may not have had its effect. All others must.
 	refusals     bool // are expected
 	refused      atomic.Int64
 	refusedLines sync.Map
@@ -151,7 +150,7 @@ func (k kernelThread) sync() error {
 func (k kernelThread) open() error {
 	s := pick(k.random, k.other.slots)
 	return s.check(s.synced.Load(), func(data []byte) error {
-		f, err := os.Open(k.file.Name())
+		f, err := os.Open(k.dir + k.other.name)
 		if err != nil {
 			return err
 		}
@@ -270,7 +269,7 @@ func (k kernelThread) run(t *testing.T, role []kernelCall, over *atomic.Bool) {
 
 // newMachine gives a mount every second page. Half of those have two slots, so that threads share pages.
 func newMachine(dir string, number int) *machine {
-	m := &machine{dir: dir}
+	m := &machine{dir: dir, name: "/shared"}
 	for i := range pagesOfAMount {
 		size := kernelPage >> (i % 2)
 		for offset := 0; offset < kernelPage; offset += size {
@@ -287,7 +286,7 @@ func (m *machine) begin() (err error) {
 	if m.log, err = os.OpenFile(m.dir+"/log", os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644); err != nil {
 		return err
 	}
-	if m.file, err = os.OpenFile(m.dir+"/shared", os.O_RDWR, 0); err != nil {
+	if m.file, err = os.OpenFile(m.dir+m.name, os.O_RDWR, 0); err != nil {
 		return err
 	}
 	m.mapped, err = syscall.Mmap(int(m.file.Fd()), 0, ballastOffset, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
@@ -324,7 +323,7 @@ func TestThroughTheKernel(t *testing.T) {
 }
 
 // TestThroughTheKernelWithRefusals makes the same calls while each refusal comes and goes. A call may then fail with
-// the error of the refusal. The files stay open, so every write that has succeeded must stay.
+// the error of the refusal. Each mount maps a file of its own, so every write that has succeeded must stay.
 func TestThroughTheKernelWithRefusals(t *testing.T) {
 	if !*kernelFlag {
 		t.Skip("the suite mount-kernel runs this")
@@ -364,11 +363,14 @@ func callAtRandom(t *testing.T, first, second string, past *history, meanwhile f
 	random := faults.Random(t)
 	one, two := newMachine(first, 0), newMachine(second, 1)
 	one.other, two.other = two, one
-	slots, initial := append(one.slots, two.slots...), make([]byte, kernelFileSize)
-	for _, s := range slots {
+	if past.refusals { // after a refusal, one of two writers loses the file
+		two.name = "/second"
+	}
+	initial := make([]byte, kernelFileSize)
+	for _, s := range slices.Concat(one.slots, two.slots) {
 		copy(initial[s.offset:], s.content(0))
 	}
-	check(t, errors.Join(os.WriteFile(one.dir+"/shared", initial, 0o644), os.WriteFile(one.dir+"/counter", []byte("0"), 0o644)))
+	check(t, errors.Join(os.WriteFile(one.dir+one.name, initial, 0o644), os.WriteFile(one.dir+two.name, initial, 0o644), os.WriteFile(one.dir+"/counter", []byte("0"), 0o644)))
 	check(t, errors.Join(one.begin(), two.begin()))
 
 	var over atomic.Bool
@@ -391,22 +393,24 @@ func callAtRandom(t *testing.T, first, second string, past *history, meanwhile f
 	threads.Wait()
 	check(t, errors.Join(one.end(), two.end()))
 	t.Logf("%d calls, %d of them refused; %d updates under the lock", past.calls.Load(), past.refused.Load(), past.count.Load())
-	return func(dir string) { past.verify(t, dir, slots) }
+	return func(dir string) { past.verify(t, dir, one, two) }
 }
 
 // verify compares the files with what the threads have done.
-func (past *history) verify(t *testing.T, dir string, slots []*slot) {
+func (past *history) verify(t *testing.T, dir string, machines ...*machine) {
 	if got, want := readFile(t, dir+"/counter"), fmt.Sprint(past.count.Load()); got != want && !past.countInDoubt.Load() {
 		t.Errorf("the counter is %s in the end, want %s", got, want)
 	}
-	stored := readFile(t, dir+"/shared")
-	for _, s := range slots {
-		err := s.check(s.written.Load(), func(data []byte) error {
-			copy(data, stored[s.offset:])
-			return nil
-		})
-		if err != nil {
-			t.Errorf("in the end: %v", err)
+	for _, m := range machines {
+		stored := readFile(t, dir+m.name)
+		for _, s := range m.slots {
+			err := s.check(s.written.Load(), func(data []byte) error {
+				copy(data, stored[s.offset:])
+				return nil
+			})
+			if err != nil {
+				t.Errorf("in the end: %v", err)
+			}
 		}
 	}
 	lines, distinct := strings.Fields(readFile(t, dir+"/log")), make(map[string]bool)
@@ -416,8 +420,10 @@ func (past *history) verify(t *testing.T, dir string, slots []*slot) {
 	want := 0
 	for number := range past.lines.Load() {
 		line := fmt.Sprint(number + 1)
-		if _, refused := past.refusedLines.Load(line); !refused || distinct[line] {
+		if _, refused := past.refusedLines.Load(line); !refused {
 			want++
+		} else if distinct[line] {
+			t.Errorf("the log has line %s, whose write has failed", line)
 		}
 	}
 	if len(lines) != want || len(distinct) != want {
