@@ -94,7 +94,7 @@ func (tx *transaction) endLease(token uint64) bool {
 // ExpireLease ends a lease, unless it was renewed since the leader looked.
 type ExpireLease struct {
 	Token, Renewals uint64
-	File            *uint64 // unless nil, the session stays, and loses only its locks on this inode
+	File            *uint64 // unless nil, the session stays, and loses only this inode, with its locks
 }
 
 func (c *ExpireLease) code(x *codec.Coder) {
@@ -108,6 +108,9 @@ func (c *ExpireLease) tailLevel() uint64 { return levelOfInodeTail(c.File) }
 func (c *ExpireLease) apply(tx *transaction) (Result, error) {
 	switch l, ok := tx.leases.Get(c.Token); {
 	case !ok || l.Renewals != c.Renewals:
+	case c.File != nil && tx.level >= dfs.Level012:
+		tx.open.RevokeFile(c.Token, *c.File)
+		tx.unlocked = true
 	case c.File != nil:
 		tx.open.Revoke(c.Token, *c.File)
 		tx.unlocked = true

@@ -11,7 +11,8 @@ import (
 )
 
 // A session that has not been renewed for its time is silent. It loses a lock only when somebody asks for that
-// lock. The leader measures the silence and decides (namenode/internal/duties/leases.go); this file has what it needs to know.
+// lock, and an open file only when somebody else edits that file. The leader measures the silence and decides
+// (namenode/internal/duties/leases.go); this file has what it needs to know.
 
 func codeInodeTail(x *codec.Coder, inode **uint64) {
 	codec.Tail(x, dfs.ConvergenceLevel, inode, (*codec.Coder).Uint)
@@ -24,7 +25,7 @@ func levelOfInodeTail(inode *uint64) uint64 {
 	return dfs.ConvergenceLevel
 }
 
-// checkRevoked fences a session that may still rely on locks which it has lost.
+// checkRevoked fences a session that may still rely on locks which it has lost, or has older writes than the file.
 func (tx *transaction) checkRevoked(session, inode uint64) error {
 	if tx.open.IsRevoked(session, inode) {
 		return dfs.Errorf(dfs.Conflict, "session %d was silent, and another has asked for its locks on inode %d; open and lock the file again", session, inode)
@@ -130,4 +131,48 @@ func (s *State) mustBeUnlocked(command Command) (paths []dfs.Path, deep bool) {
 	}
 	f, _ := s.footprintOf(command)
 	return f.changes, deep
+}
+
+// SessionsOvertakenBy returns the file that a command edits in place, if the caller may give it, and the other
+// sessions that have that file open and have not lost it yet.
+func (s *State) SessionsOvertakenBy(command Command, by access.Caller) (inode uint64, tokens []uint64) {
+	target, writer := s.editedBy(command)
+	if s.level < dfs.Level012 || target.Path.IsZero() {
+		return 0, nil
+	}
+	file, _, err := s.tree.Find(target.Path, target.Inode)
+	if err != nil {
+		return 0, nil
+	}
+	if v, err := s.As(by); err != nil || v.Permit(command) != nil { // Apply refuses it
+		return 0, nil
+	}
+	for _, p := range s.open.PinsOf(file.ID) {
+		if p.Session != writer && !s.open.IsRevoked(p.Session, file.ID) {
+			tokens = append(tokens, p.Session)
+		}
+	}
+	return file.ID, tokens
+}
+
+// editedBy returns the file whose content a command changes in place, or the zero Target, and the session that it names.
+func (s *State) editedBy(command Command) (_ Target, session uint64) {
+	var path dfs.Path
+	var terms dfs.Terms
+	switch c := command.(type) {
+	case *Write:
+		return c.Target, c.Session
+	case *putFileOwn:
+		return s.editedBy(&c.PutFile)
+	case *PutFile:
+		path, terms = c.Path, orZero(c.Terms)
+	case *Commit:
+		if u, err := s.store.Open.Get(c.Upload); err == nil && c.Final && !u.Late.IsZero() {
+			path, terms = u.Late, orZero(termsOf(u, c.Terms))
+		}
+	}
+	if !terms.Append && terms.Inode == 0 {
+		return Target{}, 0
+	}
+	return Target{path, terms.Inode}, 0
 }

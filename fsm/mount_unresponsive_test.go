@@ -46,3 +46,40 @@ func TestRevokedLocksFenceOneFileUntilAcknowledged(t *testing.T) {
 	r.must(&EndLease{silent})
 	r.m = restored(t, r.m)
 }
+
+func TestASessionLosesAFileThatAnotherEdits(t *testing.T) {
+	r := securedRig(t)
+	r.raiseTo(dfs.Level011)
+	silent, other := r.must(&TakeLease{Seconds: 30}).ID, r.must(&TakeLease{Seconds: 30}).ID
+	file := RefOf(r.path("/f"))
+	file.Inode = r.must(&MakeNode{At: file}).ID
+	for _, session := range []uint64{silent, other} {
+		r.must(&KeepOpen{Session: session, Pin: []dfs.Ref{file}})
+	}
+	write := func(session uint64) *Write {
+		return &Write{Target: Target{r.path("/f"), file.Inode}, Session: session, Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: 1}}}
+	}
+	overtakes := func(command Command, by access.Caller, want ...uint64) {
+		t.Helper()
+		if _, got := r.m.Freeze().SessionsOvertakenBy(command, by); !slices.Equal(got, want) {
+			t.Errorf("%T overtakes the sessions %v, want %v", command, got, want)
+		}
+	}
+	revoke := &ExpireLease{Token: silent, Renewals: 1, File: &file.Inode}
+	overtakes(write(other), access.Caller{})
+	r.must(revoke)
+	r.must(write(silent)) // it had no lock to lose
+
+	r.raiseTo(dfs.Level012)
+	overtakes(write(other), access.Caller{}, silent)
+	overtakes(write(other), r.key("reader", "read:/"))
+	overtakes(&PutFile{Path: r.path("/f"), Terms: &dfs.Terms{Append: true}}, access.Caller{}, silent, other)
+	overtakes(&PutFile{Path: r.path("/f"), Overwrite: true}, access.Caller{})
+	r.must(revoke)
+	r.m = restored(t, r.m)
+	overtakes(write(other), access.Caller{})
+	r.must(write(other))
+	r.refused(dfs.Conflict, write(silent))
+	r.must(&KeepOpen{Session: silent, Acknowledge: &file.Inode})
+	r.must(write(silent))
+}

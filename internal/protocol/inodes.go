@@ -92,11 +92,11 @@ type KeepOpenReply struct {
 	Pinned int       `json:"pinned"`
 	File   *File     `json:"file,omitempty"` // at Edit, with its first extents
 	Room   *dfs.Room `json:"room,omitempty"` // of its directory, if the caller may know it
-	// Revoked are the inodes whose locks the session has lost while it was silent. A response to Edit has none.
+	// Revoked are the inodes that the session has lost, with their locks, while it was silent. A response to Edit has none.
 	Revoked []uint64 `json:"revoked,omitempty"`
 }
 
-// MaxRevoked bounds KeepOpenReply.Revoked. A session has no more files with locks.
+// MaxRevoked bounds KeepOpenReply.Revoked. A session has no more files with locks; others follow when these are acknowledged.
 const MaxRevoked = 1 << 14
 
 // LockFileRequest is the body of POST /inodes/lock.

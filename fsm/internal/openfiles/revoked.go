@@ -17,6 +17,14 @@ func (t *Table) Revoke(session, inode uint64) {
 	}
 }
 
+// RevokeFile is Revoke that also records a file which the session has only pinned.
+func (t *Table) RevokeFile(session, inode uint64) {
+	t.Revoke(session, inode)
+	if t.Pinned(session, inode) {
+		t.revoked.Set(pinKey{session, inode})
+	}
+}
+
 // Acknowledge notes that a session knows of the loss of its locks on a file.
 func (t *Table) Acknowledge(session, inode uint64) { t.revoked.Delete(pinKey{session, inode}) }
 

@@ -19,7 +19,7 @@ const (
 // full time.
 //
 // A session that is past its time becomes silent, and a renewal revives it. A silent session loses
-// what somebody asks for: the locks of one file or, if it is exclusive, its whole lease. Unasked, it ends:
+// what somebody asks for: one file with its locks, also by writing to it, or, if it is exclusive, its whole lease. Unasked, it ends:
 //
 //   - if it is exclusive, when its root is deleted;
 //   - at once, if it has no open files;
@@ -132,14 +132,22 @@ func (d *Duties) EndIfSilent(tokens []uint64) {
 	}
 }
 
-// MakeWay ends the silent exclusive sessions whose leases would refuse a command.
+// MakeWay ends the silent exclusive sessions whose leases would refuse a command. It also takes the file that the
+// command edits from silent sessions, which may come back with older writes to it.
 func (d *Duties) MakeWay(command fsm.Command, request fsm.Asked) {
 	if len(d.leases.silentSessions()) == 0 {
 		return
 	}
-	var holders []uint64
-	d.leases.Read(func(s *fsm.State) { holders = s.ExclusiveInTheWay(command, request.By) })
+	var holders, overtaken []uint64
+	var inode uint64
+	d.leases.Read(func(s *fsm.State) {
+		holders = s.ExclusiveInTheWay(command, request.By)
+		inode, overtaken = s.SessionsOvertakenBy(command, request.By)
+	})
 	d.EndIfSilent(holders)
+	for _, session := range overtaken {
+		d.RevokeIfSilent(session, inode)
+	}
 }
 
 // RevokeIfSilent takes the locks on a file from a session, if that is silent. It tells whether it has
