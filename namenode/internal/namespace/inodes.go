@@ -161,6 +161,7 @@ func (n *Namespace) changeInodes(c *calls.Call, command fsm.Command, refs ...dfs
 	case *fsm.MakeNode, *fsm.LinkName, *fsm.RemoveName:
 		wanted = append(wanted, dfs.Ref{Dir: last.Dir})
 	}
+	var opensIn dfs.Path
 	// The change has happened, also if the key is gone by now.
 	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		answer.Index = s.AppliedIndex()
@@ -172,11 +173,14 @@ func (n *Namespace) changeInodes(c *calls.Call, command fsm.Command, refs ...dfs
 		}
 		if made, is := command.(*fsm.MakeNode); is && made.Session != 0 {
 			if dir, err := v.Locate(dfs.Ref{Dir: last.Dir}); err == nil {
-				answer.Room = quotaRoom(v, dir)
+				opensIn = dir
 			}
 		}
 		return nil
 	})
+	if !opensIn.IsZero() {
+		answer.Room = n.roomToWrite(c, opensIn)
+	}
 	return calls.OK(answer), nil
 }
 

@@ -49,7 +49,6 @@ func (n *Namespace) keepOpen(c *calls.Call) (calls.Reply, error) {
 // describeEditable refuses a file that the caller could not both read and edit.
 func (n *Namespace) describeEditable(c *calls.Call, path dfs.Path) (*protocol.File, *dfs.Room, error) {
 	var file fsm.File
-	var room *dfs.Room
 	locate := n.locatorForReaders(nil)
 	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
 		if err := v.Preflight(dfs.Planned{Op: dfs.PlanEdit, Path: path}, make(map[uint64]dfs.Usage)); err != nil {
@@ -59,20 +58,28 @@ func (n *Namespace) describeEditable(c *calls.Call, path dfs.Path) (*protocol.Fi
 			return err
 		}
 		locate.add(s, &file)
-		room = quotaRoom(v, path.Parent())
 		return nil
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	return new(locate.file(c, &file)), room, nil
+	return new(locate.file(c, &file)), n.roomToWrite(c, path.Parent()), nil
 }
 
-// quotaRoom returns nil for a directory that is hidden from the caller.
-func quotaRoom(v fsm.View, dir dfs.Path) *dfs.Room {
-	room, err := v.Room(dir)
+// roomToWrite returns the room of a directory for a mount that opens a file there, or nil if it is hidden from the caller.
+func (n *Namespace) roomToWrite(c *calls.Call, dir dfs.Path) *dfs.Room {
+	var room dfs.Room
+	var policy dfs.StoragePolicy
+	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+		room, err = v.Room(dir)
+		policy = s.PolicyAt(dir)
+		return err
+	})
 	if err != nil {
 		return nil
+	}
+	if l := n.Duties(); l != nil {
+		room.Full = l.Flights.Full(policy.Redundancy().Replication())
 	}
 	return &room
 }
