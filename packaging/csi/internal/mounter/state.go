@@ -70,10 +70,28 @@ func (m *mounter) load() (staged []*volume, err error) {
 		case r.Boot == m.boot:
 			staged = append(staged, m.newVolume(r))
 		default:
-			if err := os.RemoveAll(dir); err != nil {
+			if err := removeVolumeDir(dir); err != nil {
 				m.Log.Error("an outdated record cannot be removed", "error", err)
 			}
 		}
 	}
 	return staged, nil
+}
+
+// removeVolumeDir first moves the files in which the mount has saved lost writes up into the state directory.
+func removeVolumeDir(dir string) error {
+	spool := filepath.Join(dir, spoolDir)
+	entries, err := os.ReadDir(spool)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, entry := range entries {
+		if saved, _ := filepath.Match("dfs-saved-*", entry.Name()); !saved {
+			continue
+		}
+		if err := os.Rename(filepath.Join(spool, entry.Name()), filepath.Join(filepath.Dir(dir), entry.Name())); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(dir)
 }

@@ -275,11 +275,11 @@ func (v *volume) stop(ctx context.Context) error {
 	return v.process.terminate()
 }
 
-// discard leaves nothing of the volume on this node.
+// discard leaves nothing of the volume on this node but the writes that its mount has saved.
 func (v *volume) discard() error {
 	v.process.kill()
 	if err := mounts.Detach(v.Staging); err != nil {
 		return err
 	}
-	return os.RemoveAll(v.dir)
+	return removeVolumeDir(v.dir)
 }
