@@ -51,7 +51,10 @@ type Draft struct {
 	saving   bool                         // see BeginSave
 	finished bool                         // the cluster needs no FinishSave for the last commit
 
-	refusedSince time.Time // valid while the buffer has a refusal; see draftrefusal.go
+	// See draftrefusal.go.
+	refusedSince time.Time // valid while the buffer has a refusal
+	base         uint64    // the version on which the changes were made
+	guarded      bool      // the commit fails unless the file is still at base
 
 	// Readers hold mu to look at what follows, and the owner holds it to change that. Only layout and
 	// readers are changed by others too. It is never held during a request.
@@ -210,7 +213,13 @@ func (d *Draft) check(offset, length int64) error {
 
 // fail keeps an error, which may be nil, for all later calls.
 func (d *Draft) fail(err error) error {
-	if err != nil {
+	switch {
+	case err == nil:
+	case d.shared: // the changes can be saved until Close
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.failure = outcome(err)
+	default:
 		d.abandon(err)
 	}
 	return d.failure
@@ -231,6 +240,9 @@ func (d *Draft) change(appends bool) error {
 	if d.partial != nil { // the commit takes the layout for whole, if it has one
 		d.partial = nil
 		d.layout.Clear()
+	}
+	if !d.changed {
+		d.base = d.entry.Version
 	}
 	d.appending, d.changed = appends, true
 	return nil
@@ -263,16 +275,17 @@ func (d *Draft) Append(p []byte) (int, error) {
 }
 
 func (d *Draft) write(p []byte, offset int64) (int, error) {
-	if err := d.buffer.write(p, offset); err != nil {
-		if !d.keepsRefused() {
+	if n, err := d.buffer.write(p, offset); err != nil {
+		if !d.shared {
 			return 0, d.fail(err)
 		}
 		// The earlier changes are whole, as when the spool is full. The size stays, so no part of an append does.
 		d.mu.Lock()
 		d.buffer.truncate(d.end)
 		d.mu.Unlock()
+		n = int(max(0, min(int64(n), d.end-offset)))
 		d.resetIfEmpty()
-		return 0, outcome(err)
+		return n, outcome(err)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -385,4 +398,5 @@ func (d *Draft) committed(entry Entry, edits []dfs.Edit) {
 	d.buffer.release()
 	d.entry = entry
 	d.cut, d.end, d.appending, d.changed = uncut, 0, false, false
+	d.guarded = false
 }

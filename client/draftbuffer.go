@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"sync"
 
@@ -35,15 +36,17 @@ type writeBuffer struct {
 	refusal error   // of the last try to store the changes; the log then grows by no chunk
 }
 
-func (b *writeBuffer) write(p []byte, offset int64) error {
-	for len(p) > 0 {
-		n, err := b.writeSome(p[:min(int64(len(p)), spool.PageSize-offset%spool.PageSize)], offset)
+// write returns how many bytes it has taken.
+func (b *writeBuffer) write(p []byte, offset int64) (done int, _ error) {
+	for done < len(p) {
+		at := offset + int64(done)
+		n, err := b.writeSome(p[done:][:min(int64(len(p)-done), spool.PageSize-at%spool.PageSize)], at)
 		if err != nil {
-			return err
+			return done, cmp.Or(b.refusal, err) // that is why it has needed the spool
 		}
-		p, offset = p[n:], offset+int64(n)
+		done += n
 	}
-	return nil
+	return done, nil
 }
 
 // writeSome takes some bytes of one page.

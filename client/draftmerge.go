@@ -25,6 +25,10 @@ func (d *Draft) OnFenced(reclaim func(context.Context) (session uint64)) { d.rec
 // stays, and on the same bytes the last commit wins. It sends only the bytes that were changed, and
 // holes stay holes. It also works on a file that is deleted and pinned. For a draft that is not
 // shared it is Commit.
+//
+// After an error the draft keeps its changes, and Merge can be called again, unless Err says otherwise.
+// It then fails with ErrConflict if somebody else has written to the file since the first of
+// those changes, unless they are appends.
 func (d *Draft) Merge(attributes Attributes) error {
 	if !d.shared {
 		return d.Commit(attributes)
@@ -35,15 +39,16 @@ func (d *Draft) Merge(attributes Attributes) error {
 	err := d.prepareRetry()
 	if err == nil {
 		allLocal := d.buffer.sent == 0
-		err = d.sendEdits(attributes, dfs.Condition{})
+		err = d.sendEdits(d.sending, attributes, d.condition())
 		if allLocal && dfs.CodeOf(err) == dfs.NotFound { // the upload may have expired during an outage
-			err = d.sendEdits(attributes, dfs.Condition{})
+			err = d.sendEdits(d.sending, attributes, d.condition())
 		}
 	}
-	if d.refuse(err) {
-		return outcome(err)
+	if d.appending && dfs.CodeOf(err) == dfs.UnknownOutcome { // it must not be stored twice
+		return d.fail(err)
 	}
-	return d.fail(err)
+	d.refuse(err)
+	return outcome(err)
 }
 
 // Resize merges a shared draft, and then sets the size of the file and some attributes at once. If that
@@ -56,7 +61,7 @@ func (d *Draft) Resize(size int64, attributes Attributes) error {
 		return err
 	}
 	err := d.Merge(Attributes{})
-	if d.buffer.refusal != nil && size <= d.Size() {
+	if d.buffer.refusal != nil && d.failure == nil && size <= d.Size() {
 		return d.shrinkRefused(size, attributes)
 	}
 	if err != nil {
@@ -90,7 +95,7 @@ func (d *Draft) ref() protocol.FileRef {
 }
 
 // sendEdits commits the changes as one write.
-func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err error) {
+func (d *Draft) sendEdits(ctx context.Context, attributes Attributes, condition dfs.Condition) (err error) {
 	b := &d.buffer
 	staging := b.staging
 	if b.refusal != nil { // its chunks are read back, and go into a new upload
@@ -106,9 +111,9 @@ func (d *Draft) sendEdits(attributes Attributes, condition dfs.Condition) (err e
 	options.Size, options.Write = rest.size, write
 	var staged int64 // the chunk size of the staging, which the file has from now on
 	if staging == nil {
-		_, err = d.c.uploads.Store(d.sending, d.path, rest, options, d.scratch.commits)
+		_, err = d.c.uploads.Store(ctx, d.path, rest, options, d.scratch.commits)
 	} else {
-		_, err = staging.Commit(d.sending, options, d.keeps, func(ctx context.Context, u *upload.Upload) (chunks []protocol.CommittedChunk, err error) {
+		_, err = staging.Commit(ctx, options, d.keeps, func(ctx context.Context, u *upload.Upload) (chunks []protocol.CommittedChunk, err error) {
 			if err := staging.Wait(); err != nil {
 				return nil, err
 			}

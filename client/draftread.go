@@ -49,7 +49,7 @@ func (d *Draft) ReadAt(p []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	for {
-		if err := d.settle(offset + min(int64(len(p)), uncut-offset)); d.keeps(err) {
+		if err := d.settle(offset + min(int64(len(p)), uncut-offset)); err != nil && d.failure == nil {
 			return d.readRefusedAppends(p, offset)
 		} else if err != nil {
 			return 0, err

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"io"
 	"slices"
 	"time"
@@ -9,12 +10,12 @@ import (
 	"github.com/dfs-go/dfs-go/client/internal/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/draftread"
-	"github.com/dfs-go/dfs-go/internal/outage"
 )
 
-// A shared draft under outage.KeepRefused survives a refusal of its commit, or of a chunk that it sends ahead. From
-// then until a commit succeeds:
+// A shared draft survives the failure of its commit, or of a chunk that it sends ahead. Whether that is a refusal
+// which will end is for its owner to judge. From then until a commit succeeds:
 //
+//   - It is guarded: its commit may come arbitrarily late, so it names the version on which the changes were made.
 //   - All changes stay readable. Further writes go to the spool, which bounds them.
 //   - The upload of the chunks that were sent ahead stays open, but only to read them back. Each Merge begins a
 //     new upload, so one that fails half way leaves nothing behind that would take the room of the next.
@@ -26,20 +27,15 @@ import (
 const unstageAfter = 10 * time.Second
 
 // keeps tells whether the draft keeps its changes after an error, which may be nil.
-func (d *Draft) keeps(err error) bool {
-	if !d.keepsRefused() || d.failure != nil {
-		return false
-	}
-	switch dfs.CodeOf(err) {
-	case dfs.UnknownOutcome: // the login has ended before the response came. Only an append cannot be sent twice.
-		return !d.appending
-	case dfs.Unavailable, dfs.Timeout: // of reading back a chunk, which does not wait through an outage
-		return true
-	}
-	return outage.IsRefusal(err)
-}
+func (d *Draft) keeps(err error) bool { return d.shared && err != nil }
 
-func (d *Draft) keepsRefused() bool { return d.shared && outage.KeepsRefused(d.sending) }
+// condition is that of the next commit. An append overwrites nothing, however late it comes.
+func (d *Draft) condition() dfs.Condition {
+	if !d.guarded || d.appending {
+		return dfs.Condition{}
+	}
+	return dfs.Condition{Version: d.base}
+}
 
 // refuse is keeps that also records the refusal.
 func (d *Draft) refuse(err error) bool {
@@ -50,6 +46,7 @@ func (d *Draft) refuse(err error) bool {
 		d.refusedSince = time.Now()
 	}
 	d.buffer.refusal = err
+	d.guarded = d.changed
 	return true
 }
 
@@ -61,9 +58,7 @@ func (d *Draft) prepareRetry() error {
 	}
 	leavesRoom := b.sent <= d.scratch.disk.Free()/2 // for other files
 	if b.staging != nil && leavesRoom && time.Since(d.refusedSince) >= unstageAfter {
-		if err := d.unstage(); err != nil && !d.keeps(err) {
-			return err
-		}
+		_ = d.unstage() // the commit reads the same chunks, and says why it cannot
 	}
 	for len(b.changes) > maxChanges && !d.appending {
 		if err := d.sendBatch(); err != nil {
@@ -100,6 +95,7 @@ func (d *Draft) unstage() error {
 func (d *Draft) sendBatch() error {
 	edits, payload := d.edits(d.buffer.changes[:maxChanges], nil)
 	write := d.newWrite(edits, Attributes{})
+	write.Request.If = d.condition()
 	options := d.uploadOptions()
 	options.Size, options.Write = payload.size, write
 	if _, err := d.c.uploads.Store(d.sending, d.path, payload, options, d.scratch.commits); err != nil {
@@ -145,6 +141,9 @@ func (d *Draft) resetIfEmpty() {
 // rebase puts the changes on top of the outcome of a write that has left them out. The caller holds mu.
 func (d *Draft) rebase(write *upload.Write) {
 	d.layout.Clear()
+	if d.base == d.entry.Version && !write.Reply.Foreign {
+		d.base = write.Reply.Version
+	}
 	d.entry.Version, d.entry.Size = write.Reply.Version, write.Reply.Size
 	if e := write.Reply.Entry; e != nil {
 		d.entry = entryOf(*e)
@@ -172,4 +171,52 @@ func (d *Draft) readRefusedAppends(p []byte, offset int64) (n int, err error) {
 		return n, io.EOF
 	}
 	return n, nil
+}
+
+// mergeOrDiscard is Merge that leaves no changes after an error. It waits through no outage.
+func (d *Draft) mergeOrDiscard(attributes Attributes) error {
+	if d.failure != nil || !d.changed {
+		return d.failure
+	}
+	err := d.buffer.refusal
+	if err == nil {
+		err = d.sendEdits(d.ctx, attributes, dfs.Condition{})
+	}
+	if err != nil {
+		d.committed(d.entry, nil)
+	}
+	return outcome(err)
+}
+
+// saveChanges writes the changed bytes at their offsets, and returns the ranges that it has written. It
+// goes on after a chunk that was sent ahead and cannot be read back.
+func (d *Draft) saveChanges(to io.WriterAt) (saved []Range, unread error) {
+	b, page := &d.buffer, make([]byte, spool.PageSize)
+	var start int64
+	if d.appending {
+		start = d.entry.Size
+	}
+	for _, c := range b.changes {
+		for c.Kind != spool.Hole && c.Offset < c.End {
+			n, err := b.read(page, c)
+			if err != nil && !b.isLocal(c) {
+				unread = cmp.Or(unread, outcome(err))
+				c = c.From(min(c.End, c.Offset+b.staging.Behind(c.At)[0].To-c.At))
+				continue
+			}
+			if err == nil {
+				_, err = to.WriteAt(page[:n], start+c.Offset)
+			}
+			if err != nil {
+				return saved, err
+			}
+			if last := len(saved) - 1; last >= 0 && saved[last].Offset+saved[last].Length == start+c.Offset {
+				saved[last].Length += int64(n)
+			} else {
+				saved = append(saved, Range{start + c.Offset, int64(n)})
+			}
+			c = c.From(c.Offset + int64(n))
+		}
+	}
+	return saved, unread
 }

@@ -41,7 +41,7 @@ func (r refusedDrafts) model(name string, spool int64) *draftModel {
 	store(r.t, r.operator, name, m.content, client.UploadOptions{ChunkSize: refusedChunk})
 	entry, err := r.user.Stat(r.t.Context(), name)
 	succeeds(r.t, err)
-	ctx := outage.KeepRefused(outage.Persist(r.t.Context(), new(outage.Monitor)))
+	ctx := outage.Persist(r.t.Context(), new(outage.Monitor))
 	m.d, err = r.user.EditShared(ctx, entry, nil, client.NewScratch(r.t.TempDir(), spool, 1))
 	succeeds(r.t, err)
 	r.t.Cleanup(m.d.Close)
@@ -160,11 +160,36 @@ func TestAFullSpoolRefusesOnlyTheWrite(t *testing.T) {
 		end := r.revoke()
 		m.write(1000, m.bytes(100_000))
 		m.refusedCommit()
-		if _, err := m.d.WriteAt(m.bytes(1<<20), int64(len(m.content))); !errors.Is(err, client.ErrNoSpace) {
+		if _, err := m.d.WriteAt(m.bytes(1<<20), int64(len(m.content))); !outage.IsRefusal(err) {
 			r.t.Fatalf("a write beyond the spool says %v", err)
 		}
 		m.read(0, 2<<20)
 		end()
 		m.commit()
+	})
+}
+
+func TestARefusedDraftOverwritesNobody(t *testing.T) {
+	withRefusedDrafts(t, func(r refusedDrafts) {
+		for name, want := range map[string]error{"/edited": client.ErrConflict, "/appended": nil} {
+			m := r.model(name, 1<<30)
+			if want != nil {
+				m.write(0, []byte("older"))
+			} else {
+				_, err := m.d.Append([]byte("older"))
+				succeeds(r.t, err)
+			}
+			end := r.revoke()
+			m.refusedCommit()
+			other := sharedDraft(r.t, r.operator, name, client.NewScratch(r.t.TempDir(), 1<<20, 1))
+			succeeds(r.t, other.Truncate(0))
+			_, err := other.WriteAt([]byte("newer"), 0)
+			succeeds(r.t, errors.Join(err, other.Merge(client.Attributes{}), m.d.Follow(other.Entry())))
+			end()
+			if err := m.d.Merge(client.Attributes{}); !errors.Is(err, want) {
+				r.t.Errorf("the late commit of %s says %v, want %v", name, err, want)
+			}
+			inproc.Expect(r.t, r.operator, name, []byte(map[string]string{"/edited": "newer", "/appended": "newerolder"}[name]))
+		}
 	})
 }

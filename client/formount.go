@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"io"
 
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -16,9 +17,31 @@ type forMount struct{ c *Client }
 // NewReader returns a reader of a draft. Only the draft's owner may call it.
 func (forMount) NewReader(d *Draft) draftread.Reader { return d.newReader() }
 
-// Refusal returns why a draft under outage.KeepRefused could not store the changes that it keeps, or nil.
-// Only the draft's owner may call it.
+// These are for the owner of a shared draft, too. See draftrefusal.go.
+
+// Refusal returns why a draft could not store the changes that it keeps, or nil.
 func (forMount) Refusal(d *Draft) error { return outcome(d.buffer.refusal) }
+
+// Guard treats the changes that a draft has now like refused ones: their commit overwrites nobody.
+func (forMount) Guard(d *Draft) { d.guarded = d.changed }
+
+// Overtaken tells whether the commit of a guarded draft is known to fail.
+func (forMount) Overtaken(d *Draft) bool {
+	expected := d.condition().Version
+	return expected != 0 && expected != d.entry.Version
+}
+
+// Discard gives up the changes of a draft, which goes on from its last commit.
+func (forMount) Discard(d *Draft) { d.committed(d.entry, nil) }
+
+// MergeOrDiscard is Draft.Merge that leaves no changes after an error. It waits through no outage.
+func (forMount) MergeOrDiscard(d *Draft, attributes Attributes) error {
+	return d.mergeOrDiscard(attributes)
+}
+
+// SaveChanges writes the changed bytes of a draft at their offsets, also after Draft.Err. Even with an error,
+// it returns the ranges that it has written.
+func (forMount) SaveChanges(d *Draft, to io.WriterAt) ([]Range, error) { return d.saveChanges(to) }
 
 // HasCredential tells whether the Client shows a key, a login or the secret.
 func (m forMount) HasCredential() bool {
@@ -60,7 +83,7 @@ func (m forMount) OpenToEdit(ctx context.Context, session uint64, name string, a
 	return newFile(life, v), roomOf(reply.Room), nil
 }
 
-// Renew renews a session, and returns the inodes whose locks it has lost while it was silent. Unless acknowledge
+// Renew renews a session, and returns the inodes that it has lost, with their locks, while it was silent. Unless acknowledge
 // is 0, it is one of those, which the session may then lock and write again.
 func (m forMount) Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error) {
 	var reply protocol.KeepOpenReply

@@ -64,7 +64,7 @@ func firstPermissions(what newNode, dir client.Entry) map[string]string {
 func (fs *fileSystem) setACL(in *fuse.InHeader, xattr string, acl dfs.PosixACL) fuse.Status {
 	f := fs.nodes.FileOf(fs.nodes.Get(in.NodeId))
 	// cp and mv set every mode this way. As a chmod it can go with the commit of the file.
-	if info := fs.nodes.Info(f.node); aclOf(info.Entry, xattr) == nil {
+	if info := fs.nodes.Info(f.Node); aclOf(info.Entry, xattr) == nil {
 		if acl == nil {
 			return fuse.OK
 		}
@@ -74,13 +74,13 @@ func (fs *fileSystem) setACL(in *fuse.InHeader, xattr string, acl dfs.PosixACL) 
 		}
 	}
 	return fs.serve(in, func(ctx context.Context) error {
-		if err := f.take(ctx); err != nil {
+		if err := f.Take(ctx); err != nil {
 			return err
 		}
-		defer f.give()
+		defer f.Give()
 		switch {
 		case xattr == xattrAccessACL:
-			mode := modeWithACL(fs.attrOf(f.node), acl, in.Caller)
+			mode := modeWithACL(fs.attrOf(f.Node), acl, in.Caller)
 			return fs.setAttributes(ctx, f, permissions(mode, acl), dfs.AttrAccessACL)
 		case acl == nil:
 			return fs.setAttributes(ctx, f, nil, dfs.AttrDefaultACL)

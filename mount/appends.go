@@ -3,6 +3,7 @@
 package mount
 
 import (
+	"context"
 	"syscall"
 	"time"
 
@@ -28,27 +29,29 @@ func (fs *fileSystem) appendsDirectly(flags uint32) bool {
 	return flags&syscall.O_APPEND != 0 && mayBypass
 }
 
-// noteAppend records whether the kernel may have more of the same write. The caller has the turn.
-func (h *handle) noteAppend(w *pendingWrite) {
-	start := w.offset % pageSize
+// noteAppend records whether the kernel may have more of the same write. It tells whether the append may be a
+// part of a write, which must not be committed by itself. The caller has the turn.
+func (h *handle) noteAppend(w *pendingWrite) (part bool) {
+	start, follows := w.Offset%pageSize, time.Since(h.splitAt) < restWait
 	h.splitAt = time.Time{}
-	if !h.direct && start != 0 && start+int64(len(w.data)) == pageSize {
+	if !h.Direct && start != 0 && start+int64(len(w.Data)) == pageSize {
 		h.splitAt = time.Now()
 	}
+	return follows || !h.splitAt.IsZero()
 }
 
 // commitBetweenAppends is the commit of the timer. The kernel itself keeps close and fsync out of a write.
-func (fs *fileSystem) commitBetweenAppends(f *file) error {
+func (f *file) commitBetweenAppends(ctx context.Context) error {
 	for {
-		if err := f.take(fs.ctx); err != nil {
+		if err := f.Take(ctx); err != nil {
 			return err
 		}
 		if time.Since(f.splitAt) >= restWait {
-			defer f.give()
-			return fs.commitIfOpen(f)
+			defer f.Give()
+			return f.CommitIfOpen()
 		}
-		f.give()
-		if err := dfs.Sleep(fs.ctx, restPoll); err != nil {
+		f.Give()
+		if err := dfs.Sleep(ctx, restPoll); err != nil {
 			return err
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 const modeBits = 0o7777
@@ -116,11 +117,9 @@ func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (
 func (fs *fileSystem) catchUp(n *node) inodes.View {
 	v := fs.nodes.View(n)
 	if v.Behind {
-		if f := fs.nodes.FileOf(n); f.tryTake() {
-			if f.draft != nil {
-				_ = fs.follow(f) // its next use is told
-			}
-			f.give()
+		if f := fs.nodes.FileOf(n); f.TryTake() {
+			f.Follow()
+			f.Give()
 			v = fs.nodes.View(n)
 		}
 	}
@@ -207,35 +206,35 @@ func (fs *fileSystem) restat(ctx context.Context, n *node) error {
 func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
 	f, request := fs.nodes.FileOf(fs.nodes.Get(in.NodeId)), *in
 	defer func() {
-		v := fs.hideHoles(f.node, fs.nodes.View(f.node))
+		v := fs.hideHoles(f.Node, fs.nodes.View(f.Node))
 		out.Attr = fs.attrIn(v)
 		out.SetTimeout(v.Valid)
 	}()
 	set := func(ctx context.Context, t try) error {
-		if err := fs.checkPath(t, f.node); err != nil {
+		if err := fs.checkPath(t, f.Node); err != nil {
 			return err
 		}
-		return fs.inTurn(ctx, f, func() error { return fs.setAttr(ctx, f, t, &request) })
+		return f.InTurn(ctx, func() error { return fs.setAttr(ctx, f, t, &request) })
 	}
 	if in.Valid&(fuse.FATTR_SIZE|fuse.FATTR_FH) == fuse.FATTR_SIZE { // only truncate(2) is known to have a path
-		return fs.serveChange(&in.InHeader, fs.nodes.LastName(f.node), set)
+		return fs.serveChange(&in.InHeader, fs.nodes.LastName(f.Node), set)
 	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error { return set(ctx, try{}) })
 }
 
 func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetAttrIn) error {
-	info := fs.nodes.Info(f.node)
+	info := fs.nodes.Info(f.Node)
 	set := changesOf(in, info.Entry)
 	size, resized := in.GetSize()
 	if resized {
-		if err := fs.mayWrite(ctx, f.node); err != nil {
+		if err := fs.mayWrite(ctx, f.Node); err != nil {
 			return err
 		}
 		if in.Valid&fuse.FATTR_MTIME_NOW != 0 { // the truncation sets it
 			delete(set, dfs.AttrMTime)
 		}
 	}
-	attr := fs.attrOf(f.node)
+	attr := fs.attrOf(f.Node)
 	if mode, ok := in.GetMode(); ok {
 		attr.Mode = attr.Mode&^modeBits | mode&modeBits
 	}
@@ -249,7 +248,7 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetA
 		if id, open := in.GetFh(); !open {
 			err = fs.resize(ctx, f, t, int64(size))
 		} else if h := fs.handles.get(id); h != nil {
-			err = fs.truncateOpen(ctx, h, int64(size))
+			err = h.truncate(ctx, h.Handle, int64(size))
 		}
 		if err != nil {
 			return err
@@ -258,12 +257,8 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetA
 	if len(set) == 0 && resized {
 		return nil
 	}
-	if f.made && f.failure == nil && f.draft.Changed() { // as tar and cp do it; nobody else has seen the content yet
-		if _, err := client.NewAttributes(set); err != nil {
-			return err
-		}
-		fs.nodes.DeferAttributes(f.node, set)
-		return nil
+	if deferred, err := f.DeferAttributes(set); deferred || err != nil {
+		return err
 	}
 	return fs.setAttributes(ctx, f, set)
 }
@@ -301,7 +296,7 @@ func keepATime(set map[string]string, info client.Inode) {
 
 // setAttributes changes some at once, whatever else is not committed. The caller has the turn.
 func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string]string, remove ...string) error {
-	n := f.node
+	n := f.Node
 	at, info, asked := fs.nodes.PlaceOf(n), fs.nodes.Info(n), time.Now()
 	if at.InSnapshot() {
 		return syscall.EROFS
@@ -315,7 +310,7 @@ func (fs *fileSystem) setAttributes(ctx context.Context, f *file, set map[string
 		return err
 	}
 	var outcome client.Touched
-	if !info.Deleted || f.draft != nil || fs.orphans.has(n) { // else only this mount knows it still
+	if !info.Deleted || f.State() != openfile.Closed || fs.orphans.has(n) { // else only this mount knows it still
 		outcome, err = fs.cluster.SetAttributes(ctx, at, checked, remove)
 	}
 	if errors.Is(err, client.ErrTooLarge) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 const (
@@ -27,16 +28,17 @@ const (
 func (fs *fileSystem) background() {
 	fs.every(func(int) {
 		if fs.session.renewalDue() {
-			fs.session.renew(fs.ctx)
+			fs.session.Renew(fs.ctx)
 		}
 	})
 	fs.every(func(int) {
 		fs.retries.expire(retryTime)
 		fs.prefetcher.expire()
 		fs.pinReaders(fs.config.round)
-		fs.releaseOrphans()
+		fs.orphans.releaseForgotten()
 		fs.session.unpinIdle(fs.ctx)
 	})
+	fs.every(func(int) { fs.session.Term() })
 	slots := make(chan struct{}, maxTending)
 	fs.every(func(round int) { fs.tend(slots, round%restRounds == 0) })
 	fs.every(func(int) { fs.prune() })
@@ -87,8 +89,8 @@ func (fs *fileSystem) pinReaders(openFor time.Duration) {
 			continue
 		}
 		// Its use ends after the request, so that no unpinning overtakes that.
-		if fs.session.use(fs.ctx, at.Inode) == nil {
-			defer fs.session.done(at.Inode)
+		if fs.session.Use(fs.ctx, at.Inode) == nil {
+			defer fs.session.Done(at.Inode)
 			refs = append(refs, at.Ref)
 		}
 	}
@@ -105,21 +107,16 @@ func (fs *fileSystem) pinReaders(openFor time.Duration) {
 func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 	for _, n := range fs.nodes.OpenNodes() {
 		f := fs.nodes.FileOf(n)
-		locksLost := false
-		if f.tryTake() {
-			if f.draft != nil {
-				locksLost = f.failure == nil && fs.locksLost(f)
-				_ = fs.follow(f) // its next use is told
-				if rest {
-					f.draft.Rest()
-				}
+		if f.TryTake() {
+			f.Follow()
+			if rest {
+				f.Rest()
 			}
-			f.give()
+			f.Give()
 		}
-		commits, refreshes := fs.commitDue(n), fs.nodes.Due(n, fs.config.round)
-		refused, retries := f.refusal.state()
-		commits = commits && !refused
-		if !commits && !retries && !locksLost && !refreshes && fs.nodes.View(n).Outdated == 0 || !f.tending.CompareAndSwap(false, true) {
+		retries, refreshes := f.RetryDue(), fs.nodes.Due(n, fs.config.round)
+		commits := f.State() == openfile.Dirty && fs.commitDue(n)
+		if !commits && !retries && !refreshes && fs.nodes.View(n).Outdated == 0 || !f.tending.CompareAndSwap(false, true) {
 			continue
 		}
 		slots <- struct{}{}
@@ -128,11 +125,12 @@ func (fs *fileSystem) tend(slots chan struct{}, rest bool) {
 			defer f.tending.Store(false)
 			switch {
 			case retries:
-				_ = fs.inTurn(fs.ctx, f, func() error { return fs.retryRefused(f) }) // a loss is recorded
+				if f.Take(fs.ctx) == nil {
+					f.Retry()
+					f.Give()
+				}
 			case commits:
-				_ = fs.commitBetweenAppends(f) // a loss is recorded
-			case locksLost:
-				_ = fs.inTurn(fs.ctx, f, func() error { return fs.checkLocks(f) }) // its next use is told
+				_ = f.commitBetweenAppends(fs.ctx) // a loss is recorded
 			case refreshes:
 				_ = fs.restat(fs.ctx, n) // the next round tries again
 			}

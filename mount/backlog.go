@@ -5,6 +5,8 @@ package mount
 import (
 	"context"
 	"sync"
+
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 // A program cannot be killed while the kernel writes back its mapped pages, and the kernel forgets those pages after
@@ -80,7 +82,7 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	done := h.refills.request(pagesOf(offset, len(data)))
 	defer done()
 	h.refills.overlay(offset, data) // that write may have ended when these pages have their turn
-	w := &mappedWrite{pendingWrite: pendingWrite{data: data, offset: offset, mapped: true}, through: h}
+	w := &mappedWrite{pendingWrite: pendingWrite{Write: openfile.Write{Data: data, Offset: offset, Mapped: true, Forced: true}}, through: h}
 	fits := fs.backlogged.Add(int64(len(data))) <= maxBacklog
 	if overdue := h.backlog.add(w); overdue && fits {
 		return nil
@@ -91,11 +93,11 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 		ctx, cancel = context.WithTimeout(ctx, patience)
 		defer cancel()
 	}
-	err := fs.eventually(ctx, h.file, func() error {
+	err := h.Eventually(ctx, func() error {
 		fs.writeBacklog(h.file)
 		return w.err
 	})
-	if err != errLeftRunning || fs.ctx.Err() != nil {
+	if err != openfile.ErrLeftRunning || fs.ctx.Err() != nil {
 		return err
 	}
 	h.backlog.setOverdue()
@@ -105,24 +107,12 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 // writeBacklog empties the backlog of a file into its draft. The caller has the turn.
 func (fs *fileSystem) writeBacklog(f *file) {
 	for w := f.backlog.oldest(); w != nil; w = f.backlog.oldest() {
-		f.refills.overlay(w.offset, w.data)
-		w.err = fs.write(w.through, &w.pendingWrite)
+		f.refills.overlay(w.Offset, w.Data)
+		_, w.err = fs.write(fs.ctx, w.through, &w.pendingWrite)
 		if w.err != nil { // the kernel may have been told of a success
-			fs.loseMapped(f, w.err)
+			f.LoseWrite(&w.Write, w.err)
 		}
-		fs.backlogged.Add(-int64(len(w.data)))
+		fs.backlogged.Add(-int64(len(w.Data)))
 		f.backlog.removeOldest()
-	}
-}
-
-// loseMapped fails a file whose draft has not taken pages, and has the next fsync report that.
-func (fs *fileSystem) loseMapped(f *file, cause error) {
-	info := fs.nodes.Info(f.node)
-	if !fs.losses.has(info.Inode) {
-		fs.log.Error("writes through a mapping were dropped", "path", info.Path, "error", cause)
-	}
-	fs.losses.record(cause, false, info.Inode)
-	if f.failure == nil && f.draft != nil {
-		_ = fs.fail(f, cause) // the caller has the cause
 	}
 }

@@ -91,7 +91,7 @@ func (b bed) mount(root string, change ...func(*setup)) string {
 func (b bed) mountUntil(ctx context.Context, root string, change ...func(*setup)) (string, <-chan struct{}) {
 	b.t.Helper()
 	s := setup{
-		mount.Config{Dir: b.t.TempDir(), Root: root, AttrTimeout: time.Hour, CommitInterval: -1, Logger: b.Logger("mount")},
+		mount.Config{Dir: b.t.TempDir(), Root: root, SpoolDir: b.t.TempDir(), AttrTimeout: time.Hour, CommitInterval: -1, Logger: b.Logger("mount")},
 		client.Config{NameNodes: b.URLs(), Credential: b.Credential()},
 	}
 	if b.eager {

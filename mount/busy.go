@@ -16,14 +16,16 @@ const (
 	busyPoll     = 250 * time.Millisecond
 )
 
+type busyness interface{ SetBusy(busy bool) }
+
 // reportBusy keeps Config.Busy informed until stop is called. Its last report is that the mount is idle.
-func (fs *fileSystem) reportBusy() (stop func()) {
-	if fs.config.Busy == nil {
+func reportBusy(to busyness, handles *registry[handle]) (stop func()) {
+	if to == nil {
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var reporting sync.WaitGroup
-	reporting.Go(func() { fs.watchUse(ctx) })
+	reporting.Go(func() { watchUse(ctx, to, handles) })
 	return func() {
 		cancel()
 		reporting.Wait()
@@ -31,19 +33,19 @@ func (fs *fileSystem) reportBusy() (stop func()) {
 }
 
 // watchUse looks at once, since the stop of a unit does not wait five seconds for a mount that was replaced.
-func (fs *fileSystem) watchUse(ctx context.Context) {
-	writable := func(h *handle) bool { return h.writable }
-	earlierUses, _ := fs.handles.usage(writable)
+func watchUse(ctx context.Context, to busyness, handles *registry[handle]) {
+	writable := func(h *handle) bool { return h.Writable }
+	earlierUses, _ := handles.usage(writable)
 	var lastUse time.Time
 	wasBusy := false
 	for {
-		uses, writing := fs.handles.usage(writable)
+		uses, writing := handles.usage(writable)
 		if writing || uses != earlierUses {
 			lastUse = time.Now()
 		}
 		busy := time.Since(lastUse) < busyAfterUse
 		if busy != wasBusy {
-			fs.config.Busy.SetBusy(busy)
+			to.SetBusy(busy)
 		}
 		earlierUses, wasBusy = uses, busy
 		if dfs.Sleep(ctx, busyPoll) != nil {
@@ -51,6 +53,6 @@ func (fs *fileSystem) watchUse(ctx context.Context) {
 		}
 	}
 	if wasBusy {
-		fs.config.Busy.SetBusy(false)
+		to.SetBusy(false)
 	}
 }

@@ -110,15 +110,12 @@ func (fs *fileSystem) create(ctx context.Context, t try, in *fuse.CreateIn, name
 	}
 	f := fs.nodes.FileOf(n)
 	flags := in.Flags &^ syscall.O_TRUNC // whatever it holds already was written after this open
-	if err = f.take(ctx); err == nil {
+	if err = f.Take(ctx); err == nil {
 		err = fs.open(ctx, f, nil, opening{by: in.Caller, flags: flags}, &out.OpenOut)
-		f.made = err == nil && out.Size == 0
 		if err == nil {
-			h := fs.handles.get(out.Fh)
-			h.noteSave()
-			h.wrote = fs.config.Writeback // its name may be queued
+			f.Made(fs.handles.get(out.Fh).Handle, out.Size == 0)
 		}
-		f.give()
+		f.Give()
 	}
 	if err != nil {
 		fs.nodes.Forget(n.ID, 1) // the kernel will not hear of it

@@ -4,9 +4,7 @@ package mount
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"errors"
 	"io"
 	"math"
 	"sync"
@@ -18,153 +16,132 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 // buffers hold the bytes of writes, which may outlast their requests.
 var buffers = sync.Pool{New: func() any { return new([maxRequest]byte) }}
 
-// use does something with an open file whose draft is ready, while nobody else does. As with seize,
-// do must not use the memory of the request.
-func (fs *fileSystem) use(ctx context.Context, id uint64, do func(*handle) error) error {
-	h := fs.handles.get(id)
-	if h == nil {
-		return syscall.EBADF
-	}
-	return fs.inTurn(ctx, h.file, func() error {
-		if err := fs.usable(h); err != nil {
-			return err
-		}
-		return do(h)
-	})
-}
-
-func (fs *fileSystem) usable(h *handle) error {
-	if err := h.check(); err != nil {
-		return err
-	}
-	return fs.ready(h.file)
-}
-
 // pendingWrite is a copy of a request to write, which it may outlast.
 type pendingWrite struct {
-	data       []byte
-	offset     int64
-	mapped     bool // the kernel writes back a page
-	refusable  bool // it fails while the cluster refuses earlier writes
-	appends    bool
+	openfile.Write
 	dropsSetID bool
 	by         fuse.Caller
 	// decided is set by whoever comes first: the draft that takes the bytes, or the caller that gives up.
 	decided atomic.Bool
-	ended   atomic.Bool // the draft has taken the bytes, or refused them
+	// answered is set by whoever comes first then: the draft that has its outcome, or the caller that reports a success.
+	answered atomic.Bool
+	ended    atomic.Bool // the draft has taken the bytes, or refused them
 }
 
 // Write implements fuse.RawFileSystem.
 func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
-	h := fs.handles.get(in.Fh)
+	h, offset := fs.handles.get(in.Fh), int64(in.Offset)
 	if h == nil {
 		return 0, fuse.EBADF
 	}
 	if in.WriteFlags&fuse.WRITE_CACHE != 0 {
-		return uint32(len(data)), fs.status(fs.writeMapped(h, int64(in.Offset), bytes.Clone(data)))
+		return uint32(len(data)), fs.status(fs.writeMapped(h, offset, bytes.Clone(data)))
 	}
-	buffer := buffers.Get().(*[maxRequest]byte)
-	w := &pendingWrite{
-		data:       append(buffer[:0], data...),
-		offset:     int64(in.Offset),
-		by:         in.Caller,
-		dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
-	}
-	if refused, _ := h.refusal.state(); refused {
-		// When a write fails, the kernel forgets what is in its pages, also what was stored through a mapping.
-		hasPage := w.offset/pageSize*pageSize < fs.nodes.Info(h.node).Size
-		w.refusable = !hasPage || !fs.mayBeMappedByAny(h.file)
-	}
+	appends, cached := in.Flags&syscall.O_APPEND != 0, !h.Direct && in.Flags&syscall.O_DIRECT == 0
 	defer h.refills.reset()
-	w.appends = in.Flags&syscall.O_APPEND != 0
-	if !w.appends {
-		h.refills.beginWrite(w.offset, data)
+	if !appends {
+		h.refills.beginWrite(offset, data)
 	}
-	// The kernel follows a synchronous write with an fsync only if it has gone through its cache.
-	commits := in.Flags&syscall.O_DSYNC != 0 && (h.direct || in.Flags&syscall.O_DIRECT != 0)
-	// After a loss that nobody has asked about, as by a shell, the next writer finds out at once whether the cause remains.
-	commits = commits || !h.saving.Load() && fs.losses.has(fs.nodes.Info(h.node).Inode)
-	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
-		err := fs.inTurn(ctx, h.file, func() error {
-			defer buffers.Put(buffer)
-			return fs.write(h, w)
-		})
-		if err == errLeftRunning && w.decided.Swap(true) {
-			h.overdue.Store(w)
-			if w.appends { // it is accepted: a second try would write it twice
-				err = nil
-			}
+	// When a write fails, its pages are dropped, also what was stored in them through a mapping.
+	mustNotFail := func() bool {
+		return cached && offset/pageSize*pageSize < fs.nodes.Info(h.Node).Size && fs.mayBeMappedByAny(h.file)
+	}
+	var n int
+	status := fs.serve(&in.InHeader, func(ctx context.Context) (err error) {
+		forced := h.State() == openfile.Held && mustNotFail()
+		n, err = fs.submit(ctx, h, in, data, forced)
+		if n == 0 && err != nil && !forced && ctx.Err() == nil && mustNotFail() {
+			n, err = fs.submit(ctx, h, in, data, true)
 		}
-		if err == nil && !w.appends {
-			err = fs.dropRefills(ctx, h.file, pagesOf(w.offset, len(w.data)))
-		}
-		if err != nil || !commits {
+		if n == 0 {
 			return err
 		}
-		if err = fs.eventually(ctx, h.file, func() error { return fs.flush(h) }); err == errLeftRunning {
-			return syscall.EIO // the write is accepted, but not durable
+		if !appends {
+			_ = fs.dropRefills(ctx, h.file, pagesOf(offset, n)) // the drop goes on, and the write is accepted
 		}
-		return err
+		return nil
 	})
-	// The kernel is about to move the end of the file over a page that lacks these bytes.
-	if w.appends && status.Ok() && h.direct {
-		fs.dropPages(h.node)
+	if n < len(data) && cached {
+		fs.dropFailed(h.file, offset+int64(n), len(data)-n)
 	}
-	return uint32(len(w.data)), status
+	// The kernel is about to move the end of the file over a page that lacks these bytes.
+	if appends && status.Ok() && h.Direct {
+		fs.dropPages(h.Node)
+	}
+	return uint32(n), status
 }
 
-func (fs *fileSystem) write(h *handle, w *pendingWrite) (err error) {
-	defer w.ended.Store(true)
-	if err := h.check(); err != nil {
-		return err
-	}
-	if fs.stopped.Load() && !w.mapped {
-		return syscall.ENOTCONN // as after the end of the process
-	}
-	if err := fs.follow(h.file); err != nil {
-		return err
-	}
-	if h.keeps() && w.refusable {
-		if err := fs.commit(h.file); err != nil {
-			return err
+// submit has the draft take a copy of a write, and returns how many bytes are accepted.
+func (fs *fileSystem) submit(ctx context.Context, h *handle, in *fuse.WriteIn, data []byte, forced bool) (int, error) {
+	buffer := buffers.Get().(*[maxRequest]byte)
+	w := &pendingWrite{by: in.Caller, dropsSetID: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0, Write: openfile.Write{
+		Data: append(buffer[:0], data...), Offset: int64(in.Offset), Forced: forced,
+		Appends: in.Flags&syscall.O_APPEND != 0, Synchronous: in.Flags&syscall.O_DSYNC != 0,
+	}}
+	buffered := !w.Synchronous
+	var n int
+	var failure error
+	err := h.InTurn(ctx, func() error {
+		defer buffers.Put(buffer)
+		defer w.ended.Store(true)
+		n, failure = fs.write(ctx, h, w)
+		if w.answered.Swap(true) && failure != nil {
+			h.LoseWrite(&w.Write, failure)
 		}
+		return failure
+	})
+	if err != openfile.ErrLeftRunning {
+		return n, err
 	}
-	if err := fs.checkQuota(h.file, w.growth(h.draft.Size())); err != nil {
-		return err
+	if !w.decided.Swap(true) {
+		return 0, err
+	}
+	h.overdue.Store(w)
+	switch {
+	case !buffered:
+		return 0, err // its outcome is not known
+	case w.answered.Swap(true):
+		return n, failure
+	}
+	return len(data), nil // the draft waits for the cluster, and is going to have the bytes
+}
+
+// write returns how many bytes the draft has taken. The caller has the turn.
+func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (int, error) {
+	if fs.stopped.Load() && !w.Mapped {
+		return 0, syscall.ENOTCONN // as after the end of the process
+	}
+	if err := h.Admit(h.Handle, &w.Write); err != nil {
+		return 0, err
 	}
 	if err := fs.dropCapabilities(fs.ctx, h.file); err != nil {
-		return err
+		return 0, err
 	}
 	if w.dropsSetID {
 		if err := fs.dropSetID(fs.ctx, h.file, w.by); err != nil {
-			return err
+			return 0, err
 		}
 	}
 	if w.decided.Swap(true) {
-		return errLeftRunning
+		return 0, openfile.ErrLeftRunning
 	}
-	h.noteWrite()
-	h.refusal.reported = false
-	h.mapped = h.mapped || w.mapped
-	h.kernelSize = max(h.kernelSize, w.offset+int64(len(w.data)))
-	if w.mapped || !h.direct {
-		fs.nodes.Caching(h.node)
+	if w.Mapped || !h.Direct {
+		fs.nodes.Caching(h.Node)
 	}
-	if w.appends {
-		h.noteAppend(w)
-		_, err = h.draft.Append(w.data)
-		return fs.edited(h.file, inodes.Appended, err)
+	if w.Appends && h.noteAppend(w) { // the kernel follows the last part with an fsync
+		w.Synchronous = false
 	}
-	_, err = h.draft.WriteAt(w.data, w.offset)
-	if w.mapped && errors.Is(err, client.ErrNoSpace) && h.draft.Merge(client.Attributes{}) == nil { // that frees its spool
-		_, err = h.draft.WriteAt(w.data, w.offset)
+	n, err := h.Write(ctx, h.Handle, &w.Write)
+	if n > 0 {
+		h.Shown = max(h.Shown, w.Offset+int64(n))
 	}
-	return fs.edited(h.file, inodes.Wrote, err)
+	return n, err
 }
 
 // Fallocate implements fuse.RawFileSystem. It reserves nothing.
@@ -174,65 +151,44 @@ func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.St
 	if mode&^(unix.FALLOC_FL_KEEP_SIZE|holes) != 0 {
 		return fuse.Status(syscall.EOPNOTSUPP)
 	}
+	h := fs.handles.get(in.Fh)
+	if h == nil {
+		return fuse.EBADF
+	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		return fs.use(ctx, in.Fh, func(h *handle) (err error) {
-			grows := mode&unix.FALLOC_FL_KEEP_SIZE == 0 && offset+length > h.draft.Size()
-			if !grows && mode&holes == 0 {
-				return nil
-			}
-			if h.keeps() {
-				if err := fs.commit(h.file); err != nil {
-					return err
-				}
-			}
-			if grows {
-				if err := fs.checkQuota(h.file, offset+length-h.draft.Size()); err != nil {
-					return err
-				}
-			}
-			h.noteWrite()
+		return h.InTurn(ctx, func() error {
 			h.refills.reset()
-			if mode&holes != 0 {
-				err = h.draft.Punch(offset, length)
-			}
-			if err == nil && grows {
-				err = h.draft.Grow(offset + length)
-			}
-			if err = fs.edited(h.file, inodes.Wrote, err); err != nil || mode&holes == 0 {
-				return err
-			}
-			// Later, the hole would erase what others have written meanwhile.
-			if err = fs.commit(h.file); err != nil {
-				fs.nodes.Rewritten(h.node) // after an error the kernel keeps the pages of the hole
-			}
-			return err
+			return h.Allocate(ctx, h.Handle, offset, length, mode&unix.FALLOC_FL_KEEP_SIZE == 0, mode&holes != 0)
 		})
 	})
 }
 
 // Lseek implements fuse.RawFileSystem. The kernel asks only for data and holes.
 func (fs *fileSystem) Lseek(_ <-chan struct{}, in *fuse.LseekIn, out *fuse.LseekOut) fuse.Status {
-	offset, whence := int64(in.Offset), in.Whence
-	mapped := fs.mayBeMappedByAny(fs.nodes.FileOf(fs.nodes.Get(in.NodeId)))
+	h, offset, whence := fs.handles.get(in.Fh), int64(in.Offset), in.Whence
+	if h == nil {
+		return fuse.EBADF
+	}
+	mapped := fs.mayBeMappedByAny(h.file)
+	var found int64
+	seek := func(draft *client.Draft) (err error) {
+		switch {
+		case offset < 0:
+			err = io.EOF
+		case mapped || h.State() == openfile.Held: // the kernel may have dirty pages where the draft has holes, and refused appends have no place yet
+			found, err = seekWithoutHoles(offset, whence, draft.Size())
+		case whence == unix.SEEK_DATA:
+			found, err = draft.SeekData(offset)
+		default:
+			found, err = draft.SeekHole(offset)
+		}
+		if err == io.EOF {
+			return syscall.ENXIO
+		}
+		return err
+	}
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		var found int64
-		err := fs.use(ctx, in.Fh, func(h *handle) (err error) {
-			seek := h.draft.SeekHole
-			if whence == unix.SEEK_DATA {
-				seek = h.draft.SeekData
-			}
-			// The kernel may have dirty pages where the draft has holes, and refused appends have no place yet.
-			if mapped || h.keeps() {
-				seek = func(offset int64) (int64, error) { return seekWithoutHoles(offset, whence, h.draft.Size()) }
-			}
-			if offset >= 0 {
-				found, err = seek(offset)
-			}
-			if offset < 0 || err == io.EOF {
-				err = syscall.ENXIO
-			}
-			return fs.edited(h.file, inodes.NoEdit, err)
-		})
+		err := h.InTurn(ctx, func() error { return h.Read(h.Handle, seek) })
 		if err == nil {
 			out.Offset = uint64(found)
 		}
@@ -261,23 +217,27 @@ func (fs *fileSystem) CopyFileRange(_ <-chan struct{}, in *fuse.CopyFileRangeIn)
 	switch {
 	case source == nil || target == nil:
 		return 0, fuse.EBADF
-	case min(length, fs.nodes.Info(source.node).Size-from) < minClone || inodes.SnapshotOf(fs.nodes.Info(source.node).Path) != "":
+	case min(length, fs.nodes.Info(source.Node).Size-from) < minClone || inodes.SnapshotOf(fs.nodes.Info(source.Node).Path) != "":
 		return 0, fuse.Status(syscall.EOPNOTSUPP)
 	}
 	first, second := source.file, target.file
-	if first.node.ID > second.node.ID {
+	if first.Node.ID > second.Node.ID {
 		first, second = second, first
 	}
 	status := fs.serve(&in.InHeader, func(ctx context.Context) error {
 		var copied int64
-		err := fs.inTurn(ctx, first, func() (err error) {
+		err := first.InTurn(ctx, func() (err error) {
 			if second != first {
-				if err := second.take(fs.ctx); err != nil {
+				if err := second.Take(fs.ctx); err != nil {
 					return err
 				}
-				defer second.give()
+				defer second.Give()
 			}
-			copied, err = fs.clone(ctx, source, target, from, to, length)
+			target.refills.reset()
+			copied, err = target.Clone(ctx, target.Handle, to, source.File, source.Handle, from, length)
+			if err == openfile.ErrCannotClone {
+				return syscall.EOPNOTSUPP
+			}
 			return err
 		})
 		if err == nil {
@@ -286,28 +246,6 @@ func (fs *fileSystem) CopyFileRange(_ <-chan struct{}, in *fuse.CopyFileRangeIn)
 		return err
 	})
 	return written, status
-}
-
-func (fs *fileSystem) clone(ctx context.Context, source, target *handle, from, to, length int64) (int64, error) {
-	if err := cmp.Or(source.check(), target.check()); err != nil {
-		return 0, err
-	}
-	for _, f := range []*file{source.file, target.file} {
-		if err := fs.commit(f); err != nil {
-			return 0, err
-		}
-	}
-	if err := ctx.Err(); err != nil { // the caller was told that it has failed
-		return 0, err
-	}
-	target.noteSave()
-	target.refills.reset()
-	copied, err := target.draft.Clone(source.draft, from, to, length)
-	if target.draft.Err() == nil && (errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrTooLarge)) {
-		err = syscall.EOPNOTSUPP
-	}
-	fs.nodes.Rewritten(target.node)
-	return copied, fs.edited(target.file, inodes.NoEdit, err)
 }
 
 // dropPages has the kernel forget the pages and the size of a node, if they are outdated. The caller

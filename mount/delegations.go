@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/batch"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -71,53 +70,5 @@ func (h holder) PinReaders()         { h.fs.pinReaders(0) }
 
 func (h holder) Lost(at client.Ref, made bool) {
 	above := h.fs.nodes.NotStored(at, made)
-	h.fs.losses.recordQueued(at, above)
-}
-
-// storeQueue waits for the queue, and fails a file that was lost with it. The caller has the turn.
-func (fs *fileSystem) storeQueue(f *file) error {
-	if err := fs.cluster.Flush(fs.ctx); err != nil {
-		return err
-	}
-	if fs.cluster.WasLost(fs.nodes.Info(f.node).Inode) {
-		return fs.fail(f, delegation.ErrLost)
-	}
-	return nil
-}
-
-// closeLater tells whether Config.Writeback lets the close of a handle return, and then sees to its commit.
-// That is for a small new file under a write delegation.
-func (fs *fileSystem) closeLater(h *handle) bool {
-	if !fs.config.Writeback || !h.tryTake() {
-		return false
-	}
-	var late *delegation.LateClose
-	if h.made && h.check() == nil && len(h.holders) == 0 && !h.mapped && !h.keeps() {
-		late = fs.cluster.BeginClose(fs.nodes.PlaceOf(h.node).Ref, h.draft.Size(), fs.nodes.Info(h.node).CTime)
-	}
-	if late == nil {
-		h.give()
-		return false
-	}
-	h.late.Store(late)
-	dirs := fs.nodes.Lineage(fs.nodes.Above(h.node))
-	fs.running.Go(func() {
-		batch.GrowStack()
-		if h.draft.Changed() {
-			<-late.Started()
-		}
-		h.draft.Fence(late.Token())
-		err := fs.commit(h.file)
-		for h.keeps() && late.Repeats(err) { // no program is left to tell
-			err = fs.commit(h.file)
-		}
-		if err != nil {
-			fs.losses.record(err, true, dirs...)
-		}
-		h.draft.Fence(h.fence.Load())
-		h.late.Store(nil)
-		late.End(err != nil)
-		h.give()
-	})
-	return true
+	h.fs.files.Losses.RecordQueued(at, above)
 }

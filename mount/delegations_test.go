@@ -314,11 +314,12 @@ func delegationsRespectQuotas(b bed, root string) {
 func roomOfAQueuedUnlink(b bed, root string) {
 	b.put(root+"/removed", "full")
 	b.put(root+"/open", "")
+	b.put(root+"/grown", "")
 	must(b.t, b.Operator.SetQuota(b.t.Context(), root, client.Quota{Bytes: 10}))
 	h := b.holder(root, keepsQueue, noRounds, neverLapses)
 	h.acquire("", true)
 	f := b.open(h.dir+"/open", os.O_WRONLY)
-	must(b.t, write(f, "fits"), writeFile(h.dir+"/closed", "fits"), os.Remove(h.dir+"/removed"), f.Close())
+	must(b.t, write(f, "fits"), os.Truncate(h.dir+"/grown", 4), os.Remove(h.dir+"/removed"), f.Close())
 	b.stored(root+"/open", "fits")
 }
 

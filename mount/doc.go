@@ -8,18 +8,16 @@
 // fileSystem answers the kernel, and these parts own the state:
 //
 //   - inodes.Table (internal/inodes): nodes, their names and attributes, and whether those are current
-//   - file (file.go): the draft and the locks of a node, which one request at a time uses; reads pass it by (read.go)
+//   - openfile.File (internal/openfile): the draft, the locks and the state of an open file, with the rules for writes
+//     that are not stored yet. One request at a time has its turn; reads pass it by (read.go)
 //   - refills (refills.go): the pages of a file that a read may have filled without a write that is under way
 //   - backlog (backlog.go): mapped pages that the kernel has written back while the file had no turn for them
-//   - refusal (refusal.go): why the cluster does not take the draft of a file now, and when it is asked again
 //   - session (session.go): the lease, and the files that it pins
 //   - doubts (predecessors.go): the sessions that may belong to dead mounts of this machine
 //   - fence (fence.go): whether the cluster refuses the mount for good
 //   - delegation.Delegator (internal/delegation, delegations.go): the delegations, with what is known of their
 //     subtrees and the operations that are not stored yet
 //   - uploader (uploads.go): new files of a key that may upload but not edit
-//   - losses (losses.go): write-back errors that are not reported yet
-//   - quotas (quota.go): how much fits into directories
 //   - registry (registry.go): open files and listings by their handles
 //   - retries (retries.go): what each thread has looked up, and the calls that the kernel is about to repeat
 //   - pacer (watch.go): whether the polls for the changes of the cluster are pausing
@@ -28,7 +26,7 @@
 //   - orphans (orphans.go): deleted files that can still be opened
 //   - byInode (namespace.go): the requests about names and attributes
 //
-// Start reading at internal/inodes, paths.go (names), open.go (close-to-open), read.go, data.go (writing) and commit.go.
+// Start reading at internal/inodes, paths.go (names), open.go (close-to-open), read.go, data.go (writing) and internal/openfile.
 // background.go does what no request asks for, and interrupt.go ends waits for fatal signals and timeouts.
 // Commits and unlocks have no timeout: they keep the turn of their file until the cluster responds.
 //

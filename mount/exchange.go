@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 // exchange is RENAME_EXCHANGE.
@@ -17,10 +18,10 @@ func (fs *fileSystem) exchange(ctx context.Context, t try, a, b name) error {
 	if err := cmp.Or(errA, errB); err != nil {
 		return err
 	}
-	if err := fs.prepareMove(ctx, a, b); err != nil {
+	if err := fs.prepareMove(ctx, a, b, openfile.Linked); err != nil {
 		return err
 	}
-	if err := fs.prepareMove(ctx, b, a); err != nil {
+	if err := fs.prepareMove(ctx, b, a, openfile.Linked); err != nil {
 		return err
 	}
 	asked := time.Now()

@@ -16,19 +16,19 @@ const (
 	handoverPoll = 250 * time.Millisecond
 )
 
-// openSession gives the mount its first session. An exclusive mount never gets another: its client is bound to
+// open gives the mount its first session. An exclusive mount never gets another: its client is bound to
 // that one, so the cluster refuses it with client.ErrFenced.
-func (fs *fileSystem) openSession(ctx context.Context) error {
-	if !fs.config.Exclusive {
-		fs.session.renew(ctx)
+func (s *session) open(ctx context.Context, config *Config) error {
+	if !config.Exclusive {
+		s.Renew(ctx)
 		return nil
 	}
 	deadline := time.Now().Add(handover)
 	for {
 		asked := time.Now()
-		held, err := fs.c.Inodes().NewExclusiveSession(ctx, fs.config.Root, fs.session.ttl, fs.session.label)
+		held, err := s.c.Inodes().NewExclusiveSession(ctx, config.Root, s.ttl, s.label)
 		if err == nil {
-			fs.session.set(held.Token, asked)
+			s.set(held.Token, asked)
 			return nil
 		}
 		if !errors.Is(err, client.ErrLocked) || asked.After(deadline) {

@@ -22,7 +22,7 @@ func (fs *fileSystem) awaitFence() {
 	if fs.config.Exclusive {
 		cause = "the exclusive mount has lost its lease, and another may have taken over, or the namespace was restored"
 	}
-	fs.log.Error(cause + ": all calls fail, and uncommitted writes are dropped; unmount, and mount again")
+	fs.log.Error(cause + ": all calls fail, and uncommitted writes are only saved locally; unmount, and mount again")
 	fs.dropAttributes(inodes.RootID)
 	for _, n := range fs.nodes.OpenNodes() {
 		fs.invalidate(fs.nodes.FileOf(n), allPages)

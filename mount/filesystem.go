@@ -22,6 +22,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 // streamsFor returns how many files at once are read ahead, and how many are sent while they are written.
@@ -35,13 +36,13 @@ func streamsFor(memory int64) int {
 type fileSystem struct {
 	fuse.RawFileSystem // says ENOSYS, for which the kernel has its own ways
 
-	c       *client.Client
-	ctx     context.Context // ends with the mount
-	config  Config
-	log     hclog.Logger
-	owner   fuse.Owner // of all that has none, and inherits none
-	scratch *client.Scratch
-	fenced  <-chan struct{} // closed when the cluster refuses the mount for good; see fence.go
+	c      *client.Client
+	ctx    context.Context // ends with the mount
+	config Config
+	log    hclog.Logger
+	owner  fuse.Owner         // of all that has none, and inherits none
+	cancel context.CancelFunc // ends ctx
+	fenced <-chan struct{}    // closed when the cluster refuses the mount for good; see fence.go
 
 	// generation is part of each handle of name_to_handle_at(2). Node IDs count from 1 in every mount, so without
 	// it a handle would open some other file in the next one. The kernel keeps 32 bits.
@@ -57,14 +58,12 @@ type fileSystem struct {
 	cluster  *delegation.Delegator
 	nodes    *inodes.Table[file]
 	session  *session
-	doubts   doubts
+	files    *openfile.Mount[file]
 	handles  registry[handle]
 	listings registry[listing]
 	offsets  offsetCache
 	orphans  orphans
 	retries  retries
-	quotas   quotas
-	losses   losses
 	pacer    pacer
 	watched  atomic.Uint64 // the log index up to which changes were taken in; 0 for none
 	stopped  atomic.Bool   // by Config.Stop
@@ -74,8 +73,8 @@ type fileSystem struct {
 	backlogged atomic.Int64 // bytes in the backlogs of all files
 }
 
-// newFileSystem asks the cluster until ctx ends. The result works until life ends.
-func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (*fileSystem, error) {
+// newFileSystem asks the cluster until ctx ends. The result works until life ends, which cancel brings about.
+func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *client.Client, config Config) (*fileSystem, error) {
 	fenced := callsOf(c).BindToGeneration() // before the first response, on which all else builds
 	entry, err := c.Stat(ctx, config.Root)
 	if err != nil {
@@ -92,7 +91,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		fenced:        fenced,
 		log:           config.Logger,
 		owner:         fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
-		scratch:       client.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)).WithClusterChunks(),
+		cancel:        cancel,
 		generation:    rand.Uint32N(math.MaxInt32) + 1,
 		prefetcher:    newPrefetcher(),
 		pacer:         pacer{wake: make(chan struct{}, 1)},
@@ -101,7 +100,7 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 	if err != nil {
 		return nil, err
 	}
-	fs.nodes = inodes.NewTable(root, config.AttrTimeout, newFile)
+	fs.nodes = inodes.NewTable(root, config.AttrTimeout, func(n *node) *file { return &file{File: fs.files.NewFile(n)} })
 	if config.InheritOwner {
 		fs.nodes.InheritOwner = true
 		above, err := fs.ownershipAbove(ctx, entry.Path)
@@ -111,30 +110,29 @@ func newFileSystem(ctx, life context.Context, c *client.Client, config Config) (
 		fs.nodes.SetAboveRoot(above)
 	}
 	fs.cluster = newDelegator(fs)
-	fs.session = newSession(c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, defaultSessionTTL), fmt.Sprintf("%s%.200s", hostLabel(), config.Dir))
+	fs.session = newSession(leaseClock(life), c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, defaultSessionTTL), fmt.Sprintf("%s%.200s", hostLabel(), config.Dir))
 	fs.session.files = sessionFilesOf(config)
-	if err := fs.meetPredecessors(ctx); err != nil {
+	fs.orphans.nodes, fs.orphans.session = fs.nodes, fs.session
+	fs.files = &openfile.Mount[file]{
+		Life: life, Go: fs.running.Go, Log: fs.log, Client: c, Drafts: fs.session.extra, SpoolDir: config.SpoolDir,
+		Scratch: client.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)).WithClusterChunks(),
+		Outages: &fs.outages, Nodes: fs.nodes, Cluster: fs.cluster, Session: fs.session, Writeback: config.Writeback,
+		Restat: fs.restat, Collect: fs.collectMapped, Discarded: fs.dropAttributes,
+	}
+	if err := fs.session.meetPredecessors(ctx, &config); err != nil {
 		return nil, err
 	}
-	if err := fs.openSession(ctx); err != nil {
+	if err := fs.session.open(ctx, &config); err != nil {
 		return nil, err
 	}
 	return fs, nil
 }
 
-// persistent returns the context of requests that carry accepted writes or unlocks: they are repeated until
-// the cluster responds. Only work under seize or eventually may use it, so that the caller can time out.
-func (fs *fileSystem) persistent() context.Context { return outage.Persist(fs.ctx, &fs.outages) }
-
 // close frees what the kernel has left, when nothing else runs any more. It commits nothing.
 func (fs *fileSystem) close() {
 	fs.running.Wait()
 	fs.retries.expire(0)
-	for _, h := range fs.handles.drain() {
-		if h.draft != nil {
-			fs.exit(h.file)
-		}
-	}
+	fs.files.Close()
 	fs.session.close(fs.ctx)
 }
 

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 // A store to a shared mapping only dirties a page of the kernel. FUSE reports neither the mapping nor the
@@ -17,8 +19,9 @@ import (
 
 // collectMapped has the kernel write the dirty pages of a file into its draft. The only way to ask for that is
 // to drop all its pages. The caller has no turn.
-func (fs *fileSystem) collectMapped(ctx context.Context, f *file) error {
-	if !f.handles.any(func(h *handle) bool { return h.mappable }) {
+func (fs *fileSystem) collectMapped(ctx context.Context, n *node) error {
+	f := fs.nodes.FileOf(n)
+	if !f.AnyHandle(func(h *openfile.Handle) bool { return h.Mappable }) {
 		return nil
 	}
 	f.collected.Store(true)
@@ -42,7 +45,7 @@ func (fs *fileSystem) mayBeMapped(f *file, caller uint32) bool {
 	if len(threads) == 0 {
 		return false
 	}
-	inode, known := fs.attrOf(f.node).Ino, make(mappings)
+	inode, known := fs.attrOf(f.Node).Ino, make(mappings)
 	return f.everMapped.Load() || slices.ContainsFunc(append(threads, caller), func(thread uint32) bool {
 		return known.of(thread, "maps", inode) != unmapped
 	})
@@ -57,7 +60,7 @@ func (fs *fileSystem) mayBeMappedByAny(f *file) bool {
 // noteFiller is for a read that fills pages. A page of a hole is read before a mapping can dirty it, so this finds
 // a child that maps an inherited descriptor.
 func (h *handle) noteFiller(thread uint32) {
-	if h.mappable && thread != h.opener && !h.inherited.Load() && !sameProcess(h.opener, thread) {
+	if h.Mappable && thread != h.Opener && !h.inherited.Load() && !sameProcess(h.Opener, thread) {
 		h.inherited.Store(true)
 	}
 }
@@ -68,7 +71,7 @@ func (fs *fileSystem) mayHaveDirtyPages(f *file, known mappings) bool {
 	if len(threads) == 0 {
 		return false
 	}
-	inode, state := fs.attrOf(f.node).Ino, unmapped
+	inode, state := fs.attrOf(f.Node).Ino, unmapped
 	for _, thread := range threads {
 		if known.of(thread, "maps", inode) != unmapped { // smaps walks all page tables
 			state = max(state, known.of(thread, "smaps", inode))
@@ -79,9 +82,9 @@ func (fs *fileSystem) mayHaveDirtyPages(f *file, known mappings) bool {
 
 // mappers returns the threads that have opened the file so that they could write through a mapping.
 func (f *file) mappers() (threads []uint32) {
-	for _, h := range f.handles.all() {
-		if h.mappable {
-			threads = append(threads, h.opener)
+	for _, h := range f.Handles() {
+		if h.Mappable {
+			threads = append(threads, h.Opener)
 		}
 	}
 	return threads
@@ -148,7 +151,7 @@ func (fs *fileSystem) commitMappings() {
 		known := make(mappings)
 		for _, n := range fs.nodes.OpenNodes() {
 			f := fs.nodes.FileOf(n)
-			if refused, _ := f.refusal.state(); !refused && fs.mayHaveDirtyPages(f, known) { // the pages may be hard to get back
+			if f.State() != openfile.Held && fs.mayHaveDirtyPages(f, known) { // the pages may be hard to get back
 				_ = fs.await(0, func(ctx context.Context) error { return fs.commitMapped(ctx, f) }) // a loss is recorded
 			}
 		}
@@ -156,13 +159,8 @@ func (fs *fileSystem) commitMappings() {
 }
 
 func (fs *fileSystem) commitMapped(ctx context.Context, f *file) error {
-	if err := fs.collectMapped(ctx, f); err != nil {
+	if err := fs.collectMapped(ctx, f.Node); err != nil {
 		return err
 	}
-	return fs.inTurn(ctx, f, func() error {
-		if !f.mapped {
-			return nil
-		}
-		return fs.commitIfOpen(f)
-	})
+	return f.InTurn(ctx, f.CommitMapped)
 }

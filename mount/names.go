@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 // failedIn notes what an error of a request in a directory says of that directory.
@@ -68,7 +69,7 @@ func (fs *fileSystem) add(ctx context.Context, t try, in *fuse.InHeader, text st
 			options.Unfinished = true
 			if outcome, err = fs.cluster.Create(ctx, p, options); err == nil {
 				fs.session.note(token, outcome.Inode, true)
-				fs.noteRoom(p.Path, outcome.Room, 0)
+				fs.files.NoteRoom(p.Path, outcome.Room)
 			}
 			return err
 		})
@@ -135,8 +136,8 @@ func (fs *fileSystem) Readlink(_ <-chan struct{}, in *fuse.InHeader) ([]byte, fu
 func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out *fuse.EntryOut) fuse.Status {
 	n, at := fs.nodes.Get(in.Oldnodeid), name{Dir: fs.nodes.Get(in.NodeId), Name: text}
 	return fs.serveChange(&in.InHeader, at, func(ctx context.Context, t try) (err error) {
-		if err := fs.settle(ctx, n); err != nil {
-			return neverStale(err)
+		if err := fs.settle(ctx, n, openfile.Linked); err != nil {
+			return openfile.NeverStale(err)
 		}
 		source := fs.nodes.PlaceOf(n)
 		if source.InSnapshot() {
@@ -161,32 +162,20 @@ func (fs *fileSystem) Link(_ <-chan struct{}, in *fuse.LinkIn, text string, out 
 	})
 }
 
-// neverStale is for a failed commit before a file gets a name. After ESTALE the kernel would try
-// again, with what is left of the file.
-func neverStale(err error) error {
-	if errors.Is(err, client.ErrConflict) || err == syscall.ESTALE {
-		return syscall.EIO
-	}
-	return err
-}
-
 // displace has free take a name from what has it, and keeps that for those who have it open, or may open it again.
 func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Keep) (client.Touched, error)) error {
 	n := fs.nodes.Child(at)
 	var f *file
-	var mayFree bool // a draft that the cluster refuses
 	if n != nil && fs.nodes.Info(n).Type == client.TypeFile {
 		f = fs.nodes.FileOf(n)
-		refused, _ := f.refusal.state()
-		mayFree = refused && !fs.mayBeMappedByAny(f) // a mapped page must stay readable
-		if err := f.take(ctx); err != nil {
+		if err := f.Take(ctx); err != nil {
 			return err
 		}
-		defer f.give()
+		defer f.Give()
 	}
 	var keep client.Keep
-	orphaned := f != nil && fs.keepOrphan(ctx, n)
-	if orphaned || f != nil && f.draft != nil {
+	orphaned := f != nil && fs.orphans.keep(ctx, n)
+	if orphaned || f != nil && f.State() != openfile.Closed {
 		keep = client.Keep{Session: fs.session.current(), Inode: fs.nodes.Info(n).Inode}
 	}
 	outcome, err := free(keep)
@@ -194,14 +183,14 @@ func (fs *fileSystem) displace(ctx context.Context, at name, free func(client.Ke
 		fs.session.note(keep.Session, keep.Inode, false)
 	}
 	if orphaned && outcome.Inode != keep.Inode {
-		fs.releaseOrphan(n.ID)
+		fs.orphans.release(n.ID)
 	}
 	if err != nil {
 		return err
 	}
 	fs.nodes.Unnamed(at, n, outcome)
-	if mayFree && f.keeps() && fs.nodes.Info(n).Deleted {
-		fs.disable(f, f.refusal.cause) // nobody wants those changes any more, so this is no loss
+	if f != nil {
+		f.Removed()
 	}
 	return nil
 }
@@ -246,8 +235,7 @@ func (fs *fileSystem) Rmdir(_ <-chan struct{}, in *fuse.InHeader, name string) f
 	return fs.remove(in, name, true)
 }
 
-// Rename implements fuse.RawFileSystem. It commits first. Otherwise a program that renames before it
-// closes would put an empty file in the place of a good one.
+// Rename implements fuse.RawFileSystem. It commits first: see File.Publish.
 func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newName string) fuse.Status {
 	if in.Flags&^(unix.RENAME_NOREPLACE|unix.RENAME_EXCHANGE) != 0 {
 		return fuse.EINVAL
@@ -257,7 +245,11 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newN
 		if in.Flags&unix.RENAME_EXCHANGE != 0 {
 			return fs.exchange(ctx, t, from, to)
 		}
-		if err := fs.prepareMove(ctx, from, to); err != nil {
+		how := openfile.Moved
+		if fs.nodes.Child(to) != nil {
+			how = openfile.Replacing
+		}
+		if err := fs.prepareMove(ctx, from, to, how); err != nil {
 			return err
 		}
 		// An open under a delegation fetches no layout, so moveUnder must find it and pin the file. So no more
@@ -266,19 +258,19 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newN
 		defer end()
 		if n := fs.nodes.Child(from); n != nil {
 			f := fs.nodes.FileOf(n)
-			if err := f.take(ctx); err != nil {
+			if err := f.Take(ctx); err != nil {
 				return err
 			}
-			f.give()
+			f.Give()
 		}
 		return fs.displace(ctx, to, func(keep client.Keep) (client.Touched, error) { return fs.move(ctx, t, from, to, in.Flags == 0, keep) })
 	})
 }
 
 // prepareMove stores all that a file must have when it appears under its new name.
-func (fs *fileSystem) prepareMove(ctx context.Context, from, to name) error {
-	if err := fs.settle(ctx, fs.nodes.Child(from)); err != nil {
-		return neverStale(err)
+func (fs *fileSystem) prepareMove(ctx context.Context, from, to name, how openfile.Naming) error {
+	if err := fs.settle(ctx, fs.nodes.Child(from), how); err != nil {
+		return openfile.NeverStale(err)
 	}
 	if fs.nodes.LostAt(from) {
 		return syscall.EIO
@@ -299,10 +291,10 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 		return syscall.ESTALE
 	}
 	f := fs.nodes.FileOf(n)
-	if err := f.take(ctx); err != nil {
+	if err := f.Take(ctx); err != nil {
 		return err
 	}
-	defer f.give()
+	defer f.Give()
 	info := fs.nodes.Info(n)
 	present, _ := escape.Long(fs.nodes.LastName(n).Name)
 	var former []string

@@ -12,12 +12,11 @@ import (
 )
 
 // serveDriver is the rest of Serve when a test takes the kernel's place.
-func (fs *fileSystem) serveDriver(driver testhook.Kernel, end context.CancelFunc) error {
-	defer end()
+func (fs *fileSystem) serveDriver(driver testhook.Kernel) error {
 	fs.kernel = new(fuse.Server) // answers every notification with ENOSYS
 	fs.background()
 	driver(fs.calls())
-	return fs.await(0, fs.finish)
+	return fs.end(fs.finish)
 }
 
 // leaseClock returns the clock by which delegations run out. The kernel's does not follow virtual time.

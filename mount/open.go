@@ -12,6 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 const openTries = 16 // for a name that leads to another file each time it is asked for
@@ -115,16 +116,16 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 	var granted editable
 	if writes(how.flags) {
 		inode := fs.nodes.Info(n).Inode
-		err := fs.session.use(ctx, inode) // so that its pin lasts until it has a draft
+		err := fs.session.Use(ctx, inode) // so that its pin lasts until it has a draft
 		if err != nil {
 			return err
 		}
-		defer fs.session.done(inode)
+		defer fs.session.Done(inode)
 		if granted, err = fs.askToWrite(ctx, n); err != nil {
 			return err
 		}
 	}
-	if err := f.take(ctx); err != nil {
+	if err := f.Take(ctx); err != nil {
 		closeFile(granted.File)
 		return err
 	}
@@ -133,14 +134,14 @@ func (fs *fileSystem) openNode(ctx context.Context, n *node, r *retry, how openi
 		err = fs.open(ctx, f, opened, how, out)
 	}
 	if err == nil {
-		fs.noteRoom(fs.nodes.Info(n).Path, granted.Room, leastCharge(f, 0))
+		fs.files.NoteRoom(fs.nodes.Info(n).Path, granted.Room)
 	}
 	done()
 	if err == nil && fs.nodes.TakeResized(n) {
 		fs.tellSize(f)
 	}
 	grown := f.sizeUntold()
-	f.give()
+	f.Give()
 	if err != nil {
 		return err
 	}
@@ -165,11 +166,11 @@ func (fs *fileSystem) askToWrite(ctx context.Context, n *node) (editable, error)
 func (fs *fileSystem) completeOpen(ctx context.Context, id uint64, flags uint32, grown bool) (err error) {
 	h := fs.handles.get(id)
 	if flags&syscall.O_TRUNC != 0 { // the kernel drops the pages itself, and would hold their writes back
-		err = fs.inTurn(ctx, h.file, func() error { return fs.truncateOpen(ctx, h, 0) })
+		err = h.InTurn(ctx, func() error { return h.truncate(ctx, h.Handle, 0) })
 	} else {
-		fs.dropPages(h.node)
+		fs.dropPages(h.Node)
 		if grown && flags&syscall.O_ACCMODE != syscall.O_WRONLY {
-			err = fs.raiseSize(ctx, h, h.opener)
+			err = fs.raiseSize(ctx, h, h.Opener)
 		}
 	}
 	if err != nil {
@@ -183,12 +184,12 @@ func writes(flags uint32) bool { return flags&(syscall.O_ACCMODE|syscall.O_TRUNC
 // openCurrent brings the node of a file up to date. Its result is nil if that has not taken an open in the cluster.
 // It takes over granted, which is nil or the result of askToWrite. The caller calls done once the file is open.
 func (fs *fileSystem) openCurrent(ctx context.Context, f *file, granted *client.File, r *retry) (_ *client.File, done func(), _ error) {
-	if granted != nil && fs.nodes.Matches(f.node, granted.Entry()) {
+	if granted != nil && fs.nodes.Matches(f.Node, granted.Entry()) {
 		return granted, func() {}, nil
 	}
 	closeFile(granted)
-	if entry, done := fs.cluster.Open(ctx, fs.nodes.PlaceOf(f.node)); done != nil {
-		fs.nodes.Opened(f.node, entry)
+	if entry, done := fs.cluster.Open(ctx, fs.nodes.PlaceOf(f.Node)); done != nil {
+		fs.nodes.Opened(f.Node, entry)
 		return nil, done, nil
 	}
 	opened, err := fs.openAgain(ctx, f, r)
@@ -197,16 +198,16 @@ func (fs *fileSystem) openCurrent(ctx context.Context, f *file, granted *client.
 
 // openAgain is current, unless a retry has opened the file already. The result may then be nil.
 func (fs *fileSystem) openAgain(ctx context.Context, f *file, r *retry) (*client.File, error) {
-	second := r != nil && r.node == f.node
-	if second && (r.opened != nil || f.opens > 0) { // without a lookup it comes through /proc/PID/fd
+	second := r != nil && r.node == f.Node
+	if second && (r.opened != nil || f.State() != openfile.Closed) { // without a lookup it comes through /proc/PID/fd
 		opened := r.opened
 		r.opened = nil
 		return opened, nil
 	}
-	if second && fs.nodes.PlaceOf(f.node).Attached { // a bind mount or O_PATH means the inode, wherever it is
-		return nil, fs.restat(ctx, f.node)
+	if second && fs.nodes.PlaceOf(f.Node).Attached { // a bind mount or O_PATH means the inode, wherever it is
+		return nil, fs.restat(ctx, f.Node)
 	}
-	return fs.current(ctx, f.node)
+	return fs.current(ctx, f.Node)
 }
 
 // current opens the file of a node, or says ESTALE when its path leads to something else now.
@@ -236,28 +237,29 @@ type opening struct {
 
 // open makes a handle. It takes over opened, which may be nil. The caller has the turn.
 func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, how opening, out *fuse.OpenOut) (err error) {
-	if err := fs.enter(ctx, f, opened); err != nil {
+	if err := f.Enter(ctx, opened); err != nil {
 		return err
 	}
 	if writes(how.flags) {
 		err = fs.pin(ctx, f) // so that the commit finds it wherever others move it
 	}
+	if err == nil && writes(how.flags) {
+		err = f.Rejoin(ctx)
+	}
 	if err == nil && how.dropsSetID {
 		err = fs.dropSetID(ctx, f, how.by)
 	}
 	if err != nil {
-		fs.exit(f)
+		f.Leave()
 		return err
 	}
 	// A file that does not fit into the page cache would only push all others out, and is read faster without the copy.
-	direct := fs.mapsUncached && f.draft.Size() > fs.config.memory
+	direct := fs.mapsUncached && f.Size() > fs.config.memory
 	if writes(how.flags) {
-		f.draft.BeginSave()
 		direct = fs.appendsDirectly(how.flags)
 	}
 	h := f.newHandle(how.by.Pid, how.flags, direct)
-	fs.resetReader(h)
-	if out.Fh, out.OpenFlags = fs.handles.add(h), fuse.FOPEN_KEEP_CACHE; h.direct {
+	if out.Fh, out.OpenFlags = fs.handles.add(h), fuse.FOPEN_KEEP_CACHE; h.Direct {
 		out.OpenFlags |= fuse.FOPEN_DIRECT_IO
 	}
 	return nil
@@ -267,7 +269,7 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 // when it is moved or deleted, so the only errors are that the cluster does not respond, and that
 // the file is gone already.
 func (fs *fileSystem) pin(ctx context.Context, f *file) error {
-	at := fs.nodes.PlaceOf(f.node)
+	at := fs.nodes.PlaceOf(f.Node)
 	if _, held := fs.session.state(at.Inode); held || !at.Attached || at.InSnapshot() {
 		return nil
 	}
@@ -277,7 +279,7 @@ func (fs *fileSystem) pin(ctx context.Context, f *file) error {
 		return nil
 	case err == nil:
 		_, err = fs.cluster.Stat(ctx, at) // the file is gone, or the session is full
-		return fs.nodes.Failed(f.node, err)
+		return fs.nodes.Failed(f.Node, err)
 	case unanswered(err) || ctx.Err() != nil:
 		return err
 	}

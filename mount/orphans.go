@@ -6,62 +6,67 @@ import (
 	"context"
 	"maps"
 	"sync"
+
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 // maxPinsForOrphans is how many pins a session may have for another orphan to get one. The rest are for open files.
 const maxPinsForOrphans = 4096
 
 // orphans are the files that this mount has deleted or replaced, and that the kernel still knows. A bind
-// mount or an O_PATH descriptor can open them again, so they stay pinned. The zero value has none.
+// mount or an O_PATH descriptor can open them again, so they stay pinned.
 type orphans struct {
+	nodes   *inodes.Table[file]
+	session *session
+
 	mu     sync.Mutex
-	inodes map[uint64]uint64 // by the ID of the node; each is one use of its pin
+	pinned map[uint64]uint64 // by the ID of the node; each is one use of its pin
 }
 
 func (o *orphans) has(n *node) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.inodes[n.ID] != 0
+	return o.pinned[n.ID] != 0
 }
 
-// keepOrphan holds the pin of a file until the kernel forgets its node. The caller has the turn.
-func (fs *fileSystem) keepOrphan(ctx context.Context, n *node) (kept bool) {
-	info := fs.nodes.Info(n)
-	if fs.orphans.has(n) || fs.session.pinCount() >= maxPinsForOrphans {
+// keep holds the pin of a file until the kernel forgets its node. The caller has the turn.
+func (o *orphans) keep(ctx context.Context, n *node) (kept bool) {
+	info := o.nodes.Info(n)
+	if o.has(n) || o.session.pinCount() >= maxPinsForOrphans {
 		return false
 	}
 	// With other names the kernel may cache the node for ever, which would keep its space.
-	if info.Links > 1 || fs.session.use(ctx, info.Inode) != nil {
+	if info.Links > 1 || o.session.Use(ctx, info.Inode) != nil {
 		return false
 	}
-	fs.orphans.mu.Lock()
-	defer fs.orphans.mu.Unlock()
-	if fs.orphans.inodes == nil {
-		fs.orphans.inodes = make(map[uint64]uint64)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.pinned == nil {
+		o.pinned = make(map[uint64]uint64)
 	}
-	fs.orphans.inodes[n.ID] = info.Inode
+	o.pinned[n.ID] = info.Inode
 	return true
 }
 
-// releaseOrphan undoes keepOrphan, if that was done.
-func (fs *fileSystem) releaseOrphan(id uint64) {
-	fs.orphans.mu.Lock()
-	inode, kept := fs.orphans.inodes[id]
-	delete(fs.orphans.inodes, id)
-	fs.orphans.mu.Unlock()
+// release undoes keep, if that was done.
+func (o *orphans) release(id uint64) {
+	o.mu.Lock()
+	inode, kept := o.pinned[id]
+	delete(o.pinned, id)
+	o.mu.Unlock()
 	if kept {
-		fs.session.done(inode)
+		o.session.Done(inode)
 	}
 }
 
-// releaseOrphans lets go of those that the kernel has forgotten.
-func (fs *fileSystem) releaseOrphans() {
-	fs.orphans.mu.Lock()
-	all := maps.Clone(fs.orphans.inodes)
-	fs.orphans.mu.Unlock()
+// releaseForgotten lets go of those that the kernel has forgotten.
+func (o *orphans) releaseForgotten() {
+	o.mu.Lock()
+	all := maps.Clone(o.pinned)
+	o.mu.Unlock()
 	for id := range all {
-		if fs.nodes.Get(id) == nil {
-			fs.releaseOrphan(id)
+		if o.nodes.Get(id) == nil {
+			o.release(id)
 		}
 	}
 }

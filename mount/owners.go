@@ -93,9 +93,9 @@ func (fs *fileSystem) storeInherited(ctx context.Context, n, dir *node) error {
 		return nil
 	}
 	f := fs.nodes.FileOf(n)
-	if err := f.take(ctx); err != nil {
+	if err := f.Take(ctx); err != nil {
 		return err
 	}
-	defer f.give()
+	defer f.Give()
 	return fs.setAttributes(ctx, f, fs.withInherited(n, nil))
 }

@@ -47,13 +47,13 @@ func showsPlaceholder(dir string) bool {
 // given a device that is mounted already.
 func newServer(calls fuse.RawFileSystem, dir string, options *fuse.MountOptions) (*fuse.Server, error) {
 	if !showsPlaceholder(dir) {
-		return fuse.NewServer(calls, dir, options)
+		return mountPlainly(calls, dir, options)
 	}
 	device, err := mountDevice(dir, options)
 	if err != nil {
 		return nil, fmt.Errorf("only root can mount on its placeholder: %w", err)
 	}
-	options.DirectMount = false
+	options.DirectMountStrict = false
 	return fuse.NewServer(calls, fmt.Sprint("/dev/fd/", device), options)
 }
 
@@ -63,7 +63,7 @@ func mountDevice(dir string, options *fuse.MountOptions) (device int, _ error) {
 	if err != nil {
 		return 0, err
 	}
-	flags := uintptr(unix.MS_NOSUID | unix.MS_NODEV)
+	flags := uintptr(mountFlags)
 	data := []string{fmt.Sprintf("fd=%d,rootmode=%o,user_id=%d,group_id=%d,max_read=%d", device, unix.S_IFDIR, os.Geteuid(), os.Getegid(), options.MaxWrite)}
 	if options.AllowOther {
 		data = append(data, "allow_other")

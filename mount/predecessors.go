@@ -77,41 +77,41 @@ func hostLabel() string {
 }
 
 // meetPredecessors comes before the first session of the mount.
-func (fs *fileSystem) meetPredecessors(ctx context.Context) error {
-	locks, err := fs.session.extra.Locks(ctx, fs.config.Root)
+func (s *session) meetPredecessors(ctx context.Context, config *Config) error {
+	locks, err := s.extra.Locks(ctx, config.Root)
 	if unanswered(err) || ctx.Err() != nil {
 		return err
 	}
 	if err != nil {
-		fs.log.Debug("the locks of earlier mounts are not known", "error", err)
+		s.log.Debug("the locks of earlier mounts are not known", "error", err)
 		return nil
 	}
-	fs.doubts.renewals = make(map[uint64]uint64)
-	fs.doubts.until = time.Now().Add(doubtTTLs * fs.session.ttl)
+	s.doubts.renewals = make(map[uint64]uint64)
+	s.doubts.until = time.Now().Add(doubtTTLs * s.ttl)
 	seen := make(map[uint64]bool)
 	for _, l := range locks {
 		if seen[l.Token] {
 			continue
 		}
 		seen[l.Token] = true
-		if err := fs.meetHolder(ctx, l); err != nil {
+		if err := s.meetHolder(ctx, l, config.Replace); err != nil {
 			return err
 		}
 	}
-	fs.session.files.removeStale(fs.session.label)
+	s.files.removeStale(s.label)
 	return nil
 }
 
-func (fs *fileSystem) meetHolder(ctx context.Context, l protocol.Lock) error {
+func (s *session) meetHolder(ctx context.Context, l protocol.Lock, replaces bool) error {
 	if l.Holder == nil {
-		fs.doubts.add(l)
+		s.doubts.add(l)
 		return nil
 	}
 	label, ofFile := l.Holder.Label, l.Holder.PID != nil
-	switch fs.session.files.livenessOf(label, l.Token) {
+	switch s.files.livenessOf(label, l.Token) {
 	case running:
-		if ofFile && label == fs.session.label && !fs.config.Replace {
-			fs.log.Warn("an earlier mount at this directory still serves a program that holds a lock; to that program this mount is another machine, so they must not share a database in WAL mode", "path", l.Path, "owner", l.Owner)
+		if ofFile && label == s.label && !replaces {
+			s.log.Warn("an earlier mount at this directory still serves a program that holds a lock; to that program this mount is another machine, so they must not share a database in WAL mode", "path", l.Path, "owner", l.Owner)
 		}
 		return nil
 	case unrecorded:
@@ -119,30 +119,31 @@ func (fs *fileSystem) meetHolder(ctx context.Context, l protocol.Lock) error {
 			return nil
 		}
 	case died:
-		err := fs.c.Release(ctx, l.Token)
+		err := s.c.Release(ctx, l.Token)
 		if err == nil {
-			fs.log.Info("ended the session of an earlier mount of this machine, which has died", "lease", l.Token, "owner", label)
+			s.log.Info("ended the session of an earlier mount of this machine, which has died", "lease", l.Token, "owner", label)
 			return nil
 		}
 		if !errors.Is(err, client.ErrConflict) { // else it has just ended, or belongs to another key
 			return err
 		}
 	}
-	fs.doubts.add(l)
+	s.doubts.add(l)
 	return nil
 }
 
-// awaitDoubts returns when no lock of a doubted session is in the way. To ask for a lock takes it from a silent session.
-func (fs *fileSystem) awaitDoubts(ctx context.Context, at client.Ref, wanted client.FileLock) error {
-	for fs.doubts.any() {
-		locks, err := fs.session.extra.Locks(ctx, fs.nodes.Info(fs.nodes.Root()).Path)
+// awaitDoubts returns when no lock of a doubted session below the root is in the way.
+// To ask for a lock takes it from a silent session.
+func (s *session) awaitDoubts(ctx context.Context, root string, at client.Ref, wanted client.FileLock) error {
+	for s.doubts.any() {
+		locks, err := s.extra.Locks(ctx, root)
 		if err != nil {
 			return err
 		}
-		fs.doubts.resolve(locks)
-		wanted.Session = fs.session.current()
-		other, err := fs.c.Inodes().TestLock(ctx, at, wanted)
-		if err != nil || other.Kind == client.LockNone || !fs.doubts.has(other.Session) {
+		s.doubts.resolve(locks)
+		wanted.Session = s.current()
+		other, err := s.c.Inodes().TestLock(ctx, at, wanted)
+		if err != nil || other.Kind == client.LockNone || !s.doubts.has(other.Session) {
 			return err
 		}
 		if err := dfs.Sleep(ctx, lockPoll); err != nil {

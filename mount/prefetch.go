@@ -140,15 +140,15 @@ func (p *prefetcher) expire() {
 
 // readPrefetched returns a range of a file, or nil unless that was prefetched.
 func (fs *fileSystem) readPrefetched(f *file, offset int64, size int) []byte {
-	_, dirty, _ := fs.nodes.Ages(f.node) // before the version: a commit that ends in between changes that
-	info := fs.nodes.Info(f.node)
+	_, dirty, _ := fs.nodes.Ages(f.Node) // before the version: a commit that ends in between changes that
+	info := fs.nodes.Info(f.Node)
 	length := info.Size
 	if length > maxPrefetchSize || offset >= length || dirty > 0 {
 		return nil
 	}
-	at := fs.nodes.PlaceOf(f.node)
+	at := fs.nodes.PlaceOf(f.Node)
 	if offset == 0 {
-		for name, file := range fs.prefetcher.advance(fs.nodes.Above(f.node), at) {
+		for name, file := range fs.prefetcher.advance(fs.nodes.Above(f.Node), at) {
 			fs.running.Go(func() { fs.prefetch(name, file) }) // the client batches requests that run at once
 		}
 	}

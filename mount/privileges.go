@@ -55,19 +55,19 @@ func withoutSetID(attr fuse.Attr, by fuse.Caller) uint32 {
 
 // dropSetID comes before an unprivileged caller changes a file. It needs the turn.
 func (fs *fileSystem) dropSetID(ctx context.Context, f *file, by fuse.Caller) error {
-	info := fs.nodes.Info(f.node)
-	attr := fs.attrOf(f.node)
+	info := fs.nodes.Info(f.Node)
+	attr := fs.attrOf(f.Node)
 	mode := withoutSetID(attr, by)
 	if mode == attr.Mode {
 		return nil
 	}
-	defer fs.dropAttributes(f.node.ID)
+	defer fs.dropAttributes(f.Node.ID)
 	return fs.setAttributes(ctx, f, chmod(info.Entry, mode))
 }
 
 // dropCapabilities comes before a write: the kernel removes them only for those through its cache. It needs the turn.
 func (fs *fileSystem) dropCapabilities(ctx context.Context, f *file) error {
-	if _, has := fs.nodes.Info(f.node).Attributes.Get(xattrCapability); !has {
+	if _, has := fs.nodes.Info(f.Node).Attributes.Get(xattrCapability); !has {
 		return nil
 	}
 	return fs.setAttributes(ctx, f, nil, xattrCapability)

@@ -60,5 +60,5 @@ func (p *Probe) Session() uint64 { return p.status().Session }
 
 // RenewSession does so now, and returns the token that the mount has then.
 func (p *Probe) RenewSession(ctx context.Context) uint64 {
-	return p.fs.Load().(*fileSystem).session.renew(ctx)
+	return p.fs.Load().(*fileSystem).session.Renew(ctx)
 }

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -94,10 +95,24 @@ func programOf(thread uint32) string {
 	return strings.TrimSpace(string(name))
 }
 
-// inPageFault tells whether a thread is known to wait in the kernel without being in a system call.
-func inPageFault(thread uint32) bool {
-	call, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", thread)) // without it nothing is known
-	return bytes.HasPrefix(call, []byte("-1 "))
+// mayBeInPageFault is true unless a thread is known to wait in a system call, or not to map a file. Yama, as on
+// Ubuntu, hides the first of these from all but the thread's ancestors.
+func mayBeInPageFault(thread uint32, inode uint64) bool {
+	call, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", thread))
+	if err == nil && !bytes.HasPrefix(call, []byte("running")) {
+		return bytes.HasPrefix(call, []byte("-1 "))
+	}
+	maps := make(chan bool, 1)
+	go func() { // a page fault can hold up this read
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", thread))
+		maps <- err != nil || bytes.Contains(text, fmt.Appendf(nil, " %d ", inode))
+	}()
+	select {
+	case mapped := <-maps:
+		return mapped
+	case <-time.After(patience):
+		return true
+	}
 }
 
 // renameCalls are the numbers of rename(2), renameat(2) and renameat2(2), by architecture.

@@ -56,6 +56,7 @@ func TestPromises(t *testing.T) {
 	b.runPair("metadata", saveDropsMetadata)
 	b.runPair("full-quota", writeFailsAtAFullQuota)
 	b.runPair("loss", lossIsReported)
+	b.runPair("atime", saysNoATime)
 	b.runPair("file-handles", handlesOpenNoOtherFile)
 	b.runPair("foreign-name", foreignNameInOwnDirectory, writesBack, uncached)
 }
@@ -318,6 +319,7 @@ func writeFailsAtAFullQuota(p pair) {
 	must(p.t, p.Operator.Bucket(p.root).SetVersioning(p.t.Context(), true))
 	p.refused("the first append", appendFile(log.Name(), "x"), syscall.EDQUOT)
 	p.refused("the next write", write(p.open(log.Name(), os.O_WRONLY|os.O_APPEND), "x"), syscall.EDQUOT)
+	must(p.t, p.Operator.SetQuota(p.t.Context(), p.root, client.Quota{}))
 }
 
 func lossIsReported(p pair) {
@@ -333,20 +335,30 @@ func lossIsReported(p pair) {
 	p.shows(p.two+"/f", "old")
 	must(p.t, writer.Truncate(3))
 	p.refused("close", closed.Close(), syscall.EDQUOT)
-	p.awaitDrop(closed.Name(), "old")
+	p.shows(closed.Name(), "too much")
+	other := p.open(p.two+"/closed", os.O_WRONLY)
+	must(p.t, write(other, "new"), other.Close())
+	virtual.Eventually(p.t, "the file is lost", func() bool { return p.stat(closed.Name()).Size == 3 })
 	later := p.open(p.one+"/closed", os.O_RDONLY)
-	p.refused("fsync after a new open", later.Sync(), syscall.EDQUOT)
+	p.refused("fsync after a new open", later.Sync(), syscall.EIO)
 	must(p.t, reader.Sync(), later.Sync(), p.open(p.one+"/unrelated", os.O_RDWR).Sync(), p.open(p.two, os.O_RDONLY).Sync())
 	p.wantLossOnce()
 }
 
 func (p pair) wantLossOnce() {
 	top := p.open(p.one, os.O_RDONLY)
-	p.refused("sync", top.Sync(), syscall.EDQUOT)
+	p.refused("sync", top.Sync(), syscall.EIO)
 	must(p.t, top.Sync())
-	p.refused("umount", mount.Unmount(p.one, false), syscall.EDQUOT)
+	p.refused("umount", mount.Unmount(p.one, false), syscall.EIO)
 	if err := mount.Unmount(p.one, false); dfs.CodeOf(err) != dfs.Conflict {
 		p.t.Errorf("the second umount should only find the mount in use: %v", err)
+	}
+}
+
+func saysNoATime(p pair) {
+	var about unix.Statfs_t
+	if err := unix.Statfs(p.one, &about); err != nil || about.Flags&unix.ST_NOATIME == 0 {
+		p.t.Errorf("the mount has the flags %#x: %v", about.Flags, err)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/draftread"
 	"github.com/dfs-go/dfs-go/internal/outage"
-	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 // A read does not lock its file, so it waits for no other read and for no commit. That is safe because:
@@ -27,13 +27,14 @@ import (
 
 // Read implements fuse.RawFileSystem. It never returns a result with an error: go-fuse would send
 // the status of the result, and the kernel would take the empty one for the end of the file.
-func (fs *fileSystem) Read(_ <-chan struct{}, in *fuse.ReadIn, buffer []byte) (fuse.ReadResult, fuse.Status) {
+func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer []byte) (fuse.ReadResult, fuse.Status) {
 	h, offset := fs.handles.get(in.Fh), int64(in.Offset)
 	if h == nil {
 		return nil, fuse.EBADF
 	}
 	buffer = buffer[:min(int(in.Size), len(buffer))]
-	if in.ReadFlags&fuse.READ_LOCKOWNER == 0 { // only a read that bypasses the page cache names its owner
+	fillsPages := in.ReadFlags&fuse.READ_LOCKOWNER == 0 // only a read that bypasses the page cache names its owner
+	if fillsPages {
 		done := h.noteRefill(pagesOf(offset, len(buffer)))
 		defer done()
 		h.noteFiller(in.Pid)
@@ -42,25 +43,26 @@ func (fs *fileSystem) Read(_ <-chan struct{}, in *fuse.ReadIn, buffer []byte) (f
 		var result fuse.ReadResult
 		var unavailable bool
 		err := fs.await(in.Pid, func(ctx context.Context) (err error) {
-			fs.nodes.Caching(h.node) // also a direct handle can be mapped
+			fs.nodes.Caching(h.Node) // also a direct handle can be mapped
 			result, err = fs.readUnlocked(ctx, h, buffer, offset)
 			if errors.Is(err, draftread.ErrUseDraft) || errors.Is(err, client.ErrConflict) { // the draft may have an old path
 				result, err = fs.readLocked(ctx, h, len(buffer), offset)
 			}
-			unavailable = unanswered(err) && h.reader.Load() != nil || context.Cause(ctx) == errTimedOut
+			unavailable = unanswered(err) && h.Reader() != nil || context.Cause(ctx) == errTimedOut
 			return err
 		})
 		if err == nil {
 			return result, fuse.OK
 		}
 		// An error would be SIGBUS, for a page that collectMapped has taken from the program, or while a login has ended.
-		refused := outage.IsRefusal(err) && h.reader.Load() != nil
-		waits := (refused || unavailable && h.collected.Load()) && inPageFault(in.Pid)
-		if !waits || givesUp(in.Pid) || fs.ctx.Err() != nil {
+		refused := outage.IsRefusal(err) && h.Reader() != nil
+		waits := (refused || unavailable && h.collected.Load()) && fillsPages && (logged || mayBeInPageFault(in.Pid, fs.attrOf(h.Node).Ino))
+		// Of a thread in another PID namespace, only that it has some signal is known.
+		if !waits || givesUp(in.Pid) || in.Pid == 0 && isClosed(interrupted) || fs.ctx.Err() != nil {
 			return nil, fs.status(err)
 		}
 		if !logged {
-			fs.log.Warn("a program waits for a mapped page", "path", fs.nodes.Info(h.node).Path, "error", err)
+			fs.log.Warn("a program waits for a mapped page", "path", fs.nodes.Info(h.Node).Path, "error", err)
 		}
 		time.Sleep(signalPoll)
 	}
@@ -68,8 +70,8 @@ func (fs *fileSystem) Read(_ <-chan struct{}, in *fuse.ReadIn, buffer []byte) (f
 
 // readUnlocked fails with draftread.ErrUseDraft if the read needs the file's lock.
 func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte, offset int64) (fuse.ReadResult, error) {
-	current, view := h.reader.Load(), fs.nodes.View(h.node)
-	if current == nil || view.Behind || h.backlog.isOverdue() || fs.locksLost(h.file) {
+	reader, view := h.Reader(), fs.nodes.View(h.Node)
+	if reader == nil || view.Behind || h.backlog.isOverdue() || h.LocksLost() {
 		return nil, draftread.ErrUseDraft
 	}
 	if w := h.overdue.Load(); w != nil && !w.ended.Load() {
@@ -80,7 +82,6 @@ func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte
 			return fuse.ReadResultData(data), nil
 		}
 	}
-	reader := *current
 	lent, err := reader.Lend(ctx, offset, len(buffer))
 	if lent != nil {
 		return &loan{lent, reader}, nil
@@ -90,7 +91,7 @@ func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte
 		n, err = reader.ReadAt(ctx, buffer, offset)
 	}
 	if err != nil && err != io.EOF {
-		return nil, aboutContent(err)
+		return nil, openfile.AboutContent(err)
 	}
 	return fuse.ReadResultData(buffer[:n]), nil
 }
@@ -100,15 +101,14 @@ func (fs *fileSystem) readUnlocked(ctx context.Context, h *handle, buffer []byte
 func (fs *fileSystem) readLocked(ctx context.Context, h *handle, size int, offset int64) (fuse.ReadResult, error) {
 	data := make([]byte, size)
 	var n int
-	err := fs.inTurn(ctx, h.file, func() (err error) {
-		if err := fs.usable(h); err != nil {
+	err := h.InTurn(ctx, func() error {
+		return h.Read(h.Handle, func(draft *client.Draft) (err error) {
+			fs.nodes.Caching(h.Node)
+			if n, err = draft.ReadAt(data, offset); err == io.EOF {
+				err = nil
+			}
 			return err
-		}
-		fs.nodes.Caching(h.node)
-		if n, err = h.draft.ReadAt(data, offset); err == io.EOF {
-			err = nil
-		}
-		return fs.edited(h.file, inodes.NoEdit, err)
+		})
 	})
 	if err != nil {
 		return nil, err
@@ -127,14 +127,3 @@ func (l *loan) Bytes([]byte) ([]byte, fuse.Status) { return l.data, fuse.OK }
 func (l *loan) Slices() ([][]byte, fuse.Status)    { return [][]byte{l.data}, fuse.OK }
 func (l *loan) Size() int                          { return len(l.data) }
 func (l *loan) Done()                              { l.reader.Return() }
-
-// resetReader gives a handle a reader of the draft if it can be used, and else none. The caller has the turn.
-func (fs *fileSystem) resetReader(h *handle) {
-	var next *draftread.Reader
-	if h.check() == nil {
-		next = new(fs.session.extra.NewReader(h.draft))
-	}
-	if old := h.reader.Swap(next); old != nil {
-		(*old).Close()
-	}
-}

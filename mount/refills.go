@@ -9,6 +9,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 // The kernel copies a write into its cached pages, unlocks them, and only then sends WRITE. If the mount drops
@@ -167,9 +169,9 @@ func (r *refills) reset() {
 
 // noteRefill comes before a read that fills pages looks at the draft. The caller calls done after the read.
 func (f *file) noteRefill(pages pageRange) (done func()) {
-	written := f.handles.any(func(h *handle) bool { return h.writable && !h.direct })
+	written := f.AnyHandle(func(h *openfile.Handle) bool { return h.Writable && !h.Direct })
 	// The kernel drops all pages by itself when a direct handle is mapped.
-	if !written || !f.refills.read(pages, f.handles.any(func(h *handle) bool { return h.direct })) {
+	if !written || !f.refills.read(pages, f.AnyHandle(func(h *openfile.Handle) bool { return h.Direct })) {
 		return func() {}
 	}
 	return f.refills.request(pages)
@@ -182,7 +184,7 @@ func (fs *fileSystem) invalidate(f *file, pages pageRange) (known bool) {
 	if pages != allPages {
 		length = (pages.last - pages.first + 1) * pageSize
 	}
-	f.refills.drop(pages, func() { known = fs.kernel.InodeNotify(f.node.ID, pages.first*pageSize, length).Ok() })
+	f.refills.drop(pages, func() { known = fs.kernel.InodeNotify(f.Node.ID, pages.first*pageSize, length).Ok() })
 	return known
 }
 
@@ -214,4 +216,21 @@ func (fs *fileSystem) dropRefills(ctx context.Context, f *file, written pageRang
 		_, found = f.refills.among(refilled) // another drop may have ended
 	}
 	return nil
+}
+
+// dropFailed drops the pages of a write that has failed: Linux 7.3 keeps its bytes there. The caller has no turn.
+func (fs *fileSystem) dropFailed(f *file, offset int64, size int) {
+	f.refills.beginWrite(0, nil)
+	pages := pagesOf(offset, size)
+	// The kernel holds a last page that it has not cached, and takes nothing in it for valid.
+	if (offset+int64(size))%pageSize != 0 && pages.last*pageSize >= fs.nodes.Info(f.Node).Size {
+		pages.last--
+	}
+	if pages.last < pages.first {
+		return
+	}
+	f.refills.read(pages, true)
+	ctx, cancel := context.WithTimeout(fs.ctx, patience)
+	defer cancel()
+	_ = fs.dropRefills(ctx, f, pages) // the drop goes on
 }

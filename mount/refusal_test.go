@@ -3,10 +3,13 @@
 package mount_test
 
 import (
+	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -21,6 +24,7 @@ import (
 // refusing is a mount whose commits the cluster refuses from begin to end, and a mount that it does not refuse.
 type refusing struct {
 	pair
+	spool      string // of the first
 	errno      syscall.Errno
 	begin, end func()
 }
@@ -58,7 +62,8 @@ var refusals = map[string]func(r *refusing, key string){
 func (b bed) runRefusing(kind, name string, test func(refusing)) {
 	b.run(kind+"-"+name, func(b bed, root string) {
 		key := b.Key(root[1:], "read:"+root, "write:"+root)
-		r := refusing{pair: pair{b, root, b.mount(root, func(s *setup) { s.client.Credential = key }), b.mount(root)}}
+		r := refusing{spool: b.t.TempDir()}
+		r.pair = pair{b, root, b.mount(root, func(s *setup) { s.client.Credential, s.SpoolDir = key, r.spool }), b.mount(root)}
 		refusals[kind](&r, root[1:])
 		test(r)
 	})
@@ -69,7 +74,12 @@ func TestARefusalDropsNoAcceptedWrite(t *testing.T) {
 	for kind := range refusals {
 		b.runRefusing(kind, "kept", writesAreKept)
 		b.runRefusing(kind, "locks", locksOutlastTheRefusal)
+		b.runRefusing(kind, "closed", closedFilesAreKept)
+		b.runRefusing(kind, "late", aLateCommitOverwritesNobody)
 	}
+	b.runRefusing("quota", "failed", failedCallsLeaveNothing)
+	b.runRefusing("grant", "failed", failedCallsLeaveNothing)
+	b.runRefusing("quota", "rotated", aLogIsRotated)
 	b.runRefusing("quota", "read", refusedWritesAreRead)
 	b.runRefusing("quota", "freed", refusedDraftIsFreed)
 	b.runRefusing("all-grants", "deleted", hiddenFilesAreKept)
@@ -83,7 +93,7 @@ func TestAFullNamespaceDropsNoAcceptedWrite(t *testing.T) {
 		end := func() {
 			must(b.t, b.Operator.Delete(b.t.Context(), "/ballast", client.DeleteOptions{Recursive: true, Permanent: true}))
 		}
-		writesAreKept(refusing{pair{b, root, b.mount(root), b.mount(root)}, syscall.ENOSPC, b.ballast(), end})
+		writesAreKept(refusing{pair{b, root, b.mount(root), b.mount(root)}, "", syscall.ENOSPC, b.ballast(), end})
 	})
 }
 
@@ -193,34 +203,151 @@ func refusedUnlockIsSentAgain(r refusing) {
 
 func refusedDraftIsFreed(r refusing) {
 	files := make(map[string]*os.File)
-	for _, name := range []string{"/cut", "/emptied", "/removed", "/closed"} {
+	for _, name := range []string{"/cut", "/emptied", "/removed", "/closed-and-removed"} {
 		r.put(r.root+name, "old")
 		files[name] = r.open(r.one+name, os.O_RDWR)
 		must(r.t, write(files[name], "NEW and longer"))
 	}
-	bound := r.open(r.one+"/closed", unix.O_PATH) // as a bind mount of the file has it
 	r.begin()
 	for name, f := range files {
 		r.refused("fsync of "+name, f.Sync(), r.errno)
 	}
-	must(r.t, files["/cut"].Truncate(2), files["/cut"].Sync(), os.Truncate(r.one+"/emptied", 0), os.Remove(r.one+"/removed"))
+	must(r.t, files["/cut"].Truncate(2), files["/cut"].Sync(), os.Truncate(r.one+"/emptied", 0), files["/emptied"].Close())
 	r.stored(r.root+"/cut", "NE")
 	r.stored(r.root+"/emptied", "")
-	must(r.t, files["/emptied"].Close())
-	r.refused("the last close", files["/closed"].Close(), r.errno)
-	r.awaitDrop(r.one+"/closed", "old")
-	r.shows(fmt.Sprint("/proc/self/fd/", bound.Fd()), "old")
-	r.refused("sync", r.sync(r.one), r.errno)
-	must(r.t, r.sync(r.one)) // no draft is left
-	r.end()
-	r.refused("a write to the deleted file", write(files["/removed"], "x"), r.errno)
+	r.begin()
+	r.refused("the last close", files["/closed-and-removed"].Close(), r.errno)
+	reader := r.open(r.one+"/removed", os.O_RDONLY|syscall.O_DIRECT)
+	must(r.t, os.Remove(r.one+"/removed"), os.Remove(r.one+"/closed-and-removed"))
+	r.holds(reader, "NEW and longer")
+	r.refused("the close of a deleted file", files["/removed"].Close(), r.errno)
+	must(r.t, reader.Close())
+	virtual.Eventually(r.t, "no draft is left", func() bool { return r.sync(r.one) == nil })
+	r.hasSaved()
 }
 
-// awaitDrop waits for the release that follows a failed close. Unlike an open, stat does not keep the draft.
-func (b bed) awaitDrop(name, stored string) {
-	b.t.Helper()
-	virtual.Eventually(b.t, "the draft is dropped", func() bool { return b.stat(name).Size == int64(len(stored)) })
-	b.shows(name, stored)
+// closedFilesAreKept is a shell, which ignores the error of close.
+func closedFilesAreKept(r refusing) {
+	f := r.open(r.one+"/output", os.O_CREATE|os.O_WRONLY)
+	must(r.t, write(f, "result"))
+	r.begin()
+	r.refused("close", f.Close(), r.errno)
+	r.refused("sync", r.sync(r.one), r.errno)
+	r.end()
+	virtual.Eventually(r.t, "the timer commits", func() bool {
+		entry, err := r.Operator.Stat(r.t.Context(), r.root+"/output")
+		return err == nil && entry.Size > 0
+	})
+	r.shows(r.two+"/output", "result")
+	must(r.t, r.sync(r.one))
+	r.hasSaved()
+}
+
+func aLateCommitOverwritesNobody(r refusing) {
+	r.put(r.root+"/f", "old")
+	f := r.open(r.one+"/f", os.O_RDWR)
+	must(r.t, writeAt(f, "Monday", 1))
+	r.begin()
+	r.refused("fsync", f.Sync(), r.errno)
+	other := r.open(r.two+"/f", os.O_WRONLY)
+	must(r.t, write(other, "new"), other.Sync())
+	r.end()
+	r.refused("fsync after the refusal", f.Sync(), syscall.EIO)
+	r.shows(f.Name(), "new")
+	r.hasSaved("\x00Monday")
+	r.refused("sync", r.sync(r.one), syscall.EIO)
+}
+
+// failedCallsLeaveNothing is a service that repeats its write, and rsync --inplace, which reads what it has failed to write.
+func failedCallsLeaveNothing(r refusing) {
+	old := random(3 << 12)
+	r.put(r.root+"/f", old)
+	journal, f := r.open(r.one+"/journal", os.O_CREATE|os.O_WRONLY|os.O_APPEND|syscall.O_DSYNC), r.open(r.one+"/f", os.O_RDWR)
+	synchronous := r.open(f.Name(), os.O_RDWR|syscall.O_DSYNC)
+	r.holds(f, old)
+	r.begin()
+	r.refused("a synchronous append", write(journal, "record"), r.errno)
+	r.refused("a synchronous write", writeAt(synchronous, random(4<<12), 100), r.errno)
+	r.refused("a hole", unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_ZERO_RANGE, 0, 4<<12), r.errno)
+	if r.errno == syscall.EDQUOT {
+		virtual.Eventually(r.t, "the mount knows of the quota", r.knowsOfTheQuota)
+		r.refused("a write", writeAt(f, random(4<<12), 100), r.errno)
+	}
+	r.holds(f, old)
+	r.end()
+	must(r.t, write(journal, "record"), r.sync(r.one))
+	r.shows(r.two+"/journal", "record")
+	r.shows(r.two+"/f", old)
+}
+
+// knowsOfTheQuota tries a write, and takes it back.
+func (r refusing) knowsOfTheQuota() bool {
+	probe := r.open(r.one+"/probe", os.O_CREATE|os.O_WRONLY)
+	err := write(probe, "x")
+	must(r.t, probe.Truncate(0), probe.Close())
+	return err != nil
+}
+
+func aLogIsRotated(r refusing) {
+	r.put(r.root+"/log", "synced")
+	r.put(r.root+"/log.1", "")
+	log := r.open(r.one+"/log", os.O_WRONLY|os.O_APPEND)
+	must(r.t, write(log, " and held"))
+	r.begin()
+	must(r.t, os.Rename(r.one+"/log", r.one+"/log.1"))
+	r.end()
+	must(r.t, log.Close())
+	r.shows(r.two+"/log.1", "synced and held")
+}
+
+// hasSaved compares the local files of the first mount.
+func (r refusing) hasSaved(want ...string) {
+	r.t.Helper()
+	names, err := filepath.Glob(r.spool + "/dfs-saved-*")
+	if err != nil || len(names) != len(want) {
+		r.t.Fatalf("%q are saved, want %d files: %v", names, len(want), err)
+	}
+	for i, name := range names {
+		r.shows(name, want[i])
+	}
+}
+
+// The first umount reports the refusal. In an outage, the commit is still on its way when the mount ends.
+func TestTheEndOfAMountSavesWhatIsNotStored(t *testing.T) {
+	b := newBed(t, 1)
+	for _, refused := range []bool{true, false} {
+		r := refusing{pair: pair{bed: b, root: fmt.Sprint("/", refused), one: t.TempDir()}, spool: t.TempDir()}
+		b.put(r.root+"/f", "old")
+		c := inproc.NewClient(t, client.Config{NameNodes: b.URLs(), Credential: b.Credential(), Timeout: 3 * time.Second})
+		ctx, end := context.WithCancel(t.Context())
+		defer end()
+		ready, ended := make(chan struct{}), make(chan error, 1)
+		go func() {
+			config := mount.Config{Dir: r.one, Root: r.root, SpoolDir: r.spool, CommitInterval: -1, Logger: b.Logger("mount")}
+			ended <- mount.Serve(ctx, c, config, func() { close(ready) })
+		}()
+		select {
+		case <-ready:
+		case err := <-ended:
+			t.Fatal(err)
+		}
+		f := b.openInsisting(r.one+"/f", os.O_WRONLY)
+		must(t, write(f, "accepted"))
+		if refused {
+			must(t, b.Operator.SetQuota(t.Context(), r.root, client.Quota{Bytes: 3}))
+			b.refused("close", f.Close(), syscall.EDQUOT)
+			b.refused("umount", mount.Unmount(r.one, false), syscall.EDQUOT)
+			b.insist("another umount", func() error { return mount.Unmount(r.one, false) })
+		} else {
+			must(t, b.Stop("nn1"))
+			b.refused("close", f.Close(), syscall.EIO)
+			end()
+		}
+		if err := <-ended; err == nil {
+			t.Error("the mount has ended without an error")
+		}
+		r.hasSaved("accepted")
+	}
 }
 
 // The key gets its first grant to read after the mount has started, so that had no session.

@@ -51,12 +51,3 @@ func (r *registry[T]) remove(id uint64) *T {
 	delete(r.all, id)
 	return item
 }
-
-// drain removes and returns all.
-func (r *registry[T]) drain() map[uint64]*T {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	all := r.all
-	r.all = nil
-	return all
-}

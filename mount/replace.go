@@ -107,13 +107,13 @@ func (r *replacement) checkUsers(lockHolders func(root string) ([]string, error)
 
 // lockHolders describes the processes that hold locks through the other mount at this one's directory,
 // given the root of that mount.
-func (fs *fileSystem) lockHolders(ctx context.Context, root string) (holders []string, _ error) {
-	locks, err := fs.session.extra.Locks(ctx, root)
+func (s *session) lockHolders(ctx context.Context, root string) (holders []string, _ error) {
+	locks, err := s.extra.Locks(ctx, root)
 	for _, l := range locks {
 		if l.Holder == nil {
 			return nil, dfs.Errorf(dfs.Unavailable, "the leader does not say who has locked %q; upgrade the servers first", l.Path)
 		}
-		if l.Holder.PID != nil && l.Holder.Label == fs.session.label {
+		if l.Holder.PID != nil && l.Holder.Label == s.label {
 			holders = append(holders, describeUse(*l.Holder.PID, fmt.Sprintf("has locked %q", l.Path)))
 		}
 	}

@@ -51,7 +51,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	}
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	fs, err := newFileSystem(ctx, life, c, config)
+	fs, err := newFileSystem(ctx, life, end, c, config)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	}
 	if driver := testhook.KernelFrom(ctx); driver != nil {
 		defer fs.close()
-		return fs.serveDriver(driver, end)
+		return fs.serveDriver(driver)
 	}
 	swap, err := fs.attach()
 	if err != nil {
@@ -71,9 +71,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	ended := make(chan error, 1)
 	go func() {
 		fs.kernel.Serve()
-		lost := fs.awaitLastWrites(fs.finish)
-		end()
-		ended <- lost
+		ended <- fs.end(fs.finish)
 	}()
 	if !config.Standalone { // NewServer has completed the handshake; this only turns off polling
 		if err = fs.kernel.WaitMount(); err != nil {
@@ -82,7 +80,7 @@ func Serve(ctx context.Context, c *client.Client, config Config, ready func()) e
 	}
 	if err == nil {
 		widenReadAhead(fs.mounted.device)
-		err = swap.complete(func(root string) ([]string, error) { return fs.lockHolders(ctx, root) })
+		err = swap.complete(func(root string) ([]string, error) { return fs.session.lockHolders(ctx, root) })
 	}
 	if err == nil {
 		ready()
@@ -128,8 +126,8 @@ func (fs *fileSystem) attach() (swap *replacement, err error) {
 
 // awaitEnd commits what was written, and waits until the kernel has let go of the mount or Config.Stop ends it.
 func (fs *fileSystem) awaitEnd(ended <-chan error) error {
-	fs.running.Go(func() { _ = fs.commitAll(fs.ctx) }) // a loss is recorded
-	stopReporting := fs.reportBusy()
+	fs.running.Go(func() { _ = fs.files.CommitAll(fs.ctx) }) // a loss is recorded
+	stopReporting := reportBusy(fs.config.Busy, &fs.handles)
 	defer stopReporting()
 	select {
 	case lost := <-ended:
@@ -140,18 +138,7 @@ func (fs *fileSystem) awaitEnd(ended <-chan error) error {
 	defer fs.session.close(fs.ctx)
 	fs.log.Warn("the mount ends while it is in use; it commits what was written, and refuses more")
 	fs.stopped.Store(true)
-	return fs.awaitLastWrites(func(ctx context.Context) error {
-		return errors.Join(fs.commitAll(ctx), fs.losses.unreported())
-	})
-}
-
-// awaitLastWrites calls store until it times out.
-func (fs *fileSystem) awaitLastWrites(store func(context.Context) error) error {
-	err := fs.await(0, store)
-	if err == errTimedOut {
-		return dfs.Errorf(dfs.Unavailable, "%s was unmounted while the cluster was unavailable, so its last writes may be lost", fs.config.Dir)
-	}
-	return err
+	return fs.end(fs.files.CommitAll)
 }
 
 // tryDevice finds what the library does not tell: of a failed mount it has only the exit code of fusermount3,
@@ -232,6 +219,19 @@ func isDirectory(name string) bool {
 	return err == nil && info.IsDir()
 }
 
+// mountFlags say noatime, since reads never store one: with relatime, find -atime would name files in daily use.
+const mountFlags = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOATIME
+
+// mountPlainly tries mount(2), and then fusermount3. Only the latter takes noatime as an option.
+func mountPlainly(calls fuse.RawFileSystem, dir string, options *fuse.MountOptions) (*fuse.Server, error) {
+	if server, err := fuse.NewServer(calls, dir, options); err == nil {
+		return server, nil
+	}
+	options.DirectMountStrict = false
+	options.Options = append(options.Options, "noatime")
+	return fuse.NewServer(calls, dir, options)
+}
+
 // options leave locks to the kernel unless the cluster can keep them.
 func (c *Config) options(locks bool) *fuse.MountOptions {
 	options := []string{"default_permissions"}
@@ -248,7 +248,8 @@ func (c *Config) options(locks bool) *fuse.MountOptions {
 		options = append(options, "suid")
 	}
 	return &fuse.MountOptions{
-		Name: typeName, FsName: typeName + ":" + c.Root, Options: options, AllowOther: c.AllowOther, DirectMount: true,
+		Name: typeName, FsName: typeName + ":" + c.Root, Options: options, AllowOther: c.AllowOther,
+		DirectMountStrict: true, DirectMountFlags: mountFlags,
 		MaxWrite: maxRequest, MaxBackground: 64, MaxInflightRequestBytes: maxInFlight,
 		SyncRead:                 true, // reads come in order, so the client sees when to fetch ahead
 		ExplicitDataCacheControl: true, // the mount says when pages are outdated
@@ -281,7 +282,7 @@ func Unmount(dir string, lazy bool) error {
 	if !lazy { // wait for all that was written; a dead mount has nothing
 		_, err := unix.Getxattr(dir, drainAttribute, nil)
 		if slices.Contains(drainErrors, err) {
-			return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w); the log of the mount says why. It is still mounted. If the cluster is unreachable, they are kept until it is back; a loss is reported once. Repeat the command to unmount", dir, err)
+			return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w); the log of the mount says why. It is still mounted. If the cluster is unreachable, they are kept until it is back; a loss or a refusal is reported once. Repeat the command to unmount, which saves refused writes in --spool-dir", dir, err)
 		}
 	}
 	// A mount answers this without asking the cluster. Nobody has any use of one that is dead.

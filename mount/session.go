@@ -14,9 +14,9 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/draftread"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 const (
@@ -29,14 +29,17 @@ const (
 // session is the lease of the mount, and the files that it pins. Without one, as for a key that may
 // open none, files are only lost sooner when they are moved or deleted.
 type session struct {
-	c     *client.Client
-	extra clientCalls
-	log   hclog.Logger
-	ttl   time.Duration
-	label string
-	files sessionFiles
+	c      *client.Client
+	extra  clientCalls
+	log    hclog.Logger
+	ttl    time.Duration
+	label  string
+	files  sessionFiles
+	doubts doubts
 
 	cluster *delegation.Delegator // whose queue may have files to pin
+
+	clock func() time.Duration // that also counts while the machine sleeps
 
 	calls chan struct{} // held while the lease is renewed or replaced
 
@@ -44,9 +47,12 @@ type session struct {
 	token   uint64   // 0 while there is none
 	file    *os.File // of the token; nil if it has none
 	renewed time.Time
-	denial  error           // of the last request for one; nil if that has succeeded
+	denial  error         // of the last request for one; nil if that has succeeded
+	refusal error         // of the last renewal, for the sake of the key; may be nil
+	awake   time.Duration // on the clock, when the process was last seen running
+	sleeps  int
 	pins    map[uint64]*pin // by inode
-	revoked []uint64        // the inodes whose locks are lost, as of the last renewal; sorted
+	revoked []uint64        // the inodes that it has lost, as of the last renewal; sorted
 }
 
 // pin is a file that is open, or was until lately.
@@ -58,8 +64,8 @@ type pin struct {
 	leaving chan struct{} // not nil while it is being unpinned; closed then
 }
 
-func newSession(c *client.Client, cluster *delegation.Delegator, log hclog.Logger, ttl time.Duration, label string) *session {
-	return &session{c: c, extra: callsOf(c), cluster: cluster, log: log, ttl: ttl, label: label, calls: make(chan struct{}, 1), pins: make(map[uint64]*pin)}
+func newSession(clock func() time.Duration, c *client.Client, cluster *delegation.Delegator, log hclog.Logger, ttl time.Duration, label string) *session {
+	return &session{clock: clock, awake: clock(), c: c, extra: callsOf(c), cluster: cluster, log: log, ttl: ttl, label: label, calls: make(chan struct{}, 1), pins: make(map[uint64]*pin)}
 }
 
 // current returns the token, or 0.
@@ -67,6 +73,25 @@ func (s *session) current() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.token
+}
+
+// Term implements openfile.Session. A background task calls it in each round, so a long pause is a sleep.
+func (s *session) Term() openfile.Term {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.clock()
+	if now-s.awake > s.ttl {
+		s.sleeps++
+	}
+	s.awake = now
+	return openfile.Term{Token: s.token, Sleeps: s.sleeps}
+}
+
+// Refusal implements openfile.Session.
+func (s *session) Refusal() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.refusal
 }
 
 // isPossible tells whether the mount has a session or can get one later. An anonymous client cannot, and can never write.
@@ -97,8 +122,8 @@ func (s *session) renewalDue() bool {
 	return time.Since(s.renewed) >= s.ttl/renewalsPerTTL
 }
 
-// renew keeps the lease or takes another, and returns its token.
-func (s *session) renew(ctx context.Context) uint64 {
+// Renew implements openfile.Session.
+func (s *session) Renew(ctx context.Context) uint64 {
 	select {
 	case s.calls <- struct{}{}:
 		defer func() { <-s.calls }()
@@ -106,8 +131,12 @@ func (s *session) renew(ctx context.Context) uint64 {
 		return s.current()
 	}
 	token, began := s.current(), time.Now()
+	var refusal error
 	if token != 0 {
 		err := s.sendRenewal(ctx, token, 0)
+		if errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrForbidden) {
+			refusal = err
+		}
 		if errors.Is(err, client.ErrConflict) {
 			s.log.Warn("the session has ended: its locks are lost, and so are open files that were moved or deleted", "error", err)
 			token = 0
@@ -120,7 +149,13 @@ func (s *session) renew(ctx context.Context) uint64 {
 		lease, err := s.c.Inodes().NewSession(ctx, s.ttl, s.label)
 		token = lease.Token
 		s.noteDenial(err)
+		if errors.Is(err, client.ErrUnauthenticated) && s.extra.HasCredential() {
+			refusal = err
+		}
 	}
+	s.mu.Lock()
+	s.refusal = refusal
+	s.mu.Unlock()
 	s.set(token, began)
 	return token
 }
@@ -138,8 +173,8 @@ func (s *session) sendRenewal(ctx context.Context, token, acknowledge uint64) er
 	return nil
 }
 
-// isRevoked tells whether the cluster refuses the locks and the fenced commits of a file until acknowledge.
-func (s *session) isRevoked(inode uint64) bool {
+// IsRevoked implements openfile.Session.
+func (s *session) IsRevoked(inode uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, found := slices.BinarySearch(s.revoked, inode)
@@ -152,15 +187,15 @@ func (s *session) hasRevoked() bool {
 	return len(s.revoked) > 0
 }
 
-// acknowledge tells the cluster that no program relies on the revoked locks of a file any more.
-func (s *session) acknowledge(ctx context.Context, inode uint64) error {
+// Acknowledge implements openfile.Session.
+func (s *session) Acknowledge(ctx context.Context, inode uint64) error {
 	select {
 	case s.calls <- struct{}{}:
 		defer func() { <-s.calls }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if !s.isRevoked(inode) {
+	if !s.IsRevoked(inode) {
 		return nil
 	}
 	return s.sendRenewal(ctx, s.current(), inode)
@@ -206,15 +241,15 @@ func (s *session) with(ctx context.Context, do func(token uint64) error) error {
 	token := s.current()
 	err := do(token)
 	if token != 0 && errors.Is(err, client.ErrConflict) {
-		if next := s.renew(ctx); next != token || s.hasRevoked() {
+		if next := s.Renew(ctx); next != token || s.hasRevoked() {
 			return do(next)
 		}
 	}
 	return err
 }
 
-// use keeps the pin of a file, if it has or gets one, until done.
-func (s *session) use(ctx context.Context, inode uint64) error {
+// Use implements openfile.Session.
+func (s *session) Use(ctx context.Context, inode uint64) error {
 	for {
 		s.mu.Lock()
 		p := s.pinOf(inode)
@@ -241,7 +276,8 @@ func (s *session) pinOf(inode uint64) *pin {
 	return s.pins[inode]
 }
 
-func (s *session) done(inode uint64) {
+// Done implements openfile.Session.
+func (s *session) Done(inode uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	p := s.pins[inode]
@@ -293,10 +329,9 @@ func (s *session) pin(ctx context.Context, refs ...client.Ref) (all bool, err er
 
 // clientCalls are those that package client has only for a mount; see client/formount.go.
 type clientCalls interface {
+	openfile.DraftCalls
 	BindToGeneration() (fenced <-chan struct{})
 	HasCredential() bool
-	NewReader(*client.Draft) draftread.Reader
-	Refusal(*client.Draft) error
 	Locks(ctx context.Context, name string) ([]protocol.Lock, error)
 	Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error)
 	OpenToEdit(ctx context.Context, session uint64, name string, at client.Ref, pinned bool) (*client.File, *client.Room, error)
@@ -328,10 +363,10 @@ func (s *session) openToEdit(ctx context.Context, at place) (granted editable, e
 
 // hold tells whether a file that is about to be used is pinned, or could be. It stays so for pinLinger at least.
 func (s *session) hold(ctx context.Context, ref client.Ref) bool {
-	if s.use(ctx, ref.Inode) != nil {
+	if s.Use(ctx, ref.Inode) != nil {
 		return false
 	}
-	defer s.done(ref.Inode)
+	defer s.Done(ref.Inode)
 	if _, held := s.state(ref.Inode); held && s.current() != 0 {
 		return true
 	}

@@ -22,7 +22,7 @@ func TestTwoMounts(t *testing.T) {
 	b := newBed(t, 1)
 	b.run("close-to-open", closeToOpen)
 	b.run("outdated-names", outdatedNames)
-	b.run("rename-after-loss", renameAfterLoss)
+	b.run("rename-of-a-refused-file", renameOfARefusedFile)
 	b.run("hot", hotFile)
 	b.run("create-against-rename", createAgainstRename)
 	b.run("long-reader", longReader)
@@ -78,8 +78,8 @@ func outdatedNames(b bed, root string) {
 	b.stored(root+"/log", "")
 }
 
-// renameAfterLoss would put a file without its changes in the place of a good one.
-func renameAfterLoss(b bed, root string) {
+// renameOfARefusedFile would put a file without its changes in the place of a good one.
+func renameOfARefusedFile(b bed, root string) {
 	dir := b.mount(root)
 	b.put(root+"/good", "good")
 	for _, name := range []string{"/unsynced", "/synced"} {
@@ -93,8 +93,9 @@ func renameAfterLoss(b bed, root string) {
 		b.refused("another rename of "+name, os.Rename(f.Name(), dir+"/good"), syscall.EDQUOT)
 		b.stored(root+"/good", "good")
 		b.refused("close", f.Close(), syscall.EDQUOT)
-		b.awaitDrop(f.Name(), "")
+		b.shows(f.Name(), "ours")
 		b.refused("a rename after the close", os.Rename(f.Name(), dir+"/good"), syscall.EDQUOT)
+		must(b.t, os.Remove(f.Name()))
 	}
 }
 

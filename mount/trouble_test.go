@@ -89,6 +89,8 @@ func grants(b bed, root string) {
 	must(b.t, err, write(f, "revoked"))
 	b.refused("close", f.Close(), syscall.EACCES)
 	b.stored(root+"/f", "granted")
+	must(b.t, errorOf(admin.New(b.Operator).Grant(b.t.Context(), "bob", "write:"+root)), b.sync(dir))
+	b.stored(root+"/f", "revoked")
 }
 
 func keyWithRoot(b bed, root string) {

@@ -17,6 +17,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 // uploader serves the new files of a key that may upload them but not edit them, and passes all other
@@ -94,10 +96,10 @@ func (u *uploader) begin(ctx context.Context, in *fuse.CreateIn, at name, out *f
 // locally calls do, which does not ask the cluster, with the turn of an upload that has not failed.
 func (u *uploader) locally(in *fuse.InHeader, up *upload, do func() error) fuse.Status {
 	return u.serve(in, func(ctx context.Context) error {
-		if err := up.file.take(ctx); err != nil {
+		if err := up.file.Take(ctx); err != nil {
 			return err
 		}
-		defer up.file.give()
+		defer up.file.Give()
 		if up.err != nil {
 			return up.err
 		}
@@ -121,15 +123,14 @@ func (u *uploader) change(up *upload, data []byte, offset, size int64) error {
 	if err := cmp.Or(err, up.spool.Truncate(size)); err != nil {
 		return u.abandon(up, err)
 	}
-	u.nodes.EditQueued(up.file.node, size, map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
+	u.nodes.EditQueued(up.file.Node, size, map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
 	return nil
 }
 
-// abandon reports a file that is not stored, and returns what its writer is told.
+// abandon saves and reports a file that is not stored, and returns what its writer is told.
 func (u *uploader) abandon(up *upload, cause error) error {
-	up.err = aboutContent(cause)
-	u.log.Error("a new file was not stored", "path", u.nodes.Info(up.file.node).Path, "error", cause)
-	u.losses.record(up.err, true)
+	up.err = openfile.AboutContent(cause)
+	u.files.LoseUpload(u.nodes.Info(up.file.Node).Path, io.NewSectionReader(up.spool, 0, up.size), cause)
 	return up.err
 }
 
@@ -168,7 +169,7 @@ func (u *uploader) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, out 
 				return err
 			}
 		}
-		n := up.file.node
+		n := up.file.Node
 		u.nodes.EditQueued(n, up.size, changesOf(in, u.nodes.Info(n).Entry))
 		out.Attr = u.attrOf(n)
 		return nil
@@ -206,7 +207,7 @@ func (u *uploader) Flush(interrupted <-chan struct{}, in *fuse.FlushIn) fuse.Sta
 	if up == nil {
 		return u.fileSystem.Flush(interrupted, in)
 	}
-	attr := u.attrOf(up.file.node)
+	attr := u.attrOf(up.file.Node)
 	held := u.mounted.heldBy(in.Pid, attr.Ino) || u.mounted.heldBy(up.opener, attr.Ino)
 	if held || in.Pid == 0 && attr.Size == 0 {
 		return fuse.OK
@@ -224,25 +225,25 @@ func (u *uploader) Fsync(interrupted <-chan struct{}, in *fuse.FsyncIn) fuse.Sta
 
 func (u *uploader) serveSend(in *fuse.InHeader, up *upload) fuse.Status {
 	return u.serve(in, func(ctx context.Context) error {
-		return u.eventually(ctx, up.file, func() error { return u.send(up) })
+		return up.file.Eventually(ctx, func() error { return u.send(up) })
 	})
 }
 
 // send uploads a file, unless that was done. Its name then stands for what the cluster has. The caller has the turn.
 func (u *uploader) send(up *upload) error {
-	defer u.nodes.DropQueued(up.file.node)
+	defer u.nodes.DropQueued(up.file.Node)
 	if up.sent || up.err != nil {
 		return up.err
 	}
 	up.sent = true
-	if err := u.restat(u.persistent(), up.at.Dir); err != nil { // after a rename above it, another may have its old path
+	if err := u.restat(outage.Persist(u.ctx, &u.outages), up.at.Dir); err != nil { // after a rename above it, another may have its old path
 		return u.abandon(up, err)
 	}
-	info := u.nodes.Info(up.file.node)
+	info := u.nodes.Info(up.file.Node)
 	target := path.Join(u.nodes.Info(up.at.Dir).Path, info.Name)
 	options := client.UploadOptions{Size: up.size, Anchor: 1, Overwrite: up.overwrite, Attributes: info.Attributes}
 	err := u.cluster.Alone(u.ctx, func() error {
-		_, err := u.c.Upload(u.persistent(), target, io.NewSectionReader(up.spool, 0, up.size), options)
+		_, err := u.c.Upload(outage.Persist(u.ctx, &u.outages), target, io.NewSectionReader(up.spool, 0, up.size), options)
 		return err
 	})
 	if err != nil {
@@ -262,9 +263,9 @@ func (u *uploader) Release(interrupted <-chan struct{}, in *fuse.ReleaseIn) {
 	end := func() error {
 		err := u.send(up)
 		u.spooled.Add(-up.size)
-		u.nodes.Forget(up.file.node.ID, 1)
+		u.nodes.Forget(up.file.Node.ID, 1)
 		u.nodes.Forget(up.at.Dir.ID, 1)
 		return cmp.Or(err, up.spool.Close())
 	}
-	_ = u.await(0, func(ctx context.Context) error { return u.eventually(ctx, up.file, end) }) // send has recorded a loss
+	_ = u.await(0, func(ctx context.Context) error { return up.file.Eventually(ctx, end) }) // send has recorded a loss
 }

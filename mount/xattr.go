@@ -14,6 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 const aliveAttribute = "security.alive" // is read to learn whether the process of a mount still runs
@@ -35,7 +36,7 @@ func fill(dest, data []byte) (uint32, fuse.Status) {
 // GetXAttr implements fuse.RawFileSystem.
 func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
 	if name == drainAttribute && in.NodeId == inodes.RootID {
-		status := fs.serve(in, func(ctx context.Context) error { return fs.syncAll(ctx, unmounter) })
+		status := fs.serve(in, func(ctx context.Context) error { return fs.files.Sync(ctx, openfile.Unmounter) })
 		if !status.Ok() && !slices.Contains(drainErrors, error(syscall.Errno(status))) {
 			status = fuse.EIO
 		}
@@ -123,11 +124,11 @@ func (fs *fileSystem) RemoveXAttr(_ <-chan struct{}, in *fuse.InHeader, name str
 
 func (fs *fileSystem) changeXAttr(ctx context.Context, id uint64, name string, flags uint32, set map[string]string, remove ...string) error {
 	f := fs.nodes.FileOf(fs.nodes.Get(id))
-	if err := f.take(ctx); err != nil {
+	if err := f.Take(ctx); err != nil {
 		return err
 	}
-	defer f.give()
-	switch _, there := fs.nodes.Info(f.node).Attributes.Get(name); {
+	defer f.Give()
+	switch _, there := fs.nodes.Info(f.Node).Attributes.Get(name); {
 	case there && flags&unix.XATTR_CREATE != 0:
 		return syscall.EEXIST
 	case !there && flags&unix.XATTR_REPLACE != 0:

@@ -89,14 +89,6 @@ func Retry(ctx context.Context, timeout time.Duration, try func() error) error {
 	return err
 }
 
-type keepKey struct{}
-
-// KeepRefused returns a context under which a draft keeps its changes after a refusal, for a later commit.
-func KeepRefused(ctx context.Context) context.Context { return context.WithValue(ctx, keepKey{}, true) }
-
-// KeepsRefused tells whether ctx comes from KeepRefused.
-func KeepsRefused(ctx context.Context) bool { return ctx.Value(keepKey{}) != nil }
-
 // IsRefusal tells whether an error says that nothing was changed, and that the same request may succeed later:
 // after somebody has made room, signed in again, or lifted a restriction.
 func IsRefusal(err error) bool {

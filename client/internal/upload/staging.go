@@ -205,6 +205,7 @@ func (s *Staging) Commit(ctx context.Context, options Options, keeps func(error)
 // Abort ends the staging, and gives its chunks up.
 func (s *Staging) Abort(ctx context.Context) {
 	s.stop()
+	s.u.keeps = nil
 	s.u.giveUp(ctx, nil)
 }
 

@@ -254,3 +254,10 @@ func (t *Table[F]) IsOpen(n *Node[F]) bool {
 	defer t.mu.Unlock()
 	return n.edits != nil
 }
+
+// IsDirty tells whether a node has something to commit.
+func (t *Table[F]) IsDirty(n *Node[F]) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return n.dirty()
+}

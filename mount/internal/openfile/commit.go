@@ -1,0 +1,222 @@
+//go:build linux
+
+package openfile
+
+import (
+	"cmp"
+	"syscall"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/outage"
+	"github.com/dfs-go/dfs-go/mount/internal/delegation"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+)
+
+// Commit makes the changes durable and visible. It outlasts an outage. After an error the file is Held or Lost.
+func (f *File[F]) Commit() error {
+	if f.m.Nodes.MayBeOvertaken(f.Node) && f.State() != Lost {
+		_ = f.m.Restat(f.m.persistent(), f.Node) // the commit reports a file that is gone
+	}
+	if err := f.Ready(); err != nil || !f.m.Nodes.IsDirty(f.Node) {
+		return err
+	}
+	asked, wasHeld := time.Now(), f.State() == Held
+	err := f.send(f.m.persistent(), func() error { return f.store((*client.Draft).Merge) })
+	f.made = false
+	switch {
+	case err == nil:
+		if wasHeld {
+			f.m.Log.Info("the changes of a file that were refused are stored", "path", f.path())
+		}
+		return f.note(inodes.NoEdit, nil)
+	case f.State() == Lost || f.draft.Err() != nil || !f.m.mayEnd(err):
+		return f.Lose(err)
+	}
+	f.describe(inodes.NoEdit)
+	f.apply(refused, err)
+	f.postpone(time.Since(asked))
+	return AboutContent(err)
+}
+
+// mayEnd tells whether a commit that has failed can succeed later. At the end of the mount, Abandon has the last word.
+func (m *Mount[F]) mayEnd(err error) bool {
+	switch client.CodeOf(err) {
+	case client.ErrUnknownOutcome: // the login has ended before the response came; the draft sends no append twice
+		return true
+	case client.ErrUnavailable, client.ErrTimeout: // of reading back a chunk, which does not wait through an outage
+		return true
+	}
+	return outage.IsRefusal(err) || m.Life.Err() != nil
+}
+
+// store sends the changes once, with the attributes that go with them.
+func (f *File[F]) store(merge func(*client.Draft, client.Attributes) error) error {
+	nodes, asked := f.m.Nodes, time.Now()
+	attributes, err := client.NewAttributes(nodes.BeginCommit(f.Node))
+	f.described = client.Inode{}
+	f.pending.Store(0) // the cluster may count them at any moment
+	switch {
+	case err != nil:
+	case f.draft.Changed():
+		err = merge(f.draft, attributes)
+	default: // the draft has committed its content by itself
+		_, err = f.m.Cluster.SetAttributes(f.m.persistent(), nodes.PlaceOf(f.Node), attributes, nil)
+	}
+	if err != nil {
+		return err
+	}
+	f.commits++
+	f.mapped = false
+	nodes.EndCommit(f.Node, f.draftState())
+	if f.described.Inode != 0 && !f.m.Writeback { // a queue may know better by now
+		nodes.Touched(client.Touched{Inodes: []client.Inode{f.described}}, asked)
+	}
+	return nil
+}
+
+// CommitIfOpen passes over a file that is Closed or Lost.
+func (f *File[F]) CommitIfOpen() error {
+	if state := f.State(); state == Closed || state == Lost {
+		return nil
+	}
+	return f.Commit()
+}
+
+// CommitMapped is CommitIfOpen if some of the changes were written through a mapping.
+func (f *File[F]) CommitMapped() error {
+	if !f.mapped {
+		return nil
+	}
+	return f.CommitIfOpen()
+}
+
+// Sync commits for a handle, and waits for what a delegation has queued: the file may be lost with that.
+func (f *File[F]) Sync(h *Handle) error {
+	if err := f.Check(h); err != nil {
+		return err
+	}
+	if err := f.Commit(); err != nil {
+		return err
+	}
+	if err := f.m.Cluster.Flush(f.m.Life); err != nil {
+		return err
+	}
+	if f.m.Cluster.WasLost(f.inode()) {
+		return f.Lose(delegation.ErrLost)
+	}
+	return nil
+}
+
+// Naming is how a file is about to get a name.
+type Naming uint8
+
+// The kinds of Naming.
+const (
+	Linked    Naming = iota // it keeps its other names, or swaps with another file
+	Moved                   // to a name that is free
+	Replacing               // it is moved over another file
+)
+
+// Publish commits before a file gets a name. Otherwise a program that renames before it closes, or that ignores
+// the error of close, would publish a file without its content. A held log can be rotated all the same.
+func (f *File[F]) Publish(how Naming) error {
+	if f.State() == Lost {
+		return syscall.EIO
+	}
+	err := f.CommitIfOpen()
+	if f.State() != Held || how == Linked || f.draft.Entry().Size == 0 {
+		return err
+	}
+	if f.appends || how == Moved && f.AnyHandle(func(h *Handle) bool { return h.Writable }) {
+		return nil
+	}
+	return err
+}
+
+// DeferAttributes has attributes go with the first commit of a new file, as tar and cp set them. It tells
+// whether the file is one: nobody else has seen its content yet.
+func (f *File[F]) DeferAttributes(set map[string]string) (deferred bool, _ error) {
+	if !f.made || f.State() == Lost || !f.draft.Changed() {
+		return false, nil
+	}
+	if _, err := client.NewAttributes(set); err != nil {
+		return false, err
+	}
+	f.m.Nodes.DeferAttributes(f.Node, set)
+	return true, nil
+}
+
+// finishSave tells the cluster that a file is whole, once all handles that have changed it are gone.
+func (f *File[F]) finishSave() error {
+	stillSaving := f.AnyHandle(func(h *Handle) bool { return h.saving.Load() })
+	if !f.unfinished || f.State() != Clean || stillSaving {
+		return nil
+	}
+	f.unfinished = false
+	if err := f.m.Cluster.FlushInode(f.m.Life, f.draft.Entry().Inode); err != nil {
+		return err
+	}
+	return f.note(inodes.NoEdit, f.draft.FinishSave())
+}
+
+// finish is the last commit of a mount.
+func (f *File[F]) finish() error {
+	if f.State() == Closed {
+		return nil
+	}
+	if !f.draft.Changed() || f.mapped { // else no program has said that the save is complete
+		for _, h := range f.Handles() {
+			h.saving.Store(false)
+		}
+	}
+	return cmp.Or(f.CommitIfOpen(), f.finishSave())
+}
+
+// CloseLater tells whether Mount.Writeback lets the close of a handle return, and then sees to its commit.
+// That is for a small new file under a write delegation. It needs no turn.
+func (f *File[F]) CloseLater(h *Handle) bool {
+	m := f.m
+	if !m.Writeback || !f.TryTake() {
+		return false
+	}
+	var late *delegation.LateClose
+	if f.made && f.Check(h) == nil && len(f.holders) == 0 && !f.mapped && f.State() != Held {
+		late = m.Cluster.BeginClose(m.Nodes.PlaceOf(f.Node).Ref, f.draft.Size(), m.Nodes.Info(f.Node).CTime)
+	}
+	if late == nil {
+		f.Give()
+		return false
+	}
+	f.late.Store(late)
+	dirs := m.Nodes.Lineage(m.Nodes.Above(f.Node))
+	m.Go(func() {
+		batch.GrowStack()
+		if f.draft.Changed() {
+			<-late.Started()
+		}
+		f.draft.Fence(late.Token())
+		err := f.Commit()
+		for f.State() == Held && late.Repeats(err) { // it stays a part of the queue, for which fsync and rm wait
+			err = f.Commit()
+		}
+		if err != nil {
+			m.Losses.record(err, true, dirs...)
+		}
+		f.draft.Fence(f.term.Token)
+		f.late.Store(nil)
+		late.End(err != nil)
+		f.Give()
+	})
+	return true
+}
+
+// LateClose returns a channel that is closed when the commit of CloseLater has ended, or nil if there is none.
+// To ask for the turn would hurry that commit. It needs no turn.
+func (f *File[F]) LateClose() <-chan struct{} {
+	if late := f.late.Load(); late != nil {
+		return late.Done()
+	}
+	return nil
+}

@@ -1,0 +1,281 @@
+//go:build linux
+
+package openfile
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
+	"github.com/dfs-go/dfs-go/mount/internal/delegation"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+)
+
+// File is what a node has while it is used. The turn guards all fields from draft on.
+type File[F any] struct {
+	Node *inodes.Node[F]
+
+	m       *Mount[F]
+	turn    chan struct{}
+	state   atomic.Uint32                        // it changes only in a turn, as do the next two
+	fence   atomic.Uint64                        // the session of its locks; 0 without any
+	pending atomic.Int64                         // see charge
+	retryAt atomic.Pointer[time.Time]            // nil unless the timer is set
+	late    atomic.Pointer[delegation.LateClose] // that has the turn; may be nil
+	handles handleSet
+
+	draft *client.Draft // nil while it is Closed
+	cause error         // why it is Held or Lost
+	use
+}
+
+// use is what a File forgets when it is closed.
+type use struct {
+	// Shown is a size that programs are known to see at least. It shrinks with the draft; the caller raises it.
+	Shown int64
+
+	users     int          // between Enter and Leave
+	commits   uint64       // that have stored changes
+	described client.Inode // by the response to the last commit; may be zero
+	heldSince time.Time
+	saved     string // the local file with its lost bytes; "" for none
+
+	made       bool // by the open that it has now, and nothing was committed since
+	removed    bool // this mount has taken a name from it, or it was deleted before it was Held
+	unfinished bool // it was made or changed since its last save was finished
+	appends    bool // its changes are appends
+	mapped     bool // one of them was written through a mapping
+	everEdited bool // it was written other than by appends
+	everMapped bool // it was written through a mapping
+
+	term    Term // that the draft names
+	revoked bool // the cluster waits for an acknowledgement
+
+	holders          map[Holder]*holding // that may have locks
+	lockedIn         uint64              // its directory when the first of those came
+	lossesBeforeLock int                 // Losses.queuedIn of that directory then
+}
+
+// NewFile returns one that is Closed.
+func (m *Mount[F]) NewFile(n *inodes.Node[F]) *File[F] {
+	return &File[F]{Node: n, m: m, turn: make(chan struct{}, 1)}
+}
+
+func (f *File[F]) path() string  { return f.m.Nodes.Info(f.Node).Path }
+func (f *File[F]) inode() uint64 { return f.m.Nodes.Info(f.Node).Inode }
+
+// Size returns that of the draft; 0 for a file that is Closed.
+func (f *File[F]) Size() int64 {
+	if f.State() == Closed {
+		return 0
+	}
+	return f.draft.Size()
+}
+
+// Enter keeps a file open until Leave, or until the Release of a new handle. It takes over stored, which may be nil.
+// It says ESTALE for a node that is left to those who have it open.
+func (f *File[F]) Enter(ctx context.Context, stored *client.File) error {
+	nodes := f.m.Nodes
+	if stored != nil {
+		nodes.Opened(f.Node, stored.Entry())
+	}
+	var err error
+	if f.State() != Closed {
+		err = f.Ready()
+	}
+	if f.State() == Lost {
+		f.closeIfUnused()
+	}
+	if !nodes.PlaceOf(f.Node).Attached {
+		err = syscall.ESTALE
+	} else if f.State() == Closed {
+		return f.begin(ctx, stored)
+	}
+	closeFile(stored)
+	if err == nil {
+		f.users++
+	}
+	return err
+}
+
+func (f *File[F]) begin(ctx context.Context, stored *client.File) (err error) {
+	entry := f.m.Nodes.BeginEdits(f.Node)
+	if stored != nil && stored.Entry().Version != entry.Version {
+		closeFile(stored)
+		stored = nil
+	} else if stored != nil {
+		entry = stored.Entry() // its replication may be newer
+	}
+	if err = f.m.Session.Use(ctx, entry.Inode); err == nil {
+		if f.draft, err = f.newDraft(entry, stored); err != nil {
+			f.m.Session.Done(entry.Inode)
+		}
+	}
+	if err != nil {
+		closeFile(stored)
+		f.m.Nodes.EndEdits(f.Node)
+		return err
+	}
+	f.use = use{users: 1, Shown: entry.Size, term: f.m.Session.Term()}
+	f.draft.Fence(f.term.Token)
+	f.apply(opened, nil)
+	f.m.setOpen(f, true)
+	return nil
+}
+
+func (f *File[F]) newDraft(entry client.Entry, stored *client.File) (*client.Draft, error) {
+	m := f.m
+	if inodes.SnapshotOf(entry.Path) != "" {
+		return m.Client.Edit(m.Life, entry, stored, m.Scratch)
+	}
+	draft, err := m.Client.EditShared(m.persistent(), entry, stored, m.Scratch)
+	if err != nil {
+		return nil, err
+	}
+	draft.Around(func(ctx context.Context, send func(client.Operations) (client.Committed, error)) error {
+		if f.sleptUnnoticed() { // while the chunks were sent
+			return errSlept
+		}
+		return m.Cluster.Commit(ctx, entry.Inode, func(before client.Operations) (client.Committed, error) {
+			committed, err := send(before)
+			f.described = committed.File
+			return committed, err
+		})
+	})
+	draft.BeginSave()
+	return draft, nil
+}
+
+// Leave undoes Enter.
+func (f *File[F]) Leave() {
+	f.users--
+	f.closeIfUnused()
+}
+
+// HasOneUser tells whether the caller is the only one that has entered.
+func (f *File[F]) HasOneUser() bool { return f.users == 1 }
+
+// closeIfUnused leaves a file open while it has changes, or locks that the cluster has yet to release.
+func (f *File[F]) closeIfUnused() {
+	if f.State() == Closed || f.users > 0 || len(f.holders) > 0 {
+		return
+	}
+	wasLost := f.State() == Lost
+	if f.apply(unused, nil); f.State() != Closed {
+		return
+	}
+	if wasLost && f.m.Nodes.Discard(f.Node, f.draft.Entry()) {
+		f.m.Discarded(f.Node.ID)
+	}
+	inode := f.inode()
+	f.m.setOpen(f, false)
+	f.m.Nodes.EndEdits(f.Node)
+	f.draft.Close()
+	f.m.Session.Done(inode)
+	f.draft, f.use = nil, use{}
+	f.retryAt.Store(nil)
+	f.fence.Store(0)
+}
+
+// Follow tells the draft where the file is, and of the newest version that is known. It makes no request, and
+// passes over a file that is Closed or Lost.
+func (f *File[F]) Follow() {
+	if state := f.State(); state == Closed || state == Lost {
+		return
+	}
+	_ = f.draft.Moved(f.path()) // a path that has grown too long: the pin finds the file
+	// The version that a late close began with is its condition.
+	if f.late.Load() != nil {
+		return
+	}
+	newer := f.m.Nodes.TakeNewer(f.Node)
+	if newer == nil || f.draft.Follow(newer.Entry) != nil { // the call that has failed the draft has lost the file
+		return
+	}
+	f.m.Nodes.Followed(f.Node, newer.Version)
+	f.describe(inodes.NoEdit)
+	if f.m.Drafts.Overtaken(f.draft) {
+		f.hurry()
+	}
+}
+
+// Ready comes before each use of the draft. It is Follow that also finds out whether the file is lost.
+func (f *File[F]) Ready() error {
+	f.checkSession()
+	f.Follow()
+	if f.State() != Lost && f.m.Drafts.Overtaken(f.draft) {
+		return f.Lose(errOvertaken)
+	}
+	return f.Err()
+}
+
+// Rest frees the memory of reads that have ended long ago.
+func (f *File[F]) Rest() {
+	if f.State() != Closed {
+		f.draft.Rest()
+	}
+}
+
+// Read lends the draft to a function that does not change it. The draft may commit appends by itself.
+func (f *File[F]) Read(h *Handle, read func(*client.Draft) error) error {
+	if err := f.Usable(h); err != nil {
+		return err
+	}
+	return f.note(inodes.NoEdit, read(f.draft))
+}
+
+// describe tells the node table of the draft.
+func (f *File[F]) describe(what inodes.Edit) {
+	state := f.draftState()
+	f.Shown = min(f.Shown, state.Size)
+	f.pending.Store(charge(f.draft.Entry(), state, 0))
+	f.m.Nodes.NoteDraft(f.Node, state, what)
+}
+
+func (f *File[F]) draftState() inodes.DraftState {
+	d := f.draft
+	return inodes.DraftState{Version: d.Version(), Size: d.Size(), Allocated: d.Allocated(), Changed: d.Changed(), Foreign: d.Foreign()}
+}
+
+// note takes the outcome of a use of the draft, which may have committed, met another writer, or been refused.
+// It returns what the caller is told. Whether a refusal can end is for the next Commit to judge.
+func (f *File[F]) note(what inodes.Edit, err error) error {
+	if f.State() == Lost {
+		return f.cause
+	}
+	if lost := f.draft.Err(); lost != nil {
+		return f.Lose(lost)
+	}
+	f.describe(what)
+	if f.m.Nodes.IsDirty(f.Node) {
+		f.apply(changed, nil)
+	} else {
+		f.apply(emptied, nil)
+	}
+	if refusal := f.m.Drafts.Refusal(f.draft); refusal != nil {
+		f.apply(refused, refusal)
+	}
+	return AboutContent(err)
+}
+
+// AboutContent keeps an error of an open file from saying that its name is missing.
+func AboutContent(err error) error {
+	switch {
+	case !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrNotDirectory):
+		return err
+	case outage.IsRefusal(err): // the key has lost its grant to read
+		return dfs.Errorf(dfs.Forbidden, "%w", err)
+	}
+	return dfs.Errorf(dfs.Conflict, "%w", err)
+}
+
+func closeFile(stored *client.File) {
+	if stored != nil {
+		_ = stored.Close() // only read from
+	}
+}

@@ -1,0 +1,199 @@
+//go:build linux
+
+package openfile
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/draftread"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+)
+
+// Handle is a file that a program has opened. The exported fields never change. The turn guards those from closeCommits on.
+type Handle struct {
+	Opener   uint32 // the thread
+	Writable bool
+	Mappable bool // it allows a shared mapping that can be written
+	Direct   bool // the kernel caches nothing of it
+
+	reader atomic.Pointer[draftread.Reader] // nil unless Check passes
+	saving atomic.Bool                      // it has made or changed the file
+
+	closeCommits uint64    // its close commits until File.commits has reached this
+	closed       time.Time // when a descriptor of it was last closed
+	released     bool
+}
+
+// Reader returns one that needs no turn, or nil if the handle cannot be used.
+func (h *Handle) Reader() draftread.Reader {
+	if reader := h.reader.Load(); reader != nil {
+		return *reader
+	}
+	return nil
+}
+
+func (h *Handle) closeReader() {
+	if old := h.reader.Swap(nil); old != nil {
+		(*old).Close()
+	}
+}
+
+// handleSet holds the handles of a file. It needs no turn.
+type handleSet struct {
+	mu   sync.Mutex
+	list []*Handle // its elements are never overwritten
+}
+
+func (s *handleSet) add(h *Handle) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = append(s.list, h)
+}
+
+func (s *handleSet) remove(h *Handle) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = slices.DeleteFunc(slices.Clone(s.list), func(other *Handle) bool { return other == h })
+}
+
+// Handles needs no turn.
+func (f *File[F]) Handles() []*Handle {
+	f.handles.mu.Lock()
+	defer f.handles.mu.Unlock()
+	return f.handles.list
+}
+
+// AnyHandle needs no turn.
+func (f *File[F]) AnyHandle(match func(*Handle) bool) bool {
+	return slices.ContainsFunc(f.Handles(), match)
+}
+
+// Add takes a new handle. It follows Enter, and the Release of the handle takes the place of Leave.
+func (f *File[F]) Add(h *Handle) {
+	if h.Writable {
+		f.draft.BeginSave()
+	}
+	if f.State() != Lost {
+		h.reader.Store(new(f.m.Drafts.NewReader(f.draft)))
+	}
+	f.handles.add(h)
+}
+
+// Made notes that the open of a handle has made the file, and whether that is still empty.
+func (f *File[F]) Made(h *Handle, empty bool) {
+	f.made = empty
+	f.noteSave(h)
+	if f.m.Writeback { // its name may be queued
+		f.noteWrite(h)
+	}
+}
+
+// noteSave comes before each change through a handle, and noteWrite before one that is buffered.
+func (f *File[F]) noteSave(h *Handle) {
+	h.saving.Store(true)
+	f.unfinished = true
+}
+
+func (f *File[F]) noteWrite(h *Handle) {
+	f.noteSave(h)
+	h.closeCommits = f.commits + 1
+}
+
+// Check returns why a handle cannot be used, or nil.
+func (f *File[F]) Check(h *Handle) error {
+	if h.released { // while an interrupted request was waiting
+		return syscall.EBADF
+	}
+	return f.Err()
+}
+
+// Usable is Check and Ready.
+func (f *File[F]) Usable(h *Handle) error {
+	if err := f.Check(h); err != nil {
+		return err
+	}
+	return f.Ready()
+}
+
+// closeCommits tells whether the close of a handle does. The kernel writes mapped pages through any mappable handle.
+func (f *File[F]) closeCommits(h *Handle) bool {
+	return f.commits < h.closeCommits || h.Mappable && f.mapped
+}
+
+// Idle tells whether a close is known to have nothing to commit or unlock. It needs no turn, and does not wait.
+// Mapped says that pages of a mapping may be on their way.
+func (f *File[F]) Idle(h *Handle, mapped bool) bool {
+	if !f.TryTake() {
+		mayCommit := h.saving.Load() || h.Mappable && mapped
+		return !mayCommit && !f.Locked()
+	}
+	defer f.Give()
+	return !f.closeCommits(h) && len(f.holders) == 0
+}
+
+// Flush is for each close of a descriptor, by a process that loses its locks with it. It leaves the
+// changes of others alone: that a reader closes does not make them complete.
+func (f *File[F]) Flush(h *Handle, closer Holder) (err error) {
+	if f.closeCommits(h) {
+		err = f.Sync(h)
+	}
+	unlocked := f.unlockAll(func(holder Holder, _ *Handle) bool { return holder == closer })
+	h.closed = time.Now()
+	return cmp.Or(err, unlocked)
+}
+
+// Release ends a handle. What is left to commit was written through a mapping after the close, or was refused.
+func (f *File[F]) Release(h *Handle) {
+	f.handles.remove(h)
+	h.released = true
+	h.closeReader()
+	f.users--
+	f.giveUpIfDeleted()
+	last := len(f.Handles()) == 0
+	var committed error
+	if f.closeCommits(h) || last {
+		committed = f.CommitIfOpen()
+	}
+	unlocked := f.unlockAll(func(_ Holder, through *Handle) bool { return through == h || last })
+	if err := errors.Join(committed, unlocked, f.finishSave()); err != nil {
+		f.m.Log.Warn("a file was closed with an error", "path", f.path(), "error", err)
+	}
+	f.closeIfUnused()
+}
+
+var errDeleted = dfs.Errorf(dfs.Conflict, "another client has deleted the file while its changes were refused")
+
+// Removed notes that this mount has taken a name from the file. No handle is disturbed.
+func (f *File[F]) Removed() {
+	if f.State() == Closed {
+		return
+	}
+	f.removed = true
+	f.giveUpIfDeleted()
+	f.closeIfUnused()
+}
+
+// giveUpIfDeleted ends the changes of a held file that nobody can reach any more. Another client that has deleted
+// the file meanwhile has missed them, so that is a loss.
+func (f *File[F]) giveUpIfDeleted() {
+	if f.State() != Held || f.users > 0 || !f.m.Nodes.Info(f.Node).Deleted {
+		return
+	}
+	if !f.removed {
+		_ = f.Lose(errDeleted) // it is recorded
+		return
+	}
+	f.m.Drafts.Discard(f.draft)
+	f.m.Nodes.EndCommit(f.Node, f.draftState())
+	f.m.Nodes.Rewritten(f.Node)
+	f.m.Discarded(f.Node.ID)
+	f.unfinished = false
+	_ = f.note(inodes.NoEdit, nil) // the draft has not failed
+}

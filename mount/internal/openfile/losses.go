@@ -1,0 +1,226 @@
+//go:build linux
+
+package openfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strings"
+	"sync"
+	"syscall"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// maxLosses bounds the inodes whose errors are kept. Each audience still hears of a loss beyond that.
+const maxLosses = 1 << 16
+
+// Audience is a way to ask whether the mount has lost anything. None takes a report away from another.
+type Audience int
+
+// The audiences.
+const (
+	RootFsync   Audience = iota // fsync of the mount point, which a program may only mean for its names
+	SyncCommand                 // the same, by sync(1)
+	Unmounter                   // mount.Unmount
+	audiences
+)
+
+// Losses keeps write-back errors until they are reported, also after their files are closed. The zero value is empty.
+type Losses struct {
+	mu      sync.Mutex
+	byInode map[uint64]error
+	pending [audiences]error // the first since each has asked
+	queued  map[uint64]int   // how many queued operations were lost, by directory
+	untold  error            // the first of a closed file since any has asked
+}
+
+func (l *Losses) record(err error, closed bool, inodes ...uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err = NeverStale(err)
+	if l.byInode == nil {
+		l.byInode = make(map[uint64]error)
+	}
+	for _, inode := range inodes {
+		if len(l.byInode) < maxLosses {
+			l.byInode[inode] = err
+		}
+	}
+	for who := range audiences {
+		l.pending[who] = cmp.Or(l.pending[who], err)
+	}
+	if closed {
+		l.untold = cmp.Or(l.untold, err)
+	}
+}
+
+// RecordQueued notes that a queued operation was lost. That concerns its inode, and the directories above it.
+func (l *Losses) RecordQueued(at client.Ref, above []uint64) {
+	l.record(syscall.EIO, true, append(above, at.Inode, at.Dir)...)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.queued == nil {
+		l.queued = make(map[uint64]int)
+	}
+	if len(l.queued) < maxLosses || l.queued[at.Dir] > 0 {
+		l.queued[at.Dir]++
+	}
+}
+
+// queuedIn returns how many queued operations were ever lost in a directory.
+func (l *Losses) queuedIn(dir uint64) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.queued[dir]
+}
+
+// Take returns the error of an inode, once.
+func (l *Losses) Take(inode uint64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.byInode[inode]
+	delete(l.byInode, inode)
+	return err
+}
+
+// report returns the first error of any file since the audience has last asked.
+func (l *Losses) report(who Audience) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err := l.pending[who]
+	l.pending[who] = nil
+	l.untold = nil
+	return err
+}
+
+// Unreported returns an error that no program can have seen.
+func (l *Losses) Unreported() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.untold
+}
+
+// NeverStale is for a failed commit before a file gets a name. After ESTALE the kernel would try
+// again, with what is left of the file.
+func NeverStale(err error) error {
+	if client.CodeOf(err) == client.ErrConflict || err == syscall.ESTALE {
+		return syscall.EIO
+	}
+	return err
+}
+
+// Lose saves the changes that the cluster will not store, and returns what the caller is told.
+//
+// No handle goes on from the last commit: a database would take that for the file that it has written. For the same
+// reason the file cannot be opened again until its last handle is closed. The exception is a conflict, which says that
+// the file or its locks now belong to somebody else. A new open then gets a new node.
+func (f *File[F]) Lose(cause error) error {
+	if state := f.State(); state == Closed || state == Lost {
+		return cmp.Or(f.cause, cause)
+	}
+	m, err := f.m, AboutContent(cause)
+	conflict := client.CodeOf(cause) == client.ErrConflict || m.Cluster.WasLost(f.inode())
+	if conflict {
+		err = syscall.EIO
+	}
+	if f.draft.Changed() {
+		f.save(cause, func(to io.WriterAt) ([]client.Range, error) { return m.Drafts.SaveChanges(f.draft, to) })
+	} else if m.Nodes.IsDirty(f.Node) {
+		m.Log.Error("the times and the mode of a file were not stored", "path", f.path(), "error", cause)
+	}
+	if f.draft.Changed() || m.Nodes.IsDirty(f.Node) {
+		m.Losses.record(err, len(f.Handles()) == 0, f.inode())
+	}
+	f.apply(failed, err)
+	f.pending.Store(0)
+	for _, h := range f.Handles() {
+		h.closeReader()
+	}
+	f.draft.Close() // others may need its spool
+	if conflict {
+		m.Nodes.Lose(f.Node)
+	} else {
+		m.Nodes.Rewritten(f.Node)
+	}
+	return err
+}
+
+// LoseWrite is Lose for a write that has failed after its program was told of a success. It is saved too.
+func (f *File[F]) LoseWrite(w *Write, cause error) {
+	offset := w.Offset
+	if w.Appends {
+		offset = f.Size()
+	}
+	_ = f.Lose(cause) // the caller has the cause
+	f.save(cause, func(to io.WriterAt) ([]client.Range, error) {
+		n, err := to.WriteAt(w.Data, offset)
+		return []client.Range{{Offset: offset, Length: int64(n)}}, err
+	})
+	f.m.Losses.record(cause, false, f.inode())
+}
+
+// Abandon is for the end of the mount. It saves the changes that are left, and says so in its error.
+func (f *File[F]) Abandon() error {
+	if state := f.State(); state != Dirty && state != Held {
+		return nil
+	}
+	cause := cmp.Or(f.cause, error(dfs.Errorf(dfs.Unavailable, "the mount has ended")))
+	_ = f.Lose(cause) // the result says more
+	return fmt.Errorf("the changes of %s are not stored; the log of the mount says where they are saved: %w", f.path(), cause)
+}
+
+// LoseUpload records that the cluster has not stored a whole new file, and saves its content.
+func (m *Mount[F]) LoseUpload(name string, content *io.SectionReader, cause error) {
+	m.save("", name, cause, func(to io.WriterAt) ([]client.Range, error) {
+		n, err := io.Copy(io.NewOffsetWriter(to, 0), content)
+		return []client.Range{{Length: n}}, err
+	})
+	m.Losses.record(AboutContent(cause), true)
+}
+
+func (f *File[F]) save(cause error, write func(io.WriterAt) ([]client.Range, error)) {
+	f.saved = f.m.save(f.saved, f.path(), cause, write)
+}
+
+// save has bytes of the file with a name written into a sparse local file, and returns that. It makes one if local is "".
+func (m *Mount[F]) save(local, name string, cause error, write func(io.WriterAt) ([]client.Range, error)) string {
+	var file *os.File
+	var err error
+	if local == "" {
+		file, err = os.CreateTemp(m.SpoolDir, fmt.Sprintf("%s%.40s-*", savedPrefix, path.Base(name)))
+	} else {
+		file, err = os.OpenFile(local, os.O_WRONLY|syscall.O_NOFOLLOW, 0)
+	}
+	if err != nil {
+		m.Log.Error("changes of a file were dropped, and could not be saved", "path", name, "error", cause, "save_error", err)
+		return local
+	}
+	ranges, err := write(file)
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		m.Log.Error("changes of a file were dropped, and only some are saved", "path", name, "saved", file.Name(), "ranges", describeRanges(ranges), "error", cause, "save_error", err)
+	} else {
+		m.Log.Error("changes of a file were not stored, and are saved", "path", name, "saved", file.Name(), "ranges", describeRanges(ranges), "error", cause)
+	}
+	return file.Name()
+}
+
+// savedPrefix begins the name of each file with lost bytes. The manual and the mounter of Kubernetes know it.
+const savedPrefix = "dfs-saved-"
+
+// describeRanges returns the first of them as OFFSET+LENGTH.
+func describeRanges(ranges []client.Range) (text string) {
+	const most = 32
+	for _, r := range ranges[:min(len(ranges), most)] {
+		text += fmt.Sprintf(" %d+%d", r.Offset, r.Length)
+	}
+	if len(ranges) > most {
+		text += fmt.Sprintf(" and %d more", len(ranges)-most)
+	}
+	return strings.TrimSpace(text)
+}

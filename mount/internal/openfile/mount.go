@@ -1,0 +1,146 @@
+//go:build linux
+
+package openfile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/draftread"
+	"github.com/dfs-go/dfs-go/internal/outage"
+	"github.com/dfs-go/dfs-go/mount/internal/delegation"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+)
+
+// DraftCalls are those that package client has only for a mount; see client/formount.go.
+type DraftCalls interface {
+	NewReader(*client.Draft) draftread.Reader
+	Refusal(*client.Draft) error
+	Guard(*client.Draft)
+	Overtaken(*client.Draft) bool
+	Discard(*client.Draft)
+	MergeOrDiscard(*client.Draft, client.Attributes) error
+	SaveChanges(*client.Draft, io.WriterAt) ([]client.Range, error)
+}
+
+// Mount is what the files of one mount share. F is the caller's state of a node. The exported fields are set before
+// the first use. Its methods are safe for concurrent use, and need no turn.
+type Mount[F any] struct {
+	Life     context.Context // ends with the mount
+	Go       func(func())    // starts work that no request waits for
+	Log      hclog.Logger
+	Client   *client.Client
+	Drafts   DraftCalls
+	Scratch  *client.Scratch
+	SpoolDir string
+	Outages  *outage.Monitor
+	Nodes    *inodes.Table[F]
+	Cluster  *delegation.Delegator
+	Session  Session
+
+	Writeback bool
+	Restat    func(context.Context, *inodes.Node[F]) error // asks the cluster for a node
+	Collect   func(context.Context, *inodes.Node[F]) error // has the mapped pages of a node written, without its turn
+	Discarded func(node uint64)                            // is told that a node no longer has the changes that it has shown
+
+	Losses Losses
+
+	room  room
+	held  atomic.Int64 // files that are Held
+	holds atomic.Int64 // how often a file has become that
+	told  atomic.Int64 // holds, when the Unmounter was last told of a refusal
+
+	mu   sync.Mutex
+	open map[*File[F]]bool // those that are not Closed
+}
+
+// persistent returns the context of requests that carry accepted writes or unlocks: they are repeated until
+// the cluster responds. Only work under InTurn or Eventually may use it, so that the caller can time out.
+func (m *Mount[F]) persistent() context.Context { return outage.Persist(m.Life, m.Outages) }
+
+func (m *Mount[F]) setOpen(f *File[F], open bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.open == nil {
+		m.open = make(map[*File[F]]bool)
+	}
+	if open {
+		m.open[f] = true
+	} else {
+		delete(m.open, f)
+	}
+}
+
+func (m *Mount[F]) files() []*File[F] {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Collect(maps.Keys(m.open))
+}
+
+// CommitAll stores all that was written.
+func (m *Mount[F]) CommitAll(ctx context.Context) error {
+	err, refusal := m.commitAll(ctx)
+	return cmp.Or(err, refusal)
+}
+
+// commitAll keeps the refusal of a held file apart from other errors.
+func (m *Mount[F]) commitAll(ctx context.Context) (err, refusal error) {
+	err = m.Cluster.Drain(ctx)
+	for _, f := range m.files() {
+		if err != nil && f.late.Load() != nil { // it may be waiting for room
+			continue
+		}
+		_, dirty, _ := m.Nodes.Ages(f.Node)
+		written := dirty > 0 || f.AnyHandle(func(h *Handle) bool { return h.Writable })
+		if !written || ctx.Err() != nil {
+			continue
+		}
+		err = cmp.Or(err, m.Collect(ctx, f.Node))
+		if failure := f.InTurn(ctx, f.CommitIfOpen); f.State() == Held {
+			refusal = cmp.Or(refusal, failure)
+		} else {
+			err = cmp.Or(err, failure)
+		}
+	}
+	return cmp.Or(ctx.Err(), err), refusal
+}
+
+// Sync is CommitAll that also reports what was lost since the audience has last asked. The Unmounter hears of the
+// same held files only once, so that it can end the mount, which saves their changes.
+func (m *Mount[F]) Sync(ctx context.Context, who Audience) error {
+	err, refusal := m.commitAll(ctx)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if holds := m.holds.Load(); who == Unmounter && refusal != nil && m.told.Swap(holds) == holds {
+		refusal = nil
+	}
+	return cmp.Or(m.Losses.report(who), err, refusal)
+}
+
+// Finish is for the end of the mount, at which the kernel may drop the last releases. It commits what is left.
+func (m *Mount[F]) Finish(ctx context.Context) error {
+	err := m.Cluster.Drain(ctx)
+	for _, f := range m.files() {
+		if f.late.Load() == nil { // else Drain has said why it is not stored
+			err = errors.Join(err, f.InTurn(ctx, f.finish))
+		}
+	}
+	return err
+}
+
+// Close frees all files when nothing else runs any more. It commits nothing, so File.Abandon comes first.
+func (m *Mount[F]) Close() {
+	for _, f := range m.files() {
+		f.draft.Close()
+	}
+}

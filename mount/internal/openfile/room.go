@@ -1,0 +1,180 @@
+//go:build linux
+
+package openfile
+
+import (
+	"context"
+	"errors"
+	"math"
+	"path"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+)
+
+const (
+	roomAge     = time.Second      // for which free room is believed
+	roomWait    = time.Second      // for the NameNode; without its response the write is accepted
+	roomBackoff = 10 * time.Second // until it is asked again after that
+	maxRooms    = 4096             // directories that are remembered
+	maxGrowth   = 1 << 50          // bytes that one call counts as at most, so that sums do not overflow
+	maxHeld     = 1024             // files; each keeps a pin, memory and spool
+)
+
+// room caches how much fits into directories. Every write of the mount counts against all of them, since they
+// may share a quota. So the cache can only admit a write; a refusal needs a fresh response. The zero value is empty.
+type room struct {
+	mu      sync.Mutex
+	written int64 // bytes by which files have grown
+	byDir   map[string]allowance
+}
+
+type allowance struct {
+	free    int64 // under its quotas
+	full    bool  // the DataNodes are
+	written int64 // that of room when free was true
+	until   time.Time
+}
+
+// spend counts the growth of a write, and tells whether that needs no request. A write that does not grow its
+// file needs one only after bad news, so that a database does not wait for it every second.
+func (r *room) spend(dir string, growth int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	known := r.byDir[dir]
+	if growth <= 0 {
+		return !known.full
+	}
+	r.written += growth
+	return time.Now().Before(known.until) && !known.full && r.written-known.written <= known.free
+}
+
+// knows tells whether the room of a directory is still believed.
+func (r *room) knows(dir string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Now().Before(r.byDir[dir].until)
+}
+
+func (r *room) learn(dir string, free int64, full bool, age time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byDir == nil || len(r.byDir) >= maxRooms {
+		r.byDir = make(map[string]allowance)
+	}
+	r.byDir[dir] = allowance{free, full, r.written, time.Now().Add(age)}
+}
+
+// NoteRoom takes the room, which may be nil, that has come with the opening of a file. What is known already
+// stays, unless the news is worse.
+func (m *Mount[F]) NoteRoom(file string, room *client.Room) {
+	dir := path.Dir(file)
+	if room == nil || m.room.knows(dir) && !room.Full {
+		return
+	}
+	free := room.QuotaBytes
+	for _, bytes := range m.pendingByDir(free, nil) {
+		free -= bytes
+	}
+	m.room.learn(dir, free, room.Full, roomAge)
+}
+
+// pendingByDir returns what the next commits of all files but one take of quotas; nothing where no quota applies.
+func (m *Mount[F]) pendingByDir(quota int64, except *File[F]) map[string]int64 {
+	if quota == math.MaxInt64 {
+		return nil
+	}
+	pending := make(map[string]int64)
+	for _, f := range m.files() {
+		bytes := f.pending.Load()
+		if f == except || bytes == 0 {
+			continue
+		}
+		if info := m.Nodes.Info(f.Node); !info.Deleted {
+			pending[path.Dir(info.Path)] += min(bytes, maxGrowth)
+		}
+	}
+	return pending
+}
+
+// checkRoom refuses a write whose commit would certainly fail: shells do not check close, and a refused commit holds
+// up the earlier writes too.
+func (f *File[F]) checkRoom(growth int64) error {
+	m, info := f.m, f.m.Nodes.Info(f.Node)
+	if m.Session.Refusal() != nil {
+		ctx, cancel := context.WithTimeout(m.Life, roomWait)
+		defer cancel()
+		m.Session.Renew(ctx)
+		if refusal := m.Session.Refusal(); refusal != nil {
+			return refusal
+		}
+	}
+	if m.held.Load() >= maxHeld {
+		return dfs.Errorf(dfs.NoSpace, "the cluster refuses the changes of %d files of this mount; make room for them, or delete them", maxHeld)
+	}
+	if covered, quota := m.Cluster.Writable(info.Inode); covered && !quota {
+		return nil
+	}
+	dir, growth := path.Dir(info.Path), min(growth, maxGrowth)
+	if m.room.spend(dir, growth) {
+		return nil
+	}
+	return f.askRoom(dir, growth)
+}
+
+// askRoom is checkRoom with a request. Without a response there is no limit.
+func (f *File[F]) askRoom(dir string, growth int64) error {
+	m := f.m
+	ctx, cancel := context.WithTimeout(m.Life, roomWait)
+	defer cancel()
+	var room client.Room
+	err := m.Cluster.Flush(ctx)
+	if err == nil {
+		room, err = m.Client.Room(ctx, dir)
+	}
+	if errors.Is(err, client.ErrUnauthenticated) || errors.Is(err, client.ErrNoSpace) {
+		return err
+	}
+	if err != nil {
+		m.room.learn(dir, math.MaxInt64, false, roomBackoff)
+		return nil
+	}
+	state := inodes.DraftState{Size: f.draft.Size(), Allocated: f.draft.Allocated()}
+	free := m.leftByOthers(ctx, f, dir, room.QuotaBytes, charge(f.draft.Entry(), state, max(0, growth)))
+	m.room.learn(dir, free, room.Full, roomAge)
+	switch {
+	case room.Full:
+		return dfs.Errorf(dfs.NoSpace, "the DataNodes are full; delete files or add a DataNode")
+	case free < 0 && growth > 0:
+		return dfs.Errorf(dfs.OverQuota, "the quota at or above %s leaves %d bytes, which is too little for the pending writes", dir, room.QuotaBytes)
+	}
+	return nil
+}
+
+// leftByOthers returns what a quota leaves of a directory's room after a charge of one file, and after the pending
+// bytes of all others. Only if that is too little does it ask which of those lie under the same quota.
+func (m *Mount[F]) leftByOthers(ctx context.Context, f *File[F], dir string, quota, own int64) int64 {
+	pending, free := m.pendingByDir(quota, f), quota-own
+	for _, bytes := range pending {
+		free -= bytes
+	}
+	for other, bytes := range pending {
+		if free >= 0 || own > quota || other == dir {
+			continue
+		}
+		if room, err := m.Client.Room(ctx, other); err != nil || room.QuotaBytes != quota {
+			free += bytes
+		}
+	}
+	return free
+}
+
+// charge returns how much of client.Room.QuotaBytes the commit of a draft takes at least, with some more bytes.
+// That may stand for a quota of raw bytes, to which holes cost nothing and fewer replicas cost less.
+func charge(stored client.Entry, draft inodes.DraftState, more int64) int64 {
+	bytes := more + min(draft.Size-stored.Size, draft.Allocated-(stored.Size-stored.Holes))
+	return max(0, bytes) * int64(min(stored.Replication, dfs.DefaultReplication)) / dfs.DefaultReplication
+}

@@ -1,0 +1,115 @@
+//go:build linux
+
+package openfile
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Every commit names the session of the mount. The cluster refuses it with a conflict if that session has ended, or has
+// lost the file while it was silent: because another asked for its locks, or wrote to it. That reaches a commit that is
+// already on its way. The mount then guards the draft, so that the commit succeeds only if it overwrites nobody.
+
+// Session is the lease of the mount, and the files that it pins.
+type Session interface {
+	Term() Term
+	// Refusal returns why the cluster has refused the last renewal for the sake of the key, or nil.
+	Refusal() error
+	// Renew keeps the lease or takes another, and returns its token.
+	Renew(context.Context) uint64
+	// IsRevoked tells whether the cluster refuses the locks and the commits of a file until Acknowledge.
+	IsRevoked(inode uint64) bool
+	Acknowledge(ctx context.Context, inode uint64) error
+	// Use keeps the pin of a file, if it has or gets one, until Done.
+	Use(ctx context.Context, inode uint64) error
+	Done(inode uint64)
+}
+
+// Term is a time in which the mount has had one session, and has been awake.
+type Term struct {
+	Token  uint64 // 0 without a session
+	Sleeps int    // how often the process has stood still for longer than a session lasts
+}
+
+// sendTries bounds how often a request is repeated because the session has changed.
+const sendTries = 3
+
+var (
+	errLocksLost = dfs.Errorf(dfs.Conflict, "locks were lost while the mount was silent, or its session was released")
+	errOvertaken = dfs.Errorf(dfs.Conflict, "another client has written to the file while this mount could not store its own changes")
+	errSlept     = dfs.Errorf(dfs.Conflict, "the mount has slept during a commit")
+)
+
+// checkSession takes in what has become of the session. It makes no request.
+func (f *File[F]) checkSession() {
+	if f.State() == Lost {
+		return
+	}
+	term, revoked := f.m.Session.Term(), f.m.Session.IsRevoked(f.inode())
+	if fence := f.fence.Load(); fence != 0 && (fence != term.Token || revoked) {
+		if f.reliesOnLocks() {
+			f.m.Log.Warn("a file has lost its locks, and must be opened again", "path", f.path(), "error", errLocksLost)
+			_ = f.Lose(errLocksLost) // the caller finds the state
+			return
+		}
+		clear(f.holders)
+		f.fence.Store(0)
+	}
+	// Even without changes in the draft, older ones can follow: pages that the kernel has yet to write back, or the
+	// rest of a transaction under the lock of another file, as SQLite writes its WAL.
+	if revoked && (f.everMapped || f.everEdited && slices.ContainsFunc(f.m.files(), (*File[F]).LocksLost)) {
+		f.m.Log.Warn("a file was written elsewhere while the mount was silent, and must be opened again", "path", f.path())
+		_ = f.Lose(errOvertaken) // likewise
+		return
+	}
+	if (revoked || term != f.term) && f.late.Load() == nil { // its delegation fences a late close
+		f.term, f.revoked = term, revoked
+		f.m.Drafts.Guard(f.draft)
+		f.draft.Fence(term.Token)
+	}
+}
+
+func (f *File[F]) sleptUnnoticed() bool {
+	return f.late.Load() == nil && f.m.Session.Term().Sleeps != f.term.Sleeps
+}
+
+// Rejoin is Ready that also lets the session lock and write a file again which it has lost while it was silent.
+func (f *File[F]) Rejoin(ctx context.Context) error {
+	if err := f.Ready(); err != nil || !f.revoked {
+		return err
+	}
+	if err := f.m.Session.Acknowledge(ctx, f.inode()); err != nil {
+		return err
+	}
+	f.revoked = false
+	return nil
+}
+
+// send makes a request that changes the file, and repeats it after a conflict that was about the session.
+func (f *File[F]) send(ctx context.Context, request func() error) (err error) {
+	session := f.m.Session
+	for range sendTries {
+		if err = f.Rejoin(ctx); err == nil {
+			err = ctx.Err() // the caller was told that it has failed
+		}
+		if err == nil {
+			err = request()
+		}
+		if !errors.Is(err, client.ErrConflict) || f.State() == Lost || f.late.Load() != nil {
+			return err
+		}
+		session.Renew(ctx)
+		if refusal := session.Refusal(); refusal != nil {
+			return refusal
+		}
+		if session.Term() == f.term && !session.IsRevoked(f.inode()) {
+			return err
+		}
+	}
+	return err
+}

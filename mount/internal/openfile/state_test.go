@@ -1,0 +1,453 @@
+//go:build linux
+
+package openfile
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/outage"
+	"github.com/dfs-go/dfs-go/mount/internal/delegation"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
+)
+
+const silence = 35 * time.Second
+
+type mountCalls interface {
+	DraftCalls
+	Renew(ctx context.Context, session, acknowledge uint64) ([]uint64, error)
+}
+
+// session is renewed only on demand, so it is silent whenever time passes.
+type session struct {
+	c       *client.Client
+	calls   mountCalls
+	term    Term
+	refusal error
+	revoked []uint64
+}
+
+func (s *session) Term() Term                        { return s.term }
+func (s *session) Refusal() error                    { return s.refusal }
+func (s *session) IsRevoked(inode uint64) bool       { return slices.Contains(s.revoked, inode) }
+func (s *session) Use(context.Context, uint64) error { return nil }
+func (s *session) Done(uint64)                       {}
+
+func (s *session) Acknowledge(ctx context.Context, inode uint64) (err error) {
+	s.revoked, err = s.calls.Renew(ctx, s.term.Token, inode)
+	return err
+}
+
+func (s *session) Renew(ctx context.Context) uint64 {
+	s.refusal = s.Acknowledge(ctx, 0)
+	if s.term.Token == 0 || errors.Is(s.refusal, client.ErrConflict) {
+		var lease client.Lease
+		lease, s.refusal = s.c.Inodes().NewSession(ctx, 30*time.Second, "a mount")
+		s.term.Token = lease.Token
+	}
+	return s.term.Token
+}
+
+// rig is a mount without a kernel. It has its own key and directory, and one handle of the file "0123".
+type rig struct {
+	*File[struct{}]
+	t        *testing.T
+	ctx      context.Context
+	operator *client.Client
+	session  *session
+	key, dir string
+	h        *Handle
+}
+
+func newRig(t *testing.T, cluster *inproc.Cluster, operator *client.Client, key string) *rig {
+	r := &rig{t: t, ctx: t.Context(), operator: operator, key: key, dir: "/" + key}
+	_, err := operator.Upload(r.ctx, r.dir+"/f", strings.NewReader("0123"), client.UploadOptions{})
+	r.must(err)
+	c := inproc.ClientWith(t, cluster, inproc.NewKey(t, operator, key, "read:"+r.dir, "write:"+r.dir))
+	r.session = &session{c: c, calls: c.Session().(interface{ ForMount() any }).ForMount().(mountCalls)}
+	r.session.Renew(r.ctx)
+	root, err := c.Inodes().Stat(r.ctx, client.Ref{Name: r.dir})
+	r.must(err)
+	var running sync.WaitGroup
+	m := &Mount[struct{}]{
+		Life: r.ctx, Go: running.Go, Log: hclog.NewNullLogger(), Client: c, Drafts: r.session.calls, SpoolDir: t.TempDir(),
+		Outages: new(outage.Monitor), Nodes: inodes.NewTable[struct{}](root, time.Hour, nil), Session: r.session,
+		Collect: func(context.Context, *inodes.Node[struct{}]) error { return nil }, Discarded: func(uint64) {},
+	}
+	m.Scratch = client.NewScratch(m.SpoolDir, 1<<30, 1)
+	m.Cluster = delegation.New(r.ctx, nil, nil, delegation.Config{Log: m.Log, Go: m.Go, Clock: func() time.Duration { return 0 }, Outages: m.Outages, Off: true})
+	t.Cleanup(m.Close)
+	r.File, r.h = r.open(m, "f")
+	return r
+}
+
+func (r *rig) open(m *Mount[struct{}], name string) (*File[struct{}], *Handle) {
+	info, err := m.Client.Inodes().Stat(r.ctx, client.Ref{Name: r.dir + "/" + name})
+	r.must(err)
+	f := m.NewFile(m.Nodes.Learn(inodes.Name[struct{}]{Dir: m.Nodes.Root(), Name: name}, info, time.Now()))
+	_, err = m.Client.Inodes().KeepOpen(r.ctx, r.session.term.Token, nil, []client.Ref{m.Nodes.PlaceOf(f.Node).Ref})
+	r.must(err, f.Enter(r.ctx, nil))
+	h := &Handle{Writable: true}
+	f.Add(h)
+	return f, h
+}
+
+func (r *rig) must(errs ...error) {
+	if r.t.Helper(); errors.Join(errs...) != nil {
+		r.t.Fatalf("%s: %v", r.key, errors.Join(errs...))
+	}
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+func (r *rig) write(w Write) error {
+	if err := r.Admit(r.h, &w); err != nil {
+		return err
+	}
+	return errorOf(r.Write(r.ctx, r.h, &w))
+}
+
+// refuse does nothing more if the key has lost the grant already, and allow if it has it.
+func (r *rig) refuse() {
+	r.allow()
+	r.must(errorOf(admin.New(r.operator).Revoke(r.ctx, r.key, true, "write:"+r.dir)))
+}
+
+func (r *rig) allow() { r.must(errorOf(admin.New(r.operator).Grant(r.ctx, r.key, "write:"+r.dir))) }
+
+// overtake has another client write "Z" at an offset.
+func (r *rig) overtake(offset int64) {
+	entry, err := r.operator.Stat(r.ctx, r.dir+"/f")
+	r.must(err)
+	d, err := r.operator.EditShared(r.ctx, entry, nil, client.NewScratch("", 0, 1))
+	r.must(err)
+	defer d.Close()
+	r.must(errorOf(d.WriteAt([]byte("Z"), offset)), d.Merge(client.Attributes{}))
+}
+
+func (r *rig) close() error {
+	err := r.Flush(r.h, Holder{})
+	r.Release(r.h)
+	return err
+}
+
+func (r *rig) timer(after time.Duration) {
+	time.Sleep(after)
+	if r.RetryDue() {
+		r.Retry()
+	}
+}
+
+func (r *rig) remove(by *client.Client) {
+	r.must(by.Delete(r.ctx, r.dir+"/f", client.DeleteOptions{Permanent: true}))
+	info, err := r.m.Client.Inodes().Stat(r.ctx, r.m.Nodes.PlaceOf(r.Node).Ref)
+	r.must(err)
+	r.m.Nodes.Refresh(r.Node, info, time.Now())
+}
+
+func (r *rig) stored() string {
+	var content bytes.Buffer
+	if _, err := r.operator.Download(r.ctx, r.dir+"/f", &content, client.DownloadOptions{}); !errors.Is(err, client.ErrNotFound) {
+		r.must(err)
+	}
+	return content.String()
+}
+
+func (r *rig) saved() (content string) {
+	names, err := filepath.Glob(r.m.SpoolDir + "/" + savedPrefix + "*")
+	r.must(err)
+	for _, name := range names {
+		data, err := os.ReadFile(name)
+		r.must(err)
+		content += string(data)
+	}
+	return content
+}
+
+// outcome is the result of a call, the state, and what is stored and saved. A dot is a zero, and a dash nothing.
+func (r *rig) outcome(err error) string {
+	result := map[bool]string{true: "ok", false: "fails"}[err == nil]
+	state := []string{"Closed", "Clean", "Dirty", "Held", "Lost"}[r.State()]
+	return strings.ReplaceAll(fmt.Sprint(result, " ", state, " ", cmp.Or(r.stored(), "-"), " ", cmp.Or(r.saved(), "-")), "\x00", ".")
+}
+
+// reach writes "AB" over the last byte. Held has lost its grant then, and Lost was overtaken meanwhile.
+func (r *rig) reach(state State) {
+	if state >= Dirty {
+		r.must(r.write(Write{Data: []byte("AB"), Offset: 3}))
+	}
+	if state >= Held {
+		r.refuse()
+		_ = r.Commit() // the state tells
+	}
+	if state == Lost {
+		r.overtake(0)
+		r.allow()
+		_ = r.Commit() // likewise
+	}
+	if r.State() != state {
+		r.t.Fatalf("%s has the state %d, want %d", r.key, r.State(), state)
+	}
+}
+
+func withRigs(t *testing.T, test func(next func() *rig)) {
+	virtual.Run(t, func(t *testing.T) {
+		cluster, operator := inproc.Run(t, 1, 2)
+		count := 0
+		test(func() *rig {
+			count++
+			return newRig(t, cluster, operator, fmt.Sprint("mount", count))
+		})
+	})
+}
+
+func TestEveryStateWithEveryEvent(t *testing.T) {
+	const lost, ended = "fails Lost Z123 ...AB", "ok Closed Z123 ...AB"
+	x := []byte("x")
+	for _, row := range []struct {
+		event string
+		do    func(*rig) error
+		want  [4]string // from Clean, Dirty, Held and Lost
+	}{
+		{"a write", func(r *rig) error { return r.write(Write{Data: x}) },
+			[...]string{"ok Dirty 0123 -", "ok Dirty 0123 -", "fails Held 0123 -", lost}},
+		{"an append", func(r *rig) error { return r.write(Write{Data: x, Appends: true}) },
+			[...]string{"ok Dirty 0123 -", "ok Dirty 012AB -", "fails Held 0123 -", lost}},
+		{"a mapped page", func(r *rig) error { return r.write(Write{Data: x, Mapped: true, Forced: true}) },
+			[...]string{"ok Dirty 0123 -", "ok Dirty 0123 -", "ok Held 0123 -", lost}},
+		{"a synchronous write", func(r *rig) error { return r.write(Write{Data: x, Synchronous: true}) },
+			[...]string{"ok Clean x123 -", "ok Clean x12AB -", "fails Held 0123 -", lost}},
+		{"a synchronous append that is refused", func(r *rig) error {
+			r.refuse()
+			err := r.write(Write{Data: x, Appends: true, Synchronous: true})
+			r.allow()
+			_ = r.Commit() // the outcome tells
+			return err
+		}, [...]string{"fails Clean 0123 -", "fails Clean 012AB -", "fails Clean 012AB -", lost}},
+		{"a hole", func(r *rig) error { return r.Allocate(r.ctx, r.h, 1, 1, false, true) },
+			[...]string{"ok Clean 0.23 -", "ok Clean 0.2AB -", "fails Held 0123 -", lost}},
+		{"a hole that is refused", func(r *rig) error {
+			r.refuse()
+			err := r.Allocate(r.ctx, r.h, 1, 1, false, true)
+			r.allow()
+			_ = r.Commit() // the outcome tells
+			return err
+		}, [...]string{"fails Clean 0123 -", "fails Clean 012AB -", "fails Clean 012AB -", lost}},
+		{"a truncation at a full quota", func(r *rig) error {
+			r.allow()
+			r.must(r.operator.SetQuota(r.ctx, r.dir, client.Quota{Bytes: 4}))
+			return r.Truncate(r.ctx, r.h, 2)
+		}, [...]string{"ok Clean 01 -", "ok Clean 01 -", "ok Clean 01 -", lost}},
+		{"a write at a full quota", func(r *rig) error {
+			r.must(r.operator.SetQuota(r.ctx, r.dir, client.Quota{Bytes: 4}))
+			time.Sleep(roomAge)
+			return r.write(Write{Data: x, Offset: 9})
+		}, [...]string{"fails Clean 0123 -", "fails Dirty 0123 -", "fails Held 0123 -", lost}},
+		{"a write after a refused renewal", func(r *rig) error {
+			r.must(errorOf(admin.New(r.operator).DisableKey(r.ctx, r.key, true)))
+			r.session.Renew(r.ctx)
+			return r.write(Write{Data: x})
+		}, [...]string{"fails Clean 0123 -", "fails Dirty 0123 -", "fails Held 0123 -", lost}},
+		{"fsync", func(r *rig) error { return r.Sync(r.h) },
+			[...]string{"ok Clean 0123 -", "ok Clean 012AB -", "fails Held 0123 -", lost}},
+		{"fsync in a refusal", func(r *rig) error {
+			r.refuse()
+			return r.Sync(r.h)
+		}, [...]string{"ok Clean 0123 -", "fails Held 0123 -", "fails Held 0123 -", lost}},
+		{"the last close", (*rig).close,
+			[...]string{"ok Closed 0123 -", "ok Closed 012AB -", "fails Held 0123 -", "fails Closed Z123 ...AB"}},
+		{"the last close, and the end of the refusal", func(r *rig) error {
+			_ = r.close() // as a shell does
+			r.allow()
+			r.timer(retryPause)
+			return nil
+		}, [...]string{"ok Closed 0123 -", "ok Closed 012AB -", "ok Closed 012AB -", ended}},
+		{"the timer after the refusal", func(r *rig) error {
+			r.allow()
+			r.timer(retryPause)
+			return nil
+		}, [...]string{"ok Clean 0123 -", "ok Dirty 0123 -", "ok Clean 012AB -", "ok Lost Z123 ...AB"}},
+		{"another writer", func(r *rig) error {
+			r.overtake(3)
+			r.allow()
+			return r.Sync(r.h)
+		}, [...]string{"ok Clean 012Z -", "ok Clean 012AB -", "fails Lost 012Z ...AB", "fails Lost Z12Z ...AB"}},
+		{"another writer while the session is silent", func(r *rig) error {
+			time.Sleep(silence)
+			r.overtake(3)
+			r.allow()
+			return r.Sync(r.h)
+		}, [...]string{"ok Clean 012Z -", "fails Lost 012Z ...AB", "fails Lost 012Z ...AB", "fails Lost Z12Z ...AB"}},
+		{"a synchronous write after that", func(r *rig) error {
+			time.Sleep(silence)
+			r.overtake(3)
+			r.allow()
+			return r.write(Write{Data: x, Synchronous: true})
+		}, [...]string{"ok Clean x12Z -", "fails Lost 012Z ...AB", "fails Lost 012Z ...AB", "fails Lost Z12Z ...AB"}},
+		{"silence alone", func(r *rig) error {
+			time.Sleep(silence)
+			r.allow()
+			return r.Sync(r.h)
+		}, [...]string{"ok Clean 0123 -", "ok Clean 012AB -", "ok Clean 012AB -", lost}},
+		{"another writer at the start of a sleep", func(r *rig) error {
+			r.overtake(3)
+			r.session.term.Sleeps++
+			r.allow()
+			return r.Sync(r.h)
+		}, [...]string{"ok Clean 012Z -", "fails Lost 012Z ...AB", "fails Lost 012Z ...AB", "fails Lost Z12Z ...AB"}},
+		{"the end of the session", func(r *rig) error {
+			r.must(r.operator.Release(r.ctx, r.session.term.Token))
+			r.allow()
+			return r.Sync(r.h)
+		}, [...]string{"ok Clean 0123 -", "ok Clean 012AB -", "ok Clean 012AB -", lost}},
+		{"that, and another writer", func(r *rig) error {
+			r.must(r.operator.Release(r.ctx, r.session.term.Token))
+			r.overtake(3)
+			r.allow()
+			return r.Sync(r.h)
+		}, [...]string{"ok Clean 012Z -", "fails Lost 012Z ...AB", "fails Lost 012Z ...AB", "fails Lost Z12Z ...AB"}},
+		{"a rename over another file", func(r *rig) error { return r.Publish(Replacing) },
+			[...]string{"ok Clean 0123 -", "ok Clean 012AB -", "fails Held 0123 -", lost}},
+		{"a rename to a free name", func(r *rig) error { return r.Publish(Moved) },
+			[...]string{"ok Clean 0123 -", "ok Clean 012AB -", "ok Held 0123 -", lost}},
+		{"an unlink, and a read", func(r *rig) error {
+			r.remove(r.operator)
+			r.Removed()
+			return r.Read(r.h, func(d *client.Draft) error { return errorOf(d.ReadAt(make([]byte, 4), 0)) })
+		}, [...]string{"ok Clean - -", "ok Dirty - -", "ok Held - -", "fails Lost - ...AB"}},
+		{"an unlink, and the last close", func(r *rig) error {
+			r.remove(r.operator)
+			r.Removed()
+			return r.close()
+		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - -", "fails Closed - ...AB"}},
+		{"a deletion by another, and the last close", func(r *rig) error {
+			r.remove(r.operator)
+			return r.close()
+		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB"}},
+		{"the end of the mount", func(r *rig) error { return errors.Join(r.m.Finish(r.ctx), r.Abandon()) },
+			[...]string{"ok Clean 0123 -", "ok Clean 012AB -", "fails Lost 0123 ...AB", "ok Lost Z123 ...AB"}},
+	} {
+		t.Run(row.event, func(t *testing.T) {
+			withRigs(t, func(next func() *rig) {
+				for i, state := range []State{Clean, Dirty, Held, Lost} {
+					r := next()
+					r.reach(state)
+					if err := row.do(r); r.outcome(err) != row.want[i] {
+						r.t.Errorf("from state %d: got %q, want %q: %v", state, r.outcome(err), row.want[i], err)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestAppendsOutlastAnotherWriter(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		r.must(r.write(Write{Data: []byte("AB"), Appends: true}))
+		r.refuse()
+		_ = r.close() // as a shell does
+		time.Sleep(silence)
+		r.overtake(4)
+		r.allow()
+		r.timer(0)
+		if got := r.outcome(nil); got != "ok Closed 0123ZAB -" {
+			r.t.Error(got)
+		}
+	})
+}
+
+func (r *rig) lock(f *File[struct{}], h *Handle) client.FileLock {
+	l := client.FileLock{Session: r.session.term.Token, Owner: 1, Kind: client.LockExclusive, End: client.LockToEnd}
+	r.must(errorOf(r.m.Client.Inodes().Lock(r.ctx, r.m.Nodes.PlaceOf(f.Node).Ref, l, 0)), f.NoteLock(h, l, 0, true))
+	return l
+}
+
+func (r *rig) lockElsewhere(f *File[struct{}]) error {
+	other, err := r.operator.NewSession(r.ctx, time.Minute)
+	r.must(err)
+	l := client.FileLock{Session: other.Token, Kind: client.LockExclusive, End: client.LockToEnd}
+	return errorOf(r.operator.Inodes().Lock(r.ctx, r.m.Nodes.PlaceOf(f.Node).Ref, l, 0))
+}
+
+func TestAnUnlockWaitsForHalfAMinute(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		l := r.lock(r.File, r.h)
+		r.reach(Held)
+		r.must(r.Unlock(holderOf(l).unlock()))
+		for range unlockWait / time.Second {
+			if err := r.lockElsewhere(r.File); !errors.Is(err, client.ErrLocked) && time.Since(r.heldSince) < unlockWait {
+				r.t.Fatalf("after %v, another lock says %v", time.Since(r.heldSince), err)
+			}
+			r.session.Renew(r.ctx)
+			r.timer(time.Second)
+		}
+		if r.Locked() || r.State() != Held {
+			r.t.Errorf("locked: %t, in the state %d", r.Locked(), r.State())
+		}
+	})
+}
+
+// SQLite writes its WAL under the locks of another file.
+func TestALostLockFencesTheFilesThatOthersHaveWritten(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		r.must(errorOf(r.operator.Upload(r.ctx, r.dir+"/lock", strings.NewReader(""), client.UploadOptions{})))
+		guard, h := r.open(r.m, "lock")
+		r.lock(guard, h)
+		r.must(r.write(Write{Data: []byte("A"), Synchronous: true}))
+		time.Sleep(silence)
+		r.must(r.lockElsewhere(guard))
+		r.overtake(1)
+		if got := r.outcome(r.write(Write{Data: []byte("B"), Offset: 1, Synchronous: true})); got != "fails Lost AZ23 -" {
+			r.t.Error(got)
+		}
+	})
+}
+
+func TestPendingBytesOfAllFilesCountUnderOneQuota(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		for _, name := range []string{"/limited/a/f", "/limited/b/f"} {
+			r.must(errorOf(r.operator.Upload(r.ctx, r.dir+name, strings.NewReader(""), client.UploadOptions{})))
+		}
+		r.must(r.operator.SetQuota(r.ctx, r.dir+"/limited", client.Quota{Bytes: 100}), r.write(Write{Data: make([]byte, 1000)}))
+		r.File, r.h = r.open(r.m, "limited/a/f")
+		r.must(r.write(Write{Data: make([]byte, 60)}))
+		r.File, r.h = r.open(r.m, "limited/b/f")
+		if err := r.write(Write{Data: make([]byte, 60)}); client.CodeOf(err) != client.ErrOverQuota {
+			r.t.Errorf("a write beyond the quota says %v", err)
+		}
+		r.must(r.write(Write{Data: make([]byte, 40)}), r.m.CommitAll(r.ctx))
+	})
+}
+
+func TestChunksThatWereSentAheadAreSaved(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		content := strings.Repeat("0123456789", 1<<20)
+		r.must(r.write(Write{Data: []byte(content)}))
+		time.Sleep(silence)
+		r.overtake(0)
+		if err := r.Sync(r.h); err == nil || r.saved() != content || r.stored() != "Z123" {
+			r.t.Errorf("%d bytes are saved, and %d stored: %v", len(r.saved()), len(r.stored()), err)
+		}
+	})
+}

@@ -1,0 +1,94 @@
+//go:build linux
+
+package openfile
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dfs-go/dfs-go/internal/batch"
+)
+
+// The turn of a file is held during requests to the cluster too. Waiters get it in the order of their arrival.
+// The methods of this file take it, so their callers do not have it.
+
+// ErrLeftRunning says that a request was given up, while its work goes on.
+var ErrLeftRunning = errors.New("the request was interrupted")
+
+// Take waits for the turn.
+func (f *File[F]) Take(ctx context.Context) error {
+	if f.TryTake() {
+		return nil
+	}
+	if late := f.late.Load(); late != nil {
+		late.Hurry()
+	}
+	select {
+	case f.turn <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// TryTake does not wait.
+func (f *File[F]) TryTake() bool {
+	select {
+	case f.turn <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+// Give ends a turn.
+func (f *File[F]) Give() { <-f.turn }
+
+// InTurn runs do with the turn. A commit must not end with the caller's patience, so do is left running when
+// ctx ends, and must not use the memory of the request.
+func (f *File[F]) InTurn(ctx context.Context, do func() error) error {
+	if err := f.Take(ctx); err != nil {
+		return err
+	}
+	done, left := make(chan error), make(chan struct{})
+	f.m.Go(func() {
+		batch.GrowStack()
+		err := do()
+		f.Give()
+		select {
+		case done <- err:
+		case <-left:
+			if err != nil {
+				f.m.Log.Warn("an interrupted operation has failed", "error", err)
+			}
+		}
+	})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		close(left)
+		return ErrLeftRunning
+	}
+}
+
+// Eventually is InTurn for work that must be done even if ctx ends before its turn comes.
+func (f *File[F]) Eventually(ctx context.Context, do func() error) error {
+	taken := f.TryTake()
+	done := make(chan error, 1)
+	f.m.Go(func() {
+		batch.GrowStack()
+		if !taken && f.Take(f.m.Life) != nil {
+			return // the mount has ended, and so has ctx
+		}
+		err := do()
+		f.Give()
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ErrLeftRunning
+	}
+}

@@ -1,0 +1,203 @@
+//go:build linux
+
+package openfile
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/mount/internal/inodes"
+)
+
+// Write is bytes for a file.
+type Write struct {
+	Data        []byte
+	Offset      int64
+	Appends     bool // wherever the end of the file is at the commit
+	Synchronous bool // it is committed before it returns, or has no effect
+	Mapped      bool // it is a page that a program has changed through a mapping
+	// Forced has the draft take it also while the cluster refuses the file: its failure would cost mapped pages.
+	Forced bool
+}
+
+// growth returns how many bytes the write adds to a file of some size.
+func (w *Write) growth(size int64) int64 {
+	if w.Appends {
+		return int64(len(w.Data))
+	}
+	return int64(len(w.Data)) - max(0, size-w.Offset)
+}
+
+// Admit does all that can refuse a write, but for the spool. It comes before File.Write, in the same turn.
+func (f *File[F]) Admit(h *Handle, w *Write) error {
+	if err := f.Usable(h); err != nil {
+		return err
+	}
+	if w.Forced {
+		return nil
+	}
+	// A draft has either appends or other changes.
+	if state := f.State(); state == Held || state == Dirty && w.Appends != f.appends {
+		if err := f.Commit(); err != nil {
+			return err
+		}
+	}
+	return f.checkRoom(w.growth(f.draft.Size()))
+}
+
+// Write returns how many bytes the file has taken, also with an error. Only a synchronous write looks at ctx.
+func (f *File[F]) Write(ctx context.Context, h *Handle, w *Write) (n int, err error) {
+	what, put := inodes.Wrote, func() (int, error) { return f.draft.WriteAt(w.Data, w.Offset) }
+	if w.Appends {
+		what, put = inodes.Appended, func() (int, error) { return f.draft.Append(w.Data) }
+	}
+	f.everEdited = f.everEdited || !w.Appends
+	if w.Synchronous && !w.Forced {
+		err = f.storeNow(ctx, h, what, func() (err error) {
+			_, err = put()
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+		return len(w.Data), nil
+	}
+	n, err = put()
+	if w.Mapped && errors.Is(err, client.ErrNoSpace) && f.note(inodes.NoEdit, nil) == nil && f.Commit() == nil { // that frees its spool
+		n, err = put()
+	}
+	if n == 0 {
+		return 0, f.note(inodes.NoEdit, err)
+	}
+	f.noteWrite(h)
+	f.appends = w.Appends
+	f.mapped = f.mapped || w.Mapped
+	f.everMapped = f.everMapped || w.Mapped
+	return n, f.note(what, err)
+}
+
+// storeNow makes a change and commits it by itself, after all earlier ones. If that fails, the draft has nothing
+// of it. It waits through no outage, because it would take effect after its caller was told of a failure.
+func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, change func() error) error {
+	if err := f.Sync(h); err != nil {
+		return err
+	}
+	f.noteSave(h)
+	err := f.send(ctx, func() error {
+		defer f.describe(inodes.NoEdit)
+		if err := cmp.Or(change(), ctx.Err()); err != nil || !f.draft.Changed() {
+			f.m.Drafts.Discard(f.draft)
+			return err
+		}
+		f.describe(what)
+		return f.store(f.m.Drafts.MergeOrDiscard)
+	})
+	f.made = false
+	if err = f.note(inodes.NoEdit, err); err != nil {
+		f.m.Nodes.Rewritten(f.Node) // it may have been read meanwhile
+	}
+	return err
+}
+
+// Allocate makes the file reach to the end of a range if it grows, and makes a hole of that range if it punches.
+// Later, the hole would erase what others have written meanwhile, so it takes effect now or never.
+func (f *File[F]) Allocate(ctx context.Context, h *Handle, offset, length int64, grows, punches bool) error {
+	if err := f.Usable(h); err != nil {
+		return err
+	}
+	growth := offset + length - f.draft.Size()
+	grows = grows && growth > 0
+	if !grows && !punches {
+		return nil
+	}
+	if f.State() == Held || f.State() == Dirty && f.appends {
+		if err := f.Commit(); err != nil {
+			return err
+		}
+	}
+	grow := func() error { return nil }
+	if grows {
+		if err := f.checkRoom(growth); err != nil {
+			return err
+		}
+		grow = func() error { return f.draft.Grow(offset + length) }
+	}
+	if punches {
+		return f.storeNow(ctx, h, inodes.Wrote, func() error { return cmp.Or(f.draft.Punch(offset, length), grow()) })
+	}
+	if err := grow(); err != nil {
+		return f.note(inodes.NoEdit, err)
+	}
+	f.noteWrite(h)
+	f.appends = false
+	return f.note(inodes.Wrote, nil)
+}
+
+// Truncate sets the size, through a handle or for truncate(2) with nil. It takes effect now or never, as a hole does.
+// A held file can still shrink, which gives up its changes behind that size.
+func (f *File[F]) Truncate(ctx context.Context, h *Handle, size int64) error {
+	if h == nil {
+		f.draft.BeginSave()
+	} else {
+		if err := f.Check(h); err != nil {
+			return err
+		}
+		h.saving.Store(true)
+	}
+	if size == 0 {
+		_ = f.m.Losses.Take(f.inode()) // what was lost earlier is not wanted any more
+	}
+	if err := f.Commit(); err != nil && f.State() != Held {
+		return err
+	}
+	attributes, err := client.NewAttributes(map[string]string{dfs.AttrMTime: dfs.FormatTime(time.Now())})
+	if err == nil {
+		err = f.send(ctx, func() error { return f.draft.Resize(size, attributes) })
+	}
+	if err != nil {
+		return f.note(inodes.NoEdit, err)
+	}
+	f.unfinished, f.Shown = true, size
+	if err := f.note(inodes.Wrote, nil); err != nil {
+		return err
+	}
+	if f.State() == Held {
+		f.hurry() // it may fit now
+	}
+	if h != nil {
+		return nil
+	}
+	if err := f.Commit(); err != nil && f.State() != Held { // what is still refused are the writes of others
+		return err
+	}
+	return f.finishSave() // no close follows
+}
+
+// ErrCannotClone says that a range has to be copied.
+var ErrCannotClone = errors.New("the range cannot be cloned")
+
+// Clone has a file share a range of another, or of itself, and returns how many bytes that were. The caller has both turns.
+func (f *File[F]) Clone(ctx context.Context, h *Handle, to int64, source *File[F], through *Handle, from, length int64) (copied int64, err error) {
+	if err := cmp.Or(source.Check(through), f.Check(h)); err != nil {
+		return 0, err
+	}
+	for _, file := range []*File[F]{source, f} {
+		if err := file.Commit(); err != nil {
+			return 0, err
+		}
+	}
+	f.noteSave(h)
+	err = f.send(ctx, func() (err error) {
+		copied, err = f.draft.Clone(source.draft, from, to, length)
+		return err
+	})
+	if errors.Is(err, client.ErrInvalid) || errors.Is(err, client.ErrConflict) || errors.Is(err, client.ErrTooLarge) {
+		err = ErrCannotClone
+	}
+	f.m.Nodes.Rewritten(f.Node)
+	return copied, f.note(inodes.NoEdit, err)
+}
