@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -253,6 +256,7 @@ func fillCluster(r *run) {
 		r.violate(reports, "operator", "df has said that %d bytes are free with the redundancy %s, and %d could be written, %d with all replicas", promised, chosen, written, undegraded)
 	}
 
+	accepted := writeAsAShell(r, m)
 	r.work(15)
 	for _, name := range sample(r.random, names, (len(names)+1)/2) {
 		r.insist("delete "+name, func() error { return r.erase(name) })
@@ -260,9 +264,37 @@ func fillCluster(r *run) {
 	if err := eventually(r.Patience, upload); err != nil {
 		r.violate(convergence, dir, "half of the files of a full cluster are deleted, and writes still fail: %v", err)
 	}
+	for _, name := range names {
+		r.insist("delete "+name, func() error { return r.erase(name) })
+	}
+	for _, name := range slices.Sorted(maps.Keys(accepted)) {
+		r.expect(durability, dir+name+" has just what its mount has accepted on a full cluster", func() bool {
+			got, err := r.download(dir + name)
+			return err == nil && got == accepted[name]
+		})
+	}
 	r.must("rm", "-r", "-f", "--permanent", dir+"/*")
 	r.expect(reports, fmt.Sprintf("df shows half of the %d bytes as free again", promised), func() bool { return free() >= promised/2 })
 	r.must("rm", "-r", "-f", "--permanent", dir)
+}
+
+// writeAsAShell makes a plain file and a synchronous log, and ignores the error of close. It returns the bytes that
+// the mount has accepted, by name. A file is left out if a call has an unknown outcome.
+func writeAsAShell(r *run, m FileSystem) map[string]string {
+	accepted := make(map[string]string)
+	for i, flags := range []int{0, os.O_APPEND | syscall.O_DSYNC} {
+		name, data := fmt.Sprint("/output", i), r.randomBytes(100_000)
+		f, err := m.OpenFile(name, os.O_WRONLY|os.O_CREATE|flags)
+		if err != nil {
+			continue
+		}
+		n, err := f.Write([]byte(data))
+		r.note("a shell: write %s: %d bytes, %v; close: %v", name, n, outcome(err), outcome(f.Close()))
+		if err == nil || errors.Is(err, syscall.ENOSPC) {
+			accepted[name] = data[:n]
+		}
+	}
+	return accepted
 }
 
 // churn rewrites a scratch file, as a database does, until twice the free space has become garbage.
