@@ -79,6 +79,7 @@ func TestARefusalDropsNoAcceptedWrite(t *testing.T) {
 	}
 	b.runRefusing("quota", "failed", failedCallsLeaveNothing)
 	b.runRefusing("grant", "failed", failedCallsLeaveNothing)
+	b.runRefusing("grant", "reported", aReportedLossStoresNothing)
 	b.runRefusing("quota", "rotated", aLogIsRotated)
 	b.runRefusing("quota", "read", refusedWritesAreRead)
 	b.runRefusing("quota", "freed", refusedDraftIsFreed)
@@ -256,6 +257,20 @@ func aLateCommitOverwritesNobody(r refusing) {
 	r.shows(f.Name(), "new")
 	r.hasSaved("\x00Monday")
 	r.refused("sync", r.sync(r.one), syscall.EIO)
+}
+
+// aReportedLossStoresNothing has a synchronous write be the first call that hears of a loss.
+func aReportedLossStoresNothing(r refusing) {
+	r.put(r.root+"/f", "old")
+	f, other := r.open(r.one+"/f", os.O_WRONLY), r.open(r.two+"/f", os.O_WRONLY)
+	must(r.t, write(f, "Monday"))
+	r.begin()
+	r.refused("close", f.Close(), r.errno)
+	must(r.t, write(other, "new"), other.Sync())
+	r.end()
+	r.refused("sync", r.sync(r.one), syscall.EIO)
+	r.refused("a synchronous write", write(r.open(f.Name(), os.O_WRONLY|syscall.O_DSYNC), "x"), syscall.EIO)
+	r.stored(r.root+"/f", "new")
 }
 
 // failedCallsLeaveNothing is a service that repeats its write, and rsync --inplace, which reads what it has failed to write.

@@ -387,6 +387,9 @@ func (r *trial) settle() {
 			}
 			return errors.Join(top.Sync(), top.Close())
 		})
+		if !s.ready() {
+			r.Fatalf("%s is not mounted any more", s.name)
+		}
 		r.mark(s, "", func(a *act) { a.late = true }) // the sync may have reported it as lost
 	}
 	r.note("settled")

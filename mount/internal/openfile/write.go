@@ -57,6 +57,9 @@ func (f *File[F]) Write(ctx context.Context, h *Handle, w *Write) (n int, err er
 	}
 	f.everEdited = f.everEdited || !w.Appends
 	if w.Synchronous && !w.Forced {
+		if lost := f.m.Losses.Take(f.inode()); lost != nil { // else the fsync that follows would fail a write that is stored
+			return 0, lost
+		}
 		err = f.storeNow(ctx, h, what, func() (err error) {
 			_, err = put()
 			return err
