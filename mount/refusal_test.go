@@ -282,11 +282,11 @@ func failedCallsLeaveNothing(r refusing) {
 	r.holds(f, old)
 	r.begin()
 	r.refused("a synchronous append", write(journal, "record"), r.errno)
-	r.refused("a synchronous write", writeAt(synchronous, random(4<<12), 100), r.errno)
+	r.refused("a synchronous write", errorOf(syscall.Pwrite(int(synchronous.Fd()), []byte(random(4<<12)), 0)), r.errno)
 	r.refused("a hole", unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_ZERO_RANGE, 0, 4<<12), r.errno)
 	if r.errno == syscall.EDQUOT {
 		virtual.Eventually(r.t, "the mount knows of the quota", r.knowsOfTheQuota)
-		r.refused("a write", writeAt(f, random(4<<12), 100), r.errno)
+		r.refused("a write", errorOf(syscall.Pwrite(int(f.Fd()), []byte(random(4<<12)), 0)), r.errno)
 	}
 	r.holds(f, old)
 	r.end()
