@@ -130,7 +130,11 @@ func (u *uploader) change(up *upload, data []byte, offset, size int64) error {
 // abandon saves and reports a file that is not stored, and returns what its writer is told.
 func (u *uploader) abandon(up *upload, cause error) error {
 	up.err = openfile.AboutContent(cause)
-	u.files.LoseUpload(u.nodes.Info(up.file.Node).Path, io.NewSectionReader(up.spool, 0, up.size), cause)
+	var content *io.SectionReader
+	if up.sent { // else a write has failed, since the spool has no room
+		content = io.NewSectionReader(up.spool, 0, up.size)
+	}
+	u.files.LoseUpload(u.nodes.Info(up.file.Node).Path, content, cause)
 	return up.err
 }
 

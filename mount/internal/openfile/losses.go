@@ -175,13 +175,17 @@ func (f *File[F]) Abandon() error {
 	return fmt.Errorf("the changes of %s are not stored; the log of the mount says where they are saved: %w", f.path(), cause)
 }
 
-// LoseUpload records that the cluster has not stored a whole new file, and saves its content.
+// LoseUpload records that the cluster has not stored a whole new file, and saves its content unless that is nil.
 func (m *Mount[F]) LoseUpload(name string, content *io.SectionReader, cause error) {
+	m.Losses.record(AboutContent(cause), true)
+	if content == nil {
+		m.Log.Error("a new file was not stored", "path", name, "error", cause)
+		return
+	}
 	m.save("", name, cause, func(to io.WriterAt) ([]client.Range, error) {
 		n, err := io.Copy(io.NewOffsetWriter(to, 0), content)
 		return []client.Range{{Length: n}}, err
 	})
-	m.Losses.record(AboutContent(cause), true)
 }
 
 func (f *File[F]) save(cause error, write func(io.WriterAt) ([]client.Range, error)) {
