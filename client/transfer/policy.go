@@ -12,7 +12,7 @@ import (
 // directoryAttributes returns those that a directory gets from its source. They lower neither the
 // redundancy of old, if it exists, nor one that is set above a new directory.
 func (t *remote) directoryAttributes(ctx context.Context, it, old *item) (client.Attributes, error) {
-	attributes, err := it.attributes(t.preserve, t.scope)
+	attributes, err := it.attributes(old, t.preserve, t.scope)
 	brought := policyIn(attributes)
 	if err != nil || brought == nil {
 		return attributes, err

@@ -208,7 +208,7 @@ func (t *remote) leave(ctx context.Context, it, old *item) error {
 }
 
 func (t *remote) link(ctx context.Context, key string, it *item, overwrite bool) error {
-	attributes, err := it.attributes(t.preserve, t.scope)
+	attributes, err := it.attributes(nil, t.preserve, t.scope)
 	if err != nil {
 		return err
 	}
@@ -218,7 +218,7 @@ func (t *remote) link(ctx context.Context, key string, it *item, overwrite bool)
 
 func (t *remote) differences(it, old *item) posix.Difference {
 	now := old.metadata()
-	return it.metadata().Over(now, t.scope).Compare(now)
+	return it.replacing(old, t.scope).Over(now, t.scope).Compare(now)
 }
 
 func (t *remote) stamped(it, old *item) bool {
@@ -232,7 +232,7 @@ func (t *remote) stamped(it, old *item) bool {
 
 // surplus returns the ACLs and extended attributes that old loses when it gets the attributes of it.
 func (t *remote) surplus(it, old *item) (names []string) {
-	want := it.metadata().Over(old.metadata(), t.scope)
+	want := it.replacing(old, t.scope).Over(old.metadata(), t.scope)
 	for name := range old.stored.All() {
 		xattr, extended := posix.XattrOf(name)
 		_, wanted := want.Xattrs[xattr]
@@ -244,7 +244,7 @@ func (t *remote) surplus(it, old *item) (names []string) {
 }
 
 func (t *remote) stamp(ctx context.Context, it, old *item) error {
-	attributes, err := it.attributes(true, t.scope)
+	attributes, err := it.attributes(old, true, t.scope)
 	if err != nil {
 		return err
 	}

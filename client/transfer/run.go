@@ -26,6 +26,7 @@ type job struct {
 	*item
 	to        string // the key in the target
 	overwrite bool
+	replaced  *item // nil for none
 	progress  func(bytes int64)
 }
 
@@ -270,7 +271,7 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 			r.notice(r.target.path(key), fmt.Errorf("the previous version of %s skips the trash, because the key may not rename files in its directory", r.target.path(key)))
 		}
 	}
-	j := job{it, key, r.found[it.key] != nil, progress}
+	j := job{it, key, r.found[it.key] != nil, old, progress}
 	moved, err := r.writeWithinQuota(ctx, &j)
 	var lacks error
 	if errors.Is(err, posix.ErrNotKept) {

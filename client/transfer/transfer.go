@@ -118,7 +118,7 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 			Overwrite: j.overwrite, Late: true, Check: file.Check, Progress: j.progress, Throttle: limit.wait,
 		}
 		options.Journal = Journal(source.path(it.key), target.path(j.to), options)
-		if options.Attributes, err = it.attributes(o.Preserve, source.scope); err != nil {
+		if options.Attributes, err = it.attributes(j.replaced, o.Preserve, source.scope); err != nil {
 			return 0, err
 		}
 		if file.HasHoles() {

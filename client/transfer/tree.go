@@ -45,11 +45,19 @@ func (it *item) isSpecial() bool { return it.mode.Type()&^(fs.ModeDir|fs.ModeSym
 
 func (it *item) metadata() posix.Metadata { return posix.FromStored(it.mode, it.stored) }
 
-// attributes returns those of a copy in a cluster. Without preserve, that is only the long forms of its names.
-func (it *item) attributes(preserve bool, scope posix.Scope) (_ client.Attributes, err error) {
+// replacing returns the metadata of a copy in a cluster that updates or replaces old, which may be nil.
+func (it *item) replacing(old *item, scope posix.Scope) posix.Metadata {
+	if old == nil || old.mode.Type() != it.mode.Type() {
+		return it.metadata().Within(scope)
+	}
+	return it.metadata().Replacing(old.metadata(), scope)
+}
+
+// attributes returns those of that copy. Without preserve, that is only the long forms of its names.
+func (it *item) attributes(old *item, preserve bool, scope posix.Scope) (_ client.Attributes, err error) {
 	all := make(map[string]string)
 	if preserve && !it.unlisted {
-		if all, err = it.metadata().Within(scope).Stored(); err != nil {
+		if all, err = it.replacing(old, scope).Stored(); err != nil {
 			return client.Attributes{}, err
 		}
 		for name, value := range it.stored.All() {

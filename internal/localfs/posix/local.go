@@ -70,7 +70,7 @@ func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
 	if differs&InOwner != 0 {
 		if err := f.chown(want.UID, want.GID); err != nil {
 			lost = append(lost, fmt.Sprintf("its owner %d:%d (%v; --no-owner leaves owners out)", want.UID, want.GID, errors.Unwrap(err)))
-			s.Unprivileged = true
+			s.Unprivileged, s.groups = true, nil
 			limited := m.OverLocal(now, s)
 			want.Mode, want.ACL = limited.Mode, limited.ACL
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -30,15 +31,26 @@ type Scope struct {
 	NoXattrs     bool // ACLs are kept all the same
 	Unprivileged bool // as for all but root: no owner, and only the extended attributes in user.*
 	Exact        bool // a copy loses the extended attributes that its source lacks
+
+	groups []int // those that an unprivileged user may give a local file
 }
 
 // Local returns the scope for a copy from or to this machine.
 func (s Scope) Local() Scope {
-	s.Unprivileged = os.Geteuid() != 0
+	s.Unprivileged, s.groups = os.Geteuid() != 0, ownGroups()
 	return s
 }
 
+var ownGroups = sync.OnceValue(func() []int {
+	groups, _ := os.Getgroups() // without them, a copy stays in the group that it was made in
+	return append(groups, os.Getegid())
+})
+
 func (s Scope) keepsOwner() bool { return !s.NoOwner && !s.Unprivileged }
+
+func (s Scope) givesGroup(gid int) bool {
+	return gid != NoID && !s.NoOwner && (!s.Unprivileged || slices.Contains(s.groups, gid))
+}
 
 // Covers tells whether an extended attribute other than an ACL is kept.
 func (s Scope) Covers(xattr string) bool {
@@ -158,6 +170,23 @@ func (m Metadata) Within(s Scope) Metadata {
 	return m
 }
 
+// Replacing returns m with what it takes from the stored file that it updates or replaces: the owner and the
+// group that it does not bring. If m has the permissions of a local copy of that file, it also gets back what
+// OverLocal has taken from the group. Otherwise a user's download and upload would lock that group out.
+func (m Metadata) Replacing(stored Metadata, s Scope) Metadata {
+	want := m.Within(s)
+	if want.UID == NoID && want.GID == NoID {
+		want.UID, want.GID = stored.UID, stored.GID
+	}
+	if !s.Unprivileged || stored.Bare || want.GID != stored.GID {
+		return want
+	}
+	if copied := stored.OverLocal(m, s); copied.Mode.Perm() == m.Mode.Perm() && slices.Equal(copied.ACL, m.ACL) {
+		want.Mode, want.ACL = m.Mode&^fs.ModePerm|stored.Mode.Perm(), stored.ACL
+	}
+	return want
+}
+
 // Over returns what a stored copy that has the metadata now is to have. It keeps what m is silent about.
 func (m Metadata) Over(now Metadata, s Scope) Metadata {
 	want := m.Within(s)
@@ -179,8 +208,8 @@ func (m Metadata) OverLocal(now Metadata, s Scope) Metadata {
 	if want.UID == NoID || !s.keepsOwner() {
 		want.UID = now.UID
 	}
-	if want.GID == NoID || !s.keepsOwner() {
-		want.GID = now.GID
+	if want.GID = now.GID; s.givesGroup(m.GID) {
+		want.GID = m.GID
 	}
 	if m.Bare || m.isLink() {
 		return want
