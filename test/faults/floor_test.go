@@ -177,4 +177,9 @@ func TestAnUpgradeInTheWrongOrder(t *testing.T) {
 	c.WaitUntil("the cluster is healthy", func() bool { return c.Command("status").Run() == nil })
 	c.readAll("")
 	c.SameState(c.Client())
+
+	// The release before is refused likewise, once the upgrade is finalized.
+	c.WaitUntil("the upgrade is finalized", func() bool { return c.Command("admin", "upgrade", "finalize").Run() == nil })
+	c.restartWith("s3", faults.Earlier(t, previousRelease))
+	c.awaitSaid("status", "NameNode s3 ("+dfs.FloorVersion+")")
 }

@@ -372,7 +372,7 @@ func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.
 		return health.NameNode{Problem: dfs.MessageOf(err), Unresolved: errors.As(err, new(*net.DNSError))}, time.Time{}
 	}
 	reply.NameNode.Reachable = true
-	reply.NameNode.Outdated = reply.NameNode.Level < dfs.FloorLevel
+	o.State.Read(func(s *fsm.State) { reply.NameNode.Outdated = reply.NameNode.Level < max(dfs.FloorLevel, s.Level()) })
 	reply.NameNode.ClockOffset = probe.Skew(reply.Time, asked, answered).Seconds()
 	if reply.NameNode.Loading {
 		return reply.NameNode, time.Time{}

@@ -97,7 +97,7 @@ func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.
 	if err != nil {
 		return err
 	}
-	public, err := isPublic(ctx, c, bucket)
+	public, err := r.isPublic(ctx, c, bucket)
 	if err != nil {
 		return err
 	}

@@ -146,7 +146,7 @@ func (r *run) show() *cobra.Command {
 			}
 			rules := s3bucket.Lifecycle(bucket)
 			d := details{summary: s, Lifecycle: s3doc.FormatLifecycleJSON(rules), Policy: json.RawMessage(policy), PolicyHidden: err != nil}
-			if d.Public, err = isPublic(ctx, c, bucket); err != nil {
+			if d.Public, err = r.isPublic(ctx, c, bucket); err != nil {
 				return err
 			}
 			if r.JSON {
@@ -158,10 +158,13 @@ func (r *run) show() *cobra.Command {
 }
 
 // isPublic returns false if the caller may not know.
-func isPublic(ctx context.Context, c *client.Client, bucket client.Entry) (bool, error) {
+func (r *run) isPublic(ctx context.Context, c *client.Client, bucket client.Entry) (bool, error) {
 	access, err := admin.New(c).BucketAccess(ctx, bucket.Path, "")
 	if dfs.Hidden(err) {
 		return false, nil
+	}
+	if err == nil && access.Public == nil {
+		r.Notice("the leader is too old to tell whether the bucket is public; upgrade it")
 	}
 	return access.Public != nil && *access.Public, err
 }
