@@ -69,16 +69,20 @@ that requires encryption at rest gives a plain backup only to an encrypted direc
 		if compress {
 			request = c.BackupCompressed
 		}
-		fetch := func(read func(io.Reader) error) error { return request(ctx, from, read) }
-		if unencrypted {
-			return takeBackup(ctx, run, fetch, args[0], nil)
+		var key *agekey.Key
+		if !unencrypted {
+			var err error
+			if key, err = backupKey(keyFile, args[0]); err != nil {
+				return err
+			}
 		}
-		key, err := backupKey(keyFile, args[0])
-		if err == nil && key == nil {
-			err = refusePlain(ctx, c, args[0])
-		}
-		if err != nil {
-			return err
+		fetch := func(read func(io.Reader) error) error {
+			if key == nil && !unencrypted {
+				if err := refusePlain(ctx, c, args[0]); err != nil {
+					return err
+				}
+			}
+			return request(ctx, from, read)
 		}
 		return takeBackup(ctx, run, fetch, args[0], key)
 	})
