@@ -170,6 +170,9 @@ func (f *File[F]) Abandon() error {
 	if state := f.State(); state != Dirty && state != Held {
 		return nil
 	}
+	if f.removed && f.m.Nodes.Info(f.Node).Deleted { // this is its last close: the kernel may drop a release when it unmounts
+		return nil
+	}
 	cause := cmp.Or(f.cause, error(dfs.Errorf(dfs.Unavailable, "the mount has ended")))
 	_ = f.Lose(cause) // the result says more
 	return fmt.Errorf("the changes of %s are not stored; the log of the mount says where they are saved: %w", f.path(), cause)
