@@ -19,6 +19,13 @@ const lastRelease = "20d3ea68"
 var changedResults = strings.NewReplacer(
 	// Sync stores a name with a newline, so another name stands for one that it cannot store.
 	`"$(printf "src/two\nlines")"`, "src/.snapshot", "two.nlines cannot", ".snapshot cannot", "src/pipe src/two*", "src/pipe src/.snapshot",
+	// An import without --versions follows its upgrade step.
+	"photos /copy --dry-run", "photos /copy --dry-run --current-only", "photos /copy\n", "photos /copy --current-only\n",
+	"photos /copy --overwrite", "photos /copy --overwrite --current-only",
+	// The newest copy of a file comes back, and the older one stays in the trash.
+	"! exec dfs trash restore -r /again\n", "exec dfs trash restore -r /again\n",
+	"stderr '/again/a exists, but is an older copy that came back with an earlier deletion of /again;'\n", "",
+	"restore -r /again --to /newer\nexec dfs cat /again/a /newer/a", "restore /again/a --to /older\nexec dfs cat /older /again/a",
 )
 
 func gitOutput(t *testing.T, args ...string) string {
