@@ -48,7 +48,7 @@ func TestRemount(t *testing.T) {
 	check(t, err)
 	got, err := bash(t, site.mount("--writeback").dir, script, program, site.mount().dir)
 	check(t, err)
-	if want := "ro,nosuid,nodev,noexec,relatime\nqueued\nrefused\nrw,nosuid,nodev,relatime\n"; got != want {
+	if want := "ro,nosuid,nodev,noexec,noatime\nqueued\nrefused\nrw,nosuid,nodev,noatime\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
