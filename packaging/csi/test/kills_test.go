@@ -210,6 +210,9 @@ func takeover(s *site) {
 	if err := old.unstage(); err != nil { // it tells of the lost write, unless the mounter has ended the mount
 		check(s.t, old.unstage())
 	}
+	if saved := a.takeSaved(); saved != "" && saved != "from the old node" { // likewise
+		s.t.Errorf("the old node has saved %q", saved)
+	}
 	a.expectClean()
 	s.expectFile(s.data("v")+"/file", "new")
 	s.expectTree(s.data("v"), "file")

@@ -4,9 +4,11 @@ package test
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -120,6 +122,18 @@ func (k *kubelet) expectClean() {
 	if mounts, children := s.mountsAt(k.dir+"/"), k.mounter.children(); mounts+len(children)+len(records) > 0 {
 		s.t.Errorf("the node still has %d mounts, the processes %v and the records %v", mounts, children, records)
 	}
+}
+
+// takeSaved returns the lost writes that the node has saved, and deletes them as its operator would.
+func (k *kubelet) takeSaved() (saved string) {
+	names, err := filepath.Glob(k.state + "/dfs-saved-*")
+	check(k.site.t, err)
+	for _, name := range names {
+		content, err := os.ReadFile(name)
+		check(k.site.t, errors.Join(err, os.Remove(name)))
+		saved += string(content)
+	}
+	return saved
 }
 
 // container returns a script that runs as under a container runtime: in its own namespaces, in a private

@@ -195,8 +195,12 @@ func lostWrites(s *site) {
 		s.t.Fatalf("the pod says %q", said)
 	}
 	check(s.t, v.unpublish("pod"))
-	s.refused(v.unstage(), codes.Internal, "not stored")
+	s.refused(v.unstage(), codes.Internal, "still mounted")
+	s.refused(v.unstage(), codes.Internal, "where they are saved")
 	check(s.t, v.unstage())
+	if saved := k.takeSaved(); saved != "too long" {
+		s.t.Errorf("the node has saved %q", saved)
+	}
 	k.expectClean()
 }
 
