@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
 var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
@@ -185,6 +186,11 @@ func FuzzHistory(f *testing.F) {
 	})
 }
 
+// localState is a state without a Raft group.
+type localState struct{ *fsmtest.Machine }
+
+func (localState) ReadIndex(context.Context) error { return nil }
+
 // The member still follows the leader by name, and has not found the conflict itself.
 func TestTheLeaderComparesTheLogOfEachMember(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -198,7 +204,7 @@ func TestTheLeaderComparesTheLogOfEachMember(t *testing.T) {
 		"a follower is behind":      {committed: 11, quorum: true},
 	} {
 		o := New(Config{
-			ID: "nn1", Now: time.Now, Logger: hclog.NewNullLogger(),
+			ID: "nn1", Now: time.Now, Logger: hclog.NewNullLogger(), State: localState{fsmtest.New(t)},
 			Leading: func() *Leadership { return map[bool]*Leadership{true: {}}[test.leads] },
 			Ask: func(_ context.Context, _ peer.Call, _, answer any) error {
 				reply := answer.(*protocol.MemberStatusReply)
