@@ -125,7 +125,7 @@ func (t *Tree) MakeParents(at Place, now int64, implicit bool) uint64 {
 			below = Extent{below.Names - 1, below.Bytes - 1 - uint16(len(name))}
 			dir.Below = below
 		}
-		t.Put(dir)
+		t.index.add(dir)
 		if inside.Directories--; inside.Directories > 0 {
 			t.accounts.open(dir.ID, inside)
 		}
