@@ -143,7 +143,7 @@ func withACL(n *tree.Inode, acl string) (*tree.Inode, error) {
 type RestoreSettings struct {
 	Path     dfs.Path
 	ACL      string // of an object
-	Modified int64  // of a directory; see tree.DirTimes
+	Modified int64  // of a directory, see tree.DirTimes; from Level012, any but 0 has a file show its imported time
 	Bucket   dfs.ArchivedBucket
 	Replace  bool // also the settings that the bucket has
 }
@@ -169,7 +169,7 @@ func (c *RestoreSettings) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if !n.Directory && (c.Modified != 0 || c.Bucket.Name != "" || c.Bucket.Config != dfs.BucketConfig{}) {
+	if !n.Directory && (c.Modified != 0 && tx.level < dfs.Level012 || c.Bucket.Name != "" || c.Bucket.Config != dfs.BucketConfig{}) {
 		return Result{}, dfs.Errorf(dfs.NotDirectory, "%s is not a directory", c.Path)
 	}
 	changed, badACL := withACL(n, c.ACL)
@@ -190,8 +190,10 @@ func (c *RestoreSettings) apply(tx *transaction) (Result, error) {
 		tx.setAttributes(n, changed.Attributes())
 		tx.emit(event.Event{Type: event.Attributes, Path: c.Path})
 	}
-	if c.Modified > 0 {
+	if c.Modified > 0 && n.Directory {
 		tx.tree.SetModified(n.ID, min(c.Modified, tx.clock))
+	} else if c.Modified > 0 {
+		tx.tree.ShowImportedTime(tx.tree.Child(n.Parent, n.Name))
 	}
 	return Result{}, nil
 }

@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/dfs-go/dfs-go/fsm/internal/document"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // Lifecycle rules count the age of an object from its arrival under its key. MTime cannot tell that,
@@ -40,7 +39,7 @@ func (t *Tree) Arrival(top uint64, n *Inode) int64 {
 func (t *Tree) keepArrival(old, changed *Inode) {
 	goesBack := t.GoesBack(old, changed)
 	slack := int64(arrivalSlack)
-	if _, put := changed.Attributes().Get(dfs.AttrETag); put && t.DatesObjects { // new tags must not change its Last-Modified
+	if t.DatesObjects && (usedByS3(old) || usedByS3(changed)) { // new tags or a lock must not change its Last-Modified
 		slack = 0
 	}
 	switch {
@@ -60,6 +59,9 @@ func (t *Tree) resetArrival(n *Inode) {
 		t.arrivals.Set(n.ID, t.moment.Clock-n.MTime)
 	} else {
 		t.arrivals.Delete(n.ID)
+	}
+	if _, imported := importedTime(n); imported && t.DatesObjects && !n.Directory && t.moment.Clock == n.MTime {
+		t.arrivals.Set(n.ID, 1) // its ctime cannot tell that it has moved since its commit
 	}
 }
 

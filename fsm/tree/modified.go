@@ -10,7 +10,8 @@ import (
 // arrival, and not the time of the file, which a writer may choose and a copy keeps.
 //
 // The exception is an object from another store. Only that has both an ETag and a time among its
-// attributes, and it shows that time for as long as its arrival is the commit that has brought it.
+// attributes, and it shows that time for as long as its arrival is the commit that has brought it,
+// and nobody has set its time.
 
 // importedTime returns the time that n had at another store, if it comes from one.
 func importedTime(n *Inode) (at time.Time, imported bool) {
@@ -20,6 +21,16 @@ func importedTime(n *Inode) (at time.Time, imported bool) {
 		return time.Time{}, false
 	}
 	return n.Attributes().MTime(time.Time{}), true
+}
+
+// usedByS3 tells whether a file has something that only objects have.
+func usedByS3(n *Inode) bool {
+	for _, name := range []string{dfs.AttrETag, dfs.AttrTags, dfs.AttrACL} {
+		if _, has := n.Attributes().Get(name); has {
+			return true
+		}
+	}
+	return n.getObject().serial != 0 || n.Lock() != dfs.ObjectLock{}
 }
 
 // LastModified returns the time that S3 shows for a record in the bucket top.
@@ -53,16 +64,21 @@ func (t *Tree) GoesBack(old, next *Inode) bool {
 
 // showArrival has a file show its arrival, whatever its attributes say. A millisecond is enough for that.
 func (t *Tree) showArrival(n *Inode) {
-	if t.ownArrival(n) == n.MTime {
+	if t.DatesObjects && t.ownArrival(n) == n.MTime {
 		t.arrivals.Set(n.ID, 1)
 	}
 }
 
-// ShowImportedTime makes the commit of a file its arrival. It is for a version that a restore has staged.
+// ShowImportedTime makes the commit of a file its arrival. It is for one that a restore has made under another name.
 func (t *Tree) ShowImportedTime(n *Inode) {
-	if _, imported := importedTime(n); imported && t.DatesObjects {
+	switch _, imported := importedTime(n); {
+	case !imported || !t.DatesObjects:
+	case n.Linked():
+		t.arrivals.Set(n.ID, 0)
+	default:
 		changed := *n
 		changed.setCTime(n.MTime)
 		t.Update(n, &changed)
+		t.arrivals.Delete(n.ID)
 	}
 }

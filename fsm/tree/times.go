@@ -121,11 +121,15 @@ func (t *Tree) stampChange(old, changed *Inode) {
 	}
 }
 
-// TimeWasSet makes the dfs.AttrMTime of a directory count again, also if its value has stayed.
-func (t *Tree) TimeWasSet(dir *Inode) {
-	if t.moment.Clock != 0 && dir.Directory {
-		t.times.Set(dir.ID, DirTimes{Changed: t.moment.Clock})
-		t.note(dir.ID, dir.ID)
+// TimeWasSet is told of a new dfs.AttrMTime, also if its value has stayed. That of a directory counts
+// again, and that of a file is no longer an imported one.
+func (t *Tree) TimeWasSet(n *Inode) {
+	if _, hasETag := n.Attributes().Get(dfs.AttrETag); hasETag && !n.Directory {
+		t.showArrival(n)
+	}
+	if t.moment.Clock != 0 && n.Directory {
+		t.times.Set(n.ID, DirTimes{Changed: t.moment.Clock})
+		t.note(n.ID, n.ID)
 	}
 }
 

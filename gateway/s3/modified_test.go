@@ -88,7 +88,8 @@ func TestLastModifiedStaysWhileTheContentDoes(t *testing.T) {
 		b := newBed(t, inproc.Config{})
 		b.want("200", "PUT", "/box/put", []byte("data"))
 		b.upload(t, "/s3/box/imported", "data", map[string]string{dfs.AttrMTime: dfs.FormatTime(longAgo), dfs.AttrETag: "elsewhere"})
-		for key, want := range map[string]time.Time{"put": b.modified(t, "put"), "imported": longAgo} {
+		b.upload(t, "/s3/box/file", "data", nil)
+		for key, want := range map[string]time.Time{"put": b.modified(t, "put"), "file": b.modified(t, "file"), "imported": longAgo} {
 			for name, change := range map[string]func(){
 				"tags":        func() { b.want("200", "PUT", "/box/"+key+"?tagging", []byte(someTags)) },
 				"a key below": func() { b.want("200", "PUT", "/box/"+key+"/below", nil) },

@@ -50,6 +50,7 @@ type Destination struct {
 	refused sync.Map // the replication factors for which the cluster has too few DataNodes
 	lost    sync.Map // each *lostVersion by its bucket and key
 
+	undated sync.Once
 	writers *semaphore.Weighted // see put
 }
 
@@ -263,12 +264,16 @@ func (d *Destination) WriteFrom(ctx context.Context, e *archive.Entry, source of
 	}
 	defer d.pacer.writing.Done()
 	if d.Versioned(e) {
-		return d.noteStale(ctx, e, d.put(ctx, e, how, func(string, offsite.Replacing) error { return d.writeVersion(ctx, e, source, how.Replace) }))
+		err := d.put(ctx, e, how, func(string, offsite.Replacing) error { return d.writeVersion(ctx, e, source, how.Replace) })
+		if err := d.noteStale(ctx, e, err); err != nil {
+			return err
+		}
+		return d.date(ctx, e, false)
 	}
 	if err := d.put(ctx, e, how, func(name string, how offsite.Replacing) error { return d.upload(ctx, name, e, source, how) }); err != nil {
 		return err
 	}
-	return d.Complete(ctx, e)
+	return cmp.Or(d.Complete(ctx, e), d.date(ctx, e, e.HasHoles() && !how.Replace))
 }
 
 // ownBytes returns how many bytes of a file no other has brought.

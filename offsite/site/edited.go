@@ -133,5 +133,8 @@ func (d *Destination) Link(ctx context.Context, e *archive.Entry, to string, how
 		}
 		return link(name)
 	})
+	if err == nil {
+		err = d.date(ctx, e, !how.Replace)
+	}
 	return cmp.Or(err, lacks)
 }

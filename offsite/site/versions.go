@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -176,7 +177,7 @@ func (d *Destination) findObject(ctx context.Context, e *archive.Entry) (*offsit
 
 // Complete is part of offsite.Cluster.
 func (d *Destination) Complete(ctx context.Context, e *archive.Entry) error {
-	ctx, name := d.at(ctx, e)
+	ctx, _ = d.at(ctx, e)
 	if d.Versioned(e) {
 		return d.strengthenLock(ctx, e)
 	}
@@ -184,17 +185,53 @@ func (d *Destination) Complete(ctx context.Context, e *archive.Entry) error {
 	if acl == "" {
 		return nil
 	}
-	var there client.Object
-	var err error
-	if e.Key != nil {
-		_, there, err = d.stat(ctx, e)
-	} else {
-		there.Entry, err = d.Client.Lstat(ctx, name)
-	}
+	there, err := d.current(ctx, e)
 	if _, has := there.Attributes.Get(dfs.AttrACL); has || err != nil {
 		return err
 	}
 	return d.restoreSettings(ctx, protocol.RestoreSettingsRequest{Path: there.Path, ACL: acl})
+}
+
+// current returns the file that is in the place of an entry.
+func (d *Destination) current(ctx context.Context, e *archive.Entry) (client.Entry, error) {
+	if e.Key == nil && !d.Versioned(e) {
+		return d.Client.Lstat(ctx, path.Join(d.Path, e.Path))
+	}
+	_, there, err := d.stat(ctx, e)
+	return there.Entry, err
+}
+
+// date settles the Last-Modified of an object that has just been written. In its own cluster that is
+// now, since caches may know a later object that was deleted since. In another it is the archived time,
+// which a file has lost if it was moved or linked to its name.
+func (d *Destination) date(ctx context.Context, e *archive.Entry, moved bool) error {
+	own := d.point.Cluster == d.Client.ClusterID()
+	if !own && (!moved || d.limited != "") || e.Noncurrent() || d.attributesOf(e)[dfs.AttrETag] == "" {
+		return nil
+	}
+	there, err := d.current(ctx, e)
+	mtime, has := there.Attributes.Get(dfs.AttrMTime)
+	switch {
+	case err != nil || !has:
+	case own:
+		change := client.AttributeChange{If: client.Condition{Version: there.Version}}
+		if change.Set, err = client.NewAttributes(map[string]string{dfs.AttrMTime: mtime}); err == nil {
+			err = d.Client.SetAttributes(ctx, there.Path, change)
+		}
+	default:
+		err = d.restoreSettings(ctx, protocol.RestoreSettingsRequest{Path: there.Path, Modified: 1})
+	}
+	switch dfs.CodeOf(err) {
+	case dfs.NotFound, dfs.NoSuchKey, dfs.Conflict: // somebody has written or deleted it since
+	case dfs.NotDirectory: // below dfs.Level012, where S3 shows the file's time anyway
+	case dfs.Forbidden:
+		d.undated.Do(func() {
+			d.Warn("caches may miss that objects are restored, since the key may not set their times: " + err.Error())
+		})
+	default:
+		return err
+	}
+	return nil
 }
 
 // strengthenLock is for a version that came from an earlier point. It lifts no lock.

@@ -163,6 +163,7 @@ func (s *sites) importVersions() {
 	expect(4)
 	expect(0)
 
+	time.Sleep(time.Second) // which its time at the source must not show
 	_, err := source.Update(ctx, oddKeys[0], client.ObjectChange{Hold: new(true), Retention: &client.Retention{Mode: client.Governance, Until: until}})
 	s.must(err)
 	s.dfs(1, "legal hold is missing", "import", "s3://versioned", "/versioned", "--verify")

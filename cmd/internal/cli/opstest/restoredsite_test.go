@@ -3,6 +3,7 @@ package opstest
 import (
 	"bytes"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -237,4 +238,61 @@ func TestRestoreOutlivesTheFileWhoseChunksItWouldShare(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLastModifiedAfterAnOffsiteRestore(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		t.Chdir(t.TempDir())
+		s, ctx := noSites(t).serve(t), t.Context()
+		secret := s.bed.Key("app", "own:/s3")
+		app := s.as("app", secret)
+		s.put(app, "/plain", "")
+		s.put(app, "/versioned", "")
+		s.must(s.near.Bucket("/s3/versioned").SetVersioning(ctx, true))
+		var objects []string
+		for _, bucket := range []string{"/plain/", "/versioned/"} {
+			for _, key := range []string{"put", "an//alias", "sparse"} {
+				s.put(app, bucket+key, "archived")
+				objects = append(objects, bucket+key)
+			}
+			s.must(s.near.Truncate(ctx, "/s3"+bucket+"sparse", 9000))
+		}
+		inproc.Put(t, s.near, "/s3/plain/linked", []byte("archived"))
+		s.must(s.near.Link(ctx, "/s3/plain/linked", "/s3/plain/link", client.LinkOptions{}))
+		objects = append(objects, "/plain/linked", "/plain/link")
+		times := func() map[string]time.Time {
+			all := make(map[string]time.Time)
+			for _, object := range objects {
+				at, err := http.ParseTime(app.Do(ctx, http.MethodHead, object, nil).Header.Get("Last-Modified"))
+				s.must(err)
+				all[object] = at
+			}
+			time.Sleep(2 * time.Second)
+			return all
+		}
+		archived := times()
+		s.dfs(0, "", "offsite", "run", "/", "archive")
+		for _, object := range objects {
+			s.put(app, object, "later")
+		}
+		later := times()
+		for _, object := range objects {
+			app.Do(ctx, http.MethodDelete, object, nil)
+		}
+		s.dfs(0, "8 files restored", "offsite", "restore", "archive", "dfs:/")
+		for object, at := range times() {
+			if !at.After(later[object]) {
+				t.Errorf("in its own cluster, %s has gone from %s to %s", object, later[object], at)
+			}
+		}
+
+		s = noSites(t).serve(t)
+		app = s.as("app", s.bed.Key("app", "own:/s3"))
+		s.dfs(0, "8 files restored", "offsite", "restore", "archive", "dfs:/")
+		for object, at := range times() {
+			if archived[object].Sub(at).Abs() > time.Second { // the link may be of the second after its file
+				t.Errorf("in another cluster, %s is of %s, and was of %s", object, at, archived[object])
+			}
+		}
+	})
 }
