@@ -123,7 +123,7 @@ func (p *planner) choose(window []dfs.Extent) []dfs.Extent {
 	case urgent && s.seams > 0:
 	case s.shared && p.Noncurrent: // each of a log's versions would get a copy of the same lines
 		return nil
-	case s.shared:
+	case s.shared && s.dead <= s.bytes: // beyond that, the file would keep old chunks alive after each snapshot has gone
 		return p.tinyAppends(window)
 	case s.dead > s.bytes, p.Idle && (s.seams > 0 || s.dead > 0):
 	case s.appended && s.seams >= fewAppends && 2*s.bytes >= p.ChunkSize && s.seams == len(window)-1: // it will be settled

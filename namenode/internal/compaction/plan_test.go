@@ -117,10 +117,10 @@ func TestCompactionComesToAnEndAndKeepsHoles(t *testing.T) {
 			f.write(random.Int64N(10*chunkSize), 1+random.Int32N([]int32{100, 10_000, 10_000, 10_000, chunkSize}[random.IntN(5)]))
 		}
 		before := f.stored()
-		if f.shared, f.Idle = true, true; f.compact(t) > 0 {
-			t.Fatal("chunks that a snapshot holds were rewritten")
+		if f.shared, f.Idle, f.Noncurrent = true, true, true; f.compact(t) > 0 {
+			t.Fatal("chunks that other versions hold were rewritten")
 		}
-		f.shared = false
+		f.shared, f.Noncurrent = false, false
 		for rounds := 0; f.compact(t) > 0; rounds++ {
 			if rounds > 30 {
 				t.Fatalf("it goes on with %v", f.plan())
@@ -137,6 +137,42 @@ func TestCompactionComesToAnEndAndKeepsHoles(t *testing.T) {
 		}
 		if f.stored() != before {
 			t.Fatalf("%d bytes have become %d", before, f.stored())
+		}
+	}
+}
+
+// Under a schedule, every chunk of a database is shared with some snapshot.
+func TestASharedDatabaseKeepsFewOldChunksAlive(t *testing.T) {
+	const page, size = 4096, 2 * chunkSize
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	random := rand.New(rand.NewPCG(seed, 0))
+	f := newFile()
+	f.shared = true
+	f.write(0, chunkSize)
+	f.write(chunkSize, chunkSize)
+	f.write(0, page)
+	if f.Idle = true; f.compact(t) > 0 {
+		t.Fatal("a shared chunk was rewritten for one page")
+	}
+	f.Idle = false
+	for commit := range 400 {
+		const pages = 50
+		id := f.newChunk(pages * page)
+		for i := range int32(pages) {
+			f.put(dfs.Extent{Offset: random.Int64N(size/page) * page, Chunk: id, Skip: i * page, Length: page})
+		}
+		f.compact(t)
+		var alive int64
+		seen := make(map[dfs.ChunkID]bool)
+		for _, e := range f.Extents {
+			if !seen[e.Chunk] {
+				alive += f.sizes[e.Chunk]
+			}
+			seen[e.Chunk] = true
+		}
+		if alive > 3*size {
+			t.Fatalf("after commit %d, a file of %d bytes keeps %d alive", commit, size, alive)
 		}
 	}
 }
