@@ -199,6 +199,7 @@ func TestUsageIsSortedWithTrashAndVersions(t *testing.T) {
 		type space struct {
 			Path           string
 			Bytes, Trashed int64
+			Held           int64 `json:"snapshot_bytes"`
 		}
 		type page struct {
 			Rows  []space
@@ -215,6 +216,12 @@ func TestUsageIsSortedWithTrashAndVersions(t *testing.T) {
 		}
 		if second := decode[page](s, "GET usage?path=/d&after="+first.Next, nil, boss); len(second.Rows) != 3 || second.Next != "" {
 			t.Errorf("the second page is %+v", second)
+		}
+		s.store("/d/empty7/a", "1234567890")
+		must(t, s.operator.TakeSnapshot(t.Context(), "/d", "monday"))
+		must(t, s.operator.Remove(t.Context(), "/d/empty7/a"))
+		if row := decode[page](s, "GET usage?path=/d", nil, boss).Rows[0]; row != (space{Path: "/d/empty7", Held: 10}) {
+			t.Errorf("with a snapshot, the largest is %+v", row)
 		}
 		s.expect(400, "cursor", "GET usage?after=x", nil, boss)
 		s.expect(200, `"total":{"path":"/d/plain","trashed":0,"bytes":5`, "GET usage", nil, s.key("alice", "write:/d/plain"))

@@ -19,6 +19,8 @@ type space struct {
 	Trashed int64 `json:"trashed"`
 
 	*client.Usage // nil for a directory that only leads to the viewer's grants
+
+	SnapshotBytes int64 `json:"snapshot_bytes"` // that only snapshots hold
 }
 
 // together sorts the directories whose usage is not known last.
@@ -26,17 +28,21 @@ func (s space) together() int64 {
 	if s.Usage == nil {
 		return -1
 	}
-	return s.Bytes + s.Trashed
+	return s.Bytes + s.Trashed + s.SnapshotBytes
 }
 
 func (c *call) measure(s *space) error {
 	used, err := c.client.Usage(c.ctx, s.Path)
 	if err == nil {
 		s.Usage, s.Trashed = &used, used.Trash.Bytes
-	} else if !refused(err) {
-		return err
+		if !slices.Contains(strings.Split(s.Path, "/"), dfs.SnapshotDir) {
+			s.SnapshotBytes, _, err = c.client.SnapshotBytes(c.ctx, s.Path)
+		}
 	}
-	return nil
+	if refused(err) || s.Usage != nil && dfs.Hidden(err) { // what is public does not include snapshots
+		return nil
+	}
+	return err
 }
 
 // usagePage is a page of the directories in one, the largest first.

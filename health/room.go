@@ -98,6 +98,9 @@ type SilentMount struct {
 func (j *judge) room() {
 	c := &j.Capacity
 	advice := "Add a " + j.either("machine", "DataNode") + " or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty --all` frees what all users have deleted, for good."
+	if c.SnapshotBytes > 0 {
+		advice += fmt.Sprintf(" Snapshots hold %s: `dfs snapshot ls --all` lists them.", Size(c.SnapshotBytes))
+	}
 	switch {
 	case c.Fullness == Full:
 		j.add(ClusterFull, AtRisk, "", fmt.Sprintf("The cluster is full: no new file fits %s.", c.form("with")), advice)

@@ -112,6 +112,8 @@ type Capacity struct {
 
 	// HeldBack is the part of RawUsed that is garbage, and stays for namespace backups and downloads while there is space.
 	HeldBack int64 `json:"held_back"`
+	// SnapshotBytes is what only snapshots hold: stored bytes, without redundancy.
+	SnapshotBytes int64 `json:"snapshot_bytes"`
 
 	// RawPerDay is by how much RawUsed has grown each day of the last week; 0 in the first hour.
 	RawPerDay int64     `json:"raw_per_day"`

@@ -5,13 +5,13 @@ import { h, ask, base, button, card, crumbs, bar, fullness, icon, link, name, no
 import { count, exactSize, parseSize, size } from './format.js';
 import { Pages, has } from './state.js';
 
-const together = u => u.bytes + u.trashed;
+const together = u => u.bytes + u.trashed + u.snapshot_bytes;
 
 // restOf is what a directory has besides the rows, so that the columns add up. It is null if that is
 // nothing, or not known. The figures are not of one moment, so a difference may be negative.
 function restOf(total, rows) {
   if (!total.quota) return null;
-  const left = ['bytes', 'raw_bytes', 'files', 'trashed'].map(amount => [amount, Math.max(0, rows.reduce((sum, u) => sum - (u[amount] ?? 0), total[amount]))]);
+  const left = ['bytes', 'raw_bytes', 'files', 'trashed', 'snapshot_bytes'].map(amount => [amount, Math.max(0, rows.reduce((sum, u) => sum - (u[amount] ?? 0), total[amount]))]);
   return left.some(([, value]) => value > 0) ? { ...Object.fromEntries(left), quota: {}, kind: 'rest' } : null;
 }
 
@@ -47,6 +47,7 @@ export function quotas(query) {
         ['Directory', u => [title(u), part(u)], 'lead'],
         ['With versions', ifKnown(u => size(u.bytes)), 'number'],
         ['In the trash', ifKnown(u => size(u.trashed)), 'number'],
+        ['In snapshots', ifKnown(u => size(u.snapshot_bytes)), 'number'],
         ['Together', ifKnown(u => h('strong', size(together(u)))), 'number'],
         ['Files', ifKnown(u => count(u.files)), 'number'],
         ['With replicas', ifKnown(u => size(u.raw_bytes)), 'number'],
@@ -62,7 +63,7 @@ export function quotas(query) {
     h('div.toolbar', crumbs('quotas', pages.value?.total.path ?? query.get('path') ?? '/')),
     card('Who uses the space', null, pages.value?.rows.length === 0 && !pages.value.next && pages.cursors.length === 1
       ? show(pages.value) : pages.rows('There is no directory among these names.', () => show(pages.value))),
-    note('Earlier versions count for their bucket as a whole, and the trash for the directory that it came from. What only snapshots hold is not counted.',
+    note('Earlier versions count for their bucket as a whole, and the trash and what only snapshots hold for the directory that they came from.',
       !has('admin') && ' What others have moved to the trash counts only where there is a quota.'),
   ];
 }

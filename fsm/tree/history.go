@@ -156,14 +156,14 @@ func (h *history) shown(live *index, dir uint64, from, until Epoch, searched *in
 	return found
 }
 
-// showing is shown for those who want every snapshot. It leaves out the ones of copies.
+// showing is shown for those who want every snapshot. That includes the ones of copies.
 func (h *history) showing(live *index, dir uint64, from, until Epoch, visit func(Snapshot)) {
 	if from >= until || h.snapshots.Len() == 0 {
 		return
 	}
 	h.snapshots.Ascend(Snapshot{dir: dir, epoch: from}, func(s Snapshot) bool {
 		shows := s.dir == dir && s.epoch < until
-		if shows && s.Name != "" {
+		if shows {
 			visit(s)
 		}
 		return shows

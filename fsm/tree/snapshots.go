@@ -11,7 +11,7 @@ func (t *Tree) Snapshots(dir uint64) []*Snapshot { return t.history.of(dir) }
 // The path is for people, like that of a Holding.
 func (t *Tree) NoteSnapshots(h Holding, found map[uint64]string) {
 	note := func(s Snapshot) {
-		if found[s.id] == "" {
+		if s.Name != "" && found[s.id] == "" {
 			dir, _ := t.whereabouts(s.dir)
 			found[s.id] = dir + "/" + dfs.SnapshotDir + "/" + s.Name
 		}

@@ -72,6 +72,26 @@ type UsageReply struct {
 	Quota dfs.Quota `json:"quota"`
 }
 
+// SnapshotSizesReply answers GET /snapshots/sizes.
+type SnapshotSizesReply struct {
+	Bytes       int64          `json:"snapshot_bytes"` // that only snapshots hold at and below the path; 0 with QueryAll
+	Directories []DirSnapshots `json:"directories"`
+	Cursor      uint64         `json:"cursor,omitempty"`
+}
+
+// DirSnapshots is the snapshots of a directory, the oldest first.
+type DirSnapshots struct {
+	Path      string          `json:"path"`
+	Snapshots []SizedSnapshot `json:"snapshots"`
+}
+
+// SizedSnapshot has no size for a caller who may read only a part of it.
+type SizedSnapshot struct {
+	Name  string    `json:"name"`
+	Taken time.Time `json:"taken"`
+	Holds *int64    `json:"holds_bytes,omitempty"`
+}
+
 // DirSnapshotRequest is the body of POST /snapshots and POST /snapshots/remove.
 type DirSnapshotRequest struct {
 	Path string `json:"path" dfs:"required"`

@@ -49,7 +49,7 @@ var sent = []any{
 	protocol.EmptyTrashRequest{}, protocol.LeaseRequest{}, protocol.Token{}, protocol.LocksReply{}, protocol.PinRequest{},
 	protocol.Pinned{}, protocol.EventPage{},
 	protocol.WriteRequest{}, protocol.WriteReply{}, protocol.LinkRequest{}, protocol.AssembleRequest{},
-	protocol.ScheduleRequest{}, protocol.OffsiteRequest{}, protocol.SettingsReply{}, protocol.AliasesReply{},
+	protocol.ScheduleRequest{}, protocol.OffsiteRequest{}, protocol.SettingsReply{}, protocol.AliasesReply{}, protocol.SnapshotSizesReply{},
 	protocol.ExportPage{}, protocol.OutcomeRequest{}, protocol.RestoreVersionRequest{}, protocol.RestoreSettingsRequest{}, dfs.ArchivedAccess{},
 	protocol.LogLevelRequest{}, protocol.LogLevelReply{}, protocol.AboutReply{}, protocol.ScrubRequest{}, protocol.ScrubReply{},
 	protocol.StopScrubsReply{}, protocol.PlacesRequest{}, protocol.PlacesReply{}, protocol.ReplicasReply{}, protocol.MemberStatusReply{},

@@ -80,6 +80,7 @@ var (
 	Unpin          = add(Route{post, "/pins/remove", nameNode, Write, LeaderOnly, ClientClass, smallBody, usualAnswer, noQuery, Short})
 	ListTree       = add(Route{get, "/tree", nameNode, Read, Linearizable, ClientClass, noBody, List.Answer, Parameters{QueryPath, QueryPrefix, QueryDelimiter, QueryCursor, QueryLimit, QueryConsistency}, 0})
 	GetUsage       = add(Route{get, "/usage", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, pathQuery, 0})
+	SnapshotSizes  = add(Route{get, "/snapshots/sizes", nameNode, Read, Linearizable, ClientClass, noBody, Answer{Bytes: 8 << 20}, Parameters{QueryPath, QueryAll, QueryCursor, QueryConsistency}, Slow})
 	Preflight      = add(Route{post, "/preflight", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, 0})
 	ListTrash      = add(Route{get, "/trash", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "items", MaxListLimit}, Parameters{QueryPath, QueryAll, QueryCursor, QueryConsistency}, 0})
 	ListLocks      = add(Route{get, "/locks", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "locks", MaxListLimit}, pathQuery, 0})

@@ -32,7 +32,7 @@ var reaches = map[protocol.Route]reach{
 
 	protocol.Invalidations: reachesNothing, protocol.RenewDelegation: reachesNothing, protocol.Events: reachesNothing, protocol.NextEvents: reachesNothing, protocol.NextRecords: reachesNothing,
 	protocol.ListTrash: reachesNothing, protocol.ListLocks: reachesNothing, protocol.ExportAccess: reachesNothing, protocol.ReportUnreachable: reachesNothing,
-	protocol.Relocate: reachesNothing,
+	protocol.Relocate: reachesNothing, protocol.SnapshotSizes: reachesNothing,
 }
 
 // Reads notes a path that a call reads, besides those that it names.

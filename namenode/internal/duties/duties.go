@@ -117,6 +117,8 @@ type Duties struct {
 	progress *progress
 	leases   *leases
 
+	SnapshotSizes *SnapshotSizes
+
 	Delegations *Delegations
 	Downloads   *downloads.Table
 	PlainCopies *PlainCopies
@@ -137,7 +139,9 @@ func New(ctx context.Context, o Options) *Duties {
 	d.Delegations = newDelegations(g)
 	orders := newOrders(o.Config)
 	d.Flights = newFlights(g, d.uploads, d.Stock, orders)
+	d.SnapshotSizes = &SnapshotSizes{group: g}
 	d.Flights.held = held
+	d.Flights.snapshots = d.SnapshotSizes
 	d.Flights.disks = d.Disks
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
 	d.salvager = &salvager{group: g, repair: d.Repair, disks: d.Disks, orders: make(map[fsm.NodeNum][]protocol.Order)}
@@ -181,6 +185,7 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	every(trashInterval, (&trash{group: d.group}).round)
 	every(d.config.LifecycleInterval, (&lifecycle{group: d.group, day: d.config.LifecycleDay}).round)
 	every(scheduleInterval, (&schedules{group: d.group}).round)
+	every(sizesInterval, d.SnapshotSizes.round)
 	every(purgeInterval, d.purge)
 	every(flightRefresh, d.Flights.refresh)
 	every(d.config.RepairInterval, d.Repair.round)

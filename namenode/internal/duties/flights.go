@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
@@ -26,6 +27,8 @@ type Flights struct {
 	orders  *orders   // copies take room, too
 	held    *HeldBack // may be nil
 	disks   *Disks
+
+	snapshots *SnapshotSizes // nil if held is
 
 	placedSinceRefresh atomic.Bool
 
@@ -65,6 +68,9 @@ func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum
 	}
 	garbage := f.held.counted()
 	if !f.fitsWithout(garbage.freeable, nil, request) {
+		if bytes := f.snapshots.Counted().Total; bytes > 0 {
+			err = dfs.Errorf(dfs.NoSpace, "%w; snapshots hold %s, which 'dfs snapshot ls --all' lists", err, health.Size(bytes))
+		}
 		return nil, f.unlessCoding(err)
 	}
 	if total(garbage.held) > 0 && !f.fitsWithout(garbage.freeable, garbage.held, request) {

@@ -130,6 +130,7 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.ListObjects, Serve: n.listObjects},
 		{Route: protocol.ListTree, Serve: n.listTree},
 		{Route: protocol.GetUsage, Serve: n.getUsage},
+		{Route: protocol.SnapshotSizes, Serve: n.snapshotSizes},
 		{Route: protocol.Preflight, Serve: n.preflight},
 		{Route: protocol.ListTrash, Serve: n.listTrash},
 		{Route: protocol.ListLocks, Serve: n.listLocks},

@@ -98,6 +98,7 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	s.Capacity.FullAt = forNewFiles.FullAt
 	if l != nil {
 		s.Capacity.HeldBack = l.Duties.HeldBack.Bytes()
+		s.Capacity.SnapshotBytes = l.Duties.SnapshotSizes.Counted().Total
 		readFits(s, l.Duties, policy)
 		for _, session := range l.Duties.SilentMounts() {
 			s.SilentMounts = append(s.SilentMounts, health.SilentMount{Lease: session.Token, Owner: session.Owner})

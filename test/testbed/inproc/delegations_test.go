@@ -109,7 +109,7 @@ func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
 		}
 		showsNoFiles := []protocol.Route{
 			protocol.Invalidations, protocol.RenewDelegation, protocol.Events, protocol.NextEvents, protocol.ListTrash, protocol.ListLocks, protocol.ExportAccess, protocol.ReportUnreachable,
-			protocol.Relocate, protocol.NextRecords,
+			protocol.Relocate, protocol.NextRecords, protocol.SnapshotSizes,
 		}
 		held := make(map[protocol.Route]queueing)
 		for i, route := range protocol.Routes() {

@@ -63,36 +63,93 @@ DIR/.snapshot/NAME, and uses space only for what changes afterwards.`,
 
 func snapshotLsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
-		Use:     "ls DIR",
-		Short:   "List the snapshots of a directory, oldest first",
-		Long:    "List the snapshots of a directory, oldest first. A notice names the snapshots of\ndirectories above that hold it, too.",
-		Example: `  dfs snapshot ls /docs`,
-		Args:    cobra.ExactArgs(1),
+		Use:   "ls DIR",
+		Short: "List the snapshots of a directory, oldest first",
+		Long: `List the snapshots of a directory, oldest first. A notice names the snapshots of
+directories above that hold it, too.
+
+A snapshot HOLDS what deleting it frees once all older ones are gone: stored bytes,
+without redundancy. The sizes of all snapshots add up to the total of 'dfs df'.`,
+		Example: `  dfs snapshot ls /docs
+  dfs snapshot ls --all`,
+		Args: cobra.MaximumNArgs(1),
 	}
+	everywhere := command.Flags().Bool("all", false, "list every snapshot that the key may see, or those at and below DIR")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		path, err := arguments.RemotePath(args[0])
+		if len(args) == 0 && !*everywhere {
+			return arguments.Errorf("name a directory, or give --all")
+		}
+		path, err := arguments.RemotePath(orRoot(args)[0])
 		if err != nil {
 			return err
 		}
-		above, err := c.SnapshotsAbove(ctx, path.String())
-		if err != nil {
-			return err
+		if *everywhere {
+			return listAllSnapshots(ctx, r, c, path)
 		}
-		noteSnapshotsAbove(r, path, above) // also of a file, and of what is deleted
-		all, err := collect(c.List(ctx, client.SnapshotPath(path.String(), "")))
-		if err != nil {
-			return err
-		}
-		if slices.SortStableFunc(all, func(a, b client.Entry) int { return a.MTime.Compare(b.MTime) }); r.JSON {
-			return r.PrintJSON(map[string]any{"snapshots": all, "above": above})
-		}
-		t := display.NewTable(r.Stdout)
-		for _, s := range all {
-			t.Row(display.Quoted(s.Name), display.Time(s.MTime))
-		}
-		return t.Flush()
+		return listSnapshots(ctx, r, c, path)
 	})
 	return command
+}
+
+func listSnapshots(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path) error {
+	above, err := c.SnapshotsAbove(ctx, path.String())
+	if err != nil {
+		return err
+	}
+	noteSnapshotsAbove(r, path, above) // also of a file, and of what is deleted
+	entries, err := collect(c.List(ctx, client.SnapshotPath(path.String(), "")))
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(entries, func(a, b client.Entry) int { return a.MTime.Compare(b.MTime) })
+	_, sized, err := c.SnapshotBytes(ctx, path.String())
+	if err != nil && !dfs.Hidden(err) { // a key that reads only a part gets no sizes
+		return err
+	}
+	sizes := make(map[string]*int64)
+	for _, s := range sized {
+		sizes[s.Name] = s.Holds
+	}
+	type row struct {
+		client.Entry
+		Holds *int64 `json:"holds_bytes,omitempty"`
+	}
+	rows := make([]row, len(entries))
+	for i, e := range entries {
+		rows[i] = row{e, sizes[e.Name]}
+	}
+	if r.JSON {
+		return r.PrintJSON(map[string]any{"snapshots": rows, "above": above})
+	}
+	t := display.NewTable(r.Stdout)
+	for _, s := range rows {
+		if s.Holds == nil {
+			t.Row(display.Quoted(s.Name), display.Time(s.MTime))
+		} else {
+			t.Row(display.Quoted(s.Name), display.Time(s.MTime), "holds "+display.Size(*s.Holds))
+		}
+	}
+	return t.Flush()
+}
+
+func listAllSnapshots(ctx context.Context, r *verb.Run, c *client.Client, top dfs.Path) error {
+	all, err := c.AllSnapshots(ctx, top.String())
+	if err != nil {
+		return err
+	}
+	if r.JSON {
+		return r.PrintJSON(map[string]any{"snapshots": all})
+	}
+	t := display.NewTable(r.Stdout)
+	t.Row("NAME", "TAKEN", "HOLDS", "DIRECTORY")
+	for _, s := range all {
+		holds := "-"
+		if s.Holds != nil {
+			holds = display.Size(*s.Holds)
+		}
+		t.Row(display.Quoted(s.Name), display.Time(s.Taken), holds, display.Quoted(s.Dir))
+	}
+	return t.Flush()
 }
 
 // noteSnapshotsAbove names the newest few snapshots of each directory.

@@ -37,20 +37,31 @@ func duCommand(r *verb.Run) *cobra.Command {
 		Short:   "Show the space that directories use",
 		Long: `Print bytes, bytes including replicas, number of files and path for each entry of a
 directory, and then its total. The NameNode keeps totals, so large directories take no
-longer. Copies count in full. The trash and data that only snapshots hold do not count.`,
+longer. Copies count in full. The trash and data that only snapshots hold do not count.
+
+With --snapshots, print what only snapshots hold of each directory: stored bytes, without
+redundancy. A deleted directory counts for the nearest one above it.`,
 		Example: `  dfs du -h /home
+  dfs du -h --snapshots /home
   dfs du -s --json /home/alice`,
 	}
 	size := sizeFlag(command)
 	summary := command.Flags().BoolP("summarize", "s", false, "print only the total")
+	snapshots := command.Flags().Bool("snapshots", false, "print what only snapshots hold")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
-		line := func(_ client.Entry, u client.Usage) error {
+		line := func(e client.Entry, u client.Usage) error {
+			if *snapshots {
+				return showSnapshotBytes(ctx, r, c, e, u, size)
+			}
 			return r.Show(u, "%s\t%s\t%d\t%s", size(u.Bytes), size(u.Raw), u.Files, display.Quoted(u.Path))
 		}
 		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
 			top, err := statOrLink(ctx, c, path)
 			if err != nil {
 				return err
+			}
+			if *snapshots && !top.IsDir() {
+				return dfs.Errorf(dfs.NotDirectory, "%s is no directory; what snapshots hold of a file counts for the directory above it", path)
 			}
 			if top.IsDir() && !*summary {
 				if err := usageOfParts(ctx, c, top, line); err != nil {
@@ -65,6 +76,25 @@ longer. Copies count in full. The trash and data that only snapshots hold do not
 		})
 	})
 	return command
+}
+
+// showSnapshotBytes leaves out files, and directories that only lead to the caller's grants.
+func showSnapshotBytes(ctx context.Context, r *verb.Run, c *client.Client, e client.Entry, u client.Usage, size func(int64) string) error {
+	if !e.IsDir() {
+		return nil
+	}
+	bytes, _, err := c.SnapshotBytes(ctx, e.Path)
+	if dfs.Hidden(err) {
+		r.Notice(fmt.Sprintf("%s is left out: %v", display.Quoted(e.Path), err))
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return r.Show(struct {
+		client.Usage
+		SnapshotBytes int64 `json:"snapshot_bytes"`
+	}{u, bytes}, "%s\t%s", size(bytes), display.Quoted(u.Path))
 }
 
 // usageOf returns the usage of an entry. For a directory above the caller's grants, that is the
@@ -159,6 +189,9 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 		}
 		if space.HeldBack > 0 {
 			fmt.Fprintf(r.Stdout, "\nOf USED, %v is deleted data that is held back for namespace backups and downloads; 'dfs admin release-garbage' frees it.\n", size(space.HeldBack))
+		}
+		if space.SnapshotBytes > 0 {
+			fmt.Fprintf(r.Stdout, "\nOnly snapshots hold %v, before redundancy; 'dfs snapshot ls --all' and 'dfs du --snapshots' show where.\n", size(space.SnapshotBytes))
 		}
 		if status.Totals.Coded+status.Totals.SavedByCompression+status.Totals.SavedByDedup == 0 {
 			return nil

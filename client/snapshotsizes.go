@@ -1,0 +1,64 @@
+package client
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// SizedSnapshot is a snapshot with its size.
+type SizedSnapshot struct {
+	Dir   string    `json:"dir"` // of a directory in the trash, a label that does not begin with a slash
+	Name  string    `json:"name"`
+	Taken time.Time `json:"taken"`
+	// Holds is what deleting it frees once all older snapshots are gone: stored bytes, without redundancy.
+	// It is nil for a caller who may read only a part of the snapshot.
+	Holds *int64 `json:"holds_bytes,omitempty"`
+}
+
+// SnapshotBytes returns what only snapshots, of whichever directory, hold of a directory and all below it.
+// It also returns the snapshots of the directory itself, the oldest first.
+func (c *Client) SnapshotBytes(ctx context.Context, dir string) (int64, []SizedSnapshot, error) {
+	var reply protocol.SnapshotSizesReply
+	err := c.about(ctx, protocol.SnapshotSizes, dir, namenodes.FollowLast, &reply, nil)
+	return reply.Bytes, appendSized(nil, &reply), err
+}
+
+// AllSnapshots returns the snapshots at and below a directory that the caller may see, the oldest first.
+func (c *Client) AllSnapshots(ctx context.Context, dir string) ([]SizedSnapshot, error) {
+	all := []SizedSnapshot{}
+	for cursor := uint64(0); ; {
+		var page protocol.SnapshotSizesReply
+		query := url.Values{protocol.QueryAll: {"true"}}
+		if cursor > 0 {
+			query.Set(protocol.QueryCursor, strconv.FormatUint(cursor, 10))
+		}
+		if err := c.about(ctx, protocol.SnapshotSizes, dir, namenodes.FollowLast, &page, query); err != nil {
+			return nil, err
+		}
+		all = appendSized(all, &page)
+		if page.Cursor == 0 {
+			slices.SortStableFunc(all, func(a, b SizedSnapshot) int { return a.Taken.Compare(b.Taken) })
+			return all, nil
+		}
+		if page.Cursor <= cursor {
+			return nil, outcome(dfs.Errorf(dfs.Internal, "the listing of snapshots does not advance past %d", cursor))
+		}
+		cursor = page.Cursor
+	}
+}
+
+func appendSized(all []SizedSnapshot, reply *protocol.SnapshotSizesReply) []SizedSnapshot {
+	for _, dir := range reply.Directories {
+		for _, s := range dir.Snapshots {
+			all = append(all, SizedSnapshot{dir.Path, s.Name, s.Taken, s.Holds})
+		}
+	}
+	return all
+}

@@ -1,0 +1,112 @@
+package fsm
+
+import (
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// SnapshotSizes is what only snapshots hold, in stored bytes without redundancy. A chunk counts once: for
+// the newest snapshot that shows it, and for the nearest remaining directory above its file. So the size of
+// a snapshot is what deleting it frees once the older ones are gone.
+type SnapshotSizes struct {
+	Total int64
+	Work  int // files and chunks that were looked at
+
+	bySnapshot  map[uint64]int64
+	byDirectory map[uint64]int64 // with all below it
+}
+
+// HasPast tells whether snapshots show anything that the present lacks.
+func (s *State) HasPast() bool { return s.tree.PastLen() > 0 }
+
+// SnapshotSizes takes a time that grows with what has changed under snapshots. Ask a frozen copy of your own.
+func (s *State) SnapshotSizes() *SnapshotSizes {
+	sizes := &SnapshotSizes{Work: s.tree.PastLen(), bySnapshot: make(map[uint64]int64), byDirectory: make(map[uint64]int64)}
+	released := make(map[dfs.ChunkID]uint32) // of chunks with several references
+	directlyIn := make(map[uint64]int64)
+	s.tree.RehearseDeletion(func(last *tree.Snapshot, dir uint64, chunks []dfs.ChunkID) {
+		sizes.Work += len(chunks)
+		for _, id := range chunks {
+			c, _ := s.store.Chunks.Get(id)
+			if c.Refs > 1 {
+				if released[id]++; released[id] < c.Refs {
+					continue
+				}
+			}
+			if last != nil {
+				sizes.bySnapshot[last.ID()] += int64(c.Size)
+				directlyIn[dir] += int64(c.Size)
+			}
+		}
+	})
+	for dir, bytes := range directlyIn {
+		sizes.Total += bytes
+		s.tree.Climb(dir, func(above uint64) { sizes.byDirectory[above] += bytes })
+	}
+	return sizes
+}
+
+// SizedSnapshot is a snapshot with what it holds. Holds is nil for a caller who may read only a part of it.
+type SizedSnapshot struct {
+	Name  string
+	Taken time.Time
+	Holds *int64
+}
+
+// SnapshotBytes returns what only snapshots hold of a directory and all below it, and the snapshots of
+// the directory itself that the caller may see.
+func (v View) SnapshotBytes(path dfs.Path, sizes *SnapshotSizes) (int64, []SizedSnapshot, error) {
+	shelf, err := path.Join(dfs.SnapshotDir)
+	if err != nil {
+		return 0, nil, err
+	}
+	if err := v.Demand(dfs.RightRead, shelf); err != nil {
+		return 0, nil, err
+	}
+	dir, err := v.state.tree.Directory(path)
+	if err != nil {
+		return 0, nil, err
+	}
+	return sizes.byDirectory[dir.ID], v.snapshotsOf(dir.ID, path.String(), sizes), nil
+}
+
+// AllSnapshots calls fn with each directory at or below top that has snapshots and an inode above after, until
+// it returns false. It gives those that the caller may see, which may be none. At the root, an admin also
+// gets the directories in the trash, with a label for a path.
+func (v View) AllSnapshots(top dfs.Path, after uint64, sizes *SnapshotSizes, fn func(inode uint64, path string, all []SizedSnapshot) bool) {
+	v.state.tree.DirectoriesWithSnapshots(after, func(dir uint64, label string) bool {
+		if label == "" {
+			label = "/"
+		}
+		if !anyWithin([]string{label}, top) && !top.IsRoot() {
+			return fn(dir, label, nil)
+		}
+		return fn(dir, label, v.snapshotsOf(dir, label, sizes))
+	})
+}
+
+// snapshotsOf returns those that a listing of the directory's dfs.SnapshotDir shows, the oldest first.
+func (v View) snapshotsOf(dir uint64, path string, sizes *SnapshotSizes) (all []SizedSnapshot) {
+	shelf, err := dfs.ParsePath(strings.TrimSuffix(path, "/") + "/" + dfs.SnapshotDir)
+	whole := v.Admin() || err == nil && v.May(dfs.RightRead, shelf)
+	seen := make(map[string]bool)
+	if !whole && err == nil {
+		ways, _ := v.Ways(shelf)
+		for _, name := range ways {
+			seen[name] = true
+		}
+	}
+	for _, s := range v.state.tree.Snapshots(dir) {
+		one := SizedSnapshot{Name: s.Name, Taken: time.UnixMilli(s.Taken).UTC()}
+		if whole {
+			one.Holds = new(sizes.bySnapshot[s.ID()])
+		}
+		if whole || seen[s.Name] {
+			all = append(all, one)
+		}
+	}
+	return all
+}
