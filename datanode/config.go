@@ -1,6 +1,7 @@
 package datanode
 
 import (
+	"crypto/tls"
 	"net"
 	"slices"
 	"strings"
@@ -69,6 +70,9 @@ type Config struct {
 	// Server returns what heartbeats say of the other roles of a `dfs server`, without waiting.
 	// It is nil for a separate daemon.
 	Server func() *health.Server
+	// HostCertificate returns, without waiting, a certificate that names this machine, for programs
+	// like curl; nil while there is none. It is nil for a separate daemon.
+	HostCertificate func() *tls.Certificate
 	// Remembered returns base URLs of further NameNodes, without waiting. It is asked when none
 	// that is known responds, and may be nil.
 	Remembered func() []string

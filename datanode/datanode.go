@@ -1,7 +1,9 @@
 package datanode
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -170,7 +172,7 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	edge.Harden(d.http)
 	connections.Watch(d.http)
 	if d.config.SecretFile != "" {
-		listener = edge.Listen(listener, credential.ServerConfig(d.enrolment.Party, "http/1.1"))
+		listener = edge.Listen(listener, d.tlsConfig())
 	}
 	listener = connections.Listen(listener)
 	heartbeats := newHeartbeater(n, d.self, d.caller, nodes, work)
@@ -205,6 +207,20 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 		}
 	})
 	d.log.Info("DataNode is serving", "url", d.self, "dirs", d.config.DataDirs)
+}
+
+// tlsConfig shows the certificate of the DataNode to daemons and clients, which check its ID. It names
+// no host, so other programs get the HostCertificate.
+func (d *DataNode) tlsConfig() *tls.Config {
+	config := credential.ServerConfig(d.enrolment.Party, "http/1.1")
+	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		own := d.enrolment.Party().Certificate
+		if d.config.HostCertificate == nil || credential.IsOfParty(hello) {
+			return own, nil
+		}
+		return cmp.Or(d.config.HostCertificate(), own), nil
+	}
+	return config
 }
 
 // newUpkeep prepares what looks after the chunks while others are served.

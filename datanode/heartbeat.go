@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 const (
@@ -166,6 +167,9 @@ func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	var reply protocol.HeartbeatReply
 	var err error
 	if request.Stamp, err = h.enrolment.Ensure(patience, h.caller); err == nil {
+		if h.enrolment.Encrypts() {
+			request.URL = peer.WithTLS(request.URL)
+		}
 		err = h.caller.Do(patience, protocol.Heartbeat, leader.Call{Body: request, Out: &reply})
 	}
 	h.steps.Begin()

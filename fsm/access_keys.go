@@ -288,5 +288,7 @@ type RequireCredentials struct{}
 func (*RequireCredentials) code(*codec.Coder) {}
 
 func (*RequireCredentials) apply(tx *transaction) (Result, error) {
-	return tx.setPolicy(tx.policy.Require(), nil)
+	tx.policy = tx.policy.Require()
+	tx.settleTraffic()
+	return Result{}, nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // configTable is the settings of the cluster. Package clusterconfig gives them their meaning; the
-// state machine only looks for noSelfService.
+// state machine only looks for noSelfService and plainTraffic.
 type configTable struct {
 	revision uint64            // counts the changes
 	values   []dfs.ConfigValue // in order; replaced, never changed
@@ -62,6 +62,7 @@ func (c *SetConfig) apply(tx *transaction) (Result, error) {
 		}
 	}
 	tx.config = configTable{revision: c.Revision + 1, values: append([]dfs.ConfigValue(nil), c.Values...)}
+	tx.settleTraffic()
 	return Result{}, nil
 }
 

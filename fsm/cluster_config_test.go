@@ -61,3 +61,34 @@ func TestOnlyANewClusterPurgesTheTrashOnQuota(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichClustersEncryptTheirTraffic(t *testing.T) {
+	servers, secured, finalize := new(MarkServers), new(RequireCredentials), &RaiseLevel{Level: dfs.Level012}
+	off := &SetConfig{Values: clusterconfig.Table(nil).Set(clusterconfig.EncryptTraffic, "false", false)}
+	for name, c := range map[string]struct {
+		commands []Command
+		want     bool
+	}{
+		"a new cluster of servers":             {[]Command{secured, finalize, servers}, true},
+		"separate daemons":                     {[]Command{secured, finalize}, false},
+		"servers that are still open":          {[]Command{finalize, servers}, false},
+		"servers that are secured later":       {[]Command{finalize, servers, secured}, true},
+		"an upgrade that is not finalized":     {[]Command{secured, servers}, false},
+		"a finalized upgrade":                  {[]Command{secured, servers, finalize}, true},
+		"turned off before the finalization":   {[]Command{secured, servers, off, finalize}, false},
+		"turned off":                           {[]Command{secured, servers, finalize, off}, false},
+		"turned off, and unset":                {[]Command{secured, servers, finalize, off, &SetConfig{Revision: 1}}, true},
+		"encrypted by 0.11.0, and still open":  {[]Command{servers, new(EncryptTraffic), finalize}, true},
+		"encrypted by 0.11.0, and not final":   {[]Command{secured, servers, new(EncryptTraffic), off}, true},
+		"encrypted by 0.11.0, then turned off": {[]Command{secured, servers, new(EncryptTraffic), finalize, off}, false},
+	} {
+		r := newRig(t)
+		r.raiseTo(dfs.Level011)
+		for _, command := range c.commands {
+			r.must(command)
+		}
+		if got := restored(t, r.m).Freeze().EncryptsTraffic(); got != c.want || r.m.Policy().Encrypted != c.want {
+			t.Errorf("%s: the traffic is encrypted: %t", name, got)
+		}
+	}
+}

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -41,16 +43,38 @@ func (*MarkServers) code(*codec.Coder) {}
 
 func (*MarkServers) apply(tx *transaction) (Result, error) {
 	tx.store.Nodes.Servers = true
+	tx.settleTraffic()
 	return Result{}, nil
 }
 
-// EncryptTraffic has DataNodes serve chunks only over TLS. It cannot be undone.
+// EncryptTraffic has DataNodes serve chunks only over TLS. It is only replayed: see settleTraffic.
 type EncryptTraffic struct{}
 
 func (*EncryptTraffic) code(*codec.Coder) {}
 
 func (*EncryptTraffic) apply(tx *transaction) (Result, error) {
-	return tx.setPolicy(tx.policy.Encrypt(), nil)
+	return tx.setPolicy(tx.policy.Encrypt(true), nil)
+}
+
+// plainTraffic is the setting with which a cluster of servers does without TLS for chunks.
+var plainTraffic = dfs.ConfigValue{Key: "encrypt-traffic", Value: "false"}
+
+// settleTraffic keeps the policy, which DataNodes follow, at the setting encrypt-traffic. Each command
+// that changes a condition calls it.
+func (s *tables) settleTraffic() {
+	if s.level < dfs.Level012 {
+		return
+	}
+	encrypted := s.CanEncryptTraffic() && !slices.Contains(s.config.values, plainTraffic)
+	if encrypted != s.policy.Encrypted {
+		s.policy = s.policy.Encrypt(encrypted)
+	}
+}
+
+// CanEncryptTraffic tells whether the setting encrypt-traffic counts. A cluster that is still open
+// may have DataNodes without a certificate.
+func (s *tables) CanEncryptTraffic() bool {
+	return s.store.Nodes.Servers && s.policy.Required || s.policy.Encrypted
 }
 
 // EncryptsTraffic tells whether chunks travel only over TLS.

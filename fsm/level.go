@@ -171,6 +171,7 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	}
 	s.level, s.needs = level, needs
 	s.configureTree()
+	s.settleTraffic()
 	if s.bounded() && !measured {
 		s.tree.Measure()
 	}

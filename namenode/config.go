@@ -47,8 +47,6 @@ type Config struct {
 	Server bool
 	// OwnDataNode is the DataNode in the same process; "" for none.
 	OwnDataNode dfs.NodeID
-	// EncryptTraffic has this NameNode, once it leads, require TLS of all DataNodes for good.
-	EncryptTraffic bool
 	// RequireEncryption has this NameNode, once it leads, refuse plain directories for good.
 	RequireEncryption bool
 	// Keyring unlocks or encrypts the meta-dir, and encrypts the backups; default one without a master key.
@@ -242,8 +240,6 @@ func (c *Config) checkSecretFile() error {
 	case (c.CertFile == "") != (c.KeyFile == ""):
 		return dfs.Errorf(dfs.Invalid, "-tls-cert and -tls-key must be given together")
 	case c.SecretFile != "":
-	case c.EncryptTraffic:
-		return dfs.Errorf(dfs.Invalid, "chunk traffic can be encrypted only in a cluster with a secret")
 	case c.CertFile != "":
 		return dfs.Errorf(dfs.Invalid, "-tls-cert needs -secret-file: without a secret a NameNode serves no TLS")
 	case c.AdoptSecret:

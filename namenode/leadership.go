@@ -119,9 +119,6 @@ func (l *leadership) run(tasks *errgroup.Group) {
 	if l.n.config.Server {
 		look(time.Second, l.markServers)
 	}
-	if l.n.config.EncryptTraffic {
-		look(time.Second, l.encryptTraffic)
-	}
 	if l.n.config.RequireEncryption {
 		look(time.Second, l.proposeEncryption)
 	}
@@ -135,17 +132,6 @@ func (l *leadership) markServers() {
 	}
 	if _, err := l.n.proposals.Propose(l.ctx, command, fsm.Asked{}); err != nil {
 		l.n.logger.Debug("the cluster is marked as one of servers later", "error", err)
-	}
-}
-
-// encryptTraffic notes in the state that chunks travel only over TLS.
-func (l *leadership) encryptTraffic() {
-	command := new(fsm.EncryptTraffic)
-	if l.n.machine.Policy().Encrypted {
-		return
-	}
-	if _, err := l.n.proposals.Propose(l.ctx, command, fsm.Asked{}); err != nil {
-		l.n.logger.Debug("encrypted traffic is required later", "error", err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
@@ -58,6 +59,13 @@ func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, val
 			return err
 		}
 		return l.MaySetPairs(key.Number(value) > 1)
+	}
+	if key == clusterconfig.EncryptTraffic && key.Number(value) == 1 {
+		var possible bool
+		n.machine.Read(func(s *fsm.State) { possible = s.CanEncryptTraffic() })
+		if !possible {
+			return dfs.Errorf(dfs.Conflict, "encrypt-traffic counts only in a secured cluster of 'dfs server'; give each separate DataNode a -self that begins with https://")
+		}
 	}
 	if key == clusterconfig.DownAfter && time.Duration(key.Number(value)) <= n.config.SuspectAfter {
 		return dfs.Errorf(dfs.Invalid, "down-after cannot be %s: it must be longer than suspect-after, which is %s", value, n.config.SuspectAfter)

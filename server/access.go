@@ -3,9 +3,11 @@ package server
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -27,6 +29,8 @@ type accessFiles struct {
 	client *client.Client
 
 	renewRelay func() error // derives the certificate of the relay from that of the gateway
+
+	certificate atomic.Pointer[tls.Certificate] // as last written; the DataNode reads it at any time
 
 	key         string    // the text of firstKey; "" if the cluster has none
 	known       bool      // the cluster was asked for it
@@ -50,6 +54,12 @@ func (a *accessFiles) renew(ctx context.Context, of serverdir.Settings, secret *
 		return nil
 	}
 	reload := func() error {
+		file := a.dir.File(serverdir.Certificate)
+		certificate, err := credential.LoadKeyPair(file, file)
+		if err != nil {
+			return err
+		}
+		a.certificate.Store(&certificate)
 		if gate == nil || a.plan.gateway.Gate.CertFile != "" {
 			return a.renewRelay()
 		}

@@ -35,7 +35,7 @@ func (f *Config) addFrontFlags(set *pflag.FlagSet) {
 	set.StringVar(&f.TLSKey, "tls-key", "", "`FILE` with the key of that certificate")
 	set.StringArrayVar(&f.TrustedProxies, roles.TrustedProxyFlag, nil, roles.TrustedProxyUsage+"; 'none' forgets them")
 	set.StringVar(&f.DashboardURL, "dashboard-url", "", "`URL` at which browsers reach the dashboard; needed to sign in at an identity provider; 'none' forgets it")
-	set.BoolVar(&f.encrypt, "encrypt-traffic", false, "with --init: use TLS for all chunk traffic of the cluster")
+	set.BoolVar(&f.encrypt, "encrypt-traffic", true, "a new cluster sends chunks over TLS; later, change that with 'dfs admin config set encrypt-traffic'")
 }
 
 func (f *Config) checkFront() error {

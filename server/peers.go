@@ -29,9 +29,6 @@ func (s *server) learnCluster(ctx context.Context, group entry.Group) error {
 	if err := s.dir.Save(&learnt); err != nil {
 		return err
 	}
-	if learnt.Encrypted != s.record.Encrypted {
-		s.end(errors.New("the cluster encrypts its chunk traffic, and this server does so from its next start; start it again"))
-	}
 	*s.record = learnt
 	return nil
 }
@@ -57,7 +54,6 @@ func (s *server) joinIfOlder(ctx context.Context, group entry.Group, record *ser
 	s.plan.seed = seed{}
 	record.Founder = false
 	record.Replaces = replaces
-	record.Encrypted = security.EncryptTraffic
 	s.logger.Info("the cluster exists already, so this server joins it", "cluster", group.ClusterID)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 )
 
@@ -96,7 +97,7 @@ func (s *server) explainRefusal(ctx context.Context, key string) error {
 		listed = &nodes[i]
 	}
 	lockedOut := security.DataNodes[at].LockedOut
-	elsewhere := listed != nil && !entry.SameAddress(listed.URL, s.plan.dataNode.Self)
+	elsewhere := listed != nil && !peer.SameAddress(listed.URL, s.plan.dataNode.Self)
 	switch {
 	case elsewhere && !lockedOut && listed.State != admin.StateDown:
 		s.end(fmt.Errorf("the name %s belongs to the server at %s; %s; otherwise, to add this machine, empty %s and its data directories, and join with another --id", name, dfs.HostOf(listed.URL), lastReplicas, s.dir.Path))

@@ -117,7 +117,7 @@ func (s *serverSetup) makePlan() (err error) {
 			p.ports = append(p.ports, port)
 		}
 	}
-	if err := cmp.Or(s.planFront(p), s.planEncryption(p)); err != nil {
+	if err := s.planFront(p); err != nil {
 		return err
 	}
 	d.S3Endpoint = p.s3Endpoint

@@ -134,6 +134,7 @@ func (s *server) openRoles(ctx context.Context) error {
 	}
 	s.reporter.report("")
 	s.plan.dataNode.Server = s.reporter.latest.Load
+	s.plan.dataNode.HostCertificate = s.access.certificate.Load
 	s.plan.dataNode.DoubtsLeader = s.voter.doubtsLeader
 	s.plan.dataNode.Disks = s.diskSettings()
 	s.plan.dataNode.Remembered = func() []string { return *s.members.Load() }

@@ -110,9 +110,6 @@ func (s *serverSetup) resume(ctx context.Context) error {
 	if err := f.checkID(s.dir, r); err != nil {
 		return err
 	}
-	if err := s.checkEncryption(); err != nil {
-		return err
-	}
 	r.Settings = f.over(before)
 	if err := s.readSeed(); err != nil {
 		return err
@@ -282,7 +279,7 @@ func (s *serverSetup) isPeer() bool {
 // settle chooses addresses and IDs, checks them, and writes the directory.
 func (s *serverSetup) settle(ctx context.Context, secrets credential.Secrets, found *entry.Cluster) error {
 	r := s.record
-	if err := cmp.Or(s.chooseEncryption(found), s.chooseRequirement(found), s.chooseHost(found)); err != nil {
+	if err := cmp.Or(s.chooseRequirement(found), s.chooseHost(found)); err != nil {
 		return err
 	}
 	if err := s.makePlan(); err != nil {
@@ -349,7 +346,7 @@ func (s *serverSetup) checkAdopted(found *entry.Cluster) error {
 	for _, n := range found.DataNodes {
 		switch {
 		case n.ID != string(s.record.DataNodeID):
-		case strings.HasPrefix(n.URL, "https:") && !strings.HasPrefix(planned.Self, "https:"):
+		case !found.Encrypted && strings.HasPrefix(n.URL, "https:") && !strings.HasPrefix(planned.Self, "https:"):
 			return arguments.Errorf("DataNode %s encrypts its chunk traffic; to keep that, set 'self: %s' %s", n.ID, n.URL, advice)
 		case n.Rack != "" && planned.Rack == "":
 			return arguments.Errorf("DataNode %s is in a rack; to keep that, set 'rack: %s' %s", n.ID, n.Rack, advice)

@@ -2,59 +2,30 @@ package server
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/server/internal/entry"
-	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
 
-// Whether chunk traffic is encrypted is decided by --init. The cluster keeps it, and each server
-// notes it at its first start.
-
-// chooseEncryption is for the first start.
-func (s *serverSetup) chooseEncryption(found *entry.Cluster) error {
-	s.record.Encrypted = found.Encrypted || s.flags.init && s.flags.encrypt
-	return s.checkEncryption()
-}
-
-// checkEncryption refuses a flag that says something else than the cluster.
-func (s *serverSetup) checkEncryption() error {
-	switch {
-	case !s.flags.given("encrypt-traffic") || s.flags.encrypt == s.record.Encrypted:
-		return nil
-	case s.record.Encrypted:
-		return arguments.Errorf("this cluster encrypts its chunk traffic, and that cannot be turned off; leave --encrypt-traffic out")
+// settleTraffic stores a founder's --encrypt-traffic=false. Otherwise it has the first key wait until
+// clients get https for every DataNode: one that has registered early changes with its next heartbeat.
+func (s *server) settleTraffic(ctx context.Context, status *health.Status) error {
+	operator := admin.New(s.client)
+	if s.flags.given("encrypt-traffic") && !s.flags.encrypt {
+		_, err := operator.SetConfig(ctx, clusterconfig.EncryptTraffic.Name, "false", false)
+		return err
 	}
-	return arguments.Errorf("--encrypt-traffic applies only when --init creates a cluster; leave it out, and see docs/runbooks/certificates.md for an existing one")
-}
-
-// planEncryption moves the DataNode to https, and has the NameNode tell its cluster.
-func (s *serverSetup) planEncryption(p *serverPlan) error {
-	if !s.record.Encrypted {
+	plain := func(n health.DataNode) bool { return n.State == admin.StateUp && strings.HasPrefix(n.URL, "http://") }
+	if !slices.ContainsFunc(status.DataNodes, plain) {
 		return nil
 	}
-	p.nameNode.EncryptTraffic = true
-	address, plain := strings.CutPrefix(p.dataNode.Self, "http://")
-	if flags := p.settings[settings.DataNode]; plain && flags.Set.Changed("self") {
-		return flags.Locate(arguments.Errorf("-self of the datanode must begin with https://, because this cluster encrypts its chunk traffic"))
-	}
-	if plain {
-		p.dataNode.Self = "https://" + address
-	}
-	return nil
-}
-
-// awaitEncryption keeps a founder from issuing a token before joining servers would learn of it.
-func (s *server) awaitEncryption(ctx context.Context) error {
-	if !s.record.Encrypted {
-		return nil
-	}
-	security, err := admin.New(s.client).Security(ctx)
-	if err == nil && !security.EncryptTraffic {
-		return dfs.Errorf(dfs.Unavailable, "the leader has not noted yet that chunk traffic is encrypted")
+	security, err := operator.Security(ctx)
+	if err == nil && security.EncryptTraffic {
+		return dfs.Errorf(dfs.Unavailable, "not every DataNode has changed to TLS yet")
 	}
 	return err
 }

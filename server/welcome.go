@@ -103,7 +103,7 @@ func (s *server) furnish(ctx context.Context, status *health.Status) error {
 	if err := s.awaitRequirement(ctx); err != nil {
 		return err
 	}
-	if err := s.awaitEncryption(ctx); err != nil {
+	if err := s.settleTraffic(ctx, status); err != nil {
 		return err
 	}
 	if _, err := operator.AddKey(ctx, admin.Key{ID: firstKey, Grants: []string{"admin"}}); err != nil && !errors.Is(err, client.ErrExists) {

@@ -28,6 +28,10 @@ import (
 // is cut off learns of no new epoch, so its tickets would never expire.
 const keysLife = time.Hour
 
+// plainGrace is how long plain requests are still taken after a running DataNode has learnt that its
+// cluster encrypts. The other DataNodes learn its new URL with their next heartbeats.
+const plainGrace = 10 * time.Second
+
 // Config is a DataNode, as far as its enrolment needs it.
 type Config struct {
 	ID       dfs.NodeID
@@ -47,7 +51,9 @@ type Enrolment struct {
 	failures *prometheus.CounterVec
 	party    atomic.Pointer[credential.Party]
 	keys     atomic.Pointer[keys]
-	tlsOnly  atomic.Bool // it need not be kept: no ticket counts before the enrolment that tells it
+	// tlsFrom is when plain requests end; nil unless the cluster encrypts its chunk traffic. It need
+	// not be kept: no ticket counts before the enrolment that tells it.
+	tlsFrom atomic.Pointer[time.Time]
 
 	trust   dfs.Trust
 	stamp   string // "" when it has to enrol
@@ -163,7 +169,7 @@ func (e *Enrolment) take(reply protocol.EnrollReply) error {
 	e.trust.Required, e.trust.Believed = e.trust.Required || reply.Required, reply.Believed
 	// A cluster that was restored may have forgotten what it has dropped.
 	e.trust.Dropped = slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.trust.Dropped, reply.Dropped))))
-	e.tlsOnly.Store(reply.EncryptTraffic)
+	e.followTraffic(reply.EncryptTraffic)
 	e.keys.Store(&keys{ticket.Ring{Keys: ring, Epoch: reply.Epoch}, time.Now()})
 	e.show(chain)
 	e.stamp = reply.Stamp
@@ -171,6 +177,25 @@ func (e *Enrolment) take(reply protocol.EnrollReply) error {
 		e.config.Logger.Warn("the cluster's security settings cannot be saved; retrying in the next epoch", "error", err)
 	}
 	return nil
+}
+
+func (e *Enrolment) followTraffic(encrypted bool) {
+	switch {
+	case !encrypted:
+		e.tlsFrom.Store(nil)
+	case e.keys.Load().Keys == nil: // it has served nobody yet
+		e.tlsFrom.Store(new(time.Time))
+	case !e.Encrypts():
+		e.tlsFrom.Store(new(time.Now().Add(plainGrace)))
+	}
+}
+
+// Encrypts tells whether the cluster encrypts its chunk traffic, as of the last enrolment.
+func (e *Enrolment) Encrypts() bool { return e.tlsFrom.Load() != nil }
+
+func (e *Enrolment) refusesPlain() bool {
+	from := e.tlsFrom.Load()
+	return from != nil && time.Now().After(*from)
 }
 
 func fromBase64(texts []string) ([][]byte, error) {
@@ -216,7 +241,7 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	}
 	// The metrics name no file, bucket or key, and must be readable while no NameNode is.
 	diagnosis := *route == protocol.Metrics && edge.CheckLocal(r, e.config.Hosts) == nil
-	if r.TLS == nil && e.tlsOnly.Load() && route.Permission != protocol.Public && !diagnosis {
+	if r.TLS == nil && e.refusesPlain() && route.Permission != protocol.Public && !diagnosis {
 		return Pass{}, e.count("no_tls", dfs.Errorf(dfs.Unauthenticated, "this cluster encrypts its chunk traffic: use https://"))
 	}
 	var chunk dfs.ChunkID

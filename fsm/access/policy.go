@@ -160,9 +160,9 @@ func (p *Policy) Require() *Policy {
 	return &next
 }
 
-// Encrypt returns the policy under which chunks travel only over TLS.
-func (p *Policy) Encrypt() *Policy {
+// Encrypt returns the policy under which chunks travel only over TLS, or the one under which they need not.
+func (p *Policy) Encrypt(encrypted bool) *Policy {
 	next := *p
-	next.Encrypted = true
+	next.Encrypted = encrypted
 	return &next
 }

@@ -84,6 +84,10 @@ var (
 		Name: "down-after", Default: "20s", Role: NameNode, kind: duration, safety: larger, least: time.Second,
 		Help: "time without a heartbeat after which a DataNode counts as down",
 	}
+	EncryptTraffic = &Key{
+		Name: "encrypt-traffic", Default: "true", Role: NameNode, kind: boolean, safety: larger,
+		Help: "whether a cluster of servers sends chunks over TLS; after an upgrade from 0.11.0 or earlier it counts once that is finalized",
+	}
 	FinalizeAfter = &Key{
 		Name: "finalize-after", Default: "1d", Role: NameNode, kind: duration, safety: largerOrNever, least: time.Second, zeroIsOff: true, keeps: largerOrNever,
 		Help: "time after an upgrade at which the feature level is raised; 0 for 'dfs admin upgrade finalize' only",
@@ -164,8 +168,8 @@ var (
 
 // Keys are all settings of the cluster, by name.
 var Keys = []*Key{
-	Address, Audit, AuditSize, BackupCompress, BackupInterval, BackupKeep, Balance, ChunkSize, DownAfter, FinalizeAfter, ForgetAfter, GatewayAudit,
-	MaxRetention, ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, ShardsPerServer, SnapshotSelfService,
+	Address, Audit, AuditSize, BackupCompress, BackupInterval, BackupKeep, Balance, ChunkSize, DownAfter, EncryptTraffic, FinalizeAfter, ForgetAfter,
+	GatewayAudit, MaxRetention, ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, ShardsPerServer, SnapshotSelfService,
 	TrashExpiry, TrashPurgeOnQuota, TrimDelay, UploadExpiry, Voters,
 }
 

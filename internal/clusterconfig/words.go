@@ -36,6 +36,8 @@ func (k *Key) Meaning(value string) string {
 		return "new large files get chunks of " + value + "; existing files keep theirs"
 	case DownAfter:
 		return "a server that is silent for " + period + " counts as down, and its chunks are re-replicated"
+	case EncryptTraffic:
+		return either(n == 1, "servers send chunks over TLS, and refuse plain HTTP", "chunks travel over plain HTTP")
 	case FinalizeAfter:
 		return either(n == 0, "only 'dfs admin upgrade finalize' finalizes an upgrade", "an upgrade is finalized "+period+" after its last server")
 	case ForgetAfter:
@@ -103,6 +105,8 @@ func (k *Key) Loss(before, after string) string {
 		return "the backups reach less far back, because each new one deletes the oldest"
 	case k == BackupKeep && less:
 		return "each NameNode deletes all backups but the newest " + after
+	case k == EncryptTraffic && lower:
+		return "whoever can watch the network can read and alter the contents of files"
 	case k == FinalizeAfter && less:
 		return "an upgrade that is older than " + period + " is finalized, which rules out a downgrade"
 	case k == ForgetAfter && less:

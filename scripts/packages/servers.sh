@@ -88,7 +88,7 @@ for number in 1 2 3; do
   [[ $(aws --endpoint-url "https://10.99.0.$((number % 3 + 1)):9100" s3 cp "s3://data/$number" -) == "$number" ]] || fail "S3 reads something else"
   [[ ! $mounted ]] || { cp mnt/s3/data/"$number" "mnt/copy$number" && sync "mnt/copy$number"; } || fail "the mount fails"
   start "m$number" 'dfs server --dir ~/dfs'
-  await holds ".state == \"healthy\" and any(.datanodes[]; .url == \"http://10.99.0.$number:9000\" and .incarnation == 2)"
+  await holds ".state == \"healthy\" and any(.datanodes[]; .url == \"https://10.99.0.$number:9000\" and .incarnation == 2)"
 done
 
 step "a fourth machine takes the place of the first"

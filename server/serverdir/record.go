@@ -61,7 +61,7 @@ type Record struct {
 	IgnoredDataDirs []string `json:"ignored_data_dirs,omitempty"`
 
 	Backups bool `json:"backups,omitempty"` // namespace backups go to backups/ by default
-	// Encrypted says that the cluster's chunk traffic uses TLS.
+	// Encrypted is only kept for a rollback: by it, 0.11.0 knows that the cluster's chunk traffic uses TLS.
 	Encrypted bool `json:"encrypted,omitempty"`
 	// RequiresEncryption says that the cluster refuses directories that are not encrypted at rest.
 	RequiresEncryption bool `json:"requires_encryption,omitempty"`

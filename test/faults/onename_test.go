@@ -122,7 +122,7 @@ func TestServersShareOneName(t *testing.T) {
 	v, file := &visitor{t: t, b: b}, b.Path("files.pem")
 	v.issue(file)
 	flags := []string{"--quiet", "--voters", "2", "--tls-cert", file, "--tls-key", file}
-	b.StartServer(first, append(flags, "--init", "--encrypt-traffic")...)
+	b.StartServer(first, append(flags, "--init")...)
 	shell := shellOf(t, b, first)
 	for _, id := range ids[1:] {
 		b.StartServer(id, append(flags, "--join", b.ServerFile(first, "join-token"))...)
@@ -138,8 +138,7 @@ func TestServersShareOneName(t *testing.T) {
 		shell.expect(0, "https://"+v.address(id, toDataNode), "dfs nodes --json")
 		v.await("401", "use https://", "http://"+v.address(id, toDataNode)+"/chunks/0000000000000001")
 	}
-	shell.expect(1, "encrypts its chunk traffic", "dfs admin readdress "+spare+" http://"+v.address(spare, toDataNode))
-	shell.expect(2, "cannot be turned off", "dfs server --dir "+b.Path("other")+" --encrypt-traffic=false --join "+b.ServerFile(first, "join-token"))
+	shell.expect(0, "https://"+v.address(spare, toDataNode), "dfs admin readdress "+spare+" http://"+v.address(spare, toDataNode)+" && dfs nodes --json")
 
 	t.Log("a server without a NameNode relays the dashboard, and sends clients on")
 	relay, key := "https://"+v.address(spare, toDashboard), "Bearer "+strings.TrimSpace(shell.expect(0, "dfs-key", "echo $DFS_KEY"))

@@ -93,6 +93,12 @@ func (p *Party) Connect(ctx context.Context, conn net.Conn, want Identity) (*tls
 	return secured, err
 }
 
+// IsOfParty tells whether a handshake is like that of Connect, which asks for no host and no protocol,
+// and offers only TLS 1.3. It proves nothing.
+func IsOfParty(hello *tls.ClientHelloInfo) bool {
+	return hello.ServerName == "" && len(hello.SupportedProtos) == 0 && len(hello.SupportedVersions) == 1
+}
+
 // ServerConfig is for connections that others open. The handshake proves only that the
 // caller has the key of the certificate that it shows, if any. The server judges that with
 // Verify afterwards, when it can answer with a sentence.

@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 )
 
@@ -294,7 +295,7 @@ func (c *DataNodes) Superseded(request *protocol.HeartbeatRequest) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k, url := c.nodes[request.ID], c.moves[request.ID]
-	if url == "" || url == request.URL || k == nil || k.claim.Instance != request.Instance || k.claim.Incarnation != request.Incarnation {
+	if url == "" || peer.SameAddress(url, request.URL) || k == nil || k.claim.Instance != request.Instance || k.claim.Incarnation != request.Incarnation {
 		return nil
 	}
 	return dfs.Errorf(dfs.Conflict, "DataNode %s was readdressed to %s; start it again with -self %s (on a server, --advertise with that host), or readdress it back", request.ID, url, url)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -14,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 	"github.com/dfs-go/dfs-go/namenode/internal/contacts"
 	"github.com/dfs-go/dfs-go/namenode/internal/duties"
@@ -35,9 +35,10 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	if err := c.Decode(&request); err != nil {
 		return calls.Reply{}, err
 	}
-	if err := cmp.Or(c.SpeaksFor(request.ID), checkHeartbeat(&request), t.checkEncrypted(request.URL)); err != nil {
+	if err := cmp.Or(c.SpeaksFor(request.ID), checkHeartbeat(&request)); err != nil {
 		return calls.Reply{}, err
 	}
+	request.URL = t.servedAt(request.URL)
 	if err := t.checkFloor(l, &request); err != nil {
 		return calls.Reply{}, err
 	}
@@ -136,14 +137,15 @@ func (t *Table) checkFloor(l *Leadership, request *protocol.HeartbeatRequest) er
 	return dfs.Errorf(dfs.Conflict, "DataNode %s is refused, because this cluster needs version %s or later: install version %s on it", request.ID, dfs.FloorVersion, dfs.Version)
 }
 
-// checkEncrypted refuses an address to which clients would send chunks in the clear.
-func (t *Table) checkEncrypted(url string) error {
-	var required bool
-	t.State.Read(func(s *fsm.State) { required = s.EncryptsTraffic() })
-	if address, plain := strings.CutPrefix(url, "http://"); required && plain {
-		return dfs.Errorf(dfs.Conflict, "this cluster encrypts its chunk traffic, so a DataNode cannot be at %s; set its -self to https://%s", url, address)
-	}
-	return nil
+// servedAt returns the URL that clients get for a DataNode. While the cluster encrypts its chunk traffic,
+// that has https. Afterwards it has until the DataNode announces http, and so takes plain requests again.
+func (t *Table) servedAt(url string) string {
+	t.State.Read(func(s *fsm.State) {
+		if s.EncryptsTraffic() {
+			url = peer.WithTLS(url)
+		}
+	})
+	return url
 }
 
 func checkHeartbeat(request *protocol.HeartbeatRequest) (err error) {
@@ -259,7 +261,7 @@ func (t *Table) reachedAt(ctx context.Context, l *Leadership, who contacts.Claim
 func (t *Table) usedIncarnation(request *protocol.HeartbeatRequest) uint64 {
 	var known fsm.Node
 	t.State.Read(func(s *fsm.State) { known, _ = s.Node(request.ID) })
-	if request.Incarnation == 0 || known.Instance != request.Instance || known.URL != request.URL {
+	if request.Incarnation == 0 || known.Instance != request.Instance || !peer.SameAddress(known.URL, request.URL) {
 		return 0
 	}
 	repeated := known.Incarnation == request.Incarnation && known.Seq > request.Seq
@@ -281,13 +283,13 @@ func identityConflict(known *fsm.Node, request *protocol.HeartbeatRequest) error
 		return dfs.Errorf(dfs.Conflict, "DataNode %s: a newer process has registered with this ID, at %s", known.ID, known.URL)
 	case !alive || known.Incarnation == 0:
 		return nil
-	case known.Instance != request.Instance && known.URL == request.URL:
+	case known.Instance != request.Instance && peer.SameAddress(known.URL, request.URL):
 		return dfs.Errorf(dfs.Conflict, "DataNode %s has restarted at %s with an empty or another data directory, and is accepted by itself in a few seconds, once its earlier process counts as gone; if its disk is merely not mounted, stop it and mount the disk", known.ID, known.URL)
 	case known.Instance != request.Instance:
 		return dfs.Errorf(dfs.Conflict, "another DataNode has the ID %s and is alive at %s; choose another -id, or wait until that one is gone", known.ID, known.URL)
-	case known.Incarnation == request.Incarnation && known.URL != request.URL:
+	case known.Incarnation == request.Incarnation && !peer.SameAddress(known.URL, request.URL):
 		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; %s runs on a copy of its data directory, with copies of its chunks: stop that DataNode, and start it with another ID and new directories", known.ID, known.URL, request.URL)
-	case known.Incarnation < request.Incarnation && known.URL != request.URL:
+	case known.Incarnation < request.Incarnation && !peer.SameAddress(known.URL, request.URL):
 		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; if %s runs on a copy of its data directory, with copies of its chunks, start that one with another ID and new directories; if it has moved, stop what runs at the old address, or change the address with 'dfs admin readdress %s %s'", known.ID, known.URL, request.URL, known.ID, request.URL)
 	}
 	return nil

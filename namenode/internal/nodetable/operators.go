@@ -1,7 +1,6 @@
 package nodetable
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -158,7 +157,8 @@ func (t *Table) Readdress(ctx context.Context, request *protocol.ReaddressReques
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(t.checkEncrypted(request.URL), l.Contacts.CheckNotLoopback(request.ID, map[string]string{"-self": request.URL})); err != nil {
+	request.URL = t.servedAt(request.URL)
+	if err := l.Contacts.CheckNotLoopback(request.ID, map[string]string{"-self": request.URL}); err != nil {
 		return err
 	}
 	s := contacts.Subject{URL: request.URL, Want: probe.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: t.ClusterID(), Instance: node.Instance}}

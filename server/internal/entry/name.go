@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // Machine is what the name of a new server follows from.
@@ -77,7 +78,7 @@ func (c *Cluster) chooseID(m *Machine) (dfs.NodeID, error) {
 	names := m.names()
 	for _, n := range c.DataNodes {
 		numbered := m.Asked == "" && strings.HasPrefix(n.ID, string(m.Self.ID(nil))+"_")
-		if SameAddress(n.URL, m.DataURL) && (numbered || slices.Contains(names, dfs.NodeID(n.ID))) {
+		if peer.SameAddress(n.URL, m.DataURL) && (numbered || slices.Contains(names, dfs.NodeID(n.ID))) {
 			return dfs.NodeID(n.ID), nil
 		}
 	}
@@ -95,13 +96,6 @@ func (c *Cluster) chooseID(m *Machine) (dfs.NodeID, error) {
 		}
 	}
 	return m.Self.ID(c.takenIDs()), nil
-}
-
-// SameAddress tells whether two base URLs have the same host and port.
-func SameAddress(one, other string) bool {
-	_, first, _ := strings.Cut(one, "://")
-	_, second, _ := strings.Cut(other, "://")
-	return first == second
 }
 
 func (c *Cluster) takenIDs() []string {

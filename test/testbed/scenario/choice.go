@@ -52,8 +52,8 @@ func chooseSite(random *rand.Rand, seed uint64, driver *Driver) (site Site, vote
 		}
 		site.Machines = append(site.Machines, machine)
 	}
-	if seed%3 == 0 { // the first server alone is told; the others learn it
-		site.Machines[0].Flags = []string{"--encrypt-traffic"}
+	if seed%3 == 1 { // the first server alone is told; the others learn it
+		site.Machines[0].Flags = []string{"--encrypt-traffic=false"}
 	}
 	return site, voters
 }
