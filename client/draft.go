@@ -46,10 +46,9 @@ type Draft struct {
 	session uint64 // see Fence
 	writer  uint64 // makes all its commits one version in a versioned bucket; drawn by the first
 
-	reclaim  func(context.Context) uint64 // see OnFenced; may be nil
-	around   upload.Around                // see Around; may be nil
-	saving   bool                         // see BeginSave
-	finished bool                         // the cluster needs no FinishSave for the last commit
+	around   upload.Around // see Around; may be nil
+	saving   bool          // see BeginSave
+	finished bool          // the cluster needs no FinishSave for the last commit
 
 	// See draftrefusal.go.
 	refusedSince time.Time // valid while the buffer has a refusal

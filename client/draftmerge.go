@@ -16,11 +16,6 @@ import (
 // writer that has lost its session, and with it its locks, changes nothing. 0 is no session.
 func (d *Draft) Fence(session uint64) { d.session = session }
 
-// OnFenced sets a function that is called when a fenced change meets a conflict. It may take the locks
-// again, and returns the session that has them. If that is a new one, the change is repeated.
-// It must call no method of the draft but Fence.
-func (d *Draft) OnFenced(reclaim func(context.Context) (session uint64)) { d.reclaim = reclaim }
-
 // Merge is Commit for a shared draft without its condition: what others have written to other bytes
 // stays, and on the same bytes the last commit wins. It sends only the bytes that were changed, and
 // holes stay holes. It also works on a file that is deleted and pinned. For a draft that is not
@@ -87,7 +82,7 @@ func (d *Draft) newWrite(edits []dfs.Edit, attributes Attributes) *upload.Write 
 	}
 	request := protocol.WriteRequest{FileRef: d.ref(), Session: d.session, Base: d.entry.Version, Writer: d.writer, Edits: edits, Attributes: attributes.packed}
 	request.Unfinished = d.saving
-	return &upload.Write{Request: request, Reclaim: d.reclaim, Around: d.around}
+	return &upload.Write{Request: request, Around: d.around}
 }
 
 func (d *Draft) ref() protocol.FileRef {

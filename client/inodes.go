@@ -268,15 +268,6 @@ func (i Inodes) Lock(ctx context.Context, at Ref, lock FileLock, wait time.Durat
 	return touchedOf(&reply), outcome(err)
 }
 
-// ReclaimLocks gives a session all locks that an expired one had on a file, and returns the file. It may be
-// repeated. Errors: ErrLocked if somebody has taken a conflicting lock since, or has written to a file
-// that was locked exclusively.
-func (i Inodes) ReclaimLocks(ctx context.Context, at Ref, expired, session uint64) (Touched, error) {
-	request := FileLock{Session: session, Kind: LockNone}.request(at)
-	request.Reclaim = expired
-	return i.change(ctx, protocol.LockFile, request)
-}
-
 // TestLock returns a lock that is in the way of one, or one of the kind LockNone.
 func (i Inodes) TestLock(ctx context.Context, at Ref, lock FileLock) (FileLock, error) {
 	request := lock.request(at)

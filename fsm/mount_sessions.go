@@ -230,7 +230,7 @@ func (tx *transaction) rememberLocks(session uint64) {
 	}
 }
 
-// ReclaimLocks serves the mounts of 0.7.0 and 0.8.0. It gives Session all locks that Expired had on a file, and pins the file.
+// ReclaimLocks is only replayed from stored logs. It gives Session all locks that Expired had on a file, and pins the file.
 // It needs the rights to take them anew, and may be repeated.
 // Errors: dfs.Locked if a conflicting lock was granted since, even one that
 // has ended, or if the file was written although it had been locked exclusively.

@@ -105,8 +105,6 @@ type LockFileRequest struct {
 	Lock dfs.FileLock `json:"lock" dfs:"required"`
 	Test bool         `json:"test,omitempty"`    // only look for a conflict
 	Wait uint64       `json:"wait_ms,omitempty"` // for a conflict to end; a second at most
-	// Reclaim is an expired session, whose locks on the file go to the session of Lock.
-	Reclaim uint64 `json:"reclaim,omitempty"`
 }
 
 // MaxInvalidations bounds an InvalidationPage.

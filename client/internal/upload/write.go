@@ -3,7 +3,6 @@ package upload
 import (
 	"context"
 
-	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
@@ -12,10 +11,7 @@ import (
 type Write struct {
 	Request protocol.WriteRequest // without its chunks
 	Reply   protocol.WriteReply   // is set when the upload has succeeded
-	// Reclaim, unless nil, is called when a write with a session meets a conflict. If it returns another
-	// session, the write is repeated with that.
-	Reclaim func(context.Context) uint64
-	Around  Around // may be nil
+	Around  Around                // may be nil
 }
 
 // Around makes each request of a Write, by calling send with the operations that come before it, or nil.
@@ -28,20 +24,6 @@ func (up *Uploader) SendWrite(ctx context.Context, w *Write) error {
 
 // callWrite fills in the Body, Out and Patience of call.
 func (up *Uploader) callWrite(ctx context.Context, w *Write, request protocol.WriteRequest, call leader.Call) error {
-	for {
-		err := up.callWriteOnce(ctx, w, request, call)
-		if dfs.CodeOf(err) != dfs.Conflict || request.Session == 0 || w.Reclaim == nil {
-			return err
-		}
-		w.Request.Session = w.Reclaim(ctx)
-		if w.Request.Session == request.Session {
-			return err
-		}
-		request.Session = w.Request.Session
-	}
-}
-
-func (up *Uploader) callWriteOnce(ctx context.Context, w *Write, request protocol.WriteRequest, call leader.Call) error {
 	send := func(before *protocol.Operations) (*protocol.WriteReply, error) {
 		request.Before = before
 		call.Body, call.Out, call.Patience = request, &w.Reply, rescueAfter

@@ -265,9 +265,6 @@ func (n *Namespace) lockFile(c *calls.Call) (calls.Reply, error) {
 	if err := cmp.Or(r.Lock.Check(), n.admitRefs(c, r.At)); err != nil {
 		return calls.Reply{}, err
 	}
-	if r.Reclaim != 0 {
-		return n.changeInodes(c, &fsm.ReclaimLocks{At: r.At, Expired: r.Reclaim, Session: r.Lock.Session}, r.At)
-	}
 	waiting, cancel := waitingFor(c, r.Wait)
 	defer cancel()
 	var revoked uint64 // the last session; it still has its locks if it has just been renewed
