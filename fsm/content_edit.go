@@ -127,10 +127,12 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	}
 	c.seal(tx, w.upload, func() { tx.tree.Rewrite(w.Editor, &w.file) })
 	tx.emitChange(event.Modify, &w.file, path)
+	tx.overtakePins(old.ID, c.Session)
 	if c.Unfinished == nil {
 		tx.notifyCreated(path)
 	} else {
 		tx.tree.ReleasePlaceholder(&w.file)
+		tx.noteSaving(c.Session, old.ID, true)
 	}
 	return Result{Size: w.file.Size, ID: w.file.Version(), More: c.Base != old.Version()}, nil
 }

@@ -234,6 +234,7 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 	}
 	if d.inPlace {
 		tx.blindPins(file.ID, path)
+		tx.overtakePins(file.ID, 0)
 		tx.replaceContent(d, sealed)
 	} else {
 		if d.Object != nil && len(d.Missing) > 0 && tx.tree.Latest(&d.slot) != nil {

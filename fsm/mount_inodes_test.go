@@ -46,6 +46,10 @@ func (d *driver) mount(s *State, session uint64) Command {
 		all = append(all, &MakeNode{At: to, Unfinished: &Unfinished{}}, &FinishSave{file}, &ReclaimLocks{from, d.rng.Uint64N(s.tree.NextID), session},
 			&Write{Target: file, Writer: 7, Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: start / 4}}, Unfinished: &Unfinished{}})
 	}
+	if l, ok := s.leases.Get(session); ok && s.level >= dfs.Level012 {
+		all = append(all, &ExpireLease{session, l.Renewals, new(uint64)},
+			&Write{Target: Target{dfs.Root, pinned[0]}, Session: sometimes(d, 2, session), Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: start / 4}}, Unfinished: &Unfinished{}})
+	}
 	if s.level >= PosixLevel {
 		all = append(all, &ExchangeNames{from, ref(d.existing(s))}, &ExchangeNames{from, to})
 	}

@@ -53,6 +53,7 @@ func (tx *transaction) renewLease(token uint64, change func(*lease.Lease) error)
 		return lease.Gone(token)
 	}
 	l := *old
+	l.Silent = false
 	if l.Renewals++; change != nil {
 		if err := change(&l); err != nil {
 			return err
@@ -86,6 +87,7 @@ func (tx *transaction) endLease(token uint64) bool {
 		tx.tree.Unpin(p.Inode)
 	}
 	for _, inode := range tx.open.PinnedBy(token) {
+		tx.finishAbandonedSave(l, inode)
 		tx.unpin(token, inode)
 	}
 	return ok
@@ -94,7 +96,7 @@ func (tx *transaction) endLease(token uint64) bool {
 // ExpireLease ends a lease, unless it was renewed since the leader looked.
 type ExpireLease struct {
 	Token, Renewals uint64
-	File            *uint64 // unless nil, the session stays, and loses only this inode, with its locks
+	File            *uint64 // unless nil, the session stays. It loses this inode with its locks, or for 0 becomes silent
 }
 
 func (c *ExpireLease) code(x *codec.Coder) {
@@ -108,9 +110,10 @@ func (c *ExpireLease) tailLevel() uint64 { return levelOfInodeTail(c.File) }
 func (c *ExpireLease) apply(tx *transaction) (Result, error) {
 	switch l, ok := tx.leases.Get(c.Token); {
 	case !ok || l.Renewals != c.Renewals:
+	case c.File != nil && tx.level >= dfs.Level012 && *c.File == 0:
+		tx.silence(l)
 	case c.File != nil && tx.level >= dfs.Level012:
-		tx.open.RevokeFile(c.Token, *c.File)
-		tx.unlocked = true
+		tx.revokeFile(c.Token, *c.File)
 	case c.File != nil:
 		tx.open.Revoke(c.Token, *c.File)
 		tx.unlocked = true

@@ -39,8 +39,23 @@ func (tx *transaction) admitOpen(session uint64, more int) error {
 }
 
 func (tx *transaction) pin(session uint64, file *tree.Inode, path dfs.Path) {
-	if tx.open.SetPin(openfiles.Pin{Inode: file.ID, Session: session, Path: path}) {
+	p, _ := tx.open.PinOf(session, file.ID)
+	p.Inode, p.Session, p.Path = file.ID, session, path
+	if tx.open.SetPin(p) {
 		tx.tree.Pin(file)
+	}
+}
+
+// markPin changes Missed or Saving of a pin, if the session has one on the file.
+func (tx *transaction) markPin(session, inode uint64, mark func(*openfiles.Pin)) {
+	old, pinned := tx.open.PinOf(session, inode)
+	if !pinned || tx.level < dfs.Level012 {
+		return
+	}
+	p := old
+	mark(&p)
+	if p != old {
+		tx.open.SetPin(p)
 	}
 }
 
@@ -94,10 +109,16 @@ func (tx *transaction) checkUnlinked(old, changed *tree.Inode, path dfs.Path) er
 	}
 }
 
+// viewOf returns that of the key of a session.
+func (tx *transaction) viewOf(l *lease.Lease) (View, error) {
+	rights, err := tx.keys.RightsOf(access.Caller{Key: l.Key, Generation: orZero(tx.keys.Get(l.Key)).Generation})
+	return View{Rights: rights, state: tx.acting.state}, err
+}
+
 // mayRead tells whether the key of a session may read at a path.
 func (tx *transaction) mayRead(l *lease.Lease, path dfs.Path) bool {
-	rights, err := tx.keys.RightsOf(access.Caller{Key: l.Key, Generation: orZero(tx.keys.Get(l.Key)).Generation})
-	return err == nil && View{Rights: rights, state: tx.acting.state}.May(dfs.RightRead, path)
+	v, err := tx.viewOf(l)
+	return err == nil && v.May(dfs.RightRead, path)
 }
 
 // findFile finds a regular file that is in no snapshot.
@@ -213,6 +234,9 @@ func (c *LockFile) apply(tx *transaction) (Result, error) {
 	}
 	if pins > 0 {
 		tx.pin(session, f.Inode, f.path)
+	}
+	if c.Lock.Kind != dfs.LockNone { // the response brings the file up to date
+		tx.markPin(session, inode, func(p *openfiles.Pin) { p.Missed = 0 })
 	}
 	tx.open.Apply(plan)
 	tx.open.Forfeit(inode, &c.Lock)

@@ -11,8 +11,8 @@ import (
 )
 
 // A session that has not been renewed for its time is silent. It loses a lock only when somebody asks for that
-// lock, and an open file only when somebody else edits that file. The leader measures the silence and decides
-// (namenode/internal/duties/leases.go); this file has what it needs to know.
+// lock, and an open file only when somebody else has edited that file since its last renewal. The leader measures
+// the silence (namenode/internal/duties/leases.go); this file has what it needs to know.
 
 func codeInodeTail(x *codec.Coder, inode **uint64) {
 	codec.Tail(x, dfs.ConvergenceLevel, inode, (*codec.Coder).Uint)
@@ -133,46 +133,37 @@ func (s *State) mustBeUnlocked(command Command) (paths []dfs.Path, deep bool) {
 	return f.changes, deep
 }
 
-// SessionsOvertakenBy returns the file that a command edits in place, if the caller may give it, and the other
-// sessions that have that file open and have not lost it yet.
-func (s *State) SessionsOvertakenBy(command Command, by access.Caller) (inode uint64, tokens []uint64) {
-	target, writer := s.editedBy(command)
-	if s.level < dfs.Level012 || target.Path.IsZero() {
-		return 0, nil
+// overtakePins is told of an edit in place, by a session or by 0. Other sessions may have older writes on their
+// way. A silent one loses the file now, and any other if it becomes silent before its next renewal.
+func (tx *transaction) overtakePins(inode, writer uint64) {
+	if tx.level < dfs.Level012 {
+		return
 	}
-	file, _, err := s.tree.Find(target.Path, target.Inode)
-	if err != nil {
-		return 0, nil
-	}
-	if v, err := s.As(by); err != nil || v.Permit(command) != nil { // Apply refuses it
-		return 0, nil
-	}
-	for _, p := range s.open.PinsOf(file.ID) {
-		if p.Session != writer && !s.open.IsRevoked(p.Session, file.ID) {
-			tokens = append(tokens, p.Session)
+	for _, pin := range tx.open.PinsOf(inode) {
+		switch l, _ := tx.leases.Get(pin.Session); {
+		case pin.Session == writer:
+			tx.markPin(pin.Session, inode, func(p *openfiles.Pin) { p.Missed = 0 })
+		case l.Silent:
+			tx.revokeFile(pin.Session, inode)
+		default:
+			tx.markPin(pin.Session, inode, func(p *openfiles.Pin) { p.Missed = l.Renewals + 1 })
 		}
 	}
-	return file.ID, tokens
 }
 
-// editedBy returns the file whose content a command changes in place, or the zero Target, and the session that it names.
-func (s *State) editedBy(command Command) (_ Target, session uint64) {
-	var path dfs.Path
-	var terms dfs.Terms
-	switch c := command.(type) {
-	case *Write:
-		return c.Target, c.Session
-	case *putFileOwn:
-		return s.editedBy(&c.PutFile)
-	case *PutFile:
-		path, terms = c.Path, orZero(c.Terms)
-	case *Commit:
-		if u, err := s.store.Open.Get(c.Upload); err == nil && c.Final && !u.Late.IsZero() {
-			path, terms = u.Late, orZero(termsOf(u, c.Terms))
+// silence marks a session as silent, and takes the files from it that others have edited since its last renewal.
+func (tx *transaction) silence(old *lease.Lease) {
+	l := *old
+	l.Silent = true
+	tx.leases.Set(l.Token, &l)
+	for _, inode := range tx.open.PinnedBy(l.Token) {
+		if p, _ := tx.open.PinOf(l.Token, inode); p.Missed > l.Renewals {
+			tx.revokeFile(l.Token, inode)
 		}
 	}
-	if !terms.Append && terms.Inode == 0 {
-		return Target{}, 0
-	}
-	return Target{path, terms.Inode}, 0
+}
+
+func (tx *transaction) revokeFile(session, inode uint64) {
+	tx.open.RevokeFile(session, inode)
+	tx.unlocked = true
 }

@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/fsm/access"
@@ -48,38 +50,57 @@ func TestRevokedLocksFenceOneFileUntilAcknowledged(t *testing.T) {
 }
 
 func TestASessionLosesAFileThatAnotherEdits(t *testing.T) {
-	r := securedRig(t)
-	r.raiseTo(dfs.Level011)
-	silent, other := r.must(&TakeLease{Seconds: 30}).ID, r.must(&TakeLease{Seconds: 30}).ID
-	file := RefOf(r.path("/f"))
-	file.Inode = r.must(&MakeNode{At: file}).ID
-	for _, session := range []uint64{silent, other} {
-		r.must(&KeepOpen{Session: session, Pin: []dfs.Ref{file}})
-	}
-	write := func(session uint64) *Write {
-		return &Write{Target: Target{r.path("/f"), file.Inode}, Session: session, Edits: []dfs.Edit{{Op: dfs.OpResize, Offset: 1}}}
-	}
-	overtakes := func(command Command, by access.Caller, want ...uint64) {
-		t.Helper()
-		if _, got := r.m.Freeze().SessionsOvertakenBy(command, by); !slices.Equal(got, want) {
-			t.Errorf("%T overtakes the sessions %v, want %v", command, got, want)
+	for steps, lost := range map[string]bool{
+		"silence":                    false,
+		"edit":                       false,
+		"silence edit":               true,
+		"silence append":             true,
+		"silence edit renew":         true,
+		"silence edit acknowledge":   false,
+		"silence replace":            false,
+		"silence own-edit":           false,
+		"silence renew edit":         false,
+		"edit silence":               true,
+		"append silence":             true,
+		"edit silence renew":         true,
+		"edit renew silence":         false,
+		"edit own-edit silence":      false,
+		"own-edit edit silence":      true,
+		"edit lock silence":          false,
+		"lock edit unlock silence":   true,
+		"silence renew edit silence": true,
+	} {
+		for _, level := range []uint64{dfs.Level011, dfs.Level012} {
+			r := securedRig(t)
+			r.raiseTo(level)
+			session, other := r.must(&TakeLease{Seconds: 30}).ID, r.must(&TakeLease{Seconds: 30}).ID
+			file := RefOf(r.path("/f"))
+			file.Inode = r.must(&MakeNode{At: file, Session: session}).ID
+			write := func(session uint64) *Write {
+				return &Write{Target: Target{r.path("/f"), file.Inode}, Session: session, Edits: []dfs.Edit{{Op: dfs.OpResize}}}
+			}
+			for step := range strings.FieldsSeq(steps) {
+				l, _ := r.m.Freeze().leases.Get(session)
+				r.must(map[string]Command{
+					"silence":     &ExpireLease{session, l.Renewals, new(uint64)},
+					"renew":       &KeepOpen{Session: session},
+					"acknowledge": &KeepOpen{Session: session, Acknowledge: &file.Inode},
+					"edit":        write(other),
+					"own-edit":    write(session),
+					"append":      &PutFile{Path: r.path("/f"), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Terms: &dfs.Terms{Append: true}},
+					"replace":     &PutFile{Path: r.path("/f"), Replication: 1, ChunkSize: dfs.DefaultChunkSize, Overwrite: true},
+					"lock":        &LockFile{file, dfs.FileLock{Session: session, Kind: dfs.LockExclusive}},
+					"unlock":      &LockFile{file, dfs.FileLock{Session: session, Kind: dfs.LockNone}},
+				}[step])
+				r.m = restored(t, r.m)
+			}
+			t.Run(fmt.Sprint(level, " ", steps), func(t *testing.T) {
+				if r.t = t; lost && level == dfs.Level012 {
+					r.refused(dfs.Conflict, write(session))
+				} else {
+					r.must(write(session))
+				}
+			})
 		}
 	}
-	revoke := &ExpireLease{Token: silent, Renewals: 1, File: &file.Inode}
-	overtakes(write(other), access.Caller{})
-	r.must(revoke)
-	r.must(write(silent)) // it had no lock to lose
-
-	r.raiseTo(dfs.Level012)
-	overtakes(write(other), access.Caller{}, silent)
-	overtakes(write(other), r.key("reader", "read:/"))
-	overtakes(&PutFile{Path: r.path("/f"), Terms: &dfs.Terms{Append: true}}, access.Caller{}, silent, other)
-	overtakes(&PutFile{Path: r.path("/f"), Overwrite: true}, access.Caller{})
-	r.must(revoke)
-	r.m = restored(t, r.m)
-	overtakes(write(other), access.Caller{})
-	r.must(write(other))
-	r.refused(dfs.Conflict, write(silent))
-	r.must(&KeepOpen{Session: silent, Acknowledge: &file.Inode})
-	r.must(write(silent))
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
+	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -70,7 +72,28 @@ func (c *FinishSave) apply(tx *transaction) (Result, error) {
 	}
 	tx.tree.RetainPlaceholder(file, tx.clock)
 	tx.notifyCreated(path)
+	for _, p := range tx.open.PinsOf(file.ID) { // the event tells of all commits so far
+		tx.noteSaving(p.Session, file.ID, false)
+	}
 	return Result{}, nil
+}
+
+func (tx *transaction) noteSaving(session, inode uint64, saving bool) {
+	tx.markPin(session, inode, func(p *openfiles.Pin) { p.Saving = saving })
+}
+
+// finishAbandonedSave is FinishSave for a session that ends without one, as when its mount has died.
+func (tx *transaction) finishAbandonedSave(l *lease.Lease, inode uint64) {
+	p, _ := tx.open.PinOf(l.Token, inode)
+	if !p.Saving {
+		return
+	}
+	ender := tx.acting
+	if writer, err := tx.viewOf(l); err == nil { // the event names its key, unless that has ended
+		tx.acting = writer
+	}
+	_, _ = (&FinishSave{Target{cmp.Or(p.Path, dfs.Root), inode}}).apply(tx) // it fails only for what is no object any more
+	tx.acting = ender
 }
 
 // AwaitsFinish tells whether a FinishSave by the caller would have an effect.

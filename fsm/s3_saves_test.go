@@ -1,8 +1,10 @@
 package fsm
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -38,6 +40,64 @@ func TestAFileIsAnnouncedWhenItIsWhole(t *testing.T) {
 	r.must(&FinishSave{file})
 	if events := r.m.Freeze().Webhooks()[0].Events; len(events) != 1 || events[0].Size != 2 {
 		t.Errorf("the events are %+v", events)
+	}
+}
+
+func TestTheEndOfASessionFinishesItsSaves(t *testing.T) {
+	for steps, want := range map[string][]string{
+		"make expire":                    {"new 0"},
+		"make write expire":              {"new 2"},
+		"make write release":             {"new 2"},
+		"make write pin expire":          {"new 2"},
+		"make write finish expire":       {"new 2"},
+		"make finish write expire":       {"new 0", "new 2"},
+		"make write move expire":         {"moved 2", "moved 2"},
+		"make write delete expire":       nil,
+		"make write finish unpin expire": {"new 2"},
+		"make finish unpin pin expire":   {"new 0"},
+		"make write silence":             nil,
+	} {
+		r := savesRig(t, dfs.Level012)
+		r.must(&SetWebhook{Name: "hook", URL: "http://hook"})
+		r.must(r.setting(iam.SettingNotifications, someRule))
+		writer, file := r.key("writer", "write:/s3", "read:/s3"), r.ref("/s3/b/new")
+		session := r.as(writer, "", &TakeLease{Seconds: 30}).ID
+		for step := range strings.FieldsSeq(steps) {
+			switch l, _ := r.m.Freeze().leases.Get(session); step {
+			case "make":
+				file.Inode = r.as(writer, "", &MakeNode{At: file, Session: session, Unfinished: &Unfinished{}}).ID
+			case "write":
+				write := r.resizeOpen("/s3/b/new", 2)
+				write.Session = session
+				r.as(writer, "", write)
+			case "finish":
+				r.as(writer, "", &FinishSave{Target{Path: r.path("/s3/b/new")}})
+			case "pin":
+				r.as(writer, "", &KeepOpen{Session: session, Pin: []dfs.Ref{file}})
+			case "unpin":
+				r.as(writer, "", &KeepOpen{Session: session, Unpin: []uint64{file.Inode}})
+			case "move":
+				r.as(writer, "", r.move("/s3/b/new", "/s3/b/moved"))
+			case "delete":
+				r.as(writer, "", &RemoveName{At: file})
+			case "silence":
+				r.must(&ExpireLease{session, l.Renewals, new(uint64)})
+			case "expire":
+				r.must(&ExpireLease{Token: session, Renewals: l.Renewals})
+			case "release":
+				r.must(&EndLease{session})
+			}
+			r.m = restored(t, r.m)
+		}
+		var got []string
+		for _, e := range r.m.Freeze().Webhooks()[0].Events {
+			if strings.Contains(e.Name, "ObjectCreated") && e.Principal == string(writer.Key) {
+				got = append(got, fmt.Sprint(e.Key, " ", e.Size))
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: the writer has announced %q, want %q", steps, got, want)
+		}
 	}
 }
 

@@ -26,6 +26,7 @@ type Lease struct {
 	Key      dfs.KeyID // that holds it; "" for the operator
 	Seconds  int       // that it lasts without a sign of life
 	Renewals uint64
+	Silent   bool // a session that a leader has found past its time, and that was not renewed since
 	Lock
 	Pins   []Pin
 	Source dfs.Path // of a copy
@@ -192,6 +193,7 @@ func (l *Lease) code(x *document.Coder) {
 		document.SomeText(x, "key", &l.Key)
 		document.Number(x, "seconds", &l.Seconds, MaxSeconds)
 		document.SomeNumber(x, "renewals", &l.Renewals, math.MaxUint64)
+		document.SomeBool(x, "silent", &l.Silent)
 		document.Path(x, "path", &l.Path)
 		document.SomeText(x, "owner", &l.Owner)
 		document.SomeBool(x, "deep", &l.Deep)

@@ -24,6 +24,10 @@ const recordBytes = 160
 type Pin struct {
 	Inode, Session uint64
 	Path           dfs.Path // where it was opened; grants are judged by that once it is deleted. Zero when it may not be read then
+	// Missed is one more than the renewals that the session had when somebody else last edited the file.
+	// It is 0 if nobody has since the session wrote to the file or locked it.
+	Missed uint64
+	Saving bool // the session has made or changed the file, and no event has told of that
 }
 
 type pinKey struct{ session, inode uint64 }
@@ -88,7 +92,12 @@ func (t *Table) Pinned(session, inode uint64) bool {
 	return ok
 }
 
-// SetPin adds a pin, or changes its Path, and tells whether it is new.
+// PinOf returns the pin of a session on a file.
+func (t *Table) PinOf(session, inode uint64) (_ Pin, found bool) {
+	return t.pins.Get(Pin{Inode: inode, Session: session})
+}
+
+// SetPin adds or changes a pin, and tells whether it is new.
 func (t *Table) SetPin(p Pin) (added bool) {
 	old, replaced := t.pins.Set(p)
 	if t.pathBytes += int64(len(p.Path.String()) - len(old.Path.String())); !replaced {
@@ -176,5 +185,7 @@ func (p *Pin) code(x *document.Coder) {
 		document.Number(x, "inode", &p.Inode, math.MaxUint64)
 		document.Number(x, "session", &p.Session, math.MaxUint64)
 		document.Path(x, "path", &p.Path)
+		document.SomeNumber(x, "missed", &p.Missed, math.MaxUint64)
+		document.SomeBool(x, "saving", &p.Saving)
 	}
 }

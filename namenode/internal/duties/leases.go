@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 // full time.
 //
 // A session that is past its time becomes silent, and a renewal revives it. A silent session loses
-// what somebody asks for: one file with its locks, also by writing to it, or, if it is exclusive, its whole lease. Unasked, it ends:
+// what somebody asks for: one file with its locks, or, if it is exclusive, its whole lease. Unasked, it ends:
 //
 //   - if it is exclusive, when its root is deleted;
 //   - at once, if it has no open files;
@@ -51,6 +52,9 @@ func (d *leases) expire(clock func() time.Time) {
 			case silence <= time.Duration(l.Seconds)*time.Second:
 			case staysWhileSilent(s, l, silence):
 				silent[l.Token] = sign
+				if !l.Silent && s.Level() >= dfs.Level012 { // the state then takes the files from it that others edit
+					over = append(over, fsm.ExpireLease{Token: l.Token, Renewals: l.Renewals, File: new(uint64)})
+				}
 				if _, known := d.silentSessions()[l.Token]; !known {
 					d.logger.Info("a session is silent, and keeps its locks and open files; 'dfs lock release' ends it", "lease", l.Token, "owner", l.Owner)
 				}
@@ -132,22 +136,14 @@ func (d *Duties) EndIfSilent(tokens []uint64) {
 	}
 }
 
-// MakeWay ends the silent exclusive sessions whose leases would refuse a command. It also takes the file that the
-// command edits from silent sessions, which may come back with older writes to it.
+// MakeWay ends the silent exclusive sessions whose leases would refuse a command.
 func (d *Duties) MakeWay(command fsm.Command, request fsm.Asked) {
 	if len(d.leases.silentSessions()) == 0 {
 		return
 	}
-	var holders, overtaken []uint64
-	var inode uint64
-	d.leases.Read(func(s *fsm.State) {
-		holders = s.ExclusiveInTheWay(command, request.By)
-		inode, overtaken = s.SessionsOvertakenBy(command, request.By)
-	})
+	var holders []uint64
+	d.leases.Read(func(s *fsm.State) { holders = s.ExclusiveInTheWay(command, request.By) })
 	d.EndIfSilent(holders)
-	for _, session := range overtaken {
-		d.RevokeIfSilent(session, inode)
-	}
 }
 
 // RevokeIfSilent takes the locks on a file from a session, if that is silent. It tells whether it has
