@@ -2,7 +2,8 @@
 # Tests the Debian package on Debian 12's own kernel, systemd and Docker, in an emulated machine that boots, reboots and
 # loses its power. Nothing is installed on this machine.
 #
-# PARTS chooses among: kernel pause unit boots docker. SYSTEM names a directory that keeps Debian from one run to the next.
+# PARTS chooses among: kernel accepted pause unit boots docker. SEEDS is how many the part accepted runs.
+# SYSTEM names a directory that keeps Debian from one run to the next.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 # shellcheck source=scripts/release/lib.sh

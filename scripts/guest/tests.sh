@@ -42,6 +42,12 @@ test_kernel() {
   there 'for name in a b c; do dfs umount /mnt/$name; done'
 }
 
+# test_accepted has its cluster in the guest, since it stops the daemons and fills their disks.
+test_accepted() {
+  step "no accepted write is lost, with ${SEEDS:-2} fresh seeds"
+  there "./faces.test -test.v -test.timeout=0 -test.run=NoAcceptedWriteIsLost -kernel -faults=1s -binary=\$(command -v dfs) -rounds=${SEEDS:-2} -side-by-side=2"
+}
+
 revocations() { grep -c 'its delegation, which is revoked' "$work/outside.log" || true; }
 
 # opens_across NAME BOUND PAUSE RESUME replaces a file while the guest, which opens it all the time, is paused. The
@@ -188,4 +194,4 @@ start_outside
 power_on
 dfs_outside mkdir /photos
 dfs_outside admin key new photos --grant write:/photos 2>/dev/null | there 'umask 077; cat >/etc/dfs/photos.key'
-for part in ${PARTS:-kernel pause unit boots docker}; do "test_$part"; done
+for part in ${PARTS:-kernel accepted pause unit boots docker}; do "test_$part"; done
