@@ -15,7 +15,7 @@ type Config struct {
 	NoExec      bool          // refuse to run programs
 	AllowOther  bool          // let other local users in, as far as modes allow
 	AttrTimeout time.Duration // how long the changes of others may stay unseen
-	SpoolDir    string        // where changes wait that are not written in order; "" means os.TempDir
+	SpoolDir    string        // for changes that are not written in order, and for lost ones; "" means os.TempDir, and durableDir for the lost
 	SpoolSize   int64         // bytes in there at most; 0 means DefaultSpoolSize
 	Logger      hclog.Logger  // is told why a program got an error; nil logs nothing
 
@@ -55,6 +55,7 @@ type Config struct {
 	// own mount cannot exit until umount -f.
 	Standalone bool
 
+	savedDir   string        // takes the lost changes
 	round      time.Duration // of the background tasks; 0 means defaultRound
 	sessionTTL time.Duration // 0 means defaultSessionTTL
 	queueDelay time.Duration // see delegation.Config, also for the next and the last two

@@ -68,7 +68,9 @@ type fileSystem struct {
 	watched  atomic.Uint64 // the log index up to which changes were taken in; 0 for none
 	stopped  atomic.Bool   // by Config.Stop
 	outages  outage.Monitor
-	running  sync.WaitGroup // work that no request waits for
+
+	drainReason atomic.Pointer[string] // see reasonAttribute; may be nil
+	running     sync.WaitGroup         // work that no request waits for
 
 	backlogged atomic.Int64 // bytes in the backlogs of all files
 }
@@ -114,7 +116,7 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 	fs.session.files = sessionFilesOf(config)
 	fs.orphans.nodes, fs.orphans.session = fs.nodes, fs.session
 	fs.files = &openfile.Mount[file]{
-		Life: life, Go: fs.running.Go, Log: fs.log, Client: c, Drafts: fs.session.extra, SpoolDir: config.SpoolDir,
+		Life: life, Go: fs.running.Go, Log: fs.log, Client: c, Drafts: fs.session.extra, SavedDir: config.savedDir,
 		Scratch: client.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)).WithClusterChunks(),
 		Outages: &fs.outages, Nodes: fs.nodes, Cluster: fs.cluster, Session: fs.session, Writeback: config.Writeback,
 		Restat: fs.restat, Collect: fs.collectMapped, Discarded: fs.dropAttributes,

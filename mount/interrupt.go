@@ -4,12 +4,15 @@ package mount
 
 import (
 	"context"
+	"errors"
 	"syscall"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
 )
 
 // The kernel reports every signal to a thread that waits for the mount. Programs expect no EINTR from a
@@ -24,7 +27,24 @@ var errTimedOut = dfs.Errorf(dfs.Timeout, "the cluster has been unavailable for 
 
 // serve answers a request of the kernel with the error of do.
 func (fs *fileSystem) serve(in *fuse.InHeader, do func(context.Context) error) fuse.Status {
-	return fs.status(fs.await(in.Pid, do))
+	return fs.status(fs.await(in.Pid, func(ctx context.Context) error {
+		err := do(ctx)
+		if err != syscall.ESTALE && client.CodeOf(err) != client.ErrConflict {
+			return err
+		}
+		if n := fs.nodes.Get(in.NodeId); n != nil && isHidden(ctx, fs.c, fs.nodes.Info(n).Path) {
+			return dfs.Errorf(dfs.Forbidden, "the key has no grant for %s any more", fs.nodes.Info(n).Path)
+		}
+		return err
+	}))
+}
+
+// isHidden tells whether the key has no right at a path. The cluster then calls its inode stale, as if that were deleted.
+func isHidden(ctx context.Context, c *client.Client, path string) bool {
+	if _, err := c.Inodes().Stat(ctx, client.Ref{Name: path}); !errors.Is(err, client.ErrNotFound) || !outage.IsRefusal(err) {
+		return false
+	}
+	return errors.Is(c.Preflight(ctx).Put(path, client.Amount{}, true), client.ErrForbidden) // a key that may only add sees no file either
 }
 
 // await calls do with a context that ends when the thread gives up, or when it has waited through an outage

@@ -267,18 +267,22 @@ func (fs *fileSystem) Rename(_ <-chan struct{}, in *fuse.RenameIn, oldName, newN
 	})
 }
 
-// prepareMove stores all that a file must have when it appears under its new name.
+// prepareMove stores all that a file or a tree must have when it appears under its new name.
 func (fs *fileSystem) prepareMove(ctx context.Context, from, to name, how openfile.Naming) error {
-	if err := fs.settle(ctx, fs.nodes.Child(from), how); err != nil {
+	moved := fs.nodes.Child(from)
+	if err := fs.settle(ctx, moved, how); err != nil {
+		return openfile.NeverStale(err)
+	}
+	if err := fs.files.PublishBelow(ctx, moved, how); err != nil {
 		return openfile.NeverStale(err)
 	}
 	if fs.nodes.LostAt(from) {
 		return syscall.EIO
 	}
-	if err := fs.storeInherited(ctx, fs.nodes.Child(from), to.Dir); err != nil {
+	if err := fs.storeInherited(ctx, moved, to.Dir); err != nil {
 		return err
 	}
-	return fs.storeLongName(ctx, fs.nodes.Child(from), to.Name)
+	return fs.storeLongName(ctx, moved, to.Name)
 }
 
 // storeLongName comes before a node, which may be nil, gets a name. Those that it no longer has are dropped then.

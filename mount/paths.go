@@ -161,7 +161,7 @@ func (fs *fileSystem) lookupFirst(ctx context.Context, thread uint32, at name) (
 func (fs *fileSystem) missingByPath(ctx context.Context, at name) bool {
 	dir, err := fs.c.Inodes().Stat(ctx, client.Ref{Name: fs.nodes.Info(at.Dir).Path})
 	if errors.Is(err, client.ErrNotFound) {
-		return at.Dir.ID != inodes.RootID
+		return at.Dir.ID != inodes.RootID && !isHidden(ctx, fs.c, fs.nodes.Info(at.Dir).Path)
 	}
 	if err != nil || !dir.IsDir() {
 		return false

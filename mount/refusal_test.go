@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -81,6 +82,10 @@ func TestARefusalDropsNoAcceptedWrite(t *testing.T) {
 	b.runRefusing("grant", "failed", failedCallsLeaveNothing)
 	b.runRefusing("grant", "reported", aReportedLossStoresNothing)
 	b.runRefusing("quota", "rotated", aLogIsRotated)
+	b.runRefusing("quota", "published", aTreeIsNotPublishedWithoutItsContent)
+	b.runRefusing("grant", "umount", umountSaysWhyAndWhere)
+	b.runRefusing("quota", "umount", umountSaysWhyAndWhere)
+	b.runRefusing("all-grants", "denied", everyCallIsDenied)
 	b.runRefusing("quota", "read", refusedWritesAreRead)
 	b.runRefusing("quota", "freed", refusedDraftIsFreed)
 	b.runRefusing("all-grants", "deleted", hiddenFilesAreKept)
@@ -313,6 +318,66 @@ func aLogIsRotated(r refusing) {
 	r.end()
 	must(r.t, log.Close())
 	r.shows(r.two+"/log.1", "synced and held")
+}
+
+// aTreeIsNotPublishedWithoutItsContent is "job >tmp/sub/out; mv tmp final".
+func aTreeIsNotPublishedWithoutItsContent(r refusing) {
+	must(r.t, os.MkdirAll(r.one+"/tmp/sub", 0o755), os.Mkdir(r.one+"/beside", 0o755), os.Mkdir(r.one+"/early", 0o755))
+	must(r.t, write(r.open(r.one+"/early/open", os.O_CREATE|os.O_WRONLY), "unsynced"), os.Rename(r.one+"/early", r.one+"/done"))
+	r.stored(r.root+"/done/open", "unsynced")
+	f := r.open(r.one+"/tmp/sub/out", os.O_CREATE|os.O_WRONLY)
+	must(r.t, write(f, "result"))
+	r.begin()
+	r.refused("close", f.Close(), r.errno)
+	r.refused("a rename", os.Rename(r.one+"/tmp", r.one+"/final"), r.errno)
+	r.refused("an exchange", unix.Renameat2(unix.AT_FDCWD, r.one+"/beside", unix.AT_FDCWD, r.one+"/tmp", unix.RENAME_EXCHANGE), r.errno)
+	must(r.t, os.Rename(r.one+"/beside", r.one+"/other"))
+	r.end()
+	must(r.t, os.Rename(r.one+"/tmp", r.one+"/final"))
+	r.stored(r.root+"/final/sub/out", "result")
+}
+
+func umountSaysWhyAndWhere(r refusing) {
+	f := r.open(r.one+"/output", os.O_CREATE|os.O_WRONLY)
+	must(r.t, write(f, "result"))
+	r.begin()
+	r.refused("close", f.Close(), r.errno)
+	said := fmt.Sprint(mount.Unmount(r.one, false))
+	causes := map[syscall.Errno][]string{syscall.EDQUOT: {"quota of " + r.root}, syscall.EACCES: {"needs the grant", "loses all but"}}
+	for _, want := range append(causes[r.errno], "changes of "+r.root+"/output", "save them in "+r.spool) {
+		if !strings.Contains(said, want) {
+			r.t.Errorf("umount does not say %q: %s", want, said)
+		}
+	}
+	r.end()
+	must(r.t, r.sync(r.one))
+}
+
+func everyCallIsDenied(r refusing) {
+	r.put(r.root+"/f", "old")
+	r.put(r.root+"/sub/f", "old")
+	dirs := []string{r.one, r.one + "/sub"}
+	for _, dir := range dirs {
+		r.shows(dir+"/f", "old")
+	}
+	f := r.open(r.one+"/sub/f", os.O_RDWR)
+	r.begin()
+	for _, dir := range dirs {
+		for call, err := range map[string]error{
+			"read": errorOf(os.ReadFile(dir + "/f")), "write": writeFile(dir+"/f", "new"), "create": writeFile(dir+"/new", ""),
+			"list": errorOf(os.ReadDir(dir)), "stat": errorOf(os.Stat(dir + "/unknown")), "mkdir": os.Mkdir(dir+"/d", 0o755),
+			"unlink": syscall.Unlink(dir + "/f"), "rename": syscall.Rename(dir+"/f", dir+"/g"), "chmod": os.Chmod(dir+"/f", 0o600),
+		} {
+			r.refused(call+" in "+dir, err, syscall.EACCES)
+		}
+	}
+	r.refused("fchmod", f.Chmod(0o600), syscall.EACCES)
+	r.refused("ftruncate", f.Truncate(1), syscall.EACCES)
+	r.refused("flock", flock(f, syscall.LOCK_EX), syscall.EACCES)
+	r.end()
+	for _, dir := range dirs {
+		r.shows(dir+"/f", "old")
+	}
 }
 
 // hasSaved compares the local files of the first mount.

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -28,12 +27,7 @@ const (
 	typeName    = "dfs"     // the kernel shows it as fuse.dfs
 	maxRequest  = 1 << 20   // bytes of one read or write; the kernel allows no more
 	maxInFlight = 128 << 20 // bytes of all requests that are being served
-	// drainAttribute is an extended attribute of the root whose reader waits for all writes.
-	drainAttribute = "security.dfs-drain"
 )
-
-// drainErrors are those with which drainAttribute tells of a lost file. Others come from the kernel.
-var drainErrors = []error{syscall.EIO, syscall.EDQUOT, syscall.ENOSPC, syscall.EINTR}
 
 // Serve mounts, calls ready, and returns when the mount is gone. When ctx ends the directory is
 // unmounted at once, all writes are committed, and files that are open are served until they are closed.
@@ -188,6 +182,7 @@ func (c *Config) prepare() (err error) {
 	if (c.AllowDevices || c.AllowSetID) && os.Geteuid() != 0 {
 		return dfs.Errorf(dfs.Forbidden, "only root can mount with --allow-devices or --allow-setid")
 	}
+	spoolGiven := c.SpoolDir != ""
 	c.Dir, c.SpoolDir = resolve(c.Dir), resolve(cmp.Or(c.SpoolDir, os.TempDir()))
 	_, occupied := mountedAt(c.Dir)
 	if occupied && !c.Replace {
@@ -199,6 +194,10 @@ func (c *Config) prepare() (err error) {
 	}
 	if !occupied && !onPlaceholder && !isDirectory(c.Dir) {
 		return dfs.Errorf(dfs.NotFound, "there is no local directory %s to mount on; make it first", c.Dir)
+	}
+	c.savedDir = c.SpoolDir
+	if !spoolGiven { // also if it is read-only, which a remount can change
+		c.savedDir = cmp.Or(durableDir(c.Dir, stateDirs(os.Geteuid())), c.SpoolDir)
 	}
 	if c.ReadOnly && !occupied {
 		return nil
@@ -279,10 +278,9 @@ func Unmount(dir string, lazy bool) error {
 	if _, ok := mountedAt(dir); !ok {
 		return dfs.Errorf(dfs.NotFound, "no cluster is mounted at %s; `findmnt -t fuse.dfs` lists the mounts", dir)
 	}
-	if !lazy { // wait for all that was written; a dead mount has nothing
-		_, err := unix.Getxattr(dir, drainAttribute, nil)
-		if slices.Contains(drainErrors, err) {
-			return dfs.Errorf(dfs.Unavailable, "some writes to %s are not stored (%w); the log of the mount says why. It is still mounted. If the cluster is unreachable, they are kept until it is back; a loss or a refusal is reported once. Repeat the command to unmount, which saves refused writes in --spool-dir", dir, err)
+	if !lazy {
+		if err := drain(dir); err != nil {
+			return err
 		}
 	}
 	// A mount answers this without asking the cluster. Nobody has any use of one that is dead.

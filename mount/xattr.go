@@ -3,9 +3,7 @@
 package mount
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -14,7 +12,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
-	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
 const aliveAttribute = "security.alive" // is read to learn whether the process of a mount still runs
@@ -35,12 +32,8 @@ func fill(dest, data []byte) (uint32, fuse.Status) {
 
 // GetXAttr implements fuse.RawFileSystem.
 func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string, dest []byte) (uint32, fuse.Status) {
-	if name == drainAttribute && in.NodeId == inodes.RootID {
-		status := fs.serve(in, func(ctx context.Context) error { return fs.files.Sync(ctx, openfile.Unmounter) })
-		if !status.Ok() && !slices.Contains(drainErrors, error(syscall.Errno(status))) {
-			status = fuse.EIO
-		}
-		return 0, cmp.Or(status, fuse.ENOATTR)
+	if (name == drainAttribute || name == reasonAttribute) && in.NodeId == inodes.RootID {
+		return fs.serveDrain(in, name, dest)
 	}
 	attribute, status := attributeOf(name)
 	if !status.Ok() && !posix.IsACL(name) {

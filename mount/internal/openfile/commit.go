@@ -119,20 +119,24 @@ const (
 	Replacing               // it is moved over another file
 )
 
-// Publish commits before a file gets a name. Otherwise a program that renames before it closes, or that ignores
+// Publish commits before a file, or a directory above it, gets a name. Otherwise a program that renames before it closes, or that ignores
 // the error of close, would publish a file without its content. A held log can be rotated all the same.
 func (f *File[F]) Publish(how Naming) error {
 	if f.State() == Lost {
 		return syscall.EIO
 	}
 	err := f.CommitIfOpen()
-	if f.State() != Held || how == Linked || f.draft.Entry().Size == 0 {
-		return err
-	}
-	if f.appends || how == Moved && f.AnyHandle(func(h *Handle) bool { return h.Writable }) {
+	if f.State() == Held && how != Linked && f.isLog(how) {
 		return nil
 	}
 	return err
+}
+
+// isLog tells rotation from publication. A file that a program still appends to is a log. With only one of those
+// two signs it may be the output of a job, so it must have stored content, and must destroy no other file.
+func (f *File[F]) isLog(how Naming) bool {
+	open := f.AnyHandle(func(h *Handle) bool { return h.Writable })
+	return f.appends && open || (f.appends || open) && how == Moved && f.draft.Entry().Size > 0
 }
 
 // DeferAttributes has attributes go with the first commit of a new file, as tar and cp set them. It tells

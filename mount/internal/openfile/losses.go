@@ -175,7 +175,14 @@ func (f *File[F]) Abandon() error {
 	}
 	cause := cmp.Or(f.cause, error(dfs.Errorf(dfs.Unavailable, "the mount has ended")))
 	_ = f.Lose(cause) // the result says more
-	return fmt.Errorf("the changes of %s are not stored; the log of the mount says where they are saved: %w", f.path(), cause)
+	outcome := "they are saved in " + f.saved
+	switch {
+	case f.saved == "":
+		outcome = "they are lost"
+	case strings.HasSuffix(f.saved, incompleteSuffix):
+		outcome = "some are lost, and the others are saved in " + f.saved
+	}
+	return fmt.Errorf("the changes of %s are not stored; %s: %w", f.path(), outcome, cause)
 }
 
 // LoseUpload records that the cluster has not stored a whole new file, and saves its content unless that is nil.
@@ -196,11 +203,12 @@ func (f *File[F]) save(cause error, write func(io.WriterAt) ([]client.Range, err
 }
 
 // save has bytes of the file with a name written into a sparse local file, and returns that. It makes one if local is "".
+// If some bytes are missing there, its name says so: they read as zeros, like those that were never written.
 func (m *Mount[F]) save(local, name string, cause error, write func(io.WriterAt) ([]client.Range, error)) string {
 	var file *os.File
 	var err error
 	if local == "" {
-		file, err = os.CreateTemp(m.SpoolDir, fmt.Sprintf("%s%.40s-*", savedPrefix, path.Base(name)))
+		file, err = os.CreateTemp(m.SavedDir, fmt.Sprintf("%s%.40s-*", savedPrefix, path.Base(name)))
 	} else {
 		file, err = os.OpenFile(local, os.O_WRONLY|syscall.O_NOFOLLOW, 0)
 	}
@@ -208,14 +216,29 @@ func (m *Mount[F]) save(local, name string, cause error, write func(io.WriterAt)
 		m.Log.Error("changes of a file were dropped, and could not be saved", "path", name, "error", cause, "save_error", err)
 		return local
 	}
+	local = file.Name()
 	ranges, err := write(file)
-	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
-		m.Log.Error("changes of a file were dropped, and only some are saved", "path", name, "saved", file.Name(), "ranges", describeRanges(ranges), "error", cause, "save_error", err)
-	} else {
-		m.Log.Error("changes of a file were not stored, and are saved", "path", name, "saved", file.Name(), "ranges", describeRanges(ranges), "error", cause)
+	err = errors.Join(err, file.Sync(), file.Close())
+	if err != nil && !strings.HasSuffix(local, incompleteSuffix) && os.Rename(local, local+incompleteSuffix) == nil {
+		local += incompleteSuffix
 	}
-	return file.Name()
+	if err = errors.Join(err, syncDir(m.SavedDir)); err != nil {
+		m.Log.Error("changes of a file were dropped, and only some are saved", "path", name, "saved", local, "ranges", describeRanges(ranges), "error", cause, "save_error", err)
+	} else {
+		m.Log.Error("changes of a file were not stored, and are saved", "path", name, "saved", local, "ranges", describeRanges(ranges), "error", cause)
+	}
+	return local
 }
+
+func syncDir(name string) error {
+	dir, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+const incompleteSuffix = ".incomplete"
 
 // savedPrefix begins the name of each file with lost bytes. The manual and the mounter of Kubernetes know it.
 const savedPrefix = "dfs-saved-"

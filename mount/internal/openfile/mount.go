@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -41,7 +42,7 @@ type Mount[F any] struct {
 	Client   *client.Client
 	Drafts   DraftCalls
 	Scratch  *client.Scratch
-	SpoolDir string
+	SavedDir string // takes the bytes that are lost
 	Outages  *outage.Monitor
 	Nodes    *inodes.Table[F]
 	Cluster  *delegation.Delegator
@@ -99,19 +100,53 @@ func (m *Mount[F]) commitAll(ctx context.Context) (err, refusal error) {
 		if err != nil && f.late.Load() != nil { // it may be waiting for room
 			continue
 		}
-		_, dirty, _ := m.Nodes.Ages(f.Node)
-		written := dirty > 0 || f.AnyHandle(func(h *Handle) bool { return h.Writable })
-		if !written || ctx.Err() != nil {
+		if !f.mayHaveChanges() || ctx.Err() != nil {
 			continue
 		}
 		err = cmp.Or(err, m.Collect(ctx, f.Node))
 		if failure := f.InTurn(ctx, f.CommitIfOpen); f.State() == Held {
-			refusal = cmp.Or(refusal, failure)
+			refusal = cmp.Or(refusal, f.asHeld(failure))
 		} else {
 			err = cmp.Or(err, failure)
 		}
 	}
 	return cmp.Or(ctx.Err(), err), refusal
+}
+
+// ErrHeld is wrapped by the error for a file that is Held, when all files are committed.
+var ErrHeld = errors.New("the cluster refuses the changes")
+
+func (f *File[F]) asHeld(failure error) error {
+	if failure == nil {
+		return nil
+	}
+	return fmt.Errorf("%w of %s: %w", ErrHeld, f.path(), failure)
+}
+
+// mayHaveChanges needs no turn. Those of a mapping may still be in the kernel.
+func (f *File[F]) mayHaveChanges() bool {
+	_, dirty, _ := f.m.Nodes.Ages(f.Node)
+	return dirty > 0 || f.AnyHandle(func(h *Handle) bool { return h.Writable })
+}
+
+// PublishBelow is File.Publish for all files in and below a node, which may be nil or no directory.
+func (m *Mount[F]) PublishBelow(ctx context.Context, dir *inodes.Node[F], how Naming) error {
+	if dir == nil || !m.Nodes.Info(dir).IsDir() {
+		return nil
+	}
+	inode := m.Nodes.Info(dir).Inode
+	for _, f := range m.files() {
+		if !f.mayHaveChanges() || !slices.Contains(m.Nodes.Lineage(m.Nodes.Above(f.Node)), inode) {
+			continue
+		}
+		if err := m.Collect(ctx, f.Node); err != nil {
+			return err
+		}
+		if err := f.InTurn(ctx, func() error { return f.Publish(how) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Sync is CommitAll that also reports what was lost since the audience has last asked. The Unmounter hears of the

@@ -86,11 +86,11 @@ func newRig(t *testing.T, cluster *inproc.Cluster, operator *client.Client, key 
 	r.must(err)
 	var running sync.WaitGroup
 	m := &Mount[struct{}]{
-		Life: r.ctx, Go: running.Go, Log: hclog.NewNullLogger(), Client: c, Drafts: r.session.calls, SpoolDir: t.TempDir(),
+		Life: r.ctx, Go: running.Go, Log: hclog.NewNullLogger(), Client: c, Drafts: r.session.calls, SavedDir: t.TempDir(),
 		Outages: new(outage.Monitor), Nodes: inodes.NewTable[struct{}](root, time.Hour, nil), Session: r.session,
 		Collect: func(context.Context, *inodes.Node[struct{}]) error { return nil }, Discarded: func(uint64) {},
 	}
-	m.Scratch = client.NewScratch(m.SpoolDir, 1<<30, 1)
+	m.Scratch = client.NewScratch(m.SavedDir, 1<<30, 1)
 	m.Cluster = delegation.New(r.ctx, nil, nil, delegation.Config{Log: m.Log, Go: m.Go, Clock: func() time.Duration { return 0 }, Outages: m.Outages, Off: true})
 	t.Cleanup(m.Close)
 	r.File, r.h = r.open(m, "f")
@@ -170,7 +170,7 @@ func (r *rig) stored() string {
 }
 
 func (r *rig) saved() (content string) {
-	names, err := filepath.Glob(r.m.SpoolDir + "/" + savedPrefix + "*")
+	names, err := filepath.Glob(r.m.SavedDir + "/" + savedPrefix + "*")
 	r.must(err)
 	for _, name := range names {
 		data, err := os.ReadFile(name)
@@ -294,6 +294,12 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			r.allow()
 			return r.Sync(r.h)
 		}, [...]string{"ok Clean 012Z -", "fails Lost 012Z ...AB", "fails Lost 012Z ...AB", "fails Lost Z12Z ...AB"}},
+		{"another writer at the start of that silence", func(r *rig) error {
+			r.overtake(3)
+			time.Sleep(silence)
+			r.allow()
+			return r.Sync(r.h)
+		}, [...]string{"ok Clean 012Z -", "fails Lost 012Z ...AB", "fails Lost 012Z ...AB", "fails Lost Z12Z ...AB"}},
 		{"a synchronous write after that", func(r *rig) error {
 			time.Sleep(silence)
 			r.overtake(3)
@@ -326,6 +332,10 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			[...]string{"ok Clean 0123 -", "ok Clean 012AB -", "fails Held 0123 -", lost}},
 		{"a rename to a free name", func(r *rig) error { return r.Publish(Moved) },
 			[...]string{"ok Clean 0123 -", "ok Clean 012AB -", "ok Held 0123 -", lost}},
+		{"a rename of a closed file", func(r *rig) error {
+			_ = r.close() // as a shell does
+			return r.Publish(Moved)
+		}, [...]string{"ok Closed 0123 -", "ok Closed 012AB -", "fails Held 0123 -", ended}},
 		{"an unlink, and a read", func(r *rig) error {
 			r.remove(r.operator)
 			r.Removed()
@@ -448,6 +458,57 @@ func TestChunksThatWereSentAheadAreSaved(t *testing.T) {
 		r.overtake(0)
 		if err := r.Sync(r.h); err == nil || r.saved() != content || r.stored() != "Z123" {
 			r.t.Errorf("%d bytes are saved, and %d stored: %v", len(r.saved()), len(r.stored()), err)
+		}
+	})
+}
+
+func TestOnlyAHeldLogGetsANewName(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		for _, test := range []struct {
+			appends, open, stored bool
+			allowed               []Naming
+		}{
+			{true, true, true, []Naming{Moved, Replacing}},
+			{true, true, false, []Naming{Moved, Replacing}},
+			{true, false, true, []Naming{Moved}},
+			{false, true, true, []Naming{Moved}},
+			{true, false, false, nil},
+			{false, true, false, nil},
+			{false, false, true, nil},
+			{false, false, false, nil},
+		} {
+			r := next()
+			if !test.stored {
+				r.must(r.Truncate(r.ctx, r.h, 0))
+			}
+			r.must(r.write(Write{Data: []byte("line"), Appends: test.appends}))
+			r.refuse()
+			if !test.open {
+				_ = r.close() // as a shell does
+			}
+			allowed := slices.DeleteFunc([]Naming{Linked, Moved, Replacing}, func(how Naming) bool { return r.Publish(how) != nil })
+			if !slices.Equal(allowed, test.allowed) || r.State() != Held {
+				r.t.Errorf("%+v allows %v in the state %d", test, allowed, r.State())
+			}
+		}
+	})
+}
+
+// Without its key, a mount cannot read back the chunks that it has sent ahead.
+func TestASavedFileThatLacksBytesSaysSo(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		content := strings.Repeat("0123456789", 1<<20)
+		r.must(r.write(Write{Data: []byte(content)}))
+		time.Sleep(time.Second)
+		r.must(errorOf(admin.New(r.operator).DisableKey(r.ctx, r.key, true)))
+		err := errors.Join(r.m.Finish(r.ctx), r.Abandon())
+		names, _ := filepath.Glob(r.m.SavedDir + "/*.incomplete")
+		if len(names) != 1 || !strings.Contains(fmt.Sprint(err), "some are lost, and the others are saved in "+names[0]) {
+			r.t.Errorf("%q are marked: %v", names, err)
+		}
+		if saved := r.saved(); len(saved) != len(content) || !strings.HasSuffix(content, strings.TrimLeft(saved, "\x00")) {
+			r.t.Errorf("the %d saved bytes are not the end of the file", len(saved))
 		}
 	})
 }
