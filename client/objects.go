@@ -131,6 +131,8 @@ type PutObjectOptions struct {
 	UploadOptions
 	Match ObjectMatch // of the current version; without one it is ErrNoSuchKey
 	Lock  ObjectLock  // without a Mode, the bucket's default retention applies
+
+	source dfs.VersionID // see dfs.ObjectTerms
 }
 
 // Put is Client.Upload for an object. Its ETag and its metadata are attributes.
@@ -150,7 +152,7 @@ func (b Bucket) Compose(ctx context.Context, key string, parts []Part, options P
 // store has write make an object.
 func (b Bucket) store(key string, options PutObjectOptions, write func(name string, options UploadOptions) (UploadResult, error)) (UploadResult, error) {
 	lock := dfs.ObjectLock{Retention: Retention{options.Lock.Mode, options.Lock.Until}.inside(), Hold: options.Lock.Hold}
-	terms := &dfs.ObjectTerms{Key: key, Match: options.Match.inside(), Lock: lock}
+	terms := &dfs.ObjectTerms{Key: key, Match: options.Match.inside(), Lock: lock, Source: options.source}
 	if err := terms.Check(); err != nil { // it would spoil a batch that others share
 		return UploadResult{}, outcome(err)
 	}
@@ -171,6 +173,12 @@ func (b Bucket) Restore(ctx context.Context, key, version string) (UploadResult,
 	if file != nil {
 		defer file.Close() // only read from
 		options.editing(o.Entry)
+		if options.source, _ = dfs.ParseVersionID(o.VersionID); options.source != 0 && o.Size > 0 {
+			if made, err := b.Compose(ctx, key, nil, options); CodeOf(err) != ErrConflict && CodeOf(err) != ErrInvalid {
+				return made, err
+			}
+		}
+		options.source = 0 // which is refused below dfs.Level012. There only whole chunks are shared, and holes become zeros
 		parts = append(parts, Part{File: file, Length: file.Size()})
 	}
 	return b.Compose(ctx, key, parts, options)

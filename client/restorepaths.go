@@ -39,7 +39,7 @@ func (c *Client) RestoreParents(ctx context.Context, from, to string) error {
 	if below, within := strings.CutPrefix(dir, top+"/"); within && strings.HasPrefix(inside, below+"/") {
 		old, err := c.Lstat(ctx, path.Join(SnapshotPath(top, snapshot), below))
 		if err == nil {
-			permissions = old.Attributes.packed.Permissions()
+			permissions = old.Attributes.packed.OfParent()
 		} else if !dfs.Hidden(err) {
 			return err
 		}

@@ -503,3 +503,16 @@ func TestGrantsAloneAllocateNothing(t *testing.T) {
 		t.Errorf("%g allocations", n)
 	}
 }
+
+func TestAWriteWithASourceNeedsToReadIt(t *testing.T) {
+	r := policyRig(t)
+	r.raiseTo(dfs.Level012)
+	k := r.key("k", "write:/")
+	r.must(&SetBucket{r.path("/s3/b"), dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	r.must(r.setting(iam.SettingPolicy, policy("Deny k s3:GetObjectVersion b/secret/*")))
+	for key, want := range map[string]dfs.Code{"open/f": "", "secret/f": dfs.Forbidden, "open/none": dfs.NoSuchVersion} {
+		put := r.putWith("/s3/b", key)
+		put.Terms.Object.Source = dfs.NullVersion
+		r.as(k, want, put)
+	}
+}

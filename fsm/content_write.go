@@ -24,6 +24,7 @@ type destination struct {
 	consumed   *tree.Inode
 	file       *tree.Inode // from draft, without the new chunks
 	slot       tree.Slot   // of a write by key
+	source     *tree.Inode // the version whose content it gets, or nil
 }
 
 // payload is what an upload brings.
@@ -174,12 +175,19 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	if err := tx.checkLength(d, file, c); err != nil {
 		return err
 	}
+	if d.source != nil && c.chunks > 0 {
+		return dfs.Errorf(dfs.Invalid, "a write with a source brings no content")
+	}
 	attributes, err := file.Attributes().Change(d.Attributes, tx.outdatedAttributes(file))
 	if err == nil && !d.inPlace {
 		attributes, err = tx.inherit(attributes, d.Old)
 	}
 	if err != nil {
 		return err
+	}
+	if d.source != nil {
+		*file = d.source.Likeness()
+		c = payload{}
 	}
 	file.SetAttributes(attributes)
 	file.MTime, file.Size, file.ChunkSize = tx.clock, file.Size+c.size, max(file.ChunkSize, int32(c.chunkSize))
@@ -229,7 +237,7 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		return tx.publishDirectory(d, path)
 	}
 	file := d.file
-	if tx.store.HandOver(sealed); !tx.extends(d) {
+	if tx.store.HandOver(sealed); !tx.extends(d) && d.source == nil {
 		tx.setContent(file, slices.Concat(file.Chunks(), sealed))
 	}
 	if d.inPlace {
@@ -242,7 +250,12 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		}
 		tx.clearSlot(&d.slot)
 		tx.emitParents(path.Parent(), len(d.Missing))
-		tx.tree.Supersede(d.Place, file, tree.Supersession{Now: tx.clock, Implicit: d.Implicit, Lock: orZero(d.Object).Lock})
+		how := tree.Supersession{Now: tx.clock, Implicit: d.Implicit, Lock: orZero(d.Object).Lock}
+		if d.source != nil {
+			file = tx.tree.Revive(d.Place, file, how)
+		} else {
+			tx.tree.Supersede(d.Place, file, how)
+		}
 	}
 	if d.unfinished {
 		tx.emitContent(path, d.Old)

@@ -92,7 +92,9 @@ func levelOfTail(terms, anchor bool) uint64 {
 }
 
 func levelOfTerms(terms *dfs.Terms) uint64 {
-	if orZero(terms).Object != nil {
+	if object := orZero(terms).Object; object != nil && object.Source != 0 {
+		return dfs.Level012
+	} else if object != nil {
 		return ObjectsLevel
 	}
 	return levelOfTail(terms != nil, orZero(terms).Anchor != 0)

@@ -22,6 +22,10 @@ func (d *driver) object(s *State) Command {
 	retention := dfs.Retention{Mode: []string{dfs.Governance, dfs.Compliance}[d.rng.IntN(2)], Until: d.now.Add(time.Duration(d.rng.IntN(3000)) * time.Second).UnixMilli()}
 	release := Release{Bypass: d.chance(3), Timely: !d.chance(4)}
 	terms := &dfs.Terms{Attributes: attributes(d.t, "etag", "x"), Object: &dfs.ObjectTerms{Key: ref.Key, Lock: sometimes(d, 2, dfs.ObjectLock{Retention: retention, Hold: d.chance(4)})}}
+	if s.level >= dfs.Level012 && ref.Version != 0 && d.chance(4) {
+		terms.Object.Source = ref.Version
+		return &PutFile{Path: bucket, Replication: 1, ChunkSize: testChunkSize, Overwrite: true, Terms: terms}
+	}
 	if put, ok := d.put(s).(*PutFile); ok && d.chance(3) {
 		put.Path, put.Terms, put.Overwrite = bucket, terms, true
 		return put

@@ -107,6 +107,11 @@ func (tx *transaction) objectDestination(bucket dfs.Path, overwrite bool, terms 
 	if d.slot.Current != nil && !overwrite {
 		return d, dfs.Errorf(dfs.Exists, "%.200q exists in %s; ask for overwrite to replace it", ref.Key, bucket)
 	}
+	if ref.Version = d.Object.Source; ref.Version != 0 {
+		if d.source = tx.tree.Version(&d.slot, ref.Version); d.source == nil || d.source.Directory || d.source.IsDeleteMarker() {
+			return d, ref.missing()
+		}
+	}
 	var path dfs.Path
 	if d.Place, path, err = tx.tree.Claim(&d.slot); err != nil {
 		return d, err

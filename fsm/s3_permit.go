@@ -70,6 +70,9 @@ func (v View) demandObjectWrite(path dfs.Path, overwrite bool, t *dfs.Terms) (er
 		err = cmp.Or(err, v.demandObject(action, right, path, t.Object.Key, slot.Current))
 	}
 	demand(iam.PutObject, right)
+	if t.Object.Source != 0 {
+		err = cmp.Or(err, v.demandObject(iam.GetObjectVersion, dfs.RightRead, path, t.Object.Key, v.state.tree.Version(&slot, t.Object.Source)))
+	}
 	if t.Object.Lock.Mode != "" {
 		demand(iam.PutObjectRetention, dfs.RightWrite)
 	}

@@ -22,7 +22,7 @@ func (r *restore) parentsOf(ctx context.Context, a *archive.Archive, point *arch
 			}
 			if dst == dir && path.Base(path.Join(point.Dir, above.Path)) == path.Base(dir) {
 				if e := findEntry(ctx, a, point, pages, above.Path); e != nil {
-					return e.Attributes.Permissions(), true
+					return e.Attributes.OfParent(), true
 				}
 			}
 			return top.Attributes.ClosedParent(), false

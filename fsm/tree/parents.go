@@ -27,7 +27,7 @@ func (t *Tree) ParentsFromTrash(at Place, to dfs.Path, item *Trashed, n *Inode) 
 		at.parents[i] = n.Attributes().ClosedParent()
 		if depth := len(to.Names()); depth <= len(item.origin) && item.Path.Within(to) {
 			if dir, exists := t.DirectoryByID(item.origin[depth-1]); exists {
-				at.parents[i] = dir.Attributes().Permissions()
+				at.parents[i] = dir.Attributes().OfParent()
 			}
 		}
 	}
@@ -122,7 +122,7 @@ func (t *Tree) noteRemoved(dir *Inode) {
 	if b == nil {
 		return
 	}
-	removed := removedDirectory{b.dir, t.prefixOf(b.dir, dir.ID), dir.Attributes().Permissions()}
+	removed := removedDirectory{b.dir, t.prefixOf(b.dir, dir.ID), dir.Attributes().OfParent()}
 	t.removed.take(b.dir, removed.prefix)
 	if folder := dir.Implicit && removed.permissions == ""; !folder && t.hasVersionBelow(b.dir, removed.prefix) {
 		t.removed.add(removed)

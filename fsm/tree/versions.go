@@ -343,6 +343,27 @@ func (t *Tree) Promote(n *Inode, at Place, now int64) *Inode {
 	return current
 }
 
+// Likeness returns a record with the content of a version, which counts as a new file and holds no chunks.
+func (n *Inode) Likeness() Inode {
+	c := *n
+	c.ID, c.Parent, c.Name = 0, 0, ""
+	c.setLinks(false, 0)
+	c.setObject(object{})
+	return c
+}
+
+// Revive is Supersede by a new file that shares the content of the Likeness of a version.
+func (t *Tree) Revive(at Place, version *Inode, how Supersession) *Inode {
+	file := t.duplicate(version)
+	t.retainPages(file) // the version may be the one that it replaces
+	defer t.releasePages(file)
+	t.Supersede(at, file, how)
+	if _, imported := importedTime(file); imported {
+		t.showArrival(file)
+	}
+	return file
+}
+
 // TrashPath returns the path to which a version in a slot can be restored from the trash.
 func (s *Slot) TrashPath(n *Inode) dfs.Path {
 	name := s.Rest

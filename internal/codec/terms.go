@@ -65,8 +65,11 @@ func (x *Coder) Terms(v *dfs.Terms) {
 	}
 	if v.Object != nil {
 		parents |= byKey
+		if v.Object.Source != 0 {
+			parents |= withSource
+		}
 	}
-	if UpTo(x, &parents, byKey+2*math.MaxUint8+1); x.reads {
+	if UpTo(x, &parents, withSource+byKey+2*math.MaxUint8+1); x.reads {
 		v.Anchor, v.Implicit = uint8(parents/2), parents%2 == 1
 	}
 	x.Attributes(&v.Attributes)
@@ -75,11 +78,20 @@ func (x *Coder) Terms(v *dfs.Terms) {
 			v.Object = new(dfs.ObjectTerms)
 		}
 		x.objectTerms(v.Object)
+		if parents&withSource != 0 {
+			x.VersionID(&v.Object.Source)
+		}
+	}
+	if parents&withSource != 0 && (v.Object == nil || v.Object.Source == 0) {
+		x.Fail()
 	}
 }
 
 // byKey is the bit, above anchor and implicit, by which Terms say that they end in dfs.ObjectTerms.
 const byKey = 1 << 9
+
+// withSource says that those end in their Source.
+const withSource = 1 << 10
 
 // Placing is a dfs.Placing.
 func (x *Coder) Placing(v *dfs.Placing) {

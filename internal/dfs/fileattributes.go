@@ -50,13 +50,26 @@ func (a Attributes) HasPermissions() bool {
 	return false
 }
 
-// Permissions returns what a directory gets when a restore makes it again for something that lay in
-// it: its owner, group, mode and POSIX ACLs, and the long form of its name.
+// Permissions returns the owner, group, mode and POSIX ACLs, and the long form of the name.
 func (a Attributes) Permissions() Attributes {
 	return a.only(func(name string) bool { return IsPermission(name) || strings.HasPrefix(name, AttrLongNamePrefix) })
 }
 
-// ClosedParent takes the place of Permissions if those of the directory are unknown. It lets in only
+// OfParent returns what a directory gets when a restore makes it again for something that lay in it:
+// its Permissions and its extended attributes, among which Samba keeps its own permissions.
+func (a Attributes) OfParent() Attributes {
+	return a.only(func(name string) bool {
+		class, _, dotted := strings.Cut(name, ".")
+		return IsPermission(name) || strings.HasPrefix(name, AttrLongNamePrefix) || dotted && IsXattrClass(class)
+	})
+}
+
+// IsXattrClass tells whether the extended attributes with this word before their first dot are stored.
+func IsXattrClass(class string) bool {
+	return class == "user" || class == "trusted" || class == "security"
+}
+
+// ClosedParent takes the place of OfParent if the directory is unknown. It lets in only
 // the owner of a, which is what the restore brings.
 func (a Attributes) ClosedParent() Attributes {
 	owner := a.only(func(name string) bool { return name == AttrUID || name == AttrGID })

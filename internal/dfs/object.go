@@ -189,6 +189,9 @@ type ObjectTerms struct {
 	Key   string      `json:"key" dfs:"required"`
 	Match ObjectMatch `json:"match,omitzero"` // of the current version, which must exist then
 	Lock  ObjectLock  `json:"lock,omitzero"`  // without a retention, the bucket's default applies
+
+	// Source, from Level012, is a version of the key whose content a write without bytes gets.
+	Source VersionID `json:"source,omitzero"`
 }
 
 // Check validates the fields.

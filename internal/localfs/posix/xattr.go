@@ -81,7 +81,7 @@ func DecodeACL(data []byte) (acl dfs.PosixACL, valid bool) {
 // splitXattr also tells whether the class is one that is kept. The kernel checks who may use each.
 func splitXattr(name string) (class, rest string, kept bool) {
 	class, rest, dotted := strings.Cut(name, ".")
-	return class, rest, dotted && (class == "user" || class == "trusted" || class == "security")
+	return class, rest, dotted && dfs.IsXattrClass(class)
 }
 
 // AttributeOf returns the attribute that stores an extended attribute other than an ACL. It returns

@@ -143,8 +143,7 @@ func versionsRestoreCommand(r *verb.Run) *cobra.Command {
 		Use:   "restore PATH [VERSION]",
 		Short: "Make a copy of an earlier version the current one",
 		Long: `Make a copy of a version the current one. Without VERSION it is the newest noncurrent
-version, which undoes the last write or rm. No version is lost, and no byte moves, unless
-the version was edited in place or has holes: those are written as zeros.
+version, which undoes the last write or rm. No version is lost, and no byte moves.
 
 With --at, the file gets the content that it had at that time. With -r as well, so do all
 files below PATH, and those that were created since get a delete marker. To undo that,
