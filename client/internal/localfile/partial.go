@@ -203,10 +203,28 @@ func createBeside(place string, replaced fs.FileInfo, permissions fs.FileMode) (
 		permissions = replaced.Mode().Perm() & 0o700
 	}
 	dir, name := filepath.Split(place)
-	if f, err := OpenOwn(dir+PartialName(name), permissions); err == nil {
+	partial := dir + PartialName(name)
+	f, err := OpenOwn(partial, permissions)
+	if err != nil && removeAbandoned(partial) {
+		f, err = OpenOwn(partial, permissions)
+	}
+	if err == nil {
 		return f, nil
 	}
 	return os.OpenFile(dir+partialPrefix+dfs.RandomHex(), os.O_RDWR|os.O_CREATE|os.O_EXCL, permissions)
+}
+
+// removeAbandoned removes a partial file that nobody is writing. OpenOwn refuses one whose download was
+// killed after it had given the file its owner or its mode.
+func removeAbandoned(name string) bool {
+	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer owner.UnlockAndClose(f) // only read from
+	var opened, named unix.Stat_t
+	err = cmp.Or(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.Fstat(int(f.Fd()), &opened), unix.Lstat(name, &named))
+	return err == nil && opened.Ino == named.Ino && unix.Unlink(name) == nil
 }
 
 // OpenOwn opens or makes a file whose name others can guess, and locks it. It refuses one that
