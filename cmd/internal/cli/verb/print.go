@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -64,7 +65,7 @@ func (r *Run) Notice(message string) {
 // Complain prints one error on one line.
 func (r *Run) Complain(err error) {
 	code := ""
-	if r.Verbose && dfs.CodeOf(err) != "" {
+	if _, coded := errors.AsType[*dfs.Error](err); r.Verbose && (coded || dfs.CodeOf(err) != dfs.Internal) {
 		code = fmt.Sprintf(" (%s)", display.Line(string(dfs.CodeOf(err))))
 	}
 	r.printError(plainTime(display.Sentence(err.Error())) + r.adviceOn(err) + code)
