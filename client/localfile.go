@@ -31,7 +31,7 @@ func (c *Client) DownloadFile(ctx context.Context, name, local string, options D
 		case stored.Bare:
 			return 0o666
 		case !options.Preserve:
-			return stored.PlainPerm()
+			return stored.LocalPerm()
 		}
 		return 0o600 // until it is complete
 	}

@@ -200,6 +200,10 @@ func (l *Local) Find(_ context.Context, e *archive.Entry) (*Existing, error) {
 		there.Type = archive.Directory
 	case 0:
 		there.Type = archive.File
+	case fs.ModeNamedPipe:
+		if node, _ := e.Attributes.Node(); node.Type == fs.ModeNamedPipe {
+			there.Type = archive.File
+		}
 	case fs.ModeSymlink:
 		there.Type = archive.Symlink
 		there.Target, err = l.root.Readlink(name)
@@ -222,9 +226,15 @@ func (f localFile) SkipHole(offset int64) int64 {
 
 // Write is part of Destination.
 func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how Replacing) error {
-	if node, special := e.Attributes.Node(); special && e.Size == 0 {
-		l.Warn(fmt.Sprintf("%.300q is left out: a special file (%s) is restored only into a cluster", e.Path, node))
+	node, _ := e.Attributes.Node()
+	switch {
+	case e.Size > 0:
+		node = dfs.Node{}
+	case node.Type == fs.ModeSocket:
+		l.Warn(fmt.Sprintf("%.300q is left out: it is a socket", e.Path))
 		return nil
+	case node.Type&fs.ModeDevice != 0:
+		return dfs.Errorf(dfs.Invalid, "a device (%s) is restored only into a cluster", node)
 	}
 	var lacks error
 	describe := func(partial string, file *os.File) error {
@@ -240,6 +250,9 @@ func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how 
 			}
 			return describe(partial, nil)
 		}
+		if node.Type == fs.ModeNamedPipe {
+			return l.makePipe(partial, e, describe)
+		}
 		file, err := l.root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, createMode(e, 0o666))
 		if err != nil {
 			return err
@@ -250,6 +263,21 @@ func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how 
 		return cmp.Or(err, file.Close())
 	})
 	return cmp.Or(err, lacks)
+}
+
+func (l *Local) makePipe(name string, e *archive.Entry, describe func(string, *os.File) error) error {
+	if err := unix.Mkfifo(filepath.Join(l.root.Name(), name), uint32(createMode(e, 0o666))); err != nil {
+		return err
+	}
+	pipe, err := l.root.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	defer pipe.Close() // nothing is written through it
+	if info, err := pipe.Stat(); err != nil || info.Mode().Type() != fs.ModeNamedPipe {
+		return cmp.Or(err, dfs.Errorf(dfs.Conflict, "it was replaced during the restore"))
+	}
+	return describe(name, pipe)
 }
 
 func fill(file *os.File, e *archive.Entry, content Content) error {
@@ -324,5 +352,9 @@ func (l *Local) describe(name string, opened *os.File, e *archive.Entry) error {
 	case archive.Directory:
 		return posix.FromStored(fs.ModeDir, e.Attributes).Give(opened, l.Scope.Local())
 	}
-	return posix.FromStored(0, e.Attributes).Give(opened, l.Scope.Local())
+	info, err := opened.Stat() // a file or a pipe
+	if err != nil {
+		return err
+	}
+	return posix.FromStored(info.Mode(), e.Attributes).Give(opened, l.Scope.Local())
 }

@@ -166,7 +166,8 @@ func TestLocalOwnersAndSpecialFiles(t *testing.T) {
 	}
 	r.run()
 	dir := t.TempDir()
-	must(r.restore(dir, RestoreOptions{}))
+	_, err := r.restore(dir, RestoreOptions{})
+	expectError(t, err, "a device (block 8 0) is restored only into a cluster")
 	for name, setuid := range map[string]bool{"mine": true, "theirs": me == 0, "nobody's": false} {
 		info := must(os.Stat(filepath.Join(dir, name)))
 		owner := int(info.Sys().(*syscall.Stat_t).Uid)

@@ -78,7 +78,7 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 	}}
 	ctx, r.stop = context.WithCancelCause(ctx)
 	defer r.stop(nil)
-	l, err := scan(ctx, source, target, Options{Filter: o.Filter, Delete: !o.OneWay}, r)
+	l, err := scan(ctx, source, target, Options{Filter: o.Filter, Delete: !o.OneWay, Preserve: o.Metadata}, r)
 	if err != nil {
 		return result, err
 	}
@@ -120,7 +120,7 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(l.found)) {
-		if old := l.found[key]; l.wanted[key] == nil && !o.OneWay && !old.isSpecial() && !l.protected[key] {
+		if old := l.found[key]; l.wanted[key] == nil && !o.OneWay && !old.isSkipped(o.Metadata) && !l.protected[key] {
 			r.report(Step{Action: Extra, Path: target.path(key)})
 		}
 	}

@@ -39,8 +39,8 @@ func (t faulty) enter(ctx context.Context, key string, it, old *item) error {
 	return t.try("enter", it.key, func() error { return t.local.enter(ctx, key, it, old) })
 }
 
-func (t faulty) link(ctx context.Context, key string, it *item, overwrite bool) error {
-	return t.try("link", it.key, func() error { return t.local.link(ctx, key, it, overwrite) })
+func (t faulty) create(ctx context.Context, key string, it *item, overwrite bool) error {
+	return t.try("link", it.key, func() error { return t.local.create(ctx, key, it, overwrite) })
 }
 
 func (t faulty) hardLink(ctx context.Context, existing, key string) error {

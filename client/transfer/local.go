@@ -109,6 +109,10 @@ func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
 		it.size, it.linked = info.Size(), info.Sys().(*syscall.Stat_t).Nlink > 1
 	case fs.ModeSymlink:
 		it.target, err = os.Readlink(t.path(key))
+	case fs.ModeDir:
+	default:
+		device := uint64(info.Sys().(*syscall.Stat_t).Rdev)
+		it.node = dfs.Node{Type: it.mode.Type(), Major: unix.Major(device), Minor: unix.Minor(device)}.String()
 	}
 	if err != nil || !t.preserve {
 		return it, err
@@ -119,6 +123,9 @@ func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
 	}
 	all, err := metadata.Stored()
 	if err == nil {
+		if it.node != "" {
+			all[dfs.AttrNode] = it.node
+		}
 		it.stored, err = client.NewAttributes(all)
 	}
 	if err != nil {
@@ -203,7 +210,13 @@ func (t *local) sha256(ctx context.Context, key string) (string, error) {
 	return f.sha256, err
 }
 
-func (t *local) accepts(*item) error { return nil }
+// accepts no device: whoever may write to the cluster would get at a disk of this machine.
+func (t *local) accepts(it *item) error {
+	if it.mode&fs.ModeDevice == 0 {
+		return nil
+	}
+	return dfs.Errorf(dfs.Invalid, "%s is a device (%s), which no download makes or changes; exclude it, or use cp -a from a mount", t.path(it.key), it.node)
+}
 
 // enter leaves a directory open to its owner, whatever it is to be in the end. To others it is no more open
 // than its source, also before leave.
@@ -211,7 +224,7 @@ func (t *local) enter(_ context.Context, key string, it, old *item) error {
 	source := it.metadata()
 	permissions := fs.ModePerm
 	if !source.Bare && !it.unlisted {
-		permissions = source.PlainPerm() | 0o700
+		permissions = source.LocalPerm() | 0o700
 		if t.preserve && source.Private() { // its group and its ACL are still to come
 			permissions = 0o700
 		} else if t.preserve {
@@ -256,14 +269,28 @@ func (t *local) prepare(key string) error {
 	return nil
 }
 
-func (t *local) link(_ context.Context, key string, it *item, _ bool) error {
-	if err := t.prepare(key); err != nil {
+func (t *local) create(ctx context.Context, key string, it *item, _ bool) error {
+	if err := cmp.Or(t.accepts(it), t.prepare(key)); err != nil {
 		return err
+	}
+	if it.isSpecial() {
+		return t.makePipe(ctx, key, it)
 	}
 	if err := os.Symlink(it.target, t.path(key)); err != nil || !t.preserve {
 		return err
 	}
 	return t.give(key, it, 0)
+}
+
+func (t *local) makePipe(ctx context.Context, key string, it *item) error {
+	if err := unix.Mkfifo(t.path(key), 0o600); err != nil {
+		return &fs.PathError{Op: "mkfifo", Path: t.path(key), Err: err}
+	}
+	id, err := t.identify(ctx, key)
+	if err != nil {
+		return err
+	}
+	return t.give(key, it, id.inode)
 }
 
 func (t *local) differences(it, old *item) posix.Difference {
@@ -276,6 +303,9 @@ func (t *local) stamped(it, old *item) bool {
 }
 
 func (t *local) stamp(_ context.Context, it, old *item) error {
+	if err := t.accepts(it); err != nil {
+		return isolated{err}
+	}
 	return t.give(it.key, it, old.id.inode)
 }
 
@@ -309,7 +339,7 @@ func (t *local) giveOpened(name string, it *item, inode uint64) error {
 		return err
 	}
 	defer f.Close() // nothing is written through it
-	if info, err := f.Stat(); err != nil || idOf(info).inode != inode {
+	if info, err := f.Stat(); err != nil || idOf(info).inode != inode || info.Mode().Type() != it.mode.Type() {
 		return cmp.Or(err, dfs.Errorf(dfs.Conflict, "%s was replaced during the transfer; run it again", name))
 	}
 	return it.metadata().Give(f, t.scope)

@@ -69,6 +69,7 @@ func (t *remote) itemOf(key string, e *client.Entry) *item {
 	text, _ := e.Attributes.Get(dfs.AttrNode)
 	if node, special := dfs.ParseNode(text); special && t.facesLocal && e.Type == client.TypeFile && e.Size == 0 {
 		it.mode |= node.Type
+		it.node = text
 	}
 	return it
 }
@@ -207,9 +208,13 @@ func (t *remote) leave(ctx context.Context, it, old *item) error {
 	return t.c.SetAttributes(ctx, t.path(it.key), client.AttributeChange{Set: attributes, Remove: t.surplus(it, old)})
 }
 
-func (t *remote) link(ctx context.Context, key string, it *item, overwrite bool) error {
+func (t *remote) create(ctx context.Context, key string, it *item, overwrite bool) error {
 	attributes, err := it.attributes(nil, t.preserve, t.scope)
 	if err != nil {
+		return err
+	}
+	if it.isSpecial() {
+		_, err := t.c.Upload(ctx, t.path(key), strings.NewReader(""), client.UploadOptions{Overwrite: overwrite, Attributes: attributes})
 		return err
 	}
 	target, _ := escape.Target(it.target)

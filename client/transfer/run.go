@@ -169,7 +169,7 @@ func (r *run) leave(ctx context.Context, it *item) error {
 
 // mayBeSame compares what costs nothing.
 func mayBeSame(it, old *item) bool {
-	return old != nil && it.mode.Type() == old.mode.Type() && it.size == old.size && it.target == old.target
+	return old != nil && it.mode.Type() == old.mode.Type() && it.size == old.size && it.target == old.target && it.node == old.node
 }
 
 // forced tells whether a file is copied without comparing it.
@@ -315,7 +315,7 @@ func (r *run) restamp(ctx context.Context, it, old *item) error {
 
 func (r *run) write(ctx context.Context, j job) (moved int64, err error) {
 	if r.DryRun {
-		if j.target == "" {
+		if j.mode.IsRegular() {
 			err = r.source.predictRead(j.key)
 		}
 		if err == nil {
@@ -329,8 +329,8 @@ func (r *run) write(ctx context.Context, j job) (moved int64, err error) {
 	if err := r.prepareStaging(ctx, j.item, j.to); err != nil {
 		return 0, err
 	}
-	if j.target != "" {
-		return 0, r.target.link(ctx, j.to, j.item, j.overwrite)
+	if !j.mode.IsRegular() {
+		return 0, r.target.create(ctx, j.to, j.item, j.overwrite)
 	}
 	return r.copy(ctx, j)
 }

@@ -115,7 +115,7 @@ func (s *scanner) visitSource(it *item) (descend bool) {
 			s.notice(s.source.path(dir), fmt.Errorf("listed directories such as %s are copied without their content; -r copies that too", dir))
 		}
 	case client.IsPartial(it.key) || s.rules.excludes(it.key, it.mode.IsDir()):
-	case it.isSpecial():
+	case it.isSkipped(s.Preserve):
 		s.count(&s.summary.Skipped, 1)
 		s.notice(name, fmt.Errorf("skipped %s: it is a device, a socket or a named pipe", name))
 	case s.OneFileSystem && it.mounted:

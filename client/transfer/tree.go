@@ -23,6 +23,7 @@ type item struct {
 	size   int64
 	mtime  time.Time
 	target string            // of a link
+	node   string            // of a pipe, a socket or a device: its dfs.AttrNode
 	stored client.Attributes // of a local item, those that stand for its metadata
 
 	replication int // of a file in a cluster
@@ -42,6 +43,12 @@ type item struct {
 }
 
 func (it *item) isSpecial() bool { return it.mode.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0 }
+
+// isSkipped tells whether a transfer leaves an item out. A socket is of use only to the program that has
+// made it. A pipe or a device is nothing but metadata.
+func (it *item) isSkipped(preserve bool) bool {
+	return it.isSpecial() && (!preserve || it.mode.Type() == fs.ModeSocket)
+}
 
 func (it *item) metadata() posix.Metadata { return posix.FromStored(it.mode, it.stored) }
 
@@ -131,7 +138,8 @@ type destination interface {
 	// Old is nil when it was missing.
 	enter(ctx context.Context, key string, it, old *item) error
 	leave(ctx context.Context, it, old *item) error
-	link(ctx context.Context, key string, it *item, overwrite bool) error
+	// create makes what has no content: a symbolic link, a pipe or a device.
+	create(ctx context.Context, key string, it *item, overwrite bool) error
 	// hardLink gives the file at existing a key that is free, and identify tells which file a key is.
 	hardLink(ctx context.Context, existing, key string) error
 	identify(ctx context.Context, key string) (fileID, error)

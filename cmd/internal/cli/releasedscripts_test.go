@@ -19,6 +19,8 @@ const lastRelease = "20d3ea68"
 var changedResults = strings.NewReplacer(
 	// Sync stores a name with a newline, so another name stands for one that it cannot store.
 	`"$(printf "src/two\nlines")"`, "src/.snapshot", "two.nlines cannot", ".snapshot cannot", "src/pipe src/two*", "src/pipe src/.snapshot",
+	// Sync stores a pipe.
+	"skipped src/pipe.*", "", "exec dfs put other /q/stale\n", "exec dfs rm --permanent /t/pipe\nexec dfs put other /q/stale\n",
 	// An import without --versions follows its upgrade step.
 	"photos /copy --dry-run", "photos /copy --dry-run --current-only", "photos /copy\n", "photos /copy --current-only\n",
 	"photos /copy --overwrite", "photos /copy --overwrite --current-only",

@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -61,7 +62,9 @@ func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
 	}
 	want := m.OverLocal(now, s)
 	differs := want.Compare(now)
-	if differs&^InMode != 0 && !m.isLink() { // closed meanwhile, and writable for the extended attributes
+	group := strconv.Itoa(m.GID)
+	marks := m.GID != NoID && want.GID != m.GID && !s.NoOwner && (m.groupMatters() || m.Private()) && now.Xattrs[groupMark] != group
+	if (differs&^InMode != 0 || marks) && !m.isLink() { // closed meanwhile, and writable for the extended attributes
 		if err := f.open.Chmod(now.Mode&0o700 | 0o600); err != nil {
 			return err
 		}
@@ -80,6 +83,9 @@ func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
 			lost = append(lost, fmt.Sprintf("its extended attribute %.80q (%v; --no-xattrs leaves them out)", xattr, err))
 		}
 	}
+	if marks {
+		_ = f.set(groupMark, []byte(group)) // without it, an upload that would shut the group out is refused
+	}
 	if err := f.setACL(DefaultACL, want.DefaultACL, now.DefaultACL); err != nil {
 		lost = append(lost, fmt.Sprintf("its default ACL (%v)", err))
 	}
@@ -87,7 +93,7 @@ func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
 		lost = append(lost, fmt.Sprintf("its ACL (%v)", err))
 		want.Mode = want.Mode&^fs.ModePerm | want.PlainPerm()
 	}
-	if differs != 0 && !m.isLink() {
+	if (differs != 0 || marks) && !m.isLink() {
 		if err := f.open.Chmod(want.Mode); err != nil {
 			return err
 		}
@@ -123,7 +129,7 @@ func (f file) read(info fs.FileInfo, s Scope) (Metadata, error) {
 		return m, &fs.PathError{Op: "list the extended attributes of", Path: f.name, Err: err}
 	}
 	for xattr := range strings.SplitSeq(string(names), "\x00") {
-		if !s.Covers(xattr) && !IsACL(xattr) {
+		if !s.Covers(xattr) && !IsACL(xattr) && xattr != groupMark {
 			continue
 		}
 		value, err := sized(func(into []byte) (int, error) { return f.get(xattr, into) })

@@ -16,6 +16,10 @@ import (
 // NoID is the owner or the group of a file for which none is stored.
 const NoID = -1
 
+// groupMark is an extended attribute of a user's local copy that could not get its stored group. It holds
+// that group's ID, and so tells the copy from another file with the same permissions. It is never uploaded.
+const groupMark = "user.dfs.group"
+
 // Metadata is what a file has besides its name, its content and its times. No method changes it.
 type Metadata struct {
 	Mode            fs.FileMode // the type, and the dfs.ModeBits that stat shows
@@ -32,12 +36,15 @@ type Scope struct {
 	Unprivileged bool // as for all but root: no owner, and only the extended attributes in user.*
 	Exact        bool // a copy loses the extended attributes that its source lacks
 
-	groups []int // those that an unprivileged user may give a local file
+	groups  []int // those that an unprivileged user may give a local file
+	primary int   // the one that her new files have
 }
 
 // Local returns the scope for a copy from or to this machine.
 func (s Scope) Local() Scope {
-	s.Unprivileged, s.groups = os.Geteuid() != 0, ownGroups()
+	s.Unprivileged = os.Geteuid() != 0
+	s.groups = ownGroups()
+	s.primary = os.Getegid()
 	return s
 }
 
@@ -55,7 +62,7 @@ func (s Scope) givesGroup(gid int) bool {
 // Covers tells whether an extended attribute other than an ACL is kept.
 func (s Scope) Covers(xattr string) bool {
 	class, _, kept := splitXattr(xattr)
-	return kept && !s.NoXattrs && xattr != "security.selinux" && (class == "user" || !s.Unprivileged)
+	return kept && !s.NoXattrs && xattr != "security.selinux" && xattr != groupMark && (class == "user" || !s.Unprivileged)
 }
 
 // ShownMode returns the type of kind, with the bits that stat shows of a stored file.
@@ -160,29 +167,83 @@ func (m Metadata) PlainPerm() fs.FileMode {
 	return perm
 }
 
+// LocalPerm is PlainPerm for a new local file that keeps no metadata, and so gets the user's own group.
+func (m Metadata) LocalPerm() fs.FileMode {
+	perm := m.PlainPerm()
+	if m.GID != NoID && m.GID != os.Getegid() {
+		perm &^= (7 &^ perm) << 3
+	}
+	return perm
+}
+
+// groupPerm returns the three bits of the owning group.
+func (m Metadata) groupPerm() fs.FileMode {
+	perm := m.Mode >> 3 & 7
+	for _, e := range m.ACL {
+		if e.Tag == dfs.ACLOwningGroup {
+			perm &= e.Perm
+		}
+	}
+	return perm
+}
+
+// groupMatters tells whether another group would change who may do what.
+func (m Metadata) groupMatters() bool {
+	return !m.isLink() && (m.groupPerm() != m.Mode&7 || m.Mode&fs.ModeSetgid != 0)
+}
+
+// groupReads returns the bits to read and to search that the group has, and others lack.
+func (m Metadata) groupReads() fs.FileMode { return m.groupPerm() & 5 &^ m.Mode }
+
 // Within returns what a stored copy keeps. A set-ID bit needs its owner, in any scope.
 func (m Metadata) Within(s Scope) Metadata {
 	if setID := m.Mode.IsRegular() && m.Mode&(fs.ModeSetuid|fs.ModeSetgid) != 0; !setID && !s.keepsOwner() {
-		m.UID, m.GID = NoID, NoID
+		if m.UID = NoID; s.NoOwner || !m.groupMatters() {
+			m.GID = NoID
+		}
 	}
 	m.Xattrs = maps.Clone(m.Xattrs)
 	maps.DeleteFunc(m.Xattrs, func(xattr, _ string) bool { return !s.Covers(xattr) })
 	return m
 }
 
-// Replacing returns m with what it takes from the stored file that it updates or replaces: the owner and the
-// group that it does not bring. If m has the permissions of a local copy of that file, it also gets back what
-// OverLocal has taken from the group. Otherwise a user's download and upload would lock that group out.
+// isNarrowed tells whether m is a user's local copy of a stored file, with the permissions that OverLocal gave it.
+func (m Metadata) isNarrowed(stored Metadata, s Scope) bool {
+	marked := m.Xattrs[groupMark] == strconv.Itoa(stored.GID) || m.Mode.Type() == fs.ModeNamedPipe // which takes no mark, and holds nothing
+	if !s.Unprivileged || stored.GID == NoID || !marked {
+		return false
+	}
+	copied := stored.OverLocal(m, Scope{Unprivileged: true})
+	return copied.Mode.Perm() == m.Mode.Perm() && slices.Equal(copied.ACL, m.ACL)
+}
+
+// lacksGroupOf tells whether m, a user's local file, has another group than a stored one without her choice.
+func (m Metadata) lacksGroupOf(stored Metadata, s Scope) bool {
+	chosen := m.GID != s.primary && s.givesGroup(stored.GID)
+	return s.Unprivileged && !s.NoOwner && stored.GID != NoID && m.GID != stored.GID && !chosen
+}
+
+// ShutsOut tells whether m must not update or replace a stored file: the group of that may read it, and may
+// not read m. The upload would have to lock that group out, or to let it read what is private.
+func (m Metadata) ShutsOut(stored Metadata, s Scope) bool {
+	return m.lacksGroupOf(stored, s) && stored.groupReads()&^m.Mode != 0 && !m.isNarrowed(stored, s)
+}
+
+// Replacing returns m with what it takes from the stored file that it updates or replaces: the owner, and the
+// group unless that lets other people read. A narrowed copy also gets back what it could not give to the
+// group. Otherwise a user's download and upload would lock that group out.
 func (m Metadata) Replacing(stored Metadata, s Scope) Metadata {
 	want := m.Within(s)
-	if want.UID == NoID && want.GID == NoID {
-		want.UID, want.GID = stored.UID, stored.GID
-	}
-	if !s.Unprivileged || stored.Bare || want.GID != stored.GID {
+	if want.UID != NoID {
 		return want
 	}
-	if copied := stored.OverLocal(m, s); copied.Mode.Perm() == m.Mode.Perm() && slices.Equal(copied.ACL, m.ACL) {
-		want.Mode, want.ACL = m.Mode&^fs.ModePerm|stored.Mode.Perm(), stored.ACL
+	switch want.UID = stored.UID; {
+	case m.isNarrowed(stored, s):
+		want.GID = stored.GID
+		want.Mode = m.Mode&^fs.ModePerm | stored.Mode.Perm()
+		want.ACL = stored.ACL
+	case want.GID == NoID, m.lacksGroupOf(stored, s) && m.groupReads() == 0:
+		want.GID = stored.GID
 	}
 	return want
 }

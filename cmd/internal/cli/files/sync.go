@@ -28,8 +28,8 @@ A file SRC goes into DST if that is a directory or ends in a slash.
 
 Files of the same size and time count as equal. If only the time differs, SHA-256
 decides. What sync replaces or deletes in the cluster goes to the trash; local files
-are gone for good. Deletion comes last, and is skipped after an error. Sockets, pipes,
-devices and files that vanish are reported and skipped.
+are gone for good. Deletion comes last, and is skipped after an error. Sockets and files
+that vanish are reported and skipped. A download fails for a device.
 
 ` + filterHelp,
 		Example: `  dfs sync photos dfs:/photos

@@ -21,9 +21,10 @@ import (
 )
 
 const treeHelp = `With -r, a directory SRC goes into DST if that is a directory, and else becomes
-DST; SRC/. means what is in SRC. Links stay links; sockets, pipes and devices are
-reported and skipped. Files with equal content are skipped unless you pass -f, so run
-an interrupted command again. If a file fails, the rest is copied and the exit code is 1.
+DST; SRC/. means what is in SRC. Links stay links. Sockets are reported and skipped,
+and so are pipes and devices without --preserve. Files with equal content are skipped
+unless you pass -f, so run an interrupted command again. If a file fails, the rest is
+copied and the exit code is 1.
 
 ` + filterHelp
 

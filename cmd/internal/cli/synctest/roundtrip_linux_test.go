@@ -1,6 +1,7 @@
 package synctest
 
 import (
+	"crypto/sha256"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -8,6 +9,7 @@ import (
 	"os/exec"
 	"path"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -136,7 +138,13 @@ func TestATreeComesBackWholeAndPrivate(t *testing.T) {
 		r.arrives("dfs:/sync", "sync", "dfs:/in", "dfs:/sync")
 	})
 	r.run("download", func(r trip) {
-		r.arrives(r.dir+"/download", "download", "-r", "--preserve", "/in", r.dir+"/download")
+		to := r.dir + "/download"
+		must(r.T, os.MkdirAll(to+"/team", 0o700))
+		sum := sha256.Sum256([]byte("review"))
+		killed := fmt.Sprintf("%s/team/.dfs-%x", to, sum[:16]) // just before its rename
+		must(r.T, os.WriteFile(killed, []byte("private"), 0o600))
+		must(r.T, os.Chown(killed, 2001, 3001))
+		r.arrives(to, "download", "-r", "--preserve", "/in/.", to)
 	})
 	r.run("off-site", func(r trip) {
 		r.arrives(r.dir+"/disk", "offsite", "restore", archive, r.dir+"/disk")
@@ -167,6 +175,8 @@ func TestATreeComesBackWholeAndPrivate(t *testing.T) {
 	})
 	r.run("versions", trip.versions)
 	r.run("check", trip.plant)
+	r.run("users", trip.users)
+	r.run("sockets and devices", trip.specials)
 }
 
 // versions keep neither hard links, nor symbolic links, nor directories without files.
@@ -180,6 +190,8 @@ func (r trip) versions() {
 	for key, l := range r.want {
 		if l.isFile() {
 			l.first = key
+		}
+		if !l.isDir() && !l.isLink() {
 			for want[key] = l; key != "."; want[key] = r.want[key] {
 				key = path.Dir(key)
 			}
@@ -190,26 +202,8 @@ func (r trip) versions() {
 		time.Sleep(2 * time.Millisecond) // versions are dated to the millisecond
 		mustDFS(r.T, "rm", "-r", "/bucket/tree")
 		spyOn(r.T, r.mnt+"/bucket/tree", r.secrets, func() { mustDFS(r.T, args...) })
-		got := looks(r.T, r.mnt+"/bucket/tree")
-		for key, l := range got {
-			if l.isDir() { // it gets back its permissions, and no other attributes
-				l.xattrs, want[key] = acls(l), look{mode: want[key].mode, uid: want[key].uid, gid: want[key].gid, xattrs: acls(want[key])}
-			} else if args[1] == "restore" { // it fills holes
-				l.sparse = want[key].sparse
-			}
-			got[key] = l
-		}
-		expectLooks(r.T, got, want)
+		expectLooks(r.T, looks(r.T, r.mnt+"/bucket/tree"), want)
 	}
-}
-
-func acls(l look) (only string) {
-	for xattr := range strings.FieldsSeq(l.xattrs) {
-		if strings.HasPrefix(xattr, `"system.`) {
-			only += xattr + " "
-		}
-	}
-	return only
 }
 
 // plant makes one difference at a time in a copy. Check must name it, and sync must mend it.
@@ -219,6 +213,8 @@ func (r trip) plant() {
 		{"owner", notes, "chgrp 3002 " + notes},
 		{"owner", "team/link", "chown -h 2002 team/link"},
 		{"mode", "alice", "chmod 755 alice"},
+		{"mode", "team/pipe", "chmod 666 team/pipe"},
+		{"type", "team/pipe", "rm team/pipe && touch team/pipe"},
 		{"ACL", "team/review", "setfacl -m g::r team/review"},
 		{"ACL", "team/review", "setfacl -b team/review"},
 		{"ACL", "team", "setfacl -m d:u:2002:r team"},
@@ -233,8 +229,8 @@ func (r trip) plant() {
 		dir := r.local(to)
 		expect := func(what, key string) {
 			line := fmt.Sprintf("differ %s (", path.Join(strings.TrimPrefix(to, "dfs:"), key))
-			code, out, _ := dfs(r.T, append([]string{"check", "--verbose", from, to}, filter...)...)
-			if _, found, _ := strings.Cut(out, line); code != 1 || !strings.Contains(strings.SplitN(found, "\n", 2)[0], what) {
+			code, out, said := dfs(r.T, append([]string{"check", "--verbose", from, to}, filter...)...)
+			if _, found, _ := strings.Cut(out, line); code != 1 || strings.Contains(said, "(internal)") || !strings.Contains(strings.SplitN(found, "\n", 2)[0], what) {
 				r.Errorf("another %s of %s: exit code %d:\n%s", what, key, code, out)
 			}
 			mustDFS(r.T, append([]string{"sync", "--delete", from, to}, filter...)...)
@@ -253,4 +249,77 @@ func (r trip) plant() {
 		expect("extended attributes", "team/review")
 		expectLooks(r.T, looks(r.T, dir), r.want)
 	}
+}
+
+// specials are the two that do not come back to a disk.
+func (r trip) specials() {
+	source, archive := r.TempDir(), r.TempDir()+"/archive"
+	must(r.T, unix.Mknod(source+"/agent", unix.S_IFSOCK|0o600, 0))
+	must(r.T, unix.Mknod(source+"/whiteout", unix.S_IFCHR|0o600, 0))
+	if code, _, said := dfs(r.T, "sync", source, "dfs:/specials"); code != 0 || !strings.Contains(said, "skipped "+source+"/agent") {
+		r.Errorf("exit code %d: %s", code, said)
+	}
+	mustDFS(r.T, "check", source, "dfs:/specials")
+	want := looks(r.T, source)
+	delete(want, "agent")
+	expectLooks(r.T, looks(r.T, r.mnt+"/specials"), want)
+	mustDFS(r.T, "offsite", "run", "/specials", archive)
+	for _, args := range [][]string{{"sync", "dfs:/specials"}, {"offsite", "restore", archive}} {
+		if code, _, said := dfs(r.T, append(args, r.TempDir())...); code != 1 || !strings.Contains(said, "device (char 0 0)") {
+			r.Errorf("%s: exit code %d: %s", args[0], code, said)
+		}
+	}
+}
+
+// users are not root. Each has a primary group, which a guest shares, and ann is also in the team.
+func (r trip) users() {
+	const primary, team = 3005, 3001
+	ann := syscall.Credential{Uid: 2005, Gid: primary, Groups: []uint32{team}}
+	bob := syscall.Credential{Uid: 2006, Gid: primary}
+	dir, err := os.MkdirTemp("", "users")
+	must(r.T, err)
+	defer os.RemoveAll(dir)
+	must(r.T, os.Chmod(dir, 0o777))
+	mustRun(r.T, exec.CommandContext(r.Context(), "install", "-m755", os.Args[0], dir+"/dfs"))
+	mustRun(r.T, exec.CommandContext(r.Context(), "install", "-m644", os.Getenv("DFS_SECRET_FILE"), dir+"/secret"))
+	run := func(user syscall.Credential, script string) {
+		r.Helper()
+		home := fmt.Sprint(user.Uid)
+		command := exec.CommandContext(r.Context(), "sh", "-ec", "mkdir -p $HOME; cd $HOME; install -m600 ../secret .; "+script)
+		command.Dir = dir
+		command.SysProcAttr = &syscall.SysProcAttr{Credential: &user}
+		command.Env = []string{
+			programVariable + "=dfs", "PATH=" + dir + ":/usr/bin:/bin", "HOME=" + dir + "/" + home,
+			"DFS_SECRET_FILE=secret", "DFS_NAMENODES=" + os.Getenv("DFS_NAMENODES"),
+		}
+		mustRun(r.T, command)
+	}
+	expect := func(root string, gid, dirMode, fileMode uint32, content string) {
+		r.Helper()
+		got := looks(r.T, root)
+		data, err := os.ReadFile(root + "/plan")
+		if top, plan := got["."], got["plan"]; err != nil || string(data) != content || top.gid != gid || plan.gid != gid || top.mode&0o777 != dirMode || plan.mode&0o777 != fileMode {
+			r.Errorf("%s has %+v with %q, %v", root, got, data, err)
+		}
+	}
+	stored := func(content string) { r.Helper(); expect(r.mnt+"/shared", team, 0o770, 0o660, content) }
+
+	run(ann, "mkdir -m770 up; printf 1 >up/plan; chmod 660 up/plan; chgrp -R 3001 up; dfs sync up dfs:/shared; dfs sync dfs:/shared down; dfs download -r /shared plain")
+	stored("1")
+	expect(dir+"/2005/down", team, 0o770, 0o660, "1")
+	expect(dir+"/2005/plain", primary, 0o700, 0o600, "1")
+
+	run(bob, "dfs sync dfs:/shared down; printf 2 >>down/plan; dfs sync down dfs:/shared; dfs check down dfs:/shared; dfs check dfs:/shared down")
+	expect(dir+"/2006/down", primary, 0o700, 0o600, "12")
+	stored("12")
+	if attributes := mustDFS(r.T, "stat", "--json", "/shared/plan"); strings.Contains(attributes, "user.") {
+		r.Errorf("the mark of a copy is stored: %s", attributes)
+	}
+
+	for _, sync := range []string{"own dfs:/shared", "own/plan dfs:/shared/plan"} {
+		run(bob, "umask 77; mkdir -p own; printf diary >own/plan; dfs sync "+sync+" 2>&1 | grep 'group 3001 may read it'")
+		stored("12")
+	}
+	run(bob, "dfs sync --no-owner own dfs:/shared")
+	expect(r.mnt+"/shared", team, 0o700, 0o600, "diary")
 }

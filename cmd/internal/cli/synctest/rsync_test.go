@@ -27,7 +27,7 @@ var seedsFlag = flag.String("seeds", "1-4", "the first and the last seed of the 
 //
 //   - A source directory always means its content, so rsync gets a trailing slash.
 //   - Times count to the nanosecond (--modify-window=-1).
-//   - Pipes, sockets and devices are not copied (--no-D).
+//   - Sockets are not copied, and devices are not downloaded; these trees have neither.
 //   - An empty source needs --allow-empty-source.
 //   - A directory and a file do not replace each other if that would delete something excluded.
 //   - An include that is no exception to a later exclude selects files, and patterns have some
@@ -138,7 +138,7 @@ func (d *differential) compare(from, to, reference string, flags []string) {
 	} else if done := sortedLines(mustDFS(d.T, args...)); !slices.Equal(done, predicted) {
 		d.Fatalf("the dry run said\n%s\nand the run\n%s", strings.Join(predicted, "\n"), strings.Join(done, "\n"))
 	}
-	rsync := slices.Concat([]string{"-a", "--no-D", "--delete", "--modify-window=-1"}, flags, []string{d.dir + "/source/", reference})
+	rsync := slices.Concat([]string{"-a", "--delete", "--modify-window=-1"}, flags, []string{d.dir + "/source/", reference})
 	mustRun(d.T, exec.CommandContext(d.Context(), "rsync", rsync...))
 
 	source, want, got := d.describe(d.dir+"/source"), d.describe(reference), d.describe(to)

@@ -47,6 +47,10 @@ func makeServer(t *testing.T, root string, random *rand.Rand) {
 	}
 	must(t, os.Link(root+"/alice/docs/notes", root+"/alice/docs/same"))
 	must(t, os.Symlink("M\xfcller/plan", root+"/team/link"))
+	must(t, unix.Mkfifo(root+"/team/pipe", 0o640))
+	must(t, os.WriteFile(root+"/team/image", []byte("boot"), 0o644))
+	must(t, os.Truncate(root+"/team/image", 2*hole))
+	must(t, unix.Setxattr(root+"/alice", "security.NTACL", []byte("hers"), 0))
 	mustRun(t, exec.CommandContext(t.Context(), "chown", "-R", "2001:3001", root+"/alice", root+"/team"))
 	must(t, unix.Setxattr(root+"/team/review", "user.color", []byte("red"), 0))
 	must(t, os.Chmod(root+"/team/review", 0o600))
@@ -124,6 +128,7 @@ type look struct {
 }
 
 func (l look) isDir() bool  { return l.mode&unix.S_IFMT == unix.S_IFDIR }
+func (l look) isLink() bool { return l.mode&unix.S_IFMT == unix.S_IFLNK }
 func (l look) isFile() bool { return l.mode&unix.S_IFMT == unix.S_IFREG }
 
 func looks(t *testing.T, root string) map[string]look {
@@ -150,7 +155,7 @@ func looks(t *testing.T, root string) map[string]look {
 				firsts[stat.Ino] = key
 			}
 			l.content, l.first, l.sparse = fmt.Sprintf("%.8x", sha256.Sum256(data)), firsts[stat.Ino], stat.Size-stat.Blocks*512 >= hole
-		} else if !l.isDir() {
+		} else if l.isLink() {
 			l.content, err = os.Readlink(name)
 			must(t, err)
 		}

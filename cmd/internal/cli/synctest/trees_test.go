@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 )
 
@@ -143,7 +144,7 @@ func (e entry) String() string { return fmt.Sprint(e.mode, " ", e.mtime, " ", e.
 func describe(t *testing.T, files fs.FS, root string) map[string]entry {
 	all := make(map[string]entry)
 	must(t, fs.WalkDir(files, root, func(name string, found fs.DirEntry, err error) error {
-		if err != nil || found.Type() == fs.ModeNamedPipe {
+		if err != nil {
 			return err
 		}
 		info, err := found.Info()
@@ -151,7 +152,12 @@ func describe(t *testing.T, files fs.FS, root string) map[string]entry {
 			return err
 		}
 		e := entry{mode: info.Mode(), mtime: info.ModTime().UTC().Format(time.RFC3339Nano)}
-		switch found.Type() {
+		if stored, ok := info.Sys().(client.Entry); ok {
+			if node, _ := stored.Attributes.Get("posix.node"); node == "fifo" {
+				e.mode |= fs.ModeNamedPipe
+			}
+		}
+		switch e.mode.Type() {
 		case fs.ModeSymlink:
 			e.mode = fs.ModeSymlink
 			e.content, err = fs.ReadLink(files, name)
