@@ -11,25 +11,22 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
 // Raft assumes that no majority forgets what it has acknowledged. Machines that are rolled back to
 // snapshots do. A member that was not rolled back then holds the only copy of committed entries, and
 // must keep the leader from overwriting them.
 
-// conflictFile marks the directory of such a member. It lies beside the log, and goes with it.
-const conflictFile = "conflict"
-
 // conflict is whether the group has lost entries that this member has seen committed.
 type conflict struct {
-	file  string
+	dir   string
 	found atomic.Bool
 }
 
 func (c *conflict) load(dir string) error {
-	c.file = filepath.Join(dir, conflictFile)
+	c.dir = dir
 	found, err := HoldsConflict(dir)
 	c.found.Store(found)
 	return err
@@ -37,7 +34,7 @@ func (c *conflict) load(dir string) error {
 
 // HoldsConflict tells whether the member of a Config.Dir has committed entries that its group has lost.
 func HoldsConflict(dir string) (bool, error) {
-	_, err := os.Lstat(filepath.Join(dir, conflictFile))
+	_, err := os.Lstat(filepath.Join(dir, raftdir.ConflictFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, dfs.Errorf(dfs.Internal, "cannot use %s: %w", dir, err)
 	}
@@ -45,10 +42,11 @@ func HoldsConflict(dir string) (bool, error) {
 }
 
 // Preserve has this member refuse all Raft messages from now on, also after a restart. It is for
-// when a leader Lacks its LastCommitted entry. The reason is stored for people to read.
-func (c *conflict) Preserve(reason string) error {
+// when a leader Lacks the committed entry of a Position. Salvage leaves out what that leader has appended
+// since. The reason is stored for people to read.
+func (c *conflict) Preserve(own Position, reason string) error {
 	c.found.Store(true)
-	return durable.Replace(c.file, []byte(reason+"\n"))
+	return raftdir.WriteConflict(c.dir, own.LastIndex, reason)
 }
 
 // Preserved tells whether Preserve was ever called for this log.
@@ -96,6 +94,19 @@ func (g *Group) entryID(index uint64) (_ EntryID, ok bool) {
 func (g *Group) LastCommitted() EntryID {
 	id, _ := g.entryID(g.provenCommitted())
 	return id
+}
+
+// Position is how far a member's log has come at one moment.
+type Position struct {
+	Committed EntryID // as LastCommitted returns it
+	LastIndex uint64  // the entries after Committed may have been acknowledged, too
+}
+
+// Position returns the present one.
+func (g *Group) Position() Position {
+	last := g.askRaft((*raft.Raft).LastIndex)() // first, so that it is never of a later leader than the entry
+	committed := g.LastCommitted()
+	return Position{committed, max(last, committed.Index)}
 }
 
 // Lacks tells whether this member's log ends before an entry, or has another in its place. Of an

@@ -65,6 +65,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 		justElected                      bool // the survivor, so that its log ends with no command
 		justSnapshot                     bool // of the survivor, before the leader has noted its progress
 		slowToAsk                        bool // the survivor, so that the leader appends to its log first
+		laterSnapshot                    bool // of the survivor, with what the leader has appended
 		intended                         bool // the operator wants the old state
 	}{
 		"the survivor runs on":                 {},
@@ -73,6 +74,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 		"the survivor knows of a later start":  {restartedSince: true},
 		"a term is used twice":                 {elections: 1},
 		"the survivor asks the leader late":    {elections: 1, slowToAsk: true},
+		"a snapshot mixes both histories":      {elections: 1, slowToAsk: true, laterSnapshot: true},
 		"a term that was just begun is reused": {justElected: true},
 		"only a snapshot has the proof":        {justSnapshot: true, survivorRestarts: true},
 		"the survivor has a later term":        {elections: 4},
@@ -185,6 +187,10 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 					inproc.Expect(t, c, "/kept", data)
 				}
 				expectFindingAfter(0)
+				if test.laterSnapshot {
+					_, err := admin.New(c).Snapshot(t.Context(), cluster.NameNode("nn1").URL(), 0)
+					must(t, err)
+				}
 
 				// Neither its absence nor its restart ends that.
 				must(t, cluster.Stop("nn1"))
@@ -204,6 +210,10 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 				beginAlone(t, cluster, c, renewed)
 				inproc.Expect(t, c, "/kept", data)
 				inproc.Expect(t, c, "/copy", data)
+				inproc.Expect(t, c, "/old", data) // only the rolled-back history has removed it
+				if _, err := c.Stat(t.Context(), "/d49"); !errors.Is(err, client.ErrNotFound) {
+					t.Errorf("a directory of the rolled-back history: %v", err)
+				}
 				inproc.Expect(t, c, "/new", data)
 			})
 		})
