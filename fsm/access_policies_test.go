@@ -452,30 +452,73 @@ func TestWebhooksHearOfEachObjectOfALargeTree(t *testing.T) {
 	}
 }
 
+func TestALargeTreeHasTheEventsOfASmallOne(t *testing.T) {
+	eventsWith := func(padding int) (events []Notification) {
+		r := policyRig(t)
+		r.raiseTo(dfs.Level012)
+		r.must(r.putWith("/s3/b", "t/d/tagged", dfs.AttrETag, "e", dfs.AttrTags, "a=b"))
+		r.must(r.putWith("/s3/b", "t/odd//key", dfs.AttrETag, "e"))
+		r.must(r.link("/s3/b/t/d/tagged", "/s3/b/t/link"))
+		r.must(&Symlink{Path: r.path("/s3/b/t/symlink"), To: "link"})
+		r.must(r.empty("/s3/b/t/"+dfs.MultipartDir+"/1/part", false))
+		r.must(&CreateBucket{Path: r.path("/s3/b/t/inner")})
+		r.must(r.putWith("/s3/b/t/inner", "f", dfs.AttrETag, "e"))
+		for i := range padding {
+			r.must(&Mkdir{Path: r.path(fmt.Sprint("/s3/b/t/", i))})
+		}
+		r.must(&SetWebhook{Name: "hook", URL: "http://hook"})
+		r.must(r.setting(iam.SettingNotifications, someRule))
+		r.must(&SetBucketAccess{r.path("/s3/b/t/inner"), iam.SettingNotifications, someRule})
+		r.now = epoch.Add(time.Hour)
+		r.must(r.move("/s3/b/t", "/s3/b/moved"))
+		return r.m.Freeze().Webhooks()[0].Events
+	}
+	if small, large := eventsWith(0), eventsWith(maxAnnounced); len(small) < 9 || !slices.Equal(small, large) {
+		t.Errorf("a small tree has\n%+v\nand a large one\n%+v", small, large)
+	}
+}
+
 func TestATreeBeyondTheQueueCountsAsDropped(t *testing.T) {
 	r := policyRig(t)
 	r.raiseTo(dfs.Level012)
-	for i := range outbox.MaxEvents {
+	for i := range maxQueuedAtOnce {
 		r.must(r.empty(fmt.Sprint("/tree/", i), false))
 	}
 	r.must(&SetWebhook{Name: "hook", URL: "http://hook"})
-	r.must(r.setting(iam.SettingNotifications, strings.Replace(someRule, `"id"`, `"prefix":"in/","id"`, 1)))
+	rule := strings.Replace(someRule, `"id"`, `"prefix":"in/","id"`, 1)
+	r.must(r.setting(iam.SettingNotifications, rule))
+	second := strings.Replace(rule[1:], `"id":"`, `"id":"second`, 1)
 	for _, step := range []struct {
 		command         Command
 		queued, dropped int
 	}{
-		{r.move("/tree", "/s3/b/in"), outbox.MaxEvents, 0},
-		{r.empty("/s3/b/in/more", false), 1, 0},
-		{r.move("/s3/b/in", "/s3/b/unheard"), 0, outbox.MaxEvents + 1},
-		{r.toTrash("/s3/b/unheard"), 0, outbox.MaxEvents + 1},
+		{r.move("/tree", "/s3/b/in"), maxQueuedAtOnce, 0},
+		{r.setting(iam.SettingNotifications, strings.TrimSuffix(rule, "]")+","+second), 0, 0},
+		{r.move("/s3/b/in", "/tree"), 0, 2 * maxQueuedAtOnce},
+		{r.setting(iam.SettingNotifications, rule), 0, 2 * maxQueuedAtOnce},
+		{r.empty("/tree/more", false), 0, 2 * maxQueuedAtOnce},
+		{r.move("/tree", "/s3/b/unheard"), 0, 2 * maxQueuedAtOnce},
+		{r.move("/s3/b/unheard", "/s3/b/in"), 0, 3*maxQueuedAtOnce + 1},
 	} {
 		r.must(&AcknowledgeEvents{Name: "hook", Through: math.MaxUint64})
-		began := time.Now()
 		r.must(step.command)
-		t.Logf("%T took %v", step.command, time.Since(began))
 		if w := r.m.Freeze().Webhooks()[0]; len(w.Events) != step.queued || w.Dropped != uint64(step.dropped) {
 			t.Errorf("%+v: %d events are queued, and %d dropped; want %d and %d", step.command, len(w.Events), w.Dropped, step.queued, step.dropped)
 		}
+	}
+}
+
+// BenchmarkAnnounceTree moves the largest tree that is announced within a bucket, which has two events for each file.
+func BenchmarkAnnounceTree(b *testing.B) {
+	r := policyRig(b)
+	r.raiseTo(dfs.Level012)
+	for i := range maxQueuedAtOnce - 1000 {
+		r.must(r.empty(fmt.Sprint("/s3/b/0/", i%1000, "/photo-", i), false))
+	}
+	r.must(&SetWebhook{Name: "hook", URL: "http://hook"})
+	r.must(r.setting(iam.SettingNotifications, someRule))
+	for i := 0; b.Loop(); i++ {
+		r.must(r.move(fmt.Sprint("/s3/b/", i), fmt.Sprint("/s3/b/", i+1)))
 	}
 }
 

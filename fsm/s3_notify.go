@@ -116,8 +116,8 @@ func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode,
 	if isUploadDir(path) {
 		return
 	}
-	if inside, _ := tx.tree.Usage(dir); inside.Files+inside.Directories > maxAnnounced && !tx.onlyWebhooks {
-		tx.notifyLarge(event, path, dir, tell)
+	if inside, _ := tx.tree.Usage(dir); inside.Files+inside.Directories > maxAnnounced {
+		tx.notifyLarge(event, path, dir)
 		return
 	}
 	before := tx.onlyListeners
@@ -131,24 +131,56 @@ func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode,
 	tx.onlyListeners = before
 }
 
+// maxQueuedAtOnce bounds the names of a tree times the rules that listen, because other commands wait
+// meanwhile. A move within a bucket has two events for each, which still fit into a queue.
+const maxQueuedAtOnce = outbox.MaxEvents / 2
+
 // notifyLarge is notifyBelow for a tree beyond maxAnnounced names. The listeners for events like the given one
-// are cut off. Webhooks get their events, unless the tree has more names than a queue holds: a command is bounded.
-// Then each file counts as dropped.
-func (tx *transaction) notifyLarge(event string, path dfs.Path, dir *tree.Inode, tell func(dfs.Path, *tree.Inode)) {
+// are cut off. Webhooks get their events up to maxQueuedAtOnce. Beyond that, each file counts as dropped.
+func (tx *transaction) notifyLarge(event string, path dfs.Path, dir *tree.Inode) {
 	tx.recordGap(event, path)
 	if tx.level < dfs.Level012 || tx.onlyListeners {
 		return
 	}
 	webhooks := tx.webhooksBelow(event, path)
-	if inside, _ := tx.tree.Usage(dir); inside.Files+inside.Directories > outbox.MaxEvents {
+	if inside, _ := tx.tree.Usage(dir); (inside.Files+inside.Directories)*int64(len(webhooks)) > maxQueuedAtOnce {
 		for _, name := range webhooks {
 			tx.outbox.Drop(name, uint64(inside.Files))
 		}
 	} else if len(webhooks) > 0 {
-		tx.onlyWebhooks = true
-		tx.notifyBelow(event, path, dir, tell)
-		tx.onlyWebhooks = false
+		tx.queueBelow(tx.byCaller(Notification{Name: event}), tx.scopesOf(path), path, dir)
 	}
+}
+
+// queueBelow queues an event like the given one for each file of a tree. Unlike notifyBelow, it looks up no path.
+func (tx *transaction) queueBelow(like Notification, scopes []access.Scope, path dfs.Path, dir *tree.Inode) {
+	if isUploadDir(path) {
+		return
+	}
+	arrives, prefix := like.Name == iam.ObjectPut, path.String()+"/"
+	tx.tree.Children(dir.ID, "", func(child *tree.Inode) bool {
+		switch {
+		case child.Symlink:
+		case !child.Directory:
+			e := like
+			if arrives {
+				e = tx.putEvent(child)
+				e.Time, e.Principal, e.Address = like.Time, like.Principal, like.Address
+			}
+			routeIn(scopes, prefix+tx.tree.KeyOf(dir.ID, child), e, tx.outbox.Add)
+		default:
+			below, err := path.Join(child.Name)
+			if err != nil { // no path leads there
+				break
+			}
+			inner := scopes
+			if b := tx.buckets.Get(child.ID); b != nil && arrives {
+				inner = append(slices.Clip(scopes), access.Scope{Dir: below, Bucket: b})
+			}
+			tx.queueBelow(like, inner, below, child)
+		}
+		return true
+	})
 }
 
 // webhooksBelow returns the webhook of each rule above a directory that may want an event about something in it.
@@ -272,9 +304,6 @@ func (tx *transaction) recordGap(event string, dir dfs.Path) {
 }
 
 func (tx *transaction) record(path dfs.Path, r outbox.Record) {
-	if tx.onlyWebhooks {
-		return
-	}
 	r.Above = append(tx.scopesOf(path), tx.departed...)
 	r.Keys = tx.keys.Frozen()
 	tx.history.Add(r)
@@ -282,8 +311,12 @@ func (tx *transaction) record(path dfs.Path, r outbox.Record) {
 
 // routeEvent calls send for each rule that wants an event, with the event as that rule's bucket sees it.
 func (s *tables) routeEvent(dir dfs.Path, key string, e Notification, send func(webhook string, e Notification)) {
-	name := strings.TrimSuffix(dir.String(), "/") + "/" + key
-	for _, scope := range s.scopesOf(dfs.KeyPath(dir, key)) {
+	routeIn(s.scopesOf(dfs.KeyPath(dir, key)), strings.TrimSuffix(dir.String(), "/")+"/"+key, e, send)
+}
+
+// routeIn is routeEvent for the buckets above a name, which is a directory's path and a key.
+func routeIn(scopes []access.Scope, name string, e Notification, send func(webhook string, e Notification)) {
+	for _, scope := range scopes {
 		e.Bucket, e.Owner = strings.Clone(scope.Dir.Name()), scope.Bucket.Owner
 		key, inside := strings.CutPrefix(name, scope.Dir.String()+"/")
 		for _, rule := range scope.Bucket.Rules {

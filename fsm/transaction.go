@@ -24,7 +24,6 @@ type transaction struct {
 
 	history       *outbox.History
 	onlyListeners bool           // the events are of a tree that no rule covers as a whole
-	onlyWebhooks  bool           // the events are of a tree that is too large for listeners
 	departed      []access.Scope // the directories with settings that the events are below, and that have left their paths
 }
 
@@ -116,7 +115,7 @@ func (tx *transaction) emitArrival(path dfs.Path, n, old *tree.Inode) {
 	tx.emit(event.Event{Type: event.Mkdir, Path: path, Tree: large})
 	tx.recordDirectory(iam.BucketCreated, path)
 	if large {
-		tx.notifyLarge(iam.ObjectPut, path, n, tx.notifyArrived)
+		tx.notifyLarge(iam.ObjectPut, path, n)
 		return
 	}
 	tx.tree.Children(n.ID, "", func(child *tree.Inode) bool {

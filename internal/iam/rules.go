@@ -67,8 +67,8 @@ func WebhookARN(name string) string { return "arn:dfs:sqs::" + name + ":webhook"
 
 // Webhook returns the name in the ARN, which may also be MinIO's; "" when there is none.
 func (r *Rule) Webhook() string {
-	if parts := strings.Split(r.ARN, ":"); len(parts) == 6 && parts[0] == "arn" && parts[5] == "webhook" {
-		return parts[4]
+	if rest, ok := strings.CutSuffix(r.ARN, ":webhook"); ok && strings.HasPrefix(rest, "arn:") && strings.Count(rest, ":") == 4 {
+		return rest[strings.LastIndexByte(rest, ':')+1:]
 	}
 	return ""
 }
