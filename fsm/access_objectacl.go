@@ -52,14 +52,22 @@ func (tx *transaction) settleWrite(path dfs.Path, terms *dfs.Terms) error {
 	return tx.demandSharing(terms.Attributes, bucket, key, nil)
 }
 
-// demandSharing refuses an ACL for others that comes with content, where a policy denies setting one.
-// The record n is nil for a new object.
+// demandSharing judges an ACL for others that comes with content. The record n is nil for a new object.
 func (tx *transaction) demandSharing(settled dfs.Attributes, bucket dfs.Path, key string, n *tree.Inode) error {
 	text, _ := settled.Get(dfs.AttrACL)
-	if acl, err := iam.ParseACL(text); err != nil || acl.OnlyFor(string(tx.acting.Key())) {
+	writer := string(tx.acting.Key())
+	acl, err := iam.ParseACL(text)
+	if err != nil || acl.OnlyFor(writer) {
 		return err
 	}
-	return tx.acting.undenied(tx.acting.objectRequest(iam.PutObjectACL, dfs.RightWrite, bucket, key, n))
+	q := tx.acting.objectRequest(iam.PutObjectACL, dfs.RightWrite, bucket, key, n)
+	if tx.level < dfs.Level012 || len(q.Above) > 0 && acl.OnlyFor(writer, q.Above[len(q.Above)-1].Bucket.Owner) {
+		return tx.acting.undenied(q)
+	}
+	if n == nil {
+		q.Right, q.Brings = dfs.RightAdd, iam.PutObjectACL
+	}
+	return tx.acting.demand(q)
 }
 
 // settleACL is for an object at or in path. Old is the record that keeps its owner; nil for a new one.

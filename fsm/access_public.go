@@ -29,7 +29,7 @@ func (s *tables) withBlocks(rights access.Rights) access.Rights {
 	if s.level < dfs.Level012 {
 		return rights
 	}
-	return rights.WithBlocks(publicBlocks{s})
+	return rights.WithBlocks(publicBlocks{s}).WithGuardedACLs()
 }
 
 // publicBlocks is the access.Blocks of a state. What lies in a snapshot is judged as its original.

@@ -64,10 +64,14 @@ func (c *Mkdir) permit(v View) error {
 func (c *Mkdir) grows() bool { return true }
 
 func (c *Mkdir) settleACL(tx *transaction) error {
-	if c.Terms != nil && isUploadDir(c.Path) {
-		return tx.settleACL(&c.Terms.Attributes, c.Path, nil)
+	if c.Terms == nil || !isUploadDir(c.Path) {
+		return nil
 	}
-	return nil
+	key, _ := c.Terms.Attributes.Get(dfs.AttrUploadKey)
+	if err := tx.settleACL(&c.Terms.Attributes, c.Path, nil); err != nil || tx.level < dfs.Level012 || dfs.CheckKey(key) != nil {
+		return err
+	}
+	return tx.demandSharing(c.Terms.Attributes, c.Path.Parent().Parent(), key, nil) // only this step has the headers
 }
 
 func (c *Mkdir) apply(tx *transaction) (Result, error) {

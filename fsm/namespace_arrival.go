@@ -71,7 +71,12 @@ func (tx *transaction) checkAnyAttributes(n *tree.Inode, path dfs.Path) error {
 	if block := access.BlockOf(scopes); block.BlockPublicAcls && !block.IgnorePublicAcls {
 		return dfs.Errorf(dfs.Forbidden, "a directory or a hard link could bring a public ACL to %s, where a public access block forbids that; copy it, or set IgnorePublicAcls too", path)
 	}
-	return tx.acting.demandAny(iam.PutObjectACL, n, path)
+	writer := string(tx.acting.Key())
+	return tx.acting.demandAny(iam.PutObjectACL, n, path, func(file dfs.Attributes) bool {
+		text, _ := file.Get(dfs.AttrACL)
+		acl, err := iam.ParseACL(text)
+		return err == nil && !acl.OnlyFor(writer)
+	})
 }
 
 func (s *tables) holdsFiles(n *tree.Inode) bool {
@@ -79,34 +84,36 @@ func (s *tables) holdsFiles(n *tree.Inode) bool {
 	return !n.Directory || inside.Files > 0
 }
 
-// demandAny refuses an action that a policy may deny on a file of n, were n at path.
-func (v View) demandAny(action string, n *tree.Inode, path dfs.Path) error {
+// demandAny judges an action for the files of n, were n at path. A deny counts whatever they have. A caller
+// who is not allowed the action can bring only files that do not need it.
+func (v View) demandAny(action string, n *tree.Inode, path dfs.Path, needs func(file dfs.Attributes) bool) error {
 	if !v.state.holdsFiles(n) {
 		return nil
 	}
-	return v.undenied(v.requestTree(action, dfs.RightAdd, path, n))
-}
-
-// demandAnyTags is demandAny for tags. A caller who is not allowed to set any can bring only files without.
-func (v View) demandAnyTags(n *tree.Inode, path dfs.Path) error {
-	if err := v.demandAny(iam.PutObjectTagging, n, path); err != nil || v.state.level < dfs.Level012 {
+	q := v.requestTree(action, dfs.RightAdd, path, n)
+	if err := v.undenied(q); err != nil || v.state.level < dfs.Level012 {
 		return err
 	}
-	q := v.requestTree(iam.PutObjectTagging, dfs.RightAdd, path, n)
-	q.Brings = iam.PutObjectTagging
-	if v.Allows(q) || !v.state.mayHoldTags(n) {
+	q.Brings = action
+	if v.Allows(q) || !v.state.mayHold(n, needs) {
 		return nil
 	}
 	return v.refusal(q)
 }
 
-// mayHoldTags is false only if a search of bounded length shows that no file of a tree has tags.
-func (s *tables) mayHoldTags(top *tree.Inode) bool {
+func (v View) demandAnyTags(n *tree.Inode, path dfs.Path) error {
+	return v.demandAny(iam.PutObjectTagging, n, path, func(file dfs.Attributes) bool {
+		_, tagged := file.Get(dfs.AttrTags)
+		return tagged
+	})
+}
+
+// mayHold is false only if a search of bounded length shows that no file of a tree matches.
+func (s *tables) mayHold(top *tree.Inode, matches func(file dfs.Attributes) bool) bool {
 	found := []*tree.Inode{top}
 	for i := 0; i < len(found); i++ {
 		n := found[i]
-		_, tagged := n.Attributes().Get(dfs.AttrTags)
-		if tagged && !n.Directory || n.Linked() || len(found) > maxRestoreSearch {
+		if !n.Directory && matches(n.Attributes()) || n.Linked() || len(found) > maxRestoreSearch {
 			return true
 		}
 		s.tree.Children(n.ID, "", func(child *tree.Inode) bool {

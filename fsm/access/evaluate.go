@@ -175,7 +175,7 @@ func (r Rights) shares(q *Request, key *Key) bool {
 		asked := base
 		exact := q.in(&asked, s.Bucket.Name, s.Dir.String()) && !q.GrantsOnly
 		if key.owns(s) && (q.Name == s.Dir.String() && !iam.Lists(q.Action) || strings.HasPrefix(q.Name, s.Dir.String()+"/")) ||
-			exact && (s.Bucket.Policy.Allows(&asked) || !q.Below && s.Bucket.ACLAllows(asked.Principal, q.Action, q.attributes(), !block.IgnorePublicAcls)) {
+			exact && (s.Bucket.Policy.Allows(&asked) || !q.Below && s.Bucket.ACLAllows(asked.Principal, r.actionInACLs(q, asked.Principal), q.attributes(), !block.IgnorePublicAcls)) {
 			return true
 		}
 	}
@@ -184,6 +184,19 @@ func (r Rights) shares(q *Request, key *Key) bool {
 	}
 	base.NoPublic = false
 	return q.Action == iam.CreateBucket && key.makesBucketsIn(q.Path.Parent()) || key.Policy.allows(q, base)
+}
+
+// actionInACLs returns the action that ACLs must allow for a request. A writer may set the ACL of its own
+// object if the bucket's ACL lets it write. Owning the object is not enough, or s3:PutObject would publish.
+func (r Rights) actionInACLs(q *Request, principal string) string {
+	if !r.guardsACLs || q.Action != iam.PutObjectACL && q.Action != iam.Versioned(iam.PutObjectACL) {
+		return q.Action
+	}
+	text, _ := q.attributes().Get(dfs.AttrACL)
+	if acl, _ := iam.ParseACL(text); q.Brings != "" || acl.Owner == principal { // what is no ACL has no owner
+		return iam.PutObject
+	}
+	return q.Action
 }
 
 // inSnapshot tells whether policies and ACLs allow nothing: what is deleted from a bucket is

@@ -45,6 +45,7 @@ type Rights struct {
 	temporary          *Temporary // that was shown, or nil
 	privateSnapshots   bool       // see WithPrivateSnapshots
 	blocks             Blocks     // see WithBlocks
+	guardsACLs         bool       // see WithGuardedACLs
 	session            KeyPolicy
 	strict             bool // see Strict
 	limited            bool // the credential expires, or has a session policy
@@ -145,6 +146,12 @@ func (r Rights) May(right dfs.Right, path dfs.Path) bool {
 // snapshot itself still publishes it.
 func (r Rights) WithPrivateSnapshots() Rights {
 	r.privateSnapshots = true
+	return r
+}
+
+// WithGuardedACLs returns rights in which owning an object is not enough to change its ACL.
+func (r Rights) WithGuardedACLs() Rights {
+	r.guardsACLs = true
 	return r
 }
 

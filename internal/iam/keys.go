@@ -214,7 +214,7 @@ func (c condition) judgedElsewhere(r *Request) bool {
 	operation := r.Context.Get(Operation)
 	step := slices.Index(multipartSteps, operation)
 	switch {
-	case operation == "" || r.Action != PutObject && r.Action != PutObjectTagging:
+	case operation == "" || r.Action != PutObject && r.Action != PutObjectTagging && r.Brings != PutObjectACL:
 		return false
 	case strings.HasPrefix(c.key, "s3:object-lock-"):
 		return r.Lock == nil
