@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
@@ -42,7 +44,7 @@ stand in its config file.`,
 			table := tabwriter.NewWriter(run.Stdout, 0, 0, 2, ' ', 0)
 			fmt.Fprintln(table, "KEY\tVALUE\tSOURCE\tMEANING")
 			for _, s := range config.Settings {
-				fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", dfs.Printable(s.Key), dfs.Printable(s.Value), dfs.Printable(s.Source), dfs.Printable(s.Help))
+				fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", dfs.Printable(s.Key), dfs.Printable(inEffect(&s)), dfs.Printable(s.Source), dfs.Printable(s.Help))
 			}
 			if err := table.Flush(); err != nil {
 				return err
@@ -58,6 +60,19 @@ stand in its config file.`,
 	}
 }
 
+// inEffect says which values apply: a change may still be in its grace period, and servers may have their own.
+func inEffect(s *health.Setting) string {
+	value := s.Value
+	if s.PerServer && s.Differs {
+		own := health.Setting{Local: s.Local}
+		value = own.Difference() + "; else " + cmp.Or(s.Cluster, s.Default)
+	}
+	if s.Earlier != "" {
+		return s.Earlier + " until " + display.Time(s.SparedUntil) + ", then " + value
+	}
+	return value
+}
+
 func configGet(run *verb.Run) *cobra.Command {
 	return &cobra.Command{
 		Use:     "get KEY",
@@ -71,6 +86,9 @@ func configGet(run *verb.Run) *cobra.Command {
 				return err
 			}
 			noteDifference(run, s, s.Value)
+			if s.Earlier != "" {
+				run.Notice(s.Key + " is " + inEffect(s))
+			}
 			return run.Show(s, "%s", dfs.Printable(s.Value))
 		}),
 	}
