@@ -203,3 +203,13 @@ func refuseWebhooks(b *bed) {
 	b.want("200", "PUT", "/box?notification", []byte("<NotificationConfiguration></NotificationConfiguration>"))
 	check(b.t, operator.RemoveWebhook(ctx, "hook"))
 }
+
+func TestASyntaxErrorIsRefusedWithItsLine(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{NameNodes: 1, DataNodes: 2})
+		b.want("200", "PUT", "/box", nil)
+		b.refuses("400 MalformedPolicy", "line 2 has a comma too many", "PUT", "/box?policy", []byte("{\n\"Statement\": [],\n}"))
+		b.refuses("400 MalformedXML", "in line 3: element", "PUT", "/box?cors", []byte("<CORSConfiguration>\n<CORSRule>\n</CORSConfiguration>"))
+		b.refuses("400 MalformedXML", "in line 2: invalid character entity", "PUT", "/box?tagging", []byte("<Tagging><TagSet>\n<Tag><Key>R&D</Key></Tag></TagSet></Tagging>"))
+	})
+}

@@ -2,12 +2,12 @@ package iam
 
 import (
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // The checks of this file are for a policy that somebody sets now. They are no part of parsing,
@@ -21,19 +21,12 @@ func CheckNewBucketPolicy(text string) error {
 	return cmp.Or(checkSyntax(text), checkStatements(text, ofBucket))
 }
 
-// checkSyntax names the line and the cause. Parsing cannot: the decoder's words may change with Go's version,
-// and all NameNodes must remember the same error.
+// checkSyntax names the line and the cause. Parsing cannot, because all NameNodes must remember the same error.
 func checkSyntax(text string) error {
-	var syntax *json.SyntaxError
-	if !errors.As(json.Unmarshal([]byte(text), new(json.RawMessage)), &syntax) {
-		return nil
+	if err := dfs.CheckJSON(text); err != nil {
+		return malformed("%s", dfs.MessageOf(err))
 	}
-	read := text[:min(int(syntax.Offset), len(text))] // it ends with the byte that is wrong
-	before := strings.TrimRight(read[:max(0, len(read)-1)], " \t\r\n")
-	if strings.HasSuffix(before, ",") && strings.ContainsAny(read[len(before):], "]},") {
-		return malformed("line %d has a comma too many", 1+strings.Count(before, "\n"))
-	}
-	return malformed("in line %d, %v", 1+strings.Count(strings.TrimRight(read, "\n"), "\n"), syntax)
+	return nil
 }
 
 // CheckNewKeyPolicy is ParseKeyPolicy for a new policy, which it also checks like

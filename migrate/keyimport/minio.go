@@ -74,7 +74,12 @@ func readFile(archive *zip.Reader, name string, into any) error {
 		return dfs.Errorf(dfs.Invalid, "%s in the archive cannot be read: %w", name, err)
 	case len(text) > MaxInput:
 		return dfs.Errorf(dfs.Invalid, "%s in the archive has more than %d bytes", name, MaxInput)
-	case json.Unmarshal(bytes.TrimPrefix(text, []byte("\ufeff")), into) != nil: // the decoder would quote it
+	}
+	text = bytes.TrimPrefix(text, []byte("\ufeff"))
+	if err := dfs.CheckJSON(string(text)); err != nil {
+		return dfs.Errorf(dfs.Invalid, "%s in the archive is not JSON: %w", name, err)
+	}
+	if json.Unmarshal(text, into) != nil { // the decoder would quote a value
 		return dfs.Errorf(dfs.Invalid, "%s in the archive is not the JSON that MinIO writes", name)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"cmp"
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
@@ -67,7 +68,7 @@ func checkNewSetting(setting iam.Setting, value string) error {
 	case setting == iam.SettingPolicy:
 		return iam.CheckNewBucketPolicy(value)
 	case setting == iam.SettingNotifications:
-		if err := protocol.Decode([]byte(value), true, new([]iam.Rule)); err != nil {
+		if err := cmp.Or(dfs.CheckJSON(value), protocol.Decode([]byte(value), true, new([]iam.Rule))); err != nil {
 			return dfs.Errorf(dfs.Invalid, "the notification rules cannot be used: %w", err)
 		}
 	}
@@ -86,7 +87,7 @@ func checkNewLifecycle(set dfs.Attributes) error {
 		Rules  []dfs.LifecycleRule `json:"rules" dfs:"nullable"`
 		Rules6 []dfs.LifecycleRule `json:"rules6"`
 	}
-	if err := protocol.Decode([]byte(text), true, &lifecycle); err != nil {
+	if err := cmp.Or(dfs.CheckJSON(text), protocol.Decode([]byte(text), true, &lifecycle)); err != nil {
 		return dfs.Errorf(dfs.Invalid, "the lifecycle rules in the attribute %s cannot be used: %w", dfs.AttrLifecycle, err)
 	}
 	return nil

@@ -54,7 +54,7 @@ func (r *run) With(f func(ctx context.Context, c *client.Client, args []string) 
 
 // readFile returns the text of --file, which may be written file://NAME as for aws.
 func (r *run) readFile(ctx context.Context, name string) (string, error) {
-	text, err := r.ReadText(ctx, strings.TrimPrefix(name, "file://"), maxFile)
+	text, err := r.ReadJSON(ctx, strings.TrimPrefix(name, "file://"), maxFile)
 	if err != nil {
 		return "", err
 	}

@@ -42,7 +42,7 @@ func keyPolicy(run *verb.Run) *cobra.Command {
 			}
 			text, err := run.ReadInput(ctx, args[1], iam.MaxKeyPolicy)
 			if err == nil {
-				_, err = iam.ParseKeyPolicy(string(text)) // an empty file must not remove a deny
+				err = iam.CheckNewKeyPolicy(string(text)) // an empty file must not remove a deny
 			}
 			if err != nil {
 				return err

@@ -68,7 +68,11 @@ See docs/sign-in.md.`,
 			if name == "" {
 				return arguments.Empty("--" + flag)
 			}
-			if *content, err = run.ReadText(ctx, name, dfs.MaxProviderFile); err != nil {
+			read := run.ReadText
+			if content == &p.JWKS {
+				read = run.ReadJSON
+			}
+			if *content, err = read(ctx, name, dfs.MaxProviderFile); err != nil {
 				return err
 			}
 		}

@@ -1,6 +1,8 @@
 package opstest
 
 import (
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -25,7 +27,25 @@ func TestAdminConfig(t *testing.T) {
 			t.Errorf("a script reads %q", out)
 		}
 		s.dfs(0, "to take the change back: dfs admin config set trash-expiry 30d", "admin", "config", "set", "trash-expiry", "1m")
+		s.dfs(0, "30d until ", "admin", "config", "ls")
+		s.dfs(0, "trash-expiry is 30d until ", "admin", "config", "get", "trash-expiry")
 		s.dfs(0, "", "bucket", "create", "photos")
 		s.dfs(0, "from the buckets in /s3, whose files stay there (1 bucket)", "admin", "config", "set", "s3-root", "/other", "--json")
+	})
+}
+
+func TestAFileWithACommaTooManyIsRefusedWithItsLine(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		s, file := nearSite(t), filepath.Join(t.TempDir(), "wrong.json")
+		if err := os.WriteFile(file, []byte("\n{\n\"Rules\": [],\n}\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s.dfs(0, "", "bucket", "create", "photos")
+		for _, command := range [][]string{
+			{"bucket", "policy", "photos", "--file"}, {"bucket", "lifecycle", "photos", "--file"}, {"bucket", "cors", "photos", "--file"},
+			{"admin", "key", "policy", "alice"}, {"admin", "oidc", "set", "ci", "--issuer", "https://ci.example", "--audience", "dfs", "--jwks-file"},
+		} {
+			s.dfs(1, "line 3 has a comma too many", append(command, file)...)
+		}
 	})
 }

@@ -34,10 +34,7 @@ func (r *Run) ReadInput(ctx context.Context, name string, limit int) ([]byte, er
 		data, err := io.ReadAll(io.LimitReader(input, int64(limit)+1))
 		done <- result{data, err}
 	}()
-	shown := name
-	if name == "-" {
-		shown = "standard input"
-	}
+	shown := inputName(name)
 	select {
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%s was not read to its end: %w", shown, ctx.Err())
@@ -55,16 +52,37 @@ func (r *Run) ReadInput(ctx context.Context, name string, limit int) ([]byte, er
 // ReadText reads a file, or standard input for "-", in any encoding that editors save, without the
 // white space around its text. UTF-16 takes twice the limit.
 func (r *Run) ReadText(ctx context.Context, name string, limit int) (string, error) {
+	text, err := r.readUntrimmed(ctx, name, limit)
+	return strings.TrimSpace(text), err
+}
+
+// ReadJSON is ReadText for a JSON document. It names the line of a syntax error.
+func (r *Run) ReadJSON(ctx context.Context, name string, limit int) (string, error) {
+	text, err := r.readUntrimmed(ctx, name, limit)
+	if err != nil {
+		return "", err
+	}
+	if err := dfs.CheckJSON(text); err != nil {
+		return "", dfs.Errorf(dfs.Invalid, "%s is not JSON: %w", inputName(name), err)
+	}
+	return strings.TrimSpace(text), nil
+}
+
+func (r *Run) readUntrimmed(ctx context.Context, name string, limit int) (string, error) {
 	raw, err := r.ReadInput(ctx, name, 2*limit)
 	if err != nil {
 		return "", err
 	}
 	text, err := dfs.DecodeText(raw)
-	if text = strings.TrimSpace(text); text != "" || err != nil {
+	if strings.TrimSpace(text) != "" || err != nil {
 		return text, err
 	}
+	return "", arguments.Errorf("%s is empty", inputName(name))
+}
+
+func inputName(name string) string {
 	if name == "-" {
-		name = "standard input"
+		return "standard input"
 	}
-	return "", arguments.Errorf("%s is empty", name)
+	return name
 }

@@ -3,6 +3,7 @@ package s3xml
 import (
 	"bytes"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"reflect"
@@ -11,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
@@ -37,7 +39,7 @@ func Decode(text []byte, into any) error {
 		if err == io.EOF {
 			break
 		} else if err != nil {
-			return s3err.ErrMalformedXML
+			return malformed(err)
 		}
 		depth := len(c.open)
 		switch token := token.(type) {
@@ -64,10 +66,19 @@ func Decode(text []byte, into any) error {
 			return err
 		}
 	}
-	if xml.Unmarshal(text, into) != nil {
-		return s3err.ErrMalformedXML
+	if err := xml.Unmarshal(text, into); err != nil {
+		return malformed(err)
 	}
 	return nil
+}
+
+// malformed names the line and the cause of a syntax error.
+func malformed(err error) error {
+	refusal := s3err.ErrMalformedXML
+	if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {
+		refusal.Message = fmt.Sprintf("The XML is not well-formed in line %d: %.200s.", syntax.Line, dfs.Printable(syntax.Msg))
+	}
+	return refusal
 }
 
 // Unknown, as a field with the tag `xml:",any"`, collects the elements that a struct has no field for.
