@@ -32,6 +32,7 @@
 //	electionTimeouts   raft's timeouts and their backoff              elections.go
 //	memoryLimits       how much memory the voters have                limits.go
 //	fitnessWatch       whether each member could lead                 fitness.go
+//	lostLink           followers replace a leader that is cut off     takeover.go
 //	leadership         the current reign, leadership transfer         lead.go, transfer.go, successors.go, writegate.go
 //	leaderLease        when a leader steps down                       silence.go
 //	readIndex          leadership confirmation for reads              read.go

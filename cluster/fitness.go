@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
@@ -33,6 +34,7 @@ type fitnessWatch struct {
 	limits    *memoryLimits
 	port      *raftport.Port
 	transport *raftport.Transport
+	logger    hclog.Logger
 
 	mu      sync.Mutex
 	reached map[raft.ServerID]sighting // those whose last probe succeeded
@@ -68,10 +70,20 @@ func (w *fitnessWatch) mark() {
 }
 
 // watchLinks keeps probing the other members until ctx ends. Followers do not talk to each other
-// otherwise, so a cut link between them would show only when the leader is gone.
+// otherwise, so a cut link between them would show only when the leader is gone. It also replaces
+// a leader that is cut off: see lostLink.
 func (w *fitnessWatch) watchLinks(ctx context.Context) {
+	var lost lostLink
 	for dfs.Sleep(ctx, linkInterval) == nil {
-		w.probe(ctx, w.notReachedSince(time.Now().Add(-linkLife)))
+		fresh := time.Now()
+		if lost.leader == "" {
+			fresh = fresh.Add(-linkLife)
+		}
+		w.probe(ctx, w.notReachedSince(fresh))
+		if lost.note(w.unlinkedLeader()) && w.mayTakeOver(lost.leader) {
+			w.logger.Warn("most NameNodes cannot open connections to or from the leader, so this one stands for election; check the leader's firewall, and the MTU of its link", "leader", lost.leader)
+			w.transport.StandForElection(ctx)
+		}
 	}
 }
 

@@ -239,3 +239,44 @@ func TestATransferTriesTheNextMember(t *testing.T) {
 		virtual.Eventually(t, "nn3 leads", nodes[2].IsLeader)
 	})
 }
+
+func TestFollowersReplaceALeaderThatIsCutOff(t *testing.T) {
+	for name, c := range map[string]struct {
+		incoming, outgoing string // the members whose firewalls drop new connections; nn1 leads
+		replaced           bool
+	}{
+		"in both directions":      {"nn1", "nn1", true},
+		"outgoing":                {"", "nn1", true},
+		"a follower":              {"nn2", "nn2", false},
+		"both followers":          {"nn2 nn3", "", false},
+		"outgoing on both":        {"", "nn2 nn3", false},
+		"the leader and one more": {"nn1 nn2", "nn1", false},
+		"everybody":               {"nn1 nn2 nn3", "", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
+				nodes := newGroup(t, 3)
+				makeLeader(t, nodes, nodes[0])
+				time.Sleep(5 * time.Second)
+				term := nodes[0].Term()
+				for _, host := range strings.Fields(c.incoming) {
+					defer memnet.For(t).Firewall(host)()
+				}
+				for _, host := range strings.Fields(c.outgoing) {
+					defer memnet.For(t).FirewallOutgoing(host)()
+				}
+				time.Sleep(15 * time.Second)
+				if replaced := nodes[1].IsLeader() || nodes[2].IsLeader(); replaced != c.replaced || nodes[0].IsLeader() == c.replaced {
+					t.Fatalf("another leads: %t; nn1 leads: %t", replaced, nodes[0].IsLeader())
+				}
+				if c.replaced {
+					term = nodes[1].Term()
+				}
+				time.Sleep(time.Minute)
+				if now := nodes[1].Term(); now != term {
+					t.Errorf("the term has gone from %d to %d", term, now)
+				}
+			})
+		})
+	}
+}

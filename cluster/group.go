@@ -109,7 +109,7 @@ func (g *Group) open(ctx context.Context) error {
 	g.machine = machine
 	g.fitnessWatch = &fitnessWatch{
 		state: g.raftState, dir: g.dir, machine: machine, memory: g.cfg.Memory, port: g.port, transport: g.transport,
-		reached: make(map[raft.ServerID]sighting), limits: g.memoryLimits,
+		reached: make(map[raft.ServerID]sighting), limits: g.memoryLimits, logger: g.cfg.Logger,
 	}
 	notify := make(chan bool, notifyBuffer)
 	if err := g.openRaft(machine, notify); err != nil {

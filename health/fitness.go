@@ -39,6 +39,22 @@ func (s *Status) follows(n *NameNode) bool {
 	return n.Reachable && n.Problem == "" && !cutOff
 }
 
+// takesNoConnections tells whether a voter responds on an old connection, while no other NameNode can
+// open a new one. Between only two, the fault could be of either.
+func (s *Status) takesNoConnections(n *NameNode) bool {
+	witnesses := 0
+	for _, other := range s.NameNodes {
+		if other.ID == n.ID || !other.Reachable || other.Fitness == nil {
+			continue
+		}
+		if slices.Contains(other.Fitness.Reaches, n.ID) {
+			return false
+		}
+		witnesses++
+	}
+	return witnesses >= 2 && n.Role != "nonvoter"
+}
+
 // needs returns what the group asks of a member once these NameNodes have stopped.
 func (s *Status) needs(stopping []string) (needs fitness.Needs) {
 	for _, l := range s.Limits {
@@ -52,7 +68,7 @@ func (s *Status) needs(stopping []string) (needs fitness.Needs) {
 			continue
 		}
 		needs.Include((*fitness.Facts)(n.Fitness))
-		if !slices.Contains(stopping, n.ID) {
+		if !slices.Contains(stopping, n.ID) && !s.takesNoConnections(n) {
 			needs.Voters = append(needs.Voters, n.ID)
 		}
 	}
@@ -76,6 +92,8 @@ func (s *Status) lacks(needs fitness.Needs, n *NameNode) string {
 		return n.Problem
 	case !s.follows(n):
 		return "it does not follow the leader"
+	case s.takesNoConnections(n):
+		return "no other NameNode can connect to it"
 	case n.Fitness == nil && n.Lag > maxLag:
 		return fmt.Sprintf("it is %d log entries behind", n.Lag)
 	}

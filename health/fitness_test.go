@@ -62,3 +62,35 @@ func TestNobodyHasToReachAVoterThatIsDown(t *testing.T) {
 		t.Errorf("%+v", s.Findings)
 	}
 }
+
+func TestTheStatusNamesTheNameNodeThatIsCutOff(t *testing.T) {
+	for name, c := range map[string]struct {
+		reaches [3]string // by nn1, which leads, nn2 and nn3
+		named   string
+	}{
+		"in both directions": {[3]string{"nn2", "nn1", ""}, "nn3"},
+		"incoming":           {[3]string{"nn2", "nn1", "nn1 nn2"}, "nn3"},
+		"outgoing":           {[3]string{"nn2 nn3", "nn1 nn3", ""}, "nn3"},
+		"the leader":         {[3]string{"", "nn3", "nn2"}, "nn1"},
+		"both followers":     {[3]string{"", "nn1", "nn1"}, "nn2 nn3"},
+	} {
+		s := well()
+		reporting(s)
+		for i, ids := range c.reaches {
+			s.NameNodes[i].Fitness.Reaches = strings.Fields(ids)
+		}
+		s.Judge()
+		var named []string
+		for _, f := range s.Findings {
+			if f.State == AtRisk {
+				named = append(named, f.Subject)
+			}
+		}
+		if strings.Join(named, " ") != c.named {
+			t.Errorf("%s: the status names %v, want %s: %+v", name, named, c.named, s.Findings)
+		}
+		if obstacle, _ := s.QuorumWithout([]string{"nn2"}); obstacle == "" && c.named != "nn2 nn3" {
+			t.Errorf("%s: nn2 may stop, too", name)
+		}
+	}
+}

@@ -17,7 +17,7 @@ const (
 	NoElection       Cause = "no_election"        // no quorum: most voters respond, but elect no leader, or still load their namespace
 	LeaderMute       Cause = "leader_mute"        // at risk: the leader does not answer the request for the status
 	NameNodeDown     Cause = "namenode_down"      // at risk: a NameNode does not respond, or its server runs without it
-	NameNodeCutOff   Cause = "namenode_cut_off"   // at risk: a NameNode runs, but does not hear the leader
+	NameNodeCutOff   Cause = "namenode_cut_off"   // at risk: a NameNode runs, but does not hear the leader, or takes no new connections
 	NameNodeStalled  Cause = "namenode_stalled"   // at risk: a NameNode has stopped applying the log
 	NameNodeBehind   Cause = "namenode_behind"    // repairing: a NameNode still loads its namespace, a voter has not applied what another had applied three seconds ago, or a new NameNode is 10,000 log entries behind
 	NameNodeJoining  Cause = "namenode_joining"   // notice: a new NameNode has no vote yet, or is not fit for one

@@ -192,6 +192,9 @@ func (j *judge) nameNode(n *NameNode) {
 	case n.Follows != j.Leader:
 		j.add(NameNodeCutOff, AtRisk, n.ID, fmt.Sprintf("NameNode %s is running, but gets no heartbeats from the leader %s.", n.ID, j.Leader),
 			fmt.Sprintf("Check that the other NameNodes can reach it at %s; `dfs admin members` shows the view of each.", n.RaftAddr))
+	case j.takesNoConnections(n):
+		j.add(NameNodeCutOff, AtRisk, n.ID, fmt.Sprintf("NameNode %s is running, but no other NameNode can connect to it. %s", n.ID, j.voteMargin()),
+			fmt.Sprintf("On %s, check that the firewall admits connections to %s, and that the MTU is that of the network.", host, n.RaftAddr))
 	default:
 		j.unfit(n)
 	}

@@ -76,9 +76,19 @@ func (t *Transport) QuorumContact(otherVoters []raft.Server) time.Time {
 // StepDown makes raft a follower if it leads in term. Raft has no call for that, but
 // yields to a heartbeat of its own term; this one names no leader.
 func (t *Transport) StepDown(ctx context.Context, term uint64) {
-	heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term}
+	t.tellRaft(ctx, &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: term})
+}
+
+// StandForElection makes raft a candidate as a transfer does, so that voters grant their votes although
+// they hear a leader.
+func (t *Transport) StandForElection(ctx context.Context) {
+	t.tellRaft(ctx, &raft.TimeoutNowRequest{RPCHeader: t.receiver.header})
+}
+
+// tellRaft passes a request to this member's raft as if a peer had sent it.
+func (t *Transport) tellRaft(ctx context.Context, request any) {
 	select {
-	case t.receiver.consume <- raft.RPC{Command: heartbeat, RespChan: make(chan raft.RPCResponse, 1)}:
+	case t.receiver.consume <- raft.RPC{Command: request, RespChan: make(chan raft.RPCResponse, 1)}:
 	case <-ctx.Done():
 	}
 }

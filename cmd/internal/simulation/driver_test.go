@@ -73,6 +73,8 @@ func (b *scenarioBed) CutOneWay(from, to string) { b.Net.CutOneWay(from, to) }
 
 func (b *scenarioBed) Firewall(id string) (undo func()) { return b.Net.Firewall(id) }
 
+func (b *scenarioBed) FirewallOutgoing(id string) (undo func()) { return b.Net.FirewallOutgoing(id) }
+
 func (b *scenarioBed) Heal(one, other string) { b.Net.Restore(one, other) }
 
 func (b *scenarioBed) Delay(id string, delay time.Duration) (undo func()) {

@@ -12,7 +12,10 @@ import (
 // The leader asks its witnesses every five seconds, so the firewall comes at different moments between two rounds.
 func TestTheTimeToLeaveAFirewallDoesNotGrowWithTheVoters(t *testing.T) {
 	const bound = 15 * time.Second
-	for _, c := range []struct{ voters, dead int }{{3, 0}, {7, 1}} {
+	for _, c := range []struct {
+		voters, dead int
+		outgoing     bool // too
+	}{{3, 0, false}, {7, 1, false}, {3, 0, true}, {7, 1, true}} {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			virtual.Parallel(t, func(t *testing.T) {
 				w := watchVotes(t, slices.Repeat([]Server{withVoters(fmt.Sprint(c.voters), "")}, c.voters)...)
@@ -30,6 +33,10 @@ func TestTheTimeToLeaveAFirewallDoesNotGrowWithTheVoters(t *testing.T) {
 						w.PowerCut(id)
 					}
 					lift := w.Net.Firewall(leader)
+					liftOutgoing := func() {}
+					if c.outgoing {
+						liftOutgoing = w.Net.FirewallOutgoing(leader)
+					}
 					began := time.Now()
 					w.run("mkdir", "/after-"+leader)
 					t.Log("the write has taken", time.Since(began))
@@ -37,6 +44,7 @@ func TestTheTimeToLeaveAFirewallDoesNotGrowWithTheVoters(t *testing.T) {
 						t.Errorf("with %s behind a firewall, a write has taken %s", leader, took)
 					}
 					lift()
+					liftOutgoing()
 				}
 			})
 		})

@@ -23,7 +23,7 @@ type Net struct {
 	pipes     map[*pipe]struct{} // those with an end that is open
 	cuts      map[link]bool
 	unplugged map[string]bool
-	firewalls map[string]bool
+	firewalls map[link]bool
 	delays    map[link]time.Duration
 	uplinks   map[string]*uplink // of the hosts that have a Limit
 	changed   chan struct{}      // closed and replaced when a link changes
@@ -51,7 +51,7 @@ func New() *Net {
 		pipes:     make(map[*pipe]struct{}),
 		cuts:      make(map[link]bool),
 		unplugged: make(map[string]bool),
-		firewalls: make(map[string]bool),
+		firewalls: make(map[link]bool),
 		delays:    make(map[link]time.Duration),
 		uplinks:   make(map[string]*uplink),
 		changed:   make(chan struct{}),
@@ -94,9 +94,14 @@ func (n *Net) Plug(host string) {
 
 // Firewall silently drops the connections that others open to a host, until lift is called. Those
 // that exist go on, and the host opens its own. Restore and Heal leave it.
-func (n *Net) Firewall(host string) (lift func()) {
-	n.change(func() { n.firewalls[host] = true })
-	return func() { n.change(func() { delete(n.firewalls, host) }) }
+func (n *Net) Firewall(host string) (lift func()) { return n.dropDials(link{Any, host}) }
+
+// FirewallOutgoing is Firewall for the connections that a host opens to others.
+func (n *Net) FirewallOutgoing(host string) (lift func()) { return n.dropDials(link{host, Any}) }
+
+func (n *Net) dropDials(rule link) (lift func()) {
+	n.change(func() { n.firewalls[rule] = true })
+	return func() { n.change(func() { delete(n.firewalls, rule) }) }
 }
 
 // Connects reports whether a new connection from one host would get through to another.
@@ -107,7 +112,7 @@ func (n *Net) Connects(from, to string) bool {
 }
 
 func (n *Net) connects(l link) bool {
-	if l.from != l.to && n.firewalls[l.to] {
+	if l.from != l.to && (n.firewalls[link{Any, l.to}] || n.firewalls[link{l.from, Any}]) {
 		return false
 	}
 	return !n.isCut(l) && !n.isCut(l.reverse())

@@ -119,6 +119,7 @@ type Access interface {
 type Simulator interface {
 	CutOneWay(from, to string)        // Heal ends it
 	Firewall(id string) (undo func()) // it takes no new connections, and makes its own
+	FirewallOutgoing(id string) (undo func())
 	Delay(id string, delay time.Duration) (undo func())
 	SlowDisks(id string, delay time.Duration)
 	SlowLoad(id string, delay time.Duration)     // of its namespace, at each start

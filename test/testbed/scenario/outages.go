@@ -192,6 +192,12 @@ func firewall(r *run, victims []string) {
 	}
 }
 
+func firewallOutgoing(r *run, victims []string) {
+	for _, id := range victims {
+		r.undo = append(r.undo, r.simulator().FirewallOutgoing(id))
+	}
+}
+
 // cutLinks puts the last server on the other side if all are victims.
 func (c *cluster) cutLinks(victims []string, cut func(victim, other string)) {
 	victims = victims[:min(len(victims), len(c.bed.Servers())-1)]

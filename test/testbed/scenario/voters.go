@@ -16,24 +16,36 @@ import (
 
 // voterFaults leave a voter running, and yet unable to do its part.
 var voterFaults = []row{
-	{"put the leader behind a firewall", firewallLeader, several | simulated},
+	{"put the leader behind a firewall", firewallLeader("takes", firewall), several | simulated},
+	{"let the leader make no connections", firewallLeader("makes", firewallOutgoing), several | simulated},
+	{"let the leader neither take nor make connections", firewallLeader("takes and makes", firewall, firewallOutgoing), several | simulated},
 	{"grow the namespace to its limit on unequal voters", outgrowVoters, several | simulated},
 	{"let a voter die in every load", crashLoop, several | resizes | simulated},
 	{"damage the leader's snapshot before a member needs it", damageSnapshot, several | simulated},
 }
 
-// firewallLeader is 'ufw enable': the leader keeps its connections to the followers, so none of them calls an election.
-func firewallLeader(r *run) {
-	r.settleVotes()
-	leader := r.leader()
-	defer r.startSharedLoad()()
-	r.note("== the fault: the leader %s takes no new connections", leader)
-	r.troubled = true
-	firewall(r, []string{leader})
-	r.workFor(2 * writeBound)
-	r.expectWrite("while " + leader + " is behind a firewall")
-	checkStatusDuringOutage(r)
-	r.did("kept the leader %s behind a firewall", leader)
+// firewallLeader is like 'ufw enable': the leader keeps its connections to the followers, so their timeouts call no election.
+func firewallLeader(verb string, rules ...fault) func(*run) {
+	return func(r *run) {
+		r.settleVotes()
+		leader, voters := r.leader(), r.voters()
+		defer r.startSharedLoad()()
+		r.note("== the fault: the leader %s %s no new connections", leader, verb)
+		r.troubled = true
+		for _, rule := range rules {
+			rule(r, []string{leader})
+		}
+		r.workFor(2 * writeBound)
+		if len(voters) < 3 { // the others are no majority
+			return
+		}
+		if r.leader() == leader {
+			r.violate(convergence, "fault", "%s %s no new connections, and still leads", leader, verb)
+		}
+		r.expectWrite("while " + leader + " is behind a firewall")
+		checkStatusDuringOutage(r)
+		r.did("kept the leader %s behind a firewall", leader)
+	}
 }
 
 // outgrowVoters gives each voter another limit. Whichever leads, writes must be refused when a majority
