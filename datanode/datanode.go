@@ -109,6 +109,7 @@ func (d *DataNode) Open(ctx context.Context) (err error) {
 	d.store, err = chunkstore.Open(chunkstore.Config{
 		Dirs: d.config.DataDirs, DirSettings: d.config.Disks, NodeID: d.config.ID, Reserve: d.config.Reserve,
 		TrashKeep: d.config.TrashKeep, Unpacked: d.config.Unpacked, Hook: d.config.DiskHook, Synced: syncs.of, Admit: d.admitDir, Siblings: d.findSiblings, Logger: d.log,
+		Encrypted: func(dir string) bool { return d.config.Keyring.Report(dir).Encrypted() },
 	})
 	if err != nil {
 		return err

@@ -178,12 +178,19 @@ func (s *Store) openRoutes(space usages) (routes []route) {
 		for _, to := range volumes {
 			r := route{from, to}
 			usable := space[from] != nil && space[to] != nil
-			if usable && from.Kind() == to.Kind() && from.Device() != to.Device() && !now.Before(s.balancer.passes[r].resume) {
+			if usable && s.suitsBalancing(r) && !now.Before(s.balancer.passes[r].resume) {
 				routes = append(routes, r)
 			}
 		}
 	}
 	return routes
+}
+
+// suitsBalancing tells whether a route leads to another disk that is as good for the chunks.
+func (s *Store) suitsBalancing(r route) bool {
+	encrypted := s.config.Encrypted
+	decrypts := encrypted != nil && encrypted(r.from.Dir) && !encrypted(r.to.Dir)
+	return r.from.Kind() == r.to.Kind() && r.from.Device() != r.to.Device() && !decrypts
 }
 
 // advance moves the next chunks of a pass, at most limit bytes.

@@ -156,6 +156,20 @@ func TestWhatTheBalancerLeavesAlone(t *testing.T) {
 	}
 }
 
+func TestBalancingDecryptsNothing(t *testing.T) {
+	for encrypted, moves := range map[string]bool{"a": false, "b": true, "ab": true} {
+		synctest.Test(t, func(t *testing.T) {
+			m, _, _ := withNewDisk(t, 15, 20, 20)
+			m.encrypted = func(dir string) bool { return strings.Contains(encrypted, filepath.Base(dir)) }
+			m.restart()
+			m.balance()
+			if moved := m.chunksIn("b"); (moved > 0) != moves {
+				t.Errorf("with %s encrypted, %d chunks have moved from a to b", encrypted, moved)
+			}
+		})
+	}
+}
+
 func TestBalancingShowsItsProgressAndStopsWhenSwitchedOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _, _ := withNewDisk(t, 500, 600, 600)

@@ -22,6 +22,8 @@ import (
 
 // managed is a store, and the Registry that its next start goes by.
 type managed struct {
+	encrypted func(dir string) bool // from the next restart on; may be nil
+
 	*Store
 	t    *testing.T
 	root string
@@ -89,7 +91,7 @@ func (m *managed) restartWith(hook disk.Hook) {
 	m.t.Helper()
 	m.stop()
 	m.setHook(hook)
-	s, err := Open(Config{Dirs: m.dirs, NodeID: "dn1", Reserve: 1, Hook: m.before, Siblings: m.leader.siblings, DirSettings: DirSettings{Draining: m.draining, MetaDir: m.metaDir, Registry: registry{m}}})
+	s, err := Open(Config{Dirs: m.dirs, NodeID: "dn1", Reserve: 1, Hook: m.before, Siblings: m.leader.siblings, Encrypted: m.encrypted, DirSettings: DirSettings{Draining: m.draining, MetaDir: m.metaDir, Registry: registry{m}}})
 	m.must(err)
 	m.must(s.WaitLoaded(m.t.Context()))
 	m.Store = s

@@ -20,11 +20,21 @@ func (set *volumeSet) stayingVolumes(leaving *volume) []*volume {
 }
 
 // slotVolumes is stayingVolumes with only those that serve large chunks. The disk of the server's own
-// directory is too small for that, and so is an SSD beside hard disks.
+// directory is too small for that, and so is a single SSD beside hard disks. Two SSDs keep pairs by
+// themselves, so they count beside hard disks too: adding a disk takes away no slot and no room.
 func (set *volumeSet) slotVolumes(leaving *volume) []*volume {
 	volumes := slices.DeleteFunc(set.stayingVolumes(leaving), func(v *volume) bool { return v.Status().HasMetaDir })
-	if slices.ContainsFunc(volumes, func(v *volume) bool { return v.Kind() == disk.HDD }) {
-		return slices.DeleteFunc(volumes, func(v *volume) bool { return v.Kind() != disk.HDD })
+	var hardDisks []*volume
+	ssds := make(map[uint64]bool) // by device
+	for _, v := range volumes {
+		if v.Kind() == disk.HDD {
+			hardDisks = append(hardDisks, v)
+		} else {
+			ssds[v.Device()] = true
+		}
+	}
+	if len(hardDisks) > 0 && len(ssds) < dfs.MaxShardsPerNode {
+		return hardDisks
 	}
 	return volumes
 }

@@ -168,6 +168,27 @@ func TestSlots(t *testing.T) {
 	})
 }
 
+func TestAddingADiskTakesNoRoomFromPairs(t *testing.T) {
+	names := []string{"a", "b", "c", "d"}
+	for hardDisks := range 1 << len(names) { // a bit for each
+		synctest.Test(t, func(t *testing.T) {
+			m := newManaged(t, names[0])
+			var before protocol.PairReport
+			for i, name := range names {
+				m.must(os.MkdirAll(m.path(name), 0o700))
+				m.sizedDisk(name, int64(100>>i))
+				m.must(m.AddDir(t.Context(), m.path(name), []disk.Kind{disk.SSD, disk.HDD}[hardDisks>>i&1]))
+				m.Probe()
+				report := m.PairReport()
+				if report.Slots < before.Slots || report.PairRoom < before.PairRoom || i >= 2 && report.Slots < 2 {
+					t.Errorf("hard disks %04b: %+v before %s is added, and then %+v", hardDisks, before, name, report)
+				}
+				before = report
+			}
+		})
+	}
+}
+
 func TestAClusterWithoutPairsAsksNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _, _ := withNewDisk(t, 16, 20, 20)

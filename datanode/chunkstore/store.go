@@ -42,6 +42,8 @@ type Config struct {
 	// Admit is called before a directory that is out of service is looked at again. It may unlock the
 	// directory, or refuse it. It may be nil.
 	Admit func(dir string) error
+	// Encrypted tells whether a directory is encrypted at rest. Nil means that none is.
+	Encrypted func(dir string) bool
 	// Siblings asks the leader about the stripes of chunks: see SetPairs. It may be nil in a cluster without pairs.
 	Siblings func(context.Context, []dfs.ChunkID) ([]protocol.Siblings, error)
 
