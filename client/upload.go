@@ -16,6 +16,9 @@ type UploadOptions struct {
 	ChunkSize   int64 // bytes; 0: the default of the cluster, or what a larger file needs
 	Overwrite   bool  // replace a file that exists; it stays readable until the upload is complete
 	Buffers     int   // chunks in memory at most; 0: one more than Config.Parallelism
+	// ExactSize promises that no less than Size will come. A file that cannot fit is then refused with
+	// ErrNoSpace before it fills the cluster, unless its directory compresses or deduplicates.
+	ExactSize bool
 	// Borrow, when set, is asked for the memory of each chunk beyond the first, so that uploads can
 	// share a budget. It must not block, and returns nil to refuse. GiveBack is called as soon as one
 	// of the upload's chunks is stored.
@@ -71,7 +74,7 @@ func (o *UploadOptions) editing(file Entry) {
 // inside returns the same options in the words of the machinery.
 func (o *UploadOptions) inside() upload.Options {
 	options := upload.Options{
-		Size: o.Size, Replication: o.Replication, ChunkSize: o.ChunkSize, Overwrite: o.Overwrite, Buffers: o.Buffers, Borrow: o.Borrow,
+		Size: o.Size, ExactSize: o.ExactSize, Replication: o.Replication, ChunkSize: o.ChunkSize, Overwrite: o.Overwrite, Buffers: o.Buffers, Borrow: o.Borrow,
 		AwaitBuffer: o.AwaitBuffer, Check: o.Check, Progress: o.Progress, Throttle: o.Throttle, Journal: o.Journal,
 		Late: o.Late, If: dfs.Condition(o.If), Attributes: o.Attributes.packed, Inode: o.Inode,
 		Implicit: o.Implicit, Consume: o.Consume, Anchor: o.Anchor, Append: o.appends, Object: o.object,

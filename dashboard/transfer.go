@@ -24,7 +24,7 @@ const (
 
 func (c *call) uploadOptions() client.UploadOptions {
 	chunk := c.client.ChunkSize()
-	return client.UploadOptions{Size: c.r.ContentLength, Overwrite: c.query.Has("overwrite"), ChunkSize: chunk, Buffers: int(max(1, transferBytes/chunk))}
+	return client.UploadOptions{Size: c.r.ContentLength, ExactSize: true, Overwrite: c.query.Has("overwrite"), ChunkSize: chunk, Buffers: int(max(1, transferBytes/chunk))}
 }
 
 // planFileUpload is planUpload for a file. A key that may not read the path just tries.

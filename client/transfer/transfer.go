@@ -114,7 +114,7 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 		}
 		defer file.Close() // only read from
 		options := client.UploadOptions{
-			Size: file.Size(), Replication: o.Upload.Replication, ChunkSize: o.Upload.ChunkSize,
+			Size: file.Size(), ExactSize: true, Replication: o.Upload.Replication, ChunkSize: o.Upload.ChunkSize,
 			Overwrite: j.overwrite, Late: true, Check: file.Check, Progress: j.progress, Throttle: limit.wait,
 		}
 		options.Journal = Journal(source.path(it.key), target.path(j.to), options)

@@ -147,6 +147,7 @@ func (c *call) receive(to commit, body *content, m s3meta.Metadata, least int64)
 			body.md5 = hashBeside(body.md5)
 		}
 		to.Size, to.Describe = body.size, func() (client.Attributes, error) { return body.describe(m) }
+		to.ExactSize = true
 	}
 	made, err = c.bucket.put(to, source)
 	if errors.Is(err, client.ErrNotFound) {

@@ -41,7 +41,7 @@ func (c *call) put() error {
 		return err
 	}
 	// Not by its inode: the commit would follow a file that is pinned to wherever it is moved meanwhile.
-	options := client.UploadOptions{Size: size, Overwrite: c.exists || c.header("If-None-Match") == "", Anchor: 1, If: c.condition}
+	options := client.UploadOptions{Size: size, ExactSize: true, Overwrite: c.exists || c.header("If-None-Match") == "", Anchor: 1, If: c.condition}
 	if options.Attributes, err = lasting(c.entry.Attributes, c.header(mtimeHeader)); err != nil {
 		return err
 	}

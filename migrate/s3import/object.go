@@ -126,7 +126,7 @@ func (b *bucket) copy(ctx context.Context, v s3client.Version, how client.PutObj
 	if how.Lock, err = b.sourceLock(reading, v); err != nil {
 		return err
 	}
-	how.Size = v.Size
+	how.Size, how.ExactSize = v.Size, true
 	how.Replication = b.Replication
 	how.Implicit = true
 	err = b.put(ctx, b.key(v), remembering{r, fail}, how)

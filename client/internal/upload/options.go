@@ -12,6 +12,7 @@ import (
 // Options say how a file is stored. They mean what those of client.UploadOptions do.
 type Options struct {
 	Size        int64 // bytes that will come, -1 when unknown
+	ExactSize   bool
 	Replication *int
 	ChunkSize   int64
 	Overwrite   bool

@@ -186,9 +186,11 @@ func (u *Upload) begin(ctx context.Context, options Options, single bool) error 
 		request.ChunkSize = &options.ChunkSize
 	}
 	var allocation protocol.Allocation
-	err := u.retry(ctx, func() error {
-		return u.by.Names.Call(ctx, protocol.CreateFile, leader.Call{Body: request, Out: &allocation})
-	})
+	call := leader.Call{Body: request, Out: &allocation}
+	if options.ExactSize && chunksOf(options.Size, orDefaultSize(options.ChunkSize)) > maxBatch { // else all its chunks are placed now
+		call.FileSize = options.Size
+	}
+	err := u.retry(ctx, func() error { return u.by.Names.Call(ctx, protocol.CreateFile, call) })
 	if err != nil {
 		return err
 	}

@@ -83,6 +83,8 @@ type Call struct {
 	Revise func(context.Context) error
 	// Early sends protocol.HeaderEarly. Such a call goes into no batch.
 	Early bool
+	// FileSize, unless 0, is sent as protocol.HeaderFileSize. Such a call goes into no batch either.
+	FileSize int64
 }
 
 // Caller calls NameNodes. It is safe for concurrent use.

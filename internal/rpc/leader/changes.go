@@ -32,7 +32,7 @@ func (c changes) Do(ctx context.Context, route protocol.Route, call Call) error 
 	if err != nil {
 		return err
 	}
-	if call.Early || !route.Is(protocol.Short) || len(t.target)+len(t.body) > frame.MaxChange {
+	if call.Early || call.FileSize != 0 || !route.Is(protocol.Short) || len(t.target)+len(t.body) > frame.MaxChange {
 		return caller.do(ctx, t)
 	}
 	if c.lane.Directly(func() { err = caller.do(ctx, t) }) {

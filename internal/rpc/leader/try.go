@@ -223,6 +223,7 @@ type task struct {
 	behalf     string // for whom it is made; "" for the caller itself
 	relayed    bool
 	early      bool
+	fileSize   int64
 	batch      bool
 	impatience int // tries that ended because nobody answered in time
 
@@ -262,7 +263,7 @@ func (t *task) reasonsSoFar(known int, advice string) string {
 }
 
 func (c *Caller) newTask(ctx context.Context, route protocol.Route, call Call) (*task, error) {
-	t := &task{route: route, target: route.Path(call.Args...), out: call.Out, early: call.Early, begun: time.Now()}
+	t := &task{route: route, target: route.Path(call.Args...), out: call.Out, early: call.Early, fileSize: call.FileSize, begun: time.Now()}
 	if call.Read != nil {
 		t.read = func(body io.Reader, _ int64) error { return call.Read(body) }
 	}
@@ -352,6 +353,9 @@ func (t *task) begin(ctx context.Context, peers *peer.Client, baseURL string) (*
 	}
 	if t.early {
 		x.Header.Set(protocol.HeaderEarly, "1")
+	}
+	if t.fileSize != 0 {
+		x.Header.Set(protocol.HeaderFileSize, strconv.FormatInt(t.fileSize, 10))
 	}
 	if t.requestID != "" {
 		x.Header.Set(protocol.HeaderRequestID, string(t.requestID))

@@ -1,6 +1,7 @@
 package duties
 
 import (
+	"errors"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -31,6 +32,7 @@ type Flights struct {
 	snapshots *SnapshotSizes // nil if held is
 
 	placedSinceRefresh atomic.Bool
+	afterCoding        atomic.Int64 // bytes that all DataNodes still hold once all is coded, at least; 0 if unknown
 
 	mu       sync.Mutex
 	inFlight map[fsm.NodeNum]flight // guarded by mu, as are all below
@@ -73,6 +75,10 @@ func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum
 		}
 		return nil, f.unlessCoding(err)
 	}
+	if request.FileSize > 0 { // the garbage gives way when the upload gets that far
+		request.FileSize = 0
+		return f.Place(request, moving)
+	}
 	if total(garbage.held) > 0 && !f.fitsWithout(garbage.freeable, garbage.held, request) {
 		bytes := f.held.Release()
 		f.logger.Warn("garbage that was held back is released, because an upload needs the space", "bytes", bytes)
@@ -101,7 +107,7 @@ func (f *Flights) Full(replication int) bool {
 func (f *Flights) unlessCoding(noSpace error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.codedAt) >= codingWait {
+	if time.Since(f.codedAt) >= codingWait || errors.Is(noSpace, placement.ErrFileTooLarge) { // that has counted the coding
 		return noSpace
 	}
 	if f.fullAt.IsZero() {
@@ -181,7 +187,9 @@ func (f *Flights) view(shards map[fsm.NodeNum]int64) []placement.Node {
 	disks := f.disks.reports()
 	var nodes []placement.Node
 	f.Read(func(s *fsm.State) {
-		for _, node := range s.Nodes() {
+		all := s.Nodes()
+		freed := f.shareFreedByCoding(all)
+		for _, node := range all {
 			free := freeNow(s, &node)
 			nodes = append(nodes, placement.Node{
 				Num: uint32(node.Num), ID: node.ID, Rack: node.Rack,
@@ -191,11 +199,21 @@ func (f *Flights) view(shards map[fsm.NodeNum]int64) []placement.Node {
 				Free:     free,
 				InFlight: f.inFlight[node.Num].with(true, shards[node.Num]).kept(free, ordered.stillToCopy(&node, s.Chunk)),
 
-				EmptiestDisk: disks[node.Num].emptiest,
+				EmptiestDisk:  disks[node.Num].emptiest,
+				FreedByCoding: int64(freed * float64(node.Used)),
 			})
 		}
 	})
 	return nodes
+}
+
+// shareFreedByCoding returns how much of what the DataNodes hold may go when all is coded that is to be.
+func (f *Flights) shareFreedByCoding(nodes []fsm.Node) float64 {
+	used := 1.0
+	for i := range nodes {
+		used += float64(nodes[i].Used)
+	}
+	return max(0, 1-float64(f.afterCoding.Load())/used)
 }
 
 // freeNow takes off what was committed since the last heartbeat, if a DataNode is nearly full. The last

@@ -1,6 +1,7 @@
 package duties
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -52,6 +53,7 @@ func newStripes(g *group, config Config, r *Repair, disks *Disks) *Stripes {
 // Changed suspends trimming until all files have been looked at again.
 func (d *Stripes) Changed() {
 	d.outdated.Store(true)
+	d.repair.flights.afterCoding.Store(0)
 	d.woken.Store(true)
 }
 
@@ -91,6 +93,7 @@ func (d *Stripes) needed(now time.Time) bool {
 	state := d.Freeze()
 	d.inUse = state.StripeCount() > 0 || state.HasCodes()
 	if !d.inUse {
+		d.repair.flights.afterCoding.Store(math.MaxInt64)
 		d.pause, d.rest = now.Add(d.config.surveyRest(time.Since(now))), now.Add(d.config.SurveyAnyway)
 	}
 	return d.inUse
@@ -109,6 +112,7 @@ func (d *Stripes) scan() {
 	d.pause = began.Add(max(d.config.SurveyPause, surveyShare*took))
 	d.rest = began.Add(max(d.config.SurveyCalm, surveyShare*surveyShare*took))
 	d.missingRoom.Store(findings.MissingRoom)
+	d.repair.flights.afterCoding.Store(findings.AfterCoding)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.planner.Replace(findings, changed)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
@@ -26,6 +27,10 @@ func (n *Namespace) createFile(c *calls.Call) (calls.Reply, error) {
 	if err := cmp.Or(err, n.checkLock(request.Terms)); err != nil {
 		return calls.Reply{}, err
 	}
+	fileSize, err := n.sizeToStore(c, command.Terms.Target(command.Path))
+	if err != nil {
+		return calls.Reply{}, err
+	}
 	if request.Replication == nil && !request.Editing {
 		command.Replication = n.defaultReplication(command.Path, command.Terms)
 	}
@@ -34,7 +39,7 @@ func (n *Namespace) createFile(c *calls.Call) (calls.Reply, error) {
 		if err = cmp.Or(n.mayBegin(c, command), n.mayAllocate(0, int(request.NumChunks))); err == nil {
 			command.Targets, err = n.place(c.Context(), placement.Request{
 				Chunks: int(request.NumChunks), ChunkSize: roomFor(&request, command.ChunkSize),
-				Replication: command.Replication, Exclude: request.Exclude,
+				Replication: command.Replication, Exclude: request.Exclude, FileSize: fileSize,
 			}, request.Replication != nil, false)
 		}
 		if err != nil {
@@ -52,6 +57,22 @@ func (n *Namespace) createFile(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	return n.allocation(c, result)
+}
+
+// sizeToStore returns how many bytes a new upload is certain to store, or 0.
+func (n *Namespace) sizeToStore(c *calls.Call, target dfs.Path) (int64, error) {
+	text := c.Header.Get(protocol.HeaderFileSize)
+	if text == "" || target.IsZero() {
+		return 0, nil
+	}
+	size, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || size < 0 {
+		return 0, dfs.Errorf(dfs.Invalid, "%s is a number of bytes, not %.40q", protocol.HeaderFileSize, text)
+	}
+	if r := n.reductionAt(c, target); r != nil && (r.Compress || r.Dedup) {
+		return 0, nil
+	}
+	return size, nil
 }
 
 // applyChunkSize gives the setting chunk-size to a file that may be large, and whose client has

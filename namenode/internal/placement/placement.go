@@ -24,6 +24,8 @@ type Node struct {
 	// EmptiestDisk is the free bytes of the disk that has the most. It is 0 for a node with a single
 	// disk, and where it is not known.
 	EmptiestDisk int64
+	// FreedByCoding is how many bytes erasure coding may still free, at most.
+	FreedByCoding int64
 }
 
 // HasDiskFor tells whether a chunk of size bytes would fit on one disk of the node.
@@ -37,7 +39,10 @@ type Request struct {
 	ChunkSize   int64 // bytes
 	Replication int   // wanted replicas of each chunk
 	Exclude     []dfs.NodeID
+	FileSize    int64 // bytes that the upload will store, with these chunks; 0 if that is not certain
 }
+
+const makeRoom = "delete files or add a DataNode"
 
 // ErrNotReady is the cause of a refusal that is over when DataNodes have read
 // their directories.
@@ -50,6 +55,9 @@ var ErrNotReady = errors.New("DataNodes are not ready")
 // enough soon, NoSpace for too little room.
 func Plan(nodes []Node, request Request, random *rand.Rand) ([][]uint32, error) {
 	if err := feasible(nodes, request); err != nil {
+		return nil, err
+	}
+	if err := checkFile(nodes, request, random); err != nil {
 		return nil, err
 	}
 	planner := &planner{request: request, random: random}
@@ -108,7 +116,7 @@ func feasible(nodes []Node, request Request) error {
 	case usable+waiting >= needed:
 		return awaiting(waiting)
 	case live >= needed:
-		return dfs.Errorf(dfs.NoSpace, "%s live, but only %d can take a chunk of %d bytes and %d are needed: delete files or add a DataNode", are(live), usable, request.ChunkSize, needed)
+		return dfs.Errorf(dfs.NoSpace, "%s live, but only %d can take a chunk of %d bytes and %d are needed: %s", are(live), usable, request.ChunkSize, needed, makeRoom)
 	}
 	return tooFew(live, excluded, needed, request.Replication)
 }
@@ -148,7 +156,7 @@ func tooFew(live, excluded, needed, replication int) error {
 }
 
 func noRoom(usable int, request Request) error {
-	return dfs.Errorf(dfs.NoSpace, "the %d DataNodes that can take chunks have no space for %d chunks of %d bytes with replication %d: delete files or add a DataNode", usable, request.Chunks, request.ChunkSize, request.Replication)
+	return dfs.Errorf(dfs.NoSpace, "the %d DataNodes that can take chunks have no space for %d chunks of %d bytes with replication %d: %s", usable, request.Chunks, request.ChunkSize, request.Replication, makeRoom)
 }
 
 func are(n int) string {

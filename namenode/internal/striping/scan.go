@@ -46,6 +46,8 @@ type Findings struct {
 
 	// MissingRoom is about how many bytes of free space are lacking to re-encode what must be.
 	MissingRoom int64
+	// AfterCoding is how many bytes the chunks of files take on all DataNodes, at least, once all is coded that is to be.
+	AfterCoding int64
 }
 
 // wantedOf returns how many replicas a data chunk needs without its stripe.
@@ -154,6 +156,11 @@ func (s *scanner) judge(c *fsm.Chunk, d demand) {
 	spread := stripe == nil && s.staysSpread(c, d.code)
 	if code := s.spreadIf(spread).fit(d.code); code.Coded() && int(d.wanted) <= code.Replication() && dfs.Codable(c.Size) {
 		target = code
+	}
+	if target.Coded() {
+		s.AfterCoding += c.Size * int64(target.Data+target.Parity) / int64(target.Data)
+	} else {
+		s.AfterCoding += c.Size * int64(min(int(d.wanted), len(c.Replicas)))
 	}
 	if d.focused {
 		s.account.addForm(c, d, target, stripe)

@@ -216,7 +216,7 @@ func appendOne(ctx context.Context, r *verb.Run, c *client.Client, source string
 		return err
 	}
 	defer from.Close()
-	result, err := c.Append(ctx, path.String(), from, client.UploadOptions{Size: from.Size(), Check: from.Check})
+	result, err := c.Append(ctx, path.String(), from, client.UploadOptions{Size: from.Size(), ExactSize: true, Check: from.Check})
 	if err != nil || !r.JSON {
 		return err
 	}

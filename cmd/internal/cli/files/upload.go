@@ -228,6 +228,7 @@ func uploadOne(ctx context.Context, r *verb.Run, c *client.Client, source string
 	defer saving.end()
 	options := flags.Upload
 	options.Size, options.Overwrite, options.Check = from.Size(), flags.overwrite, from.Check
+	options.ExactSize = true
 	options.Progress = func(n int64) { bar.add(n); saving.add(n) }
 	options.Journal = transfer.Journal(source, path.String(), options)
 	result, err = c.Upload(ctx, path.String(), from, options)
