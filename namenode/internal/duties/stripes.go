@@ -32,6 +32,7 @@ type Stripes struct {
 	outdated    atomic.Bool // a replication or a policy has changed since the last scan began
 	busy        atomic.Bool
 	missingRoom atomic.Int64
+	toSplit     atomic.Int64
 	scanTime    atomic.Int64 // nanoseconds
 
 	// Of the duty alone.
@@ -59,6 +60,9 @@ func (d *Stripes) Changed() {
 
 // MissingRoom returns about how many bytes of free space are lacking to re-encode what must be.
 func (d *Stripes) MissingRoom() int64 { return d.missingRoom.Load() }
+
+// ToSplit returns about how many shards have yet to leave their pairs.
+func (d *Stripes) ToSplit() int64 { return d.toSplit.Load() }
 
 // ScanTime returns how long the last scan of all files took; 0 before the first.
 func (d *Stripes) ScanTime() time.Duration { return time.Duration(d.scanTime.Load()) }
@@ -147,6 +151,10 @@ func (d *Stripes) step() {
 		d.logger.Warn("work on a stripe failed and will be tried again", "reason", failure)
 	}
 	d.busy.Store(d.planner.Busy())
+	d.toSplit.Store(d.planner.ToSplit())
+	if d.planner.OutOfMoves() {
+		d.woken.Store(true)
+	}
 	if len(proposals) > 0 {
 		d.woken.Store(true) // what was dissolved or dropped is to be coded again
 		d.repair.Unsettle()

@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -226,7 +227,7 @@ func (o *Overview) readRepair(s *health.Status, d *duties.Duties) {
 	s.Queues = o.queues.measure(time.Now(), []health.Queue{
 		{Name: health.RepairQueue, Chunks: r.Under - r.Missing - r.Delayed + r.Misplaced},
 		{Name: health.DrainQueue, Chunks: r.Draining},
-		{Name: health.BalanceQueue, Chunks: toBalance},
+		{Name: health.BalanceQueue, Chunks: cmp.Or(d.Stripes.ToSplit(), toBalance)},
 	})
 }
 

@@ -237,7 +237,7 @@ func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
 
 // willSplit tells whether the balancer will split a pair of a settled stripe.
 func (s *scanner) willSplit(shards []fsm.Chunk, parity uint8) bool {
-	if s.NoBalance || !s.Pairs.Allowed {
+	if !s.Pairs.Allowed {
 		return false
 	}
 	working := slices.DeleteFunc(slices.Clone(s.all), func(n *node) bool { return !n.working() })

@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	maxMovable = 1024 // shards that a scan lists for each DataNode
+	maxMovable = 1 << 16       // shards that a scan lists for each DataNode: enough for the pause between the scans of a large cluster
+	maxMoving  = maxActive / 2 // stripes with a move at a time; the rest is left for rebuilds
 	// imbalance is by which share of its own a DataNode must be off before shards move.
 	imbalance = 0.05
 )
@@ -21,15 +22,32 @@ type move struct {
 	shard  int
 }
 
-// offer lists the shards of a settled stripe that should move: to a clearly emptier DataNode, or out of a pair.
+// offer lists the shards of a settled stripe that should move: one of each pair that can be split, or
+// else those for which there is a clearly emptier DataNode.
 func (s *scanner) offer(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	if len(s.byRoom) == 0 {
+		return
+	}
+	list := func(from *node, shard int) {
+		if len(s.movable[from.Num]) < maxMovable {
+			s.movable[from.Num] = append(s.movable[from.Num], move{stripe.ID, shard})
+		}
+	}
+	var splitting []*node
+	for i := range shards {
+		from := s.nodes[shards[i].Replicas[0]]
+		if from != nil && s.shouldSplit(from, shards, stripe.Parity) && !slices.Contains(splitting, from) && s.moveTarget(s.byRoom, from, shards, i, stripe.Parity, 0) != nil {
+			splitting = append(splitting, from)
+			list(from, i)
+		}
+	}
+	if s.toSplit += int64(len(splitting)); len(splitting) > 0 {
 		return
 	}
 	for i := range shards {
 		from := s.nodes[shards[i].Replicas[0]]
 		if from != nil && len(s.movable[from.Num]) < maxMovable && s.moveTarget(s.byRoom, from, shards, i, stripe.Parity, 0) != nil {
-			s.movable[from.Num] = append(s.movable[from.Num], move{stripe.ID, i})
+			list(from, i)
 		}
 	}
 }
@@ -39,7 +57,7 @@ func (s *site) moveTarget(nodes []*node, from *node, shards []fsm.Chunk, shard i
 	size := shards[shard].Size
 	splits := s.shouldSplit(from, shards, parity)
 	for _, to := range nodes {
-		worthIt := helps(from, to, size, slack) || splits && to.takes(size) && to.spare() >= size
+		worthIt := !s.NoBalance && helps(from, to, size, slack) || splits && to.takes(size) && to.spare() >= size
 		if worthIt && s.mayMove(shards, shard, from, to, parity) {
 			return to
 		}
@@ -81,49 +99,73 @@ func (s *site) byFill() (nodes []*node) {
 
 // balance copies shards from fuller DataNodes to emptier ones, and splits pairs, one shard of a stripe at
 // a time, when there is no other work. The trim then keeps the replica on the emptier node, or out of the pair.
+//
+// A scan's list lasts, so new moves begin as others end.
 func (s *step) balance() {
 	f := s.findings
-	if len(s.active)+len(s.proposals)+len(f.amiss)+len(f.groups)+len(f.changes) > 0 {
+	otherWork := len(s.proposals) + len(f.amiss) + len(f.groups) + len(f.changes)
+	for _, w := range s.active {
+		if w.leaves == 0 {
+			otherWork++
+		}
+	}
+	if otherWork > 0 || s.Repairing {
 		return
 	}
-	movable := f.movable
-	f.movable = nil
-	nodes := s.byFill()
-	if s.NoBalance || s.Repairing || len(nodes) == 0 {
-		return
-	}
-	for len(movable) > 0 && len(s.active) < maxTasks && s.visit() {
-		nodes = slices.DeleteFunc(s.byFill(), func(n *node) bool { return len(movable[n.Num]) == 0 })
-		if len(nodes) == 0 {
+	var waiting []*node // whose next shard has only busy targets
+	for len(s.active) < maxMoving && s.visit() {
+		sources := slices.DeleteFunc(s.byFill(), func(n *node) bool { return len(f.movable[n.Num]) == 0 || slices.Contains(waiting, n) })
+		if len(sources) == 0 {
 			return
 		}
-		from := nodes[len(nodes)-1]
-		m := movable[from.Num][0]
-		movable[from.Num] = movable[from.Num][1:]
-		stripe := s.stripe(m.stripe)
-		if stripe == nil || stripe.Phase != fsm.Sealed || s.active[m.stripe] != nil {
+		from := sources[len(sources)-1]
+		if !s.tryMove(from, f.movable[from.Num][0]) {
+			waiting = append(waiting, from)
 			continue
 		}
-		shards := s.State.ShardsOf(stripe)
-		if !s.settled(stripe, shards) || !slices.Contains(shards[m.shard].Replicas, from.Num) {
-			continue
+		if f.movable[from.Num] = f.movable[from.Num][1:]; len(f.movable[from.Num]) == 0 {
+			delete(f.movable, from.Num)
 		}
-		to := s.moveTarget(s.byFill(), from, shards, m.shard, stripe.Parity, s.config.BalanceSlack)
-		if to == nil {
-			continue
-		}
-		w := new(work)
-		t := &task{kind: protocol.OrderReconstruct, node: to.Num, shard: m.shard}
-		if held := heldOn(to, shards); len(held) > 0 {
-			t.partner = held[0]
-		}
-		if !s.assign(w, shards, t) {
-			return
-		}
-		s.active[m.stripe] = w
-		s.add(from.Num, -shards[m.shard].Size)
 	}
 }
+
+// tryMove begins a move if it still helps. It returns false if that has to wait for a target.
+func (s *step) tryMove(from *node, m move) bool {
+	stripe := s.stripe(m.stripe)
+	if stripe == nil || stripe.Phase != fsm.Sealed || s.active[m.stripe] != nil {
+		return true
+	}
+	shards := s.State.ShardsOf(stripe)
+	if !s.settled(stripe, shards) || !slices.Contains(shards[m.shard].Replicas, from.Num) {
+		return true
+	}
+	among := func(nodes []*node) *node {
+		return s.moveTarget(nodes, from, shards, m.shard, stripe.Parity, s.config.BalanceSlack)
+	}
+	to := among(slices.DeleteFunc(s.byFill(), func(n *node) bool { return s.busy(n.Num, protocol.OrderReconstruct) }))
+	if to == nil {
+		return among(s.byFill()) == nil
+	}
+	w := &work{leaves: from.Num, leaving: shards[m.shard].Size}
+	t := &task{kind: protocol.OrderReconstruct, node: to.Num, shard: m.shard}
+	if held := heldOn(to, shards); len(held) > 0 {
+		t.partner = held[0]
+	}
+	s.assign(w, shards, t) // its node is not busy
+	s.active[m.stripe] = w
+	s.add(from.Num, -w.leaving)
+	s.findings.moved = true
+	if s.shouldSplit(from, shards, stripe.Parity) {
+		s.findings.toSplit--
+	}
+	return true
+}
+
+// ToSplit returns about how many shards have yet to leave their pairs.
+func (p *Planner) ToSplit() int64 { return max(0, p.findings.toSplit) }
+
+// OutOfMoves tells whether the last scan's moves have all begun, so that another scan may find more.
+func (p *Planner) OutOfMoves() bool { return p.findings.moved && len(p.findings.movable) == 0 }
 
 // helps tells whether two nodes are far enough apart, and the second is still the emptier one while
 // both have the shard.

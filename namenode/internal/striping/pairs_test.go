@@ -286,6 +286,45 @@ func TestGrowthSplitsPairs(t *testing.T) {
 	}
 }
 
+func TestPairsAreSplitWithoutBalancing(t *testing.T) {
+	w := pairedWorld(t, "2+2", 2, 2, 2)
+	w.noBalance = true
+	w.addServer("", 80, 80)
+	w.settle()
+	w.expectMargins(2, 2)
+	w.addServer("", 80, 80)
+	if w.settle(); w.disks[4].used() > 0 {
+		t.Errorf("shards that are in no pair have moved: %s", w)
+	}
+}
+
+func TestOneScanSplitsAllPairs(t *testing.T) {
+	const stripes = 3 * maxTasks
+	w := newWorld(t, 1)
+	for range 3 {
+		w.addServer("", 400, 400)
+	}
+	w.setShardsPerServer("2")
+	w.setPolicy("/d", "encode-after=0s redundancy=2+2")
+	w.write("/d/f", 2*stripes*chunkSize)
+	w.settle()
+	w.addServer("", 400, 400)
+	w.planner.Replace(Scan(w.view()), false)
+	if left := w.planner.ToSplit(); left != stripes || w.pairedStripes() != stripes {
+		t.Fatalf("%d stripes have pairs, and %d are said to; want %d", w.pairedStripes(), left, stripes)
+	}
+	w.noScans = true
+	for range stripes/maxTasks + 3 { // as many orders in each round as a rebuild gets, and then the trims
+		w.tick()
+	}
+	if w.pairedStripes() > 0 || w.planner.ToSplit() > 0 {
+		t.Errorf("%d stripes still have pairs, and %d are said to", w.pairedStripes(), w.planner.ToSplit())
+	}
+	if w.settle(); w.planner.Busy() || !w.planner.OutOfMoves() {
+		t.Errorf("busy: %t; asks for a scan: %t", w.planner.Busy(), w.planner.OutOfMoves())
+	}
+}
+
 func TestNewLeaderWaitsForSlots(t *testing.T) {
 	w := pairedWorld(t, "4+2", 4, 4, 1)
 	w.write("/d/new", 12*chunkSize)

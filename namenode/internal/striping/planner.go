@@ -60,6 +60,10 @@ type work struct {
 
 	parity int64 // bytes that a new stripe takes until its excess replicas are gone
 
+	// Of a move for balancing: the node that is to lose a shard, and its bytes.
+	leaves  fsm.NodeNum
+	leaving int64
+
 	// audited is the keepers at the seal of a stripe with pairs. Those pairs are on two disks already,
 	// so the trim keeps them unless it fails.
 	audited []fsm.NodeNum

@@ -43,6 +43,8 @@ type Findings struct {
 	changes    []*change              // stripes to dissolve, the most urgent first
 	wanted     map[dfs.ChunkID]uint8  // replicas of the chunks in stripes, unless it is one more than the parity
 	movable    map[fsm.NodeNum][]move // shards of stripes that need no work, by their holder
+	moved      bool                   // one of those has begun to move
+	toSplit    int64                  // pairs that can be split, also beyond movable
 
 	// MissingRoom is about how many bytes of free space are lacking to re-encode what must be.
 	MissingRoom int64

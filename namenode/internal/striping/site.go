@@ -30,7 +30,7 @@ type View struct {
 	Partition bool   // so many nodes are down that most are expected back
 	NewLeader bool   // the leader is new, and nodes that are down may be about to show up
 	Repairing bool   // replicas are being made for chunks that lack them
-	NoBalance bool   // shards stay where they are, however full their nodes become
+	NoBalance bool   // shards stay where they are, however full their nodes become; pairs are still split
 	Outdated  bool   // a replication has changed since the scan began
 	Trouble   string // why encoding keeps failing, if it does
 }

@@ -117,6 +117,9 @@ func (s *step) settle(id dfs.ChunkID, w *work) {
 	if w.failure != "" && stripe.Phase == fsm.Encoding {
 		w.tasks = nil // the stripe is dropped, whatever comes of the others
 	}
+	if slices.ContainsFunc(w.tasks, func(t *task) bool { return !t.trims() }) {
+		s.add(w.leaves, -w.leaving) // until its trim is charged
+	}
 	for i, keeper := range w.keepers {
 		charged := slices.ContainsFunc(w.tasks, func(t *task) bool { return t.kind == protocol.OrderReconstruct && t.shard == i })
 		if !charged && !slices.Contains(shards[i].Replicas, keeper) {

@@ -57,6 +57,8 @@ func (d *disk) used() (bytes int64) {
 type world struct {
 	copyHangs    bool // the leader waits for a copy that never comes
 	ignoresPairs bool // auditors do, as those of 0.10.0
+	noBalance    bool
+	noScans      bool // the last scan has to last, as in a large cluster
 	wholeNodes   bool // margins count DataNodes, and not their drives
 
 	t       *testing.T
@@ -225,7 +227,7 @@ func (w *world) view() *View {
 		Gone: func(n *fsm.Node) bool {
 			return w.now.Sub(cmp.Or(w.disks[n.Num-1].broken, n.LastHeartbeat)) >= recodeAfter
 		},
-		Reserves: make(map[fsm.NodeNum]int64), Repairing: w.copyHangs, Pairs: w.pairs(),
+		Reserves: make(map[fsm.NodeNum]int64), Repairing: w.copyHangs, NoBalance: w.noBalance, Pairs: w.pairs(),
 	}
 	for _, n := range s.Nodes() {
 		d := w.disks[n.Num-1]
@@ -331,7 +333,9 @@ func (w *world) tick() {
 	w.now = w.now.Add(time.Second)
 	changed := w.changed
 	w.changed = false
-	w.planner.Replace(Scan(w.view()), changed)
+	if !w.noScans {
+		w.planner.Replace(Scan(w.view()), changed)
+	}
 	for _, proposal := range w.planner.Step(w.view(), w.now) {
 		w.propose(proposal)
 	}
