@@ -27,7 +27,7 @@ const (
 	ErrIsSymlink       Code = "is_symlink"      // a link is in the way that could not be followed
 	ErrLocked          Code = "locked"          // wait for whoever holds the lock
 	ErrFenced          Code = "fenced"          // the exclusive session of this Client has ended; make a new Client
-	ErrOverQuota       Code = "over_quota"      // delete something, empty the trash, or ask for more
+	ErrOverQuota       Code = "over_quota"      // delete something, or ask for more
 	ErrACLsDisabled    Code = "acls_disabled"   // use a policy, or change the ownership of the bucket
 	ErrTooLate         Code = "too_late"        // those events are forgotten; watch from now, and list
 	ErrCrossDevice     Code = "cross_device"    // that cannot be one step there; see InOneStep

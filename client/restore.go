@@ -24,6 +24,7 @@ type RestoreStep struct {
 
 	source        string    // in the snapshot
 	size          dfs.Usage // of the copy
+	freed         dfs.Usage // of what moves to the trash
 	inode         uint64    // at Path before the restore
 	before, after Attributes
 }
@@ -51,7 +52,7 @@ func (s *RestoreStep) rank() int {
 }
 
 // PlanRestore returns the steps that RestoreSnapshot would take, and changes nothing.
-// Errors: ErrOverQuota when the restored files and the trash together would exceed a quota.
+// Errors: ErrOverQuota when the restored files would exceed a quota.
 func (c *Client) PlanRestore(ctx context.Context, dir, name string) ([]RestoreStep, error) {
 	snapshot, err := FindSnapshot(ctx, c, dir, name)
 	if err != nil {
@@ -78,7 +79,7 @@ func (c *Client) planRestoreFrom(ctx context.Context, snapshot, dir string) ([]R
 	default:
 		var d Difference
 		if d, err = c.compare(ctx, old, now); d.Type != "" || old.Type != now.Type {
-			steps, err = c.planWhole(ctx, old, RestoreStep{Path: target, Trash: true, inode: now.Inode})
+			steps, err = c.planReplacement(ctx, old, now)
 		}
 	}
 	if err != nil {
@@ -88,6 +89,15 @@ func (c *Client) planRestoreFrom(ctx context.Context, snapshot, dir string) ([]R
 		return nil, err
 	}
 	return steps, nil
+}
+
+// planReplacement returns the one step that puts old in the place of now.
+func (c *Client) planReplacement(ctx context.Context, old, now Entry) ([]RestoreStep, error) {
+	freed, err := c.Usage(ctx, now.Path)
+	if err != nil {
+		return nil, err
+	}
+	return c.planWhole(ctx, old, RestoreStep{Path: now.Path, Trash: true, inode: now.Inode, freed: dfs.Usage(freed.Amount)})
 }
 
 // planWhole completes the one step that copies old, with all that is in it.
@@ -145,6 +155,9 @@ func (c *Client) planTree(ctx context.Context, snapshot string, now Entry) ([]Re
 				steps[last].Trash, steps[last].inode = true, d.now.Inode
 			}
 		}
+		if d.Type != EventDelete {
+			steps[last].freed = steps[last].freed.Plus(d.now.usage())
+		}
 		if d.Type != EventCreate {
 			steps[last].Copy, steps[last].size = true, steps[last].size.Plus(d.old.usage())
 		}
@@ -192,18 +205,19 @@ func (c *Client) planDirectory(ctx context.Context, source, dir string) (steps [
 	return steps, nil
 }
 
-// checkRestoreFits asks for each directory whether all that comes to it fits. The trash counts toward a
-// quota, so no step frees anything.
+// checkRestoreFits asks for each directory whether all that comes to it fits. What is replaced makes room
+// for that. What is only removed does not, since it goes last.
 func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) error {
 	growth := make(map[string]dfs.Usage)
 	for _, step := range steps {
 		for dir := step.Path; step.Copy && dir != "/"; {
 			dir = path.Dir(dir)
-			growth[dir] = growth[dir].Plus(step.size)
+			growth[dir] = growth[dir].Plus(step.size).Plus(step.freed.Negated())
 		}
 	}
 	for _, dir := range slices.Sorted(maps.Keys(growth)) {
-		err := c.Preflight(ctx).Put(path.Join(dir, "_"), Amount(growth[dir]), false)
+		g := growth[dir]
+		err := c.Preflight(ctx).Put(path.Join(dir, "_"), Amount{Bytes: max(0, g.Bytes), Raw: max(0, g.Raw), Files: max(0, g.Files)}, false)
 		if CodeOf(err) == ErrOverQuota {
 			return outcome(restoreTooLarge(dir, dfs.QuotaExcessOf(err)))
 		}
@@ -214,9 +228,9 @@ func (c *Client) checkRestoreFits(ctx context.Context, steps []RestoreStep) erro
 	return nil
 }
 
-// restoreTooLarge leaves out the NameNode's advice to delete, which is wrong while files are missed. q may be nil.
+// restoreTooLarge replaces the NameNode's advice: a deletion for good is wrong while files are missed. q may be nil.
 func restoreTooLarge(dir string, q *dfs.QuotaExcess) error {
-	const format = "it would have to be rolled back, so nothing was restored: %s; what a restore replaces moves to the trash, which counts; have the quota raised"
+	const format = "it would have to be rolled back, so nothing was restored: %s; move other files to the trash first, or have the quota raised"
 	if q == nil {
 		return dfs.Errorf(dfs.OverQuota, format, "it exceeds a quota at or above "+dir)
 	}

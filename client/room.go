@@ -68,7 +68,7 @@ func (c *Client) roomFromUsage(ctx context.Context, top dfs.Path) (dfs.Room, err
 		if dir == top {
 			room.Used = usage.Usage
 		}
-		room.Limit(usage.Quota, usage.Plus(usage.Trash))
+		room.Limit(usage.Quota, usage.Usage)
 		if dir.IsRoot() {
 			return room, nil
 		}

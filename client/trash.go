@@ -26,8 +26,6 @@ type Trashed struct {
 	Files     int64     `json:"files"`
 	Snapshots int64     `json:"snapshots,omitempty"`
 
-	Expendable bool `json:"expendable,omitempty"` // a sync has put it there, and may purge it to stay within a quota
-
 	SnapshotNames string `json:"snapshot_names,omitempty"` // the first few, from Path on, with ", " between them
 }
 
@@ -58,6 +56,7 @@ func (c *Client) Trash(ctx context.Context, below string, everybody bool) iter.S
 }
 
 // Restore moves something out of the trash to a path that is free, and makes missing parents.
+// Errors: ErrOverQuota, since the trash counts toward no quota.
 func (c *Client) Restore(ctx context.Context, id, to string) error {
 	return c.post(ctx, protocol.Restore, to, namenodes.KeepLast, nil, func(path string) any { return protocol.RestoreRequest{ID: id, To: path} })
 }
@@ -70,28 +69,4 @@ func (c *Client) EmptyTrash(ctx context.Context, ids ...string) error {
 		}
 	}
 	return nil
-}
-
-// TrashExpendable moves a file or a tree into the trash, and marks it as Expendable. Unless
-// replacement is "", that is renamed into its place in the same step, as by RenameWithTrash.
-func (c *Client) TrashExpendable(ctx context.Context, name, replacement string) error {
-	if err := c.trashMarked(ctx, name, replacement); !goesFileByFile(ctx, err) {
-		return outcome(err)
-	}
-	if replacement == "" {
-		return c.Delete(ctx, name, DeleteOptions{Recursive: true})
-	}
-	return c.RenameWithTrash(ctx, replacement, name, Placing{ReplaceAll: true})
-}
-
-func (c *Client) trashMarked(ctx context.Context, name, replacement string) error {
-	if replacement == "" {
-		return c.post(ctx, protocol.Delete, name, namenodes.KeepLast, nil, func(path string) any {
-			return protocol.DeleteRequest{Path: path, Recursive: true, Expendable: true}
-		})
-	}
-	return c.names.Between(ctx, replacement, name, func(from, to string) error {
-		request := protocol.MoveRequest{RenameRequest: Placing{ReplaceAll: true}.request(from, to), Trash: true, Expendable: true}
-		return c.names.Call(ctx, protocol.Rename, leader.Call{Body: request})
-	})
 }

@@ -17,8 +17,7 @@ type Amount struct {
 	Snapshots   int64 `json:"snapshots"`
 }
 
-// Quota bounds what lies in a directory and below it, together with what was moved from there
-// into the trash. 0 is no bound.
+// Quota bounds what lies in a directory and below it. The trash does not count. 0 is no bound.
 type Quota struct {
 	Bytes int64 `json:"bytes,omitempty"`
 	Raw   int64 `json:"raw_bytes,omitempty"`
@@ -29,7 +28,7 @@ type Quota struct {
 type Usage struct {
 	Path string `json:"path"`
 	Amount
-	Trash Amount `json:"trash"` // that counts for the quota besides
+	Trash Amount `json:"trash"` // that came from here; known only for the root and for a directory with a quota
 	Quota Quota  `json:"quota"`
 }
 

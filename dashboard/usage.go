@@ -15,7 +15,7 @@ import (
 type space struct {
 	Path string `json:"path"` // not where links have led
 
-	// Trashed is the bytes that were moved from here to the trash. Usage.Trash has only those that a quota counts.
+	// Trashed is the bytes that were moved from here to the trash. Usage.Trash has them only where there is a quota.
 	Trashed int64 `json:"trashed"`
 
 	*client.Usage // nil for a directory that only leads to the viewer's grants

@@ -48,11 +48,7 @@ func (v View) Preflight(c dfs.Planned, pending map[uint64]dfs.Usage) error {
 	if c.Size.Raw == 0 { // the caller leaves the replication to the storage policy
 		c.Size.Raw = c.Size.Bytes * int64(v.state.PolicyAt(c.Path).Redundancy().Replication())
 	}
-	planner := &tx.tree
-	if v.purgesTrash {
-		planner = planner.AsIfPurging(v.purger())
-	}
-	return planner.PlanGrowth(pending, c.Path, c.Size, c.Permanent, nil)
+	return tx.tree.PlanGrowth(pending, c.Path, c.Size, c.Permanent || v.state.level >= dfs.Level012, nil)
 }
 
 // maxEmptied is how many names of a directory Preflight counts.
@@ -106,9 +102,6 @@ func (v View) Room(path dfs.Path) (dfs.Room, error) {
 // Space is Room as df shows it, as far as the quotas go. The caller must have asked for Room.
 func (v View) Space(path dfs.Path, replication int) dfs.Space {
 	space := v.state.tree.SpaceAt(path, replication)
-	if v.purgesTrash { // file managers do not begin a copy that the free space rules out
-		space.Free = v.state.tree.FreeAt(path, replication, v.purger())
-	}
 	if _, _, _, err := v.Usage(path); err != nil {
 		space.Used = 0
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -53,6 +54,9 @@ func checkDirs(s *State) error {
 func checkTotals(s *State) error {
 	counted := s.copy()
 	counted.tree.Recount()
+	if got, want := maps.Collect(s.TrashedBy), maps.Collect(counted.TrashedBy); !maps.Equal(got, want) {
+		return fmt.Errorf("the keys have %v in the trash; want %v", got, want)
+	}
 	root, _ := s.tree.DirectoryByID(tree.Root)
 	for _, n := range append(slices.Collect(s.tree.Scan), root) {
 		live, trash := s.tree.Usage(n)
@@ -64,7 +68,11 @@ func checkTotals(s *State) error {
 				return fmt.Errorf("the space of %s is %v; want %v", path, got, want)
 			}
 		}
-		if q, all := s.tree.QuotaOf(n), live.Plus(trash); all.Bytes > cmp.Or(q.Bytes, all.Bytes) || all.Raw > cmp.Or(q.Raw, all.Raw) || all.Files > cmp.Or(q.Files, all.Files) {
+		all := live.Plus(s.tree.VersionsFrom(n))
+		if s.level < dfs.Level012 {
+			all = all.Plus(trash)
+		}
+		if q := s.tree.QuotaOf(n); all.Bytes > cmp.Or(q.Bytes, all.Bytes) || all.Raw > cmp.Or(q.Raw, all.Raw) || all.Files > cmp.Or(q.Files, all.Files) {
 			return fmt.Errorf("directory %d uses %v, over its quota of %v", n.ID, all, q)
 		}
 	}

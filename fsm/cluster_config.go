@@ -21,8 +21,7 @@ type configTable struct {
 // The default would change their format under the programs that read them.
 var plainBackups = dfs.ConfigValue{Key: "backup-compress", Value: "false"}
 
-// keptTrash is what an upgrade stores in a cluster that has had a trash. Its users count on what they have
-// deleted until it expires.
+// keptTrash is what an upgrade to level 12 stores in a cluster that has had a trash. Level 13 has no such setting.
 var keptTrash = dfs.ConfigValue{Key: "trash-purge-on-quota", Value: "false"}
 
 // setUnlessSet adds a value, unless the table has one for its key or is full.
@@ -33,6 +32,15 @@ func (t *configTable) setUnlessSet(v dfs.ConfigValue) {
 	}
 	t.values = slices.Insert(slices.Clone(t.values), i, v)
 	t.revision++
+}
+
+// remove drops the values of a key.
+func (t *configTable) remove(key string) {
+	rest := slices.DeleteFunc(slices.Clone(t.values), func(v dfs.ConfigValue) bool { return v.Key == key })
+	if len(rest) < len(t.values) {
+		t.values = append([]dfs.ConfigValue(nil), rest...)
+		t.revision++
+	}
 }
 
 // SetConfig replaces all settings of the cluster.

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
@@ -35,29 +36,14 @@ func TestAnUpgradeKeepsTheFormatOfScheduledBackups(t *testing.T) {
 	}
 }
 
-func TestOnlyANewClusterPurgesTheTrashOnQuota(t *testing.T) {
-	key := clusterconfig.TrashPurgeOnQuota
-	for name, c := range map[string]struct {
-		from   uint64
-		stored []dfs.ConfigValue
-		want   string
-	}{
-		"a new cluster":                 {MinLevel, nil, "true"},
-		"a new cluster with a secret":   {AccessLevel, nil, "true"},
-		"from 0.4.0":                    {NamespaceLevel, nil, "false"},
-		"from 0.9.0":                    {dfs.ConvergenceLevel, nil, "false"},
-		"from 0.10.0":                   {dfs.MendingLevel, []dfs.ConfigValue{{Key: "voters", Value: "5"}}, "false"},
-		"from 0.10.0, with the setting": {dfs.MendingLevel, []dfs.ConfigValue{{Key: key.Name, Value: "true"}}, "true"},
-	} {
-		r := newRig(t)
-		r.raiseTo(c.from)
-		if c.stored != nil {
-			r.must(&SetConfig{Values: c.stored})
-		}
-		r.raiseTo(MaxLevel)
+func TestLevel13HasNoSettingForThePurge(t *testing.T) {
+	r := newRig(t)
+	r.raiseTo(dfs.MendingLevel)
+	for _, level := range []uint64{dfs.Level011, dfs.Level012} {
+		r.raiseTo(level)
 		values, _ := restored(t, r.m).Freeze().Config()
-		if got := clusterconfig.Table(values).Resolve(key).Value; got != c.want {
-			t.Errorf("%s: %s is %s, want %s", name, key.Name, got, c.want)
+		if slices.Contains(values, keptTrash) != (level == dfs.Level011) {
+			t.Errorf("at level %d the settings are %v", level, values)
 		}
 	}
 }

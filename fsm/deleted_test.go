@@ -36,11 +36,15 @@ func TestQuotasBoundADeletedOpenFile(t *testing.T) {
 	for name, c := range map[string]struct {
 		deleted string
 		trash   bool
+		level   uint64
 	}{
-		"unlinked": {"/q/d/f", false}, "not yet purged": {"/q/d", false}, "in the trash": {"/q/d/f", true}, "with its directory": {"/q/d", true},
+		"unlinked": {"/q/d/f", false, MaxLevel}, "not yet purged": {"/q/d", false, MaxLevel},
+		"in the trash": {"/q/d/f", true, MaxLevel}, "with its directory": {"/q/d", true, MaxLevel},
+		"in a trash that counts": {"/q/d/f", true, dfs.Level011},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := editRig(t)
+			r.raiseTo(c.level)
 			r.mkdir("/q/d")
 			r.must(&SetQuota{r.path("/q"), dfs.Quota{Raw: 50}})
 			inode := r.must(&MakeNode{At: r.ref("/q/d/f"), Session: r.must(&TakeLease{Seconds: 30}).ID, Replication: 2}).ID

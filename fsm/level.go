@@ -171,6 +171,9 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 		s.config.setUnlessSet(noSelfService)
 		s.config.setUnlessSet(keptTrash)
 	}
+	if level >= dfs.Level012 {
+		s.config.remove(keptTrash.Key)
+	}
 	s.level, s.needs = level, needs
 	s.configureTree()
 	s.settleTraffic()
@@ -201,6 +204,9 @@ func (s *tables) configureTree() {
 		s.keys.UseTokenRights()
 	}
 	s.tree.KeepsParents = s.level >= dfs.Level012
+	if s.level >= dfs.Level012 {
+		s.tree.FreeTrash()
+	}
 	s.tree.KeepsCTime = s.level >= GrantsLevel
 	s.leases.ExemptsDelegations = s.level >= dfs.Level011
 }

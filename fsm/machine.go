@@ -176,7 +176,7 @@ func (m *Machine) apply(e *entry) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if view.purgesTrash && mayPurgeFor(e.command) {
+	if e.Caller.PurgesTrash && s.level == dfs.Level011 && mayPurgeFor(e.command) {
 		return m.tx.applyPurging(e.command)
 	}
 	return e.command.apply(&m.tx)

@@ -94,8 +94,8 @@ func (v View) mayInTrash(right dfs.Right, file *tree.Inode) bool {
 	return !trashed
 }
 
-// checkUnlinked keeps a deleted file, which counts for no directory, from growing beyond what the
-// quotas leave free where it was opened.
+// checkUnlinked keeps a file that is deleted or in the trash, and so counts for no directory, from growing
+// beyond what the quotas leave free where it was opened.
 func (tx *transaction) checkUnlinked(old, changed *tree.Inode, path dfs.Path) error {
 	grows := changed.Size > old.Size || changed.Size-changed.Holes() > old.Size-old.Holes()
 	if !grows || !path.IsZero() || !tx.tree.Uncounted(old) {

@@ -43,7 +43,7 @@ func (s *State) OpenFilesOf(l *lease.Lease) (pins, locks, deleted bool) {
 	for _, p := range l.Pins {
 		pinned = append(pinned, p.Inode)
 	}
-	deleted = slices.ContainsFunc(pinned, func(inode uint64) bool { return s.tree.Uncounted(s.tree.Pinned(inode)) })
+	deleted = slices.ContainsFunc(pinned, func(inode uint64) bool { return s.tree.Deleted(s.tree.Pinned(inode)) })
 	return len(pinned) > 0, locks, deleted
 }
 

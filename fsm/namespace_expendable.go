@@ -6,7 +6,7 @@ import (
 )
 
 // TrashExpendable moves what is at Path into the trash, with all that is in it, and marks it as
-// something that a later sync may purge to stay within a quota.
+// something that a sync of 0.11.0 may purge to stay within a quota. It is only replayed.
 type TrashExpendable struct {
 	Path        dfs.Path
 	Replacement dfs.Path // unless zero, it is renamed to Path in the same step

@@ -2,8 +2,8 @@ package fsm
 
 import "github.com/dfs-go/dfs-go/fsm/tree"
 
-// mayPurgeFor tells whether a command may purge the trash of its key when a quota is full. These are
-// the commands by which WebDAV and SFTP store something. None of them takes anything out of the trash.
+// mayPurgeFor tells whether a command of level 12 may purge the trash of its key when a quota is full. These
+// are the commands by which WebDAV and SFTP store something. None of them takes anything out of the trash.
 func mayPurgeFor(command Command) bool {
 	switch command.(type) {
 	case *BeginUpload, *beginUploadOwn, *AddChunks, *Commit, *PutFile, *putFileOwn, *Write, *Copy, *Rename, *Symlink:

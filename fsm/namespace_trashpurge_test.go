@@ -28,7 +28,7 @@ func TestPurgingMatchesEmptyTrash(t *testing.T) {
 	for seed := range uint64(4) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		r := securedRig(t)
-		r.raiseTo(MaxLevel)
+		r.raiseTo(dfs.Level011)
 		r.nodes(2)
 		keys := []access.Caller{r.key("alice", "write:/"), r.key("bob", "write:/")}
 		dirs := []string{"/q", "/q/inner", "/other"}
@@ -105,7 +105,7 @@ func TestPurgingMatchesEmptyTrash(t *testing.T) {
 // Any key can say that it is a gateway, and a restore takes an item out of the trash: see tree.Tree.Purging.
 func TestARestorePurgesNothing(t *testing.T) {
 	r := securedRig(t)
-	r.raiseTo(MaxLevel)
+	r.raiseTo(dfs.Level011)
 	alice := r.key("alice", "write:/")
 	alice.PurgesTrash = true
 	for _, dir := range []string{"/q", "/elsewhere"} {
@@ -122,22 +122,44 @@ func TestARestorePurgesNothing(t *testing.T) {
 	r.as(alice, "", &Symlink{Path: r.path("/q/b"), To: "x"})
 }
 
-func BenchmarkPurgeAtTheLimit(b *testing.B) {
-	const items = 16384
-	r := securedRig(b)
-	r.raiseTo(MaxLevel)
+func TestTheTrashCountsTowardNoQuotaFromLevel13(t *testing.T) {
+	r := securedRig(t)
+	r.raiseTo(dfs.Level011)
+	r.nodes(2)
 	alice := r.key("alice", "write:/")
-	alice.PurgesTrash = true
-	r.mkdir("/q")
-	r.mkdir("/tree")
-	r.must(&SetQuota{r.path("/q"), dfs.Quota{Files: items}})
-	for i := range items {
-		r.must(&Symlink{Path: r.path(fmt.Sprint("/tree/", i)), To: "x"})
-		r.must(&Symlink{Path: r.path("/q/a"), To: "x"})
-		r.as(alice, "", &Delete{Path: r.path("/q/a"), Terms: &DeleteTerms{Trash: true}})
+	r.write("/outside", 1)
+	r.must(&Copy{From: r.path("/outside"), To: r.path("/q/thesis")})
+	size := r.file("/outside").Size
+	r.must(&SetQuota{r.path("/q"), dfs.Quota{Bytes: size}})
+	r.as(alice, "", r.toTrash("/q/thesis"))
+	thesis, upload := r.lastTrashed(), &Copy{From: r.path("/outside"), To: r.path("/q/photo")}
+	r.as(alice, dfs.OverQuota, upload)
+
+	r.raiseTo(dfs.Level012)
+	alice.PurgesTrash = true // as a leader of 0.11.0 has proposed it
+	r.as(alice, "", upload)
+	r.as(alice, dfs.OverQuota, &Copy{From: r.path("/outside"), To: r.path("/q/more")})
+	r.m = restored(t, r.m)
+	r.as(alice, dfs.OverQuota, &Restore{thesis, r.path("/q/thesis")})
+	r.must(r.swap("/outside", "/q/photo")) // what it replaces makes room
+	r.must(r.toTrash("/q/photo"))
+	if got, want := maps.Collect(r.m.Freeze().TrashedBy), map[dfs.KeyID]int64{"alice": size, "": 2 * size}; !maps.Equal(got, want) {
+		t.Errorf("the trash has %v; want %v", got, want)
 	}
-	for b.Loop() {
-		each := &rig{t: b, m: machineOf(r.m.Freeze().copy()), index: r.index, now: r.now}
-		each.as(alice, "", &Rename{From: r.path("/tree"), To: r.path("/q/tree")})
+	r.as(alice, "", &Restore{thesis, r.path("/q/thesis")})
+}
+
+func TestAQuotaInABucketIsShownWithItsVersions(t *testing.T) {
+	r := securedRig(t)
+	r.raiseTo(MaxLevel)
+	r.nodes(2)
+	r.write("/b/q/f", 1)
+	size := r.file("/b/q/f").Size
+	r.must(&SetBucket{r.path("/b"), dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	r.must(&SetQuota{r.path("/b/q"), dfs.Quota{Files: 1}})
+	r.must(r.toTrash("/b/q/f"))
+	r.refused(dfs.OverQuota, r.empty("/b/q/g", false))
+	if live, trash, _, err := r.view(access.Caller{}).Usage(r.path("/b/q")); err != nil || live.Bytes != size || trash.Bytes != 0 {
+		t.Errorf("the usage is %+v, and %+v in the trash: %v", live, trash, err)
 	}
 }

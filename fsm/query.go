@@ -66,6 +66,9 @@ func (s *State) Clock() time.Time { return time.UnixMilli(s.clock) }
 // Held returns what all files take, those in the trash included. Copies count in full.
 func (s *State) Held() dfs.Usage { return s.tree.Held() }
 
+// TrashedBy yields each key that has bytes in the trash, with their number.
+func (s *State) TrashedBy(yield func(dfs.KeyID, int64) bool) { s.tree.TrashedBy(yield) }
+
 // BucketUsages yields what each directory in root holds, by name.
 func (s *State) BucketUsages(root dfs.Path) iter.Seq[tree.BucketUsage] {
 	return s.tree.BucketUsages(root)

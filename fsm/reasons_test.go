@@ -20,10 +20,13 @@ func TestReasonsAreRememberedFromLevel13(t *testing.T) {
 	} {
 		r := securedRig(t)
 		r.raiseTo(c.level)
-		r.must(r.empty(c.dir+"/a", false))
+		r.nodes(2)
+		r.mkdir(c.dir)
+		r.must(&SetBucket{r.path(c.dir), dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+		r.write(c.dir+"/a", 1)
 		r.must(&SetQuota{r.path(c.dir), dfs.Quota{Files: 1}})
 		r.must(r.toTrash(c.dir + "/a"))
-		want := dfs.Error{Code: dfs.OverQuota, Reason: dfs.TrashCounts, Quota: &dfs.QuotaExcess{Dir: c.dir, Unit: "files", Limit: 1, Needed: 2}}
+		want := dfs.Error{Code: dfs.OverQuota, Reason: dfs.VersionsCount, Quota: &dfs.QuotaExcess{Dir: c.dir, Unit: "files", Limit: 1, Needed: 2}}
 		ask := func(when string) {
 			_, err := r.applyAs("put", r.empty(c.dir+"/b", false))
 			got := *dfs.ErrorOf(err)

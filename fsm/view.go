@@ -17,8 +17,6 @@ type View struct {
 	state   *State
 	gateway access.GatewayKind // always zero in Apply
 
-	purgesTrash bool // see access.Caller
-
 	listened *func(event string, path dfs.Path) bool // see WithListeners; a pointer keeps a View comparable
 }
 
@@ -40,7 +38,7 @@ func (s *State) view(by access.Caller, privateFrom uint64) (View, error) {
 		rights = rights.WithPrivateSnapshots()
 	}
 	rights = s.withBlocks(rights)
-	return View{Rights: rights, state: s, purgesTrash: by.PurgesTrash && s.level >= dfs.Level011}, err
+	return View{Rights: rights, state: s}, err
 }
 
 // Upload is State.Upload.
@@ -106,7 +104,7 @@ func (v View) Entry(t Target) (Entry, error) {
 	return n.Entry(path.String()), nil
 }
 
-// Usage returns what lies at a path, what of the trash counts for it, and its own quota.
+// Usage returns what lies at a path, what went from there into the trash (see tree.Tree.Usage), and its own quota.
 func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err error) {
 	n, _, err := v.find(dfs.RightRead, Target{Path: path})
 	switch {
@@ -116,6 +114,9 @@ func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err 
 	default:
 		live, trash = v.state.tree.Usage(n.Inode)
 		quota = v.state.tree.QuotaOf(n.Inode)
+		if quota != (dfs.Quota{}) {
+			live = live.Plus(v.state.tree.VersionsFrom(n.Inode))
+		}
 		if v.state.level >= dfs.FoldersLevel && quota.Files == 0 { // a quota counts them, and is shown with what it counts
 			live.Files -= v.state.tree.FoldersBelow(n.ID)
 		}

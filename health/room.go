@@ -101,6 +101,9 @@ func (j *judge) room() {
 	if c.SnapshotBytes > 0 {
 		advice += fmt.Sprintf(" Snapshots hold %s: `dfs snapshot ls --all` lists them.", Size(c.SnapshotBytes))
 	}
+	if j.Trash.Bytes > 0 {
+		advice += fmt.Sprintf(" The trash holds %s.", j.Trash)
+	}
 	switch {
 	case c.Fullness == Full:
 		j.add(ClusterFull, AtRisk, "", fmt.Sprintf("The cluster is full: no new file fits %s.", c.form("with")), advice)

@@ -52,6 +52,7 @@ type Status struct {
 
 	Capacity  Capacity   `json:"capacity"`
 	Totals    Totals     `json:"totals"`
+	Trash     Trash      `json:"trash,omitzero"`
 	Chunks    Chunks     `json:"chunks"`
 	Queues    []Queue    `json:"queues"`
 	Webhooks  []Webhook  `json:"webhooks,omitempty"`

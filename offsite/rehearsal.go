@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// What a forced restore replaces in a cluster goes to the trash, which takes space and counts toward
-// quotas. Filling the trash first and making room later would destroy files that nobody was told of, and
+// What a forced restore replaces in a cluster goes to the trash, which takes space.
+// Filling the trash first and making room later would destroy files that nobody was told of, and
 // could still fail half way. So a dry run comes first, and adds up what has to be written. The replaced
 // files that do not fit beside that are named, and skip the trash. Nothing else is ever given up.
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 )
 
 func (t *local) predictRead(key string) error {
@@ -80,8 +79,7 @@ func (t *remote) predictStamp(_ context.Context, old *item) error {
 func (t *remote) predictRead(string) error { return nil }
 
 func (t *remote) predictChange(_ context.Context, it, old *item) error {
-	root, err := t.realRoot()
-	name := path.Join(root, escape.Path(cmp.Or(it, old).key))
+	name, err := t.realPath(cmp.Or(it, old).key)
 	changesType := it != nil && old != nil && it.mode.IsDir() != old.mode.IsDir()
 	if err == nil && changesType {
 		err = t.preflight.Stage(name)
@@ -94,8 +92,7 @@ func (t *remote) predictChange(_ context.Context, it, old *item) error {
 	case it.mode.IsDir():
 		return t.preflight.Mkdir(name)
 	}
-	inPlace := t.maySkipTrash(it) && cannotStage(t, it.key)
-	return t.preflight.Put(name, t.amountOf(it, it.size, 1), t.permanent || inPlace)
+	return t.preflight.Put(name, t.amountOf(it), t.permanent)
 }
 
 // resolveRoot follows the links above the top of the tree, which the scan has not done if the top is

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
@@ -30,14 +32,15 @@ type remote struct {
 	facesLocal          bool // the other tree is local
 	preflight           *client.Preflight
 	realRoot            func() (string, error)
-	replication         int // of uploads
-	quota               quotaState
+	replication         int                          // of uploads
+	writers             *semaphore.Weighted          // see putWithinQuota
 	notice              func(path string, err error) // of a target; set with the plan
 }
 
 func newRemote(ctx context.Context, c *client.Client, root string, o Options, limit *limiter) *remote {
 	t := &remote{c: c, root: root, limit: limit, preserve: o.Preserve, permanent: o.Permanent, partial: !o.Delete, preflight: c.Preflight(ctx)}
 	t.scope = o.scope()
+	t.writers = semaphore.NewWeighted(allWriters)
 	resolve := sync.OnceValues(func() (string, error) { return t.resolveRoot(ctx) })
 	var resolving iolock.Mutex // or others would wait for the call on the sync.Mutex inside resolve
 	t.realRoot = func() (string, error) {
@@ -56,6 +59,12 @@ func (t *remote) facing(other *local) *remote {
 }
 
 func (t *remote) path(key string) string { return path.Join("/", t.root, escape.Path(key)) }
+
+// realPath is path without symbolic links above the tree.
+func (t *remote) realPath(key string) (string, error) {
+	root, err := t.realRoot()
+	return path.Join(root, escape.Path(key)), err
+}
 
 func (t *remote) spellings() []string {
 	return []string{t.path(top), "dfs:" + t.path(top), t.path(top)[1:]}
@@ -265,16 +274,14 @@ func (t *remote) swap(ctx context.Context, staged string, it, _ *item) error {
 	if t.permanent {
 		return t.c.RenameWith(ctx, from, to, how)
 	}
-	t.quota.trashed.Store(escape.Path(it.key), nil)
-	return t.c.TrashExpendable(ctx, to, from)
+	return t.c.RenameWithTrash(ctx, from, to, how)
 }
 
 func (t *remote) remove(ctx context.Context, key string) error {
 	if t.permanent {
 		return t.discard(ctx, key)
 	}
-	t.quota.trashed.Store(escape.Path(key), nil)
-	if err := t.c.TrashExpendable(ctx, t.path(key), ""); !isMissing(err) {
+	if err := t.c.Delete(ctx, t.path(key), client.DeleteOptions{Recursive: true}); !isMissing(err) {
 		return err
 	}
 	return nil

@@ -60,7 +60,6 @@ func (r *run) do(ctx context.Context) (_ Summary, err error) {
 		return r.summary, err
 	}
 	if target, isRemote := r.target.(*remote); isRemote {
-		target.quota.lone = r.loneReplacement()
 		target.notice = r.notice
 	}
 	if r.Start != nil {
@@ -263,31 +262,20 @@ func (r *run) update(ctx context.Context, it *item, progress func(int64)) error 
 	case old != nil && r.Existing == Refuse:
 		return dfs.Errorf(dfs.Exists, "%s exists with other content; say whether to overwrite it or to skip it", r.target.path(it.key))
 	}
-	staged := old != nil && !r.target.overwrites(it, old)
-	if staged {
+	if old != nil && !r.target.overwrites(it, old) {
 		key = stagingKey(r.target, it.key)
 		if cannotStage(r.target, it.key) && r.target.denied(toOverwrite, it.key) == nil {
-			staged, key = false, it.key
+			key = it.key
 			r.notice(r.target.path(key), fmt.Errorf("the previous version of %s skips the trash, because the key may not rename files in its directory", r.target.path(key)))
 		}
 	}
-	j := job{it, key, r.found[it.key] != nil, old, progress}
-	moved, err := r.writeWithinQuota(ctx, &j)
+	moved, err := r.putWithinQuota(ctx, job{it, key, r.found[it.key] != nil, old, progress})
 	var lacks error
 	if errors.Is(err, posix.ErrNotKept) {
 		lacks, err = err, nil
 	}
-	staged = staged && j.to == key
-	switch code := client.CodeOf(err); {
-	case staged && code == client.ErrOverQuota:
-		err = fmt.Errorf("%w (the previous version would stay in the trash; --permanent replaces it for good, and a snapshot taken before keeps it without counting)", err)
-	case old == nil && code == client.ErrExists && r.target.denied(toStage, key) != nil:
+	if old == nil && client.CodeOf(err) == client.ErrExists && r.target.denied(toStage, key) != nil {
 		err = &dfs.Error{Code: dfs.Exists, Message: r.target.path(key) + " exists; the key needs a read grant to compare it, and a write grant to replace it", Cause: err}
-	}
-	if err == nil && staged && !r.DryRun {
-		if err = r.target.swap(ctx, key, it, old); err != nil {
-			r.abandon(ctx, key)
-		}
 	}
 	if it.copied = err == nil; it.copied {
 		r.done(it, Copied, moved)

@@ -3,6 +3,7 @@ package undelete
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"iter"
 	"maps"
 	"path"
@@ -173,4 +174,30 @@ func (r *folderRun) judge(item client.Trashed) (blocked, superseded, inOlderTree
 		}
 	}
 	return blocked, superseded, inOlderTree
+}
+
+// Displace replaces a file under a quota that has no room for both versions, and so for no staged copy. It
+// moves the file to the trash, which no quota counts, and calls write. If that fails, it brings the file back.
+func Displace(ctx context.Context, c *client.Client, name string, write func() error) error {
+	steady := context.WithoutCancel(ctx) // a canceled request could still take effect
+	file, err := c.Lstat(ctx, name)
+	if err == nil {
+		err = c.Delete(steady, file.Path, client.DeleteOptions{If: client.Condition{Version: file.Version}})
+	}
+	if err != nil {
+		return err
+	}
+	if err = write(); err == nil {
+		return nil
+	}
+	newest := ""
+	for item, failure := range c.Trash(steady, file.Path, false) {
+		if failure == nil && item.Path == file.Path {
+			newest = item.ID
+		}
+	}
+	if failure := c.Restore(steady, newest, file.Path); failure != nil {
+		return fmt.Errorf("%w; the previous version of %s is in the trash", err, file.Path)
+	}
+	return err
 }

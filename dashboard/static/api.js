@@ -35,9 +35,9 @@ function explain({ message, reason, quota }) {
   if (!quota) return message;
   const amount = n => quota.unit === 'files' ? `${count(n)} files` : `${quota.unit === 'raw bytes' ? 'raw ' : ''}${size(n)}`;
   const shortage = `The quota of ${quota.dir} is ${amount(quota.limit)}, and this needs ${amount(quota.needed)}.`;
-  if (reason === 'restore_too_large') return `Nothing is restored. ${shortage} What a restore replaces goes into the trash, which counts too. Ask for more.`;
+  if (reason === 'restore_too_large') return `Nothing is restored. ${shortage} Move other files to the trash first, or ask for more.`;
   const advice = { versions_count: 'Delete earlier versions', uploads_count: 'Abort multipart uploads' }[reason];
-  return `${shortage} ${advice ?? 'Delete files, also from the trash'}, or ask for more.`;
+  return `${shortage} ${advice ?? 'Delete files'}, or ask for more.`;
 }
 
 // refusal makes an error of a response. One without our JSON is from a proxy.

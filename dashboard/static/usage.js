@@ -17,7 +17,7 @@ function restOf(total, rows) {
 
 // limits has a line for each that a quota sets, with what the cluster counts against it.
 const limits = u => [['bytes', size, ''], ['raw_bytes', size, ' with replicas'], ['files', count, ' files']].map(([amount, format, unit]) => {
-  const used = u[amount] + u.trash?.[amount], bound = u.quota?.[amount];
+  const used = u[amount], bound = u.quota?.[amount];
   return bound > 0 && h('div', `${format(used)} of ${format(bound)}${unit}`, fullness(used, bound, 'Of the quota'));
 });
 
@@ -63,7 +63,7 @@ export function quotas(query) {
     h('div.toolbar', crumbs('quotas', pages.value?.total.path ?? query.get('path') ?? '/')),
     card('Who uses the space', null, pages.value?.rows.length === 0 && !pages.value.next && pages.cursors.length === 1
       ? show(pages.value) : pages.rows('There is no directory among these names.', () => show(pages.value))),
-    note('Earlier versions count for their bucket as a whole, and the trash and what only snapshots hold for the directory that they came from.',
-      !has('admin') && ' What others have moved to the trash counts only where there is a quota.'),
+    note('Earlier versions count for their bucket as a whole, and the trash and what only snapshots hold for the directory that they came from. No quota counts those two.',
+      !has('admin') && ' What others have moved to the trash is shown only where there is a quota.'),
   ];
 }

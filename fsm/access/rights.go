@@ -17,7 +17,7 @@ type Caller struct {
 	Context    iam.Context // likewise
 	Session    dfs.Session // of a mount, as it says; from level 8 on
 	Gateway    GatewayKind // is not in the log, so only queries see it
-	// PurgesTrash lets a write purge the key's own trash when a quota is full; from level 12 on.
+	// PurgesTrash lets a write purge the key's own trash when a quota is full. Only entries of 0.11.0 have it, at level 12.
 	PurgesTrash bool
 }
 

@@ -46,7 +46,7 @@ type BucketUsage struct {
 	Objects  int64 // current files
 	Versions int64 // noncurrent versions and delete markers
 	Quota    dfs.Quota
-	Charged  dfs.Usage // what counts toward the quota, which includes the trash
+	Charged  dfs.Usage // what counts toward the quota
 }
 
 // BucketUsages yields the directories in root by name, and nothing if root is no directory. Its time

@@ -155,7 +155,7 @@ func (t *Tree) MoveWith(n *Inode, from, to dfs.Path, at Place, how Supersession)
 		}
 	}
 	room := at
-	if !how.TrashAs.IsZero() {
+	if !how.TrashAs.IsZero() && !t.accounts.freesTrash {
 		room.Old = nil // it frees nothing: the trash counts toward every quota above the place
 	}
 	if err := cmp.Or(t.CheckDeparture(n, from), t.CheckRoom(room, n, n)); err != nil {

@@ -7,7 +7,7 @@
 //   - index (index.go, extent.go): the present inodes, and how deep each directory reaches
 //   - history (history.go): snapshots of directories, and the inodes that only they still show
 //   - accounts (usage.go): the usage of each directory, and quotas
-//   - trashBin (trash.go): the origin of what can be restored; trashpurge.go lets it give way at a full quota
+//   - trashBin (trash.go): the origin of what can be restored; trashpurge.go replays the purges of level 12
 //   - copyJobs (copy.go): copies of trees that are in progress
 //   - pinTable (pins.go): files that sessions have open
 //   - linkTable (hardlinks.go): the records of files that have several names

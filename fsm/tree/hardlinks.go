@@ -180,7 +180,7 @@ func (t *Tree) CheckChange(old, changed *Inode) (refusal error) {
 	}
 	sums := make(map[uint64]dfs.Usage)
 	for _, n := range records {
-		t.accounts.payers(&t.index, &t.trash, n, func(_ totals, dir uint64) { sums[dir] = sums[dir].Plus(growth) })
+		t.accounts.addShares(&t.index, &t.trash, sums, n, growth)
 	}
 	t.climb(old.Parent, func(dir uint64) { refusal = cmp.Or(refusal, t.accounts.checkQuota(&t.index, &t.trash, dir, sums[dir])) })
 	for dir, sum := range sums { // in any order: the refusal is the same

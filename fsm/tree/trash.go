@@ -19,7 +19,7 @@ type Trashed struct {
 	payers  []uint64  // the directories above it that had a quota then, and the root
 	origin  []uint64  // see Origin
 
-	Expendable bool // a sync has put it here, and may purge it
+	Expendable bool // set by the entries of earlier releases, which read it
 }
 
 func (item *Trashed) bytes() int64 {
@@ -87,6 +87,17 @@ func (b *trashBin) count(item *Trashed, by int) {
 			b.origins.Set(dir, count+by)
 		}
 	}
+}
+
+// itemWith returns the item that is or holds n, which must be in the trash.
+func (b *trashBin) itemWith(live *index, n *Inode) *Trashed {
+	if v := n.asNoncurrent(); v != nil {
+		n, _ = live.dirs.Get(v.bucket)
+	}
+	for n.Parent != Trash {
+		n, _ = live.dirs.Get(n.Parent)
+	}
+	return b.get(n.Name)
 }
 
 // label describes an inode in the trash for people.

@@ -7,8 +7,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// The trash counts toward quotas, and WebDAV and SFTP cannot empty it. So a change may purge items of
-// its key when a quota is full. That takes two steps, both within the one command:
+// This file only replays entries of level 12, which a leader of 0.11.0 proposes for WebDAV and SFTP. At that
+// level the trash counts toward quotas, and such a change purges items of its key when a quota is full.
+// That takes two steps, both within the one command:
 //
 //  1. A quota check that would refuse the change looks for the key's oldest items that count toward
 //     that quota. If they make enough room, it notes them and lets the change pass. It purges nothing.
@@ -16,8 +17,7 @@ import (
 //     now do without.
 //
 // So nothing is purged for a change that another check refuses, or that adds nothing yet, like the
-// beginning of an upload. A client that purged by requests of its own could promise neither: it would
-// have to purge before its upload is complete, and another upload could take the room.
+// beginning of an upload.
 
 // maxPurge is how many items a quota check looks at: everybody waits meanwhile.
 const maxPurge = 16384
@@ -46,13 +46,6 @@ func (t *Tree) Purging(by Purger, change func() error) error {
 		t.purge(plan)
 	}
 	return err
-}
-
-// AsIfPurging returns the tree for reading only, with quota checks that pass as they would in Purging.
-func (t *Tree) AsIfPurging(by Purger) *Tree {
-	planner := *t
-	planner.accounts.plan = &purgePlan{Purger: by}
-	return &planner
 }
 
 // purgeable calls visit with the items that count toward a directory, the oldest first, and with what
@@ -144,23 +137,4 @@ func (t *Tree) purge(plan *purgePlan) {
 			rest = ifKept
 		}
 	}
-}
-
-// FreeAt returns how many bytes with a replication the quotas on the way to a path allow, if a change
-// purges all that it may.
-func (t *Tree) FreeAt(path dfs.Path, replication int, by Purger) int64 {
-	free := dfs.Unbounded().QuotaBytes
-	for _, dir := range append(t.directoriesOn(path), Root) {
-		q := t.accounts.quotaOf(dir)
-		if q == (dfs.Quota{}) {
-			continue
-		}
-		used := t.accounts.used(dir)
-		t.accounts.purgeable(&t.index, &t.trash, by, dir, func(_ string, frees dfs.Usage) bool {
-			used = used.Plus(frees.Negated())
-			return true
-		})
-		free = min(free, q.BytesLeft(used, replication))
-	}
-	return free
 }

@@ -47,40 +47,63 @@ func (n *Inode) own() dfs.Usage {
 
 // accounts keeps the usage of each directory, and the quotas that bound it.
 type accounts struct {
-	below   totals // what lies in each directory
-	trashed totals // what each pays for in the trash
-	folders totals // the files in below that are folders; only queries read it
-	holes   totals // the bytes in below that are holes; only queries read it
-	quotas  ordered.Map[uint64, *quota]
-	plan    *purgePlan // nil except in Tree.Purging
+	below    totals // what lies in each directory
+	versions totals // the noncurrent versions that came from each directory with a quota inside a bucket
+	trashed  totals // what went into the trash from the root, and from each directory with a quota
+	folders  totals // the files in below that are folders; only queries read it
+	holes    totals // the bytes in below that are holes; only queries read it
+	quotas   ordered.Map[uint64, *quota]
+
+	trashedBy  ordered.Map[dfs.KeyID, int64] // the bytes in the trash, unless 0; only queries read it
+	freesTrash bool                          // see Tree.FreeTrash
+	plan       *purgePlan                    // nil except in Tree.Purging
 }
 
 func newAccounts() accounts {
-	return accounts{newTotals(), newTotals(), newTotals(), newTotals(), ordered.NewMap[uint64, *quota](), nil}
+	return accounts{
+		below: newTotals(), versions: newTotals(), trashed: newTotals(), folders: newTotals(), holes: newTotals(),
+		quotas: ordered.NewMap[uint64, *quota](), trashedBy: ordered.NewMap[dfs.KeyID, int64](),
+	}
 }
 
 func (a accounts) copy() accounts {
-	return accounts{a.below.copy(), a.trashed.copy(), a.folders.copy(), a.holes.copy(), a.quotas.Copy(), nil}
+	return accounts{
+		below: a.below.copy(), versions: a.versions.copy(), trashed: a.trashed.copy(), folders: a.folders.copy(), holes: a.holes.copy(),
+		quotas: a.quotas.Copy(), trashedBy: a.trashedBy.Copy(), freesTrash: a.freesTrash,
+	}
 }
 
 func (a *accounts) bytes() int64 {
-	return int64(a.below.Len()+a.trashed.Len()+a.quotas.Len()) * recordBytes
+	return int64(a.below.Len()+a.versions.Len()+a.trashed.Len()+a.quotas.Len()) * recordBytes
 }
 
 // add counts n, and all below it, for the directories that pay for it.
 func (a *accounts) add(live *index, trash *trashBin, n *Inode) {
-	by := a.weigh(n)
-	a.payers(live, trash, n, func(in totals, dir uint64) { in.add(dir, by) })
+	a.book(live, trash, n, a.weigh(n))
 	a.countFolders(live, n, 1)
 	a.countHoles(live, n, 1)
 }
 
 // remove undoes add.
 func (a *accounts) remove(live *index, trash *trashBin, n *Inode) {
-	by := a.weigh(n).Negated()
-	a.payers(live, trash, n, func(in totals, dir uint64) { in.add(dir, by) })
+	a.book(live, trash, n, a.weigh(n).Negated())
 	a.countFolders(live, n, -1)
 	a.countHoles(live, n, -1)
+}
+
+func (a *accounts) book(live *index, trash *trashBin, n *Inode, by dfs.Usage) {
+	a.payers(live, trash, n, func(in totals, dir uint64) {
+		in.add(dir, by)
+		if dir != Root || in != a.trashed {
+			return
+		}
+		key := trash.itemWith(live, n).Key
+		if bytes, _ := a.trashedBy.Get(key); bytes+by.Bytes == 0 {
+			a.trashedBy.Delete(key)
+		} else {
+			a.trashedBy.Set(key, bytes+by.Bytes)
+		}
+	})
 }
 
 // countFolders adds or subtracts the folders that n is or holds, for the directories above it.
@@ -124,7 +147,7 @@ func (a *accounts) forget(dir uint64) {
 	a.quotas.Delete(dir)
 }
 
-// trashPayers returns the directories that pay for what is deleted from dir into the trash.
+// trashPayers returns the directories that keep the total of what is deleted from dir into the trash.
 func (a *accounts) trashPayers(live *index, dir uint64) (payers []uint64) {
 	live.climb(dir, func(dir uint64) {
 		if _, bounded := a.quotas.Get(dir); bounded || dir == Root {
@@ -180,7 +203,7 @@ func (a *accounts) payers(live *index, trash *trashBin, n *Inode, visit func(in 
 	if v := n.asNoncurrent(); v != nil {
 		a.payersIn(live, trash, v.bucket, visit)
 		for _, dir := range v.payers {
-			visit(a.trashed, dir)
+			visit(a.versions, dir)
 		}
 		return
 	}
@@ -202,7 +225,26 @@ func (a *accounts) payersIn(live *index, trash *trashBin, dir uint64, visit func
 	}
 }
 
-func (a *accounts) used(dir uint64) dfs.Usage { return a.below.of(dir).Plus(a.trashed.of(dir)) }
+// counts tells whether quotas count these totals.
+func (a *accounts) counts(in totals) bool { return !a.freesTrash || in != a.trashed }
+
+// used returns what the quota of a directory counts.
+func (a *accounts) used(dir uint64) dfs.Usage {
+	used := a.below.of(dir).Plus(a.versions.of(dir))
+	if a.counts(a.trashed) {
+		used = used.Plus(a.trashed.of(dir))
+	}
+	return used
+}
+
+// addShares adds by to the sum of each directory whose quota would count n.
+func (a *accounts) addShares(live *index, trash *trashBin, sums map[uint64]dfs.Usage, n *Inode, by dfs.Usage) {
+	a.payers(live, trash, n, func(in totals, dir uint64) {
+		if a.counts(in) {
+			sums[dir] = sums[dir].Plus(by)
+		}
+	})
+}
 
 func (a *accounts) checkRoom(live *index, trash *trashBin, at Place, n, freed *Inode) (refusal error) {
 	if a.quotas.Len() > 0 {
@@ -217,10 +259,14 @@ func (a *accounts) growths(live *index, trash *trashBin, at Place, size dfs.Usag
 	credit := make(map[uint64]dfs.Usage)
 	for _, gone := range []*Inode{at.Old, freed} {
 		if gone != nil {
-			a.payers(live, trash, gone, func(_ totals, dir uint64) { credit[dir] = credit[dir].Plus(a.weigh(gone).Negated()) })
+			a.addShares(live, trash, credit, gone, a.weigh(gone).Negated())
 		}
 	}
-	a.payersIn(live, trash, at.deepest, func(_ totals, dir uint64) { visit(dir, size.Plus(credit[dir])) })
+	a.payersIn(live, trash, at.deepest, func(in totals, dir uint64) {
+		if a.counts(in) {
+			visit(dir, size.Plus(credit[dir]))
+		}
+	})
 }
 
 // checkQuota tells whether the quota of a directory, if it has one, allows a growth.
@@ -233,9 +279,13 @@ func (a *accounts) checkQuota(live *index, trash *trashBin, dir uint64, growth d
 	if unit == "" || a.planPurge(live, trash, dir, growth) {
 		return nil
 	}
-	reason, advice := dfs.Reason(""), "delete something with 'dfs rm --permanent'"
-	if a.trashed.of(dir).Files > 0 {
-		reason, advice = dfs.TrashCounts, "the trash counts, so try 'dfs trash empty'"
+	reason, advice := dfs.Reason(""), "delete something"
+	switch { // the message is remembered with its request, so below level 13 it must stay as it is
+	case a.freesTrash:
+	case a.used(dir).Files > a.below.of(dir).Files:
+		advice = "the trash counts, so try 'dfs trash empty'"
+	default:
+		advice += " with 'dfs rm --permanent'"
 	}
 	if live.byKey.anyVersion(dir) != nil {
 		reason, advice = dfs.VersionsCount, "noncurrent versions count, so try 'dfs versions rm'"
@@ -246,7 +296,8 @@ func (a *accounts) checkQuota(live *index, trash *trashBin, dir uint64, growth d
 }
 
 func (a *accounts) recount(live *index, trash *trashBin, past *history) {
-	a.below, a.trashed = newTotals(), newTotals()
+	a.below, a.versions, a.trashed = newTotals(), newTotals(), newTotals()
+	a.trashedBy = ordered.NewMap[dfs.KeyID, int64]()
 	a.holes = newTotals()
 	dirs := []*Inode{live.root(), {ID: Discarded}, {ID: Trash}, {ID: Staged}} // each behind its parent
 	for i := 0; i < len(dirs); i++ {
@@ -276,20 +327,37 @@ func (a *accounts) recount(live *index, trash *trashBin, past *history) {
 	}
 }
 
-// Usage returns what a file takes or what lies in a directory, and what of the trash counts
-// for that directory.
+// FreeTrash makes the trash count toward no quota from now on.
+func (t *Tree) FreeTrash() { t.accounts.freesTrash = true }
+
+// Usage returns what a file takes or what lies in a directory. For the root and for a directory
+// with a quota, it also returns what went from there into the trash.
 func (t *Tree) Usage(n *Inode) (live, trash dfs.Usage) { return t.accounts.usage(n) }
 
-// Uncounted tells whether a file is deleted for good under all its names, so that no quota counts it.
+// VersionsFrom returns the noncurrent versions that the quota of a directory inside a bucket counts
+// besides its Usage.
+func (t *Tree) VersionsFrom(dir *Inode) dfs.Usage { return t.accounts.versions.of(dir.ID) }
+
+// Deleted tells whether a file is deleted for good under all its names.
+func (t *Tree) Deleted(file *Inode) bool { return t.isOnlyBelow(file, Unlinked, Discarded) }
+
+// Uncounted tells whether a file has left all its directories, and no quota of those counts it.
 func (t *Tree) Uncounted(file *Inode) bool {
+	return t.Deleted(file) || t.accounts.freesTrash && t.isOnlyBelow(file, Unlinked, Discarded, Trash)
+}
+
+func (t *Tree) isOnlyBelow(file *Inode, roots ...uint64) bool {
 	return !slices.ContainsFunc(t.Records(file), func(n *Inode) bool {
 		_, root := t.whereabouts(n.Parent)
-		return root != Unlinked && root != Discarded
+		return !slices.Contains(roots, root)
 	})
 }
 
 // Held returns what all files take, those in the trash included.
-func (t *Tree) Held() dfs.Usage { return t.accounts.used(Root) }
+func (t *Tree) Held() dfs.Usage { return t.accounts.below.of(Root).Plus(t.accounts.trashed.of(Root)) }
+
+// TrashedBy yields each key that has bytes in the trash, with their number.
+func (t *Tree) TrashedBy(yield func(dfs.KeyID, int64) bool) { t.accounts.trashedBy.Scan(yield) }
 
 // QuotaOf returns the quota of a directory itself.
 func (t *Tree) QuotaOf(dir *Inode) dfs.Quota { return t.accounts.quotaOf(dir.ID) }
@@ -385,7 +453,12 @@ func (t *Tree) RoomAt(path dfs.Path) dfs.Room {
 // SpaceAt returns what lies at a path without its holes, and what the quotas on the way leave free
 // for files with a replication.
 func (t *Tree) SpaceAt(path dfs.Path, replication int) dfs.Space {
-	space := dfs.Space{Free: t.FreeAt(path, replication, Purger{})}
+	space := dfs.Space{Free: dfs.Unbounded().QuotaBytes}
+	for _, dir := range append(t.directoriesOn(path), Root) {
+		if q := t.accounts.quotaOf(dir); q != (dfs.Quota{}) {
+			space.Free = min(space.Free, q.BytesLeft(t.accounts.used(dir), replication))
+		}
+	}
 	if n, err := t.Lookup(path); err == nil {
 		live, _ := t.accounts.usage(n)
 		space.Used = live.Bytes - t.accounts.holesOf(n)

@@ -49,7 +49,7 @@ func TestMetricsOfBuckets(t *testing.T) {
 		want := map[string]string{
 			"dfs_cluster_buckets": "2",
 			"bytes box":           "900", "objects box": "2", "noncurrent_versions box": "4", "quota_bytes box": "1000", "quota_used_ratio box": "0.9",
-			"bytes files": "5", "objects files": "1", "noncurrent_versions files": "0", "quota_used_ratio files": "0.5",
+			"bytes files": "5", "objects files": "1", "noncurrent_versions files": "0", "quota_used_ratio files": "0.25",
 		}
 		expect(want)
 

@@ -148,10 +148,6 @@ var (
 		Name: "trash-expiry", Default: "1d", Role: NameNode, kind: duration, safety: larger, least: time.Second, sticky: true, keeps: larger,
 		Help: "how long items in the trash can be restored",
 	}
-	TrashPurgeOnQuota = &Key{
-		Name: "trash-purge-on-quota", Default: "true", Role: NameNode, kind: boolean, safety: smaller,
-		Help: "whether a write over WebDAV or SFTP purges the oldest trash of its key when a quota is full; an upgrade from 0.10.0 or earlier sets it to false, unless it is set",
-	}
 	TrimDelay = &Key{
 		Name: "trim-delay", Default: "10s", Role: NameNode, kind: duration, safety: larger, least: time.Second,
 		Help: "how long an excess replica is kept before it is removed",
@@ -170,7 +166,7 @@ var (
 var Keys = []*Key{
 	Address, Audit, AuditSize, BackupCompress, BackupInterval, BackupKeep, Balance, ChunkSize, DownAfter, EncryptTraffic, FinalizeAfter, ForgetAfter,
 	GatewayAudit, MaxRetention, ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, ShardsPerServer, SnapshotSelfService,
-	TrashExpiry, TrashPurgeOnQuota, TrimDelay, UploadExpiry, Voters,
+	TrashExpiry, TrimDelay, UploadExpiry, Voters,
 }
 
 // OfMachine are the other settings, by the section of the config file. They name addresses, files

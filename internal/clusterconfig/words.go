@@ -70,8 +70,6 @@ func (k *Key) Meaning(value string) string {
 		return either(n == 1, "a key with write:/home/alice can read that directory in the snapshots of /home", "only a key that may read /home can read the snapshots of /home")
 	case TrashExpiry:
 		return "a deleted file can be restored from the trash for " + period
-	case TrashPurgeOnQuota:
-		return "at a full quota, a write over WebDAV or SFTP " + either(n == 1, "purges the oldest items that its key has deleted there", "is refused until the trash is emptied or expires")
 	case TrimDelay:
 		return "an excess replica is removed after " + period
 	case UploadExpiry:
@@ -129,8 +127,6 @@ func (k *Key) Loss(before, after string) string {
 		return "files under a code K+2 or K+3 survive the loss of only one server while there are fewer servers than shards"
 	case k == TrashExpiry && less:
 		return "what has been in the trash for longer than " + period + " is deleted for good"
-	case k == TrashPurgeOnQuota && !lower:
-		return "items in the trash can be deleted for good before they expire"
 	case k == UploadExpiry && lower:
 		return "uploads that pause for longer than " + period + " are aborted; those under way keep their time"
 	case k == Voters && lower:

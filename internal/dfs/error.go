@@ -25,7 +25,7 @@ const (
 	IsSymlink        Code = "is_symlink"         // NameNodes follow no link; read it, and ask for where it leads
 	Locked           Code = "locked"             // wait for whoever holds the lock
 	Fenced           Code = "fenced"             // the caller's exclusive session has ended, or its generation; mount again
-	OverQuota        Code = "over_quota"         // delete something, empty the trash, or ask for more
+	OverQuota        Code = "over_quota"         // delete something, or ask for more
 	ACLsDisabled     Code = "acls_disabled"      // use a policy, or change the ownership of the bucket
 	TooLate          Code = "too_late"           // those events are forgotten; list the directory, and watch from now
 	CrossDevice      Code = "cross_device"       // that cannot be one step there; copy or delete file by file

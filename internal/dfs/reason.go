@@ -14,7 +14,6 @@ const (
 	// the path may be missing or hidden.
 	Absent Reason = "absent"
 
-	TrashCounts     Reason = "trash_counts"      // of OverQuota: the directory has files in the trash
 	VersionsCount   Reason = "versions_count"    // of OverQuota: the directory has noncurrent versions
 	UploadsCount    Reason = "uploads_count"     // of OverQuota: multipart uploads to the directory are counted
 	RestoreTooLarge Reason = "restore_too_large" // of OverQuota: a restore would not fit, and has not begun

@@ -66,7 +66,7 @@ func (u Usage) Negated() Usage {
 	return Usage{-u.Bytes, -u.Raw, -u.Files, -u.Directories, -u.Snapshots}
 }
 
-// Quota bounds the Usage of a directory together with its trash. 0 is no bound.
+// Quota bounds the Usage of a directory. 0 is no bound.
 type Quota struct {
 	Bytes int64 `json:"bytes,omitempty"`
 	Raw   int64 `json:"raw_bytes,omitempty"`

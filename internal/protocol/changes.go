@@ -25,7 +25,7 @@ type DeleteRequest struct {
 	Prune     bool          `json:"prune,omitempty"`     // the implicit directories above it that are empty then
 	If        dfs.Condition `json:"if,omitzero"`
 
-	Expendable bool `json:"expendable,omitempty"` // marks a recursive deletion into the trash
+	Expendable bool `json:"expendable,omitempty"` // is accepted, and has no effect
 }
 
 // CopyRequest is the body of POST /copy. While the answer has a Job, the request is sent again
@@ -68,7 +68,7 @@ type QuotaRequest struct {
 // UsageReply answers GET /usage.
 type UsageReply struct {
 	dfs.Usage
-	Trash dfs.Usage `json:"trash"` // that counts for the quota besides
+	Trash dfs.Usage `json:"trash"` // that came from the root, or from a directory with a quota
 	Quota dfs.Quota `json:"quota"`
 }
 
@@ -109,8 +109,6 @@ type Trashed struct {
 	Bytes     int64     `json:"bytes"`
 	Files     int64     `json:"files"`
 	Snapshots int64     `json:"snapshots,omitempty"`
-
-	Expendable bool `json:"expendable,omitempty"` // a sync has put it there, and may purge it to stay within a quota
 
 	SnapshotNames string `json:"snapshot_names,omitempty"` // the first few, from Path on, with ", " between them
 }

@@ -26,7 +26,7 @@ type MoveRequest struct {
 	RenameRequest
 	Trash bool `json:"trash,omitempty"` // what is replaced goes into the trash
 
-	Expendable bool `json:"expendable,omitempty"` // with Trash and ReplaceAll, marks it there
+	Expendable bool `json:"expendable,omitempty"` // is accepted, and has no effect
 }
 
 // RenameRequest is what a rename and a copy have in common. To must not exist, unless it may be replaced.

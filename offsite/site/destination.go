@@ -488,10 +488,6 @@ func (d *Destination) Finish(ctx context.Context, dir *archive.Entry, replace bo
 		d.Warn("the quota of " + name + " is not restored: " + err.Error())
 		return nil
 	}
-	exceeded, _, _ := dir.Quota.Exceeded(dfs.Usage{}, dfs.Usage{Bytes: usage.Bytes, Raw: usage.Raw, Files: usage.Files})
-	if dfs.CodeOf(err) == dfs.Invalid && exceeded == "" && usage.Trash.Files > 0 {
-		return dfs.Errorf(dfs.Invalid, "the archived quota of %s has no room for the files in the trash; once those have expired or are purged, repeat the restore or run 'dfs quota set'", name)
-	}
 	return err
 }
 

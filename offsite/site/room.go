@@ -29,31 +29,20 @@ type rehearsal struct {
 	preflight *client.Preflight
 	versions  sync.Map // keepsVersions, by directory
 
-	mu        sync.Mutex           // guards what follows
-	growth    map[string]dfs.Usage // for quotas, by the directory that a file is in
-	stored    int64                // the growth on the disks, without replicas
-	largest   int64                // of the files that replace another: both are on the disks for a while
+	mu        sync.Mutex      // guards what follows
+	dirs      map[string]bool // that get a file, and those above them
+	stored    int64           // the growth on the disks, without replicas
+	largest   int64           // of the files that replace another: both are on the disks for a while
 	replaced  []replaced
 	skipped   []offsite.SkippedTrash
 	leftovers []string
-	raised    map[string]client.Quota // by directory
 }
 
 // replaced is a file that should go to the trash.
 type replaced struct {
 	name, entryPath string
-	usage           dfs.Usage
+	size            int64
 	stored          int64
-}
-
-// limit is what a quota leaves. An amount is negative once it is exceeded.
-type limit struct {
-	dir  string
-	left dfs.Usage
-}
-
-func (l *limit) takes(u dfs.Usage) bool {
-	return u.Bytes <= l.left.Bytes && u.Raw <= l.left.Raw && u.Files <= l.left.Files
 }
 
 // Rehearse is part of offsite.Cluster.
@@ -62,7 +51,7 @@ func (d *Destination) Rehearse() offsite.Rehearsal {
 		Client: d.Client, Path: d.Path, Replication: d.Replication, FilesOnly: d.FilesOnly, Force: d.Force, AllowWeaker: d.AllowWeaker,
 		DryRun: true, Warn: func(string) {},
 	}
-	return &rehearsal{Destination: dry, warn: d.Warn, growth: make(map[string]dfs.Usage), raised: make(map[string]client.Quota)}
+	return &rehearsal{Destination: dry, warn: d.Warn, dirs: make(map[string]bool)}
 }
 
 // Start is part of offsite.Cluster.
@@ -82,8 +71,6 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 		bucket, key := e.BucketAndKey()
 		name = path.Join(r.Path, bucket, path.Clean("/"+key))
 	}
-	replication := *cmp.Or(r.replicationOf(e), &e.Replication)
-	usage := dfs.Usage{Bytes: e.Size, Raw: e.DataSize() * int64(replication), Files: 1}
 	stored := w.Plain
 	if policy.Compresses() {
 		stored = w.Compressed
@@ -103,7 +90,9 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.growth[path.Dir(name)] = r.growth[path.Dir(name)].Plus(usage)
+	for dir := path.Dir(name); !r.dirs[dir]; dir = path.Dir(dir) {
+		r.dirs[dir] = true
+	}
 	r.stored += stored
 	if refusal != nil {
 		r.skip(replaced{name: name, entryPath: e.Path}, "this key may not move it there: "+refusal.Error())
@@ -111,7 +100,6 @@ func (r *rehearsal) Count(ctx context.Context, w offsite.Write) error {
 	if old == nil {
 		return nil
 	}
-	r.growth[path.Dir(name)] = r.growth[path.Dir(name)].Plus(old.usage.Negated())
 	r.stored -= old.stored
 	r.largest = max(r.largest, min(stored, old.stored))
 	if w.Differs && refusal == nil {
@@ -140,15 +128,11 @@ func (r *rehearsal) freedBy(ctx context.Context, w offsite.Write, name string, s
 		return nil, nil
 	}
 	data := there.Size - there.Holes
-	old := &replaced{name, w.Entry.Path, usageOf(there), data}
+	old := &replaced{name, w.Entry.Path, there.Size, data}
 	if size := w.Entry.DataSize(); size > 0 {
 		old.stored = int64(float64(data) * float64(stored) / float64(size))
 	}
 	return old, nil
-}
-
-func usageOf(file *offsite.Existing) dfs.Usage {
-	return dfs.Usage{Bytes: file.Size, Raw: (file.Size - file.Holes) * int64(file.Replication), Files: 1}
 }
 
 // countLeftover books as free the file that an interrupted restore has staged for an entry.
@@ -165,7 +149,6 @@ func (r *rehearsal) countLeftover(ctx context.Context, e *archive.Entry, stored 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.leftovers = append(r.leftovers, partial)
-	r.growth[path.Dir(name)] = r.growth[path.Dir(name)].Plus(usageOf(existing(there, nil)).Negated())
 	if there.Links <= 1 {
 		r.stored -= min(there.Size-there.Holes, stored)
 	}
@@ -174,8 +157,8 @@ func (r *rehearsal) countLeftover(ctx context.Context, e *archive.Entry, stored 
 
 // MakeRoom is part of offsite.Rehearsal.
 func (r *rehearsal) MakeRoom(ctx context.Context) error {
-	for dir, quota := range r.raised {
-		if err := r.Client.SetQuota(client.WithoutLinks(ctx), dir, quota); err != nil {
+	for _, dir := range slices.Sorted(maps.Keys(r.dirs)) {
+		if err := r.raiseQuota(ctx, dir); err != nil {
 			return err
 		}
 	}
@@ -210,81 +193,26 @@ func (r *rehearsal) fillTrash(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	quotas, exceeded, err := r.bookQuotas(ctx, room)
-	if err != nil {
-		return err
-	}
 	// FreeBytes counts garbage as free, but is also bounded by the quotas.
 	free := min(max(room.ClusterBytes, room.FreeBytes), math.MaxInt64/2) - r.stored
-	const consequence = "even without the trash; so it gives up no replaced file, and may not end"
-	if exceeded != nil {
-		r.warn(fmt.Sprintf("the quota of %s is too small for this restore, %s", exceeded.dir, consequence))
-		return nil
-	}
 	if free < 0 {
-		r.warn(fmt.Sprintf("the cluster lacks about %s for this restore, %s", health.Size(-free), consequence))
+		r.warn(fmt.Sprintf("the cluster lacks about %s for this restore, even without the trash; so it gives up no replaced file, and may not end", health.Size(-free)))
 		return nil
 	}
 	if room.FreeBytes < room.QuotaBytes || room.ClusterBytes >= room.FreeBytes { // else the disks have more, and nobody says how much
 		free -= r.largest + dfs.DefaultChunkSize
 	}
 	slices.SortFunc(r.replaced, func(a, b replaced) int {
-		return cmp.Or(cmp.Compare(a.usage.Bytes, b.usage.Bytes), strings.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(a.size, b.size), strings.Compare(a.name, b.name))
 	})
 	for _, file := range r.replaced {
-		limits := quotas[path.Dir(file.name)]
-		if i := slices.IndexFunc(limits, func(l *limit) bool { return !l.takes(file.usage) }); i >= 0 {
-			r.skip(file, fmt.Sprintf("the quota of %s has no room for both", limits[i].dir))
-			continue
-		}
 		if file.stored > max(free, 0) {
 			r.skip(file, "the cluster has no space for both")
 			continue
 		}
 		free -= file.stored
-		for _, l := range limits {
-			l.left = l.left.Plus(file.usage.Negated())
-		}
 	}
 	return nil
-}
-
-// bookQuotas returns, for each directory that gets a file, what the quotas at and above it leave after
-// all writes. Exceeded is one of them that the writes do not fit, or nil.
-func (r *rehearsal) bookQuotas(ctx context.Context, room client.Room) (quotas map[string][]*limit, exceeded *limit, _ error) {
-	quotas = make(map[string][]*limit)
-	var all []*limit
-	var limitsOf func(dir string) ([]*limit, error)
-	limitsOf = func(dir string) (limits []*limit, err error) {
-		if limits, known := quotas[dir]; known {
-			return limits, nil
-		}
-		own, err := r.limitAt(ctx, dir, room)
-		if err == nil && dir != "/" {
-			limits, err = limitsOf(path.Dir(dir))
-		}
-		if own != nil {
-			limits = append(slices.Clip(limits), own)
-			all = append(all, own)
-		}
-		quotas[dir] = limits
-		return limits, err
-	}
-	for _, dir := range slices.Sorted(maps.Keys(r.growth)) {
-		limits, err := limitsOf(dir)
-		if err != nil {
-			return nil, nil, err
-		}
-		for _, l := range limits {
-			l.left = l.left.Plus(r.growth[dir].Negated())
-		}
-	}
-	for _, l := range all {
-		if !l.takes(dfs.Usage{}) {
-			return quotas, l, nil
-		}
-	}
-	return quotas, nil, nil
 }
 
 // raises tells whether a new quota differs from the old one, and allows all that the old one does.
@@ -293,37 +221,18 @@ func raises(from, to client.Quota) bool {
 	return from != to && allows(from.Bytes, to.Bytes) && allows(from.Raw, to.Raw) && allows(from.Files, to.Files)
 }
 
-// unlimited leaves room to add and subtract.
-var unlimited = dfs.Usage{Bytes: math.MaxInt64 / 2, Raw: math.MaxInt64 / 2, Files: math.MaxInt64 / 2}
-
-// limitAt returns nil for a directory without a quota. Where the key may not read the directory above
-// the destination, room stands for all quotas from there on.
-func (r *rehearsal) limitAt(ctx context.Context, dir string, room client.Room) (*limit, error) {
+// raiseQuota gives a directory its archived quota, if that allows more than the present one.
+func (r *rehearsal) raiseQuota(ctx context.Context, dir string) error {
+	archived, ok := r.quotas.Load(dir)
+	if !ok || r.limited != "" {
+		return nil
+	}
 	usage, err := r.Client.Usage(ctx, dir)
-	l := &limit{dir, unlimited}
 	switch {
-	case refused(err) && dir == path.Dir(r.top):
-		l.dir = r.top
-		l.left.Bytes = min(l.left.Bytes, room.QuotaBytes)
-		l.left.Files = min(l.left.Files, room.QuotaFiles)
-		return l, nil
 	case refused(err) || dfs.CodeOf(err) == dfs.NotDirectory || dfs.CodeOf(err) == dfs.IsSymlink: // it is yet to be made
-		return nil, nil
-	case err != nil || usage.Quota == client.Quota{}:
-		return nil, err
+		return nil
+	case err != nil || !raises(usage.Quota, archived.(client.Quota)):
+		return err
 	}
-	if archived, ok := r.quotas.Load(dir); ok && r.limited == "" && raises(usage.Quota, archived.(client.Quota)) {
-		usage.Quota = archived.(client.Quota)
-		r.raised[dir] = usage.Quota
-	}
-	if usage.Quota.Bytes > 0 {
-		l.left.Bytes = usage.Quota.Bytes - usage.Bytes - usage.Trash.Bytes
-	}
-	if usage.Quota.Raw > 0 {
-		l.left.Raw = usage.Quota.Raw - usage.Raw - usage.Trash.Raw
-	}
-	if usage.Quota.Files > 0 {
-		l.left.Files = usage.Quota.Files - usage.Files - usage.Trash.Files
-	}
-	return l, nil
+	return r.Client.SetQuota(client.WithoutLinks(ctx), dir, archived.(client.Quota))
 }

@@ -1,12 +1,14 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/undelete"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/offsite"
 	"github.com/dfs-go/dfs-go/offsite/archive"
@@ -45,10 +47,32 @@ func (d *Destination) put(ctx context.Context, e *archive.Entry, how offsite.Rep
 	}
 	err := try()
 	d.writers.Release(1)
+	if how.Trash && e.Key == nil {
+		try = func() error { return d.putWithinQuota(ctx, e, name, write) }
+		if dfs.CodeOf(err) == dfs.OverQuota {
+			if err = d.writers.Acquire(ctx, allWriters); err != nil {
+				return err
+			}
+			err = try()
+			d.writers.Release(allWriters)
+		}
+	}
 	if isBeingFreed(err) || dfs.CodeOf(err) == dfs.NoSpace && d.Force && !d.empty {
 		return d.awaitSpace(ctx, name, e.DataSize(), try)
 	}
 	return err
+}
+
+// putWithinQuota is putOverTrash that needs no room in a quota for a staged file. No other write may be under way.
+func (d *Destination) putWithinQuota(ctx context.Context, e *archive.Entry, name string, write writeFunc) error {
+	size := client.Amount{Bytes: e.Size, Raw: e.DataSize() * int64(*cmp.Or(d.replicationOf(e), &e.Replication)), Files: 1}
+	if err := d.Client.Preflight(ctx).Put(offsite.Partial(name), size, false); dfs.CodeOf(err) != dfs.OverQuota {
+		return d.putOverTrash(ctx, e, name, write)
+	}
+	if err := d.Client.Preflight(ctx).Put(name, size, false); err != nil {
+		return err
+	}
+	return undelete.Displace(ctx, d.Client, name, func() error { return write(name, offsite.Keep) })
 }
 
 // awaitSpace tries a write again while no other is under way, since unfinished uploads take space as well.
@@ -90,12 +114,12 @@ func (d *Destination) putOverTrash(ctx context.Context, e *archive.Entry, name s
 		return write(name, offsite.ForGood)
 	case e.Key == nil:
 		return d.place(ctx, name, func(partial string) error { return write(partial, offsite.Keep) }, func(partial string) error {
-			return d.Client.TrashExpendable(ctx, name, partial)
+			return d.Client.RenameWithTrash(ctx, partial, name, client.Placing{ReplaceAll: true})
 		})
 	}
 	there, err := d.Find(ctx, e) // no file can be renamed to an alias, so that takes two steps
 	if err == nil && there != nil {
-		err = d.Client.TrashExpendable(ctx, there.Path, "")
+		err = d.Client.Delete(ctx, there.Path, client.DeleteOptions{Recursive: true})
 	}
 	if err != nil {
 		return err

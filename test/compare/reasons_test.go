@@ -12,6 +12,7 @@ var reasons = []reason{
 	{"operator: tar xOf manual.dfsbackup backup.json*", `json.state_level: "number" -> absent`, "level has the real level, and the last release reads that too"},
 	{"files: dfs --json * /notes*", `json*.attributes.uid: absent -> "0"`, "root's upload with --preserve keeps owners"},
 	{"files: dfs --json * /notes*", `json*.attributes.gid: absent -> "0"`, "and groups"},
+	{"operator: dfs --json admin config ls", `json.settings[trash-purge-on-quota].*: * -> absent`, "the trash counts toward no quota, so nothing purges it"},
 	{"files: dfs --json snapshot ls *", `json.snapshots*.holds_bytes: absent -> *`, "snapshots have sizes"},
 	{"*", `json*.snapshot_bytes: absent -> *`, "and so has their total"},
 	{"mount: findmnt *", `text*: "*,relatime,*" -> "*,noatime,*"`, "reads have never changed atime"},

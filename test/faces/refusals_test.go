@@ -63,7 +63,7 @@ func newRefusingSite(t *testing.T) (*site, []refusal) {
 		{"a full quota", func() func() {
 			s.WaitUntil("the quota is what is used", func() bool {
 				used, err := operator.Usage(ctx, "/")
-				return err == nil && operator.SetQuota(ctx, "/", client.Quota{Bytes: used.Bytes + used.Trash.Bytes}) == nil
+				return err == nil && operator.SetQuota(ctx, "/", client.Quota{Bytes: used.Bytes}) == nil
 			})
 			return func() { check(t, operator.SetQuota(ctx, "/", client.Quota{})) }
 		}},

@@ -86,7 +86,7 @@ func fillQuota(s *site) func() {
 	s.WaitUntil("the quota is what is in use", func() bool {
 		usage, err := s.operator.Usage(s.t.Context(), top)
 		s.must(err)
-		return s.operator.SetQuota(s.t.Context(), top, client.Quota{Bytes: usage.Bytes + usage.Trash.Bytes}) == nil
+		return s.operator.SetQuota(s.t.Context(), top, client.Quota{Bytes: usage.Bytes}) == nil
 	})
 	return func() { s.must(s.operator.SetQuota(s.t.Context(), top, client.Quota{})) }
 }

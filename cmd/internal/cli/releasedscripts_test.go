@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -24,11 +25,18 @@ var changedResults = strings.NewReplacer(
 	// An import without --versions follows its upgrade step.
 	"photos /copy --dry-run", "photos /copy --dry-run --current-only", "photos /copy\n", "photos /copy --current-only\n",
 	"photos /copy --overwrite", "photos /copy --overwrite --current-only",
+	// The trash counts toward no quota.
+	"quota set /org --bytes 24", "quota set /org --bytes 23", "is 24 bytes, and the restore needs 32", "is 23 bytes, and the restore needs 24",
+	"'which counts; have", "'have", "fails 1 'dfs trash empty.*--all' dfs put new /org/more\n", "", "fails 1 'dfs trash empty' dfs put lines /d/g\n", "",
+	"'--permanent replaces'", "'/q/big: the quota of /q'",
 	// The newest copy of a file comes back, and the older one stays in the trash.
 	"! exec dfs trash restore -r /again\n", "exec dfs trash restore -r /again\n",
 	"stderr '/again/a exists, but is an older copy that came back with an earlier deletion of /again;'\n", "",
 	"restore -r /again --to /newer\nexec dfs cat /again/a /newer/a", "restore /again/a --to /older\nexec dfs cat /older /again/a",
 )
+
+// removedScripts are wholly about what the changelog lists as removed: the rules of sync for a trash that counts toward quotas.
+var removedScripts = []string{"syncquota.txtar", "syncreplace.txtar"}
 
 func gitOutput(t *testing.T, args ...string) string {
 	t.Helper()
@@ -47,7 +55,7 @@ func TestReleasedScripts(t *testing.T) {
 	dir := t.TempDir()
 	var files []string
 	for name := range strings.FieldsSeq(gitOutput(t, "ls-tree", "-r", "--full-tree", "--name-only", lastRelease)) {
-		if !strings.Contains(name, "/cli/testdata/scripts/") {
+		if !strings.Contains(name, "/cli/testdata/scripts/") || slices.Contains(removedScripts, path.Base(name)) {
 			continue
 		}
 		file := filepath.Join(dir, path.Base(name))

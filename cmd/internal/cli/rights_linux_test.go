@@ -280,7 +280,7 @@ func checkRights(t *testing.T, federated bool, ways string) {
 // leaveRoom sets a quota on /s3, above the grant of a key.
 func (s rightsSite) leaveRoom(t *testing.T, bucket, key string, free int64) {
 	usage, err := s.Operator.Usage(t.Context(), "/s3")
-	succeed(t, err, s.Operator.SetQuota(t.Context(), "/s3", client.Quota{Bytes: usage.Bytes + usage.Trash.Bytes + free}))
+	succeed(t, err, s.Operator.SetQuota(t.Context(), "/s3", client.Quota{Bytes: usage.Bytes + free}))
 	room, err := inproc.ClientWith(t, s.Cluster, key).Room(t.Context(), bucket)
 	if err != nil || room.QuotaBytes != free || room.ClusterBytes == math.MaxInt64 {
 		t.Errorf("%+v, %v; want %d bytes free", room, err, free)

@@ -74,7 +74,7 @@ func (s *liveSite) work() (archivedBytes int64) {
 		}
 	}
 	s.edits["/team/earlier"] = s.store("/team/earlier", s.content(1000), client.Attributes{})
-	s.must(s.c.TrashExpendable(s.t.Context(), "/team/earlier", "")) // as a sync does
+	s.dfs("rm", "/team/earlier")
 	return archivedBytes
 }
 
@@ -115,17 +115,18 @@ func restoreIntoLiveDirectory(t *testing.T, seed uint64) {
 	b.WaitReady()
 	s := &liveSite{b, rand.New(rand.NewPCG(seed, 0)), b.Client(), make(map[string][]byte), make(map[string][]byte)}
 	size := s.work()
+	fitsQuotas := seed%8 != 0
 	for _, dir := range []string{"/team", "/team/sub"} {
 		usage, err := s.c.Usage(t.Context(), dir)
 		s.must(err)
 		needed := int64(0)
 		for name, data := range s.archived {
-			if strings.HasPrefix(name, dir+"/") && seed%8 != 0 { // else the point may not fit at all
+			if strings.HasPrefix(name, dir+"/") && fitsQuotas {
 				needed += int64(len(data))
 			}
 		}
 		if quotas {
-			bytes := max(usage.Bytes, needed) + 1000 + s.Int64N(size/2) // and the file in the trash
+			bytes := max(usage.Bytes, needed) + s.Int64N(size/2)
 			s.must(s.c.SetQuota(t.Context(), dir, client.Quota{Bytes: bytes, Files: 13 + s.Int64N(12)}))
 		}
 	}
@@ -147,10 +148,10 @@ func restoreIntoLiveDirectory(t *testing.T, seed uint64) {
 	flags := []string{fmt.Sprint("--force=", force)}
 	announced, _, _ := s.restore(append(flags, "--dry-run")...)
 	_, said, ok := s.restore(flags...)
-	if hopeless := strings.Contains(said, "even without the trash"); force && !ok && !hopeless && !away {
+	if hopeless := strings.Contains(said, "even without the trash") || quotas && !fitsQuotas; force && !ok && !hopeless && !away {
 		t.Error("the restore would fit without the trash, and has failed")
 	}
-	if !force && len(announced) > 0 || !fullDisks && !quotas && len(announced) > 0 {
+	if !force && len(announced) > 0 || !fullDisks && len(announced) > 0 {
 		t.Errorf("%q skip the trash without need", announced)
 	}
 	if away {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,6 +47,38 @@ func TestTheStatusJudgesTheSpaceByWhatANewFileNeeds(t *testing.T) {
 		b.must(err)
 		await(health.Roomy, "1")
 		b.must(upload("/report", client.UploadOptions{}))
+	})
+}
+
+func TestAFullClusterNamesItsTrash(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := New(t, Server{Disks: []int64{reserve + 100<<20}})
+		b.WaitReady()
+		operator, ctx := b.Client(), t.Context()
+		as := func(id string) *client.Client {
+			config := b.ClientConfig()
+			config.SecretFile, config.Credential = "", b.Key(id, "write:/")
+			return b.NewClient(config)
+		}
+		upload := func(c *client.Client, size int64) error {
+			_, err := c.Upload(ctx, "/f", bytes.NewReader(make([]byte, size)), client.UploadOptions{Size: size})
+			return err
+		}
+		alice, bob := as("alice"), as("bob")
+		b.must(errors.Join(upload(alice, 2<<20), alice.Delete(ctx, "/f", client.DeleteOptions{})))
+		b.must(errors.Join(upload(bob, 1<<20), bob.Delete(ctx, "/f", client.DeleteOptions{})))
+		b.FillDisk(b.Dirs(b.Servers()[0])[0], reserve)
+		const shares = "trash holds 3.0 MiB (alice 2.0 MiB, bob 1.0 MiB)"
+		virtual.Eventually(t, "the status names the trash", func() bool {
+			status, err := admin.New(operator).Status(ctx)
+			return err == nil && status.Has(health.ClusterFull) && strings.Contains(strings.Join(status.Advice, " "), shares)
+		})
+		if err := upload(operator, 1<<20); !errors.Is(err, client.ErrNoSpace) || !strings.Contains(err.Error(), shares+", which 'dfs trash empty --all'") {
+			t.Errorf("an admin is told: %v", err)
+		}
+		if err := upload(bob, 100); err == nil || !strings.Contains(err.Error(), "'dfs trash empty' deletes your 1.0 MiB") || strings.Contains(err.Error(), "alice") {
+			t.Errorf("a user is told: %v", err)
+		}
 	})
 }
 

@@ -104,7 +104,6 @@ func (g *Guard) judge(k *Keyring, r *http.Request, route *protocol.Route, caller
 		if err := g.delegate(r, route, caller); err != nil {
 			return noPermission, err // not badKey: the users of a gateway share its address
 		}
-		caller.By.PurgesTrash = g.purgesTrash(caller.By)
 	}
 	if *route == protocol.EndTemporary && g.isDisabledUser(caller.By) {
 		return "", nil // may log out; the state machine refuses to end any other credential

@@ -6,7 +6,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/access"
-	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -49,19 +48,6 @@ func (g *Guard) delegate(r *http.Request, route *protocol.Route, caller *calls.C
 		}
 	}
 	return err
-}
-
-// purgesTrash tells whether the writes of a caller may purge its trash at a full quota. The setting is taken
-// from the state, which in an upgraded cluster turns it off in the same entry that raises the level.
-func (g *Guard) purgesTrash(by access.Caller) (purges bool) {
-	if by.Gateway != access.FileGateway || by.Key == dfs.Anonymous { // all visitors are that one key
-		return false
-	}
-	g.Machine.Read(func(s *fsm.State) {
-		values, _ := s.Config()
-		purges = clusterconfig.Table(values).Resolve(clusterconfig.TrashPurgeOnQuota).Value == "true"
-	})
-	return purges
 }
 
 func actFor(s *fsm.State, behalf protocol.Behalf, caller *calls.Caller, at requestTime) error {

@@ -73,9 +73,6 @@ func change[Q any](n *Namespace, command func(*parser, *Q) fsm.Command, reply fu
 }
 
 func deleteCommand(p *parser, r *protocol.DeleteRequest) fsm.Command {
-	if r.Expendable && r.Recursive && !r.Permanent && !r.Prune {
-		return &fsm.TrashExpendable{Path: p.path(r.Path), If: r.If}
-	}
 	return &fsm.Delete{Path: p.path(r.Path), Recursive: r.Recursive, Terms: &fsm.DeleteTerms{If: r.If, Trash: !r.Permanent, Prune: r.Prune}}
 }
 

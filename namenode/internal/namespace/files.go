@@ -65,8 +65,6 @@ func (n *Namespace) rename(c *calls.Call) (calls.Reply, error) {
 	}
 	var command fsm.Command
 	switch {
-	case request.Trash && request.ReplaceAll && request.Expendable:
-		command = &fsm.TrashExpendable{Path: to, Replacement: from, If: request.If}
 	case request.Trash:
 		command = &fsm.RenameWithTrash{From: from, To: to, Placing: request.Placing}
 	case request.Replaces() || !request.If.IsZero():

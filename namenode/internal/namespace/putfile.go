@@ -76,7 +76,7 @@ func (n *Namespace) handOutAhead(c *calls.Call, items []calls.Item[int, frame.Re
 func (n *Namespace) reserve(c *calls.Call, l *duties.Duties, locate locator, replication int) (r frame.Reserved, err error) {
 	plan, err := n.placeAroundSlow(l, placement.Request{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}, false)
 	if err != nil {
-		return r, err
+		return r, n.namingTrash(c, err)
 	}
 	var ok bool
 	if n.State.Read(func(s *fsm.State) { r.Pool, r.ID, ok = l.Stock.TakeAhead(s, plan[0]) }); !ok {

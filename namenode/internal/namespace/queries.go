@@ -151,7 +151,7 @@ const namedSnapshots = 5
 func (n *Namespace) trashed(c *calls.Call, s *fsm.State, item *fsm.Trashed) protocol.Trashed {
 	shown := protocol.Trashed{
 		ID: item.ID, Path: c.Shown(item.Entry.Path), Type: entryOf(item.Entry).Type, Key: string(item.Key), Deleted: time.UnixMilli(item.Deleted).UTC(),
-		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots, Expendable: item.Expendable,
+		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots,
 	}
 	if shown.Snapshots == 0 {
 		settings := n.Settings()

@@ -2,7 +2,6 @@ package namespace
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 	"strconv"
@@ -37,7 +36,7 @@ func (n *Namespace) createFile(c *calls.Call) (calls.Reply, error) {
 	result, err, known := n.State.Remembered(c.Asked(), command)
 	if !known {
 		if err = cmp.Or(n.mayBegin(c, command), n.mayAllocate(0, int(request.NumChunks))); err == nil {
-			command.Targets, err = n.place(c.Context(), placement.Request{
+			command.Targets, err = n.place(c, placement.Request{
 				Chunks: int(request.NumChunks), ChunkSize: roomFor(&request, command.ChunkSize),
 				Replication: command.Replication, Exclude: request.Exclude, FileSize: fileSize,
 			}, request.Replication != nil, false)
@@ -148,8 +147,8 @@ func checkCount(count int64, exclude []dfs.NodeID) error {
 // place chooses DataNodes for chunks. A replication that the caller asked for
 // by number must be one that the registered nodes can give; the default makes
 // do with fewer, and the missing replicas are made when there are more nodes.
-func (n *Namespace) place(ctx context.Context, request placement.Request, explicit, moving bool) (targets [][]fsm.NodeNum, err error) {
-	err = n.State.Confirmed(ctx, func() error {
+func (n *Namespace) place(c *calls.Call, request placement.Request, explicit, moving bool) (targets [][]fsm.NodeNum, err error) {
+	err = n.State.Confirmed(c.Context(), func() error {
 		l := n.Duties()
 		if l == nil {
 			return calls.NotLeader()
@@ -162,7 +161,7 @@ func (n *Namespace) place(ctx context.Context, request placement.Request, explic
 				return failed // it passes
 			}
 			if failed != nil {
-				return proposals.Final{Err: failed}
+				return proposals.Final{Err: n.namingTrash(c, failed)}
 			}
 		}
 		if explicit {
@@ -245,7 +244,7 @@ func (n *Namespace) placeMore(c *calls.Call, id dfs.UploadID, request *protocol.
 	if err != nil {
 		return nil, err
 	}
-	return n.place(c.Context(), placement.Request{
+	return n.place(c, placement.Request{
 		Chunks: int(request.NumChunks), ChunkSize: upload.ChunkSize,
 		Replication: upload.Replication, Exclude: request.Exclude,
 	}, false, upload.Stored)

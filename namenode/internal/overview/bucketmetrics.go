@@ -85,7 +85,7 @@ func bucketGauges() []gauge[bucketCensus] {
 			each(func(b tree.BucketUsage) (float64, bool) { return float64(b.Versions), true })},
 		{describe("dfs_bucket_quota_bytes", "The bucket's quota on bytes; missing without one.", "bucket"),
 			each(func(b tree.BucketUsage) (float64, bool) { return float64(b.Quota.Bytes), b.Quota.Bytes > 0 })},
-		{describe("dfs_bucket_quota_used_ratio", "Share of the bucket's tightest quota that is used, of bytes, raw bytes or files, the trash included; missing without a quota.", "bucket"),
+		{describe("dfs_bucket_quota_used_ratio", "Share of the bucket's tightest quota that is used, of bytes, raw bytes or files; missing without a quota.", "bucket"),
 			each(func(b tree.BucketUsage) (float64, bool) { return quotaShare(b), b.Quota != dfs.Quota{} })},
 	}
 }

@@ -137,6 +137,7 @@ func (o *Overview) readState(s *health.Status) (replication int, policy dfs.Stor
 		s.ClusterID, s.Level, s.Servers = string(state.ClusterID()), state.Level(), state.Servers()
 		s.EncryptionRequired = state.RequiresEncryption()
 		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
+		s.Trash = health.TrashOf(state.TrashedBy)
 		s.Chunks.KeptAside, _ = state.KeptAside()
 		s.BackupLoss = backupLoss(state, s.Time)
 		s.Limits = []health.Limit{{Name: health.NamespaceMemory, Used: state.Weight(), Max: stateLimit}}

@@ -4,12 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 )
 
-// syncUnderQuota repeats a sync job whose quota holds four versions of its file. The job must go
-// on, and must leave in the trash what a person has put there. Then an upload by WebDAV needs the rest of the trash.
+// syncUnderQuota repeats a sync job under a quota that soon holds its file only once. The job must go on.
+// Neither it nor an upload by WebDAV that fills the quota may take from the trash what a person has put there.
 func syncUnderQuota(r *run) {
 	const size = 100_000
 	r.names++
@@ -27,14 +26,16 @@ func syncUnderQuota(r *run) {
 	do("", "rm", "-f", deleted)
 
 	var last string
-	for range 5 {
-		last = r.randomBytes(size)
+	for i := range 5 {
+		last = r.randomBytes(size * min(1+i, 3))
 		if err := os.WriteFile(filepath.Join(source, "synced"), []byte(last), 0o644); err != nil {
 			r.t.Fatal(err)
 		}
 		do("", "sync", "--checksum", source, "dfs:"+dir)
 	}
 	contents := map[string]string{deleted: kept, synced: last}
+	r.insist("fill the quota of "+dir+" by WebDAV", func() error { return davProtocol.put(r.as(alice), dir+"/filler", kept) })
+	do("", "rm", "-f", dir+"/filler")
 	r.insist("restore "+deleted, func() error {
 		err := errorOf(r.as(alice).dfs("", "trash", "restore", deleted))
 		if err != nil && time.Now().After(expires) { // the syncs took longer than the trash keeps it
@@ -43,8 +44,6 @@ func syncUnderQuota(r *run) {
 		}
 		return err
 	})
-	contents[synced] = strings.Repeat(last, 3)
-	r.insist("fill the quota of "+dir+" by WebDAV", func() error { return davProtocol.put(r.as(alice), synced, contents[synced]) })
 	for name, want := range contents {
 		var got string
 		r.insist("read "+name, func() (err error) {

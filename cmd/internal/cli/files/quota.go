@@ -22,9 +22,8 @@ func quotaSetCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "set DIR",
 		Short: "Set the quota of a directory",
-		Long: `Set the quota of a directory. Limits that are not given stay, and 0 removes one. What was
-deleted from the directory counts until it leaves the trash. This needs the own grant on
-a directory above DIR.`,
+		Long: `Set the quota of a directory. Limits that are not given stay, and 0 removes one. The trash
+and snapshots do not count. This needs the own grant on a directory above DIR.`,
 		Example: `  dfs quota set /home/alice --bytes 100GiB --files 1000000`,
 		Args:    cobra.ExactArgs(1),
 	}

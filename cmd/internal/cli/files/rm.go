@@ -21,7 +21,7 @@ func rmCommand(r *verb.Run) *cobra.Command {
 		Short: "Move files and directories to the trash",
 		Long: `Move files and empty directories to the trash; with -r, directories and their contents.
 'dfs trash restore' brings them back until they expire, by default after 24 hours. Until
-then they use space and count toward quotas. --permanent bypasses the trash.`,
+then they use space, but count toward no quota. --permanent bypasses the trash.`,
 		Example: `  dfs rm /logs/app.log
   dfs rm -r /logs
   dfs rm --permanent '/tmp/*.iso'

@@ -206,7 +206,7 @@ func snapshotRestoreCommand(r *verb.Run) *cobra.Command {
 		Use:   "restore DIR NAME",
 		Short: "Return a directory to a snapshot, or copy the snapshot elsewhere",
 		Long: `Return DIR to its state in a snapshot. What was created or changed since moves to the
-trash, where it still counts toward quotas. A restore that does not fit is refused, and one
+trash. A restore that does not fit a quota is refused, and one
 that fails or is interrupted is rolled back. If the process is killed, run it again.
 
 DIR may also be a subdirectory or a file, deleted or not. The snapshot is then that of the
@@ -295,7 +295,7 @@ func hintQuota(err error) error {
 	if dfs.CodeOf(err) != dfs.OverQuota {
 		return err
 	}
-	return dfs.Errorf(dfs.OverQuota, "%w ('dfs snapshot diff' lists the changed files, and a new snapshot keeps them without counting)", err)
+	return dfs.Errorf(dfs.OverQuota, "%w ('dfs snapshot diff' lists the changed files)", err)
 }
 
 func restoreTo(ctx context.Context, r *verb.Run, c *client.Client, dir, name, target string, dry bool) error {

@@ -124,7 +124,7 @@ func TestTheLeftoversOfAKilledRestoreCostNoEdit(t *testing.T) {
 	virtual.Run(t, func(t *testing.T) {
 		s, vault := editedUnderQuota(t, 6*editedSize, 6*editedSize)
 		clean := s.restored(0, vault, "dfs:/d", "--force", "--dry-run")
-		for _, name := range []string{"/d/f0", "/d/f3"} { // one goes to the trash, and one skips it
+		for _, name := range []string{"/d/f0", "/d/f3"} {
 			s.store(offsite.Partial(name), inproc.Content(editedSize, 20))
 		}
 		before := s.names("/d")
@@ -136,7 +136,7 @@ func TestTheLeftoversOfAKilledRestoreCostNoEdit(t *testing.T) {
 		if !slices.Equal(foreseen.SkippedTrash, clean.SkippedTrash) || !slices.Equal(result.SkippedTrash, clean.SkippedTrash) {
 			t.Errorf("the dry run has said %+v, and the run %+v; without leftovers it was %+v", foreseen, result, clean)
 		}
-		if paths := s.trashed(); len(paths) != 2 || strings.Contains(s.names("/d"), "dfs-restore") {
+		if paths := s.trashed(); len(paths) != 4 || strings.Contains(s.names("/d"), "dfs-restore") {
 			t.Errorf("the trash has %q, and the directory\n%s", paths, s.names("/d"))
 		}
 	})
@@ -144,13 +144,9 @@ func TestTheLeftoversOfAKilledRestoreCostNoEdit(t *testing.T) {
 
 func TestAForcedRestoreKeepsEditsWhenTheQuotaHasChanged(t *testing.T) {
 	const tight, wide = 4 * editedSize, 8 * editedSize
-	for name, c := range map[string]struct {
-		archived, live int64
-		code           int
-		says           string
-	}{
-		"the point raises it": {wide, tight, 0, "0 failed"},
-		"the point lowers it": {tight, wide, 1, "the archived quota of /d has no room for the files in the trash"},
+	for name, c := range map[string]struct{ archived, live int64 }{
+		"the point raises it": {wide, tight},
+		"the point lowers it": {tight, wide},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
@@ -165,11 +161,11 @@ func TestAForcedRestoreKeepsEditsWhenTheQuotaHasChanged(t *testing.T) {
 					t.Errorf("the dry run gives up %+v", foreseen.SkippedTrash)
 				}
 				expectQuota(c.live)
-				s.dfs(c.code, c.says, "offsite", "restore", vault, "dfs:/d", "--force")
+				s.dfs(0, "0 failed", "offsite", "restore", vault, "dfs:/d", "--force")
 				if paths := s.trashed(); len(paths) != 4 {
 					t.Errorf("the trash has %q", paths)
 				}
-				expectQuota(wide)
+				expectQuota(c.archived)
 			})
 		})
 	}

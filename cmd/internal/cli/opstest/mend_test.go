@@ -457,15 +457,12 @@ func TestWhatAForcedRestoreReplacesGoesToTheTrash(t *testing.T) {
 
 func TestTheTrashMakesNoForcedRestoreFailUnderAQuota(t *testing.T) {
 	const size = 100_000
-	for name, c := range map[string]struct {
-		quota client.Quota
-		kept  int // of four replaced files
-	}{
-		"no spare byte":     {client.Quota{Bytes: 5 * size}, 0},
-		"room for two":      {client.Quota{Bytes: 7 * size}, 2},
-		"room for all":      {client.Quota{Bytes: 9 * size}, 4},
-		"one spare name":    {client.Quota{Files: 6}, 1},
-		"no name, no bytes": {client.Quota{Bytes: 5 * size, Files: 5}, 0},
+	for name, quota := range map[string]client.Quota{
+		"no spare byte":     {Bytes: 5 * size},
+		"room for two":      {Bytes: 7 * size},
+		"room for all":      {Bytes: 9 * size},
+		"one spare name":    {Files: 6},
+		"no name, no bytes": {Bytes: 5 * size, Files: 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
@@ -476,21 +473,20 @@ func TestTheTrashMakesNoForcedRestoreFailUnderAQuota(t *testing.T) {
 					name := fmt.Sprint("/d/f", i)
 					files[name] = s.store(name, inproc.Content(size, uint64(i)))
 				}
-				s.must(s.near.SetQuota(t.Context(), "/d", c.quota))
+				s.must(s.near.SetQuota(t.Context(), "/d", quota))
 				s.dfs(0, "restore point", "offsite", "run", "/d", vault)
 				for night := range 3 {
 					for i := range 4 {
 						s.store(fmt.Sprint("/d/f", i), inproc.Content(size, uint64(10+night)))
 					}
 					s.dfs(0, "", "rm", "--permanent", "/d/f4")
-					before := s.trashed()
 					foreseen := s.restored(0, vault, "dfs:/d", "--force", "--dry-run")
 					result := s.restored(0, vault, "dfs:/d", "--force")
-					if result.Files != 5 || !slices.Equal(foreseen.SkippedTrash, result.SkippedTrash) || len(result.SkippedTrash) != 4-c.kept+len(before) {
+					if result.Files != 5 || len(foreseen.SkippedTrash)+len(result.SkippedTrash) > 0 {
 						t.Errorf("night %d: the dry run has said %+v, and the run %+v", night, foreseen, result)
 					}
 					s.expectAll(files)
-					if paths := s.trashed(); len(paths) != c.kept || strings.Contains(s.names("/d"), "dfs-restore") {
+					if paths := s.trashed(); len(paths) != 4*(night+1) || strings.Contains(s.names("/d"), "dfs-restore") {
 						t.Fatalf("night %d: the trash has %q, and the directory\n%s", night, paths, s.names("/d"))
 					}
 				}

@@ -27,8 +27,8 @@ func restoreCommand(r *verb.Run) *cobra.Command {
 --path names in it. Every byte is checked, and each file appears whole. Nothing is deleted,
 and nothing is replaced without --force. After an interruption, run it again.
 
-In a cluster, what --force replaces goes to the trash. Files for which the quotas or the free
-space leave no room there are replaced without the trash; the run and --dry-run name them first.
+In a cluster, what --force replaces goes to the trash. Files for which the free space
+leaves no room there are replaced without the trash; the run and --dry-run name them first.
 
 In a cluster it first repairs the files at DST that have lost chunks, from any point that has their
 bytes, with their snapshots, versions and hard links. That needs the grant admin. It ends by naming

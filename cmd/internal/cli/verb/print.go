@@ -76,11 +76,8 @@ const loginAdvice = "if the cluster is elsewhere, run 'dfs login https://HOST:80
 
 // adviceOn returns what the command line adds to the message of an error, or "".
 func (r *Run) adviceOn(err error) string {
-	switch reason, quota := dfs.ReasonOf(err), dfs.QuotaExcessOf(err); {
-	case reason == dfs.NoNameNode && r.namesNoCluster.Load():
+	if dfs.ReasonOf(err) == dfs.NoNameNode && r.namesNoCluster.Load() {
 		return "; " + loginAdvice
-	case reason == dfs.TrashCounts && quota != nil:
-		return display.Line("; `dfs trash empty " + dfs.ShellQuote(quota.Dir) + "` empties your trash there, and that of other keys takes an admin, with --all")
 	}
 	return ""
 }

@@ -60,7 +60,6 @@ func TestAdviceGoesByTheReason(t *testing.T) {
 		{true, fmt.Errorf("/a: %w", nobody), "/a: x; " + loginAdvice},
 		{false, nobody, "x"},
 		{true, dfs.Errorf(dfs.Unavailable, "http://localhost:8000: connection refused"), "http://localhost:8000: connection refused"},
-		{false, quota.Errorf(dfs.TrashCounts, "x"), "x; `dfs trash empty '/a b'` empties your trash there, and that of other keys takes an admin, with --all"},
 		{false, quota.Errorf(dfs.VersionsCount, "x"), "x"},
 		{false, dfs.Errorf(dfs.OverQuota, "so try 'dfs trash empty'"), "so try 'dfs trash empty'"},
 	} {
