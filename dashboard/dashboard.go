@@ -192,10 +192,11 @@ func (d *Dashboard) mainRoutes() map[string]route {
 	}
 }
 
-// recoveryRoutes returns the handlers for the trash, snapshots and deleted objects.
+// recoveryRoutes returns the handlers for the history, the trash, snapshots and deleted objects.
 func (d *Dashboard) recoveryRoutes() map[string]route {
 	return map[string]route{
 		"GET trash":               {d.transfers, listTrash}, // it holds up to maxTrashBytes
+		"GET history":             {d.calls, listHistory},
 		"PUT trash/restore":       {d.transfers, d.restoreTrashRows},
 		"PUT trash/empty":         {d.transfers, emptyTrashRows},
 		"POST trash/restore":      {d.calls, restoreTrash},

@@ -88,6 +88,8 @@ func TestAFolderIsOneRowOfTheTrash(t *testing.T) {
 		s.wantTrash("/t/y:1 /t/f:4 /t/f/bobs:1 /t/fx:1 /t/f/a:1 /t/f/junk:1", "everybody=true", boss)
 		s.wantTrash("/t/f:1 /t/f/sub:2 /t/f/a:1 /t/f/a:1 /t/f/junk:1", "path=/t/f", alice)
 		s.wantTrash("/t/f/sub:2", "text=SUB", alice)
+		s.expect(200, `"key":"bob","type":"delete","path":"/t/f/bobs"`, "GET history?path=/t/f/bobs", nil, alice)
+		s.expect(200, `"records":[]`, "GET history?path=/", nil, alice)
 		s.wantTrash("/t/fx:1 /t/f/a:1 /t/f/junk:1", "after="+rows[1].ID, alice)
 
 		s.sendRows(`"restored":0,"refused":0`, "PUT trash/restore?everybody=true", bob, rows...)

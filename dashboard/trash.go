@@ -333,3 +333,16 @@ func restoreTrash(c *call) (any, error) {
 }
 
 func emptyTrash(c *call) (any, error) { return nil, c.client.EmptyTrash(c.ctx, c.query.Get("id")) }
+
+// listHistory returns the newest deletions and moves at "path". A viewer who may not know them gets none.
+func listHistory(c *call) (any, error) {
+	const shown = 10
+	history, err := c.client.History(c.ctx, c.path())
+	if isAbsent(err) || client.CodeOf(err) == client.ErrConflict { // the latter until an upgrade is finalized
+		err = nil
+	}
+	history.More = history.More || len(history.Records) > shown
+	slices.Reverse(history.Records)
+	history.Records = history.Records[:min(shown, len(history.Records))]
+	return history, err
+}

@@ -69,7 +69,7 @@ const (
 // Weight estimates the memory that the state takes, in bytes, in the same time
 // whatever its size.
 func (s *State) Weight() int64 {
-	return s.open.Bytes() + s.tree.NameBytes() + s.tree.RareBytes() + int64(s.store.Open.Sealed)*8 +
+	return s.open.Bytes() + s.tree.NameBytes() + s.tree.RareBytes() + s.departures.Bytes() + int64(s.store.Open.Sealed)*8 +
 		int64(s.tree.Len())*inodeWeight +
 		s.store.ChunkBytes() +
 		int64(s.requests.Len())*requestWeight +

@@ -31,7 +31,7 @@
 //     clock.go, bounds.go.
 //   - The state and its queries: state.go, query.go, stored.go, references.go, view.go, export.go,
 //     snapshot.go, validate.go.
-//   - namespace*.go: directories, names, copies, snapshots and the trash.
+//   - namespace*.go: directories, names, copies, snapshots, the trash, and who deleted what.
 //   - content_*.go: uploads, edits, compaction and dedup.
 //   - storage_*.go: storage policies and stripes.
 //   - access_*.go: keys, sign-in, grants, and the policies and ACLs of S3.

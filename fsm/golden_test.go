@@ -191,6 +191,12 @@ func goldenState(t *testing.T, level uint64) *State {
 	case 8, 9, 10, 11, 12, 13:
 		r := stripesRig(t)
 		r.raiseTo(level)
+		if level >= dfs.Level012 { // for the history
+			r.mkdir("/gone")
+			r.must(r.set("/gone", dfs.AttrMode, "700"))
+			r.must(r.move("/gone", "/moved"))
+			r.must(&Delete{Path: r.path("/moved")})
+		}
 		return r.m.Freeze()
 	}
 	t.Fatalf("say what a state of level %d has", level)

@@ -171,8 +171,9 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 		s.config.setUnlessSet(noSelfService)
 		s.config.setUnlessSet(keptTrash)
 	}
-	if level >= dfs.Level012 {
+	if level >= dfs.Level012 && s.level < dfs.Level012 {
 		s.config.remove(keptTrash.Key)
+		s.departures.Since = s.clock
 	}
 	s.level, s.needs = level, needs
 	s.configureTree()

@@ -292,6 +292,7 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 	}
 	if at.Old != nil && (at.Old.Directory || n.Directory) {
 		tx.emit(event.Event{Type: event.Delete, Path: to})
+		tx.recordDeparture(at.Old, to, dfs.Path{})
 		tx.notifyRemoved(to, at.Old)
 	}
 	if n.IsFolder() && tx.level >= dfs.FoldersLevel { // watchers know no such file
@@ -299,6 +300,7 @@ func (tx *transaction) rename(from, to dfs.Path, how dfs.Placing, trash bool) er
 		tx.emitContent(to, nil)
 	} else {
 		tx.emit(event.Event{Type: event.Rename, Path: from, To: to, Tree: n.Directory})
+		tx.recordDeparture(n, from, to)
 	}
 	tx.notifyRemoved(from, n)
 	tx.notifyArrived(to, n)

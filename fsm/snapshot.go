@@ -57,6 +57,9 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 		if h.Level >= dfs.ClockLevel {
 			document.SomeInt(x, "clock_set_ms", &s.clockSet)
 		}
+		if h.Level >= dfs.Level012 {
+			s.departures.CodeHeader(x)
+		}
 	}
 	if x.Reads() {
 		s.needs, s.level, s.generation, s.clusterID, s.applied = h.Needs, h.Level, h.Generation, h.Cluster, h.Applied
@@ -98,6 +101,9 @@ func (s snapshotCodec) codeFiles(x *document.Coder) {
 	}
 	if s.level >= dfs.ConvergenceLevel {
 		s.store.CodeBackupMarks(x)
+	}
+	if s.level >= dfs.Level012 {
+		s.departures.Code(x)
 	}
 }
 

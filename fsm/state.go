@@ -5,6 +5,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/internal/backups"
 	"github.com/dfs-go/dfs-go/fsm/internal/buckets"
+	"github.com/dfs-go/dfs-go/fsm/internal/departures"
 	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
 	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
 	"github.com/dfs-go/dfs-go/fsm/internal/roster"
@@ -41,6 +42,8 @@ type tables struct {
 	outbox   outbox.Table
 	config   configTable
 
+	departures departures.Table
+
 	delegations []Delegation // follows from leases; replaced, never changed
 }
 
@@ -63,6 +66,7 @@ func newState() *State {
 		store: storage.NewLedger(), open: openfiles.NewTable(),
 	}}
 	s.backups = backups.NewTable()
+	s.departures = departures.NewTable()
 	s.tree, s.Reader = tree.New(references{&s.store, &s.position}), s.store.Reader()
 	return s
 }
@@ -76,6 +80,7 @@ func (s *State) copy() *State {
 	c.store, c.Reader = s.store.Copy(), c.store.Reader()
 	c.leases, c.events = s.leases.Copy(), s.events.Copy()
 	c.open = s.open.Copy()
+	c.departures = s.departures.Copy()
 	c.buckets, c.outbox = s.buckets.Copy(), s.outbox.Copy()
 	return &c
 }

@@ -62,6 +62,7 @@ func (tx *transaction) emit(e event.Event) {
 
 // emitDelete tells that n has left a path.
 func (tx *transaction) emitDelete(n *tree.Inode, path dfs.Path) {
+	tx.recordDeparture(n, path, dfs.Path{})
 	if n.IsFolder() && tx.level >= dfs.FoldersLevel {
 		tx.emit(event.Event{Type: event.Attributes, Path: path.Parent()})
 		return
@@ -103,6 +104,7 @@ func (tx *transaction) makeParents(at tree.Place, dir dfs.Path, implicit bool) u
 func (tx *transaction) emitArrival(path dfs.Path, n, old *tree.Inode) {
 	if old != nil && (old.Directory || n.Directory) {
 		tx.emit(event.Event{Type: event.Delete, Path: path})
+		tx.recordDeparture(old, path, dfs.Path{})
 		tx.notifyRemoved(path, old)
 		old = nil
 	}

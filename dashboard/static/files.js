@@ -5,11 +5,13 @@ import { h, ask, badge, base, button, card, crumbs, empty, facts, icon, iconButt
 import { count, moment, plural, size } from './format.js';
 import { Loaded, Pages, has, pager, state } from './state.js';
 import { startDownload } from './jobs.js';
+import { historyOf } from './history.js';
 import { restoreButton, snapshotsLink } from './snapshots.js';
 import { uploadButtons } from './uploads.js';
 
 const pathOf = query => query.get('path') || '/';
 const frozen = path => path.split('/').includes('.snapshot');
+const isGone = (path, loaded) => loaded.error?.code === 'not_found' && !frozen(path);
 const download = path => startDownload(path, () => post('download', { path }));
 const downloadFolder = path => startDownload(path, () => post('download/folder', { path }));
 
@@ -33,7 +35,7 @@ const moveToTrash = path => ask({
 });
 
 // home is where the files begin: the only directory that the viewer may change, apart from buckets, or else the top.
-function home() {
+export function home() {
   const { grants, root } = state.identity.key ?? {};
   if (has('admin') || root && root !== '/') return '/';
   const dirs = new Set((grants ?? []).flatMap(grant => /^(?:write|own):(?!\/s3(?:\/|$))(.+)$/s.exec(grant)?.[1] ?? []));
@@ -45,6 +47,7 @@ export function files(query) {
   const pages = new Pages('list', { path, changes: true });
   const directory = new Loaded(() => get('directory', { path }));
   directory.load();
+  const history = historyOf(path);
   const mayAdd = () => !frozen(path) && Boolean(directory.value?.may_add ?? directory.error); // who cannot ask just tries
   state.view = { reload: () => pages.load(), uploadTarget: () => mayAdd() && uploadTarget(path) };
   const reload = done => done && pages.load();
@@ -98,6 +101,7 @@ export function files(query) {
         ['Changed', e => moment(e.mtime), 'number'],
         ['Actions', actions, 'actions'],
       ], rows, e => e.name))),
+    isGone(path, pages) && history(),
   ];
 }
 
@@ -134,6 +138,7 @@ export function file(query) {
     return [h('pre.preview', { tabindex: 0, role: 'region', 'aria-label': 'Text of the file' }, text), cut && note('These are the first 64 KiB.')];
   };
   layout.load();
+  const history = historyOf(path);
   return () => [
     h('div.toolbar', crumbs('files', path), h('div.tools',
       snapshotsLink(path),
@@ -158,5 +163,6 @@ export function file(query) {
         pager(`From ${count(first + 1)} of ${count(f.count)}`, first > 0 && turn(-100), first + 100 < f.count && turn(100))),
       ];
     }),
+    isGone(path, layout) && history(),
   ];
 }

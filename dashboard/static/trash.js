@@ -3,6 +3,8 @@
 import { post, put } from './api.js';
 import { h, ask, button, icon, link, name, note, parentOf, sub, table } from './dom.js';
 import { moment, plural, size } from './format.js';
+import { home } from './files.js';
+import { historyOf } from './history.js';
 import { Selection } from './objects.js';
 import { Pages, attempt, has, say } from './state.js';
 import { tellRestored, undelete } from './undelete.js';
@@ -17,6 +19,7 @@ export function trash(query) {
   const path = query.get('path') || '/', everybody = has('admin');
   const pages = new Pages('trash', { path, everybody });
   const selection = new Selection(pages, t => t.id, () => true);
+  const history = historyOf(path === '/' ? home() : path);
   const reload = () => pages.load(); // also after a dialog that has failed half way
 
   const restoreRows = async (body, to) => tellRestored(await put('trash/restore', { everybody, to }, body), 'item');
@@ -89,5 +92,6 @@ export function trash(query) {
       pages.value?.cut && note('The trash has more items than this page looks at. Search for older ones.'),
       note(everybody ? '' : 'This is what you have deleted yourself. ',
         'What S3 or a mount has deleted is not here: see "Snapshots" in its directory, or "Show deleted" in a versioned bucket.')),
+    history(),
   ];
 }

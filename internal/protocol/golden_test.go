@@ -47,7 +47,7 @@ var sent = []any{
 	protocol.PreflightRequest{}, protocol.PreflightReply{}, protocol.RelocateRequest{}, protocol.RelocateReply{},
 	protocol.QuotaRequest{}, protocol.UsageReply{}, protocol.DirSnapshotRequest{}, protocol.TrashReply{}, protocol.RestoreRequest{},
 	protocol.EmptyTrashRequest{}, protocol.LeaseRequest{}, protocol.Token{}, protocol.LocksReply{}, protocol.PinRequest{},
-	protocol.Pinned{}, protocol.EventPage{},
+	protocol.Pinned{}, protocol.EventPage{}, protocol.HistoryReply{},
 	protocol.WriteRequest{}, protocol.WriteReply{}, protocol.LinkRequest{}, protocol.AssembleRequest{},
 	protocol.ScheduleRequest{}, protocol.OffsiteRequest{}, protocol.SettingsReply{}, protocol.AliasesReply{}, protocol.SnapshotSizesReply{},
 	protocol.ExportPage{}, protocol.OutcomeRequest{}, protocol.RestoreVersionRequest{}, protocol.RestoreSettingsRequest{}, dfs.ArchivedAccess{},

@@ -83,6 +83,7 @@ var (
 	SnapshotSizes  = add(Route{get, "/snapshots/sizes", nameNode, Read, Linearizable, ClientClass, noBody, Answer{Bytes: 8 << 20}, Parameters{QueryPath, QueryAll, QueryCursor, QueryConsistency}, Slow})
 	Preflight      = add(Route{post, "/preflight", nameNode, Read, Linearizable, ClientClass, batchBody, largeAnswer, staleQuery, 0})
 	ListTrash      = add(Route{get, "/trash", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "items", MaxListLimit}, Parameters{QueryPath, QueryAll, QueryCursor, QueryConsistency}, 0})
+	GetPathHistory = add(Route{get, "/history", nameNode, Read, Linearizable, ClientClass, noBody, Answer{8 << 20, "records", MaxListLimit}, Parameters{QueryPath, QueryConsistency}, 0})
 	ListLocks      = add(Route{get, "/locks", nameNode, Read, Linearizable, ClientClass, noBody, Answer{64 << 20, "locks", MaxListLimit}, pathQuery, 0})
 	GetLevel       = add(Route{get, "/level", nameNode, Known, Linearizable, ClientClass, noBody, smallAnswer, staleQuery, 0})
 	GetBucket      = add(Route{get, "/bucket", nameNode, Read, Linearizable, ClientClass, noBody, usualAnswer, pathQuery, 0})

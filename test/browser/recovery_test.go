@@ -106,6 +106,9 @@ func (r *rescuer) restoresFolder() {
 		r.t.Errorf("the trash begins with %q, want %q", got, want)
 	}
 	r.waitFor("tbody tr:first-child", "3 files")
+	if !r.isAdmin {
+		r.waitFor(`[data-key="Who deleted or moved it"]`, "deleted "+r.home()+"/reports")
+	}
 	r.look("trash")
 	r.press("Restore")
 	r.confirms("Restore")

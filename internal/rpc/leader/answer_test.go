@@ -120,7 +120,7 @@ func TestBounds(t *testing.T) {
 		protocol.GetFile: new(protocol.File), protocol.List: new(protocol.Listing), protocol.ListNodes: new(protocol.NodesReply),
 		protocol.Fsck: new(protocol.FsckReply), protocol.ListKept: new(protocol.KeptReply),
 		protocol.FindHolders: new(protocol.Holders), protocol.ListKeys: new(protocol.KeysReply),
-		protocol.ListTree: new(protocol.Listing), protocol.ListTrash: new(protocol.TrashReply),
+		protocol.ListTree: new(protocol.Listing), protocol.ListTrash: new(protocol.TrashReply), protocol.GetPathHistory: new(protocol.HistoryReply),
 		protocol.ListInodes: new(protocol.Inodes), protocol.Invalidations: new(protocol.InvalidationPage),
 		protocol.ListLocks: new(protocol.LocksReply), protocol.NextEvents: new(protocol.EventPage), protocol.NextRecords: new(protocol.RecordPage),
 		protocol.ListObjects: new(protocol.ObjectPage), protocol.ListCredentials: new(protocol.CredentialsReply),

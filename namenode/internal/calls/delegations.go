@@ -25,6 +25,7 @@ var reaches = map[protocol.Route]reach{
 	protocol.GetBucket: reachesPath, protocol.GetBucketAccess: reachesPath, protocol.GetObject: reachesPath, protocol.BatchObject: reachesPath,
 
 	protocol.List: reachesChildren, protocol.BatchList: reachesChildren, protocol.ListInodes: reachesChildren, protocol.ListAliases: reachesChildren,
+	protocol.GetPathHistory: reachesChildren,
 
 	protocol.ListTree: reachesTree, protocol.BatchTree: reachesTree, protocol.ListObjects: reachesTree, protocol.BatchObjects: reachesTree,
 	protocol.GetUsage: reachesTree, protocol.GetSettings: reachesTree, protocol.Export: reachesTree, protocol.GetPolicy: reachesTree,

@@ -133,6 +133,7 @@ func (n *Namespace) Endpoints() []calls.Endpoint {
 		{Route: protocol.SnapshotSizes, Serve: n.snapshotSizes},
 		{Route: protocol.Preflight, Serve: n.preflight},
 		{Route: protocol.ListTrash, Serve: n.listTrash},
+		{Route: protocol.GetPathHistory, Serve: n.getHistory},
 		{Route: protocol.ListLocks, Serve: n.listLocks},
 		{Route: protocol.Events, Serve: n.events},
 		{Route: protocol.NextEvents, Serve: n.nextEvents},

@@ -101,7 +101,7 @@ func TestEveryReadRecallsAWriteDelegation(t *testing.T) {
 		for _, route := range []protocol.Route{protocol.GetFile, protocol.Stat} {
 			reads[route] = get(route, ofFile)
 		}
-		for _, route := range []protocol.Route{protocol.GetBucket, protocol.GetBucketAccess, protocol.ListAliases} {
+		for _, route := range []protocol.Route{protocol.GetBucket, protocol.GetBucketAccess, protocol.ListAliases, protocol.GetPathHistory} {
 			reads[route] = get(route, ofDir)
 		}
 		for _, route := range []protocol.Route{protocol.List, protocol.ListTree, protocol.ListObjects, protocol.GetUsage, protocol.GetSettings, protocol.Export, protocol.GetPolicy, protocol.ListReplicas} {

@@ -165,7 +165,7 @@ func TestWhoMayCallANameNode(t *testing.T) {
 			"/keys/disable /keys/enable":                                                             admins + "own",
 			"/files /stat /list /mkdir /rename /replication /nodes/unreachable":                      admins + users,
 			"/uploads/{id} /uploads/{id}/chunks /uploads/{id}/commit /uploads/{id}/holders":          admins + users,
-			"/snapshots/schedule /snapshots/sizes /offsite /settings /aliases":                       admins + users,
+			"/snapshots/schedule /snapshots/sizes /offsite /settings /aliases /history":              admins + users,
 			"/export /export/access /offsite/outcome":                                                admins + users,
 			"/uploads/{id}/examine /uploads/{id}/claim":                                              admins + users,
 			"/delete /copy /attributes /symlink /quota /snapshots /snapshots/remove":                 admins + users,

@@ -22,7 +22,7 @@ func Changing(r *verb.Run) []*cobra.Command {
 		verb.Unlisted(verb.Alternatives, setfattrCommand(r)), verb.Unlisted(verb.Alternatives, getfattrCommand(r)), verb.Unlisted(verb.Alternatives, setrepCommand(r)))
 }
 
-// Protecting returns the subcommands that keep files from harm: trash, snapshots, versions, quotas, storage policies and locks.
+// Protecting returns the subcommands that keep files from harm: history, trash, snapshots, versions, quotas, storage policies and locks.
 func Protecting(r *verb.Run) []*cobra.Command {
-	return completeRemote(r, trashCommand(r), snapshotCommand(r), versionsCommand(r), quotaCommand(r), policyCommand(r), lockCommand(r))
+	return completeRemote(r, historyCommand(r), trashCommand(r), snapshotCommand(r), versionsCommand(r), quotaCommand(r), policyCommand(r), lockCommand(r))
 }

@@ -1,0 +1,210 @@
+package files
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/client/undelete"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
+	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
+	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+func historyCommand(r *verb.Run) *cobra.Command {
+	return &cobra.Command{
+		Use:   "history PATH",
+		Short: "Show who deleted or moved a path, and where it can be restored from",
+		Long: `Show the last deletion or move of PATH, of each directory above it, and of the names in it.
+The key (cluster) is a lifecycle rule, or whoever has the cluster's secret. Then list the
+trash, the versions and the newest snapshots that have PATH, each with the command that
+restores from there. This needs the write grant on PATH. Without a record it exits 1.`,
+		Example: `  dfs history /team/reports`,
+		Args:    cobra.ExactArgs(1),
+		RunE: r.With(func(ctx context.Context, c *client.Client, args []string) error {
+			named, err := arguments.RemotePath(args[0])
+			if err != nil {
+				return err
+			}
+			dir, err := c.RealPath(ctx, named.Parent().String())
+			if err != nil { // the history reports the error, if it matters
+				dir = named.Parent().String()
+			}
+			name := path.Join(dir, named.Name())
+			history, err := c.History(ctx, name)
+			if err != nil {
+				return err
+			}
+			sources, incomplete := finder{c, name, history.Records}.sources(ctx)
+			if err := cmp.Or(printHistory(r, history, sources), incomplete); err != nil || len(history.Records) > 0 {
+				return err
+			}
+			return dfs.Errorf(dfs.NotFound, "no deletion or move of %s is recorded; the records reach back to %s", display.Quoted(name), display.Time(history.Since))
+		}),
+	}
+}
+
+func printHistory(r *verb.Run, history client.History, sources []restoreSource) error {
+	if r.JSON {
+		return r.PrintJSON(struct {
+			client.History
+			Sources []restoreSource `json:"sources,omitempty"`
+		}{history, sources})
+	}
+	if history.More {
+		r.Notice("older names of this directory are left out; ask for the history of one")
+	}
+	t := display.NewTable(r.Stdout)
+	for _, d := range history.Records {
+		what := display.Quoted(d.Path)
+		if d.To != "" {
+			what += " -> " + display.Quoted(d.To)
+		}
+		t.Row(display.Time(d.Time), cmp.Or(d.Key, "(cluster)"), d.Type, what)
+	}
+	if err := t.Flush(); err != nil || len(sources) == 0 {
+		return err
+	}
+	if len(history.Records) > 0 {
+		fmt.Fprintln(r.Stdout)
+	}
+	t = display.NewTable(r.Stdout)
+	t.Row("KEPT IN", "AS OF", "RESTORE WITH")
+	for _, s := range sources {
+		t.Row(s.Kind, display.Time(s.Time), s.Command)
+	}
+	return t.Flush()
+}
+
+// restoreSource is a place that has a path.
+type restoreSource struct {
+	Kind    string    `json:"kind"` // trash, versions or snapshot
+	Time    time.Time `json:"time"`
+	Command string    `json:"command"`
+}
+
+// finder looks for the sources of one path.
+type finder struct {
+	*client.Client
+	name    string
+	records []client.Departure
+}
+
+// sources returns what it has found, also with an error. What the key may not see is none.
+func (f finder) sources(ctx context.Context) (all []restoreSource, failure error) {
+	for _, find := range []func(context.Context) ([]restoreSource, error){f.inTrash, f.inVersions, f.inSnapshots} {
+		found, err := find(ctx)
+		if all = append(all, found...); !dfs.Hidden(err) {
+			failure = cmp.Or(failure, unlessMissing(err))
+		}
+	}
+	return all, failure
+}
+
+// inTrash finds the newest item at or below the path, or of a directory that was deleted with it.
+func (f finder) inTrash(ctx context.Context) (found []restoreSource, _ error) {
+	who, err := admin.New(f.Client).Whoami(ctx, admin.Current)
+	if err != nil {
+		return nil, err
+	}
+	top := f.name
+	for _, d := range f.records {
+		if len(d.Path) < len(top) {
+			top = d.Path
+		}
+	}
+	within := func(name, dir string) bool { return strings.HasPrefix(name+"/", strings.TrimSuffix(dir, "/")+"/") }
+	command := "dfs trash restore"
+	for item, err := range f.Trash(ctx, top, true) {
+		if err != nil {
+			return nil, err
+		}
+		if who.Key == nil && item.Key != "" || who.Key != nil && item.Key != who.Key.ID {
+			command = "dfs trash restore --all"
+		}
+		switch {
+		case item.Files == 0:
+		case within(item.Path, f.name):
+			found = []restoreSource{{"trash", item.Deleted, command + " -r " + literalPath(f.name)}}
+		case within(f.name, item.Path) && item.Type == client.TypeDirectory:
+			found = []restoreSource{{"trash", item.Deleted, command + " --id " + item.ID + " " + literalPath(item.Path)}}
+		}
+	}
+	return found, nil
+}
+
+// inVersions finds deleted objects at or below the path, or else the previous version of a file.
+func (f finder) inVersions(ctx context.Context) ([]restoreSource, error) {
+	config, err := f.Bucket(f.name).Config(ctx)
+	if err != nil || config.Path == "" {
+		return nil, err
+	}
+	v, err := findVersioned(ctx, f.Client, f.name)
+	if err != nil {
+		return nil, err
+	}
+	for o, err := range undelete.Objects(v.all(ctx), time.Time{}) {
+		if err != nil {
+			return nil, err
+		}
+		return []restoreSource{{"versions", o.Deleted, "dfs versions undelete " + dfs.ShellQuote(f.name)}}, nil
+	}
+	for o, err := range v.own(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if !o.Latest && !o.DeleteMarker {
+			return []restoreSource{{"versions", o.LastModified(), "dfs versions restore " + dfs.ShellQuote(f.name) + " " + o.VersionID}}, nil
+		}
+	}
+	return nil, nil
+}
+
+// inSnapshots finds the two newest snapshots that have the path, and the newest from before the last
+// record. What exists is restored beside itself, so that no later work is undone.
+func (f finder) inSnapshots(ctx context.Context) (found []restoreSource, _ error) {
+	snapshots, err := f.SnapshotsAbove(ctx, f.name)
+	if err != nil {
+		return nil, err
+	}
+	now, err := f.Lstat(ctx, f.name)
+	exists := err == nil
+	if exists && now.IsDir() {
+		own, failure := collect(f.List(ctx, client.SnapshotPath(f.name, "")))
+		for _, e := range own {
+			snapshots = append(snapshots, client.Snapshot{Name: e.Name, Taken: e.MTime})
+		}
+		err = failure
+	}
+	slices.SortStableFunc(snapshots, func(a, b client.Snapshot) int { return b.Taken.Compare(a.Taken) })
+	before := slices.IndexFunc(snapshots, func(s client.Snapshot) bool {
+		return len(f.records) > 0 && s.Taken.Before(f.records[len(f.records)-1].Time)
+	})
+	for i, s := range snapshots {
+		command := "dfs snapshot restore " + literalPath(f.name) + " " + dfs.ShellQuote(s.Name)
+		if exists {
+			command += " --to " + dfs.ShellQuote(f.name+"@"+s.Name)
+		}
+		if i < 2 || i == before {
+			found = append(found, restoreSource{"snapshot", s.Taken, command})
+		}
+	}
+	return found, err
+}
+
+// literalPath is an argument that neither the shell nor the subcommand takes for a pattern.
+func literalPath(name string) string {
+	if strings.ContainsAny(name, `*?[{\`) {
+		return "--no-glob " + dfs.ShellQuote(name)
+	}
+	return dfs.ShellQuote(name)
+}

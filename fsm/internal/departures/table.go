@@ -1,0 +1,183 @@
+package departures
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm/internal/document"
+	"github.com/dfs-go/dfs-go/fsm/internal/ordered"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Bounds of a Table, in slots. Beyond either, the oldest records of the key with the most are forgotten.
+const (
+	Max       = 1 << 16
+	MaxPerKey = Max / 4
+)
+
+const (
+	recordBytes = 128 // of memory, without texts
+	slotBytes   = 512 // a record takes one more slot for each so many bytes of text
+)
+
+// Record is a deletion or a move. It never changes once it is in a Table.
+type Record struct {
+	Parent uint64
+	Name   string
+	Serial uint64    // later records have higher ones
+	Time   int64     // Unix milliseconds
+	Key    dfs.KeyID // "" for the operator and the cluster
+	To     dfs.Path  // zero for a deletion
+
+	Directory   uint64         // its inode; 0 for a file
+	Permissions dfs.Attributes // the owner, mode and ACLs of a directory
+}
+
+func (r *Record) text() int { return len(r.Name) + len(r.To.String()) + len(r.Permissions) }
+
+func (r *Record) slots() int { return 1 + r.text()/slotBytes }
+
+// share is the slots of one key.
+type share struct {
+	slots int
+	key   dfs.KeyID
+}
+
+// Table has at most one record for a name in a directory.
+type Table struct {
+	Since int64 // no record from after this time is forgotten; Unix milliseconds
+
+	byName  ordered.Set[*Record]
+	byKey   ordered.Set[*Record] // the oldest first
+	slotsOf ordered.Map[dfs.KeyID, int]
+	shares  ordered.Set[share] // the largest first
+	slots   int
+	bytes   int64
+	last    uint64 // serial
+}
+
+// NewTable returns an empty table.
+func NewTable() Table {
+	return Table{
+		byName: ordered.NewSet(func(a, b *Record) bool {
+			return a.Parent < b.Parent || a.Parent == b.Parent && a.Name < b.Name
+		}),
+		byKey: ordered.NewSet(func(a, b *Record) bool {
+			return cmp.Or(strings.Compare(string(a.Key), string(b.Key)), cmp.Compare(a.Serial, b.Serial)) < 0
+		}),
+		slotsOf: ordered.NewMap[dfs.KeyID, int](),
+		shares: ordered.NewSet(func(a, b share) bool {
+			return a.slots > b.slots || a.slots == b.slots && a.key < b.key
+		}),
+	}
+}
+
+// Copy returns a table that later changes of t do not reach, in O(1).
+func (t *Table) Copy() Table {
+	c := *t
+	c.byName, c.byKey, c.slotsOf, c.shares = t.byName.Copy(), t.byKey.Copy(), t.slotsOf.Copy(), t.shares.Copy()
+	return c
+}
+
+// Bytes estimates the memory that the records take.
+func (t *Table) Bytes() int64 { return t.bytes }
+
+// Add gives a record its Serial, and replaces that of its name.
+func (t *Table) Add(r *Record) {
+	r.Serial = t.last + 1
+	t.insert(r)
+	for {
+		var largest share
+		for largest = range t.shares.Scan {
+			break
+		}
+		if t.slots <= Max && largest.slots <= MaxPerKey {
+			return
+		}
+		var oldest *Record
+		t.byKey.Ascend(&Record{Key: largest.key}, func(r *Record) bool {
+			oldest = r
+			return false
+		})
+		t.byName.Delete(oldest)
+		t.byKey.Delete(oldest)
+		t.count(oldest, -1)
+		t.Since = max(t.Since, oldest.Time)
+	}
+}
+
+func (t *Table) insert(r *Record) (twice bool) {
+	old, replaced := t.byName.Set(r)
+	if replaced {
+		t.byKey.Delete(old)
+		t.count(old, -1)
+	}
+	_, twice = t.byKey.Set(r)
+	t.count(r, 1)
+	t.last = max(t.last, r.Serial)
+	return replaced || twice
+}
+
+func (t *Table) count(r *Record, sign int) {
+	t.slots += sign * r.slots()
+	t.bytes += int64(sign * (recordBytes + r.text()))
+	slots, _ := t.slotsOf.Get(r.Key)
+	t.shares.Delete(share{slots, r.Key})
+	if slots += sign * r.slots(); slots == 0 {
+		t.slotsOf.Delete(r.Key)
+		return
+	}
+	t.slotsOf.Set(r.Key, slots)
+	t.shares.Set(share{slots, r.Key})
+}
+
+// Get returns the record of a name, or nil.
+func (t *Table) Get(parent uint64, name string) *Record {
+	r, _ := t.byName.Get(&Record{Parent: parent, Name: name})
+	return r
+}
+
+// In calls visit with the records of the names in a directory.
+func (t *Table) In(parent uint64, visit func(*Record)) {
+	t.byName.Ascend(&Record{Parent: parent}, func(r *Record) bool {
+		if r.Parent == parent {
+			visit(r)
+		}
+		return r.Parent == parent
+	})
+}
+
+// CodeHeader is the field that files.json has in its header.
+func (t *Table) CodeHeader(x *document.Coder) { document.SomeInt(x, "departures_since_ms", &t.Since) }
+
+// Code writes the records into a snapshot, or reads them into a table that has none.
+func (t *Table) Code(x *document.Coder) {
+	const name = "departures"
+	if !x.Optional(name, t.slots > 0) {
+		return
+	}
+	document.Records(x, name, t.byName.Scan, (*Record).code, func(r *Record) error {
+		if dfs.CheckName(r.Name) != nil || !r.Permissions.Valid() {
+			return errors.New("its name or its attributes are not valid")
+		}
+		if t.insert(r) {
+			return document.ErrTwice
+		}
+		return nil
+	})
+}
+
+func (r *Record) code(x *document.Coder) {
+	for x.Fields() {
+		document.Number(x, "parent", &r.Parent, math.MaxUint64)
+		document.Text(x, "name", &r.Name)
+		document.Number(x, "serial", &r.Serial, math.MaxInt64)
+		document.Int(x, "time_ms", &r.Time)
+		document.SomeText(x, "key", &r.Key)
+		document.Path(x, "to", &r.To)
+		document.SomeNumber(x, "directory", &r.Directory, math.MaxUint64)
+		document.SomeText(x, "attributes", &r.Permissions)
+	}
+}
