@@ -9,6 +9,9 @@ package compare
 //
 // A changed result also belongs in the changelog, with its test. A release empties the table.
 var reasons = []reason{
+	{"*", `json*.url: "http://*" -> "https://*"`, "servers send chunks over TLS"},
+	{"operator: dfs --json admin secure status", `json.encrypt_traffic: absent -> true`, "by default"},
+	{"operator: dfs --json admin config *", `json.settings[encrypt-traffic].*: absent -> *`, "and a setting turns that off"},
 	{"operator: tar xOf manual.dfsbackup backup.json*", `json.state_level: "number" -> absent`, "level has the real level, and the last release reads that too"},
 	{"files: dfs --json * /notes*", `json*.attributes.uid: absent -> "0"`, "root's upload with --preserve keeps owners"},
 	{"files: dfs --json * /notes*", `json*.attributes.gid: absent -> "0"`, "and groups"},
