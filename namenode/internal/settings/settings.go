@@ -199,6 +199,7 @@ type view struct {
 	stored, table clusterconfig.Table
 	revision      uint64
 	unheard       []string
+	encrypts      bool // chunk traffic
 }
 
 // look returns the view. The caller holds mu.
@@ -212,6 +213,7 @@ func (s *Settings) look() (v view) {
 	reports[own] = s.config.Local()
 	s.config.State.Read(func(state *fsm.State) {
 		v.stored, v.revision = state.Config()
+		v.encrypts = state.EncryptsTraffic()
 		v.table = v.stored.Update(reports, func(node clusterconfig.Node) bool {
 			if node.Role == clusterconfig.Server {
 				_, exists := state.Node(dfs.NodeID(node.ID))
@@ -238,6 +240,8 @@ func (s *Settings) refresh() *Values {
 		ConfigReply: protocol.ConfigReply{Settings: v.table.ResolveAll(), Unheard: v.unheard},
 		CaughtUp:    s.upToDate == catchUpRounds, node: s.config.ID, local: s.config.Local(),
 	}
+	// The setting does not count for separate daemons, nor before an upgrade is finalized.
+	values.Setting(clusterconfig.EncryptTraffic).Value = strconv.FormatBool(v.encrypts)
 	values.Complete = values.CaughtUp && s.reports != nil && len(v.unheard) == 0
 	s.config.Apply(values)
 	before := s.current.Swap(values)

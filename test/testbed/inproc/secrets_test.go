@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -132,6 +134,20 @@ func enroll(t *testing.T, nn string, want dfs.Code, id dfs.NodeID, key *ecdsa.Pr
 
 // encrypted has the DataNodes serve their chunks at https.
 var encrypted = inproc.OnDataNodes(func(d *datanode.Config) { d.Self = "https://" + d.Addr })
+
+func TestSeparateDaemonsDoNotClaimToEncryptTheirTraffic(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		_, c := inproc.Run(t, 1, 1)
+		if _, err := admin.New(c).SetConfig(t.Context(), "encrypt-traffic", "true", false); err == nil || !strings.Contains(err.Error(), "-self") {
+			t.Errorf("the setting is not refused with advice: %v", err)
+		}
+		config, err := admin.New(c).Config(t.Context())
+		must(t, err)
+		if !slices.ContainsFunc(config.Settings, func(s health.Setting) bool { return s.Key == "encrypt-traffic" && s.Value == "false" }) {
+			t.Errorf("the settings are %+v", config.Settings)
+		}
+	})
+}
 
 // TestChunksInTLS: a DataNode sends several records at a time, and keeps back nothing at the
 // end of a chunk or a range. There is one replica, so that no other can step in.
