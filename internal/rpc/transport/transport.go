@@ -189,7 +189,7 @@ func (t *Transport) connect(ctx context.Context, address string, reuse bool) (*c
 		ctx, cancel = context.WithTimeout(ctx, handshakeFactor*t.dialer.Timeout)
 		defer cancel()
 	}
-	if c.stream, err = t.handshake(ctx, dialed); err != nil {
+	if c.stream, err = t.secure(ctx, dialed); err != nil {
 		c.close()
 		return nil, err
 	}

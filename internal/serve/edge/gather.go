@@ -5,10 +5,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"sync"
-	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/network"
 )
 
 // gatherBytes is how much of an answer goes out at once. Seven records nearly fill two of the
@@ -22,17 +21,10 @@ const MaxGathering = 64
 // recordBytes is the most that a TLS record carries.
 const recordBytes = 16 << 10
 
-// gatherer is a connection beneath TLS that sends the records of a long answer several at a
-// time. crypto/tls makes a system call and a packet for each 16 KiB, which costs twice as much
-// as to encrypt them.
-//
-// It writes only when TLS does, so the locks and deadlines of TLS cover it.
+// gatherer is the connection beneath the TLS of a listener.
 type gatherer struct {
-	*net.TCPConn
-	buffers *sync.Pool        // of *[gatherBytes]byte
+	network.Gatherer
 	places  *admission.Places // of the listener, for Gathering
-	due     atomic.Int64      // bytes that are sure to be written soon
-	held    []byte            // of buffers; nil while nothing is kept back
 	greeted bool              // the first Read has been made
 }
 
@@ -55,7 +47,7 @@ func (g *gatherer) Read(p []byte) (int, error) {
 func Gather(conn net.Conn, n int64) int64 {
 	if g := gathererOf(conn); g != nil {
 		n = min(n, gatherBytes)
-		g.due.Store(n)
+		g.Due.Store(n)
 	}
 	return n
 }
@@ -106,25 +98,3 @@ func (w *gatheringWriter) Write(p []byte) (written int, err error) {
 
 // Unwrap lets http.ResponseController reach the connection.
 func (w *gatheringWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
-
-// Write implements net.Conn. Records are longer than what is in them, so the last one that
-// is due is never kept back.
-func (g *gatherer) Write(record []byte) (int, error) {
-	more := g.due.Add(-int64(len(record))) > 0
-	if more && len(g.held)+len(record) <= gatherBytes {
-		if g.held == nil {
-			g.held = g.buffers.Get().(*[gatherBytes]byte)[:0]
-		}
-		g.held = append(g.held, record...)
-		return len(record), nil
-	}
-	if g.held == nil {
-		return g.TCPConn.Write(record)
-	}
-	held := g.held
-	both := net.Buffers{held, record}
-	n, err := both.WriteTo(g.TCPConn)
-	g.held = nil
-	g.buffers.Put((*[gatherBytes]byte)(held[:gatherBytes]))
-	return max(0, int(n)-len(held)), err
-}

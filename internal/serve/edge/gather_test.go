@@ -60,25 +60,25 @@ func TestGatheredAnswersArriveWhole(t *testing.T) {
 	} {
 		sent, got := make([]byte, test.size), make([]byte, test.size)
 		rand.Read(sent)
-		read := make(chan error, 1)
-		go func() {
-			_, err := io.ReadFull(caller, got)
-			read <- err
-		}()
 		for rest := sent; len(rest) > 0; {
 			n := Gather(server, int64(len(rest)))
+			read := make(chan error, 1)
+			go func() {
+				_, err := io.ReadFull(caller, got[len(sent)-len(rest):][:n])
+				read <- err
+			}()
 			for write := range slices.Chunk(rest[:n], test.write) {
 				if n, err := server.Write(write); n != len(write) || err != nil {
 					t.Fatalf("%+v: %d bytes were taken, %v", test, n, err)
 				}
 			}
-			if held := server.NetConn().(*gatherer).held; held != nil {
-				t.Fatalf("%+v: %d bytes are left to the deadline of the next piece", test, len(held))
+			if err := <-read; err != nil {
+				t.Fatalf("%+v: bytes are left to the deadline of the next piece: %v", test, err)
 			}
 			rest = rest[n:]
 		}
-		if err := <-read; err != nil || !bytes.Equal(got, sent) {
-			t.Fatalf("%+v: other bytes came, %v", test, err)
+		if !bytes.Equal(got, sent) {
+			t.Fatalf("%+v: other bytes came", test)
 		}
 	}
 }
@@ -118,7 +118,7 @@ type gatheredWrites struct {
 }
 
 func (w *gatheredWrites) Write(p []byte) (int, error) {
-	w.due = append(w.due, max(0, w.g.due.Load()))
+	w.due = append(w.due, max(0, w.g.Due.Load()))
 	return len(p), nil
 }
 
@@ -131,7 +131,7 @@ func TestResponsesThatGatherAreBounded(t *testing.T) {
 	expect := func(size int, due ...int64) {
 		t.Helper()
 		w := &gatheredWrites{g: g}
-		if n, err := Gathering(w, r).Write(make([]byte, size)); n != size || err != nil || !slices.Equal(w.due, due) || g.due.Load() > 0 {
+		if n, err := Gathering(w, r).Write(make([]byte, size)); n != size || err != nil || !slices.Equal(w.due, due) || g.Due.Load() > 0 {
 			t.Errorf("%d of %d bytes were written, %v; gathered were %d, and not %d", n, size, err, w.due, due)
 		}
 	}

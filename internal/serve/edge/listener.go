@@ -52,7 +52,6 @@ func BeginsTLS(conn net.Conn) (bool, error) {
 // too many, the oldest has to go. Close waits for all that the listener has started.
 func Listen(inner net.Listener, config *tls.Config) net.Listener {
 	l := &listener{Listener: inner, config: config, sorted: make(chan accepted), gathering: admission.NewPlaces("buffered downloads", MaxGathering)}
-	l.buffers.New = func() any { return new([gatherBytes]byte) }
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.tasks.Go(l.run)
 	return l
@@ -66,7 +65,6 @@ type listener struct {
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
 
-	buffers   sync.Pool         // of all gatherers
 	gathering *admission.Places // for Gathering
 
 	mu      sync.Mutex
@@ -133,7 +131,7 @@ func (l *listener) secure(conn net.Conn) *tls.Conn {
 		conn = corked.TCPConn
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok {
-		conn = &gatherer{TCPConn: tcp, buffers: &l.buffers, places: l.gathering}
+		conn = &gatherer{Gatherer: network.Gatherer{TCPConn: tcp}, places: l.gathering}
 	}
 	return tls.Server(conn, l.config)
 }

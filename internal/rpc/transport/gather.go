@@ -1,0 +1,45 @@
+package transport
+
+import (
+	"context"
+	"io"
+	"net"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/internal/network"
+)
+
+// filePiece is how many bytes of a file are encrypted and sent at a time: eight records.
+const filePiece = 128 << 10
+
+var fileBuffers = sync.Pool{New: func() any { return new([filePiece]byte) }}
+
+// secure begins TLS on a connection.
+func (t *Transport) secure(ctx context.Context, dialed net.Conn) (net.Conn, error) {
+	tcp, ok := dialed.(*net.TCPConn)
+	if !ok {
+		return t.handshake(ctx, dialed)
+	}
+	under := &network.Gatherer{TCPConn: tcp}
+	secured, err := t.handshake(ctx, under)
+	return gathering{secured, under}, err
+}
+
+// gathering is TLS that sends the records of each Write together.
+type gathering struct {
+	net.Conn
+	under *network.Gatherer
+}
+
+// Write implements net.Conn. A connection on which it fails is closed, with what was kept back.
+func (g gathering) Write(p []byte) (int, error) {
+	g.under.Due.Store(int64(len(p)))
+	return g.Conn.Write(p)
+}
+
+// ReadFrom implements io.ReaderFrom, for the files that the kernel cannot send through TLS.
+func (g gathering) ReadFrom(source io.Reader) (int64, error) {
+	buffer := fileBuffers.Get().(*[filePiece]byte)
+	defer fileBuffers.Put(buffer)
+	return io.CopyBuffer(struct{ io.Writer }{g}, source, buffer[:])
+}
