@@ -69,6 +69,8 @@ type Config struct {
 	// LocalReplicas is set by 'dfs server', whose DataNode runs in the same process: the client then
 	// reads its replicas without a socket. Other programs leave it nil.
 	LocalReplicas any
+	// LocalConnect is set by 'dfs server', too: the client hands large chunks to that DataNode through it.
+	LocalConnect func(context.Context) (net.Conn, error)
 
 	// Remembered, when set, returns the base URLs of further NameNodes, such as the members that an
 	// earlier run has seen. They are tried when those of NameNodes do not respond, and one that has
@@ -162,6 +164,9 @@ func newClient(config Config) (*Client, error) {
 	if config.LocalDataNode != "" {
 		c.data.Local = datanodes.LocalByID(dfs.NodeID(config.LocalDataNode))
 		c.data.Replicas, _ = config.LocalReplicas.(piece.LocalOpener)
+		if config.LocalConnect != nil {
+			c.data.Peers().ConnectInProcess(config.LocalConnect)
+		}
 	} else if longRunning {
 		c.data.Local = datanodes.LocalByAddress(c.crew)
 	}

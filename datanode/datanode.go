@@ -46,6 +46,7 @@ type DataNode struct {
 	store    *chunkstore.Store
 	caller   *leader.Caller
 	http     *http.Server
+	pipes    *pipeListener
 	server   *server
 	gate     *gate
 	forward  *forwarder
@@ -80,7 +81,7 @@ func New(config Config) (*DataNode, error) {
 		secrets.All = nil // the join strings are all that a DataNode needs
 	}
 	log := config.Logger.Named("datanode").With("id", config.ID)
-	return &DataNode{config: config, secrets: secrets, log: log, gate: newGate(), done: make(chan struct{})}, nil
+	return &DataNode{config: config, secrets: secrets, log: log, gate: newGate(), pipes: newPipeListener(), done: make(chan struct{})}, nil
 }
 
 // Open takes the address and the data directories and begins to serve and to
@@ -202,11 +203,13 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 			}
 		}
 	})
-	d.goroutines.Go(func() {
-		if err := d.http.Serve(corkedListener{listener}); !errors.Is(err, http.ErrServerClosed) {
-			d.stopped(dfs.Errorf(dfs.Internal, "DataNode %s cannot serve any more: %w", d.config.ID, err))
-		}
-	})
+	for _, from := range []net.Listener{corkedListener{listener}, connections.Listen(d.pipes)} {
+		d.goroutines.Go(func() {
+			if err := d.http.Serve(from); !errors.Is(err, http.ErrServerClosed) {
+				d.stopped(dfs.Errorf(dfs.Internal, "DataNode %s cannot serve any more: %w", d.config.ID, err))
+			}
+		})
+	}
 	d.log.Info("DataNode is serving", "url", d.self, "dirs", d.config.DataDirs)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
+	"github.com/dfs-go/dfs-go/datanode/enrolment"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -15,7 +16,7 @@ import (
 )
 
 // localAddress stands for all readers in this process, which share the slots like one caller.
-const localAddress = "this process"
+const localAddress = enrolment.InProcess
 
 var errNotCached = errors.New("the bytes are not in the page cache")
 

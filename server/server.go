@@ -364,6 +364,7 @@ func (s *server) startGateway(ctx context.Context, hasLeader bool) (err error) {
 	gateway.Gate.Starting = s.voter.loading.Load
 	gateway.Gate.Client.LocalDataNode = string(s.record.DataNodeID)
 	gateway.Gate.Client.LocalReplicas = piece.LocalOpener(s.openReplica)
+	gateway.Gate.Client.LocalConnect = s.dataNode.Load().Connect // it was opened before the first round
 	if gateway.Gate.CertFile == "" {
 		gateway.Gate.CertFile, gateway.Gate.KeyFile = s.dir.File(serverdir.Certificate), s.dir.File(serverdir.Certificate)
 	}

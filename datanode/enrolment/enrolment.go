@@ -32,6 +32,9 @@ const keysLife = time.Hour
 // cluster encrypts. The other DataNodes learn its new URL with their next heartbeats.
 const plainGrace = 10 * time.Second
 
+// InProcess is the remote address of callers in the DataNode's own process. Nothing of theirs crosses a network.
+const InProcess = "this process"
+
 // Config is a DataNode, as far as its enrolment needs it.
 type Config struct {
 	ID       dfs.NodeID
@@ -241,7 +244,7 @@ func (e *Enrolment) Admit(r *http.Request, route *protocol.Route) (Pass, error) 
 	}
 	// The metrics name no file, bucket or key, and must be readable while no NameNode is.
 	diagnosis := *route == protocol.Metrics && edge.CheckLocal(r, e.config.Hosts) == nil
-	if r.TLS == nil && e.refusesPlain() && route.Permission != protocol.Public && !diagnosis {
+	if r.TLS == nil && r.RemoteAddr != InProcess && e.refusesPlain() && route.Permission != protocol.Public && !diagnosis {
 		return Pass{}, e.count("no_tls", dfs.Errorf(dfs.Unauthenticated, "this cluster encrypts its chunk traffic: use https://"))
 	}
 	var chunk dfs.ChunkID

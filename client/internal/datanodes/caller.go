@@ -101,7 +101,10 @@ func (d *Caller) put(ctx context.Context, c Chunk, targets []protocol.Target, op
 	// Each node waits for those behind it. Those of a long pipeline get more
 	// time, so that the first one can still say which of them stalled.
 	limit := d.stall + d.stall/4*time.Duration(max(0, len(targets)-shortPipeline))
-	x, err := d.peers.Begin(ctx, peer.Call{Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(c.ID.String()), Patience: limit})
+	x, err := d.peers.Begin(ctx, peer.Call{
+		Route: protocol.PutChunk, To: targets[0], Behind: targets[1:], Target: protocol.PutChunk.Path(c.ID.String()), Patience: limit,
+		InProcess: d.Local.Has(targets[0]),
+	})
 	if err != nil {
 		return reply, err
 	}

@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"context"
+	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -9,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
+	"github.com/dfs-go/dfs-go/internal/rpc/transport"
 )
 
 // idleTimeout is how long a connection is kept that nobody uses. It is less than
@@ -40,6 +43,7 @@ type Config struct {
 type Client struct {
 	config Config
 	plain  *way
+	own    *way // to the daemon in this process; nil without one
 	parsed addresses
 
 	mu      sync.Mutex
@@ -60,6 +64,12 @@ func New(config Config) *Client {
 	overTCP := c.newCarrier(nil)
 	c.plain = c.newWay(overTCP, overTCP)
 	return c
+}
+
+// ConnectInProcess sets how calls with InProcess connect. It must come before any call.
+func (c *Client) ConnectInProcess(connect func(context.Context) (net.Conn, error)) {
+	carrier := transport.New(transport.Config{Network: inProcess{connect: connect}, MaxHead: c.config.MaxHead})
+	c.own = c.newWay(carrier, carrier)
 }
 
 // Close closes idle connections. Calls under way are not touched.

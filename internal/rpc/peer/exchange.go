@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/stall"
+	"github.com/dfs-go/dfs-go/internal/rpc/transport"
 )
 
 // Call says what is asked of whom.
@@ -32,6 +33,9 @@ type Call struct {
 	// connection is a new one, as one that is kept says nothing of whether others
 	// can connect.
 	Anybody bool
+	// InProcess says that the daemon is on this machine. After ConnectInProcess, a long body
+	// is handed to it without a socket.
+	InProcess bool
 	// Role is that of the daemon that is meant, for a route that every daemon serves.
 	Role dfs.Role
 	// Behind are the DataNodes that the request is passed on to, with their tickets.
@@ -150,12 +154,21 @@ func (x *Exchange) SetBytes(contentType string, text []byte) {
 func (x *Exchange) Send() (*http.Response, error) {
 	call := &x.call
 	signature := ticket.Sign(x.request, call.To.Ticket, call.Behind)
-	way := x.client.wayTo(x.request.URL.Scheme, credential.Identity{Role: call.Role, ID: call.To.ID})
-	response, err := way.single.RoundTrip(x.request)
+	response, err := x.way().single.RoundTrip(x.request)
 	if err != nil || signature.IsZero() || !call.Route.Is(protocol.Proven) || response.StatusCode/100 != 2 {
 		return response, err
 	}
 	return proven(response, signature, cmp.Or(call.MaxAnswer, call.Route.Answer.Bytes))
+}
+
+// way chooses the connections. Those in the process have no buffer, so they carry only requests that
+// are sent while the response is read, one each.
+func (x *Exchange) way() *way {
+	if x.call.InProcess && x.client.own != nil && x.request.ContentLength > transport.PromptBody {
+		x.request.URL.Scheme, x.request.Close = "http", true
+		return x.client.own
+	}
+	return x.client.wayTo(x.request.URL.Scheme, credential.Identity{Role: x.call.Role, ID: x.call.To.ID})
 }
 
 // proven reads an answer of at most limit bytes, and returns it if the DataNode has signed it.

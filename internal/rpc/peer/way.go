@@ -11,6 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
 )
@@ -66,6 +67,17 @@ func (c *Client) wayTo(scheme string, want credential.Identity) *way {
 		c.secured[want] = c.newWay(s.tls, s)
 	}
 	return c.secured[want]
+}
+
+// inProcess is a network on which every address leads to the daemon in this process. Nobody listens on it.
+type inProcess struct {
+	network.Network
+	connect func(context.Context) (net.Conn, error)
+}
+
+// Dial implements network.Network.
+func (n inProcess) Dial(ctx context.Context, _ *net.Dialer, _ string) (net.Conn, error) {
+	return n.connect(ctx)
 }
 
 // Verifies tells whether a NameNode on another machine has to prove that it is one before

@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// promptBody is the largest body, in bytes, that is sent before anybody looks for
+// PromptBody is the largest body, in bytes, that is sent before anybody looks for
 // an answer. The buffers of a socket have room for it, so that a server that does
 // not read it cannot hold up the one who sends it.
-const promptBody = 64 << 10
+const PromptBody = 64 << 10
 
 const (
 	maxDrain     = 16 << 10 // bytes of an answer that nobody wants
@@ -79,7 +79,7 @@ func (x *exchange) blame(err error) error {
 }
 
 func (x *exchange) converse(body io.Reader) (*head, error) {
-	if x.request.ContentLength > promptBody {
+	if x.request.ContentLength > PromptBody {
 		return x.converseBoth(body)
 	}
 	err := x.send(body)

@@ -138,7 +138,7 @@ func (o *outgoing) ReadFrom(source io.Reader) (int64, error) {
 // copy passes on what the body gives to be read, up to its end. A short body is
 // gathered, a long one may be coming just now and is passed on as it comes.
 func (o *outgoing) copy(body io.Reader) error {
-	gather := o.left <= promptBody
+	gather := o.left <= PromptBody
 	for o.left > 0 {
 		used := len(o.pending)
 		end := int(min(int64(cap(o.pending)-used), o.left))
