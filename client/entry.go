@@ -32,6 +32,18 @@ type Entry struct {
 	Implicit    bool       `json:"implicit,omitempty"` // a directory that may be pruned
 	Holes       int64      `json:"holes,omitempty"`    // bytes of Size that take no space
 	Links       int        `json:"links,omitempty"`    // names of a file with hard links, but for those in the trash; else 0
+
+	// Closed says that it is private, and that the caller may neither read nor list it. Attributes then has only
+	// its owner, permissions and times.
+	Closed bool `json:"closed,omitempty"`
+}
+
+// Refusal returns why an entry is Closed, as an ErrForbidden; nil if it is not.
+func (e Entry) Refusal() error {
+	if !e.Closed {
+		return nil
+	}
+	return outcome(dfs.ClosedError(e.Path, e.IsDir(), e.Attributes.packed))
 }
 
 // IsDir tells whether it is a directory.
@@ -83,7 +95,7 @@ func entryOf(e protocol.Entry) Entry {
 	return Entry{
 		Name: e.Name, Path: e.Path, Type: e.Type, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode, Version: e.Content(),
 		Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: e.Chunks, Attributes: Attributes{e.Attributes}, Implicit: e.Implicit,
-		Holes: e.Holes, Links: e.Links,
+		Holes: e.Holes, Links: e.Links, Closed: e.Closed,
 	}
 }
 

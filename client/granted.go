@@ -14,7 +14,7 @@ import (
 func (c *Client) walkGranted(ctx context.Context, name string, options WalkOptions) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		plain, begun := options, false
-		plain.GrantedOnly = false
+		plain.GrantedOnly, plain.PastClosed = false, true
 		var refusal error
 		for entry, err := range c.Walk(ctx, name, plain) {
 			if !begun && dfs.Hidden(err) && !strings.Contains(options.Prefix, "/") {
@@ -49,7 +49,7 @@ func (c *Client) walkGranted(ctx context.Context, name string, options WalkOptio
 			} else if !yield(way, nil) {
 				return
 			}
-			if !way.IsDir() || options.Shallow {
+			if !way.IsDir() || way.Closed || options.Shallow {
 				continue
 			}
 			for entry, err := range c.Walk(ctx, way.Path, below) {

@@ -105,6 +105,10 @@ type WalkOptions struct {
 	// GrantedOnly lets a walk begin above the caller's grants. It then yields what they cover, and
 	// the directories that lead there, as List does. Prefix must have no slash for that.
 	GrantedOnly bool
+
+	// PastClosed goes on behind a directory that is Closed, without its content. So does GrantedOnly. Any
+	// other walk that would descend into it ends with its Refusal, so that nobody takes it for empty.
+	PastClosed bool
 }
 
 // Walk goes through all that lies below a directory, hundreds of entries a call, and follows no
@@ -115,7 +119,7 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 	if options.GrantedOnly {
 		return c.walkGranted(ctx, name, options)
 	}
-	return c.pages(ctx, name, options.After, func(path dfs.Path, cursor string) (page protocol.Listing, err error) {
+	entries := c.pages(ctx, name, options.After, func(path dfs.Path, cursor string) (page protocol.Listing, err error) {
 		keys := frame.Keys{Path: path.String(), Prefix: options.Prefix, Cursor: cursor, Shallow: options.Shallow, Limit: protocol.DefaultListLimit}
 		if options.Page > 0 {
 			keys.Limit = min(max(options.Page, fewEntries), protocol.MaxListLimit)
@@ -128,6 +132,19 @@ func (c *Client) Walk(ctx context.Context, name string, options WalkOptions) ite
 		}
 		return page, err
 	})
+	if options.PastClosed || options.Shallow {
+		return entries
+	}
+	return func(yield func(Entry, error) bool) {
+		for entry, err := range entries {
+			if entry.Closed && entry.IsDir() {
+				entry, err = Entry{}, entry.Refusal()
+			}
+			if !yield(entry, err) || err != nil {
+				return
+			}
+		}
+	}
 }
 
 func (c *Client) pages(ctx context.Context, name, after string, next func(dfs.Path, string) (protocol.Listing, error)) iter.Seq2[Entry, error] {

@@ -111,7 +111,7 @@ func (b Bucket) walkPaths(ctx context.Context, options ListObjectsOptions, after
 	}
 	for again := true; again; {
 		again = false
-		for e, err := range b.c.Walk(ctx, path.Join(b.dir, dir), WalkOptions{Prefix: rest, After: from, Shallow: options.Delimiter == "/", Page: options.Page}) {
+		for e, err := range b.c.Walk(ctx, path.Join(b.dir, dir), WalkOptions{Prefix: rest, After: from, Shallow: options.Delimiter == "/", Page: options.Page, PastClosed: true}) {
 			if e.Name = dir + e.Name; strings.HasPrefix(e.Name, dfs.MultipartDir+"/") {
 				from, again = dfs.MultipartDir+"/"+beyond, true
 				break

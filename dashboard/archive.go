@@ -140,7 +140,7 @@ func (d *Dashboard) offerDirectory(c *call) (any, error) {
 
 func (c *call) entriesBelow(dir string) (entries []entry, _ error) {
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{GrantedOnly: true}) {
-		if err != nil {
+		if err := cmp.Or(err, e.Refusal()); err != nil {
 			return nil, err
 		}
 		if len(entries) == maxArchived {

@@ -122,6 +122,8 @@ func (c *ChangeRule) code(x *codec.Coder) {
 	x.Bool(&c.Revoke)
 }
 
+func (c *ChangeRule) tailLevel() uint64 { return levelOfGrants(c.Rule.Grants) }
+
 func (c *ChangeRule) apply(tx *transaction) (Result, error) {
 	if err := tx.keys.ChangeRule(c.Provider, c.Rule, c.Revoke); err != nil {
 		return Result{}, err

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -44,7 +46,7 @@ func (c *AddKey) code(x *codec.Coder) {
 func (c *AddKey) tailLevel() uint64 { return levelOfGrants(c.Grants) }
 
 func (c *AddKey) permit(v View) error {
-	if v.Anywhere(dfs.RightOwn) {
+	if v.Anywhere(dfs.RightOwn) && !slices.Contains(c.Grants, dfs.AllUsers) {
 		return nil // access.Keys checks which grants it can give
 	}
 	return v.demandAdmin()
@@ -92,7 +94,7 @@ func (tx *transaction) checkNamesake(id dfs.KeyID) error {
 // makeWritable makes the directories in which a new key may write.
 func (tx *transaction) makeWritable(grants []dfs.Grant) {
 	for _, g := range grants {
-		if g.Right != dfs.RightRead {
+		if g.Right != dfs.RightRead && g != dfs.AllUsers && tx.acting.demandOpen(g.Path) == nil {
 			_, _ = (&Mkdir{Path: g.Path, Parents: true}).apply(tx) // where a file stands, the grant is for that
 		}
 	}
@@ -193,10 +195,49 @@ func (c *ChangeGrants) tailLevel() uint64 {
 	return max(levelOfGrants(c.Given), levelOfGrants(c.Revoked))
 }
 
-func (c *ChangeGrants) permit(v View) error { return v.state.keys.DemandKey(v.Rights, c.ID) }
+func (c *ChangeGrants) permit(v View) error {
+	if slices.Contains(c.Given, dfs.AllUsers) {
+		return v.demandAdmin()
+	}
+	return v.state.keys.DemandKey(v.Rights, c.ID)
+}
 
 func (c *ChangeGrants) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.keys.Change(c.ID, c.Revoked, c.Given)
+}
+
+// SetUnixUser gives a key a user ID and groups or, with a nil User, removes them.
+type SetUnixUser struct {
+	ID   dfs.KeyID
+	User *dfs.UnixUser
+	New  *AddKey // unless nil, makes the key in the same step
+}
+
+func (c *SetUnixUser) code(x *codec.Coder) {
+	x.KeyID(&c.ID)
+	codec.Optional(x, &c.User, func(x *codec.Coder, u *dfs.UnixUser) {
+		x.Uint32(&u.UID)
+		codec.ListUpTo(x, &u.Groups, dfs.MaxUnixGroups, func(gid *uint32, x *codec.Coder) { x.Uint32(gid) })
+	})
+	codec.Optional(x, &c.New, func(x *codec.Coder, key *AddKey) { key.code(x) })
+}
+
+func (c *SetUnixUser) grows() bool { return c.New != nil }
+
+func (c *SetUnixUser) apply(tx *transaction) (Result, error) {
+	if c.User != nil {
+		if err := c.User.Check(); err != nil {
+			return Result{}, err
+		}
+	}
+	if c.New != nil {
+		key := *c.New
+		key.ID = c.ID
+		if _, err := key.apply(tx); err != nil {
+			return Result{}, err
+		}
+	}
+	return Result{}, tx.keys.SetUnixUser(c.ID, c.User)
 }
 
 // setPolicy takes what a method of the policy has returned.

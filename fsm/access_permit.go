@@ -135,7 +135,7 @@ func (v View) demandQuota(path dfs.Path) error {
 
 // OwnsTrashed tells whether the caller has deleted something, and still may write where it was.
 func (v View) OwnsTrashed(item *tree.Trashed) bool {
-	return v.Admin() || item.Key == v.Key() && v.May(dfs.RightWrite, item.Path)
+	return v.Admin() || item.Key == v.Key() && v.upTo(onlyWay).May(dfs.RightWrite, item.Path)
 }
 
 func (v View) demandTrash(ids ...string) error {

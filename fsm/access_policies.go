@@ -24,13 +24,18 @@ type need struct {
 // them all: where no policy can deny anything, it answers alone, and needs is not called.
 func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.Path) []need) *access.Request {
 	mayDeny := v.HasPolicy() || v.state.buckets.Denies() || v.OnlyPublished(path)
-	if v.Admin() || !mayDeny && v.Rights.May(right, path) {
+	if v.Admin() {
 		return nil
 	}
-	for _, n := range needs(right, path) {
-		if n.denyOnly && v.Denies(n.Request) || !n.denyOnly && !v.Allows(n.Request) {
-			return n.Request
+	if mayDeny || !v.Rights.May(right, path) {
+		for _, n := range needs(right, path) {
+			if n.denyOnly && v.Denies(n.Request) || !n.denyOnly && !v.Allows(n.Request) {
+				return n.Request
+			}
 		}
+	}
+	if closed := v.demandOpen(path); closed != nil {
+		return &access.Request{Right: right, Path: path, Closed: closed}
 	}
 	return nil
 }
@@ -40,7 +45,7 @@ func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.
 // neither putting nor getting is denied; but see editsByPolicy.
 func (v View) May(right dfs.Right, path dfs.Path) bool {
 	if right > dfs.RightWrite {
-		return v.Rights.May(right, path)
+		return v.Rights.May(right, path) && v.demandOpen(path) == nil
 	}
 	return v.refused(right, path, v.needsOf) == nil
 }
@@ -48,7 +53,7 @@ func (v View) May(right dfs.Right, path dfs.Path) bool {
 // Demand refuses what May does not allow. It tells nothing of what the caller may not see.
 func (v View) Demand(right dfs.Right, path dfs.Path) error {
 	if right > dfs.RightWrite {
-		return v.Rights.Demand(right, path)
+		return cmp.Or(v.Rights.Demand(right, path), v.demandOpen(path))
 	}
 	return v.refusal(v.refused(right, path, v.needsOf))
 }
@@ -162,10 +167,15 @@ func (s *tables) scopesOf(path dfs.Path) (scopes []access.Scope) {
 }
 
 // Allows is access.Rights.Allows, also for the object that a part of a multipart upload is to become.
+// Neither a grant nor a policy opens what is private.
 func (v View) Allows(q *access.Request) bool {
 	object := v.forUploadedKey(q)
 	allows := func(q *access.Request) bool { return v.Rights.Allows(q) || v.readsOwnDirectory(q) }
-	return allows(q) && (object == nil || allows(object))
+	if allowed := allows(q) && (object == nil || allows(object)); !allowed {
+		return false
+	}
+	q.Closed = v.demandOpenFor(q)
+	return q.Closed == nil
 }
 
 // Denies is access.Rights.Denies, likewise.
@@ -198,6 +208,8 @@ func (v View) refusal(q *access.Request) error {
 	}
 	err := v.Rights.Demand(q.Right, q.Path)
 	switch {
+	case q.Closed != nil:
+		return q.Closed
 	case v.Key() == dfs.Anonymous:
 		return cmp.Or(err, dfs.Errorf(dfs.Unauthenticated, "a policy denies %s on %s to callers without a key; log in with 'dfs login'", q.Action, q.Path))
 	case v.narrowed(q) && (dfs.CodeOf(err) != dfs.NotFound || v.knowsOf(q)):
@@ -277,7 +289,7 @@ func (v View) Ways(dir dfs.Path) (names []string, onTheWay bool) {
 			names, onTheWay = append(names, root.Names()[len(dir.Names())]), true
 		}
 	}
-	if slices.Contains(roots, dir) && v.at(dir) != nil {
+	if slices.Contains(roots, dir) && v.at(dir) != nil && v.demandOpen(dir) == nil {
 		onTheWay = true
 		knows := v.KnowsBucket
 		if v.operation().ListsBuckets { // as at Amazon; scripts take what is listed for their own

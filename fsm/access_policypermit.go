@@ -21,6 +21,7 @@ func (v View) isFile(path dfs.Path) bool {
 
 // demandDelete is Demand for taking away what is at a path.
 func (v View) demandDelete(path dfs.Path) error {
+	v = v.upTo(allButFile)
 	return v.refusal(v.refused(dfs.RightWrite, path, v.needsOfDelete))
 }
 
@@ -216,10 +217,10 @@ func (v View) objectRequest(action string, right dfs.Right, bucket dfs.Path, key
 
 // objectRefusal tells a caller who could make a bucket that it is missing.
 func (v View) objectRefusal(q *access.Request, bucket dfs.Path) error {
-	if _, err := v.state.tree.Bucket(bucket); err != nil && v.Allows(v.request(iam.CreateBucket, dfs.RightWrite, bucket, "")) {
+	if _, err := v.state.tree.Bucket(bucket); err != nil && q.Closed == nil && v.Allows(v.request(iam.CreateBucket, dfs.RightWrite, bucket, "")) {
 		return err
 	}
-	if q.Versions && v.Rights.May(q.Right, q.Path) && !v.Denies(q) && !v.narrowed(q) {
+	if q.Closed == nil && q.Versions && v.Rights.May(q.Right, q.Path) && !v.Denies(q) && !v.narrowed(q) {
 		return dfs.Errorf(dfs.Forbidden, "the versions of objects are not public; this needs a key with %s:%s", q.Right, q.Path)
 	}
 	return v.refusal(q)

@@ -263,7 +263,7 @@ func (c *RestoreKey) code(x *codec.Coder) {
 }
 
 func (c *RestoreKey) tailLevel() uint64 {
-	return workloadsLevelIf(orZero(orZero(c.Status).User).UserDetails != dfs.UserDetails{})
+	return max(levelOfGrants(c.Key.Grants), workloadsLevelIf(orZero(orZero(c.Status).User).UserDetails != dfs.UserDetails{}))
 }
 
 func (*RestoreKey) grows() bool { return true }

@@ -120,6 +120,9 @@ func (s *tables) problemOf(c *backups.Copy) string {
 }
 
 func levelOfGrants(grants []dfs.Grant) uint64 {
+	if slices.Contains(grants, dfs.AllUsers) {
+		return dfs.Level012
+	}
 	if slices.ContainsFunc(grants, func(g dfs.Grant) bool { return g.Right >= dfs.RightBackupAll }) {
 		return dfs.ArchiveLevel
 	}

@@ -81,7 +81,8 @@ func (v View) AllSnapshots(top dfs.Path, after uint64, sizes *SnapshotSizes, fn 
 		if label == "" {
 			label = "/"
 		}
-		if !anyWithin([]string{label}, top) && !top.IsRoot() {
+		path, err := dfs.ParsePath(label)
+		if !anyWithin([]string{label}, top) && !top.IsRoot() || err == nil && !v.Sees(top, path) {
 			return fn(dir, label, nil)
 		}
 		return fn(dir, label, v.snapshotsOf(dir, label, sizes))

@@ -148,6 +148,8 @@ var kinds = [...]kind{
 	175: of[SetConfig](dfs.ConfigLevel),
 
 	180: of[SetMaintenance](dfs.ServerCareLevel),
+
+	195: of[SetUnixUser](dfs.Level012),
 }
 
 // kind is what all commands of a number have in common.

@@ -52,7 +52,14 @@ func (c *ClaimChunk) code(x *codec.Coder) {
 
 func (c *ClaimChunk) permit(v View) error {
 	_, err := v.ScopeOf(c.Upload)
-	return err
+	if err != nil || !v.guarded() {
+		return err
+	}
+	witness := below(v.state.pathOfDirectory(c.Witness.Parent), c.Witness.Name)
+	if !witness.IsZero() && v.demandOpen(witness) != nil { // a match would tell what is in there
+		return dfs.Errorf(dfs.Forbidden, "key %s may not read the file that has the chunk", v.Key())
+	}
+	return nil
 }
 
 func (c *ClaimChunk) apply(tx *transaction) (Result, error) {

@@ -115,6 +115,9 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 		return Result{}, err
 	}
 	attributes, err := old.Attributes().Change(c.Attributes, tx.outdatedAttributes(old))
+	if err == nil {
+		attributes, err = tx.ownChanged(old, w.path.String(), attributes, c.Attributes, nil)
+	}
 	w.Into(&w.file, false)
 	w.file.MTime = tx.timeOfWrite(c, old, path)
 	w.file.SetAttributes(attributes)

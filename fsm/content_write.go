@@ -192,6 +192,13 @@ func (tx *transaction) draft(d *destination, c payload) error {
 	file.SetAttributes(attributes)
 	file.MTime, file.Size, file.ChunkSize = tx.clock, file.Size+c.size, max(file.ChunkSize, int32(c.chunkSize))
 	d.file = file
+	owned, err := tx.ownFile(d, attributes)
+	if err != nil {
+		return err
+	}
+	if owned != attributes {
+		file.SetAttributes(owned)
+	}
 	return cmp.Or(tx.checkDisplaced(d.Place, file, d.path), tx.tree.CheckRoom(d.Place, file, d.consumed), tx.checkPart(d))
 }
 
@@ -245,7 +252,7 @@ func (tx *transaction) publish(d *destination, sealed []dfs.ChunkID) Result {
 		tx.overtakePins(file.ID, 0)
 		tx.replaceContent(d, sealed)
 	} else {
-		if d.Object != nil && len(d.Missing) > 0 && tx.tree.Latest(&d.slot) != nil {
+		if d.Object != nil && len(d.Missing) > 0 && d.Attributes.HasPermissions() && tx.tree.Latest(&d.slot) != nil {
 			d.Place = tx.tree.ParentsOfVersion(d.Place, file)
 		}
 		tx.clearSlot(&d.slot)

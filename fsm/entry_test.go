@@ -73,6 +73,7 @@ func everyCommand(t testing.TB) []Command {
 		&RenewKey{ID: "alice", Secret: access.Sealed{Text: "sealed", By: "f1"}},
 		&ResealKey{ID: "alice", Generation: 7, Secret: access.Sealed{Text: "sealed", By: "f2"}},
 		&RemoveKey{ID: "alice"},
+		&SetUnixUser{ID: "alice", User: &dfs.UnixUser{UID: 2003, Groups: []uint32{2003, 3001}}, New: &AddKey{ID: "alice", Secret: access.Sealed{Text: "sealed", By: "f1"}, Root: dfs.Root, Grants: grants(t, "all-users")}},
 		&ChangeGrants{ID: "alice", Revoked: grants(t, "read:/", "add:/a"), Given: grants(t, "write:/b", "admin")},
 		&EnrollNode{ID: "dn1", Key: "k1"},
 		&AllowNode{ID: "dn1", Key: "k"},

@@ -66,13 +66,18 @@ func (v View) Export(path dfs.Path, from string, fn func(Exported) bool) error {
 		return fn(e)
 	}
 	if from != "" || visit("", top) {
-		v.state.tree.Keys(top, from, func(name string) bool { return unlisted(name) == nil }, visit)
+		v.state.tree.Keys(top, from, func(name string, dir *tree.Inode) bool {
+			return v.Passes(dir.Attributes(), true) && unlisted(name) == nil
+		}, visit)
 	}
 	return nil
 }
 
 func (v View) exported(n *tree.Inode) Exported {
-	e := Exported{Entry: n.Entry("")}
+	e := Exported{Entry: v.masked(n.Entry(""))}
+	if e.Closed && n.Directory {
+		return e
+	}
 	if n.Directory {
 		e.Schedule = v.state.backups.ScheduleOf(n.ID)
 		e.Modified = v.state.tree.TimesOf(n.ID).Modified
@@ -97,7 +102,7 @@ func (v View) exportedBucket(dir uint64) (at string, _ *dfs.ArchivedBucket, with
 	}
 	at, reachable := v.state.tree.PathOf(dir)
 	path, err := dfs.ParsePath(at)
-	if !reachable || err != nil || !v.Rights.May(dfs.RightRead, path) && !v.May(dfs.RightRead, path) {
+	if !reachable || err != nil || v.demandOpen(path) != nil || !v.Rights.May(dfs.RightRead, path) && !v.May(dfs.RightRead, path) {
 		return "", nil, dfs.Errorf(dfs.Conflict, "the bucket was moved or deleted after the snapshot")
 	}
 	archived := &dfs.ArchivedBucket{Config: config}

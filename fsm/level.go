@@ -174,6 +174,7 @@ func (s *tables) raiseLevel(level uint64, needs string) {
 	if level >= dfs.Level012 && s.level < dfs.Level012 {
 		s.config.remove(keptTrash.Key)
 		s.departures.Since = s.clock
+		s.keys.GrantAllUsers(s.buckets.Open > 0)
 	}
 	s.level, s.needs = level, needs
 	s.configureTree()

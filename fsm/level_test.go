@@ -64,6 +64,9 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if keep, ok := c.(*KeepOpen); ok && keep.Acknowledge != nil {
 			want = dfs.ConvergenceLevel
 		}
+		if _, ok := c.(*SetUnixUser); ok {
+			want = dfs.Level012
+		}
 		if got := LevelOf(c); got != want {
 			t.Errorf("%T needs level %d; want %d", c, got, want)
 		}

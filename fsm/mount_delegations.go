@@ -90,7 +90,7 @@ func (c *Delegate) code(x *codec.Coder) {
 
 // permit wants the same rights in the whole subtree, because the holder does not ask for each file.
 func (c *Delegate) permit(v View) error {
-	if err := v.Rights.Demand(dfs.RightRead, c.Dir); err != nil {
+	if err := cmp.Or(v.Rights.Demand(dfs.RightRead, c.Dir), v.demandOpen(c.Dir)); err != nil {
 		return err
 	}
 	if c.Write {

@@ -170,6 +170,8 @@ func (s *tables) footprintOfS3(command Command) (_ footprint, known bool) {
 		return footprint{key: c.ID}, true
 	case *ChangeGrants:
 		return footprint{key: c.ID}, true
+	case *SetUnixUser:
+		return footprint{key: c.ID, changes: s.madeFor(orZero(c.New).Grants)}, true
 	case *ImportKey:
 		return footprint{key: c.ID, changes: s.madeFor(c.Grants)}, true
 	case *RestoreKey:

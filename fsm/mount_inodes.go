@@ -31,8 +31,12 @@ func (s *tables) locate(by View, ref dfs.Ref) (dfs.Path, error) {
 	if !there || err != nil {
 		return dfs.Path{}, staleRef(ref.Dir)
 	}
-	if ref.Dir != tree.Root && !by.Rights.May(dfs.RightRead, dir) && !by.May(dfs.RightRead, dir) && !by.May(dfs.RightAdd, dir) && !by.shown(dir) {
+	granted := by.upTo(ignoresPrivacy)
+	if ref.Dir != tree.Root && !by.Rights.May(dfs.RightRead, dir) && !granted.May(dfs.RightRead, dir) && !granted.May(dfs.RightAdd, dir) && !by.shown(dir) {
 		return dfs.Path{}, staleRef(ref.Dir)
+	}
+	if err := by.upTo(onlyWay).demandOpen(dir); err != nil {
+		return dfs.Path{}, err
 	}
 	if ref.Name == "" {
 		return dir, nil
@@ -69,7 +73,7 @@ func (s *tables) findRef(by View, right dfs.Right, ref dfs.Ref) (f found, err er
 	if opened := s.pinnedAt(by.Key(), ref.Inode); !opened.IsZero() {
 		n, path, missing := s.tree.Find(opened, ref.Inode)
 		if f = (found{n, cmp.Or(path, opened), path.IsZero()}); missing == nil && by.May(dfs.RightRead, f.path) && (!path.IsZero() || by.mayInTrash(right, n.Inode)) {
-			return f, by.Demand(right, f.path)
+			return f, cmp.Or(by.Demand(right, f.path), by.demandInode(n.Inode, f.path))
 		}
 	}
 	if dfs.CodeOf(err) == dfs.Forbidden {
@@ -386,7 +390,7 @@ func (c *ChangeNode) apply(tx *transaction) (Result, error) {
 	if f.deleted && f.Parent != tree.Unlinked { // the trash keeps what was deleted as it was
 		return Result{}, staleRef(f.ID)
 	}
-	attributes, err := tx.mergeAttributes(f.Attributes(), c.Set, c.Remove)
+	attributes, err := tx.mergeAttributes(f.Inode, f.path, c.Set, c.Remove)
 	if err := cmp.Or(err, tx.checkPolicy(c.Set)); err != nil {
 		return Result{}, err
 	}
@@ -418,7 +422,11 @@ func (tx *transaction) inherit(own dfs.Attributes, old *tree.Inode) (dfs.Attribu
 			return "", err
 		}
 	}
-	return own.Inheriting(old.Attributes())
+	next, err := own.Inheriting(old.Attributes())
+	if err != nil || tx.level < dfs.Level012 || own.Private(false) || !next.ExcludesOthers(false) {
+		return next, err
+	}
+	return withOwnerKeyOf(old.Attributes(), next)
 }
 
 // Inode is an Entry with what else stat(2) shows.
@@ -436,9 +444,9 @@ func (v View) Locate(ref dfs.Ref) (dfs.Path, error) { return v.state.locate(v, r
 // Inode returns what a Ref leads to. As with Stat, a directory on the way to a grant can be seen. So can one in
 // which the caller may add, without its attributes: a mount must find it, and a Mkdir would tell that it exists.
 func (v View) Inode(ref dfs.Ref) (Inode, error) {
-	f, err := v.state.findRef(v, dfs.RightRead, ref)
+	f, err := v.state.findRef(v.upTo(onlyWay), dfs.RightRead, ref)
 	if err == nil {
-		n := v.state.inodeOf(f.Entry(f.path.String()), f.Inode, !f.InSnapshot())
+		n := v.state.inodeOf(v.masked(f.Entry(f.path.String())), f.Inode, !f.InSnapshot())
 		n.Deleted = f.deleted
 		return n, nil
 	}
@@ -468,9 +476,10 @@ func (v View) Inode(ref dfs.Ref) (Inode, error) {
 func (v View) InodesIn(dir dfs.Path, entries []Entry) []Inode {
 	parent, err := v.state.tree.Directory(dir)
 	all := make([]Inode, len(entries))
+	readable := err == nil && v.May(dfs.RightRead, dir)
 	for i, entry := range entries {
 		var n *tree.Inode
-		if err == nil && v.May(dfs.RightRead, dir) {
+		if readable {
 			n = v.state.tree.Child(parent.ID, entry.Name)
 		}
 		all[i] = v.state.inodeOf(entry, n, n != nil)

@@ -58,8 +58,17 @@ func (tx *transaction) movable(ref dfs.Ref) (dfs.Path, *tree.Inode, error) {
 	return path, n, tx.checkLocks(new(dfs.Condition), path, true)
 }
 
-// mergeAttributes is dfs.Attributes.Change, in which a mode that comes without an ACL is a chmod(2).
-func (tx *transaction) mergeAttributes(old, set dfs.Attributes, remove []string) (dfs.Attributes, error) {
+// mergeAttributes returns those of n, which is at path, after the caller has changed some.
+func (tx *transaction) mergeAttributes(n *tree.Inode, path dfs.Path, set dfs.Attributes, remove []string) (dfs.Attributes, error) {
+	next, err := tx.chmodded(n.Attributes(), set, remove)
+	if err != nil {
+		return "", err
+	}
+	return tx.ownChanged(n, path.String(), next, set, remove)
+}
+
+// chmodded is dfs.Attributes.Change, in which a mode that comes without an ACL is a chmod(2).
+func (tx *transaction) chmodded(old, set dfs.Attributes, remove []string) (dfs.Attributes, error) {
 	changed, err := old.Change(set, remove)
 	mode, setsMode := set.Mode()
 	_, setsACL := set.Get(dfs.AttrAccessACL)
@@ -70,9 +79,7 @@ func (tx *transaction) mergeAttributes(old, set dfs.Attributes, remove []string)
 	if acl == nil {
 		return changed, nil
 	}
-	all := maps.Collect(changed.All())
-	maps.Copy(all, dfs.PosixPermissions(mode, acl))
-	return dfs.NewAttributes(all)
+	return changed.With(dfs.PosixPermissions(mode, acl))
 }
 
 // inheritPosix adds to the attributes of a new file what it keeps of the one that it replaces: the long

@@ -115,7 +115,11 @@ func (tx *transaction) backdate(o *Operation, shown int64) (restore func()) {
 }
 
 func (tx *transaction) stampInodesWith(clock int64) {
-	tx.tree.At(tree.Moment{Clock: clock, Changes: tx.invalidated})
+	moment := tree.Moment{Clock: clock, Changes: tx.invalidated}
+	if tx.level >= dfs.Level012 {
+		moment.Owners = tx
+	}
+	tx.tree.At(moment)
 }
 
 // checkLateClose judges a Write that names a delegation as its session: the commit of a file whose close has

@@ -325,7 +325,7 @@ func (v View) FileLocks(top dfs.Path, limit int) (all []HeldFileLock) {
 			last = inode
 			_, path, _ = v.state.tree.Find(dfs.Root, inode) // it is pinned; zero if it is deleted
 		}
-		if !path.IsZero() && path.Within(top) && v.May(dfs.RightRead, path) {
+		if !path.IsZero() && path.Within(top) && v.May(dfs.RightRead, path) && v.Sees(top, path) {
 			if len(all) >= limit {
 				break
 			}

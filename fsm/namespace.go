@@ -81,9 +81,18 @@ func (c *Mkdir) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(err, refusal, tx.checkPolicy(attributes), checkAnchor(c.Path, orZero(terms.Anchor), len(at.Missing)-1), tx.checkCondition(&terms.If, nil, c.Path, false)); err != nil {
 		return Result{}, err
 	}
+	bare := !attributes.HasPermissions()
+	if len(at.Missing) > 0 {
+		if attributes, err = tx.ownDirectory(at, c.Path, attributes); err != nil {
+			return Result{}, err
+		}
+	}
 	dir, _ := tx.tree.DirectoryByID(tx.makeParents(at, c.Path, terms.Anchor != nil))
 	if len(at.Missing) == 0 {
 		attributes = dir.Attributes()
+	} else if bare && dir.Private() && !isUploadDir(c.Path) { // a versioned bucket had it, and it guards versions
+		attributes, _ = attributes.WithoutPermissions().Change(dir.Attributes(), nil)
+		attributes = cmp.Or(attributes, dir.Attributes()) // together they are too many
 	}
 	tx.setAttributes(dir, attributes)
 	return Result{}, nil
@@ -187,10 +196,7 @@ func (tx *transaction) pruneLater(path dfs.Path, condition *dfs.Condition) error
 	if err := cmp.Or(err, tx.checkCondition(condition, dir, path, false)); err != nil {
 		return err
 	}
-	changed := *dir
-	changed.Implicit = true
-	changed.SetAttributes("")
-	tx.tree.Modify(dir, &changed)
+	tx.tree.Modify(dir, tx.tree.Implied(dir))
 	tx.emit(event.Event{Type: event.Attributes, Path: path})
 	return nil
 }
@@ -405,7 +411,7 @@ func (c *SetAttributes) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	attributes, err := tx.mergeAttributes(n.Attributes(), c.Set, c.Remove)
+	attributes, err := tx.mergeAttributes(n, path, c.Set, c.Remove)
 	if err := cmp.Or(err, tx.checkPolicy(c.Set), tx.checkCondition(&c.If, n, path, false), checkAttributes(n, attributes, path.String())); err != nil {
 		return Result{}, err
 	}
@@ -451,7 +457,8 @@ func (c *Symlink) apply(tx *transaction) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := tx.draft(&d, payload{}); err != nil {
+	attributes, err = tx.ownNew(d.Deepest(), d.path, false, attributes)
+	if err := cmp.Or(err, tx.draft(&d, payload{})); err != nil {
 		return Result{}, err
 	}
 	d.file.Symlink = true

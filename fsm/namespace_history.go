@@ -119,7 +119,7 @@ func (v View) newestVisible(all []Departure, asked dfs.Path, limit int) (visible
 		if seen[d.Path] || !v.maySeeDeparture(&d, asked) {
 			continue
 		}
-		if !d.To.IsZero() && v.May(dfs.RightRead, d.To) {
+		if !d.To.IsZero() && v.May(dfs.RightRead, d.To) && v.Sees(d.To.Parent(), d.To) {
 			d.ShownTo = d.To
 		}
 		seen[d.Path] = true
@@ -131,5 +131,10 @@ func (v View) newestVisible(all []Departure, asked dfs.Path, limit int) (visible
 // maySeeDeparture decides whether the caller sees a record in the History of a path at which it may write. The
 // directories that led to the record are d.in and its parents, with the permissions that they have, or had when they left.
 func (v View) maySeeDeparture(d *Departure, asked dfs.Path) bool {
-	return asked.Within(d.Path) || v.May(dfs.RightRead, d.Path)
+	for dir := d.in; dir != nil; dir = dir.parent {
+		if dir.permissions.Private(true) && !v.AllUsers() && !v.passes(dir.permissions, dfs.MaySearch) {
+			return false
+		}
+	}
+	return asked.Within(d.Path) || v.Passes(d.in.permissions, true) && v.May(dfs.RightRead, d.Path)
 }

@@ -104,14 +104,16 @@ func (tx *transaction) reveal(n *tree.Inode, from, to dfs.Path, at tree.Place) e
 }
 
 // TrashedSnapshots returns the paths of some of the snapshots in an item of the trash, from the item on.
-func (s *State) TrashedSnapshots(id string, limit int) (paths []string) {
+// It leaves out those in closed directories.
+func (v View) TrashedSnapshots(id string, limit int) (paths []string) {
+	s := v.state
 	item, top := s.tree.InTrash(id)
 	if item == nil {
 		return nil
 	}
 	collect := func(dir *tree.Inode) (enough bool) {
 		for _, snapshot := range s.tree.Snapshots(dir.ID) {
-			if len(paths) < limit {
+			if len(paths) < limit && v.seesInto(dfs.Root, dir.ID) {
 				below := strings.TrimPrefix(s.tree.TrashedFrom(dir).String(), item.Path.String())
 				paths = append(paths, strings.TrimPrefix(below+"/"+dfs.SnapshotDir+"/"+snapshot.Name, "/"))
 			}

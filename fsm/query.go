@@ -226,7 +226,7 @@ func (s *State) DirectoriesWith(attribute string) (found []dfs.Path) {
 
 // ListKeys lists what lies below a directory as S3 does: see tree.Tree.ListKeys.
 func (s *State) ListKeys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
-	return s.tree.ListKeys(path, prefix, after, shallow, s.foldingFolders(fn))
+	return s.tree.ListKeys(path, prefix, after, shallow, nil, s.foldingFolders(fn))
 }
 
 // Leases calls fn with each lease, which must not be changed, until it returns false.

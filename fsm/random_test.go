@@ -173,8 +173,15 @@ func sometimes[T any](d *driver, oneIn int, value T) (zero T) {
 	return zero
 }
 
+func (d *driver) permissions() dfs.Attributes {
+	return attributes(d.t, dfs.AttrMode, d.word("700 711 2770 755"), d.word("uid gid owner-key"), d.word("1 2 k0"))
+}
+
 func (d *driver) terms(s *State, at dfs.Path) *dfs.Terms {
 	e, _ := s.Stat(at)
+	if s.level >= dfs.Level012 && d.chance(4) {
+		return &dfs.Terms{Append: d.chance(2), Attributes: d.permissions()}
+	}
 	return &dfs.Terms{
 		If: dfs.Condition{Version: sometimes(d, 3, e.Version+d.rng.Uint64N(2)), Unlocked: d.chance(4)}, Inode: sometimes(d, 2, e.Inode), Append: d.chance(2),
 		Implicit: d.chance(2), Attributes: sometimes(d, 2, attributes(d.t, "etag", "x", "k", "v")), Consume: sometimes(d, 8, d.path(3)),
@@ -254,6 +261,11 @@ func (d *driver) access(s *State) Command {
 	}
 	if s.level >= 8 {
 		all = append(all, &EncryptTraffic{})
+	}
+	if s.level >= dfs.Level012 {
+		user := sometimes(d, 2, &dfs.UnixUser{UID: d.rng.Uint32N(3), Groups: []uint32{1 + d.rng.Uint32N(2)}})
+		all = append(all, &SetUnixUser{id, user, sometimes(d, 2, &AddKey{id, secret, dfs.Root, given})}, &ChangeGrants{id, []dfs.Grant{dfs.AllUsers}, nil},
+			&SetAttributes{Target: Target{Path: d.path(2)}, Set: d.permissions()})
 	}
 	if s.level >= dfs.EncryptionLevel {
 		all = append(all, &RequireEncryption{})

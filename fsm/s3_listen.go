@@ -154,7 +154,7 @@ func (l *Listener) selects(r *outbox.Record) (bucket dfs.Path, key string, ok bo
 // hears returns the event of a record as the listener gets it, if it does.
 func (v View) hears(by access.Caller, l *Listener, r *outbox.Record) (e Notification, ok bool) {
 	bucket, key, ok := l.selects(r)
-	if !ok {
+	if !ok || !v.hearsPrivate(l.watched(), dfs.KeyPath(bucket, key), r) {
 		return e, false
 	}
 	asked := v.eventRequests(l, r, bucket, key)
@@ -183,7 +183,7 @@ func (v View) knowsOfGap(by access.Caller, l *Listener, gap *outbox.Record) bool
 	if !inside || key == "" || err != nil {
 		return true
 	}
-	return v.hearingThen(by, v.eventRequests(l, gap, bucket, ""), gap) != hearsNothing
+	return v.hearsPrivate(l.watched(), dfs.KeyPath(bucket, key), gap) && v.hearingThen(by, v.eventRequests(l, gap, bucket, ""), gap) != hearsNothing
 }
 
 // hearing is how much of an event a caller may know.

@@ -32,7 +32,8 @@ func (s *tables) uploadOf(dir dfs.Path) (bucket dfs.Path, key string) {
 // ownsMultipart tells whether dir is a multipart upload to a key that the caller may write.
 func (v View) ownsMultipart(dir dfs.Path) bool {
 	bucket, key := v.state.uploadOf(dir)
-	return key != "" && dfs.CheckKey(key) == nil && v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil) == nil
+	v.checks = wholePath
+	return key != "" && dfs.CheckKey(key) == nil && v.demandOpen(dir) == nil && v.demandObject(iam.PutObject, dfs.RightWrite, bucket, key, nil) == nil
 }
 
 // demandMultipart authorizes a Mkdir for the key that it names, if any: the later steps of an upload do
@@ -84,7 +85,7 @@ func (v View) listedUploads(dir dfs.Path, after string, limit int) (uploads []En
 		}
 		q := v.objectRequest(v.listAction(), dfs.RightRead, bucket, key, nil)
 		q.Versions = true // what is unfinished is not published
-		if v.Allows(q) {
+		if v.Allows(q) && v.demandOpen(path) == nil {
 			uploads = append(uploads, child.Entry(path.String()))
 		}
 		return len(uploads) <= limit

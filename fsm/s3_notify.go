@@ -220,13 +220,16 @@ func (tx *transaction) notifyRemoved(path dfs.Path, n *tree.Inode) {
 		return
 	}
 	if n.Directory {
-		before := tx.departed
+		before, guards := tx.departed, tx.departedGuards
+		if tx.hasPrivate() && n.Private() {
+			tx.departedGuards = append(guards, outbox.Guard{Length: len(path.String()), Permissions: n.Attributes().Permissions()})
+		}
 		if b := tx.buckets.Get(n.ID); b != nil {
 			tx.departed = append(tx.departed, access.Scope{Dir: path, Bucket: b})
 		}
 		tx.notifyBelow(iam.ObjectDeleted, path, n, tx.notifyRemoved)
 		tx.recordDirectory(iam.BucketRemoved, path)
-		tx.departed = before
+		tx.departed, tx.departedGuards = before, guards
 		return
 	}
 	key, result := tx.tree.KeyOf(n.Parent, n), Result{}
@@ -271,6 +274,9 @@ func (tx *transaction) recordOf(e Notification, made *tree.Inode) outbox.Record 
 		tags, _ := made.Attributes().Get(dfs.AttrTags)
 		r.Tags = strings.Clone(tags)
 		r.TagsKnown = true
+		if tx.hasPrivate() && made.Private() {
+			r.Permissions = made.Attributes().Permissions()
+		}
 		r.Name = tx.acting.Context().Event() // 0.9.0 reads no brief context, so the outbox must not
 	}
 	return r
@@ -306,6 +312,7 @@ func (tx *transaction) recordGap(event string, dir dfs.Path) {
 func (tx *transaction) record(path dfs.Path, r outbox.Record) {
 	r.Above = append(tx.scopesOf(path), tx.departed...)
 	r.Keys = tx.keys.Frozen()
+	r.Guards = tx.privacyOf(path)
 	tx.history.Add(r)
 }
 

@@ -159,6 +159,9 @@ func (tx *transaction) publishDirectory(d *destination, path dfs.Path) Result {
 	attributes, err := dir.Attributes().Change(d.file.Attributes(), dir.Attributes().OfObject())
 	if err != nil { // together they are too many
 		attributes = d.file.Attributes()
+		if tx.level >= dfs.Level012 && dir.Private() {
+			attributes = dir.Attributes()
+		}
 	}
 	tx.setAttributes(dir, attributes)
 	tx.emit(event.Event{Type: event.Attributes, Path: d.slot.Dir})
@@ -425,6 +428,9 @@ func (c *UpdateObject) apply(tx *transaction) (Result, error) {
 	}
 	lock := n.Lock()
 	attributes, err := n.Attributes().Change(c.Set, c.Remove)
+	if err == nil {
+		attributes, err = tx.ownChanged(n, c.Key, attributes, c.Set, c.Remove)
+	}
 	if err = cmp.Or(err, checkAttributes(n, attributes, c.Key)); c.Retention != nil {
 		err, lock.Retention = cmp.Or(err, tx.checkRetention(&c.ObjectRef, lock.Retention, *c.Retention, c.Release)), *c.Retention
 	}

@@ -103,6 +103,7 @@ func (v View) findReadable(t Target) (tree.Ref, dfs.Path, error) {
 	}
 	if v.Demand(dfs.RightRead, t.Path) != nil && (v.ownsMultipart(t.Path) || v.mayReadParts(t.Path.Parent())) {
 		part, err := v.state.tree.Lookup(t.Path)
+		err = cmp.Or(v.demandOpen(t.Path), err)
 		if err == nil && t.Inode != 0 && part.ID != t.Inode {
 			err = tree.ReplacedMeanwhile(t.Path)
 		}

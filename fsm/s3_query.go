@@ -113,7 +113,11 @@ func (v View) Objects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool) (*Ob
 	if err != nil {
 		return nil, err
 	}
+	q.Closed = v.closedPrefixes(bucket, q.Prefix)
 	return v.state.ListObjects(bucket, q, func(o Object) bool {
+		if q.Closed != nil {
+			o.Entry = v.masked(o.Entry)
+		}
 		if !o.Prefix {
 			o.Modified = v.state.tree.LastModified(top.ID, o.record)
 		}
@@ -129,6 +133,7 @@ func (s *State) ListObjects(bucket dfs.Path, q ObjectQuery, fn func(Object) bool
 // Bucket returns the settings and the path of the versioned bucket that a path is or would lie in;
 // zero values if there is none. Whoever may see the path, or add there, may know them.
 func (v View) Bucket(path dfs.Path) (dfs.BucketConfig, dfs.Path, error) {
+	v = v.upTo(onlyWay)
 	if !v.shown(path) && !v.May(dfs.RightAdd, path) {
 		if err := v.demandObject(iam.GetBucketVersioning, dfs.RightRead, path, "", nil); err != nil {
 			return dfs.BucketConfig{}, dfs.Path{}, err

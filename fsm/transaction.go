@@ -22,9 +22,10 @@ type transaction struct {
 
 	invalidated *[]tree.Change // collects the inodes that it changes, from level 6 on
 
-	history       *outbox.History
-	onlyListeners bool           // the events are of a tree that no rule covers as a whole
-	departed      []access.Scope // the directories with settings that the events are below, and that have left their paths
+	history        *outbox.History
+	onlyListeners  bool           // the events are of a tree that no rule covers as a whole
+	departed       []access.Scope // the directories with settings that the events are below, and that have left their paths
+	departedGuards []outbox.Guard // likewise, the private ones
 }
 
 // checkCondition judges a change of n, which is at path or nil; deep when all below it changes, too.
@@ -56,6 +57,7 @@ func (tx *transaction) emit(e event.Event) {
 		e = event.Event{Type: event.Attributes, Path: e.Path.Parent()}
 	}
 	if tx.level >= NamespaceLevel {
+		e.Private, e.PrivateTo = tx.innermostPrivate(e.Path), tx.innermostPrivate(e.To)
 		tx.events.Add(e)
 	}
 }

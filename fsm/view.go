@@ -17,6 +17,8 @@ type View struct {
 	state   *State
 	gateway access.GatewayKind // always zero in Apply
 
+	checks depth // see access_private.go
+
 	listened *func(event string, path dfs.Path) bool // see WithListeners; a pointer keeps a View comparable
 }
 
@@ -71,6 +73,9 @@ func (v View) find(right dfs.Right, t Target) (tree.Ref, dfs.Path, error) {
 	if err == nil && (path.IsZero() || !v.May(right, path)) {
 		err = tree.ReplacedMeanwhile(t.Path)
 	}
+	if err == nil && t.Inode != 0 {
+		err = v.demandInode(found.Inode, path)
+	}
 	return found, path, err
 }
 
@@ -97,11 +102,11 @@ func (v View) Entry(t Target) (Entry, error) {
 	if t.Inode == 0 {
 		return v.Stat(t.Path)
 	}
-	n, path, err := v.findReadable(t)
+	n, path, err := v.upTo(onlyWay).findReadable(t)
 	if err != nil {
 		return Entry{}, err
 	}
-	return n.Entry(path.String()), nil
+	return v.masked(n.Entry(path.String())), nil
 }
 
 // Usage returns what lies at a path, what went from there into the trash (see tree.Tree.Usage), and its own quota.
@@ -124,20 +129,27 @@ func (v View) Usage(path dfs.Path) (live, trash dfs.Usage, quota dfs.Quota, err 
 	return live, trash, quota, err
 }
 
-// Keys is State.ListKeys.
+// Keys is State.ListKeys. It does not descend into a closed directory.
 func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
 	if err := v.DemandListing(path, prefix, shallow); err != nil {
 		return err
 	}
-	return v.state.ListKeys(path, prefix, after, shallow, fn)
+	if !v.guarded() {
+		return v.state.ListKeys(path, prefix, after, shallow, fn)
+	}
+	enters := func(dir *tree.Inode) bool { return v.Passes(dir.Attributes(), true) }
+	return v.state.tree.ListKeys(path, prefix, after, shallow, enters, v.state.foldingFolders(func(e Entry) bool { return fn(v.masked(e)) }))
 }
 
 // Stat is State.Stat. A directory on the way to a grant can be seen, too.
 func (v View) Stat(path dfs.Path) (Entry, error) {
-	hidden := v.demandRead(path)
+	hidden := v.upTo(onlyWay).demandRead(path)
+	if dfs.ReasonOf(hidden) == dfs.Closed {
+		return Entry{}, hidden
+	}
 	entry, err := v.state.Stat(path)
 	if hidden == nil || v.listed(path) {
-		return entry, err
+		return v.masked(entry), err
 	}
 	if entry.Directory && v.shown(path) && v.demandOperation(path) == nil {
 		entry.Attributes = ""
@@ -163,7 +175,8 @@ func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, mor
 		v.Rights = v.WithoutSession()
 	}
 	if v.May(dfs.RightRead, path) {
-		return v.state.List(path, after, limit)
+		entries, more, err = v.state.List(path, after, limit)
+		return v.allMasked(entries), more, err
 	}
 	if uploads := v.listedUploads(path, after, limit); len(uploads) > 0 {
 		return uploads[:min(limit, len(uploads))], len(uploads) > limit, nil

@@ -4,7 +4,6 @@ package mount
 
 import (
 	"context"
-	"maps"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -33,7 +32,7 @@ func modeOf(entry client.Entry) uint32 {
 
 // permissions returns the attributes for a mode and an ACL, which may be nil.
 func permissions(mode uint32, acl dfs.PosixACL) map[string]string {
-	return dfs.PosixPermissions(dfs.ParseMode(octal(mode)), acl)
+	return dfs.PosixPermissions(fileMode(mode), acl)
 }
 
 // chmod returns the attributes that give a file another mode.
@@ -41,28 +40,10 @@ func chmod(entry client.Entry, mode uint32) map[string]string {
 	return permissions(mode, aclOf(entry, xattrAccessACL))
 }
 
-// firstPermissions returns the mode and the ACLs of something new in dir. A default ACL replaces the umask.
-func firstPermissions(what newNode, dir client.Entry) map[string]string {
-	directory := what.mode&syscall.S_IFMT == syscall.S_IFDIR
-	all := make(map[string]string)
-	inherited := aclOf(dir, xattrDefaultACL)
-	if inherited != nil {
-		what.umask = 0o777 &^ uint32(inherited.Perm())
-		if directory {
-			all[dfs.AttrDefaultACL] = inherited.String()
-		}
-	}
-	mode := what.mode & modeBits &^ what.umask
-	usual := directory && mode == 0o755 || !directory && mode == 0o644
-	if !usual || inherited.Extended() { // else it takes no memory of NameNodes
-		maps.Copy(all, permissions(mode, inherited))
-	}
-	return all
-}
-
 // setACL replaces an ACL, or removes it for nil.
 func (fs *fileSystem) setACL(in *fuse.InHeader, xattr string, acl dfs.PosixACL) fuse.Status {
 	f := fs.nodes.FileOf(fs.nodes.Get(in.NodeId))
+	acl = fs.ids.storedACL(acl, aclOf(fs.nodes.Info(f.Node).Entry, xattr))
 	// cp and mv set every mode this way. As a chmod it can go with the commit of the file.
 	if info := fs.nodes.Info(f.Node); aclOf(info.Entry, xattr) == nil {
 		if acl == nil {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"maps"
+	"os"
 	"strconv"
 	"syscall"
 	"time"
@@ -57,7 +58,7 @@ func (fs *fileSystem) attrIn(v inodes.View) fuse.Attr {
 		Blocks:  uint64(entry.Size-entry.Holes+511) / 512,
 		Blksize: maxRequest,
 		Mode:    inodes.TypeOf(entry) | shownMode(v),
-		Owner:   fs.shownOwner(v),
+		Owner:   fs.ids.shown(fs.storedOwner(v)),
 		Rdev:    uint32(unix.Mkdev(special.Major, special.Minor)),
 		Nlink:   uint32(max(1, entry.Links)), // of a directory, 1 tells find that subdirectories are not counted
 	}
@@ -84,18 +85,21 @@ func decimal(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
 
 func octal(mode uint32) string { return strconv.FormatUint(uint64(mode&modeBits), 8) }
 
+func fileMode(mode uint32) os.FileMode { return dfs.ParseMode(octal(mode)) }
+
 // firstAttributes are those of something new under a name.
 func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (client.Attributes, error) {
 	dir, kind := fs.nodes.Info(at.Dir), what.mode&syscall.S_IFMT
-	if above := fs.attrOf(at.Dir); above.Mode&syscall.S_ISGID != 0 {
-		owner.Gid = above.Gid
+	owner = fs.ids.stored(owner)
+	if above := fs.nodes.View(at.Dir); shownMode(above)&syscall.S_ISGID != 0 {
+		owner.Gid = fs.storedOwner(above).Gid
 		if kind == syscall.S_IFDIR {
 			what.mode |= syscall.S_ISGID
 		}
 	}
 	all := map[string]string{dfs.AttrUID: decimal(owner.Uid), dfs.AttrGID: decimal(owner.Gid)}
 	if kind != syscall.S_IFLNK {
-		maps.Copy(all, firstPermissions(what, dir.Entry))
+		maps.Copy(all, dfs.FirstPermissions(kind == syscall.S_IFDIR, fileMode(what.mode), fileMode(what.umask), aclOf(dir.Entry, xattrDefaultACL)))
 	}
 	if attribute, value := escape.Long(at.Name); attribute != "" {
 		all[attribute] = value
@@ -224,7 +228,7 @@ func (fs *fileSystem) SetAttr(_ <-chan struct{}, in *fuse.SetAttrIn, out *fuse.A
 
 func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetAttrIn) error {
 	info := fs.nodes.Info(f.Node)
-	set := changesOf(in, info.Entry)
+	set := fs.changesOf(in, fs.nodes.View(f.Node))
 	size, resized := in.GetSize()
 	if resized {
 		if err := fs.mayWrite(ctx, f.Node); err != nil {
@@ -263,16 +267,20 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetA
 	return fs.setAttributes(ctx, f, set)
 }
 
-func changesOf(in *fuse.SetAttrIn, of client.Entry) map[string]string {
+func (fs *fileSystem) changesOf(in *fuse.SetAttrIn, of inodes.View) map[string]string {
 	set := make(map[string]string)
 	if mode, ok := in.GetMode(); ok {
-		set = chmod(of, mode)
+		set = chmod(of.Entry, mode)
 	}
 	if uid, ok := in.GetUID(); ok {
-		set[dfs.AttrUID] = decimal(uid)
+		set[dfs.AttrUID] = decimal(fs.ids.swapUser(uid))
 	}
 	if gid, ok := in.GetGID(); ok {
-		set[dfs.AttrGID] = decimal(gid)
+		stored := fs.storedOwner(of).Gid
+		if fs.ids.shownGroup(stored) != gid { // several groups may show as one
+			stored = fs.ids.storedGroup(gid)
+		}
+		set[dfs.AttrGID] = decimal(stored)
 	}
 	if mtime, ok := in.GetMTime(); ok {
 		set[dfs.AttrMTime] = formatTime(mtime)

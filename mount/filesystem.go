@@ -40,7 +40,8 @@ type fileSystem struct {
 	ctx    context.Context // ends with the mount
 	config Config
 	log    hclog.Logger
-	owner  fuse.Owner         // of all that has none, and inherits none
+	owner  fuse.Owner // of all that has none, and inherits none, in the IDs of the cluster
+	ids    idMap
 	cancel context.CancelFunc // ends ctx
 	fenced <-chan struct{}    // closed when the cluster refuses the mount for good; see fence.go
 
@@ -85,14 +86,22 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 	if !entry.IsDir() {
 		return nil, dfs.Errorf(dfs.NotDirectory, "%s is not a directory, and only a directory can be mounted", config.Root)
 	}
+	if entry.Closed {
+		return nil, entry.Refusal()
+	}
+	ids, err := idMapOf(ctx, c, config)
+	if err != nil {
+		return nil, err
+	}
 	fs := &fileSystem{
+		ids:           ids,
 		RawFileSystem: fuse.NewDefaultRawFileSystem(),
 		c:             c,
 		ctx:           life,
 		config:        config,
 		fenced:        fenced,
 		log:           config.Logger,
-		owner:         fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())},
+		owner:         ids.stored(fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}),
 		cancel:        cancel,
 		generation:    rand.Uint32N(math.MaxInt32) + 1,
 		prefetcher:    newPrefetcher(),

@@ -12,6 +12,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -66,7 +67,7 @@ func (fs *fileSystem) OpenDir(_ <-chan struct{}, in *fuse.OpenIn, out *fuse.Open
 		if err == nil {
 			err = fs.fetch(ctx, l, len(l.kept))
 		}
-		if err == syscall.ESTALE || unanswered(err) || ctx.Err() != nil { // ReadDir reports the others
+		if err == syscall.ESTALE || dfs.ReasonOf(err) == dfs.Closed || unanswered(err) || ctx.Err() != nil { // ReadDir reports the others
 			return err
 		}
 		l.opened = began

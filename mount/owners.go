@@ -36,7 +36,8 @@ func (fs *fileSystem) ownershipAbove(ctx context.Context, root string) (above in
 	return above, nil
 }
 
-func (fs *fileSystem) shownOwner(v inodes.View) fuse.Owner {
+// storedOwner returns the owner of a node in the IDs of the cluster.
+func (fs *fileSystem) storedOwner(v inodes.View) fuse.Owner {
 	return fuse.Owner{
 		Uid: number(v.Entry, dfs.AttrUID, 10, parseNumber(v.Above.UID, 10, fs.owner.Uid)),
 		Gid: number(v.Entry, dfs.AttrGID, 10, parseNumber(v.Above.GID, 10, fs.owner.Gid)),
@@ -56,10 +57,7 @@ func shownMode(v inodes.View) uint32 {
 	if hasUID || hasGID || mode&syscall.S_IRGRP == 0 || aclOf(v.Entry, xattrAccessACL) != nil {
 		return mode
 	}
-	if v.IsDir() {
-		mode |= syscall.S_ISGID
-	}
-	return mode | mode>>3&dirMode&syscall.S_IRWXG
+	return dfs.UnixMode(dfs.SharedMode(v.IsDir(), fileMode(mode), fileMode(dirMode)))
 }
 
 func changesRights(set map[string]string) bool {
@@ -72,7 +70,7 @@ func (fs *fileSystem) withInherited(n *node, set map[string]string) map[string]s
 		return set
 	}
 	v := fs.nodes.View(n)
-	owner := fs.shownOwner(v)
+	owner := fs.storedOwner(v)
 	all := make(map[string]string)
 	if _, has := v.Attributes.Get(dfs.AttrUID); !has {
 		all[dfs.AttrUID] = decimal(owner.Uid)

@@ -174,7 +174,7 @@ func (u *uploader) SetAttr(interrupted <-chan struct{}, in *fuse.SetAttrIn, out 
 			}
 		}
 		n := up.file.Node
-		u.nodes.EditQueued(n, up.size, changesOf(in, u.nodes.Info(n).Entry))
+		u.nodes.EditQueued(n, up.size, u.changesOf(in, u.nodes.View(n)))
 		out.Attr = u.attrOf(n)
 		return nil
 	})

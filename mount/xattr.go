@@ -48,7 +48,7 @@ func (fs *fileSystem) GetXAttr(_ <-chan struct{}, in *fuse.InHeader, name string
 	entry := fs.nodes.Info(fs.nodes.Get(in.NodeId)).Entry
 	if posix.IsACL(name) {
 		if acl := aclOf(entry, name); acl != nil {
-			return fill(dest, posix.EncodeACL(acl))
+			return fill(dest, posix.EncodeACL(fs.ids.shownACL(acl)))
 		}
 	} else if text, ok := entry.Attributes.Get(attribute); ok {
 		return fill(dest, posix.DecodeValue(text))

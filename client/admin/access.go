@@ -12,12 +12,14 @@ import (
 type Key struct {
 	ID string `json:"id"`
 	// Grants are like "read:/pub", "add:/backups", "write:/home/alice", "own:/team",
-	// "metrics" and "admin". They add up.
+	// "all-users", "metrics" and "admin". They add up.
 	Grants []string `json:"grants"`
 	Root   string   `json:"root"`             // the directory that its holder sees as /
 	Maker  string   `json:"maker,omitempty"`  // the key that has made it, unless that was an admin
 	Lost   bool     `json:"lost,omitempty"`   // the secret of the cluster was lost: it has to be renewed
 	Policy bool     `json:"policy,omitempty"` // it has one: see KeyPolicy
+
+	Unix *UnixUser `json:"unix,omitempty"`
 
 	Disabled bool  `json:"disabled,omitempty"`
 	User     *User `json:"user,omitempty"` // in Keys, for whom it stands; such a key has no text
@@ -26,6 +28,18 @@ type Key struct {
 	// If they do not all fit, MoreCredentialGrants is set; TemporaryCredentials has them all.
 	CredentialGrants     []string `json:"credential_grants,omitempty"`
 	MoreCredentialGrants bool     `json:"more_credential_grants,omitempty"`
+}
+
+// AllUsers tells whether its grants let the key read all private files that they reach.
+func (k *Key) AllUsers() bool {
+	grants, _ := dfs.ParseGrants(k.Grants) // the cluster has written them
+	return dfs.PassesAll(grants)
+}
+
+// UnixUser is the user as whom a key reads private files, and who owns what it creates.
+type UnixUser struct {
+	UID    uint32   `json:"uid"`
+	Groups []uint32 `json:"groups,omitempty"` // the first is the primary one; none means that of UID
 }
 
 // Anonymous is the ID of the key whose grants everybody has.
@@ -92,10 +106,16 @@ func (c *Client) change(ctx context.Context, route protocol.Route, body any) (ch
 	return change, err
 }
 
-// AddKey makes a key of ID, Grants and Root, and the directories in which it may write.
+// AddKey makes a key of ID, Grants, Root and Unix, and the directories in which it may write.
 // Errors: client.ErrExists; client.ErrForbidden for a grant that the caller cannot give.
 func (c *Client) AddKey(ctx context.Context, key Key) (Change, error) {
-	return c.change(ctx, protocol.AddKey, protocol.Key{ID: dfs.KeyID(key.ID), Grants: key.Grants, Root: key.Root})
+	return c.change(ctx, protocol.AddKey, protocol.Key{ID: dfs.KeyID(key.ID), Grants: key.Grants, Root: key.Root, Unix: (*dfs.UnixUser)(key.Unix)})
+}
+
+// SetUnixUser gives a key a user ID and groups or, for nil, removes them. It is for admins.
+// Errors: client.ErrNotFound; client.ErrInvalid for the ID 0.
+func (c *Client) SetUnixUser(ctx context.Context, id string, user *UnixUser) (Change, error) {
+	return c.change(ctx, protocol.SetUnixUser, protocol.UnixUserRequest{KeyRequest: protocol.KeyRequest{ID: dfs.KeyID(id)}, Unix: (*dfs.UnixUser)(user)})
 }
 
 // RenewKey gives a key a new secret, and makes the earlier one worthless. Within seconds

@@ -83,7 +83,7 @@ func (t *remote) itemOf(key string, e *client.Entry) *item {
 	return it
 }
 
-func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, _ func(string, error)) error {
+func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, failed func(string, error)) error {
 	stat := t.c.Lstat
 	if follow {
 		stat = t.c.Stat
@@ -97,8 +97,8 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 	}
 	skipped := "/"
 	escaped := make(map[string]string) // the keys of directories, where they differ from their names in the walk
-	for e, err := range t.c.Walk(ctx, t.root, client.WalkOptions{GrantedOnly: t.partial}) {
-		if t.receives && t.partial && errors.Is(err, client.ErrForbidden) { // a policy may allow only uploads, which then replace nothing
+	for e, err := range t.c.Walk(ctx, t.root, client.WalkOptions{GrantedOnly: t.partial, PastClosed: true}) {
+		if t.receives && t.partial && errors.Is(err, client.ErrForbidden) && !entry.Closed { // a policy may allow only uploads, which then replace nothing
 			return nil
 		}
 		if err != nil {
@@ -114,6 +114,8 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 		}
 		if !visit(t.itemOf(key, &e)) && e.IsDir() {
 			skipped = e.Name
+		} else if e.Closed && e.IsDir() {
+			failed(key, e.Refusal())
 		}
 	}
 	return nil
@@ -237,7 +239,7 @@ func (t *remote) differences(it, old *item) posix.Difference {
 
 func (t *remote) stamped(it, old *item) bool {
 	for name, value := range it.stored.All() {
-		if has, _ := old.stored.Get(name); has != value && isOpaque(name) {
+		if has, _ := old.stored.Get(name); has != value && isOpaque(name) && name != dfs.AttrOwnerKey { // the target may have chosen another
 			return false
 		}
 	}

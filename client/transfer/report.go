@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
@@ -36,7 +37,7 @@ func (r *reporter) report(step Step) {
 		r.summary.Bytes += step.Bytes
 	case Failed:
 		r.summary.Failed++
-		r.unsafe = r.unsafe || !errors.As(step.Err, new(isolated)) && !errors.Is(step.Err, posix.ErrNotKept)
+		r.unsafe = r.unsafe || !errors.As(step.Err, new(isolated)) && !errors.Is(step.Err, posix.ErrNotKept) && dfs.ReasonOf(step.Err) != dfs.Closed
 	}
 	if r.callback != nil {
 		r.callback(step)

@@ -87,7 +87,7 @@ func (it *item) attributes(old *item, preserve bool, scope posix.Scope) (_ clien
 // from a snapshot, a removed one would delete again.
 func isOpaque(attribute string) bool {
 	_, extended := posix.XattrOf(attribute)
-	return !extended && !dfs.IsPermission(attribute) && attribute != dfs.AttrTarget && attribute != dfs.AttrLifecycle
+	return !extended && (!dfs.IsPermission(attribute) || attribute == dfs.AttrOwnerKey) && attribute != dfs.AttrTarget && attribute != dfs.AttrLifecycle
 }
 
 // stagingKey is where the successor of an entry is written until it is complete. Every run uses

@@ -6,7 +6,7 @@ import { moment } from './format.js';
 import { applicationKey, showForS3 } from './s3.js';
 import { Pages, after, attempt, has, say, state } from './state.js';
 
-const grantsField = { name: 'grants', label: 'Grants, one per line', rows: 3, required: true, hint: 'Like write:/home/alice. There are read:PATH, add:PATH, write:PATH, own:PATH, backup:PATH, metrics and admin.' };
+const grantsField = { name: 'grants', label: 'Grants, one per line', rows: 3, required: true, hint: 'Like write:/home/alice. There are read:PATH, add:PATH, write:PATH, own:PATH, backup:PATH, all-users, metrics and admin.' };
 const lines = text => text.split('\n').map(line => line.trim()).filter(Boolean);
 
 const fixedChip = grant => h('span.chip.fixed', name(grant)); // of a rule, which `dfs admin oidc` changes

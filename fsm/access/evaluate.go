@@ -32,6 +32,8 @@ type Request struct {
 
 	Above  []Scope       // the buckets that Name is or lies in
 	Inside []*iam.Bucket // those with a deny that a request for Below reaches besides
+
+	Closed error // set by package fsm if the request is refused only because something is private
 }
 
 // Scope is a directory with an owner or settings.

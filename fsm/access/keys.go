@@ -21,11 +21,12 @@ type Key struct {
 	ID         dfs.KeyID
 	Generation uint64 // log index of the entry that brought the secret; 0 for dfs.Anonymous
 	Secret     Sealed
-	Maker      dfs.KeyID   // the owner who made it: it can do no more than that one, and ends with it
-	Root       dfs.Path    // the directory that its holder sees as /
-	Grants     []dfs.Grant // never changed, only replaced
-	Policy     KeyPolicy   // from level 6 on
-	Forms      []KeyForm   // of a restored key, until it is renewed; from level 8 on
+	Maker      dfs.KeyID     // the owner who made it: it can do no more than that one, and ends with it
+	Root       dfs.Path      // the directory that its holder sees as /
+	Grants     []dfs.Grant   // never changed, only replaced
+	Policy     KeyPolicy     // from level 6 on
+	Forms      []KeyForm     // of a restored key, until it is renewed; from level 8 on
+	Unix       *dfs.UnixUser // never changed, only replaced; from level 13 on
 
 	Disabled bool               // with the keys that it has made; from level 8 on
 	User     *dfs.FederatedUser // nobody is told its secret, and rules give its grants; from level 8 on
@@ -169,13 +170,15 @@ func (k *Keys) Change(id dfs.KeyID, revoked, given []dfs.Grant) error {
 func (k *Keys) give(key Key, given []dfs.Grant) error {
 	for _, g := range given {
 		switch {
+		case g == dfs.AllUsers: // only admins give it
 		case key.ID == dfs.Anonymous && g.Right != dfs.RightRead && g.Right != dfs.RightMetrics:
 			return dfs.Errorf(dfs.Invalid, "%s can be granted read:PATH and metrics, and nothing else: whoever changes something needs a key", key.ID)
 		case key.Maker != "" && k.Get(key.Maker).isWorkload() && !k.Get(key.Maker).has(dfs.RightOwn, g.Path):
 			return dfs.Errorf(dfs.Forbidden, "a key that the workload %s makes can have grants only where a rule for its subject gives own, so not %s", key.Maker, g)
 		case key.Maker != "" && (g.Right > dfs.RightWrite || !k.Get(key.Maker).has(dfs.RightOwn, g.Path)):
 			return dfs.Errorf(dfs.Forbidden, "a key that %s makes can have read, add and write where %s has own, so not %s", key.Maker, key.Maker, g)
-		case !slices.Contains(key.Grants, g):
+		}
+		if !slices.Contains(key.Grants, g) {
 			key.Grants = append(key.Grants, g)
 		}
 	}
@@ -186,12 +189,16 @@ func (k *Keys) give(key Key, given []dfs.Grant) error {
 	return nil
 }
 
+// grantsFit does not count dfs.AllUsers, which an upgrade gives to keys that may be full.
 func grantsFit(grants []dfs.Grant) bool {
-	size := 0
+	count, size := 0, 0
 	for _, g := range grants {
-		size += len(g.Path.String())
+		if g != dfs.AllUsers {
+			count++
+			size += len(g.Path.String())
+		}
 	}
-	return len(grants) <= maxGrants && size <= maxGrantBytes
+	return count <= maxGrants && size <= maxGrantBytes
 }
 
 func noKey(id dfs.KeyID) error {

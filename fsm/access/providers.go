@@ -162,7 +162,7 @@ func (k *Keys) ChangeRule(provider string, change Rule, revoke bool) error {
 		}
 	}
 	p.Rules[at].Grants = grants
-	if len(grants) == 0 {
+	if len(grants) == 0 || revoke && slices.Equal(grants, []dfs.Grant{dfs.AllUsers}) { // that alone must let nobody sign in
 		p.Rules = slices.Delete(p.Rules, at, at+1)
 	}
 	if !grantsFit(grants) || k.countRules()-len(old.Rules)+len(p.Rules) > MaxRules {

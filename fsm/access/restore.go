@@ -23,7 +23,7 @@ func (k *Keys) Restore(key Key, policy KeyPolicy) error {
 		if maker := k.Get(key.Maker); maker == nil || maker.Maker != "" {
 			return noKey(key.Maker)
 		}
-		if slices.ContainsFunc(key.Grants, func(g dfs.Grant) bool { return g.Right > dfs.RightWrite }) {
+		if slices.ContainsFunc(key.Grants, func(g dfs.Grant) bool { return g.Right > dfs.RightWrite && g != dfs.AllUsers }) {
 			return dfs.Errorf(dfs.Invalid, "a key that %s has made can have only read, add and write", key.Maker)
 		}
 	}

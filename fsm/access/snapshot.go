@@ -73,6 +73,8 @@ type keyRecord struct {
 	user    dfs.FederatedUser
 	login   int64 // user.LastLogin, in Unix milliseconds
 	policy  policyRecord
+	uid     uint32
+	gids    []uint64
 }
 
 // Code writes the section of the keys, or reads it into Keys that are new.
@@ -83,6 +85,12 @@ func (k *Keys) Code(x *document.Coder) {
 		if key.User != nil {
 			record.user = *key.User
 			record.login = dfs.MillisOf(key.User.LastLogin)
+		}
+		if key.Unix != nil {
+			record.uid = key.Unix.UID
+			for _, gid := range key.Unix.Groups {
+				record.gids = append(record.gids, uint64(gid))
+			}
 		}
 		records = append(records, record)
 	}
@@ -116,6 +124,8 @@ func (k *Keys) Code(x *document.Coder) {
 		document.SomeNumber(x, "earlier_until", &r.EarlierUntil, math.MaxUint64)
 		document.SomeInt(x, "restored_ms", &r.Restored)
 		codeTexts(x, "prepared", "path", &r.prepared)
+		document.SomeNumber(x, "uid", &r.uid, math.MaxUint32)
+		document.SomeNumbers(x, "gids", &r.gids, math.MaxUint32)
 	})
 	for i := 0; i < len(records) && x.Reads() && x.Good(); i++ {
 		if err := k.take(records[i]); err != nil {
@@ -141,6 +151,15 @@ func (k *Keys) take(r keyRecord) (err error) {
 	if r.user.Provider != "" {
 		key.User = new(r.user)
 		key.User.LastLogin = dfs.TimeOfMillis(r.login)
+	}
+	if r.uid != 0 {
+		key.Unix = &dfs.UnixUser{UID: r.uid}
+		for _, gid := range r.gids {
+			key.Unix.Groups = append(key.Unix.Groups, uint32(gid))
+		}
+		if err := key.Unix.Check(); err != nil {
+			return err
+		}
 	}
 	k.policyBytes += key.Policy.bytes()
 	if _, twice := k.byID.Set(key.ID, &key); twice {

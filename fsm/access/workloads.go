@@ -103,7 +103,7 @@ func (k *Keys) IdleWorkloads(clock int64) (idle []*Key) {
 	for _, key := range k.All() {
 		_, signedIn := k.temporary.perKey.Get(key.ID)
 		justRestored := key.Restored != 0 && clock-key.Restored < restoreGrace && workloads < maxWorkloads
-		if key.isWorkload() && !signedIn && !needed[key.ID] && !justRestored && !key.Disabled && key.Policy.Policy == nil {
+		if key.isWorkload() && !signedIn && !needed[key.ID] && !justRestored && !key.Disabled && key.Policy.Policy == nil && key.Unix == nil {
 			idle = append(idle, key)
 		}
 	}

@@ -3,6 +3,7 @@ package event
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/internal/document"
@@ -39,6 +40,9 @@ type Event struct {
 	To   dfs.Path // of a Rename
 	Type Type
 	Tree bool // of a Mkdir: the directory came with content that has no events; of a Rename, and of a Delete from level 10 on: it is a directory
+
+	// The IDs of the innermost private directories above Path and To, or 0; from level 13 on.
+	Private, PrivateTo uint64
 }
 
 func (e *Event) bytes() int { return len(e.Path.String()) + len(e.To.String()) }
@@ -67,19 +71,27 @@ type Feed struct {
 	Forgotten uint64  // index of the last event that is not kept
 	events    []Event // only appended to, so copies share it
 	bytes     int
+	private   int // events in private directories
 }
 
 // Copy returns a Feed that later changes of f do not reach, in O(1).
-func (f *Feed) Copy() Feed { return Feed{f.Forgotten, slices.Clip(f.events), f.bytes} }
+func (f *Feed) Copy() Feed { return Feed{f.Forgotten, slices.Clip(f.events), f.bytes, f.private} }
 
 // Last returns the index of the latest event.
 func (f *Feed) Last() uint64 { return f.Forgotten + uint64(len(f.events)) }
 
+func (e *Event) privateCount() int { return int(min(e.Private|e.PrivateTo, 1)) }
+
+// HasPrivate tells whether any event has happened in a private directory.
+func (f *Feed) HasPrivate() bool { return f.private > 0 }
+
 // Add appends an event.
 func (f *Feed) Add(e Event) {
 	f.events, f.bytes = append(f.events, e), f.bytes+e.bytes()
+	f.private += e.privateCount()
 	for len(f.events) > Max || f.bytes > maxBytes {
 		f.bytes -= f.events[0].bytes()
+		f.private -= f.events[0].privateCount()
 		f.events = f.events[1:]
 		f.Forgotten++
 	}
@@ -118,5 +130,7 @@ func (e *Event) code(x *document.Coder) {
 		document.Path(x, "path", &e.Path)
 		document.Path(x, "to", &e.To)
 		document.SomeBool(x, "tree", &e.Tree)
+		document.SomeNumber(x, "private", &e.Private, math.MaxUint64)
+		document.SomeNumber(x, "private_to", &e.PrivateTo, math.MaxUint64)
 	}
 }

@@ -18,17 +18,17 @@ func TestSeenFrom(t *testing.T) {
 		e    Event
 		want string
 	}{
-		{Event{at("/a/b/c"), at(""), Create, false}, "create /a/b/c  false"},
-		{Event{at("/a/bc"), at(""), Create, false}, ""},
-		{Event{at("/a/b/c"), at("/a/b/d"), Rename, false}, "rename /a/b/c /a/b/d false"},
-		{Event{at("/a/b/c"), at("/secret"), Rename, true}, "delete /a/b/c  false"},
-		{Event{at("/secret"), at("/a/b/c"), Rename, false}, "create /a/b/c  false"},
-		{Event{at("/secret"), at("/a/b/c"), Rename, true}, "mkdir /a/b/c  true"},
-		{Event{at("/a"), at("/secret"), Rename, true}, "delete /a/b  false"},
-		{Event{at("/secret"), at("/a"), Rename, true}, "mkdir /a/b  true"},
-		{Event{at("/a"), at(""), Delete, false}, "delete /a/b  false"},
-		{Event{at("/a"), at(""), Mkdir, true}, "mkdir /a/b  true"},
-		{Event{at("/a"), at(""), Mkdir, false}, ""},
+		{Event{Path: at("/a/b/c"), To: at(""), Type: Create, Tree: false}, "create /a/b/c  false"},
+		{Event{Path: at("/a/bc"), To: at(""), Type: Create, Tree: false}, ""},
+		{Event{Path: at("/a/b/c"), To: at("/a/b/d"), Type: Rename, Tree: false}, "rename /a/b/c /a/b/d false"},
+		{Event{Path: at("/a/b/c"), To: at("/secret"), Type: Rename, Tree: true}, "delete /a/b/c  false"},
+		{Event{Path: at("/secret"), To: at("/a/b/c"), Type: Rename, Tree: false}, "create /a/b/c  false"},
+		{Event{Path: at("/secret"), To: at("/a/b/c"), Type: Rename, Tree: true}, "mkdir /a/b/c  true"},
+		{Event{Path: at("/a"), To: at("/secret"), Type: Rename, Tree: true}, "delete /a/b  false"},
+		{Event{Path: at("/secret"), To: at("/a"), Type: Rename, Tree: true}, "mkdir /a/b  true"},
+		{Event{Path: at("/a"), To: at(""), Type: Delete, Tree: false}, "delete /a/b  false"},
+		{Event{Path: at("/a"), To: at(""), Type: Mkdir, Tree: true}, "mkdir /a/b  true"},
+		{Event{Path: at("/a"), To: at(""), Type: Mkdir, Tree: false}, ""},
 	} {
 		e, seen := test.e.SeenFrom(at("/a/b"))
 		if got := fmt.Sprint(e.Type, e.Path, e.To, e.Tree); seen != (test.want != "") || seen && got != test.want {

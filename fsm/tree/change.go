@@ -120,6 +120,9 @@ func (t *Tree) MakeParents(at Place, now int64, implicit bool) uint64 {
 	for i, name := range at.Missing {
 		// The name is cloned so that its path need not stay in memory.
 		dir := &Inode{ID: t.newInodeID(), Parent: parent, Name: strings.Clone(name), Directory: true, Implicit: implicit, MTime: now, born: t.history.epoch}
+		if t.moment.Owners != nil {
+			attributes[i] = t.moment.Owners.OwnParent(parent, name, attributes[i])
+		}
 		dir.SetAttributes(attributes[i])
 		if t.measured {
 			below = Extent{below.Names - 1, below.Bytes - 1 - uint16(len(name))}

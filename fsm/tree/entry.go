@@ -26,6 +26,7 @@ type Entry struct {
 	Mapped      bool   // it has an extent map, and Chunks counts the extents
 	Holes       int64  // bytes
 	Links       int    // see Inode.Links
+	Closed      bool   // to the reader, who gets only dfs.Attributes.OfStat
 }
 
 // Entry shows the inode as it stands at path.
@@ -72,14 +73,17 @@ func (t *Tree) Names(path dfs.Path, after string, fn func(string, dfs.Attributes
 // ListKeys calls fn with what lies below a directory in the byte order of whole keys, until it
 // returns false. The Name of each entry is its key: the path from the directory on, with a slash
 // behind that of a directory. Keys begin with prefix and come after the key after. When shallow,
-// what lies in a directory that is listed is left out, as with the delimiter "/" of S3.
-func (t *Tree) ListKeys(path dfs.Path, prefix, after string, shallow bool, fn func(Entry) bool) error {
+// what lies in a directory that is listed is left out, as with the delimiter "/" of S3. So is what
+// lies in a directory that enters, unless nil, refuses.
+func (t *Tree) ListKeys(path dfs.Path, prefix, after string, shallow bool, enters func(dir *Inode) bool, fn func(Entry) bool) error {
 	dir, err := t.ResolveDirectory(path)
 	if err != nil {
 		return err
 	}
 	above := strings.TrimSuffix(path.String(), "/") + "/"
-	deep := func(key string) bool { return !shallow || strings.HasPrefix(prefix, key) }
+	deep := func(key string, dir *Inode) bool {
+		return (!shallow || strings.HasPrefix(prefix, key)) && (enters == nil || enters(dir))
+	}
 	t.Keys(dir, max(prefix, after+"\x00"), deep, func(key string, r Ref) bool {
 		entry := r.Entry(above + strings.TrimSuffix(key, "/"))
 		entry.Name = key

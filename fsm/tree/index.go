@@ -11,14 +11,15 @@ import (
 // index holds the present inodes, and finds them by parent and name, and directories also by ID.
 // It knows nothing of snapshots, totals or chunk references.
 type index struct {
-	inodes    ordered.Set[*Inode]         // by parent and name: a listing is a range
-	dirs      ordered.Map[uint64, *Inode] // directories by their own ID, to walk up
-	subdirs   ordered.Map[uint64, int]    // how many each directory has
-	byKey     keyIndex
-	keys      *sync.Pool // inodes to search with
-	nameBytes int64      // of all inodes
-	rareBytes int64      // of memory that their attributes and lists of chunks take
-	measured  bool       // directories know their extent
+	inodes     ordered.Set[*Inode]         // by parent and name: a listing is a range
+	dirs       ordered.Map[uint64, *Inode] // directories by their own ID, to walk up
+	subdirs    ordered.Map[uint64, int]    // how many each directory has
+	byKey      keyIndex
+	keys       *sync.Pool // inodes to search with
+	nameBytes  int64      // of all inodes
+	rareBytes  int64      // of memory that their attributes and lists of chunks take
+	measured   bool       // directories know their extent
+	hadPrivate bool       // see Tree.MayHoldPrivate
 }
 
 func newIndex() index {
@@ -142,6 +143,7 @@ func (ix *index) Put(n *Inode) {
 		ix.countSubdirectory(n, 1)
 	}
 	ix.byKey.add(n)
+	ix.notePrivate(n)
 	if n.Directory {
 		ix.dirs.Set(n.ID, n)
 	}
@@ -164,7 +166,10 @@ func (ix *index) drop(n *Inode) {
 
 func (ix *index) dropDirectory(id uint64) { ix.dirs.Delete(id) }
 
-func (ix *index) setRoot(n *Inode) { ix.dirs.Set(Root, n) }
+func (ix *index) setRoot(n *Inode) {
+	ix.dirs.Set(Root, n)
+	ix.notePrivate(n)
+}
 
 // load is add for the inodes of a snapshot of the state, which come in order.
 func (ix *index) load(n *Inode) (twice bool) {
@@ -175,6 +180,7 @@ func (ix *index) load(n *Inode) (twice bool) {
 	ix.nameBytes += int64(len(n.Name))
 	ix.rareBytes += n.weight()
 	ix.byKey.add(n)
+	ix.notePrivate(n)
 	if n.Directory {
 		ix.dirs.Set(n.ID, n)
 	}

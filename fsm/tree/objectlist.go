@@ -1,6 +1,7 @@
 package tree
 
 import (
+	"cmp"
 	"math"
 	"strings"
 
@@ -28,6 +29,8 @@ type ObjectQuery struct {
 	Prefix, Delimiter string
 	Versions          bool // also noncurrent versions and delete markers
 	After             ObjectCursor
+	// Closed, unless nil, returns the key of a directory above a key whose content is left out, or "".
+	Closed func(key string) string
 }
 
 const (
@@ -119,7 +122,7 @@ func (l *objectListing) pass(top *Inode) {
 		}
 		return going
 	}
-	deep := func(key string) bool { return key != dfs.MultipartDir+"/" && key+aboveUTF8 != l.from }
+	deep := func(key string, _ *Inode) bool { return key != dfs.MultipartDir+"/" && key+aboveUTF8 != l.from }
 	walk := keyWalk{t: l.t, from: l.from, deep: deep, byKey: true, fn: func(key string, r Ref) bool {
 		going = versionsBelow(key) && (key < l.from || r.Directory && key == dfs.MultipartDir+"/" || l.visit(key, r.Inode))
 		return going
@@ -134,6 +137,12 @@ func (l *objectListing) visit(key string, n *Inode) bool {
 		return false
 	}
 	common := dfs.CommonPrefix(key, l.q.Prefix, l.q.Delimiter)
+	if l.q.Closed != nil {
+		if dir := l.q.Closed(key); dir != "" && len(cmp.Or(common, key)) > len(dir) {
+			l.from, l.again = dir+aboveUTF8, true
+			return false
+		}
+	}
 	switch {
 	case n.Symlink, n.IsSpecial() && (!l.q.Versions || l.bucket == nil), common == "" && n.Directory && !l.t.standsForKey(n, l.bucket, l.above+key):
 		if l.skipped++; l.skipped > maxSkipped && common == "" {

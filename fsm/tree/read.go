@@ -99,14 +99,14 @@ func (t *Tree) List(dir Ref, after string, fn func(Ref) bool) {
 //
 // That order differs from the order of names only in that directory "a" comes after "a-b" and
 // "a.txt". So directories wait on a stack until a name comes that sorts behind them.
-func (t *Tree) Keys(dir Ref, from string, deep func(key string) bool, fn func(key string, r Ref) bool) {
+func (t *Tree) Keys(dir Ref, from string, deep func(key string, dir *Inode) bool, fn func(key string, r Ref) bool) {
 	(&keyWalk{t: t, from: from, deep: deep, fn: fn}).directory(dir, "")
 }
 
 type keyWalk struct {
 	t     *Tree
 	from  string
-	deep  func(key string) bool
+	deep  func(key string, dir *Inode) bool
 	fn    func(string, Ref) bool
 	byKey bool // aliases come under their keys; only in the present
 }
@@ -182,7 +182,7 @@ func (w *keyWalk) visit(r Ref, key string) bool {
 	if key >= w.from && !w.fn(key, r) {
 		return false
 	}
-	return !r.Directory || !w.deep(key) || key < w.from && !strings.HasPrefix(w.from, key) || w.directory(r, key)
+	return !r.Directory || !w.deep(key, r.Inode) || key < w.from && !strings.HasPrefix(w.from, key) || w.directory(r, key)
 }
 
 // Holding is a file that holds its chunks.

@@ -20,6 +20,7 @@ type Change struct {
 type Moment struct {
 	Clock   int64
 	Changes *[]Change
+	Owners  Owners // nil for none
 }
 
 // At sets the Moment of the changes that follow.

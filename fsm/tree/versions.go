@@ -296,10 +296,7 @@ func (t *Tree) ReleaseKey(s *Slot, keepVersion bool, now int64) {
 	if keepVersion && s.bucket != nil {
 		t.archive(s.bucket, dir, now)
 	}
-	changed := *dir
-	changed.Implicit = true
-	changed.SetAttributes("")
-	t.Modify(dir, &changed)
+	t.Modify(dir, t.Implied(dir))
 	s.Current = nil
 }
 

@@ -57,6 +57,9 @@ type ArchivedAccess struct {
 	Webhooks    []ArchivedWebhook    `json:"webhooks,omitempty"`
 	Providers   []ArchivedProvider   `json:"providers,omitempty"`
 	Lost        []string             `json:"lost,omitempty"` // those whose secret the cluster cannot unseal
+
+	// Private says that the cluster enforced private files. Otherwise its keys and rules need AllUsers.
+	Private bool `json:"private_files,omitempty"`
 }
 
 // ArchivedKey is the key of a user.
@@ -73,6 +76,7 @@ type ArchivedKey struct {
 
 	Disabled bool           `json:"disabled,omitempty"`
 	User     *FederatedUser `json:"user,omitempty"` // such a key has no texts, and its grants come from rules
+	Unix     *UnixUser      `json:"unix,omitempty"`
 }
 
 // ArchivedProvider is an identity provider with its client secret and its rules.

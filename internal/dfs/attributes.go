@@ -21,7 +21,7 @@ const (
 
 // Attributes with a meaning. All other names are the user's.
 const (
-	AttrMode   = "mode"    // permission bits in octal; kept, never enforced
+	AttrMode   = "mode"    // permission bits in octal; see Attributes.Private
 	AttrMTime  = "mtime"   // RFC 3339; shown in place of the time of the commit
 	AttrTarget = "symlink" // where a symbolic link leads; nobody can set or remove it
 	AttrCORS   = "s3-cors" // of a bucket: which web pages may use it, as XML

@@ -30,14 +30,14 @@ func (a Attributes) withoutPOSIX() map[string]string {
 		if namespace, _, dotted := strings.Cut(name, "."); dotted && name != AttrNode {
 			return slices.Contains([]string{"posix", "user", "system", "security", "trusted"}, namespace)
 		}
-		return slices.Contains([]string{AttrMode, AttrUID, AttrGID, AttrMTime}, name)
+		return slices.Contains([]string{AttrMode, AttrUID, AttrGID, AttrOwnerKey, AttrMTime}, name)
 	})
 	return rest
 }
 
 // IsPermission tells whether an attribute is the owner, the group, the mode or a POSIX ACL.
 func IsPermission(name string) bool {
-	return name == AttrMode || name == AttrUID || name == AttrGID || name == AttrAccessACL || name == AttrDefaultACL
+	return name == AttrMode || name == AttrUID || name == AttrGID || name == AttrOwnerKey || name == AttrAccessACL || name == AttrDefaultACL
 }
 
 // HasPermissions is false for what has come through S3 or a plain upload.
@@ -52,7 +52,16 @@ func (a Attributes) HasPermissions() bool {
 
 // Permissions returns the owner, group, mode and POSIX ACLs, and the long form of the name.
 func (a Attributes) Permissions() Attributes {
-	return a.only(func(name string) bool { return IsPermission(name) || strings.HasPrefix(name, AttrLongNamePrefix) })
+	return a.only(isOfParent)
+}
+
+func isOfParent(name string) bool {
+	return IsPermission(name) || strings.HasPrefix(name, AttrLongNamePrefix)
+}
+
+// WithoutPermissions returns all but the owner, the group, the mode and POSIX ACLs.
+func (a Attributes) WithoutPermissions() Attributes {
+	return a.only(func(name string) bool { return !IsPermission(name) })
 }
 
 // OfParent returns what a directory gets when a restore makes it again for something that lay in it:
@@ -72,7 +81,7 @@ func IsXattrClass(class string) bool {
 // ClosedParent takes the place of OfParent if the directory is unknown. It lets in only
 // the owner of a, which is what the restore brings.
 func (a Attributes) ClosedParent() Attributes {
-	owner := a.only(func(name string) bool { return name == AttrUID || name == AttrGID })
+	owner := a.only(func(name string) bool { return name == AttrUID || name == AttrGID || name == AttrOwnerKey })
 	const closed Attributes = AttrMode + "\x00700\x00"
 	if both, err := closed.Change(owner, nil); err == nil {
 		return both

@@ -1,6 +1,9 @@
 package dfs
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Right is what a key may do. The numbers lie in the log.
 type Right uint8
@@ -18,16 +21,36 @@ const (
 
 	RightBackupAll  Right = 9  // backup, and no bucket policy denies its reads
 	RightBackupKeys Right = 10 // export all keys, credentials and webhooks with their secrets
+	RightAllUsers   Right = 11 // nothing private is closed to it, where its other grants reach
 )
 
 // rightNames are the rights as people write them.
 var rightNames = [...]string{
 	RightRead: "read", RightAdd: "add", RightWrite: "write", RightOwn: "own", RightMetrics: "metrics", RightAdmin: "admin",
 	RightBackup: "backup", RightBuckets: "buckets", RightBackupAll: "backup-all", RightBackupKeys: "backup-keys",
+	RightAllUsers: "all-users",
 }
 
 // LastRight is the highest of the rights.
-const LastRight = RightBackupKeys
+const LastRight = RightAllUsers
+
+// AllUsers is the grant of RightAllUsers.
+var AllUsers = Grant{RightAllUsers, Root}
+
+// PassesAll tells whether nothing private is closed to a key with these grants.
+func PassesAll(grants []Grant) bool {
+	return slices.ContainsFunc(grants, func(g Grant) bool {
+		return g.Right == RightAllUsers || g.Right == RightAdmin || g.Right == RightBackup || g.Right == RightBackupAll
+	})
+}
+
+// NeedsAllUsers tells whether a key from before private files would lose access without AllUsers.
+func NeedsAllUsers(id KeyID, grants []string) bool {
+	if id == Anonymous {
+		return slices.ContainsFunc(grants, func(g string) bool { return strings.HasPrefix(g, "read:") })
+	}
+	return !slices.Contains(grants, RightAdmin.String()) && (id != SFTPHostKey || len(grants) > 0)
+}
 
 // String returns the word for the right.
 func (r Right) String() string {
@@ -75,7 +98,7 @@ func (g Grant) Includes(other Grant) bool {
 }
 
 // ParseGrant accepts "read:/path", "add:/path", "write:/path", "own:/path", "backup:/path",
-// "backup-all:/path", "buckets:/path", "backup-keys", "metrics" and "admin".
+// "backup-all:/path", "buckets:/path", "backup-keys", "all-users", "metrics" and "admin".
 func ParseGrant(text string) (Grant, error) {
 	name, path, hasPath := strings.Cut(text, ":")
 	for i, known := range rightNames {
@@ -95,7 +118,7 @@ func ParseGrant(text string) (Grant, error) {
 		below, err := ParsePath(path)
 		return Grant{right, below}, err
 	}
-	return Grant{}, Errorf(Invalid, "%.80q is not a grant: write read:/path, add:/path, write:/path, own:/path, backup:/path, backup-all:/path, buckets:/path, backup-keys, metrics or admin", text)
+	return Grant{}, Errorf(Invalid, "%.80q is not a grant: write read:/path, add:/path, write:/path, own:/path, backup:/path, backup-all:/path, buckets:/path, backup-keys, all-users, metrics or admin", text)
 }
 
 // ParseGrants is ParseGrant for each text.

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Attributes that a mount shows in stat(2). Like AttrMode they are stored and never enforced.
+// Attributes that a mount shows in stat(2).
 const (
 	AttrUID   = "uid"         // the owner, in decimal
 	AttrGID   = "gid"         // the group, in decimal

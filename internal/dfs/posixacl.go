@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// POSIX ACLs, in the form of PosixACL.String. Only mounts enforce them.
+// POSIX ACLs, in the form of PosixACL.String. Mounts enforce them, and the NameNodes for what is private.
 //
 // With an access ACL, stat(2) shows the mask as the group bits. AttrMode does not: it stores what the
 // owning group really may do, so a client that knows only modes never opens a file to its group.

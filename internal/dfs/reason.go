@@ -14,6 +14,9 @@ const (
 	// the path may be missing or hidden.
 	Absent Reason = "absent"
 
+	// Closed is of Forbidden: grants allow the request, and something private is in its way.
+	Closed Reason = "closed"
+
 	VersionsCount   Reason = "versions_count"    // of OverQuota: the directory has noncurrent versions
 	UploadsCount    Reason = "uploads_count"     // of OverQuota: multipart uploads to the directory are counted
 	RestoreTooLarge Reason = "restore_too_large" // of OverQuota: a restore would not fit, and has not begun

@@ -13,6 +13,8 @@ type Key struct {
 	ID     dfs.KeyID `json:"id" dfs:"required"`
 	Grants []string  `json:"grants,omitempty" dfs:"max=64"` // like "write:/home/alice"
 	Root   string    `json:"root,omitempty"`                // the directory that the holder sees as /
+
+	Unix *dfs.UnixUser `json:"unix,omitempty"`
 }
 
 // ListedKey is a key as GET /keys shows it.
@@ -57,6 +59,12 @@ type GrantsRequest struct {
 	KeyRequest
 	Grant  []string `json:"grant,omitempty" dfs:"max=64"`
 	Revoke []string `json:"revoke,omitempty" dfs:"max=64"`
+}
+
+// UnixUserRequest gives a key a user ID and groups or, without Unix, removes them.
+type UnixUserRequest struct {
+	KeyRequest
+	Unix *dfs.UnixUser `json:"unix,omitempty"`
 }
 
 // AccessReply answers a change of who may do what.

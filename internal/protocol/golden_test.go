@@ -40,7 +40,7 @@ var sent = []any{
 	protocol.UnreachableRequest{}, protocol.UpgradeReply{}, protocol.AcceptClockReply{}, protocol.AnnounceReply{}, protocol.ReleaseGarbageReply{},
 	protocol.ConfigRequest{}, protocol.ConfigReply{},
 	protocol.LevelReply{}, protocol.Bucket{}, protocol.DeleteObjectRequest{}, protocol.UpdateObjectRequest{}, protocol.ObjectReply{}, protocol.ObjectPage{},
-	protocol.Holders{}, protocol.Key{}, protocol.KeysReply{}, protocol.WhoamiReply{}, protocol.KeyRequest{}, protocol.GrantsRequest{},
+	protocol.Holders{}, protocol.Key{}, protocol.KeysReply{}, protocol.WhoamiReply{}, protocol.KeyRequest{}, protocol.GrantsRequest{}, protocol.UnixUserRequest{},
 	protocol.AccessReply{}, protocol.EnrollRequest{}, protocol.EnrollReply{}, protocol.NodeKeyRequest{}, protocol.SecretRequest{},
 	protocol.SecurityReply{},
 	protocol.DeleteRequest{}, protocol.CopyRequest{}, protocol.CopyReply{}, protocol.AttributesRequest{}, protocol.SymlinkRequest{},

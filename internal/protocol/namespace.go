@@ -164,6 +164,7 @@ type Entry struct {
 	Version     uint64         `json:"version,omitempty"`
 	Attributes  dfs.Attributes `json:"attributes,omitzero"`
 	Implicit    bool           `json:"implicit,omitempty"`
+	Closed      bool           `json:"closed,omitempty"` // it is private, and the caller does not pass it
 	Edited
 }
 

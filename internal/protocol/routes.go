@@ -181,6 +181,7 @@ var (
 	AddKey       = add(Route{post, "/keys", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
 	RenewKey     = add(Route{post, "/keys/renew", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
 	RemoveKey    = add(Route{post, "/keys/remove", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
+	SetUnixUser  = add(Route{post, "/keys/unix", nameNode, Admin, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
 	ChangeGrants = add(Route{post, "/keys/grants", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})
 
 	DisableKey     = add(Route{post, "/keys/disable", nameNode, Own, LeaderOnly, WaitingClass, smallBody, usualAnswer, noQuery, Slow})

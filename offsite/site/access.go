@@ -36,10 +36,22 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 			failed(dfs.Errorf(dfs.CodeOf(err), "%s %.128q is not restored: %w", what, name, err))
 		}
 	}
+	var level protocol.LevelReply
+	if err := call(ctx, d.Client, protocol.GetLevel, leader.Call{Out: &level}); err != nil {
+		return err
+	}
+	// The private files of an older archive name no key. Below that level, finalizing gives the grant.
+	upgrades := !point.Access.Private && level.Level >= dfs.Level012
 	makersFirst := func(a, b dfs.ArchivedKey) int { return cmp.Compare(a.Maker, b.Maker) }
 	missingUser := make(map[string]dfs.KeyID) // by provider
 	for _, key := range slices.SortedStableFunc(slices.Values(point.Access.Keys), makersFirst) {
+		if upgrades && key.User == nil && dfs.NeedsAllUsers(key.ID, key.Grants) {
+			key.Grants = append(slices.Clip(key.Grants), dfs.AllUsers.String())
+		}
 		err := r.key(ctx, key)
+		if err == nil && key.Unix != nil {
+			err = r.unixUser(ctx, key)
+		}
 		r.restored[key.ID] = err == nil
 		note("key", string(key.ID), err)
 		if err != nil && key.User != nil {
@@ -53,7 +65,7 @@ func (d *Destination) restoreAccess(ctx context.Context, point *archive.Point, f
 			note("identity provider", p.Name, dfs.Errorf(dfs.NotFound, "its user %.80q is not restored, and could sign in without their restrictions; fix that, and repeat the restore", user))
 			continue
 		}
-		note("identity provider", p.Name, r.provider(ctx, p))
+		note("identity provider", p.Name, r.provider(ctx, p, upgrades))
 	}
 	for _, pair := range point.Access.Credentials {
 		note("S3 credential", pair.ID, r.credential(ctx, pair))
@@ -101,8 +113,21 @@ func (r *accessRestore) key(ctx context.Context, key dfs.ArchivedKey) error {
 	return r.namesake(ctx, key)
 }
 
+// unixUser gives a restored key its IDs, unless it has some.
+func (r *accessRestore) unixUser(ctx context.Context, key dfs.ArchivedKey) (err error) {
+	if r.keys == nil { // those that are restored later have none
+		if r.keys, err = r.admin.Keys(ctx); err != nil {
+			return err
+		}
+	}
+	if !slices.ContainsFunc(r.keys, func(k admin.Key) bool { return k.ID == string(key.ID) && k.Unix != nil }) {
+		_, err = r.admin.SetUnixUser(ctx, string(key.ID), (*admin.UnixUser)(key.Unix))
+	}
+	return err
+}
+
 // provider adds one that is missing, and the rules that it lacks, so that a restore can be repeated.
-func (r *accessRestore) provider(ctx context.Context, p dfs.ArchivedProvider) error {
+func (r *accessRestore) provider(ctx context.Context, p dfs.ArchivedProvider, allUsers bool) error {
 	present, err := r.admin.Providers(ctx)
 	if err != nil {
 		return err
@@ -115,7 +140,11 @@ func (r *accessRestore) provider(ctx context.Context, p dfs.ArchivedProvider) er
 		err = dfs.Errorf(dfs.Exists, "the cluster has a provider of this name with another issuer; remove that, and repeat the restore")
 	}
 	for i := 0; i < len(p.Rules) && err == nil; i++ {
-		_, err = r.admin.GrantRule(ctx, p.Name, admin.Rule(p.Rules[i]))
+		rule := admin.Rule(p.Rules[i])
+		if allUsers {
+			rule.Grants = append(slices.Clip(rule.Grants), dfs.AllUsers.String())
+		}
+		_, err = r.admin.GrantRule(ctx, p.Name, rule)
 	}
 	return err
 }

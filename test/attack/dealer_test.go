@@ -250,6 +250,8 @@ func (d *dealer) body(route protocol.Route) any {
 		return map[string]any{"id": d.of("alice", "anonymous"), "grants": []string{"write:" + d.path()}, "root": d.path()}
 	case protocol.RenewKey, protocol.RemoveKey:
 		return map[string]any{"id": d.of("alice", "anonymous")}
+	case protocol.SetUnixUser:
+		return map[string]any{"id": d.of("alice", "anonymous"), "unix": map[string]any{"uid": d.IntN(3), "groups": []int{d.IntN(3)}}}
 	case protocol.ChangeGrants:
 		return map[string]any{"id": d.of("alice", "anonymous"), d.of("grant", "revoke"): []string{"read:" + d.path()}}
 	case protocol.Enroll:

@@ -51,12 +51,24 @@ type Record struct {
 	Above   []access.Scope // the directories with settings that the object lay in
 	Keys    *access.Keys
 	newKeys bool // the record before it has others
+
+	Guards      []Guard        // the private directories that it lay in
+	Permissions dfs.Attributes // of the object, if it was private
+}
+
+// Guard is a private directory above a Record.
+type Guard struct {
+	Length      int // of its path; 0 for the root
+	Permissions dfs.Attributes
 }
 
 // Bytes returns about how much memory the record takes.
 func (r *Record) Bytes() int {
 	const scopeBytes = 32
-	bytes := recordBytes + r.bytes() + len(r.Tags) + scopeBytes*len(r.Above)
+	bytes := recordBytes + r.bytes() + len(r.Tags) + scopeBytes*len(r.Above) + len(r.Permissions)
+	for _, g := range r.Guards {
+		bytes += scopeBytes + len(g.Permissions)
+	}
 	if r.newKeys {
 		bytes += keysBytes
 	}

@@ -51,10 +51,11 @@ func newSubtree(index uint64) subtree {
 	return subtree{index: index, inodes: make(map[uint64]client.Inode), dirs: make(map[uint64]*directory), listing: make(map[uint64]*filling)}
 }
 
-// inode returns nothing for a file with hard links, which others may change under another name.
+// inode returns nothing for a file with hard links, which others may change under another name, nor for
+// one that is closed: the cluster refuses what is asked of that.
 func (s *subtree) inode(id uint64) (client.Inode, bool) {
 	info, known := s.inodes[id]
-	return info, known && info.Links == 0
+	return info, known && info.Links == 0 && !info.Closed
 }
 
 // find tells what a Ref leads to: an inode, errNoName, or, with neither, that the cluster must be asked.

@@ -24,6 +24,8 @@ type watcher struct {
 	call  *calls.Call
 	dir   dfs.Path
 	index uint64
+
+	guarded bool // something may be closed to the caller
 }
 
 // watch begins behind the index that the caller names, or else now. Resumed says which.
@@ -46,6 +48,7 @@ func (n *Namespace) watch(c *calls.Call) (w *watcher, resumed bool, err error) {
 func (w *watcher) unread() (events []event.Event, err error) {
 	err = w.n.State.ReadAs(w.call.By, func(v fsm.View, s *fsm.State) (err error) {
 		events, err = s.Events().Since(w.index, event.Max)
+		w.guarded = v.Guarded()
 		return cmp.Or(v.DemandListing(w.dir, "", false), err)
 	})
 	return events, err
@@ -56,7 +59,10 @@ func (w *watcher) take(ctx context.Context, events []event.Event) (protocol.Even
 	page, size := protocol.EventPage{Events: []protocol.Event{}}, 0
 	for ; len(events) > 0 && size < shortPage; events = events[1:] {
 		w.index++
-		e, seen := events[0].SeenFrom(w.dir)
+		e, seen, err := w.see(events[0])
+		if err != nil {
+			return page, err
+		}
 		if !seen {
 			continue
 		}
@@ -66,6 +72,20 @@ func (w *watcher) take(ctx context.Context, events []event.Event) (protocol.Even
 	}
 	page.Index = w.index
 	return page, w.call.Account.Take(ctx, 2*int64(size))
+}
+
+// see returns an event as the watcher may know it, and whether that is anything.
+func (w *watcher) see(whole event.Event) (e event.Event, seen bool, err error) {
+	if e, seen = whole.SeenFrom(w.dir); !seen || !w.guarded {
+		return e, seen, nil
+	}
+	err = w.n.State.ReadAs(w.call.By, func(v fsm.View, _ *fsm.State) error {
+		if e, seen = v.Watched(w.dir, whole); seen {
+			e, seen = e.SeenFrom(w.dir)
+		}
+		return nil
+	})
+	return e, seen, err
 }
 
 // next waits for events, eventWait at most.

@@ -137,7 +137,7 @@ func (n *Namespace) statAll(c *calls.Call, items []calls.Item[string, protocol.E
 	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
 		for i := range items {
 			items[i].Answer, items[i].Err = statIn(v, &items[i].Call, *items[i].Question, 0)
-			if len(items[i].Answer.Attributes) > batchAttributes {
+			if len(items[i].Answer.Attributes) > batchAttributes || items[i].Answer.Closed {
 				items[i].Err = frame.ErrAlone
 			}
 		}
@@ -159,6 +159,7 @@ func entryOf(e fsm.Entry) protocol.Entry {
 	entry := protocol.Entry{
 		Name: e.Name, Path: e.Path, Type: protocol.TypeFile, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode,
 		Attributes: e.Attributes, Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: e.Chunks, Implicit: e.Implicit,
+		Closed: e.Closed,
 	}
 	entry.Version, entry.Edited = versionsOf(&e)
 	if e.Directory {
@@ -211,7 +212,7 @@ func (n *Namespace) listAll(c *calls.Call, items []calls.Item[frame.Page, protoc
 		c.Account.Give(c.Account.Used() - charged) // that was a guess
 		c.Account.Owe(sizeOf(entries))
 		left -= sizeOf(entries)
-		item.Err, item.Answer.Entries = err, make([]protocol.Entry, len(entries))
+		item.Err, item.Answer.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
 		for j, entry := range entries {
 			entry.Path = c.Shown(entry.Path)
 			item.Answer.Entries[j] = entryOf(entry)
@@ -219,6 +220,14 @@ func (n *Namespace) listAll(c *calls.Call, items []calls.Item[frame.Page, protoc
 		if more {
 			item.Answer.Cursor = entries[len(entries)-1].Name
 		}
+	}
+	return nil
+}
+
+// aloneIfClosed leaves a page with a closed entry to a plain call: a batch has no field for that.
+func aloneIfClosed(entries []fsm.Entry) error {
+	if slices.ContainsFunc(entries, func(e fsm.Entry) bool { return e.Closed }) {
+		return frame.ErrAlone
 	}
 	return nil
 }

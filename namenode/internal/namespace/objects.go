@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -194,6 +195,9 @@ func (n *Namespace) listObjectPages(c *calls.Call, items []calls.Item[frame.Obje
 		item, size := &items[i], int64(0)
 		if item.Err = frame.ErrAlone; used < objectPage {
 			item.Answer, size, item.Err = n.objectPage(&item.Call, item.Question)
+		}
+		if slices.ContainsFunc(item.Answer.Objects, func(o protocol.Object) bool { return o.Closed }) {
+			item.Err = frame.ErrAlone
 		}
 		used += size
 	}

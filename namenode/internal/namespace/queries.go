@@ -91,7 +91,7 @@ func (n *Namespace) listTrees(c *calls.Call, items []calls.Item[frame.Keys, prot
 		}
 		entries, more, err := n.keys(c, path, *item.Question)
 		left -= sizeOf(entries)
-		item.Err, item.Answer.Entries = err, make([]protocol.Entry, len(entries))
+		item.Err, item.Answer.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
 		for j, entry := range entries {
 			item.Answer.Entries[j] = entryOf(entry)
 		}
@@ -131,7 +131,7 @@ func (n *Namespace) listTrash(c *calls.Call) (calls.Reply, error) {
 		seen, size := 0, 0
 		s.TrashAfter(c.Query.Get(protocol.QueryCursor), func(item *fsm.Trashed) bool {
 			if item.Path.Within(path) && v.OwnsTrashed(&item.Trashed) && (all || item.Key == v.Key()) {
-				shown := n.trashed(c, s, item)
+				shown := n.trashed(c, v, item)
 				answer.Items = append(answer.Items, shown)
 				size += entryBytes + len(item.Entry.Path) + len(shown.SnapshotNames)
 			}
@@ -148,7 +148,7 @@ func (n *Namespace) listTrash(c *calls.Call) (calls.Reply, error) {
 // namedSnapshots is how many of its snapshots an item of the trash names.
 const namedSnapshots = 5
 
-func (n *Namespace) trashed(c *calls.Call, s *fsm.State, item *fsm.Trashed) protocol.Trashed {
+func (n *Namespace) trashed(c *calls.Call, v fsm.View, item *fsm.Trashed) protocol.Trashed {
 	shown := protocol.Trashed{
 		ID: item.ID, Path: c.Shown(item.Entry.Path), Type: entryOf(item.Entry).Type, Key: string(item.Key), Deleted: time.UnixMilli(item.Deleted).UTC(),
 		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots,
@@ -157,7 +157,7 @@ func (n *Namespace) trashed(c *calls.Call, s *fsm.State, item *fsm.Trashed) prot
 		settings := n.Settings()
 		shown.Expires = settings.SparedTrash.Expires(shown.Deleted, settings.TrashExpiry)
 	} else {
-		shown.SnapshotNames = strings.Join(s.TrashedSnapshots(item.ID, namedSnapshots), ", ")
+		shown.SnapshotNames = strings.Join(v.TrashedSnapshots(item.ID, namedSnapshots), ", ")
 	}
 	return shown
 }
@@ -171,7 +171,7 @@ func (n *Namespace) listLocks(c *calls.Call) (calls.Reply, error) {
 	var holders []protocol.LockHolder // of each that is found
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		for l := range s.Leases {
-			if l.Overlaps(path, true) && (v.May(dfs.RightRead, path) || v.May(dfs.RightRead, l.Path)) {
+			if l.Overlaps(path, true) && (v.May(dfs.RightRead, path) || v.May(dfs.RightRead, l.Path)) && v.Sees(path, l.Path) {
 				found = append(found, l)
 				holders = append(holders, protocol.LockHolder{Label: l.Owner})
 			}

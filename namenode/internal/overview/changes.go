@@ -44,6 +44,7 @@ var changes = []change{
 	{protocol.RenewKey, "renewed the key #"},
 	{protocol.RemoveKey, "removed the key #"},
 	{protocol.ChangeGrants, "changed the grants of the key #"},
+	{protocol.SetUnixUser, "changed the user ID or the groups of the key #"},
 	{protocol.DisableKey, "disabled the key #"},
 	{protocol.EnableKey, "enabled the key #"},
 	{protocol.SetProvider, "configured the identity provider #"},

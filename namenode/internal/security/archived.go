@@ -27,19 +27,20 @@ func (s *Security) unsealAll(c *calls.Call) (calls.Reply, error) {
 	var credentials []*access.Credential
 	var webhooks []fsm.Webhook
 	var providers []*access.Provider
+	var level uint64
 	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
 		if !v.Anywhere(dfs.RightBackupKeys) {
 			return dfs.Errorf(dfs.Forbidden, "key %s may not export keys; it needs the grant %s", v.Key(), dfs.RightBackupKeys)
 		}
 		keys, credentials, webhooks = state.Keys(), state.Credentials(), state.Webhooks()
-		providers = state.Providers()
+		providers, level = state.Providers(), state.Level()
 		return nil
 	})
 	if err != nil {
 		return calls.Reply{}, err
 	}
 	k := s.Guard.Keyring()
-	all := dfs.ArchivedAccess{Keys: []dfs.ArchivedKey{}}
+	all := dfs.ArchivedAccess{Keys: []dfs.ArchivedKey{}, Private: level >= dfs.Level012}
 	for _, key := range keys {
 		texts := textsOf(k, key)
 		if texts == nil && key.ID != dfs.Anonymous && key.User == nil {
@@ -48,7 +49,7 @@ func (s *Security) unsealAll(c *calls.Call) (calls.Reply, error) {
 		}
 		all.Keys = append(all.Keys, dfs.ArchivedKey{
 			ID: key.ID, Texts: texts[:min(len(texts), access.MaxKeyForms)], Maker: key.Maker, Root: key.Root.String(), Grants: dfs.FormatGrants(key.Grants),
-			Policy: key.Policy.Policy.String(), Buckets: key.Policy.Root.String(), Disabled: key.Disabled, User: key.User,
+			Policy: key.Policy.Policy.String(), Buckets: key.Policy.Root.String(), Disabled: key.Disabled, User: key.User, Unix: key.Unix,
 		})
 	}
 	for _, pair := range credentials {

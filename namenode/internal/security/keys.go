@@ -13,7 +13,7 @@ import (
 )
 
 func shown(key *access.Key) protocol.Key {
-	return protocol.Key{ID: key.ID, Grants: dfs.FormatGrants(key.Grants), Root: key.Root.String()}
+	return protocol.Key{ID: key.ID, Grants: dfs.FormatGrants(key.Grants), Root: key.Root.String(), Unix: key.Unix}
 }
 
 func (s *Security) whoami(c *calls.Call) (calls.Reply, error) {
@@ -129,7 +129,12 @@ func (s *Security) addKey(c *calls.Call) (calls.Reply, error) {
 	if err := cmp.Or(badRoot, badGrant, err); err != nil {
 		return calls.Reply{}, err
 	}
-	result, err := s.State.Propose(c.Context(), &fsm.AddKey{ID: request.ID, Secret: sealed, Root: root, Grants: grants}, c.Asked())
+	key := &fsm.AddKey{ID: request.ID, Secret: sealed, Root: root, Grants: grants}
+	var command fsm.Command = key
+	if request.Unix != nil {
+		command = &fsm.SetUnixUser{ID: request.ID, User: withPrimaryGroup(request.Unix), New: key}
+	}
+	result, err := s.State.Propose(c.Context(), command, c.Asked())
 	if err != nil {
 		return calls.Reply{}, err
 	}
@@ -205,4 +210,21 @@ func (s *Security) changeGrants(c *calls.Call) (calls.Reply, error) {
 		answer.Warnings = s.grantWarnings(request.ID, given)
 	}
 	return calls.OK(answer), err
+}
+
+func (s *Security) setUnixUser(c *calls.Call) (calls.Reply, error) {
+	var request protocol.UnixUserRequest
+	if err := decodeAbout(c, &request, &request.ID); err != nil {
+		return calls.Reply{}, err
+	}
+	_, answer, err := s.change(c, &fsm.SetUnixUser{ID: request.ID, User: withPrimaryGroup(request.Unix)}, request.Now)
+	return calls.OK(answer), err
+}
+
+// withPrimaryGroup gives a user without groups, who may be nil, the one of its own ID.
+func withPrimaryGroup(user *dfs.UnixUser) *dfs.UnixUser {
+	if user != nil && len(user.Groups) == 0 {
+		user.Groups = []uint32{user.UID}
+	}
+	return user
 }

@@ -70,6 +70,7 @@ func (s *Security) Endpoints() []calls.Endpoint {
 		{Route: protocol.RenewKey, Serve: s.secured(s.renewKey)},
 		{Route: protocol.RemoveKey, Serve: s.secured(s.removeKey)},
 		{Route: protocol.ChangeGrants, Serve: s.secured(s.changeGrants)},
+		{Route: protocol.SetUnixUser, Serve: s.secured(s.setUnixUser)},
 		{Route: protocol.DisableKey, Serve: s.secured(s.disableKey(true))},
 		{Route: protocol.EnableKey, Serve: s.secured(s.disableKey(false))},
 		{Route: protocol.AssumeRole, Serve: s.secured(s.assumeRole)},

@@ -47,7 +47,7 @@ func (s *Security) change(c *calls.Call, command fsm.Command, now bool) (result 
 
 func takesRights(command fsm.Command) bool {
 	switch c := command.(type) {
-	case *fsm.RemoveKey, *fsm.RenewKey, *fsm.RemoveProvider:
+	case *fsm.RemoveKey, *fsm.RenewKey, *fsm.RemoveProvider, *fsm.SetUnixUser:
 		return true
 	case *fsm.DisableKey:
 		return c.Disabled

@@ -20,7 +20,7 @@ func fsGroup(s *site) {
 	const asMember = `setpriv --reuid 1000 --regid 1000 --groups 2000 `
 	s.put("/s3/group-manuals/page", "page")
 	check(s.t, os.Remove(s.dir+"/node.key"))
-	s.newKey("wide", "write:"+s.root+"/volumes", "read:/s3/group-manuals")
+	s.newKey("wide", "write:"+s.root+"/volumes", "read:/s3/group-manuals", "all-users")
 	check(s.t, os.Symlink("wide.key", s.dir+"/node.key"))
 	s.create("v", mib, nil)
 	a, b := s.newNode("a"), s.newNode("b")

@@ -91,8 +91,8 @@ func (c *cluster) newSite(t *testing.T, name string) *site {
 	t.Cleanup(cancel)
 	s := &site{cluster: c, t: t, ctx: ctx, name: name, root: "/k8s-" + name, dir: filepath.Join(c.kubelets, name)}
 	check(t, os.Mkdir(s.dir, 0o755))
-	s.key = s.newKey("controller", "own:"+s.root)
-	s.newKey("node", "write:"+s.root+"/volumes", "metrics")
+	s.key = s.newKey("controller", "own:"+s.root, "all-users")
+	s.newKey("node", "write:"+s.root+"/volumes", "metrics", "all-users")
 	s.controller = s.startController("controller", "controller", patience)
 	s.ControllerClient = csi.NewControllerClient(s.controller.conn)
 	return s

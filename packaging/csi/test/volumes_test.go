@@ -139,7 +139,7 @@ func staticVolume(s *site) {
 	s.put("/s3/static-private/key", "key")
 	s.put("/s3/static-manuals/page", "page")
 	check(s.t, os.Remove(s.dir+"/node.key"))
-	s.newKey("wide", "write:"+s.root+"/volumes", "write:/s3/static-photos", "read:/s3/static-manuals")
+	s.newKey("wide", "write:"+s.root+"/volumes", "write:/s3/static-photos", "read:/s3/static-manuals", "all-users")
 	check(s.t, os.Symlink("wide.key", s.dir+"/node.key"))
 	k := s.newNode("n")
 	v := k.volume("photos", capability(rwx))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -118,6 +119,8 @@ func (p *parser) unary(ctx context.Context) (predicate, error) {
 	switch t.name {
 	case "type":
 		return typeTest(t)
+	case "user", "group":
+		return ownerTest(t)
 	case "larger", "smaller":
 		return sizeTest(t)
 	case "newer", "older":
@@ -143,6 +146,21 @@ func typeTest(t term) (predicate, error) {
 		types = append(types, kind)
 	}
 	return func(e *client.Entry) bool { return slices.Contains(types, e.Type) }, nil
+}
+
+// ownerTest finds something private both by its key and by its user ID.
+func ownerTest(t term) (predicate, error) {
+	has := func(e *client.Entry, attribute string) bool {
+		value, _ := e.Attributes.Get(attribute)
+		return value == t.value
+	}
+	if t.name == "user" {
+		return func(e *client.Entry) bool { return has(e, dfs.AttrUID) || has(e, dfs.AttrOwnerKey) }, nil
+	}
+	if _, err := strconv.ParseUint(t.value, 10, 32); err != nil {
+		return nil, arguments.Errorf("-group takes a number, not %q: the cluster knows no names of groups", t.value)
+	}
+	return func(e *client.Entry) bool { return has(e, dfs.AttrGID) }, nil
 }
 
 func sizeTest(t term) (predicate, error) {

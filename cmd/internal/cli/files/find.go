@@ -1,6 +1,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -49,6 +50,8 @@ WHEN is an age like 36h or 30d, a date like 2030-01-31, a time like
 		{"path", "the whole path matches `GLOB`, in which * also matches /"},
 		{"ipath", "the whole path matches `GLOB` in any case"},
 		{"type", "it is a file, a directory or a symbolic link: `f|d|l`"},
+		{"user", "its owner is `OWNER`: a user ID, or the name of a key"},
+		{"group", "its group has this `ID`"},
 		{"newer", "it was modified after `WHEN`"},
 		{"older", "it was modified before `WHEN`"},
 		{"larger", "it has more than `SIZE` bytes"},
@@ -104,6 +107,7 @@ type search struct {
 	expression         predicate
 	minDepth, maxDepth int64
 	outputErr          error
+	closed             closedDirectories
 }
 
 func (s *search) print(e *client.Entry, nul bool) {
@@ -137,7 +141,8 @@ func (s *search) run(ctx context.Context, top dfs.Path, followLink bool) error {
 	if err := s.visit(entry, 0); err != nil || !entry.IsDir() {
 		return err
 	}
-	return s.descend(ctx, entry.Path, 0)
+	s.closed = nil
+	return cmp.Or(s.descend(ctx, entry.Path, 0), s.closed.report(ctx, s.r))
 }
 
 // descend visits what is below a directory. With -maxdepth it lists one directory at a time, so
@@ -155,7 +160,10 @@ func (s *search) descend(ctx context.Context, dir string, depth int64) error {
 		if err := s.visit(e, depth+1+int64(strings.Count(strings.TrimSuffix(e.Name, "/"), "/"))); err != nil {
 			return err
 		}
-		if shallow && e.IsDir() {
+		if depth+1 < s.maxDepth {
+			s.closed.note(&e)
+		}
+		if shallow && e.IsDir() && !e.Closed {
 			if err := unlessMissing(s.descend(ctx, e.Path, depth+1)); err != nil {
 				return err
 			}

@@ -2,6 +2,7 @@ package files
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // longPage is how many rows of `ls -l` are aligned with each other; what is
@@ -22,18 +24,20 @@ import (
 const longPage = 1000
 
 func lsCommand(r *verb.Run) *cobra.Command {
-	var long, recursive bool
+	var long, owners, recursive bool
 	command := &cobra.Command{
 		Use:   "ls [PATH...]",
 		Short: "List directories",
 		Long: `List directories; by default, the root. Names of directories end in "/".
 
--l prints type, replication, size, modification time and name.`,
+-l prints type, replication, size, modification time and name. --owners adds
+mode, owner and group; an owner that is no number is a key.`,
 		Example: `  dfs ls
   dfs ls -l /backup
   dfs ls --json /backup`,
 	}
 	command.Flags().BoolVarP(&long, "long", "l", false, "use the long format")
+	command.Flags().BoolVar(&owners, "owners", false, "use the long format, with mode, owner and group")
 	command.Flags().BoolVarP(&recursive, "recursive", "R", false, "list subdirectories recursively")
 	command.Flags().BoolVarP(&recursive, "recurse", "r", false, "the same as -R")
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
@@ -43,20 +47,22 @@ func lsCommand(r *verb.Run) *cobra.Command {
 			if named, _ := arguments.RemotePath(orRoot(args)[0]); (len(args) > 1 || path != named) && !r.JSON {
 				heading, gap = gap+display.Quoted(path.String())+":\n", "\n"
 			}
-			return list(ctx, r, c, path, heading, long, recursive)
+			return list(ctx, r, c, path, heading, long, owners, recursive)
 		})
 	})
 	return command
 }
 
-func list(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, heading string, long, recursive bool) error {
+func list(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, heading string, long, owners, recursive bool) (err error) {
 	entry, err := statOrLink(ctx, c, path)
 	if err != nil {
 		return err
 	}
 	entries := c.List(ctx, path.String())
 	if recursive {
-		entries = c.Walk(ctx, path.String(), client.WalkOptions{GrantedOnly: true})
+		var closed closedDirectories
+		entries = closed.noting(c.Walk(ctx, path.String(), client.WalkOptions{GrantedOnly: true}))
+		defer func() { err = cmp.Or(err, closed.report(ctx, r)) }()
 	}
 	if entry.Type != client.TypeDirectory {
 		entry.Name = path.String()
@@ -67,8 +73,8 @@ func list(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, hea
 	switch {
 	case r.JSON:
 		return listJSON(r, entries)
-	case long:
-		return listLong(r, entries)
+	case long || owners:
+		return listLong(r, entries, owners)
 	}
 	paint := painter(r)
 	for entry, err := range entries {
@@ -109,7 +115,7 @@ func listJSON(r *verb.Run, entries iter.Seq2[client.Entry, error]) error {
 	return closing(w, err)
 }
 
-func listLong(r *verb.Run, entries func(func(client.Entry, error) bool)) error {
+func listLong(r *verb.Run, entries func(func(client.Entry, error) bool), owners bool) error {
 	rows := 0
 	t := display.NewTable(r.Stdout)
 	for entry, err := range entries {
@@ -120,7 +126,13 @@ func listLong(r *verb.Run, entries func(func(client.Entry, error) bool)) error {
 		if entry.Type == client.TypeFile {
 			replication, size = fmt.Sprint(entry.Replication), display.Size(entry.Size)
 		}
-		t.Row(entry.Type, replication, size, display.Time(entry.MTime), shownName(entry)+arrow(entry))
+		cells := []any{entry.Type}
+		if owners {
+			mode := posix.ShownMode(entry.Mode(), entry.Attributes)
+			group, _ := entry.Attributes.Get(dfs.AttrGID)
+			cells = append(cells, dfs.FormatMode(mode), display.Quoted(cmp.Or(ownerOf(&entry), "-")), display.Quoted(cmp.Or(group, "-")))
+		}
+		t.Row(append(cells, replication, size, display.Time(entry.MTime), shownName(entry)+arrow(entry))...)
 		if rows++; rows%longPage == 0 {
 			if err := t.Flush(); err != nil {
 				return err
@@ -128,6 +140,36 @@ func listLong(r *verb.Run, entries func(func(client.Entry, error) bool)) error {
 		}
 	}
 	return t.Flush()
+}
+
+// ownerOf returns the key that owns an entry, or else its user ID, or "".
+func ownerOf(e *client.Entry) string {
+	key, _ := e.Attributes.Get(dfs.AttrOwnerKey)
+	uid, _ := e.Attributes.Get(dfs.AttrUID)
+	return cmp.Or(key, uid)
+}
+
+// closedDirectories are the refusals of those that a walk has gone past.
+type closedDirectories []error
+
+func (c *closedDirectories) noting(entries iter.Seq2[client.Entry, error]) iter.Seq2[client.Entry, error] {
+	return func(yield func(client.Entry, error) bool) {
+		entries(func(e client.Entry, err error) bool {
+			c.note(&e)
+			return yield(e, err)
+		})
+	}
+}
+
+func (c *closedDirectories) note(e *client.Entry) {
+	if e.Closed && e.IsDir() {
+		*c = append(*c, e.Refusal())
+	}
+}
+
+// report names each, and fails if there is any.
+func (c *closedDirectories) report(ctx context.Context, r *verb.Run) error {
+	return verb.Each(ctx, r, *c, func(refusal error) error { return refusal })
 }
 
 // closing prints what there is before the error.

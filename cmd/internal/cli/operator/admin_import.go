@@ -149,6 +149,7 @@ func (m *keyImporter) load(ctx context.Context, c *admin.Client) error {
 	m.listed = make(map[string]bool)
 	m.stored = make(map[string]bool)
 	for _, key := range keys {
+		key.Grants = without(key.Grants, []string{dfs.AllUsers.String()}) // an upgrade has given that, and it reaches no path
 		m.keys[key.ID] = key
 	}
 	for _, credential := range credentials {

@@ -30,6 +30,7 @@ const grantsHelp = `Grants add up, and apply to everything below their path:
                like backup, and reads regardless of bucket policies
   backup-keys  read the secrets of all keys, for 'dfs offsite run --with-keys'
   buckets:PATH create S3 buckets directly in PATH, and use those
+  all-users    pass every private file that its other grants reach
   metrics      metrics, and the list of DataNodes
   admin        everything`
 
@@ -50,7 +51,7 @@ func adminKey(run *verb.Run) *cobra.Command {
 			}
 			return printKeys(run, keys...)
 		}),
-	}, keyShow(run), keyRenew(run), keyRemove(run), keyDisable(run), keyEnable(run), keyImport(run), keyPolicy(run))
+	}, keyShow(run), keySet(run), keyRenew(run), keyRemove(run), keyDisable(run), keyEnable(run), keyImport(run), keyPolicy(run))
 }
 
 func keyShow(run *verb.Run) *cobra.Command {
@@ -124,9 +125,13 @@ func s3Secret(text string, short bool) (string, error) {
 
 func printKeys(run *verb.Run, keys ...admin.Key) error {
 	var notes []string
-	withPolicy := 0
+	withPolicy, withAllUsers := 0, 0
 	t := display.NewTable(run.Stdout)
 	heads := []any{"KEY", "GRANTS", "ROOT", "MADE BY"}
+	withIDs := slices.ContainsFunc(keys, func(k admin.Key) bool { return k.Unix != nil })
+	if withIDs {
+		heads = append(heads, "UID", "GROUPS")
+	}
 	withUsers := slices.ContainsFunc(keys, func(k admin.Key) bool { return k.User != nil })
 	if withUsers {
 		heads = append(heads, "USER", "LAST LOGIN")
@@ -138,6 +143,9 @@ func printKeys(run *verb.Run, keys ...admin.Key) error {
 	t.Row(heads...)
 	for _, k := range keys {
 		cells := []any{k.ID, strings.Join(k.Grants, " "), k.Root, k.Maker}
+		if withIDs {
+			cells = append(cells, unixCells(k.Unix)...)
+		}
 		if withUsers {
 			cells = append(cells, userCells(k.User)...)
 		}
@@ -148,12 +156,18 @@ func printKeys(run *verb.Run, keys ...admin.Key) error {
 		if k.Policy {
 			withPolicy++
 		}
+		if slices.Contains(k.Grants, dfs.AllUsers.String()) {
+			withAllUsers++
+		}
 		if k.Disabled {
 			notes = append(notes, fmt.Sprintf("%s is disabled: dfs admin key enable %[1]s", k.ID))
 		}
 		if k.Lost && k.User == nil { // a user only signs in again
 			notes = append(notes, fmt.Sprintf("%s does not work since the secret was lost: dfs admin key renew %[1]s", k.ID))
 		}
+	}
+	if withAllUsers > 0 {
+		notes = append(notes, fmt.Sprintf("keys that read everybody's private files, by all-users: %d; 'dfs admin revoke NAME all-users' ends that", withAllUsers))
 	}
 	if withPolicy > 0 {
 		notes = append(notes, fmt.Sprintf("keys that also have a policy: %d; 'dfs admin key policy NAME' shows one", withPolicy))
@@ -199,7 +213,7 @@ func checkKey(args []string) error {
 
 // checkSeparate refuses a list of grants in one argument, which would be read as one odd path.
 func checkSeparate(grants []string) error {
-	if i := slices.IndexFunc(grants, regexp.MustCompile(`[,; ](read|add|write|own|backup|buckets):/|,(admin|metrics)$`).MatchString); i >= 0 {
+	if i := slices.IndexFunc(grants, regexp.MustCompile(`[,; ](read|add|write|own|backup|buckets):/|,(admin|metrics|all-users)$`).MatchString); i >= 0 {
 		return arguments.Errorf("%q looks like several grants: give each one separately", grants[i])
 	}
 	return nil
@@ -231,18 +245,20 @@ func nowFlag(command *cobra.Command, now *bool) *cobra.Command {
 
 func keyNew(run *verb.Run) *cobra.Command {
 	var key admin.Key
+	var unix unixFlags
 	var ifNotExists *bool
 	command := &cobra.Command{
 		Use:     "new NAME",
 		Short:   "Create a key and print it",
 		Long:    "Create a key and print it. The directories that it may write to are created too.\nWith --if-not-exists, a key that exists is printed again.\n\n" + grantsHelp,
-		Example: "  dfs admin key new alice --grant write:/home/alice --grant read:/pub > alice.key",
+		Example: "  dfs admin key new alice --grant write:/home/alice --grant read:/pub > alice.key\n  dfs admin key new carol --uid 2003 --groups 2003,3001 --grant write:/home/carol > carol.key",
 		Args:    cobra.ExactArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
-			if err := cmp.Or(checkKey(append(args, key.Grants...)), checkSeparate(key.Grants), run.MakeOutputPrivate()); err != nil {
+			user, badUser := unix.user()
+			if err := cmp.Or(badUser, checkKey(append(args, key.Grants...)), checkSeparate(key.Grants), run.MakeOutputPrivate()); err != nil {
 				return err
 			}
-			key.ID = args[0]
+			key.ID, key.Unix = args[0], user
 			change, err := c.AddKey(ctx, key)
 			if *ifNotExists && dfs.CodeOf(err) == dfs.Exists {
 				change, err = existingKey(ctx, c, key, err)
@@ -252,6 +268,7 @@ func keyNew(run *verb.Run) *cobra.Command {
 	}
 	command.Flags().StringArrayVar(&key.Grants, "grant", nil, "a `GRANT`, like write:/home/alice; may be repeated")
 	command.Flags().StringVar(&key.Root, "root", "", "`DIRECTORY` that the holder sees as /; grants still use full paths")
+	unix.add(command, "the Unix user `ID` as which it reads private files, and owns what it creates")
 	ifNotExists = verb.IfNotExists(command, "the key")
 	return command
 }

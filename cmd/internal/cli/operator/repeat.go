@@ -71,7 +71,7 @@ func findKey(ctx context.Context, c *admin.Client, name string) (admin.Key, erro
 func keyState(ctx context.Context, c *admin.Client, name string) state {
 	return func() (any, error) {
 		key, err := findKey(ctx, c, name)
-		return []any{key.Grants, key.Disabled}, err
+		return []any{key.Grants, key.Disabled, describeUnixUser(key.Unix)}, err
 	}
 }
 
@@ -105,7 +105,8 @@ func keyDifferences(key, wanted admin.Key) (differences []string, _ error) {
 	if lacking := without(grants, key.Grants); len(lacking) > 0 {
 		differences = append(differences, "it lacks "+strings.Join(lacking, " "))
 	}
-	if extra := without(key.Grants, grants); len(grants) > 0 && len(extra) > 0 {
+	// An upgrade gives all-users, and scripts from before it must go on working.
+	if extra := without(key.Grants, append(grants, dfs.AllUsers.String())); len(grants) > 0 && len(extra) > 0 {
 		differences = append(differences, "it also has "+strings.Join(extra, " "))
 	}
 	root, err := dfs.ParsePath(cmp.Or(wanted.Root, key.Root))
@@ -114,6 +115,9 @@ func keyDifferences(key, wanted admin.Key) (differences []string, _ error) {
 	}
 	if root.String() != key.Root {
 		differences = append(differences, "its root is "+key.Root)
+	}
+	if has := describeUnixUser(key.Unix); wanted.Unix != nil && has != describeUnixUser(wanted.Unix) {
+		differences = append(differences, "it has "+has)
 	}
 	if key.Disabled {
 		differences = append(differences, "it is disabled")

@@ -60,6 +60,7 @@
 
 # dfs takes a path with or without a slash at either end, and in no other spelling. It has accepted all
 # listed grants above. The role compares them itself, because a host may run any release from 0.9.0 on.
+# It leaves all-users, which an upgrade gives: without it, a key may be shut out of its own files.
 - name: Revoke the grants that the inventory does not list
   ansible.builtin.command:
     argv: "{{ dfs_command + ['admin', 'revoke', item.item] + dfs_surplus }}"
@@ -71,7 +72,7 @@
       {%- set _ = listed.append(right ~ ':/' ~ path.strip('/') if colon else right) -%}
       {%- endfor -%}
       {{ listed }}
-    dfs_surplus: "{{ (item.stdout | default('{}', true) | from_json).grants | default([], true) | difference(dfs_listed) }}"
+    dfs_surplus: "{{ (item.stdout | default('{}', true) | from_json).grants | default([], true) | difference(dfs_listed + ['all-users']) }}"
   loop: "{{ dfs_held.results }}"
   loop_control:
     label: "{{ item.item }}: {{ dfs_surplus | join(' ') or 'none' }}"

@@ -1,0 +1,110 @@
+package tree
+
+import (
+	"strings"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Private tells whether n, which may be nil, has an owner and excludes others.
+func (n *Inode) Private() bool {
+	return n != nil && n.rare != nil && n.rare.attributes.Private(n.Directory)
+}
+
+// MayHoldPrivate is false only if nothing is private, in the present or the past. It only spares work: a tree
+// that was read from a snapshot of the state may say false where its origin says true.
+func (t *Tree) MayHoldPrivate() bool { return t.hadPrivate }
+
+func (ix *index) notePrivate(n *Inode) { ix.hadPrivate = ix.hadPrivate || n.Private() }
+
+// NotePrivatePast comes after a tree was read. All else that is private has passed through the index.
+func (t *Tree) NotePrivatePast() {
+	t.notePrivate(t.root())
+	t.history.past.Scan(func(f former) bool {
+		t.notePrivate(f.Inode)
+		return !t.hadPrivate
+	})
+	for dir := range t.Directories {
+		for _, s := range t.Snapshots(dir.ID) {
+			t.notePrivate(s.top().Inode)
+		}
+	}
+	t.removed.Scan(func(dir removedDirectory) bool {
+		t.hadPrivate = t.hadPrivate || dir.permissions.Private(true)
+		return !t.hadPrivate
+	})
+}
+
+// PrivateOn calls fn with all that is private on the way to a path, and at it, from the root on, until it returns
+// false. The first length bytes of the path lead to n; the root has length 0.
+//
+// A directory that a versioned bucket has removed still guards the versions below it. It comes with the ID 0.
+func (t *Tree) PrivateOn(path dfs.Path, fn func(n *Inode, length int) bool) {
+	text, length := path.String(), 0
+	dir := Present(t.root())
+	if dir.Private() && !fn(dir.Inode, 0) || len(text) <= 1 {
+		return
+	}
+	for length < len(text) {
+		name, _, _ := strings.Cut(text[length+1:], "/") // with an iterator, fn would escape to the heap
+		next := t.step(dir, name)
+		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !dir.InSnapshot() {
+			next = Ref{&Inode{ID: dir.ID, Directory: true}, present, true}
+		}
+		end := length + 1 + len(name)
+		if next.Inode == nil || !next.Directory && end < len(text) {
+			if !dir.InSnapshot() {
+				t.privateRemoved(dir.ID, text, length, fn)
+			}
+			return
+		}
+		if next.Private() && !fn(next.Inode, end) {
+			return
+		}
+		dir, length = next, end
+	}
+}
+
+// privateRemoved goes on for PrivateOn below dir, to which the first length bytes of path lead.
+func (t *Tree) privateRemoved(dir uint64, path string, length int, fn func(*Inode, int) bool) {
+	if t.removed.Len() == 0 {
+		return
+	}
+	b := t.bucketAt(Place{deepest: dir})
+	if b == nil {
+		return
+	}
+	prefix := t.prefixOf(b.dir, dir)
+	for length < len(path) {
+		name, _, _ := strings.Cut(path[length+1:], "/")
+		prefix += name + "/"
+		length += 1 + len(name)
+		removed, _ := t.removed.Get(removedDirectory{bucket: b.dir, prefix: prefix})
+		n := &Inode{Directory: true}
+		n.SetAttributes(removed.permissions)
+		if n.Private() && !fn(n, length) {
+			return
+		}
+	}
+}
+
+// Owners gives their owners to the directories that MakeParents makes.
+type Owners interface {
+	// OwnParent returns the attributes for a name in a directory. Given are those that it had earlier, or none.
+	OwnParent(above uint64, name string, given dfs.Attributes) dfs.Attributes
+}
+
+// Deepest returns the ID of the lowest directory above the place that exists.
+func (at Place) Deepest() uint64 { return at.deepest }
+
+// Implied returns a copy of a directory that goes with the last thing in it. It has lost its attributes, but
+// stays private.
+func (t *Tree) Implied(dir *Inode) *Inode {
+	changed := *dir
+	changed.Implicit = true
+	changed.SetAttributes("")
+	if t.KeepsParents && dir.Private() {
+		changed.SetAttributes(dir.Attributes().Permissions())
+	}
+	return &changed
+}

@@ -1,0 +1,74 @@
+package s3
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/test/testbed/gateways"
+	"github.com/dfs-go/dfs-go/test/testbed/inproc"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
+)
+
+// It goes by the table of operations, so it tries a new one too.
+func TestNoOperationGivesWhatIsPrivate(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newBed(t, inproc.Config{})
+		p, ctx := b.Plant(), t.Context()
+		bob, nurse, stranger := newCaller(t, b.URL, "bob", p.Bob), newCaller(t, b.URL, "nurse", p.Nurse), newCaller(t, b.URL, "", "")
+		for _, target := range []string{"/plain/study/ward/known", "/plain", "/plain?uploads", "/versioned?versions&prefix=study/desk"} {
+			if a := nurse.Do(ctx, "GET", target, nil); !p.Leaks(string(a.Body)) {
+				t.Errorf("a leak through %s would be overlooked: %s", target, a)
+			}
+		}
+		try := func(by *caller, method, target string, headers ...string) {
+			a := by.Do(ctx, method, target, nil, headers...)
+			p.Check(method+" "+target, a.Header, string(a.Body))
+		}
+		upload := bob.Do(ctx, "POST", "/plain/mine?uploads", nil).Field("UploadId")
+		for _, name := range p.Paths {
+			bucket, key, _ := strings.Cut(strings.TrimPrefix(name, "/s3/"), "/")
+			if name == "/s3" || strings.HasPrefix(bucket, ".") {
+				continue
+			}
+			for _, op := range operations {
+				query := "?" + op.sub
+				if op.sub == "uploadId" {
+					query += "=" + p.Upload
+				}
+				switch {
+				case op.handle == nil || op.sub == "events": // the test of the NameNode's routes listens
+				case op.on == onObject && key == "":
+				case op.flags&copies != 0 && op.sub == "":
+					try(bob, "PUT", "/plain/mine", "X-Amz-Copy-Source", bucket+"/"+key)
+					try(bob, "GET", "/plain/mine")
+				case op.flags&copies != 0:
+					part := bob.Do(ctx, "PUT", "/plain/mine?partNumber=1&uploadId="+upload, nil, "X-Amz-Copy-Source", bucket+"/"+key)
+					if part.Status == 200 && !strings.HasSuffix(key, "readme") {
+						t.Errorf("%s is copied into a part", name)
+					}
+				case op.on == onObject && (op.method == "GET" || op.method == "HEAD"):
+					try(bob, op.method, "/"+bucket+"/"+key+query)
+					try(stranger, op.method, "/"+bucket+"/"+key+query)
+				case op.on == onObject && strings.HasSuffix(key, "/known"):
+					if a := bob.Do(ctx, op.method, "/"+bucket+"/"+key+query, nil); a.Status < 400 || p.Leaks(string(a.Body)) {
+						t.Errorf("%s of %s: %s", op.name, name, a)
+					}
+				case op.on == onBucket && op.method == "GET" && (key == "" || op.sub == "" || op.sub == "versions" || op.sub == "uploads"):
+					try(bob, "GET", "/"+bucket+query+"&prefix="+url.QueryEscape(key))
+					try(bob, "GET", "/"+bucket+query+"&delimiter=/&prefix="+url.QueryEscape(key+"/"))
+				}
+			}
+		}
+		presigned, err := bob.Presign(ctx, "GET", "/plain/study/diary", time.Now())
+		check(t, err)
+		if a := stranger.Do(ctx, "GET", presigned, nil); a.Status != 403 || !strings.Contains(string(a.Body), "key ann, with mode 600") {
+			t.Errorf("a presigned URL: %s", a)
+		}
+		if a := bob.Do(ctx, "GET", "/plain?delimiter=/&prefix=study/", nil); !strings.Contains(string(a.Body), "study/ward/") || !strings.Contains(string(a.Body), "study/diary") || strings.Contains(string(a.Body), gateways.Marker) {
+			t.Errorf("the names of what is closed are not listed: %s", a)
+		}
+		bob.want("204", "DELETE", "/plain/study/diary", nil)
+	})
+}

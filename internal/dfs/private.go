@@ -1,0 +1,181 @@
+package dfs
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+)
+
+// AttrOwnerKey names the key that owns something private, as "MAKER/KEY" if it has a maker. AttrUID, AttrGID
+// and ACLs then let nobody pass: the user 1000 of a laptop identifies nobody.
+const AttrOwnerKey = "owner-key"
+
+// MaxUnixGroups bounds UnixUser.Groups.
+const MaxUnixGroups = 256
+
+// UnixUser is the identity that an admin has given to a key.
+type UnixUser struct {
+	UID    uint32   `json:"uid"`
+	Groups []uint32 `json:"groups,omitempty" dfs:"max=256"` // the first is the primary one
+}
+
+// Check refuses IDs that no key can have.
+func (u *UnixUser) Check() error {
+	if len(u.Groups) == 0 || len(u.Groups) > MaxUnixGroups {
+		return Errorf(Invalid, "a key with a user ID has 1 to %d groups", MaxUnixGroups)
+	}
+	for _, id := range append([]uint32{u.UID}, u.Groups...) {
+		if id == 0 || id == math.MaxUint32 {
+			return Errorf(Invalid, "a key cannot have the ID %d; to let it read all private files, grant it all-users", id)
+		}
+	}
+	return nil
+}
+
+// InGroup tells whether the user has the group that AttrGID names.
+func (u *UnixUser) InGroup(a Attributes) bool {
+	gid, has := a.ID(AttrGID)
+	return has && slices.Contains(u.Groups, gid)
+}
+
+// The permissions that the NameNodes enforce, as the bits of one class of a mode.
+const (
+	MayRead   fs.FileMode = 4
+	MaySearch fs.FileMode = 1
+)
+
+// Allowed tells whether Linux gives a user who is not the owner one permission. A nil user is in no group.
+func (u *UnixUser) Allowed(a Attributes, wanted fs.FileMode) bool {
+	mode, _ := a.Mode()
+	acl := AccessACL(a.Get)
+	if acl != nil {
+		mode = acl.Perm()
+	}
+	if u == nil {
+		return mode&wanted != 0
+	}
+	mask := mode >> 3 & 7
+	inGroup, groupHas := u.InGroup(a), !acl.Extended()
+	for _, e := range acl {
+		switch {
+		case mask == 0: // Linux then ignores the ACL
+		case e.Tag == ACLUser && e.ID == u.UID:
+			return e.Perm&mask&wanted != 0
+		case e.Tag == ACLOwningGroup && u.InGroup(a), e.Tag == ACLGroup && slices.Contains(u.Groups, e.ID):
+			inGroup = true
+			groupHas = groupHas || e.Perm&wanted != 0
+		}
+	}
+	if inGroup {
+		return groupHas && mask&wanted != 0
+	}
+	return mode&wanted != 0
+}
+
+// ID returns the number in AttrUID or AttrGID, and whether there is one.
+func (a Attributes) ID(name string) (uint32, bool) {
+	text, has := a.Get(name)
+	if !has {
+		return 0, false
+	}
+	id, err := strconv.ParseUint(text, 10, 32)
+	return uint32(id), err == nil
+}
+
+// FormatID writes the value of AttrUID or AttrGID.
+func FormatID(id uint32) string { return strconv.FormatUint(uint64(id), 10) }
+
+// Owner returns the name of the owning key, or else the user ID, or "".
+func (a Attributes) Owner() string {
+	key, _ := a.Get(AttrOwnerKey)
+	uid, _ := a.Get(AttrUID)
+	return cmp.Or(key, uid)
+}
+
+// ExcludesOthers tells whether the mode denies others reading or, for a directory, searching.
+func (a Attributes) ExcludesOthers(directory bool) bool {
+	mode, has := a.Mode()
+	if !has {
+		acl := AccessACL(a.Get)
+		if acl == nil {
+			return false
+		}
+		mode = acl.Perm()
+	}
+	if _, link := a.Get(AttrTarget); link {
+		return false
+	}
+	return mode&MayRead == 0 || directory && mode&MaySearch == 0
+}
+
+// Private tells whether something has an owner, and excludes others.
+func (a Attributes) Private(directory bool) bool {
+	return a != "" && a.ExcludesOthers(directory) && a.Owner() != ""
+}
+
+// OfStat returns what stat(2) and a listing show of something that is closed to the caller. All else, such as
+// extended attributes and checksums, tells of the content.
+func (a Attributes) OfStat() Attributes {
+	return a.only(func(name string) bool {
+		return isOfParent(name) || name == AttrMTime || name == AttrATime || name == AttrNode
+	})
+}
+
+// With returns the attributes with some more. Errors: Invalid, TooLarge.
+func (a Attributes) With(more map[string]string) (Attributes, error) {
+	all := maps.Collect(a.All())
+	maps.Copy(all, more)
+	return NewAttributes(all)
+}
+
+// ClosedError refuses what is private at a path, and says how to share it.
+func ClosedError(path string, directory bool, a Attributes) error {
+	mode, _ := a.Mode()
+	if acl := AccessACL(a.Get); acl != nil {
+		mode = mode&^fs.ModePerm | acl.Perm()
+	}
+	owner := fmt.Sprintf("user %.20s", a.Owner())
+	identity := "its IDs ('dfs admin key set KEY --uid N --groups N,N') or "
+	if key, _ := a.Get(AttrOwnerKey); key != "" {
+		owner, identity = fmt.Sprintf("key %.140s", key), ""
+	} else if gid, has := a.ID(AttrGID); has {
+		owner += fmt.Sprint(" and group ", gid)
+	}
+	shared := mode | 0o044
+	if directory {
+		shared |= 0o011
+	}
+	return Because(Closed, Errorf(Forbidden, "%s is private: it belongs to %s, with mode %s; its owner can share it with 'dfs attr set %s mode %s', or an admin can give your key %saccess to all private files ('dfs admin grant KEY all-users')",
+		path, owner, FormatMode(mode), ShellQuote(path), FormatMode(shared), identity))
+}
+
+// FirstPermissions returns the mode and the ACLs of something new, in a directory with a default ACL or nil.
+// That ACL replaces the umask. The usual mode is left out, so that it takes no memory of NameNodes.
+func FirstPermissions(directory bool, mode, umask fs.FileMode, inherited PosixACL) map[string]string {
+	all := make(map[string]string)
+	if inherited != nil {
+		umask = fs.ModePerm &^ inherited.Perm()
+		if directory {
+			all[AttrDefaultACL] = inherited.String()
+		}
+	}
+	mode &^= umask
+	usual := directory && mode == 0o755 || !directory && mode == 0o644
+	if !usual || inherited.Extended() {
+		maps.Copy(all, PosixPermissions(mode, inherited))
+	}
+	return all
+}
+
+// SharedMode returns the mode of an upload below a set-group-ID directory: the group gets the owner's rights, as
+// far as it has them in that directory.
+func SharedMode(directory bool, mode, dirMode fs.FileMode) fs.FileMode {
+	if directory {
+		mode |= fs.ModeSetgid
+	}
+	return mode | mode.Perm()>>3&dirMode&0o070
+}

@@ -1,0 +1,143 @@
+//go:build linux
+
+package mount
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"slices"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// idMap maps between the IDs that the cluster stores and those that the kernel sees, so that the local user has
+// the rights of the Unix user of the key. The zero value maps nothing.
+type idMap struct {
+	key         *admin.UnixUser
+	local       fuse.Owner
+	localGroups []int
+}
+
+// idMapOf returns the mapping for the key of a client.
+func idMapOf(ctx context.Context, c *client.Client, config Config) (idMap, error) {
+	who, err := admin.New(c).Whoami(ctx, admin.Current)
+	if dfs.Hidden(err) || err == nil && who.Key == nil { // the caller has no key
+		return idMap{}, nil
+	}
+	if err != nil {
+		return idMap{}, err
+	}
+	key := who.Key
+	switch {
+	case key.Unix != nil && config.AllowOther:
+		return idMap{}, dfs.Errorf(dfs.Invalid, "key %s is user %d, and so cannot serve other users; mount without --allow-other, or use a key without a user ID that has the grant all-users", key.ID, key.Unix.UID)
+	case key.Unix != nil:
+		groups, err := os.Getgroups()
+		return idMap{key.Unix, fuse.Owner{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}, groups}, err
+	case config.AllowOther && !config.ReadOnly && !key.AllUsers():
+		config.Logger.Warn("what local users make private here belongs to the key of this mount, and other keys cannot read it; for a machine that serves several people, run 'dfs admin grant KEY all-users'", "key", key.ID)
+	}
+	return idMap{}, nil
+}
+
+// swapUser maps a user ID in either direction.
+func (m *idMap) swapUser(uid uint32) uint32 {
+	switch {
+	case m.key == nil:
+	case uid == m.key.UID:
+		return m.local.Uid
+	case uid == m.local.Uid:
+		return m.key.UID
+	}
+	return uid
+}
+
+// shownGroup shows a group of the key that the local user lacks as her primary one.
+func (m *idMap) shownGroup(gid uint32) uint32 {
+	switch {
+	case m.key == nil:
+	case slices.Contains(m.key.Groups, gid):
+		if !slices.Contains(m.localGroups, int(gid)) {
+			return m.local.Gid
+		}
+	case gid == m.local.Gid: // another group has her number
+		return m.key.Groups[0]
+	}
+	return gid
+}
+
+func (m *idMap) storedGroup(gid uint32) uint32 {
+	if m.key != nil && gid == m.local.Gid && !slices.Contains(m.key.Groups, gid) {
+		return m.key.Groups[0]
+	}
+	return gid
+}
+
+func (m *idMap) shown(stored fuse.Owner) fuse.Owner {
+	return fuse.Owner{Uid: m.swapUser(stored.Uid), Gid: m.shownGroup(stored.Gid)}
+}
+
+func (m *idMap) stored(shown fuse.Owner) fuse.Owner {
+	return fuse.Owner{Uid: m.swapUser(shown.Uid), Gid: m.storedGroup(shown.Gid)}
+}
+
+// shownACL joins the entries of groups that show as one.
+func (m *idMap) shownACL(stored dfs.PosixACL) (shown dfs.PosixACL) {
+	if m.key == nil {
+		return stored
+	}
+	for _, e := range stored {
+		switch e.Tag {
+		case dfs.ACLUser:
+			e.ID = m.swapUser(e.ID)
+		case dfs.ACLGroup:
+			e.ID = m.shownGroup(e.ID)
+		}
+		if i := slices.IndexFunc(shown, func(other dfs.ACLEntry) bool { return other.Tag == e.Tag && other.ID == e.ID }); i >= 0 {
+			shown[i].Perm |= e.Perm
+		} else {
+			shown = append(shown, e)
+		}
+	}
+	return sortedACL(shown)
+}
+
+// storedACL undoes shownACL for an ACL that replaces old. Programs write back all that they have read, so an entry
+// stands for the groups of old that showed as it.
+func (m *idMap) storedACL(shown, old dfs.PosixACL) (stored dfs.PosixACL) {
+	if m.key == nil {
+		return shown
+	}
+	before := m.shownACL(old)
+	for _, e := range shown {
+		count := len(stored)
+		for _, earlier := range old {
+			if e.Tag == dfs.ACLGroup && earlier.Tag == dfs.ACLGroup && m.shownGroup(earlier.ID) == e.ID {
+				if !slices.Contains(before, e) {
+					earlier.Perm = e.Perm
+				}
+				stored = append(stored, earlier)
+			}
+		}
+		switch e.Tag {
+		case dfs.ACLUser:
+			e.ID = m.swapUser(e.ID)
+		case dfs.ACLGroup:
+			e.ID = m.storedGroup(e.ID)
+		}
+		if len(stored) == count {
+			stored = append(stored, e)
+		}
+	}
+	return sortedACL(stored)
+}
+
+func sortedACL(acl dfs.PosixACL) dfs.PosixACL {
+	slices.SortStableFunc(acl, func(a, b dfs.ACLEntry) int { return cmp.Or(cmp.Compare(a.Tag, b.Tag), cmp.Compare(a.ID, b.ID)) })
+	return acl
+}
