@@ -23,6 +23,9 @@ type need struct {
 // refused returns the first of the needs that is not met, or nil. A grant of right at path must meet
 // them all: where no policy can deny anything, it answers alone, and needs is not called.
 func (v View) refused(right dfs.Right, path dfs.Path, needs func(dfs.Right, dfs.Path) []need) *access.Request {
+	if v.hidesUndo(path) {
+		return &access.Request{Right: right, Path: path}
+	}
 	mayDeny := v.HasPolicy() || v.state.buckets.Denies() || v.OnlyPublished(path)
 	if v.Admin() {
 		return nil
@@ -90,6 +93,9 @@ func (v View) editsByPolicy(path dfs.Path, n *tree.Inode) bool {
 
 // at returns what is at a path, or nil.
 func (v View) at(path dfs.Path) *tree.Inode {
+	if v.hidesUndo(path) {
+		return nil
+	}
 	found, _ := v.state.tree.Resolve(path)
 	return found.Inode
 }
@@ -171,7 +177,7 @@ func (s *tables) scopesOf(path dfs.Path) (scopes []access.Scope) {
 func (v View) Allows(q *access.Request) bool {
 	object := v.forUploadedKey(q)
 	allows := func(q *access.Request) bool { return v.Rights.Allows(q) || v.readsOwnDirectory(q) }
-	if allowed := allows(q) && (object == nil || allows(object)); !allowed {
+	if allowed := !v.hidesUndo(q.Path) && allows(q) && (object == nil || allows(object)); !allowed {
 		return false
 	}
 	q.Closed = v.demandOpenFor(q)
@@ -208,6 +214,8 @@ func (v View) refusal(q *access.Request) error {
 	}
 	err := v.Rights.Demand(q.Right, q.Path)
 	switch {
+	case v.hidesUndo(q.Path):
+		return v.undoRefusal(q.Right, q.Path)
 	case q.Closed != nil:
 		return q.Closed
 	case v.Key() == dfs.Anonymous:

@@ -47,6 +47,7 @@ func (s *State) Renew(r Renewal) {
 	s.generation = max(s.generation+1, r.Generation)
 	if r.FromBackup {
 		s.store.NoteBackups(s.now(), s.applied, s.applied)
+		s.tree.DeleteUndoSnapshots() // their chunks may be gone
 	}
 	s.store.Renew(s.now(), func(counter uint64) uint64 { return afterJump(counter, s.generation) })
 	s.tree.NextID += counterJump

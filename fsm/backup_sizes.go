@@ -10,10 +10,14 @@ import (
 
 // SnapshotSizes is what only snapshots hold, in stored bytes without redundancy. A chunk counts once: for
 // the newest snapshot that shows it, and for the nearest remaining directory above its file. So the size of
-// a snapshot is what deleting it frees once the older ones are gone.
+// a snapshot is what deleting it frees once the older ones, and those for undo, are gone.
 type SnapshotSizes struct {
-	Total int64
-	Work  int // files and chunks that were looked at
+	// Yielding is the bytes on each DataNode that only undo snapshots hold, or deleted ones until Purge.
+	// It includes their share of parity.
+	Yielding map[NodeNum]int64
+
+	Total int64 // without those
+	Work  int   // files and chunks that were looked at
 
 	bySnapshot  map[uint64]int64
 	byDirectory map[uint64]int64 // with all below it
@@ -24,22 +28,21 @@ func (s *State) HasPast() bool { return s.tree.PastLen() > 0 }
 
 // SnapshotSizes takes a time that grows with what has changed under snapshots. Ask a frozen copy of your own.
 func (s *State) SnapshotSizes() *SnapshotSizes {
-	sizes := &SnapshotSizes{Work: s.tree.PastLen(), bySnapshot: make(map[uint64]int64), byDirectory: make(map[uint64]int64)}
-	released := make(map[dfs.ChunkID]uint32) // of chunks with several references
+	sizes := &SnapshotSizes{Yielding: make(map[NodeNum]int64), bySnapshot: make(map[uint64]int64), byDirectory: make(map[uint64]int64)}
 	directlyIn := make(map[uint64]int64)
-	s.tree.RehearseDeletion(func(last *tree.Snapshot, dir uint64, chunks []dfs.ChunkID) {
-		sizes.Work += len(chunks)
-		for _, id := range chunks {
-			c, _ := s.store.Chunks.Get(id)
-			if c.Refs > 1 {
-				if released[id]++; released[id] < c.Refs {
-					continue
-				}
-			}
-			if last != nil {
-				sizes.bySnapshot[last.ID()] += int64(c.Size)
-				directlyIn[dir] += int64(c.Size)
-			}
+	sizes.Work = s.rehearse(func(last *tree.Snapshot, dir uint64, id dfs.ChunkID, size int64) {
+		if last != nil {
+			sizes.bySnapshot[last.ID()] += size
+		}
+		if last != nil && !last.Undo {
+			directlyIn[dir] += size
+			return
+		}
+		for _, num := range s.Holders(id) {
+			sizes.Yielding[num] += size
+		}
+		for _, num := range s.ParityHolders(id) {
+			sizes.Yielding[num] += size / int64(len(s.StripeOf(id).Data))
 		}
 	})
 	for dir, bytes := range directlyIn {
@@ -47,6 +50,25 @@ func (s *State) SnapshotSizes() *SnapshotSizes {
 		s.tree.Climb(dir, func(above uint64) { sizes.byDirectory[above] += bytes })
 	}
 	return sizes
+}
+
+// rehearse calls freed with each chunk that tree.Tree.RehearseDeletion leaves without a reference. It returns
+// how many files and chunks it has looked at.
+func (s *State) rehearse(freed func(last *tree.Snapshot, dir uint64, id dfs.ChunkID, size int64)) (work int) {
+	released := make(map[dfs.ChunkID]uint32) // of chunks with several references
+	s.tree.RehearseDeletion(func(last *tree.Snapshot, dir uint64, chunks []dfs.ChunkID) {
+		work += len(chunks)
+		for _, id := range chunks {
+			c, _ := s.store.Chunks.Get(id)
+			if c.Refs > 1 {
+				if released[id]++; released[id] < c.Refs {
+					continue
+				}
+			}
+			freed(last, dir, id, int64(c.Size))
+		}
+	})
+	return work + s.tree.PastLen()
 }
 
 // SizedSnapshot is a snapshot with what it holds. Holds is nil for a caller who may read only a part of it.
@@ -89,7 +111,7 @@ func (v View) AllSnapshots(top dfs.Path, after uint64, sizes *SnapshotSizes, fn 
 	})
 }
 
-// snapshotsOf returns those that a listing of the directory's dfs.SnapshotDir shows, the oldest first.
+// snapshotsOf returns those that a listing of the directory's dfs.SnapshotDir shows, in the order of their sizes' rehearsal.
 func (v View) snapshotsOf(dir uint64, path string, sizes *SnapshotSizes) (all []SizedSnapshot) {
 	shelf, err := dfs.ParsePath(strings.TrimSuffix(path, "/") + "/" + dfs.SnapshotDir)
 	whole := v.Admin() || err == nil && v.May(dfs.RightRead, shelf)
@@ -100,7 +122,11 @@ func (v View) snapshotsOf(dir uint64, path string, sizes *SnapshotSizes) (all []
 			seen[name] = true
 		}
 	}
-	for _, s := range v.state.tree.Snapshots(dir) {
+	snapshots := v.state.tree.Snapshots(dir)
+	if err == nil && v.listsUndo(shelf) {
+		snapshots = append(v.state.tree.UndoSnapshots(), snapshots...)
+	}
+	for _, s := range snapshots {
 		one := SizedSnapshot{Name: s.Name, Taken: time.UnixMilli(s.Taken).UTC()}
 		if whole {
 			one.Holds = new(sizes.bySnapshot[s.ID()])

@@ -51,6 +51,9 @@ func (r *rig) checkSizes() (total int64) {
 		return true
 	})
 	slices.SortFunc(all, func(a, b named) int { return cmp.Compare(a.ID(), b.ID()) })
+	for _, s := range slices.Backward(state.tree.UndoSnapshots()) {
+		all = slices.Insert(all, 0, named{s, tree.Root})
+	}
 	for _, s := range all {
 		dir, reachable := state.tree.PathOf(s.dir)
 		if !reachable { // no command deletes one in the trash
@@ -60,7 +63,10 @@ func (r *rig) checkSizes() (total int64) {
 		c.must(&DeleteSnapshot{r.path(cmp.Or(dir, "/")), s.Name})
 		purge()
 		freed := before - referencedBytes(c.m.Freeze())
-		if total += freed; freed != sizes.bySnapshot[s.ID()] {
+		if !s.Undo {
+			total += freed
+		}
+		if freed != sizes.bySnapshot[s.ID()] {
 			r.t.Fatalf("snapshot %s of %q has freed %d bytes, and held %d", s.Name, dir, freed, sizes.bySnapshot[s.ID()])
 		}
 	}
@@ -90,6 +96,9 @@ func TestASnapshotHoldsWhatItsDeletionFrees(t *testing.T) {
 			command := r.randomChange(rng)
 			if i%40 == 39 {
 				command = &TakeSnapshot{r.path([]string{"/", "/d", "/s3/b"}[rng.IntN(3)]), fmt.Sprint(i)}
+			}
+			if i%40 == 9 {
+				command = &TakeSnapshot{dfs.Root, r.now.UTC().Add(time.Duration(i) * time.Hour).Format(dfs.UndoSnapshotLayout)}
 			}
 			_, _ = r.apply(command) // it may be refused
 			if i%20 == 0 && r.checkSizes() == 0 {

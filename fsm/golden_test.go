@@ -191,11 +191,12 @@ func goldenState(t *testing.T, level uint64) *State {
 	case 8, 9, 10, 11, 12, 13:
 		r := stripesRig(t)
 		r.raiseTo(level)
-		if level >= dfs.Level012 { // for the history and private files
+		if level >= dfs.Level012 { // for the history, private files and undo
 			r.mkdir("/gone")
 			r.must(r.set("/gone", dfs.AttrMode, "700"))
 			r.must(r.move("/gone", "/moved"))
 			r.must(&Delete{Path: r.path("/moved")})
+			r.must(&TakeSnapshot{dfs.Root, someUndo})
 			r.must(&UseSecret{Fingerprint: "f1", Certificate: "c1"})
 			r.as(r.user("carol", 2003, 3001), "", r.dirAs("/private", "mode=700"))
 			r.as(r.key("server", "write:/", "all-users"), "", r.putAs("/private/f", "mode=600"))

@@ -139,6 +139,9 @@ func (s *tables) footprintOf(command Command) (_ footprint, known bool) {
 	case *OpenExclusiveSession:
 		return reading(c.Path), true
 	case *TakeSnapshot:
+		if c.isUndo(s.level) { // nobody has asked for it, so it does not end write-back; it has a prefix of each queue
+			return footprint{}, true
+		}
 		return reading(c.Path), true
 	}
 	return s.footprintOfS3(command)

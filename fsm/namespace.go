@@ -496,11 +496,24 @@ func (c *TakeSnapshot) code(x *codec.Coder) {
 	codec.Text(x, &c.Name, dfs.MaxNameLength)
 }
 
-func (c *TakeSnapshot) permit(v View) error { return v.demandSnapshot(c.Path, c.Name) }
+func (c *TakeSnapshot) permit(v View) error {
+	err := v.demandSnapshot(c.Path, c.Name)
+	if err == nil && c.isUndo(v.state.level) {
+		err = dfs.Errorf(dfs.Forbidden, "key %s may not create the snapshot %s of /: such names belong to undo; choose another", v.Key(), c.Name)
+	}
+	return err
+}
+
+func (c *TakeSnapshot) isUndo(level uint64) bool {
+	return level >= dfs.Level012 && c.Path.IsRoot() && dfs.IsUndoSnapshot(c.Name)
+}
 
 func (c *TakeSnapshot) grows() bool { return true }
 
 func (c *TakeSnapshot) apply(tx *transaction) (Result, error) {
+	if c.isUndo(tx.level) {
+		return Result{}, tx.tree.TakeUndoSnapshot(c.Name, tx.clock)
+	}
 	if tx.level >= dfs.ScheduledLevel && dfs.IsScheduledSnapshot(c.Name) {
 		return Result{}, tx.tree.TakeScheduledSnapshot(c.Path, c.Name, tx.clock)
 	}
@@ -512,7 +525,13 @@ type DeleteSnapshot TakeSnapshot
 
 func (c *DeleteSnapshot) code(x *codec.Coder) { (*TakeSnapshot)(c).code(x) }
 
-func (c *DeleteSnapshot) permit(v View) error { return v.demandSnapshot(c.Path, c.Name) }
+func (c *DeleteSnapshot) permit(v View) error {
+	err := v.demandSnapshot(c.Path, c.Name)
+	if err == nil && c.Path.IsRoot() && v.state.tree.IsUndoSnapshot(c.Name) {
+		err = tree.NoSnapshot(c.Path, c.Name)
+	}
+	return err
+}
 
 func (c *DeleteSnapshot) apply(tx *transaction) (Result, error) {
 	return Result{}, tx.tree.DeleteSnapshot(c.Path, c.Name)

@@ -228,6 +228,10 @@ func (d *driver) namespace(s *State) Command {
 	if s.level >= ReconcileLevel {
 		all = append(all, d.storage(s, from, to)...)
 	}
+	if s.level >= dfs.Level012 {
+		undo := fmt.Sprintf("undo-2030010%dT000000Z", 1+d.rng.IntN(3))
+		all = append(all, &TakeSnapshot{dfs.Root, undo}, &DeleteSnapshot{dfs.Root, undo})
+	}
 	if s.level >= dfs.ClockLevel {
 		all = append(all, &SetClock{})
 	}

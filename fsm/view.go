@@ -143,6 +143,9 @@ func (v View) Keys(path dfs.Path, prefix, after string, shallow bool, fn func(En
 
 // Stat is State.Stat. A directory on the way to a grant can be seen, too.
 func (v View) Stat(path dfs.Path) (Entry, error) {
+	if v.hidesUndo(path) {
+		return Entry{}, v.undoRefusal(dfs.RightRead, path)
+	}
 	hidden := v.upTo(onlyWay).demandRead(path)
 	if dfs.ReasonOf(hidden) == dfs.Closed {
 		return Entry{}, hidden
@@ -174,6 +177,9 @@ func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, mor
 		}
 		v.Rights = v.WithoutSession()
 	}
+	if v.listsUndo(path) {
+		return v.listWithUndo(path, after, limit)
+	}
 	if v.May(dfs.RightRead, path) {
 		entries, more, err = v.state.List(path, after, limit)
 		return v.allMasked(entries), more, err
@@ -203,10 +209,10 @@ func (v View) List(path dfs.Path, after string, limit int) (entries []Entry, mor
 // Names calls fn with the name and the attributes of each entry that List would return, until
 // it returns false. It is for those who must know what a listing takes before they make it.
 func (v View) Names(path dfs.Path, after string, fn func(string, dfs.Attributes) bool) error {
-	if v.May(dfs.RightRead, path) {
+	if v.May(dfs.RightRead, path) && !v.listsUndo(path) {
 		return v.state.tree.Names(path, after, fn)
 	}
-	ways, _, err := v.List(path, after, math.MaxInt) // one for each grant at most
+	ways, _, err := v.List(path, after, math.MaxInt) // one for each grant or snapshot at most
 	for _, way := range ways {
 		if !fn(way.Name, way.Attributes) {
 			break

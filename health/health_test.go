@@ -198,6 +198,8 @@ var cases = []struct {
 	{ClusterFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Chunks.UnderReplicated, s.Chunks.Stuck = Full, 1, true }, "dfs trash empty"},
 	{ClusterNearFull, AtRisk, func(s *Status) { s.Capacity.Fullness, s.Capacity.UsableFree = NearFull, 1<<40 }, "1.0 TiB free at 3 replicas"},
 	{MountSilent, Healthy, func(s *Status) { s.SilentMounts = []SilentMount{{Lease: 7, Owner: "host:/`rm`"}} }, "\"host:/'rm'\" is silent"},
+	{NoUndo, Healthy, func(s *Status) { s.NoUndo = LacksSpace }, "space is short"},
+	{NoUndo, Healthy, func(s *Status) { s.NoUndo = LacksMemory }, "over half its memory"},
 	{ClusterFilling, Healthy, func(s *Status) { s.Capacity.FullAt = noon.Add(5 * day) }, "in 5 days"},
 	{GatewayFull, Healthy, reports(Server{TurnedAway: 3}), "dn2 is full, and has turned clients away 3 times"},
 	{GatewayDown, AtRisk, reports(Server{Gateways: []Gateway{{URL: "https://host2:9100", Problem: "no `secret`"}, {URL: "sftp://host2:22"}}}), "dn2 does not serve https://host2:9100: no 'secret'."},

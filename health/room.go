@@ -95,7 +95,24 @@ type SilentMount struct {
 	Owner string `json:"owner"` // its machine and directory, as it has named them
 }
 
+// The values of Status.NoUndo.
+const (
+	LacksSpace  = "space"
+	LacksMemory = "memory"
+)
+
+func (j *judge) undo() {
+	const reason = "No undo snapshots are taken, and the oldest are deleted, because "
+	switch j.NoUndo {
+	case LacksSpace:
+		j.add(NoUndo, Healthy, "", reason+"space is short.", "Add a disk, or delete files until a quarter is free: `dfs du -h /` shows the largest.")
+	case LacksMemory:
+		j.add(NoUndo, Healthy, "", reason+"the namespace takes over half its memory.", "Give the NameNodes more memory, or delete files.")
+	}
+}
+
 func (j *judge) room() {
+	defer j.undo() // after what is worse
 	c := &j.Capacity
 	advice := "Add a " + j.either("machine", "DataNode") + " or a disk, or delete files: `dfs du -h /` shows the largest, and `dfs trash empty --all` frees what all users have deleted, for good."
 	if c.SnapshotBytes > 0 {

@@ -79,6 +79,8 @@ type Status struct {
 	SilentMounts []SilentMount `json:"silent_mounts,omitempty"` // up to five; known to the leader only
 
 	BackupLoss BackupLoss `json:"backup_loss,omitzero"`
+
+	NoUndo string `json:"no_undo,omitempty"` // why undo snapshots give way: LacksSpace or LacksMemory
 }
 
 // Finding is one thing that is not as it should be.
@@ -111,7 +113,7 @@ type Capacity struct {
 	Fits       int64  `json:"fits"`
 	Redundancy string `json:"redundancy,omitempty"`
 
-	// HeldBack is the part of RawUsed that is garbage, and stays for namespace backups and downloads while there is space.
+	// HeldBack is the part of RawUsed that is deleted, and stays for undo, namespace backups and downloads while there is space.
 	HeldBack int64 `json:"held_back"`
 	// SnapshotBytes is what only snapshots hold: stored bytes, without redundancy.
 	SnapshotBytes int64 `json:"snapshot_bytes"`

@@ -62,6 +62,9 @@ func (fs *fileSystem) attrIn(v inodes.View) fuse.Attr {
 		Rdev:    uint32(unix.Mkdev(special.Major, special.Minor)),
 		Nlink:   uint32(max(1, entry.Links)), // of a directory, 1 tells find that subdirectories are not counted
 	}
+	if entry.Path == "/"+dfs.SnapshotDir+"/"+entry.Name && dfs.IsUndoSnapshot(entry.Name) { // others may share an admin's mount
+		attr.Mode, attr.Owner = syscall.S_IFDIR|0o700, fs.owner
+	}
 	switch {
 	case info.Deleted:
 		attr.Nlink = 0

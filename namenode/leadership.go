@@ -63,6 +63,11 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 		Timely:   func() bool { return l.clock.Read().Trusted() },
 		Deleting: func(replicas int) { n.metrics.deletes.Add(float64(replicas)) },
 		Examine:  n.examine, MemberBackups: n.memberBackups, StateLimit: n.stateLimit, RolledBack: n.overview.RolledBack,
+		BackUp: func() {
+			if n.keeper != nil {
+				n.keeper.WriteSoon()
+			}
+		},
 		Assemble: n.assemble, Compacted: func(bytes int64) { n.metrics.compacted.Add(float64(bytes)) },
 		Stat: func(node fsm.Node, ids []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error) {
 			return n.statChunks(node, ids)

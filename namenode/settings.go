@@ -113,6 +113,8 @@ func (a *appliedSettings) dutiesBy(v *settings.Values) *duties.Config {
 	c.ReclaimGrace = period(clusterconfig.ReclaimGrace, AtOnce)
 	c.ForgetAfter = period(clusterconfig.ForgetAfter, Never)
 	c.FinalizeAfter = period(clusterconfig.FinalizeAfter, ByHand)
+	c.UndoInterval = time.Duration(v.Number(clusterconfig.UndoInterval))
+	c.UndoKeep = int(v.Number(clusterconfig.UndoKeep))
 	c.NoBalance = v.Number(clusterconfig.Balance) == 0
 	if down := period(clusterconfig.DownAfter, c.DownAfter); down > c.SuspectAfter {
 		c.DownAfter = down

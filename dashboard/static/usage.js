@@ -63,7 +63,7 @@ export function quotas(query) {
     h('div.toolbar', crumbs('quotas', pages.value?.total.path ?? query.get('path') ?? '/')),
     card('Who uses the space', null, pages.value?.rows.length === 0 && !pages.value.next && pages.cursors.length === 1
       ? show(pages.value) : pages.rows('There is no directory among these names.', () => show(pages.value))),
-    note('Earlier versions count for their bucket as a whole, and the trash and what only snapshots hold for the directory that they came from. No quota counts those two.',
+    note('Earlier versions count for their bucket as a whole, and the trash and what only snapshots hold for the directory that they came from. No quota counts those two. Undo gives way, and is left out.',
       !has('admin') && ' What others have moved to the trash is shown only where there is a quota.'),
   ];
 }

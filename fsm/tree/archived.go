@@ -78,7 +78,7 @@ func (t *Tree) SetModified(dir uint64, clock int64) {
 func (t *Tree) Way(path dfs.Path) (way []Ref) {
 	current := Present(t.root())
 	for _, name := range path.Names() {
-		next := t.step(current, name)
+		next := t.stepByPath(current, name)
 		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !current.InSnapshot() {
 			next = Ref{Inode: current.Inode, epoch: present, shelf: true}
 		}

@@ -9,7 +9,7 @@ func (t *Tree) Bounds(report func(name string, used, limit int)) {
 			dir = s.dir
 			count = 0
 		}
-		if s.Name != "" {
+		if s.Name != "" && !s.Undo {
 			count++
 		}
 		most = max(most, count)

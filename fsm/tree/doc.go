@@ -21,7 +21,7 @@
 //   - link.go: insert and remove, which tell every part of a change
 //   - tree.go, find.go, change.go: paths, inodes that have left theirs, and places for new names
 //   - object.go, alias.go, versions.go, objectlist.go: keys of S3, their versions, and their listing
-//   - discard.go: deletion in bounded steps; snapshots.go: taking and deleting snapshots; rehearsal.go: what that would free
+//   - discard.go: deletion in bounded steps; snapshots.go: taking and deleting snapshots; rehearsal.go: what that would free; undo.go
 //   - content.go, editor.go, pageedit.go: extent maps; offsets.go: ranges of plain lists; plaincopy.go: their bytes as whole chunks, for older clients
 //   - read.go, entry.go: listings, in the present and in snapshots
 //   - records.go, validate.go: files.json, and what is checked when it is read

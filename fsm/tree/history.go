@@ -27,6 +27,7 @@ const present Epoch = math.MaxUint32
 type Snapshot struct {
 	Name       string // "" for the one that a copy reads from
 	Taken      int64  // clock
+	Undo       bool   // see undo.go
 	id, dir    uint64
 	epoch      Epoch
 	attributes dfs.Attributes // that the directory had
@@ -80,10 +81,10 @@ func (h history) copy() history {
 	return h
 }
 
-// of returns the named snapshots of a directory, the oldest first.
-func (h *history) of(dir uint64) (all []*Snapshot) {
+// of returns the named snapshots of a directory, the oldest first: those for undo, or the others.
+func (h *history) of(dir uint64, undo bool) (all []*Snapshot) {
 	h.snapshots.Ascend(Snapshot{dir: dir}, func(s Snapshot) bool {
-		if s.dir == dir && s.Name != "" {
+		if s.dir == dir && s.Name != "" && s.Undo == undo {
 			all = append(all, new(s))
 		}
 		return s.dir == dir

@@ -33,7 +33,7 @@ func (t *Tree) Resolve(path dfs.Path) (Ref, error) {
 		if !current.Directory {
 			return Ref{}, notDirectory(current.Inode, pathTo(names[:i]))
 		}
-		next := t.step(current, name)
+		next := t.stepByPath(current, name)
 		if next.Inode == nil && name == dfs.SnapshotDir && t.Reserved && !current.InSnapshot() {
 			next = Ref{&Inode{ID: current.ID, Name: name, Directory: true, MTime: current.MTime}, present, true}
 		}
@@ -56,7 +56,7 @@ func (t *Tree) ResolveDirectory(path dfs.Path) (Ref, error) {
 // step returns what has a name in a directory; the zero Ref for nothing.
 func (t *Tree) step(dir Ref, name string) (found Ref) {
 	if dir.shelf {
-		if s := t.history.named(dir.ID, name); s != nil {
+		if s := t.history.named(dir.ID, name); s != nil && !s.Undo {
 			found = s.top()
 		}
 		return found

@@ -229,6 +229,7 @@ func (s *Snapshot) code(x *document.Coder) {
 		document.SomeText(x, "name", &s.Name)
 		document.SomeInt(x, "taken_ms", &s.Taken)
 		document.SomeText(x, "attributes", &s.attributes)
+		document.SomeBool(x, "undo", &s.Undo)
 	}
 }
 

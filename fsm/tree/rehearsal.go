@@ -11,13 +11,21 @@ import (
 // ID tells a snapshot from all others. Later ones have higher IDs.
 func (s *Snapshot) ID() uint64 { return s.id }
 
-// goesBefore is the order in which RehearseDeletion deletes snapshots.
-func goesBefore(a, b Snapshot) int { return cmp.Compare(a.id, b.id) }
+// goesBefore is the order in which RehearseDeletion deletes snapshots: the zero one, those for undo, the others.
+func goesBefore(a, b Snapshot) int {
+	stays := func(s Snapshot) uint64 {
+		if s.Undo {
+			return 0
+		}
+		return s.id
+	}
+	return cmp.Or(cmp.Compare(stays(a), stays(b)), cmp.Compare(a.id, b.id))
+}
 
 // PastLen returns how many records only snapshots show.
 func (t *Tree) PastLen() int { return t.history.past.Len() }
 
-// RehearseDeletion tells which references deleting all snapshots would release, the oldest first. It calls
+// RehearseDeletion tells which references deleting all snapshots would release, in the order of goesBefore. It calls
 // release for each file of the past, with the snapshot that is the last to show it, and the nearest remaining
 // directory above it. The snapshot is nil for what Purge releases anyway. The tree does not change.
 func (t *Tree) RehearseDeletion(release func(last *Snapshot, dir uint64, chunks []dfs.ChunkID)) {

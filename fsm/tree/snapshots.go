@@ -4,8 +4,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Snapshots returns those of a directory, the oldest first.
-func (t *Tree) Snapshots(dir uint64) []*Snapshot { return t.history.of(dir) }
+// Snapshots returns those of a directory, the oldest first, without those for undo.
+func (t *Tree) Snapshots(dir uint64) []*Snapshot { return t.history.of(dir, false) }
 
 // NoteSnapshots enters the path of each snapshot that shows a file into found, by the snapshot's ID.
 // The path is for people, like that of a Holding.
@@ -27,16 +27,16 @@ func (t *Tree) NoteSnapshots(h Holding, found map[uint64]string) {
 
 // TakeSnapshot keeps a directory as it is, in the same time whatever its size.
 func (t *Tree) TakeSnapshot(path dfs.Path, name string, now int64) error {
-	return t.takeSnapshot(path, name, now, func(string) bool { return true })
+	return t.takeSnapshot(path, &Snapshot{Name: name, Taken: now}, func(string) bool { return true })
 }
 
 // TakeScheduledSnapshot is TakeSnapshot with a limit of its own, which other snapshots cannot use up.
 func (t *Tree) TakeScheduledSnapshot(path dfs.Path, name string, now int64) error {
-	return t.takeSnapshot(path, name, now, dfs.IsScheduledSnapshot)
+	return t.takeSnapshot(path, &Snapshot{Name: name, Taken: now}, dfs.IsScheduledSnapshot)
 }
 
-func (t *Tree) countSnapshots(dir uint64, counts func(name string) bool) (count int) {
-	for _, s := range t.Snapshots(dir) {
+func (t *Tree) countSnapshots(dir uint64, undo bool, counts func(name string) bool) (count int) {
+	for _, s := range t.history.of(dir, undo) {
 		if counts(s.Name) {
 			count++
 		}
@@ -44,7 +44,8 @@ func (t *Tree) countSnapshots(dir uint64, counts func(name string) bool) (count 
 	return count
 }
 
-func (t *Tree) takeSnapshot(path dfs.Path, name string, now int64, counts func(name string) bool) error {
+func (t *Tree) takeSnapshot(path dfs.Path, s *Snapshot, counts func(name string) bool) error {
+	name := s.Name
 	dir, err := t.Directory(path)
 	switch bad := dfs.CheckName(name); {
 	case bad != nil:
@@ -55,11 +56,11 @@ func (t *Tree) takeSnapshot(path dfs.Path, name string, now int64, counts func(n
 		return dfs.Errorf(dfs.Conflict, "something in %s is called %s and would hide the snapshots; rename it first", path, dfs.SnapshotDir)
 	case t.history.named(dir.ID, name) != nil:
 		return dfs.Errorf(dfs.Exists, "%s has a snapshot %q already; choose another name", path, name)
-	case t.countSnapshots(dir.ID, counts) >= MaxSnapshots:
+	case t.countSnapshots(dir.ID, s.Undo, counts) >= MaxSnapshots:
 		return dfs.Errorf(dfs.TooLarge, "%s has %d snapshots, which is as many as can be; remove one first", path, MaxSnapshots)
 	}
-	s := &Snapshot{Name: name, Taken: now, attributes: dir.Attributes()}
-	if err = t.hold(Ref{Inode: dir, epoch: present}, s); err == nil {
+	s.attributes = dir.Attributes()
+	if err = t.hold(Ref{Inode: dir, epoch: present}, s); err == nil && !s.Undo {
 		t.accounts.charge(&t.index, s.dir, dfs.Usage{Snapshots: 1})
 	}
 	return err
@@ -73,11 +74,18 @@ func (t *Tree) DeleteSnapshot(path dfs.Path, name string) error {
 	}
 	s := t.history.named(dir.ID, name)
 	if s == nil {
-		return dfs.Errorf(dfs.NotFound, "%s has no snapshot %.80q; 'dfs snapshot ls' lists them", path, name)
+		return NoSnapshot(path, name)
 	}
-	t.accounts.charge(&t.index, s.dir, dfs.Usage{Snapshots: -1})
+	if !s.Undo {
+		t.accounts.charge(&t.index, s.dir, dfs.Usage{Snapshots: -1})
+	}
 	t.history.drop(s)
 	return nil
+}
+
+// NoSnapshot is the refusal for one that a directory lacks.
+func NoSnapshot(path dfs.Path, name string) error {
+	return dfs.Errorf(dfs.NotFound, "%s has no snapshot %.80q; 'dfs snapshot ls' lists them", path, name)
 }
 
 // hold makes s a snapshot of a directory as the reader of top sees it.

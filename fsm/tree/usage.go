@@ -301,7 +301,7 @@ func (a *accounts) recount(live *index, trash *trashBin, past *history) {
 	a.holes = newTotals()
 	dirs := []*Inode{live.root(), {ID: Discarded}, {ID: Trash}, {ID: Staged}} // each behind its parent
 	for i := 0; i < len(dirs); i++ {
-		sum := dfs.Usage{Snapshots: int64(len(past.of(dirs[i].ID)))}
+		sum := dfs.Usage{Snapshots: int64(len(past.of(dirs[i].ID, false)))}
 		live.Children(dirs[i].ID, "", func(n *Inode) bool {
 			if sum = sum.Plus(n.own()); n.Directory {
 				dirs = append(dirs, n)

@@ -100,7 +100,7 @@ func (ix *index) findCycle() error {
 func (h *history) validateSnapshots(live *index) error {
 	for s := range h.snapshots.Scan {
 		_, there := live.dirs.Get(s.dir)
-		if s.epoch >= h.epoch || !s.attributes.Valid() || s.Name != "" && (!there || dfs.CheckName(s.Name) != nil) {
+		if s.epoch >= h.epoch || !s.attributes.Valid() || s.Name != "" && (!there || dfs.CheckName(s.Name) != nil) || s.Undo && (s.dir != Root || !dfs.IsUndoSnapshot(s.Name)) {
 			return fmt.Errorf("snapshot %d of directory %d cannot have been taken", s.id, s.dir)
 		}
 	}

@@ -152,6 +152,14 @@ var (
 		Name: "trim-delay", Default: "10s", Role: NameNode, kind: duration, safety: larger, least: time.Second,
 		Help: "how long an excess replica is kept before it is removed",
 	}
+	UndoInterval = &Key{
+		Name: "undo-interval", Default: "1h", Role: NameNode, kind: duration, least: time.Second, zeroIsOff: true,
+		Help: "how often the leader takes an undo snapshot of /, from which admins can restore deleted data; 0 deletes them and takes none",
+	}
+	UndoKeep = &Key{
+		Name: "undo-keep", Default: "24", Role: NameNode, kind: count, safety: larger, most: dfs.MaxKept,
+		Help: "how many undo snapshots are kept while there is space",
+	}
 	UploadExpiry = &Key{
 		Name: "upload-expiry", Default: "1h", Role: NameNode, kind: duration, safety: larger, least: 2 * time.Minute,
 		Help: "how long an upload is kept without a keepalive",
@@ -166,7 +174,7 @@ var (
 var Keys = []*Key{
 	Address, Audit, AuditSize, BackupCompress, BackupInterval, BackupKeep, Balance, ChunkSize, DownAfter, EncryptTraffic, FinalizeAfter, ForgetAfter,
 	GatewayAudit, MaxRetention, ReclaimGrace, RecodeAfter, S3ACLs, S3CORSOrigins, S3Domain, S3Region, S3Root, S3TrimLeadingSlash, ShardsPerServer, SnapshotSelfService,
-	TrashExpiry, TrimDelay, UploadExpiry, Voters,
+	TrashExpiry, TrimDelay, UndoInterval, UndoKeep, UploadExpiry, Voters,
 }
 
 // OfMachine are the other settings, by the section of the config file. They name addresses, files

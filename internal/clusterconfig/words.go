@@ -72,6 +72,10 @@ func (k *Key) Meaning(value string) string {
 		return "a deleted file can be restored from the trash for " + period
 	case TrimDelay:
 		return "an excess replica is removed after " + period
+	case UndoInterval:
+		return either(n == 0, "there are no undo snapshots", "an undo snapshot of / is taken at intervals of "+period)
+	case UndoKeep:
+		return "the cluster keeps " + counted(n, "undo snapshot") + " while it has space"
 	case UploadExpiry:
 		return "an upload is aborted once its client has been silent for " + period
 	case Voters:
@@ -127,6 +131,12 @@ func (k *Key) Loss(before, after string) string {
 		return "files under a code K+2 or K+3 survive the loss of only one server while there are fewer servers than shards"
 	case k == TrashExpiry && less:
 		return "what has been in the trash for longer than " + period + " is deleted for good"
+	case k == UndoInterval && n == 0:
+		return "all undo snapshots are deleted at once"
+	case k == UndoInterval && lower:
+		return "undo reaches less far back, because each new snapshot deletes the oldest"
+	case k == UndoKeep && lower:
+		return "all undo snapshots but the newest " + after + " are deleted at once"
 	case k == UploadExpiry && lower:
 		return "uploads that pause for longer than " + period + " are aborted; those under way keep their time"
 	case k == Voters && lower:

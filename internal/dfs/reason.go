@@ -21,6 +21,9 @@ const (
 	UploadsCount    Reason = "uploads_count"     // of OverQuota: multipart uploads to the directory are counted
 	RestoreTooLarge Reason = "restore_too_large" // of OverQuota: a restore would not fit, and has not begun
 
+	// Freeing is of OverLimit: the space of deleted files is being freed for this request.
+	Freeing Reason = "freeing"
+
 	// Throttled is of Unavailable and UnknownOutcome: the client has retried OverLimit until its timeout.
 	Throttled Reason = "throttled"
 	// NoNameNode is the client's too: each address that it has tried refuses connections, or has another program.

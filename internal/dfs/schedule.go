@@ -35,9 +35,17 @@ func (s Schedule) Check() error {
 const ScheduledSnapshotLayout = "auto-20060102T150405Z"
 
 // IsScheduledSnapshot tells whether a name is one that a schedule gives.
-func IsScheduledSnapshot(name string) bool {
-	at, err := time.Parse(ScheduledSnapshotLayout, name)
-	return err == nil && at.Format(ScheduledSnapshotLayout) == name
+func IsScheduledSnapshot(name string) bool { return hasLayout(name, ScheduledSnapshotLayout) }
+
+// UndoSnapshotLayout is ScheduledSnapshotLayout for the undo snapshots of the root.
+const UndoSnapshotLayout = "undo-20060102T150405Z"
+
+// IsUndoSnapshot tells whether a name is one that an undo snapshot has.
+func IsUndoSnapshot(name string) bool { return hasLayout(name, UndoSnapshotLayout) }
+
+func hasLayout(name, layout string) bool {
+	at, err := time.Parse(layout, name)
+	return err == nil && at.Format(layout) == name
 }
 
 // OffsitePrefix begins the names of the snapshots and locks of off-site runs. The name of such a

@@ -56,6 +56,7 @@ type Keeper struct {
 	schedule    atomic.Pointer[schedule] // nil for that of KeeperConfig
 	spared      atomic.Int64             // in Unix milliseconds: backups up to this time are not removed; 0 for none
 	rescheduled chan struct{}            // holds a token when the next round should begin at once
+	urgent      atomic.Bool              // the next round writes a backup, however young the newest is
 	rotatedTo   atomic.Value             // the fingerprint of the master key that opens all kept backups
 
 	failing string       // how the last one failed, "" when it did not; only Run uses it
@@ -88,6 +89,12 @@ func (k *Keeper) SetSchedule(interval time.Duration, keep int) {
 
 // Spare keeps the backups that were made up to a time, and does not count them. The zero time spares none.
 func (k *Keeper) Spare(upTo time.Time) { k.spared.Store(dfs.MillisOf(upTo)) }
+
+// WriteSoon has a backup written before it is due, unless backups are off.
+func (k *Keeper) WriteSoon() {
+	k.urgent.Store(true)
+	k.wake()
+}
 
 func (k *Keeper) wake() {
 	select {
@@ -258,7 +265,7 @@ func (k *Keeper) write(ctx context.Context) error {
 		k.newest.Store(newest)
 	}
 	newest := k.newest.Load()
-	if newest != nil && k.untilDue(newest) > 0 {
+	if !k.urgent.Swap(false) && newest != nil && k.untilDue(newest) > 0 {
 		return nil
 	}
 	state, header, err := k.Freeze()

@@ -18,5 +18,6 @@ var reasons = []reason{
 	{"operator: dfs --json admin config ls", `json.settings[trash-purge-on-quota].*: * -> absent`, "the trash counts toward no quota, so nothing purges it"},
 	{"files: dfs --json snapshot ls *", `json.snapshots*.holds_bytes: absent -> *`, "snapshots have sizes"},
 	{"*", `json*.snapshot_bytes: absent -> *`, "and so has their total"},
+	{"*: dfs --json admin config ls", `json.settings[*undo-*: absent -> *`, "undo has two settings"},
 	{"mount: findmnt *", `text*: "*,relatime,*" -> "*,noatime,*"`, "reads have never changed atime"},
 }

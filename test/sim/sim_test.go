@@ -128,6 +128,10 @@ func (w *world) run() {
 		Clients: []*client.Client{w.newClient(), w.newClient(), w.newClient()},
 	}
 	w.must(load.Prepare(w.t.Context()))
+	if w.seed%7 == 3 {
+		_, err := w.admin.SetConfig(w.t.Context(), "undo-interval", "1s", false)
+		w.must(err)
+	}
 	inproc.Put(w.t, w.client, "/deleted", []byte("x"))
 	w.must(w.client.Delete(w.t.Context(), "/deleted", client.DeleteOptions{}))
 

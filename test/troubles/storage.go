@@ -186,7 +186,7 @@ func roomTroubles() []trouble {
 	}, {
 		name:   "files take nine tenths",
 		bring:  takeRoom,
-		finds:  []finding{{health.ClusterNearFull, health.AtRisk, "at 3 replicas"}},
+		finds:  []finding{{health.ClusterNearFull, health.AtRisk, "at 3 replicas"}, {health.NoUndo, health.Healthy, "space is short"}},
 		alerts: []string{"DFSNearlyFull"},
 		remedy: makeRoom,
 	}, {

@@ -16,6 +16,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/session"
 )
 
+// freeingTimeouts is for how many timeouts an upload waits while space is freed for it. The default
+// grace period of garbage alone takes one.
+const freeingTimeouts = 3
+
 // tidyTimeout is how long Tidy tries.
 const tidyTimeout = 5 * time.Second
 
@@ -62,6 +66,16 @@ func New(s *session.Session, crew *batch.Crew, log hclog.Logger) *Caller {
 
 // Call makes one metadata call.
 func (c *Caller) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
+	err := c.call(ctx, route, call)
+	for range freeingTimeouts - 1 {
+		if leader.StillFreeing(err) && route.Is(protocol.Harmless) && ctx.Err() == nil {
+			err = c.call(ctx, route, call)
+		}
+	}
+	return err
+}
+
+func (c *Caller) call(ctx context.Context, route protocol.Route, call leader.Call) error {
 	ctx, done := outage.WithTimeout(ctx, c.session.Timeout)
 	defer done()
 	if create, ok := call.Body.(protocol.CreateRequest); ok && create.NumChunks > 1 {

@@ -86,7 +86,7 @@ func play(t *testing.T, seed uint64, hand *scenario.Hand) {
 }
 
 // driverOf keeps the shipped defaults, but for what no history is long enough to reach: every other
-// seed has short days, and every third a low threshold for Raft snapshots.
+// seed has short days, every third a low threshold for Raft snapshots, and every seventh an undo snapshot each second.
 func driverOf(t *testing.T, seed uint64) scenario.Driver {
 	driver := scenario.Driver{
 		Timing: defaults, Simulated: true, Sizes: []int{1, 3, 3, 3, 4, 4, 5, 5},
@@ -94,6 +94,7 @@ func driverOf(t *testing.T, seed uint64) scenario.Driver {
 	}
 	driver.AlwaysRestores = *restores
 	driver.KeepsFiles = seed%5 >= 2 // the idle minutes until all space is back cost more than the history
+	driver.QuickUndo = seed%7 == 3
 	var template Server
 	if seed%2 == 1 {
 		driver.Day = time.Minute

@@ -11,7 +11,20 @@ import (
 )
 
 // givenUp is the error of a call whose context ended before anybody answered.
-func (t *task) givenUp(ctx context.Context) error { return t.withReason(t.unanswered(ctx)) }
+func (t *task) givenUp(ctx context.Context) error {
+	err := t.withReason(t.unanswered(ctx))
+	if t.freeing {
+		return stillFreeing{err}
+	}
+	return err
+}
+
+type stillFreeing struct{ error }
+
+func (e stillFreeing) Unwrap() error { return e.error }
+
+// StillFreeing tells whether a call has run out of time while the leader was freeing space for it.
+func StillFreeing(err error) bool { return errors.As(err, new(stillFreeing)) }
 
 // withReason gives the error of a call that has failed everywhere the reason that its failures show, if any.
 func (t *task) withReason(err error) error {

@@ -72,6 +72,7 @@ func (c *Caller) try(ctx context.Context, t *task, baseURL string) verdict {
 	}
 	if response.StatusCode/100 != 2 {
 		v := c.refusal(response)
+		t.freeing = t.freeing || dfs.ReasonOf(v.err) == dfs.Freeing
 		if t.maybe && !t.route.Is(protocol.Harmless) && dfs.CodeOf(v.err) == dfs.Unauthenticated {
 			v.err = dfs.Errorf(dfs.UnknownOutcome, "it may have happened, and no NameNode can confirm it any more: %w", v.err)
 		}
@@ -229,6 +230,8 @@ type task struct {
 
 	failures []failure // the last one of each endpoint
 	maybe    bool      // some try may have been carried out
+
+	freeing bool // some try was told dfs.Freeing
 
 	endurance time.Duration // of refusals
 	refusal   error         // the last dfs.Unavailable that a NameNode gave

@@ -25,6 +25,10 @@ type Config struct {
 	ReclaimGrace  time.Duration // before what was deleted is taken from DataNodes; AtOnce for none
 	DeleteTimeout time.Duration // then a deletion is ordered anew
 
+	// These two come only from the settings of the cluster.
+	UndoInterval time.Duration // between two undo snapshots; 0 for none
+	UndoKeep     int
+
 	// SparedTrash is the earlier TrashExpiry, for a while after an operator has shortened that.
 	SparedTrash Sparing
 

@@ -84,6 +84,8 @@ type Options struct {
 	Stat func(fsm.Node, []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error)
 	// MemberBackups tells of the newest namespace backups of each NameNode; may be nil.
 	MemberBackups func() []fsm.NoteBackups
+	// BackUp has this NameNode write a namespace backup soon. It may be nil.
+	BackUp func()
 	// RolledBack tells whether the state may be an old one. Its garbage may then be the files of the
 	// true one, so nothing is collected. It may be nil.
 	RolledBack func() bool
@@ -118,6 +120,7 @@ type Duties struct {
 	leases   *leases
 
 	SnapshotSizes *SnapshotSizes
+	Undo          *Undo
 
 	Delegations *Delegations
 	Downloads   *downloads.Table
@@ -140,8 +143,9 @@ func New(ctx context.Context, o Options) *Duties {
 	orders := newOrders(o.Config)
 	d.Flights = newFlights(g, d.uploads, d.Stock, orders)
 	d.SnapshotSizes = &SnapshotSizes{group: g}
+	d.Undo = &Undo{group: g, held: held, sizes: d.SnapshotSizes, backUp: o.BackUp, shortSince: time.Now()}
 	d.Flights.held = held
-	d.Flights.snapshots = d.SnapshotSizes
+	d.Flights.undo = d.Undo
 	d.Flights.disks = d.Disks
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
 	d.salvager = &salvager{group: g, repair: d.Repair, disks: d.Disks, orders: make(map[fsm.NodeNum][]protocol.Order)}
@@ -186,6 +190,7 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	every(d.config.LifecycleInterval, (&lifecycle{group: d.group, day: d.config.LifecycleDay}).round)
 	every(scheduleInterval, (&schedules{group: d.group}).round)
 	every(sizesInterval, d.SnapshotSizes.round)
+	every(undoTick, d.Undo.round)
 	every(purgeInterval, d.purge)
 	every(flightRefresh, d.Flights.refresh)
 	every(d.config.RepairInterval, d.Repair.round)

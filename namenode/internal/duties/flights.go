@@ -27,9 +27,8 @@ type Flights struct {
 	stock   *Stock
 	orders  *orders   // copies take room, too
 	held    *HeldBack // may be nil
+	undo    *Undo     // nil if held is
 	disks   *Disks
-
-	snapshots *SnapshotSizes // nil if held is
 
 	placedSinceRefresh atomic.Bool
 	afterCoding        atomic.Int64 // bytes that all DataNodes still hold once all is coded, at least; 0 if unknown
@@ -54,7 +53,7 @@ func (f *Flights) forget(num fsm.NodeNum) {
 
 // Place decides where chunks go and takes note that the first of them are on their
 // way, to an upload that has stored some, or to one that has not. If only garbage
-// is in the way, the error is dfs.OverLimit, and what is held back is released if that is needed.
+// or undo is in the way, the error is dfs.OverLimit, and what is held back is released if that is needed.
 // So it is for a short time while erasure coding frees space.
 func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum, error) {
 	targets, err := f.place(request, moving)
@@ -70,7 +69,14 @@ func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum
 	}
 	garbage := f.held.counted()
 	if !f.fitsWithout(garbage.freeable, nil, request) {
-		if bytes := f.snapshots.Counted().Total; bytes > 0 {
+		if request.FileSize > 0 && f.fitsWithout(f.undo.freeable(), nil, request) { // undo too gives way only when the upload gets that far
+			request.FileSize = 0
+			return f.Place(request, moving)
+		}
+		if f.undo.makeRoom(func(freed map[fsm.NodeNum]int64) bool { return f.fitsWithout(freed, nil, request) }) {
+			return nil, beingFreed()
+		}
+		if bytes := f.undo.sizes.Counted().Total; bytes > 0 {
 			err = dfs.Errorf(dfs.NoSpace, "%w; snapshots hold %s, which 'dfs snapshot ls --all' lists", err, health.Size(bytes))
 		}
 		return nil, f.unlessCoding(err)
@@ -83,7 +89,11 @@ func (f *Flights) Place(request placement.Request, moving bool) ([][]fsm.NodeNum
 		bytes := f.held.Release()
 		f.logger.Warn("garbage that was held back is released, because an upload needs the space", "bytes", bytes)
 	}
-	return nil, dfs.Errorf(dfs.OverLimit, "the space of deleted files is being freed for this upload; try again in a minute")
+	return nil, beingFreed()
+}
+
+func beingFreed() error {
+	return dfs.Because(dfs.Freeing, dfs.Errorf(dfs.OverLimit, "the space of deleted files is being freed for this upload; try again in a minute"))
 }
 
 // Full tells whether Place would refuse even the smallest chunk with dfs.NoSpace. In doubt it says no.
@@ -100,7 +110,7 @@ func (f *Flights) Full(replication int) bool {
 	if dfs.CodeOf(err) != dfs.NoSpace || coding {
 		return false
 	}
-	return f.held == nil || !f.fitsWithout(f.held.counted().freeable, nil, request)
+	return f.held == nil || !f.undo.mayYield() && !f.fitsWithout(f.held.counted().freeable, nil, request)
 }
 
 // unlessCoding turns a refusal for lack of space into one that clients retry, if coding is about to free some.

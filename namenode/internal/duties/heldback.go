@@ -56,10 +56,7 @@ func newHeldBack(g *group, o *Options) *HeldBack {
 
 // hold returns what is held back in a state, if a log index is the last that was released.
 func (h *HeldBack) hold(s *fsm.State, released uint64) reclaim.Hold {
-	memoryShare := 0.0
-	if limit := h.stateLimit(); limit > 0 {
-		memoryShare = float64(s.Weight()) / float64(limit)
-	}
+	memoryShare := h.memoryShare(s.Weight())
 	if memoryShare > newestMemoryShare {
 		return reclaim.Hold{}
 	}
@@ -79,6 +76,14 @@ func (h *HeldBack) hold(s *fsm.State, released uint64) reclaim.Hold {
 		hold.ForDownloads = h.downloads
 	}
 	return hold
+}
+
+// memoryShare returns the part of its memory that a namespace takes; 0 if there is no limit.
+func (h *HeldBack) memoryShare(weight int64) float64 {
+	if limit := h.stateLimit(); limit > 0 {
+		return float64(weight) / float64(limit)
+	}
+	return 0
 }
 
 func (h *HeldBack) lastReleased() uint64 {

@@ -235,21 +235,29 @@ func (d *Stripes) Account(state *fsm.State, path dfs.Path, redundancy dfs.Redund
 // viewWithGarbage is the view by which a request is refused for lack of space.
 func (d *Stripes) viewWithGarbage(state *fsm.State) *striping.View {
 	view := d.view(state, time.Now())
-	if held := d.repair.flights.held; held != nil {
-		view.Garbage = held.counted().freeable
+	if undo := d.repair.flights.undo; undo != nil {
+		view.Garbage = undo.freeable()
 	}
 	return view
 }
 
 // mayDrain refuses to empty a DataNode if the drain could not end. Unless strict, it refuses only for
-// lack of room in a cluster with stripes.
+// lack of room in a cluster with stripes, and has undo give way if the drain can end only so.
 func (d *Stripes) mayDrain(node *fsm.Node, strict bool) error {
 	state := d.Freeze()
-	if !strict && state.StripeCount() == 0 {
+	lenient := !strict && state.StripeCount() == 0
+	if lenient && !state.UndoHoldsAny() {
 		return nil
 	}
 	outlook := striping.CheckDrain(d.viewWithGarbage(state), node.Num)
+	if outlook != (striping.DrainOutlook{}) && state.UndoHoldsAny() {
+		outlook = striping.CheckDrain(d.viewWithGarbage(state.WithoutUndo()), node.Num)
+		if outlook == (striping.DrainOutlook{}) && !strict {
+			return d.repair.flights.undo.giveWayAll("a DataNode is to be drained")
+		}
+	}
 	switch {
+	case lenient:
 	case strict && outlook.Replicas > 0:
 		return dfs.Errorf(dfs.Conflict, "%s cannot be emptied: some files need %d DataNodes, and %d would be left working: add a DataNode or lower their replication, then drain it", node.ID, outlook.Replicas, outlook.Nodes)
 	case outlook.MissingRoom > 0:

@@ -103,8 +103,12 @@ func (u *Upgrade) Remaining() time.Duration {
 func (u *Upgrade) RaiseFounded() {
 	ctx, cancel := context.WithTimeout(u.ctx, foundingTimeout)
 	defer cancel()
+	before := u.level()
 	if err := u.Raise(ctx); err != nil && ctx.Err() == nil {
 		u.logger.Debug("the new group is not at the highest level yet", "error", err)
+	}
+	if before < dfs.Level012 && u.level() >= dfs.Level012 && u.settings().UndoInterval > 0 {
+		u.takeUndoSnapshot() // now, so that the duty's first round does not race with the first files
 	}
 }
 

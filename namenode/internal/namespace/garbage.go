@@ -5,7 +5,7 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/calls"
 )
 
-// releaseGarbage ends the hold on all that is garbage now.
+// releaseGarbage ends the hold on all that is garbage now, and deletes the undo snapshots.
 func (n *Namespace) releaseGarbage(c *calls.Call) (calls.Reply, error) {
 	if c.ContentLength != 0 {
 		if err := c.Decode(&protocol.Empty{}); err != nil {
@@ -20,6 +20,8 @@ func (n *Namespace) releaseGarbage(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, calls.NotLeader()
 	}
 	reply := protocol.ReleaseGarbageReply{Bytes: l.HeldBack.Release()}
+	undone, err := l.Undo.Release()
+	reply.Bytes += undone
 	n.Logger.Warn("garbage that was held back is released", "bytes", reply.Bytes)
-	return calls.OK(reply), nil
+	return calls.OK(reply), err
 }

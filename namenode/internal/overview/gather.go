@@ -98,7 +98,8 @@ func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
 	s.Capacity.Fullness = forNewFiles.Fullness
 	s.Capacity.FullAt = forNewFiles.FullAt
 	if l != nil {
-		s.Capacity.HeldBack = l.Duties.HeldBack.Bytes()
+		s.Capacity.HeldBack = l.Duties.HeldBack.Bytes() + l.Duties.Undo.Bytes()
+		s.NoUndo = l.Duties.Undo.Shortage()
 		s.Capacity.SnapshotBytes = l.Duties.SnapshotSizes.Counted().Total
 		readFits(s, l.Duties, policy)
 		for _, session := range l.Duties.SilentMounts() {

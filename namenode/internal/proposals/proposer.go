@@ -265,7 +265,7 @@ func (p *Proposer) memory(weight int64) error {
 	}
 	code := dfs.NoSpace
 	p.Read(func(s *fsm.State) {
-		if s.Purgeable() || s.Weight() < limit { // what was deleted is being freed, so a retry may succeed
+		if s.Purgeable() || s.UndoHoldsAny() || s.Weight() < limit { // what was deleted is being freed, so a retry may succeed
 			code = dfs.OverLimit
 		}
 	})

@@ -124,6 +124,16 @@ func (n *nodeCensus) affords() priority {
 	return unaffordable
 }
 
+// Garbage returns all that a DataNode had, held back or not.
+func (c *Census) Garbage(num fsm.NodeNum) (all int64) {
+	if node := c.nodes[num]; node != nil {
+		for _, bytes := range node.bytes {
+			all += bytes
+		}
+	}
+	return all
+}
+
 // Bytes returns how much is held back on each DataNode that takes commands and can afford some, and
 // how much garbage those have in all.
 func (c *Census) Bytes(s *fsm.State) (held, all map[fsm.NodeNum]int64) {

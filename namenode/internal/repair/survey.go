@@ -40,6 +40,8 @@ type View struct {
 	Chunk func(dfs.ChunkID) (fsm.Chunk, bool)
 	// Reported tells whether the node itself reported the replica; trims need it.
 	Reported func(fsm.NodeNum, dfs.ChunkID) bool
+	// OnlyInUndo is as fsm.State.OnlyInUndo returns it, or nil.
+	OnlyInUndo func(dfs.ChunkID) bool
 	// Unreported is as fsm.State.Unreported returns it.
 	Unreported []fsm.NodeNum
 	// Replaced are silent nodes for each of which a new one has registered since.
@@ -59,13 +61,16 @@ type View struct {
 func ViewOf(s *fsm.State) View {
 	view := View{
 		Now: s.Clock(), Nodes: s.Nodes(), Files: func(yield func(*fsm.File) bool) { s.WalkDistinct(yield) },
-		Chunk: s.Chunk, Reported: s.Reported, Unreported: s.Unreported(), Pairs: pairs.Of(s),
+		Chunk: s.Chunk, Reported: s.Reported, Unreported: s.Unreported(), Pairs: pairs.Of(s), OnlyInUndo: s.OnlyInUndo(),
 	}
 	if s.StripeCount() > 0 {
 		view.Stripe, view.Shards = s.StripeOf, s.ShardsOf
 	}
 	return view
 }
+
+// missed tells whether the loss of a chunk counts.
+func (v *View) missed(id dfs.ChunkID) bool { return v.OnlyInUndo == nil || !v.OnlyInUndo(id) }
 
 // Report is what a survey found. The counts are of chunks; one that is wrong
 // in two ways counts in both.
@@ -327,7 +332,9 @@ func (s *surveyor) nameShared() {
 
 // judge decides what is wrong with the chunk of p, if anything. The file at path uses it.
 func (s *surveyor) judge(p Problem, path string) {
-	s.fleet.judge(&p)
+	if s.fleet.judge(&p); p.Kind == Missing && !s.view.missed(p.Chunk.ID) {
+		return
+	}
 	s.count(&p)
 	if p.Kind == 0 {
 		s.offer(&p)

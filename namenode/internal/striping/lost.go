@@ -83,10 +83,10 @@ func Takers(state *fsm.State, c *fsm.Chunk) ([]protocol.Target, error) {
 // It walks all files twice, because the state does not lead from a chunk to its files.
 func Lost(state *fsm.State, after dfs.ChunkID, bytes int) protocol.LostReply {
 	s := plainSite(state)
-	found := make(map[dfs.ChunkID]bool)
+	found, onlyInUndo := make(map[dfs.ChunkID]bool), state.OnlyInUndo()
 	for file := range state.WalkDistinct {
 		for i := range file.Contents {
-			if c := &file.Contents[i]; c.ID > after && !found[c.ID] && s.isLost(c) {
+			if c := &file.Contents[i]; c.ID > after && !found[c.ID] && s.isLost(c) && !onlyInUndo(c.ID) {
 				found[c.ID] = true
 			}
 		}

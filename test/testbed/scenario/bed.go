@@ -23,6 +23,7 @@ type Driver struct {
 	AlwaysRestores bool // every round ends with the restore of its backup
 	KeepsFiles     bool // the history ends without deleting everything and waiting for the space
 	Pairs          bool // servers have several disks, and may keep two shards of a stripe
+	QuickUndo      bool // undo-interval is a second
 	Simulated      bool // its beds are Simulators
 	Encrypted      bool // its data directories cannot be copied
 }

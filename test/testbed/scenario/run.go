@@ -90,6 +90,9 @@ func newRun(t *testing.T, seed uint64, driver *Driver) *run {
 	r.wantedVoters = voters
 	r.mountMode = pick(r.random, []string{"", "", "--delegations=false", "--writeback"})
 	createUsersAndAreas(r)
+	if driver.QuickUndo {
+		r.must("admin", "config", "set", "undo-interval", "1s")
+	}
 	r.settle()
 	renewTemporaryCredentials(r)
 	if driver.Pairs {

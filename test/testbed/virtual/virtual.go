@@ -2,6 +2,7 @@ package virtual
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol/compressed"
 )
@@ -93,6 +95,10 @@ func Active(t testing.TB) bool {
 
 // Main is the TestMain of a package that runs Raft. It fails if the tests leave goroutines behind.
 func Main(m *testing.M, options ...goleak.Option) {
+	flag.Func("undo", "the default of undo-interval in all clusters of this process, like 1s", func(text string) (err error) {
+		clusterconfig.UndoInterval.Default, err = clusterconfig.UndoInterval.Parse(text)
+		return err
+	})
 	goleak.VerifyTestMain(m, append(options, goleak.IgnoreTopFunction(raftFuture))...)
 }
 

@@ -69,7 +69,8 @@ func snapshotLsCommand(r *verb.Run) *cobra.Command {
 directories above that hold it, too.
 
 A snapshot HOLDS what deleting it frees once all older ones are gone: stored bytes,
-without redundancy. The sizes of all snapshots add up to the total of 'dfs df'.`,
+without redundancy. The sizes add up to the total of 'dfs df'. Admins also see the undo
+snapshots of /, which count as older than all others, and for 'dfs df' as held back.`,
 		Example: `  dfs snapshot ls /docs
   dfs snapshot ls --all`,
 		Args: cobra.MaximumNArgs(1),

@@ -142,7 +142,7 @@ fit within the quota of /, with the redundancy that new files get there, under C
 FULLNESS is near_full from 85 %, and full when no chunk of 4 MiB fits with that
 redundancy. PER DAY is how the used bytes have grown over the last week, and FULL when
 they reach the limit at that pace. USED includes deleted data that is held back for
-backups and downloads; USABLE counts it as free.
+undo, backups and downloads; USABLE counts it as free.
 With erasure codes, a second table shows the size of all files and what coding saves.
 It needs the metrics grant; 'dfs quota show' needs none.`,
 		Example: `  dfs df -h`,
@@ -188,7 +188,7 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 			return err
 		}
 		if space.HeldBack > 0 {
-			fmt.Fprintf(r.Stdout, "\nOf USED, %v is deleted data that is held back for namespace backups and downloads; 'dfs admin release-garbage' frees it.\n", size(space.HeldBack))
+			fmt.Fprintf(r.Stdout, "\nOf USED, %v is deleted data that is held back for undo, namespace backups and downloads; 'dfs admin release-garbage' frees it.\n", size(space.HeldBack))
 		}
 		if space.SnapshotBytes > 0 {
 			fmt.Fprintf(r.Stdout, "\nOnly snapshots hold %v, before redundancy; 'dfs snapshot ls --all' and 'dfs du --snapshots' show where.\n", size(space.SnapshotBytes))

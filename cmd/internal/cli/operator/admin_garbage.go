@@ -16,7 +16,7 @@ func adminReleaseGarbage(run *verb.Run) *cobra.Command {
 		Short: "Free the space of deleted files now",
 		Long: `Free the space of deleted and replaced files now. Chunks that the newest namespace
 backup, any of the last day, or a download may need are held back while there is space.
-'dfs df' shows how much that is.
+'dfs df' shows how much that is. All undo snapshots are deleted too.
 
 Downloads of those files then fail. Earlier backups no longer bring them back, and
 'dfs status' says so until there is a new one. The space returns after reclaim-grace.

@@ -1,0 +1,236 @@
+package simulation
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
+)
+
+// undoBed is a cluster that takes an undo snapshot when the test says so.
+type undoBed struct {
+	*Bed
+	c *client.Client
+}
+
+func newUndoBed(t *testing.T, count int, server Server) undoBed {
+	b := New(t, slices.Repeat([]Server{server}, count)...)
+	b.WaitReady()
+	return undoBed{b, b.Client()}
+}
+
+func (b undoBed) run(args ...string) string {
+	b.t.Helper()
+	out, err := b.Dfs(args...)
+	b.must(err)
+	return out
+}
+
+func (b undoBed) snapshots() (names []string) {
+	for e, err := range b.c.List(b.t.Context(), "/.snapshot") {
+		b.must(err)
+		if strings.HasPrefix(e.Name, "undo-") {
+			names = append(names, e.Name)
+		}
+	}
+	return names
+}
+
+// takeOne returns the name of a new one. The next is an hour away.
+func (b undoBed) takeOne() string {
+	b.run("admin", "config", "set", "undo-interval", "1s")
+	time.Sleep(3 * time.Second)
+	b.run("admin", "config", "set", "undo-interval", "1h")
+	time.Sleep(2 * time.Second)
+	return slices.Max(b.snapshots())
+}
+
+func (b undoBed) upload(name string, mebibytes int64, replication *int) error {
+	options := client.UploadOptions{Size: mebibytes << 20, Replication: replication}
+	_, err := b.c.Upload(b.t.Context(), name, bytes.NewReader(make([]byte, options.Size)), options)
+	return err
+}
+
+// leaveToUndo deletes a file after a snapshot has got it.
+func (b undoBed) leaveToUndo(mebibytes int64, replication *int) {
+	b.must(b.upload("/deleted", mebibytes, replication))
+	b.takeOne()
+	b.must(b.c.Remove(b.t.Context(), "/deleted"))
+}
+
+func (b undoBed) status() *health.Status {
+	status, err := admin.New(b.c).Status(b.t.Context())
+	b.must(err)
+	return &status
+}
+
+func (b undoBed) await(what string, holds func(*health.Status) bool) {
+	b.t.Helper()
+	for began := time.Now(); !holds(b.status()); time.Sleep(2 * time.Second) {
+		if time.Since(began) > 3*time.Minute {
+			b.t.Fatalf("waited in vain until %s: %+v", what, b.status())
+		}
+	}
+}
+
+func TestUndoIsOnByDefaultAndFollowsItsSettings(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newUndoBed(t, 1, Server{})
+		if names := b.snapshots(); len(names) == 0 {
+			t.Error("a new cluster has no undo snapshot")
+		}
+		b.run("admin", "config", "set", "undo-interval", "1m")
+		b.run("admin", "config", "set", "undo-keep", "2")
+		b.run("snapshot", "create", "/", "mine")
+		b.must(b.upload("/team/report", 1, nil))
+		time.Sleep(150 * time.Second)
+		names := b.snapshots()
+		b.Stop()
+		b.Start()
+		b.WaitReady()
+		if after := b.snapshots(); len(names) != 2 || !slices.Equal(after, names) {
+			t.Fatalf("there are %q, and after a restart %q", names, after)
+		}
+		b.run("rm", "-r", "--permanent", "/team")
+		b.await("undo holds it", func(s *health.Status) bool { return s.Capacity.HeldBack == 1<<20 && s.Capacity.SnapshotBytes == 0 })
+		if list := b.run("snapshot", "ls", "/"); !strings.HasSuffix(list, "holds 1.0 MiB\n") {
+			t.Errorf("the list is %s", list)
+		}
+		b.run("snapshot", "restore", "/team", names[1])
+		_, err := b.c.Download(t.Context(), "/team/report", io.Discard, client.DownloadOptions{})
+		b.must(err)
+
+		b.run("admin", "config", "set", "undo-interval", "0")
+		time.Sleep(5 * time.Second)
+		if list := b.run("snapshot", "ls", "/"); !strings.HasPrefix(list, "mine ") || strings.Count(list, "\n") != 1 {
+			t.Errorf("without undo, the list is %s", list)
+		}
+	})
+}
+
+func TestUndoGivesWayToAnUploadThatFitsOnlyWithoutIt(t *testing.T) {
+	for name, kept := range map[string]int64{"an empty cluster": 0, "a cluster that stays full": 16} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Parallel(t, func(t *testing.T) {
+				b := newUndoBed(t, 1, Server{Disks: []int64{reserve + 50<<20}})
+				b.must(b.upload("/kept", kept, nil))
+				b.leaveToUndo(32-kept, nil)
+				b.run("admin", "backup", b.Path("backup"))
+				b.await("undo counts as free", func(s *health.Status) bool {
+					return s.Capacity.HeldBack == (32-kept)<<20 && s.Capacity.Fits >= (44-kept)<<20
+				})
+				time.Sleep(20 * time.Second)
+				if len(b.snapshots()) == 0 || b.status().Has(health.NoUndo) {
+					t.Fatal("undo has gone while a third was free")
+				}
+				b.must(b.upload("/next", 44-kept, nil))
+				if names := b.snapshots(); len(names) > 0 {
+					t.Errorf("%q are left", names)
+				}
+				b.await("the status says so", func(s *health.Status) bool { return s.Has(health.NoUndo) && !s.Has(health.BackupIncomplete) })
+				if err := b.upload("/more", 20, nil); !errors.Is(err, client.ErrNoSpace) {
+					t.Errorf("an upload that cannot fit: %v", err)
+				}
+			})
+		})
+	}
+}
+
+func TestUndoGivesWayBelowAQuarterAndSparesOtherSnapshots(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newUndoBed(t, 1, Server{Disks: []int64{reserve + 50<<20}})
+		b.must(b.upload("/mine", 4, nil))
+		b.run("snapshot", "create", "/", "monday")
+		b.must(b.c.Remove(t.Context(), "/mine"))
+		b.leaveToUndo(20, nil)
+		newer := b.takeOne()
+		b.must(b.upload("/next", 16, nil))
+		b.await("undo gives way", func(s *health.Status) bool { return s.Has(health.NoUndo) })
+		b.await("it has freed enough", func(s *health.Status) bool {
+			if s.Capacity.Fits < 24<<20 {
+				t.Fatalf("meanwhile, only %d bytes are said to fit", s.Capacity.Fits)
+			}
+			return !s.Has(health.NoUndo)
+		})
+		time.Sleep(2 * time.Minute) // for the garbage
+		if s := b.status(); !slices.Contains(b.snapshots(), newer) || s.Capacity.SnapshotBytes != 4<<20 || s.Has(health.NoUndo) || s.Has(health.BackupIncomplete) {
+			t.Errorf("%q are left, with %+v and %+v", b.snapshots(), s.Capacity, s.Findings)
+		}
+		b.must(b.upload("/last", 24, nil))
+		err := b.upload("/more", 20, nil)
+		if !errors.Is(err, client.ErrNoSpace) || !strings.Contains(err.Error(), "snapshots hold 4.0 MiB") {
+			t.Errorf("an upload that cannot fit: %v", err)
+		}
+		b.await("the status names the snapshots", func(s *health.Status) bool { return strings.Contains(fmt.Sprint(s.Findings), "Snapshots hold 4.0 MiB") })
+	})
+}
+
+func TestUndoGivesWayToTheNamespace(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newUndoBed(t, 1, Server{StateBytes: 2 << 20})
+		fill := func(dir string, percent int64) {
+			b.must(b.c.Mkdir(t.Context(), dir))
+			for i := range percent * (2 << 20) / 100 / 4500 {
+				b.must(b.c.Symlink(t.Context(), strings.Repeat("target/", 550), fmt.Sprint(dir, "/", i), client.SymlinkOptions{}))
+			}
+		}
+		fill("/deleted", 40)
+		b.takeOne()
+		b.must(b.c.RemoveAll(t.Context(), "/deleted"))
+		fill("/next", 75)
+		b.await("undo has gone", func(s *health.Status) bool { return s.NoUndo == health.LacksMemory && len(b.snapshots()) == 0 })
+	})
+}
+
+func TestUndoGivesWayToADrain(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newUndoBed(t, 4, Server{})
+		b.leaveToUndo(1, new(4))
+		_, err := admin.New(b.c).DrainChecked(t.Context(), "s4")
+		b.must(err)
+		b.await("the drain ends", func(s *health.Status) bool {
+			return slices.ContainsFunc(s.DataNodes, func(n health.DataNode) bool { return n.State == admin.StateDrained })
+		})
+	})
+}
+
+func TestReleasingGarbageErasesWhatUndoHolds(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newUndoBed(t, 1, Server{})
+		b.leaveToUndo(1, nil)
+		b.run("admin", "backup", b.Path("backup"))
+		if said := b.run("admin", "release-garbage"); !strings.Contains(said, "1.0 MiB") || len(b.snapshots()) > 0 {
+			t.Errorf("it says %q, and %q are left", said, b.snapshots())
+		}
+		b.await("the chunk is gone", func(s *health.Status) bool { return s.Capacity.RawUsed == 0 })
+		if s := b.status(); s.Has(health.BackupIncomplete) {
+			t.Errorf("the findings are %+v", s.Findings)
+		}
+	})
+}
+
+func TestDeletingALostFileEndsItsFindingDespiteUndo(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		b := newUndoBed(t, 3, Server{})
+		b.must(b.upload("/lost", 1, new(1)))
+		b.takeOne()
+		layout, err := b.c.Layout(t.Context(), "/lost")
+		b.must(err)
+		b.Kill(layout.Chunks[0].Locations[0].ID)
+		b.await("it is lost", func(s *health.Status) bool { return s.Chunks.Missing == 1 })
+		b.must(b.c.Remove(t.Context(), "/lost"))
+		b.await("nothing is missing", func(s *health.Status) bool { return s.Chunks.Surveyed && s.Chunks.Missing == 0 })
+		if len(b.snapshots()) == 0 {
+			t.Error("undo has gone")
+		}
+	})
+}

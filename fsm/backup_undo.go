@@ -1,0 +1,76 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm/tree"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// An undo snapshot keeps deleted secrets and old modes, and nobody has asked for it. So to all but admins
+// there is none, whatever their grants and policies say.
+
+// hidesUndo is asked before any grant or policy.
+func (v View) hidesUndo(path dfs.Path) bool { return !v.Admin() && v.state.tree.InUndo(path) }
+
+// undoRefusal is what the caller would get if the snapshot did not exist.
+func (v View) undoRefusal(right dfs.Right, path dfs.Path) error {
+	return cmp.Or(v.Rights.Demand(right, path), dfs.Errorf(dfs.NotFound, "there is no %s", path))
+}
+
+// listsUndo tells whether the caller's listing of a directory has the undo snapshots.
+func (v View) listsUndo(dir dfs.Path) bool { return v.Admin() && dir.String() == "/"+dfs.SnapshotDir }
+
+// listWithUndo is List for such a directory.
+func (v View) listWithUndo(dir dfs.Path, after string, limit int) ([]Entry, bool, error) {
+	entries, more, err := v.state.List(dir, after, limit)
+	for _, s := range v.state.tree.UndoSnapshots() {
+		if s.Name > after {
+			top := tree.Inode{ID: tree.Root, Name: s.Name, Directory: true, MTime: s.Taken}
+			entries = append(entries, top.Entry(dir.String()+"/"+s.Name))
+		}
+	}
+	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
+	return entries[:min(limit, len(entries))], more || len(entries) > limit, err
+}
+
+// UndoSnapshots returns their names, the oldest first, and when the last was taken.
+func (s *State) UndoSnapshots() (names []string, last time.Time) {
+	for _, one := range s.tree.UndoSnapshots() {
+		names, last = append(names, one.Name), time.UnixMilli(one.Taken)
+	}
+	return names, last
+}
+
+// UndoHoldsAny tells whether deleting the undo snapshots may free something.
+func (s *State) UndoHoldsAny() bool { return s.HasPast() && len(s.tree.UndoSnapshots()) > 0 }
+
+// SweepDue tells whether Purge has yet to release what deleted snapshots have held.
+func (s *State) SweepDue() bool { return s.tree.SweepDue() }
+
+// WithoutUndo returns the state as it would be after giving up undo. Ask a frozen copy of your own.
+func (s *State) WithoutUndo() *State {
+	c := s.copy()
+	for c.tree.DeleteUndoSnapshots(); c.tree.Purgeable(); {
+		c.tree.Purge(1 << 16)
+	}
+	return c
+}
+
+// OnlyInUndo returns a function that tells whether a chunk would be garbage without undo. Nobody is alarmed
+// about the loss of such a chunk: deleting a damaged file must end its finding. The first call takes as
+// long as SnapshotSizes.
+func (s *State) OnlyInUndo() func(dfs.ChunkID) bool {
+	chunks := sync.OnceValue(func() map[dfs.ChunkID]bool {
+		only := make(map[dfs.ChunkID]bool)
+		if s.UndoHoldsAny() {
+			s.rehearse(func(last *tree.Snapshot, _ uint64, id dfs.ChunkID, _ int64) { only[id] = last == nil || last.Undo })
+		}
+		return only
+	})
+	return func(id dfs.ChunkID) bool { return chunks()[id] }
+}
