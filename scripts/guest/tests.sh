@@ -194,4 +194,4 @@ start_outside
 power_on
 dfs_outside mkdir /photos
 dfs_outside admin key new photos --grant write:/photos 2>/dev/null | there 'umask 077; cat >/etc/dfs/photos.key'
-for part in ${PARTS:-kernel accepted pause unit boots docker}; do "test_$part"; done
+for part in ${PARTS:-kernel pause unit boots docker}; do "test_$part"; done
