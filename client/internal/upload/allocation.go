@@ -39,7 +39,7 @@ type allocator struct {
 
 // next returns a chunk to write. Chunks are given up for new ones when they
 // were allocated before a DataNode failed, and to that one, or before one was
-// good again, and so perhaps without it.
+// good again, and so perhaps without it, or when their tickets have expired.
 func (a *allocator) next(ctx context.Context) (allocated, error) {
 	if trial := a.u.nodes.TakeTrial(time.Now()); len(trial) > 0 {
 		if chunk, ok := a.onTrial(ctx, trial); ok {
@@ -48,7 +48,7 @@ func (a *allocator) next(ctx context.Context) (allocated, error) {
 	}
 	aged := len(a.queue) > 0 && datanodes.HasTickets(a.queue[0].Targets) && time.Since(a.filled) > ticketAge
 	a.slow = a.slow || aged
-	if aged || len(a.queue) > 0 && a.outdated() {
+	if a.u.ticketsExpired.Swap(false) || aged || len(a.queue) > 0 && a.outdated() {
 		a.remaining += int64(len(a.queue))
 		a.queue = nil
 	}

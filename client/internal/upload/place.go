@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/datanodes"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
@@ -218,7 +219,10 @@ func (p *placement) judge(pipeline []protocol.Target, reply protocol.ChunkReply)
 				continue
 			}
 			if !blamed {
-				p.failed(target, hop.Error.Err())
+				// Why a node refuses a token, it only says as the first of a pipeline.
+				if err := hop.Error.Err(); dfs.CodeOf(err) != dfs.Unauthenticated {
+					p.failed(target, err)
+				}
 				blamed = true
 			} else if _, there := p.failures[hop.ID]; !there && !slices.Contains(p.chunk.trial, hop.ID) {
 				p.failures[hop.ID] = hop.Error.Err()
@@ -227,10 +231,14 @@ func (p *placement) judge(pipeline []protocol.Target, reply protocol.ChunkReply)
 	}
 }
 
-// failed notes that a target did not take the chunk, for which being busy is no
-// fault of its own.
+// failed notes that a target did not take the chunk. To be busy is no fault of its own, and
+// neither is an old token: all of those expire when any key loses a right.
 func (p *placement) failed(target protocol.Target, err error) {
 	p.failures[target.ID] = err
+	if dfs.MessageOf(err) == dfs.MessageOf(ticket.ErrExpired) && !p.chunk.replacement {
+		p.u.ticketsExpired.Store(true)
+		return
+	}
 	if dfs.CodeOf(err) != dfs.OverLimit {
 		p.u.blame(p.chunk.ID, target.ID, err)
 		return

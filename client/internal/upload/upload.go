@@ -128,6 +128,7 @@ type Upload struct {
 	sent        atomic.Int64 // bytes, counting one replica
 
 	stoppedStreaming atomic.Bool // the source is slow, or a DataNode has not taken a stream
+	ticketsExpired   atomic.Bool // so have those that the allocator has now
 }
 
 func (up *Uploader) newUpload(path dfs.Path, options Options) *Upload {
@@ -214,6 +215,7 @@ func (u *Upload) take(allocation *protocol.Allocation, options Options, single b
 	if options.Size >= 0 {
 		u.buffer = min(u.buffer, options.Size+1) // one more, to see the end
 	}
+	u.ticketsExpired.Store(false)
 	u.allocator = &allocator{
 		u:         u,
 		queue:     allocation.Chunks,
