@@ -77,6 +77,7 @@ func TestARefusalDropsNoAcceptedWrite(t *testing.T) {
 		b.runRefusing(kind, "locks", locksOutlastTheRefusal)
 		b.runRefusing(kind, "closed", closedFilesAreKept)
 		b.runRefusing(kind, "late", aLateCommitOverwritesNobody)
+		b.runRefusing(kind, "missed", aClosedFileThatAnotherDeletesIsSaved)
 	}
 	b.runRefusing("quota", "failed", failedCallsLeaveNothing)
 	b.runRefusing("grant", "failed", failedCallsLeaveNothing)
@@ -247,6 +248,19 @@ func closedFilesAreKept(r refusing) {
 	r.shows(r.two+"/output", "result")
 	must(r.t, r.sync(r.one))
 	r.hasSaved()
+}
+
+// aClosedFileThatAnotherDeletesIsSaved also has a mount that may not watch its root, and so does not hear of it.
+func aClosedFileThatAnotherDeletesIsSaved(r refusing) {
+	f := r.open(r.one+"/output", os.O_CREATE|os.O_WRONLY)
+	must(r.t, write(f, "result"))
+	r.begin()
+	r.refused("close", f.Close(), r.errno)
+	r.refused("sync", r.sync(r.one), r.errno)
+	must(r.t, os.Remove(r.two+"/output"))
+	r.end()
+	r.refused("sync after the refusal", r.sync(r.one), syscall.EIO)
+	r.hasSaved("result")
 }
 
 func aLateCommitOverwritesNobody(r refusing) {

@@ -23,7 +23,10 @@ func (f *File[F]) Commit() error {
 		return err
 	}
 	asked, wasHeld := time.Now(), f.State() == Held
-	err := f.send(f.m.persistent(), func() error { return f.store((*client.Draft).Merge) })
+	err := f.checkReachable()
+	if err == nil {
+		err = f.send(f.m.persistent(), func() error { return f.store((*client.Draft).Merge) })
+	}
 	f.made = false
 	switch {
 	case err == nil:

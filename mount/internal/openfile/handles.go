@@ -13,6 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/draftread"
+	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -169,6 +170,22 @@ func (f *File[F]) Release(h *Handle) {
 }
 
 var errDeleted = dfs.Errorf(dfs.Conflict, "another client has deleted the file while its changes were refused")
+
+// checkReachable asks whether another client has deleted a held file that is closed. Its pin would let a commit
+// succeed all the same, and a mount that was refused has not heard of changes.
+func (f *File[F]) checkReachable() error {
+	if f.State() != Held || f.users > 0 || f.removed {
+		return nil
+	}
+	info, err := f.m.Client.Inodes().Stat(f.m.persistent(), f.m.Nodes.PlaceOf(f.Node).Ref)
+	switch {
+	case err == nil && info.Deleted:
+		return errDeleted
+	case outage.IsRefusal(err):
+		return err
+	}
+	return nil // the commit reports a file that is gone
+}
 
 // Removed notes that this mount has taken a name from the file. No handle is disturbed.
 func (f *File[F]) Removed() {

@@ -350,6 +350,13 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			r.remove(r.operator)
 			return r.close()
 		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB"}},
+		{"the last close, and a deletion by another that the mount has not heard of", func(r *rig) error {
+			_ = r.close() // as a shell does
+			r.must(r.operator.Delete(r.ctx, r.dir+"/f", client.DeleteOptions{Permanent: true}))
+			r.allow()
+			r.timer(retryPause)
+			return r.m.Sync(r.ctx, SyncCommand)
+		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB"}},
 		{"the end of the mount", func(r *rig) error { return errors.Join(r.m.Finish(r.ctx), r.Abandon()) },
 			[...]string{"ok Clean 0123 -", "ok Clean 012AB -", "fails Lost 0123 ...AB", "ok Lost Z123 ...AB"}},
 	} {
