@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -22,8 +23,9 @@ func runs(pid int) bool {
 func TestNoProgramOutlivesItsLock(t *testing.T) {
 	defaultSignals(t)
 	s := newCluster(t, 1, 1)
-	// The worker ignores SIGTERM, and the script ends with its input.
-	const script = `sh -c 'trap "" TERM; echo $$ $DFS_LOCK_TOKEN; exec sleep 600' & read line`
+	// The workers ignore SIGTERM, and the script ends with its input. Timeout makes a process group of its own.
+	const worker = `sh -c 'trap "" TERM; echo $$ $DFS_LOCK_TOKEN; exec sleep 600'`
+	const script = worker + ` & timeout 600 ` + worker + ` & (timeout 600 env -i DFS_LOCK_TOKEN=$DFS_LOCK_TOKEN ` + worker + ` &); read line`
 	for name, end := range map[string]func(dfs *os.Process, input io.Closer, token string) error{
 		"ended":       func(_ *os.Process, input io.Closer, _ string) error { return input.Close() },
 		"interrupted": func(dfs *os.Process, _ io.Closer, _ string) error { return dfs.Signal(syscall.SIGINT) },
@@ -39,15 +41,17 @@ func TestNoProgramOutlivesItsLock(t *testing.T) {
 		output, err := command.StdoutPipe()
 		succeed(t, err)
 		succeed(t, command.Start())
-		var worker int
+		workers := make([]int, 3)
 		var token uint64
-		_, err = fmt.Fscan(output, &worker, &token)
-		succeed(t, err)
+		for i := range workers {
+			_, err = fmt.Fscan(output, &workers[i], &token)
+			succeed(t, err)
+		}
 		succeed(t, end(command.Process, input, strconv.FormatUint(token, 10)))
 		if command.Wait() == nil {
 			t.Errorf("%s: exit 0", name)
 		}
-		virtual.Eventually(t, name+": the worker has ended", func() bool { return !runs(worker) })
+		virtual.Eventually(t, name+": the workers have ended", func() bool { return !slices.ContainsFunc(workers, runs) })
 	}
 }
 

@@ -57,8 +57,9 @@ func lockRunCommand(r *verb.Run) *cobra.Command {
 COMMAND are its own. It finds the fencing token in $DFS_LOCK_TOKEN.
 
 The command runs in a process group of its own. When it ends, or the lock cannot be renewed,
-the whole group gets SIGTERM, and SIGKILL before the lock is free. Start a program that is to
-outlive the lock with setsid. Ctrl-Z has no effect.`,
+its programs get SIGTERM, and SIGKILL before the lock is free. On Linux, that includes those in
+other groups, as under timeout, unless they have both lost their parent and cleared their
+environment. Start a program that is to outlive the lock with setsid. Ctrl-Z has no effect.`,
 		Example: `  dfs lock run --wait 10m /jobs/nightly -- ./backup.sh`,
 		Args:    cobra.MinimumNArgs(2),
 	}

@@ -14,8 +14,13 @@ import (
 )
 
 const (
-	// guardScript leads the group. It kills the group when its input ends, as it does if dfs is killed.
-	guardScript = `trap '' HUP INT QUIT TERM; echo; read line; kill -s KILL 0`
+	// guardScript leads the group. When its input ends, as it does if dfs is killed, it kills the groups of the
+	// session $1 in which a program has the mark $2, and then its own.
+	guardScript = `trap '' HUP INT QUIT TERM; echo; read line; session=$1 mark=$2
+for p in /proc/[0-9]*; do
+	read -r stat <$p/stat && set -- ${stat##*) } && [ "$4" = "$session" ] && [ "$3" -gt 1 ] && [ "$3" != $$ ] &&
+		grep -qs "$mark" $p/environ && kill -s KILL -- "-$3"
+done; kill -s KILL 0`
 
 	flushTime = time.Second // for programs that end by themselves after the command, like the tee of its output
 	// maxStopTime bounds the wait for programs that outlive the command. One that nobody reaps seems never to end.
@@ -24,6 +29,7 @@ const (
 
 // processGroup holds a command and all programs that it starts, so that they can be ended together.
 type processGroup struct {
+	job      job
 	id       int
 	lifeline *os.File      // the input of the guard; nil on a system without a shell
 	watched  chan struct{} // closed when the guard has ended
@@ -37,7 +43,8 @@ func runInGroup(child *exec.Cmd, grace time.Duration) error {
 	signal.Notify(suspensions, syscall.SIGTSTP)
 	defer signal.Stop(suspensions)
 
-	var g processGroup
+	g := processGroup{job: newJob()}
+	child.Env = append(child.Environ(), g.job.mark)
 	if err := g.startGuard(); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -47,7 +54,7 @@ func runInGroup(child *exec.Cmd, grace time.Duration) error {
 	child.WaitDelay = grace
 	child.Cancel = func() error {
 		canceled = time.Now()
-		signalGroup(cmp.Or(g.id, child.Process.Pid), syscall.SIGTERM)
+		g.job.signal(cmp.Or(g.id, child.Process.Pid), syscall.SIGTERM)
 		return nil
 	}
 	err := child.Run()
@@ -57,16 +64,16 @@ func runInGroup(child *exec.Cmd, grace time.Duration) error {
 	}
 	id := cmp.Or(g.id, child.Process.Pid)
 	if canceled.IsZero() {
-		if awaitGroup(id, min(flushTime, grace/2)) {
+		if g.job.await(id, min(flushTime, grace/2)) {
 			return err
 		}
-		signalGroup(id, syscall.SIGTERM)
+		g.job.signal(id, syscall.SIGTERM)
 		grace /= 2
 	} else {
 		grace -= time.Since(canceled)
 	}
-	if !awaitGroup(id, min(grace, maxStopTime)) {
-		signalGroup(id, syscall.SIGKILL)
+	if !g.job.await(id, min(grace, maxStopTime)) {
+		g.job.signal(id, syscall.SIGKILL)
 	}
 	return err
 }
@@ -77,26 +84,13 @@ func signalGroup(id int, s syscall.Signal) {
 	_ = syscall.Kill(-id, syscall.SIGCONT)
 }
 
-// awaitGroup tells whether all programs of a group have ended within a timeout.
-func awaitGroup(id int, timeout time.Duration) bool {
-	for deadline := time.Now().Add(timeout); ; time.Sleep(10 * time.Millisecond) {
-		_, _ = syscall.Wait4(-id, nil, syscall.WNOHANG, nil) // as process 1 of a container, dfs inherits orphans
-		if syscall.Kill(-id, 0) != nil {
-			return true
-		}
-		if time.Now().After(deadline) {
-			return false
-		}
-	}
-}
-
 func (g *processGroup) startGuard() error {
 	input, lifeline, err := os.Pipe()
 	if err != nil {
 		return err
 	}
 	defer input.Close()
-	guard := exec.Command("/bin/sh", "-c", guardScript)
+	guard := exec.Command("/bin/sh", "-c", guardScript, "guard", g.job.session, g.job.mark)
 	guard.Stdin, guard.SysProcAttr = input, &syscall.SysProcAttr{Setpgid: true}
 	ready, err := guard.StdoutPipe()
 	if err == nil {

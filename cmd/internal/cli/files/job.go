@@ -1,0 +1,88 @@
+package files
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// job finds the process groups of a command: its own, and those that programs like timeout have made since.
+// A session would hold them all, but would take the terminal from the command.
+type job struct {
+	mark    string       // in the environment of the command, and so of its orphans
+	session string       // of dfs; "" if /proc is missing, or has the numbers of another namespace
+	groups  map[int]bool // that were found, and have not ended
+}
+
+func newJob() job {
+	j := job{mark: "_DFS_JOB_" + dfs.RandomHex() + "=1", groups: make(map[int]bool)}
+	self, _ := os.Readlink("/proc/self") // without it, only the group of the command is found
+	if session, err := unix.Getsid(0); err == nil && self == strconv.Itoa(os.Getpid()) {
+		j.session = strconv.Itoa(session)
+	}
+	return j
+}
+
+// find updates the groups, of which first is that of the command. Another belongs to the job if it is in the
+// session, and one of its programs has the mark or a parent in the job.
+func (j job) find(first int) {
+	j.groups[first] = true
+	parentOf, groupOf := make(map[string]string), make(map[string]int)
+	processes, _ := filepath.Glob("/proc/[0-9]*") // the pattern is valid
+	for _, dir := range processes {
+		stat, _ := os.ReadFile(dir + "/stat") // it may have ended
+		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+		if len(fields) < 4 || fields[3] != j.session {
+			continue
+		}
+		if group, _ := strconv.Atoi(fields[2]); group > 1 && group != syscall.Getpgrp() {
+			parentOf[dir], groupOf[dir] = "/proc/"+fields[1], group
+			if environment, _ := os.ReadFile(dir + "/environ"); bytes.Contains(environment, []byte(j.mark)) { // or it is another user's
+				j.groups[group] = true
+			}
+		}
+	}
+	for known := 0; known < len(j.groups); {
+		known = len(j.groups)
+		for process, parent := range parentOf {
+			if j.groups[groupOf[parent]] {
+				j.groups[groupOf[process]] = true
+			}
+		}
+	}
+	for group := range j.groups {
+		if syscall.Kill(-group, 0) != nil {
+			delete(j.groups, group)
+		}
+	}
+}
+
+func (j job) signal(first int, s syscall.Signal) {
+	j.find(first)
+	for group := range j.groups {
+		signalGroup(group, s)
+	}
+}
+
+// await tells whether all programs have ended within a timeout. The command must have been waited for.
+func (j job) await(first int, timeout time.Duration) bool {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(20 * time.Millisecond) {
+		for group := range j.groups {
+			_, _ = syscall.Wait4(-group, nil, syscall.WNOHANG, nil) // as process 1 of a container, dfs inherits orphans
+		}
+		if j.find(first); len(j.groups) == 0 {
+			return true
+		}
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+}
