@@ -100,7 +100,7 @@ func Compare(ctx context.Context, c *client.Client, from, to Location, o Compare
 				what = append(what, d.String())
 			}
 		}
-		if o.HardLinks && !upload && it.mode.IsRegular() && old.mode.IsRegular() {
+		if o.HardLinks && !upload && !it.mode.IsDir() && it.isKindOf(old) {
 			if leader, joined := links.add(it, old); joined || leader != nil && l.found[leader.key].id != old.id {
 				what = append(what, "hard links")
 			}

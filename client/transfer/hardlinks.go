@@ -8,6 +8,8 @@ import (
 	"slices"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
@@ -37,7 +39,7 @@ func (h hardLinks) add(it, old *item) (leader *item, joined bool) {
 
 // follows tells whether an item is to be a link to one that was planned before it, and notes which.
 func (r *run) follows(p *plan, it *item) bool {
-	if r.HardLinks && it.mode.IsRegular() {
+	if r.HardLinks {
 		it.leader, it.parted = p.links.add(it, r.found[it.key])
 	}
 	return it.leader != nil
@@ -122,7 +124,11 @@ func (t *local) identify(_ context.Context, key string) (fileID, error) {
 }
 
 func (t *local) hardLink(_ context.Context, existing, key string) error {
-	return os.Link(t.path(existing), t.path(key))
+	from, to := t.path(existing), t.path(key)
+	if err := unix.Linkat(unix.AT_FDCWD, from, unix.AT_FDCWD, to, 0); err != nil { // on macOS, os.Link follows a symbolic link
+		return &os.LinkError{Op: "link", Old: from, New: to, Err: err}
+	}
+	return nil
 }
 
 func (t *local) name(context.Context, string, *item) error { return nil }

@@ -104,9 +104,10 @@ func (t *local) item(key string) (*item, error) {
 
 func (t *local) itemOf(key string, info fs.FileInfo) (it *item, err error) {
 	it = &item{key: key, mode: info.Mode() & (fs.ModeType | dfs.ModeBits), mtime: posix.StorableTime(info.ModTime()), id: idOf(info)}
+	it.linked = !info.IsDir() && info.Sys().(*syscall.Stat_t).Nlink > 1
 	switch it.mode.Type() {
 	case 0:
-		it.size, it.linked = info.Size(), info.Sys().(*syscall.Stat_t).Nlink > 1
+		it.size = info.Size()
 	case fs.ModeSymlink:
 		it.target, err = os.Readlink(t.path(key))
 	case fs.ModeDir:

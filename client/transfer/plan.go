@@ -117,7 +117,7 @@ func (r *run) admit(p *plan, it *item, tooMany bool) error {
 		}
 	}
 	if !r.changesType(it.key) {
-		return r.checkGroup(it, old)
+		return nil
 	}
 	advice := ""
 	switch {
@@ -135,19 +135,6 @@ func (r *run) admit(p *plan, it *item, tooMany bool) error {
 		return nil
 	}
 	return dfs.Errorf(dfs.Exists, "%s is in the way: only one side has a directory there; %s", r.target.path(it.key), advice)
-}
-
-// checkGroup refuses an upload that would take old, which may be nil, from its group.
-func (r *run) checkGroup(it, old *item) error {
-	target, isRemote := r.target.(*remote)
-	if !isRemote || !r.Preserve || old == nil || it.unlisted || it.mode.Type() != old.mode.Type() || r.Existing == Skip && !it.mode.IsDir() {
-		return nil
-	}
-	if stored := old.metadata(); it.metadata().ShutsOut(stored, target.scope) {
-		return dfs.Errorf(dfs.Conflict, "%s stays as it is: group %d may read it, and may not read %s; give that the group, or pass --no-owner to store its mode %03o for the group",
-			target.path(it.key), stored.GID, r.source.path(it.key), it.mode.Perm())
-	}
-	return nil
 }
 
 func (r *run) add(p *plan, it *item) {

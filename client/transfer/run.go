@@ -173,7 +173,7 @@ func mayBeSame(it, old *item) bool {
 
 // forced tells whether a file is copied without comparing it.
 func (r *run) forced(it *item) bool {
-	return (r.IgnoreTimes || it.parted) && r.Existing != Refuse && it.mode.IsRegular()
+	return (r.IgnoreTimes && it.mode.IsRegular() || it.parted) && r.Existing != Refuse
 }
 
 func (r *run) looksSame(it, old *item) bool {

@@ -56,7 +56,10 @@ func scan(ctx context.Context, source, target tree, o Options, r *reporter) (lis
 	if err := s.scanTarget(ctx); err != nil {
 		return listing{}, err
 	}
-	return s.listing, rules.mistake()
+	if err := rules.mistake(); err != nil {
+		return listing{}, err
+	}
+	return s.listing, s.place(ctx)
 }
 
 func (s *scanner) scanSource(ctx context.Context) error {

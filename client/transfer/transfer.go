@@ -113,6 +113,7 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 			return 0, err
 		}
 		defer file.Close() // only read from
+		it.place, it.rewritten = j.place, true
 		options := client.UploadOptions{
 			Size: file.Size(), ExactSize: true, Replication: o.Upload.Replication, ChunkSize: o.Upload.ChunkSize,
 			Overwrite: j.overwrite, Late: true, Check: file.Check, Progress: j.progress, Throttle: limit.wait,
@@ -131,7 +132,7 @@ func UploadTree(ctx context.Context, c *client.Client, from, to string, o Option
 	}
 	return newRun(o, source, target, func(ctx context.Context, j job) (int64, error) {
 		for try := 1; ; try++ {
-			switch sent, err := upload(ctx, j); {
+			switch sent, err := target.keepingOwner(ctx, j, func() (int64, error) { return upload(ctx, j) }); {
 			case !errors.Is(err, localfile.ErrChanged):
 				return sent, err
 			case try == uploadTries || j.size > retrySize:

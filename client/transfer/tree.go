@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"io/fs"
 	"path"
@@ -37,6 +38,8 @@ type item struct {
 	// Of a local item.
 	parent  fileID
 	mounted bool // it is a mount point, or below one
+	place
+	rewritten bool // its content is being uploaded
 
 	unlisted    bool         // the top, if a list of files lacks it: its metadata and time are not copied
 	replacement *replacement // that it is a part of, or nil
@@ -52,12 +55,18 @@ func (it *item) isSkipped(preserve bool) bool {
 
 func (it *item) metadata() posix.Metadata { return posix.FromStored(it.mode, it.stored) }
 
+// isKindOf tells whether an item has the type of another, which may be nil.
+func (it *item) isKindOf(other *item) bool {
+	return other != nil && other.mode.Type() == it.mode.Type()
+}
+
 // replacing returns the metadata of a copy in a cluster that updates or replaces old, which may be nil.
 func (it *item) replacing(old *item, scope posix.Scope) posix.Metadata {
-	if old == nil || old.mode.Type() != it.mode.Type() {
-		return it.metadata().Within(scope)
+	p := posix.Place{OwnsOld: it.owned, Rewritten: it.rewritten, Shared: it.shared}
+	if old = cmp.Or(it.origin, old); it.isKindOf(old) {
+		p.Old = new(old.metadata())
 	}
-	return it.metadata().Replacing(old.metadata(), scope)
+	return it.metadata().At(p, scope)
 }
 
 // attributes returns those of that copy. Without preserve, that is only the long forms of its names.
@@ -70,6 +79,11 @@ func (it *item) attributes(old *item, preserve bool, scope posix.Scope) (_ clien
 		for name, value := range it.stored.All() {
 			if isOpaque(name) {
 				all[name] = value
+			}
+		}
+		if it.origin != nil {
+			if key, has := it.origin.stored.Get(dfs.AttrOwnerKey); has { // the cluster drops it where it does not apply
+				all[dfs.AttrOwnerKey] = key
 			}
 		}
 		all[dfs.AttrMTime] = dfs.FormatTime(it.mtime)

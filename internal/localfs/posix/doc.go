@@ -5,4 +5,5 @@
 //   - xattr.go: single ACLs and extended attributes, as system calls have them
 //   - metadata.go: all that a file has, and how two files differ
 //   - local.go: reading that from a local file, and giving it to one
+//   - upload.go: what an upload makes of the permissions that it finds
 package posix

@@ -9,7 +9,6 @@ import (
 	"os"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -62,9 +61,7 @@ func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
 	}
 	want := m.OverLocal(now, s)
 	differs := want.Compare(now)
-	group := strconv.Itoa(m.GID)
-	marks := m.GID != NoID && want.GID != m.GID && !s.NoOwner && (m.groupMatters() || m.Private()) && now.Xattrs[groupMark] != group
-	if (differs&^InMode != 0 || marks) && !m.isLink() { // closed meanwhile, and writable for the extended attributes
+	if differs&^InMode != 0 && !m.isLink() { // closed meanwhile, and writable for the extended attributes
 		if err := f.open.Chmod(now.Mode&0o700 | 0o600); err != nil {
 			return err
 		}
@@ -83,9 +80,6 @@ func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
 			lost = append(lost, fmt.Sprintf("its extended attribute %.80q (%v; --no-xattrs leaves them out)", xattr, err))
 		}
 	}
-	if marks {
-		_ = f.set(groupMark, []byte(group)) // without it, an upload that would shut the group out is refused
-	}
 	if err := f.setACL(DefaultACL, want.DefaultACL, now.DefaultACL); err != nil {
 		lost = append(lost, fmt.Sprintf("its default ACL (%v)", err))
 	}
@@ -93,7 +87,7 @@ func (m Metadata) give(f file, info fs.FileInfo, s Scope) error {
 		lost = append(lost, fmt.Sprintf("its ACL (%v)", err))
 		want.Mode = want.Mode&^fs.ModePerm | want.PlainPerm()
 	}
-	if (differs != 0 || marks) && !m.isLink() {
+	if differs != 0 && !m.isLink() {
 		if err := f.open.Chmod(want.Mode); err != nil {
 			return err
 		}
@@ -129,7 +123,7 @@ func (f file) read(info fs.FileInfo, s Scope) (Metadata, error) {
 		return m, &fs.PathError{Op: "list the extended attributes of", Path: f.name, Err: err}
 	}
 	for xattr := range strings.SplitSeq(string(names), "\x00") {
-		if !s.Covers(xattr) && !IsACL(xattr) && xattr != groupMark {
+		if !s.Covers(xattr) && !IsACL(xattr) {
 			continue
 		}
 		value, err := sized(func(into []byte) (int, error) { return f.get(xattr, into) })

@@ -16,10 +16,6 @@ import (
 // NoID is the owner or the group of a file for which none is stored.
 const NoID = -1
 
-// groupMark is an extended attribute of a user's local copy that could not get its stored group. It holds
-// that group's ID, and so tells the copy from another file with the same permissions. It is never uploaded.
-const groupMark = "user.dfs.group"
-
 // Metadata is what a file has besides its name, its content and its times. No method changes it.
 type Metadata struct {
 	Mode            fs.FileMode // the type, and the dfs.ModeBits that stat shows
@@ -62,7 +58,7 @@ func (s Scope) givesGroup(gid int) bool {
 // Covers tells whether an extended attribute other than an ACL is kept.
 func (s Scope) Covers(xattr string) bool {
 	class, _, kept := splitXattr(xattr)
-	return kept && !s.NoXattrs && xattr != "security.selinux" && xattr != groupMark && (class == "user" || !s.Unprivileged)
+	return kept && !s.NoXattrs && xattr != "security.selinux" && (class == "user" || !s.Unprivileged)
 }
 
 // ShownMode returns the type of kind, with the bits that stat shows of a stored file.
@@ -192,12 +188,9 @@ func (m Metadata) groupMatters() bool {
 	return !m.isLink() && (m.groupPerm() != m.Mode&7 || m.Mode&fs.ModeSetgid != 0)
 }
 
-// groupReads returns the bits to read and to search that the group has, and others lack.
-func (m Metadata) groupReads() fs.FileMode { return m.groupPerm() & 5 &^ m.Mode }
-
 // Within returns what a stored copy keeps. A set-ID bit needs its owner, in any scope.
 func (m Metadata) Within(s Scope) Metadata {
-	if setID := m.Mode.IsRegular() && m.Mode&(fs.ModeSetuid|fs.ModeSetgid) != 0; !setID && !s.keepsOwner() {
+	if (!m.Mode.IsRegular() || m.Mode&setID == 0) && !s.keepsOwner() {
 		if m.UID = NoID; s.NoOwner || !m.groupMatters() {
 			m.GID = NoID
 		}
@@ -205,47 +198,6 @@ func (m Metadata) Within(s Scope) Metadata {
 	m.Xattrs = maps.Clone(m.Xattrs)
 	maps.DeleteFunc(m.Xattrs, func(xattr, _ string) bool { return !s.Covers(xattr) })
 	return m
-}
-
-// isNarrowed tells whether m is a user's local copy of a stored file, with the permissions that OverLocal gave it.
-func (m Metadata) isNarrowed(stored Metadata, s Scope) bool {
-	marked := m.Xattrs[groupMark] == strconv.Itoa(stored.GID) || m.Mode.Type() == fs.ModeNamedPipe // which takes no mark, and holds nothing
-	if !s.Unprivileged || stored.GID == NoID || !marked {
-		return false
-	}
-	copied := stored.OverLocal(m, Scope{Unprivileged: true})
-	return copied.Mode.Perm() == m.Mode.Perm() && slices.Equal(copied.ACL, m.ACL)
-}
-
-// lacksGroupOf tells whether m, a user's local file, has another group than a stored one without her choice.
-func (m Metadata) lacksGroupOf(stored Metadata, s Scope) bool {
-	chosen := m.GID != s.primary && s.givesGroup(stored.GID)
-	return s.Unprivileged && !s.NoOwner && stored.GID != NoID && m.GID != stored.GID && !chosen
-}
-
-// ShutsOut tells whether m must not update or replace a stored file: the group of that may read it, and may
-// not read m. The upload would have to lock that group out, or to let it read what is private.
-func (m Metadata) ShutsOut(stored Metadata, s Scope) bool {
-	return m.lacksGroupOf(stored, s) && stored.groupReads()&^m.Mode != 0 && !m.isNarrowed(stored, s)
-}
-
-// Replacing returns m with what it takes from the stored file that it updates or replaces: the owner, and the
-// group unless that lets other people read. A narrowed copy also gets back what it could not give to the
-// group. Otherwise a user's download and upload would lock that group out.
-func (m Metadata) Replacing(stored Metadata, s Scope) Metadata {
-	want := m.Within(s)
-	if want.UID != NoID {
-		return want
-	}
-	switch want.UID = stored.UID; {
-	case m.isNarrowed(stored, s):
-		want.GID = stored.GID
-		want.Mode = m.Mode&^fs.ModePerm | stored.Mode.Perm()
-		want.ACL = stored.ACL
-	case want.GID == NoID, m.lacksGroupOf(stored, s) && m.groupReads() == 0:
-		want.GID = stored.GID
-	}
-	return want
 }
 
 // Over returns what a stored copy that has the metadata now is to have. It keeps what m is silent about.

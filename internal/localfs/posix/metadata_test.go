@@ -3,6 +3,7 @@ package posix
 import (
 	"io/fs"
 	"maps"
+	"strings"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -37,49 +38,82 @@ func TestALocalCopyOfAnotherOwnerIsNoMoreOpen(t *testing.T) {
 	}
 }
 
-// The local file belongs to user 5, whose primary group is 6.
+// The local file belongs to user 5, whose primary group is 6. A second upload changes nothing more.
 func TestAUsersUploadLocksNobodyOutAndLetsNobodyIn(t *testing.T) {
-	type stored = map[string]string
-	file := func(mode, gid string) stored { return stored{"mode": mode, "uid": "1", "gid": gid} }
-	shared := file("660", "2")
-	user, member := Scope{Unprivileged: true, primary: 6}, Scope{Unprivileged: true, primary: 6, groups: []int{2, 3}}
-	for name, test := range map[string]struct {
-		scope        Scope
-		local        fs.FileMode
-		group        int
-		mark         string
-		before, want stored // nil for a refusal
-	}{
-		"as a download has narrowed it":  {user, 0o600, 6, "2", shared, shared},
-		"another private file":           {user, 0o600, 6, "", shared, nil},
-		"a copy from another group":      {user, 0o600, 6, "3", shared, nil},
-		"a copy with another mode":       {user, 0o400, 6, "2", shared, nil},
-		"a file of her primary group":    {member, 0o660, 6, "", shared, nil},
-		"without owners":                 {Scope{Unprivileged: true, NoOwner: true}, 0o600, 6, "", shared, file("600", "2")},
-		"opened to all":                  {user, 0o664, 6, "", shared, file("664", "2")},
-		"a public file is closed":        {user, 0o600, 6, "2", file("644", "2"), file("600", "2")},
-		"a private file is opened":       {user, 0o640, 6, "", file("600", "2"), file("640", "6")},
-		"closed by one of the group":     {member, 0o600, 2, "", shared, file("600", "2")},
-		"given to another of her groups": {member, 0o660, 3, "", shared, file("660", "3")},
-		"closed, without a group":        {user, 0o600, 6, "", stored{"mode": "660"}, stored{"mode": "600"}},
-		"a new file of a group":          {member, 0o640, 2, "", nil, stored{"mode": "640", "gid": "2"}},
-		"a new file for all":             {member, 0o644, 2, "", nil, stored{"mode": "644"}},
-		"a set-ID bit does not return":   {user, 0o700, 6, "2", file("4750", "2"), file("750", "2")},
-		"a set-ID bit has its owner":     {user, fs.ModeSetuid | 0o700, 6, "", file("755", "2"), stored{"mode": "4700", "uid": "5", "gid": "6"}},
-		"root brings the owner":          {Scope{}, 0o600, 6, "2", shared, stored{"mode": "600", "uid": "5", "gid": "6"}},
-	} {
-		attributes, err := dfs.NewAttributes(test.before)
+	// A file is "MODE UID:GID ACL DEFAULT-ACL", with a d before the mode of a directory.
+	parse := func(text string) *Metadata {
+		if text == "" {
+			return nil
+		}
+		words := append(strings.Fields(text), "", "")
+		mode, directory := strings.CutPrefix(words[0], "d")
+		uid, gid, _ := strings.Cut(words[1], ":")
+		all := map[string]string{"mode": mode, "uid": uid, "gid": gid, "posix.acl": words[2], "posix.default-acl": words[3]}
+		maps.DeleteFunc(all, func(_, value string) bool { return value == "" || value == "-" })
+		attributes, err := dfs.NewAttributes(all)
 		if err != nil {
 			t.Fatal(err)
 		}
-		before := FromStored(0, attributes)
-		local := Metadata{Mode: test.local, UID: 5, GID: test.group, Xattrs: map[string]string{groupMark: test.mark}}
-		var got stored
-		if !local.ShutsOut(before, test.scope) {
-			got, err = local.Replacing(before, test.scope).Stored()
+		if directory {
+			return new(FromStored(fs.ModeDir, attributes))
 		}
-		if err != nil || !maps.Equal(got, test.want) {
-			t.Errorf("%s: %v, %v; want %v", name, got, err, test.want)
+		return new(FromStored(0, attributes))
+	}
+	const (
+		grant   = " u::rw-,u:9:rw-,g::---,m::rw-,o::---"
+		deny    = " u::rw-,u:9:---,g::r--,m::r--,o::r--"
+		inherit = " u::rwx,g::rwx,g:8:r-x,m::rwx,o::---"
+	)
+	user, member := Scope{Unprivileged: true, primary: 6}, Scope{Unprivileged: true, primary: 6, groups: []int{2, 3}}
+	noOwner := Scope{Unprivileged: true, NoOwner: true, primary: 6}
+	for name, test := range map[string]struct {
+		scope            Scope
+		local, old, want string
+		dir              string
+		owns, rewritten  bool
+	}{
+		"as a download has narrowed it":    {scope: user, local: "600 5:6", old: "660 1:2", want: "660 1:2"},
+		"the group keeps writing":          {scope: user, local: "644 5:6", old: "664 1:2", want: "664 1:2"},
+		"an editor applies the umask":      {scope: user, local: "664 5:6", old: "640 1:2", want: "640 1:2"},
+		"an editor drops the group":        {scope: member, local: "660 5:6", old: "660 1:2", want: "660 1:2"},
+		"an editor drops an ACL":           {scope: user, local: "660 5:6", old: "600 1:2" + grant, want: "600 1:2" + grant},
+		"a member's editor drops an ACL":   {scope: member, local: "660 5:2", old: "600 1:2" + grant, want: "600 1:2" + grant},
+		"that of a file without owner":     {scope: user, local: "660 5:6", old: "600 :" + grant, want: "600 :" + grant},
+		"an editor drops a denial":         {scope: user, local: "644 5:6", old: "644 1:2" + deny, want: "644 1:2" + deny},
+		"a disk without ACLs":              {scope: user, local: "600 5:6", old: "600 1:2" + grant, want: "600 1:2" + grant},
+		"an ACL of her laptop":             {scope: user, local: "600 5:6" + grant, old: "600 1:2", want: "600 1:2"},
+		"a denial of her laptop":           {scope: user, local: "644 5:6" + deny, old: "644 1:2", want: "600 1:2"},
+		"she removes her ACL":              {scope: user, local: "600 5:6", old: "600 :" + grant, want: "600 :"},
+		"a public file is closed":          {scope: user, local: "600 5:6", old: "664 1:2", want: "600 1:2"},
+		"closed to others":                 {scope: user, local: "640 5:6", old: "664 1:2", want: "660 1:2"},
+		"closed by one of the group":       {scope: member, local: "600 5:2", old: "660 1:2", want: "600 1:2"},
+		"made executable":                  {scope: user, local: "711 5:6", old: "660 1:2", want: "770 1:2"},
+		"no longer executable":             {scope: user, local: "600 5:6", old: "750 1:2", want: "640 1:2"},
+		"opened by the owner's key":        {scope: user, local: "640 5:6", old: "600 1:2", want: "640 1:2", owns: true},
+		"her IDs are the stored ones":      {scope: user, local: "664 5:6", old: "600 5:6" + grant, want: "664 5:6"},
+		"given to another of her groups":   {scope: member, local: "660 5:3", old: "660 :2", want: "660 :3"},
+		"untouched, without a group":       {scope: user, local: "664 5:6", old: "664 :", want: "664 :"},
+		"without owners":                   {scope: noOwner, local: "600 5:6", old: "660 1:2", want: "600 1:2"},
+		"set-ID bits of an untouched file": {scope: user, local: "755 5:6", old: "6755 1:2", want: "6755 1:2"},
+		"those of a member's copy":         {scope: member, local: "2755 5:2", old: "6755 1:2", want: "6755 1:2"},
+		"new content clears them":          {scope: user, local: "755 5:6", old: "6755 1:2", want: "755 1:2", rewritten: true},
+		"a set-ID bit has its owner":       {scope: user, local: "6755 5:6", old: "755 1:2", want: "4755 5:2"},
+		"another directory":                {scope: user, local: "d755 5:6", old: "d2770 1:2 -" + inherit, want: "d2770 1:2 -" + inherit},
+		"a new file of a group":            {scope: member, local: "640 5:2", want: "640 :2"},
+		"a new file for all":               {scope: member, local: "644 5:2", want: "644 :"},
+		"a new file of the team":           {scope: user, local: "660 5:6", dir: "d2770 1:2", want: "660 :2"},
+		"a new private file there":         {scope: user, local: "600 5:6", dir: "d2770 1:2", want: "600 :2"},
+		"an upload there is closed":        {scope: user, local: "640 5:6", old: "644 :", dir: "d2770 1:2", want: "640 :2"},
+		"a new directory there":            {scope: user, local: "d750 5:6", dir: "d2770 1:2 -" + inherit, want: "d2750 :2 u::rwx,g::rwx,g:8:r-x,m::r-x,o::---" + inherit},
+		"root brings the owner":            {local: "600 5:6", old: "660 1:2", want: "600 5:6"},
+	} {
+		p, want := Place{Old: parse(test.old), OwnsOld: test.owns, Rewritten: test.rewritten, Shared: parse(test.dir)}, parse(test.want)
+		for upload := 1; upload <= 2; upload++ {
+			got := parse(test.local).At(p, test.scope)
+			if want.Compare(got)|got.Compare(*want) != 0 {
+				t.Errorf("%s, upload %d: %+v; want %+v", name, upload, got, *want)
+			}
+			p.Old = &got
 		}
 	}
 }

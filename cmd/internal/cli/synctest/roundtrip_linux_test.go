@@ -188,7 +188,7 @@ func (r trip) versions() {
 	}
 	want := make(map[string]look)
 	for key, l := range r.want {
-		if l.isFile() {
+		if !l.isDir() {
 			l.first = key
 		}
 		if !l.isDir() && !l.isLink() {
@@ -221,6 +221,8 @@ func (r trip) plant() {
 		{"ACL", "alice/docs", "setfacl -k alice/docs"},
 		{"hard links", "alice/docs/same", "cd alice/docs && cp -a same new && mv new same"},
 		{"hard links", "alice/docs/twin", "ln -f " + notes + " alice/docs/twin"},
+		{"hard links", "team/queue2", "cd team && cp -a queue new && mv new queue2"},
+		{"hard links", "team/latest2", "cd team && cp -a latest new && mv new latest2"},
 		{"content", "team/review", "echo PRIVATE | head -c 7 | dd of=team/review conv=notrunc"},
 		{"content", "team/link", "ln -sf Müller/plan team/link"},
 	}
@@ -290,7 +292,7 @@ func (r trip) users() {
 		command.SysProcAttr = &syscall.SysProcAttr{Credential: &user}
 		command.Env = []string{
 			programVariable + "=dfs", "PATH=" + dir + ":/usr/bin:/bin", "HOME=" + dir + "/" + home,
-			"DFS_SECRET_FILE=secret", "DFS_NAMENODES=" + os.Getenv("DFS_NAMENODES"),
+			"DFS_SECRET_FILE=" + dir + "/" + home + "/secret", "DFS_NAMENODES=" + os.Getenv("DFS_NAMENODES"),
 		}
 		mustRun(r.T, command)
 	}
@@ -312,14 +314,38 @@ func (r trip) users() {
 	run(bob, "dfs sync dfs:/shared down; printf 2 >>down/plan; dfs sync down dfs:/shared; dfs check down dfs:/shared; dfs check dfs:/shared down")
 	expect(dir+"/2006/down", primary, 0o700, 0o600, "12")
 	stored("12")
-	if attributes := mustDFS(r.T, "stat", "--json", "/shared/plan"); strings.Contains(attributes, "user.") {
-		r.Errorf("the mark of a copy is stored: %s", attributes)
+
+	// Neither an editor nor another tree changes who may read.
+	run(bob, "cd down; cp plan new; printf 3 >>new; mv new plan; dfs sync . dfs:/shared")
+	stored("123")
+	run(bob, "mkdir -p own; printf 4 >own/plan; dfs sync own dfs:/shared 2>&1 | grep 'do not get the wider mode'")
+	stored("4")
+
+	// The team's directory has files of a colleague, which bob edits, renames and adds to.
+	mustRun(r.T, exec.CommandContext(r.Context(), "sh", "-ec", `mkdir -p "$0/old"; cd "$0"; printf 5 >old/plan; printf 55 >old/edited; printf 6 >acl
+		printf 77 >program; printf 888 >closed; printf 9999 >memo; chown -R 2001:3001 .; chmod 2770 . old; chmod 660 old/* memo
+		chmod 600 acl closed; setfacl -m u:2002:rw acl; chmod 6755 program`, r.mnt+"/team"))
+	want := looks(r.T, r.mnt+"/team")
+	run(bob, `dfs sync dfs:/team team; cd team; printf 7 >new; chmod --reference acl new; mv new acl; mv old new; printf 5 >>new/edited
+		touch new; mv closed closed2; mv memo memo2; mkdir -m750 added; dfs sync --delete . dfs:/team; dfs check . dfs:/team
+		test -z "$(dfs sync -n . dfs:/team)"`)
+	got := looks(r.T, r.mnt+"/team")
+	want["added"] = look{mode: unix.S_IFDIR | 0o2750, gid: team}
+	for from, to := range map[string]string{
+		".": ".", "acl": "acl", "program": "program", "added": "added",
+		"old": "new", "old/plan": "new/plan", "old/edited": "new/edited", "closed": "closed2", "memo": "memo2",
+	} {
+		if a, b := want[from], got[to]; a.mode != b.mode || a.uid != b.uid || a.gid != b.gid || a.xattrs != b.xattrs {
+			r.Errorf("%s has %+v; want the permissions of %+v", to, b, a)
+		}
 	}
 
-	for _, sync := range []string{"own dfs:/shared", "own/plan dfs:/shared/plan"} {
-		run(bob, "umask 77; mkdir -p own; printf diary >own/plan; dfs sync "+sync+" 2>&1 | grep 'group 3001 may read it'")
-		stored("12")
+	key := mustDFS(r.T, "admin", "key", "new", "bob", "--uid", "2002", "--groups", "2002,3001", "--grant", "write:/team")
+	run(bob, "unset DFS_SECRET_FILE; export DFS_KEY="+strings.TrimSpace(key)+"; printf 8 >>team/acl; dfs sync team dfs:/team")
+	if listed := mustDFS(r.T, "find", "/team/acl", "-user", "2001"); listed != "/team/acl\n" || mustDFS(r.T, "cat", "/team/acl") != "78" {
+		r.Errorf("after an edit with a colleague's key, the content is old, or find lists %q", listed)
 	}
-	run(bob, "dfs sync --no-owner own dfs:/shared")
-	expect(r.mnt+"/shared", team, 0o700, 0o600, "diary")
+
+	run(bob, "chmod -R go= own; dfs sync --no-owner own dfs:/shared")
+	expect(r.mnt+"/shared", team, 0o700, 0o600, "4")
 }

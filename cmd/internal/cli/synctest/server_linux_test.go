@@ -48,6 +48,10 @@ func makeServer(t *testing.T, root string, random *rand.Rand) {
 	must(t, os.Link(root+"/alice/docs/notes", root+"/alice/docs/same"))
 	must(t, os.Symlink("M\xfcller/plan", root+"/team/link"))
 	must(t, unix.Mkfifo(root+"/team/pipe", 0o640))
+	must(t, unix.Mkfifo(root+"/team/queue", 0o640))
+	must(t, os.Link(root+"/team/queue", root+"/team/queue2"))
+	must(t, os.Symlink("queue", root+"/team/latest"))
+	must(t, os.Link(root+"/team/latest", root+"/team/latest2"))
 	must(t, os.WriteFile(root+"/team/image", []byte("boot"), 0o644))
 	must(t, os.Truncate(root+"/team/image", 2*hole))
 	must(t, unix.Setxattr(root+"/alice", "security.NTACL", []byte("hers"), 0))
@@ -151,16 +155,16 @@ func looks(t *testing.T, root string) map[string]look {
 		if l.isFile() {
 			data, err := os.ReadFile(name)
 			must(t, err)
-			if firsts[stat.Ino] == "" {
-				firsts[stat.Ino] = key
-			}
-			l.content, l.first, l.sparse = fmt.Sprintf("%.8x", sha256.Sum256(data)), firsts[stat.Ino], stat.Size-stat.Blocks*512 >= hole
+			l.content, l.sparse = fmt.Sprintf("%.8x", sha256.Sum256(data)), stat.Size-stat.Blocks*512 >= hole
 		} else if l.isLink() {
 			l.content, err = os.Readlink(name)
 			must(t, err)
 		}
 		if !l.isDir() {
-			l.mtime = stat.Mtim
+			if firsts[stat.Ino] == "" {
+				firsts[stat.Ino] = key
+			}
+			l.mtime, l.first = stat.Mtim, firsts[stat.Ino]
 		}
 		all[key] = l
 	})

@@ -1,0 +1,132 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
+)
+
+// place is what a user's upload of an item finds in the cluster; see posix.Place.
+type place struct {
+	origin *item // the stored entry at its key, or under the name that it had before; nil for none
+	owned  bool  // by the key
+	claims bool  // the key would become the owner of a new file, and origin has another
+	shared *posix.Metadata
+}
+
+// place tells each item of a user's upload its place. It names the first whose permissions are not stored.
+func (s *scanner) place(ctx context.Context) error {
+	t, isRemote := s.target.(*remote)
+	if !isRemote || !t.scope.Unprivileged || !s.Preserve || s.wanted[top] == nil {
+		return nil
+	}
+	who, err := admin.New(t.c).Whoami(ctx, admin.Current)
+	if err != nil && !dfs.Hidden(err) {
+		return err
+	}
+	shared := make(map[string]*posix.Metadata) // by the key of the directory
+	switch above, err := t.c.Stat(ctx, path.Dir(t.path(top))); {
+	case err == nil:
+		if dir := posix.FromStored(fs.ModeDir, above.Attributes); dir.SharesGroup(s.wanted[top].metadata(), t.scope) {
+			shared[".."] = &dir
+		}
+	case !isMissing(err) && client.CodeOf(err) != client.ErrForbidden:
+		return err
+	}
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(s.wanted)), func(key string) bool { return key == top })
+	moved, told := s.moved(keys), false
+	for _, key := range slices.Insert(keys, 0, top) {
+		it, dir := s.wanted[key], path.Join(key, "..")
+		it.place = place{shared: shared[dir]}
+		candidates := []*item{s.found[key], moved[key]}
+		if above := s.wanted[dir]; above != nil && above.origin != nil {
+			candidates = slices.Insert(candidates, 1, s.found[path.Join(above.origin.key, path.Base(key))])
+		}
+		if i := slices.IndexFunc(candidates, it.isKindOf); i >= 0 {
+			it.origin, it.owned = candidates[i], owns(who.Key, candidates[i].stored)
+			it.claims = !it.owned && who.Key != nil && who.Key.Unix != nil && it.origin.metadata().UID != posix.NoID
+		}
+		local, copied := it.metadata(), it.replacing(nil, t.scope)
+		if it.unlisted && it.origin != nil {
+			copied = it.origin.metadata()
+		} else if !told && local.Withheld(copied) {
+			told = true
+			s.notice(t.path(key), fmt.Errorf("files such as %s do not get the wider mode or the ACL that they have here, because their stored owner or group is another; --no-owner stores those too", t.path(key)))
+		}
+		if it.mode.IsDir() && copied.SharesGroup(local, t.scope) {
+			shared[key] = &copied
+		}
+	}
+	return nil
+}
+
+// keepingOwner runs the upload of a job. A key with a user ID owns the files that it makes, but not those that
+// it copies or overwrites. So a staged successor of a colleague's file begins as a copy of that.
+func (t *remote) keepingOwner(ctx context.Context, j job, upload func() (int64, error)) (sent int64, err error) {
+	if !j.claims || !j.staged() {
+		return upload()
+	}
+	err = t.c.Copy(ctx, t.path(j.key), t.path(j.to), client.Placing{Replace: true})
+	if err != nil && !overQuota(err) && !isMissing(err) && client.CodeOf(err) != client.ErrForbidden {
+		return 0, err
+	}
+	if sent, err = upload(); err != nil {
+		_ = t.discard(ctx, j.to) // the next run removes what stays
+	}
+	return sent, err
+}
+
+// owns tells whether a key, which may be nil, is the owner of a stored entry.
+func owns(key *admin.Key, stored client.Attributes) bool {
+	if key == nil {
+		return false
+	}
+	if name, has := stored.Get(dfs.AttrOwnerKey); has {
+		return name == path.Join(key.Maker, key.ID)
+	}
+	uid, _ := stored.Get(dfs.AttrUID)
+	return key.Unix != nil && uid == dfs.FormatID(key.Unix.UID)
+}
+
+// moved returns, for the sorted keys of new items, the stored entries that were renamed to them. It knows a file
+// by its size and time, and a directory by its time or by what is in it.
+func (l *listing) moved(keys []string) map[string]*item {
+	type likeness struct {
+		kind              fs.FileMode
+		size, nanoseconds int64
+	}
+	likenessOf := func(it *item) likeness {
+		if it.mode.IsDir() {
+			return likeness{fs.ModeDir, 0, it.mtime.UnixNano()}
+		}
+		return likeness{it.mode.Type(), it.size, it.mtime.UnixNano()}
+	}
+	gone := make(map[likeness]*item) // nil if several have it, with different metadata
+	for _, key := range slices.Sorted(maps.Keys(l.found)) {
+		if old := l.found[key]; l.wanted[key] == nil {
+			if other, seen := gone[likenessOf(old)]; !seen {
+				gone[likenessOf(old)] = old
+			} else if other != nil && other.metadata().Compare(old.metadata())|old.metadata().Compare(other.metadata()) != 0 {
+				gone[likenessOf(old)] = nil
+			}
+		}
+	}
+	moved := make(map[string]*item)
+	for _, key := range slices.Backward(keys) {
+		if old := gone[likenessOf(l.wanted[key])]; old != nil && l.found[key] == nil {
+			moved[key] = old
+		}
+		if old := moved[key]; old != nil && path.Base(old.key) == path.Base(key) && l.wanted[path.Dir(old.key)] == nil {
+			moved[path.Dir(key)] = l.found[path.Dir(old.key)]
+		}
+	}
+	return moved
+}
