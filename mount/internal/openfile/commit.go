@@ -178,7 +178,10 @@ func (f *File[F]) finish() error {
 			h.saving.Store(false)
 		}
 	}
-	return cmp.Or(f.CommitIfOpen(), f.finishSave())
+	if err := cmp.Or(f.CommitIfOpen(), f.finishSave()); !f.endsWithItsHandles() {
+		return err
+	}
+	return nil
 }
 
 // CloseLater tells whether Mount.Writeback lets the close of a handle return, and then sees to its commit.

@@ -197,6 +197,10 @@ func (f *File[F]) Removed() {
 	f.closeIfUnused()
 }
 
+// endsWithItsHandles tells whether the last close gives up the changes. Then they are no concern of an unmount,
+// which can overtake the release of that close, or make the kernel drop it.
+func (f *File[F]) endsWithItsHandles() bool { return f.removed && f.m.Nodes.Info(f.Node).Deleted }
+
 // giveUpIfDeleted ends the changes of a held file that nobody can reach any more. Another client that has deleted
 // the file meanwhile has missed them, so that is a loss.
 func (f *File[F]) giveUpIfDeleted() {

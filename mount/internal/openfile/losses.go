@@ -170,7 +170,7 @@ func (f *File[F]) Abandon() error {
 	if state := f.State(); state != Dirty && state != Held {
 		return nil
 	}
-	if f.removed && f.m.Nodes.Info(f.Node).Deleted { // this is its last close: the kernel may drop a release when it unmounts
+	if f.endsWithItsHandles() {
 		return nil
 	}
 	cause := cmp.Or(f.cause, error(dfs.Errorf(dfs.Unavailable, "the mount has ended")))

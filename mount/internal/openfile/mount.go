@@ -89,12 +89,12 @@ func (m *Mount[F]) files() []*File[F] {
 
 // CommitAll stores all that was written.
 func (m *Mount[F]) CommitAll(ctx context.Context) error {
-	err, refusal := m.commitAll(ctx)
+	err, refusal := m.commitAll(ctx, (*File[F]).CommitIfOpen)
 	return cmp.Or(err, refusal)
 }
 
 // commitAll keeps the refusal of a held file apart from other errors.
-func (m *Mount[F]) commitAll(ctx context.Context) (err, refusal error) {
+func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (err, refusal error) {
 	err = m.Cluster.Drain(ctx)
 	for _, f := range m.files() {
 		if err != nil && f.late.Load() != nil { // it may be waiting for room
@@ -104,7 +104,7 @@ func (m *Mount[F]) commitAll(ctx context.Context) (err, refusal error) {
 			continue
 		}
 		err = cmp.Or(err, m.Collect(ctx, f.Node))
-		if failure := f.InTurn(ctx, f.CommitIfOpen); f.State() == Held {
+		if failure := f.InTurn(ctx, func() error { return commit(f) }); f.State() == Held {
 			refusal = cmp.Or(refusal, f.asHeld(failure))
 		} else {
 			err = cmp.Or(err, failure)
@@ -152,7 +152,12 @@ func (m *Mount[F]) PublishBelow(ctx context.Context, dir *inodes.Node[F], how Na
 // Sync is CommitAll that also reports what was lost since the audience has last asked. The Unmounter hears of the
 // same held files only once, so that it can end the mount, which saves their changes.
 func (m *Mount[F]) Sync(ctx context.Context, who Audience) error {
-	err, refusal := m.commitAll(ctx)
+	err, refusal := m.commitAll(ctx, func(f *File[F]) error {
+		if err := f.CommitIfOpen(); who != Unmounter || !f.endsWithItsHandles() {
+			return err
+		}
+		return nil
+	})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}

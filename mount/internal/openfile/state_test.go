@@ -357,6 +357,18 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			r.timer(retryPause)
 			return r.m.Sync(r.ctx, SyncCommand)
 		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB"}},
+		{"an unlink, and an unmount that overtakes the release", func(r *rig) error {
+			r.remove(r.operator)
+			r.Removed()
+			r.refuse()
+			return errors.Join(r.m.Sync(r.ctx, Unmounter), r.m.Finish(r.ctx), r.Abandon())
+		}, [...]string{"ok Clean - -", "ok Held - -", "ok Held - -", "fails Lost - ...AB"}},
+		{"a deletion by another, a refused close, and the end of the mount without the release", func(r *rig) error {
+			r.remove(r.operator)
+			r.refuse()
+			_ = r.Flush(r.h, Holder{}) // as a shell does
+			return errors.Join(r.m.Finish(r.ctx), r.Abandon())
+		}, [...]string{"ok Clean - -", "ok Held - -", "fails Lost - ...AB", "ok Lost - ...AB"}},
 		{"the end of the mount", func(r *rig) error { return errors.Join(r.m.Finish(r.ctx), r.Abandon()) },
 			[...]string{"ok Clean 0123 -", "ok Clean 012AB -", "fails Lost 0123 ...AB", "ok Lost Z123 ...AB"}},
 	} {
