@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -96,6 +97,7 @@ func TestScripts(t *testing.T) {
 }
 
 func runScripts(t *testing.T, files []string) {
+	syscall.Umask(0o022) // a daemon that an earlier test has run in this process leaves 077
 	bin := t.TempDir()
 	self, err := os.Executable()
 	if err := errors.Join(err, os.Symlink(self, filepath.Join(bin, "dfs"))); err != nil {

@@ -56,7 +56,9 @@ func TestConfigSetAsksOnATerminal(t *testing.T) {
 		if code != step.code || strings.Contains(shown, "[y/N]") != step.asks || !strings.Contains(shown, "can be restored from the trash for") {
 			t.Errorf("%s: exit %d, %s", step.line, code, shown)
 		}
-		s.equal(step.value+"\n", "admin", "config", "get", "trash-expiry")
+		if got := s.run("admin", "config", "get", "trash-expiry"); got.code != 0 || got.out != step.value+"\n" {
+			t.Errorf("after %s: %+v", step.line, got)
+		}
 	}
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0) // as under cron
 	succeed(t, err)
