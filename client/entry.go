@@ -30,12 +30,11 @@ type Entry struct {
 	Version     uint64     `json:"version,omitempty"` // changes with the content; no two files have the same
 	Attributes  Attributes `json:"attributes,omitzero"`
 	Implicit    bool       `json:"implicit,omitempty"` // a directory that may be pruned
-	Holes       int64      `json:"holes,omitempty"`    // bytes of Size that take no space
-	Links       int        `json:"links,omitempty"`    // names of a file with hard links, but for those in the trash; else 0
-
 	// Closed says that it is private, and that the caller may neither read nor list it. Attributes then has only
 	// its owner, permissions and times.
-	Closed bool `json:"closed,omitempty"`
+	Closed bool  `json:"closed,omitempty"`
+	Holes  int64 `json:"holes,omitempty"` // bytes of Size that take no space
+	Links  int   `json:"links,omitempty"` // names of a file with hard links, but for those in the trash; else 0
 }
 
 // Refusal returns why an entry is Closed, as an ErrForbidden; nil if it is not.
