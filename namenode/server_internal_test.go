@@ -28,7 +28,7 @@ func TestClasses(t *testing.T) {
 	}
 	for _, name := range []string{
 		"GET /status", "GET /events/cluster", "POST /cluster/clock", "POST /cluster/garbage",
-		"POST /keys", "POST /keys/renew", "POST /keys/remove", "POST /keys/grants", "POST /nodes/allow", "POST /nodes/revoke", "GET /cluster/security",
+		"POST /keys", "POST /keys/renew", "POST /keys/remove", "POST /keys/grants", "POST /keys/unix", "POST /nodes/allow", "POST /nodes/revoke", "GET /cluster/security",
 		"POST /cluster/security", "POST /cluster/secret/use", "POST /cluster/secret/drop", "POST /cluster/secret/rotate", "GET /nodes/{id}/metrics", "GET /nodes/{id}/health",
 	} {
 		want[name] = protocol.WaitingClass

@@ -251,7 +251,7 @@ func TestALostSiteComesBack(t *testing.T) {
 				far.must(os.WriteFile("offsite-vault.env", []byte(strings.Join(variables, "\r\n")), 0o600))
 				provider := idp.Start(t)
 				s := far.serve(t)
-				secret := s.bed.Key("app", "buckets:/s3")
+				secret := s.bed.Key("app", "buckets:/s3", "all-users") // some files belong to a Unix user
 				app, runner := s.as("app", secret), strings.TrimSpace(s.dfs(0, "", newKey...))
 				s.configure(app)
 				logins := s.federate(provider)
