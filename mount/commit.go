@@ -142,7 +142,7 @@ func (fs *fileSystem) end(store func(context.Context) error) error {
 	})
 	fs.cancel()
 	for _, f := range busy {
-		if f.Take(context.Background()) == nil { // its commit has ended with the mount
+		if f.TakeAtLast(context.Background()) == nil { // its commit has ended with the mount
 			abandon(f)
 		}
 	}

@@ -65,7 +65,10 @@ func fullForLong(b bed, root string) {
 	h.acquire("", true)
 	must(b.t, os.Mkdir(h.dir+"/made", 0o755), top.Sync()) // what acquire has queued
 	fill()
-	must(b.t, writeFile(h.dir+"/made/f", "kept"))
+	f := b.open(h.dir+"/made/f", os.O_CREATE|os.O_WRONLY)
+	inherited, err := syscall.Dup(int(f.Fd()))
+	must(b.t, err, write(f, "kept"), f.Close(), syscall.Close(inherited))
+	b.refused("an open for writing", appendFile(f.Name(), " and more"), syscall.ENOSPC)
 	b.refused("sync", top.Sync(), syscall.ENOSPC)
 	b.refused("sync again", top.Sync(), syscall.ENOSPC)
 

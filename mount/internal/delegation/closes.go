@@ -127,6 +127,20 @@ func (c *LateClose) Hurry() { c.group.start() }
 // Done is closed by End.
 func (c *LateClose) Done() <-chan struct{} { return c.done }
 
+// Lasting returns a channel that is closed when those who wait for the commit are to fail with Refusal.
+func (c *LateClose) Lasting() <-chan struct{} {
+	c.d.mu.Lock()
+	defer c.d.mu.Unlock()
+	return c.held.refusals.lasting
+}
+
+// Refusal returns the one that has closed Lasting.
+func (c *LateClose) Refusal() error {
+	c.d.mu.Lock()
+	defer c.d.mu.Unlock()
+	return c.held.refusals.latest
+}
+
 // Repeats tells whether a commit that was refused is to be sent again, and waits until then.
 func (c *LateClose) Repeats(refusal error) bool {
 	if !temporary(refusal) {

@@ -132,7 +132,8 @@ func (f *File[F]) closeCommits(h *Handle) bool {
 // Mapped says that pages of a mapping may be on their way.
 func (f *File[F]) Idle(h *Handle, mapped bool) bool {
 	if !f.TryTake() {
-		mayCommit := h.saving.Load() || h.Mappable && mapped
+		// A late close has all writes so far.
+		mayCommit := h.saving.Load() && f.late.Load() == nil || h.Mappable && mapped
 		return !mayCommit && !f.Locked()
 	}
 	defer f.Give()

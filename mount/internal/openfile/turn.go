@@ -15,17 +15,29 @@ import (
 // ErrLeftRunning says that a request was given up, while its work goes on.
 var ErrLeftRunning = errors.New("the request was interrupted")
 
-// Take waits for the turn.
-func (f *File[F]) Take(ctx context.Context) error {
+// Take waits for the turn. Like all that waits for the queue, it fails when a late close has been refused for long.
+func (f *File[F]) Take(ctx context.Context) error { return f.take(ctx, true) }
+
+// TakeAtLast is Take for work that no refusal excuses. It fails only with ctx.
+func (f *File[F]) TakeAtLast(ctx context.Context) error { return f.take(ctx, false) }
+
+func (f *File[F]) take(ctx context.Context, mayBeRefused bool) error {
 	if f.TryTake() {
 		return nil
 	}
-	if late := f.late.Load(); late != nil {
+	var lasting <-chan struct{}
+	late := f.late.Load()
+	if late != nil {
 		late.Hurry()
+		if mayBeRefused {
+			lasting = late.Lasting()
+		}
 	}
 	select {
 	case f.turn <- struct{}{}:
 		return nil
+	case <-lasting:
+		return late.Refusal()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -78,7 +90,7 @@ func (f *File[F]) Eventually(ctx context.Context, do func() error) error {
 	done := make(chan error, 1)
 	f.m.Go(func() {
 		batch.GrowStack()
-		if !taken && f.Take(f.m.Life) != nil {
+		if !taken && f.TakeAtLast(f.m.Life) != nil {
 			return // the mount has ended, and so has ctx
 		}
 		err := do()
