@@ -86,6 +86,11 @@ func stateDirs(uid int) []string {
 	return []string{own, fmt.Sprint("/var/tmp/dfs-saved-", uid)}
 }
 
+// spareDir is for lost bytes that do not fit into savedDir.
+func (c *Config) spareDir() string {
+	return durableDir(c.Dir, slices.DeleteFunc(stateDirs(os.Geteuid()), func(dir string) bool { return dir == c.savedDir }))
+}
+
 // durableDir makes and returns the first of some directories that is private to this user, and that depends on
 // neither the mount at point nor any other FUSE mount. It returns "" if there is none.
 func durableDir(point string, candidates []string) string {

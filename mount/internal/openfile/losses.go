@@ -205,29 +205,58 @@ func (f *File[F]) save(cause error, write func(io.WriterAt) ([]client.Range, err
 // save has bytes of the file with a name written into a sparse local file, and returns that. It makes one if local is "".
 // If some bytes are missing there, its name says so: they read as zeros, like those that were never written.
 func (m *Mount[F]) save(local, name string, cause error, write func(io.WriterAt) ([]client.Range, error)) string {
+	saved, ranges, err := saveIn(m.SavedDir, local, name, write)
+	if local == "" && isLocalFailure(err) {
+		if dir := m.SpareDir(); dir != "" {
+			spare, spareRanges, spareErr := saveIn(dir, "", name, write)
+			worse := spare
+			if saved == "" || spareErr == nil || lengthOf(spareRanges) > lengthOf(ranges) {
+				worse, saved, ranges, err = saved, spare, spareRanges, spareErr
+			}
+			_ = os.Remove(worse) // if there is one, it only wastes space
+		}
+	}
+	switch {
+	case saved == "":
+		m.Log.Error("changes of a file were dropped, and could not be saved", "path", name, "error", cause, "save_error", err)
+	case err != nil:
+		m.Log.Error("changes of a file were dropped, and only some are saved", "path", name, "saved", saved, "ranges", describeRanges(ranges), "error", cause, "save_error", err)
+	default:
+		m.Log.Error("changes of a file were not stored, and are saved", "path", name, "saved", saved, "ranges", describeRanges(ranges), "error", cause)
+	}
+	return saved
+}
+
+// saveIn is one try of save. Dir is for a new file.
+func saveIn(dir, local, name string, write func(io.WriterAt) ([]client.Range, error)) (saved string, _ []client.Range, err error) {
 	var file *os.File
-	var err error
 	if local == "" {
-		file, err = os.CreateTemp(m.SavedDir, fmt.Sprintf("%s%.40s-*", savedPrefix, path.Base(name)))
+		file, err = os.CreateTemp(dir, fmt.Sprintf("%s%.40s-*", savedPrefix, path.Base(name)))
 	} else {
 		file, err = os.OpenFile(local, os.O_WRONLY|syscall.O_NOFOLLOW, 0)
 	}
 	if err != nil {
-		m.Log.Error("changes of a file were dropped, and could not be saved", "path", name, "error", cause, "save_error", err)
-		return local
+		return local, nil, err
 	}
-	local = file.Name()
+	saved = file.Name()
 	ranges, err := write(file)
 	err = errors.Join(err, file.Sync(), file.Close())
-	if err != nil && !strings.HasSuffix(local, incompleteSuffix) && os.Rename(local, local+incompleteSuffix) == nil {
-		local += incompleteSuffix
+	if err != nil && !strings.HasSuffix(saved, incompleteSuffix) && os.Rename(saved, saved+incompleteSuffix) == nil {
+		saved += incompleteSuffix
 	}
-	if err = errors.Join(err, syncDir(m.SavedDir)); err != nil {
-		m.Log.Error("changes of a file were dropped, and only some are saved", "path", name, "saved", local, "ranges", describeRanges(ranges), "error", cause, "save_error", err)
-	} else {
-		m.Log.Error("changes of a file were not stored, and are saved", "path", name, "saved", local, "ranges", describeRanges(ranges), "error", cause)
-	}
+	return saved, ranges, errors.Join(err, syncDir(path.Dir(saved)))
+}
+
+func isLocalFailure(err error) bool {
+	_, local := errors.AsType[*os.PathError](err)
 	return local
+}
+
+func lengthOf(ranges []client.Range) (length int64) {
+	for _, r := range ranges {
+		length += r.Length
+	}
+	return length
 }
 
 func syncDir(name string) error {

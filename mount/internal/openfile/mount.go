@@ -42,7 +42,8 @@ type Mount[F any] struct {
 	Client   *client.Client
 	Drafts   DraftCalls
 	Scratch  *client.Scratch
-	SavedDir string // takes the bytes that are lost
+	SavedDir string        // takes the bytes that are lost
+	SpareDir func() string // makes and returns one for those that do not fit there, or ""
 	Outages  *outage.Monitor
 	Nodes    *inodes.Table[F]
 	Cluster  *delegation.Delegator

@@ -8,11 +8,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -89,6 +91,7 @@ func newRig(t *testing.T, cluster *inproc.Cluster, operator *client.Client, key 
 		Life: r.ctx, Go: running.Go, Log: hclog.NewNullLogger(), Client: c, Drafts: r.session.calls, SavedDir: t.TempDir(),
 		Outages: new(outage.Monitor), Nodes: inodes.NewTable[struct{}](root, time.Hour, nil), Session: r.session,
 		Collect: func(context.Context, *inodes.Node[struct{}]) error { return nil }, Discarded: func(uint64) {},
+		SpareDir: t.TempDir,
 	}
 	m.Scratch = client.NewScratch(m.SavedDir, 1<<30, 1)
 	m.Cluster = delegation.New(r.ctx, nil, nil, delegation.Config{Log: m.Log, Go: m.Go, Clock: func() time.Duration { return 0 }, Outages: m.Outages, Off: true})
@@ -511,6 +514,27 @@ func TestOnlyAHeldLogGetsANewName(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestLostBytesThatDoNotFitAreSavedInAnotherDirectory(t *testing.T) {
+	for _, missing := range []bool{false, true} {
+		first, spare := t.TempDir(), t.TempDir()
+		m := &Mount[struct{}]{Log: hclog.NewNullLogger(), SavedDir: first, SpareDir: func() string { return spare }}
+		if missing {
+			m.SavedDir += "/missing"
+		}
+		saved := m.save("", "/f", errOvertaken, func(to io.WriterAt) ([]client.Range, error) {
+			if name := to.(*os.File).Name(); filepath.Dir(name) == first {
+				return nil, &os.PathError{Op: "write", Path: name, Err: syscall.ENOSPC}
+			}
+			return []client.Range{{Length: 4}}, errorOf(to.WriteAt([]byte("lost"), 0))
+		})
+		content, err := os.ReadFile(saved)
+		left, _ := filepath.Glob(first + "/*")
+		if string(content) != "lost" || filepath.Dir(saved) != spare || strings.HasSuffix(saved, incompleteSuffix) || len(left) > 0 {
+			t.Errorf("%s has %q, and %q are left: %v", saved, content, left, err)
+		}
+	}
 }
 
 // Without its key, a mount cannot read back the chunks that it has sent ahead.
