@@ -67,7 +67,7 @@ sim: ## SEEDS=200 random histories in virtual time, a quarter on separate daemon
 	$(SIMULATE) ./test/sim -seeds $$((($(SEEDS) + 3) / 4)) -seed $(or $(SEED),0) $(FLAGS)
 	$(SIMULATE) ./cmd/internal/simulation -seeds $$(($(SEEDS) - $(SEEDS) / 4)) -seed $(or $(SEED),0) $(FLAGS)
 
-suite: $(if $(NAME),$(PROGRAM)) ## the suite NAME, see docs/testing.md; FLAGS go to 'go test'
+suite: $(if $(NAME),$(PROGRAM)) ## the suite NAME, see docs/dev/testing.md; FLAGS go to 'go test'
 	$(RUN_SUITE) $(NAME)
 
 bench: ## the workloads NAME, see scripts/bench.sh --help; without a name, the micro-benchmarks

@@ -43,7 +43,7 @@ func textOf(t *testing.T, pattern string) (text string) {
 
 // These are steps of "Add a state machine command" in CONTRIBUTING.md.
 func TestNoCommandLacksAStep(t *testing.T) {
-	handlers, formats := textOf(t, "../namenode/internal/namespace/*.go"), textOf(t, "../docs/disk-formats.md")
+	handlers, formats := textOf(t, "../namenode/internal/namespace/*.go"), textOf(t, "../docs/dev/disk-formats.md")
 	notForUsers := []string{"DropLost", "RecordContents", "RestoreVersion", "RestoreSettings"} // although their handlers propose them
 	noObjects := []string{"Symlink", "CreateBucket"}                                           // so an ACL among their attributes means nothing
 	for n, k := range kinds {
@@ -62,7 +62,7 @@ func TestNoCommandLacksAStep(t *testing.T) {
 			t.Errorf("%s brings attributes, and so needs grows and settleACL", name)
 		}
 		if !regexp.MustCompile(fmt.Sprintf(`(?m)^\| (\d+[,;] )*%d\b`, n)).MatchString(formats) {
-			t.Errorf("docs/disk-formats.md has no row for command %d, %s", n, name)
+			t.Errorf("docs/dev/disk-formats.md has no row for command %d, %s", n, name)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func TestPosixCases(t *testing.T) {
 // faster without TLS.
 func TestPosix(t *testing.T) {
 	b := newSerialBed(t, inproc.Config{Open: true, DataNodes: 2})
-	page, err := os.ReadFile("../docs/testing.md")
+	page, err := os.ReadFile("../docs/dev/testing.md")
 	must(t, err)
 	want := make(map[string]string)
 	for name := range posixCases() {

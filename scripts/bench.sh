@@ -9,7 +9,7 @@ home=${BENCH_HOME:-$root/run/bench}
 usage() {
   cat <<EOF
 usage: scripts/bench.sh [quick] [WORKLOAD...]   measure these, or all; quick: with small sizes
-       scripts/bench.sh publish                 put the latest results into docs/performance.md and benchmarks.md
+       scripts/bench.sh publish                 put the latest results into docs/performance.md and docs/dev/benchmarks.md
 
 Workloads:
   s3             objects, beside those of minio, weed and garage that are installed. With PREVIOUS=f1782791,

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The table of suites. 'make suite' and .ci/run read it, and docs/testing.md describes each row.
+# The table of suites. 'make suite' and .ci/run read it, and docs/dev/testing.md describes each row.
 #
 # A row is "suite NAME WHEN USER TOOL...", and below it the command, as the function run_NAME.
 #

@@ -23,7 +23,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// What docs/disk-formats.md says of segments, in the words of these tests.
+// What docs/dev/disk-formats.md says of segments, in the words of these tests.
 const (
 	segmentSuffix = ".seg"
 	indexSuffix   = ".idx"

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestLitmus holds docs/testing.md to what it says: no case fails, warns or is skipped.
+// TestLitmus holds docs/dev/testing.md to what it says: no case fails, warns or is skipped.
 func TestLitmus(t *testing.T) {
 	if _, err := exec.LookPath("litmus"); err != nil {
 		t.Skip("litmus is not installed; Debian has it under that name")
@@ -20,7 +20,7 @@ func TestLitmus(t *testing.T) {
 	if err != nil || regexp.MustCompile(`FAIL|WARNING|SKIPPED`).Match(output) {
 		t.Fatalf("%v\n%s", err, output)
 	}
-	page, err := os.ReadFile("../../docs/testing.md")
+	page, err := os.ReadFile("../../docs/dev/testing.md")
 	s.must(err)
 	suites := regexp.MustCompile("summary for `(\\w+)': of (\\d+) tests run").FindAllStringSubmatch(string(output), -1)
 	for _, suite := range suites {

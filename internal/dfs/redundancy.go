@@ -70,7 +70,7 @@ func ShardsPerNode(parity int) int { return min(MaxShardsPerNode, parity) }
 func Codable(size int64) bool { return size > BlockSize && size <= MaxCodedChunk }
 
 // ParitySize returns the size of each parity chunk over data chunks of these sizes: that of the
-// largest, and the description of the stripe behind it. docs/disk-formats.md has the layout.
+// largest, and the description of the stripe behind it. docs/dev/disk-formats.md has the layout.
 func ParitySize(data []int64) int64 {
 	const head, perChunk, perBlock = 8, 12, 4
 	size := slices.Max(data) + head

@@ -271,7 +271,7 @@ func TestRoutesAreAll(t *testing.T) {
 
 func TestRoutesAreDocumented(t *testing.T) {
 	var pages string
-	for _, name := range []string{"http-api.md", "internal-api.md"} {
+	for _, name := range []string{"http-api.md", "dev/http-api.md", "dev/internal-api.md"} {
 		page, err := os.ReadFile("../../docs/" + name)
 		if err != nil {
 			t.Fatal(err)
@@ -280,7 +280,7 @@ func TestRoutesAreDocumented(t *testing.T) {
 	}
 	for _, route := range protocol.Routes() {
 		if !strings.Contains(pages, strings.TrimPrefix(route.Pattern, "/nodes/{id}")) {
-			t.Errorf("docs/http-api.md and docs/internal-api.md lack %s %s", route.Method, route.Pattern)
+			t.Errorf("docs/http-api.md, docs/dev/http-api.md and docs/dev/internal-api.md lack %s %s", route.Method, route.Pattern)
 		}
 	}
 }

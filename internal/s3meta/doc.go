@@ -2,6 +2,6 @@
 // attribute names, user metadata, tags, checksums, part sizes, bucket names, and the CORS and
 // lifecycle rules of a bucket. The gateway, the importer, the dashboard and webhooks all use it.
 //
-// These are stored formats (docs/disk-formats.md). Any client can set any attribute, so every
+// These are stored formats (docs/dev/disk-formats.md). Any client can set any attribute, so every
 // decoder treats a malformed value as absent.
 package s3meta

@@ -1,5 +1,5 @@
 // Package archive writes and reads the objects of an off-site archive, which
-// docs/disk-formats.md describes. It knows no cluster, and no store but through Store.
+// docs/dev/disk-formats.md describes. It knows no cluster, and no store but through Store.
 //
 // Every object is written once, named by its SHA-256, and begins with a random salt. So nobody can
 // take a name in advance, and no run depends on an old object that a prune may be deleting.

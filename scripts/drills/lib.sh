@@ -7,7 +7,7 @@
 # (steps.awk has their form), and make an executable file here:
 #
 #   source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-#   start_servers            host1 to host3, by the lines of operations.md, under load
+#   start_servers            host1 to host3, by the lines of install.md, under load
 #   play NAME                takes the commands of all steps with that mark, as its lines
 #   crash host2 dfs          the misfortune; "dfs" is the role of a server
 #   step "dfs status"        runs the next line, which must have these words
@@ -543,7 +543,7 @@ stranger() {
   return "$status"
 }
 
-# start_servers starts host1 to host3 by the lines of operations.md, and puts them under load.
+# start_servers starts host1 to host3 by the lines of install.md, and puts them under load.
 start_servers() {
   make_hosts
   follow start

@@ -9,7 +9,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 daemon_steps=scripts/drills/daemon-steps.md
 pages=(docs/*.md docs/runbooks/*.md "$daemon_steps")
-runbooks=(docs/{access,migrate,operations,security}.md docs/runbooks/*.md) # all their steps need a drill
+runbooks=(docs/{access,migrate,security}.md docs/runbooks/*.md) # all their steps need a drill
 few=(daemons/become-servers daemons/replace-namenode daemons/replace-datanode)
 
 fail() { echo "drills: $*" >&2; exit 1; }
@@ -29,7 +29,7 @@ while read -r mark; do
 done < <(sed -n 's/^<!-- drill: \(.*\) -->$/\1/p' "${pages[@]}")
 unmarked=$(awk '
   /^ +```console$|^```sh$/ && !marked { print FILENAME ":" FNR }
-  /^[^ 0-9]/ { marked = /^<!-- drill: .* -->$/ }' "${runbooks[@]}" | paste -sd ' ')
+  /^[^ 0-9]/ { marked = /^<!-- drill: .* -->$/ }' "${runbooks[@]}" <(sed -n '/^## Start three servers$/,/^## /p' docs/install.md) | paste -sd ' ')
 [[ -z $unmarked ]] || fail "no drill runs the blocks at $unmarked"
 # shellcheck disable=SC2016 # the backticks are those of the page
 tasks=$(sed -n '/^## Routine tasks$/,/^## /p' docs/runbooks/daemons.md | grep -o '`dfs [^`]*`' | tr -d '`') ||

@@ -186,7 +186,7 @@ func TestPublish(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%s has no results: %v", *resultsDir, err)
 	}
-	if err := publish([]string{"../../docs/performance.md", "../../docs/benchmarks.md"}, files); err != nil {
+	if err := publish([]string{"../../docs/performance.md", "../../docs/dev/benchmarks.md"}, files); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -50,7 +50,7 @@ func TestXfstests(t *testing.T) {
 	checkout := *xfstestsFlag
 	built(t, checkout, "fsstress")
 	need(t, "/dev/fuse", "gawk", "unshare", "xfs_io")
-	page := readFile(t, "../../docs/testing.md")
+	page := readFile(t, "../../docs/dev/testing.md")
 	var listed []string
 	for _, row := range regexp.MustCompile(`(?m)^\| generic/([\d, ]+) \|`).FindAllStringSubmatch(page, -1) {
 		listed = append(listed, strings.Split(row[1], ", ")...)

@@ -26,7 +26,7 @@ func TestDocumentsNameTestsThatExist(t *testing.T) {
 		}
 	}
 	named := 0
-	for _, document := range pages(t, "docs/*.md", "docs/connect/*.md", "docs/decisions/*.md", "test/races.md") {
+	for _, document := range pages(t, "docs/*.md", "docs/connect/*.md", "docs/dev/*.md", "docs/decisions/*.md", "test/races.md") {
 		for _, name := range testName.FindAllString(readText(t, document), -1) {
 			named++
 			if !exists[name] {
@@ -48,7 +48,11 @@ func TestLinksLeadSomewhere(t *testing.T) {
 		if file.test {
 			continue
 		}
-		for _, page := range named.FindAllString(readText(t, "../../"+file.name), -1) {
+		text := readText(t, "../../"+file.name)
+		if within(file.dir, "test") {
+			text = citation.ReplaceAllString(text, "") // it names a page of the last release
+		}
+		for _, page := range named.FindAllString(text, -1) {
 			if _, err := os.Stat("../../" + page); err != nil && page != "docs/readme.md" { // that is a file in the example of 'dfs dev'
 				t.Errorf("%s: %v", file.name, err)
 			}

@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-// TestSuitesAreDocumented holds the table in docs/testing.md to the one that make and CI read.
-// The rows that measure are in docs/benchmarks.md instead.
+// TestSuitesAreDocumented holds the table in docs/dev/testing.md to the one that make and CI read.
+// The rows that measure are in docs/dev/benchmarks.md instead.
 func TestSuitesAreDocumented(t *testing.T) {
 	type row struct {
 		when string
 		root bool
 	}
 	table := readText(t, "../../test/suites.sh")
-	benchmarks := readText(t, "../../docs/benchmarks.md")
+	benchmarks := readText(t, "../../docs/dev/benchmarks.md")
 	declared := make(map[string]row)
 	for _, match := range regexp.MustCompile(`(?m)^suite (\S+) (\S+) (\S+)`).FindAllStringSubmatch(table, -1) {
 		name, when, user := match[1], match[2], match[3]
@@ -30,17 +30,17 @@ func TestSuitesAreDocumented(t *testing.T) {
 		if !measures {
 			declared[name] = row{when, user == "root"}
 		} else if !strings.Contains(benchmarks, "make bench NAME="+benchmark) {
-			t.Errorf("docs/benchmarks.md lacks 'make bench NAME=%s'", benchmark)
+			t.Errorf("docs/dev/benchmarks.md lacks 'make bench NAME=%s'", benchmark)
 		}
 	}
 
 	documented := make(map[string]row)
 	rows := regexp.MustCompile("(?m)^\\| `(\\S+)` \\| (\\w+) \\| (yes )?\\|")
-	for _, match := range rows.FindAllStringSubmatch(readText(t, "../../docs/testing.md"), -1) {
+	for _, match := range rows.FindAllStringSubmatch(readText(t, "../../docs/dev/testing.md"), -1) {
 		documented[match[1]] = row{match[2], match[3] != ""}
 	}
 	if len(declared) == 0 || !maps.Equal(declared, documented) {
-		t.Errorf("test/suites.sh has %v\ndocs/testing.md has %v", declared, documented)
+		t.Errorf("test/suites.sh has %v\ndocs/dev/testing.md has %v", declared, documented)
 	}
 }
 

@@ -21,8 +21,8 @@ import (
 
 const referenceDir = "../../../docs/reference"
 
-// otherPages come from test/lint, except the last three, which are written by hand.
-var otherPages = []string{"alerts.md", "findings.md", "metrics.md", "json.md", "policies.md", "signals.md"}
+// otherPages come from test/lint, except the last four, which are written by hand.
+var otherPages = []string{"alerts.md", "findings.md", "metrics.md", "json.md", "limits.md", "policies.md", "signals.md"}
 
 var writeReference = flag.Bool("reference", false, "write docs/reference instead of checking it")
 
@@ -62,7 +62,7 @@ func referencePages(t *testing.T) map[string]string {
 	top := fullHelpOf(t)
 	var index strings.Builder
 	index.WriteString("# Reference\n\nEvery command with its flags and defaults, as `--help` prints them, also those that only `dfs help --all` lists." +
-		"\n\nSee also [settings](settings.md), [signals and exit codes](signals.md), [JSON output](json.md), [elements of policies](policies.md), [findings](findings.md), [alerts](alerts.md) and [metrics](metrics.md).\n")
+		"\n\nSee also [settings](settings.md), [limits](limits.md), [signals and exit codes](signals.md), [JSON output](json.md), [elements of policies](policies.md), [findings](findings.md), [alerts](alerts.md) and [metrics](metrics.md).\n")
 	for _, group := range commandGroups(top) {
 		name := strings.ToLower(strings.ReplaceAll(group.title, " ", "-")) + ".md"
 		var page strings.Builder

@@ -4,5 +4,5 @@
 //   - head.go: an entry of one command
 //   - group.go: an entry of several
 //
-// The bytes are described in docs/disk-formats.md.
+// The bytes are described in docs/dev/disk-formats.md.
 package envelope

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// This file reads data directories by docs/disk-formats.md, without the code of a DataNode.
+// This file reads data directories by docs/dev/disk-formats.md, without the code of a DataNode.
 
 // place is a disk of a server.
 type place struct{ server, dir string }

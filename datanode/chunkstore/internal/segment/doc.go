@@ -2,7 +2,7 @@
 // appended to. Start reading at Segments. It does not know which chunks are held: it
 // tells its Owner what has become durable, and asks it what still lives.
 //
-// The format is in docs/disk-formats.md. There are four notions:
+// The format is in docs/dev/disk-formats.md. There are four notions:
 //
 // A record is a chunk with a header (record.go). A segment is a file of records,
 // and is only appended to. The log writer (log.go) is the goroutine that appends

@@ -1,4 +1,4 @@
-# docs/automate.md describes these. dfs_package is required, and dfs_host defaults to ansible_host.
+# packaging/ansible/README.md describes these. dfs_package is required, and dfs_host defaults to ansible_host.
 
 dfs_group: dfs
 dfs_own_variables: []
