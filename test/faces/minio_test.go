@@ -144,7 +144,7 @@ http { access_log off; client_body_temp_path body; proxy_temp_path proxy; client
 
 // knownDifferences reads the manual's table. A row names requests, MinIO's response and ours.
 func knownDifferences(t *testing.T) (explains func(request, theirs, ours string) bool) {
-	page, err := os.ReadFile("../../docs/migrate.md")
+	page, err := os.ReadFile("../../docs/dev/s3-suites.md")
 	check(t, err)
 	return func(request, theirs, ours string) bool {
 		operation, _, _ := strings.Cut(request, ",")
@@ -171,7 +171,7 @@ func killLeader(s *site, gateway string, c *gateways.S3) {
 }
 
 // TestSameResponsesAsMinIO sends the same random requests to both stores, directly and through nginx.
-// Each difference in status or error code must be in the table of docs/migrate.md. Listeners must
+// Each difference in status or error code must be in the table of docs/dev/s3-suites.md. Listeners must
 // hear the same events at both, although our leader is killed halfway.
 func TestSameResponsesAsMinIO(t *testing.T) {
 	if !*otherStoresFlag {

@@ -33,7 +33,7 @@ var (
 )
 
 // triedRequests are what each credential tries. They read or change objects, or change a bucket. The
-// table in docs/migrate.md says who else sees the settings of a bucket here.
+// table in docs/dev/s3-suites.md says who else sees the settings of a bucket here.
 var triedRequests = []s3Request{
 	{name: "GetObject", method: "GET", target: "/B/K"},
 	{name: "PutObject", method: "PUT", target: "/B/K", body: "new"},
