@@ -32,10 +32,10 @@ unmarked=$(awk '
   /^[^ 0-9]/ { marked = /^<!-- drill: .* -->$/ }' "${runbooks[@]}" <(sed -n '/^## Start three servers$/,/^## /p' docs/install.md) | paste -sd ' ')
 [[ -z $unmarked ]] || fail "no drill runs the blocks at $unmarked"
 # shellcheck disable=SC2016 # the backticks are those of the page
-tasks=$(sed -n '/^## Routine tasks$/,/^## /p' docs/runbooks/daemons.md | grep -o '`dfs [^`]*`' | tr -d '`') ||
-  fail "docs/runbooks/daemons.md has no commands under \"Routine tasks\""
+tasks=$(sed -n '/^## Routine tasks$/,/^## /p' docs/reference/daemon-tasks.md | grep -o '`dfs [^`]*`' | tr -d '`') ||
+  fail "docs/reference/daemon-tasks.md has no commands under \"Routine tasks\""
 while read -r command; do
-  grep -qF -- "\$ $command" "$daemon_steps" || fail "docs/runbooks/daemons.md has '$command', and $daemon_steps does not"
+  grep -qF -- "\$ $command" "$daemon_steps" || fail "docs/reference/daemon-tasks.md has '$command', and $daemon_steps does not"
 done <<<"$tasks"
 
 case $* in

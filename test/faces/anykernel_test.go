@@ -44,7 +44,7 @@ func twoMounts(t *testing.T) []string {
 }
 
 // needsMsync tells whether only msync, fsync and close are sure to commit mapped pages, as the table of
-// kernels in docs/connect/mount.md says.
+// kernels in docs/reference/mount-cases.md says.
 var needsMsync = sync.OnceValue(func() bool {
 	var name unix.Utsname
 	var major, minor int

@@ -90,7 +90,7 @@ func factsOf(e gateways.Event) string {
 	return e.String()
 }
 
-// explains knows the two differences that docs/connect/s3.md names under "Listeners".
+// explains knows the two differences that docs/reference/protocols.md names under "Listeners".
 func (l *listeners) explains(event string, surplus int) bool {
 	if strings.HasPrefix(event, "s3:ObjectCreated:PutTagging ") || strings.HasPrefix(event, "s3:ObjectRemoved:NoOP ") {
 		return surplus > 0

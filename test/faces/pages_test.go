@@ -67,7 +67,8 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// readPages returns the pages by name. Each section of s3-tools.md counts as a page.
+// readPages returns the pages by name. Each section of s3-tools.md and webdav.md counts as a page,
+// and one of sign-in.md as the page sts.
 func readPages(t *testing.T) map[string]string {
 	names, err := filepath.Glob(pages + "/*.md")
 	check(t, err)
@@ -75,12 +76,16 @@ func readPages(t *testing.T) map[string]string {
 	for _, name := range names {
 		texts[strings.TrimSuffix(filepath.Base(name), ".md")] = readFile(t, name)
 	}
-	sections := strings.Split(texts["s3-tools"], "\n## ")
-	texts["s3-tools"] = sections[0]
-	for _, section := range sections[1:] {
-		heading, text, _ := strings.Cut(section, "\n")
-		texts[heading] = text
+	for _, page := range []string{"s3-tools", "webdav"} {
+		sections := strings.Split(texts[page], "\n## ")
+		texts[page] = sections[0]
+		for _, section := range sections[1:] {
+			heading, text, _ := strings.Cut(section, "\n")
+			texts[heading] = text
+		}
 	}
+	_, fromAKey, _ := strings.Cut(readFile(t, pages+"/../sign-in.md"), "\n### From a key\n")
+	texts["sts"], _, _ = strings.Cut(fromAKey, "\n## ")
 	for page := range tools {
 		if texts[page] == "" {
 			t.Errorf("there is no page for %s", page)
