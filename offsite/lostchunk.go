@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
 
-// Why a file stays damaged, besides damage of the archive. docs/runbooks/backups.md says what to do about each.
+// Why a file stays damaged, besides damage of the archive. docs/reference/copies.md says what to do about each.
 var (
 	errNotArchived = errors.New("the archive lacks the lost bytes; they were written after its last point, left out, or pruned")
 	errPartial     = errors.New("the archive has only a part of a lost chunk, as runs of 0.10.0 and earlier left it after an edit in place")

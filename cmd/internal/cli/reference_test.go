@@ -25,7 +25,7 @@ const referenceDir = "../../../docs/reference"
 var otherPages = []string{"alerts.md", "findings.md", "metrics.md", "json.md", "limits.md", "policies.md", "signals.md"}
 
 // detailPages are written by hand, and hold the rare cases of pages of the guide.
-var detailPages = []string{"daemon-tasks.md", "mount-cases.md", "protocols.md", "providers.md"}
+var detailPages = []string{"copies.md", "daemon-tasks.md", "mount-cases.md", "protocols.md", "providers.md"}
 
 var writeReference = flag.Bool("reference", false, "write docs/reference instead of checking it")
 
@@ -66,7 +66,7 @@ func referencePages(t *testing.T) map[string]string {
 	var index strings.Builder
 	index.WriteString("# Reference\n\nEvery command with its flags and defaults, as `--help` prints them, also those that only `dfs help --all` lists." +
 		"\n\nSee also [settings](settings.md), [limits](limits.md), [signals and exit codes](signals.md), [JSON output](json.md), [elements of policies](policies.md), [findings](findings.md), [alerts](alerts.md) and [metrics](metrics.md).\n")
-	index.WriteString("\nThe guide leaves some details to these pages: [rare cases of the mount](mount-cases.md), [the protocols](protocols.md), [identity providers](providers.md) and [tasks for separate daemons](daemon-tasks.md).\n")
+	index.WriteString("\nThe guide leaves some details to these pages: [the mount](mount-cases.md), [copies and restores](copies.md), [the protocols](protocols.md), [identity providers](providers.md) and [tasks for separate daemons](daemon-tasks.md).\n")
 	for _, group := range commandGroups(top) {
 		name := strings.ToLower(strings.ReplaceAll(group.title, " ", "-")) + ".md"
 		var page strings.Builder
