@@ -19,5 +19,8 @@ var reasons = []reason{
 	{"files: dfs --json snapshot ls *", `json.snapshots*.holds_bytes: absent -> *`, "snapshots have sizes"},
 	{"*", `json*.snapshot_bytes: absent -> *`, "and so has their total"},
 	{"*: dfs --json admin config ls", `json.settings[*undo-*: absent -> *`, "undo has two settings"},
+	{"*: ! dfs -v *", `error: internal -> absent`, "an error of the command line has no code"},
+	{"files: dfs attr get /logs/runs", `text[1]: "user.color=red*" -> "owner-key=admin*"`, "a key that makes a file private owns it"},
+	{"files: dfs attr get /logs/runs", `text[2]: absent -> "user.color=red*"`, "and the other attribute follows"},
 	{"mount: findmnt *", `text*: "*,relatime,*" -> "*,noatime,*"`, "reads have never changed atime"},
 }
