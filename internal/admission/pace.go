@@ -42,9 +42,11 @@ type Body struct {
 	control   *http.ResponseController
 	ctx       context.Context // of the request
 	limit     int64
-	announced int64 // -1 when it was not
-	started   time.Time
+	announced int64     // -1 when it was not
+	started   time.Time // later by the time in which nobody read
 	set       time.Time // when the deadline was set
+	lastRead  time.Time // when the last Read returned
+	http2     bool      // its deadline also ends a body that nobody reads, so there is one only during a Read
 	moved     int64
 	finished  bool // the end has come
 	account   *Account
@@ -64,7 +66,10 @@ func (p Pace) Body(w http.ResponseWriter, r *http.Request, limit int64, account 
 	}
 	b := Body{
 		pace: p, body: r.Body, control: http.NewResponseController(w), ctx: r.Context(), limit: limit, announced: r.ContentLength,
-		started: time.Now(), account: account, factor: factor,
+		started: time.Now(), account: account, factor: factor, http2: r.ProtoMajor == 2,
+	}
+	if b.lastRead = b.started; b.http2 {
+		return b, b.clearDeadline()
 	}
 	return b, b.allow(b.started)
 }
@@ -78,20 +83,27 @@ func (b *Body) allow(now time.Time) error {
 	return nil
 }
 
-// Read implements io.Reader.
+func (b *Body) clearDeadline() error {
+	if err := b.control.SetReadDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
+		return dfs.Errorf(dfs.Internal, "the deadline of a body cannot be cleared: %w", err)
+	}
+	return nil
+}
+
+// Read implements io.Reader. The time between two calls does not count against the sender.
 func (b *Body) Read(data []byte) (int, error) {
-	if b.moved > 0 { // else it was set just now
-		if now := time.Now(); now.Sub(b.set) > b.pace.Idle/16 {
-			if err := b.allow(now); err != nil {
-				return 0, err
-			}
+	now := time.Now()
+	b.started = b.started.Add(now.Sub(b.lastRead))
+	if b.http2 || now.Sub(b.set) > b.pace.Idle/16 {
+		if err := b.allow(now); err != nil {
+			return 0, err
 		}
 	}
 	if most := b.limit - b.moved + 1; int64(len(data)) > most {
 		data = data[:most]
 	}
 	n, err := b.body.Read(data)
-	b.moved += int64(n)
+	b.moved, b.lastRead = b.moved+int64(n), time.Now()
 	if b.moved > b.limit {
 		return 0, dfs.Errorf(dfs.TooLarge, "the body is longer than %d bytes", b.limit)
 	}
@@ -101,6 +113,8 @@ func (b *Body) Read(data []byte) (int, error) {
 		}
 	}
 	switch {
+	case err == nil && b.http2:
+		return n, b.clearDeadline()
 	case err == nil:
 		return n, nil
 	case errors.Is(err, io.EOF):
@@ -151,10 +165,7 @@ func (b *Body) Finish(w http.ResponseWriter) error {
 		TurnAway(w)
 		return nil
 	}
-	if err := b.control.SetReadDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
-		return dfs.Errorf(dfs.Internal, "the deadline of a body cannot be cleared: %w", err)
-	}
-	return nil
+	return b.clearDeadline()
 }
 
 // linger is how long a connection is kept for what comes of a body that nobody wants:
