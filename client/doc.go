@@ -35,7 +35,7 @@
 // fs.ErrExist, fs.ErrPermission and fs.ErrInvalid.
 //
 // A metadata call lasts at most Config.Timeout, with all its retries. A transfer lasts as long as
-// it makes progress; end its context to stop it.
+// it makes progress, and waits three minutes while space is freed for it; end its context to stop it.
 //
 // # Guarantees
 //

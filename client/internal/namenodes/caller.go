@@ -16,9 +16,9 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/session"
 )
 
-// freeingTimeouts is for how many timeouts an upload waits while space is freed for it. The default
-// grace period of garbage alone takes one.
-const freeingTimeouts = 3
+// freeingWait is how long an upload waits at least while space is freed for it. It does not depend on the
+// timeout, which is short in gateways: the default grace period of garbage alone takes a minute.
+const freeingWait = 3 * time.Minute
 
 // tidyTimeout is how long Tidy tries.
 const tidyTimeout = 5 * time.Second
@@ -66,11 +66,10 @@ func New(s *session.Session, crew *batch.Crew, log hclog.Logger) *Caller {
 
 // Call makes one metadata call.
 func (c *Caller) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
+	began := time.Now()
 	err := c.call(ctx, route, call)
-	for range freeingTimeouts - 1 {
-		if leader.StillFreeing(err) && route.Is(protocol.Harmless) && ctx.Err() == nil {
-			err = c.call(ctx, route, call)
-		}
+	for leader.StillFreeing(err) && route.Is(protocol.Harmless) && ctx.Err() == nil && time.Since(began) < freeingWait {
+		err = c.call(ctx, route, call)
 	}
 	return err
 }
