@@ -93,6 +93,10 @@ func (v View) demandOpen(path dfs.Path) (err error) {
 		} else if !v.passes(n.Attributes(), dfs.MaySearch) {
 			err = dfs.ClosedError(cmp.Or(path.String()[:length], "/"), true, n.Attributes())
 		}
+		if err != nil && n.ID == 0 {
+			err = dfs.Because(dfs.Closed, dfs.Errorf(dfs.Forbidden, "%s. The directory is deleted, but still guards the old versions of its files, so its owner must first run 'dfs mkdir -p %s'",
+				dfs.MessageOf(err), dfs.ShellQuote(path.String()[:length])))
+		}
 		return err == nil
 	})
 	return err

@@ -173,6 +173,28 @@ func TestARefusalSaysHowToShare(t *testing.T) {
 	}
 }
 
+func TestARefusalSaysHowToShareADeletedDirectory(t *testing.T) {
+	r := privateRig(t)
+	ann, bob := r.key("ann", "write:/"), r.key("bob", "write:/")
+	r.mkdir("/v")
+	r.must(&SetBucket{r.path("/v"), dfs.BucketConfig{Versioning: dfs.VersioningEnabled}})
+	r.as(ann, "", r.dirAs("/v/y", "mode=700"))
+	r.must(r.putWith("/v", "y/f"))
+	r.must(&DeleteObject{ObjectRef: ObjectRef{r.path("/v"), "y/f", 0}})
+	r.as(ann, "", &Delete{Path: r.path("/v/y")})
+	for _, name := range []string{"/v/y", "/v/y/new"} {
+		_, err := r.applyAsked(Asked{By: bob}, &Mkdir{Path: r.path(name), Parents: true})
+		for _, want := range []string{"is deleted", "'dfs mkdir -p /v/y'", "'dfs attr set /v/y mode 755'"} {
+			if dfs.CodeOf(err) != dfs.Forbidden || !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("%s: %v; want a refusal with %q", name, err, want)
+			}
+		}
+	}
+	r.as(ann, "", &Mkdir{Path: r.path("/v/y"), Parents: true})
+	r.as(ann, "", r.setAs("/v/y", "mode=755"))
+	r.as(bob, "", &Mkdir{Path: r.path("/v/y/new")})
+}
+
 func TestADirectoryThatOthersMaySearch(t *testing.T) {
 	r := privateRig(t)
 	bob := r.key("bob", "write:/")
