@@ -105,6 +105,12 @@ func TestUndoIsOnByDefaultAndFollowsItsSettings(t *testing.T) {
 		if list := b.run("snapshot", "ls", "/"); !strings.HasSuffix(list, "holds 1.0 MiB\n") {
 			t.Errorf("the list is %s", list)
 		}
+		for key, want := range map[string]bool{"": true, b.Key("alice", "write:/"): false} {
+			_, notice, err := b.Command(key, "du", "--snapshots", "/")(t.Context(), "")
+			if err != nil || strings.Contains(notice, "undo snapshots hold another 1.0 MiB") != want {
+				t.Errorf("du says %q, %v; want a word on undo: %t", notice, err, want)
+			}
+		}
 		b.run("snapshot", "restore", "/team", names[1])
 		_, err := b.c.Download(t.Context(), "/team/report", io.Discard, client.DownloadOptions{})
 		b.must(err)

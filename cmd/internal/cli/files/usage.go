@@ -55,7 +55,7 @@ redundancy. A deleted directory counts for the nearest one above it.`,
 			}
 			return r.Show(u, "%s\t%s\t%d\t%s", size(u.Bytes), size(u.Raw), u.Files, display.Quoted(u.Path))
 		}
-		return eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
+		err := eachPath(ctx, r, c, orRoot(args), func(path dfs.Path) error {
 			top, err := statOrLink(ctx, c, path)
 			if err != nil {
 				return err
@@ -74,8 +74,30 @@ redundancy. A deleted directory counts for the nearest one above it.`,
 			}
 			return line(top, total)
 		})
+		if err != nil || !*snapshots {
+			return err
+		}
+		return noteUndo(ctx, r, c)
 	})
 	return command
+}
+
+// noteUndo tells an admin what undo holds, which counts for no directory.
+func noteUndo(ctx context.Context, r *verb.Run, c *client.Client) error {
+	_, snapshots, err := c.SnapshotBytes(ctx, "/")
+	if dfs.Hidden(err) {
+		return nil
+	}
+	var bytes int64
+	for _, s := range snapshots {
+		if dfs.IsUndoSnapshot(s.Name) && s.Holds != nil {
+			bytes += *s.Holds
+		}
+	}
+	if bytes > 0 {
+		r.Notice(fmt.Sprintf("undo snapshots hold another %s in the whole cluster, which counts as free; 'dfs snapshot ls /' lists them", display.Size(bytes)))
+	}
+	return err
 }
 
 // showSnapshotBytes leaves out files, and directories that only lead to the caller's grants.
