@@ -19,7 +19,7 @@ func TestFsckAndSetrep(t *testing.T) {
 		}
 		for _, path := range []string{"/a/one", "/a/b/two", "/three"} {
 			got := s.run("upload", "-", path)
-			if got.code != 0 || !strings.Contains(got.errors, "1 of 1 chunks have 2 of 3 replicas") {
+			if got.code != 0 || !strings.Contains(got.errors, "is stored with 2 of 3 replicas") {
 				t.Errorf("exit %d, %q", got.code, got.errors)
 			}
 		}

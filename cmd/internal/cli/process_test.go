@@ -27,7 +27,7 @@ const programVariable = "DFS_TEST_PROGRAM"
 var programs = map[string]cli.Program{"dfs": withoutWaiting, "lingers": lingers, "arguments": showsArguments}
 
 // lagging is what an upload says when it has not waited for the third replica.
-var lagging = regexp.MustCompile(`(?m)^dfs: .*stored, but .* 2 of 3 replicas.*\n`)
+var lagging = regexp.MustCompile(`(?m)^dfs: .*stored with 2 of 3 replicas.*\n`)
 
 // withoutWaiting is dfs without the notices of a request that takes two seconds and of a replica that
 // lags, as any may on a busy disk. Scripts and tests compare all that a process prints.

@@ -148,13 +148,13 @@ func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []str
 	})
 }
 
-// shortfall says what is missing of a file that is stored all the same.
+// shortfall says what is missing of a file that is stored all the same. A file is as safe as its weakest chunk.
 func shortfall(r client.UploadResult) string {
-	replicas := fmt.Sprintf("%d of %d replicas", r.LeastReplicas, r.Replication)
-	if r.LeastReplicas+1 < r.Replication {
-		replicas = fmt.Sprintf("at least %d, but fewer than %d replicas", r.LeastReplicas, r.Replication)
+	stored := fmt.Sprintf("stored with %d of %d replicas", r.LeastReplicas, r.Replication)
+	if r.UnderReplicated < r.Chunks {
+		stored += fmt.Sprintf("; %d of its %d chunks have all", r.Chunks-r.UnderReplicated, r.Chunks)
 	}
-	return fmt.Sprintf("stored, but %d of %d chunks have %s", r.UnderReplicated, r.Chunks, replicas)
+	return stored
 }
 
 // apart refuses sources of which one would take the place of another in a
