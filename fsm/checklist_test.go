@@ -1,11 +1,9 @@
 package fsm
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -43,10 +41,10 @@ func textOf(t *testing.T, pattern string) (text string) {
 
 // These are steps of "Add a state machine command" in CONTRIBUTING.md.
 func TestNoCommandLacksAStep(t *testing.T) {
-	handlers, formats := textOf(t, "../namenode/internal/namespace/*.go"), textOf(t, "../docs/dev/disk-formats.md")
+	handlers := textOf(t, "../namenode/internal/namespace/*.go")
 	notForUsers := []string{"DropLost", "RecordContents", "RestoreVersion", "RestoreSettings"} // although their handlers propose them
 	noObjects := []string{"Symlink", "CreateBucket"}                                           // so an ACL among their attributes means nothing
-	for n, k := range kinds {
+	for _, k := range kinds {
 		if k.create == nil {
 			continue
 		}
@@ -60,9 +58,6 @@ func TestNoCommandLacksAStep(t *testing.T) {
 		}
 		if bringsAttributes(reflect.TypeOf(c)) && (!grows || !settles && !slices.Contains(noObjects, name)) {
 			t.Errorf("%s brings attributes, and so needs grows and settleACL", name)
-		}
-		if !regexp.MustCompile(fmt.Sprintf(`(?m)^\| (\d+[,;] )*%d\b`, n)).MatchString(formats) {
-			t.Errorf("docs/dev/disk-formats.md has no row for command %d, %s", n, name)
 		}
 	}
 }

@@ -45,5 +45,5 @@
 // Remembered answers take some 35 MB on top. Why it is kept that way is told in
 // docs/decisions/0011-compact-namespace.md. BenchmarkMillionFiles measures it.
 //
-// The bytes of commands and snapshots are described in docs/dev/disk-formats.md.
+// The method code of each command gives its bytes; docs/dev/disk-formats.md describes entries and snapshots.
 package fsm

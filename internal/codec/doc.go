@@ -7,5 +7,5 @@
 //	}
 //
 // Fields have no tags and none can be skipped: a NameNode that does not understand all of
-// an entry must not apply it. The bytes are described in docs/dev/disk-formats.md.
+// an entry must not apply it.
 package codec

@@ -3,5 +3,5 @@
 // statuses. Servers and clients share it, so that a failure keeps its code and
 // its sentence on the way.
 //
-// docs/http-api.md and docs/internal-api.md describe the same for people.
+// docs/http-api.md and the pages that it links to describe the same for people.
 package protocol

@@ -5,5 +5,5 @@
 //   - frame.go: the frame around the items, and what an outcome is
 //   - kinds.go: the kinds of batches, and the fields of their items
 //
-// docs/internal-api.md describes the bytes, and decision 0029 gives the reasons.
+// docs/dev/internal-api.md describes the frame, and decision 0029 gives the reasons.
 package frame
