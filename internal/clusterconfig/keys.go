@@ -62,7 +62,7 @@ var (
 	}
 	BackupCompress = &Key{
 		Name: "backup-compress", Default: "true", Role: NameNode, kind: boolean,
-		Help: "whether scheduled backups of the namespace are compressed; an upgrade from 0.9.0 sets it to false, unless it is set",
+		Help: "whether scheduled backups of the namespace are compressed",
 	}
 	BackupInterval = &Key{
 		Name: "backup-interval", Default: "1h", Role: NameNode, kind: duration, least: time.Second, zeroIsOff: true, keeps: largerOrNever,
@@ -86,7 +86,7 @@ var (
 	}
 	EncryptTraffic = &Key{
 		Name: "encrypt-traffic", Default: "true", Role: NameNode, kind: boolean, safety: larger,
-		Help: "whether a cluster of servers sends chunks over TLS; after an upgrade from 0.11.0 or earlier it counts once that is finalized",
+		Help: "whether a cluster of servers sends chunks over TLS",
 	}
 	FinalizeAfter = &Key{
 		Name: "finalize-after", Default: "1d", Role: NameNode, kind: duration, safety: largerOrNever, least: time.Second, zeroIsOff: true, keeps: largerOrNever,
@@ -142,7 +142,7 @@ var (
 	}
 	SnapshotSelfService = &Key{
 		Name: "snapshot-self-service", Default: "true", Role: NameNode, kind: boolean,
-		Help: "whether a key may read a directory that it may write to in the snapshots of directories above; an upgrade from 0.10.0 or earlier sets it to false, unless it is set",
+		Help: "whether a key may read a directory that it may write to in the snapshots of directories above",
 	}
 	TrashExpiry = &Key{
 		Name: "trash-expiry", Default: "1d", Role: NameNode, kind: duration, safety: larger, least: time.Second, sticky: true, keeps: larger,
