@@ -31,9 +31,11 @@ func TestMonitoringReferenceIsCurrent(t *testing.T) {
 	}
 }
 
+var namedPage = regexp.MustCompile(`\bdocs/([a-z0-9/-]+\.md)(#[a-z0-9-]+)?`)
+
 // withLinks turns the pages that a text names into links from docs/reference.
 func withLinks(text string) string {
-	return regexp.MustCompile(`\bdocs/([a-z0-9/-]+\.md)(#[a-z0-9-]+)?`).ReplaceAllString(text, "[$1](../$1$2)")
+	return namedPage.ReplaceAllString(text, "[$1](../$1$2)")
 }
 
 // findingsPage lists the constants of the type health.Cause. Each has a comment "STATE: WHEN" on its line.
@@ -82,15 +84,19 @@ func alertsPage(t *testing.T) string {
 			if summary == "" || action == "" {
 				t.Errorf("the alert %s needs a summary, and a description that says what to do", rule.Alert)
 			}
-			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", rule.Alert, rule.Labels["severity"], rule.For, summary, withLinks(action)))
+			meaning := summary
+			if page := namedPage.FindString(action); page != "" {
+				meaning += " See " + withLinks(page) + "."
+			}
+			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", rule.Alert, rule.Labels["severity"], rule.For, meaning))
 		}
 	}
 	if len(rows) == 0 {
 		t.Fatal("alerts.yml has no rule")
 	}
 	slices.Sort(rows)
-	return "# Alerts\n\nThe rules of [alerts.yml](../monitoring/alerts.yml). When one fires, run `dfs status`: it names the cause and the command.\n\n" +
-		"| alert | severity | after | meaning | action |\n|---|---|---|---|---|\n" + strings.Join(rows, "")
+	return "# Alerts\n\nThe rules of [alerts.yml](../monitoring/alerts.yml). An alert's description says what to do, and `dfs status` names the cause and the command.\n\n" +
+		"| alert | severity | after | meaning |\n|---|---|---|---|\n" + strings.Join(rows, "")
 }
 
 func metricsPage(t *testing.T) string {

@@ -19,7 +19,7 @@ func helpTree(t *testing.T, help func(*testing.T, ...string) string) map[string]
 		tree[strings.Join(command, " ")] = text
 		for _, group := range commandGroups(text) {
 			for _, listed := range group.commands {
-				walk(append(slices.Clone(command), listed.name)...)
+				walk(append(slices.Clone(command), listed)...)
 			}
 		}
 	}

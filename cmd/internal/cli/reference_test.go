@@ -1,7 +1,6 @@
 package cli_test
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -25,7 +24,7 @@ const referenceDir = "../../../docs/reference"
 var otherPages = []string{"alerts.md", "findings.md", "metrics.md", "json.md", "limits.md", "policies.md", "signals.md"}
 
 // detailPages are written by hand, and hold the rare cases of pages of the guide.
-var detailPages = []string{"copies.md", "daemon-tasks.md", "mount-cases.md", "protocols.md", "providers.md"}
+var detailPages = []string{"copies.md", "daemon-tasks.md", "minio.md", "mount-cases.md", "protocols.md", "providers.md"}
 
 var writeReference = flag.Bool("reference", false, "write docs/reference instead of checking it")
 
@@ -61,22 +60,26 @@ func TestReferenceIsCurrent(t *testing.T) {
 }
 
 func referencePages(t *testing.T) map[string]string {
-	pages := map[string]string{"settings.md": settingsPage(t)}
+	writer := referenceWriter{t: t, homes: make(map[string]string)}
+	pages := map[string]string{"settings.md": writer.settingsPage()}
 	top := fullHelpOf(t)
 	var index strings.Builder
-	index.WriteString("# Reference\n\nEvery command with its flags and defaults, as `--help` prints them, also those that only `dfs help --all` lists." +
+	index.WriteString("# Reference\n\nEvery command with its flags and defaults, as `--help` prints them, also those that only `dfs help --all` lists. " +
+		"A paragraph or flag that several commands share is printed for the first of them, and the others link to it. " +
+		"`dfs help COMMAND` and the man pages have it all in one place, with examples." +
 		"\n\nSee also [settings](settings.md), [limits](limits.md), [signals and exit codes](signals.md), [JSON output](json.md), [elements of policies](policies.md), [findings](findings.md), [alerts](alerts.md) and [metrics](metrics.md).\n")
-	index.WriteString("\nThe guide leaves some details to these pages: [the mount](mount-cases.md), [copies and restores](copies.md), [the protocols](protocols.md), [identity providers](providers.md) and [tasks for separate daemons](daemon-tasks.md).\n")
+	index.WriteString("\nThe guide leaves some details to these pages: [the mount](mount-cases.md), [copies and restores](copies.md), [the protocols](protocols.md), [identity providers](providers.md), [MinIO's users and commands](minio.md) and [tasks for separate daemons](daemon-tasks.md).\n")
+	index.WriteString("\n## Commands\n\n| group | commands |\n|---|---|\n")
 	for _, group := range commandGroups(top) {
 		name := strings.ToLower(strings.ReplaceAll(group.title, " ", "-")) + ".md"
-		var page strings.Builder
-		fmt.Fprintf(&page, "# %s\n\nThe [global flags](README.md#global-flags) are not repeated here.\n", group.title)
-		fmt.Fprintf(&index, "\n## %s\n\n| command | purpose |\n|---|---|\n", group.title)
+		page := fmt.Sprintf("# %s\n\nThe [global flags](README.md#global-flags) are not repeated here.\n", group.title)
+		var links []string
 		for _, command := range group.commands {
-			fmt.Fprintf(&index, "| [%[1]s](%[2]s#dfs-%[1]s) | %[3]s |\n", command.name, name, command.purpose)
-			describeCommand(t, &page, command.name)
+			links = append(links, fmt.Sprintf("[%[1]s](%[2]s#dfs-%[1]s)", command, name))
+			page += writer.describe(name, command)
 		}
-		pages[name] = page.String()
+		fmt.Fprintf(&index, "| %s | %s |\n", group.title, strings.Join(links, ", "))
+		pages[name] = page
 	}
 	fmt.Fprintf(&index, "\n## Global flags\n\n```text\n%s\n```\n", flagsOf(top))
 	pages["README.md"] = index.String()
@@ -112,11 +115,9 @@ func flagsOf(help string) string {
 	return strings.TrimRight(flags, "\n")
 }
 
-type listedCommand struct{ name, purpose string }
-
 type commandGroup struct {
 	title    string
-	commands []listedCommand
+	commands []string
 }
 
 // commandGroups returns the subcommands that a help text lists.
@@ -129,31 +130,124 @@ func commandGroups(help string) (groups []commandGroup) {
 		}
 		group := commandGroup{title: section[1]}
 		for line := range strings.Lines(section[2]) {
-			name, purpose, _ := strings.Cut(strings.TrimSpace(line), " ")
-			group.commands = append(group.commands, listedCommand{name, strings.TrimSpace(purpose)})
+			name, _, _ := strings.Cut(strings.TrimSpace(line), " ")
+			group.commands = append(group.commands, name)
 		}
 		groups = append(groups, group)
 	}
 	return groups
 }
 
-// describeCommand writes the help of a command, and that of its subcommands.
-func describeCommand(t *testing.T, page *strings.Builder, command ...string) {
-	help := fullHelpOf(t, command...)
-	own, _, _ := strings.Cut(help, "\nGlobal Flags:\n")
-	fmt.Fprintf(page, "\n## dfs %s\n\n```text\n%s\n```\n", strings.Join(command, " "), strings.TrimSpace(own))
+// referenceWriter prints each part of the help once.
+type referenceWriter struct {
+	t     *testing.T
+	homes map[string]string // for the key of each part, a link to where it is printed first
+}
+
+// helpPart is a paragraph of a command's help, or one of its flags.
+type helpPart struct {
+	text   string
+	name   string // by which another command refers to it
+	isFlag bool
+}
+
+// key is the same for a flag in columns of any width.
+func (p helpPart) key() string { return strings.Join(strings.Fields(p.text), " ") }
+
+// fewestSharedWords is how much a command must share with another for a link to serve better than the text.
+const fewestSharedWords = 15
+
+// describe returns the help of a command, and that of its subcommands, for a page.
+func (w referenceWriter) describe(page string, command ...string) string {
+	help := fullHelpOf(w.t, command...)
+	title := "dfs " + strings.Join(command, " ")
+	parts := partsOf(title, help)
+	if len(command) == 2 && command[0] == "completion" { // cobra's lines for installing it are examples too
+		parts = slices.DeleteFunc(parts, func(p helpPart) bool { return !p.isFlag && p != parts[0] })
+	}
+	sharedWords := make(map[string]int)
+	for _, part := range parts {
+		sharedWords[w.homes[part.key()]] += len(strings.Fields(part.text))
+	}
+
+	var paragraphs, flags, homes []string
+	shared := make(map[string][]string)
+	for _, part := range parts {
+		home, printed := w.homes[part.key()]
+		if !printed {
+			w.homes[part.key()] = fmt.Sprintf("[%s](%s#%s)", title, page, strings.ReplaceAll(title, " ", "-"))
+		}
+		switch {
+		case printed && sharedWords[home] >= fewestSharedWords:
+			if shared[home] == nil {
+				homes = append(homes, home)
+			}
+			shared[home] = append(shared[home], part.name)
+		case part.isFlag:
+			flags = append(flags, part.text)
+		default:
+			paragraphs = append(paragraphs, part.text)
+		}
+	}
+	if len(flags) > 0 {
+		paragraphs = append(paragraphs, "Flags:\n"+strings.Join(flags, "\n"))
+	}
+	text := fmt.Sprintf("\n## %s\n\n```text\n%s\n```\n", title, strings.Join(paragraphs, "\n\n"))
+	for _, home := range homes {
+		text += fmt.Sprintf("\nAlso, as for %s: %s.\n", home, strings.Join(shared[home], ", "))
+	}
+
 	var subcommands []string
-	for _, group := range commandGroups(help) {
+	groups := commandGroups(help)
+	for _, group := range groups {
+		var links []string
 		for _, listed := range group.commands {
-			subcommands = append(subcommands, listed.name)
+			subcommands = append(subcommands, listed)
+			links = append(links, fmt.Sprintf("[%s](#dfs-%s-%[1]s)", listed, strings.Join(command, "-")))
+		}
+		if len(groups) > 1 {
+			text += fmt.Sprintf("\n%s: %s.\n", group.title, strings.Join(links, ", "))
 		}
 	}
 	if slices.Equal(command, []string{"namenode"}) { // it parses its arguments itself
 		subcommands = []string{"recover", "restore"}
 	}
 	for _, name := range subcommands {
-		describeCommand(t, page, append(slices.Clone(command), name)...)
+		text += w.describe(page, append(slices.Clone(command), name)...)
 	}
+	return text
+}
+
+var (
+	// helpParagraph matches a paragraph, with the indented ones that follow it.
+	helpParagraph = regexp.MustCompile(`(?m)^\S.*(?:\n.+|\n\n[ \t].*)*`)
+	// flagEntry matches all lines of a flag, and its long name.
+	flagEntry = regexp.MustCompile(`(?m)^ +(?:-\w, )?(--?[a-z0-9-]+).*(?:\n +\t.*)*`)
+)
+
+// partsOf divides the help of a command. It leaves out the examples, the lists of subcommands,
+// and a usage that is only the command's name.
+func partsOf(title, help string) (parts []helpPart) {
+	own, _, _ := strings.Cut(help, "\nGlobal Flags:\n")
+	own = strings.NewReplacer(" [flags]\n", "\n", "  "+title+" [command]\n", "").Replace(own)
+	for _, paragraph := range helpParagraph.FindAllString(own, -1) {
+		heading, body, _ := strings.Cut(paragraph, "\n")
+		switch {
+		case heading == "Examples:" || slices.ContainsFunc(commandGroups(help), func(g commandGroup) bool { return g.title+":" == heading }):
+		case heading == "Usage:" && (body == "" || body == "  "+title):
+		case heading == "Flags:":
+			for _, entry := range flagEntry.FindAllStringSubmatch(body, -1) {
+				if entry[1] != "--help" {
+					parts = append(parts, helpPart{text: entry[0], name: "`" + entry[1] + "`", isFlag: true})
+				}
+			}
+		default:
+			words := strings.Fields(paragraph)
+			beginning := strings.TrimRight(strings.Join(words[:min(5, len(words))], " "), ".,:")
+			parts = append(parts, helpPart{text: paragraph, name: `"` + beginning + `…"`})
+		}
+	}
+	return parts
 }
 
 var (
@@ -181,7 +275,8 @@ var serverDefaults = map[string]string{
 var daemonFlag = regexp.MustCompile(` -([a-z][a-z-]+)`)
 
 // settingsPage lists the keys that a server takes.
-func settingsPage(t *testing.T) string {
+func (w referenceWriter) settingsPage() string {
+	t := w.t
 	var machine strings.Builder
 	sections := make(map[string]string) // of the cluster's keys that a file may have, too
 	for _, role := range []settings.Role{settings.NameNode, settings.DataNode, settings.Gateway} {
@@ -197,6 +292,7 @@ func settingsPage(t *testing.T) string {
 			}
 			if isOfCluster(t, role, key) {
 				sections[key] = string(role)
+				w.homes[helpPart{text: match[0]}.key()] = "[the settings of a cluster](settings.md#dfs-admin-config)"
 				continue
 			}
 			if slices.Contains(roles.HostedSettings, key) || key == "log-level" || key == "log-format" {
@@ -205,7 +301,11 @@ func settingsPage(t *testing.T) string {
 			if parts := helpedDefault.FindStringSubmatch(meaning); parts != nil {
 				meaning, standard = parts[1], parts[2]
 			}
-			standard = cmp.Or(serverDefaults[string(role)+" "+key], standard)
+			if ofServer, differs := serverDefaults[string(role)+" "+key]; differs {
+				standard = ofServer
+			} else { // the help of the separate daemon can refer to this row
+				w.homes[helpPart{text: match[0]}.key()] = "[a server](settings.md#" + string(role) + ")"
+			}
 			row := fmt.Sprintf("| `%s` | %s | %s |\n", key, standard, meaning)
 			row = strings.ReplaceAll(row, " -secret-file", " the secret file")
 			machine.WriteString(daemonFlag.ReplaceAllString(row, " `$1`"))
