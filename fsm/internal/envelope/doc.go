@@ -3,6 +3,4 @@
 //
 //   - head.go: an entry of one command
 //   - group.go: an entry of several
-//
-// The bytes are described in docs/dev/disk-formats.md.
 package envelope
