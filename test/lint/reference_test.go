@@ -76,7 +76,7 @@ func alertsPage(t *testing.T) string {
 	if err := yaml.Unmarshal([]byte(readText(t, "../../docs/monitoring/alerts.yml")), &file); err != nil {
 		t.Fatal(err)
 	}
-	placeholders := strings.NewReplacer("{{ $value }}", "N", "{{ $labels.id }}", "NAME", "{{ $labels.subject }}", "NAME", "{{ $labels.instance }}", "NAME")
+	placeholders := strings.NewReplacer("{{ $value }}", "N", "{{ $labels.id }}", "NAME", "{{ $labels.bucket }}", "NAME", "{{ $labels.subject }}", "NAME", "{{ $labels.instance }}", "NAME")
 	var rows []string
 	for _, group := range file.Groups {
 		for _, rule := range group.Rules {
