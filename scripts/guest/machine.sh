@@ -75,9 +75,9 @@ reboot_with() {
   power_on
 }
 
-# start_outside founds the cluster the first time.
+# start_outside FLAG... founds the cluster the first time, with these flags.
 start_outside() {
-  local flags=(--init --advertise 10.8.0.1)
+  local flags=(--init --advertise 10.8.0.1 "$@")
   [[ ! -e $work/outside ]] || flags=()
   "$dfs" server --dir "$work/outside" --quiet "${flags[@]}" </dev/null >>"$work/outside.log" 2>&1 &
   outside=$!

@@ -2,8 +2,7 @@
 # Tests the Debian package on Debian 12's own kernel, systemd and Docker, in an emulated machine that boots, reboots and
 # loses its power. Nothing is installed on this machine.
 #
-# PARTS chooses among: kernel pause unit boots docker. The part accepted runs only when PARTS names it, since two of its
-# seeds take over ten minutes. SEEDS is how many it runs.
+# PARTS chooses among: kernel accepted pause unit boots docker. SEEDS is how many fresh seeds the part accepted runs.
 # SYSTEM names a directory that keeps Debian from one run to the next.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."

@@ -24,6 +24,12 @@ fails_calls() {
   there "test -e /tmp/copy/kept && ! mountpoint -q $1" || fail "$1 looks empty, or mounted"
 }
 
+hang_outside() {
+  kill -STOP "$outside"
+  sleep 2
+  kill -CONT "$outside"
+}
+
 test_kernel() {
   local tests='./faces.test -test.v -test.timeout=10m -mounts=/mnt/a,/mnt/b,/mnt/c' calls
   step "mappings and appends on $(there 'uname -r')"
@@ -33,19 +39,27 @@ test_kernel() {
   step "random calls through the kernel, while the server hangs now and then"
   there "$tests -test.run=GivenMounts -faults=${TIME:-20s}" &
   calls=$!
-  while sleep 6 && kill -0 "$calls" 2>/dev/null; do
-    kill -STOP "$outside"
-    sleep 2
-    kill -CONT "$outside"
-  done
+  while sleep 6 && kill -0 "$calls" 2>/dev/null; do hang_outside; done
   wait "$calls"
   there 'for name in a b c; do dfs umount /mnt/$name; done'
 }
 
-# test_accepted has its cluster in the guest, since it stops the daemons and fills their disks.
+fill_outside() {
+  fallocate --length "$(($(df --output=avail --block-size=1 "$work/data" | tail -n 1) - 2 ** 24))" "$work/data/filler" # less than the reserve is left
+  sleep 4
+  rm "$work/data/filler"
+}
+
+# test_accepted has only the mounts in the guest, since an emulated cluster would take most of its processor.
 test_accepted() {
-  step "no accepted write is lost, with ${SEEDS:-2} fresh seeds"
-  there "./faces.test -test.v -test.timeout=0 -test.run=NoAcceptedWriteIsLost -kernel -faults=1s -binary=\$(command -v dfs) -rounds=${SEEDS:-2} -side-by-side=2"
+  local seeds faults=(hang_outside fill_outside)
+  step "no accepted write is lost on $(there 'uname -r'), with ${SEEDS:-2} fresh seeds"
+  put /run/admin.env <"$work/outside/env"
+  there ". /run/admin.env; ./faces.test -test.v -test.timeout=0 -test.run=NoAcceptedWriteIsLost -kernel -outside -faults=1s \
+    -binary=\$(command -v dfs) -rounds=${SEEDS:-2} -side-by-side=4" &
+  seeds=$!
+  while sleep $((4 + RANDOM % 8)) && kill -0 "$seeds" 2>/dev/null; do "${faults[RANDOM % 2]}"; done
+  wait "$seeds"
 }
 
 revocations() { grep -c 'its delegation, which is revoked' "$work/outside.log" || true; }
@@ -190,8 +204,10 @@ step "boot"
 make_disk install_package
 make_network
 trap '(($? == 0)) || show_logs' EXIT
-start_outside
+mkdir "$work/data"
+mount -t tmpfs -o size=512m data "$work/data"
+start_outside --data-dir "$work/data/chunks"
 power_on
 dfs_outside mkdir /photos
 dfs_outside admin key new photos --grant write:/photos 2>/dev/null | there 'umask 077; cat >/etc/dfs/photos.key'
-for part in ${PARTS:-kernel pause unit boots docker}; do "test_$part"; done
+for part in ${PARTS:-kernel accepted pause unit boots docker}; do "test_$part"; done

@@ -40,10 +40,8 @@ func TestThroughTheKernelNoAcceptedWriteIsLost(t *testing.T) {
 		t.Skip("the suite mount-kernel runs this")
 	}
 	need(t, "/dev/fuse")
-	site := newSite(t, faults.Options{
-		NameNodes: 1, DataNodes: 2, DataNodeDisk: faults.Disk{Kind: faults.Tmpfs, Size: 384 * mib}, DataNodeFlags: []string{"-reserve", "4MiB"},
-	})
-	random, operator := faults.Random(t), site.Client()
+	site, operator := sharedCluster(t)
+	random := faults.Random(t)
 	seeds := []uint64{*oneSeedFlag}
 	if *oneSeedFlag == 0 {
 		seeds = make([]uint64, faults.Rounds(4))
@@ -60,7 +58,9 @@ func TestThroughTheKernelNoAcceptedWriteIsLost(t *testing.T) {
 		for _, r := range trials {
 			running.Go(func() { t.Run(r.name, r.run) })
 		}
-		troubleCluster(site, random)
+		if !*outsideFlag {
+			troubleCluster(site, random)
+		}
 		running.Wait()
 		for _, r := range trials {
 			for _, side := range r.sides {
@@ -68,6 +68,21 @@ func TestThroughTheKernelNoAcceptedWriteIsLost(t *testing.T) {
 			}
 		}
 	}
+}
+
+// sharedCluster returns the cluster of all seeds, and an admin's client.
+func sharedCluster(t *testing.T) (*site, *client.Client) {
+	if !*outsideFlag {
+		s := newSite(t, faults.Options{
+			NameNodes: 1, DataNodes: 2, DataNodeDisk: faults.Disk{Kind: faults.Tmpfs, Size: 384 * mib}, DataNodeFlags: []string{"-reserve", "4MiB"},
+		})
+		return s, s.Client()
+	}
+	nameNodes := os.Getenv("DFS_NAMENODES")
+	operator, err := client.New(client.Config{NameNodes: strings.Split(nameNodes, ","), Credential: os.Getenv("DFS_KEY")})
+	check(t, err)
+	t.Cleanup(operator.Close)
+	return &site{Bed: faults.New(t, faults.Options{}), t: t, env: []string{"DFS_NAMENODES=" + nameNodes}}, operator
 }
 
 // troubleCluster has the faults that all seeds share, for about as long as those write.
@@ -149,9 +164,10 @@ func newTrial(s *site, operator *client.Client, seed uint64) *trial {
 	check(s.t, operator.Mkdir(s.t.Context(), r.root))
 	for _, name := range []string{"one", "two"} {
 		m := &side{name: name + "-" + r.name, spool: s.t.TempDir(), open: make(map[string]*descriptor)}
-		key := s.Key(m.name, "read:"+r.root, "write:"+r.root)
-		check(s.t, os.WriteFile(s.Path(m.name), []byte(key+"\n"), 0o600))
-		s.env = []string{"DFS_SECRET_FILE=", "DFS_KEY_FILE=" + s.Path(m.name)}
+		made, err := admin.New(operator).AddKey(s.t.Context(), admin.Key{ID: m.name, Grants: []string{"read:" + r.root, "write:" + r.root}})
+		check(s.t, err)
+		check(s.t, os.WriteFile(s.Path(m.name), []byte(made.Key+"\n"), 0o600))
+		s.env = append(s.env, "DFS_SECRET_FILE=", "DFS_KEY_FILE="+s.Path(m.name)) // the last value counts
 		m.mount = s.mount("--root", r.root, "--spool-dir", m.spool, "--hard")
 		r.sides = append(r.sides, m)
 	}

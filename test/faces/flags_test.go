@@ -14,6 +14,7 @@ var (
 	kernelPauseFlag = flag.Duration("kernel-pause", 2*time.Millisecond, "the longest pause between two calls of a thread in TestThroughTheKernel")
 	sideBySideFlag  = flag.Int("side-by-side", 25, "how many of the -rounds seeds of TestThroughTheKernelNoAcceptedWriteIsLost run at once")
 	oneSeedFlag     = flag.Uint64("one-seed", 0, "run only this seed of that test")
+	outsideFlag     = flag.Bool("outside", false, "run that test on the cluster of DFS_NAMENODES and DFS_KEY, whose faults the suite guest makes")
 	mountsFlag      = flag.String("mounts", "", "three mounts of one directory, with commas between, for the tests of the suite guest")
 	s3ClientsFlag   = flag.Bool("s3-clients", false, "run mc, OpenTofu, pgBackRest and the Docker registry")
 	desktopsFlag    = flag.Bool("desktops", false, "run GNOME's GIO and LibreOffice")
