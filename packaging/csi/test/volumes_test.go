@@ -196,7 +196,7 @@ func lostWrites(s *site) {
 	}
 	check(s.t, v.unpublish("pod"))
 	s.refused(v.unstage(), codes.Internal, "still mounted")
-	s.refused(v.unstage(), codes.Internal, "where they are saved")
+	s.refused(v.unstage(), codes.Internal, "they are saved in")
 	check(s.t, v.unstage())
 	if saved := k.takeSaved(); saved != "too long" {
 		s.t.Errorf("the node has saved %q", saved)
