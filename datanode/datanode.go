@@ -179,7 +179,7 @@ func (d *DataNode) start(listener net.Listener, syncs syncTimes) {
 	listener = connections.Listen(listener)
 	heartbeats := newHeartbeater(n, d.self, d.caller, nodes, work)
 	heartbeats.scrubbed = func() health.Scrub { return scrubVitals(work) }
-	heartbeats.results, heartbeats.coded = work.StripeResults, n.layouts.coded.Store
+	heartbeats.coded = n.layouts.coded.Store
 	heartbeats.encryptionRequired = sync.OnceFunc(func() { d.goroutines.Go(d.recordRequired) })
 	heartbeats.scrubbedIn, heartbeats.settled = work.ProgressIn, n.losses.note
 	heartbeats.steps = &progress.heartbeats

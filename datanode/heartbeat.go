@@ -3,6 +3,7 @@ package datanode
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -47,8 +48,8 @@ type heartbeater struct {
 	scrubbed  func() health.Scrub
 	server    func() *health.Server // nil for a separate daemon
 	doubts    func() bool           // the leader; may be nil
-	results   func() (_ []protocol.StripeResult, acknowledge func())
-	coded     func(bool) // is told whether the cluster has stripes
+	received  uint64                // see protocol.CommandReport
+	coded     func(bool)            // is told whether the cluster has stripes
 	metrics   *metrics
 	log       hclog.Logger
 	steps     *watchdog.Steps
@@ -71,6 +72,8 @@ type heartbeater struct {
 // orderTaker carries out the orders of an era's leader.
 type orderTaker interface {
 	Take(chunkstore.Era, []protocol.Order)
+	Decline(_ *protocol.Order, why error)
+	Results() (list, stripes []protocol.OrderResult, acknowledge func())
 }
 
 // inventory is how far the full inventory has got that a NameNode asked for.
@@ -88,7 +91,6 @@ func newHeartbeater(n node, self string, caller caller, nodes *directory, orders
 		},
 		store: n.store, caller: caller, nodes: nodes, standing: n.standing, enrolment: n.enrolment, orders: orders, metrics: n.metrics,
 		scrubbed:   func() (none health.Scrub) { return none },
-		results:    func() ([]protocol.StripeResult, func()) { return nil, func() {} },
 		coded:      func(bool) {},
 		scrubbedIn: func(string) (none chunkstore.ScrubState) { return none },
 		settled:    func([]chunkstore.VolumeStatus) {},
@@ -155,12 +157,13 @@ func (h *heartbeater) rest(ctx context.Context, started time.Time, pause time.Du
 // the next.
 func (h *heartbeater) beat(ctx context.Context) time.Duration {
 	h.steps.Begin()
-	results, acknowledge := h.results() // first, so that the report has what they speak of
+	results, stripes, acknowledge := h.orders.Results() // first, so that the report has what they speak of
 	volumes := h.store.Volumes()
 	reportIsComplete := h.store.BeginReport()
 	report := h.report()
 	request := h.request(report)
-	request.Stripes = results
+	request.Commands = &protocol.CommandReport{Received: h.received, Results: results}
+	request.Stripes = stripes
 	h.steps.End()
 	patience, cancel := context.WithTimeout(ctx, max(minPatience, 2*h.interval))
 	defer cancel()
@@ -343,15 +346,24 @@ func eraOf(reply protocol.HeartbeatReply) chunkstore.Era {
 func (h *heartbeater) obey(reply protocol.HeartbeatReply) {
 	era := eraOf(reply)
 	err := h.store.RaiseTerm(era.Generation, era.Term)
-	switch {
-	case err == nil:
-		if h.doubts != nil && h.doubts() {
-			reply.Orders = protocol.AdditiveOrders(reply.Orders)
-		}
-		h.orders.Take(era, reply.Orders)
-	case len(reply.Orders) > 0:
-		h.log.Warn("the leader's commands are ignored because its term could not be saved", "orders", len(reply.Orders), "generation", era.Generation, "term", era.Term, "error", err)
+	if len(reply.Orders) == 0 {
+		return
 	}
+	if err != nil { // to the leader, the response is lost
+		h.log.Warn("the leader's commands are ignored because its term could not be saved", "orders", len(reply.Orders), "generation", era.Generation, "term", era.Term, "error", err)
+		return
+	}
+	h.received = reply.Orders[len(reply.Orders)-1].ID
+	doubted := h.doubts != nil && h.doubts()
+	var taken []protocol.Order
+	for _, order := range reply.Orders {
+		if doubted && !order.Additive() {
+			h.orders.Decline(&order, errors.New("the leader may have been rolled back"))
+			continue
+		}
+		taken = append(taken, order)
+	}
+	h.orders.Take(era, taken)
 }
 
 // refused notes that the NameNodes do not accept who this node claims to be, or

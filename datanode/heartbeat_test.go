@@ -27,6 +27,7 @@ const (
 // script answers calls one after the other and remembers them, and the orders that are
 // to be obeyed.
 type script struct {
+	results    []protocol.OrderResult
 	taken      []orderOf
 	heartbeats []protocol.HeartbeatRequest
 	questions  int // for the nodes
@@ -57,6 +58,14 @@ func (s *script) Take(era chunkstore.Era, list []protocol.Order) {
 	for _, o := range list {
 		s.taken = append(s.taken, orderOf{era, o})
 	}
+}
+
+func (s *script) Decline(o *protocol.Order, _ error) {
+	s.results = append(s.results, protocol.OrderResult{ID: o.ID, Status: protocol.ResultBusy})
+}
+
+func (s *script) Results() (list, stripes []protocol.OrderResult, acknowledge func()) {
+	return s.results, nil, func() { s.results = nil }
 }
 
 func (s *script) last() protocol.HeartbeatRequest { return s.heartbeats[len(s.heartbeats)-1] }

@@ -88,6 +88,25 @@ func TestADoubtedLeaderOnlyAddsReplicas(t *testing.T) {
 	}
 }
 
+// Heartbeats tell which response has arrived, and repeat results until one is acknowledged.
+func TestHeartbeatsReportOnCommands(t *testing.T) {
+	h, s, _ := newTestHeartbeater(t)
+	h.standing.accept()
+	h.doubts = func() bool { return true }
+	beat := func(answer responder, received uint64, results int) {
+		t.Helper()
+		s.answer = answer
+		h.beat(t.Context())
+		if said := s.last().Commands; said.Received != received || len(said.Results) != results {
+			t.Errorf("the heartbeat says %+v; want %d received and %d results", said, received, results)
+		}
+	}
+	beat(ordered(1, protocol.Order{ID: 7, Kind: protocol.OrderCopy}, protocol.Order{ID: 8, Kind: protocol.OrderTrim}), 0, 0)
+	beat(lost, 8, 1)
+	beat(ordered(1), 8, 1)
+	beat(ordered(1), 8, 0)
+}
+
 // TestGenerationsCountBeforeTerms: a leader of a new history of the cluster is
 // believed whatever its term is, one of the history that it has replaced never
 // again, and heartbeats tell whom the node believes.

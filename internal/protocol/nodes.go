@@ -47,14 +47,16 @@ type HeartbeatRequest struct {
 	// Stamp is that of the EnrollReply by which the node works.
 	Stamp string `json:"stamp,omitempty"`
 	// Batching says that the node copies and trims small chunks in batches, and queues
-	// MaxQueuedOrders of each kind.
+	// MaxQueuedOrders of each kind. Only a leader of level 12 looks at it.
 	Batching bool `json:"batching,omitempty"`
 	// MaxLevel is the highest feature level that the node supports.
 	MaxLevel uint64 `json:"max_level,omitempty"`
 	// Reserve is how many bytes beyond Free an order with Order.Reserve may take.
 	Reserve int64 `json:"reserve,omitempty"`
-	// Stripes is what has come of orders about stripes since the last acknowledged heartbeat.
-	Stripes []StripeResult `json:"stripes,omitempty" dfs:"max=1024"`
+	// Commands is nil from a DataNode of level 12.
+	Commands *CommandReport `json:"commands,omitempty"`
+	// Stripes is the results of commands about stripes, between a leader and a DataNode of which one is of level 12.
+	Stripes []OrderResult `json:"stripes,omitempty" dfs:"max=1024"`
 	// Vitals are only shown: the leader acts on none of them.
 	Vitals *health.Vitals `json:"vitals,omitempty"`
 
@@ -131,14 +133,14 @@ const OrderLifetime = 10 * time.Second
 // Order is something that the leader wants a DataNode to do. Orders travel only
 // in answers to heartbeats, under the answer's term, and a DataNode obeys none
 // of a lower term than the highest it has seen. Each can be carried out twice
-// without harm. What has come of it shows in later heartbeats; an order that
-// failed is thought over anew by the leader.
+// without harm. A later heartbeat has its OrderResult.
 //
 // A trim is the only order that can take a replica from a file, so the leader's
 // word is not enough for it: just before it obeys, the DataNode asks the keepers
 // itself (POST /chunks/stat with verify), and needs Keep of them to have read
 // their replica again and found it as the order says.
 type Order struct {
+	ID      uint64        `json:"id,omitempty"` // new with each delivery; 0 from a leader of level 12
 	Kind    string        `json:"kind"`
 	Chunk   dfs.ChunkID   `json:"chunk,omitempty"`
 	Size    int64         `json:"size,omitempty"`    // of the chunk, as the namespace knows it
@@ -157,6 +159,40 @@ type Order struct {
 	// Urgent, of an order to copy or to reconstruct, says that the chunk would not survive the loss of
 	// another DataNode. It is not paced.
 	Urgent bool `json:"urgent,omitempty"`
+}
+
+// Additive tells whether the order only adds a replica, and fails if the DataNode holds other content
+// under its ID. A leader whose history may have been rolled back is trusted with no others.
+func (o *Order) Additive() bool { return o.Kind == OrderCopy || o.Kind == OrderReconstruct }
+
+// CommandReport is what a heartbeat says about the leader's commands.
+type CommandReport struct {
+	// Received is the ID of the last command of the last response that had any. It shows a lost response.
+	Received uint64 `json:"received,omitempty"`
+	// Results are repeated until a heartbeat with them is acknowledged.
+	Results []OrderResult `json:"results,omitempty" dfs:"max=16384"`
+}
+
+// The statuses of an OrderResult.
+const (
+	ResultDone   = "done"
+	ResultFailed = "failed"
+	ResultBusy   = "busy" // the DataNode cannot take the command now, or has not got to it in time
+)
+
+// OrderResult is how a command has ended on its DataNode.
+type OrderResult struct {
+	ID     uint64         `json:"id,omitempty"`
+	Status string         `json:"status,omitempty"`
+	Error  string         `json:"error,omitempty"`              // why it is not done
+	Parity []dfs.Checksum `json:"parity,omitempty" dfs:"max=3"` // of an audit: those of the parity chunks that it has proved
+	// Apart, of an audit, says that every holder of a pair has confirmed it on two disks.
+	Apart bool `json:"apart,omitempty"`
+
+	// In HeartbeatRequest.Stripes, these name the command in place of ID, and Error stands for Status.
+	Kind   string      `json:"kind,omitempty"`
+	Stripe dfs.ChunkID `json:"stripe,omitempty"`
+	Chunk  dfs.ChunkID `json:"chunk,omitempty"`
 }
 
 // DataNode states.

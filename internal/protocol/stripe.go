@@ -2,8 +2,7 @@ package protocol
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// Kinds of orders that are about a stripe. Each has Order.Stripe, and is
-// answered with a StripeResult.
+// Kinds of orders that are about a stripe. Each has Order.Stripe.
 const (
 	OrderEncode      = "encode"      // compute the parity chunks, and store each on its holder
 	OrderAudit       = "audit"       // read all shards, and prove the parity by decoding
@@ -46,17 +45,6 @@ const MaxShardHolders = 3
 
 // ID returns that of the stripe, which is that of its first parity chunk.
 func (s *Stripe) ID() dfs.ChunkID { return s.Shards[s.Data].ID }
-
-// StripeResult is what has come of an order about a stripe.
-type StripeResult struct {
-	Kind   string         `json:"kind"`
-	Stripe dfs.ChunkID    `json:"stripe"`
-	Chunk  dfs.ChunkID    `json:"chunk,omitempty"`              // of the order
-	Parity []dfs.Checksum `json:"parity,omitempty" dfs:"max=3"` // of an audit: those of the parity chunks that it has proved
-	Error  string         `json:"error,omitempty"`              // why it failed
-	// Apart, of an audit, says that every holder of a pair has confirmed it on two disks.
-	Apart bool `json:"apart,omitempty"`
-}
 
 // StripeRequest is the body of POST /stripes, by which a DataNode that holds parity asks for the stripe
 // of a chunk that a reader wants. The answer is a Stripe.

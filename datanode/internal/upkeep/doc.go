@@ -12,8 +12,8 @@
 // uses (delete.go), or to trim: to give up a replica too many (trim.go). They
 // have the term of the answer, and an answer of a lower term than any seen
 // before is not believed, orders and all; the highest term is kept in the data
-// directory. An order that fails is not repeated here: the leader sees in the
-// reports that nothing came of it.
+// directory. Each order is answered in a later heartbeat with done, failed or busy
+// (results.go). None is repeated here: that is up to the leader's queue.
 //
 // Each kind waits in a lane of its own (lane.go), and leaves it in batches of about
 // 4 MiB that share requests and fsyncs (fetchbatch.go). While clients keep the node
@@ -23,7 +23,7 @@
 // to keep their replicas, and they read them again first. Why two nodes never
 // give up theirs trusting each other is told in keep.go.
 //
-// Orders about stripes (stripes.go) are answered with a result. Encoding and auditing have a lane of
+// Of the orders about stripes (stripes.go), encoding and auditing have a lane of
 // their own, so that no repair waits for them. Where a node keeps two shards of a stripe, no audit or
 // trim succeeds until that node has confirmed them on two disks (pairs.go).
 //

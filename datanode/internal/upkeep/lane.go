@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -28,20 +29,24 @@ func newGrowingLane[K comparable, W any](room int, limit func() int) *lane[K, W]
 	return &lane[K, W]{limit: limit, queue: make(chan K, room), open: make(map[K]W)}
 }
 
-// enter tells whether there was room. It does not wait. Work that is open
-// already needs none, and stays as it is.
-func (l *lane[K, W]) enter(key K, work W) bool {
+var (
+	errLaneFull = errors.New("too many commands are waiting")
+	errLaneHas  = errors.New("the same command is under way")
+)
+
+// enter does not wait. It fails with errLaneFull, or with errLaneHas for work that is open already.
+func (l *lane[K, W]) enter(key K, work W) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, known := l.open[key]; known {
-		return true
+		return errLaneHas
 	}
 	select {
 	case l.queue <- key:
 		l.open[key] = work
-		return true
+		return nil
 	default:
-		return false
+		return errLaneFull
 	}
 }
 

@@ -18,8 +18,7 @@ import (
 )
 
 const (
-	// orderQueue is how many orders may wait in a lane. What does not fit is
-	// dropped: the leader sees that nothing came of it, and orders again.
+	// orderQueue is how many orders may wait in a lane. What does not fit is answered with busy.
 	orderQueue  = protocol.MaxQueuedOrders
 	deleteQueue = 256 // each names up to protocol.MaxOrderChunks
 
@@ -39,6 +38,7 @@ type orders struct {
 	fetcher *fetcher
 	trimmer *trimmer
 	coder   *coder
+	results results
 	metrics *metrics
 	log     hclog.Logger
 
@@ -161,18 +161,23 @@ func (o *orders) take(era chunkstore.Era, list []protocol.Order) {
 	for _, item := range list {
 		if err := checkOrder(item, o.trimmer.self); err != nil {
 			o.count(item.Kind, orderRefused)
+			o.reject(&item, protocol.ResultFailed, err)
 			o.log.Warn("a command from the leader is refused", "kind", item.Kind, "chunk", item.Chunk, "error", err)
 			continue
 		}
 		o.taken++
 		next := order{Order: item, era: era, received: received, number: o.taken}
-		if !o.lane(item).enter(next.task(), next) {
+		err := o.lane(item).enter(next.task(), next)
+		if err != nil {
+			o.reject(&item, protocol.ResultBusy, err)
+		}
+		if errors.Is(err, errLaneFull) {
 			dropped++
 			o.count(item.Kind, orderDropped)
 		}
 	}
 	if dropped > 0 {
-		o.log.Warn("too many commands at once; some are dropped", "dropped", dropped)
+		o.log.Warn("too many commands at once; some are left to the leader to send again", "dropped", dropped)
 	}
 }
 
@@ -201,27 +206,36 @@ func (o *orders) restFactor(from *lane[task, order], batch []order) float64 {
 	return restFactor
 }
 
-// carryOut carries out a batch, and counts what has come of each order.
+// carryOut carries out a batch, and counts and keeps the result of each order.
 func (o *orders) carryOut(ctx context.Context, batch ...order) {
 	if ctx.Err() != nil {
 		return // the node is being closed
 	}
 	failed := 0
-	for i, err := range o.obey(ctx, batch) {
-		next := &batch[i]
+	results := make([]protocol.OrderResult, len(batch))
+	for i, err := range o.obey(ctx, batch, results) {
+		next, result := &batch[i], &results[i]
 		void, isVoid := errors.AsType[*voidError](err)
 		switch {
 		case err == nil:
 			o.count(next.Kind, orderDone)
+			result.Status = protocol.ResultDone
 		case isVoid:
+			result.Status = protocol.ResultBusy
 			o.count(next.Kind, void.result)
 			o.log.Debug("an order has become void", "kind", next.Kind, "chunk", next.Chunk, "reason", void)
 		case ctx.Err() != nil:
+			continue
 		default:
+			result.Status = protocol.ResultFailed
 			o.count(next.Kind, orderFailed)
 			if failed++; failed == 1 {
 				o.log.Warn("a command from the leader failed", "kind", next.Kind, "chunk", next.Chunk, "error", err)
 			}
+		}
+		o.results.add(&next.Order, *result, err)
+		if isAboutStripe(next.Kind) { // the stripe's next step waits for it
+			o.store.Hurry()
 		}
 	}
 	if failed > 1 {
@@ -243,8 +257,8 @@ func (o *orders) fence(next order) error {
 	return nil
 }
 
-// obey returns the outcome of each order.
-func (o *orders) obey(ctx context.Context, batch []order) []error {
+// obey returns the error of each order, and puts what audits find into results.
+func (o *orders) obey(ctx context.Context, batch []order, results []protocol.OrderResult) []error {
 	errs := make([]error, len(batch))
 	var copies []protocol.Order
 	var trims []*trim
@@ -252,7 +266,7 @@ func (o *orders) obey(ctx context.Context, batch []order) []error {
 	for i, next := range batch {
 		fence := func() error { return o.fence(next) }
 		if isAboutStripe(next.Kind) {
-			errs[i] = o.coder.obey(ctx, next.Order, fence)
+			errs[i] = o.coder.obey(ctx, next.Order, fence, &results[i])
 			continue
 		}
 		if errs[i] = fence(); errs[i] != nil {

@@ -66,7 +66,7 @@ func TestNoReplicaGoesBeforeEachPairIsOnTwoDisks(t *testing.T) {
 		if err := checkOrder(order, "dn1"); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		err := testOrders(st, holdersOf(order, c.apart)).coder.obey(t.Context(), order, func() error { return nil })
+		err := testOrders(st, holdersOf(order, c.apart)).coder.obey(t.Context(), order, func() error { return nil }, new(protocol.OrderResult))
 		if _, held := st.Stat(1); held != c.held || (err != nil) != c.held {
 			t.Errorf("%s: the replica is held: %t (%v)", name, held, err)
 		}

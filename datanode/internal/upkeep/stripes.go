@@ -3,7 +3,6 @@ package upkeep
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,11 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
-const (
-	conversionsAtATime = 2
-	maxResults         = 1024 // that wait for a heartbeat; the leader gives up on orders that it hears nothing of
-	maxFailure         = 400  // characters of a result's error
-)
+const conversionsAtATime = 2
 
 // isAboutStripe tells whether orders of a kind are carried out by a coder.
 func isAboutStripe(kind string) bool {
@@ -29,19 +24,15 @@ func hasPairsToAudit(o protocol.Order) bool {
 	return o.Kind == protocol.OrderAudit && len(o.Keepers) > 0
 }
 
-// coder carries out the orders about stripes, and keeps their results for the leader.
+// coder carries out the orders about stripes.
 type coder struct {
 	node    *stripe.Node
 	trimmer *trimmer
 	confirm func(id dfs.ChunkID, lately bool) (protocol.ChunkInfo, bool) // a replica on this node
-
-	mu      sync.Mutex
-	results []protocol.StripeResult // guarded by mu
 }
 
-// obey carries an order out unless its fence forbids it.
-func (c *coder) obey(ctx context.Context, o protocol.Order, fence func() error) error {
-	result := protocol.StripeResult{Kind: o.Kind, Stripe: o.Stripe.ID(), Chunk: o.Chunk}
+// obey carries an order out unless its fence forbids it. An audit puts what it has found into result.
+func (c *coder) obey(ctx context.Context, o protocol.Order, fence func() error, result *protocol.OrderResult) error {
 	err := fence()
 	if err == nil {
 		result.Parity, err = c.carryOut(ctx, o, fence)
@@ -50,16 +41,6 @@ func (c *coder) obey(ctx context.Context, o protocol.Order, fence func() error) 
 		err = c.separatePairs(ctx, o)
 		result.Apart = err == nil
 	}
-	if err != nil {
-		text := []rune(err.Error())
-		result.Error = string(text[:min(len(text), maxFailure)])
-	}
-	c.mu.Lock()
-	if len(c.results) < maxResults {
-		c.results = append(c.results, result)
-	}
-	c.mu.Unlock()
-	c.node.Store.Hurry()
 	return err
 }
 
@@ -159,18 +140,4 @@ func checkStripeOrder(o protocol.Order, self dfs.NodeID) error {
 		}
 	}
 	return nil
-}
-
-// StripeResults returns what has come of orders about stripes. They are returned again until
-// acknowledge is called. It is for one goroutine.
-func (u *Upkeep) StripeResults() (results []protocol.StripeResult, acknowledge func()) {
-	c := u.orders.coder
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	results = slices.Clone(c.results)
-	return results, func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.results = slices.Delete(c.results, 0, len(results))
-	}
 }

@@ -2,6 +2,7 @@ package upkeep
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -48,7 +49,7 @@ func (s *suspicions) run(ctx context.Context) { s.lane.run(ctx, s.verify) }
 
 // raise notes that a chunk should be verified. It does not wait.
 func (s *suspicions) raise(id dfs.ChunkID) {
-	if !s.rested(id) || !s.lane.enter(id, id) {
+	if !s.rested(id) || errors.Is(s.lane.enter(id, id), errLaneFull) {
 		s.count("dropped")
 	}
 }

@@ -119,7 +119,7 @@ func (d *Duties) Beat() time.Duration {
 func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
 	due := d.dueOrders(ctx, target, incarnation)
 	if d.reclaim.paused() { // what differs from this state may be the only replica of the lost history
-		return protocol.AdditiveOrders(due)
+		return slices.DeleteFunc(due, func(o protocol.Order) bool { return !o.Additive() })
 	}
 	return due
 }

@@ -200,7 +200,7 @@ func (d *Stripes) view(state *fsm.State, now time.Time) *striping.View {
 }
 
 // Note takes in what a DataNode says has come of its orders.
-func (d *Stripes) Note(num fsm.NodeNum, results []protocol.StripeResult) {
+func (d *Stripes) Note(num fsm.NodeNum, results []protocol.OrderResult) {
 	if len(results) > 0 {
 		d.mu.Lock()
 		defer d.mu.Unlock()

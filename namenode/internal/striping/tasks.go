@@ -34,7 +34,7 @@ type task struct {
 	planned     time.Time
 	delivered   time.Time   // zero before
 	chunk       dfs.ChunkID // of its order, once that is delivered
-	result      *protocol.StripeResult
+	result      *protocol.OrderResult
 }
 
 func (t *task) trims() bool { return len(t.victims) > 0 }
@@ -264,7 +264,7 @@ func targets(state *fsm.State, nums []fsm.NodeNum, worst fsm.Liveness, limit int
 
 // Note takes in what a DataNode says has come of its orders. Only the node that was given an order
 // can answer it.
-func (p *Planner) Note(num fsm.NodeNum, results []protocol.StripeResult) {
+func (p *Planner) Note(num fsm.NodeNum, results []protocol.OrderResult) {
 	for i, result := range results {
 		if w := p.workOn(result.Stripe); w != nil {
 			at := slices.IndexFunc(w.tasks, func(t *task) bool {

@@ -387,7 +387,7 @@ func (w *world) obeyAll(dawdle bool) {
 			if dawdle && w.random.IntN(3) == 0 && w.now.Sub(o.since) < testConfig.TrimVoid-2*time.Second {
 				return false
 			}
-			result := protocol.StripeResult{Kind: o.Kind, Chunk: o.Chunk, Error: "it failed"}
+			result := protocol.OrderResult{Kind: o.Kind, Chunk: o.Chunk, Error: "it failed"}
 			if (!dawdle || w.random.IntN(20) > 0) && w.obey(d, o.Order) {
 				result.Error = ""
 				w.done[o.Kind]++
@@ -397,7 +397,7 @@ func (w *world) obeyAll(dawdle bool) {
 			}
 			if o.Stripe != nil {
 				result.Stripe, result.Parity = o.Stripe.ID(), make([]dfs.Checksum, len(o.Stripe.Shards)-o.Stripe.Data)
-				w.planner.Note(d.num, []protocol.StripeResult{result})
+				w.planner.Note(d.num, []protocol.OrderResult{result})
 			}
 			return true
 		})
