@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/runclock"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/dedup"
 	"github.com/dfs-go/dfs-go/namenode/internal/downloads"
 )
@@ -148,8 +149,8 @@ func New(ctx context.Context, o Options) *Duties {
 	d.Flights.undo = d.Undo
 	d.Flights.disks = d.Disks
 	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
-	d.salvager = &salvager{group: g, repair: d.Repair, disks: d.Disks, orders: make(map[fsm.NodeNum][]protocol.Order)}
-	d.comparer = &comparer{group: g, stat: o.Stat, order: d.salvager.add, clean: make(map[fsm.NodeNum]bool)}
+	d.salvager = &salvager{group: g, repair: d.Repair, disks: d.Disks}
+	d.comparer = &comparer{group: g, stat: o.Stat, clean: make(map[fsm.NodeNum]bool)}
 	d.Digests = dedup.New(o.Reader, dedup.MaxEntries)
 	d.Stripes = newStripes(g, o.Config, d.Repair, d.Disks)
 	d.Policies = &Policies{group: g, repair: d.Repair, stripes: d.Stripes}
@@ -261,6 +262,7 @@ type group struct {
 	timely  func() bool
 	running *runclock.Clock // for each timeout that is held against others
 	now     func() time.Time
+	queue   *commands.Queue // it goes by the running time
 
 	settings func() *Config // as they are now; it takes no lock
 	complete func() bool    // may be nil
@@ -268,6 +270,7 @@ type group struct {
 
 func newGroup(ctx context.Context, o *Options) *group {
 	g := &group{Reader: o.Reader, Proposer: o.Proposer, ctx: ctx, logger: o.Logger, timely: o.Timely, running: runclock.New(tickInterval), now: o.Now}
+	g.queue = commands.New(g.running.Now())
 	if g.now == nil {
 		g.now = time.Now
 	}

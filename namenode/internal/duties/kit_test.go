@@ -1,6 +1,7 @@
 package duties
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 )
 
 func must[T any](value T, err error) T {
@@ -44,7 +46,7 @@ func newFakeGroup(t *testing.T) *fakeGroup {
 // group is the group as a duty knows it.
 func (f *fakeGroup) group() *group {
 	config := DefaultConfig()
-	return &group{Reader: f, Proposer: f, ctx: f.t.Context(), logger: hclog.NewNullLogger(), settings: func() *Config { return &config }, now: time.Now}
+	return &group{Reader: f, Proposer: f, ctx: f.t.Context(), logger: hclog.NewNullLogger(), settings: func() *Config { return &config }, now: time.Now, queue: commands.New(time.Now())}
 }
 
 // ReadIndex is part of Reader.
@@ -167,6 +169,11 @@ type dataNode struct {
 	says   fsm.NodeReport // but for what it holds
 	idle   bool           // it does not do as it is told
 	orders []protocol.Order
+
+	level12  bool   // it reports no results
+	refuses  string // the status with which it answers in place of obeying; "" for none
+	received uint64
+	results  []protocol.OrderResult
 }
 
 // change changes what a DataNode says of itself.
@@ -239,6 +246,11 @@ func (l *leader) heartbeat(ctx context.Context, n *dataNode) {
 	for _, id := range n.held {
 		report.Digest = report.Digest.Add(id)
 	}
+	said := &protocol.HeartbeatRequest{Incarnation: report.Incarnation}
+	if !n.level12 {
+		said.Commands = &protocol.CommandReport{Received: n.received, Results: n.results}
+	}
+	n.results = nil
 	page := &protocol.InventoryPage{Through: ^uint64(0), Last: true, Chunks: slices.Clone(n.held)}
 	n.mu.Unlock()
 	if known := l.node(n.id); known.Incarnation != report.Incarnation {
@@ -253,6 +265,7 @@ func (l *leader) heartbeat(ctx context.Context, n *dataNode) {
 	if _, err := l.Reports.Take(ctx, Report{NodeReport: report, Instance: string(n.id), Page: page}); err != nil {
 		return
 	}
+	l.NoteResults(report.Node, said, true)
 	if l.refills {
 		l.Repair.Refill()
 	}
@@ -262,7 +275,13 @@ func (l *leader) heartbeat(ctx context.Context, n *dataNode) {
 func (n *dataNode) obey(orders []protocol.Order) {
 	n.mu.Lock()
 	n.orders = append(n.orders, orders...)
-	idle := n.idle
+	idle := n.idle || n.refuses != ""
+	for _, order := range orders {
+		n.received = order.ID
+		if !n.idle {
+			n.results = append(n.results, protocol.OrderResult{ID: order.ID, Status: cmp.Or(n.refuses, protocol.ResultDone)})
+		}
+	}
 	n.mu.Unlock()
 	for _, order := range orders {
 		switch {

@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
@@ -126,11 +127,11 @@ func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uin
 
 func (d *Duties) dueOrders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
 	now, ledger := time.Now(), d.Repair.orders
-	orders := d.salvager.take(target)
-	if !ledger.waiting(target, now) && !d.reclaim.waiting(target) && !d.Stripes.waiting(target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
-		return orders
+	if !d.queue.Waiting(d.running.Now(), target) && !ledger.waiting(target, now) && !d.reclaim.waiting(target) && !d.Stripes.waiting(target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
+		return nil
 	}
 	view := d.Repair.view()
+	orders := d.queue.Take(d.running.Now(), target, incarnation, d.builder())
 	limit := maxOrderBytes / largestOrder(view.Nodes)
 	ledger.mu.Lock()
 	copies := ledger.copies.TakeUpTo(limit, target, incarnation, d.running.Now())
@@ -152,6 +153,38 @@ func (d *Duties) dueOrders(ctx context.Context, target fsm.NodeNum, incarnation 
 		orders = append(orders, order)
 	}
 	return orders
+}
+
+// builder returns the function that builds the commands of one response.
+func (d *Duties) builder() func(*commands.Command) (protocol.Order, bool) {
+	return func(c *commands.Command) (protocol.Order, bool) {
+		switch work := c.Work.(type) {
+		case *salvage:
+			return work.build(), true
+		case *verification:
+			return orderFor(c.Kind, &work.chunk), true
+		}
+		return protocol.Order{}, false
+	}
+}
+
+// NoteResults takes in what a heartbeat says of commands, as commands.Queue.Report does.
+func (d *Duties) NoteResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, fenced bool) {
+	d.queue.Report(d.running.Now(), num, heartbeat, fenced)
+}
+
+// settle is commands.Settle that logs the failures.
+func settle[W any](g *group, nodes []fsm.Node, check commands.Check[W]) []commands.Failure[W] {
+	failures := commands.Settle(g.queue, g.running.Now(), nodes, check)
+	logFailures(g, failures)
+	return failures
+}
+
+func logFailures[W any](g *group, failures []commands.Failure[W]) {
+	if len(failures) > 0 {
+		first := &failures[0]
+		g.logger.Warn("commands have failed and will be planned again", "count", len(failures), "kind", first.Kind, "datanode", g.nodeID(first.Node), "reason", first.Reason)
+	}
 }
 
 // largestOrder bounds the JSON of an order to copy or to trim, in bytes.

@@ -8,6 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 )
 
 const (
@@ -24,18 +25,31 @@ const (
 type comparer struct {
 	*group
 	stat  func(fsm.Node, []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error)
-	order func(fsm.NodeNum, []protocol.Order)
 	clean map[fsm.NodeNum]bool // the DataNodes that had no such replica
 }
 
+// verification is the work of a command to verify a replica.
+type verification struct {
+	node  fsm.NodeNum
+	chunk fsm.Chunk
+}
+
 func (d *comparer) round() {
+	waiting := make(map[fsm.NodeNum]bool)
+	if d.queue.Pending().Count(protocol.OrderVerify) > 0 {
+		state := d.Freeze()
+		settle(d.group, state.Nodes(), func(v *verification, result *protocol.OrderResult) (bool, string) {
+			waiting[v.node] = true
+			return result == nil && state.Reported(v.node, v.chunk.ID), ""
+		})
+	}
 	var generation uint64 // a time in Unix milliseconds
 	d.Read(func(s *fsm.State) { generation = s.Generation() })
 	if generation == 0 || d.stat == nil || d.clock().Sub(time.UnixMilli(int64(generation))) > comparePeriod {
 		return
 	}
 	for _, node := range d.nodes() {
-		if d.clean[node.Num] || node.Liveness != fsm.Up || !node.Inventoried {
+		if d.clean[node.Num] || waiting[node.Num] || node.Liveness != fsm.Up || !node.Inventoried {
 			continue
 		}
 		orders, err := d.compare(node)
@@ -48,12 +62,12 @@ func (d *comparer) round() {
 			continue
 		}
 		d.logger.Warn("a DataNode has other content under some chunk IDs, as after a rollback; those replicas are quarantined", "datanode", node.ID, "count", len(orders))
-		d.order(node.Num, orders)
+		d.queue.Add(d.running.Now(), orders...)
 	}
 }
 
 // compare returns orders for the first replicas of a DataNode that differ from the namespace.
-func (d *comparer) compare(node fsm.Node) (orders []protocol.Order, _ error) {
+func (d *comparer) compare(node fsm.Node) (orders []commands.Command, _ error) {
 	state := d.Freeze()
 	var ids []dfs.ChunkID
 	state.ReportedBetween(node.Num, 0, math.MaxInt64, func(id dfs.ChunkID) { ids = append(ids, id) })
@@ -69,7 +83,7 @@ func (d *comparer) compare(node fsm.Node) (orders []protocol.Order, _ error) {
 			if !known || !inUse || info.Size == chunk.Size && info.CRC32C == chunk.Checksum {
 				continue
 			}
-			orders = append(orders, orderFor(protocol.OrderVerify, &chunk))
+			orders = append(orders, commands.Command{Node: node.Num, Kind: protocol.OrderVerify, Work: &verification{node.Num, chunk}})
 			if len(orders) == compareOrders {
 				return orders, nil
 			}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -25,10 +26,10 @@ func TestReusedChunkIDs(t *testing.T) {
 		}}
 		found := must(d.compare(node))
 
-		idle := New(t.Context(), Options{Config: DefaultConfig(), Reader: l.fakeGroup, Proposer: l.fakeGroup, Members: new(fakeMembers), Logger: d.logger})
 		for rolledBack, want := range map[bool][]dfs.ChunkID{false: {longer, other}, true: nil} {
+			idle := New(t.Context(), Options{Config: DefaultConfig(), Reader: l.fakeGroup, Proposer: l.fakeGroup, Members: new(fakeMembers), Logger: d.logger})
 			idle.reclaim.rolledBack = func() bool { return rolledBack }
-			idle.salvager.add(node.Num, found)
+			idle.queue.Add(time.Now(), found...)
 			var got []dfs.ChunkID
 			for _, order := range idle.Orders(t.Context(), node.Num, 1) {
 				if order.Kind == protocol.OrderVerify {

@@ -3,18 +3,18 @@ package duties
 import (
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 )
 
 const (
 	salvageInterval = time.Second
-	salvageBatch    = 64 // orders in one round
+	salvageBatch    = 64 // commands at a time
 	// An attempt from the same sources is repeated after salvageRetry, then at doubling intervals.
 	salvageRetry    = 10 * time.Second
 	maxSalvageRetry = time.Hour
@@ -27,12 +27,23 @@ type salvager struct {
 	repair *Repair
 	disks  *Disks
 
-	// Of the duty alone.
 	next     time.Time
 	attempts map[dfs.ChunkID]salvageAttempt
+}
 
-	mu     sync.Mutex
-	orders map[fsm.NodeNum][]protocol.Order // that were not handed out yet
+// salvage is the work of a command to salvage a chunk.
+type salvage struct {
+	node  fsm.NodeNum
+	order protocol.Order
+}
+
+// build returns an order whose chunk access tokens can be filled in.
+func (s *salvage) build() protocol.Order {
+	order := s.order
+	if order.Stripe != nil {
+		order.Stripe = &protocol.Stripe{Data: order.Stripe.Data, Shards: slices.Clone(order.Stripe.Shards)}
+	}
+	return order
 }
 
 type salvageAttempt struct {
@@ -43,6 +54,12 @@ type salvageAttempt struct {
 
 func (d *salvager) round() {
 	now := time.Now()
+	if d.queue.Pending().Count(protocol.OrderSalvage) > 0 {
+		state := d.Freeze()
+		settle(d.group, state.Nodes(), func(s *salvage, result *protocol.OrderResult) (bool, string) {
+			return result == nil && !state.Reported(s.node, s.order.Chunk), ""
+		})
+	}
 	if report := d.repair.Surveyed(); report == nil || report.Missing == 0 {
 		d.attempts = nil
 		return
@@ -57,10 +74,11 @@ func (d *salvager) round() {
 	})
 	d.next = now.Add(surveyShare * time.Since(now))
 
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	open := make(map[dfs.ChunkID]bool)
+	for s := range commands.WorkOf[*salvage](d.queue.Pending().Open) {
+		open[s.order.Chunk] = true
+	}
 	attempts := make(map[dfs.ChunkID]salvageAttempt, len(all))
-	ordered := 0
 	for _, s := range all {
 		id := s.Orders[0].Chunk
 		attempt := d.attempts[id]
@@ -68,11 +86,12 @@ func (d *salvager) round() {
 			attempt = salvageAttempt{sources: sources}
 		}
 		target := s.Targets[attempt.count/len(s.Orders)%len(s.Targets)]
-		if !now.Before(attempt.again) && ordered < salvageBatch && len(d.orders[target]) < salvageBatch {
-			d.orders[target] = append(d.orders[target], s.Orders[attempt.count%len(s.Orders)])
+		if !now.Before(attempt.again) && !open[id] && len(open) < salvageBatch {
+			work := &salvage{target, s.Orders[attempt.count%len(s.Orders)]}
+			d.queue.Add(d.running.Now(), commands.Command{Node: target, Kind: protocol.OrderSalvage, Work: work})
 			attempt.again = now.Add(min(salvageRetry<<min(attempt.count, 16), maxSalvageRetry))
 			attempt.count++
-			ordered++
+			open[id] = true
 		}
 		attempts[id] = attempt
 	}
@@ -95,22 +114,4 @@ func sourcesOf(orders []protocol.Order) string {
 	}
 	slices.Sort(holders)
 	return fmt.Sprint(orders[0].Twin, holders)
-}
-
-// add queues the orders of another duty, unless earlier ones still wait. They must destroy nothing either.
-func (d *salvager) add(target fsm.NodeNum, orders []protocol.Order) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if len(d.orders[target]) == 0 {
-		d.orders[target] = orders
-	}
-}
-
-// take returns what a DataNode is to do. These orders destroy nothing, so a stale leader may give them.
-func (d *salvager) take(target fsm.NodeNum) []protocol.Order {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	orders := d.orders[target]
-	delete(d.orders, target)
-	return orders
 }

@@ -85,6 +85,7 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	if len(request.Removed)+len(request.Corrupt) > 0 || request.SharedPairs > 0 || page != nil && page.Last {
 		l.Repair.Unsettle()
 	}
+	l.NoteResults(num, &request, request.Generation == answer.Generation && request.Term == l.Term)
 	l.Repair.Refill()
 	l.Stripes.Note(num, request.Stripes)
 	answer.WantInventory = need && request.Incarnation > 0

@@ -1,0 +1,129 @@
+package commands
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Report takes in a heartbeat, once its chunk report is in the state. Fenced says that the DataNode
+// knew of this leader's term when it sent the heartbeat.
+func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, fenced bool) {
+	resultOf := resultsIn(heartbeat)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	expires := cmp.Or(q.nodes[num].expires, q.began.Add(trimVoid))
+	if soon := now.Add(Pause); fenced && soon.Before(expires) { // a removal may have begun just before
+		expires = soon
+	}
+	q.nodes[num] = dataNode{heard: now, expires: expires}
+	finished := make(progress)
+	for _, e := range q.entries {
+		if e.Node != num || e.state != sent {
+			continue
+		}
+		switch result := resultOf(e); {
+		case e.incarnation != heartbeat.Incarnation:
+			e.giveUp(now, "the DataNode has restarted")
+		case result != nil:
+			if result.Status != protocol.ResultBusy {
+				finished.note(e)
+			}
+			e.answer(now, result)
+		case heartbeat.Commands != nil && e.receipt != 0 && e.receipt != heartbeat.Commands.Received:
+			e.sendAgain(now)
+		default:
+			e.receipt = 0
+		}
+	}
+	q.extend(now, finished)
+}
+
+// resultsIn returns a function that finds the result of a command, or nil.
+func resultsIn(heartbeat *protocol.HeartbeatRequest) func(*entry) *protocol.OrderResult {
+	if heartbeat.Commands != nil {
+		byID := make(map[uint64]*protocol.OrderResult, len(heartbeat.Commands.Results))
+		for i := range heartbeat.Commands.Results {
+			byID[heartbeat.Commands.Results[i].ID] = &heartbeat.Commands.Results[i]
+		}
+		return func(e *entry) *protocol.OrderResult { return byID[e.id] }
+	}
+	byName := make(map[name]*protocol.OrderResult, len(heartbeat.Stripes))
+	for _, result := range heartbeat.Stripes {
+		result.Status = protocol.ResultDone
+		if result.Error != "" {
+			result.Status = protocol.ResultFailed
+		}
+		byName[name{result.Kind, result.Stripe, result.Chunk}] = &result
+	}
+	return func(e *entry) *protocol.OrderResult { return byName[e.name] }
+}
+
+func (e *entry) answer(now time.Time, result *protocol.OrderResult) {
+	e.expires = now // this delivery is over, but an earlier one may not be
+	if e.earlier.After(now) {
+		e.expires = e.earlier
+	}
+	switch result.Status {
+	case protocol.ResultDone:
+		e.state, e.result = done, result
+	case protocol.ResultBusy:
+		e.sendAgain(now)
+	default:
+		e.fail(now, cmp.Or(result.Error, "see the DataNode's log"))
+	}
+}
+
+// Waiting tells whether Take may have something for a DataNode.
+func (q *Queue) Waiting(now time.Time, num fsm.NodeNum) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.ContainsFunc(q.entries, func(e *entry) bool { return q.due(e, now, num) })
+}
+
+func (q *Queue) due(e *entry, now time.Time, num fsm.NodeNum) bool {
+	return e.Node == num && e.state == waiting && !now.Before(e.next) && !(e.trims() && q.Pending().Inherited)
+}
+
+// Take returns the commands for the response to a heartbeat, oldest first. The caller has made sure
+// that it still leads. A command for which build returns false goes on waiting.
+func (q *Queue) Take(now time.Time, num fsm.NodeNum, incarnation uint64, build func(*Command) (protocol.Order, bool)) (orders []protocol.Order) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	var taken []*entry
+	for _, e := range q.entries {
+		if !q.due(e, now, num) {
+			continue
+		}
+		order, ok := build(&e.Command)
+		if !ok {
+			continue
+		}
+		q.lastID++
+		order.ID = q.lastID
+		e.send(now, &order, incarnation)
+		orders, taken = append(orders, order), append(taken, e)
+	}
+	for _, e := range taken {
+		e.receipt = q.lastID
+	}
+	return orders
+}
+
+func (e *entry) send(now time.Time, order *protocol.Order, incarnation uint64) {
+	if e.id == 0 {
+		e.deadline = now.Add(Timeout)
+	}
+	e.state, e.id, e.incarnation = sent, order.ID, incarnation
+	e.name = name{kind: order.Kind, chunk: order.Chunk}
+	if order.Stripe != nil {
+		e.name.stripe = order.Stripe.ID()
+	}
+	e.earlier, e.expires = e.expires, time.Time{}
+	if e.trims() || e.Kind == protocol.OrderDelete {
+		e.expires = now.Add(trimVoid)
+	}
+}

@@ -1,0 +1,216 @@
+package commands
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	// Pause is the time between two tries of a command.
+	Pause = 2 * time.Second
+	// Timeout is how long a command may go without progress.
+	Timeout = time.Minute
+	// trimVoid is how long after its delivery a DataNode may carry out a trim or a delete.
+	trimVoid = protocol.OrderLifetime + 5*time.Second
+)
+
+// Command is something for a DataNode to do. It never changes.
+type Command struct {
+	Node  fsm.NodeNum
+	Kind  string        // as in protocol.Order
+	Adds  int64         // bytes that it takes of the DataNode's free space, unless its planner has reserved them
+	Trims []dfs.ChunkID // chunks in use whose replicas it removes
+	Work  any           // what its planner knows of it; the type tells the planner
+}
+
+func (c *Command) trims() bool { return len(c.Trims) > 0 }
+
+type state uint8
+
+const (
+	waiting state = iota // to be sent, not before entry.next
+	sent                 // and not answered
+	done                 // by its result; the state is yet to show it
+	failed               // for good; its planner is told at entry.next
+	closed               // kept only as a pending trim, or until entry.next as an abandoned copy
+)
+
+// entry is a command, and how far it has come.
+type entry struct {
+	Command
+	state    state
+	next     time.Time
+	deadline time.Time
+	retried  bool                  // after a failure
+	reason   string                // of the last failure
+	result   *protocol.OrderResult // nil unless it is done
+
+	// Of the last delivery:
+	id          uint64    // 0 before the first
+	name        name      // by which a DataNode of level 12 answers it
+	receipt     uint64    // the last ID of its response, until that is known to have arrived
+	incarnation uint64    // of the DataNode
+	expires     time.Time // of a trim or a delete: when the DataNode no longer carries it out
+	earlier     time.Time // expires of the deliveries before
+}
+
+type name struct {
+	kind          string
+	stripe, chunk dfs.ChunkID
+}
+
+// dataNode is what the queue knows of one.
+type dataNode struct {
+	heard   time.Time // when its last report was in the state
+	expires time.Time // when it no longer carries out the trims of earlier leaders
+}
+
+// Queue is the commands of one leader. It is safe for concurrent use. All times that it is given
+// are readings of one monotonic clock.
+type Queue struct {
+	began   time.Time
+	pending atomic.Pointer[Pending]
+
+	mu      sync.Mutex
+	entries []*entry // oldest first
+	nodes   map[fsm.NodeNum]dataNode
+	lastID  uint64
+}
+
+// New returns the queue of a leadership that begins now.
+func New(now time.Time) *Queue {
+	q := &Queue{began: now, nodes: make(map[fsm.NodeNum]dataNode), lastID: rand.Uint64N(1 << 52)}
+	q.publish(true)
+	return q
+}
+
+// Add takes in what a planner has planned.
+func (q *Queue) Add(now time.Time, list ...Command) {
+	if len(list) == 0 {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, c := range list {
+		q.entries = append(q.entries, &entry{Command: c, deadline: now.Add(Timeout)})
+	}
+	q.publish(q.Pending().Inherited)
+}
+
+// Check tells whether work is still needed, and if so, why it cannot succeed; "" if it can. The
+// result is nil unless the DataNode has said that the command is done.
+type Check[W any] func(work W, result *protocol.OrderResult) (needed bool, obstacle string)
+
+// Failure is work that has failed for good.
+type Failure[W any] struct {
+	Work   W
+	Node   fsm.NodeNum
+	Kind   string
+	Reason string
+}
+
+// Settle ends the commands with work of the type W that are no longer needed, and returns those
+// that have failed for good. The DataNodes are those of the state that check looks at.
+func Settle[W any](q *Queue, now time.Time, nodes []fsm.Node, check Check[W]) (failures []Failure[W]) {
+	byNum := make(map[fsm.NodeNum]*fsm.Node, len(nodes))
+	for i := range nodes {
+		byNum[nodes[i].Num] = &nodes[i]
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	finished := make(progress)
+	q.entries = slices.DeleteFunc(q.entries, func(e *entry) bool {
+		work, ours := e.Work.(W)
+		if !ours {
+			return false
+		}
+		node := byNum[e.Node]
+		if e.state == closed && e.trims() {
+			return q.showsOutcome(node, e.expires)
+		}
+		needed, obstacle := check(work, e.result)
+		switch {
+		case !needed:
+			finished.note(e)
+			e.state, e.next = closed, now
+		case e.state < failed:
+			e.review(now, node, obstacle)
+		case e.state == failed && !now.Before(e.next):
+			failures = append(failures, Failure[W]{work, e.Node, e.Kind, e.reason})
+			e.state = closed
+			if e.Kind == protocol.OrderCopy {
+				e.next = now.Add(Timeout)
+			}
+		}
+		if e.trims() {
+			return e.state == closed && (e.id == 0 || q.showsOutcome(node, e.expires))
+		}
+		return e.state == closed && !now.Before(e.next)
+	})
+	q.extend(now, finished)
+	q.publish(slices.ContainsFunc(nodes, func(n fsm.Node) bool {
+		known, heard := q.nodes[n.Num]
+		return n.Liveness == fsm.Up && (!heard || !known.heard.After(known.expires))
+	}))
+	return failures
+}
+
+// showsOutcome tells whether the state has what came of a trim that expires at a time. The node is
+// nil if it was forgotten.
+func (q *Queue) showsOutcome(node *fsm.Node, expires time.Time) bool {
+	return node == nil || node.Liveness == fsm.Down || node.Inventoried && q.nodes[node.Num].heard.After(expires)
+}
+
+// review gives up on a command that is needed, if there is a reason.
+func (e *entry) review(now time.Time, node *fsm.Node, obstacle string) {
+	switch {
+	case node == nil || node.Liveness == fsm.Down:
+		e.giveUp(now, "the DataNode is down")
+	case obstacle != "":
+		e.giveUp(now, obstacle)
+	case !now.Before(e.deadline):
+		e.giveUp(now, "it took too long")
+	case e.state == sent && !e.expires.IsZero() && !now.Before(e.expires):
+		e.fail(now, "it has expired without a result")
+	}
+}
+
+func (e *entry) fail(now time.Time, reason string) {
+	if e.retried {
+		e.giveUp(now, reason)
+		return
+	}
+	e.retried = true
+	e.sendAgain(now)
+}
+
+func (e *entry) sendAgain(now time.Time) { e.state, e.next = waiting, now.Add(Pause) }
+
+func (e *entry) giveUp(now time.Time, reason string) {
+	e.state, e.next, e.reason = failed, now.Add(Pause), reason
+}
+
+// progress is, for each DataNode, the lowest ID of the commands that it has just finished.
+type progress map[fsm.NodeNum]uint64
+
+func (p progress) note(e *entry) {
+	if lowest, known := p[e.Node]; e.state == sent && (!known || e.id < lowest) {
+		p[e.Node] = e.id
+	}
+}
+
+// extend moves the deadlines of the commands that were sent after a finished one.
+func (q *Queue) extend(now time.Time, finished progress) {
+	for _, e := range q.entries {
+		if lowest, known := finished[e.Node]; known && e.state == sent && e.id > lowest {
+			e.deadline = now.Add(Timeout)
+		}
+	}
+}
