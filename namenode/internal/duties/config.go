@@ -19,11 +19,10 @@ type Config struct {
 	ForgetAfter       time.Duration // down, and not needed for any chunk, before a DataNode is forgotten; Never for not at all
 	ForgetDrained     time.Duration // after which a drained DataNode that is down is forgotten
 
-	UploadExpiry  time.Duration // without a sign of life
-	TrashExpiry   time.Duration // before what is in the trash is deleted for good
-	MaxRetention  time.Duration // that object lock may be asked for
-	ReclaimGrace  time.Duration // before what was deleted is taken from DataNodes; AtOnce for none
-	DeleteTimeout time.Duration // then a deletion is ordered anew
+	UploadExpiry time.Duration // without a sign of life
+	TrashExpiry  time.Duration // before what is in the trash is deleted for good
+	MaxRetention time.Duration // that object lock may be asked for
+	ReclaimGrace time.Duration // before what was deleted is taken from DataNodes; AtOnce for none
 
 	// These two come only from the settings of the cluster.
 	UndoInterval time.Duration // between two undo snapshots; 0 for none
@@ -94,7 +93,6 @@ func (c *Config) SetDefaults() {
 	set(&c.TrashExpiry, 24*time.Hour)
 	set(&c.MaxRetention, dfs.MaxRetentionDays*24*time.Hour)
 	set(&c.ReclaimGrace, defaultGrace)
-	set(&c.DeleteTimeout, 30*time.Second)
 	set(&c.RepairInterval, 250*time.Millisecond)
 	set(&c.RepairBeat, 500*time.Millisecond)
 	set(&c.SurveyPause, 500*time.Millisecond)

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/reclaim"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
@@ -109,7 +110,7 @@ func (d *Duties) Beat() time.Duration {
 	copies, trims := d.Repair.UnderWay()
 	report := d.Repair.Surveyed()
 	lacking := report != nil && (report.Under > report.Missing || report.Draining > 0)
-	if copies+trims > 0 || d.reclaim.underWay.Load() || lacking || imminent || d.Stripes.busy.Load() {
+	if copies+trims > 0 || len(d.queue.Pending().Open) > 0 || lacking || imminent || d.Stripes.busy.Load() {
 		return min(d.config.RepairBeat, d.config.HeartbeatInterval)
 	}
 	return d.config.HeartbeatInterval
@@ -127,7 +128,7 @@ func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uin
 
 func (d *Duties) dueOrders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
 	now, ledger := time.Now(), d.Repair.orders
-	if !d.queue.Waiting(d.running.Now(), target) && !ledger.waiting(target, now) && !d.reclaim.waiting(target) && !d.Stripes.waiting(target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
+	if !d.queue.Waiting(d.running.Now(), target) && !ledger.waiting(target, now) && !d.Stripes.waiting(target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
 		return nil
 	}
 	view := d.Repair.view()
@@ -138,7 +139,7 @@ func (d *Duties) dueOrders(ctx context.Context, target fsm.NodeNum, incarnation 
 	trims := ledger.trims.TakeUpTo(limit, target, now, repair.KeepersIn(view))
 	ledger.mu.Unlock()
 	at := addresses(view.Nodes)
-	orders = slices.Concat(orders, d.reclaim.take(target), d.Stripes.take(target))
+	orders = slices.Concat(orders, d.Stripes.take(target))
 	for i := range copies {
 		c := &copies[i]
 		order := orderFor(protocol.OrderCopy, &c.Chunk)
@@ -157,8 +158,13 @@ func (d *Duties) dueOrders(ctx context.Context, target fsm.NodeNum, incarnation 
 
 // builder returns the function that builds the commands of one response.
 func (d *Duties) builder() func(*commands.Command) (protocol.Order, bool) {
+	state := d.Freeze()
 	return func(c *commands.Command) (protocol.Order, bool) {
 		switch work := c.Work.(type) {
+		case *reclaim.Order:
+			order, ok := work.Build(state)
+			d.reclaim.deleting(len(order.Chunks))
+			return order, ok
 		case *salvage:
 			return work.build(), true
 		case *verification:

@@ -1,9 +1,6 @@
 package duties
 
 import (
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -20,12 +17,9 @@ const (
 )
 
 // reclaimer finds what no file and no upload uses, and orders it to be deleted.
-// The orders wait in its ledger for the heartbeats of the DataNodes.
 type reclaimer struct {
 	*group
-	timeout    time.Duration
 	deleting   func(replicas int)       // is told of what is handed out
-	underWay   atomic.Bool              // the ledger is not empty
 	backups    func() []fsm.NoteBackups // may be nil
 	rolledBack func() bool              // may be nil
 	held       *HeldBack
@@ -37,14 +31,11 @@ type reclaimer struct {
 	cursor reclaim.Cursor
 	limits reclaim.Limits
 	next   time.Time
-
-	mu     sync.Mutex // also held while more is planned, which takes a while when there is much to delete
-	ledger *reclaim.Ledger
 }
 
 func newReclaimer(g *group, config Config, held *HeldBack, deleting func(int)) *reclaimer {
 	return &reclaimer{
-		group: g, held: held, timeout: config.DeleteTimeout, deleting: deleting, ledger: reclaim.NewLedger(config.DeleteTimeout),
+		group: g, held: held, deleting: deleting,
 		period: config.ReclaimGrace,
 		grace:  reclaim.NewGrace(max(0, config.ReclaimGrace)),
 		limits: reclaim.Limits{Look: reclaimLook, PerNode: protocol.MaxOrderChunks, Small: reclaimOrders},
@@ -53,6 +44,10 @@ func newReclaimer(g *group, config Config, held *HeldBack, deleting func(int)) *
 
 // round is one of the duty.
 func (d *reclaimer) round() {
+	if d.queue.Pending().Count(protocol.OrderDelete) > 0 {
+		state := d.Freeze()
+		settle(d.group, state.Nodes(), reclaim.CheckIn(state))
+	}
 	var applied uint64
 	var garbage, orphans int
 	d.Read(func(s *fsm.State) {
@@ -67,7 +62,7 @@ func (d *reclaimer) round() {
 	if d.paused() || !d.noteBackups() {
 		return
 	}
-	if now.Before(d.next) || garbage+orphans == 0 && !d.underWay.Load() {
+	if now.Before(d.next) || garbage+orphans == 0 {
 		return
 	}
 	cutoff := d.grace.Cutoff(now)
@@ -78,7 +73,7 @@ func (d *reclaimer) round() {
 	if d.ReadIndex(d.ctx) != nil {
 		return
 	}
-	d.order(now, cutoff, d.Freeze())
+	d.order(cutoff, d.Freeze())
 	d.next = now.Add(reclaimShare * time.Since(now))
 }
 
@@ -115,18 +110,12 @@ func (d *Duties) NoteBackups() {
 	}
 }
 
-// order takes note of what was deleted, and plans more.
-func (d *reclaimer) order(now time.Time, cutoff uint64, state *fsm.State) {
+// order plans more deletions.
+func (d *reclaimer) order(cutoff uint64, state *fsm.State) {
 	d.limits.Census = d.held.counted().census
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if overdue := d.ledger.Settle(now, state); overdue > 0 {
-		d.logger.Warn("chunks were not deleted in time; the command will be sent again", "count", overdue, "after", d.timeout)
-	}
 	d.limits.Hold = d.held.hold(state, d.held.lastReleased())
-	plan := reclaim.Plan(state, cutoff, d.ledger, d.limits, &d.cursor)
-	d.ledger.Add(plan, now)
-	d.underWay.Store(!d.ledger.Empty())
+	plan := reclaim.Plan(state, cutoff, d.queue.Pending(), d.limits, &d.cursor)
+	d.queue.Add(d.running.Now(), reclaim.Commands(plan)...)
 	count := 0
 	for _, o := range plan {
 		count += len(o.Chunks)
@@ -134,23 +123,4 @@ func (d *reclaimer) order(now time.Time, cutoff uint64, state *fsm.State) {
 	if count > 0 {
 		d.logger.Debug("chunks are ordered to be deleted", "replicas", count, "datanodes", len(plan))
 	}
-}
-
-// waiting tells whether there is something that the DataNode has not been told to delete.
-func (d *reclaimer) waiting(target fsm.NodeNum) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.ledger.Waiting(target)
-}
-
-// take returns what a DataNode is to delete. It is told
-// only once. The caller has made sure that this NameNode leads.
-func (d *reclaimer) take(target fsm.NodeNum) (orders []protocol.Order) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for chunks := range slices.Chunk(d.ledger.Take(d.Freeze(), target, reclaimOrders*protocol.MaxOrderChunks), protocol.MaxOrderChunks) {
-		d.deleting(len(chunks))
-		orders = append(orders, protocol.Order{Kind: protocol.OrderDelete, Chunks: chunks})
-	}
-	return orders
 }

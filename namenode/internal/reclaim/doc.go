@@ -5,7 +5,7 @@
 //   - plan.go: Plan chooses replicas of garbage, and orphans, that are old enough
 //   - grace.go: Grace tells what is old enough, by the caller's own clock
 //   - hold.go: Hold tells what stays for longer, while a DataNode has space
-//   - ledger.go: Ledger keeps what was ordered until it is done or overdue
+//   - order.go: Order is the work of a command to delete
 //
 // Garbage stays garbage: a history issues each ID once, and no command brings a
 // reference back. So a plan that is carried out late does no harm. Decision 0010

@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 )
 
 func (w *world) backUp() { w.Apply(&fsm.NoteBackups{Begun: w.Index, Complete: w.Index}) }
@@ -104,7 +105,7 @@ func TestGarbageIsHeldBack(t *testing.T) {
 				limits := wide()
 				limits.Hold = w.forBackups()
 				limits.Census = limits.Hold.Count(w.Freeze())
-				wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), want)
+				wantPlan(t, byNode(Plan(w.Freeze(), w.Index, new(commands.Pending), limits, new(Cursor))), want)
 			})
 		}
 	}
@@ -123,7 +124,7 @@ func TestScratchFilesSinceTheCensusCostABackupNothing(t *testing.T) {
 	w.remove("/scratch")
 	w.disks[1].used = 4<<39 + 1 // a fifth is free once they are gone
 	w.report(1, nil, nil)
-	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), orders{1: scratch, 2: scratch})
+	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, new(commands.Pending), limits, new(Cursor))), orders{1: scratch, 2: scratch})
 }
 
 func TestANodeThatHasRecoveredSinceTheCensusKeepsItsGarbage(t *testing.T) {
@@ -152,7 +153,7 @@ func TestANodeThatHasRecoveredSinceTheCensusKeepsItsGarbage(t *testing.T) {
 			limits.Hold = w.forBackups()
 			limits.Census = limits.Hold.Count(w.Freeze())
 			c.after(w)
-			wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), nil)
+			wantPlan(t, byNode(Plan(w.Freeze(), w.Index, new(commands.Pending), limits, new(Cursor))), nil)
 		})
 	}
 }
@@ -190,7 +191,7 @@ func TestGarbageThatReturnsWithItsDiskIsHeldBack(t *testing.T) {
 					c.then(w)
 					limits := wide()
 					limits.Hold = w.forBackups()
-					planned := byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor)))[1]
+					planned := byNode(Plan(w.Freeze(), w.Index, new(commands.Pending), limits, new(Cursor)))[1]
 					held := c.held || level == dfs.HoldLevel && name == "not for an older one" // that level cannot date an orphan
 					if slices.Contains(planned, named[0]) == held || level == fsm.MaxLevel && !slices.Contains(planned, scratch[0]) {
 						t.Errorf("%v are deleted; the backup names %v", planned, named)
@@ -233,7 +234,7 @@ func TestADiskThatHangsIsNotFull(t *testing.T) {
 			limits.Hold = w.forBackups()
 			limits.Hold.Disks = failing{1: c.onFailing}
 			limits.Census = limits.Hold.Count(w.Freeze())
-			if planned := Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor)); (len(planned) == 0) != c.held {
+			if planned := Plan(w.Freeze(), w.Index, new(commands.Pending), limits, new(Cursor)); (len(planned) == 0) != c.held {
 				t.Errorf("the plan is %v", planned)
 			}
 		})
@@ -259,7 +260,7 @@ func TestADownloadGivesWayToTheNewestBackup(t *testing.T) {
 	limits.Hold = w.forBackups()
 	limits.Hold.ForDownloads = downloaded(read)
 	limits.Census = limits.Hold.Count(w.Freeze())
-	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), limits, new(Cursor))), orders{1: read})
+	wantPlan(t, byNode(Plan(w.Freeze(), w.Index, new(commands.Pending), limits, new(Cursor))), orders{1: read})
 }
 
 // Files come and go between backups. The model keeps what each

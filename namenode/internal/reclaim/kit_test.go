@@ -8,6 +8,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
@@ -117,7 +119,7 @@ func (w *world) remove(path string) {
 // plan plans without any limit that matters, with all that is applied old
 // enough.
 func (w *world) plan() map[fsm.NodeNum][]dfs.ChunkID {
-	return byNode(Plan(w.Freeze(), w.Index, NewLedger(time.Minute), wide(), new(Cursor)))
+	return byNode(Plan(w.Freeze(), w.Index, new(commands.Pending), wide(), new(Cursor)))
 }
 
 func wide() Limits { return Limits{Look: 1 << 30, PerNode: 1 << 30} }
@@ -128,4 +130,18 @@ func byNode(orders []Order) map[fsm.NodeNum][]dfs.ChunkID {
 		found[o.Node] = o.Chunks
 	}
 	return found
+}
+
+// take returns what a node is told to delete.
+func (w *world) take(queue *commands.Queue, now time.Time, num fsm.NodeNum) (ids []dfs.ChunkID) {
+	state := w.Freeze()
+	for _, order := range queue.Take(now, num, 1, func(c *commands.Command) (protocol.Order, bool) { return c.Work.(*Order).Build(state) }) {
+		ids = append(ids, order.Chunks...)
+	}
+	return ids
+}
+
+func (w *world) settle(queue *commands.Queue, now time.Time) {
+	state := w.Freeze()
+	commands.Settle(queue, now, state.Nodes(), CheckIn(state))
 }

@@ -3,6 +3,7 @@ package reclaim
 import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 )
 
 // Limits bound one round of planning.
@@ -20,12 +21,6 @@ type Limits struct {
 // smallChunk is the size in bytes up to which DataNodes pack chunks.
 const smallChunk = dfs.BlockSize
 
-// Order is chunks that a node is to give up.
-type Order struct {
-	Node   fsm.NodeNum
-	Chunks []dfs.ChunkID
-}
-
 // Cursor is where the last round stopped looking. The zero value is the
 // beginning, where it is again after the end.
 type Cursor struct {
@@ -38,8 +33,8 @@ type Cursor struct {
 // of garbage, and orphans, that are such since the log index cutoff or longer.
 // A node is told only what it has itself reported to hold, and only while its
 // reports and the state agree. The state must not change meanwhile.
-func Plan(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits, cursor *Cursor) []Order {
-	p := newPlanner(s, cutoff, ledger, limits)
+func Plan(s *fsm.State, cutoff uint64, pending *commands.Pending, limits Limits, cursor *Cursor) []Order {
+	p := newPlanner(s, cutoff, pending, limits)
 	p.look = limits.Look
 	p.lookAtGarbage(cursor)
 	p.look = limits.Look // neither keeps the other waiting
@@ -53,10 +48,15 @@ func Plan(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits, cursor *Cu
 	return orders
 }
 
+type replica struct {
+	node  fsm.NodeNum
+	chunk dfs.ChunkID
+}
+
 type planner struct {
 	state   *fsm.State
 	cutoff  uint64
-	ledger  *Ledger
+	ordered map[replica]bool // to be deleted already
 	look    int
 	whole   int                 // the cost of a deletion; that of a small chunk is 1
 	nodes   []fsm.NodeNum       // that can be told anything, in order
@@ -68,14 +68,21 @@ type planner struct {
 	affords map[fsm.NodeNum]priority
 }
 
-func newPlanner(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits) *planner {
+func newPlanner(s *fsm.State, cutoff uint64, pending *commands.Pending, limits Limits) *planner {
 	p := &planner{
-		state: s, cutoff: cutoff, ledger: ledger, hold: limits.Hold, whole: max(1, limits.Small),
+		state: s, cutoff: cutoff, ordered: make(map[replica]bool), hold: limits.Hold, whole: max(1, limits.Small),
 		room: make(map[fsm.NodeNum]int), planned: make(map[fsm.NodeNum][]dfs.ChunkID), affords: make(map[fsm.NodeNum]priority),
 	}
 	census := limits.Census
 	if census == nil {
 		census = &Census{hold: limits.Hold}
+	}
+	underWay := make(map[fsm.NodeNum]int) // their cost
+	for o := range commands.WorkOf[*Order](pending.Open) {
+		for _, id := range o.left(s) {
+			p.ordered[replica{o.Node, id}] = true
+			underWay[o.Node] += p.cost(id)
+		}
 	}
 	for _, node := range s.Nodes() {
 		if !reliable(&node) {
@@ -83,11 +90,7 @@ func newPlanner(s *fsm.State, cutoff uint64, ledger *Ledger, limits Limits) *pla
 		}
 		p.nodes = append(p.nodes, node.Num)
 		p.affords[node.Num] = census.affords(&node)
-		room := limits.PerNode * p.whole
-		for id := range ledger.nodes[node.Num] {
-			room -= p.cost(id)
-		}
-		if room > 0 {
+		if room := limits.PerNode*p.whole - underWay[node.Num]; room > 0 {
 			p.room[node.Num] = room
 			p.free++
 		}
@@ -170,7 +173,7 @@ func (p *planner) orphansOf(num fsm.NodeNum, cursor *Cursor) (through bool) {
 
 // delete plans one deletion, if the node may be told to and has room for it.
 func (p *planner) delete(num fsm.NodeNum, id dfs.ChunkID) {
-	if p.room[num] == 0 || p.ledger.has(num, id) || !p.state.Reported(num, id) {
+	if p.room[num] == 0 || p.ordered[replica{num, id}] || !p.state.Reported(num, id) {
 		return
 	}
 	p.planned[num] = append(p.planned[num], id)

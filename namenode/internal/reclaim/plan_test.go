@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 )
 
 type orders = map[fsm.NodeNum][]dfs.ChunkID
@@ -172,7 +173,7 @@ func TestPlan(t *testing.T) {
 			w := newWorld(t, 2)
 			want := build(w)
 			wantPlan(t, w.plan(), want)
-			if got := Plan(w.Freeze(), 0, NewLedger(time.Minute), wide(), new(Cursor)); len(got) != 0 {
+			if got := Plan(w.Freeze(), 0, new(commands.Pending), wide(), new(Cursor)); len(got) != 0 {
 				t.Errorf("planned before anything was old enough: %v", got)
 			}
 		})
@@ -200,41 +201,35 @@ func TestCutoffIsExact(t *testing.T) {
 		deleted + 1: {1: slices.Concat(first, second), 2: slices.Concat(first, second)},
 		arrived:     {1: slices.Concat(first, second, third), 2: slices.Concat(first, second)},
 	} {
-		wantPlan(t, byNode(Plan(w.Freeze(), cutoff, NewLedger(time.Minute), wide(), new(Cursor))), want)
+		wantPlan(t, byNode(Plan(w.Freeze(), cutoff, new(commands.Pending), wide(), new(Cursor))), want)
 	}
 }
 
 // What was ordered is not planned again before its deadline, and counts as
 // under way.
-func TestPlanBesidesTheLedger(t *testing.T) {
+func TestPlanBesidesTheQueue(t *testing.T) {
 	w := newWorld(t, 2)
 	ids := w.write("/f", 5)
 	w.remove("/f")
 	now := time.Now()
-	ledger := NewLedger(30 * time.Second)
+	queue := commands.New(time.Now())
 	limits := Limits{Look: 100, PerNode: 3}
-	plan := func() orders { return byNode(Plan(w.Freeze(), w.Index, ledger, limits, new(Cursor))) }
+	plan := func() orders { return byNode(Plan(w.Freeze(), w.Index, queue.Pending(), limits, new(Cursor))) }
 	round := func() orders {
-		orders := Plan(w.Freeze(), w.Index, ledger, limits, new(Cursor))
-		ledger.Add(orders, now)
+		orders := Plan(w.Freeze(), w.Index, queue.Pending(), limits, new(Cursor))
+		queue.Add(now, Commands(orders)...)
 		return byNode(orders)
 	}
 	wantPlan(t, round(), orders{1: ids[:3], 2: ids[:3]})
 	wantPlan(t, plan(), nil)
-	if got := ledger.Take(w.Freeze(), 1, 100); !slices.Equal(got, ids[:3]) {
+	if got := w.take(queue, now, 1); !slices.Equal(got, ids[:3]) {
 		t.Errorf("took %v", got)
 	}
 	w.report(1, nil, ids[:2])
-	if overdue := ledger.Settle(now.Add(29*time.Second), w.Freeze()); overdue != 0 {
-		t.Errorf("%d are overdue", overdue)
-	}
+	w.settle(queue, now.Add(commands.Timeout-1))
 	wantPlan(t, plan(), orders{1: ids[3:]})
-	if overdue := ledger.Settle(now.Add(30*time.Second), w.Freeze()); overdue != 1 { // the others were never told
-		t.Errorf("%d are overdue", overdue)
-	}
-	if !ledger.Empty() {
-		t.Error("the ledger is not empty")
-	}
+	w.settle(queue, now.Add(commands.Timeout))
+	w.settle(queue, now.Add(commands.Timeout+commands.Pause))
 	wantPlan(t, plan(), orders{1: ids[2:], 2: ids[:3]})
 }
 
@@ -249,7 +244,7 @@ func TestRoundsGoOnWhereTheLastOneStopped(t *testing.T) {
 	ids := w.write("/f", 5)
 	w.remove("/f")
 	var cursor Cursor
-	ledger := NewLedger(time.Minute)
+	queue := commands.New(time.Now())
 	want := []orders{
 		{1: {ids[0], ids[1], late[0], late[1]}, 2: ids[:2]},
 		{1: ids[2:4], 2: ids[2:4], 3: late[2:4]},
@@ -257,14 +252,14 @@ func TestRoundsGoOnWhereTheLastOneStopped(t *testing.T) {
 		nil,
 	}
 	for i := range want {
-		plan := Plan(w.Freeze(), w.Index, ledger, Limits{Look: 2, PerNode: 100}, &cursor)
+		plan := Plan(w.Freeze(), w.Index, queue.Pending(), Limits{Look: 2, PerNode: 100}, &cursor)
 		wantPlan(t, byNode(plan), want[i])
-		ledger.Add(plan, time.Now())
+		queue.Add(time.Now(), Commands(plan)...)
 	}
 	// Again from the beginning, within few rounds, when nothing came of it.
 	again := make(map[fsm.NodeNum]int)
 	for range 8 {
-		for _, o := range Plan(w.Freeze(), w.Index, NewLedger(time.Minute), Limits{Look: 2, PerNode: 100}, &cursor) {
+		for _, o := range Plan(w.Freeze(), w.Index, new(commands.Pending), Limits{Look: 2, PerNode: 100}, &cursor) {
 			again[o.Node] += len(o.Chunks)
 		}
 	}
@@ -288,7 +283,7 @@ func TestFullNode(t *testing.T) {
 		if round == 20 {
 			t.Fatalf("left: %v", left)
 		}
-		for _, o := range Plan(w.Freeze(), w.Index, NewLedger(time.Minute), Limits{Look: 100, PerNode: 2}, &cursor) {
+		for _, o := range Plan(w.Freeze(), w.Index, new(commands.Pending), Limits{Look: 100, PerNode: 2}, &cursor) {
 			if len(o.Chunks) > 2 {
 				t.Fatalf("%d chunks for node %d", len(o.Chunks), o.Node)
 			}
@@ -307,7 +302,7 @@ func TestRandomReclaim(t *testing.T) {
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 1))
 	w := newWorld(t, 2)
-	ledger, cursor, now := NewLedger(30*time.Second), new(Cursor), time.Now()
+	queue, cursor, now := commands.New(time.Now()), new(Cursor), time.Now()
 	type open struct {
 		id  dfs.UploadID
 		ids []dfs.ChunkID
@@ -355,9 +350,9 @@ func TestRandomReclaim(t *testing.T) {
 			w.report(num, unreported[num], nil)
 			unreported[num] = nil
 		case 6, 7:
-			ledger.Settle(now, w.Freeze())
-			ledger.Add(Plan(w.Freeze(), max(w.Index, 20)-uint64(random.IntN(20)), ledger, Limits{Look: 10, PerNode: 4}, cursor), now)
-			if ids := ledger.Take(w.Freeze(), num, 3); len(ids) > 0 {
+			w.settle(queue, now)
+			queue.Add(now, Commands(Plan(w.Freeze(), max(w.Index, 20)-uint64(random.IntN(20)), queue.Pending(), Limits{Look: 10, PerNode: 4}, cursor))...)
+			if ids := w.take(queue, now, num); len(ids) > 0 {
 				late = append(late, Order{num, ids})
 			}
 		case 8:
@@ -393,10 +388,10 @@ func TestRandomReclaim(t *testing.T) {
 			t.Fatalf("%d chunks and %d orphans are never deleted", garbage, orphans)
 		}
 		now = now.Add(time.Minute)
-		ledger.Settle(now, w.Freeze())
-		ledger.Add(Plan(w.Freeze(), w.Index, ledger, Limits{Look: 10, PerNode: 4}, cursor), now)
+		w.settle(queue, now)
+		queue.Add(now, Commands(Plan(w.Freeze(), w.Index, queue.Pending(), Limits{Look: 10, PerNode: 4}, cursor))...)
 		for num := range w.disks {
-			w.report(num, nil, ledger.Take(w.Freeze(), num, 3))
+			w.report(num, nil, w.take(queue, now, num))
 		}
 		w.checkFiles()
 	}
@@ -425,10 +420,10 @@ func TestSmallChunksCostLess(t *testing.T) {
 	w := newWorld(t, 2)
 	w.write("/f", 20)
 	w.remove("/f")
-	ledger, limits := NewLedger(time.Minute), Limits{Look: 100, PerNode: 2, Small: 4}
+	queue, limits := commands.New(time.Now()), Limits{Look: 100, PerNode: 2, Small: 4}
 	for _, want := range []int{8, 0} {
-		plan := Plan(w.Freeze(), w.Freeze().AppliedIndex(), ledger, limits, new(Cursor))
-		if ledger.Add(plan, time.Now()); len(byNode(plan)[1]) != want {
+		plan := Plan(w.Freeze(), w.Freeze().AppliedIndex(), queue.Pending(), limits, new(Cursor))
+		if queue.Add(time.Now(), Commands(plan)...); len(byNode(plan)[1]) != want {
 			t.Errorf("planned %v, want %d on each node", plan, want)
 		}
 	}
