@@ -69,7 +69,7 @@ func (e *entry) answer(now time.Time, result *protocol.OrderResult) {
 	}
 	switch result.Status {
 	case protocol.ResultDone:
-		e.state, e.result = done, result
+		e.state, e.result, e.deadline = done, result, now.Add(Timeout)
 	case protocol.ResultBusy:
 		e.sendAgain(now)
 	default:

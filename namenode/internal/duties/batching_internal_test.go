@@ -22,7 +22,6 @@ func TestSmallChunksTakeFewHeartbeats(t *testing.T) {
 		l.refills = true
 		nodes := l.start("dn1", "dn2", "dn3")
 		target := nodes[2]
-		l.Repair.SetBatching(l.node(target.id).Num, true)
 		nodes[0].stop()
 		l.until("dn1 is suspect", l.config.DownAfter, func() bool { return l.node("dn1").Liveness == fsm.Suspect })
 		time.Sleep(l.config.DownAfter - l.config.SuspectAfter - time.Second)
@@ -42,7 +41,7 @@ func TestSmallChunksTakeFewHeartbeats(t *testing.T) {
 // A DataNode rejects a response above the limit of the route, with all its orders.
 func TestOrdersFitTheResponse(t *testing.T) {
 	mint := ticket.NewMint([][32]byte{{1}}, 1<<63, nil, true)
-	order := protocol.Order{Kind: protocol.OrderTrim, Chunk: 1, Size: dfs.MaxChunkSize, CRC32C: 1, Keep: dfs.MaxReplication}
+	order := protocol.Order{ID: 1 << 53, Kind: protocol.OrderTrim, Chunk: 1, Size: dfs.MaxChunkSize, CRC32C: 1, Keep: dfs.MaxReplication}
 	var nodes []fsm.Node
 	for range dfs.MaxReplication {
 		n := fsm.Node{ID: dfs.NodeID(strings.Repeat("n", dfs.MaxNodeIDLength)), URL: strings.Repeat("u", dfs.MaxURLLength)}

@@ -42,7 +42,7 @@ type Config struct {
 	SurveyAnyway   time.Duration // when nothing seems to be wrong
 
 	Copies      repair.Limits // of batches of copies under way at once for chunks that lack replicas
-	CopyTimeout time.Duration // then a copy is ordered anew, elsewhere if possible
+	CopyTimeout time.Duration // for a DataNode to come further with its commands about stripes
 
 	TrimDelay time.Duration // for which a replica too many must have been seen before it is removed
 	TrimAgain time.Duration // then a DataNode is told again to remove one; longer than an order may wait

@@ -18,6 +18,7 @@ type Disks struct {
 }
 
 type diskReport struct {
+	working      int       // disks
 	reserve      int64     // see protocol.HeartbeatRequest.Reserve
 	emptiest     int64     // see placement.Node.EmptiestDisk
 	failingSince time.Time // zero while a disk works, however full it is
@@ -45,6 +46,7 @@ func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now 
 			report.failingSince = now
 		}
 	}
+	report.working = workingDisks(heartbeat)
 	report.away = hasDiskAway(heartbeat)
 	report.pairs = d.nodes[num].pairs.next(heartbeat.PairReport, report.away, now)
 	report.onFailing = bytesOnFailing(heartbeat)
@@ -67,6 +69,18 @@ func (d *Disks) set(num fsm.NodeNum, report diskReport) {
 		d.nodes = make(map[fsm.NodeNum]diskReport)
 	}
 	d.nodes[num] = report
+}
+
+func workingDisks(heartbeat *protocol.HeartbeatRequest) (working int) {
+	if heartbeat.Vitals == nil {
+		return 0
+	}
+	for _, disk := range heartbeat.Vitals.Disks {
+		if disk.Fault() == "" {
+			working++
+		}
+	}
+	return working
 }
 
 // hasDiskAway cannot tell a disk that is not mounted from a dead one, until the operator removes that.

@@ -142,7 +142,7 @@ func New(ctx context.Context, o Options) *Duties {
 	d.leases = &leases{group: g}
 	d.Delegations = newDelegations(g)
 	orders := newOrders(o.Config)
-	d.Flights = newFlights(g, d.uploads, d.Stock, orders)
+	d.Flights = newFlights(g, d.uploads, d.Stock)
 	d.SnapshotSizes = &SnapshotSizes{group: g}
 	d.Undo = &Undo{group: g, held: held, sizes: d.SnapshotSizes, backUp: o.BackUp, shortSince: time.Now()}
 	d.Flights.held = held

@@ -3,6 +3,7 @@ package duties
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,7 +11,9 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
+	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
 const flightRefresh = time.Second
@@ -25,7 +28,6 @@ type Flights struct {
 	*group
 	uploads *uploads
 	stock   *Stock
-	orders  *orders   // copies take room, too
 	held    *HeldBack // may be nil
 	undo    *Undo     // nil if held is
 	disks   *Disks
@@ -41,8 +43,8 @@ type Flights struct {
 	random   *rand.Rand
 }
 
-func newFlights(g *group, u *uploads, stock *Stock, o *orders) *Flights {
-	return &Flights{group: g, uploads: u, stock: stock, orders: o, disks: new(Disks), inFlight: make(map[fsm.NodeNum]flight), random: newDice()}
+func newFlights(g *group, u *uploads, stock *Stock) *Flights {
+	return &Flights{group: g, uploads: u, stock: stock, disks: new(Disks), inFlight: make(map[fsm.NodeNum]flight), random: newDice()}
 }
 
 func (f *Flights) forget(num fsm.NodeNum) {
@@ -193,7 +195,7 @@ func (f *Flights) setShards(incoming map[fsm.NodeNum]int64, coding bool) {
 
 // view is placeable for those who hold mu.
 func (f *Flights) view(shards map[fsm.NodeNum]int64) []placement.Node {
-	ordered := f.orders.totals.Load()
+	pending := f.queue.Pending()
 	disks := f.disks.reports()
 	var nodes []placement.Node
 	f.Read(func(s *fsm.State) {
@@ -207,8 +209,9 @@ func (f *Flights) view(shards map[fsm.NodeNum]int64) []placement.Node {
 				Serving:  node.Service == fsm.InService,
 				Writable: node.Writable && node.URL != "",
 				Free:     free,
-				InFlight: f.inFlight[node.Num].with(true, shards[node.Num]).kept(free, ordered.stillToCopy(&node, s.Chunk)),
+				InFlight: f.inFlight[node.Num].with(true, shards[node.Num]).kept(free, stillToCopy(pending, &node, s.Chunk)),
 
+				Disks:         disks[node.Num].working,
 				EmptiestDisk:  disks[node.Num].emptiest,
 				FreedByCoding: int64(freed * float64(node.Used)),
 			})
@@ -278,4 +281,23 @@ func (f flight) with(moving bool, size int64) flight {
 		f.idle += size
 	}
 	return f
+}
+
+// stillToCopy returns the bytes that copies will yet take of a DataNode's free space. One that is reported
+// stays pending until the next round of planning, but is no longer part of the free space. That is
+// looked up only where it could make the node seem full.
+func stillToCopy(pending *commands.Pending, node *fsm.Node, chunkOf func(dfs.ChunkID) (fsm.Chunk, bool)) int64 {
+	bytes := pending.Incoming[node.Num]
+	if 2*bytes <= node.Free {
+		return bytes
+	}
+	for c := range commands.WorkOf[*repair.Copy](pending.Open) {
+		if c.Target != node.Num {
+			continue
+		}
+		if chunk, _ := chunkOf(c.Chunk.ID); slices.Contains(chunk.Replicas, node.Num) {
+			bytes -= c.Chunk.Size
+		}
+	}
+	return bytes
 }

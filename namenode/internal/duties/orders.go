@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -19,55 +18,13 @@ import (
 // trims. With the deletions they stay below the limit of the route.
 const maxOrderBytes = 3 << 20
 
-// orders are the copies and trims that a leader has ordered, until they are done or
-// overdue. They are planned from one another, so they share a lock.
+// orders are the trims that a leader has ordered.
 type orders struct {
-	totals atomic.Pointer[orderTotals] // clients' chunks are placed by them, and must not wait for planning
-
-	mu     sync.Mutex     // also held while more are planned
-	copies *repair.Ledger // replicas that are being made
-	trims  *repair.Trims  // replicas that are to go
+	mu    sync.Mutex    // also held while more are planned
+	trims *repair.Trims // replicas that are to go
 }
 
-// orderTotals is what is under way. It never changes.
-type orderTotals struct {
-	copies, trims int
-	incoming      map[fsm.NodeNum]int64 // bytes of the copies
-	ongoing       []repair.Copy
-}
-
-// stillToCopy returns the bytes that copies will yet take of a DataNode's free space. One that is reported
-// stays in the totals until the next round of planning, but is no longer part of the free space. That is
-// looked up only where it could make the node seem full.
-func (t *orderTotals) stillToCopy(node *fsm.Node, chunkOf func(dfs.ChunkID) (fsm.Chunk, bool)) int64 {
-	bytes := t.incoming[node.Num]
-	if 2*bytes <= node.Free {
-		return bytes
-	}
-	for i := range t.ongoing {
-		c := &t.ongoing[i]
-		if c.Target != node.Num {
-			continue
-		}
-		if chunk, _ := chunkOf(c.Chunk.ID); slices.Contains(chunk.Replicas, node.Num) {
-			bytes -= c.Chunk.Size
-		}
-	}
-	return bytes
-}
-
-func newOrders(config Config) *orders {
-	o := &orders{copies: repair.NewLedger(config.CopyTimeout), trims: repair.NewTrims(config.TrimAgain)}
-	o.publish()
-	return o
-}
-
-// publish updates the totals after a change. The caller holds mu.
-func (o *orders) publish() {
-	totals := &orderTotals{trims: o.trims.Outstanding(), ongoing: o.copies.Ongoing()}
-	totals.copies, totals.incoming = o.copies.Incoming()
-	o.totals.Store(totals)
-}
+func newOrders(config Config) *orders { return &orders{trims: repair.NewTrims(config.TrimAgain)} }
 
 func (o *orders) doomed() repair.Doomed {
 	o.mu.Lock()
@@ -79,28 +36,15 @@ func (o *orders) doomed() repair.Doomed {
 func (o *orders) waiting(target fsm.NodeNum, now time.Time) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.copies.Waiting(target) || o.trims.Waiting(target, now)
+	return o.trims.Waiting(target, now)
 }
 
 // UnderWay returns how many copies and trims have been ordered and are not
 // reported yet.
 func (d *Repair) UnderWay() (copies, trims int) {
-	totals := d.orders.totals.Load()
-	return totals.copies, totals.trims
-}
-
-// SetBatching notes whether a DataNode says that it copies and trims small chunks in batches.
-func (d *Repair) SetBatching(num fsm.NodeNum, batches bool) {
 	d.orders.mu.Lock()
 	defer d.orders.mu.Unlock()
-	d.orders.copies.SetBatching(num, batches)
-}
-
-// SetDisks notes on how many disks a DataNode copies at the same time.
-func (d *Repair) SetDisks(num fsm.NodeNum, working int) {
-	d.orders.mu.Lock()
-	defer d.orders.mu.Unlock()
-	d.orders.copies.SetDisks(num, working)
+	return d.queue.Pending().Count(protocol.OrderCopy), d.orders.trims.Outstanding()
 }
 
 // Beat returns how long a DataNode may wait before its next heartbeat. Orders
@@ -135,18 +79,10 @@ func (d *Duties) dueOrders(ctx context.Context, target fsm.NodeNum, incarnation 
 	orders := d.queue.Take(d.running.Now(), target, incarnation, d.builder())
 	limit := maxOrderBytes / largestOrder(view.Nodes)
 	ledger.mu.Lock()
-	copies := ledger.copies.TakeUpTo(limit, target, incarnation, d.running.Now())
 	trims := ledger.trims.TakeUpTo(limit, target, now, repair.KeepersIn(view))
 	ledger.mu.Unlock()
 	at := addresses(view.Nodes)
 	orders = slices.Concat(orders, d.Stripes.take(target))
-	for i := range copies {
-		c := &copies[i]
-		order := orderFor(protocol.OrderCopy, &c.Chunk)
-		order.Sources = at.of(c.Sources)
-		order.Urgent = c.Kind == repair.Under && len(c.Sources) == 1 // the sources are all live replicas
-		orders = append(orders, order)
-	}
 	for i := range trims {
 		t := &trims[i]
 		order := orderFor(protocol.OrderTrim, &t.Chunk)
@@ -159,8 +95,17 @@ func (d *Duties) dueOrders(ctx context.Context, target fsm.NodeNum, incarnation 
 // builder returns the function that builds the commands of one response.
 func (d *Duties) builder() func(*commands.Command) (protocol.Order, bool) {
 	state := d.Freeze()
+	nodes := state.Nodes()
+	at := addresses(nodes)
+	copies := maxOrderBytes / largestOrder(nodes)
 	return func(c *commands.Command) (protocol.Order, bool) {
 		switch work := c.Work.(type) {
+		case *repair.Copy:
+			order := orderFor(c.Kind, &work.Chunk)
+			order.Sources = at.of(work.Sources)
+			order.Urgent = work.Kind == repair.Under && len(work.Sources) == 1 // the sources are all live replicas
+			copies--
+			return order, copies >= 0
 		case *reclaim.Order:
 			order, ok := work.Build(state)
 			d.reclaim.deleting(len(order.Chunks))
@@ -195,7 +140,7 @@ func logFailures[W any](g *group, failures []commands.Failure[W]) {
 
 // largestOrder bounds the JSON of an order to copy or to trim, in bytes.
 func largestOrder(nodes []fsm.Node) int {
-	const head, target = 128, 100 // without the ID and the URL of a target, but with its ticket
+	const head, target = 152, 100 // without the ID and the URL of a target, but with its ticket
 	longest := 0
 	for i := range nodes {
 		longest = max(longest, len(nodes[i].ID)+len(nodes[i].URL))

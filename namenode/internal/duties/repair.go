@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
@@ -154,20 +155,8 @@ func (b *refillBudget) spend(began time.Time, took time.Duration) {
 
 // settleCopies takes note of what has come of the copies under way. The caller holds mu.
 func (d *Repair) settleCopies(view repair.View) {
-	d.orders.mu.Lock()
-	defer d.orders.mu.Unlock()
-	defer d.orders.publish()
-	type cause struct {
-		target fsm.NodeNum
-		reason string
-	}
-	overdue := make(map[cause][]dfs.ChunkID)
-	for _, c := range d.orders.copies.Settle(d.running.Now(), repair.NeededIn(view), repair.TargetsIn(view)) {
-		why := cause{c.Target, c.Reason}
-		overdue[why] = append(overdue[why], c.Chunk.ID)
-	}
-	for why, chunks := range overdue {
-		d.logger.Warn("pending copies were abandoned and will be scheduled again", "count", len(chunks), "chunk", chunks[0], "target", d.nodeID(why.target), "reason", why.reason)
+	for _, failure := range settle(d.group, view.Nodes, repair.CheckCopies(view)) {
+		d.backlog.Reopen(failure.Work.Chunk.ID)
 	}
 }
 
@@ -175,7 +164,6 @@ func (d *Repair) settleCopies(view repair.View) {
 func (d *Repair) settleTrims(now time.Time, view repair.View) {
 	d.orders.mu.Lock()
 	defer d.orders.mu.Unlock()
-	defer d.orders.publish()
 	vain := d.orders.trims.Settle(now, repair.DoomedIn(view), repair.MissedIn(view))
 	if len(vain) > 0 {
 		d.logger.Warn("excess replicas were not removed despite repeated commands; the remaining replicas may not be confirmed", "count", len(vain),
@@ -207,7 +195,7 @@ func (d *Repair) imbalance(view repair.View) *repair.Imbalance {
 	}
 	d.orders.mu.Lock()
 	defer d.orders.mu.Unlock()
-	return d.balancer.Look(view, d.orders.copies, d.orders.trims)
+	return d.balancer.Look(view, d.orders.trims)
 }
 
 // survey looks at all chunks. Nothing waits for it.
@@ -249,14 +237,13 @@ func (d *Repair) plan(now time.Time, trims bool) {
 	d.report = repair.Refresh(d.report, view)
 	d.orders.mu.Lock()
 	defer d.orders.mu.Unlock()
-	defer d.orders.publish()
 	// Nodes that an earlier leader took for dead get the time to show up that a
 	// new leader gives to all.
 	if d.report.Down == 0 || now.Sub(d.began) >= d.settings().DownAfter {
-		copies := d.backlog.PlanCopies(view, d.targets(), d.orders.copies, d.config.Copies, d.dice)
-		d.orders.copies.Add(copies, d.running.Now())
+		copies := d.backlog.PlanCopies(view, d.targets(), d.config.Copies, d.dice)
+		d.queue.Add(d.running.Now(), repair.CopyCommands(copies)...)
 		d.ordered.copies += len(copies)
-		d.orders.publish()
+		view.Pending = d.queue.Pending()
 	}
 	if trims {
 		planned := d.backlog.PlanTrims(d.trimView(view, now))
@@ -266,7 +253,7 @@ func (d *Repair) plan(now time.Time, trims bool) {
 	}
 	if !d.settings().NoBalance {
 		moves := d.balancer.PlanMoves(d.trimView(view, now), d.targets(), d.config.Moves, d.dice)
-		d.orders.copies.Add(moves, d.running.Now())
+		d.queue.Add(d.running.Now(), repair.CopyCommands(moves)...)
 		d.ordered.moves += len(moves)
 		if d.seeking && len(moves) == 0 && d.balancer.Moving() == 0 && d.report.Under+d.report.Draining+d.report.Over == 0 {
 			d.report.Movable, d.futile = nil, now // racks may forbid what fullness asks for
@@ -280,7 +267,7 @@ func (d *Repair) plan(now time.Time, trims bool) {
 func (d *Repair) trimView(view repair.View, now time.Time) *repair.TrimView {
 	return &repair.TrimView{
 		View: view, Report: d.report, Clock: now, Delay: d.settings().TrimDelay, Changed: d.nodes.changes(),
-		Copies: d.orders.copies, Trims: d.orders.trims,
+		Trims:    d.orders.trims,
 		Flapping: func(num fsm.NodeNum) bool { return d.nodes.flapping(num, now) },
 	}
 }
@@ -312,7 +299,9 @@ func (d *Repair) log(report *repair.Report) {
 
 // view is the state as repair looks at it, which does not change any more.
 func (d *Repair) view() repair.View {
+	pending := d.queue.Pending() // before the state
 	view := repair.ViewOf(d.Freeze())
+	view.Pending = pending
 	view.Doomed = d.orders.doomed()
 	d.mark(&view)
 	return view
@@ -368,12 +357,15 @@ func (d *Repair) Plans(view *repair.View) Plans {
 	defer d.orders.mu.Unlock()
 	view.Doomed = d.orders.trims.Doomed()
 	d.mark(view)
-	needed := repair.NeededIn(*view)
-	return Plans{
-		Nodes:    d.targets(),
-		Copies:   slices.DeleteFunc(d.orders.copies.Ongoing(), func(c repair.Copy) bool { return !needed(&c) }),
-		Obstacle: repair.ObstacleTo(d.trimView(*view, time.Now())),
+	view.Pending = d.queue.Pending()
+	plans := Plans{Nodes: d.targets(), Obstacle: repair.ObstacleTo(d.trimView(*view, time.Now()))}
+	check := repair.CheckCopies(*view)
+	for c := range commands.WorkOf[*repair.Copy](view.Pending.Open) {
+		if needed, _ := check(c, nil); needed {
+			plans.Copies = append(plans.Copies, *c)
+		}
 	}
+	return plans
 }
 
 // Outlook is how repair stands, for those who watch.
@@ -402,7 +394,7 @@ func (d *Repair) Outlook() Outlook {
 		return outlook
 	}
 	nodes, coming := d.targets(), make(map[dfs.ChunkID]bool)
-	for _, c := range d.orders.copies.Ongoing() {
+	for c := range commands.WorkOf[*repair.Copy](d.queue.Pending().Open) {
 		coming[c.Chunk.ID] = true
 	}
 	for i := range problems[:min(len(problems), outlookLimit)] {

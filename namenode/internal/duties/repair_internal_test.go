@@ -79,7 +79,7 @@ func TestFullTargetIsGivenUp(t *testing.T) {
 					t.Errorf("both are told to make the copy: %+v, %+v", first.told(), second.told())
 				}
 				first.change(change)
-				l.until("another is told to make the copy", l.config.CopyTimeout/2, func() bool { return len(second.told()) > 0 })
+				l.until("another is told to make the copy", 5*time.Second, func() bool { return len(second.told()) > 0 })
 				for _, order := range append(first.told(), second.told()...) {
 					if order.Kind != protocol.OrderCopy || order.Chunk != chunk {
 						t.Errorf("%+v", order)
@@ -93,7 +93,7 @@ func TestFullTargetIsGivenUp(t *testing.T) {
 // DataNodes that report their copies at the same moment all get new orders.
 func TestRefillsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := lead(t, func(c *Config) { c.Copies = repair.Limits{PerTarget: 1, PerSource: 4, InCluster: 4} })
+		l := lead(t, func(c *Config) { c.Copies = repair.Limits{PerTarget: 1, PerSource: 4, InCluster: 4, TargetBytes: 1} })
 		nodes := l.start("dn1", "dn2", "dn3", "dn4", "dn5")
 		for _, path := range []string{"/a", "/b", "/c", "/d"} {
 			l.put(path, nodes[:3]...)

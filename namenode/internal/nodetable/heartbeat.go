@@ -70,10 +70,6 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 		return calls.OK(answer), nil
 	}
 	l.Liveness.Saw(num)
-	l.Repair.SetBatching(num, request.Batching)
-	if request.Vitals != nil {
-		l.Repair.SetDisks(num, copyingDisks(request.Vitals.Disks))
-	}
 	l.Disks.Note(num, &request, time.Now())
 	l.Contacts.Complain(string(request.ID), request.Unreachable)
 	l.Contacts.Heard(&request)
@@ -324,14 +320,4 @@ func reportOf(num fsm.NodeNum, request *protocol.HeartbeatRequest) (fsm.NodeRepo
 		report.Free = max(report.Capacity-report.Used, 0)
 	}
 	return report, page
-}
-
-// copyingDisks counts the disks that work.
-func copyingDisks(disks []health.Disk) (working int) {
-	for _, disk := range disks {
-		if disk.Fault() == "" {
-			working++
-		}
-	}
-	return working
 }

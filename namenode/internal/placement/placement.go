@@ -21,6 +21,7 @@ type Node struct {
 	Free     int64 // bytes that may still be written
 	InFlight int64 // bytes allocated on it and not yet stored
 
+	Disks int // that work; 0 if that is not known
 	// EmptiestDisk is the free bytes of the disk that has the most. It is 0 for a node with a single
 	// disk, and where it is not known.
 	EmptiestDisk int64

@@ -108,10 +108,29 @@ func (b *Backlog) Open() (copies, trims int) {
 	return copies, b.surplus.open
 }
 
+// Reopen has a chunk planned again, because its command has failed.
+func (b *Backlog) Reopen(id dfs.ChunkID) {
+	b.surplus.reopen(id)
+	for _, q := range b.copies {
+		q.reopen(id)
+	}
+}
+
+func (q *queue) find(id dfs.ChunkID) (at int, found bool) {
+	return slices.BinarySearchFunc(q.items, id, func(it item, id dfs.ChunkID) int { return cmp.Compare(it.id, id) })
+}
+
+func (q *queue) reopen(id dfs.ChunkID) {
+	if at, found := q.find(id); found && q.items[at].closed {
+		q.items[at].closed = false
+		q.open++
+	}
+}
+
 // step visits the open items once, from where the last step stopped, until full says so or
 // too many were skipped.
 func (q *queue) step(full func() bool, visit func(*item) (planned bool)) {
-	first, found := slices.BinarySearchFunc(q.items, q.after, func(it item, id dfs.ChunkID) int { return cmp.Compare(it.id, id) })
+	first, found := q.find(q.after)
 	if found {
 		first++
 	}
@@ -153,11 +172,11 @@ func (f *fleet) current(it *item, view *View) (p Problem, used bool) {
 // PlanCopies returns the copies to be ordered now, at most one of each chunk: those with the fewest
 // replicas first, then those on too few racks, then those on draining nodes. What is on its way to the
 // nodes must have been taken from their room. A chunk that no DataNode can take is left to the next survey.
-func (b *Backlog) PlanCopies(view View, nodes []placement.Node, ledger *Ledger, limits Limits, random *rand.Rand) (plan []Copy) {
+func (b *Backlog) PlanCopies(view View, nodes []placement.Node, limits Limits, random *rand.Rand) (plan []Copy) {
 	if copies, _ := b.Open(); copies == 0 {
 		return nil
 	}
-	p, f := newPlanner(nodes, ledger, limits, random), newFleet(&view)
+	p, f := newPlanner(nodes, view.Pending, limits, random), newFleet(&view)
 	visit := func(it *item) bool {
 		problem, used := f.current(it, &view)
 		next, needed := p.candidate(&problem, f.massLoss())

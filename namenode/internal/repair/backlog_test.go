@@ -9,35 +9,25 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-func (s *sim) batching(nums ...fsm.NodeNum) *sim {
-	for _, num := range nums {
-		s.ledger.SetBatching(num, true)
-	}
-	return s
-}
-
 func (s *sim) planCopies() []Copy {
 	s.settle()
-	plan := s.backlog.PlanCopies(s.view(), s.w.placement(s.ledger), s.ledger, s.repairs, s.random)
-	s.ledger.Add(plan, s.clock)
+	plan := s.backlog.PlanCopies(s.view(), s.w.placement(s.queue), s.repairs, s.random)
+	s.queue.Add(s.clock, CopyCommands(plan)...)
 	return plan
 }
 
 func TestCopiesAreBoundedByCost(t *testing.T) {
 	for _, c := range []struct {
-		size     int64
-		batching bool
-		want     int
+		size int64
+		want int
 	}{
-		{1, true, 512}, {16 << 10, true, 512}, {64 << 10, true, 128}, {1 << 20, true, 8}, {dfs.DefaultChunkSize, true, 2}, {dfs.MaxChunkSize, true, 2},
-		{1, false, 2},
+		{1, 512}, {16 << 10, 512}, {64 << 10, 128}, {1 << 20, 8}, {dfs.DefaultChunkSize, 2}, {dfs.MaxChunkSize, 2},
 	} {
 		w := newWorld(2).capacity(1e7, 1e7)
 		for range 600 {
 			w.chunk(w.file(2, 1)).Size = c.size
 		}
 		s := newSim(t, w, 1)
-		s.ledger.SetBatching(2, c.batching)
 		s.repairs.PerTarget = 2
 		s.survey()
 		if first, second := len(s.planCopies()), len(s.planCopies()); first != c.want || second != 0 {
@@ -52,16 +42,16 @@ func TestBacklogNeedsOneSurvey(t *testing.T) {
 	const hopeless, urgent, others = maxSkipped + 10, 3000, 5000
 	w := newWorld(4)
 	for range hopeless {
-		w.chunk(w.file(2, 1, 4)).Size = 2 << 30
+		w.chunk(w.file(2, 1, 4)).Size = 2 << 45
 	}
 	for range others {
-		w.file(3, 1, 2, 4)
+		w.chunk(w.file(3, 1, 2, 4)).Size = 1
 	}
 	for range urgent {
-		w.file(2, 2, 4)
+		w.chunk(w.file(2, 2, 4)).Size = 1
 	}
 	w.set(fsm.Down, 4)
-	s := newSim(t, w, 1).batching(1, 2, 3)
+	s := newSim(t, w, 1)
 	s.survey()
 	var copies []Copy
 	for range 10 {
@@ -84,10 +74,10 @@ func TestBacklogKeepsTheTrimDelay(t *testing.T) {
 	const count = 5000
 	w := newWorld(3)
 	for range count {
-		w.file(2, 1, 2, 3)
+		w.chunk(w.file(2, 1, 2, 3)).Size = 1
 	}
 	w.node(1).Service = fsm.Draining
-	s := newSim(t, w, 1).batching(1, 2, 3)
+	s := newSim(t, w, 1)
 	plan := func(after time.Duration, want int) {
 		t.Helper()
 		s.clock = s.clock.Add(after)
@@ -106,45 +96,25 @@ func TestBacklogKeepsTheTrimDelay(t *testing.T) {
 }
 
 func TestSmallChunksAreBalancedInBatches(t *testing.T) {
-	w := newWorld(3).capacity(20000, 20000, 20000)
+	const small = chunkSize / 1000
+	w := newWorld(3).capacity(20, 20, 20)
 	for range 6000 {
 		id := w.file(2)
+		w.chunk(id).Size = small
 		w.put(id, 1)
 		w.put(id, 2)
 	}
-	s := newSim(t, w, 1).batching(1, 2, 3)
+	s := newSim(t, w, 1)
+	s.balancer = NewBalancer(4 * small)
 	for range 20 {
 		s.clock = s.clock.Add(time.Second)
 		s.carryOut()
 		s.settle()
 		view := s.trimView(s.survey())
 		s.trims.Add(s.backlog.PlanTrims(view))
-		s.ledger.Add(s.balancer.PlanMoves(s.trimView(view.Report), w.placement(s.ledger), s.moves, s.random), s.clock)
+		s.queue.Add(s.clock, CopyCommands(s.balancer.PlanMoves(s.trimView(view.Report), w.placement(s.queue), s.moves, s.random))...)
 	}
 	if fills := w.fills(); slices.Max(fills)-slices.Min(fills) > 0.02 || w.survey().Over > 0 {
 		t.Errorf("the nodes are filled to %v", fills)
-	}
-}
-
-// A copy is not overdue for waiting behind others, but one that was passed over is.
-func TestQueuedCopiesDoNotTimeOut(t *testing.T) {
-	w := newWorld(2).capacity(10, 10)
-	for range 4 {
-		w.file(2, 1)
-	}
-	s := newSim(t, w, 1)
-	s.survey()
-	s.planCopies()
-	if first, rest := s.ledger.TakeUpTo(1, 2, 1, s.clock), s.ledger.Take(2, 1, s.clock); len(first) != 1 || len(rest) != 3 {
-		t.Fatalf("%d copies, then %d", len(first), len(rest))
-	}
-	var overdue []Overdue
-	for id := dfs.ChunkID(2); id <= 4; id++ {
-		s.clock = s.clock.Add(50 * time.Second)
-		w.put(id, 2)
-		overdue = append(overdue, s.ledger.Settle(s.clock, NeededIn(s.view()), TargetsIn(s.view()))...)
-	}
-	if len(overdue) != 1 || overdue[0].Chunk.ID != 1 {
-		t.Errorf("overdue: %+v", overdue)
 	}
 }

@@ -64,8 +64,8 @@ func (b *Balancer) Excess() int64 {
 }
 
 // Look finds out whether there is something to balance, nil if not.
-func (b *Balancer) Look(view View, copies *Ledger, trims *Trims) *Imbalance {
-	s := b.scale(view, copies, trims)
+func (b *Balancer) Look(view View, trims *Trims) *Imbalance {
+	s := b.scale(view, trims)
 	if s == nil || !b.active {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (b *Balancer) Look(view View, copies *Ledger, trims *Trims) *Imbalance {
 // was asked for before, and does nothing as long as there is something that can be repaired.
 func (b *Balancer) PlanMoves(v *TrimView, nodes []placement.Node, limits Limits, random *rand.Rand) []Copy {
 	report := v.Report
-	s := b.scale(v.View, v.Copies, v.Trims)
+	s := b.scale(v.View, v.Trims)
 	// Surplus that others have left is trimmed first, where it is fullest: a
 	// new leader does not know which of it are its predecessor's moves.
 	if s == nil || !b.active || report.Missing > 0 || report.MassLoss() || report.Over > int64(len(b.moves)) {
@@ -99,13 +99,13 @@ func (b *Balancer) PlanMoves(v *TrimView, nodes []placement.Node, limits Limits,
 		return nil
 	}
 	p := &movePlanner{
-		planner: newPlanner(nodes, v.Copies, limits, random), scale: s, view: v, fleet: newFleet(&v.View), moves: b.moves,
+		planner: newPlanner(nodes, v.Pending, limits, random), scale: s, view: v, fleet: newFleet(&v.View), moves: b.moves,
 		tried: make(map[fsm.NodeNum]int),
 	}
 	var plan []Copy
 	cost := 0
 	for _, c := range b.moves {
-		cost += v.Copies.cost(c.Chunk.Size, c.Target)
+		cost += dfs.CostOf(c.Chunk.Size)
 	}
 	for !p.full() && p.wanting() && cost/dfs.BatchCost < maxMoves && len(b.moves) < maxMovedChunks {
 		c, ok := p.next()
@@ -113,7 +113,7 @@ func (b *Balancer) PlanMoves(v *TrimView, nodes []placement.Node, limits Limits,
 			break
 		}
 		b.moves[c.Chunk.ID] = &c
-		cost += v.Copies.cost(c.Chunk.Size, c.Target)
+		cost += dfs.CostOf(c.Chunk.Size)
 		plan = append(plan, c)
 	}
 	return plan
@@ -136,10 +136,10 @@ func waitsForRoom(report *Report, nodes []placement.Node, random *rand.Rand) (wa
 // scale settles the moves and weighs the nodes: all DataNodes in service that
 // take orders. It returns nil when one of them is not up, and decides whether
 // there is something to do.
-func (b *Balancer) scale(view View, copies *Ledger, trims *Trims) *scale {
+func (b *Balancer) scale(view View, trims *Trims) *scale {
 	f := newFleet(&view)
-	b.settle(f, &view, copies)
-	s := &scale{loads: newLoads(view.Nodes, copies, trims), slack: b.slack}
+	b.settle(f, &view)
+	s := &scale{loads: newLoads(view.Nodes, view.Pending, trims), slack: b.slack}
 	doomed := view.Doomed
 	for id, move := range b.moves {
 		if doomed == nil || len(doomed(id)) == 0 { // or it has been taken for gone above
@@ -176,11 +176,11 @@ func (b *Balancer) scale(view View, copies *Ledger, trims *Trims) *scale {
 }
 
 // settle forgets the moves that are through, and those that have failed.
-func (b *Balancer) settle(f *fleet, view *View, copies *Ledger) {
+func (b *Balancer) settle(f *fleet, view *View) {
 	if len(b.moves) == 0 {
 		return
 	}
-	under := copies.targets()
+	under := targetsOf(view.Pending)
 	for id, move := range b.moves {
 		chunk, known := view.Chunk(id)
 		p := Problem{Chunk: chunk, Wanted: move.Wanted}

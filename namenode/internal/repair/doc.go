@@ -12,5 +12,5 @@
 //   - trim.go: which replicas of chunks with too many go
 //   - loads.go: how full the DataNodes will be when what is under way is done
 //   - balance.go: Balancer chooses copies that make the DataNodes equally full
-//   - ledger.go, trims.go: what was ordered, until it is done or overdue
+//   - copies.go, trims.go: the work of commands, and for how long it is needed
 package repair

@@ -9,10 +9,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
-const chunkSize = 100
+const chunkSize = dfs.DefaultChunkSize // a batch
 
 // world is a cluster of DataNodes and files of one chunk each.
 type world struct {
@@ -20,6 +22,7 @@ type world struct {
 	nodes []fsm.Node
 	files []fsm.File
 	free  map[fsm.NodeNum]int64
+	disks map[fsm.NodeNum]int
 
 	unreported map[replica]bool // known only from a commit
 }
@@ -35,9 +38,9 @@ func newWorld(count int) *world {
 	for i := range count {
 		num := fsm.NodeNum(i + 1)
 		w.nodes = append(w.nodes, fsm.Node{
-			Num: num, ID: dfs.NodeID(fmt.Sprintf("dn%d", num)), URL: fmt.Sprintf("http://dn%d:9000", num), Incarnation: 1, Writable: true, Inventoried: true,
+			Num: num, ID: dfs.NodeID(fmt.Sprintf("dn%d", num)), URL: fmt.Sprintf("http://dn%d:9000", num), Incarnation: 1, Writable: true, Inventoried: true, Free: 1 << 45,
 		})
-		w.free[num] = 1 << 30
+		w.free[num] = 1 << 45
 	}
 	return w
 }
@@ -91,14 +94,14 @@ func (w *world) view() View {
 
 func (w *world) survey() *Report { return Survey(w.view(), 1000, nil) }
 
-func (w *world) placement(ledger *Ledger) []placement.Node {
+func (w *world) placement(queue *commands.Queue) []placement.Node {
 	nodes := make([]placement.Node, len(w.nodes))
 	for i, n := range w.nodes {
 		nodes[i] = placement.Node{
 			Num: uint32(n.Num), ID: n.ID, Rack: n.Rack, Live: n.Liveness == fsm.Up,
-			Serving: n.Service == fsm.InService, Writable: n.Writable, Free: w.free[n.Num],
+			Serving: n.Service == fsm.InService, Writable: n.Writable, Free: w.free[n.Num], Disks: w.disks[n.Num],
 		}
-		for _, c := range ledger.Ongoing() {
+		for _, c := range underWay(queue) {
 			if c.Target == n.Num {
 				nodes[i].InFlight += c.Chunk.Size
 			}
@@ -110,18 +113,18 @@ func (w *world) placement(ledger *Ledger) []placement.Node {
 func wide() Limits { return Limits{PerTarget: 1000, PerSource: 1000, InCluster: 1000} }
 
 func (w *world) plan(limits Limits, seed uint64) []Copy {
-	ledger := NewLedger(time.Minute)
-	return w.planCopies(ledger, limits, dice(seed))
+	queue := newQueue()
+	return w.planCopies(queue, limits, dice(seed))
 }
 
 func dice(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, seed)) }
 
 // check makes sure of what must hold of every plan.
-func (w *world) check(t *testing.T, plan []Copy, ledger *Ledger, limits Limits) {
+func (w *world) check(t *testing.T, plan []Copy, queue *commands.Queue, limits Limits) {
 	t.Helper()
 	targets, sources := make(map[fsm.NodeNum]int), make(map[fsm.NodeNum]int)
 	bytes := make(map[fsm.NodeNum]int64)
-	all := slices.Concat(ledger.Ongoing(), plan)
+	all := slices.Concat(underWay(queue), plan)
 	for _, c := range all {
 		targets[c.Target]++
 		sources[c.Sources[0]]++
@@ -151,7 +154,27 @@ func (w *world) check(t *testing.T, plan []Copy, ledger *Ledger, limits Limits) 
 	}
 }
 
-func (w *world) planCopies(ledger *Ledger, limits Limits, random *rand.Rand) []Copy {
+func (w *world) planCopies(queue *commands.Queue, limits Limits, random *rand.Rand) []Copy {
 	_, backlog := SurveyBacklog(w.view(), 0, nil, new(Backlog), time.Time{})
-	return backlog.PlanCopies(w.view(), w.placement(ledger), ledger, limits, random)
+	view := w.view()
+	view.Pending = queue.Pending()
+	return backlog.PlanCopies(view, w.placement(queue), limits, random)
 }
+
+func newQueue() *commands.Queue { return commands.New(time.Time{}) }
+
+func underWay(queue *commands.Queue) (copies []Copy) {
+	for c := range commands.WorkOf[*Copy](queue.Pending().Open) {
+		copies = append(copies, *c)
+	}
+	return copies
+}
+
+// abandon has all copies fail for good.
+func (w *world) abandon(queue *commands.Queue, now time.Time) {
+	for _, at := range []time.Time{now.Add(-commands.Pause), now} {
+		commands.Settle(queue, at, w.nodes, func(*Copy, *protocol.OrderResult) (bool, string) { return true, "it cannot be done" })
+	}
+}
+
+func needs(view View, c *Copy) bool { return newFleet(&view).needsCopy(c) }

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 )
 
 // loads is how full DataNodes are, as far as is known, and will be when what is
@@ -13,13 +14,13 @@ type load struct{ used, total int64 }
 
 // newLoads takes the copies under way for done, and the doomed replicas for
 // gone.
-func newLoads(nodes []fsm.Node, copies *Ledger, trims *Trims) loads {
+func newLoads(nodes []fsm.Node, pending *commands.Pending, trims *Trims) loads {
 	l := make(loads, len(nodes))
 	for i := range nodes {
 		n := &nodes[i]
 		l[n.Num] = &load{n.Used, n.Used + n.Free}
 	}
-	for c := range copies.ongoing {
+	for c := range commands.WorkOf[*Copy](pending.Open) {
 		l.add(c.Target, c.Chunk.Size)
 	}
 	trims.each(func(t *Trim) { l.add(t.Victim, -t.Chunk.Size) })

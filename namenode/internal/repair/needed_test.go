@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 )
@@ -134,8 +133,8 @@ func TestMassLossHealsOneWay(t *testing.T) {
 			}
 			ended = !report.MassLoss()
 			lost = int(report.Missing)
-			ledger := NewLedger(time.Minute)
-			for _, c := range w.planCopies(ledger, Limits{PerTarget: 3, PerSource: 3, InCluster: 5}, random) {
+			queue := newQueue()
+			for _, c := range w.planCopies(queue, Limits{PerTarget: 3, PerSource: 3, InCluster: 5}, random) {
 				chunk := w.chunk(c.Chunk.ID)
 				chunk.Replicas = append(slices.Clone(chunk.Replicas), c.Target)
 				slices.Sort(chunk.Replicas)

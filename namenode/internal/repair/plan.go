@@ -6,14 +6,20 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
+const (
+	// maxCountedDisks is with how many disks a DataNode reaches its most copies at a time.
+	maxCountedDisks = 16
+	// maxNodeBatches is how many batches of the smallest chunks fit into a DataNode's queue.
+	maxNodeBatches = 64
+)
+
 // Limits bound how many copies are under way at once, so that repair leaves
-// disks and network to the clients. They count batches: a copy to a DataNode that
-// batches (Ledger.SetBatching) counts with its share of one, by dfs.CostOf, and any
-// other copy as a whole one. They are for DataNodes with one disk, and grow with the
-// disks (Ledger.SetDisks).
+// disks and network to the clients. They count batches, of which a copy takes its
+// share by dfs.CostOf. They are for DataNodes with one disk, and grow with the disks.
 type Limits struct {
 	PerTarget int
 	PerSource int
@@ -23,21 +29,11 @@ type Limits struct {
 	TargetBytes int64
 }
 
-// Copy is a replica to be made.
-type Copy struct {
-	Chunk   fsm.Chunk   // as it was when the copy was planned
-	Kind    Kind        // what is wrong with the chunk; 0 for a move
-	From    fsm.NodeNum // of a move: the node whose replica is to go afterwards
-	Wanted  int         // replicas
-	Target  fsm.NodeNum
-	Sources []fsm.NodeNum // best first
-}
-
 // candidate is a chunk that is to get another replica.
 type candidate struct {
 	*Problem
-	urgency          urgency
-	ongoing, overdue []fsm.NodeNum
+	urgency         urgency
+	ongoing, failed []fsm.NodeNum
 }
 
 // urgency is by kind, and for chunks that lack replicas by how many there will
@@ -60,7 +56,6 @@ type planner struct {
 	copies  map[dfs.ChunkID]targets
 	limits  Limits
 	random  *rand.Rand
-	ledger  *Ledger
 	targets map[fsm.NodeNum]int   // cost of the copies under way to each node
 	bytes   map[fsm.NodeNum]int64 // of those
 	sources map[fsm.NodeNum]int   // cost of the copies under way from each
@@ -68,35 +63,47 @@ type planner struct {
 	limited bool // some node is at its limit
 }
 
-func newPlanner(nodes []placement.Node, ledger *Ledger, limits Limits, random *rand.Rand) *planner {
+func newPlanner(nodes []placement.Node, pending *commands.Pending, limits Limits, random *rand.Rand) *planner {
 	p := &planner{
 		nodes: slices.Clone(nodes), at: make(map[fsm.NodeNum]int, len(nodes)),
-		ledger: ledger, copies: ledger.targets(), limits: limits, random: random,
+		copies: targetsOf(pending), limits: limits, random: random,
 		targets: make(map[fsm.NodeNum]int), bytes: make(map[fsm.NodeNum]int64), sources: make(map[fsm.NodeNum]int),
 	}
 	disks := 0
 	for i := range p.nodes {
 		p.at[fsm.NodeNum(p.nodes[i].Num)] = i
-		disks += ledger.disksOf(fsm.NodeNum(p.nodes[i].Num))
+		disks += p.disksOf(fsm.NodeNum(p.nodes[i].Num))
 	}
 	if disks > len(nodes) {
 		p.limits.InCluster = limits.InCluster * disks / len(nodes)
 	}
-	for c := range ledger.ongoing {
+	for c := range commands.WorkOf[*Copy](pending.Open) {
 		p.account(c)
 	}
 	return p
 }
 
+func (p *planner) disksOf(num fsm.NodeNum) int {
+	if i, known := p.at[num]; known {
+		return min(max(1, p.nodes[i].Disks), maxCountedDisks)
+	}
+	return 1
+}
+
+// scaled returns a limit of batches for a node with all its disks.
+func (p *planner) scaled(limit int, num fsm.NodeNum) int {
+	return max(limit, min(limit*p.disksOf(num), maxNodeBatches))
+}
+
 // account counts a copy that is under way.
 func (p *planner) account(c *Copy) {
-	cost := p.ledger.cost(c.Chunk.Size, c.Target)
+	cost := dfs.CostOf(c.Chunk.Size)
 	p.total += cost
 	p.targets[c.Target] += cost
 	p.bytes[c.Target] += c.Chunk.Size
 	p.sources[c.Sources[0]] += cost
-	mostBytes := p.limits.TargetBytes * int64(p.ledger.disksOf(c.Target))
-	full := p.targets[c.Target]/dfs.BatchCost >= p.ledger.scaled(p.limits.PerTarget, c.Target) || mostBytes > 0 && p.bytes[c.Target] >= mostBytes
+	mostBytes := p.limits.TargetBytes * int64(p.disksOf(c.Target))
+	full := p.targets[c.Target]/dfs.BatchCost >= p.scaled(p.limits.PerTarget, c.Target) || mostBytes > 0 && p.bytes[c.Target] >= mostBytes
 	if i, known := p.at[c.Target]; known && full {
 		p.nodes[i].Writable = false
 	}
@@ -105,7 +112,7 @@ func (p *planner) account(c *Copy) {
 
 // excess returns by how many batches another one would put a source over its limit.
 func (p *planner) excess(source fsm.NodeNum) int {
-	return max(0, p.sources[source]/dfs.BatchCost+1-p.ledger.scaled(p.limits.PerSource, source))
+	return max(0, p.sources[source]/dfs.BatchCost+1-p.scaled(p.limits.PerSource, source))
 }
 
 func (p *planner) reserve(c *Copy) { p.nodes[p.at[c.Target]].InFlight += c.Chunk.Size }
@@ -119,7 +126,7 @@ func (p *planner) full() bool {
 func (p *planner) candidate(problem *Problem, massLoss bool) (candidate, bool) {
 	t := p.copies[problem.Chunk.ID]
 	u, needed := urgencyOf(problem, len(t.ongoing))
-	return candidate{problem, u, t.ongoing, t.overdue}, needed && problem.copyable() && (!massLoss || u.kind == Under && u.count <= 1)
+	return candidate{problem, u, t.ongoing, t.failed}, needed && problem.copyable() && (!massLoss || u.kind == Under && u.count <= 1)
 }
 
 // urgencyOf tells how urgent another copy is besides the ongoing ones, and
@@ -140,8 +147,8 @@ func (p *planner) choose(c candidate) (Copy, bool) {
 		return Copy{}, false
 	}
 	holders := numbers(c.Serving, c.ongoing)
-	target, ok := placement.Another(p.nodes, c.Chunk.Size, holders, numbers(c.Live, c.overdue), p.random)
-	if !ok && len(c.overdue) > 0 { // better once more there than not at all
+	target, ok := placement.Another(p.nodes, c.Chunk.Size, holders, numbers(c.Live, c.failed), p.random)
+	if !ok && len(c.failed) > 0 { // better once more there than not at all
 		target, ok = placement.Another(p.nodes, c.Chunk.Size, holders, numbers(c.Live), p.random)
 	}
 	if ok && c.urgency.kind == Misplaced && sharesRack(p.nodes, target, holders) {

@@ -75,7 +75,7 @@ func TestPlan(t *testing.T) {
 			w := newWorld(test.nodes)
 			test.set(w)
 			plan := w.plan(wide(), seed)
-			w.check(t, plan, NewLedger(time.Minute), wide())
+			w.check(t, plan, newQueue(), wide())
 			var targets nums
 			for i, c := range plan {
 				if i > 0 && c.Kind > plan[i-1].Kind {
@@ -149,7 +149,7 @@ func TestCaps(t *testing.T) {
 			w.file(3, 1, 2, 5) // sources 1 and 2, targets 3 and 4
 		}
 		plan := w.plan(test.limits, 1)
-		w.check(t, plan, NewLedger(time.Minute), test.limits)
+		w.check(t, plan, newQueue(), test.limits)
 		if len(plan) != test.want {
 			t.Errorf("%s: %d copies, want %d", test.name, len(plan), test.want)
 		}
@@ -163,15 +163,15 @@ func TestWhatIsUnderWayCounts(t *testing.T) {
 	for range 50 {
 		w.file(3, 1, 2, 6)
 	}
-	ledger := NewLedger(time.Minute)
+	queue := newQueue()
 	now := time.Unix(0, 0)
 	for seed := range uint64(5) {
-		plan := w.planCopies(ledger, limits, dice(seed))
-		w.check(t, plan, ledger, limits)
-		ledger.Add(plan, now)
+		plan := w.planCopies(queue, limits, dice(seed))
+		w.check(t, plan, queue, limits)
+		queue.Add(now, CopyCommands(plan)...)
 	}
 	ongoing := make(map[dfs.ChunkID]int)
-	for _, c := range ledger.Ongoing() {
+	for _, c := range underWay(queue) {
 		if ongoing[c.Chunk.ID]++; ongoing[c.Chunk.ID] > 1 {
 			t.Fatalf("chunk %s lacks one replica and gets two", c.Chunk.ID)
 		}
@@ -197,14 +197,14 @@ func TestRepairComesToAnEnd(t *testing.T) {
 			w.file(3, holders...)
 		}
 		w.set(fsm.Down, fsm.NodeNum(1+random.IntN(8)), fsm.NodeNum(1+random.IntN(8)))
-		ledger := NewLedger(time.Minute)
+		queue := newQueue()
 		rounds := 0
 		for report := w.survey(); report.Under > report.Missing; report = w.survey() {
 			if rounds++; rounds > 1000 {
 				t.Fatalf("seed %d: %d chunks still lack replicas after %d rounds", seed, report.Under-report.Missing, rounds)
 			}
-			plan := w.planCopies(ledger, limits, random)
-			w.check(t, plan, ledger, limits)
+			plan := w.planCopies(queue, limits, random)
+			w.check(t, plan, queue, limits)
 			if len(plan) == 0 {
 				t.Fatalf("seed %d: nothing is planned for %d chunks", seed, report.Under)
 			}
@@ -240,7 +240,7 @@ func TestOutlook(t *testing.T) {
 		if w.node(1).Rack != "" {
 			w.set(fsm.Up, 5)
 		}
-		if got := OutlookOf(&w.survey().Problems[0], w.placement(NewLedger(time.Minute)), dice(1)); got != test.want {
+		if got := OutlookOf(&w.survey().Problems[0], w.placement(newQueue()), dice(1)); got != test.want {
 			t.Errorf("%s: %d, want %d", test.name, got, test.want)
 		}
 	}
@@ -253,10 +253,9 @@ func TestLimitsGrowWithTheDisks(t *testing.T) {
 		for range 100 {
 			w.file(2, 1)
 		}
-		ledger := NewLedger(time.Minute)
-		ledger.SetDisks(1, test.source)
-		ledger.SetDisks(2, test.target)
-		if plan := w.planCopies(ledger, limits, dice(1)); len(plan) != test.copies {
+		queue := newQueue()
+		w.disks = map[fsm.NodeNum]int{1: test.source, 2: test.target}
+		if plan := w.planCopies(queue, limits, dice(1)); len(plan) != test.copies {
 			t.Errorf("%+v: %d copies", test, len(plan))
 		}
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
@@ -19,7 +21,7 @@ type sim struct {
 	random   *rand.Rand
 	clock    time.Time
 	changed  map[fsm.NodeNum]time.Time
-	ledger   *Ledger
+	queue    *commands.Queue
 	trims    *Trims
 	backlog  Backlog
 	balancer *Balancer
@@ -41,7 +43,7 @@ func newSim(t *testing.T, w *world, seed uint64) *sim {
 	}
 	return &sim{
 		t: t, w: w, random: dice(seed), clock: begin, changed: changed,
-		ledger: NewLedger(time.Minute), trims: NewTrims(15 * time.Second), balancer: NewBalancer(4 * chunkSize),
+		queue: newQueue(), trims: NewTrims(15 * time.Second), balancer: NewBalancer(4 * chunkSize),
 		delay: 5 * time.Second, flapping: make(map[fsm.NodeNum]bool),
 		repairs: Limits{PerTarget: 8, PerSource: 8, InCluster: 64}, moves: Limits{PerTarget: 2, PerSource: 4, InCluster: 8},
 	}
@@ -49,6 +51,7 @@ func newSim(t *testing.T, w *world, seed uint64) *sim {
 
 func (s *sim) view() View {
 	view := s.w.view()
+	view.Pending = s.queue.Pending()
 	view.Doomed = s.trims.Doomed()
 	return view
 }
@@ -56,19 +59,19 @@ func (s *sim) view() View {
 func (s *sim) trimView(report *Report) *TrimView {
 	return &TrimView{
 		View: s.view(), Report: report, Clock: s.clock, Delay: s.delay, Changed: s.changed,
-		Copies: s.ledger, Trims: s.trims, Flapping: func(num fsm.NodeNum) bool { return s.flapping[num] },
+		Trims: s.trims, Flapping: func(num fsm.NodeNum) bool { return s.flapping[num] },
 	}
 }
 
 // settle and plan do what the leader does with these.
 func (s *sim) settle() {
-	s.ledger.Settle(s.clock, NeededIn(s.view()), TargetsIn(s.view()))
+	commands.Settle(s.queue, s.clock, s.w.nodes, CheckCopies(s.view()))
 	s.trims.Settle(s.clock, DoomedIn(s.view()), MissedIn(s.view()))
 }
 
 func (s *sim) survey() *Report {
 	view := s.view()
-	view.Imbalance = s.balancer.Look(view, s.ledger, s.trims)
+	view.Imbalance = s.balancer.Look(view, s.trims)
 	report, backlog := SurveyBacklog(view, 1000, s.random, &s.backlog, s.clock)
 	s.backlog.Replace(backlog)
 	s.trims.Want(report.WantedOf)
@@ -78,16 +81,16 @@ func (s *sim) survey() *Report {
 func (s *sim) plan() *Report {
 	s.settle()
 	report := Refresh(s.survey(), s.view())
-	copies := s.backlog.PlanCopies(s.view(), s.w.placement(s.ledger), s.ledger, s.repairs, s.random)
-	s.w.check(s.t, copies, s.ledger, s.repairs)
-	s.ledger.Add(copies, s.clock)
+	copies := s.backlog.PlanCopies(s.view(), s.w.placement(s.queue), s.repairs, s.random)
+	s.w.check(s.t, copies, s.queue, s.repairs)
+	s.queue.Add(s.clock, CopyCommands(copies)...)
 	trims := s.backlog.PlanTrims(s.trimView(report))
 	s.trims.Add(trims)
-	moves := s.balancer.PlanMoves(s.trimView(report), s.w.placement(s.ledger), s.moves, s.random)
+	moves := s.balancer.PlanMoves(s.trimView(report), s.w.placement(s.queue), s.moves, s.random)
 	if len(moves) > 0 && !s.lossy { // or what is left of repairs may be more than moves may be
-		s.w.check(s.t, moves, s.ledger, s.moves)
+		s.w.check(s.t, moves, s.queue, s.moves)
 	}
-	s.ledger.Add(moves, s.clock)
+	s.queue.Add(s.clock, CopyCommands(moves)...)
 	s.copied, s.moved, s.trimmed = s.copied+len(copies), s.moved+len(moves), s.trimmed+len(trims)
 	return report
 }
@@ -100,9 +103,12 @@ func (s *sim) carryOut() {
 		if node.Liveness == fsm.Down {
 			continue
 		}
-		for _, c := range s.ledger.Take(node.Num, node.Incarnation, s.clock) {
+		build := func(c *commands.Command) (protocol.Order, bool) {
+			return protocol.Order{Kind: c.Kind, Chunk: c.Work.(*Copy).Chunk.ID}, true
+		}
+		for _, order := range s.queue.Take(s.clock, node.Num, node.Incarnation, build) {
 			if !s.lossy || s.random.IntN(2) == 0 {
-				s.w.put(c.Chunk.ID, node.Num)
+				s.w.put(order.Chunk, node.Num)
 			}
 		}
 		for _, trim := range s.trims.Take(node.Num, s.clock, KeepersIn(s.view())) {
@@ -147,7 +153,7 @@ func (s *sim) run(limit int) {
 	for range limit {
 		before := s.copied + s.moved + s.trimmed
 		report := s.step()
-		still := s.copied+s.moved+s.trimmed == before && s.ledger.Empty() && s.trims.Outstanding() == 0
+		still := s.copied+s.moved+s.trimmed == before && len(s.queue.Pending().Open) == 0 && s.trims.Outstanding() == 0
 		if still && report.Under == report.Missing && report.Over+report.Misplaced+report.Draining == 0 {
 			calm++
 		} else {
@@ -170,13 +176,13 @@ func (w *world) put(id dfs.ChunkID, num fsm.NodeNum) {
 	}
 	chunk.Replicas = append(slices.Clone(chunk.Replicas), num)
 	slices.Sort(chunk.Replicas)
-	w.use(num, chunkSize)
+	w.use(num, chunk.Size)
 }
 
 func (w *world) drop(id dfs.ChunkID, num fsm.NodeNum) {
 	chunk := w.chunk(id)
 	chunk.Replicas = slices.DeleteFunc(slices.Clone(chunk.Replicas), func(other fsm.NodeNum) bool { return other == num })
-	w.use(num, -chunkSize)
+	w.use(num, -chunk.Size)
 }
 
 func (w *world) use(num fsm.NodeNum, bytes int64) {
@@ -218,7 +224,7 @@ func (w *world) fillUp(count, replication int, random *rand.Rand, nums ...fsm.No
 }
 
 func (w *world) onlyThese(nums []fsm.NodeNum) []placement.Node {
-	return slices.DeleteFunc(w.placement(NewLedger(time.Minute)), func(n placement.Node) bool {
+	return slices.DeleteFunc(w.placement(newQueue()), func(n placement.Node) bool {
 		return !slices.Contains(nums, fsm.NodeNum(n.Num))
 	})
 }
@@ -335,7 +341,7 @@ func (s *sim) shake(random *rand.Rand) {
 		}
 	case 8: // another leads
 		fresh := newSim(s.t, s.w, random.Uint64())
-		s.ledger, s.trims, s.balancer = fresh.ledger, fresh.trims, fresh.balancer
+		s.queue, s.trims, s.balancer = fresh.queue, fresh.trims, fresh.balancer
 		s.backlog = Backlog{}
 	}
 }

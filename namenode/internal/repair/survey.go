@@ -8,6 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 )
 
@@ -53,6 +54,7 @@ type View struct {
 	Shards func(*fsm.Stripe) []fsm.Chunk
 	Pairs  pairs.View
 
+	Pending   *commands.Pending // needed to plan
 	Doomed    Doomed
 	Imbalance *Imbalance // asks for chunks to move; nil for none
 }

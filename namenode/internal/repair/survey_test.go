@@ -268,9 +268,9 @@ func TestHopelessCrowdNobodyOut(t *testing.T) {
 		if !slices.IsSortedFunc(report.Problems, func(a, b Problem) int { return int(b.Kind) - int(a.Kind) }) {
 			t.Errorf("%s: the worst are not first", test.name)
 		}
-		ledger := NewLedger(time.Minute)
+		queue := newQueue()
 		planned := make(map[dfs.ChunkID]bool)
-		for _, c := range w.planCopies(ledger, wide(), dice(1)) {
+		for _, c := range w.planCopies(queue, wide(), dice(1)) {
 			planned[c.Chunk.ID] = true
 		}
 		if !planned[lacking] || !planned[drained] {

@@ -22,7 +22,6 @@ type TrimView struct {
 	// Changed is when each node was last seen to change its liveness or to start
 	// anew. One that is not in it was not seen yet.
 	Changed map[fsm.NodeNum]time.Time
-	Copies  *Ledger
 	Trims   *Trims
 	// Flapping tells whether the node keeps going down and coming back.
 	Flapping func(fsm.NodeNum) bool
@@ -61,17 +60,17 @@ type trimPlanner struct {
 
 func newTrimPlanner(v *TrimView) *trimPlanner {
 	p := &trimPlanner{
-		TrimView: v, fleet: newFleet(&v.View), loads: newLoads(v.Nodes, v.Copies, v.Trims),
-		copying: v.Copies.targets(), victims: make(map[fsm.NodeNum]int),
+		TrimView: v, fleet: newFleet(&v.View), loads: newLoads(v.Nodes, v.Pending, v.Trims),
+		copying: targetsOf(v.Pending), victims: make(map[fsm.NodeNum]int),
 	}
 	v.Trims.each(p.account)
 	return p
 }
 
-// account counts a trim that is under way. Its keepers take part in it.
+// account counts a trim that is under way.
 func (p *trimPlanner) account(t *Trim) {
 	p.count++
-	p.victims[t.Victim] += p.Copies.cost(t.Chunk.Size, t.Chunk.Replicas...)
+	p.victims[t.Victim] += dfs.CostOf(t.Chunk.Size)
 }
 
 func (p *trimPlanner) full() bool { return p.count >= maxTrimsInCluster }
@@ -114,10 +113,10 @@ func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 	return NoObstacle, nil
 }
 
-// coming is where copies of a chunk may still arrive, overdue ones too.
+// coming is where copies of a chunk may still arrive, failed ones too.
 func (p *trimPlanner) coming(problem *Problem) []fsm.NodeNum {
 	t := p.copying[problem.Chunk.ID]
-	return slices.DeleteFunc(slices.Concat(t.ongoing, t.overdue), func(num fsm.NodeNum) bool {
+	return slices.DeleteFunc(slices.Concat(t.ongoing, t.failed), func(num fsm.NodeNum) bool {
 		return slices.Contains(problem.Chunk.Replicas, num)
 	})
 }

@@ -48,14 +48,14 @@ func TestTrimConditions(t *testing.T) {
 		{"so many are down that it may be a partition", func(s *sim) { s.w.set(fsm.Down, 5, 6, 7) }, 0, Partition},
 		{"two are down", func(s *sim) { s.w.set(fsm.Down, 5, 6) }, 1, NoObstacle},
 		{"a copy is under way", func(s *sim) {
-			s.ledger.Add([]Copy{{Chunk: *s.w.chunk(1), Target: 5, Sources: nums(1, 1)}}, s.clock)
+			s.queue.Add(s.clock, CopyCommands([]Copy{{Chunk: *s.w.chunk(1), Target: 5, Sources: nums(1, 1)}})...)
 		}, 0, Copying},
-		{"a copy has arrived, and the ledger does not know yet", func(s *sim) {
-			s.ledger.Add([]Copy{{Chunk: *s.w.chunk(1), Target: 4, Sources: nums(1, 1)}}, s.clock)
+		{"a copy has arrived, and the queue does not know yet", func(s *sim) {
+			s.queue.Add(s.clock, CopyCommands([]Copy{{Chunk: *s.w.chunk(1), Target: 4, Sources: nums(1, 1)}})...)
 		}, 1, NoObstacle},
-		{"a copy is overdue and may still arrive", func(s *sim) {
-			s.ledger.Add([]Copy{{Chunk: *s.w.chunk(1), Target: 5, Sources: nums(1, 1)}}, s.clock.Add(-70*time.Second))
-			s.ledger.Settle(s.clock, always, nil)
+		{"a copy has failed and may still arrive", func(s *sim) {
+			s.queue.Add(s.clock.Add(-70*time.Second), CopyCommands([]Copy{{Chunk: *s.w.chunk(1), Target: 5, Sources: nums(1, 1)}})...)
+			s.w.abandon(s.queue, s.clock)
 		}, 0, Copying},
 		{"it has just been seen", func(s *sim) { s.backlog = Backlog{} }, 0, NoObstacle},
 		{"it was not seen in between", func(s *sim) { s.backlog.Replace(new(Backlog)) }, 0, NoObstacle},
@@ -104,7 +104,7 @@ func TestVictim(t *testing.T) {
 		{"copies on their way count", func(s *sim) {
 			s.w.use(2, 50*chunkSize)
 			for id := range dfs.ChunkID(60) {
-				s.ledger.Add([]Copy{{Chunk: fsm.Chunk{ID: 100 + id, Size: chunkSize}, Target: 3, Sources: nums(1, 1)}}, s.clock)
+				s.queue.Add(s.clock, CopyCommands([]Copy{{Chunk: fsm.Chunk{ID: 100 + id, Size: chunkSize}, Target: 3, Sources: nums(1, 1)}})...)
 			}
 		}, 3},
 		{"trims on their way count", func(s *sim) {
@@ -230,10 +230,10 @@ func TestDoomedDoesNotCount(t *testing.T) {
 
 func (w *world) planWith(s *sim) []Copy {
 	s.survey()
-	return s.backlog.PlanCopies(s.view(), w.placement(s.ledger), s.ledger, wide(), s.random)
+	return s.backlog.PlanCopies(s.view(), w.placement(s.queue), wide(), s.random)
 }
 
-// TestTrimsAreKept is about the ledger: who is doomed stays so until it is over.
+// TestTrimsAreKept is about the queue: who is doomed stays so until it is over.
 func TestTrimsAreKept(t *testing.T) {
 	tests := []struct {
 		name string

@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
@@ -478,18 +479,21 @@ func (w *world) repairReplicas() {
 	limits := repair.Limits{PerTarget: 99, PerSource: 99, InCluster: 999}
 	v := &repair.TrimView{
 		View: repair.ViewOf(w.state()), Clock: w.now, Changed: make(map[fsm.NodeNum]time.Time),
-		Copies: repair.NewLedger(time.Minute), Trims: repair.NewTrims(0), Flapping: func(fsm.NodeNum) bool { return false },
+		Trims: repair.NewTrims(0), Flapping: func(fsm.NodeNum) bool { return false },
 	}
+	queue := commands.New(w.now)
+	v.Pending = queue.Pending()
 	for _, d := range w.disks {
 		v.Changed[d.num] = time.Time{}
 	}
-	v.Imbalance = w.balancer.Look(v.View, v.Copies, v.Trims)
+	v.Imbalance = w.balancer.Look(v.View, v.Trims)
 	report, backlog := repair.SurveyBacklog(v.View, 100, nil, &w.backlog, w.now)
 	v.Report = report
 	w.backlog.Replace(backlog)
 	targets := w.view().Targets
-	copies := w.backlog.PlanCopies(v.View, targets, v.Copies, limits, w.random)
-	v.Copies.Add(copies, w.now)
+	copies := w.backlog.PlanCopies(v.View, targets, limits, w.random)
+	queue.Add(w.now, repair.CopyCommands(copies)...)
+	v.Pending = queue.Pending()
 	trims := w.backlog.PlanTrims(v)
 	v.Trims.Add(trims)
 	v.Doomed = v.Trims.Doomed()

@@ -9,111 +9,33 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
 )
 
-func always(*Copy) bool { return true }
-
-func TestOrdersAreGivenOnce(t *testing.T) {
-	l := NewLedger(time.Minute)
-	begin := time.Unix(1000, 0)
-	l.Add([]Copy{
-		{Chunk: fsm.Chunk{ID: 1}, Target: 4, Sources: []fsm.NodeNum{1}},
-		{Chunk: fsm.Chunk{ID: 2}, Target: 5, Sources: []fsm.NodeNum{1}},
-		{Chunk: fsm.Chunk{ID: 3}, Target: 4, Sources: []fsm.NodeNum{1}},
-	}, begin)
-	if l.Waiting(6) || !l.Waiting(4) || len(l.Take(6, 1, begin)) != 0 {
-		t.Fatal("wrong node")
-	}
-	if got := l.Take(4, 1, begin); len(got) != 2 || got[0].Chunk.ID != 1 || got[1].Chunk.ID != 3 {
-		t.Fatalf("%+v", got)
-	}
-	if l.Waiting(4) || len(l.Take(4, 1, begin)) != 0 {
-		t.Fatal("given twice")
-	}
-	if got := len(l.Ongoing()); got != 3 {
-		t.Fatalf("%d under way", got)
-	}
-	l.Settle(begin, func(c *Copy) bool { return c.Chunk.ID != 3 }, nil)
-	if got := len(l.Ongoing()); got != 2 {
-		t.Fatalf("%d under way after one was done", got)
-	}
-}
-
-func TestOverdueCopies(t *testing.T) {
-	l := NewLedger(time.Minute)
-	begin := time.Unix(1000, 0)
-	l.Add([]Copy{{Chunk: fsm.Chunk{ID: 1}, Target: 4, Sources: []fsm.NodeNum{1}}}, begin)
-	if got := l.Settle(begin.Add(time.Minute-1), always, nil); len(got) != 0 || len(l.Ongoing()) != 1 {
-		t.Fatalf("too early: %+v", got)
-	}
-	if got := l.Settle(begin.Add(time.Minute), always, nil); len(got) != 1 || len(l.Ongoing()) != 0 || l.Empty() {
-		t.Fatalf("in time: %+v, %d under way", got, len(l.Ongoing()))
-	}
-	if l.Waiting(4) || len(l.Take(4, 1, begin)) != 0 {
-		t.Fatal("an overdue order is given out")
-	}
-	if got := l.Settle(begin.Add(time.Minute+1), always, nil); len(got) != 0 {
-		t.Fatalf("told twice: %+v", got)
-	}
-	if l.Settle(begin.Add(2*time.Minute), always, nil); !l.Empty() {
-		t.Fatal("never forgotten")
-	}
-}
-
-// TestTargetThatWillNot has a target show that it will not make a copy.
-func TestTargetThatWillNot(t *testing.T) {
-	begin := time.Unix(1000, 0)
-	tests := []struct {
-		name    string
-		told    bool
-		set     func(*fsm.Node)
-		after   time.Duration
-		overdue bool
+func TestTargetWithoutRoom(t *testing.T) {
+	for name, test := range map[string]struct {
+		set      func(*fsm.Node)
+		hopeless bool
 	}{
-		{"all is well", true, func(*fsm.Node) {}, 30 * time.Second, false},
-		{"it is full before it was told", false, func(n *fsm.Node) { n.Writable = false }, 0, true},
-		{"it lacks room for the chunk before it was told", false, func(n *fsm.Node) { n.Free = chunkSize - 1 }, 0, true},
-		{"it is full, perhaps of the copy", true, func(n *fsm.Node) { n.Writable = false }, roomPatience - 1, false},
-		{"it stays full", true, func(n *fsm.Node) { n.Writable = false }, roomPatience, true},
-		{"it still lacks room for the chunk", true, func(n *fsm.Node) { n.Free = chunkSize - 1 }, roomPatience, true},
-		{"it has just enough room", true, func(n *fsm.Node) { n.Free = chunkSize }, roomPatience, false},
-		{"it has forgotten the order", true, func(n *fsm.Node) { n.Incarnation++ }, 0, true},
-		{"it was started anew before it was told", false, func(n *fsm.Node) { n.Incarnation++ }, 0, false},
-	}
-	for _, test := range tests {
-		w := newWorld(5).capacity(10, 10, 10, 10, 10).set(fsm.Down, 3)
+		"all is well":                 {func(*fsm.Node) {}, false},
+		"it is full":                  {func(n *fsm.Node) { n.Writable = false }, true},
+		"it lacks room for the chunk": {func(n *fsm.Node) { n.Free = chunkSize - 1 }, true},
+		"it has just enough room":     {func(n *fsm.Node) { n.Free = chunkSize }, false},
+	} {
+		w := newWorld(5).set(fsm.Down, 3)
 		w.file(3, 1, 2, 3)
-		l := NewLedger(time.Minute)
-		l.Add(w.planCopies(l, wide(), dice(1)), begin)
-		first := l.Ongoing()[0].Target
-		if test.told {
-			l.Take(first, 1, begin)
-		}
-		test.set(w.node(first))
-		now := begin.Add(test.after)
-		overdue := l.Settle(now, NeededIn(w.view()), TargetsIn(w.view()))
-		if got := len(overdue) == 1 && overdue[0].Target == first && overdue[0].Reason != ""; got != test.overdue {
-			t.Errorf("%s: overdue are %+v", test.name, overdue)
-			continue
-		}
-		plan := w.planCopies(l, wide(), dice(1))
-		if elsewhere := len(plan) == 1 && plan[0].Target != first; elsewhere != test.overdue {
-			t.Errorf("%s: the next plan is %+v", test.name, plan)
-		}
-		if again := l.Settle(now, NeededIn(w.view()), TargetsIn(w.view())); len(again) != 0 {
-			t.Errorf("%s: told twice: %+v", test.name, again)
-		}
-		if l.Settle(now.Add(2*time.Minute), NeededIn(w.view()), TargetsIn(w.view())); !l.Empty() {
-			t.Errorf("%s: never forgotten", test.name)
+		c := w.plan(wide(), 1)[0]
+		test.set(w.node(c.Target))
+		if needed, obstacle := CheckCopies(w.view())(&c, nil); !needed || (obstacle != "") != test.hopeless {
+			t.Errorf("%s: needed is %t, and the obstacle %q", name, needed, obstacle)
 		}
 	}
 }
 
-// TestOverdueGoesElsewhere has a target that does not do what it is told.
-func TestOverdueGoesElsewhere(t *testing.T) {
+// TestFailedCopyGoesElsewhere has a target that does not do what it is told.
+func TestFailedCopyGoesElsewhere(t *testing.T) {
 	begin := time.Unix(1000, 0)
 	for seed := range uint64(20) {
 		w := newWorld(5).set(fsm.Down, 3)
 		w.file(3, 1, 2, 3)
-		l := NewLedger(time.Minute)
+		l := newQueue()
 		plan := func() Copy {
 			t.Helper()
 			copies := w.planCopies(l, wide(), dice(seed))
@@ -123,11 +45,11 @@ func TestOverdueGoesElsewhere(t *testing.T) {
 			return copies[0]
 		}
 		first := plan()
-		l.Add([]Copy{first}, begin)
+		l.Add(begin, CopyCommands([]Copy{first})...)
 		if again := w.planCopies(l, wide(), dice(seed)); len(again) != 0 {
 			t.Fatalf("ordered twice: %+v", again)
 		}
-		l.Settle(begin.Add(time.Minute), always, nil)
+		w.abandon(l, begin.Add(time.Minute))
 		if second := plan(); second.Target == first.Target {
 			t.Fatalf("again to %d", second.Target)
 		}
@@ -179,12 +101,12 @@ func TestNeededIn(t *testing.T) {
 			m.Apply(c)
 		}
 		c := Copy{Chunk: fsm.Chunk{ID: 1}, Wanted: 3, Target: 3, Sources: []fsm.NodeNum{1}}
-		if got := NeededIn(ViewOf(m.Freeze()))(&c); got != test.want {
+		if got := needs(ViewOf(m.Freeze()), &c); got != test.want {
 			t.Errorf("%s: %v", test.name, got)
 		}
 	}
 	m := stateWith(t, 2, 1, 2)
-	if NeededIn(ViewOf(m.Freeze()))(&Copy{Chunk: fsm.Chunk{ID: 99}, Wanted: 3, Target: 1}) || NeededIn(ViewOf(m.Freeze()))(&Copy{Chunk: fsm.Chunk{ID: 1}, Wanted: 3, Target: 9}) {
+	if needs(ViewOf(m.Freeze()), &Copy{Chunk: fsm.Chunk{ID: 99}, Wanted: 3, Target: 1}) || needs(ViewOf(m.Freeze()), &Copy{Chunk: fsm.Chunk{ID: 1}, Wanted: 3, Target: 9}) {
 		t.Error("a copy of what is not known")
 	}
 }
@@ -211,12 +133,12 @@ func TestNeededMoves(t *testing.T) {
 		test.set(w)
 		// For the move all is one rack, so that nothing is wrong with the chunk.
 		misplaced := Copy{Chunk: *w.chunk(1), Kind: Misplaced, Wanted: 2, Target: 3, Sources: nums(1, 1)}
-		if got := NeededIn(w.view())(&misplaced); got != test.misplacedness {
+		if got := needs(w.view(), &misplaced); got != test.misplacedness {
 			t.Errorf("%s: on another rack is needed: %v", test.name, got)
 		}
 		w.racks("", "", "", "", "")
 		move := Copy{Chunk: *w.chunk(1), From: 1, Wanted: 2, Target: 3, Sources: nums(1, 1)}
-		if got := NeededIn(w.view())(&move); got != test.move {
+		if got := needs(w.view(), &move); got != test.move {
 			t.Errorf("%s: the move is needed: %v", test.name, got)
 		}
 	}
