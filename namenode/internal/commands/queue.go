@@ -127,14 +127,14 @@ func Settle[W any](q *Queue, now time.Time, nodes []fsm.Node, check Check[W]) (f
 	defer q.mu.Unlock()
 	finished := make(progress)
 	q.entries = slices.DeleteFunc(q.entries, func(e *entry) bool {
+		if e.state == closed && e.trims() { // whoever has planned it
+			return q.showsOutcome(byNum[e.Node], e.expires)
+		}
 		work, ours := e.Work.(W)
 		if !ours {
 			return false
 		}
 		node := byNum[e.Node]
-		if e.state == closed && e.trims() {
-			return q.showsOutcome(node, e.expires)
-		}
 		needed, obstacle := check(work, e.result)
 		switch {
 		case !needed:

@@ -41,8 +41,7 @@ type Config struct {
 	SurveyCalm     time.Duration // between them when replicas are only to be removed or moved
 	SurveyAnyway   time.Duration // when nothing seems to be wrong
 
-	Copies      repair.Limits // of batches of copies under way at once for chunks that lack replicas
-	CopyTimeout time.Duration // for a DataNode to come further with its commands about stripes
+	Copies repair.Limits // of batches of copies under way at once for chunks that lack replicas
 
 	TrimDelay time.Duration // for which a replica too many must have been seen before it is removed
 	TrimAgain time.Duration // then a DataNode is told again to remove one; longer than an order may wait
@@ -101,7 +100,6 @@ func (c *Config) SetDefaults() {
 	// A DataNode has orders in hand for as long as its report of the first takes to
 	// be answered: it carries out few at a time.
 	set(&c.Copies, repair.Limits{PerTarget: 16, PerSource: 16, InCluster: 256, TargetBytes: 128 << 20})
-	set(&c.CopyTimeout, 60*time.Second)
 	set(&c.TrimDelay, protocol.OrderLifetime)
 	set(&c.TrimAgain, 15*time.Second)
 	set(&c.Moves, repair.Limits{PerTarget: 2, PerSource: 4, InCluster: 8})

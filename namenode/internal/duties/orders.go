@@ -12,11 +12,15 @@ import (
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/reclaim"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
+	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 )
 
 // maxOrderBytes bounds the JSON of the copies in the response to one heartbeat, and that of the
 // trims. With the deletions they stay below the limit of the route.
 const maxOrderBytes = 3 << 20
+
+// maxStripeOrders bounds the commands about stripes in one response.
+const maxStripeOrders = 64
 
 // orders are the trims that a leader has ordered.
 type orders struct {
@@ -72,7 +76,7 @@ func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uin
 
 func (d *Duties) dueOrders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
 	now, ledger := time.Now(), d.Repair.orders
-	if !d.queue.Waiting(d.running.Now(), target) && !ledger.waiting(target, now) && !d.Stripes.waiting(target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
+	if !d.queue.Waiting(d.running.Now(), target) && !ledger.waiting(target, now) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
 		return nil
 	}
 	view := d.Repair.view()
@@ -82,7 +86,6 @@ func (d *Duties) dueOrders(ctx context.Context, target fsm.NodeNum, incarnation 
 	trims := ledger.trims.TakeUpTo(limit, target, now, repair.KeepersIn(view))
 	ledger.mu.Unlock()
 	at := addresses(view.Nodes)
-	orders = slices.Concat(orders, d.Stripes.take(target))
 	for i := range trims {
 		t := &trims[i]
 		order := orderFor(protocol.OrderTrim, &t.Chunk)
@@ -97,7 +100,7 @@ func (d *Duties) builder() func(*commands.Command) (protocol.Order, bool) {
 	state := d.Freeze()
 	nodes := state.Nodes()
 	at := addresses(nodes)
-	copies := maxOrderBytes / largestOrder(nodes)
+	copies, stripes := maxOrderBytes/largestOrder(nodes), maxStripeOrders
 	return func(c *commands.Command) (protocol.Order, bool) {
 		switch work := c.Work.(type) {
 		case *repair.Copy:
@@ -106,6 +109,12 @@ func (d *Duties) builder() func(*commands.Command) (protocol.Order, bool) {
 			order.Urgent = work.Kind == repair.Under && len(work.Sources) == 1 // the sources are all live replicas
 			copies--
 			return order, copies >= 0
+		case *striping.Task:
+			if stripes == 0 || len(c.Trims) > 0 && d.Stripes.outdated.Load() {
+				break
+			}
+			stripes--
+			return work.Build(state)
 		case *reclaim.Order:
 			order, ok := work.Build(state)
 			d.reclaim.deleting(len(order.Chunks))

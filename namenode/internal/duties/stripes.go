@@ -9,7 +9,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
@@ -46,9 +45,7 @@ type Stripes struct {
 }
 
 func newStripes(g *group, config Config, r *Repair, disks *Disks) *Stripes {
-	limits := striping.Config{Timeout: config.CopyTimeout, TrimVoid: config.TrimAgain, BalanceSlack: config.BalanceSlack}
-	now := time.Now()
-	return &Stripes{group: g, config: config, repair: r, disks: disks, began: now, planner: striping.NewPlanner(limits, newDice(), g.running.Now())}
+	return &Stripes{group: g, config: config, repair: r, disks: disks, began: time.Now(), planner: striping.NewPlanner(g.queue, config.BalanceSlack, newDice())}
 }
 
 // Changed suspends trimming until all files have been looked at again.
@@ -147,9 +144,7 @@ func (d *Stripes) step() {
 	all.Wait()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, failure := range d.planner.Failures() {
-		d.logger.Warn("work on a stripe failed and will be tried again", "reason", failure)
-	}
+	logFailures(d.group, d.planner.Failures())
 	d.busy.Store(d.planner.Busy())
 	d.toSplit.Store(d.planner.ToSplit())
 	if d.planner.OutOfMoves() {
@@ -197,34 +192,6 @@ func (d *Stripes) view(state *fsm.State, now time.Time) *striping.View {
 		return seen && now.Sub(changed) >= d.settings().TrimDelay
 	}
 	return view
-}
-
-// Note takes in what a DataNode says has come of its orders.
-func (d *Stripes) Note(num fsm.NodeNum, results []protocol.OrderResult) {
-	if len(results) > 0 {
-		d.mu.Lock()
-		defer d.mu.Unlock()
-		d.planner.Note(num, results)
-	}
-}
-
-func (d *Stripes) waiting(target fsm.NodeNum) bool {
-	if !d.busy.Load() {
-		return false
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.planner.Waiting(target)
-}
-
-// take returns what a DataNode is to do. The caller has made sure that this NameNode leads.
-func (d *Stripes) take(target fsm.NodeNum) []protocol.Order {
-	if !d.busy.Load() {
-		return nil
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.planner.Take(d.Freeze(), target, !d.outdated.Load(), d.running.Now())
 }
 
 // Account looks at all files of a state, and tells how those at and below a path are stored.

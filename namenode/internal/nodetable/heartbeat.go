@@ -83,7 +83,6 @@ func (t *Table) heartbeat(c *calls.Call) (calls.Reply, error) {
 	}
 	l.NoteResults(num, &request, request.Generation == answer.Generation && request.Term == l.Term)
 	l.Repair.Refill()
-	l.Stripes.Note(num, request.Stripes)
 	answer.WantInventory = need && request.Incarnation > 0
 	t.State.Read(func(s *fsm.State) {
 		for _, node := range s.Nodes() {

@@ -140,14 +140,14 @@ func (s *step) tryMove(from *node, m move) bool {
 		return true
 	}
 	among := func(nodes []*node) *node {
-		return s.moveTarget(nodes, from, shards, m.shard, stripe.Parity, s.config.BalanceSlack)
+		return s.moveTarget(nodes, from, shards, m.shard, stripe.Parity, s.slack)
 	}
 	to := among(slices.DeleteFunc(s.byFill(), func(n *node) bool { return s.busy(n.Num, protocol.OrderReconstruct) }))
 	if to == nil {
 		return among(s.byFill()) == nil
 	}
-	w := &work{leaves: from.Num, leaving: shards[m.shard].Size}
-	t := &task{kind: protocol.OrderReconstruct, node: to.Num, shard: m.shard}
+	w := &work{stripe: m.stripe, leaves: from.Num, leaving: shards[m.shard].Size}
+	t := &Task{kind: protocol.OrderReconstruct, node: to.Num, shard: m.shard}
 	if held := heldOn(to, shards); len(held) > 0 {
 		t.partner = held[0]
 	}

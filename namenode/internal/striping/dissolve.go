@@ -50,10 +50,8 @@ func (s *step) dissolve() {
 		s.propose(&fsm.DissolveStripe{Stripe: c.stripe})
 		s.dissolved += extra
 		s.dissolving++
-		if w := s.active[c.stripe]; w != nil {
-			w.withdrawTrims()
-		} else {
-			s.active[c.stripe] = new(work)
+		if s.active[c.stripe] == nil {
+			s.active[c.stripe] = &work{stripe: c.stripe}
 		}
 		s.setAside(stripe)
 	}
@@ -164,25 +162,25 @@ func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesO
 	}
 	targets := s.placeAvoiding(w.failed, shards, counts)
 	w.reserve = len(inUse(shards)) == 1
-	var tasks []*task
+	var tasks []*Task
 	for i, count := range counts {
 		sure := s.those(serving[i], func(n *node) bool { return n.up() && n.Inventoried && s.State.Reported(n.Num, shards[i].ID) })
 		complete = complete && len(sure) >= count
 		switch {
 		case len(serving[i]) < count && obtainable(live, i, stripe):
 			for _, num := range targets[i] {
-				tasks = append(tasks, &task{kind: protocol.OrderReconstruct, node: num, shard: i})
+				tasks = append(tasks, &Task{kind: protocol.OrderReconstruct, node: num, shard: i})
 				if len(live[i]) == 0 {
 					break // it is decoded once, and copied then
 				}
 			}
 		case stuck && count > 0 && len(sure) >= count && !s.Partition:
 			for _, num := range s.those(live[i], func(n *node) bool { return !n.serving() && n.steady }) {
-				tasks = append(tasks, &task{kind: protocol.OrderTrim, node: num, shard: i, victims: []int{i}, keepers: sure, keep: count})
+				tasks = append(tasks, &Task{kind: protocol.OrderTrim, node: num, shard: i, victims: []int{i}, keepers: sure, keep: count})
 			}
 		}
 	}
-	if complete && !s.mayBeTrimming(stripe.ID) {
+	if complete && !s.mayBeTrimming(stripe) {
 		s.propose(&fsm.DropStripe{Stripe: stripe.ID, Wanted: wanted})
 		return false
 	}

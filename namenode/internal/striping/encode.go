@@ -147,7 +147,7 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 		w.proved = nil // while a DataNode is stopped, its chunk files may be moved to other disks
 	}
 	// No trim checks the pairs of a replacement again, so their audit is the last step before the seal.
-	awaitsTrims := stripe.Replaces != 0 && s.mayBeTrimming(stripe.Replaces) // by other keepers than these
+	awaitsTrims := s.mayBeTrimming(stripe) || s.mayBeTrimming(s.stripe(stripe.Replaces)) // those count on other keepers
 	switch {
 	case w.keepers == nil, w.failure != "", len(s.those(w.keepers, (*node).up)) < len(shards), w.encoder != 0 && lacking != nil:
 		s.propose(&fsm.DropStripe{Stripe: stripe.ID})
@@ -163,15 +163,15 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 	case w.encoder != 0:
 		w.starts = s.startsOf(pairKeepers(w.keepers))
 		if others := s.auditors(w, data); len(others) > 0 {
-			s.assign(w, shards, &task{kind: protocol.OrderAudit, node: s.idlest(others, protocol.OrderAudit), shard: data, keepers: w.keepers})
+			s.assign(w, shards, &Task{kind: protocol.OrderAudit, node: s.idlest(others, protocol.OrderAudit), shard: data, keepers: w.keepers})
 		}
 	case len(lacking) > 0 && lacking[0] < data:
 		s.assign(w, shards, reconstructions(w.keepers, shards, slices.DeleteFunc(lacking, func(shard int) bool { return shard >= data }))...)
 	case w.reserve:
-		var tasks []*task
+		var tasks []*Task
 		for i, keeper := range w.keepers[data:] {
 			if !slices.Contains(w.keepers[data:data+i], keeper) { // one order stores both shards of a pair
-				tasks = append(tasks, &task{kind: protocol.OrderEncode, node: keeper, shard: data, keepers: w.keepers})
+				tasks = append(tasks, &Task{kind: protocol.OrderEncode, node: keeper, shard: data, keepers: w.keepers})
 			}
 		}
 		if s.assign(w, shards, tasks...) {
@@ -179,7 +179,7 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 		}
 	default:
 		encoder := s.idlest(w.keepers, protocol.OrderEncode)
-		if s.assign(w, shards, &task{kind: protocol.OrderEncode, node: encoder, shard: data, keepers: w.keepers}) {
+		if s.assign(w, shards, &Task{kind: protocol.OrderEncode, node: encoder, shard: data, keepers: w.keepers}) {
 			w.encoder = encoder
 		}
 	}
@@ -205,9 +205,9 @@ func (s *step) idlest(nums []fsm.NodeNum, kind string) fsm.NodeNum {
 }
 
 // reconstructions are the tasks that bring some shards to their keepers.
-func reconstructions(keepers []fsm.NodeNum, shards []fsm.Chunk, some []int) (tasks []*task) {
+func reconstructions(keepers []fsm.NodeNum, shards []fsm.Chunk, some []int) (tasks []*Task) {
 	for _, shard := range some {
-		t := &task{kind: protocol.OrderReconstruct, node: keepers[shard], shard: shard}
+		t := &Task{kind: protocol.OrderReconstruct, node: keepers[shard], shard: shard}
 		if partner := partnerOf(keepers, shard); partner >= 0 {
 			t.partner = shards[partner].ID
 		}

@@ -81,7 +81,7 @@ func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, keepers []f
 	if s.Outdated || s.Partition || s.lacking(keepers, shards) != nil || !s.canConfirmPairs(keepers) {
 		return false
 	}
-	var tasks []*task
+	var tasks []*Task
 	for i, holders := range s.holders(shards, (*node).live) {
 		if i < len(stripe.Data) && s.findings.wantedOf(stripe, shards[i].ID) > stripe.Code().Replication() {
 			return false
@@ -93,9 +93,9 @@ func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, keepers []f
 			if num == keepers[i] {
 				continue
 			}
-			at := slices.IndexFunc(tasks, func(t *task) bool { return t.node == num })
+			at := slices.IndexFunc(tasks, func(t *Task) bool { return t.node == num })
 			if at < 0 {
-				at, tasks = len(tasks), append(tasks, &task{kind: protocol.OrderTrimShards, node: num, shard: len(stripe.Data), keepers: keepers})
+				at, tasks = len(tasks), append(tasks, &Task{kind: protocol.OrderTrimShards, node: num, shard: len(stripe.Data), keepers: keepers})
 			}
 			tasks[at].victims = append(tasks[at].victims, i)
 		}

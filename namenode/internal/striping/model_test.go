@@ -13,6 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
@@ -113,7 +114,7 @@ func (w *world) finish() {
 		w.must(&fsm.SetService{Node: d.num, Service: fsm.InService})
 	}
 	w.report()
-	w.now = w.now.Add(testConfig.Timeout)
+	w.now = w.now.Add(commands.Timeout)
 	w.settle()
 	for id, c := range w.margins() {
 		if c.margin >= 0 && c.margin < c.promised {

@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 )
 
 const (
@@ -17,43 +18,33 @@ const (
 	maxDissolving = 64   // of those: whose chunks are getting their replicas back
 	maxVisits     = 4096 // stripes and groups that one step takes up, also in vain
 
-	maxFailures  = 3               // that are kept for the log
-	failureRest  = 2 * time.Second // after an order has failed
-	troubleAfter = time.Minute     // of failures without a success, encoding is said to keep failing
+	troubleAfter = time.Minute // of failures without a success, encoding is said to keep failing
 )
-
-// Config is how long a planner waits for others.
-type Config struct {
-	Timeout      time.Duration // for a DataNode to come further with its orders
-	TrimVoid     time.Duration // after which no DataNode can be carrying out an order to trim any more
-	BalanceSlack int64         // bytes by which DataNodes may differ
-}
 
 // Planner is the work on stripes of one leader. Not safe for concurrent use.
 type Planner struct {
-	config Config
+	queue  *commands.Queue
+	slack  int64
 	random *rand.Rand
-	began  time.Time
 
 	findings   *Findings // what is left of the last scan's
+	changed    bool      // see Replace
 	busyAtScan bool      // work was under way then, which may have made room since
 	dissolved  int64     // bytes of the replicas of the stripes that were dissolved since the last scan, or were dissolving then
 	active     map[dfs.ChunkID]*work
-	trimmed    map[dfs.ChunkID]time.Time // when a trim in a stripe was last handed out
-	progress   map[fsm.NodeNum]time.Time // when a node last finished an order
 
 	incoming map[fsm.NodeNum]int64 // as of the last step
 
 	failure      string // of the last attempt to encode, unless a stripe was sealed since
 	failingSince time.Time
-	failures     []string
+	failures     []commands.Failure[*Task]
 }
 
 // work is a stripe that is worked on. Its next step is planned when all tasks of the last have
 // ended, so no two choose a DataNode without knowing of each other.
 type work struct {
-	tasks   []*task
-	rest    time.Time   // nothing is planned before
+	stripe  dfs.ChunkID
+	tasks   []*Task     // that are open, as of this step
 	failure string      // of one of the last tasks
 	failed  fsm.NodeNum // whose task has failed last
 	reserve bool        // its orders may use the reserves of full disks
@@ -76,36 +67,22 @@ type work struct {
 	starts   uint64         // see site.startsOf; when the audit was ordered
 }
 
-// NewPlanner returns the planner of a leadership that begins now.
-func NewPlanner(config Config, random *rand.Rand, now time.Time) *Planner {
-	return &Planner{
-		config: config, random: random, began: now, findings: new(Findings), active: make(map[dfs.ChunkID]*work),
-		trimmed: make(map[dfs.ChunkID]time.Time), progress: make(map[fsm.NodeNum]time.Time),
-	}
+// NewPlanner returns the planner of a leadership. It leaves DataNodes alone that differ by no more than slack bytes.
+func NewPlanner(queue *commands.Queue, slack int64, random *rand.Rand) *Planner {
+	return &Planner{queue: queue, slack: slack, random: random, findings: new(Findings), active: make(map[dfs.ChunkID]*work)}
 }
 
 // Replace takes in a scan. It must be of a state that has all that was proposed before. When a
-// replication has changed since the last, the trims that were not handed out are planned anew.
+// replication has changed since the last, the next Step plans the trims anew.
 func (p *Planner) Replace(f *Findings, changed bool) {
 	p.findings = f
 	p.busyAtScan = len(p.active) > 0
 	p.dissolved = f.dissolving
-	for _, w := range p.active {
-		if changed {
-			w.withdrawTrims()
-		}
-	}
+	p.changed = p.changed || changed
 }
 
-func (w *work) withdrawTrims() {
-	w.tasks = slices.DeleteFunc(w.tasks, func(t *task) bool { return t.trims() && t.delivered.IsZero() })
-}
-
-// Failures returns why orders have failed since it was last called; a few at most.
-func (p *Planner) Failures() (failures []string) {
-	failures, p.failures = p.failures, nil
-	return failures
-}
+// Failures returns those that the last Step has found.
+func (p *Planner) Failures() []commands.Failure[*Task] { return p.failures }
 
 // Busy tells whether Step has anything to look at.
 func (p *Planner) Busy() bool {
@@ -131,9 +108,9 @@ type Proposal struct {
 func (p *Planner) Applied(proposal Proposal, result fsm.Result) {
 	switch command := proposal.Command.(type) {
 	case *fsm.BeginStripe:
-		p.active[result.First] = &work{keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, parity: proposal.layout.parity()}
+		p.active[result.First] = &work{stripe: result.First, keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, parity: proposal.layout.parity()}
 	case *fsm.ReplaceStripe:
-		p.active[result.First] = &work{keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, replaces: command.Stripe}
+		p.active[result.First] = &work{stripe: result.First, keepers: proposal.layout.keepers, reserve: proposal.layout.reserve, replaces: command.Stripe}
 	case *fsm.SealStripe:
 		p.failure = ""
 	}
@@ -144,6 +121,8 @@ type step struct {
 	*Planner
 	*site
 	now       time.Time
+	pending   *commands.Pending
+	assigned  []commands.Command
 	proposals []Proposal
 	replacing []dfs.ChunkID // stripes whose replacement is among the proposals
 	loads     map[fsm.NodeNum]*load
@@ -157,10 +136,10 @@ type step struct {
 // must not be stale.
 func (p *Planner) Step(v *View, now time.Time) []Proposal {
 	s := &step{Planner: p, site: newSite(v), now: now, loads: make(map[fsm.NodeNum]*load)}
-	maps.DeleteFunc(p.trimmed, func(_ dfs.ChunkID, at time.Time) bool { return now.Sub(at) >= p.config.TrimVoid })
+	s.settle()
 	ids := slices.Sorted(maps.Keys(p.active))
 	for _, id := range ids {
-		s.settle(id, p.active[id])
+		s.chargeWork(p.active[id])
 	}
 	for _, id := range ids {
 		s.advance(id)
@@ -168,7 +147,7 @@ func (p *Planner) Step(v *View, now time.Time) []Proposal {
 	f := p.findings
 	for ; len(f.amiss) > 0 && len(p.active) < maxActive && s.visit(); f.amiss = f.amiss[1:] {
 		if id := f.amiss[0]; p.active[id] == nil {
-			p.active[id] = new(work)
+			p.active[id] = &work{stripe: id}
 			s.advance(id)
 		}
 	}
@@ -176,6 +155,7 @@ func (p *Planner) Step(v *View, now time.Time) []Proposal {
 	s.encode()
 	s.dissolve()
 	s.balance()
+	p.queue.Add(now, s.assigned...)
 	p.incoming = make(map[fsm.NodeNum]int64)
 	for _, target := range v.Targets {
 		if n := s.nodes[fsm.NodeNum(target.Num)]; n != nil {
@@ -207,11 +187,20 @@ func (s *step) propose(command fsm.Command) {
 	s.proposals = append(s.proposals, Proposal{Command: command})
 }
 
-// mayBeTrimming tells whether a DataNode may still carry out a trim in a stripe, also one that an
-// earlier leader has ordered.
-func (s *step) mayBeTrimming(stripe dfs.ChunkID) bool {
-	_, ordered := s.trimmed[stripe]
-	return ordered || s.now.Sub(s.began) < s.config.TrimVoid
+// mayBeTrimming tells whether a replica in a stripe, which may be nil, may have a pending trim.
+func (s *step) mayBeTrimming(stripe *fsm.Stripe) bool {
+	trimmed := func(id dfs.ChunkID) bool { return len(s.pending.Trimmed(id)) > 0 }
+	return s.pending.Inherited || stripe != nil && slices.ContainsFunc(stripe.Shards(), trimmed)
+}
+
+// lastingShards returns the shards of a stripe without the replicas that have a pending trim.
+func (s *step) lastingShards(stripe *fsm.Stripe) []fsm.Chunk {
+	shards := s.State.ShardsOf(stripe)
+	for i := range shards {
+		trimmed := s.pending.Trimmed(shards[i].ID)
+		shards[i].Replicas = s.those(shards[i].Replicas, func(n *node) bool { return !slices.Contains(trimmed, n.Num) })
+	}
+	return shards
 }
 
 // stripe returns nil for one that is gone.
@@ -226,14 +215,14 @@ func (s *step) stripe(id dfs.ChunkID) *fsm.Stripe {
 func (s *step) advance(id dfs.ChunkID) {
 	w, stripe := s.active[id], s.stripe(id)
 	goesOn := stripe != nil && !s.beingReplaced(stripe)
-	if goesOn && len(w.tasks) == 0 && !s.now.Before(w.rest) {
-		switch shards := s.State.ShardsOf(stripe); stripe.Phase {
+	if goesOn && len(w.tasks) == 0 {
+		switch stripe.Phase {
 		case fsm.Encoding:
-			goesOn = s.convert(w, stripe, shards)
+			goesOn = s.convert(w, stripe, s.State.ShardsOf(stripe))
 		case fsm.Sealed:
-			goesOn = s.mend(w, stripe, shards)
+			goesOn = s.mend(w, stripe, s.lastingShards(stripe))
 		case fsm.Dissolving:
-			goesOn = s.replicate(w, stripe, shards)
+			goesOn = s.replicate(w, stripe, s.lastingShards(stripe))
 		}
 		w.failure = ""
 	}
@@ -245,6 +234,6 @@ func (s *step) advance(id dfs.ChunkID) {
 	case stripe.Phase == fsm.Dissolving:
 		s.dissolving++
 	default:
-		s.mending = s.mending || slices.ContainsFunc(w.tasks, func(t *task) bool { return t.kind == protocol.OrderReconstruct })
+		s.mending = s.mending || slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.OrderReconstruct })
 	}
 }

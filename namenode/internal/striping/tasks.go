@@ -1,26 +1,23 @@
 package striping
 
 import (
-	"cmp"
-	"maps"
 	"slices"
-	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
 const (
 	maxTasks     = 64        // of a kind, that one DataNode has at a time
 	maxTaskBytes = 128 << 20 // of the shards of those; orders to trim are void if they wait long
-	maxOrders    = 64        // in one heartbeat's response
-	maxPatience  = 10        // times Config.Timeout that an order may wait behind others
 )
 
-// task is an order to a DataNode, until it is done or given up.
-type task struct {
+// Task is the work of a command about a stripe. It does not change once it is assigned.
+type Task struct {
+	work    *work // that waits for it
 	kind    string
 	node    fsm.NodeNum
 	shard   int           // that is reconstructed; the first parity for the others
@@ -31,18 +28,10 @@ type task struct {
 	partner dfs.ChunkID   // of the shard that is reconstructed; 0 for none
 
 	incarnation uint64 // of the node
-	planned     time.Time
-	delivered   time.Time   // zero before
-	chunk       dfs.ChunkID // of its order, once that is delivered
-	result      *protocol.OrderResult
+	reserve     bool   // see protocol.Order.Reserve
 }
 
-func (t *task) trims() bool { return len(t.victims) > 0 }
-
-// lacksApart tells whether an audit has ended without confirming the pairs on two disks.
-func (t *task) lacksApart() bool {
-	return t.kind == protocol.OrderAudit && t.result != nil && !t.result.Apart && len(pairKeepers(t.keepers)) > 0
-}
+func (t *Task) trims() bool { return len(t.victims) > 0 }
 
 // load is the tasks of a DataNode, by their kind.
 type load struct{ count, bytes map[string]int64 }
@@ -61,7 +50,7 @@ func (s *step) busy(num fsm.NodeNum, kind string) bool {
 }
 
 // charge counts a task, and what it will do to its node.
-func (s *step) charge(t *task, shards []fsm.Chunk) {
+func (s *step) charge(t *Task, shards []fsm.Chunk) {
 	l := s.loadOf(t.node)
 	l.count[t.kind]++
 	l.bytes[t.kind] += shards[t.shard].Size
@@ -76,88 +65,114 @@ func (s *step) charge(t *task, shards []fsm.Chunk) {
 }
 
 // assign gives tasks to a stripe: all of them, or none while one of their nodes is busy.
-func (s *step) assign(w *work, shards []fsm.Chunk, tasks ...*task) bool {
-	if slices.ContainsFunc(tasks, func(t *task) bool { return s.busy(t.node, t.kind) }) {
+func (s *step) assign(w *work, shards []fsm.Chunk, tasks ...*Task) bool {
+	if slices.ContainsFunc(tasks, func(t *Task) bool { return s.busy(t.node, t.kind) }) {
 		return false
 	}
 	for _, t := range tasks {
-		t.incarnation, t.planned = s.nodes[t.node].Incarnation, s.now
+		t.work, t.incarnation, t.reserve = w, s.nodes[t.node].Incarnation, w.reserve
 		s.charge(t, shards)
+		command := commands.Command{Node: t.node, Kind: t.kind, Work: t}
+		for _, shard := range t.victims {
+			command.Trims = append(command.Trims, shards[shard].ID)
+		}
+		s.assigned = append(s.assigned, command)
 	}
 	w.tasks = tasks
 	return true
 }
 
-// settle ends the tasks of a stripe that are done or hopeless, and counts the others.
-func (s *step) settle(id dfs.ChunkID, w *work) {
-	stripe := s.stripe(id)
+// settle ends the tasks that are done or have failed, and gives each stripe those that are left.
+func (s *step) settle() {
+	nodes := s.State.Nodes()
+	s.failures = commands.Settle(s.queue, s.now, nodes, s.check)
+	for _, failure := range s.failures {
+		w := failure.Work.work
+		w.failure, w.failed = failure.Reason, failure.Node
+		if n := s.nodes[failure.Node]; n != nil {
+			w.failure = string(n.ID) + ": " + failure.Reason
+		}
+	}
+	if len(s.failures) > 0 { // that may have made other tasks needless
+		commands.Settle(s.queue, s.now, nodes, s.check)
+	}
+	s.changed = false
+	s.pending = s.queue.Pending()
+	for _, w := range s.active {
+		w.tasks = nil
+	}
+	for t := range commands.WorkOf[*Task](s.pending.Open) {
+		t.work.tasks = append(t.work.tasks, t)
+	}
+}
+
+// check is the commands.Check of tasks.
+func (s *step) check(t *Task, result *protocol.OrderResult) (needed bool, obstacle string) {
+	w, stripe := t.work, s.stripe(t.work.stripe)
+	switch {
+	case s.active[w.stripe] != w, !t.suits(stripe):
+		return false, ""
+	case w.failure != "" && stripe.Phase == fsm.Encoding: // the stripe is dropped
+		return false, ""
+	case t.trims() && (s.Outdated || s.changed || s.Partition):
+		return false, ""
+	}
+	shards := s.State.ShardsOf(stripe)
+	switch t.kind {
+	case protocol.OrderReconstruct:
+		needed = !s.State.Reported(t.node, shards[t.shard].ID)
+	case protocol.OrderEncode:
+		needed = s.lacking(w.keepers, shards) != nil
+	case protocol.OrderAudit:
+		obstacle = t.prove(result, len(shards)-t.shard)
+		needed = w.proved == nil
+	default:
+		needed = slices.ContainsFunc(t.victims, func(shard int) bool { return slices.Contains(shards[shard].Replicas, t.node) })
+	}
+	if n := s.nodes[t.node]; n == nil || !n.up() || n.Incarnation != t.incarnation {
+		obstacle = "the DataNode has stopped or restarted"
+	}
+	return needed, obstacle
+}
+
+// suits tells whether the task makes sense for its stripe, which is nil if it is gone.
+func (t *Task) suits(stripe *fsm.Stripe) bool {
+	return stripe != nil && !(t.kind == protocol.OrderTrimShards && stripe.Phase != fsm.Sealed)
+}
+
+// prove takes in the result of an audit, if there is one, or tells what it lacks.
+func (t *Task) prove(result *protocol.OrderResult, parity int) (lack string) {
+	switch {
+	case result == nil:
+	case len(result.Parity) != parity:
+		return "the audit has not proved all parity"
+	case !result.Apart && len(pairKeepers(t.keepers)) > 0:
+		return "the audit has not confirmed that the shards of each pair are on different disks"
+	default:
+		t.work.proved = result.Parity
+	}
+	return ""
+}
+
+// chargeWork counts the tasks of a stripe, and the room that it will take or free.
+func (s *step) chargeWork(w *work) {
+	stripe := s.stripe(w.stripe)
 	if stripe == nil {
 		return
 	}
 	shards := s.State.ShardsOf(stripe)
-	if s.Outdated || s.Partition {
-		w.withdrawTrims()
-	}
-	w.tasks = slices.DeleteFunc(w.tasks, func(t *task) bool {
-		if s.done(t, w, shards) {
-			s.progress[t.node] = s.now
-			return true
-		}
-		if failure := s.hopeless(t); failure != "" {
-			w.failure, w.rest = failure, s.now.Add(failureRest)
-			w.failed = t.node
-			if len(s.failures) < maxFailures {
-				s.failures = append(s.failures, failure)
-			}
-			return true
-		}
+	for _, t := range w.tasks {
 		s.charge(t, shards)
-		return false
-	})
-	if w.failure != "" && stripe.Phase == fsm.Encoding {
-		w.tasks = nil // the stripe is dropped, whatever comes of the others
 	}
-	if slices.ContainsFunc(w.tasks, func(t *task) bool { return !t.trims() }) {
+	if slices.ContainsFunc(w.tasks, func(t *Task) bool { return !t.trims() }) {
 		s.add(w.leaves, -w.leaving) // until its trim is charged
 	}
 	for i, keeper := range w.keepers {
-		charged := slices.ContainsFunc(w.tasks, func(t *task) bool { return t.kind == protocol.OrderReconstruct && t.shard == i })
+		charged := slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.OrderReconstruct && t.shard == i })
 		if !charged && !slices.Contains(shards[i].Replicas, keeper) {
 			s.add(keeper, shards[i].Size)
 		}
 	}
-}
-
-func (s *step) done(t *task, w *work, shards []fsm.Chunk) bool {
-	switch t.kind {
-	case protocol.OrderReconstruct:
-		return s.State.Reported(t.node, shards[t.shard].ID)
-	case protocol.OrderEncode:
-		return s.lacking(w.keepers, shards) == nil
-	case protocol.OrderAudit:
-		if t.result != nil && t.result.Error == "" && len(t.result.Parity) == len(shards)-t.shard && !t.lacksApart() {
-			w.proved = t.result.Parity
-		}
-		return w.proved != nil
-	}
-	return !slices.ContainsFunc(t.victims, func(shard int) bool { return slices.Contains(shards[shard].Replicas, t.node) })
-}
-
-// hopeless tells why a task that is not done is not waited for any more, "" if it is.
-func (s *step) hopeless(t *task) string {
-	n, since := s.nodes[t.node], cmp.Or(t.delivered, t.planned)
-	switch waited := s.now.Sub(since); {
-	case n == nil || !n.up() || n.Incarnation != t.incarnation:
-		return "a DataNode has stopped or restarted"
-	case t.result != nil && t.result.Error != "":
-		return string(n.ID) + ": " + t.result.Error
-	case t.lacksApart():
-		return string(n.ID) + " has not confirmed that the shards of each pair are on different disks"
-	case t.trims() && waited >= s.config.TrimVoid, waited >= maxPatience*s.config.Timeout,
-		waited >= s.config.Timeout && s.now.Sub(s.progress[t.node]) >= s.config.Timeout:
-		return string(n.ID) + " took too long to " + t.kind
-	}
-	return ""
 }
 
 // lacking returns the shards that their keepers have not reported.
@@ -170,44 +185,19 @@ func (s *site) lacking(keepers []fsm.NodeNum, shards []fsm.Chunk) (indexes []int
 	return indexes
 }
 
-// Waiting tells whether there is an order that a DataNode has not been given.
-func (p *Planner) Waiting(num fsm.NodeNum) bool {
-	for _, w := range p.active {
-		if slices.ContainsFunc(w.tasks, func(t *task) bool { return t.node == num && t.delivered.IsZero() }) {
-			return true
-		}
+// Build returns the command for the task's DataNode. The state must not be stale.
+func (t *Task) Build(state *fsm.State) (protocol.Order, bool) {
+	stripe := state.StripeOf(t.work.stripe)
+	if !t.suits(stripe) {
+		return protocol.Order{}, false
 	}
-	return false
+	return t.order(state, stripe), true
 }
 
-// Take returns the orders that a DataNode has not been given; none is given twice. The state must not
-// be stale. Unless mayTrim, those that take replicas away wait.
-func (p *Planner) Take(state *fsm.State, num fsm.NodeNum, mayTrim bool, now time.Time) (orders []protocol.Order) {
-	for _, id := range slices.Sorted(maps.Keys(p.active)) {
-		stripe := state.StripeOf(id)
-		for _, t := range p.active[id].tasks {
-			if stripe == nil || t.node != num || !t.delivered.IsZero() || len(orders) == maxOrders || t.trims() && !mayTrim {
-				continue
-			}
-			if t.kind == protocol.OrderTrimShards && stripe.Phase != fsm.Sealed {
-				continue
-			}
-			if t.delivered = now; t.trims() {
-				p.trimmed[id] = now
-			}
-			order := t.order(state, stripe)
-			t.chunk = order.Chunk
-			order.Reserve = p.active[id].reserve
-			orders = append(orders, order)
-		}
-	}
-	return orders
-}
-
-func (t *task) order(state *fsm.State, stripe *fsm.Stripe) protocol.Order {
+func (t *Task) order(state *fsm.State, stripe *fsm.Stripe) protocol.Order {
 	shards := state.ShardsOf(stripe)
 	own := &shards[t.shard]
-	order := protocol.Order{Kind: t.kind, Chunk: own.ID, Urgent: t.urgent}
+	order := protocol.Order{Kind: t.kind, Chunk: own.ID, Urgent: t.urgent, Reserve: t.reserve}
 	if t.kind == protocol.OrderTrim {
 		order.Size, order.CRC32C, order.Keep = own.Size, own.Checksum, t.keep
 		order.Keepers = targets(state, t.keepers, fsm.Up, dfs.MaxReplication)
@@ -260,32 +250,4 @@ func targets(state *fsm.State, nums []fsm.NodeNum, worst fsm.Liveness, limit int
 		}
 	}
 	return found
-}
-
-// Note takes in what a DataNode says has come of its orders. Only the node that was given an order
-// can answer it.
-func (p *Planner) Note(num fsm.NodeNum, results []protocol.OrderResult) {
-	for i, result := range results {
-		if w := p.workOn(result.Stripe); w != nil {
-			at := slices.IndexFunc(w.tasks, func(t *task) bool {
-				return t.node == num && t.kind == result.Kind && t.chunk == result.Chunk && !t.delivered.IsZero() && t.result == nil
-			})
-			if at >= 0 {
-				w.tasks[at].result = &results[i]
-			}
-		}
-	}
-}
-
-// workOn returns the work on a stripe, or on its replacement.
-func (p *Planner) workOn(stripe dfs.ChunkID) *work {
-	if w := p.active[stripe]; w != nil {
-		return w
-	}
-	for _, w := range p.active {
-		if w.replaces == stripe {
-			return w
-		}
-	}
-	return nil
 }

@@ -25,8 +25,6 @@ const (
 	recodeAfter = time.Minute
 )
 
-var testConfig = Config{Timeout: 10 * time.Second, TrimVoid: 5 * time.Second, BalanceSlack: chunkSize}
-
 // disk is a DataNode that only knows which chunks it has.
 type disk struct {
 	num          fsm.NodeNum
@@ -38,6 +36,9 @@ type disk struct {
 	restarts     uint64
 	chunks, told map[dfs.ChunkID]int64 // sizes
 	orders       []pending
+	level12      bool // it reports results as that level does
+	said         protocol.CommandReport
+	fenced       bool // it has had a response from this leader
 	drives
 }
 
@@ -68,6 +69,7 @@ type world struct {
 	frozen  *fsm.State // nil after a change
 	now     time.Time
 	disks   []*disk
+	queue   *commands.Queue
 	planner *Planner
 	changed bool // a replication, since the last scan
 
@@ -90,7 +92,7 @@ func newWorld(t *testing.T, seed uint64, racks ...string) *world {
 
 func newWorldAt(t *testing.T, level, seed uint64, racks ...string) *world {
 	w := &world{
-		balancer: repair.NewBalancer(testConfig.BalanceSlack), garbage: make(map[dfs.ChunkID]time.Time),
+		balancer: repair.NewBalancer(chunkSize), garbage: make(map[dfs.ChunkID]time.Time),
 		t: t, random: rand.New(rand.NewPCG(seed, 1)), machine: fsmtest.New(t), now: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC),
 		wrong: make(map[dfs.ChunkID]bool), audited: make(map[dfs.ChunkID]bool), done: make(map[string]int),
 	}
@@ -105,9 +107,10 @@ func newWorldAt(t *testing.T, level, seed uint64, racks ...string) *world {
 func plainWorld(t *testing.T, nodes int) *world { return newWorld(t, 1, make([]string, nodes)...) }
 
 func (w *world) elect() {
-	w.planner = NewPlanner(testConfig, w.random, w.now)
+	w.queue = commands.New(w.now)
+	w.planner = NewPlanner(w.queue, chunkSize, w.random)
 	for _, d := range w.disks {
-		d.heard = false
+		d.heard, d.fenced = false, false
 	}
 }
 
@@ -138,7 +141,7 @@ func (w *world) path(text string) dfs.Path { return fsmtest.Path(w.t, text) }
 func (w *world) addNode(rack string) {
 	id := fmt.Sprint("dn", len(w.disks)+1)
 	num := w.must(&fsm.RegisterNode{ID: dfs.NodeID(id), URL: "http://" + id, Rack: rack, Instance: id, Incarnation: 1}).Node
-	w.disks = append(w.disks, &disk{num: num, capacity: 1 << 30, chunks: make(map[dfs.ChunkID]int64)})
+	w.disks = append(w.disks, &disk{num: num, level12: num%3 == 0, capacity: 1 << 30, chunks: make(map[dfs.ChunkID]int64)})
 	w.report()
 }
 
@@ -340,9 +343,14 @@ func (w *world) tick() {
 	for _, proposal := range w.planner.Step(w.view(), w.now) {
 		w.propose(proposal)
 	}
+	build := func(c *commands.Command) (protocol.Order, bool) { return c.Work.(*Task).Build(w.state()) }
 	for _, d := range w.disks {
 		if !d.down {
-			for _, order := range w.planner.Take(w.state(), d.num, true, w.now) {
+			if !d.fenced {
+				d.orders, d.fenced = nil, true
+			}
+			for _, order := range w.queue.Take(w.now, d.num, 1+d.restarts, build) {
+				d.said.Received = order.ID
 				if order.Kind == protocol.OrderReconstruct && w.planner.Incoming()[d.num] <= 0 {
 					w.t.Fatalf("placement is not told that chunk %s is on its way to node %d", order.Chunk, d.num)
 				}
@@ -385,25 +393,37 @@ func (w *world) propose(proposal Proposal) {
 func (w *world) obeyAll(dawdle bool) {
 	for _, d := range w.disks {
 		d.orders = slices.DeleteFunc(d.orders, func(o pending) bool {
-			if dawdle && w.random.IntN(3) == 0 && w.now.Sub(o.since) < testConfig.TrimVoid-2*time.Second {
+			if dawdle && w.random.IntN(3) == 0 && w.now.Sub(o.since) < 3*time.Second {
 				return false
 			}
-			result := protocol.OrderResult{Kind: o.Kind, Chunk: o.Chunk, Error: "it failed"}
+			result := protocol.OrderResult{ID: o.ID, Status: protocol.ResultFailed, Error: "it failed"}
 			if (!dawdle || w.random.IntN(20) > 0) && w.obey(d, o.Order) {
-				result.Error = ""
+				result.Status, result.Error = protocol.ResultDone, ""
 				w.done[o.Kind]++
 			}
 			if o.Kind == protocol.OrderAudit && result.Error == "" && !w.ignoresPairs {
 				_, result.Apart = w.separatePairs(o.Stripe)
 			}
 			if o.Stripe != nil {
-				result.Stripe, result.Parity = o.Stripe.ID(), make([]dfs.Checksum, len(o.Stripe.Shards)-o.Stripe.Data)
-				w.planner.Note(d.num, []protocol.OrderResult{result})
+				result.Parity = make([]dfs.Checksum, len(o.Stripe.Shards)-o.Stripe.Data)
 			}
+			if d.level12 && o.Stripe != nil {
+				result.ID, result.Status, result.Kind, result.Stripe, result.Chunk = 0, "", o.Kind, o.Stripe.ID(), o.Chunk
+			}
+			d.said.Results = append(d.said.Results, result)
 			return true
 		})
 	}
 	w.report()
+	for _, d := range w.disks {
+		heartbeat := protocol.HeartbeatRequest{Incarnation: 1 + d.restarts, Commands: new(d.said)}
+		if d.level12 {
+			heartbeat.Commands, heartbeat.Stripes = nil, d.said.Results
+		}
+		if d.said.Results = nil; !d.down {
+			w.queue.Report(w.now, d.num, &heartbeat, d.fenced)
+		}
+	}
 }
 
 // readable counts the shards that one of their named holders has.
@@ -529,7 +549,7 @@ func (w *world) settle() {
 	w.t.Helper()
 	for tick, quiet := 0, 0; quiet < 8; tick++ {
 		if tick == 2000 {
-			w.t.Fatalf("the cluster does not come to rest: %s; the last failures: %q", w, w.planner.Failures())
+			w.t.Fatalf("the cluster does not come to rest: %s; the last failures: %+v", w, w.planner.Failures())
 		}
 		before := w.events
 		w.tick()
