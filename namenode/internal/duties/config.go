@@ -44,7 +44,6 @@ type Config struct {
 	Copies repair.Limits // of batches of copies under way at once for chunks that lack replicas
 
 	TrimDelay time.Duration // for which a replica too many must have been seen before it is removed
-	TrimAgain time.Duration // then a DataNode is told again to remove one; longer than an order may wait
 
 	NoBalance    bool          // leave chunks where they are, however full their nodes become
 	Moves        repair.Limits // of batches of copies under way at once to make DataNodes equally full
@@ -101,7 +100,6 @@ func (c *Config) SetDefaults() {
 	// be answered: it carries out few at a time.
 	set(&c.Copies, repair.Limits{PerTarget: 16, PerSource: 16, InCluster: 256, TargetBytes: 128 << 20})
 	set(&c.TrimDelay, protocol.OrderLifetime)
-	set(&c.TrimAgain, 15*time.Second)
 	set(&c.Moves, repair.Limits{PerTarget: 2, PerSource: 4, InCluster: 8})
 	set(&c.BalanceSlack, 4*dfs.DefaultChunkSize)
 	set(&c.CompactIdle, 10*time.Minute)

@@ -14,7 +14,7 @@
 //   - repair.go: how chunks get the replicas they should have; what is decided is in
 //     package repair. watchednodes.go: who comes and goes; healed.go: who is missed by nobody
 //   - stripes.go: erasure coding; what is decided is in package striping
-//   - orders.go: what DataNodes are told with the answers to their heartbeats
+//   - orders.go: what DataNodes are told with the answers to their heartbeats; the queue is in package commands
 //   - reclaim.go: how garbage is ordered to be deleted; what is decided is in
 //     package reclaim
 //   - service.go: DataNodes that are to be emptied; forget.go: those that never come back;
@@ -27,8 +27,8 @@
 // Time is that of package time, timers included: tests of a duty run in a bubble of
 // testing/synctest, with a clock of its own that costs no time.
 //
-// Lock order: Services.turn, Repair.mu, orders.mu, one of healed.mu and Flights.mu, the state,
-// Stock.mu. Liveness.mu and Stripes.mu come before the state, uploads.mu before Stock.mu; reclaimer.mu is
-// held to freeze the state; Upgrade.mu is a leaf. Only Services.turn is held during a proposal
+// Lock order: Services.turn, Repair.mu or Stripes.mu, the queue or one of healed.mu and Flights.mu, the state,
+// Stock.mu. Liveness.mu comes before the state, uploads.mu before Stock.mu;
+// Upgrade.mu is a leaf. Only Services.turn is held during a proposal
 // or a leadership check.
 package duties

@@ -141,14 +141,13 @@ func New(ctx context.Context, o Options) *Duties {
 	}
 	d.leases = &leases{group: g}
 	d.Delegations = newDelegations(g)
-	orders := newOrders(o.Config)
 	d.Flights = newFlights(g, d.uploads, d.Stock)
 	d.SnapshotSizes = &SnapshotSizes{group: g}
 	d.Undo = &Undo{group: g, held: held, sizes: d.SnapshotSizes, backUp: o.BackUp, shortSince: time.Now()}
 	d.Flights.held = held
 	d.Flights.undo = d.Undo
 	d.Flights.disks = d.Disks
-	d.Repair = newRepair(g, o.Config, orders, d.Flights, d.healed)
+	d.Repair = newRepair(g, o.Config, d.Flights, d.healed)
 	d.salvager = &salvager{group: g, repair: d.Repair, disks: d.Disks}
 	d.comparer = &comparer{group: g, stat: o.Stat, clean: make(map[fsm.NodeNum]bool)}
 	d.Digests = dedup.New(o.Reader, dedup.MaxEntries)

@@ -2,8 +2,6 @@ package duties
 
 import (
 	"context"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -22,115 +20,90 @@ const maxOrderBytes = 3 << 20
 // maxStripeOrders bounds the commands about stripes in one response.
 const maxStripeOrders = 64
 
-// orders are the trims that a leader has ordered.
-type orders struct {
-	mu    sync.Mutex    // also held while more are planned
-	trims *repair.Trims // replicas that are to go
-}
-
-func newOrders(config Config) *orders { return &orders{trims: repair.NewTrims(config.TrimAgain)} }
-
-func (o *orders) doomed() repair.Doomed {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.trims.Doomed()
-}
-
-// waiting tells whether there is something to tell a DataNode.
-func (o *orders) waiting(target fsm.NodeNum, now time.Time) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.trims.Waiting(target, now)
-}
-
 // UnderWay returns how many copies and trims have been ordered and are not
 // reported yet.
 func (d *Repair) UnderWay() (copies, trims int) {
-	d.orders.mu.Lock()
-	defer d.orders.mu.Unlock()
-	return d.queue.Pending().Count(protocol.OrderCopy), d.orders.trims.Outstanding()
+	pending := d.queue.Pending()
+	return pending.Count(protocol.OrderCopy), pending.Count(protocol.OrderTrim)
 }
 
 // Beat returns how long a DataNode may wait before its next heartbeat. Orders
 // travel with the answers, so it is less while there are orders or may be some soon.
 func (d *Duties) Beat() time.Duration {
 	imminent := d.Repair.imminent() // first: the survey that ends it is stored before
-	copies, trims := d.Repair.UnderWay()
 	report := d.Repair.Surveyed()
 	lacking := report != nil && (report.Under > report.Missing || report.Draining > 0)
-	if copies+trims > 0 || len(d.queue.Pending().Open) > 0 || lacking || imminent || d.Stripes.busy.Load() {
+	if len(d.queue.Pending().Open) > 0 || lacking || imminent || d.Stripes.busy.Load() {
 		return min(d.config.RepairBeat, d.config.HeartbeatInterval)
 	}
 	return d.config.HeartbeatInterval
 }
 
-// Orders returns what a DataNode is to do. It is told only when this NameNode is
-// known to lead still: of a copy once, of a trim again and again.
-func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
-	due := d.dueOrders(ctx, target, incarnation)
-	if d.reclaim.paused() { // what differs from this state may be the only replica of the lost history
-		return slices.DeleteFunc(due, func(o protocol.Order) bool { return !o.Additive() })
-	}
-	return due
-}
-
-func (d *Duties) dueOrders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
-	now, ledger := time.Now(), d.Repair.orders
-	if !d.queue.Waiting(d.running.Now(), target) && !ledger.waiting(target, now) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
-		return nil
-	}
-	view := d.Repair.view()
-	orders := d.queue.Take(d.running.Now(), target, incarnation, d.builder())
-	limit := maxOrderBytes / largestOrder(view.Nodes)
-	ledger.mu.Lock()
-	trims := ledger.trims.TakeUpTo(limit, target, now, repair.KeepersIn(view))
-	ledger.mu.Unlock()
-	at := addresses(view.Nodes)
-	for i := range trims {
-		t := &trims[i]
-		order := orderFor(protocol.OrderTrim, &t.Chunk)
-		order.Keepers, order.Keep = at.of(t.Keepers), t.Wanted
-		orders = append(orders, order)
-	}
-	return orders
-}
-
-// builder returns the function that builds the commands of one response.
-func (d *Duties) builder() func(*commands.Command) (protocol.Order, bool) {
-	state := d.Freeze()
-	nodes := state.Nodes()
-	at := addresses(nodes)
-	copies, stripes := maxOrderBytes/largestOrder(nodes), maxStripeOrders
-	return func(c *commands.Command) (protocol.Order, bool) {
-		switch work := c.Work.(type) {
-		case *repair.Copy:
-			order := orderFor(c.Kind, &work.Chunk)
-			order.Sources = at.of(work.Sources)
-			order.Urgent = work.Kind == repair.Under && len(work.Sources) == 1 // the sources are all live replicas
-			copies--
-			return order, copies >= 0
-		case *striping.Task:
-			if stripes == 0 || len(c.Trims) > 0 && d.Stripes.outdated.Load() {
-				break
-			}
-			stripes--
-			return work.Build(state)
-		case *reclaim.Order:
-			order, ok := work.Build(state)
-			d.reclaim.deleting(len(order.Chunks))
-			return order, ok
-		case *salvage:
-			return work.build(), true
-		case *verification:
-			return orderFor(c.Kind, &work.chunk), true
-		}
-		return protocol.Order{}, false
-	}
-}
-
 // NoteResults takes in what a heartbeat says of commands, as commands.Queue.Report does.
 func (d *Duties) NoteResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, fenced bool) {
 	d.queue.Report(d.running.Now(), num, heartbeat, fenced)
+}
+
+// Orders returns what a DataNode is to do. It is told only when this NameNode is known to lead still.
+func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
+	if !d.queue.Waiting(d.running.Now(), target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
+		return nil
+	}
+	view := d.Repair.view()
+	most := maxOrderBytes / largestOrder(view.Nodes)
+	r := &response{
+		state: d.Freeze(), at: addresses(view.Nodes), keepersOf: repair.KeepersIn(view), deleting: d.reclaim.deleting,
+		onlyAdds: d.reclaim.paused(), mayTrim: !d.Repair.outdated.Load(), mayTrimShards: !d.Stripes.outdated.Load(),
+		copies: most, trims: most, stripes: maxStripeOrders,
+	}
+	return d.queue.Take(d.running.Now(), target, incarnation, r.build)
+}
+
+// response builds the commands for one heartbeat.
+type response struct {
+	state     *fsm.State
+	at        addressBook
+	keepersOf func(*repair.Trim) []fsm.NodeNum
+	deleting  func(replicas int)
+
+	// onlyAdds is set while the state may be rolled back: what differs from it may be the only replica of the lost history.
+	onlyAdds               bool
+	mayTrim, mayTrimShards bool // no replication has changed since the planner's scan began
+	copies, trims, stripes int  // how many more fit
+}
+
+func (r *response) build(c *commands.Command) (order protocol.Order, ok bool) {
+	if order.Kind = c.Kind; r.onlyAdds && !order.Additive() {
+		return order, false
+	}
+	switch work := c.Work.(type) {
+	case *repair.Copy:
+		order = orderFor(c.Kind, &work.Chunk)
+		order.Sources = r.at.of(work.Sources)
+		order.Urgent = work.Kind == repair.Under && len(work.Sources) == 1 // the sources are all live replicas
+		return order, takeOne(&r.copies)
+	case *repair.Trim:
+		order = orderFor(c.Kind, &work.Chunk)
+		order.Keepers, order.Keep = r.at.of(r.keepersOf(work)), work.Wanted
+		return order, r.mayTrim && len(order.Keepers) > 0 && takeOne(&r.trims)
+	case *striping.Task:
+		if (r.mayTrimShards || len(c.Trims) == 0) && takeOne(&r.stripes) {
+			return work.Build(r.state)
+		}
+	case *reclaim.Order:
+		order, ok = work.Build(r.state)
+		r.deleting(len(order.Chunks))
+	case *salvage:
+		return work.build(), true
+	case *verification:
+		return orderFor(c.Kind, &work.chunk), true
+	}
+	return order, ok
+}
+
+func takeOne(left *int) bool {
+	*left--
+	return *left >= 0
 }
 
 // settle is commands.Settle that logs the failures.

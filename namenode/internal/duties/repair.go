@@ -29,7 +29,6 @@ const (
 type Repair struct {
 	*group
 	config   Config
-	orders   *orders
 	flights  *Flights
 	healed   *healed
 	replaced replaced
@@ -58,9 +57,9 @@ type Repair struct {
 	futile   time.Time // when nothing was found that could be moved
 }
 
-func newRepair(g *group, config Config, o *orders, f *Flights, h *healed) *Repair {
+func newRepair(g *group, config Config, f *Flights, h *healed) *Repair {
 	return &Repair{
-		group: g, config: config, orders: o, flights: f, healed: h,
+		group: g, config: config, flights: f, healed: h,
 		began: time.Now(), random: newDice(), dice: newDice(),
 		report: new(repair.Report), balancer: repair.NewBalancer(config.BalanceSlack),
 	}
@@ -97,7 +96,7 @@ func (d *Repair) round() {
 	}
 	d.down = down
 	d.settleCopies(view)
-	d.settleTrims(now, view)
+	d.settleTrims(view)
 	due := d.due(now)
 	copies, trims := d.backlog.Open()
 	idle := !due && copies+trims+len(d.report.Problems)+len(d.report.Movable) == 0
@@ -161,13 +160,9 @@ func (d *Repair) settleCopies(view repair.View) {
 }
 
 // settleTrims does the same for trims.
-func (d *Repair) settleTrims(now time.Time, view repair.View) {
-	d.orders.mu.Lock()
-	defer d.orders.mu.Unlock()
-	vain := d.orders.trims.Settle(now, repair.DoomedIn(view), repair.MissedIn(view))
-	if len(vain) > 0 {
-		d.logger.Warn("excess replicas were not removed despite repeated commands; the remaining replicas may not be confirmed", "count", len(vain),
-			"chunk", vain[0].Chunk.ID, "datanode", d.nodeID(vain[0].Victim))
+func (d *Repair) settleTrims(view repair.View) {
+	for _, failure := range settle(d.group, view.Nodes, repair.CheckTrims(view, d.report)) {
+		d.backlog.Reopen(failure.Work.Chunk.ID)
 	}
 }
 
@@ -193,9 +188,7 @@ func (d *Repair) imbalance(view repair.View) *repair.Imbalance {
 	if d.settings().NoBalance {
 		return nil
 	}
-	d.orders.mu.Lock()
-	defer d.orders.mu.Unlock()
-	return d.balancer.Look(view, d.orders.trims)
+	return d.balancer.Look(view)
 }
 
 // survey looks at all chunks. Nothing waits for it.
@@ -217,9 +210,7 @@ func (d *Repair) survey(now time.Time) {
 	d.backlog.Replace(backlog)
 	d.surveyed.Store(report)
 	d.surveyedDown.Store(int64(countDown(view.Nodes)))
-	d.orders.mu.Lock()
-	d.orders.trims.Want(report.WantedOf)
-	d.orders.mu.Unlock()
+	d.settleTrims(d.view())
 	d.last, d.next = now, began.Add(d.config.surveyRest(took))
 }
 
@@ -235,8 +226,6 @@ func (c *Config) surveyRest(took time.Duration) time.Duration {
 func (d *Repair) plan(now time.Time, trims bool) {
 	view := d.view()
 	d.report = repair.Refresh(d.report, view)
-	d.orders.mu.Lock()
-	defer d.orders.mu.Unlock()
 	// Nodes that an earlier leader took for dead get the time to show up that a
 	// new leader gives to all.
 	if d.report.Down == 0 || now.Sub(d.began) >= d.settings().DownAfter {
@@ -247,9 +236,9 @@ func (d *Repair) plan(now time.Time, trims bool) {
 	}
 	if trims {
 		planned := d.backlog.PlanTrims(d.trimView(view, now))
-		d.orders.trims.Add(planned)
+		d.queue.Add(d.running.Now(), repair.TrimCommands(planned)...)
 		d.ordered.trims += len(planned)
-		view.Doomed = d.orders.trims.Doomed()
+		view.Pending = d.queue.Pending()
 	}
 	if !d.settings().NoBalance {
 		moves := d.balancer.PlanMoves(d.trimView(view, now), d.targets(), d.config.Moves, d.dice)
@@ -262,12 +251,10 @@ func (d *Repair) plan(now time.Time, trims bool) {
 	}
 }
 
-// trimView is what trims are planned by. The caller holds mu and that of
-// the orders.
+// trimView is what trims are planned by. The caller holds mu.
 func (d *Repair) trimView(view repair.View, now time.Time) *repair.TrimView {
 	return &repair.TrimView{
 		View: view, Report: d.report, Clock: now, Delay: d.settings().TrimDelay, Changed: d.nodes.changes(),
-		Trims:    d.orders.trims,
 		Flapping: func(num fsm.NodeNum) bool { return d.nodes.flapping(num, now) },
 	}
 }
@@ -302,7 +289,6 @@ func (d *Repair) view() repair.View {
 	pending := d.queue.Pending() // before the state
 	view := repair.ViewOf(d.Freeze())
 	view.Pending = pending
-	view.Doomed = d.orders.doomed()
 	d.mark(&view)
 	return view
 }
@@ -353,9 +339,6 @@ type Plans struct {
 func (d *Repair) Plans(view *repair.View) Plans {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.orders.mu.Lock()
-	defer d.orders.mu.Unlock()
-	view.Doomed = d.orders.trims.Doomed()
 	d.mark(view)
 	view.Pending = d.queue.Pending()
 	plans := Plans{Nodes: d.targets(), Obstacle: repair.ObstacleTo(d.trimView(*view, time.Now()))}
@@ -384,8 +367,6 @@ const outlookLimit = 200
 func (d *Repair) Outlook() Outlook {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.orders.mu.Lock()
-	defer d.orders.mu.Unlock()
 	outlook := Outlook{Report: d.surveyed.Load(), Excess: d.balancer.Excess(), NewlyDown: d.newlyDown(d.group.nodes())}
 	problems := d.report.Problems
 	problems = problems[sort.Search(len(problems), func(i int) bool { return problems[i].Kind != repair.Missing }):]

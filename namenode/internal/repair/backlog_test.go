@@ -82,7 +82,7 @@ func TestBacklogKeepsTheTrimDelay(t *testing.T) {
 		t.Helper()
 		s.clock = s.clock.Add(after)
 		trims := s.backlog.PlanTrims(s.trimView(s.survey()))
-		if s.trims.Add(trims); len(trims) != want {
+		if s.addTrims(trims); len(trims) != want {
 			t.Fatalf("%d trims are planned, want %d", len(trims), want)
 		}
 	}
@@ -111,7 +111,7 @@ func TestSmallChunksAreBalancedInBatches(t *testing.T) {
 		s.carryOut()
 		s.settle()
 		view := s.trimView(s.survey())
-		s.trims.Add(s.backlog.PlanTrims(view))
+		s.addTrims(s.backlog.PlanTrims(view))
 		s.queue.Add(s.clock, CopyCommands(s.balancer.PlanMoves(s.trimView(view.Report), w.placement(s.queue), s.moves, s.random))...)
 	}
 	if fills := w.fills(); slices.Max(fills)-slices.Min(fills) > 0.02 || w.survey().Over > 0 {

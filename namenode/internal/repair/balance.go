@@ -64,8 +64,8 @@ func (b *Balancer) Excess() int64 {
 }
 
 // Look finds out whether there is something to balance, nil if not.
-func (b *Balancer) Look(view View, trims *Trims) *Imbalance {
-	s := b.scale(view, trims)
+func (b *Balancer) Look(view View) *Imbalance {
+	s := b.scale(view)
 	if s == nil || !b.active {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (b *Balancer) Look(view View, trims *Trims) *Imbalance {
 // was asked for before, and does nothing as long as there is something that can be repaired.
 func (b *Balancer) PlanMoves(v *TrimView, nodes []placement.Node, limits Limits, random *rand.Rand) []Copy {
 	report := v.Report
-	s := b.scale(v.View, v.Trims)
+	s := b.scale(v.View)
 	// Surplus that others have left is trimmed first, where it is fullest: a
 	// new leader does not know which of it are its predecessor's moves.
 	if s == nil || !b.active || report.Missing > 0 || report.MassLoss() || report.Over > int64(len(b.moves)) {
@@ -136,13 +136,12 @@ func waitsForRoom(report *Report, nodes []placement.Node, random *rand.Rand) (wa
 // scale settles the moves and weighs the nodes: all DataNodes in service that
 // take orders. It returns nil when one of them is not up, and decides whether
 // there is something to do.
-func (b *Balancer) scale(view View, trims *Trims) *scale {
+func (b *Balancer) scale(view View) *scale {
 	f := newFleet(&view)
 	b.settle(f, &view)
-	s := &scale{loads: newLoads(view.Nodes, view.Pending, trims), slack: b.slack}
-	doomed := view.Doomed
+	s := &scale{loads: newLoads(view.Nodes, view.Pending), slack: b.slack}
 	for id, move := range b.moves {
-		if doomed == nil || len(doomed(id)) == 0 { // or it has been taken for gone above
+		if len(view.doomed(id)) == 0 { // or it has been taken for gone above
 			s.loads.add(move.From, -move.Chunk.Size)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
 // goneAfter is how long a node is silent before it is taken for gone for good.
@@ -13,17 +12,12 @@ import (
 // one over the years would hold up repair for ever.
 const goneAfter = 24 * time.Hour
 
-// Doomed returns on which nodes this leader has ordered the chunk's replica to
-// be trimmed.
-type Doomed func(dfs.ChunkID) []fsm.NodeNum
-
 // fleet is the DataNodes by which chunks are judged.
 type fleet struct {
 	nodes     map[fsm.NodeNum]fsm.Node
 	racks     int // that replicas could be spread over
 	inService int // without those that are gone
 	down      int // of those
-	doomed    Doomed
 
 	view  *View
 	spans map[uint8]bool // results of spansRacks
@@ -31,7 +25,7 @@ type fleet struct {
 }
 
 func newFleet(view *View) *fleet {
-	f := &fleet{nodes: make(map[fsm.NodeNum]fsm.Node, len(view.Nodes)), doomed: view.Doomed, view: view}
+	f := &fleet{nodes: make(map[fsm.NodeNum]fsm.Node, len(view.Nodes)), view: view}
 	racks := make(map[string]bool)
 	replaced := 0
 	for _, n := range view.Nodes {
@@ -91,16 +85,16 @@ func (f *fleet) massLoss() bool { return massLoss(f.down, f.inService) }
 // them, given how many are wanted.
 func (f *fleet) judge(p *Problem) {
 	p.Live, p.Lost, p.Serving, p.Doomed = nil, nil, nil, nil
-	var doomed []fsm.NodeNum
-	if f.doomed != nil {
-		doomed = f.doomed(p.Chunk.ID)
-	}
+	doomed := f.view.doomed(p.Chunk.ID)
 	if len(doomed) == 0 && f.allServing(p.Chunk.Replicas) {
 		p.Live, p.Serving = p.Chunk.Replicas, p.Chunk.Replicas // shared with the state, which never changes it
 	} else {
 		f.split(p, doomed)
 	}
 	p.Kind, p.Margin, p.Stripe, p.siblings = f.kind(p), Margin([][]fsm.NodeNum{p.Live}, 0, 0), nil, nil
+	if len(p.Doomed) > 0 { // they can still be read, but survive nothing
+		p.Margin = max(0, p.standing()-1)
+	}
 	p.DiskMargin = p.Margin
 	p.OnOneDisk, p.Overloaded, p.paired = nil, nil, false
 	p.expected = len(f.awaited(p.Lost))
@@ -135,10 +129,9 @@ func (f *fleet) split(p *Problem, doomed []fsm.NodeNum) {
 			p.Live = append(p.Live, num)
 		}
 	}
-	surplus := len(p.Live) > p.Wanted // without one there is nothing to trim, and nobody is doomed any more
 	for _, num := range p.Live {
 		switch {
-		case surplus && slices.Contains(doomed, num):
+		case slices.Contains(doomed, num):
 			p.Doomed = append(p.Doomed, num)
 		case f.nodes[num].Service == fsm.InService:
 			p.Serving = append(p.Serving, num)

@@ -14,7 +14,7 @@ type load struct{ used, total int64 }
 
 // newLoads takes the copies under way for done, and the doomed replicas for
 // gone.
-func newLoads(nodes []fsm.Node, pending *commands.Pending, trims *Trims) loads {
+func newLoads(nodes []fsm.Node, pending *commands.Pending) loads {
 	l := make(loads, len(nodes))
 	for i := range nodes {
 		n := &nodes[i]
@@ -23,7 +23,9 @@ func newLoads(nodes []fsm.Node, pending *commands.Pending, trims *Trims) loads {
 	for c := range commands.WorkOf[*Copy](pending.Open) {
 		l.add(c.Target, c.Chunk.Size)
 	}
-	trims.each(func(t *Trim) { l.add(t.Victim, -t.Chunk.Size) })
+	for t := range commands.WorkOf[*Trim](pending.Open) {
+		l.add(t.Victim, -t.Chunk.Size)
+	}
 	return l
 }
 

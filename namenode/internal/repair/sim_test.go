@@ -22,7 +22,7 @@ type sim struct {
 	clock    time.Time
 	changed  map[fsm.NodeNum]time.Time
 	queue    *commands.Queue
-	trims    *Trims
+	report   *Report // of the last survey
 	backlog  Backlog
 	balancer *Balancer
 	delay    time.Duration
@@ -41,40 +41,49 @@ func newSim(t *testing.T, w *world, seed uint64) *sim {
 	for i := range w.nodes {
 		changed[w.nodes[i].Num] = begin.Add(-time.Hour)
 	}
-	return &sim{
+	s := &sim{
 		t: t, w: w, random: dice(seed), clock: begin, changed: changed,
-		queue: newQueue(), trims: NewTrims(15 * time.Second), balancer: NewBalancer(4 * chunkSize),
+		queue: commands.New(begin.Add(-time.Hour)), report: new(Report), balancer: NewBalancer(4 * chunkSize),
 		delay: 5 * time.Second, flapping: make(map[fsm.NodeNum]bool),
 		repairs: Limits{PerTarget: 8, PerSource: 8, InCluster: 64}, moves: Limits{PerTarget: 2, PerSource: 4, InCluster: 8},
 	}
+	for _, n := range w.nodes { // no earlier leader's trims are left
+		s.queue.Report(begin, n.Num, &protocol.HeartbeatRequest{}, true)
+	}
+	s.settle()
+	return s
 }
+
+func (s *sim) addTrims(trims []Trim) { s.queue.Add(s.clock, TrimCommands(trims)...) }
+
+func (s *sim) trims() int { return s.queue.Pending().Count(protocol.OrderTrim) }
 
 func (s *sim) view() View {
 	view := s.w.view()
 	view.Pending = s.queue.Pending()
-	view.Doomed = s.trims.Doomed()
 	return view
 }
 
 func (s *sim) trimView(report *Report) *TrimView {
 	return &TrimView{
 		View: s.view(), Report: report, Clock: s.clock, Delay: s.delay, Changed: s.changed,
-		Trims: s.trims, Flapping: func(num fsm.NodeNum) bool { return s.flapping[num] },
+		Flapping: func(num fsm.NodeNum) bool { return s.flapping[num] },
 	}
 }
 
 // settle and plan do what the leader does with these.
 func (s *sim) settle() {
 	commands.Settle(s.queue, s.clock, s.w.nodes, CheckCopies(s.view()))
-	s.trims.Settle(s.clock, DoomedIn(s.view()), MissedIn(s.view()))
+	commands.Settle(s.queue, s.clock, s.w.nodes, CheckTrims(s.view(), s.report))
 }
 
 func (s *sim) survey() *Report {
 	view := s.view()
-	view.Imbalance = s.balancer.Look(view, s.trims)
+	view.Imbalance = s.balancer.Look(view)
 	report, backlog := SurveyBacklog(view, 1000, s.random, &s.backlog, s.clock)
 	s.backlog.Replace(backlog)
-	s.trims.Want(report.WantedOf)
+	s.report = report
+	s.settle()
 	return report
 }
 
@@ -85,7 +94,7 @@ func (s *sim) plan() *Report {
 	s.w.check(s.t, copies, s.queue, s.repairs)
 	s.queue.Add(s.clock, CopyCommands(copies)...)
 	trims := s.backlog.PlanTrims(s.trimView(report))
-	s.trims.Add(trims)
+	s.addTrims(trims)
 	moves := s.balancer.PlanMoves(s.trimView(report), s.w.placement(s.queue), s.moves, s.random)
 	if len(moves) > 0 && !s.lossy { // or what is left of repairs may be more than moves may be
 		s.w.check(s.t, moves, s.queue, s.moves)
@@ -95,7 +104,35 @@ func (s *sim) plan() *Report {
 	return report
 }
 
-// carryOut does what was ordered, as DataNodes do.
+// told is a command as its DataNode gets it.
+type told struct {
+	protocol.Order
+	keepers []fsm.NodeNum
+}
+
+func (s *sim) take(num fsm.NodeNum) (all []told) {
+	keepersOf := KeepersIn(s.view())
+	orders := s.queue.Take(s.clock, num, s.w.node(num).Incarnation, func(c *commands.Command) (protocol.Order, bool) {
+		next := told{Order: protocol.Order{Kind: c.Kind}}
+		switch work := c.Work.(type) {
+		case *Copy:
+			next.Chunk = work.Chunk.ID
+		case *Trim:
+			next.Chunk, next.Keep, next.keepers = work.Chunk.ID, work.Wanted, keepersOf(work)
+			if next.keepers == nil {
+				return next.Order, false
+			}
+		}
+		all = append(all, next)
+		return next.Order, true
+	})
+	for i := range orders {
+		all[i].ID = orders[i].ID
+	}
+	return all
+}
+
+// carryOut does what was ordered, as DataNodes do. Every other one reports no results.
 func (s *sim) carryOut() {
 	s.t.Helper()
 	for i := range s.w.nodes {
@@ -103,38 +140,40 @@ func (s *sim) carryOut() {
 		if node.Liveness == fsm.Down {
 			continue
 		}
-		build := func(c *commands.Command) (protocol.Order, bool) {
-			return protocol.Order{Kind: c.Kind, Chunk: c.Work.(*Copy).Chunk.ID}, true
-		}
-		for _, order := range s.queue.Take(s.clock, node.Num, node.Incarnation, build) {
-			if !s.lossy || s.random.IntN(2) == 0 {
+		heartbeat := protocol.HeartbeatRequest{Incarnation: node.Incarnation, Commands: new(protocol.CommandReport)}
+		for _, order := range s.take(node.Num) {
+			result := protocol.OrderResult{ID: order.ID, Status: protocol.ResultDone}
+			switch {
+			case s.lossy && s.random.IntN(2) == 0, slices.Contains(order.keepers, s.refuses):
+				result.Status = protocol.ResultFailed
+			case order.Kind == protocol.OrderCopy:
 				s.w.put(order.Chunk, node.Num)
+			default:
+				s.trim(node.Num, &order)
 			}
+			heartbeat.Commands.Results = append(heartbeat.Commands.Results, result)
 		}
-		for _, trim := range s.trims.Take(node.Num, s.clock, KeepersIn(s.view())) {
-			s.obey(node.Num, &trim)
+		if i%2 == 1 {
+			heartbeat.Commands = nil
 		}
+		s.queue.Report(s.clock, node.Num, &heartbeat, true)
 	}
 }
 
-// obey removes a replica when enough keepers confirm theirs, and makes sure
-// that it was right to ask.
-func (s *sim) obey(victim fsm.NodeNum, trim *Trim) {
+// trim removes a replica, and makes sure that it was right to ask.
+func (s *sim) trim(victim fsm.NodeNum, order *told) {
 	s.t.Helper()
-	if slices.Contains(trim.Keepers, s.refuses) || s.lossy && s.random.IntN(2) == 0 {
-		return
-	}
-	held := s.w.chunk(trim.Chunk.ID).Replicas
+	held := s.w.chunk(order.Chunk).Replicas
 	confirmed := 0
-	for _, num := range trim.Keepers {
-		if slices.Contains(held, num) && num != victim && !slices.Contains(s.trims.doomed[trim.Chunk.ID], num) {
+	for _, num := range order.keepers {
+		if slices.Contains(held, num) && num != victim && !slices.Contains(s.queue.Pending().Trimmed(order.Chunk), num) {
 			confirmed++
 		}
 	}
-	if confirmed != len(trim.Keepers) || confirmed < trim.Wanted {
-		s.t.Fatalf("of chunk %s, which %v hold, the replica on %d is to go, and %v are to keep theirs", trim.Chunk.ID, held, victim, trim.Keepers)
+	if confirmed != len(order.keepers) || confirmed < order.Keep {
+		s.t.Fatalf("of chunk %s, which %v hold, the replica on %d is to go, and %v are to keep theirs", order.Chunk, held, victim, order.keepers)
 	}
-	s.w.drop(trim.Chunk.ID, victim)
+	s.w.drop(order.Chunk, victim)
 }
 
 // step lets a second pass, in which all that is under way gets done.
@@ -153,7 +192,7 @@ func (s *sim) run(limit int) {
 	for range limit {
 		before := s.copied + s.moved + s.trimmed
 		report := s.step()
-		still := s.copied+s.moved+s.trimmed == before && len(s.queue.Pending().Open) == 0 && s.trims.Outstanding() == 0
+		still := s.copied+s.moved+s.trimmed == before && len(s.queue.Pending().Open) == 0
 		if still && report.Under == report.Missing && report.Over+report.Misplaced+report.Draining == 0 {
 			calm++
 		} else {
@@ -341,7 +380,7 @@ func (s *sim) shake(random *rand.Rand) {
 		}
 	case 8: // another leads
 		fresh := newSim(s.t, s.w, random.Uint64())
-		s.queue, s.trims, s.balancer = fresh.queue, fresh.trims, fresh.balancer
+		s.queue, s.report, s.balancer = commands.New(s.clock), fresh.report, fresh.balancer
 		s.backlog = Backlog{}
 	}
 }
@@ -367,9 +406,11 @@ func TestKeeperIsToBeEmptied(t *testing.T) {
 		w.file(3, 1, 2, 3, 4)
 	}
 	s := ripe(t, w)
-	s.trims.Add(s.planTrims()) // and nobody has been told
+	s.addTrims(s.planTrims()) // and nobody has been told
 	victims := make(map[fsm.NodeNum]bool)
-	s.trims.each(func(trim *Trim) { victims[trim.Victim] = true })
+	for _, c := range s.queue.Pending().Open {
+		victims[c.Node] = true
+	}
 	if len(victims) != 4 {
 		t.Fatalf("replicas are to go on %v", victims)
 	}

@@ -54,9 +54,8 @@ type View struct {
 	Shards func(*fsm.Stripe) []fsm.Chunk
 	Pairs  pairs.View
 
-	Pending   *commands.Pending // needed to plan
-	Doomed    Doomed
-	Imbalance *Imbalance // asks for chunks to move; nil for none
+	Pending   *commands.Pending // needed to plan; it must not be newer than the state
+	Imbalance *Imbalance        // asks for chunks to move; nil for none
 }
 
 // ViewOf returns the view of a state that does not change any more.
@@ -69,6 +68,14 @@ func ViewOf(s *fsm.State) View {
 		view.Stripe, view.Shards = s.StripeOf, s.ShardsOf
 	}
 	return view
+}
+
+// doomed returns the nodes whose replica of a chunk has a pending trim.
+func (v *View) doomed(id dfs.ChunkID) []fsm.NodeNum {
+	if v.Pending == nil {
+		return nil
+	}
+	return v.Pending.Trimmed(id)
 }
 
 // missed tells whether the loss of a chunk counts.
@@ -363,7 +370,7 @@ func (s *surveyor) count(p *Problem) {
 	if p.excess() {
 		s.report.Over++
 	}
-	if s.view.Doomed != nil && len(s.view.Doomed(p.Chunk.ID)) > 0 {
+	if len(p.Doomed) > 0 {
 		s.report.WantedOf[p.Chunk.ID] = p.Wanted
 	}
 	switch p.Kind {

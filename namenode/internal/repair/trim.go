@@ -6,6 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/commands"
 )
 
 const (
@@ -22,7 +23,6 @@ type TrimView struct {
 	// Changed is when each node was last seen to change its liveness or to start
 	// anew. One that is not in it was not seen yet.
 	Changed map[fsm.NodeNum]time.Time
-	Trims   *Trims
 	// Flapping tells whether the node keeps going down and coming back.
 	Flapping func(fsm.NodeNum) bool
 }
@@ -60,10 +60,12 @@ type trimPlanner struct {
 
 func newTrimPlanner(v *TrimView) *trimPlanner {
 	p := &trimPlanner{
-		TrimView: v, fleet: newFleet(&v.View), loads: newLoads(v.Nodes, v.Pending, v.Trims),
+		TrimView: v, fleet: newFleet(&v.View), loads: newLoads(v.Nodes, v.Pending),
 		copying: targetsOf(v.Pending), victims: make(map[fsm.NodeNum]int),
 	}
-	v.Trims.each(p.account)
+	for t := range commands.WorkOf[*Trim](v.Pending.Open) {
+		p.account(t)
+	}
 	return p
 }
 

@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -63,7 +62,7 @@ func TestTrimConditions(t *testing.T) {
 		{"a holder has come or gone before", func(s *sim) { s.changed[4] = s.clock.Add(-s.delay) }, 1, NoObstacle},
 		{"a holder was not seen yet", func(s *sim) { delete(s.changed, 4) }, 0, Unsteady},
 		{"a node that does not hold it comes and goes", func(s *sim) { s.changed[5] = s.clock }, 1, NoObstacle},
-		{"a replica is being trimmed", func(s *sim) { s.trims.Add([]Trim{{Chunk: *s.w.chunk(1), Wanted: 3, Victim: 2, Incarnation: 1}}) }, 0, BeingTrimmed},
+		{"a replica is being trimmed", func(s *sim) { s.addTrims([]Trim{{Chunk: *s.w.chunk(1), Wanted: 3, Victim: 2, Incarnation: 1}}) }, 0, BeingTrimmed},
 		{"one is on a node that is to be emptied, and needed until there is another", func(s *sim) {
 			s.w.node(1).Service, s.w.node(2).Service = fsm.Draining, fsm.Draining
 		}, 0, NoObstacle},
@@ -111,7 +110,7 @@ func TestVictim(t *testing.T) {
 			s.w.use(2, 50*chunkSize)
 			s.w.use(4, 30*chunkSize)
 			for id := range dfs.ChunkID(25) {
-				s.trims.Add([]Trim{{Chunk: fsm.Chunk{ID: 100 + id, Size: chunkSize}, Victim: 2}})
+				s.addTrims([]Trim{{Chunk: fsm.Chunk{ID: 100 + id, Size: chunkSize}, Victim: 2}})
 			}
 		}, 4},
 		{"before the fullest one that comes and goes", func(s *sim) { s.w.use(2, 50*chunkSize); s.flapping[3] = true }, 3},
@@ -133,10 +132,10 @@ func TestVictim(t *testing.T) {
 			t.Errorf("%s: %+v, want %d", test.name, got, test.want)
 			continue
 		}
-		s.trims.Add(got)
-		taken := s.trims.Take(test.want, s.clock, KeepersIn(s.view()))
+		s.addTrims(got)
+		taken := s.take(test.want)
 		others := slices.DeleteFunc(nums(1, 4), func(num fsm.NodeNum) bool { return num == test.want })
-		if len(taken) != 1 || !slices.Equal(taken[0].Keepers, others) {
+		if len(taken) != 1 || !slices.Equal(taken[0].keepers, others) {
 			t.Errorf("%s: %+v", test.name, taken)
 		}
 	}
@@ -147,13 +146,13 @@ func TestOneVictimAtATime(t *testing.T) {
 	w.file(2, 1, 2, 3, 4, 5)
 	s := ripe(t, w)
 	for left := 5; left > 2; left-- {
-		if s.plan(); s.trims.Outstanding() != 1 {
-			t.Fatalf("%d trims at %d replicas", s.trims.Outstanding(), left)
+		if s.plan(); s.trims() != 1 {
+			t.Fatalf("%d trims at %d replicas", s.trims(), left)
 		}
 		s.carryOut()
 	}
-	if s.plan(); s.trims.Outstanding() != 0 || len(w.chunk(1).Replicas) != 2 {
-		t.Fatalf("%d trims, %v", s.trims.Outstanding(), w.chunk(1).Replicas)
+	if s.plan(); s.trims() != 0 || len(w.chunk(1).Replicas) != 2 {
+		t.Fatalf("%d trims, %v", s.trims(), w.chunk(1).Replicas)
 	}
 }
 
@@ -186,7 +185,7 @@ func TestTrimCap(t *testing.T) {
 			t.Fatalf("of %d, because the fullest has enough to do", trim.Victim)
 		}
 	}
-	s.trims.Add(plan)
+	s.addTrims(plan)
 	if again := s.planTrims(); len(again) != 0 {
 		t.Fatalf("%d more", len(again))
 	}
@@ -197,7 +196,7 @@ func TestDoomedDoesNotCount(t *testing.T) {
 	w := newWorld(6)
 	w.file(3, 1, 2, 3, 4, 5)
 	s := newSim(t, w, 1)
-	s.trims.Add([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
+	s.addTrims([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
 	judged := func() *Problem {
 		p, view := Problem{Chunk: *w.chunk(1), Wanted: 3}, s.view()
 		newFleet(&view).judge(&p)
@@ -219,12 +218,25 @@ func TestDoomedDoesNotCount(t *testing.T) {
 			t.Fatalf("%+v", plan)
 		}
 	}
-	w.set(fsm.Down, 4) // now there is nothing too many any more: it is doomed no longer
+	w.set(fsm.Down, 4) // now there is nothing too many any more, and the trim was never sent
+	s.settle()
 	if p := judged(); p.Kind != Draining || len(p.Doomed) != 0 || !slices.Equal(p.Serving, []fsm.NodeNum{1, 5}) {
 		t.Fatalf("%+v", p)
 	}
-	if s.settle(); s.trims.Outstanding() != 0 {
-		t.Fatal("still doomed")
+}
+
+// A trim that was sent may be carried out, even if the replica is needed again by then.
+func TestSentTrimDoesNotCount(t *testing.T) {
+	w := newWorld(5)
+	w.file(3, 1, 2, 3, 4)
+	s := newSim(t, w, 1)
+	s.addTrims([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
+	if len(s.take(1)) != 1 {
+		t.Fatal("the trim is not sent")
+	}
+	w.set(fsm.Down, 2)
+	if report := s.plan(); report.Under != 1 || report.Margin != 1 || s.trims() != 0 || s.copied != 1 {
+		t.Errorf("%d trims, %d copies, %+v", s.trims(), s.copied, report)
 	}
 }
 
@@ -233,7 +245,7 @@ func (w *world) planWith(s *sim) []Copy {
 	return s.backlog.PlanCopies(s.view(), w.placement(s.queue), wide(), s.random)
 }
 
-// TestTrimsAreKept is about the queue: who is doomed stays so until it is over.
+// TestTrimsAreKept is about trims that were not sent: who is doomed stays so until it is over.
 func TestTrimsAreKept(t *testing.T) {
 	tests := []struct {
 		name string
@@ -256,14 +268,14 @@ func TestTrimsAreKept(t *testing.T) {
 		w := newWorld(5)
 		w.file(3, 1, 2, 3, 4)
 		s := newSim(t, w, 1)
-		s.trims.Add([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
+		s.addTrims([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
 		test.set(w)
 		s.survey()
 		s.settle()
-		if kept := s.trims.Outstanding() == 1; kept != test.kept {
+		if kept := s.trims() == 1; kept != test.kept {
 			t.Errorf("%s: kept is %v", test.name, kept)
 		}
-		if doomed := s.trims.Doomed(); (doomed != nil) != test.kept {
+		if doomed := s.queue.Pending().Trimmed(1); (doomed != nil) != test.kept {
 			t.Errorf("%s: doomed", test.name)
 		}
 	}
@@ -290,83 +302,18 @@ func TestTrimsAreGiven(t *testing.T) {
 		w := newWorld(7)
 		w.file(3, 1, 2, 3, 4)
 		s := newSim(t, w, 1)
-		s.trims.Add([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
+		s.addTrims([]Trim{{Chunk: *w.chunk(1), Wanted: 3, Victim: 1, Incarnation: 1}})
 		test.set(w)
-		taken := s.trims.Take(1, s.clock, KeepersIn(s.view()))
+		taken := s.take(1)
 		var keepers []fsm.NodeNum
 		if len(taken) == 1 {
-			keepers = taken[0].Keepers
+			keepers = taken[0].keepers
 		}
 		if !slices.Equal(keepers, test.keepers) {
 			t.Errorf("%s: keepers %v, want %v", test.name, keepers, test.keepers)
 		}
-		if waiting := s.trims.Waiting(1, s.clock); waiting != (len(taken) == 0) {
+		if waiting := s.queue.Waiting(s.clock, 1); waiting != (len(taken) == 0) {
 			t.Errorf("%s: waiting is %v", test.name, waiting)
-		}
-	}
-}
-
-func TestTrimsAreRepeated(t *testing.T) {
-	trims := NewTrims(15 * time.Second)
-	for _, id := range []dfs.ChunkID{3, 1, 2} {
-		trims.Add([]Trim{{Chunk: fsm.Chunk{ID: id}, Wanted: 1, Victim: 7}})
-	}
-	keepers := func(*Trim) []fsm.NodeNum { return nums(1, 2) }
-	begin := time.Unix(1000, 0)
-	if trims.Waiting(6, begin) || !trims.Waiting(7, begin) || len(trims.Take(6, begin, keepers)) != 0 {
-		t.Fatal("wrong node")
-	}
-	for _, at := range []time.Duration{0, 15 * time.Second} {
-		now := begin.Add(at)
-		var order []dfs.ChunkID
-		for _, trim := range trims.Take(7, now, keepers) {
-			order = append(order, trim.Chunk.ID)
-		}
-		if fmt.Sprint(order) != "[0000000000000001 0000000000000002 0000000000000003]" {
-			t.Fatalf("after %s: %v", at, order)
-		}
-		if soon := now.Add(15*time.Second - 1); trims.Waiting(7, soon) || len(trims.Take(7, soon, keepers)) != 0 {
-			t.Fatal("told again too soon")
-		}
-	}
-	never := func(*Trim) bool { return false }
-	trims.Settle(begin, func(trim *Trim) bool { return trim.Chunk.ID == 2 }, never)
-	if trims.Outstanding() != 1 || trims.Doomed()(1) != nil || !slices.Equal(trims.Doomed()(2), nums(7, 7)) {
-		t.Fatalf("%+v", trims)
-	}
-}
-
-// TestTrimsAreGivenUp: a replica is doomed as long as its victim may be carrying
-// the order out, whatever else has changed.
-func TestTrimsAreGivenUp(t *testing.T) {
-	yes, no := func(*Trim) bool { return true }, func(*Trim) bool { return false }
-	begin := time.Unix(1000, 0)
-	tests := []struct {
-		name           string
-		told, after    time.Duration // from the beginning; told never if negative
-		doomed, missed func(*Trim) bool
-		gone, vain     bool
-	}{
-		{"all is well", 0, time.Minute, yes, no, false, false},
-		{"it is gone, or there are not too many", 0, 0, no, no, true, false},
-		{"it is missed and nobody was told", -1, 0, yes, yes, true, false},
-		{"it is missed and may be going", 0, 15*time.Second - 1, yes, yes, false, false},
-		{"it is missed and did not go", 0, 15 * time.Second, yes, yes, true, false},
-		{"it did not go for long", 0, trimPatience - 1, yes, no, false, false},
-		{"it did not go for too long", 0, trimPatience, yes, no, true, true},
-		{"it did not go for too long, and may be going now", trimPatience - 1, trimPatience, yes, no, false, false},
-		{"nobody could be told for too long", -1, trimPatience, yes, no, true, true},
-	}
-	for _, test := range tests {
-		trims := NewTrims(15 * time.Second)
-		trims.Add([]Trim{{Chunk: fsm.Chunk{ID: 1}, Wanted: 1, Victim: 7}})
-		trims.Settle(begin, yes, no)
-		if test.told >= 0 {
-			trims.Take(7, begin.Add(test.told), func(*Trim) []fsm.NodeNum { return nums(1, 1) })
-		}
-		vain := trims.Settle(begin.Add(test.after), test.doomed, test.missed)
-		if gone := trims.Outstanding() == 0; gone != test.gone || (len(vain) == 1) != test.vain {
-			t.Errorf("%s: gone %v, in vain %+v", test.name, gone, vain)
 		}
 	}
 }
@@ -401,13 +348,13 @@ func TestManyHolders(t *testing.T) {
 	w := newWorld(dfs.MaxReplication + 4)
 	w.file(dfs.MaxReplication, nums(1, dfs.MaxReplication+3)...)
 	s := ripe(t, w)
-	s.trims.Add(s.planTrims())
+	s.addTrims(s.planTrims())
 	told := 0
 	for _, num := range nums(1, dfs.MaxReplication+3) {
-		for _, trim := range s.trims.Take(num, s.clock, KeepersIn(s.view())) {
+		for _, trim := range s.take(num) {
 			told++
-			if len(trim.Keepers) != dfs.MaxReplication || slices.Contains(trim.Keepers, num) {
-				t.Errorf("%d is to ask %v", num, trim.Keepers)
+			if len(trim.keepers) != dfs.MaxReplication || slices.Contains(trim.keepers, num) {
+				t.Errorf("%d is to ask %v", num, trim.keepers)
 			}
 		}
 	}

@@ -499,14 +499,14 @@ func (w *world) repairReplicas() {
 	limits := repair.Limits{PerTarget: 99, PerSource: 99, InCluster: 999}
 	v := &repair.TrimView{
 		View: repair.ViewOf(w.state()), Clock: w.now, Changed: make(map[fsm.NodeNum]time.Time),
-		Trims: repair.NewTrims(0), Flapping: func(fsm.NodeNum) bool { return false },
+		Flapping: func(fsm.NodeNum) bool { return false },
 	}
 	queue := commands.New(w.now)
 	v.Pending = queue.Pending()
 	for _, d := range w.disks {
 		v.Changed[d.num] = time.Time{}
 	}
-	v.Imbalance = w.balancer.Look(v.View, v.Trims)
+	v.Imbalance = w.balancer.Look(v.View)
 	report, backlog := repair.SurveyBacklog(v.View, 100, nil, &w.backlog, w.now)
 	v.Report = report
 	w.backlog.Replace(backlog)
@@ -515,8 +515,8 @@ func (w *world) repairReplicas() {
 	queue.Add(w.now, repair.CopyCommands(copies)...)
 	v.Pending = queue.Pending()
 	trims := w.backlog.PlanTrims(v)
-	v.Trims.Add(trims)
-	v.Doomed = v.Trims.Doomed()
+	queue.Add(w.now, repair.TrimCommands(trims)...)
+	v.Pending = queue.Pending()
 	for _, c := range append(copies, w.balancer.PlanMoves(v, targets, limits, w.random)...) {
 		w.disks[c.Target-1].store(protocol.ChunkInfo{ID: c.Chunk.ID, Size: c.Chunk.Size}, false)
 	}
