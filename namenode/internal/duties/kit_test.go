@@ -169,8 +169,8 @@ type dataNode struct {
 	says   fsm.NodeReport // but for what it holds
 	idle   bool           // it does not do as it is told
 	orders []protocol.Order
+	toldAt []time.Time // of each order
 
-	level12  bool   // it reports no results
 	refuses  string // the status with which it answers in place of obeying; "" for none
 	received uint64
 	results  []protocol.OrderResult
@@ -246,10 +246,7 @@ func (l *leader) heartbeat(ctx context.Context, n *dataNode) {
 	for _, id := range n.held {
 		report.Digest = report.Digest.Add(id)
 	}
-	said := &protocol.HeartbeatRequest{Incarnation: report.Incarnation}
-	if !n.level12 {
-		said.Commands = &protocol.CommandReport{Received: n.received, Results: n.results}
-	}
+	said := &protocol.HeartbeatRequest{Incarnation: report.Incarnation, Commands: &protocol.CommandReport{Received: n.received, Results: n.results}}
 	n.results = nil
 	page := &protocol.InventoryPage{Through: ^uint64(0), Last: true, Chunks: slices.Clone(n.held)}
 	n.mu.Unlock()
@@ -277,7 +274,7 @@ func (n *dataNode) obey(orders []protocol.Order) {
 	n.orders = append(n.orders, orders...)
 	idle := n.idle || n.refuses != ""
 	for _, order := range orders {
-		n.received = order.ID
+		n.received, n.toldAt = order.ID, append(n.toldAt, time.Now())
 		if !n.idle {
 			n.results = append(n.results, protocol.OrderResult{ID: order.ID, Status: cmp.Or(n.refuses, protocol.ResultDone)})
 		}
