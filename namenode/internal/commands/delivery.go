@@ -22,10 +22,18 @@ func (q *Queue) Report(now time.Time, num fsm.NodeNum, heartbeat *protocol.Heart
 	q.nodes[num] = dataNode{heard: now, expires: expires}
 	finished := make(progress)
 	for _, e := range q.entries {
-		if e.Node != num || e.state != sent {
+		if e.Node != num || e.id == 0 {
 			continue
 		}
-		switch result := resultOf(e); {
+		result := resultOf(e)
+		if result != nil && e.expires.After(now) { // this delivery is over, but an earlier one may not be
+			e.expires = now
+			if e.earlier.After(now) {
+				e.expires = e.earlier
+			}
+		}
+		switch {
+		case e.state != sent:
 		case e.incarnation != heartbeat.Incarnation:
 			e.giveUp(now, "the DataNode has restarted")
 		case result != nil:
@@ -63,10 +71,6 @@ func resultsIn(heartbeat *protocol.HeartbeatRequest) func(*entry) *protocol.Orde
 }
 
 func (e *entry) answer(now time.Time, result *protocol.OrderResult) {
-	e.expires = now // this delivery is over, but an earlier one may not be
-	if e.earlier.After(now) {
-		e.expires = e.earlier
-	}
 	switch result.Status {
 	case protocol.ResultDone:
 		e.state, e.result, e.deadline = done, result, now.Add(Timeout)
@@ -122,8 +126,7 @@ func (e *entry) send(now time.Time, order *protocol.Order, incarnation uint64) {
 	if order.Stripe != nil {
 		e.name.stripe = order.Stripe.ID()
 	}
-	e.earlier, e.expires = e.expires, time.Time{}
 	if e.trims() || e.Kind == protocol.OrderDelete {
-		e.expires = now.Add(trimVoid)
+		e.earlier, e.expires = e.expires, now.Add(trimVoid)
 	}
 }

@@ -21,7 +21,7 @@
 //	no effect by the deadline   final; a trim or delete, which expires sooner, counts as failed
 //	a restart, or DataNode down final
 //
-// A final failure stays in flight for another Pause before its planner hears of it. So no command
+// A final failure, too, stays in flight for Pause before its planner hears of it. So no command
 // comes twice within Pause, whoever repeats it, and the planners' limits also bound the failures.
 //
 // The deadline is Timeout after the first delivery. It begins again whenever the DataNode finishes a

@@ -194,7 +194,10 @@ func (e *entry) fail(now time.Time, reason string) {
 func (e *entry) sendAgain(now time.Time) { e.state, e.next = waiting, now.Add(Pause) }
 
 func (e *entry) giveUp(now time.Time, reason string) {
-	e.state, e.next, e.reason = failed, now.Add(Pause), reason
+	if e.state != waiting || e.id == 0 { // or its pause has begun
+		e.next = now.Add(Pause)
+	}
+	e.state, e.reason = failed, reason
 }
 
 // progress is, for each DataNode, the lowest ID of the commands that it has just finished.

@@ -123,7 +123,7 @@ func TestRetries(t *testing.T) {
 	}{
 		"it fails":                  {protocol.OrderCopy, protocol.ResultFailed, false, 2, again, 2 * again},
 		"a trim fails":              {protocol.OrderTrim, protocol.ResultFailed, false, 2, again, 2 * again},
-		"it is busy":                {protocol.OrderCopy, protocol.ResultBusy, false, int(Timeout / again), again, Timeout + Pause},
+		"it is busy":                {protocol.OrderCopy, protocol.ResultBusy, false, int(Timeout / again), again, Timeout + beat},
 		"it is done without effect": {protocol.OrderCopy, protocol.ResultDone, false, 1, 0, beat + Timeout + Pause},
 		"it hangs":                  {protocol.OrderCopy, "", false, 1, 0, Timeout + Pause},
 		"level 12 is silent":        {protocol.OrderCopy, "", true, 1, 0, Timeout + Pause},

@@ -43,7 +43,7 @@ type item struct {
 const tick = 100 * time.Millisecond
 
 func (b *Backlog) add(p *Problem) {
-	if p.trimmable() {
+	if p.trimmable() || len(p.Doomed) > 0 && p.Stripe == nil { // its trim may fail
 		b.surplus.add(p)
 	}
 	if !p.copyable() || p.Delayed {
@@ -217,7 +217,8 @@ func (b *Backlog) PlanTrims(v *TrimView) (plan []Trim) {
 			return false
 		}
 		problem, used := p.fleet.current(it, &v.View)
-		if it.closed = !used || !problem.trimmable(); it.closed {
+		if !used || !problem.trimmable() {
+			it.closed = !used || len(problem.Doomed) == 0 // a pending trim may come to nothing
 			return false
 		}
 		if obstacle, _ := p.obstacle(&problem); obstacle != NoObstacle {

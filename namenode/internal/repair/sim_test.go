@@ -83,13 +83,13 @@ func (s *sim) survey() *Report {
 	report, backlog := SurveyBacklog(view, 1000, s.random, &s.backlog, s.clock)
 	s.backlog.Replace(backlog)
 	s.report = report
-	s.settle()
 	return report
 }
 
 func (s *sim) plan() *Report {
 	s.settle()
 	report := Refresh(s.survey(), s.view())
+	s.settle()
 	copies := s.backlog.PlanCopies(s.view(), s.w.placement(s.queue), s.repairs, s.random)
 	s.w.check(s.t, copies, s.queue, s.repairs)
 	s.queue.Add(s.clock, CopyCommands(copies)...)

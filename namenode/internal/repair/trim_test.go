@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
 // ripe returns a sim in which surplus that is there now has been seen for long
@@ -133,7 +134,7 @@ func TestVictim(t *testing.T) {
 			continue
 		}
 		s.addTrims(got)
-		taken := s.take(test.want)
+		taken := slices.DeleteFunc(s.take(test.want), func(o told) bool { return o.Kind == protocol.OrderCopy })
 		others := slices.DeleteFunc(nums(1, 4), func(num fsm.NodeNum) bool { return num == test.want })
 		if len(taken) != 1 || !slices.Equal(taken[0].keepers, others) {
 			t.Errorf("%s: %+v", test.name, taken)
