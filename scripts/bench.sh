@@ -47,6 +47,8 @@ Workloads:
   trees          commands on TREE_FILES=10000 files, and on a hundred copies of them
   scale          SCALE_FIRST=1000000 and SCALE_FILES=10000000 files; SCALE_FILL=24h bounds each filling;
                  needs three times SCALE_MEMORY=6GiB
+  new-server     an empty server gets the shards of MIB=1536 by a rebuild, and another by balancing, beside
+                 FILES=2000000; needs three times SCALE_MEMORY=6GiB
   millions       restarts, snapshots, backups and a spare with FIRST_OBJECTS=1000000 and OBJECTS=10000000 on one
                  server and on three (or THREE_OBJECTS), and with CHUNKS=10000000 of coded files; needs 2.5 GiB of
                  memory and 4 GB of disk for each million objects on three servers

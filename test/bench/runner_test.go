@@ -80,6 +80,7 @@ var workloads = []workload{
 	{name: "bucket", systems: []system{ours(listLargeBucket)}, once: true},
 	{name: "trees", systems: []system{ours(useTrees)}, once: true},
 	{name: "scale", systems: []system{ours(growNamespace)}, once: true},
+	{name: "new-server", systems: []system{ours(fillNewServer)}, once: true},
 	{name: "millions", systems: []system{ours(runMillions)}, once: true},
 	{name: "twenty", systems: []system{ours(runTwenty)}, once: true},
 	{name: "deletion", systems: []system{ours(deleteLargeTree)}, once: true},

@@ -40,8 +40,10 @@ func newRun(c *cluster) *run {
 
 // largeSettings turn balancing off, which would fill a new server during a measurement.
 func largeSettings() []string {
-	return []string{"DFS_NAMENODE_BALANCE=false", "DFS_NAMENODE_MEMORY=" + cmp.Or(os.Getenv("SCALE_MEMORY"), "6GiB")}
+	return []string{"DFS_NAMENODE_BALANCE=false", scaleMemory()}
 }
+
+func scaleMemory() string { return "DFS_NAMENODE_MEMORY=" + cmp.Or(os.Getenv("SCALE_MEMORY"), "6GiB") }
 
 // growNamespace measures at two sizes what must not grow faster than the namespace.
 func growNamespace(t *turn) {
