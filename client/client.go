@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -109,6 +110,8 @@ type Client struct {
 	downloads *download.Downloader
 	notice    func(message string)
 	logins    *relogin.Follower // nil without Config.LatestLogin
+
+	clock atomic.Pointer[clockReading] // of the last renewal by a mount; may be nil
 }
 
 // New makes a Client. It does not call anybody yet. Errors: ErrInvalid.

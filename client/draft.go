@@ -55,6 +55,10 @@ type Draft struct {
 	base         uint64    // the version on which the changes were made
 	guarded      bool      // the commit fails unless the file is still at base
 
+	// See draftlate.go.
+	supervision *supervision // may be nil
+	due         time.Time    // when the commit of the changes was or is to begin; zero if that is open
+
 	// Readers hold mu to look at what follows, and the owner holds it to change that. Only layout and
 	// readers are changed by others too. It is never held during a request.
 	mu      sync.Mutex
@@ -242,6 +246,7 @@ func (d *Draft) change(appends bool) error {
 	}
 	if !d.changed {
 		d.base = d.entry.Version
+		d.changedAt(time.Now())
 	}
 	d.appending, d.changed = appends, true
 	return nil
@@ -274,7 +279,12 @@ func (d *Draft) Append(p []byte) (int, error) {
 }
 
 func (d *Draft) write(p []byte, offset int64) (int, error) {
-	if n, err := d.buffer.write(p, offset); err != nil {
+	began := time.Now()
+	n, err := d.buffer.write(p, offset)
+	if time.Since(began) >= lateAfter { // no commit could begin meanwhile
+		d.dueBy(began)
+	}
+	if err != nil {
 		if !d.shared {
 			return 0, d.fail(err)
 		}
@@ -397,5 +407,5 @@ func (d *Draft) committed(entry Entry, edits []dfs.Edit) {
 	d.buffer.release()
 	d.entry = entry
 	d.cut, d.end, d.appending, d.changed = uncut, 0, false, false
-	d.guarded = false
+	d.guarded, d.due = false, time.Time{}
 }

@@ -35,7 +35,7 @@ func (d *Draft) Commit(attributes Attributes) error {
 		base, _ = d.knownWindow(0)
 	}
 	if d.shared || base.Version != nil && base.Version.File.Window != nil && len(d.buffer.changes) <= maxChanges {
-		return d.fail(d.sendEdits(d.sending, attributes, dfs.Condition{Version: d.entry.Version}))
+		return d.fail(d.sendEdits(d.sending, attributes, dfs.Condition{Version: d.entry.Version}, nil))
 	}
 	options := UploadOptions{Size: size, If: Condition{Version: d.entry.Version}, Attributes: attributes}
 	options.editing(d.entry)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"math/rand/v2"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/spool"
 	"github.com/dfs-go/dfs-go/client/internal/upload"
@@ -31,12 +32,13 @@ func (d *Draft) Merge(attributes Attributes) error {
 	if d.failure != nil || !d.changed {
 		return d.failure
 	}
+	d.dueBy(time.Now())
 	err := d.prepareRetry()
 	if err == nil {
 		allLocal := d.buffer.sent == 0
-		err = d.sendEdits(d.sending, attributes, d.condition())
+		err = d.sendEdits(d.sending, attributes, d.condition(), d.lateTerms())
 		if allLocal && dfs.CodeOf(err) == dfs.NotFound { // the upload may have expired during an outage
-			err = d.sendEdits(d.sending, attributes, d.condition())
+			err = d.sendEdits(d.sending, attributes, d.condition(), d.lateTerms())
 		}
 	}
 	if d.appending && dfs.CodeOf(err) == dfs.UnknownOutcome { // it must not be stored twice
@@ -90,7 +92,7 @@ func (d *Draft) ref() protocol.FileRef {
 }
 
 // sendEdits commits the changes as one write.
-func (d *Draft) sendEdits(ctx context.Context, attributes Attributes, condition dfs.Condition) (err error) {
+func (d *Draft) sendEdits(ctx context.Context, attributes Attributes, condition dfs.Condition, late *protocol.Late) (err error) {
 	b := &d.buffer
 	staging := b.staging
 	if b.refusal != nil { // its chunks are read back, and go into a new upload
@@ -101,7 +103,7 @@ func (d *Draft) sendEdits(ctx context.Context, attributes Attributes, condition 
 		edits = append(edits, dfs.Edit{Op: dfs.OpGrow, Offset: d.end})
 	}
 	write := d.newWrite(edits, attributes)
-	write.Request.If = condition
+	write.Request.If, write.Request.Late = condition, late
 	options := d.uploadOptions()
 	options.Size, options.Write = rest.size, write
 	var staged int64 // the chunk size of the staging, which the file has from now on

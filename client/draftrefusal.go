@@ -95,7 +95,7 @@ func (d *Draft) unstage() error {
 func (d *Draft) sendBatch() error {
 	edits, payload := d.edits(d.buffer.changes[:maxChanges], nil)
 	write := d.newWrite(edits, Attributes{})
-	write.Request.If = d.condition()
+	write.Request.If, write.Request.Late = d.condition(), d.lateTerms()
 	options := d.uploadOptions()
 	options.Size, options.Write = payload.size, write
 	if _, err := d.c.uploads.Store(d.sending, d.path, payload, options, d.scratch.commits); err != nil {
@@ -180,7 +180,7 @@ func (d *Draft) mergeOrDiscard(attributes Attributes) error {
 	}
 	err := d.buffer.refusal
 	if err == nil {
-		err = d.sendEdits(d.ctx, attributes, dfs.Condition{})
+		err = d.sendEdits(d.ctx, attributes, dfs.Condition{}, nil)
 	}
 	if err != nil {
 		d.committed(d.entry, nil)

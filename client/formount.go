@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"io"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client/internal/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -24,6 +25,21 @@ func (forMount) Refusal(d *Draft) error { return outcome(d.buffer.refusal) }
 
 // Guard treats the changes that a draft has now like refused ones: their commit overwrites nobody.
 func (forMount) Guard(d *Draft) { d.guarded = d.changed }
+
+// Supervise has the cluster refuse a late commit of a draft that has begun a save, if it would overwrite another, or if the
+// file is deleted and named says that it should not be. See draftlate.go.
+func (forMount) Supervise(d *Draft, interval time.Duration, named func() bool) {
+	d.supervision = &supervision{interval, named}
+}
+
+// Backdate says that a change of a draft may have been made as early as at a time, and on a version.
+func (forMount) Backdate(d *Draft, at time.Time, version uint64) {
+	d.changedAt(at)
+	d.base = min(d.base, version)
+}
+
+// Late tells whether the commit of a draft is that already.
+func (forMount) Late(d *Draft) bool { return d.isLate() }
 
 // Overtaken tells whether the commit of a guarded draft is known to fail.
 func (forMount) Overtaken(d *Draft) bool {
@@ -89,6 +105,9 @@ func (m forMount) Renew(ctx context.Context, session, acknowledge uint64) (revok
 	var reply protocol.KeepOpenReply
 	request := protocol.KeepOpenRequest{Session: session, Acknowledge: acknowledge}
 	err := m.c.names.Call(ctx, protocol.KeepOpen, leader.Call{Body: request, Out: &reply})
+	if err == nil && reply.Clock != 0 {
+		m.c.clock.Store(&clockReading{time.UnixMilli(reply.Clock), time.Now()})
+	}
 	return reply.Revoked, outcome(err)
 }
 

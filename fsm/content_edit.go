@@ -35,6 +35,25 @@ type Write struct {
 	Chunks       []StoredChunk
 
 	Unfinished *Unfinished
+	Late       *Late // only with Unfinished
+}
+
+// Late is what must hold for a Write that is applied at or after a time. The state judges that, because a write can
+// stall anywhere between its sender and the log.
+type Late struct {
+	From    int64  // on the clock of the state
+	Version uint64 // of the file; 0 for any
+	Named   bool   // the file is not deleted
+}
+
+func (c *Write) checkLate(tx *transaction, old *tree.Inode, path dfs.Path) error {
+	switch {
+	case c.Late == nil || tx.clock < c.Late.From:
+		return nil
+	case c.Late.Named && path.IsZero():
+		return dfs.Errorf(dfs.Conflict, "the write comes late, and another client has deleted or replaced %s", c.Path)
+	}
+	return checkVersion(&dfs.Condition{Version: c.Late.Version}, old, c.Path)
 }
 
 func (c *Write) code(x *codec.Coder) {
@@ -55,10 +74,21 @@ func (c *Write) code(x *codec.Coder) {
 	x.UploadID(&c.Upload)
 	codec.UpTo(x, &c.Position, dfs.MaxChunksPerFile)
 	codec.List(x, &c.Chunks, (*StoredChunk).Code)
-	codeUnfinished(x, &c.Unfinished)
+	if codeUnfinished(x, &c.Unfinished); c.Unfinished != nil {
+		codec.Tail(x, dfs.Level012, &c.Late, func(x *codec.Coder, l *Late) {
+			x.Int(&l.From)
+			x.Uint(&l.Version)
+			x.Bool(&l.Named)
+		})
+	}
 }
 
-func (c *Write) tailLevel() uint64 { return c.Unfinished.level() }
+func (c *Write) tailLevel() uint64 {
+	if c.Late != nil {
+		return dfs.Level012
+	}
+	return c.Unfinished.level()
+}
 
 func (c *Write) permit(v View) error {
 	found, path, err := v.find(dfs.RightWrite, c.Target)
@@ -104,7 +134,7 @@ func (c *Write) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(old.CheckFile(w.path), tx.checkSession(c.Session), tx.checkRevoked(c.Session, old.ID), tx.checkCondition(&c.If, old, w.path, false)); err != nil {
 		return Result{}, err
 	}
-	if err := tx.checkLateClose(c, old, path); err != nil {
+	if err := cmp.Or(c.checkLate(tx, old, path), tx.checkLateClose(c, old, path)); err != nil {
 		return Result{}, err
 	}
 	if err := cmp.Or(c.checkPayload(tx, w), c.checkSource(tx, w)); err != nil {

@@ -64,6 +64,9 @@ func TestCommandsNeedTheirLevel(t *testing.T) {
 		if keep, ok := c.(*KeepOpen); ok && keep.Acknowledge != nil {
 			want = dfs.ConvergenceLevel
 		}
+		if write, ok := c.(*Write); ok && write.Late != nil {
+			want = dfs.Level012
+		}
 		if _, ok := c.(*SetUnixUser); ok {
 			want = dfs.Level012
 		}

@@ -20,7 +20,9 @@ const (
 // that one, so the cluster refuses it with client.ErrFenced.
 func (s *session) open(ctx context.Context, config *Config) error {
 	if !config.Exclusive {
-		s.Renew(ctx)
+		if s.Renew(ctx) != 0 {
+			s.Renew(ctx) // the first commit needs the time of the cluster, which comes with a renewal
+		}
 		return nil
 	}
 	deadline := time.Now().Add(handover)
@@ -29,6 +31,7 @@ func (s *session) open(ctx context.Context, config *Config) error {
 		held, err := s.c.Inodes().NewExclusiveSession(ctx, config.Root, s.ttl, s.label)
 		if err == nil {
 			s.set(held.Token, asked)
+			s.Renew(ctx) // likewise
 			return nil
 		}
 		if !errors.Is(err, client.ErrLocked) || asked.After(deadline) {

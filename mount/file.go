@@ -27,6 +27,7 @@ type file struct {
 	inherited  atomic.Bool                  // a process has filled pages through a mappable handle that another has opened
 	collected  atomic.Bool                  // its pages were dropped since then, to have them written back
 	overdue    atomic.Pointer[pendingWrite] // the last whose caller has not waited for the draft; may be nil
+	cleanAt    atomic.Pointer[time.Time]    // the kernel has no mapped page that was changed before; not nil while it has handles
 	refills    refills
 	backlog    backlog
 
@@ -46,6 +47,9 @@ func (f *file) newHandle(thread, flags uint32, direct bool) *handle {
 		f.collected.Store(false)
 		f.inherited.Store(false)
 		f.refills.reset()
+	}
+	if len(f.mappers()) == 0 {
+		f.cleanAt.Store(new(time.Now()))
 	}
 	h := &openfile.Handle{Opener: thread, Direct: direct, Writable: writes(flags), Mappable: flags&syscall.O_ACCMODE == syscall.O_RDWR}
 	f.Add(h)

@@ -128,7 +128,7 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 		Life: life, Go: fs.running.Go, Log: fs.log, Client: c, Drafts: fs.session.extra, SavedDir: config.savedDir, SpareDir: config.spareDir,
 		Scratch: client.NewScratch(config.SpoolDir, config.SpoolSize, streamsFor(config.memory)).WithClusterChunks(),
 		Outages: &fs.outages, Nodes: fs.nodes, Cluster: fs.cluster, Session: fs.session, Writeback: config.Writeback,
-		Restat: fs.restat, Collect: fs.collectMapped, Discarded: fs.dropAttributes,
+		CommitInterval: config.CommitInterval, Restat: fs.restat, Collect: fs.collectMapped, Discarded: fs.dropAttributes,
 	}
 	if err := fs.session.meetPredecessors(ctx, &config); err != nil {
 		return nil, err

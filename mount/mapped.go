@@ -16,6 +16,7 @@ import (
 
 // A store to a shared mapping only dirties a page of the kernel. FUSE reports neither the mapping nor the
 // store, and the kernel writes the page back by itself only for msync, munmap, fsync and close, or after half a minute.
+// So a page may be as old as file.cleanAt when it arrives, and its commit is late by that time.
 
 // collectMapped has the kernel write the dirty pages of a file into its draft. The only way to ask for that is
 // to drop all its pages. The caller has no turn.
@@ -148,10 +149,14 @@ func (fs *fileSystem) commitMappings() {
 			return
 		case <-ticker.C:
 		}
-		known := make(mappings)
+		known, began := make(mappings), time.Now()
 		for _, n := range fs.nodes.OpenNodes() {
-			f := fs.nodes.FileOf(n)
-			if f.State() != openfile.Held && fs.mayHaveDirtyPages(f, known) { // the pages may be hard to get back
+			switch f := fs.nodes.FileOf(n); {
+			case !fs.mayHaveDirtyPages(f, known):
+				if !f.inherited.Load() {
+					f.cleanAt.Store(&began)
+				}
+			case f.State() != openfile.Held: // the pages may be hard to get back
 				_ = fs.await(0, func(ctx context.Context) error { return fs.commitMapped(ctx, f) }) // a loss is recorded
 			}
 		}

@@ -118,7 +118,7 @@ func TestASilentMountLosesOnlyWhatIsAskedFor(t *testing.T) {
 		files[name] = b.open(dir+name, os.O_RDWR)
 		must(t, lockRange(files[name], unix.F_SETLK, unix.F_WRLCK, 0, 10))
 	}
-	for _, name := range []string{"/dirty", "/rotated", "/deleted", "/taken", "/unlocked"} {
+	for _, name := range []string{"/dirty", "/rotated", "/taken", "/unlocked"} {
 		must(t, write(files[name], "new"))
 	}
 	must(t, lockRange(files["/unlocked"], unix.F_SETLK, unix.F_UNLCK, 0, 10))
@@ -129,6 +129,11 @@ func TestASilentMountLosesOnlyWhatIsAskedFor(t *testing.T) {
 	beside := b.open(other+"/idle", os.O_RDWR)
 	must(t, lockRange(beside, unix.F_SETLK, unix.F_WRLCK, 10, 1), os.Rename(other+"/rotated", other+"/rotated.1"), os.Remove(other+"/deleted"))
 
+	virtual.Eventually(t, "the mount hears of the deletion", func() bool { // or a late write would be reported
+		var st syscall.Stat_t
+		return syscall.Fstat(int(files["/deleted"].Fd()), &st) == nil && st.Nlink == 0
+	})
+	must(t, write(files["/deleted"], "new"))
 	for _, name := range []string{"/dirty", "/rotated", "/deleted", "/unlocked"} {
 		must(t, files[name].Sync())
 	}

@@ -184,7 +184,11 @@ func (fs *fileSystem) invalidate(f *file, pages pageRange) (known bool) {
 	if pages != allPages {
 		length = (pages.last - pages.first + 1) * pageSize
 	}
+	began := time.Now()
 	f.refills.drop(pages, func() { known = fs.kernel.InodeNotify(f.Node.ID, pages.first*pageSize, length).Ok() })
+	if known && pages == allPages {
+		f.cleanAt.Store(&began)
+	}
 	return known
 }
 

@@ -60,8 +60,9 @@ type WriteRequest struct {
 	Source     *FileRef       `json:"source,omitempty"` // of a clone
 	Edits      []dfs.Edit     `json:"edits" dfs:"required,max=8192"`
 
-	Unfinished bool `json:"unfinished,omitempty"` // the file is still open, so webhooks are not told
-	Finish     bool `json:"finish,omitempty"`     // the file is whole; the request has no edits
+	Unfinished bool  `json:"unfinished,omitempty"` // the file is still open, so webhooks are not told
+	Finish     bool  `json:"finish,omitempty"`     // the file is whole; the request has no edits
+	Late       *Late `json:"late,omitempty"`       // only with Unfinished, and after a KeepOpenReply with a Clock
 	// Before are operations of a delegation that come first, in the same commit.
 	Before *Operations `json:"before,omitempty"`
 
@@ -70,6 +71,13 @@ type WriteRequest struct {
 	Claim       string           `json:"claim,omitempty"`
 	Replication *int             `json:"replication,omitempty"` // of the chunk of a pool
 	Chunks      []CommittedChunk `json:"chunks,omitempty" dfs:"max=131072"`
+}
+
+// Late is what must hold for a write that is applied at or after a time.
+type Late struct {
+	From    int64  `json:"from_ms,omitempty"` // on the clock of the cluster, in Unix milliseconds
+	Version uint64 `json:"version,omitempty"` // of the file; 0 for any
+	Named   bool   `json:"named,omitempty"`   // the file is not deleted
 }
 
 // WriteReply answers POST /write.

@@ -94,6 +94,7 @@ type KeepOpenReply struct {
 	Room   *dfs.Room `json:"room,omitempty"` // of its directory, if the caller may know it
 	// Revoked are the inodes that the session has lost, with their locks, while it was silent. A response to Edit has none.
 	Revoked []uint64 `json:"revoked,omitempty"`
+	Clock   int64    `json:"clock_ms,omitempty"` // of the cluster, from dfs.Level012 on; see Late. A response to Edit has none
 }
 
 // MaxRevoked bounds KeepOpenReply.Revoked. A session has no more files with locks; others follow when these are acknowledged.

@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -23,13 +24,15 @@ import (
 // lateWriter leaves writes uncommitted, and makes its calls when it is told to. It is a process of its own, because
 // each program that a test starts closes the test's files, which commits them or waits for a frozen mount.
 const lateWriter = `
-import errno, os, sys, threading
+import errno, mmap, os, sys, threading
 os.chdir(sys.argv[1])
 small, large, kept = (os.open(name, os.O_RDWR) for name in ("small", "large", "kept"))
 os.write(small, b"late")
 os.pwrite(large, bytes(1 << 20), 3 << 20)
 os.pwrite(large, bytes(1 << 20), 0)
 os.read(kept, 5)
+mapped = mmap.mmap(os.open("mapped", os.O_RDWR), 5)
+mapped[:4] = b"late"
 def refused(name, call):
     try:
         call()
@@ -64,7 +67,8 @@ func TestProgramIsFencedWithItsExclusiveMount(t *testing.T) {
 	check(t, c.Mkdir(ctx, "/volume"))
 	site.env = []string{"DFS_SECRET_FILE=", "DFS_KEY_FILE=" + site.Path("alice.key")}
 	flags := []string{"--exclusive", "--root", "/volume", "--commit-interval", "1h"}
-	old := site.mount(flags...)
+	spool := t.TempDir()
+	old := site.mount(append([]string{"--spool-dir", spool}, flags...)...)
 	holders := func() []client.HeldLock {
 		locks, err := c.Locks(ctx, "/volume")
 		check(t, err)
@@ -77,7 +81,7 @@ func TestProgramIsFencedWithItsExclusiveMount(t *testing.T) {
 		}
 		return all
 	}
-	for _, name := range []string{"small", "large", "kept"} {
+	for _, name := range []string{"small", "large", "kept", "mapped"} {
 		check(t, os.WriteFile(old.dir+"/"+name, []byte("first"), 0o644))
 	}
 
@@ -143,6 +147,9 @@ func TestProgramIsFencedWithItsExclusiveMount(t *testing.T) {
 	_ = old.cmd.Wait() // it may report the loss again
 	if after := listing(); after != before {
 		t.Errorf("the fenced mount has changed\n%sinto\n%s", before, after)
+	}
+	if saved, _ := filepath.Glob(spool + "/dfs-saved-mapped-*"); len(saved) != 1 || readFile(t, saved[0]) != "latet" {
+		t.Errorf("the mapped page is not saved in %q", saved)
 	}
 
 	// A mount that ends hands its root over.

@@ -23,9 +23,10 @@ func (f *File[F]) Commit() error {
 		return err
 	}
 	asked, wasHeld := time.Now(), f.State() == Held
-	err := f.checkReachable()
-	if err == nil {
-		err = f.send(f.m.persistent(), func() error { return f.store((*client.Draft).Merge) })
+	merge := func() error { return f.store((*client.Draft).Merge) }
+	err := f.send(f.m.persistent(), merge)
+	if f.saveIfDeleted(err) {
+		wasHeld, err = false, f.send(f.m.persistent(), merge)
 	}
 	f.made = false
 	switch {

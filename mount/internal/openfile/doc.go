@@ -17,8 +17,9 @@
 //  2. What is known to be refused is not accepted. (room.go)
 //  3. A call that fails leaves nothing behind. A synchronous write or a hole follows the commit of all earlier
 //     changes, is sent by itself, and is discarded if it fails. (write.go)
-//  4. A late commit overwrites nobody. After a refusal, a sleep or the end of the session, it names the version on
-//     which the changes were made. Appends are exempt. So an unlock need not wait for ever. (session.go, locks.go)
+//  4. A late commit overwrites nobody. After a refusal, a sleep, the end of the session or a stall of 30 seconds, the
+//     cluster takes it only for the version on which the changes were made, unless they are appends, and not for a
+//     file that another has deleted. So an unlock need not wait for ever. (session.go, locks.go)
 //  5. Lost bytes are saved in a local file, which the log names. (losses.go)
 //
 // One goroutine at a time has the turn of a file (turn.go). All methods of File need it, unless they say otherwise.

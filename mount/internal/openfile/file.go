@@ -46,15 +46,19 @@ type use struct {
 	saved     string // the local file with its lost bytes; "" for none
 
 	made       bool // by the open that it has now, and nothing was committed since
-	removed    bool // this mount has taken a name from it, or it was deleted before it was Held
+	removed    bool // this mount has deleted it, or knew it to be deleted before its changes were late
 	unfinished bool // it was made or changed since its last save was finished
 	appends    bool // its changes are appends
 	mapped     bool // one of them was written through a mapping
 	everEdited bool // it was written other than by appends
 	everMapped bool // it was written through a mapping
 
-	term    Term // that the draft names
-	revoked bool // the cluster waits for an acknowledgement
+	term      Term      // that the draft names
+	revoked   bool      // the cluster waits for an acknowledgement
+	guardedAt time.Time // what was written before is late
+	foreignAt time.Time // when the draft has last met the commit of another writer
+	deletedAt time.Time // when it has heard that another has deleted it
+	first     uint64    // the version that it was opened with
 
 	holders          map[Holder]*holding // that may have locks
 	lockedIn         uint64              // its directory when the first of those came
@@ -121,7 +125,7 @@ func (f *File[F]) begin(ctx context.Context, stored *client.File) (err error) {
 		f.m.Nodes.EndEdits(f.Node)
 		return err
 	}
-	f.use = use{users: 1, Shown: entry.Size, term: f.m.Session.Term()}
+	f.use = use{users: 1, Shown: entry.Size, first: entry.Version, removed: f.m.Nodes.Info(f.Node).Deleted, term: f.m.Session.Term()}
 	f.draft.Fence(f.term.Token)
 	f.apply(opened, nil)
 	f.m.setOpen(f, true)
@@ -148,6 +152,7 @@ func (f *File[F]) newDraft(entry client.Entry, stored *client.File) (*client.Dra
 		})
 	})
 	draft.BeginSave()
+	m.Drafts.Supervise(draft, m.CommitInterval, func() bool { return !f.removed })
 	return draft, nil
 }
 
@@ -208,8 +213,12 @@ func (f *File[F]) Follow() {
 func (f *File[F]) Ready() error {
 	f.checkSession()
 	f.Follow()
-	if f.State() != Lost && f.m.Drafts.Overtaken(f.draft) {
+	switch {
+	case f.State() == Lost:
+	case f.m.Drafts.Overtaken(f.draft):
 		return f.Lose(errOvertaken)
+	case f.State() != Held && !f.m.Drafts.Late(f.draft) && f.removed != f.m.Nodes.Info(f.Node).Deleted:
+		f.removed, f.deletedAt = !f.removed, time.Now()
 	}
 	return f.Err()
 }
@@ -239,7 +248,11 @@ func (f *File[F]) describe(what inodes.Edit) {
 
 func (f *File[F]) draftState() inodes.DraftState {
 	d := f.draft
-	return inodes.DraftState{Version: d.Version(), Size: d.Size(), Allocated: d.Allocated(), Changed: d.Changed(), Foreign: d.Foreign()}
+	state := inodes.DraftState{Version: d.Version(), Size: d.Size(), Allocated: d.Allocated(), Changed: d.Changed(), Foreign: d.Foreign()}
+	if state.Foreign {
+		f.foreignAt = time.Now()
+	}
+	return state
 }
 
 // note takes the outcome of a use of the draft, which may have committed, met another writer, or been refused.

@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/draftread"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -170,22 +170,21 @@ func (f *File[F]) Release(h *Handle) {
 	f.closeIfUnused()
 }
 
-var errDeleted = dfs.Errorf(dfs.Conflict, "another client has deleted the file while its changes were refused")
+var errDeleted = dfs.Errorf(dfs.Conflict, "another client has deleted the file while this mount could not store its changes")
 
-// checkReachable asks whether another client has deleted a held file that is closed. Its pin would let a commit
-// succeed all the same, and a mount that was refused has not heard of changes.
-func (f *File[F]) checkReachable() error {
-	if f.State() != Held || f.users > 0 || f.removed {
-		return nil
+// saveIfDeleted tells whether a late commit has failed because another client has deleted a file that is still open.
+// That client has missed the changes, so they are saved. The handles go on, so the deleted file is to get them too.
+func (f *File[F]) saveIfDeleted(failure error) bool {
+	if !errors.Is(failure, client.ErrConflict) || f.removed || f.users == 0 || f.State() == Lost || f.late.Load() != nil {
+		return false
 	}
-	info, err := f.m.Client.Inodes().Stat(f.m.persistent(), f.m.Nodes.PlaceOf(f.Node).Ref)
-	switch {
-	case err == nil && info.Deleted:
-		return errDeleted
-	case outage.IsRefusal(err):
-		return err
+	if info, err := f.m.Client.Inodes().Stat(f.m.persistent(), f.m.Nodes.PlaceOf(f.Node).Ref); err != nil || !info.Deleted {
+		return false // the file is lost with that failure
 	}
-	return nil // the commit reports a file that is gone
+	f.saveChanges(errDeleted)
+	f.m.Losses.record(errDeleted, false, f.inode())
+	f.removed = true
+	return true
 }
 
 // Removed notes that this mount has taken a name from the file. No handle is disturbed.
@@ -193,7 +192,7 @@ func (f *File[F]) Removed() {
 	if f.State() == Closed {
 		return
 	}
-	f.removed = true
+	f.removed = f.m.Nodes.Info(f.Node).Deleted // else it has another
 	f.giveUpIfDeleted()
 	f.closeIfUnused()
 }

@@ -130,7 +130,7 @@ func (f *File[F]) Lose(cause error) error {
 		err = syscall.EIO
 	}
 	if f.draft.Changed() {
-		f.save(cause, func(to io.WriterAt) ([]client.Range, error) { return m.Drafts.SaveChanges(f.draft, to) })
+		f.saveChanges(cause)
 	} else if m.Nodes.IsDirty(f.Node) {
 		m.Log.Error("the times and the mode of a file were not stored", "path", f.path(), "error", cause)
 	}
@@ -196,6 +196,10 @@ func (m *Mount[F]) LoseUpload(name string, content *io.SectionReader, cause erro
 		n, err := io.Copy(io.NewOffsetWriter(to, 0), content)
 		return []client.Range{{Length: n}}, err
 	})
+}
+
+func (f *File[F]) saveChanges(cause error) {
+	f.save(cause, func(to io.WriterAt) ([]client.Range, error) { return f.m.Drafts.SaveChanges(f.draft, to) })
 }
 
 func (f *File[F]) save(cause error, write func(io.WriterAt) ([]client.Range, error)) {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -27,6 +28,9 @@ type DraftCalls interface {
 	NewReader(*client.Draft) draftread.Reader
 	Refusal(*client.Draft) error
 	Guard(*client.Draft)
+	Supervise(d *client.Draft, interval time.Duration, named func() bool)
+	Backdate(d *client.Draft, at time.Time, version uint64)
+	Late(*client.Draft) bool
 	Overtaken(*client.Draft) bool
 	Discard(*client.Draft)
 	MergeOrDiscard(*client.Draft, client.Attributes) error
@@ -48,6 +52,8 @@ type Mount[F any] struct {
 	Nodes    *inodes.Table[F]
 	Cluster  *delegation.Delegator
 	Session  Session
+
+	CommitInterval time.Duration // after which the caller commits a change; 0 or less for never
 
 	Writeback bool
 	Restat    func(context.Context, *inodes.Node[F]) error // asks the cluster for a node
@@ -96,7 +102,13 @@ func (m *Mount[F]) CommitAll(ctx context.Context) error {
 
 // commitAll keeps the refusal of a held file apart from other errors.
 func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (err, refusal error) {
-	err = m.Cluster.Drain(ctx)
+	var uncollected error
+	for _, f := range m.files() { // first, so that no stalled commit keeps the pages of other files from being saved
+		if f.mayHaveChanges() {
+			uncollected = cmp.Or(uncollected, m.Collect(ctx, f.Node))
+		}
+	}
+	err = cmp.Or(m.Cluster.Drain(ctx), uncollected)
 	for _, f := range m.files() {
 		if err != nil && f.late.Load() != nil { // it may be waiting for room
 			continue
@@ -104,7 +116,6 @@ func (m *Mount[F]) commitAll(ctx context.Context, commit func(*File[F]) error) (
 		if !f.mayHaveChanges() || ctx.Err() != nil {
 			continue
 		}
-		err = cmp.Or(err, m.Collect(ctx, f.Node))
 		if failure := f.InTurn(ctx, func() error { return commit(f) }); f.State() == Held {
 			refusal = cmp.Or(refusal, f.asHeld(failure))
 		} else {

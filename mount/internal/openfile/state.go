@@ -56,7 +56,6 @@ func (f *File[F]) apply(e event, cause error) {
 	case from != Held && to == Held:
 		f.m.Log.Warn("the cluster refuses the changes of a file; they are kept and sent again", "path", f.path(), "error", cause)
 		f.heldSince = time.Now()
-		f.removed = f.removed || f.m.Nodes.Info(f.Node).Deleted
 		f.m.held.Add(1)
 		f.m.holds.Add(1)
 		f.postpone(0)

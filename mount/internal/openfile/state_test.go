@@ -71,6 +71,7 @@ type rig struct {
 	*File[struct{}]
 	t        *testing.T
 	ctx      context.Context
+	cluster  *inproc.Cluster
 	operator *client.Client
 	session  *session
 	key, dir string
@@ -78,12 +79,13 @@ type rig struct {
 }
 
 func newRig(t *testing.T, cluster *inproc.Cluster, operator *client.Client, key string) *rig {
-	r := &rig{t: t, ctx: t.Context(), operator: operator, key: key, dir: "/" + key}
+	r := &rig{t: t, ctx: t.Context(), cluster: cluster, operator: operator, key: key, dir: "/" + key}
 	_, err := operator.Upload(r.ctx, r.dir+"/f", strings.NewReader("0123"), client.UploadOptions{})
 	r.must(err)
 	c := inproc.ClientWith(t, cluster, inproc.NewKey(t, operator, key, "read:"+r.dir, "write:"+r.dir))
 	r.session = &session{c: c, calls: c.Session().(interface{ ForMount() any }).ForMount().(mountCalls)}
 	r.session.Renew(r.ctx)
+	r.session.Renew(r.ctx) // for the time of the cluster
 	root, err := c.Inodes().Stat(r.ctx, client.Ref{Name: r.dir})
 	r.must(err)
 	var running sync.WaitGroup
@@ -136,12 +138,16 @@ func (r *rig) allow() { r.must(errorOf(admin.New(r.operator).Grant(r.ctx, r.key,
 
 // overtake has another client write "Z" at an offset.
 func (r *rig) overtake(offset int64) {
+	r.edit(func(d *client.Draft) error { return errorOf(d.WriteAt([]byte("Z"), offset)) })
+}
+
+func (r *rig) edit(change func(*client.Draft) error) {
 	entry, err := r.operator.Stat(r.ctx, r.dir+"/f")
 	r.must(err)
 	d, err := r.operator.EditShared(r.ctx, entry, nil, client.NewScratch("", 0, 1))
 	r.must(err)
 	defer d.Close()
-	r.must(errorOf(d.WriteAt([]byte("Z"), offset)), d.Merge(client.Attributes{}))
+	r.must(change(d), d.Merge(client.Attributes{}))
 }
 
 func (r *rig) close() error {
@@ -157,11 +163,45 @@ func (r *rig) timer(after time.Duration) {
 	}
 }
 
-func (r *rig) remove(by *client.Client) {
-	r.must(by.Delete(r.ctx, r.dir+"/f", client.DeleteOptions{Permanent: true}))
+// pass lets time go by in which the session is renewed. It needs no turn.
+func (r *rig) pass(length time.Duration, token uint64) {
+	for until := time.Now().Add(length); time.Now().Before(until); time.Sleep(5 * time.Second) {
+		r.must(errorOf(r.session.calls.Renew(r.ctx, token, 0)))
+	}
+}
+
+// stall makes a call while the DataNodes are away for some time, at the end of which something else happens.
+func (r *rig) stall(length time.Duration, call func() error, meanwhile func()) error {
+	r.allow()
+	r.must(r.cluster.Stop("dn1"), r.cluster.Stop("dn2"))
+	token, result := r.session.term.Token, make(chan error, 1)
+	go func() { result <- call() }()
+	r.pass(length, token)
+	meanwhile()
+	r.must(r.cluster.StartDataNode(r.ctx, "dn1"), r.cluster.StartDataNode(r.ctx, "dn2"), r.cluster.WaitReady(r.ctx))
+	return <-result
+}
+
+func (r *rig) sync() error { return r.Sync(r.h) }
+
+// punch has another client make a zero of the last byte, which needs no DataNode.
+func (r *rig) punch() { r.edit(func(d *client.Draft) error { return d.Punch(3, 1) }) }
+
+// unlink has another client delete the file, of which the mount does not hear.
+func (r *rig) unlink() {
+	r.must(r.operator.Delete(r.ctx, r.dir+"/f", client.DeleteOptions{Permanent: true}))
+}
+
+// hear has the mount take in what has become of the file.
+func (r *rig) hear() {
 	info, err := r.m.Client.Inodes().Stat(r.ctx, r.m.Nodes.PlaceOf(r.Node).Ref)
 	r.must(err)
 	r.m.Nodes.Refresh(r.Node, info, time.Now())
+}
+
+func (r *rig) remove() {
+	r.unlink()
+	r.hear()
 }
 
 func (r *rig) stored() string {
@@ -232,7 +272,7 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			[...]string{"ok Dirty 0123 -", "ok Dirty 0123 -", "fails Held 0123 -", lost}},
 		{"an append", func(r *rig) error { return r.write(Write{Data: x, Appends: true}) },
 			[...]string{"ok Dirty 0123 -", "ok Dirty 012AB -", "fails Held 0123 -", lost}},
-		{"a mapped page", func(r *rig) error { return r.write(Write{Data: x, Mapped: true, Forced: true}) },
+		{"a mapped page", func(r *rig) error { return r.write(Write{Data: x, Mapped: true, Forced: true, Since: time.Now()}) },
 			[...]string{"ok Dirty 0123 -", "ok Dirty 0123 -", "ok Held 0123 -", lost}},
 		{"a synchronous write", func(r *rig) error { return r.write(Write{Data: x, Synchronous: true}) },
 			[...]string{"ok Clean x123 -", "ok Clean x12AB -", "fails Held 0123 -", lost}},
@@ -331,6 +371,50 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			r.allow()
 			return r.Sync(r.h)
 		}, [...]string{"ok Clean 012Z -", "fails Lost 012Z ...AB", "fails Lost 012Z ...AB", "fails Lost Z12Z ...AB"}},
+		{"a commit that stalls", func(r *rig) error { return r.stall(silence, r.sync, func() {}) },
+			[...]string{"ok Clean 0123 -", "ok Clean 012AB -", "ok Clean 012AB -", lost}},
+		{"a commit that stalls, and another writer", func(r *rig) error { return r.stall(silence, r.sync, r.punch) },
+			[...]string{"ok Clean 012. -", "fails Lost 012. ...AB", "fails Lost 012. ...AB", "fails Lost Z12. ...AB"}},
+		{"a short stall, and another writer", func(r *rig) error { return r.stall(time.Second, r.sync, r.punch) },
+			[...]string{"ok Clean 012. -", "ok Clean 012AB -", "fails Lost 012. ...AB", "fails Lost Z12. ...AB"}},
+		{"a close that stalls, and a deletion by another", func(r *rig) error {
+			return errors.Join(r.stall(silence, r.close, r.unlink), r.m.Sync(r.ctx, SyncCommand))
+		}, [...]string{"ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB", "fails Closed - ...AB"}},
+		{"a deletion by another during the retry", func(r *rig) error {
+			r.refuse()
+			_ = r.close() // as a shell does
+			_ = r.stall(time.Second, r.CommitIfOpen, r.unlink)
+			r.timer(retryPause)
+			return r.m.Sync(r.ctx, SyncCommand)
+		}, [...]string{"ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB", "fails Closed - ...AB"}},
+		{"a deletion by another, and the end of the refusal", func(r *rig) error {
+			r.remove()
+			r.allow()
+			_ = r.Commit() // the outcome tells
+			return r.m.Sync(r.ctx, SyncCommand)
+		}, [...]string{"ok Clean - -", "ok Clean - -", "fails Clean - ...AB", "fails Lost - ...AB"}},
+		{"the last close, and a move to the trash", func(r *rig) error {
+			_ = r.close() // as a shell does
+			r.must(r.operator.Delete(r.ctx, r.dir+"/f", client.DeleteOptions{}))
+			r.allow()
+			r.timer(retryPause)
+			return r.m.Sync(r.ctx, SyncCommand)
+		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB"}},
+		{"the last close, and a replacement by another", func(r *rig) error {
+			_ = r.close() // as a shell does
+			r.must(errorOf(r.operator.Upload(r.ctx, r.dir+"/f", strings.NewReader("new"), client.UploadOptions{Overwrite: true})))
+			r.allow()
+			r.timer(retryPause)
+			return r.m.Sync(r.ctx, SyncCommand)
+		}, [...]string{"ok Closed new -", "ok Closed new -", "fails Closed new ...AB", "fails Closed new ...AB"}},
+		{"the last close, an unlink of one name, and a deletion of the other by another", func(r *rig) error {
+			_ = r.close() // as a shell does
+			r.Removed()
+			r.unlink()
+			r.allow()
+			r.timer(retryPause)
+			return r.m.Sync(r.ctx, SyncCommand)
+		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB"}},
 		{"a rename over another file", func(r *rig) error { return r.Publish(Replacing) },
 			[...]string{"ok Clean 0123 -", "ok Clean 012AB -", "fails Held 0123 -", lost}},
 		{"a rename to a free name", func(r *rig) error { return r.Publish(Moved) },
@@ -340,34 +424,34 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			return r.Publish(Moved)
 		}, [...]string{"ok Closed 0123 -", "ok Closed 012AB -", "fails Held 0123 -", ended}},
 		{"an unlink, and a read", func(r *rig) error {
-			r.remove(r.operator)
+			r.remove()
 			r.Removed()
 			return r.Read(r.h, func(d *client.Draft) error { return errorOf(d.ReadAt(make([]byte, 4), 0)) })
 		}, [...]string{"ok Clean - -", "ok Dirty - -", "ok Held - -", "fails Lost - ...AB"}},
 		{"an unlink, and the last close", func(r *rig) error {
-			r.remove(r.operator)
+			r.remove()
 			r.Removed()
 			return r.close()
 		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - -", "fails Closed - ...AB"}},
 		{"a deletion by another, and the last close", func(r *rig) error {
-			r.remove(r.operator)
+			r.remove()
 			return r.close()
 		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB"}},
 		{"the last close, and a deletion by another that the mount has not heard of", func(r *rig) error {
 			_ = r.close() // as a shell does
-			r.must(r.operator.Delete(r.ctx, r.dir+"/f", client.DeleteOptions{Permanent: true}))
+			r.unlink()
 			r.allow()
 			r.timer(retryPause)
 			return r.m.Sync(r.ctx, SyncCommand)
 		}, [...]string{"ok Closed - -", "ok Closed - -", "fails Closed - ...AB", "fails Closed - ...AB"}},
 		{"an unlink, and an unmount that overtakes the release", func(r *rig) error {
-			r.remove(r.operator)
+			r.remove()
 			r.Removed()
 			r.refuse()
 			return errors.Join(r.m.Sync(r.ctx, Unmounter), r.m.Finish(r.ctx), r.Abandon())
 		}, [...]string{"ok Clean - -", "ok Held - -", "ok Held - -", "fails Lost - ...AB"}},
 		{"a deletion by another, a refused close, and the end of the mount without the release", func(r *rig) error {
-			r.remove(r.operator)
+			r.remove()
 			r.refuse()
 			_ = r.Flush(r.h, Holder{}) // as a shell does
 			return errors.Join(r.m.Finish(r.ctx), r.Abandon())
@@ -387,6 +471,120 @@ func TestEveryStateWithEveryEvent(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each case ends with fsync and a sync of the mount.
+func TestAChangeIsLateByItsAge(t *testing.T) {
+	const interval = 5 * time.Second
+	x := []byte("x")
+	page := func(r *rig, since time.Time) {
+		r.must(r.write(Write{Data: x, Mapped: true, Forced: true, Since: since}))
+	}
+	wait := func(r *rig) { r.pass(interval+silence, r.session.term.Token) }
+	overtake := func(r *rig) {
+		r.overtake(0)
+		r.hear()
+	}
+	for _, row := range []struct {
+		name string
+		do   func(r *rig, began time.Time)
+		want string
+	}{
+		{"a write whose timer had no turn", func(r *rig, _ time.Time) {
+			r.must(r.write(Write{Data: x}))
+			wait(r)
+			overtake(r)
+		}, "fails Lost Z123 x"},
+		{"an append", func(r *rig, _ time.Time) {
+			r.must(r.write(Write{Data: x, Appends: true}))
+			wait(r)
+			overtake(r)
+		}, "ok Clean Z123x -"},
+		{"an append to a file that another deletes", func(r *rig, _ time.Time) {
+			r.must(r.write(Write{Data: x, Appends: true}))
+			wait(r)
+			r.remove()
+		}, "fails Clean - ....x"},
+		{"a write after a commit", func(r *rig, _ time.Time) {
+			r.must(r.write(Write{Data: x, Offset: 1}), r.sync())
+			wait(r)
+			r.must(r.write(Write{Data: x}))
+			overtake(r)
+		}, "ok Clean xx23 -"},
+		{"a young page", func(r *rig, began time.Time) {
+			overtake(r)
+			page(r, began)
+		}, "ok Clean x123 -"},
+		{"an old page", func(r *rig, began time.Time) {
+			wait(r)
+			page(r, began)
+		}, "ok Clean x123 -"},
+		{"an old page after another writer", func(r *rig, began time.Time) {
+			wait(r)
+			overtake(r)
+			page(r, began)
+		}, "fails Lost Z123 x"},
+		{"an old page after a deletion by another", func(r *rig, began time.Time) {
+			wait(r)
+			r.remove()
+			page(r, began)
+		}, "fails Clean - x"},
+		{"a page from before a sleep", func(r *rig, began time.Time) {
+			r.session.term.Sleeps++
+			overtake(r)
+			page(r, began)
+		}, "fails Lost Z123 x"},
+		{"a page from after a sleep", func(r *rig, _ time.Time) {
+			r.session.term.Sleeps++
+			overtake(r)
+			r.must(r.Ready())
+			time.Sleep(time.Second)
+			page(r, time.Now())
+		}, "ok Clean x123 -"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			withRigs(t, func(next func() *rig) {
+				r, began := next(), time.Now()
+				r.m.Drafts.Supervise(r.draft, interval, func() bool { return !r.removed })
+				time.Sleep(time.Second)
+				row.do(r, began)
+				if err := errors.Join(r.sync(), r.m.Sync(r.ctx, SyncCommand)); r.outcome(err) != row.want {
+					r.t.Errorf("got %q, want %q: %v", r.outcome(err), row.want, err)
+				}
+			})
+		})
+	}
+}
+
+// A write that waits for the DataNodes keeps the turn, so no commit can begin.
+func TestAWriteThatStallsIsLate(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		content := strings.Repeat("0123456789", 3<<20)
+		r.must(r.stall(silence, func() error { return r.write(Write{Data: []byte(content)}) }, r.punch))
+		if err := r.sync(); err == nil || r.saved() != content || r.stored() != "012\x00" {
+			r.t.Errorf("%d bytes are saved, and %d stored: %v", len(r.saved()), len(r.stored()), err)
+		}
+	})
+}
+
+func TestNoStalledCommitKeepsPagesFromBeingCollected(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		r.must(errorOf(r.operator.Upload(r.ctx, r.dir+"/g", strings.NewReader(""), client.UploadOptions{})))
+		other, _ := r.open(r.m, "g")
+		r.must(r.Take(r.ctx), other.Take(r.ctx))
+		collected := 0
+		r.m.Collect = func(context.Context, *inodes.Node[struct{}]) error {
+			collected++
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
+		defer cancel()
+		if err := r.m.CommitAll(ctx); err == nil || collected != 2 {
+			r.t.Errorf("the pages of %d files were collected: %v", collected, err)
+		}
+	})
 }
 
 func TestAppendsOutlastAnotherWriter(t *testing.T) {

@@ -22,6 +22,7 @@ type Write struct {
 	Mapped      bool // it is a page that a program has changed through a mapping
 	// Forced has the draft take it also while the cluster refuses the file: its failure would cost mapped pages.
 	Forced bool
+	Since  time.Time // of a mapped page: when the kernel was last known to have no changed one
 }
 
 // growth returns how many bytes the write adds to a file of some size.
@@ -80,7 +81,10 @@ func (f *File[F]) Write(ctx context.Context, h *Handle, w *Write) (n int, err er
 	f.appends = w.Appends
 	f.mapped = f.mapped || w.Mapped
 	f.everMapped = f.everMapped || w.Mapped
-	return n, f.note(what, err)
+	if err = f.note(what, err); w.Mapped && f.State() != Lost {
+		f.backdate(w.Since)
+	}
+	return n, err
 }
 
 // storeNow makes a change and commits it by itself, after all earlier ones. If that fails, the draft has nothing

@@ -37,7 +37,12 @@ func (n *Namespace) keepOpen(c *calls.Call) (calls.Reply, error) {
 	}
 	reply := protocol.KeepOpenReply{Pinned: result.Count}
 	if err == nil && r.Edit == "" { // Apply has found the session to be the caller's
-		n.State.Read(func(s *fsm.State) { reply.Revoked = s.RevokedLocks(r.Session) })
+		n.State.Read(func(s *fsm.State) {
+			reply.Revoked = s.RevokedLocks(r.Session)
+			if s.Level() >= dfs.Level012 {
+				reply.Clock = s.Clock().UnixMilli()
+			}
+		})
 		reply.Revoked = reply.Revoked[:min(len(reply.Revoked), protocol.MaxRevoked)]
 	}
 	if err == nil && r.Edit != "" {

@@ -23,7 +23,9 @@ func writeCommand(c *calls.Call, r *protocol.WriteRequest) (*fsm.Write, error) {
 		Target: p.target(r.FileRef), Session: r.Session, Base: r.Base, Writer: r.Writer, If: r.If, Attributes: r.Attributes, Edits: r.Edits, Pool: r.Pool, Upload: r.Upload,
 	}
 	if r.Unfinished {
-		command.Unfinished = new(fsm.Unfinished)
+		command.Unfinished, command.Late = new(fsm.Unfinished), (*fsm.Late)(r.Late)
+	} else if r.Late != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "only an unfinished write can have terms for being late")
 	}
 	if r.Finish && (r.Unfinished || len(r.Edits) > 0 || r.Pool != 0 || r.Upload != 0 || r.Attributes != "" || r.Before != nil) {
 		return nil, dfs.Errorf(dfs.Invalid, "a write that finishes a file changes nothing else; send the edits first")
