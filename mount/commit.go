@@ -146,5 +146,5 @@ func (fs *fileSystem) end(store func(context.Context) error) error {
 			abandon(f)
 		}
 	}
-	return err
+	return errors.Join(err, fs.uploads.saveUnsent())
 }

@@ -30,7 +30,7 @@ func (fs *fileSystem) awaitFence() {
 }
 
 // calls returns what answers the kernel.
-func (fs *fileSystem) calls() fuse.RawFileSystem { return &fence{&uploader{fileSystem: fs}, fs.fenced} }
+func (fs *fileSystem) calls() fuse.RawFileSystem { return &fence{fs.uploads, fs.fenced} }
 
 // fence fails the requests of a fenced mount that would be answered from memory or by reading. It is the cluster
 // that refuses changes. Closing and unmounting go on working.

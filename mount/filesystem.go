@@ -55,6 +55,7 @@ type fileSystem struct {
 	mapsUncached bool // the kernel can map a file whose reads it does not cache
 
 	prefetcher *prefetcher
+	uploads    *uploader
 
 	cluster  *delegation.Delegator
 	nodes    *inodes.Table[file]
@@ -120,6 +121,7 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 		}
 		fs.nodes.SetAboveRoot(above)
 	}
+	fs.uploads = &uploader{fileSystem: fs}
 	fs.cluster = newDelegator(fs)
 	fs.session = newSession(leaseClock(life), c, fs.cluster, fs.log, cmp.Or(config.sessionTTL, defaultSessionTTL), fmt.Sprintf("%s%.200s", hostLabel(), config.Dir))
 	fs.session.files = sessionFilesOf(config)

@@ -5,6 +5,7 @@ package mount
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path"
@@ -138,6 +139,21 @@ func (u *uploader) abandon(up *upload, cause error) error {
 	return up.err
 }
 
+// saveUnsent is for a mount that has ended. A file that is still open may be incomplete, so it is not uploaded.
+func (u *uploader) saveUnsent() (err error) {
+	for _, found := range u.open.Range {
+		up := found.(*upload)
+		_ = up.file.TakeAtLast(context.Background()) // it fails only with the context
+		if !up.sent && up.err == nil {
+			up.sent = true
+			cause := dfs.Errorf(dfs.Unavailable, "the mount has ended before %s was closed; its log says where that is saved", u.nodes.Info(up.file.Node).Path)
+			err = errors.Join(err, u.abandon(up, cause))
+		}
+		up.file.Give()
+	}
+	return err
+}
+
 // Write implements fuse.RawFileSystem.
 func (u *uploader) Write(interrupted <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	up := u.find(in.NodeId)
@@ -263,9 +279,9 @@ func (u *uploader) Release(interrupted <-chan struct{}, in *fuse.ReleaseIn) {
 		u.fileSystem.Release(interrupted, in)
 		return
 	}
-	u.open.Delete(in.NodeId)
 	end := func() error {
 		err := u.send(up)
+		u.open.Delete(up.file.Node.ID)
 		u.spooled.Add(-up.size)
 		u.nodes.Forget(up.file.Node.ID, 1)
 		u.nodes.Forget(up.at.Dir.ID, 1)

@@ -3,12 +3,14 @@
 package mount_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"syscall"
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/mount"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 )
 
@@ -50,4 +52,30 @@ func TestAKeyThatOnlyAdds(t *testing.T) {
 			b.refused("the next sync", b.open(dir, os.O_RDONLY).Sync(), syscall.ENOSPC)
 		})
 	}
+}
+
+func TestTheEndOfAMountSavesAnOpenUpload(t *testing.T) {
+	b := newBed(t, 1)
+	must(t, b.Operator.Mkdir(t.Context(), "/inbox"))
+	r := refusing{pair: pair{bed: b, root: "/inbox", one: t.TempDir()}, spool: t.TempDir()}
+	c := inproc.NewClient(t, client.Config{NameNodes: b.URLs(), Credential: b.Key("adder", "add:/inbox")})
+	ctx, end := context.WithCancel(t.Context())
+	defer end()
+	ready, stop, ended := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	go func() {
+		config := mount.Config{Dir: r.one, Root: r.root, SpoolDir: r.spool, Stop: stop, Logger: b.Logger("mount")}
+		ended <- mount.Serve(ctx, c, config, func() { close(ready) })
+	}()
+	select {
+	case <-ready:
+	case err := <-ended:
+		t.Fatal(err)
+	}
+	must(t, write(b.open(r.one+"/f", os.O_WRONLY|os.O_CREATE), "accepted"))
+	end()
+	close(stop)
+	if err := <-ended; err == nil {
+		t.Error("the mount has ended without an error")
+	}
+	r.hasSaved("accepted")
 }
