@@ -110,10 +110,10 @@ type Config struct {
 	// ID, or contradicts a committed entry: with dfs.Conflict, at most once a second. It must not block. That may be
 	// wrong, or out of date; the leader knows. Optional.
 	Refused func(error)
-	// NewLeader is told how far the log has come before this member takes a message of another leader,
-	// or of another term. Raft does not notice if that leader has used the index and term of the
-	// committed entry for another one after a rollback. It must not block. Optional.
-	NewLeader func(Position)
+	// NewLeader is told of the last committed entry before this member takes a message of another leader,
+	// or of another term. Raft does not notice if that leader has used the entry's index and term for
+	// another one after a rollback. It must not block. Optional.
+	NewLeader func(committed EntryID)
 	// DoubtsLeader tells whether such an entry is still to be compared with the leader's log. Optional.
 	DoubtsLeader func() bool
 	// Admit is asked before a member with an empty directory takes part in the

@@ -1,9 +1,7 @@
 package cluster
 
 import (
-	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,22 +9,26 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
+	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
 // Raft assumes that no majority forgets what it has acknowledged. Machines that are rolled back to
 // snapshots do. A member that was not rolled back then holds the only copy of committed entries, and
 // must keep the leader from overwriting them.
 
+// conflictFile marks the directory of such a member. It lies beside the log, and goes with it.
+const conflictFile = "conflict"
+
 // conflict is whether the group has lost entries that this member has seen committed.
 type conflict struct {
-	dir   string
+	file  string
 	found atomic.Bool
 }
 
 func (c *conflict) load(dir string) error {
-	c.dir = dir
+	c.file = filepath.Join(dir, conflictFile)
 	found, err := HoldsConflict(dir)
 	c.found.Store(found)
 	return err
@@ -34,7 +36,7 @@ func (c *conflict) load(dir string) error {
 
 // HoldsConflict tells whether the member of a Config.Dir has committed entries that its group has lost.
 func HoldsConflict(dir string) (bool, error) {
-	_, err := os.Lstat(filepath.Join(dir, raftdir.ConflictFile))
+	_, err := os.Lstat(filepath.Join(dir, conflictFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, dfs.Errorf(dfs.Internal, "cannot use %s: %w", dir, err)
 	}
@@ -42,11 +44,10 @@ func HoldsConflict(dir string) (bool, error) {
 }
 
 // Preserve has this member refuse all Raft messages from now on, also after a restart. It is for
-// when a leader Lacks the committed entry of a Position. Salvage leaves out what that leader has appended
-// since. The reason is stored for people to read.
-func (c *conflict) Preserve(own Position, reason string) error {
+// when a leader Lacks its LastCommitted entry. The reason is stored for people to read.
+func (c *conflict) Preserve(reason string) error {
 	c.found.Store(true)
-	return raftdir.WriteConflict(c.dir, own.LastIndex, reason)
+	return durable.Replace(c.file, []byte(reason+"\n"))
 }
 
 // Preserved tells whether Preserve was ever called for this log.
@@ -70,7 +71,7 @@ func (g *Group) provenCommitted() (index uint64) {
 // back elect a leader for a term that has had one before.
 type EntryID struct {
 	Index, Term uint64
-	Checksum    uint32 // 0 if it is not known, as for the last entry of a snapshot
+	Checksum    uint32 // see wire.Checksum
 }
 
 func (g *Group) entryID(index uint64) (_ EntryID, ok bool) {
@@ -78,15 +79,15 @@ func (g *Group) entryID(index uint64) (_ EntryID, ok bool) {
 	if err := g.dir.Log.GetLog(index, &entry); err != nil {
 		return EntryID{}, false
 	}
-	id := EntryID{Index: index, Term: entry.Term}
-	switch {
-	case entry.Type == raft.LogCommand:
-		id.Checksum = crc32.ChecksumIEEE(entry.Data)
-	case !entry.AppendedAt.IsZero():
-		// Each term begins with entries that have no data. The leader's time is replicated with them.
-		id.Checksum = crc32.ChecksumIEEE(binary.BigEndian.AppendUint64(nil, uint64(entry.AppendedAt.UnixNano())))
+	return EntryID{Index: index, Term: entry.Term, Checksum: wire.Checksum(&entry)}, true
+}
+
+// checksum returns that of an entry; 0 if the log has none with that index and term.
+func (g *Group) checksum(index, term uint64) uint32 {
+	if id, _ := g.entryID(index); id.Term == term {
+		return id.Checksum
 	}
-	return id, true
+	return 0
 }
 
 // LastCommitted returns the last entry of this member's log that is known to be committed; the
@@ -94,19 +95,6 @@ func (g *Group) entryID(index uint64) (_ EntryID, ok bool) {
 func (g *Group) LastCommitted() EntryID {
 	id, _ := g.entryID(g.provenCommitted())
 	return id
-}
-
-// Position is how far a member's log has come at one moment.
-type Position struct {
-	Committed EntryID // as LastCommitted returns it
-	LastIndex uint64  // the entries after Committed may have been acknowledged, too
-}
-
-// Position returns the present one.
-func (g *Group) Position() Position {
-	last := g.askRaft((*raft.Raft).LastIndex)() // first, so that it is never of a later leader than the entry
-	committed := g.LastCommitted()
-	return Position{committed, max(last, committed.Index)}
 }
 
 // Lacks tells whether this member's log ends before an entry, or has another in its place. Of an

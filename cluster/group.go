@@ -94,7 +94,7 @@ func (g *Group) open(ctx context.Context) error {
 	g.memoryLimits = loadLimits(g.raftState, &g.cfg)
 	view.Connected = g.noteLimit
 	if g.cfg.NewLeader != nil {
-		view.NewLeader = func() { g.cfg.NewLeader(g.Position()) }
+		view.NewLeader = func() { g.cfg.NewLeader(g.LastCommitted()) }
 	}
 	g.port = raftport.New(raftport.Config{
 		Network: g.cfg.Network, Listener: listener, Address: g.address, View: view, Logger: g.cfg.Logger,

@@ -16,7 +16,7 @@ func (g *Group) newView() *raftport.View {
 		ID: g.cfg.ID, Floor: g.cfg.Floor, Self: g.introduction, Members: g.servers,
 		Term: g.currentTerm, TermLed: g.askRaft(termLed), Leader: g.leaderID,
 		Committed: g.askRaft((*raft.Raft).CommitIndex), Last: g.askRaft((*raft.Raft).LastIndex), EntryTerm: g.dir.Log.Term,
-		Proven: g.provenCommitted, Preserved: g.Preserved,
+		Checksum: g.checksum, Proven: g.provenCommitted, Preserved: g.Preserved,
 		Known: g.cfg.Known, CheckEntry: g.cfg.CheckEntry, AwaitDurable: g.dir.Store.AwaitDurable,
 	}
 }

@@ -15,19 +15,18 @@ const maxDoubts = 8
 // It is safe for concurrent use.
 type doubts struct {
 	mu      sync.Mutex
-	begun   bool               // the entry from before the start has been added
-	entries []cluster.Position // the oldest first
+	begun   bool              // the entry from before the start has been added
+	entries []cluster.EntryID // the oldest first
 }
 
 // add ignores the zero entry of an empty log.
-func (d *doubts) add(entry cluster.Position) {
+func (d *doubts) add(entry cluster.EntryID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.begun = true
-	if entry.Committed.Index == 0 {
+	if entry.Index == 0 || slices.Contains(d.entries, entry) {
 		return
 	}
-	d.entries = slices.DeleteFunc(d.entries, func(earlier cluster.Position) bool { return earlier.Committed == entry.Committed })
 	d.entries = append(d.entries[:min(len(d.entries), maxDoubts-1)], entry)
 }
 
@@ -37,15 +36,15 @@ func (d *doubts) any() bool {
 	return !d.begun || len(d.entries) > 0
 }
 
-func (d *doubts) all() []cluster.Position {
+func (d *doubts) all() []cluster.EntryID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.entries)
 }
 
 // settle forgets entries that the leader has.
-func (d *doubts) settle(entries ...cluster.Position) {
+func (d *doubts) settle(entries ...cluster.EntryID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.entries = slices.DeleteFunc(d.entries, func(entry cluster.Position) bool { return slices.Contains(entries, entry) })
+	d.entries = slices.DeleteFunc(d.entries, func(entry cluster.EntryID) bool { return slices.Contains(entries, entry) })
 }

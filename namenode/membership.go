@@ -33,7 +33,7 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 		return err
 	}
 	defer caller.Close()
-	refusal := n.announceTo(ctx, caller, cluster.Position{})
+	refusal := n.announceTo(ctx, caller, cluster.EntryID{})
 	if dfs.CodeOf(refusal) != dfs.Conflict || len(n.config.Join) == 0 {
 		return refusal
 	}
@@ -45,22 +45,22 @@ func (n *self) askForAdmission(ctx context.Context, group dfs.ClusterID) error {
 	if !slices.ContainsFunc(view.Members, func(m protocol.Member) bool { return m.ID == n.config.ID }) {
 		return dfs.Errorf(dfs.NotFound, "%s", dfs.MessageOf(refusal))
 	}
-	return n.announceTo(ctx, caller, cluster.Position{}) // it may have been added in between
+	return n.announceTo(ctx, caller, cluster.EntryID{}) // it may have been added in between
 }
 
-func (n *self) announceTo(ctx context.Context, caller *leader.Caller, own cluster.Position) error {
+func (n *self) announceTo(ctx context.Context, caller *leader.Caller, committed cluster.EntryID) error {
 	url, guessed := n.saidURL()
 	var reply protocol.AnnounceReply
 	err := caller.Do(ctx, protocol.Announce, leader.Call{Out: &reply, Body: protocol.AnnounceRequest{
 		ID: n.config.ID, Instance: n.meta.Current().Instance, URL: url, GuessedURL: guessed, RaftAddr: n.group.RaftAddr(),
 		Incarnation: n.incarnation.Count, Nonce: n.incarnation.Nonce, GuessedRaftAddr: !n.group.AddressSaid(),
-		LastCommitted: n.describeCommitted(own.Committed),
+		LastCommitted: n.describeCommitted(committed),
 	}})
 	if err != nil || reply.Conflict == "" || n.group.Preserved() {
 		return err
 	}
 	n.logger.Error("the other NameNodes were rolled back and have lost acknowledged changes, which only this one has; it takes no more entries; keep its directories, and follow 'dfs status'", "proof", reply.Conflict)
-	if err := n.group.Preserve(own, reply.Conflict); err != nil {
+	if err := n.group.Preserve(reply.Conflict); err != nil {
 		n.logger.Error("the conflict could not be saved; do not restart this NameNode while the others run", "error", err)
 	}
 	return nil
@@ -139,7 +139,7 @@ func (n *NameNode) DoubtsLeader() bool {
 func (n *NameNode) entryToCompare() cluster.EntryID {
 	last := n.group.LastCommitted() // first: a doubt is noted before the entries of a new leader are
 	if doubted := n.membership.doubts.all(); len(doubted) > 0 {
-		return doubted[0].Committed
+		return doubted[0]
 	}
 	return last
 }
@@ -197,7 +197,7 @@ func (w *membershipWatch) look(ctx context.Context) {
 }
 
 // doubt trusts no leader until one has confirmed that it has what is committed here.
-func (w *membershipWatch) doubt() { w.doubts.add(w.group.Position()) }
+func (w *membershipWatch) doubt() { w.doubts.add(w.group.LastCommitted()) }
 
 // comparePeers says once, when the group is known, what -peers has wrong.
 func (w *membershipWatch) comparePeers() {
@@ -254,14 +254,13 @@ func (w *membershipWatch) announce(ctx context.Context) (done bool) {
 	return false
 }
 
-// announceWithDoubts announces once for each entry that is in doubt, and at least once. The newest
-// comes first, because the first that the leader lacks says how much of the log a recovery keeps.
+// announceWithDoubts announces once for each entry that is in doubt, and at least once.
 func (w *membershipWatch) announceWithDoubts(ctx context.Context, caller *leader.Caller) error {
 	entries := w.doubts.all()
 	if len(entries) == 0 {
-		entries = append(entries, w.group.Position())
+		entries = append(entries, w.group.LastCommitted())
 	}
-	for _, entry := range slices.Backward(entries) {
+	for _, entry := range entries {
 		if err := w.announceTo(ctx, caller, entry); err != nil {
 			return err
 		}

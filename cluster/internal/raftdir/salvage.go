@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,8 +37,7 @@ func (r Remains) NewerThan(other Remains) bool {
 // Salvage brings machine to the state of the last entry in dir, the directory of
 // a member that does not run. Nobody is left who could say which entries are
 // committed, so all of them are applied: what was acknowledged is among them,
-// and also what was on its way. Only those of a rolled-back leader are left out.
-// The directory stays as it is.
+// and also what was on its way. The directory stays as it is.
 func Salvage(dir string, machine raft.FSM) (Remains, error) {
 	return withRemains(dir, func(log *remainingLog) (Remains, error) { return log.restore(machine) })
 }
@@ -71,9 +69,6 @@ func withRemains(dir string, use func(*remainingLog) (Remains, error)) (remains 
 	defer bolt.Close() // only read from
 	defer unlock()
 	log, err := readRemains(dir, bolt)
-	if err == nil {
-		err = log.dropForeign(dir)
-	}
 	if err != nil {
 		return Remains{}, err
 	}
@@ -88,11 +83,10 @@ type remainingLog struct {
 	snapshots Snapshots
 	metas     []*raft.SnapshotMeta // the newest first
 	current   uint64
-	end       uint64 // no later entry counts
 }
 
 func readRemains(dir string, bolt *raftboltdb.BoltStore) (*remainingLog, error) {
-	log := &remainingLog{bolt: bolt, end: math.MaxUint64}
+	log := &remainingLog{bolt: bolt}
 	var err error
 	path := filepath.Join(dir, journalName)
 	switch known, failed := bolt.Get(journalKey); {
@@ -162,7 +156,7 @@ func (l *remainingLog) follow(meta *raft.SnapshotMeta, machine raft.FSM) (Remain
 	if err != nil {
 		return remains, err
 	}
-	for index := remains.Index + 1; index <= min(last, l.end); index++ {
+	for index := remains.Index + 1; index <= last; index++ {
 		entry, err := l.entry(index)
 		if err != nil {
 			return remains, err

@@ -124,6 +124,9 @@ func (rc *receiver) judgeEntries(q *raft.AppendEntriesRequest) error {
 	if err := judgeEnd(q.Term, q.PrevLogEntry, q.PrevLogTerm); err != nil {
 		return err
 	}
+	if err := rc.judgeContent(q.PrevLogEntry, q.PrevLogTerm, wire.PrevChecksum(q)); err != nil {
+		return err
+	}
 	bound(q)
 	committed := uint64(0)
 	if len(q.Entries) > 0 {
@@ -160,11 +163,28 @@ func (rc *receiver) judgeEntry(e *raft.Log, committed uint64) error {
 	default:
 		return dfs.Errorf(dfs.Invalid, "entry %d is of a kind (%d) that is not known", e.Index, e.Type)
 	}
+	if e.Index <= rc.view.Last() {
+		if err := rc.judgeContent(e.Index, e.Term, wire.Checksum(e)); err != nil {
+			return err
+		}
+	}
 	if e.Index > committed {
 		return nil
 	}
 	if term, ok := rc.view.EntryTerm(e.Index); ok && term != e.Term {
 		return dfs.Errorf(dfs.Conflict, "entry %d of term %d contradicts what is committed, of term %d", e.Index, e.Term, term)
+	}
+	return nil
+}
+
+// judgeContent refuses a leader that has another entry under an index and term of this log. Raft would take
+// the two for equal, and append the commands of a rolled-back history to those of the true one.
+func (rc *receiver) judgeContent(index, term uint64, checksum uint32) error {
+	if checksum == 0 {
+		return nil
+	}
+	if own := rc.view.Checksum(index, term); own != 0 && own != checksum {
+		return dfs.Errorf(dfs.Conflict, "entry %d of term %d has another content here, so the leader's machine was rolled back", index, term)
 	}
 	return nil
 }

@@ -1,6 +1,13 @@
 package raftport
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/dfs-go/dfs-go/cluster/wire"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
 
 func TestADoubtedLeaderIsNotDeposed(t *testing.T) {
 	doubts, told := false, 0
@@ -24,6 +31,38 @@ func TestADoubtedLeaderIsNotDeposed(t *testing.T) {
 		doubts = doubts && !step.compared
 		if err := rc.judgeLeader(step.sender); (err != nil) != step.refused || told != step.told {
 			t.Errorf("step %d: %v, after %d new leaders", i, err, told)
+		}
+	}
+}
+
+// The log here has the entries 1 to 10 of term 4, and only the first is known to be committed.
+func TestATermThatIsUsedTwiceChangesNoLog(t *testing.T) {
+	own, foreign := &raft.Log{Data: []byte("own")}, &raft.Log{Data: []byte("foreign")}
+	rc := &receiver{view: noView()}
+	rc.view.Committed, rc.view.Last = func() uint64 { return 1 }, func() uint64 { return 10 }
+	rc.view.Checksum = func(index, term uint64) uint32 {
+		if index > 10 || term != 4 {
+			return 0
+		}
+		return wire.Checksum(own)
+	}
+	for name, test := range map[string]struct {
+		index, term    uint64 // of the next entry
+		previous, next *raft.Log
+		want           dfs.Code
+	}{
+		"the true leader appends":              {11, 5, own, foreign, ""},
+		"it repeats an entry":                  {9, 4, own, own, ""},
+		"it replaces an uncommitted entry":     {9, 5, own, foreign, ""},
+		"it knows no checksum":                 {11, 5, &raft.Log{Type: raft.LogNoop}, foreign, ""},
+		"a rolled-back leader appends":         {11, 5, foreign, foreign, dfs.Conflict},
+		"it would replace the tail":            {9, 5, foreign, foreign, dfs.Conflict},
+		"its history parts within the request": {9, 4, own, foreign, dfs.Conflict},
+	} {
+		q := &raft.AppendEntriesRequest{Term: 5, PrevLogEntry: test.index - 1, PrevLogTerm: 4, Entries: []*raft.Log{{Index: test.index, Term: test.term, Data: test.next.Data}}}
+		wire.SetPrevChecksum(q, wire.Checksum(test.previous))
+		if err := rc.judgeEntries(q); dfs.CodeOf(err) != test.want {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

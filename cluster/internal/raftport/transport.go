@@ -12,6 +12,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/internal/raftdir"
 	"github.com/dfs-go/dfs-go/cluster/internal/seat"
+	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -20,7 +21,7 @@ const (
 	rpcTimeout           = 10 * time.Second
 )
 
-// Transport is raft's own, with ten changes. One is in pipeline.go, and one in votes.go.
+// Transport is raft's own, with eleven changes. One is in pipeline.go, and one in votes.go.
 //
 // The accepting side is another. See receiver.
 //
@@ -44,6 +45,8 @@ const (
 //
 // Raft sees no acknowledgement of an entry before that is durable on this node. See
 // accept.
+//
+// A follower compares the content of the previous entry, not only its term. See judgeContent.
 //
 // A follower that returns gets its entries at once. See awaitReachable.
 type Transport struct {
@@ -110,6 +113,8 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		if err := t.awaitReachable(id, args.Term); err != nil {
 			return err
 		}
+		// A pipeline needs none: it goes on from a call that has succeeded here.
+		wire.SetPrevChecksum(args, t.receiver.view.Checksum(args.PrevLogEntry, args.PrevLogTerm))
 	}
 	sent, changes := t.Now(), t.changes(id)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)

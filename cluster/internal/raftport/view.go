@@ -24,6 +24,7 @@ type View struct {
 	Committed  func() uint64                             // index of the last entry that is known to be
 	Last       func() uint64                             // index of the last entry
 	EntryTerm  func(index uint64) (term uint64, ok bool) // of an entry of the log
+	Checksum   func(index, term uint64) uint32           // of such an entry of the log, or 0
 	Known      func(id dfs.NodeID) (member.Known, bool)  // what the replicated state says of a member
 	CheckEntry func(data []byte) error                   // whether the state machine can read a command
 
@@ -52,6 +53,7 @@ func noView() *View {
 		Committed:  func() uint64 { return 0 },
 		Last:       func() uint64 { return 0 },
 		EntryTerm:  func(uint64) (uint64, bool) { return 0, false },
+		Checksum:   func(uint64, uint64) uint32 { return 0 },
 		Known:      func(dfs.NodeID) (member.Known, bool) { return member.Known{}, false },
 		CheckEntry: func([]byte) error { return nil },
 	}

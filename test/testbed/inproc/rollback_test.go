@@ -64,8 +64,9 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 		elections                        int
 		justElected                      bool // the survivor, so that its log ends with no command
 		justSnapshot                     bool // of the survivor, before the leader has noted its progress
-		slowToAsk                        bool // the survivor, so that the leader appends to its log first
-		laterSnapshot                    bool // of the survivor, with what the leader has appended
+		slowToAsk                        bool // the survivor, so that the leader's entries arrive first
+		laterSnapshot                    bool // of the survivor, after those
+		restartsUnasked                  bool // the survivor, after those and before it has the proof
 		intended                         bool // the operator wants the old state
 	}{
 		"the survivor runs on":                 {},
@@ -74,7 +75,8 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 		"the survivor knows of a later start":  {restartedSince: true},
 		"a term is used twice":                 {elections: 1},
 		"the survivor asks the leader late":    {elections: 1, slowToAsk: true},
-		"a snapshot mixes both histories":      {elections: 1, slowToAsk: true, laterSnapshot: true},
+		"and takes a snapshot":                 {elections: 1, slowToAsk: true, laterSnapshot: true},
+		"and restarts before it asks":          {elections: 1, slowToAsk: true, restartsUnasked: true},
 		"a term that was just begun is reused": {justElected: true},
 		"only a snapshot has the proof":        {justSnapshot: true, survivorRestarts: true},
 		"the survivor has a later term":        {elections: 4},
@@ -158,6 +160,12 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 				slow.Store(test.slowToAsk)
 				cluster.Heal()
 				if test.survivorRestarts {
+					must(t, start("nn1"))
+				}
+				if test.restartsUnasked {
+					time.Sleep(900 * time.Millisecond)
+					must(t, cluster.Crash("nn1"))
+					cluster.Heal()
 					must(t, start("nn1"))
 				}
 				for i := range 150 { // before and after it has the proof

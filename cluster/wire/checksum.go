@@ -1,0 +1,35 @@
+package wire
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+
+	"github.com/hashicorp/raft"
+)
+
+// Checksum tells apart two entries with the same index and term, which a rollback of most members can cause.
+// It is 0 if it is not known, as for the last entry of a snapshot.
+func Checksum(e *raft.Log) uint32 {
+	switch {
+	case e.Type == raft.LogCommand:
+		return crc32.ChecksumIEEE(e.Data)
+	case !e.AppendedAt.IsZero():
+		// Each term begins with entries that have no data. The leader's time is replicated with them.
+		return crc32.ChecksumIEEE(binary.BigEndian.AppendUint64(nil, uint64(e.AppendedAt.UnixNano())))
+	}
+	return 0
+}
+
+// SetPrevChecksum adds to a request the Checksum of its previous entry. Raft's message has no field for that,
+// so it takes the obsolete one for the leader's address, behind a zero byte, with which no address begins.
+func SetPrevChecksum(q *raft.AppendEntriesRequest, checksum uint32) {
+	q.Leader = binary.BigEndian.AppendUint32([]byte{0}, checksum)
+}
+
+// PrevChecksum returns what SetPrevChecksum has added, or 0.
+func PrevChecksum(q *raft.AppendEntriesRequest) uint32 {
+	if len(q.Leader) != 5 || q.Leader[0] != 0 {
+		return 0
+	}
+	return binary.BigEndian.Uint32(q.Leader[1:])
+}
