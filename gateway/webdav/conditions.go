@@ -27,7 +27,7 @@ func (c *call) checkIf() error {
 	if err != nil || len(lists) == 0 {
 		return err
 	}
-	holds, states := false, make(map[string]state)
+	holds, lasts, states := false, false, make(map[string]state)
 	for _, l := range lists {
 		s, known := states[l.url]
 		if !known {
@@ -36,12 +36,25 @@ func (c *call) checkIf() error {
 			}
 			states[l.url] = s
 		}
-		holds = c.judge(l.terms, s) || holds
+		if c.judge(l.terms, s) {
+			holds, lasts = true, lasts || c.lasts(l.terms, s)
+		}
 	}
-	if !holds {
+	switch {
+	case !holds:
 		return refuse(http.StatusPreconditionFailed, "the If header does not hold: a lock has ended or the file has changed; look at it, then try again")
+	case !lasts && !slices.Contains([]string{http.MethodGet, http.MethodHead, "PROPFIND"}, c.Request.Method):
+		return refuse(http.StatusNotImplemented, "a change cannot depend on the ETag of another URL, such as its destination; lock that, and send the lock's token too")
 	}
 	return nil
+}
+
+// lasts tells whether a list that holds now will hold at the commit, which checks locks and one version.
+func (c *call) lasts(terms []term, s state) bool {
+	locked := func(t term) bool {
+		return slices.ContainsFunc(s.locks, func(l client.HeldLock) bool { return tokenOf(l) == t.token && c.owns(l) })
+	}
+	return s.path == c.path || slices.ContainsFunc(terms, locked) || !slices.ContainsFunc(terms, func(t term) bool { return t.etag != "" })
 }
 
 func (c *call) stateOf(url string) (s state, err error) {

@@ -269,6 +269,22 @@ func TestBadRequests(t *testing.T) {
 	})
 }
 
+func TestNoChangeDependsOnAnETagThatItsCommitCannotCheck(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := newSite(t)
+		s.want(201, "PUT", "/new", "new")
+		etag := "[" + s.want(201, "PUT", "/old", "old").Get("ETag") + "]"
+		for _, method := range []string{"MOVE", "COPY", "PUT", "DELETE"} {
+			s.want(501, method, "/new", "", "If", "</old> ("+etag+")", "Destination", "/old")
+			s.want(412, method, "/new", "", "If", `</old> (["other"])`, "Destination", "/old")
+		}
+		s.want(200, "GET", "/new", "", "If", "</old> ("+etag+")")
+		s.holds("/old", "old")
+		s.want(204, "MOVE", "/new", "", "If", "</old> ("+s.lock(200, "/old")+" "+etag+")", "Destination", "/old")
+		s.holds("/old", "new")
+	})
+}
+
 func TestLocksHoldAcrossGateways(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := newSite(t)
