@@ -452,6 +452,45 @@ func TestWebhooksHearOfEachObjectOfALargeTree(t *testing.T) {
 	}
 }
 
+func TestWebhooksHearOfABucketThatComesOrGoes(t *testing.T) {
+	for _, padding := range []int{0, maxAnnounced} {
+		r := policyRig(t)
+		r.raiseTo(dfs.Level012)
+		for i := range padding {
+			r.must(&Mkdir{Path: r.path(fmt.Sprint("/s3/b/", i))})
+		}
+		r.must(r.empty("/s3/unheard/f", false))
+		r.must(&SetWebhook{Name: "hook", URL: "http://hook"})
+		r.must(r.setting(iam.SettingNotifications, someRule))
+		r.must(&TakeSnapshot{r.path("/s3"), "s"})
+		each := func(event string) []string { return []string{event + "/open/f", event + "/secret/f"} }
+		for _, step := range []struct {
+			command Command
+			want    []string
+		}{
+			{r.move("/s3/b", "/s3/c"), append(each("Delete b"), each("Put c")...)},
+			{r.move("/s3", "/other"), append(each("Delete c"), each("Put c")...)},
+			{r.move("/other", "/s3"), append(each("Delete c"), each("Put c")...)},
+			{&Copy{From: r.path("/s3/c"), To: r.path("/s3/copy"), Recursive: true, Limit: maxCopyStep}, nil}, // it has no rules
+			{&Delete{Path: r.path("/s3/c"), Recursive: true}, each("Delete c")},
+			{&Copy{From: r.path("/s3/.snapshot/s/b"), To: r.path("/s3/b"), Recursive: true, Limit: maxCopyStep}, each("Put b")},
+			{&Rename{From: r.path("/s3/copy"), To: r.path("/s3/b"), Terms: &dfs.Placing{ReplaceAll: true}}, each("Delete b")},
+		} {
+			r.must(&AcknowledgeEvents{Name: "hook", Through: math.MaxUint64})
+			for result := r.must(step.command); result.More; result = r.must(step.command) {
+				step.command.(*Copy).Job = result.ID
+			}
+			var heard []string
+			for _, e := range r.m.Freeze().Webhooks()[0].Events {
+				heard = append(heard, e.Name[strings.Index(e.Name, ":")+1:]+" "+e.Bucket+"/"+e.Key)
+			}
+			if !slices.Equal(heard, step.want) {
+				t.Errorf("with %d more names, %+v: %q; want %q", padding, step.command, heard, step.want)
+			}
+		}
+	}
+}
+
 func TestALargeTreeHasTheEventsOfASmallOne(t *testing.T) {
 	eventsWith := func(padding int) (events []Notification) {
 		r := policyRig(t)
@@ -499,6 +538,7 @@ func TestATreeBeyondTheQueueCountsAsDropped(t *testing.T) {
 		{r.empty("/tree/more", false), 0, 2 * maxQueuedAtOnce},
 		{r.move("/tree", "/s3/b/unheard"), 0, 2 * maxQueuedAtOnce},
 		{r.move("/s3/b/unheard", "/s3/b/in"), 0, 3*maxQueuedAtOnce + 1},
+		{r.toTrash("/s3/b"), 0, 4*maxQueuedAtOnce + 4},
 	} {
 		r.must(&AcknowledgeEvents{Name: "hook", Through: math.MaxUint64})
 		r.must(step.command)

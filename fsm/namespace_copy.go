@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
 const (
@@ -131,6 +132,9 @@ func (c *Copy) step(tx *transaction, job uint64) (Result, error) {
 	}
 	for _, b := range buckets {
 		tx.revive(b)
+	}
+	if len(buckets) > 0 && tx.level >= dfs.Level012 { // their rules have come after their files
+		tx.queueBuckets(maxQueuedAtOnce, iam.ObjectPut, c.To, top)
 	}
 	if tx.mayOnlyAdd(c.To) {
 		tx.dropSettings(top.ID) // below it, a copy has no lifecycle rules, and no bucket for CORS rules

@@ -110,8 +110,8 @@ func (s *tables) eventAbout(name string, n *tree.Inode) Notification {
 	return e
 }
 
-// notifyBelow calls tell for the entries of a directory that comes to or leaves a path. Webhooks are told
-// only if that is in a bucket with rules.
+// notifyBelow calls tell for the entries of a directory that comes to or leaves a path. Below level 13,
+// webhooks are told only if that is in a bucket with rules.
 func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode, tell func(dfs.Path, *tree.Inode)) {
 	if isUploadDir(path) {
 		return
@@ -120,8 +120,9 @@ func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode,
 		tx.notifyLarge(event, path, dir)
 		return
 	}
+	tx.queueTree(event, path, dir)
 	before := tx.onlyListeners
-	tx.onlyListeners = before || !tx.hasRules(path.Parent())
+	tx.onlyListeners = before || tx.level >= dfs.Level012 || !tx.hasRules(path.Parent())
 	tx.tree.Children(dir.ID, "", func(child *tree.Inode) bool {
 		if below, err := path.Join(child.Name); err == nil { // else no path leads there
 			tell(below, child)
@@ -136,20 +137,65 @@ func (tx *transaction) notifyBelow(event string, path dfs.Path, dir *tree.Inode,
 const maxQueuedAtOnce = outbox.MaxEvents / 2
 
 // notifyLarge is notifyBelow for a tree beyond maxAnnounced names. The listeners for events like the given one
-// are cut off. Webhooks get their events up to maxQueuedAtOnce. Beyond that, each file counts as dropped.
+// are cut off.
 func (tx *transaction) notifyLarge(event string, path dfs.Path, dir *tree.Inode) {
 	tx.recordGap(event, path)
-	if tx.level < dfs.Level012 || tx.onlyListeners {
+	tx.queueTree(event, path, dir)
+}
+
+// queueTree tells webhooks of each file of a tree that comes to or leaves a path: by the rules
+// of the buckets above it, and of those that come or go with it.
+func (tx *transaction) queueTree(event string, path dfs.Path, dir *tree.Inode) {
+	if tx.level >= dfs.Level012 && !tx.onlyListeners && tx.buckets.Notifies() {
+		room := tx.queueWithin(maxQueuedAtOnce, event, tx.scopesOf(path.Parent()), path, dir)
+		tx.queueBuckets(room, event, path, dir)
+	}
+}
+
+// queueBuckets is queueTree for the buckets that come or go.
+func (tx *transaction) queueBuckets(room int64, event string, path dfs.Path, top *tree.Inode) {
+	if inside, _ := tx.tree.Usage(top); inside.Files == 0 {
 		return
 	}
-	webhooks := tx.webhooksBelow(event, path)
-	if inside, _ := tx.tree.Usage(dir); (inside.Files+inside.Directories)*int64(len(webhooks)) > maxQueuedAtOnce {
+	for id, b := range tx.buckets.Notifying {
+		if dir, at := tx.findBelow(id, top, path); !at.IsZero() {
+			room = tx.queueWithin(room, event, []access.Scope{{Dir: at, Bucket: b}}, at, dir)
+		}
+	}
+}
+
+// findBelow returns a directory, and the path that it has if top is at path; the zero path if it lies elsewhere.
+func (tx *transaction) findBelow(id uint64, top *tree.Inode, path dfs.Path) (*tree.Inode, dfs.Path) {
+	dir, exists := tx.tree.DirectoryByID(id)
+	switch {
+	case !exists || id == tree.Root:
+		return nil, dfs.Path{}
+	case id == top.ID:
+		return dir, path
+	}
+	_, at := tx.findBelow(dir.Parent, top, path)
+	if !at.IsZero() {
+		at, _ = at.Join(dir.Name) // it is zero if it is too long
+	}
+	return dir, at
+}
+
+// queueWithin queues the events of a tree for the rules of some buckets, and returns what is left of room.
+// If they do not fit, each file counts as dropped.
+func (tx *transaction) queueWithin(room int64, event string, scopes []access.Scope, path dfs.Path, dir *tree.Inode) int64 {
+	webhooks := tx.webhooksBelow(event, scopes, path)
+	inside, _ := tx.tree.Usage(dir)
+	needed := (inside.Files + inside.Directories) * int64(len(webhooks))
+	if needed > room {
 		for _, name := range webhooks {
 			tx.outbox.Drop(name, uint64(inside.Files))
 		}
-	} else if len(webhooks) > 0 {
-		tx.queueBelow(tx.byCaller(Notification{Name: event}), tx.scopesOf(path), path, dir)
+		return room
 	}
+	if needed > 0 {
+		tx.queueBelow(tx.byCaller(Notification{Name: event}), scopes, path, dir)
+	}
+	return room - needed
 }
 
 // queueBelow queues an event like the given one for each file of a tree. Unlike notifyBelow, it looks up no path.
@@ -169,27 +215,21 @@ func (tx *transaction) queueBelow(like Notification, scopes []access.Scope, path
 			}
 			routeIn(scopes, prefix+tx.tree.KeyOf(dir.ID, child), e, tx.outbox.Add)
 		default:
-			below, err := path.Join(child.Name)
-			if err != nil { // no path leads there
-				break
+			if below, err := path.Join(child.Name); err == nil { // else no path leads there
+				tx.queueBelow(like, scopes, below, child)
 			}
-			inner := scopes
-			if b := tx.buckets.Get(child.ID); b != nil && arrives {
-				inner = append(slices.Clip(scopes), access.Scope{Dir: below, Bucket: b})
-			}
-			tx.queueBelow(like, inner, below, child)
 		}
 		return true
 	})
 }
 
-// webhooksBelow returns the webhook of each rule above a directory that may want an event about something in it.
-func (tx *transaction) webhooksBelow(event string, dir dfs.Path) (names []string) {
+// webhooksBelow returns the webhook of each rule of some buckets that may want an event about something in a directory.
+func (tx *transaction) webhooksBelow(event string, scopes []access.Scope, dir dfs.Path) (names []string) {
 	if event == iam.ObjectPut {
 		event = cmp.Or(tx.acting.operation().Event, event)
 	}
-	for _, scope := range tx.scopesOf(dir.Parent()) {
-		prefix := strings.TrimPrefix(dir.String(), scope.Dir.String()+"/") + "/"
+	for _, scope := range scopes {
+		prefix := strings.TrimPrefix(dir.String()+"/", scope.Dir.String()+"/")
 		for _, rule := range scope.Bucket.Rules {
 			if rule.Matches(event, prefix+rule.Suffix) || strings.HasPrefix(rule.Prefix, prefix) && rule.Matches(event, rule.Prefix+rule.Suffix) {
 				names = append(names, rule.Webhook())
@@ -201,7 +241,7 @@ func (tx *transaction) webhooksBelow(event string, dir dfs.Path) (names []string
 
 // hasRules tells whether a path is or lies in a bucket with notification rules.
 func (s *tables) hasRules(path dfs.Path) bool {
-	return s.buckets.Notifying > 0 && slices.ContainsFunc(s.scopesOf(path), func(s access.Scope) bool { return len(s.Bucket.Rules) > 0 })
+	return s.buckets.Notifies() && slices.ContainsFunc(s.scopesOf(path), func(s access.Scope) bool { return len(s.Bucket.Rules) > 0 })
 }
 
 // notifyArrived is notifyCreated for a file or a tree.
@@ -293,7 +333,7 @@ func (tx *transaction) byCaller(e Notification) Notification {
 // announce is the one source of events. It queues e for each rule that wants it, of each bucket above,
 // and keeps its record for listeners.
 func (tx *transaction) announce(dir dfs.Path, key string, e Notification, r outbox.Record) {
-	if tx.buckets.Notifying > 0 && !tx.onlyListeners {
+	if tx.buckets.Notifies() && !tx.onlyListeners {
 		tx.routeEvent(dir, key, e, tx.outbox.Add)
 	}
 	r.Key = strings.TrimSuffix(dir.String(), "/") + "/" + key

@@ -34,7 +34,7 @@ func (v View) ReadOf(ref ObjectRef, found *Object, content bool) *ObjectRead {
 		name = iam.ObjectRead
 	}
 	hasRule := false
-	if v.state.buckets.Notifying > 0 {
+	if v.state.buckets.Notifies() {
 		v.state.routeEvent(ref.Bucket, ref.Key, Notification{Name: name}, func(string, Notification) { hasRule = true })
 	}
 	if found.Marker || !hasRule && !v.hasListener(name, dfs.KeyPath(ref.Bucket, ref.Key)) {

@@ -23,7 +23,7 @@ type transaction struct {
 	invalidated *[]tree.Change // collects the inodes that it changes, from level 6 on
 
 	history        *outbox.History
-	onlyListeners  bool           // the events are of a tree that no rule covers as a whole
+	onlyListeners  bool           // the events are of a tree that webhooks have heard of, or do not
 	departed       []access.Scope // the directories with settings that the events are below, and that have left their paths
 	departedGuards []outbox.Guard // likewise, the private ones
 }

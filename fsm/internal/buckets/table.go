@@ -22,6 +22,7 @@ type Table struct {
 	all        ordered.Map[uint64, *iam.Bucket]
 	denying    ordered.Map[uint64, *iam.Bucket]
 	restricted ordered.Map[uint64, *iam.Bucket]
+	notifying  ordered.Map[uint64, *iam.Bucket]
 	bytes      int
 }
 
@@ -30,17 +31,17 @@ type Count struct {
 	Policies   int
 	Open       int // see iam.Bucket.Open
 	ObjectACLs int
-	Notifying  int
 }
 
 // NewTable returns a Table without buckets.
 func NewTable() Table {
-	return Table{all: ordered.NewMap[uint64, *iam.Bucket](), denying: ordered.NewMap[uint64, *iam.Bucket](), restricted: ordered.NewMap[uint64, *iam.Bucket]()}
+	empty := ordered.NewMap[uint64, *iam.Bucket]
+	return Table{all: empty(), denying: empty(), restricted: empty(), notifying: empty()}
 }
 
 // Copy returns a Table that later changes of t do not reach.
 func (t *Table) Copy() Table {
-	return Table{t.Count, t.all.Copy(), t.denying.Copy(), t.restricted.Copy(), t.bytes}
+	return Table{t.Count, t.all.Copy(), t.denying.Copy(), t.restricted.Copy(), t.notifying.Copy(), t.bytes}
 }
 
 // Len returns how many buckets there are.
@@ -63,6 +64,12 @@ func (t *Table) Denies() bool { return t.denying.Len() > 0 }
 
 // Restricted is All for those whose public access block has RestrictPublicBuckets.
 func (t *Table) Restricted(yield func(uint64, *iam.Bucket) bool) { t.restricted.Scan(yield) }
+
+// Notifying is All for those with notification rules.
+func (t *Table) Notifying(yield func(uint64, *iam.Bucket) bool) { t.notifying.Scan(yield) }
+
+// Notifies tells whether there is any such.
+func (t *Table) Notifies() bool { return t.notifying.Len() > 0 }
 
 // Favoured returns the names of the keys to which a policy or an ACL gives something, each with the ID
 // of one such directory.
@@ -102,6 +109,9 @@ func (t *Table) Set(dir uint64, b *iam.Bucket) {
 	if b.Block.RestrictPublicBuckets {
 		t.restricted.Set(dir, b)
 	}
+	if len(b.Rules) > 0 {
+		t.notifying.Set(dir, b)
+	}
 }
 
 // Delete forgets a directory.
@@ -110,6 +120,7 @@ func (t *Table) Delete(dir uint64) {
 		t.count(old, -1)
 		t.denying.Delete(dir)
 		t.restricted.Delete(dir)
+		t.notifying.Delete(dir)
 	}
 }
 
@@ -122,7 +133,6 @@ func (t *Table) count(b *iam.Bucket, sign int) {
 	add(&t.Policies, b.Policy != nil)
 	add(&t.Open, b.Open())
 	add(&t.ObjectACLs, b.ObjectACLs())
-	add(&t.Notifying, len(b.Rules) > 0)
 	t.bytes += sign * b.Bytes()
 }
 
