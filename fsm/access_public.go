@@ -10,19 +10,20 @@ import (
 // What is public, and how public access blocks cover the grants to dfs.Anonymous.
 
 // IsPublic tells whether a policy, an ACL or a grant opens a bucket, or a part of it, to everybody,
-// and no public access block prevents that. It does not look at the ACLs of objects.
-func (s *State) IsPublic(bucket dfs.Path) bool {
+// and no public access block prevents that. Objects tells whether the ACLs of single objects can do so.
+func (s *State) IsPublic(bucket dfs.Path) (public, objects bool) {
 	scopes := s.scopesOf(bucket)
 	block := access.BlockOf(scopes)
+	objects = !block.IgnorePublicAcls && slices.ContainsFunc(scopes, func(scope access.Scope) bool { return scope.Bucket.ObjectACLs() })
 	for _, scope := range scopes {
 		if scope.Bucket.Policy.Public() && !block.RestrictPublicBuckets || scope.Bucket.ACL.Public() && !block.IgnorePublicAcls {
-			return true
+			return true, objects
 		}
 	}
 	everybody, _ := s.As(access.Caller{Key: dfs.Anonymous}) // it needs no key
 	return everybody.Rights.May(dfs.RightRead, bucket) || slices.ContainsFunc(orZero(s.keys.Get(dfs.Anonymous)).Grants, func(g dfs.Grant) bool {
 		return g.Right == dfs.RightRead && g.Path.Within(bucket) && everybody.Rights.May(dfs.RightRead, g.Path)
-	})
+	}), objects
 }
 
 func (s *tables) withBlocks(rights access.Rights) access.Rights {

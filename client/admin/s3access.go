@@ -162,6 +162,8 @@ type BucketAccess struct {
 	// Public says whether a policy, an ACL or a grant to Anonymous opens the bucket, or a part of it, to
 	// everybody, and no public access block prevents that. It is nil if the NameNode is too old to tell.
 	Public *bool `json:"public,omitempty"`
+	// ObjectsCanBePublic says that the ACLs of objects count, and no block ignores public ones.
+	ObjectsCanBePublic bool `json:"objects_can_be_public,omitempty"`
 }
 
 // BucketAccess returns a setting of a directory; with "", only owner and ownership.

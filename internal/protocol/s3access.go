@@ -80,7 +80,10 @@ type BucketAccessReply struct {
 	Owner     string `json:"owner,omitempty"`
 	Ownership string `json:"ownership,omitempty"`
 	Value     string `json:"value,omitempty"`
-	Public    *bool  `json:"public,omitempty"` // see fsm.State.IsPublic
+
+	// See fsm.State.IsPublic.
+	Public             *bool `json:"public,omitempty"`
+	ObjectsCanBePublic bool  `json:"objects_can_be_public,omitempty"`
 }
 
 // ImportRequest is the body of POST /keys/import.

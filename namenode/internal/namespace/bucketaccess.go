@@ -29,7 +29,8 @@ func (n *Namespace) getBucketAccess(c *calls.Call) (calls.Reply, error) {
 	}
 	var reply protocol.BucketAccessReply
 	err = n.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) (err error) {
-		reply.Public = new(state.IsPublic(path))
+		public, objects := state.IsPublic(path)
+		reply.Public, reply.ObjectsCanBePublic = &public, objects
 		reply.Owner, reply.Ownership, reply.Value, err = v.BucketAccess(path, iam.Setting(c.Query.Get(protocol.QuerySetting)))
 		return err
 	})

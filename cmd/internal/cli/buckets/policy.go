@@ -97,12 +97,14 @@ func (r *run) changePolicy(ctx context.Context, c *client.Client, bucket client.
 	if err != nil {
 		return err
 	}
-	public, err := r.isPublic(ctx, c, bucket)
+	public, objects, err := r.isPublic(ctx, c, bucket)
 	if err != nil {
 		return err
 	}
 	if public && !iam.IsPublicPolicy(policy) {
 		r.Notice("the bucket " + bucket.Name + " is still public: look at its ACL, and at 'dfs admin key show anonymous'")
+	} else if objects && !public {
+		r.Notice("objects in " + bucket.Name + " can be public by their ACLs; a public access block with IgnorePublicAcls ends that")
 	}
 	switch {
 	case r.JSON && policy == "" && !*f.ifExists: // scripts expect null for no policy

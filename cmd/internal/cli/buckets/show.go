@@ -127,6 +127,8 @@ type details struct {
 	Policy       json.RawMessage     `json:"policy,omitempty"`
 	PolicyHidden bool                `json:"policy_hidden,omitempty"` // the caller may not read it
 	Public       bool                `json:"public,omitempty"`
+
+	ObjectsCanBePublic bool `json:"objects_can_be_public,omitempty"`
 }
 
 func (r *run) show() *cobra.Command {
@@ -146,7 +148,7 @@ func (r *run) show() *cobra.Command {
 			}
 			rules := s3bucket.Lifecycle(bucket)
 			d := details{summary: s, Lifecycle: s3doc.FormatLifecycleJSON(rules), Policy: json.RawMessage(policy), PolicyHidden: err != nil}
-			if d.Public, err = r.isPublic(ctx, c, bucket); err != nil {
+			if d.Public, d.ObjectsCanBePublic, err = r.isPublic(ctx, c, bucket); err != nil {
 				return err
 			}
 			if r.JSON {
@@ -158,15 +160,15 @@ func (r *run) show() *cobra.Command {
 }
 
 // isPublic returns false if the caller may not know.
-func (r *run) isPublic(ctx context.Context, c *client.Client, bucket client.Entry) (bool, error) {
+func (r *run) isPublic(ctx context.Context, c *client.Client, bucket client.Entry) (public, objects bool, _ error) {
 	access, err := admin.New(c).BucketAccess(ctx, bucket.Path, "")
 	if dfs.Hidden(err) {
-		return false, nil
+		return false, false, nil
 	}
 	if err == nil && access.Public == nil {
 		r.Notice("the leader is too old to tell whether the bucket is public; upgrade it")
 	}
-	return access.Public != nil && *access.Public, err
+	return access.Public != nil && *access.Public, access.ObjectsCanBePublic, err
 }
 
 func (r *run) printDetails(d details, rules []dfs.LifecycleRule) error {
@@ -186,6 +188,8 @@ func (r *run) printDetails(d details, rules []dfs.LifecycleRule) error {
 	t.Row("Policy:", policy)
 	if d.Public {
 		t.Row("Access:", "public")
+	} else if d.ObjectsCanBePublic {
+		t.Row("Access:", "objects can be public, by their ACLs")
 	}
 	if len(rules) == 0 {
 		t.Row("Lifecycle:", "no rules")
