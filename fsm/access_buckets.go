@@ -110,6 +110,9 @@ func (c *SetBucketAccess) apply(tx *transaction) (Result, error) {
 	if err := cmp.Or(tx.configure(&b, c.Path, c.Setting, c.Value), tx.buckets.Admit(old, &b)); err != nil {
 		return Result{}, err
 	}
+	if before := orZero(old); c.Setting != iam.SettingNotifications && b.Get(c.Setting) != before.Get(c.Setting) {
+		tx.endTickets()
+	}
 	if b.Owner == "" && b.Bytes() == 0 {
 		tx.buckets.Delete(dir.ID)
 		return Result{}, nil

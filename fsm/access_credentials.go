@@ -81,7 +81,9 @@ func (c *ImportKey) apply(tx *transaction) (Result, error) {
 	if err := tx.keys.CheckAttach(c.ID, policy, credentials); err != nil {
 		return Result{}, err
 	}
-	if c.Secret != nil && tx.keys.Get(c.ID) == nil {
+	if old := tx.keys.Get(c.ID); old != nil && policy != nil && (old.Policy.Policy.String() != *c.Policy || old.Policy.Root != policy.Root) {
+		tx.endTickets()
+	} else if old == nil && c.Secret != nil {
 		if _, err := (&AddKey{ID: c.ID, Secret: *c.Secret, Root: dfs.Root, Grants: c.Grants}).apply(tx); err != nil {
 			return Result{}, err
 		}
@@ -149,5 +151,5 @@ func (s *State) Credentials() []*access.Credential { return s.keys.Credentials()
 // NeedsContext tells whether anything looks at the context of a caller. Until then it would only
 // lengthen the log. Below GrantsLevel nothing does.
 func (s *State) NeedsContext() bool {
-	return s.buckets.Policies > 0 || s.buckets.Open > 0 || s.buckets.Notifying > 0 || s.keys.HasPolicies()
+	return s.buckets.Policies > 0 || s.buckets.Open > 0 || s.buckets.Notifies() || s.keys.HasPolicies()
 }

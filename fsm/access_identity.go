@@ -95,7 +95,11 @@ func (c *SetProvider) apply(tx *transaction) (Result, error) {
 	}
 	before := tx.keys.CountTemporary()
 	err := tx.keys.SetProvider(access.Provider{ProviderSettings: c.Settings, ClientSecret: c.ClientSecret, Generation: tx.applied})
-	return Result{Count: before - tx.keys.CountTemporary()}, err
+	ended := before - tx.keys.CountTemporary()
+	if ended > 0 {
+		tx.endTickets()
+	}
+	return Result{Count: ended}, err
 }
 
 // RemoveProvider ends an identity provider, its rules, and the credentials of its users.
@@ -356,10 +360,23 @@ func (c *EndTemporary) notFound() error {
 }
 
 func (c *EndTemporary) apply(tx *transaction) (Result, error) {
-	if !tx.keys.EndTemporary(c.ID) {
+	if tx.keys.Temporary(c.ID) == nil {
 		return Result{}, c.notFound()
 	}
+	tx.endTemporary(c.ID)
 	return Result{}, nil
+}
+
+// endTemporary also ends the tickets of logins. Other credentials get none: a gateway reads for them.
+func (tx *transaction) endTemporary(ids ...dfs.TemporaryID) {
+	logins := false
+	for _, id := range ids {
+		logins = logins || orZero(tx.keys.Temporary(id)).Login
+		tx.keys.EndTemporary(id)
+	}
+	if logins {
+		tx.endTickets()
+	}
 }
 
 // ExpireTemporary deletes temporary credentials that the leader has found expired.
@@ -370,9 +387,7 @@ func (c *ExpireTemporary) code(x *codec.Coder) {
 }
 
 func (c *ExpireTemporary) apply(tx *transaction) (Result, error) {
-	for _, id := range c.IDs {
-		tx.keys.EndTemporary(id)
-	}
+	tx.endTemporary(c.IDs...)
 	return Result{}, nil
 }
 

@@ -432,3 +432,36 @@ func TestGoldenIdentity(t *testing.T) {
 		t.Errorf("%s is read as %+v", file, picture(got))
 	}
 }
+
+func TestWhichChangesEndAllTickets(t *testing.T) {
+	r := identityRig(t)
+	issue := func(login bool) dfs.TemporaryID {
+		c := r.login("1", "ann", "staff")
+		c.Login = login
+		return dfs.TemporaryID(r.must(c).ID)
+	}
+	r.must(&SetWebhook{Name: "hook", URL: "http://hook"})
+	deny := r.setting(iam.SettingPolicy, policy("Deny * s3:GetObject b/*"))
+	denyKey := &ImportKey{ID: "new", Secret: &sealed, Buckets: r.path("/s3"), Policy: new(policy("Deny - s3:* *"))}
+	for i, step := range []struct {
+		command Command
+		ends    bool
+	}{
+		{&EndTemporary{issue(true)}, true},
+		{&EndTemporary{issue(false)}, false},
+		{&ExpireTemporary{[]dfs.TemporaryID{issue(true), issue(false)}}, true},
+		{&ExpireTemporary{[]dfs.TemporaryID{issue(false), 1 << 40}}, false},
+		{deny, true},
+		{deny, false},
+		{r.setting(iam.SettingBlock, "1111"), true},
+		{r.setting(iam.SettingNotifications, someRule), false},
+		{denyKey, false},
+		{denyKey, false},
+		{&ImportKey{ID: "new", Buckets: dfs.Root, Policy: new("")}, true},
+	} {
+		before := r.m.Policy().Epoch
+		if r.must(step.command); (r.m.Policy().Epoch >= before+2) != step.ends {
+			t.Errorf("step %d, %+v: the epoch went from %d to %d", i, step.command, before, r.m.Policy().Epoch)
+		}
+	}
+}

@@ -248,6 +248,13 @@ func (tx *transaction) setPolicy(next *access.Policy, err error) (Result, error)
 	return Result{}, err
 }
 
+// endTickets lets all chunk access tokens expire, because none says whose it is. Other clients get new ones.
+func (tx *transaction) endTickets() {
+	if tx.level >= dfs.Level012 && tx.policy.InUse() != "" {
+		tx.policy = tx.policy.Advance(tx.policy.Epoch + 2)
+	}
+}
+
 // EnrollNode takes note of the key of a DataNode that has shown the join string.
 type EnrollNode struct {
 	ID  dfs.NodeID

@@ -1,6 +1,7 @@
 package inproc_test
 
 import (
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -111,6 +112,7 @@ func TestSignIn(t *testing.T) {
 		"a login cannot act for its key":                  loginIsNotItsKey,
 		"a provider that is down blocks only new logins":  providerDown,
 		"expiry ends requests and event streams":          loginExpires,
+		"a logout, an expiry and a deny end downloads":    downloadsEnd,
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) { test(federate(t, 1)) })
@@ -292,6 +294,30 @@ func providerDown(f *federated) {
 	f.provider.SetDown(false)
 	virtual.Eventually(f.T, "the provider is back", func() bool { return !reported() })
 	f.staff("erin")
+}
+
+func downloadsEnd(f *federated) {
+	inproc.Put(f.T, f.operator, "/pub/f", inproc.Content(100, 1))
+	const deny = `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::pub/*"}]}`
+	for i, end := range []func(protocol.Issued){
+		func(issued protocol.Issued) { f.must(f.admin.EndTemporaryCredential(f.Context(), issued.ID)) },
+		func(protocol.Issued) { f.must(nil, f.admin.SetBucketAccess(f.Context(), "/pub", "policy", deny)) },
+		func(issued protocol.Issued) { f.cluster.SetClock("nn1", time.Until(issued.Expires)) },
+	} {
+		f.must(nil, f.admin.SetBucketAccess(f.Context(), "/pub", "policy", ""))
+		issued, frank := f.staff("frank")
+		his, err := frank.Open(f.Context(), "/pub/f")
+		f.must(nil, err)
+		ours, err := f.operator.Open(f.Context(), "/pub/f")
+		f.must(nil, err)
+		end(issued)
+		time.Sleep(15 * time.Second)
+		if _, err := io.ReadAll(his); err == nil {
+			f.Errorf("step %d: the user reads on", i)
+		}
+		f.must(io.ReadAll(ours))
+		f.must(nil, errors.Join(his.Close(), ours.Close()))
+	}
 }
 
 func loginExpires(f *federated) {
