@@ -92,15 +92,23 @@ type OffsiteReport struct {
 	Every  time.Duration // between two runs, rounded up to seconds; 0 leaves that as it is
 	Point  string        // that is complete; "" when a run begins
 	Taken  time.Time     // when the point's snapshot was taken
+	// Whole has the inodes of the directories that the point holds with all that is in them, among the
+	// copied one, the top directories and the buckets: 4,096 at most. It is nil if they are not known.
+	Whole *[]uint64
 }
 
 // ReportOffsite needs the grant backup.
 func (c *Client) ReportOffsite(ctx context.Context, dir string, report OffsiteReport) error {
 	request := protocol.OffsiteRequest{Target: report.Target, Seconds: int64((report.Every + time.Second - 1) / time.Second), Point: report.Point}
 	if report.Point != "" {
-		request.Taken = report.Taken.UnixMilli()
+		request.Taken, request.Whole = report.Taken.UnixMilli(), report.Whole
 	}
-	return c.postOffsite(ctx, dir, request)
+	err := c.postOffsite(ctx, dir, request)
+	if request.Whole != nil && (CodeOf(err) == ErrConflict || CodeOf(err) == ErrInvalid) { // below dfs.Level012
+		request.Whole = nil
+		return c.postOffsite(ctx, dir, request)
+	}
+	return err
 }
 
 // ForgetOffsite undoes ReportOffsite. The directory need not exist any more.

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/fsm/internal/backups"
+	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -55,6 +56,10 @@ type ReportOffsite struct {
 	Point   string
 	Taken   int64 // of the point's snapshot, in Unix milliseconds
 	Forget  bool  // stop watching the copy instead
+
+	// Whole has the inodes of the directories that the point holds with all that is in them, as far as
+	// OffsiteGaps asks for them. From level 13 on.
+	Whole *[]uint64
 }
 
 func (c *ReportOffsite) code(x *codec.Coder) {
@@ -64,6 +69,16 @@ func (c *ReportOffsite) code(x *codec.Coder) {
 	codec.Text(x, &c.Point, dfs.MaxNameLength)
 	x.Int(&c.Taken)
 	x.Bool(&c.Forget)
+	codec.Tail(x, dfs.Level012, &c.Whole, func(x *codec.Coder, inodes *[]uint64) {
+		codec.ListUpTo(x, inodes, dfs.MaxWholeDirectories, func(inode *uint64, x *codec.Coder) { x.Uint(inode) })
+	})
+}
+
+func (c *ReportOffsite) tailLevel() uint64 {
+	if c.Whole != nil {
+		return dfs.Level012
+	}
+	return MinLevel
 }
 
 func (c *ReportOffsite) permit(v View) error { return v.Demand(dfs.RightBackup, c.Path) }
@@ -75,6 +90,9 @@ func (c *ReportOffsite) apply(tx *transaction) (Result, error) {
 	}
 	if text := c.Target + " " + c.Point + " "; !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
 		return Result{}, dfs.Errorf(dfs.Invalid, "the target and the point of a report must be UTF-8 without control characters")
+	}
+	if c.Whole != nil {
+		row.Surveyed, row.Whole = true, slices.DeleteFunc(slices.Sorted(slices.Values(*c.Whole)), func(inode uint64) bool { return inode == 0 })
 	}
 	return Result{}, tx.backups.Report(row, tx.clock)
 }
@@ -191,6 +209,38 @@ func (s *State) OffsiteCopies() (all []OffsiteCopy) {
 		all = append(all, OffsiteCopy{c.Dir, c.Target, time.Duration(c.Seconds) * time.Second, c.Point, time.UnixMilli(c.Taken).UTC(), s.problemOf(c)})
 	}
 	return all
+}
+
+// OffsiteGaps returns what the last point of a copy lacks, or holds only in part, among the top
+// directories, the buckets and the copied directory. Those above them count only if nothing else does.
+// Known is false if the runner has not reported what the point holds.
+func (s *State) OffsiteGaps(of OffsiteCopy, buckets dfs.Path) (gaps []dfs.Path, known bool) {
+	c, _ := s.backups.Get(backups.Copy{Dir: of.Dir, Target: of.Target})
+	if c == nil || !c.Surveyed {
+		return nil, false
+	}
+	lacks := func(n *tree.Inode) bool {
+		_, held := slices.BinarySearch(c.Whole, n.ID)
+		return n.Directory && !held
+	}
+	for _, parent := range slices.Compact([]dfs.Path{dfs.Root, buckets}) {
+		dir, err := s.tree.Directory(parent)
+		if err != nil || !parent.Within(c.Dir) {
+			continue
+		}
+		names := 0
+		s.tree.Children(dir.ID, "", func(n *tree.Inode) bool {
+			if path, err := parent.Join(n.Name); err == nil && path != buckets && lacks(n) {
+				gaps = append(gaps, path)
+			}
+			names++
+			return names < dfs.MaxWholeDirectories/2
+		})
+	}
+	if dir, err := s.tree.Directory(c.Dir); err == nil && lacks(dir) && (gaps == nil || !c.Dir.IsRoot() && c.Dir != buckets) {
+		gaps = append(gaps, c.Dir)
+	}
+	return gaps, true
 }
 
 // Schedule returns that of a directory, the zero Schedule for none.

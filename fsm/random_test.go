@@ -212,7 +212,11 @@ func (d *driver) namespace(s *State) Command {
 		all = append(all, &RenameWithTrash{from, to, how}, &RenameWithTrash{from, d.existing(s), dfs.Placing{ReplaceAll: true}})
 		all = append(all, d.edits(s, from, to, pinned, l.Token)...)
 		all = append(all, d.mount(s, l.Token), d.mount(s, l.Token), d.mount(s, l.Token), d.mount(s, l.Token))
-		all = append(all, &ScheduleSnapshots{from, sometimes(d, 2, dfs.Schedule{Seconds: 60, Keep: d.rng.Int64N(3)})}, &ReportOffsite{from, name, 60, sometimes(d, 2, name), d.rng.Int64(), d.chance(4)})
+		var whole *[]uint64
+		if s.level >= dfs.Level012 {
+			whole = sometimes(d, 2, &[]uint64{d.rng.Uint64N(9), d.rng.Uint64N(9)})
+		}
+		all = append(all, &ScheduleSnapshots{from, sometimes(d, 2, dfs.Schedule{Seconds: 60, Keep: d.rng.Int64N(3)})}, &ReportOffsite{from, name, 60, sometimes(d, 2, name), d.rng.Int64(), d.chance(4), whole})
 	}
 	if s.level >= SessionLevel {
 		all = append(all, &OpenExclusiveSession{from, "host", 9})

@@ -94,11 +94,11 @@ var cases = []struct {
 	{BackupFailing, AtRisk, func(s *Status) { s.NameNodes[0].Backup.Failure = "no room" }, "no room"},
 	{BackupOld, AtRisk, func(s *Status) { s.NameNodes[0].Backup.At = noon.Add(-4 * time.Hour) }, "4 hours old"},
 	{OffsiteLate, AtRisk, func(s *Status) {
-		s.Offsite = []Offsite{{"/a", "/t", 60, "p", 120, ""}, {"/b", "/t", 0, "p", 9999, ""}, {"/it's", "/t", 3600, "p", 4 * 3600, ""}}
+		s.Offsite = []Offsite{{"/a", "/t", 60, "p", 120, "", nil}, {"/b", "/t", 0, "p", 9999, "", nil}, {"/it's", "/t", 3600, "p", 4 * 3600, "", nil}}
 	}, "/it's to /t is late: 4 hours behind"},
-	{OffsiteCold, Healthy, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 60, "p", 1, "2 are in GLACIER" + ColdEnding}} }, "cold storage: 2 are in GLACIER"},
-	{OffsiteFailed, AtRisk, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 60, "p", 1, "no disk"}} }, "/a to /t failed: no disk"},
-	{OffsiteFailed, Healthy, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 0, "p", 1, "no disk"}} }, "/a to /t failed: no disk"},
+	{OffsiteCold, Healthy, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 60, "p", 1, "2 are in GLACIER" + ColdEnding, nil}} }, "cold storage: 2 are in GLACIER"},
+	{OffsiteFailed, AtRisk, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 60, "p", 1, "no disk", nil}} }, "/a to /t failed: no disk"},
+	{OffsiteFailed, Healthy, func(s *Status) { s.Offsite = []Offsite{{"/a", "/t", 0, "p", 1, "no disk", nil}} }, "/a to /t failed: no disk"},
 	{NoOffsite, Healthy, func(s *Status) { s.Offsite = []Offsite{{Dir: "/", Target: "(none)"}} }, "has no off-site copy"},
 	{NoBackups, Healthy, func(s *Status) {
 		s.NameNodes[0].Backup, s.NameNodes[1].Backup, s.NameNodes[2].Backup = Backup{}, Backup{}, Backup{}

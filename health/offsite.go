@@ -3,10 +3,13 @@ package health
 import (
 	"fmt"
 	"strings"
+	"time"
 )
 
 // lateOffsite is how many intervals an off-site copy may lag.
 const lateOffsite = 2
+
+const oldByHand = 7 * 24 * time.Hour
 
 // maxMendCommands bounds the off-site copies that one finding names.
 const maxMendCommands = 8
@@ -23,6 +26,39 @@ type Offsite struct {
 	Point    string  `json:"point,omitempty"`   // the last complete restore point
 	Lag      float64 `json:"lag_seconds"`       // since that point's snapshot, or else since the first run began
 	Problem  string  `json:"problem,omitempty"` // why the last run has failed or left something out; or what is in cold storage
+
+	Gaps *OffsiteGaps `json:"gaps,omitempty"` // of Point; nil if it has none
+}
+
+// OffsiteGaps are the top directories and buckets within a copy that its last point lacks, or holds only
+// in part: they were excluded, could not be read, or are newer.
+type OffsiteGaps struct {
+	Unknown bool     `json:"unknown,omitempty"` // the run has not reported what its point holds
+	Count   int      `json:"count"`
+	Paths   []string `json:"paths,omitempty"` // of the first 100, those that the caller may read
+}
+
+// String says what the point lacks.
+func (g *OffsiteGaps) String() string {
+	shown := g.Paths[:min(len(g.Paths), 3)]
+	switch {
+	case g.Unknown:
+		return "what it holds is not known"
+	case len(shown) == 0:
+		return fmt.Sprintf("top directories or buckets that it lacks in whole or in part: %d", g.Count)
+	case len(shown) < g.Count:
+		return fmt.Sprintf("it lacks all or part of %s and %d more", strings.Join(shown, ", "), g.Count-len(shown))
+	}
+	return "it lacks all or part of " + strings.Join(shown, ", ")
+}
+
+// IsOld tells whether the last point is too old to count as protection: the copy is late or, without
+// a schedule, was made over a week ago.
+func (c Offsite) IsOld() bool {
+	if c.Interval == 0 {
+		return c.Lag > oldByHand.Seconds()
+	}
+	return c.Lag > lateOffsite*c.Interval
 }
 
 // ColdEnding ends the Problem of a run that has succeeded, and has found a part of its point in cold storage.
@@ -57,7 +93,7 @@ func (j *judge) offsite() {
 			j.add(OffsiteFailed, state, subject, fmt.Sprintf("The last off-site run of %s to %s failed: %s.", c.Dir, c.Target, quoted(c.Problem)),
 				fmt.Sprintf("Remove the cause, and repeat the run. If the copy is no longer wanted, run `dfs offsite forget %s`.", subject))
 		}
-		if c.Interval > 0 && c.Lag > lateOffsite*c.Interval {
+		if c.Interval > 0 && c.IsOld() {
 			j.add(OffsiteLate, AtRisk, subject, fmt.Sprintf("The off-site copy of %s to %s is late: %s.", c.Dir, c.Target, c.Progress()),
 				fmt.Sprintf("Check that its runner, the unit dfs-offsite@NAME, is running, and read its log. If the copy is no longer wanted, run `dfs offsite forget %s`.", subject))
 		}

@@ -64,3 +64,6 @@ func IsOffsiteSnapshot(name string, key KeyID) bool {
 // HeaderIdentity in a request asks an S3 gateway whose it is. In the response it has the cluster's
 // ID, a space, and the directory of the buckets.
 const HeaderIdentity = "X-Dfs-Identity"
+
+// MaxWholeDirectories is how many directories the report of an off-site run may name.
+const MaxWholeDirectories = 4096

@@ -20,6 +20,8 @@ type OffsiteRequest struct {
 	Point   string `json:"point,omitempty"`
 	Taken   int64  `json:"taken_ms,omitempty"` // of the point's snapshot
 	Forget  bool   `json:"forget,omitempty"`
+
+	Whole *[]uint64 `json:"whole,omitempty" dfs:"max=4096"` // see fsm.ReportOffsite; from level 13 on
 }
 
 // SettingsReply answers GET /settings.

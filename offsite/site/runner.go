@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
@@ -113,7 +114,7 @@ func (r *Runner) run(ctx context.Context, a archive.Archive, lease client.Lease)
 			r.Options.Warn(fmt.Sprintf("the snapshot %s stays until the next run: %s", name, err))
 		}
 	}()
-	tree, origin, err := r.takeSnapshot(ctx, name)
+	tree, origin, err := r.takeSnapshot(ctx, name, cmp.Or(options.Scope.Config[clusterconfig.S3Root.Name], dfs.BucketsDir))
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +122,7 @@ func (r *Runner) run(ctx context.Context, a archive.Archive, lease client.Lease)
 	options.Omits = tree.omits
 	watched := true
 	options.Began = func() {
-		watched = r.report(ctx, nil)
+		watched = r.report(ctx, client.OffsiteReport{})
 		if options.Known == "" { // it may not have been watched until now
 			r.reportOutcome(ctx, protocol.OutcomeRequest{Lease: lease.Token})
 		}
@@ -140,7 +141,7 @@ func (r *Runner) record(ctx context.Context, point *archive.Point, tree *snapsho
 		r.Options.Warn("'dfs status' will not show this run, since its snapshot cannot be found: " + err.Error())
 		return
 	}
-	r.report(ctx, point)
+	r.report(ctx, client.OffsiteReport{Point: point.ID, Taken: point.Time, Whole: tree.wholeIn(point)})
 	r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: cmp.Or(problemOf(Incomplete(point)), point.Cold)})
 	if err := r.Client.ForgetOffsite(ctx, "/", health.NoOffsiteTarget); err != nil && !refused(err) { // mostly there is no such report
 		r.Options.Warn("'dfs status' may go on saying that there is no off-site copy: " + err.Error())
@@ -216,7 +217,7 @@ func Permanent(err error) bool {
 func (r *Runner) ReportFailure(ctx context.Context, failure error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTime)
 	defer cancel()
-	if Permanent(failure) || r.report(ctx, nil) {
+	if Permanent(failure) || r.report(ctx, client.OffsiteReport{}) {
 		r.reportOutcome(ctx, protocol.OutcomeRequest{Problem: problemOf(failure)})
 	}
 }
@@ -239,11 +240,8 @@ func (r *Runner) reportOutcome(ctx context.Context, outcome protocol.OutcomeRequ
 
 // report fails no run: a copy that is not watched is better than none. It tells whether another
 // report could succeed.
-func (r *Runner) report(ctx context.Context, point *archive.Point) bool {
-	report := client.OffsiteReport{Target: r.Target, Every: r.Every}
-	if point != nil {
-		report.Point, report.Taken = point.ID, point.Time
-	}
+func (r *Runner) report(ctx context.Context, report client.OffsiteReport) bool {
+	report.Target, report.Every = r.Target, r.Every
 	err := r.Client.ReportOffsite(ctx, r.Dir, report)
 	if err != nil {
 		r.Options.Warn("'dfs status' will not show this run: " + err.Error())

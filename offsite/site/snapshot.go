@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
@@ -30,10 +32,13 @@ type snapshot struct {
 	unlisted  map[string]bool
 	omissions []archive.Omission
 	skipped   string // the last directory that is left out on purpose
+
+	s3Root string
+	whole  map[string]uint64 // the inodes for client.OffsiteReport.Whole
 }
 
 // takeSnapshot also lists it.
-func (r *Runner) takeSnapshot(ctx context.Context, name string) (*snapshot, archive.Origin, error) {
+func (r *Runner) takeSnapshot(ctx context.Context, name, s3Root string) (*snapshot, archive.Origin, error) {
 	excludes, badPattern := transfer.Excluder(r.Exclude)
 	settings, err := r.Client.Settings(ctx, r.Dir)
 	origin := archive.Origin{Cluster: settings.ClusterID, Generation: settings.Generation, Dir: r.Dir, Time: settings.Time}
@@ -46,6 +51,7 @@ func (r *Runner) takeSnapshot(ctx context.Context, name string) (*snapshot, arch
 	s := &snapshot{
 		listing: newListing(), client: r.Client, path: client.SnapshotPath(r.Dir, name), quotas: settings.Quotas,
 		excludes: excludes, progress: r.Options.Progress, buckets: make(map[string]string), unlisted: make(map[string]bool),
+		s3Root: s3Root, whole: make(map[string]uint64),
 	}
 	if s.live, err = r.Client.Stat(ctx, r.Dir); err != nil {
 		return nil, origin, err
@@ -67,10 +73,14 @@ func (s *snapshot) add(e *archive.Entry) (added bool, _ error) {
 		e.MTime = s.live.MTime.UTC() // a snapshot shows when it was taken
 	case s.skipped != "" && strings.HasPrefix(e.Path, s.skipped):
 		return false, nil
-	case isDir && (s.isUpload(e) || s.excludes(name, true)):
+	case isDir && s.isUpload(e):
 		s.skipped = e.Path
 		return false, nil
-	case !isDir && s.excludes(name, false):
+	case s.excludes(name, isDir):
+		if isDir {
+			s.skipped = e.Path
+		}
+		s.lacks(name)
 		return false, nil
 	case e.Type == archive.File && e.Version == 0:
 		return false, dfs.Errorf(dfs.Internal, "the NameNode tells no version of %.200q", e.Path)
@@ -80,8 +90,31 @@ func (s *snapshot) add(e *archive.Entry) (added bool, _ error) {
 	}
 	if e.Type == archive.Directory {
 		e.Quota = dfs.Quota(s.quotas[e.Inode])
+		parent := path.Dir(path.Join(s.live.Path, e.Path))
+		if (e.Path == "" || parent == "/" || parent == s.s3Root) && len(s.whole) < dfs.MaxWholeDirectories {
+			s.whole[e.Path] = e.Inode
+		}
 	}
 	return true, s.listing.add(e)
+}
+
+// lacks notes that the directories which hold a name are not copied whole, nor is it itself.
+func (s *snapshot) lacks(name string) {
+	for ; name != ""; name = parentOf(name) {
+		delete(s.whole, name)
+	}
+	delete(s.whole, "")
+}
+
+// wholeIn returns the inodes of the directories that a point of the snapshot holds whole.
+func (s *snapshot) wholeIn(point *archive.Point) *[]uint64 {
+	for _, omission := range point.Omissions {
+		s.lacks(omission.Path)
+	}
+	if int(point.Omitted) > len(point.Omissions) { // the others may be anywhere
+		clear(s.whole)
+	}
+	return new(slices.AppendSeq([]uint64{}, maps.Values(s.whole)))
 }
 
 // isUpload tells whether a directory holds unfinished multipart uploads. Elsewhere than at the top of

@@ -29,6 +29,10 @@ type Copy struct {
 	Taken   int64  // when its snapshot was taken, or else when the first run began
 	Problem string // why the last run has failed; from level 8 on
 	Lease   uint64 // of a run whose outcome is not reported yet; likewise
+
+	// If Surveyed, Whole has the sorted inodes of the directories that Point holds whole. From level 13 on.
+	Surveyed bool
+	Whole    []uint64
 }
 
 func (c *Copy) key() string { return c.Dir.String() + "\x00" + c.Target }
@@ -89,6 +93,9 @@ func (t Table) SetSchedule(dir uint64, s dfs.Schedule, exists func(dir uint64) b
 // Copies returns the off-site copies, by directory and target.
 func (t Table) Copies() []*Copy { return t.copies.Values() }
 
+// Get returns the row with the directory and the target of c.
+func (t Table) Get(c Copy) (*Copy, bool) { return t.copies.Get(c.key()) }
+
 // Report notes a run. One without an interval or a point leaves the earlier one in place, so a
 // runner that keeps restarting does not reset its lag.
 func (t Table) Report(c Copy, now int64) error {
@@ -102,7 +109,7 @@ func (t Table) Report(c Copy, now int64) error {
 		old = &Copy{Taken: now}
 	}
 	if c.Point == "" {
-		c.Point, c.Taken = old.Point, old.Taken
+		c.Point, c.Taken, c.Surveyed, c.Whole = old.Point, old.Taken, old.Surveyed, old.Whole
 	}
 	c.Lease = old.Lease
 	if c.Point == old.Point { // a runner before 0.7.0 reports a success only by a new point
@@ -170,5 +177,7 @@ func (c *Copy) code(x *document.Coder) {
 		document.Number(x, "taken_ms", &c.Taken, math.MaxInt64)
 		document.SomeText(x, "problem", &c.Problem)
 		document.SomeNumber(x, "lease", &c.Lease, math.MaxUint64)
+		document.SomeBool(x, "surveyed", &c.Surveyed)
+		document.SomeNumbers(x, "whole", &c.Whole, math.MaxUint64)
 	}
 }

@@ -20,7 +20,7 @@ func scheduleCommand(p *parser, r *protocol.ScheduleRequest) fsm.Command {
 func reportOffsiteCommand(p *parser, r *protocol.OffsiteRequest) fsm.Command {
 	return &fsm.ReportOffsite{
 		Path: p.path(r.Path), Target: p.text("the target", r.Target, dfs.MaxTargetLength), Seconds: r.Seconds,
-		Point: p.text("the point", r.Point, dfs.MaxNameLength), Taken: r.Taken, Forget: r.Forget,
+		Point: p.text("the point", r.Point, dfs.MaxNameLength), Taken: r.Taken, Forget: r.Forget, Whole: r.Whole,
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/capacity"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -150,7 +151,7 @@ func (o *Overview) readState(s *health.Status) (replication int, policy dfs.Stor
 				c.Taken = state.ClockSetAt()
 			}
 			lag := max(0, s.Time.Sub(c.Taken).Seconds())
-			s.Offsite = append(s.Offsite, health.Offsite{Dir: c.Dir.String(), Target: c.Target, Interval: c.Every.Seconds(), Point: c.Point, Lag: lag, Problem: c.Problem})
+			s.Offsite = append(s.Offsite, health.Offsite{Dir: c.Dir.String(), Target: c.Target, Interval: c.Every.Seconds(), Point: c.Point, Lag: lag, Problem: c.Problem, Gaps: gapsOf(state, c)})
 		}
 		for _, w := range state.Webhooks() {
 			shown := health.Webhook{Name: w.Name, Queued: int64(len(w.Events)), Dropped: int64(w.Dropped)}
@@ -161,6 +162,21 @@ func (o *Overview) readState(s *health.Status) (replication int, policy dfs.Stor
 		}
 	})
 	return replication, policy
+}
+
+func gapsOf(state *fsm.State, c fsm.OffsiteCopy) *health.OffsiteGaps {
+	const maxPaths = 100
+	values, _ := state.Config()
+	buckets, _ := dfs.ParsePath(clusterconfig.Table(values).Resolve(clusterconfig.S3Root).Value) // it was checked when it was set
+	paths, known := state.OffsiteGaps(c, buckets)
+	if c.Point == "" || known && len(paths) == 0 {
+		return nil
+	}
+	gaps := &health.OffsiteGaps{Unknown: !known, Count: len(paths)}
+	for _, path := range paths[:min(len(paths), maxPaths)] {
+		gaps.Paths = append(gaps.Paths, path.String())
+	}
+	return gaps
 }
 
 // averageReplication leaves out the holes of files, which have no replicas.

@@ -131,19 +131,43 @@ func (o *Overview) getStatus(c *calls.Call) (calls.Reply, error) {
 		return calls.Reply{}, err
 	}
 	status, err := o.Status(c.Context())
-	if err != nil || own || status.Leader != "" {
-		return calls.OK(status), err
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	if own || status.Leader != "" {
+		return o.showStatus(c, *status)
 	}
 	// Whoever says that it leads is asked, also if this NameNode does not hear it over Raft. An outdated
 	// one would blame the network for that.
 	for _, n := range status.NameNodes {
 		if n.Follows == n.ID && n.ID != string(o.ID) && !n.Outdated {
 			if leaders := o.relay(c.Context(), &n); leaders != nil {
-				return calls.OK(leaders), nil
+				return o.showStatus(c, *leaders)
 			}
 		}
 	}
-	return calls.OK(status), nil
+	return o.showStatus(c, *status)
+}
+
+// showStatus leaves out the directories that the caller may not read.
+func (o *Overview) showStatus(c *calls.Call, status health.Status) (calls.Reply, error) {
+	hidden := func(text string) (hidden bool) {
+		path, badPath := dfs.ParsePath(text)
+		o.State.Read(func(state *fsm.State) {
+			v, err := state.As(c.By)
+			hidden = badPath != nil || err != nil || !v.May(dfs.RightRead, path) || !v.Sees(dfs.Root, path)
+		})
+		return hidden
+	}
+	status.Offsite = slices.Clone(status.Offsite) // callers share the status
+	for i, offsite := range status.Offsite {
+		if offsite.Gaps != nil {
+			gaps := *offsite.Gaps
+			gaps.Paths = slices.DeleteFunc(slices.Clone(gaps.Paths), hidden)
+			status.Offsite[i].Gaps = &gaps
+		}
+	}
+	return calls.OK(&status), nil
 }
 
 // relay returns the status of a leader, nil when it does not answer as one.

@@ -131,7 +131,14 @@ func (s *Screen) summary(status *health.Status) {
 		rows = append(rows, []string{"Disks", "with one parity shard, a rebuild has no margin; use RAID or ZFS on each server"})
 	}
 	for _, c := range status.Offsite {
-		rows = append(rows, []string{"Off-site", fmt.Sprintf("%s to %s: %s", c.Dir, c.Target, c.Progress())})
+		text := fmt.Sprintf("%s to %s: %s", c.Dir, c.Target, c.Progress())
+		if c.Point != "" && c.IsOld() {
+			text += ", which is old"
+		}
+		if c.Gaps != nil {
+			text += "; " + c.Gaps.String()
+		}
+		rows = append(rows, []string{"Off-site", text})
 	}
 	for _, q := range status.Queues {
 		if q.Chunks > 0 {
