@@ -59,6 +59,8 @@ func (n *NameNode) vitals() health.NameNode {
 	v.Backup.BegunIndex, v.Backup.CompleteIndex = own.Begun, own.Complete
 	if interval := n.backupInterval(); interval > 0 {
 		v.Backup.Interval, v.Backup.Failure = interval.Seconds(), n.keeper.Failure()
+	}
+	if n.keeper != nil {
 		v.Backup.At, _ = n.keeper.Newest()
 	}
 	return v

@@ -143,16 +143,28 @@ func (k *Keeper) Run(ctx context.Context) {
 		defer watching.Wait()
 		watching.Go(func() { k.watchKey(ctx) })
 	}
+	looked := false
 	for pause := time.Duration(0); k.sleep(ctx, pause); {
-		if interval, _ := k.Schedule(); interval == 0 || k.ClusterID() == "" {
+		interval, _ := k.Schedule()
+		if interval == 0 && looked || k.ClusterID() == "" {
 			pause = clusterPoll
 			continue
 		}
+		looked = true
 		// The disk may be one of another machine, and hang. Nobody waits for it
 		// for long then: this goroutine, which has nothing that others want, is
 		// left behind when the NameNode stops.
 		done := make(chan error, 1)
-		go func() { done <- errors.Join(k.write(ctx), k.rotateOne(ctx)) }()
+		go func() {
+			if interval > 0 {
+				done <- errors.Join(k.write(ctx), k.rotateOne(ctx))
+				return
+			}
+			if _, err := k.look(ctx); err != nil { // no backup has failed
+				k.Logger.Warn("the earlier backups cannot be listed", "dir", k.Dir, "error", err)
+			}
+			done <- nil
+		}()
 		if !k.await(ctx, done) {
 			return
 		}
@@ -250,19 +262,28 @@ func (k *Keeper) untilDue(newest *keptBackup) time.Duration {
 	return max(interval-age, 0)
 }
 
-// write writes a backup, unless the newest is young or says the same, and
-// removes the oldest.
-func (k *Keeper) write(ctx context.Context) error {
+// look returns the backups on the shelf, and finds the newest good one.
+func (k *Keeper) look(ctx context.Context) ([]keptBackup, error) {
 	kept, err := k.own(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if known := k.newest.Load(); known == nil || !slices.ContainsFunc(kept, func(b keptBackup) bool { return b.name == known.name }) {
 		newest, err := newestGood(ctx, k.Shelf, kept)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		k.newest.Store(newest)
+	}
+	return kept, nil
+}
+
+// write writes a backup, unless the newest is young or says the same, and
+// removes the oldest.
+func (k *Keeper) write(ctx context.Context) error {
+	kept, err := k.look(ctx)
+	if err != nil {
+		return err
 	}
 	newest := k.newest.Load()
 	if !k.urgent.Swap(false) && newest != nil && k.untilDue(newest) > 0 {

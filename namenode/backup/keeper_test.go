@@ -239,3 +239,21 @@ func TestABackupFromTheFutureDoesNotStopTheNext(t *testing.T) {
 		}
 	})
 }
+
+func TestEarlierBackupsAreKnownWhileBackupsAreOff(t *testing.T) {
+	dir := t.TempDir()
+	shelve(t, dir, 1)
+	state := stateWith(t, 3)
+	_, header := written(t, state)
+	synctest.Test(t, func(t *testing.T) {
+		keeper := backup.NewKeeper(backup.KeeperConfig{
+			ID: header.NodeID, Shelf: backup.Directory(dir), Dir: dir, ClusterID: state.ClusterID, Now: time.Now, Logger: hclog.NewNullLogger(),
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		keeper.Run(ctx)
+		if _, found := keeper.Newest(); !found {
+			t.Error("the backup on the shelf is not known")
+		}
+	})
+}
