@@ -118,14 +118,15 @@ func (c *Client) SetUnixUser(ctx context.Context, id string, user *UnixUser) (Ch
 	return c.change(ctx, protocol.SetUnixUser, protocol.UnixUserRequest{KeyRequest: protocol.KeyRequest{ID: dfs.KeyID(id)}, Unix: (*dfs.UnixUser)(user)})
 }
 
-// RenewKey gives a key a new secret, and makes the earlier one worthless. Within seconds
+// RenewKey gives a key a new secret, and makes the earlier one and its S3 credentials worthless. Within seconds
 // the DataNodes refuse everybody's access tokens for chunks, and transfers with valid keys go on
 // with new ones. With now, the call waits for the DataNodes. Errors: client.ErrNotFound.
 func (c *Client) RenewKey(ctx context.Context, id string, now bool) (Change, error) {
 	return c.change(ctx, protocol.RenewKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
 }
 
-// RemoveKey ends a key, and the keys that it has made. Now and errors are as in RenewKey.
+// RemoveKey ends a key, and the keys that it has made. Now and errors are as in RenewKey; and
+// client.ErrConflict if the last admin key would lock itself out, also by DisableKey and Revoke.
 func (c *Client) RemoveKey(ctx context.Context, id string, now bool) (Change, error) {
 	return c.change(ctx, protocol.RemoveKey, protocol.KeyRequest{ID: dfs.KeyID(id), Now: now})
 }

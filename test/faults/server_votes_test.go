@@ -61,7 +61,7 @@ func TestAServerGetsItsNameNodeBackByItself(t *testing.T) {
 	}
 
 	// The env file has the key admin, which a NameNode without a quorum may not know.
-	o.expect(0, "", "dfs admin key disable admin")
+	o.expect(0, "", "dfs admin key new spare --grant admin >/dev/null && dfs admin key disable admin")
 	o.expect(0, "HEALTHY", "dfs status")
 	o.expect(0, "HEALTHY", "dfs top --count 1")
 	b.Kill("s1", "s2", "s3")

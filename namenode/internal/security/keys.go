@@ -2,7 +2,9 @@ package security
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/access"
@@ -166,13 +168,80 @@ func (s *Security) renewKey(c *calls.Call) (calls.Reply, error) {
 	if err != nil {
 		return calls.Reply{}, err
 	}
-	result, answer, err := s.change(c, &fsm.RenewKey{ID: request.ID, Secret: sealed}, request.Now)
+	command := &fsm.RenewKey{ID: request.ID, Secret: sealed}
+	ended, err := s.endCredentials(c, command)
 	if err != nil {
 		return calls.Reply{}, err
+	}
+	result, answer, err := s.change(c, command, request.Now)
+	if err != nil {
+		return calls.Reply{}, err
+	}
+	if len(ended) > 0 {
+		answer.Warnings = []string{fmt.Sprintf("the S3 credentials of %s have ended too, %d in all: %.500s", request.ID, len(ended), strings.Join(ended, ", "))}
 	}
 	answer.ID = request.ID
 	answer.Key, err = s.textOf(request.ID, result)
 	return calls.OK(answer), err
+}
+
+// endCredentials removes the S3 credentials of a key, and returns their IDs. That comes before the
+// renewal, which a caller who renews its own key cannot repeat. The lost ones do not work, and stay as
+// the list of what has to be imported again.
+func (s *Security) endCredentials(c *calls.Call, renewal *fsm.RenewKey) (ids []string, _ error) {
+	k := s.Guard.Keyring()
+	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
+		if v.Permit(renewal) != nil {
+			return nil // the renewal is refused
+		}
+		for _, attached := range state.Credentials() {
+			if _, usable := k.Secret(attached.Secret.By); usable && attached.Key == renewal.ID {
+				ids = append(ids, attached.ID)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		if _, err := s.State.Propose(c.Context(), &fsm.RemoveCredential{ID: id}, fsm.Asked{}); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+			return nil, err
+		}
+	}
+	return ids, nil
+}
+
+// checkNotLastAdmin keeps the only working admin key from locking itself out. Whoever else takes its
+// rights is an admin too, or has the secret of the cluster.
+func (s *Security) checkNotLastAdmin(c *calls.Call, command fsm.Command) error {
+	isAdmin := func(g dfs.Grant) bool { return g.Right == dfs.RightAdmin }
+	var loser dfs.KeyID
+	switch command := command.(type) {
+	case *fsm.RemoveKey:
+		loser = command.ID
+	case *fsm.DisableKey:
+		if command.Disabled {
+			loser = command.ID
+		}
+	case *fsm.ChangeGrants:
+		if slices.ContainsFunc(command.Revoked, isAdmin) && !slices.ContainsFunc(command.Given, isAdmin) {
+			loser = command.ID
+		}
+	}
+	if loser == "" || loser != c.By.Key {
+		return nil
+	}
+	k := s.Guard.Keyring()
+	return s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
+		if !v.Admin() || slices.ContainsFunc(state.Keys(), func(key *access.Key) bool {
+			_, usable := k.Secret(key.Secret.By)
+			return key.ID != loser && usable && !key.Disabled && slices.ContainsFunc(key.Grants, isAdmin)
+		}) {
+			return nil
+		}
+		return dfs.Errorf(dfs.Conflict, "%s is the last working key with the grant admin; create or enable another one first", loser)
+	})
 }
 
 func (s *Security) removeKey(c *calls.Call) (calls.Reply, error) {

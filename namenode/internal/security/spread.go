@@ -25,6 +25,9 @@ const (
 // learn of that with their next heartbeat; with now, it waits for them too.
 func (s *Security) change(c *calls.Call, command fsm.Command, now bool) (result fsm.Result, answer protocol.AccessReply, err error) {
 	ctx := c.Context()
+	if err := s.checkNotLastAdmin(c, command); err != nil {
+		return result, answer, err
+	}
 	if result, err = s.State.Propose(ctx, command, c.Asked()); err != nil {
 		return result, answer, err
 	}

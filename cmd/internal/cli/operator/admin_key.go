@@ -278,7 +278,7 @@ func keyRenew(run *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:     "renew NAME | --all",
 		Short:   "Give a key a new secret and print it",
-		Long:    "Give a key a new secret and print it. The earlier one stops working, and so do its\ntemporary credentials. With --all, each line has a name and a key.",
+		Long:    "Give a key a new secret and print it. The earlier one stops working, and so do its\ntemporary and imported credentials. The keys that it has created stay valid. With --all, each\nline has a name and a key.",
 		Example: "  dfs admin key renew alice > alice.key\n  dfs admin key renew --all > keys.txt",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
