@@ -162,7 +162,8 @@ func (b Bucket) store(key string, options PutObjectOptions, write func(name stri
 	return write(b.dir, upload)
 }
 
-// Restore makes a copy of a version the current one. No byte moves.
+// Restore makes a copy of a version the current one. No byte moves. While versioning is suspended, the
+// copy replaces the version null for good, as any write does.
 func (b Bucket) Restore(ctx context.Context, key, version string) (UploadResult, error) {
 	file, o, err := b.Open(ctx, key, version)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
@@ -183,7 +184,7 @@ restore again, to a time just before it. After an interruption, run it again.`,
 		if err = cmp.Or(err, checkVersionIDs(version)); err != nil {
 			return err
 		}
-		if err := v.checkNoSymlink(ctx, v.key); err != nil {
+		if err := cmp.Or(v.checkNoSymlink(ctx, v.key), v.checkNothingLost(ctx, version)); err != nil {
 			return err
 		}
 		made, err := v.Restore(ctx, v.key, version)
@@ -193,6 +194,15 @@ restore again, to a time just before it. After an interruption, run it again.`,
 		return r.Show(made, "restored version %s of %s as %s", version, display.Quoted(v.dir+"/"+v.key), made.VersionID)
 	})
 	return command
+}
+
+func (v versioned) checkNothingLost(ctx context.Context, restored string) error {
+	lost, err := s3bucket.LostByRestore(ctx, v.Bucket, v.key, restored)
+	if err == nil && lost != nil {
+		return dfs.Errorf(dfs.Conflict, "versioning is suspended, so the restore would destroy the version null of %s; enable it first with 'dfs versions enable %s'",
+			display.Quoted(v.dir+"/"+v.key), dfs.ShellQuote(v.dir))
+	}
+	return err
 }
 
 // pastMoment reads the value of a flag; "" is the zero time.
