@@ -128,5 +128,9 @@ func (p *Preflight) Mkdir(name string) error { return p.ask(name, dfs.Planned{Op
 // Edit checks the right to change content or attributes in place.
 func (p *Preflight) Edit(name string) error { return p.ask(name, dfs.Planned{Op: dfs.PlanEdit}) }
 
+// Limit checks the right to set the quota or the snapshot schedule of a directory, which need not exist:
+// the grant own above it.
+func (p *Preflight) Limit(dir string) error { return p.ask(dir, dfs.Planned{Op: dfs.PlanLimit}) }
+
 // Stage checks the rights to rename from and onto a path, which need not exist.
 func (p *Preflight) Stage(name string) error { return p.ask(name, dfs.Planned{Op: dfs.PlanStage}) }

@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"maps"
 	"math"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iam"
@@ -29,6 +31,7 @@ type bucketRow struct {
 	Config *client.BucketConfig `json:"config"` // nil if the viewer may not know
 	Size   *int64               `json:"size"`   // likewise
 	Public bool                 `json:"public"` // false also if the viewer may not know
+	Owned  bool                 `json:"owned"`  // the viewer may make keys for it
 }
 
 // listBuckets returns a page of the buckets in a directory, which need not exist yet. The default
@@ -48,8 +51,10 @@ func listBuckets(c *call) (any, error) {
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
 		return nil, err
 	}
+	checks := c.checks()
 	err = eachRow(buckets.Rows, func(row *bucketRow) error {
 		dir := path.Join(c.path(), row.Name)
+		row.Owned = checks.owns(dir)
 		config, err := c.client.Bucket(dir).Config(c.ctx)
 		if err == nil {
 			row.Config = &config
@@ -65,7 +70,6 @@ func listBuckets(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	checks := c.checks()
 	mayCreate := checks.pass(checks.ChangeBucket(path.Join(c.path(), anyName), client.BucketCreate))
 	return struct {
 		page[bucketRow]
@@ -105,6 +109,8 @@ func bucketSettings(c *call) (any, error) {
 		NoPolicy  string                       `json:"no_policy,omitempty"` // why it is not shown
 		Public    bool                         `json:"public"`
 		Published bool                         `json:"published"` // the policy lets everybody download all objects
+		Blocked   bool                         `json:"blocked"`   // no policy can make it public
+		Owned     bool                         `json:"owned"`     // as in bucketRow
 		MayRemove bool                         `json:"may_remove"`
 		May       map[client.BucketChange]bool `json:"may"`
 	}
@@ -124,7 +130,13 @@ func bucketSettings(c *call) (any, error) {
 		settings.Public, err = c.isPublic(c.path())
 	}
 	settings.Published = s3bucket.Publishes(settings.Policy, path.Base(c.path()), "")
+	block, _, badBlock := c.publicAccessBlock()
+	if !refused(badBlock) {
+		err = cmp.Or(err, badBlock)
+	}
+	settings.Blocked = block.BlockPublicPolicy || block.RestrictPublicBuckets
 	checks := c.checks()
+	settings.Owned = checks.owns(c.path())
 	settings.MayRemove = checks.pass(checks.Stage(c.path()))
 	settings.May = make(map[client.BucketChange]bool)
 	for _, change := range []client.BucketChange{
@@ -135,32 +147,71 @@ func bucketSettings(c *call) (any, error) {
 	return settings, cmp.Or(err, checks.failure())
 }
 
+// bucketKeys returns the keys whose grants would open the next bucket of the same name.
+func bucketKeys(c *call) (any, error) {
+	grants, err := c.grantsWithin(c.path())
+	return slices.Sorted(maps.Keys(grants)), err
+}
+
 // removeBucket removes only an empty one.
 func removeBucket(c *call) (any, error) {
 	if _, err := s3bucket.Stat(c.ctx, c.client, c.path()); err != nil {
 		return nil, err
 	}
 	err := s3bucket.Remove(c.ctx, c.client, c.path(), nil)
-	switch {
-	case errors.Is(err, s3bucket.ErrHasObjects):
-		err = dfs.Errorf(dfs.NotEmpty, "the bucket %s is not empty", path.Base(c.path()))
-	case errors.Is(err, s3bucket.ErrHasVersions):
-		err = dfs.Errorf(dfs.Conflict, "the bucket %s still has versions of objects; delete them first: 'dfs versions rm --all %s' moves them all to the trash", path.Base(c.path()), dfs.ShellQuote(c.path()))
+	if errors.Is(err, s3bucket.ErrHasObjects) || errors.Is(err, s3bucket.ErrHasVersions) {
+		err = dfs.Errorf(dfs.NotEmpty, "the bucket %s is not empty: %w", path.Base(c.path()), err)
 	}
 	return nil, err
 }
 
-// setPublic adds or removes one statement of the policy, as 'dfs bucket policy --public' does.
-func setPublic(c *call) (any, error) {
+// makePublic adds one statement to the policy, as 'dfs bucket policy --public' does.
+func makePublic(c *call) (any, error) {
+	return nil, c.changePolicy(func(policy string) (string, error) {
+		return s3bucket.WithPublicRead(policy, path.Base(c.path()), "", true, true)
+	})
+}
+
+func (c *call) changePolicy(change func(string) (string, error)) error {
 	policy, err := s3bucket.Policy(c.ctx, c.client, c.path())
 	if err != nil {
-		return nil, err
+		return err
 	}
-	policy, err = s3bucket.WithPublicRead(policy, path.Base(c.path()), "", c.query.Has("public"), true)
-	if err != nil {
-		return nil, err
+	if policy, err = change(policy); err != nil {
+		return err
 	}
-	return nil, s3bucket.SetPolicy(c.ctx, c.client, c.path(), policy)
+	return s3bucket.SetPolicy(c.ctx, c.client, c.path(), policy)
+}
+
+// makePrivate closes each way by which a bucket can be public. It goes on after one that fails.
+func makePrivate(c *call) (any, error) {
+	return nil, cmp.Or(c.changePolicy(s3bucket.WithoutPublic), c.ignorePublicACLs(), c.revokeFromEverybody())
+}
+
+// publicAccessBlock returns that of the bucket itself, and the ownership of its objects.
+func (c *call) publicAccessBlock() (_ iam.Block, ownership string, _ error) {
+	access, err := c.admin.BucketAccess(c.ctx, c.path(), string(iam.SettingBlock))
+	block, badBlock := iam.ParseBlock(access.Value)
+	return block, access.Ownership, cmp.Or(err, badBlock)
+}
+
+// ignorePublicACLs uses the public access block, which also reaches the ACLs of all objects.
+func (c *call) ignorePublicACLs() error {
+	block, ownership, err := c.publicAccessBlock()
+	if err != nil || ownership == "" || ownership == iam.OwnerEnforced { // ACLs are off
+		return err
+	}
+	block.IgnorePublicAcls = true
+	return c.admin.SetBucketAccess(c.ctx, c.path(), string(iam.SettingBlock), block.String())
+}
+
+// revokeFromEverybody takes back the grants to anonymous within the bucket, if the viewer manages that key.
+func (c *call) revokeFromEverybody() error {
+	grants, err := c.grantsWithin(c.path())
+	if public := grants[admin.Anonymous]; len(public) > 0 {
+		_, err = c.admin.Revoke(c.ctx, admin.Anonymous, false, public...)
+	}
+	return err
 }
 
 func setVersioning(c *call) (any, error) {

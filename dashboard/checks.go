@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"cmp"
+	"path"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -40,6 +41,9 @@ func (k *checks) pass(err error) bool {
 	k.failed = cmp.Or(k.failed, err)
 	return false
 }
+
+// owns tells whether the viewer has the grant own on a directory, or above it.
+func (k *checks) owns(dir string) bool { return k.pass(k.Limit(path.Join(dir, anyName))) }
 
 func (k *checks) failure() error {
 	k.mu.Lock()

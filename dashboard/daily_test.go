@@ -29,7 +29,7 @@ func TestLinksHaveTheRegionOfTheCluster(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 1})
 		reader := s.key("reader", "read:/s3")
-		s.expect(200, `{"endpoint":"","region":"us-east-1"}`, "GET s3", nil, reader)
+		s.expect(200, `{"endpoint":"","region":"us-east-1","ca":"-----BEGIN CERTIFICATE`, "GET s3", nil, reader)
 		_, err := admin.New(s.operator).SetConfig(t.Context(), "s3-region", "eu-west-1", false)
 		must(t, err)
 		for _, key := range []string{reader, s.key("boss", "admin")} {
@@ -90,8 +90,20 @@ func TestKeysForApplications(t *testing.T) {
 		}
 		all, err := admin.New(s.operator).Credentials(t.Context())
 		if err != nil || len(all) != 1 || all[0].ID != expiring.AccessKey || time.Until(all[0].Expires).Round(time.Hour) != 24*time.Hour {
-			t.Errorf("the credentials are %+v, %v", all, err)
+			t.Fatalf("the credentials are %+v, %v", all, err)
 		}
+
+		until := `"expires":"` + all[0].Expires.Format(time.RFC3339)
+		s.expect(412, "shown only once", "POST keys/reveal?id=expiring", nil, boss)
+		renewed := decode[pair](s, "POST keys/renew?id=expiring", nil, boss)
+		s.expect(200, until, "GET keys?text=expiring", nil, boss)
+		longer := decode[pair](s, "POST keys/renew?id=expiring&days=30", nil, boss)
+		if renewed.Key != "" || longer.Key != "" {
+			t.Errorf("secrets that do not expire are shown: %+v and %+v", renewed, longer)
+		}
+		get(expiring, "shop", 403)
+		get(renewed, "shop", 403)
+		get(longer, "shop", 200)
 	})
 }
 
@@ -104,15 +116,61 @@ func TestPublishingKeepsThePolicy(t *testing.T) {
 		const at, deny = "?path=/s3/site", `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::site/secret"}]}`
 		site := "GET " + s.gateway() + "/site/"
 		s.expect(200, "", "PUT bucket/policy"+at, strings.NewReader(deny), boss)
-		s.expect(403, "", "POST bucket/public"+at+"&public=true", nil, reader)
-		s.expect(200, "", "POST bucket/public"+at+"&public=true", nil, boss)
+		s.expect(403, "", "POST bucket/public"+at, nil, reader)
+		s.expect(200, "", "POST bucket/public"+at, nil, boss)
 		s.expect(200, "hello", site+"index", nil)
 		s.expect(403, "", site+"secret", nil)
 		s.expect(403, "", site, nil)
 		s.expect(200, `"published":true`, "GET bucket"+at, nil, boss)
-		s.expect(200, "", "POST bucket/public"+at, nil, boss)
+		s.expect(200, "", "POST bucket/private"+at, nil, boss)
 		s.expect(403, "", site+"index", nil)
 		s.expect(200, "site/secret", "GET bucket"+at, nil, boss)
+	})
+}
+
+func TestEveryPublicBucketCanBeMadePrivate(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 2})
+		ctx, boss, gateway, operator := t.Context(), s.key("boss", "admin"), "GET "+s.gateway(), admin.New(s.operator)
+		setting := func(name, value string) func(string) error {
+			return func(dir string) error { return operator.SetBucketAccess(ctx, dir, name, value) }
+		}
+		for bucket, test := range map[string]struct {
+			publish func(dir string) error
+			object  string
+		}{
+			"amazon": {setting("policy", `{"Version":"2012-10-17","Statement":{"Sid":"PublicRead","Effect":"Allow","Principal":{"AWS":["*"]},"Action":["s3:GetObject"],"Resource":["arn:aws:s3:::amazon/*"]}}`), "/pub/a"},
+			"prefix": {setting("policy", `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::prefix/pub/*"}]}`), "/pub/a"},
+			"acl":    {setting("acl", ":public-read"), ""},
+			"grant": {func(dir string) error {
+				_, err := operator.Grant(ctx, admin.Anonymous, "read:"+dir+"/pub")
+				return err
+			}, "/pub/a"},
+		} {
+			dir := "/s3/" + bucket
+			s.store(dir+"/pub/a", "hello")
+			must(t, test.publish(dir))
+			s.expect(200, "", gateway+"/"+bucket+test.object, nil)
+			s.expect(200, "", "POST bucket/private?path="+dir, nil, boss)
+			s.expect(403, "", gateway+"/"+bucket+test.object, nil)
+			s.expect(200, `"public":false`, "GET bucket?path="+dir, nil, boss)
+			s.expect(200, "", "POST bucket/public?path="+dir, nil, boss)
+			s.expect(200, "hello", gateway+"/"+bucket+"/pub/a", nil)
+		}
+	})
+}
+
+func TestAQuotasRefusalCountsTheWholeUpload(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 2})
+		alice, content := s.key("alice", "write:/s3/alice"), make([]byte, 40<<20)
+		must(t, s.operator.SetQuota(t.Context(), "/s3/alice", client.Quota{Bytes: 1 << 20}))
+		for _, line := range []string{"PUT content?path=/s3/alice/a", "PUT object?path=/s3/alice&key=a"} {
+			response := s.send(line, bytes.NewReader(content), alice)
+			if body, _ := io.ReadAll(response.Body); !strings.Contains(string(body), fmt.Sprint(`"needed":`, len(content))) {
+				t.Errorf("%s: %s", line, body)
+			}
+		}
 	})
 }
 
@@ -128,7 +186,7 @@ func TestOnlyAnEmptyBucketIsRemoved(t *testing.T) {
 		s.expect(200, "", "POST object/delete?path=/s3/versioned&key=a", nil, boss)
 
 		s.expect(409, "not_empty", "POST bucket/remove?path=/s3/full", nil, boss)
-		s.expect(412, "still has versions", "POST bucket/remove?path=/s3/versioned", nil, boss)
+		s.expect(409, "it has versions", "POST bucket/remove?path=/s3/versioned", nil, boss)
 		s.expect(200, `"may_remove":false`, "GET bucket?path=/s3/empty", nil, reader)
 		s.expect(403, "", "POST bucket/remove?path=/s3/empty", nil, reader)
 		s.expect(200, `"may_remove":true`, "GET bucket?path=/s3/empty", nil, maker)

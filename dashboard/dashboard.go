@@ -53,6 +53,8 @@ type Host interface {
 	Mode() dfs.Mode
 	// Members returns the base URLs of the group, the host's own first.
 	Members() []string
+	// CA returns the root certificates of the cluster in PEM; "" if it has no secret.
+	CA() (string, error)
 	// CheckLocal refuses a request that no program on the host's machine has made for itself.
 	CheckLocal(*http.Request) error
 	// Admit refuses a request as the host would refuse a call of its own API: for a wrong key,
@@ -143,7 +145,7 @@ func (d *Dashboard) mainRoutes() map[string]route {
 		"GET content":          {d.transfers, preview},
 		"GET content/upload":   {d.calls, planFileUpload},
 		"POST download/folder": {d.calls, d.offerDirectory},
-		"PUT content":          {d.transfers, upload},
+		"PUT content":          {d.transfers, withWholeNeed(upload)},
 		"POST download":        {d.calls, d.offerFile},
 		"GET download/outcome": {d.calls, d.downloadOutcome},
 
@@ -159,7 +161,10 @@ func (d *Dashboard) mainRoutes() map[string]route {
 		"POST bucket/versioning":   {d.calls, setVersioning},
 		"POST bucket/lock":         {d.calls, setObjectLock},
 		"PUT bucket/policy":        {d.calls, setBucketPolicy},
-		"POST bucket/public":       {d.calls, setPublic},
+		"POST bucket/public":       {d.calls, makePublic},
+		"POST bucket/private":      {d.calls, makePrivate},
+		"GET bucket/of":            {d.calls, findBucket},
+		"GET bucket/keys":          {d.calls, bucketKeys},
 		"POST bucket/remove":       {d.calls, removeBucket},
 		"POST bucket/rules":        {d.calls, addRule},
 		"POST bucket/rules/remove": {d.calls, removeRule},
@@ -168,11 +173,12 @@ func (d *Dashboard) mainRoutes() map[string]route {
 		"GET objects":           {d.calls, listObjects},
 		"GET objects/keys":      {d.calls, listObjectKeys},
 		"GET object/upload":     {d.calls, planUpload},
-		"PUT object":            {d.transfers, uploadObject},
+		"PUT object":            {d.transfers, withWholeNeed(uploadObject)},
 		"POST object/delete":    {d.calls, deleteObject},
 		"POST object/download":  {d.calls, d.offerObject},
 		"PUT objects/download":  {d.calls, d.offerArchive},
 		"GET versions":          {d.calls, listVersions},
+		"GET versions/restore":  {d.calls, planRestore},
 		"POST versions/restore": {d.transfers, restoreVersion},
 		"GET s3":                {d.calls, d.describeS3},
 		"POST presign":          {d.calls, presign},

@@ -1,10 +1,12 @@
 package dashboard
 
 import (
+	"cmp"
 	"errors"
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
@@ -12,14 +14,50 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+type keyRow struct {
+	admin.Key
+	Expires   time.Time `json:"expires,omitzero"`     // see expiringPairs
+	LastAdmin bool      `json:"last_admin,omitempty"` // it cannot lock itself out
+}
+
 func listKeys(c *call) (any, error) {
 	keys, err := c.admin.Keys(c.ctx)
 	if err != nil {
 		return nil, err
 	}
-	text := strings.ToLower(c.query.Get("text"))
-	keys = slices.DeleteFunc(keys, func(k admin.Key) bool { return !mentions(k, text) })
-	return pageOf(keys, c.query.Get("after"), func(k admin.Key) string { return k.ID })
+	pairs, err := c.expiringPairs()
+	if err != nil {
+		return nil, err
+	}
+	admins := slices.DeleteFunc(slices.Clone(keys), func(k admin.Key) bool { return k.Disabled || k.Lost || !slices.Contains(k.Grants, "admin") })
+	var rows []keyRow
+	for _, k := range keys {
+		if mentions(k, strings.ToLower(c.query.Get("text"))) {
+			rows = append(rows, keyRow{k, pairs[k.ID].Expires, len(admins) == 1 && admins[0].ID == k.ID})
+		}
+	}
+	return pageOf(rows, c.query.Get("after"), func(k keyRow) string { return k.ID })
+}
+
+// grantsWithin returns the grants on a directory and in it, by key, of the keys that the viewer manages.
+func (c *call) grantsWithin(dir string) (map[string][]string, error) {
+	who, err := c.admin.Whoami(c.ctx, admin.Current)
+	if err != nil || who.Key == nil {
+		return nil, err
+	}
+	keys, err := c.admin.Keys(c.ctx)
+	if refused(err) {
+		return nil, nil
+	}
+	grants := make(map[string][]string)
+	for _, k := range keys {
+		for _, grant := range k.Grants {
+			if _, name, onPath := strings.Cut(grant, ":"); onPath && isWithin(name, path.Join("/", who.Key.Root, dir)) {
+				grants[k.ID] = append(grants[k.ID], grant)
+			}
+		}
+	}
+	return grants, err
 }
 
 // mentions tells whether a text in lower case is in the name of a key, or in what is known of its user.
@@ -67,7 +105,32 @@ func addKey(c *call) (any, error) {
 	return c.admin.AddKey(c.ctx, admin.Key{ID: c.query.Get("id"), Grants: c.query["grant"], Root: c.query.Get("root")})
 }
 
-func renewKey(c *call) (any, error) { return c.admin.RenewKey(c.ctx, c.query.Get("id"), false) }
+// renewKey gives a key that expires a new access key pair: for so many "days", or else until the same time.
+func renewKey(c *call) (any, error) {
+	id := c.query.Get("id")
+	days, badDays := c.days("days")
+	pairs, err := c.expiringPairs()
+	if err := cmp.Or(badDays, err); err != nil {
+		return nil, err
+	}
+	expires := pairs[id].Expires
+	switch {
+	case days > 0:
+		expires = daysFromNow(days)
+	case expires.IsZero() && !c.query.Has("days"):
+		return c.admin.RenewKey(c.ctx, id, false)
+	case expires.Before(time.Now()):
+		return nil, dfs.Errorf(dfs.Conflict, "the secret of %s has ended; choose when the new one expires", id)
+	}
+	if _, err := c.admin.RenewKey(c.ctx, id, false); err != nil {
+		return nil, err
+	}
+	pair, err := c.addExpiringPair(id, expires)
+	if err != nil {
+		return nil, dfs.Errorf(dfs.CodeOf(err), "the old secret has ended, but there is no new one yet; renew %s again: %w", id, err)
+	}
+	return pair, nil
+}
 
 func removeKey(c *call) (any, error) { return c.admin.RemoveKey(c.ctx, c.query.Get("id"), false) }
 
@@ -88,6 +151,13 @@ func revoke(c *call) (any, error) {
 
 func revealKey(c *call) (any, error) {
 	id := c.query.Get("id")
+	pairs, err := c.expiringPairs()
+	if err != nil {
+		return nil, err
+	}
+	if _, expires := pairs[id]; expires {
+		return nil, dfs.Errorf(dfs.Conflict, "the secret of %s expires, and was shown only once; renew the key to get a new one", id)
+	}
 	text, err := c.admin.RevealKey(c.ctx, id)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -31,7 +32,7 @@ type actions struct {
 }
 
 func objectOf(o client.Object) object {
-	return object{o.Key, cmp.Or(o.VersionID, "null"), &o.Size, o.MTime, o.Latest, o.DeleteMarker, o.Prefix, o.Lock, actions{}}
+	return object{o.Key, cmp.Or(o.VersionID, "null"), &o.Size, o.LastModified(), o.Latest, o.DeleteMarker, o.Prefix, o.Lock, actions{}}
 }
 
 func keyOf(o client.Object) string { return o.Key }
@@ -198,11 +199,28 @@ func (c *call) modestObject(bucket client.Bucket, key, version string) error {
 	return err
 }
 
+// planRestore returns the version that the restore would destroy, or null.
+func planRestore(c *call) (any, error) {
+	lost, err := s3bucket.LostByRestore(c.ctx, c.bucket(), c.query.Get("key"), c.query.Get("version"))
+	if err != nil || lost == nil {
+		return nil, err
+	}
+	return objectOf(*lost), nil
+}
+
+// restoreVersion destroys another version only with "replace".
 func restoreVersion(c *call) (any, error) {
 	key, version := c.query.Get("key"), c.query.Get("version")
 	if err := c.modestObject(c.bucket(), key, version); err != nil {
 		return nil, err
 	}
-	_, err := c.bucket().Restore(c.ctx, key, version)
+	lost, err := s3bucket.LostByRestore(c.ctx, c.bucket(), key, version)
+	if err != nil {
+		return nil, err
+	}
+	if lost != nil && !c.query.Has("replace") {
+		return nil, dfs.Errorf(dfs.Conflict, "versioning is suspended, so the restore would destroy another version; cancel, and try again")
+	}
+	_, err = c.bucket().Restore(c.ctx, key, version)
 	return nil, err
 }

@@ -181,7 +181,7 @@ func TestOnlyWhatIsAllowedIsOffered(t *testing.T) {
 			{"adder", "GET folder" + at, `{"size":null,"versioning":"enabled","may_upload":true,"may_list_versions":false}`},
 			{"guest", "GET folder" + at, `"may_upload":false,"may_list_versions":false}`},
 			{"reader", "GET object/upload" + at + "&key=new", `"refusal":"key reader`},
-			{"writer", "GET buckets?path=/s3", `"size":25,"public":false}],"seen":1,"may_create":true`},
+			{"writer", "GET buckets?path=/s3", `"size":25,"public":false,"owned":false}],"seen":1,"may_create":true`},
 			{"reader", "GET buckets?path=/s3", `"may_create":false`},
 			{"owner", "GET bucket" + at, `{"enable-versioning":true,"set-lifecycle":true,"set-object-lock":true,"set-policy":true,"suspend-versioning":true}`},
 			{"writer", "GET bucket" + at, `{"enable-versioning":true,"set-lifecycle":true,"set-object-lock":false,"set-policy":false,"suspend-versioning":false}`},

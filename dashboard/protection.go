@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"errors"
 	"path"
 	"slices"
@@ -23,14 +24,34 @@ type protection struct {
 	MoreGaps      bool                        `json:"more_gaps"` // not all directories were looked at
 }
 
-// gap is a top directory or a bucket that lacks a protection. Each command is "" if it has that one.
-type gap struct {
-	Path     string `json:"path"`
-	Bucket   bool   `json:"bucket"`
-	Size     *int64 `json:"size"`
-	Schedule string `json:"schedule,omitempty"` // the command for snapshots, unless it has those or versions
-	Offsite  string `json:"offsite,omitempty"`  // the command for an off-site copy
+// cover is how well the newest snapshot or restore point protects a directory.
+type cover int
+
+// The covers, from the worst.
+const (
+	coverNone    cover = iota
+	coverLacking       // all or part of the directory is not in it
+	coverOld
+	coverUnknown
+	coverWhole
+)
+
+func (c cover) MarshalText() ([]byte, error) {
+	return []byte([]string{"none", "lacking", "old", "unknown", "whole"}[c]), nil
 }
+
+// gap is a top directory or a bucket that lacks a protection.
+type gap struct {
+	Path      string `json:"path"`
+	Bucket    bool   `json:"bucket"`
+	Size      *int64 `json:"size"`
+	Snapshots cover  `json:"snapshots"` // or versions
+	Copy      cover  `json:"copy"`
+	Schedule  string `json:"schedule"` // the command that sets up snapshots
+	Offsite   string `json:"offsite"`  // likewise, a copy
+}
+
+func (g gap) isOpen() bool { return min(g.Snapshots, g.Copy) < coverWhole }
 
 func showProtection(c *call) (any, error) {
 	status, err := c.admin.Status(c.ctx)
@@ -51,11 +72,17 @@ func showProtection(c *call) (any, error) {
 	}
 	buckets := settings.Root()
 	for _, parent := range slices.Compact([]string{"/", buckets}) {
+		held, err := c.heldBySnapshots(&p, parent)
+		if err != nil {
+			return nil, err
+		}
 		entries := c.client.Walk(c.ctx, parent, client.WalkOptions{Shallow: true})
 		found, err := collect(entries, usageNames, nameOf, func(e client.Entry) (gap, bool) {
 			dir := path.Join(parent, e.Name)
-			row := findGap(dir, p.Schedules, status.Offsite)
-			row.Bucket = parent == buckets && s3meta.IsBucketName(path.Base(dir))
+			row := gap{
+				Path: dir, Bucket: parent == buckets && s3meta.IsBucketName(path.Base(dir)),
+				Snapshots: max(held[e.Inode], p.coverBySchedule(dir)), Copy: coverByCopies(dir, status.Offsite),
+			}
 			return row, e.IsDir() && dir != buckets && row.isOpen()
 		})
 		if err != nil && !errors.Is(err, client.ErrNotFound) { // there may be no buckets yet
@@ -71,34 +98,84 @@ func showProtection(c *call) (any, error) {
 	return p, nil
 }
 
-func (g gap) isOpen() bool { return g.Schedule != "" || g.Offsite != "" }
-
-// findGap counts what protects a directory as a whole. A copy counts once it has a restore point.
-func findGap(dir string, schedules []client.ScheduledDirectory, copies []health.Offsite) gap {
-	covers := func(above string) bool { return strings.HasPrefix(dir+"/", strings.TrimSuffix(above, "/")+"/") }
-	row := gap{Path: dir}
-	if !slices.ContainsFunc(schedules, func(s client.ScheduledDirectory) bool { return covers(s.Path) }) {
-		row.Schedule = "dfs snapshot schedule " + dfs.ShellQuote(dir) + " --every 1h --keep 24 --keep-daily 7"
-		if strings.Contains(dir, "*") {
-			row.Schedule += " --no-glob"
-		}
-	}
-	if !slices.ContainsFunc(copies, func(c health.Offsite) bool {
-		return covers(c.Dir) && c.Point != "" && c.Target != health.NoOffsiteTarget
-	}) {
-		row.Offsite = "dfs offsite run " + dfs.ShellQuote(dir) + " TARGET --every 1h"
-	}
-	return row
+func isWithin(dir, above string) bool {
+	return strings.HasPrefix(dir+"/", strings.TrimSuffix(above, "/")+"/")
 }
 
-// completeGap adds the size, and lets versioning stand in for snapshots.
+// coverOf judges the newest snapshot of a schedule by its age, as the status judges a copy.
+func (p *protection) coverOf(s client.ScheduledDirectory) cover {
+	switch {
+	case s.Newest.IsZero():
+		return coverLacking
+	case p.Time.Sub(s.Newest) > 2*time.Duration(s.Seconds)*time.Second:
+		return coverOld
+	}
+	return coverWhole
+}
+
+// coverBySchedule does not look into snapshots: those of a directory above may be older than dir.
+func (p *protection) coverBySchedule(dir string) (best cover) {
+	for _, s := range p.Schedules {
+		if s.Path == dir {
+			best = max(best, p.coverOf(s))
+		} else if isWithin(dir, s.Path) {
+			best = max(best, coverLacking)
+		}
+	}
+	return best
+}
+
+// heldBySnapshots returns, by inode, what the newest scheduled snapshots hold of the names in a directory.
+func (c *call) heldBySnapshots(p *protection, parent string) (map[uint64]cover, error) {
+	held := make(map[uint64]cover)
+	for _, s := range p.Schedules {
+		if !isWithin(parent, s.Path) || s.Newest.IsZero() {
+			continue
+		}
+		snapshot := client.SnapshotPath(s.Path, s.Newest.UTC().Format(dfs.ScheduledSnapshotLayout))
+		entries := c.client.Walk(c.ctx, path.Join(snapshot, strings.TrimPrefix(parent, s.Path)), client.WalkOptions{Shallow: true})
+		_, err := collect(entries, 2*usageNames, nameOf, func(e client.Entry) (none struct{}, _ bool) {
+			held[e.Inode] = max(held[e.Inode], p.coverOf(s))
+			return none, false
+		})
+		if err != nil && !isAbsent(err) && !refused(err) {
+			return nil, err
+		}
+	}
+	return held, nil
+}
+
+// coverByCopies judges by what the newest point of each copy holds, and by its age.
+func coverByCopies(dir string, copies []health.Offsite) (best cover) {
+	for _, c := range copies {
+		switch gaps := cmp.Or(c.Gaps, &health.OffsiteGaps{}); {
+		case !isWithin(dir, c.Dir) || c.Point == "":
+		case slices.Contains(gaps.Paths, dir):
+			best = max(best, coverLacking)
+		case c.IsOld():
+			best = max(best, coverOld)
+		case gaps.Unknown || len(gaps.Paths) < gaps.Count:
+			best = max(best, coverUnknown)
+		default:
+			return coverWhole
+		}
+	}
+	return best
+}
+
+// completeGap adds the size and the commands, and lets versioning stand in for snapshots.
 func (c *call) completeGap(row *gap) error {
 	config, err := c.client.Bucket(row.Path).Config(c.ctx)
 	if err != nil && !refused(err) {
 		return err
 	}
 	if config.Versioning == client.VersioningEnabled {
-		row.Schedule = ""
+		row.Snapshots = coverWhole
+	}
+	row.Offsite = "dfs offsite run " + dfs.ShellQuote(row.Path) + " TARGET --every 1h"
+	row.Schedule = "dfs snapshot schedule " + dfs.ShellQuote(row.Path) + " --every 1h --keep 24 --keep-daily 7"
+	if strings.Contains(row.Path, "*") {
+		row.Schedule += " --no-glob"
 	}
 	row.Size, err = c.sizeOf(row.Path)
 	return err

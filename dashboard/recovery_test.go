@@ -212,8 +212,8 @@ func TestADirectoryShowsTheSnapshotsThatHoldIt(t *testing.T) {
 		s.expect(400, "keeps 1 to", schedule+"&every_seconds=3600", nil, boss)
 		s.expect(200, "", schedule+"&every_seconds=3600&keep=2", nil, boss)
 		s.expect(200, `"schedule":{"every_seconds":3600,"keep":2,`, "GET snapshots?path=/home/alice", nil, alice)
-		s.expect(200, `"schedule":null`, "GET snapshots?path=/home", nil, boss)
+		s.expect(200, `"schedule":{"every_seconds":0`, "GET snapshots?path=/home", nil, boss)
 		s.expect(200, "", schedule, nil, boss)
-		s.expect(200, `"schedule":null`, "GET snapshots?path=/home/alice", nil, alice)
+		s.expect(200, `"schedule":{"every_seconds":0`, "GET snapshots?path=/home/alice", nil, alice)
 	})
 }

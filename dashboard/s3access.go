@@ -6,18 +6,21 @@ import (
 	"crypto/rand"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/s3bucket"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
 // s3Access is what a link or an application needs besides a signature.
 type s3Access struct {
 	Endpoint    string `json:"endpoint"` // "" if it is not known
 	Region      string `json:"region"`
+	CA          string `json:"ca,omitempty"`           // in PEM, unless the gateway is known to have the operator's certificate
 	SecondsLeft *int64 `json:"seconds_left,omitempty"` // of the viewer's sign-in, with which a link ends
 }
 
@@ -37,8 +40,11 @@ func (d *Dashboard) describeS3(c *call) (any, error) {
 		return nil, err
 	}
 	endpoint, region := settings.Endpoint(&status)
-	if host, ok := d.host.(interface{ S3Endpoint() string }); ok && endpoint == "" {
-		endpoint = settings.Shared(host.S3Endpoint())
+	var ownCertificate bool
+	if host, ok := d.host.(interface{ S3Gateway() (string, bool) }); ok {
+		var own string
+		own, ownCertificate = host.S3Gateway()
+		endpoint = cmp.Or(endpoint, settings.Shared(own))
 	}
 	if c.path() != "" && path.Dir(path.Join("/", c.path())) != settings.Root() {
 		endpoint = ""
@@ -47,7 +53,25 @@ func (d *Dashboard) describeS3(c *call) (any, error) {
 	if who.Temporary != nil {
 		access.SecondsLeft = new(max(1, int64(time.Until(who.Temporary.Expires)/time.Second)))
 	}
-	return access, nil
+	if !ownCertificate {
+		access.CA, err = d.host.CA()
+	}
+	return access, err
+}
+
+// findBucket returns the bucket that has the path as an object or a folder, and the key of that path.
+// It returns neither for a path that is in none.
+func findBucket(c *call) (any, error) {
+	settings, err := s3bucket.ReadSettings(c.ctx, c.admin)
+	if err != nil {
+		return nil, err
+	}
+	rest, below := strings.CutPrefix(path.Join("/", c.path()), strings.TrimSuffix(settings.Root(), "/")+"/")
+	name, key, _ := strings.Cut(rest, "/")
+	if !below || !s3meta.IsBucketName(name) {
+		return map[string]string{}, nil
+	}
+	return map[string]string{"bucket": path.Join(settings.Root(), name), "key": key}, nil
 }
 
 // presign returns a link that downloads an object with the viewer's rights.
@@ -98,16 +122,44 @@ func addApplicationKey(c *call) (any, error) {
 	if days == 0 {
 		return withS3Secret(change)
 	}
-	expires := time.Now().UTC().AddDate(0, 0, int(days)).Truncate(time.Second)
-	pair := admin.SecretCredential{ID: key.ID + "-until-" + expires.Format("20060102"), Secret: (rand.Text() + rand.Text())[:40], Expires: expires}
-	change, err = c.admin.ImportKey(c.ctx, admin.KeyImport{ID: key.ID, Credentials: []admin.SecretCredential{pair}})
+	pair, err := c.addExpiringPair(key.ID, daysFromNow(days))
 	if err != nil {
 		if _, stays := c.admin.RemoveKey(context.WithoutCancel(c.ctx), key.ID, false); stays != nil {
 			return nil, dfs.Errorf(dfs.CodeOf(err), "the expiry cannot be set, and the key %s is left without one; remove it: %w", key.ID, err)
 		}
 		return nil, dfs.Errorf(dfs.CodeOf(err), "the expiry cannot be set, so no key is created: %w", err)
 	}
-	return s3Key{admin.Change{ID: key.ID, Unreached: change.Unreached}, pair.ID, pair.Secret, expires}, nil
+	return pair, nil
+}
+
+func daysFromNow(days uint16) time.Time {
+	return time.Now().UTC().AddDate(0, 0, int(days)).Truncate(time.Second)
+}
+
+// expiringID is the access key ID of the pair that stands in for the secrets of a key.
+func expiringID(key string, expires time.Time) string {
+	return key + "-until-" + expires.UTC().Format("20060102")
+}
+
+func (c *call) addExpiringPair(key string, expires time.Time) (s3Key, error) {
+	pair := admin.SecretCredential{ID: expiringID(key, expires), Secret: (rand.Text() + rand.Text())[:40], Expires: expires}
+	change, err := c.admin.ImportKey(c.ctx, admin.KeyImport{ID: key, Credentials: []admin.SecretCredential{pair}})
+	return s3Key{admin.Change{ID: key, Unreached: change.Unreached}, pair.ID, pair.Secret, expires}, err
+}
+
+// expiringPairs returns those of addExpiringPair, by key. Only admins manage such keys.
+func (c *call) expiringPairs() (map[string]admin.Credential, error) {
+	all, err := c.admin.Credentials(c.ctx)
+	if refused(err) {
+		return nil, nil
+	}
+	pairs := make(map[string]admin.Credential)
+	for _, pair := range all {
+		if pair.ID == expiringID(pair.Key, pair.Expires) {
+			pairs[pair.Key] = pair
+		}
+	}
+	return pairs, err
 }
 
 // applicationKey returns the key that the query asks for. Its buckets must exist: the cluster would

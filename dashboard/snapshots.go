@@ -16,11 +16,13 @@ const maxDifferences = 10_000
 // snapshotsPage is a page of the snapshots that hold a file or a directory, the newest first.
 type snapshotsPage struct {
 	page[client.Snapshot]
-	Path     string           `json:"path"` // where symbolic links have led
-	Type     string           `json:"type"` // of what is there; of what is deleted, as the newest snapshot has it
-	Deleted  bool             `json:"deleted"`
-	MayWrite bool             `json:"may_write"`
-	Schedule *client.Schedule `json:"schedule"` // of the directory itself
+	Path        string `json:"path"` // where symbolic links have led
+	Type        string `json:"type"` // of what is there; of what is deleted, as the newest snapshot has it
+	Deleted     bool   `json:"deleted"`
+	MayWrite    bool   `json:"may_write"`
+	MaySchedule bool   `json:"may_schedule"`
+	// Schedule is that of the directory itself: zero for none, and nil if the viewer may not know.
+	Schedule *client.Schedule `json:"schedule"`
 }
 
 func listSnapshots(c *call) (any, error) {
@@ -63,6 +65,7 @@ func listSnapshots(c *call) (any, error) {
 	}
 	checks := c.checks()
 	p.MayWrite = checks.pass(checks.Stage(path.Join(p.Path, anyName))) || checks.pass(checks.Stage(p.Path))
+	p.MaySchedule = checks.pass(checks.Limit(p.Path))
 	return p, checks.failure()
 }
 
@@ -80,14 +83,13 @@ func (c *call) snapshotsOf(dir string) ([]client.Snapshot, error) {
 	return all, nil
 }
 
-// scheduleOf returns nil if there is none, or if the viewer may not know.
 func (c *call) scheduleOf(dir string) (*client.Schedule, error) {
 	all, _, err := c.client.Schedules(c.ctx, dir)
 	if refused(err) {
 		return nil, nil
 	}
 	if err != nil || len(all) == 0 || all[0].Path != dir {
-		return nil, err
+		return &client.Schedule{}, err
 	}
 	return &all[0].Schedule, nil
 }

@@ -10,21 +10,36 @@ import (
 // maxPolicyFiles bounds a directory whose policy is set here: each of its files may get a request.
 const maxPolicyFiles = 100_000
 
-func storagePolicy(c *call) (any, error) { return c.client.Policy(c.ctx, c.path()) }
+func storagePolicy(c *call) (any, error) {
+	policy, err := c.client.Policy(c.ctx, c.path())
+	if err != nil {
+		return nil, err
+	}
+	checks := c.checks()
+	return struct {
+		client.Policy
+		MaySet bool `json:"may_set"`
+	}{policy, checks.pass(checks.Edit(c.path()))}, checks.failure()
+}
 
 // setStoragePolicy takes each setting as NAME=VALUE. It goes on to the end, also when the viewer leaves.
+// Without "weaker", it sets no policy that would weaken files, and says so.
 func (d *Dashboard) setStoragePolicy(c *call) (any, error) {
-	change := client.PolicyChange{Set: make(map[string]string), Inherit: c.query.Has("inherit")}
+	change := client.PolicyChange{Set: make(map[string]string), Inherit: c.query.Has("inherit"), AllowWeaker: c.query.Has("weaker")}
 	for _, setting := range c.query["set"] {
 		name, value, _ := strings.Cut(setting, "=")
 		change.Set[name] = strings.TrimSpace(value)
 	}
 	used, err := c.client.Usage(c.ctx, c.path())
 	if err == nil && used.Files > maxPolicyFiles {
-		err = dfs.Errorf(dfs.TooLarge, "%s has more than %d files; use 'dfs policy set'", used.Path, maxPolicyFiles)
+		err = dfs.Errorf(dfs.TooLarge, "%s has more than %d files, too many for the dashboard; use 'dfs policy set'", used.Path, maxPolicyFiles)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return c.client.SetPolicy(d.ctx, c.path(), change)
+	_, err = c.client.SetPolicy(d.ctx, c.path(), change)
+	if dfs.ReasonOf(err) == dfs.Weaker {
+		return map[string]bool{"weaker": true}, nil
+	}
+	return map[string]bool{}, err
 }

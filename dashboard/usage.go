@@ -21,6 +21,7 @@ type space struct {
 	*client.Usage // nil for a directory that only leads to the viewer's grants
 
 	SnapshotBytes int64 `json:"snapshot_bytes"` // that only snapshots hold
+	MayLimit      bool  `json:"may_limit,omitempty"`
 }
 
 // together sorts the directories whose usage is not known last.
@@ -86,12 +87,18 @@ func usage(c *call) (any, error) {
 	start := min(int(first), len(all))
 	end := min(start+pageSize, len(all))
 	answer.Rows, answer.Seen, answer.Grouped = all[start:end], len(all), after != "" || more != ""
+	checks := c.checks()
+	answer.Total.MayLimit = checks.pass(checks.Limit(answer.Total.Path))
+	owns := checks.owns(answer.Total.Path)
+	for i := range answer.Rows {
+		answer.Rows[i].MayLimit = owns
+	}
 	if end < len(all) {
 		answer.Next = strconv.Itoa(end) + "/" + after
 	} else if more != "" {
 		answer.Next = "0/" + more
 	}
-	return answer, nil
+	return answer, checks.failure()
 }
 
 // addTrash adds up the items that the viewer may see, by their original paths. The cluster keeps such
@@ -153,4 +160,20 @@ func setQuota(c *call) (any, error) {
 		return nil, err
 	}
 	return nil, c.client.SetQuota(c.ctx, c.path(), client.Quota{Bytes: bytes, Raw: raw, Files: files})
+}
+
+// withWholeNeed has the refusal of an upload by a quota count all of the file. The cluster refuses it at
+// the first chunk that does not fit, and knows of no later ones.
+func withWholeNeed(upload func(*call) (any, error)) func(*call) (any, error) {
+	return func(c *call) (any, error) {
+		result, err := upload(c)
+		if part := dfs.QuotaExcessOf(err); part != nil && c.r.ContentLength > 0 {
+			size := client.Amount{Bytes: c.r.ContentLength, Files: 1}
+			whole := dfs.QuotaExcessOf(c.client.Preflight(c.ctx).Put(path.Join(c.path(), c.query.Get("key")), size, true))
+			if whole != nil && whole.Dir == part.Dir && whole.Unit == part.Unit && whole.Needed > part.Needed {
+				err = whole.Errorf(dfs.ReasonOf(err), "the quota of %s is %d %s, and this needs %d", whole.Dir, whole.Limit, whole.Unit, whole.Needed)
+			}
+		}
+		return result, err
+	}
 }

@@ -76,8 +76,10 @@ func (v View) demandPlanned(c dfs.Planned) (err error) {
 	case dfs.PlanStage:
 		right = dfs.RightWrite
 		err = cmp.Or(v.Permit(&Rename{From: c.Path, To: c.Path}), v.undenied(v.requestAt(iam.DeleteObject, right, c.Path, v.at(c.Path))))
+	case dfs.PlanLimit:
+		return v.Permit(&SetQuota{Path: c.Path})
 	default:
-		return dfs.Errorf(dfs.Invalid, "%.40q is none of delete, rename, copy, put, mkdir, edit, stage and s3", c.Op)
+		return dfs.Errorf(dfs.Invalid, "%.40q is none of delete, rename, copy, put, mkdir, edit, stage, limit and s3", c.Op)
 	}
 	if dfs.CodeOf(err) == dfs.NotFound { // it is hidden
 		return dfs.Errorf(dfs.Forbidden, "key %s may not do this; it needs the grant %s:%s", v.Key(), right, c.Path)

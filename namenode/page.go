@@ -37,6 +37,9 @@ func (s Site) Members() []string {
 // DashboardURL is Config.DashboardURL; without one nobody can sign in at a provider here.
 func (s Site) DashboardURL() string { return s.n.config.DashboardURL }
 
+// CA returns the root certificates of the cluster in PEM; "" if it has no secret.
+func (s Site) CA() (string, error) { return s.n.guard.Keyring().Issuer.Roots() }
+
 // Fingerprint names the CA of the cluster; "" if it has no secret.
 func (s Site) Fingerprint() dfs.Fingerprint {
 	if believed := s.n.guard.Party().Believed; len(believed) > 0 {

@@ -82,7 +82,7 @@ func (s *server) Open(ctx context.Context) (err error) {
 	tlsNames := s.record.TLSNames
 	s.plan.nameNode.TLSNames = func() []string { return slices.Concat(tlsNames, s.config.Addresses()) }
 	s.plan.nameNode.OwnDataNode = s.record.DataNodeID
-	roles.WithDashboard(&s.plan.nameNode, s.openReplica, s.plan.s3Endpoint)
+	roles.WithDashboard(&s.plan.nameNode, s.openReplica, roles.OwnGateway{Endpoint: s.plan.s3Endpoint, OwnCertificate: s.plan.gateway.Gate.CertFile != ""})
 	s.plan.nameNode.MembersChanged = s.wake // a lone voter knows no other server until a round has saved the members
 	s.shareAddresses()
 	s.restoreNames()

@@ -244,7 +244,7 @@ run_faces() { process_test ./test/faces -parallel=3 -rounds=20; }
 suite desktops rotation root ca-certificates dbus-daemon gvfs-backends libreoffice-writer-nogui openssh-client python3-gi python3-uno
 run_desktops() { process_test ./test/faces -run='^TestDesktops$' -desktops; }
 
-suite browser rotation root chromium fonts-dejavu-core nginx npm prometheus quota sysstat
+suite browser rotation root chromium curl fonts-dejavu-core nginx npm prometheus quota sysstat
 run_browser() {
   local shots
   shots=$(absolute "${SHOTS:-}")

@@ -59,21 +59,46 @@ func Publish(ctx context.Context, c *client.Client, dir string) error {
 	return SetPolicy(ctx, c, dir, string(text))
 }
 
-// WithPublicRead adds or removes the statement PublicRead, and keeps the others. The policy is one
-// that the cluster has accepted, or "".
-func WithPublicRead(policy, bucket, prefix string, public, ifExists bool) (string, error) {
-	document := map[string]any{"Version": "2012-10-17"}
-	if policy != "" {
-		clear(document) // another version reads ${...} differently
-		decoder := json.NewDecoder(strings.NewReader(policy))
-		decoder.UseNumber()
-		if err := decoder.Decode(&document); err != nil {
-			return "", fmt.Errorf("the present policy cannot be read: %w", err)
-		}
+// statementsOf decodes a policy that the cluster has accepted, or "".
+func statementsOf(policy string) (document map[string]any, statements []any, _ error) {
+	if policy == "" {
+		return map[string]any{"Version": "2012-10-17"}, nil, nil
+	}
+	decoder := json.NewDecoder(strings.NewReader(policy))
+	decoder.UseNumber()
+	if err := decoder.Decode(&document); err != nil {
+		return nil, nil, fmt.Errorf("the present policy cannot be read: %w", err)
 	}
 	statements, isList := document["Statement"].([]any)
 	if !isList && document["Statement"] != nil {
 		statements = []any{document["Statement"]}
+	}
+	return document, statements, nil
+}
+
+// WithoutPublic removes every statement that allows something to everybody, and keeps the others.
+func WithoutPublic(policy string) (string, error) {
+	document, statements, err := statementsOf(policy)
+	if err != nil {
+		return "", err
+	}
+	with := func(statements ...any) string {
+		document["Statement"] = statements
+		text, _ := json.Marshal(document) // it has come from JSON
+		return string(text)
+	}
+	statements = slices.DeleteFunc(statements, func(statement any) bool { return iam.IsPublicPolicy(with(statement)) })
+	if len(statements) == 0 {
+		return "", nil
+	}
+	return with(statements...), nil
+}
+
+// WithPublicRead adds or removes the statement PublicRead, and keeps the others.
+func WithPublicRead(policy, bucket, prefix string, public, ifExists bool) (string, error) {
+	document, statements, err := statementsOf(policy)
+	if err != nil {
+		return "", err
 	}
 	own := PublicRead(bucket, prefix)
 	isOwn := func(statement any) bool { return reflect.DeepEqual(statement, own) }

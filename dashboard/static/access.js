@@ -3,13 +3,19 @@
 import { post } from './api.js';
 import { h, ask, badge, button, card, copyable, facts, iconButton, link, name, note, sub, table } from './dom.js';
 import { moment } from './format.js';
-import { applicationKey, showForS3 } from './s3.js';
+import { applicationKey, renewExpiring, showForS3 } from './s3.js';
 import { Pages, after, attempt, has, say, state } from './state.js';
 
-const grantsField = { name: 'grants', label: 'Grants, one per line', rows: 3, required: true, hint: 'Like write:/home/alice. There are read:PATH, add:PATH, write:PATH, own:PATH, backup:PATH, all-users, metrics and admin.' };
+const grantsField = () => ({
+  name: 'grants', label: 'Grants, one per line', rows: 3, required: true,
+  hint: has('admin') ? 'Like write:/home/alice. There are read:PATH, add:PATH, write:PATH, own:PATH, backup:PATH, all-users, metrics and admin.'
+    : 'You can give read:PATH, add:PATH and write:PATH, for paths that you own.',
+});
 const lines = text => text.split('\n').map(line => line.trim()).filter(Boolean);
 
-const fixedChip = grant => h('span.chip.fixed', name(grant)); // of a rule, which `dfs admin oidc` changes
+const fixedChip = grant => h('span.chip.fixed', name(grant)); // of a rule, which `dfs admin oidc` changes, or the last admin's
+
+const isLockedIn = k => k.last_admin && k.id === state.identity.key.id;
 
 // imported lists the access keys that 'dfs admin key import' has brought, and those that expire, if there are any.
 function imported() {
@@ -54,7 +60,7 @@ export function keys() {
   const change = dialog => () => ask(dialog).then(changed);
   const add = change({
     title: 'New key', confirm: 'Create the key',
-    fields: [{ name: 'id', label: 'Name', required: true }, grantsField, { name: 'root', label: 'Root', hint: 'The directory that its holder sees as /. Leave it empty for the whole tree.' }],
+    fields: [{ name: 'id', label: 'Name', required: true }, grantsField(), { name: 'root', label: 'Root', hint: 'The directory that its holder sees as /. Leave it empty for the whole tree.' }],
     act: ({ id, grants, root }) => post('keys', { id, grant: lines(grants), root }),
   });
   const chip = ({ id }, grant) => h('span.chip', name(grant), iconButton('close', `Revoke ${grant} from ${id}`, change({
@@ -65,19 +71,25 @@ export function keys() {
     : button('Disable', change({
       title: `Disable ${id}?`, text: 'It stops working until you enable it, and so do its credentials and the keys that are listed as created by it.', confirm: 'Disable', danger: true, act: () => post('keys/disable', { id }),
     }));
-  const userActions = ({ id, disabled }) => [
+  const userActions = ({ id, disabled, last_admin }) => [
     h('a.button', { href: link('credentials', { key: id }) }, 'Credentials'),
-    toggle({ id, disabled }),
-    button('Remove', change({
+    !isLockedIn({ id, last_admin }) && toggle({ id, disabled }),
+    !isLockedIn({ id, last_admin }) && button('Remove', change({
       title: `Remove ${id}?`, text: 'Its credentials end, and so do the keys that are listed as created by it. The user can sign in again: to prevent that, disable it instead.',
       confirm: 'Remove', danger: true, act: () => post('keys/remove', { id }),
     })),
   ];
-  const keyActions = ({ id, disabled }) => [
-    button('Grant', change({ title: `Add grants to ${id}`, confirm: 'Grant', fields: [grantsField], act: ({ grants }) => post('keys/grant', { id, grant: lines(grants) }) })),
+  const renew = ({ id, expires }) => expires ? () => attempt(() => renewExpiring(id, expires, reload)) : change({
+    title: `Renew ${id}?`, confirm: 'Renew', danger: true, act: () => post('keys/renew', { id }),
+    text: 'Its holder gets a new key. The old one stops working, and so do all its S3 credentials, also imported ones. Keys that it has created stay valid.',
+  });
+  const keyActions = ({ id, disabled, expires, last_admin }) => [
+    button('Grant', change({ title: `Add grants to ${id}`, confirm: 'Grant', fields: [grantsField()], act: ({ grants }) => post('keys/grant', { id, grant: lines(grants) }) })),
     id !== 'anonymous' && [
-      button('S3 credentials', () => attempt(() => showForS3(id))),
-      button('Renew', change({ title: `Renew ${id}?`, text: 'Its holder gets a new key, and the old one stops working.', confirm: 'Renew', danger: true, act: () => post('keys/renew', { id }) })),
+      !expires && button('S3 credentials', () => attempt(() => showForS3(id))),
+      button('Renew', renew({ id, expires })),
+    ],
+    id !== 'anonymous' && !isLockedIn({ id, last_admin }) && [
       toggle({ id, disabled }),
       button('Remove', change({ title: `Remove ${id}?`, text: 'It stops working, and so do the keys that it created.', confirm: 'Remove', danger: true, act: () => post('keys/remove', { id }) })),
     ],
@@ -93,10 +105,11 @@ export function keys() {
   return () => [card('Keys and their grants', [button('New key', add), button('Key for an application', () => attempt(() => applicationKey(null, reload)), '.primary')], search(), pages.rows(nothing(), rows => table([
     ['Name', k => [
       h('strong', name(k.id)), k.id === 'anonymous' && sub('applies to everyone'), k.maker && sub(`created by ${k.maker}`), k.user && origin(k.user),
+      k.expires && sub(`${Date.parse(k.expires) < Date.now() ? 'expired' : 'expires'} ${moment(k.expires)}`), isLockedIn(k) && sub('the last admin key, which has to stay'),
       k.lost && badge('bad', 'has to be renewed'), k.disabled && h('div', badge('bad', 'disabled')),
     ], 'lead'],
     ['Grants', k => [
-      k.grants?.length ? h('div.chips', k.grants.map(grant => k.user ? fixedChip(grant) : chip(k, grant))) : 'none',
+      k.grants?.length ? h('div.chips', k.grants.map(grant => k.user || grant === 'admin' && isLockedIn(k) ? fixedChip(grant) : chip(k, grant))) : 'none',
       k.credential_grants && sub('running credentials also have: ', name(k.credential_grants.join(' ')), k.more_credential_grants && ' and more'),
     ], 'wide'],
     ['Root', k => name(k.root || '/')],

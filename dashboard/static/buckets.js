@@ -4,7 +4,7 @@ import { get, post, put } from './api.js';
 import { h, ask, badge, base, button, card, empty, facts, icon, join, link, name, parentOf, sub, table } from './dom.js';
 import { day, plural, size } from './format.js';
 import { showPublicAddress } from './s3.js';
-import { Loaded, Pages, after, attempt, say } from './state.js';
+import { Loaded, Pages, after, attempt, has, say } from './state.js';
 
 const days = (name, label, hint) => ({ name, label, hint, type: 'number', min: 1, max: 36500 });
 
@@ -24,7 +24,7 @@ export function buckets(query) {
     act: values => post('buckets', { path: dir(), name: values.name }),
   }).then(after(pages, 'The bucket is created.'));
   const elsewhere = () => ask({
-    title: 'Directory of the buckets', confirm: 'Show', fields: [{ name: 'path', label: 'Directory', value: dir(), required: true, hint: 'The --s3-root of the gateways' }],
+    title: 'Directory of the buckets', confirm: 'Show', fields: [{ name: 'path', label: 'Directory', value: dir(), required: true, hint: 'The directory whose subdirectories S3 serves as buckets' }],
     act: values => { location.hash = link('buckets', values); },
   });
   return () => card(dir() ? `In ${dir()}` : 'Buckets', [button('Other directory', elsewhere), pages.value?.may_create && button('New bucket', create, '.primary')], pages.rows('There is no bucket that your key may see.', rows => table([
@@ -49,19 +49,24 @@ const scope = r => [
   r.min_size > 0 && sub(`from ${size(r.min_size)}`), r.size_below > 0 && sub(`below ${size(r.size_below)}`),
 ];
 
-// removeBucket asks once more before it takes objects along. With versioning, that would only add delete markers.
+// removeBucket asks once more before it takes objects or versions along.
 async function removeBucket(path, config) {
   const bucket = name(base(path));
+  const keys = await get('bucket/keys', { path });
+  const namesake = h('span.block.advice', keys?.length ? ['These keys have grants on it, which stay and would open a new bucket of this name: ', h('strong', keys.join(', ')), '.']
+    : !has('admin') && 'Grants on it stay, and would open a new bucket of this name.');
   let outcome = await ask({
-    title: 'Delete the bucket?', text: [bucket, ' is deleted with its settings, if it is empty.'], confirm: 'Delete the bucket', danger: true,
+    title: 'Delete the bucket?', text: [bucket, ' is deleted with its settings, if it is empty.', namesake], confirm: 'Delete the bucket', danger: true,
     act: () => post('bucket/remove', { path }).then(() => 'The bucket is deleted.', error => {
-      if (error.code !== 'not_empty' || config.versioning) throw error;
+      if (error.code !== 'not_empty') throw error;
+      if (config.object_lock) throw new Error('The bucket is not empty. It has object lock, so each version has to be deleted first, once its retention has ended.');
       return error;
     }),
   });
   if (outcome instanceof Error) {
     outcome = await ask({
-      title: 'The bucket is not empty', text: [bucket, ' can go into the trash with all its objects, and be restored from there for a while.'], confirm: 'Move it all to the trash', danger: true,
+      title: 'The bucket is not empty', confirm: 'Move it all to the trash', danger: true,
+      text: [bucket, ` can go into the trash with all its objects${config.versioning ? ' and their versions' : ''}, and be restored from there for a while.`],
       act: () => post('delete', { path }).then(() => 'The bucket is in the trash.'),
     });
   }
@@ -107,22 +112,27 @@ export function settingsOf(path, changed) {
   const publish = () => ask({
     title: 'Make the bucket public?', confirm: 'Make it public', danger: true,
     text: ['Everybody who knows the address of an object in ', name(base(path)), ' can download it, without a key. They cannot list or change objects.'],
-    act: () => post('bucket/public', { path, public: true }),
-  }).then(done => done && attempt(() => Promise.all([settings.load(), showPublicAddress(path)])));
-  const conceal = () => ask({
-    title: 'Make the bucket private?', text: ['The public addresses of the objects in ', name(base(path)), ' stop working. Shared links stay valid.'], confirm: 'Make it private',
     act: () => post('bucket/public', { path }),
+  }).then(done => done && attempt(async () => {
+    await settings.load();
+    if (settings.value?.public) await showPublicAddress(path);
+    else say('The policy is saved, but a public access block keeps the bucket private.', 'busy');
+  }));
+  const conceal = () => ask({
+    title: 'Make the bucket private?', confirm: 'Make it private',
+    text: ['The public addresses of the objects in ', name(base(path)), ' stop working. Its policy loses the statements for everybody, and public ACLs are ignored from now on. Shared links stay valid.'],
+    act: () => post('bucket/private', { path }),
   }).then(async done => {
     if (!done) return;
     await settings.load();
-    if (settings.value?.public) say('Some of the bucket is still public, through its ACL or another statement of its policy.', 'busy');
+    if (settings.value?.public) say('Some of the bucket is still public, through a directory above it or a grant to anonymous. An administrator can end that.', 'busy');
     else say('The bucket is private.');
   });
   const tools = () => {
-    const { config, may, no_policy, published, may_remove } = settings.value ?? {};
+    const { config, may, no_policy, public: isPublic, published, blocked, may_remove } = settings.value ?? {};
     return [
-      may?.['set-policy'] && !no_policy && (published ? button('Make private', conceal) : button('Make public', publish)),
-      may_remove && button('Delete bucket', () => removeBucket(path, config)),
+      may?.['set-policy'] && !no_policy && [isPublic && button('Make private', conceal), !published && !blocked && button('Make public', publish)],
+      may_remove && button('Delete bucket', () => attempt(() => removeBucket(path, config))),
     ];
   };
   settings.load();
@@ -131,7 +141,7 @@ export function settingsOf(path, changed) {
       config.versioning !== 'enabled' && may['enable-versioning'] && button('Enable versioning', switchVersioning(true)),
       config.versioning === 'enabled' && !config.object_lock && may['suspend-versioning'] && button('Suspend versioning', switchVersioning(false)),
       config.versioning === 'enabled' && may['set-object-lock'] && button('Set object lock', lock(config)),
-    ], facts([['Versioning', versioning(config)], ['Object lock', objectLock(config)], ...(isPublic ? [['Access', [badge('bad', 'public'), sub('Its policy or ACL lets in everybody.')]]] : [])])),
+    ], facts([['Versioning', versioning(config)], ['Object lock', objectLock(config)], ...(isPublic ? [['Access', [badge('bad', 'public'), sub('A policy, an ACL or a grant lets in everybody.')]]] : [])])),
     card('Lifecycle', may['set-lifecycle'] && button('New rule', addRule), lifecycle?.length ? table([
       ['Rule', r => [h('strong', name(r.id ?? 'unnamed')), r.disabled && [' ', badge('plain', 'disabled')]], 'lead'],
       ['For', scope],
@@ -142,5 +152,5 @@ export function settingsOf(path, changed) {
       ? h('pre.preview', { tabindex: 0, role: 'region', 'aria-label': 'Text of the policy' }, policy)
       : empty(no_policy ?? 'There is none, so the grants of each key decide.')),
   ]);
-  return { tools, cards, isPublic: () => settings.value?.public, mayManage: () => settings.value?.may['set-policy'] };
+  return { tools, cards, isPublic: () => settings.value?.public, isOwned: () => settings.value?.owned };
 }

@@ -43,7 +43,7 @@ function room({ capacity: c, time }) {
 // offsiteCopy says whether file data would survive the loss of the site. Namespace backups hold none.
 function offsiteCopy({ offsite }) {
   const copies = (offsite ?? []).filter(c => c.point && c.target !== '(none)');
-  const whole = copies.filter(c => c.dir === '/').map(c => c.lag_seconds);
+  const whole = copies.filter(c => c.dir === '/' && !c.gaps?.count).map(c => c.lag_seconds);
   if (whole.length) return `Off-site copy ${duration(Math.min(...whole))} old`;
   return copies.length ? 'Off-site copy of some directories only' : 'No off-site copy of file data';
 }

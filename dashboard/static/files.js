@@ -6,6 +6,7 @@ import { count, moment, plural, size } from './format.js';
 import { Loaded, Pages, has, pager, state } from './state.js';
 import { startDownload } from './jobs.js';
 import { historyOf } from './history.js';
+import { sharing } from './s3.js';
 import { restoreButton, snapshotsLink } from './snapshots.js';
 import { uploadButtons } from './uploads.js';
 
@@ -48,6 +49,7 @@ export function files(query) {
   const directory = new Loaded(() => get('directory', { path }));
   directory.load();
   const history = historyOf(path);
+  const shareButton = sharing(path);
   const mayAdd = () => !frozen(path) && Boolean(directory.value?.may_add ?? directory.error); // who cannot ask just tries
   state.view = { reload: () => pages.load(), uploadTarget: () => mayAdd() && uploadTarget(path) };
   const reload = done => done && pages.load();
@@ -70,6 +72,7 @@ export function files(query) {
     const full = join(path, e.name);
     return [
       restoreButton(full, e.type, e.name),
+      e.type === 'file' && shareButton(e.name),
       e.type === 'file' && iconButton('download', `Download ${e.name}`, () => download(full)),
       e.type === 'directory' && iconButton('download', `Download ${e.name}`, () => downloadFolder(full)),
       e.may?.rename && iconButton('rename', `Rename ${e.name}`, () => rename(full).then(reload)),
@@ -139,10 +142,12 @@ export function file(query) {
   };
   layout.load();
   const history = historyOf(path);
+  const shareButton = sharing(path);
   return () => [
     h('div.toolbar', crumbs('files', path), h('div.tools',
       snapshotsLink(path),
       restoreButton(path, 'file', base(path)),
+      layout.value && shareButton(),
       layout.value?.may?.rename && button('Rename', () => rename(path).then(leave)),
       layout.value?.may?.delete && button('Move to the trash', () => moveToTrash(path).then(leave)),
       button([icon('download'), 'Download'], () => download(path), '.primary'))),

@@ -54,4 +54,5 @@ export function day(time) {
 }
 
 export const clock = time => new Date(time).toTimeString().slice(0, 8);
+export const instant = time => `${day(time)} ${clock(time)}`;
 export const moment = time => known(time) ? `${day(time)} ${clock(time).slice(0, 5)}` : '';

@@ -3,10 +3,10 @@
 import { get, post, put } from './api.js';
 import { settingsOf } from './buckets.js';
 import { h, ask, badge, base, button, card, checkbox, icon, iconButton, link, name, note, parentOf, sub, table } from './dom.js';
-import { count, day, moment, plural, size } from './format.js';
+import { count, day, instant, moment, plural, size } from './format.js';
 import { startDeletion, startDownload } from './jobs.js';
-import { applicationKey, share } from './s3.js';
-import { Loaded, Pages, after, attempt, has, redraw, state } from './state.js';
+import { applicationKey, share, shareButton } from './s3.js';
+import { Loaded, Pages, after, attempt, redraw, state } from './state.js';
 import { deletedBelow, undeleteButton } from './undelete.js';
 import { uploadButtons } from './uploads.js';
 
@@ -153,7 +153,7 @@ export function bucket(query) {
       settings && h('div.tools.minor',
         settings.isPublic() && badge('bad', 'public'),
         total !== null && [h('a.button', { href: link('files', { path }) }, 'As files'), h('a.button', { href: link('storage', { path }) }, 'Storage policy')],
-        state.identity.key && has('own') && settings.mayManage() && button('Key for an application', () => attempt(() => applicationKey(path))),
+        state.identity.key && settings.isOwned() && button('Key for an application', () => attempt(() => applicationKey(path))),
         settings.tools()),
       h('section.card.listing.objects', { 'aria-label': 'Objects', 'aria-busy': (pages.busy || folder.busy) && 'true' },
         h('div.card-head',
@@ -171,7 +171,7 @@ export function bucket(query) {
           ['Changed', o => !o.prefix && moment(o.mtime), 'number'],
           ['Actions', o => [
             o.may.restore && undeleteButton('Restore', path, o.key, `Restore ${shortName(o)}`),
-            o.may.link && h('button', { type: 'button', 'aria-label': `Share ${shortName(o)}`, onclick: () => attempt(() => share(path, o.key)) }, 'Share'),
+            o.may.link && shareButton(path, o.key, shortName(o)),
             o.may.download && iconButton('download', `Download ${shortName(o)}`, () => downloadRows(path, [o])),
             o.may.delete && iconButton('trash', `Delete ${shortName(o)}`, () => remove([o])),
           ], 'actions'],
@@ -186,10 +186,19 @@ export function object(query) {
   const pages = new Pages('versions', { path, key });
   const selection = new Selection(pages, v => v.version_id, v => v.may.delete);
   state.view = { reload: () => pages.load() };
-  const restore = v => ask({
-    title: 'Restore this version?', text: `A copy of the version of ${moment(v.mtime)} becomes the current one.`, confirm: 'Restore',
-    act: () => post('versions/restore', { path, key, version: v.version_id }),
-  }).then(after(pages, 'The version is restored.'));
+  const described = v => `of ${instant(v.mtime)} (${size(v.size)})`;
+  const restore = v => attempt(async () => {
+    const asked = { path, key, version: v.version_id };
+    const lost = await get('versions/restore', asked);
+    await ask({
+      title: 'Restore this version?', confirm: lost ? 'Replace permanently' : 'Restore', danger: Boolean(lost),
+      text: [
+        `A copy of the version ${described(v)} becomes the current one.`,
+        lost && h('strong.block', `Versioning is suspended, so the ${lost.latest ? 'current content' : 'version'} ${described(lost)} will be lost permanently. To keep it, enable versioning first.`),
+      ],
+      act: () => post('versions/restore', { ...asked, replace: Boolean(lost) }),
+    }).then(after(pages, 'The version is restored.'));
+  });
   const destroy = versions => {
     const retained = versions.filter(v => v.may.bypass).length;
     return ask({
@@ -213,7 +222,7 @@ export function object(query) {
       ...selection.columns(v => `version ${v.version_id}`),
       ['Version', v => [h('code', v.version_id), ' ', v.latest && badge('good', 'current'), ' ', v.delete_marker && badge('plain', 'delete marker')], 'lead'],
       ['Size', v => !v.delete_marker && size(v.size), 'number'],
-      ['Written', v => moment(v.mtime)],
+      ['Written', v => instant(v.mtime)],
       ['Lock', v => !v.delete_marker && locks(v), 'wide'],
       ['Actions', v => [
         v.may.restore && button('Restore', () => restore(v)),

@@ -3,7 +3,7 @@
 
 import { get } from './api.js';
 import { h, badge, button, card, empty, link, name, note, sentence, sub, table, trouble } from './dom.js';
-import { ago, duration, known, size } from './format.js';
+import { ago, duration, known, plural, size } from './format.js';
 import { askSchedule } from './snapshots.js';
 import { Loaded, after, has, state } from './state.js';
 
@@ -19,7 +19,7 @@ function backups({ namenodes, time }) {
   const answering = (namenodes ?? []).filter(n => n.reachable);
   const off = answering.every(n => !n.backup.interval_seconds);
   const newest = ({ reachable, backup }) => reachable
-    ? [ago(backup.at, time), known(backup.at) && lateness(age(backup.at, time), backup.interval_seconds), trouble(backup.failure)]
+    ? [known(backup.at) ? [ago(backup.at, time), lateness(age(backup.at, time), backup.interval_seconds)] : 'none found', trouble(backup.failure)]
     : 'unknown: it does not respond';
   return card('Namespace backups', null,
     table([
@@ -41,7 +41,7 @@ const schedules = (found, time, loaded) => [
     ['Interval', s => duration(s.every_seconds)],
     ['Keeps', s => [String(s.keep), s.keep_daily > 0 && ` and ${s.keep_daily} daily`]],
     ['Newest', s => [ago(s.newest, time), known(s.newest) && lateness(age(s.newest, time), s.every_seconds)]],
-    ['Actions', s => has('own') && scheduleButton('Change', loaded, s.path, s), 'actions'],
+    ['Actions', s => has('admin') && scheduleButton('Change', loaded, s.path, s), 'actions'],
   ], found.schedules, s => s.path) : empty('No directory has a schedule.'),
   found.more_schedules && note('There are more schedules, deeper in the tree.'),
 ];
@@ -50,25 +50,39 @@ function offsite(status) {
   const copies = (status.offsite ?? []).filter(c => c.target !== '(none)');
   const newest = c => [
     c.point ? `${duration(c.lag_seconds)} ago` : `none after ${duration(c.lag_seconds)}`, lateness(c.lag_seconds, c.interval_seconds), trouble(c.problem),
+    c.gaps && trouble(c.gaps.unknown ? 'What it holds is not known.' : `It lacks all or part of ${plural(c.gaps.count, 'directory or bucket', 'directories or buckets')}.`),
   ];
   return card('Off-site copies', null,
     copies.length ? table([
       ['Directory', c => directory('files', c.dir), 'lead'],
       ['Target', c => name(c.target), 'long'],
       ['Interval', c => c.interval_seconds ? duration(c.interval_seconds) : 'by hand'],
-      ['Newest restore point', newest],
+      ['Newest restore point', newest, 'long'],
     ], copies, c => `${c.dir} ${c.target}`) : h('p.trouble', 'There is none: if this site is lost, all files are lost.'),
     !copies.some(c => c.dir === '/') && note('To copy all files:', command('dfs offsite run / TARGET --every 1h')));
+}
+
+// The word and the cause for each cover of protection.go, except for none.
+const snapshotCovers = { lacking: ['not yet', 'The next scheduled snapshot will hold it.'], old: ['late', 'The newest snapshot is over two intervals old.'] };
+const copyCovers = {
+  lacking: ['incomplete', 'The newest restore point lacks all or part of it: it is newer, excluded or unreadable.'],
+  old: ['old', 'The newest restore point is late, or over a week old.'],
+  unknown: ['not known', 'It is not known whether the newest restore point holds it.'],
+};
+
+function covered(cover, words, tone, remedy) {
+  if (cover === 'whole') return badge('good', 'yes');
+  return cover === 'none' ? [badge(tone, 'none'), remedy] : [badge(cover === 'unknown' ? 'plain' : tone, words[cover][0]), sub(words[cover][1])];
 }
 
 const gaps = (found, loaded) => [
   found.gaps?.length ? table([
     ['Name', g => [directory(g.bucket ? 'bucket' : 'files', g.path), sub(g.bucket ? 'bucket' : 'directory', g.size != null && `, ${size(g.size)}`)], 'lead'],
-    ['Snapshots or versions', g => g.schedule ? [badge('busy', 'none'), has('admin') ? h('span.block.advice', scheduleButton('Set a schedule', loaded, g.path)) : command(g.schedule)] : badge('good', 'yes'), 'long'],
-    ['Off-site copy', g => g.offsite ? [badge('bad', 'none'), command(g.offsite)] : badge('good', 'yes'), 'long'],
+    ['Snapshots or versions', g => covered(g.snapshots, snapshotCovers, 'busy', has('admin') ? h('span.block.advice', scheduleButton('Set a schedule', loaded, g.path)) : command(g.schedule)), 'long'],
+    ['Off-site copy', g => covered(g.copy, copyCovers, 'bad', command(g.offsite)), 'long'],
   ], found.gaps, g => g.path) : empty('No top directory or bucket lacks snapshots or an off-site copy.'),
   found.more_gaps && note('There are more directories than this page looks at. A schedule and a copy of / cover them all.'),
-  found.gaps?.some(g => g.offsite) && note(sentence('TARGET is `s3://BUCKET/PREFIX`, `dfs://LOGIN/PATH` or a local directory, a different one for each copy. The unit `dfs-offsite@` keeps a copy running.')),
+  found.gaps?.some(g => g.copy === 'none') && note(sentence('TARGET is `s3://BUCKET/PREFIX`, `dfs://LOGIN/PATH` or a local directory, a different one for each copy. The unit `dfs-offsite@` keeps a copy running.')),
 ];
 
 export function protection() {

@@ -40,6 +40,13 @@ export const snapshotsLink = path => h('a.button', { href: link('snapshots', { p
 
 const intervals = [[900, '15 minutes'], [3600, 'hour'], [21600, '6 hours'], [86400, 'day'], [604800, 'week']];
 
+const isScheduled = snapshot => snapshot.name.startsWith('auto-');
+
+function describe({ every_seconds, keep, keep_daily }) {
+  const interval = intervals.find(([seconds]) => seconds === every_seconds)?.[1] ?? duration(every_seconds);
+  return `A snapshot every ${interval}. The newest ${keep} are kept${keep_daily ? `, and one a day for ${plural(keep_daily, 'day')}` : ''}.`;
+}
+
 // askSchedule sets or changes the schedule of a directory.
 export function askSchedule(path, schedule) {
   const { every_seconds, keep, keep_daily } = schedule ?? { every_seconds: 3600, keep: 24, keep_daily: 7 };
@@ -72,19 +79,25 @@ export function snapshots(query) {
     act: () => post('snapshots/schedule', { path }),
   }).then(after(pages, 'The schedule is ended.'));
 
-  const scheduleCard = ({ path, schedule, rows }) => card('Schedule',
-    has('own') && [
-      schedule && button('End the schedule', () => endSchedule(path)),
-      button(schedule ? 'Change the schedule' : 'Set a schedule', () => askSchedule(path, schedule).then(after(pages, 'The schedule is set.'))),
-    ],
-    h('p', schedule
-      ? `A snapshot every ${intervals.find(([seconds]) => seconds === schedule.every_seconds)?.[1] ?? duration(schedule.every_seconds)}. The newest ${schedule.keep} are kept${schedule.keep_daily ? `, and one a day for ${plural(schedule.keep_daily, 'day')}` : ''}.`
-      : 'This directory has no schedule of its own.'),
-    !schedule && !has('own') && !rows.some(s => s.name.startsWith('auto-')) &&
-      note('An administrator can set one on this directory, and you can then restore from its snapshots yourself. A directory above may have snapshots that only an administrator sees.'));
+  const scheduleCard = ({ path, schedule, may_schedule, rows }) => {
+    const own = schedule?.every_seconds ? schedule : null;
+    const above = rows.find(s => s.dir !== path && isScheduled(s));
+    const without = () => {
+      if (!schedule) return 'Your key may not see whether this directory has a schedule.';
+      return above ? ['This directory is in the scheduled snapshots of ', name(above.dir), '.'] : 'This directory has no schedule of its own.';
+    };
+    return card('Schedule',
+      may_schedule && [
+        own && button('End the schedule', () => endSchedule(path)),
+        button(own ? 'Change the schedule' : 'Set a schedule', () => askSchedule(path, own).then(after(pages, 'The schedule is set.'))),
+      ],
+      h('p', own ? describe(own) : without()),
+      schedule && !own && !above && !may_schedule &&
+        note('An administrator can set one on this directory, and you can then restore from its snapshots yourself. A directory above may have snapshots that only an administrator sees.'));
+  };
 
   return () => {
-    const { path = asked, type, deleted, may_write } = pages.value ?? {};
+    const { path = asked, type, deleted, may_write, may_schedule } = pages.value ?? {};
     const isDirectory = type === 'directory', live = isDirectory && !deleted;
     const back = deleted ? link('files', { path: parentOf(path) }) : link(isDirectory || !type ? 'files' : 'file', { path });
     return [
@@ -100,7 +113,7 @@ export function snapshots(query) {
           ['Taken', s => moment(s.taken), 'long'],
           ['Actions', s => may_write && [
             button('Restore', () => restore(s.path, type).then(() => pages.load())),
-            s.dir === path && (has('own') || !s.name.startsWith('auto-')) && button('Delete', () => remove(s)),
+            s.dir === path && (may_schedule || !isScheduled(s)) && button('Delete', () => remove(s)),
           ], 'actions'],
         ], rows, s => s.path)),
         isDirectory && may_write && pages.value.rows.length > 0 &&

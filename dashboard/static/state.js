@@ -89,6 +89,15 @@ export class Pages extends Loaded {
     this.load();
   }
 
+  // load goes back from a last page that has lost its rows.
+  async load() {
+    await super.load();
+    if (this.busy || this.value?.rows.length !== 0 || this.value.next || this.cursors.length === 1) return;
+    this.cursors.pop();
+    this.value = null;
+    await this.load();
+  }
+
   rows(nothing, view) {
     return this.show(({ rows, next }) => [
       rows.length ? view(rows) : empty(nothing),
@@ -99,7 +108,7 @@ export class Pages extends Loaded {
   #turn(move) {
     if (this.busy) return;
     move();
-    this.load();
+    super.load(); // the rest of a search may have no match
   }
 }
 

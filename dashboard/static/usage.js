@@ -21,6 +21,13 @@ const limits = u => [['bytes', size, ''], ['raw_bytes', size, ' with replicas'],
   return bound > 0 && h('div', `${format(used)} of ${format(bound)}${unit}`, fullness(used, bound, 'Of the quota'));
 });
 
+// limitOf refuses a size of 0, which the cluster takes for no limit.
+function limitOf(text) {
+  const bytes = parseSize(text);
+  if (text.trim() && !bytes) throw new Error('A quota cannot be 0. Write 1 B to stop all growth, or leave the field empty for no limit.');
+  return bytes;
+}
+
 export function quotas(query) {
   const pages = new Pages('usage', { path: query.get('path') });
   const edit = ({ path, quota }) => ask({
@@ -28,9 +35,9 @@ export function quotas(query) {
     fields: [
       { name: 'bytes', label: 'Size of the files', value: exactSize(quota.bytes ?? 0), hint: 'Like 10 GiB' },
       { name: 'raw', label: 'Size of all their replicas', value: exactSize(quota.raw_bytes ?? 0) },
-      { name: 'files', label: 'Number of files', value: quota.files, type: 'number', min: 0 },
+      { name: 'files', label: 'Number of files', value: quota.files || '', type: 'number', min: 1 },
     ],
-    act: ({ bytes, raw, files }) => post('quota', { path, bytes: parseSize(bytes), raw_bytes: parseSize(raw), files }),
+    act: ({ bytes, raw, files }) => post('quota', { path, bytes: limitOf(bytes), raw_bytes: limitOf(raw), files }),
   }).then(done => done && pages.load());
   const ifKnown = cell => u => u.quota ? cell(u) : '–';
   const show = ({ rows, total, next, grouped, more_trash }) => {
@@ -52,7 +59,7 @@ export function quotas(query) {
         ['Files', ifKnown(u => count(u.files)), 'number'],
         ['With replicas', ifKnown(u => size(u.raw_bytes)), 'number'],
         ['Quota', limits, 'long'],
-        ['Actions', u => u.path && u.quota && has('own') && button('Set quota', () => edit(u)), 'actions'],
+        ['Actions', u => u.quota && u.may_limit && button('Set quota', () => edit(u)), 'actions'],
       ], all, u => u.kind ?? u.path),
       !total.quota && note('Open one of your directories to see what it uses.'),
       more_trash && note('The trash has more than 20,000 items here. Only the oldest are counted for directories without a quota.'),

@@ -29,6 +29,7 @@ const (
 	PlanMkdir  = "mkdir" // rights only, like the rest
 	PlanEdit   = "edit"  // change content or attributes in place
 	PlanStage  = "stage" // make a file, and then rename or replace it
+	PlanLimit  = "limit" // set the quota or the snapshot schedule of a directory
 	PlanS3     = "s3"    // a request by bucket and key
 )
 

@@ -21,6 +21,9 @@ const (
 	UploadsCount    Reason = "uploads_count"     // of OverQuota: multipart uploads to the directory are counted
 	RestoreTooLarge Reason = "restore_too_large" // of OverQuota: a restore would not fit, and has not begun
 
+	// Weaker is of Conflict: a storage policy would lower the redundancy of files.
+	Weaker Reason = "weaker"
+
 	// Freeing is of OverLimit: the space of deleted files is being freed for this request.
 	Freeing Reason = "freeing"
 

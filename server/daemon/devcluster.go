@@ -72,7 +72,7 @@ func (d *devCluster) startNameNodes(ctx context.Context) error {
 		if len(peers) > 1 {
 			config.Peers = peers
 		}
-		roles.WithDashboard(&config, nil, "")
+		roles.WithDashboard(&config, nil, roles.OwnGateway{})
 		node, err := namenode.New(config)
 		if err != nil {
 			return err

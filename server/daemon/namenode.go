@@ -35,7 +35,7 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 	}
 	machine.FromContext(ctx).PlaceNameNode(&config)
 	config.DroppedLogLines, config.RecentLog = c.DroppedLines, c.RecentLines
-	roles.WithDashboard(&config, nil, "")
+	roles.WithDashboard(&config, nil, roles.OwnGateway{})
 	n, err := namenode.New(config)
 	if err != nil {
 		return flags.Locate(err)

@@ -9,21 +9,29 @@ import (
 )
 
 // WithDashboard has a NameNode serve the dashboard. That is a client of the cluster, which
-// package namenode must not be. Replicas are those of config.OwnDataNode, or nil. The endpoint is
-// that of the S3 gateway in the same server, or "".
-func WithDashboard(config *namenode.Config, replicas piece.LocalOpener, s3Endpoint string) {
+// package namenode must not be. Replicas are those of config.OwnDataNode, or nil. The gateway is
+// that of the same server, or zero.
+func WithDashboard(config *namenode.Config, replicas piece.LocalOpener, gateway OwnGateway) {
 	logger := config.Logger.Named("dashboard")
 	config.Page = func(ctx context.Context, site namenode.Site) namenode.Page {
-		page := dashboard.New(ctx, dashboardHost{site, s3Endpoint}, logger)
+		page := dashboard.New(ctx, dashboardHost{site, gateway}, logger)
 		page.LocalDataNode, page.LocalReplicas = string(config.OwnDataNode), replicas
 		return page
 	}
 }
 
-type dashboardHost struct {
-	namenode.Site
-	s3Endpoint string
+// OwnGateway is what the dashboard tells viewers who may not ask the cluster for its gateways.
+type OwnGateway struct {
+	Endpoint       string // of S3
+	OwnCertificate bool   // the operator's, in place of one from the cluster's CA
 }
 
-// S3Endpoint is for viewers who may not ask the cluster for its gateways.
-func (h dashboardHost) S3Endpoint() string { return h.s3Endpoint }
+// S3Gateway returns the fields.
+func (g OwnGateway) S3Gateway() (endpoint string, ownCertificate bool) {
+	return g.Endpoint, g.OwnCertificate
+}
+
+type dashboardHost struct {
+	namenode.Site
+	OwnGateway
+}

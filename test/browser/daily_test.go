@@ -319,9 +319,8 @@ func (w *worker) isRefusedKey() {
 		w.t.Errorf("the bucket says: %s", text)
 	}
 	w.press("Keys", "Key for an application")
-	w.fill("dialog [name=id]", "too-much")
-	w.press("ops")
-	w.isRefused("write:/s3/ops", "Create the key")
+	w.waitForTexts("dialog label:has([name=bucket])", "team")
+	w.press("Cancel")
 }
 
 func (w *worker) publishes() {

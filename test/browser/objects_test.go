@@ -189,5 +189,5 @@ func (p *person) isOfferedOnlyReading(reader, name string) {
 		}
 	}
 	p.visit("#files?path=/s3/" + name)
-	p.waitForTexts(".view button", "Download folder", "Search below", "Download lease.txt")
+	p.waitForTexts(".view button", "Download folder", "Search below", "Share lease.txt", "Download lease.txt")
 }

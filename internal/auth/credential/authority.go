@@ -10,6 +10,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/pem"
 	"net"
 	"net/url"
 	"strings"
@@ -171,3 +172,15 @@ func (i Issuer) Issue(who Identity, hosts ...string) (*tls.Certificate, error) {
 
 // NewPrivateKey makes a key of P-256.
 func NewPrivateKey() *ecdsa.PrivateKey { return NewSecret().authorityKey() }
+
+// Roots returns the root certificates of all secrets, in PEM.
+func (i Issuer) Roots() (text string, _ error) {
+	for _, secret := range i.Secrets {
+		root, err := secret.Endorse(secret)
+		if err != nil {
+			return "", err
+		}
+		text += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root}))
+	}
+	return text, nil
+}

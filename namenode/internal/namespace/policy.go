@@ -196,8 +196,8 @@ func checkRedundancy(r dfs.Redundancy, account striping.Account, allowWeaker boo
 		}
 	}
 	if highest > 0 && !allowWeaker {
-		return dfs.Errorf(dfs.Conflict, "with redundancy %s, files of %s would survive the loss of only %d DataNodes, not of up to %d as now: pass --allow-weaker if that is meant",
-			r, health.Size(weakened), r.Parity, highest-1)
+		return dfs.Because(dfs.Weaker, dfs.Errorf(dfs.Conflict, "with redundancy %s, files of %s would survive the loss of only %d DataNodes, not of up to %d as now: pass --allow-weaker if that is meant",
+			r, health.Size(weakened), r.Parity, highest-1))
 	}
 	if account.Bytes == 0 {
 		return nil

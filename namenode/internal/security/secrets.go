@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"encoding/pem"
 	"maps"
 	"slices"
 	"strconv"
@@ -30,14 +29,8 @@ func (s *Security) getSecurity(c *calls.Call) (calls.Reply, error) {
 	}
 	k := s.Guard.Keyring()
 	reply := protocol.SecurityReply{Required: k.Policy.Required, Secret: k.Policy.InUse(), NameNodes: members, DataNodes: s.describeNodes(k.Policy), EncryptTraffic: k.Policy.Encrypted}
-	for _, secret := range k.Issuer.Secrets {
-		root, err := secret.Endorse(secret)
-		if err != nil {
-			return calls.Reply{}, err
-		}
-		reply.CA += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root}))
-	}
-	return calls.OK(reply), nil
+	reply.CA, err = k.Issuer.Roots()
+	return calls.OK(reply), err
 }
 
 // describeNodes lists the DataNodes that are registered or enrolled, by ID.

@@ -1,0 +1,167 @@
+//go:build linux
+
+package browser
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
+)
+
+func TestBucketsAreSharedAndDeleted(t *testing.T) {
+	playScenes(t, []scene{
+		{"private", (*person).makesBucketsPrivate}, {"address", (*person).mistypesAddress}, {"files", (*person).sharesFromFiles},
+		{"versions", (*person).deletesVersionedBucket}, {"last page", (*person).emptiesLastPage}, {"colleague", (*person).isOfferedWhatWorks},
+	})
+}
+
+// offers fails unless the view, which has loaded, has such a button.
+func (p *person) offers(label string) {
+	p.t.Helper()
+	if all := p.texts(".view button"); !slices.Contains(all, label) {
+		p.t.Fatalf("the page offers no %q, but %q", label, all)
+	}
+}
+
+func (p *person) makesBucketsPrivate() {
+	const amazons = `{"Version": "2012-10-17", "Statement": [{"Sid": "PublicReadGetObject", "Effect": "Allow", "Principal": "*", "Action": ["s3:GetObject"], "Resource": ["arn:aws:s3:::site/*"]}]}`
+	for _, way := range [][4]string{{"reports", "policy", publicPolicy, "/public/a"}, {"site", "policy", amazons, "/public/a"}, {"listed", "acl", ":public-read", ""}} {
+		name, address := way[0], p.bed.S3URL("s1")+"/"+way[0]+way[3]
+		p.bucketWith(name, "public/a")
+		p.must(admin.New(p.cluster).SetBucketAccess(p.t.Context(), "/s3/"+name, way[1], way[2]))
+		p.fetches(address, http.StatusOK, "public/a")
+		p.visit("#bucket?path=/s3/" + name)
+		p.offers("Make private")
+		p.click("main", "Make private")
+		p.answer("Make it private")
+		p.done("is private")
+		p.fetches(address, http.StatusForbidden, "")
+	}
+}
+
+func (p *person) mistypesAddress() {
+	p.bucketWith("maps", "north")
+	p.visit("#bucket?path=/s3/maps")
+	p.click("main", "Share north")
+	p.MayFail("s1")
+	p.waitFor("dialog details", "")
+	eval[bool](p.Tab, `document.querySelector('dialog details').open = true`)
+	p.fill("dialog [name=endpoint]", "not an address")
+	p.waitFor("dialog [role=alert]", "write the address")
+	p.answer("Done")
+	p.click("main", "Key for an application")
+	p.answer("Create the key", "id", "atlas")
+	if endpoint := p.value("endpoint"); endpoint != p.bed.S3URL("s1") {
+		p.t.Errorf("the application gets the endpoint %q", endpoint)
+	}
+	p.dialogSays("AWS_CA_BUNDLE")
+	p.answer("Done")
+
+	p.click("main", "Share north")
+	p.dialogSays("curl --cacert ca.pem")
+	p.click("dialog", "Download ca.pem")
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(p.downloaded("ca.pem"))
+	recipient := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
+	response, err := recipient.Get(p.value("link"))
+	p.must(err)
+	if p.must(response.Body.Close()); response.StatusCode != http.StatusOK {
+		p.t.Errorf("the link gives %s", response.Status)
+	}
+}
+
+func (p *person) sharesFromFiles() {
+	p.bucketWith("team", "2026/plan.txt")
+	for view, text := range map[string]string{"#files?path=/s3/team/2026": "plan.txt", "#file?path=/s3/team/2026/plan.txt": "2026/plan.txt"} {
+		p.visit(view)
+		p.waitFor("main", text)
+		p.click("main", "Share plan.txt")
+		p.fetches(p.value("link"), http.StatusOK, "2026/plan.txt")
+		p.answer("Done")
+	}
+	p.visit("#files?path=/s3/team/2026")
+	p.inspect("files-in-bucket")
+}
+
+func (p *person) deletesVersionedBucket() {
+	ctx, bucket := p.t.Context(), p.bucketWith("ledger")
+	p.must(bucket.SetVersioning(ctx, true))
+	first := p.put(bucket, "sum", "12", client.ObjectLock{})
+	p.put(bucket, "sum", "13", client.ObjectLock{})
+	p.MayFail("s1")
+	p.visit("#bucket?path=/s3/ledger")
+	p.click("main", "Delete bucket")
+	p.submit("Delete the bucket")
+	p.waitUntil("the next dialog, or a refusal", func() bool {
+		return eval[bool](p.Tab, `/can go into|still has/.test(document.querySelector('dialog')?.textContent)`)
+	})
+	p.dialogSays("and their versions")
+	p.answer("Move it all to the trash")
+	p.done("in the trash")
+	if _, err := p.cluster.Stat(ctx, "/s3/ledger"); client.CodeOf(err) != client.ErrNotFound {
+		p.t.Fatalf("the bucket is not gone: %v", err)
+	}
+	for item, err := range p.cluster.Trash(ctx, "/s3/ledger", true) {
+		p.must(err)
+		p.must(p.cluster.Restore(ctx, item.ID, item.Path))
+	}
+	_, err := bucket.Stat(ctx, "sum", first)
+	p.must(err)
+}
+
+func (p *person) emptiesLastPage() {
+	p.bucketWith("logs")
+	for i := range 101 {
+		p.must(p.cluster.Mkdir(p.t.Context(), fmt.Sprintf("/s3/logs/%03d", i)))
+	}
+	p.visit("#bucket?path=/s3/logs")
+	p.click(".pager", "Next")
+	p.click(".listing", "Delete 100/")
+	p.answer("Delete")
+	p.waitFor(".job[data-done]", "")
+	p.settle()
+	if shown := len(p.names()); shown != 100 {
+		p.t.Errorf("%d rows are shown, and the page says %q", shown, p.texts(".objects .empty"))
+	}
+}
+
+func (p *person) isOfferedWhatWorks() {
+	ctx, key := p.t.Context(), p.bed.Key("lead", "own:/home/lead", "read:/pub")
+	_, err := p.cluster.Upload(ctx, "/home/lead/project/draft", strings.NewReader("12345"), client.UploadOptions{})
+	p.must(err)
+	p.must(p.cluster.MkdirAll(ctx, "/pub"))
+	p.must(p.cluster.ScheduleSnapshots(ctx, "/home", client.Schedule{Seconds: 86400, Keep: 2}))
+	p.waitUntil("the first snapshot", func() bool {
+		above, err := p.cluster.SnapshotsAbove(ctx, "/home/lead")
+		return err == nil && slices.ContainsFunc(above, func(s client.Snapshot) bool { return s.Dir == "/home" })
+	})
+	p.must(p.cluster.Remove(ctx, "/home/lead/project/draft"))
+	p.waitUntil("the size of the snapshot", func() bool {
+		p.visit("#overview")
+		p.visit("#quotas?path=/home")
+		return slices.Equal(p.texts(`[data-label="In snapshots"]`), []string{"5\u00a0B", "5\u00a0B"})
+	})
+	p.click("header", "Log out")
+	p.enter(key)
+	p.WaitForState("connected")
+	for view, text := range map[string]string{"/home": "may not see whether", "/home/lead": "in the scheduled snapshots of /home"} {
+		p.visit("#snapshots?path=" + view)
+		if card := p.texts("[data-key=Schedule]")[0]; !strings.Contains(card, text) || strings.Contains(card, "Set a schedule") {
+			p.t.Errorf("%s says: %s", view, card)
+		}
+	}
+	p.inspect("own-schedule")
+	p.visit("#storage?path=/pub")
+	p.waitForTexts(".view button")
+	p.visit("#quotas?path=/home/lead")
+	p.waitForTexts("tr:has(button) bdi", "project")
+	p.click(row("/home/lead/project"), "Set quota")
+	p.isRefused("cannot be 0", "Set it", "bytes", "0")
+}
