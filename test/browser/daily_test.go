@@ -237,7 +237,7 @@ func (w *worker) seesUsage() {
 		together[i] = strings.ReplaceAll(together[i], " MiB", "\u00a0MiB")
 	}
 	w.waitForTexts("[data-label=Together]", together...)
-	w.waitFor("[data-label=Quota]", "14.6\u00a0MiB of 20.0\u00a0MiB")
+	w.waitFor("[data-label=Quota]", "11.6\u00a0MiB of 20.0\u00a0MiB") // the trash does not count
 	if !w.isAdmin {
 		w.inspect("own-usage")
 	}
