@@ -27,10 +27,12 @@ type Trashed struct {
 	Snapshots int64     `json:"snapshots,omitempty"`
 
 	SnapshotNames string `json:"snapshot_names,omitempty"` // the first few, from Path on, with ", " between them
+	RestoreOnly   bool   `json:"restore_only,omitempty"`   // an admin has deleted it, so the caller cannot empty it
 }
 
 // Trash goes through what the caller has deleted at or below a path, the oldest first. With
-// everybody, an admin sees that of all keys. An error is the last thing it yields.
+// everybody, an admin sees that of all keys, and another key also what admins have deleted in its
+// directories. An error is the last thing it yields.
 func (c *Client) Trash(ctx context.Context, below string, everybody bool) iter.Seq2[Trashed, error] {
 	return func(yield func(Trashed, error) bool) {
 		for cursor := ""; ; {

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/lease"
@@ -138,12 +139,37 @@ func (v View) OwnsTrashed(item *tree.Trashed) bool {
 	return v.Admin() || item.Key == v.Key() && v.upTo(onlyWay).May(dfs.RightWrite, item.Path)
 }
 
+// LostToAdmin tells whether an admin, or the cluster itself, has deleted something in a directory where the
+// caller may write. The caller may restore it, but not destroy it. It must be this very directory, so that a
+// successor gets nothing, and nothing below it on the way to the item may be closed.
+func (v View) LostToAdmin(item *tree.Trashed) bool {
+	t, origin, dir := v.state.tree, item.Origin(), item.Path.Parent()
+	byAdmin := item.Key == "" || v.state.keys.Get(item.Key).IsAdmin()
+	if v.state.level < dfs.Level012 || !byAdmin || v.Key() == dfs.Anonymous || len(origin) != len(dir.Names()) {
+		return false
+	}
+	if _, n := t.InTrash(item.ID); !v.Passes(n.Attributes(), n.Directory) {
+		return false
+	}
+	for _, id := range slices.Backward(origin) {
+		if now, err := t.Directory(dir); err == nil && now.ID == id {
+			break
+		}
+		if former, exists := t.DirectoryByID(id); !exists || !v.Passes(former.Attributes(), true) {
+			return false
+		}
+		dir = dir.Parent()
+	}
+	return v.May(dfs.RightWrite, dir) && v.upTo(onlyWay).May(dfs.RightWrite, item.Path)
+}
+
+// demandTrash refuses the items that the caller may not restore.
 func (v View) demandTrash(ids ...string) error {
 	if !v.Anywhere(dfs.RightWrite) {
 		return dfs.Errorf(dfs.Forbidden, "key %s has no trash; that needs a grant to write", v.Key())
 	}
 	for _, id := range ids {
-		if item, _ := v.state.tree.InTrash(id); item != nil && !v.OwnsTrashed(item) {
+		if item, _ := v.state.tree.InTrash(id); item != nil && !v.OwnsTrashed(item) && !v.LostToAdmin(item) {
 			return notInTrash(id)
 		}
 	}

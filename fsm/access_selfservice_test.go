@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 
@@ -104,5 +105,45 @@ func TestAnUpgradeKeepsTheSnapshotsAboveHidden(t *testing.T) {
 		values, revision := r.m.Freeze().Config()
 		r.must(&SetConfig{Revision: revision, Values: clusterconfig.Table(values).Set(clusterconfig.SnapshotSelfService, step.value, false)})
 		r.opens(alice, step.want, own)
+	}
+}
+
+func TestAKeyRestoresWhatAnAdminHasDeletedInItsDirectory(t *testing.T) {
+	const file = "/home/alice/sub/f"
+	remove := func(r *rig, name string) Command {
+		return &Delete{Path: r.path(name), Recursive: true, Terms: &DeleteTerms{Trash: true}}
+	}
+	for _, test := range []struct {
+		name, grant string // the latter of who deletes
+		level       uint64
+		then        func(r *rig)
+		want        dfs.Code
+	}{
+		{"by an admin", "admin", MaxLevel, func(*rig) {}, ""},
+		{"with its directory", "admin", MaxLevel, func(r *rig) { r.must(remove(r, "/home/alice/sub")) }, ""},
+		{"by a colleague", "write:/home", MaxLevel, func(*rig) {}, dfs.NotFound},
+		{"before the upgrade", "admin", dfs.Level012 - 1, func(*rig) {}, dfs.NotFound},
+		{"of a predecessor", "admin", MaxLevel, func(r *rig) {
+			r.must(r.move("/home/alice", "/former"))
+			r.mkdir("/home/alice")
+		}, dfs.NotFound},
+		{"in a private directory", "admin", MaxLevel, func(r *rig) { r.must(r.setAs("/home/alice/sub", "mode=700 uid=7")) }, dfs.NotFound},
+		{"in a private directory that is gone", "admin", MaxLevel, func(r *rig) {
+			r.must(r.setAs("/home/alice/sub", "mode=700 uid=7"))
+			r.must(remove(r, "/home/alice/sub"))
+		}, dfs.NotFound},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			r := securedRig(t)
+			r.raiseTo(test.level)
+			alice, bob := r.key("alice", "write:/home/alice"), r.key("bob", "write:/home/bob")
+			r.must(r.empty(file, false))
+			r.as(r.key("other", test.grant), "", remove(r, file))
+			id := r.lastTrashed()
+			test.then(r)
+			r.as(bob, dfs.NotFound, &Restore{id, r.path("/home/bob/f")})
+			r.as(alice, cmp.Or(test.want, dfs.Forbidden), &EmptyTrash{[]string{id}})
+			r.as(alice, test.want, &Restore{id, r.path("/home/alice/f")})
+		})
 	}
 }

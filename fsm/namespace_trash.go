@@ -138,6 +138,9 @@ func (c *EmptyTrash) permit(v View) error {
 	}
 	for _, id := range c.IDs {
 		if item, n := v.state.tree.InTrash(id); item != nil {
+			if !v.OwnsTrashed(item) {
+				return dfs.Errorf(dfs.Forbidden, "key %s may only restore %s, since an admin has deleted it", v.Key(), item.Path)
+			}
 			if err := v.demandScheduled(n, item.Path); err != nil {
 				return err
 			}

@@ -123,6 +123,9 @@ func (k *Key) has(right dfs.Right, path dfs.Path) bool {
 	return slices.ContainsFunc(k.grants(), func(g dfs.Grant) bool { return g.Includes(dfs.Grant{Right: right, Path: path}) })
 }
 
+// IsAdmin tells whether a key, which may be nil, has the grant admin.
+func (k *Key) IsAdmin() bool { return k.has(dfs.RightAdmin, dfs.Root) }
+
 // Key returns the ID of the caller's key, "" for the operator.
 func (r Rights) Key() dfs.KeyID { return r.id }
 

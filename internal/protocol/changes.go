@@ -111,6 +111,7 @@ type Trashed struct {
 	Snapshots int64     `json:"snapshots,omitempty"`
 
 	SnapshotNames string `json:"snapshot_names,omitempty"` // the first few, from Path on, with ", " between them
+	RestoreOnly   bool   `json:"restore_only,omitempty"`   // an admin has deleted it, so the caller cannot empty it
 }
 
 // TrashReply answers GET /trash, the oldest first. A page with a Cursor may be empty.

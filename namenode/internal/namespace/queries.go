@@ -115,8 +115,7 @@ func (n *Namespace) getUsage(c *calls.Call) (calls.Reply, error) {
 	return calls.OK(answer), err
 }
 
-// listTrash shows what the caller has deleted at or below a path; to an admin who asks for
-// all, also what others have.
+// listTrash shows what the caller has deleted at or below a path; with all, whatever it may restore.
 func (n *Namespace) listTrash(c *calls.Call) (calls.Reply, error) {
 	path, err := c.Path()
 	all, bad := c.Flag(protocol.QueryAll)
@@ -130,7 +129,7 @@ func (n *Namespace) listTrash(c *calls.Call) (calls.Reply, error) {
 	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
 		seen, size := 0, 0
 		s.TrashAfter(c.Query.Get(protocol.QueryCursor), func(item *fsm.Trashed) bool {
-			if item.Path.Within(path) && v.OwnsTrashed(&item.Trashed) && (all || item.Key == v.Key()) {
+			if item.Path.Within(path) && (all || item.Key == v.Key()) && (v.OwnsTrashed(&item.Trashed) || all && v.LostToAdmin(&item.Trashed)) {
 				shown := n.trashed(c, v, item)
 				answer.Items = append(answer.Items, shown)
 				size += entryBytes + len(item.Entry.Path) + len(shown.SnapshotNames)
@@ -151,7 +150,7 @@ const namedSnapshots = 5
 func (n *Namespace) trashed(c *calls.Call, v fsm.View, item *fsm.Trashed) protocol.Trashed {
 	shown := protocol.Trashed{
 		ID: item.ID, Path: c.Shown(item.Entry.Path), Type: entryOf(item.Entry).Type, Key: string(item.Key), Deleted: time.UnixMilli(item.Deleted).UTC(),
-		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots,
+		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots, RestoreOnly: !v.OwnsTrashed(&item.Trashed),
 	}
 	if shown.Snapshots == 0 {
 		settings := n.Settings()

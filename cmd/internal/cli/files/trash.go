@@ -35,7 +35,11 @@ func trashAt(ctx context.Context, c *client.Client, named dfs.Path, all bool) (i
 			return nil, real, err
 		}
 	}
-	items, err = collect(c.Trash(ctx, real.String(), all))
+	// For a key that is no admin, everything that it may restore is its trash.
+	items, err = collect(c.Trash(ctx, real.String(), true))
+	if err == nil && !all && !slices.ContainsFunc(items, func(item client.Trashed) bool { return item.RestoreOnly }) {
+		items, err = collect(c.Trash(ctx, real.String(), false))
+	}
 	return items, real, err
 }
 
@@ -112,7 +116,7 @@ func collect[T any](items iter.Seq2[T, error]) ([]T, error) {
 func trashLsCommand(r *verb.Run) *cobra.Command {
 	command := &cobra.Command{
 		Use:   "ls [PATH]",
-		Short: "List what you deleted at and below a path",
+		Short: "List what you can restore at and below a path",
 		Example: `  dfs trash ls
   dfs trash ls '/photos/*.tmp'`,
 		Args: cobra.MaximumNArgs(1),
@@ -163,6 +167,10 @@ func trashEmptyCommand(r *verb.Run) *cobra.Command {
 			if len(items) < everybody {
 				r.Notice(fmt.Sprintf("what other keys deleted stays in the trash (%d items); --all includes it", everybody-len(items)))
 			}
+		}
+		listed := len(items)
+		if items = slices.DeleteFunc(items, func(item trashed) bool { return item.RestoreOnly }); len(items) < listed {
+			r.Notice(fmt.Sprintf("what admins deleted stays in the trash (%s)", countItems(listed-len(items))))
 		}
 		var ids []string
 		for _, item := range items {
