@@ -66,7 +66,8 @@ type Folder struct {
 	From, To string           // what lay at From is restored at To, which has no symbolic link on the way
 	Items    []client.Trashed // as Newest returns them
 	// Report gets each item that was restored, or that stays in the trash for the reason err. It
-	// does not get an item whose place is rightly taken. Calls do not overlap.
+	// does not get an item whose place is rightly taken. Of a directory that is merged into one that
+	// exists, it gets the parts. Calls do not overlap.
 	Report func(item client.Trashed, to string, err error)
 }
 
@@ -113,7 +114,7 @@ type folderRun struct {
 	client *client.Client
 
 	mu      sync.Mutex        // guards what follows, and Report
-	trees   map[string]string // by path, the IDs of the directories that came back with their content
+	trees   map[string]string // by path, the IDs of the directories that came back with their content, or of which it is a merged part
 	blocked map[string]bool   // the paths of directories that were refused
 }
 
@@ -143,6 +144,10 @@ func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
 			if err == nil {
 				err = r.client.Restore(ctx, item.ID, to)
 			}
+		} else if mayEnter && item.Type == client.TypeDirectory {
+			if err = r.merge(ctx, item, to); err == nil {
+				return nil
+			}
 		}
 	}
 	if err != nil && !concernsOne(err) {
@@ -166,7 +171,7 @@ func (r *folderRun) restore(ctx context.Context, item client.Trashed) error {
 func (r *folderRun) judge(item client.Trashed) (blocked, superseded, inOlderTree bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for dir := range Above(item.Path) {
+	for _, dir := range append(slices.Collect(Above(item.Path)), item.Path) {
 		blocked = blocked || r.blocked[dir]
 		superseded = superseded || r.trees[dir] > item.ID
 		if id, back := r.trees[dir]; back && id < item.ID {

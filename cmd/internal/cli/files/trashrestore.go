@@ -39,8 +39,8 @@ item, unless --id selects another. Nothing is overwritten. A file that was delet
 its directory is restored with that directory.
 
 Desktops and SFTP clients delete a folder file by file. For those, -r restores the most
-recent item of each path at and below PATH. An item whose name exists again is reported,
-and stays in the trash. After an interruption, run it again.`,
+recent item of each path at and below PATH, also into directories that exist again. A file
+whose name exists again is reported, and stays in the trash. After an interruption, run it again.`,
 		Example: `  dfs trash restore /logs
   dfs trash restore -r /team/reports --since 2h
   dfs trash restore '/photos/*.tmp'
@@ -209,5 +209,5 @@ func hintTo(target dfs.Path, err error) error {
 	if dfs.CodeOf(err) != dfs.Exists {
 		return err
 	}
-	return dfs.Errorf(dfs.Exists, "%s exists; move it away, or name another path with --to", target)
+	return dfs.Errorf(dfs.Exists, "%s exists; move it away, or name another path with --to; -r merges directories", target)
 }

@@ -1,0 +1,128 @@
+package undelete
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// merger restores a directory that was deleted in one piece, and whose name is a directory again. An item
+// leaves the trash only whole, so it comes back inside that directory, and its names then move up.
+type merger struct {
+	*folderRun
+	item        client.Trashed
+	to, staging string
+}
+
+// merge puts what cannot move back into the trash, under the path of the staging directory.
+func (r *folderRun) merge(ctx context.Context, item client.Trashed, to string) error {
+	ctx = context.WithoutCancel(ctx) // another run would not find the item again
+	m := merger{r, item, to, path.Join(to, "restored-"+strings.TrimLeft(item.ID, "0"))}
+	if err := r.client.Restore(ctx, item.ID, m.staging); err != nil {
+		return err
+	}
+	var err error
+	for taken := []string{""}; len(taken) > 0 && err == nil; {
+		rest := taken[len(taken)-1]
+		var more []string
+		if more, err = m.moveContent(ctx, rest); concernsOne(err) {
+			m.report(rest, err)
+			err = nil
+		}
+		taken = append(taken[:len(taken)-1], more...)
+	}
+	if err == nil {
+		err = m.dropStaging(ctx)
+	}
+	if err != nil {
+		return dfs.Errorf(dfs.CodeOf(err), "what is left of %s is in %s: %w", item.Path, m.staging, err)
+	}
+	return nil
+}
+
+// moveContent moves the names of one directory, whose path below the top is rest, like "/sub". It
+// returns the paths that are taken.
+func (m merger) moveContent(ctx context.Context, rest string) (taken []string, _ error) {
+	deleted, err := m.client.Lstat(ctx, m.staging+rest)
+	present, failure := m.client.Lstat(ctx, m.to+rest)
+	switch {
+	case err != nil || failure != nil:
+		return nil, cmp.Or(err, failure)
+	case !deleted.IsDir() || !present.IsDir():
+		return nil, dfs.Errorf(dfs.Exists, "%s exists", m.to+rest)
+	case wouldExpose(deleted, present):
+		return nil, dfs.Errorf(dfs.Forbidden, "%s was private, and has other permissions now", m.to+rest)
+	}
+	var paths []string
+	for e, err := range m.client.Walk(ctx, m.staging+rest, client.WalkOptions{Shallow: true}) {
+		if err != nil {
+			return nil, err
+		}
+		paths = append(paths, path.Join("/", rest, e.Name))
+	}
+	group, stopped := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	exists := make([]bool, len(paths))
+	for i, name := range paths {
+		if stopped.Err() != nil {
+			break
+		}
+		group.Go(func() error {
+			err := m.client.Rename(ctx, m.staging+name, m.to+name)
+			if err != nil && !concernsOne(err) {
+				return err
+			}
+			if exists[i] = dfs.CodeOf(err) == dfs.Exists; !exists[i] {
+				m.report(name, err)
+			}
+			return nil
+		})
+	}
+	err = group.Wait()
+	for i, name := range paths {
+		if exists[i] {
+			taken = append(taken, name)
+		}
+	}
+	return taken, err
+}
+
+// wouldExpose tells whether others could read in the present directory what the deleted one has hidden.
+func wouldExpose(deleted, present client.Entry) bool {
+	return deleted.Mode().Perm()&0o005 != 0o005 && slices.ContainsFunc(
+		[]string{dfs.AttrMode, dfs.AttrUID, dfs.AttrGID, dfs.AttrOwnerKey, dfs.AttrAccessACL},
+		func(name string) bool {
+			was, _ := deleted.Attributes.Get(name)
+			is, _ := present.Attributes.Get(name)
+			return was != is
+		})
+}
+
+func (m merger) report(rest string, err error) {
+	part := m.item
+	part.Path += rest
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err == nil {
+		m.trees[part.Path] = part.ID
+	} else {
+		err = dfs.Errorf(dfs.Conflict, "%s; the deleted one is in the trash, in %s", dfs.MessageOf(err), m.staging)
+	}
+	m.Report(part, m.to+rest, err)
+}
+
+// dropStaging destroys only empty directories.
+func (m merger) dropStaging(ctx context.Context) error {
+	left, err := m.client.Usage(ctx, m.staging)
+	if err != nil {
+		return err
+	}
+	return m.client.Delete(ctx, m.staging, client.DeleteOptions{Recursive: true, Permanent: left.Files == 0 && left.Snapshots == 0})
+}
