@@ -8,9 +8,9 @@ import (
 	"io/fs"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -84,7 +84,7 @@ func (c *call) keysOf(dir string, selected selection) ([]string, error) {
 			keys = append(keys, o.Key)
 		}
 	}
-	return keys, nil
+	return keys, checkDistinct(keys)
 }
 
 // sendArchive lists the selection again, because a ticket is too cheap to hold all its keys.
@@ -139,6 +139,7 @@ func (d *Dashboard) offerDirectory(c *call) (any, error) {
 }
 
 func (c *call) entriesBelow(dir string) (entries []entry, _ error) {
+	var names []string
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{GrantedOnly: true}) {
 		if err := cmp.Or(err, e.Refusal()); err != nil {
 			return nil, err
@@ -147,9 +148,9 @@ func (c *call) entriesBelow(dir string) (entries []entry, _ error) {
 			return nil, dfs.Errorf(dfs.TooLarge, "%s has more than %d files and directories; use 'dfs download -r'", dir, maxArchived)
 		}
 		row, _ := entryOf(e)
-		entries = append(entries, row)
+		entries, names = append(entries, row), append(names, path.Join(path.Base(dir), row.Name))
 	}
-	return entries, nil
+	return entries, checkDistinct(names)
 }
 
 func (c *call) sendDirectory(dir string) error {
@@ -193,20 +194,32 @@ func (c *call) archiveEntry(archive *zip.Writer, source, name string, e entry) e
 	return writeEntry(archive, header, file, file.Size())
 }
 
-// archivedName is the key if that is a plain relative path, or an empty folder. Any other key is
-// escaped as in a URL to one name, so that it unpacks inside the target directory on every system.
+// unsafeInName matches what some system takes for a separator or a drive, and control characters.
+var unsafeInName = regexp.MustCompile(`^[^/]:|[\\\p{Cc}]`)
+
+// archivedName escapes in a key, as in a URL, what could unpack outside the target directory on any
+// system. The slashes stay. An empty name between them becomes %2F, except at the end of an empty folder.
 func archivedName(key string, size int64) string {
-	name := key
-	if size == 0 {
-		name = strings.TrimSuffix(key, "/")
+	names := strings.Split(unsafeInName.ReplaceAllStringFunc(key, url.QueryEscape), "/")
+	for i, name := range names {
+		if name == "." || name == ".." {
+			names[i] = strings.Repeat("%2E", len(name))
+		} else if name == "" && (size > 0 || i < len(names)-1) {
+			names[i] = "%2F"
+		}
 	}
-	hasDrive := len(name) > 1 && name[1] == ':'
-	if fs.ValidPath(name) && name != "." && !hasDrive && !strings.Contains(name, `\`) && !strings.ContainsFunc(name, unicode.IsControl) {
-		return key
+	return strings.Join(names, "/")
+}
+
+// checkDistinct refuses two keys that archivedName makes alike, since one would unpack over or through the other.
+func checkDistinct(keys []string) error {
+	byName := make(map[string]string)
+	for _, key := range keys {
+		name := archivedName(key, 1)
+		if other, taken := byName[name]; taken && other != key {
+			return dfs.Errorf(dfs.Conflict, "%q and %q would have the same name in a ZIP file; rename one of them", other, key)
+		}
+		byName[name] = key
 	}
-	escaped := strings.ReplaceAll(url.PathEscape(key), ":", "%3A")
-	if rest, dotted := strings.CutPrefix(escaped, "."); dotted {
-		return "%2E" + rest
-	}
-	return escaped
+	return nil
 }

@@ -221,11 +221,14 @@ func TestADirectoryComesAsAnArchive(t *testing.T) {
 		}
 		want := map[string]string{
 			"home/alice/": "d", "home/alice/a/": "d", "home/alice/a/b.txt": "-b", "home/alice/empty/": "d", "home/alice/nothing": "-",
-			"home/alice/link": "L/home/bob/private", "home%2Falice%2F..%5Cup": "-up",
+			"home/alice/link": "L/home/bob/private", "home/alice/..%5Cup": "-up",
 		}
 		if !maps.Equal(got, want) {
 			t.Errorf("the archive has %q", got)
 		}
+
+		s.create("/twins/a\\b/f", "/twins/a%5Cb")
+		s.expect(412, "same name in a ZIP", "POST download/folder?path=/twins", nil, s.key("reader", "read:/twins"))
 
 		// A file that she may list but not read leaves no archive that would pass for whole.
 		const deny = `{"Statement":[{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::alice/nothing"}]}`

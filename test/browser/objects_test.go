@@ -101,7 +101,7 @@ func (p *person) worksWithObjects(name string, inspect func(string)) {
 	p.waitFor(".selection", "3 selected")
 	inspect("bucket")
 	p.click(".selection", "Download")
-	want := map[string]string{"2026/june/sheet.csv": "1,2\n", markup: "markup", "odd%2F%2F..%2Fup": "up", "odd%2F%2Fnotes.md": notes}
+	want := map[string]string{"2026/june/sheet.csv": "1,2\n", markup: "markup", "odd/%2F/%2E%2E/up": "up", "odd/%2F/notes.md": notes}
 	if got := p.unpack(p.downloaded(name + ".zip")); !maps.Equal(got, want) {
 		p.t.Errorf("the archive has %q", got)
 	}
