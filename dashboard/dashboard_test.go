@@ -218,8 +218,8 @@ func TestViewersHaveTheRightsOfTheirKeys(t *testing.T) {
 			{"GET fsck", []string{alice}, 403, "forbidden"},
 			{"GET keys", []string{alice}, 403, "forbidden"},
 			{"POST keys/grant?id=alice&grant=admin", []string{alice}, 403, "forbidden"},
-			{"GET trash?everybody=true", []string{alice}, 200, `"rows":[]`},
-			{"GET trash?everybody=true", []string{boss}, 200, `"path":"/gone"`},
+			{"GET trash", []string{alice}, 200, `"rows":[]`},
+			{"GET trash", []string{boss}, 200, `"path":"/gone"`},
 
 			{"POST keys/grant?id=alice&grant=read:/private", []string{boss}, 200, ""},
 			{"GET layout?path=/private", []string{alice}, 200, `"count":1`},

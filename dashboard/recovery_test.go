@@ -75,7 +75,7 @@ func TestAFolderIsOneRowOfTheTrash(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 3})
 		alice, bob, boss := s.key("alice", "write:/t"), s.key("bob", "write:/t"), s.key("boss", "admin")
-		s.create("/t/f/junk", "/t/f/a", "/t/f/bobs", "/t/f/sub/b", "/t/fx", "/t/y")
+		s.create("/t/f/junk", "/t/f/a", "/t/f/bobs", "/t/f/sub/b", "/t/fx", "/t/y", "/t/z")
 		s.delete(alice, "/t/f/junk")
 		time.Sleep(2 * time.Minute)
 		s.delete(alice, "/t/f/a") // as an editor saves
@@ -84,25 +84,37 @@ func TestAFolderIsOneRowOfTheTrash(t *testing.T) {
 		s.delete(bob, "/t/f/bobs")
 		s.delete(alice, "/t/f", "/t/y")
 
-		rows := s.wantTrash("/t/y:1 /t/f:4 /t/fx:1 /t/f/a:1 /t/f/junk:1", "everybody=true", alice)
-		s.wantTrash("/t/y:1 /t/f:4 /t/f/bobs:1 /t/fx:1 /t/f/a:1 /t/f/junk:1", "everybody=true", boss)
+		rows := s.wantTrash("/t/y:1 /t/f:5 /t/fx:1 /t/f/junk:1", "", alice)
+		s.wantTrash("/t/y:1 /t/f:5 /t/f/bobs:1 /t/fx:1 /t/f/junk:1", "", boss)
 		s.wantTrash("/t/f:1 /t/f/sub:2 /t/f/a:1 /t/f/a:1 /t/f/junk:1", "path=/t/f", alice)
 		s.wantTrash("/t/f/sub:2", "text=SUB", alice)
 		s.expect(200, `"key":"bob","type":"delete","path":"/t/f/bobs"`, "GET history?path=/t/f/bobs", nil, alice)
 		s.expect(200, `"records":[]`, "GET history?path=/", nil, alice)
-		s.wantTrash("/t/fx:1 /t/f/a:1 /t/f/junk:1", "after="+rows[1].ID, alice)
+		s.wantTrash("/t/fx:1 /t/f/junk:1", "after="+rows[1].ID, alice)
 
-		s.sendRows(`"restored":0,"refused":0`, "PUT trash/restore?everybody=true", bob, rows...)
-		s.sendRows("", "PUT trash/empty?everybody=true", bob, rows...)
-		s.sendRows(`"restored":5,"refused":0`, "PUT trash/restore", alice, rows[:2]...)
-		s.sendRows(`"restored":0,"refused":0`, "PUT trash/restore", alice, rows[:2]...)
-		s.wantFiles("/t", "f/a f/sub/b y")
-		s.sendRows(`"restored":1,"refused":1,"failed":[{"key":"/t/f/a","message":"/t/f/a exists"}]`, "PUT trash/restore", alice, rows[2:4]...)
-		s.sendRows("", "PUT trash/empty", alice, rows[3:]...)
-		s.wantTrash("/t/f/bobs:1", "everybody=true", boss)
+		s.sendRows(`"restored":0,"refused":0`, "PUT trash/restore", bob, rows...)
+		s.sendRows("", "PUT trash/empty", bob, rows...)
+		s.sendRows(`"restored":5,"refused":0,"failed":[],"others":1`, "PUT trash/restore", alice, rows[:2]...)
+		s.wantFiles("/t", "f/a f/sub/b y z")
+		rows = s.wantTrash("/t/fx:1 /t/f/a:1 /t/f/junk:1", "", alice)
+		s.sendRows(`"restored":1,"refused":1,"failed":[{"key":"/t/f/a","message":"/t/f/a exists"}]`, "PUT trash/restore", alice, rows[:2]...)
+		s.sendRows("", "PUT trash/empty", alice, rows[1:]...)
+		s.wantTrash("/t/f/bobs:1", "", boss)
 		for _, body := range []string{"", "[]", `[{"path":"a/../.."}]`, `{"path":"/"}`} {
 			s.expect(400, "", "PUT trash/empty", strings.NewReader(body), boss)
 		}
+	})
+}
+
+func TestAFolderWithoutFilesIsOneRowOfTheTrash(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		s := start(t, inproc.Config{NameNodes: 1, DataNodes: 3})
+		alice := s.key("alice", "write:/home/alice")
+		s.create("/home/alice/f/a", "/home/alice/f/sub/b", "/home/alice/x", "/home/alice/y")
+		s.delete(alice, "/home/alice/f/a", "/home/alice/x", "/home/alice/f/sub/b")
+		rows := s.wantTrash("/home/alice/f:2 /home/alice/x:1", "", alice)
+		s.sendRows(`"restored":2,"refused":0`, "PUT trash/restore", alice, rows[0])
+		s.wantFiles("/home/alice", "f/a f/sub/b y")
 	})
 }
 

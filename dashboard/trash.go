@@ -45,8 +45,10 @@ func (row *trashRow) add(item client.Trashed) {
 	}
 	row.Type = client.TypeDirectory
 	row.Items++
-	row.Bytes += item.Bytes
-	row.Files += item.Files
+	if !row.paths[item.Path] { // only the newest of a path is restored
+		row.Bytes += item.Bytes
+		row.Files += item.Files
+	}
 	row.Snapshots += item.Snapshots
 	row.FirstID = item.ID
 	row.oldest = item.Deleted
@@ -58,15 +60,15 @@ func (row *trashRow) add(item client.Trashed) {
 
 // trashRows makes rows of items that come from the newest. The trash does not record which items
 // belong to one deletion, so this infers it. A desktop deletes each directory after its files, which
-// leaves an empty directory as the newest item. The bucket page leaves none, but the directory is
-// gone. Older items below such a folder join its row while they are of the same key, follow each other
-// closely, and repeat no path. So a row is all items of a key below a path between two IDs.
+// leaves an empty directory as the newest item. Other programs leave none, but the directory is gone
+// or has no files. Older items below such a folder join its row while they are of the same key and follow
+// each other closely, up to an earlier deletion of the folder itself. So a row is all items of a key below a path between two IDs.
 type trashRows struct {
 	isFolder func(dir string) bool          // whether a row may stand for it
-	exists   func(dir string) (bool, error) // in the namespace
+	hasFiles func(dir string) (bool, error) // in the namespace
 
 	open  map[keyedPath]*trashRow
-	known map[string]bool // whether a directory exists, or has an item of its own
+	known map[string]bool // whether a directory has files, or has an item of its own
 }
 
 // add returns the row that an item begins, or nil if it has joined one.
@@ -81,7 +83,7 @@ func (t *trashRows) add(item client.Trashed) (*trashRow, error) {
 		if row == nil {
 			continue
 		}
-		if !row.paths[item.Path] && row.oldest.Sub(item.Deleted) <= deletionGap {
+		if again := dir == item.Path && row.paths[dir]; !again && row.oldest.Sub(item.Deleted) <= deletionGap {
 			row.add(item)
 			return nil, nil
 		}
@@ -97,7 +99,7 @@ func (t *trashRows) add(item client.Trashed) (*trashRow, error) {
 	return row, err
 }
 
-// folderOf returns the highest directory that has gone with an item, or "".
+// folderOf returns the highest directory that has lost its last file with an item, or "".
 func (t *trashRows) folderOf(item client.Trashed, way []string) (string, error) {
 	for _, dir := range way {
 		if !t.isFolder(dir) {
@@ -106,7 +108,7 @@ func (t *trashRows) folderOf(item client.Trashed, way []string) (string, error) 
 		there, known := t.known[dir]
 		if !known {
 			var err error
-			if there, err = t.exists(dir); err != nil {
+			if there, err = t.hasFiles(dir); err != nil {
 				return "", err
 			}
 			t.known[dir] = there
@@ -125,7 +127,7 @@ func (t *trashRows) folderOf(item client.Trashed, way []string) (string, error) 
 // maxTrashBytes, it drops the oldest, and sets cut.
 func (c *call) newestInTrash(below string, match func(client.Trashed) bool) (items []client.Trashed, cut bool, _ error) {
 	size := 0
-	for item, err := range c.client.Trash(c.ctx, below, c.query.Has("everybody")) {
+	for item, err := range c.client.Trash(c.ctx, below, true) {
 		if err != nil {
 			return nil, false, err
 		}
@@ -152,11 +154,11 @@ func listTrash(c *call) (any, error) {
 	listed := page[*trashRow]{Rows: []*trashRow{}, Seen: len(items)}
 	rows := trashRows{
 		isFolder: func(dir string) bool { return len(dir) > len(top) && hasText(dir) },
-		exists: func(dir string) (bool, error) {
+		hasFiles: func(dir string) (bool, error) {
 			if listed.Next != "" { // the rows behind the page need not be right
 				return true, nil
 			}
-			return c.isDirectory(dir)
+			return c.hasFiles(dir)
 		},
 		open: make(map[keyedPath]*trashRow), known: make(map[string]bool),
 	}
@@ -178,12 +180,21 @@ func listTrash(c *call) (any, error) {
 	return answer, eachRow(listed.Rows, func(row **trashRow) error { return c.findBucket(*row) })
 }
 
-func (c *call) isDirectory(name string) (bool, error) {
-	e, err := c.client.Lstat(client.WithoutLinks(c.ctx), name)
-	if isAbsent(err) {
+// hasFiles is true for a directory whose content the viewer may not count.
+func (c *call) hasFiles(dir string) (bool, error) {
+	ctx := client.WithoutLinks(c.ctx)
+	e, err := c.client.Lstat(ctx, dir)
+	if isAbsent(err) || err == nil && !e.IsDir() {
 		return false, nil
 	}
-	return e.IsDir(), err
+	if err != nil {
+		return false, err
+	}
+	used, err := c.client.Usage(ctx, dir)
+	if isAbsent(err) {
+		return true, nil
+	}
+	return used.Files > 0, err
 }
 
 // isAbsent tells whether an error says that the viewer finds nothing at a path.
@@ -220,40 +231,47 @@ func (s *trashSpan) has(item client.Trashed) bool {
 	return s.FirstID <= item.ID && item.ID <= s.ID && (s.Key == nil || *s.Key == item.Key) && within(item.Path, s.Path)
 }
 
-// selectedTrash reads spans from the body, and finds the items that are left of them.
-func (c *call) selectedTrash() ([]trashSpan, error) {
+// selectedTrash reads spans from the body, and finds the items that are left of them. It also counts
+// the other items below their paths.
+func (c *call) selectedTrash() (spans []trashSpan, others int, _ error) {
 	body, err := c.body(pageSize * 2 * dfs.MaxPathLength)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	var spans []trashSpan
 	if err := json.Unmarshal(body, &spans); err != nil || len(spans) == 0 || len(spans) > pageSize {
-		return nil, dfs.Errorf(dfs.Invalid, "the body must be a JSON list of 1 to %d rows of the trash", pageSize)
+		return nil, 0, dfs.Errorf(dfs.Invalid, "the body must be a JSON list of 1 to %d rows of the trash", pageSize)
 	}
 	for _, s := range spans {
 		if parsed, err := dfs.ParsePath(s.Path); err != nil || parsed.String() != s.Path {
-			return nil, dfs.Errorf(dfs.Invalid, "%.200q is not the path of a row of the trash", s.Path)
+			return nil, 0, dfs.Errorf(dfs.Invalid, "%.200q is not the path of a row of the trash", s.Path)
 		}
 	}
 	spanOf := func(item client.Trashed) int {
 		return slices.IndexFunc(spans, func(s trashSpan) bool { return s.has(item) })
 	}
-	items, cut, err := c.newestInTrash("/", func(item client.Trashed) bool { return spanOf(item) >= 0 })
+	items, cut, err := c.newestInTrash("/", func(item client.Trashed) bool {
+		selected := spanOf(item) >= 0
+		if !selected && slices.ContainsFunc(spans, func(s trashSpan) bool { return within(path.Dir(item.Path), s.Path) }) {
+			others++
+		}
+		return selected
+	})
 	if cut {
-		return nil, dfs.Errorf(dfs.TooLarge, "these are too many items for the dashboard; select fewer, or use 'dfs trash'")
+		return nil, 0, dfs.Errorf(dfs.TooLarge, "these are too many items for the dashboard; select fewer, or use 'dfs trash'")
 	}
 	for _, item := range items {
 		s := &spans[spanOf(item)]
 		s.items = append(s.items, item)
 	}
-	return spans, err
+	return spans, others, err
 }
 
 // restored is the outcome of a restore of many files.
 type restored struct {
 	Restored int       `json:"restored"`
 	Refused  int       `json:"refused"`
-	Failed   []refusal `json:"failed"` // the first of those
+	Failed   []refusal `json:"failed"`           // the first of those
+	Others   int       `json:"others,omitempty"` // items of the same folders in the trash that were not asked for
 }
 
 type refusal struct {
@@ -293,12 +311,12 @@ func (d *Dashboard) toTheEnd(c *call) (release func()) {
 // restoreTrashRows restores rows in their order, so that of two with one path the newer gets it. A
 // single row may go "to" another path.
 func (d *Dashboard) restoreTrashRows(c *call) (any, error) {
-	spans, err := c.selectedTrash()
+	spans, others, err := c.selectedTrash()
 	if err != nil {
 		return nil, err
 	}
 	defer d.toTheEnd(c)()
-	outcome := restored{Failed: []refusal{}}
+	outcome := restored{Failed: []refusal{}, Others: others}
 	for _, s := range spans {
 		folder := undelete.Folder{From: s.Path, To: s.Path, Items: undelete.Newest(s.items)}
 		folder.Report = func(item client.Trashed, _ string, err error) { outcome.add(item.Path, err) }
@@ -315,7 +333,7 @@ func (d *Dashboard) restoreTrashRows(c *call) (any, error) {
 }
 
 func emptyTrashRows(c *call) (any, error) {
-	spans, err := c.selectedTrash()
+	spans, _, err := c.selectedTrash()
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,7 @@
 // Who has deleted or moved a path, a directory above it, or a name in it.
 
 import { get } from './api.js';
-import { card, facts, name, note, sub } from './dom.js';
+import { card, name, note, table } from './dom.js';
 import { moment } from './format.js';
 import { Loaded } from './state.js';
 
@@ -15,7 +15,7 @@ export function historyOf(path) {
     const { records = [], more } = history.value ?? {};
     if (history.error) return note(`Who has deleted or moved something here is not known: ${history.error.message}`);
     return records.length > 0 && card('Who deleted or moved it', null,
-      facts(records.map(r => [[name(r.key || 'The cluster'), sub(moment(r.time))], deed(r)])),
+      table([['Change', deed, 'lead'], ['By', r => name(r.key || 'an admin or a rule')], ['Time', r => moment(r.time)]], records, r => `${r.time} ${r.path}`),
       more && note('These are the newest. "dfs history" lists more.'));
   };
 }

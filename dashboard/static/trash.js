@@ -1,34 +1,35 @@
 // The trash. A folder that was deleted file by file is one row; see trash.go.
 
 import { post, put } from './api.js';
-import { h, ask, button, icon, link, name, note, parentOf, sub, table } from './dom.js';
+import { h, ask, button, crumbs, icon, link, name, note, parentOf, sub, table } from './dom.js';
 import { moment, plural, size } from './format.js';
 import { home } from './files.js';
 import { historyOf } from './history.js';
 import { Selection } from './objects.js';
-import { Pages, attempt, has, say } from './state.js';
+import { Pages, attempt, has, say, state } from './state.js';
 import { tellRestored, undelete } from './undelete.js';
 
 const spans = rows => JSON.stringify(rows.map(({ path, key = '', first_id, id }) => ({ path, key, first_id, id })));
 const total = (rows, field) => rows.reduce((sum, row) => sum + (row[field] ?? 0), 0);
 const describe = rows => rows.length === 1 && rows[0].type !== 'directory' ? name(rows[0].path)
   : [rows.length === 1 ? name(rows[0].path) : plural(rows.length, 'row'), ` with ${plural(total(rows, 'files'), 'file')}, ${size(total(rows, 'bytes'))}`];
-const keeping = 'Nothing is overwritten: what has a name that exists again stays in the trash.';
+const deleter = t => t.key ? t.key !== state.identity.key?.id && sub(`by ${t.key}`) : t.restore_only && sub('by an admin or a rule');
+const keeping = 'Nothing is overwritten: a file whose name exists again stays in the trash.';
 
 export function trash(query) {
-  const path = query.get('path') || '/', everybody = has('admin');
-  const pages = new Pages('trash', { path, everybody });
+  const path = query.get('path') || '/';
+  const pages = new Pages('trash', { path });
   const selection = new Selection(pages, t => t.id, () => true);
   const history = historyOf(path === '/' ? home() : path);
   const reload = () => pages.load(); // also after a dialog that has failed half way
 
-  const restoreRows = async (body, to) => tellRestored(await put('trash/restore', { everybody, to }, body), 'item');
+  const restoreRows = async (body, to) => tellRestored(await put('trash/restore', { to }, body), 'item');
   // In a versioned bucket only the directories are in the trash, and the files have delete markers.
-  const restoreVersioned = t => undelete(t.bucket, `${t.path.slice(t.bucket.length).replace(/^\//, '')}/`, () => put('trash/restore', { everybody }, spans([t])));
+  const restoreVersioned = t => undelete(t.bucket, `${t.path.slice(t.bucket.length).replace(/^\//, '')}/`, () => put('trash/restore', {}, spans([t])));
   const restoreOne = t => ask({
-    title: 'Restore', text: t.items > 1 && [h('strong.block', describe([t])), keeping], confirm: 'Restore',
+    title: 'Restore', text: t.type === 'directory' && [h('strong.block', describe([t])), keeping], confirm: 'Restore',
     fields: [{ name: 'to', label: 'To the path', value: t.path, required: true }],
-    act: ({ to }) => t.items > 1 ? restoreRows(spans([t]), to) : post('trash/restore', { id: t.id, to }).then(() => say('Restored.')),
+    act: ({ to }) => t.type === 'directory' ? restoreRows(spans([t]), to) : post('trash/restore', { id: t.id, to }).then(() => say('Restored.')),
   });
   const restoreSeveral = rows => ask({
     title: 'Restore', confirm: 'Restore', act: () => restoreRows(spans(rows)),
@@ -48,7 +49,7 @@ export function trash(query) {
     title: 'Delete permanently?', confirm: 'Delete permanently', danger: true,
     text: [h('strong.block', describe(rows)), `This cannot be restored${total(rows, 'snapshots') ? `, nor its ${plural(total(rows, 'snapshots'), 'snapshot')}` : ''}.`],
     act: async () => {
-      await (total(rows, 'items') > 1 ? put('trash/empty', { everybody }, spans(rows)) : post('trash/empty', { id: rows[0].id }));
+      await (total(rows, 'items') > 1 ? put('trash/empty', {}, spans(rows)) : post('trash/empty', { id: rows[0].id }));
       say('Deleted permanently.');
     },
   }).then(reload);
@@ -56,7 +57,7 @@ export function trash(query) {
   let typing;
   const search = text => {
     clearTimeout(typing);
-    pages.begin('trash', { path, everybody, text });
+    pages.begin('trash', { path, text });
   };
   const oninput = ({ target }) => {
     clearTimeout(typing);
@@ -74,23 +75,23 @@ export function trash(query) {
   const nothing = () => pages.query.text ? 'No path in the trash has that text.' : path === '/' ? 'The trash is empty.' : 'Nothing from here is in the trash.';
   return () => [
     path !== '/' && h('div.toolbar',
-      h('nav.crumbs', { 'aria-label': 'Path' }, h('ol', h('li', h('a', { href: '#trash' }, 'All of the trash')), h('li', h('span', { 'aria-current': 'location' }, name(path.slice(1)))))),
+      crumbs('trash', path, 'All of the trash'),
       h('div.tools', pages.value?.rows.length > 0 && !pages.query.text && button('Restore all', restoreAll))),
     h('section.card.trash', { 'aria-label': 'Deleted, newest first', 'aria-busy': pages.busy && 'true' },
       h('form.search', { role: 'search', onsubmit },
         h('input', { type: 'search', name: 'text', 'aria-label': 'Part of a path', placeholder: 'Part of a name or path…', autocomplete: 'off', autocapitalize: 'off', oninput }),
         h('button', { type: 'submit' }, 'Search')),
-      selection.bar(() => [button('Restore', () => restore(selection.rows()), '.primary'), button('Delete', () => purge(selection.rows()))]),
+      selection.bar(rows => [button('Restore', () => restore(selection.rows()), '.primary'), !rows.some(t => t.restore_only) && button('Delete', () => purge(selection.rows()))]),
       pages.rows(nothing(), rows => table([
         ...selection.columns(t => t.path),
         ['Path', entry, 'lead'],
         ['Size', t => t.bucket ? sub('files are in versions') : [size(t.bytes), t.type === 'directory' && sub(plural(t.files, 'file'))], 'number'],
-        ['Deleted', t => [moment(t.deleted), everybody && t.key && sub(`by ${t.key}`)]],
+        ['Deleted', t => [moment(t.deleted), deleter(t)]],
         ['Kept until', t => moment(t.expires) || 'it is deleted'],
-        ['Actions', t => [button('Restore', () => restore([t])), button('Delete', () => purge([t]))], 'actions'],
+        ['Actions', t => [button('Restore', () => restore([t])), !t.restore_only && button('Delete', () => purge([t]))], 'actions'],
       ], rows, t => t.id)),
       pages.value?.cut && note('The trash has more items than this page looks at. Search for older ones.'),
-      note(everybody ? '' : 'This is what you have deleted yourself. ',
+      note(!has('admin') && 'This is what you have deleted, or an admin has in your directories. ',
         'What S3 or a mount has deleted is not here: see "Snapshots" in its directory, or "Show deleted" in a versioned bucket.')),
     history(),
   ];

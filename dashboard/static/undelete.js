@@ -7,8 +7,9 @@ import { showFailures } from './jobs.js';
 import { Loaded, attempt, say, state } from './state.js';
 
 // tellRestored shows the outcome of a restore of many files.
-export function tellRestored({ restored, refused, failed }, noun) {
-  if (refused) showFailures(`${plural(restored, noun)} restored, ${count(refused)} not`, failed);
+export function tellRestored({ restored, refused, failed, others }, noun) {
+  const rest = others ? ` The trash still has ${plural(others, 'other item')} from there.` : '';
+  if (refused || others) showFailures(`${plural(restored, noun)} restored${refused ? `, ${count(refused)} not` : ''}.${rest}`, failed);
   else say(restored ? `${plural(restored, noun)} restored.` : 'Nothing was left to restore.');
 }
 
