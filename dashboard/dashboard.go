@@ -407,7 +407,7 @@ func (d *Dashboard) serveFile(c *call) error {
 		return dfs.Errorf(dfs.NotFound, "the dashboard has no %.20s %.200q; its start page is /", c.r.Method, c.r.URL.Path)
 	}
 	h := c.w.Header()
-	h.Set("Content-Security-Policy", policy(d.origins(c.r)))
+	h.Set("Content-Security-Policy", policy(name, d.origins(c.r)))
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	_, err = c.begin(typeOf(name)).Write(content)

@@ -63,14 +63,15 @@ func TestObjectsByKey(t *testing.T) {
 		const at = "?path=/s3/odd"
 		bucket := s.operator.Bucket("/s3/odd")
 		archived := map[string]string{
-			"plain/ü +&?%.txt": "plain/ü +&?%.txt", "a//b": "a%2F%2Fb", "../up": "%2E.%2Fup", "/root": "%2Froot", ".": "%2E", `c:\x`: "c%3A%5Cx",
-			"line\nbreak": "line%0Abreak", "full/": "full%2F", ".snapshot/x": ".snapshot/x", "plain": "plain",
+			"plain/ü +&?%.txt": "plain/ü +&?%.txt", "a//b": "a/%2F/b", "../up": "%2E%2E/up", "/root": "%2F/root", ".": "%2E", `c:\x`: "c%3A%5Cx",
+			"line\nbreak": "line%0Abreak", "full/": "full/%2F", ".snapshot/x": ".snapshot/x", "plain": "plain",
+			"A: Offers/12:30/a\\b": "A%3A Offers/12:30/a%5Cb",
 		}
 		for key := range archived {
 			ofKey := at + "&key=" + url.QueryEscape(key)
 			s.expect(200, `{"exists":false}`, "GET object/upload"+ofKey, nil, writer)
 			s.expect(200, "", "PUT object"+ofKey+"&type=text/plain", strings.NewReader(key), writer)
-			s.expect(200, `{"exists":true}`, "GET object/upload"+ofKey, nil, writer)
+			s.expect(200, `{"exists":true,"path":`, "GET object/upload"+ofKey, nil, writer)
 			s.expect(409, "exists", "PUT object"+ofKey, strings.NewReader("other"), writer)
 			o, err := bucket.Stat(t.Context(), key, "")
 			must(t, err)

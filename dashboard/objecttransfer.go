@@ -15,12 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/s3meta"
 )
 
-// planUpload tells the page what an upload would meet, before the browser sends the file.
+// planUpload returns the uploadPlan of an object.
 func planUpload(c *call) (any, error) {
-	var plan struct {
-		Exists  bool   `json:"exists"` // false for a key that may not list
-		Refusal string `json:"refusal,omitempty"`
-	}
 	key := c.query.Get("key")
 	if err := dfs.CheckKey(key); err != nil {
 		return nil, err
@@ -29,8 +25,12 @@ func planUpload(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan.Exists = first == key
-	checks := c.checks()
+	plan, checks := uploadPlan{Exists: first == key}, c.checks()
+	if plan.Exists {
+		if o, err := c.bucket().Stat(c.ctx, key, ""); checks.pass(err) {
+			plan.Path, plan.Size, plan.Version = o.Path, o.Size, o.Version
+		}
+	}
 	refusal := checks.PutObject(c.path(), key, plan.Exists)
 	if !checks.pass(refusal) {
 		plan.Refusal = dfs.MessageOf(refusal)

@@ -27,13 +27,24 @@ func (c *call) uploadOptions() client.UploadOptions {
 	return client.UploadOptions{Size: c.r.ContentLength, ExactSize: true, Overwrite: c.query.Has("overwrite"), ChunkSize: chunk, Buffers: int(max(1, transferBytes/chunk))}
 }
 
+// uploadPlan tells the page what an upload would meet, before the browser sends the file. After a lost
+// response, it tells what has become of the upload.
+type uploadPlan struct {
+	Exists  bool   `json:"exists"` // false for a key that may not look
+	Refusal string `json:"refusal,omitempty"`
+
+	Path    string `json:"path,omitempty"` // of what exists
+	Size    int64  `json:"size,omitempty"`
+	Version uint64 `json:"version,omitempty,string"`
+}
+
 // planFileUpload is planUpload for a file. A key that may not read the path just tries.
 func planFileUpload(c *call) (any, error) {
-	_, err := c.client.Lstat(c.ctx, c.path())
+	e, err := c.client.Lstat(c.ctx, c.path())
 	if err != nil && !refused(err) {
 		return nil, err
 	}
-	return map[string]bool{"exists": err == nil}, nil
+	return uploadPlan{Exists: err == nil, Path: e.Path, Size: e.Size, Version: e.Version}, nil
 }
 
 // upload stores the body as a file, which appears only when all of it has come.

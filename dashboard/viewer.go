@@ -87,8 +87,13 @@ func (d *Dashboard) origins(r *http.Request) []string {
 	return origins
 }
 
-// policy lets the page run its own scripts, make no HTML of text, and call the members.
-func policy(members []string) string {
+// policy lets the page run its own scripts, make no HTML of text, and call the members. Only the frame
+// through which it calls members that have joined later may be embedded; see api.js.
+func policy(file string, members []string) string {
+	ancestors := "'none'"
+	if file == "members.html" {
+		ancestors = "'self'"
+	}
 	sources := []string{"'self'"}
 	for _, member := range members {
 		if open, end := strings.Index(member, "["), strings.Index(member, "]"); 0 < open && open < end {
@@ -97,7 +102,7 @@ func policy(members []string) string {
 		sources = append(sources, member)
 	}
 	return "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src " + strings.Join(sources, " ") +
-		"; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+		"; frame-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors " + ancestors + "; require-trusted-types-for 'script'; trusted-types 'none'"
 }
 
 // without returns a copy of a request that lacks some headers.

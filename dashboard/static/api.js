@@ -6,14 +6,25 @@ import { count, size } from './format.js';
 const silence = 12000; // ms without news after which a NameNode counts as gone; see live.go
 
 let base = location.origin;
-let members = [];
-let firstMembers;
+let members = []; // those that caller may call
+let caller = window;
+let allowed; // the members that its content security policy names
+let frame; // while it loads
+let contact = new AbortController();
 
-// The page's content security policy names the members of when it was loaded. The browser
-// refuses calls to those that have joined since.
+// A page's content security policy names the members of when it was loaded, and the browser refuses calls
+// to others. So once a member has joined, the calls go through an empty frame that is loaded anew.
 function noteMembers(current) {
-  firstMembers ??= current;
-  members = current.filter(member => firstMembers.includes(member));
+  allowed ??= current;
+  members = current.filter(member => allowed.includes(member));
+  if (frame || members.length === current.length) return;
+  const onload = () => {
+    if (frame.contentDocument?.getElementById('members')) [caller, allowed, members] = [frame.contentWindow, current, current];
+    else frame.remove();
+    frame = null;
+  };
+  frame = Object.assign(document.createElement('iframe'), { src: '/ui/members.html', hidden: true, onload });
+  document.body.append(frame);
 }
 
 // The key stays with this tab. No cookie holds it, so no other page can make the browser send it.
@@ -27,7 +38,18 @@ export const through = () => new URL(base).host;
 export const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
 export const failure = ({ code, message }) => Object.assign(new Error(message), { code });
-const gone = () => failure({ code: 'unreachable', message: `The NameNode at ${through()} does not respond. Try again${members.length > 1 ? ': the page is looking for another one' : ''}.` });
+const gone = method => failure({
+  code: 'unreachable',
+  message: `The NameNode at ${through()} does not respond${method === 'GET' ? '' : ', so it is not known whether it has done this'}. Try again${members.length > 1 ? ': the page is looking for another one' : ''}.`,
+});
+
+// isPassing tells whether an error may be gone at the next try. A change may have been made despite it.
+export const isPassing = error => ['unreachable', 'unavailable', 'timeout', 'unknown_outcome', 'over_limit'].includes(error.code);
+
+// untilGone returns a signal that aborts when the news of the NameNode break off. An upload may never
+// notice that itself: not if the machine is silent, nor while a proxy still takes its bytes.
+export const untilGone = () => contact.signal;
+
 const authorization = () => key.get() ? { Authorization: `Bearer ${key.get()}` } : {};
 
 // explain words a full quota for this page. Its message counts bytes and advises commands.
@@ -41,9 +63,9 @@ function explain({ message, reason, quota }) {
 }
 
 // refusal makes an error of a response. One without our JSON is from a proxy.
-function refusal(status, body) {
+function refusal(method, status, body) {
   if (body?.error?.code) return failure({ code: body.error.code, message: explain(body.error) });
-  if ([502, 503, 504].includes(status)) return gone();
+  if ([502, 503, 504].includes(status)) return gone(method);
   return failure({ code: 'proxy', message: `A proxy in front of the cluster has refused this with the status ${status}${status === 413 ? ': it limits the size of uploads' : ''}.` });
 }
 
@@ -54,19 +76,32 @@ function url(route, query) {
 
 // request resolves to a response that is no refusal. Errors have a code and a sentence.
 export async function request(method, route, query = {}, signal, body) {
-  const response = await fetch(url(route, query), { method, headers: authorization(), signal, body }).catch(() => { throw gone(); });
+  const response = await caller.fetch(url(route, query), { method, headers: authorization(), signal, body }).catch(() => { throw gone(method); });
   if (response.ok) return response;
-  throw refusal(response.status, await response.json().catch(() => null));
+  throw refusal(method, response.status, await response.json().catch(() => null));
 }
 
-export const get = async (route, query) => (await request('GET', route, query)).json();
-export const post = async (route, query) => (await request('POST', route, query)).json();
-export const put = async (route, query, text) => (await request('PUT', route, query, null, text)).json();
+async function answer(method, ...rest) {
+  return (await request(method, ...rest)).json().catch(() => { throw gone(method); });
+}
+
+export const get = (route, query, signal) => answer('GET', route, query, signal);
+export const post = (route, query) => answer('POST', route, query);
+export const put = (route, query, text) => answer('PUT', route, query, null, text);
 
 export async function session() {
-  const answer = await get('session');
-  if (answer.members) noteMembers(answer.members);
-  return answer;
+  const told = await get('session');
+  if (told.members) noteMembers(told.members);
+  return told;
+}
+
+// watchMembers keeps a hidden tab able to find another NameNode.
+export async function watchMembers(stop) {
+  for (let refused = false; !refused;) {
+    await pause(10000);
+    if (stop.aborted) return;
+    refused = await session().then(() => false, error => !isPassing(error));
+  }
 }
 
 // download leaves the bytes to the browser, which writes them to disk as they come. It takes the
@@ -89,14 +124,13 @@ export async function download(askForLink, stop) {
 // upload uses XMLHttpRequest because fetch tells no progress.
 export function upload(route, query, file, progress, signal) {
   return new Promise((resolve, reject) => {
-    const xhr = new XMLHttpRequest();
+    const xhr = new caller.XMLHttpRequest();
     xhr.open('PUT', url(route, query));
     xhr.responseType = 'json';
     for (const header of Object.entries(authorization())) xhr.setRequestHeader(...header);
     xhr.upload.onprogress = event => progress(event.loaded);
-    xhr.onload = () => xhr.status === 200 ? resolve() : reject(refusal(xhr.status, xhr.response));
-    xhr.onerror = () => reject(gone());
-    xhr.onabort = () => reject(failure({ code: 'cancelled', message: 'Cancelled.' }));
+    xhr.onload = () => xhr.status === 200 ? resolve() : reject(refusal('PUT', xhr.status, xhr.response));
+    xhr.onerror = xhr.onabort = () => reject(gone('PUT'));
     signal.onabort = () => xhr.abort();
     xhr.send(file);
   });
@@ -111,6 +145,10 @@ export async function follow(tell, stop) {
     } catch (error) {
       if (error.code === 'unauthenticated') return tell({ error });
       if (stop.aborted) return;
+      if (error.code === 'unreachable') {
+        contact.abort();
+        contact = new AbortController();
+      }
       if (++failures >= candidates().length) tell({ error });
     }
     const all = candidates();
@@ -119,17 +157,18 @@ export async function follow(tell, stop) {
   }
 }
 
-const candidates = () => [...new Set([location.origin, ...members.map(member => new URL(member).origin).sort()])];
+export const candidates = () => [...new Set([location.origin, ...members.map(member => new URL(member).origin).sort()])];
 
-function listen(tell, stop) {
+async function listen(tell, stop) {
   let leaderless = 0;
-  return stream('GET', 'live', {}, stop, news => {
+  const left = await stream('GET', 'live', {}, stop, news => {
     noteMembers(news.members);
     tell(news);
     // This NameNode may be the one that is cut off, and the browser may reach the others.
     leaderless = news.status?.state === 'no_quorum' ? leaderless + 1 : 0;
     return leaderless > 2 && members.length > 1;
   });
+  if (!left) throw gone('GET'); // it is stopping
 }
 
 // stream passes server-sent events to take, and resolves to true once that returns true, or to
@@ -141,7 +180,7 @@ export async function stream(method, route, query, stop, take) {
     const response = await request(method, route, query, AbortSignal.any([stop, watchdog.signal]));
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let rest = ''; ;) {
-      const { value, done } = await reader.read().catch(() => { throw gone(); });
+      const { value, done } = await reader.read().catch(() => { throw gone(method); });
       if (done) return false;
       clearTimeout(timer);
       timer = setTimeout(() => watchdog.abort(), silence);

@@ -22,7 +22,7 @@ import { storage } from './storage.js';
 import { credentials, keys } from './access.js';
 import { quotas } from './usage.js';
 import { jobs } from './jobs.js';
-import { uploads } from './uploads.js';
+import { isUploading, uploads } from './uploads.js';
 
 const watches = () => has('metrics') || Boolean(state.status);
 const anybody = () => true;
@@ -94,11 +94,18 @@ function verdict() {
   if (news.status) return { state: status.state, ...states[status.state], reason: status.reason };
   const old = status ? ` The figures shown are from ${clock(status.time)}.` : '';
   if (news.error?.code === 'unreachable') {
-    return { state: 'unreachable', tone: 'bad', word: 'No response', reason: `No NameNode responds to this browser. Check your network, and run \`dfs status\` on one of their machines. The page keeps trying.${old}` };
+    return { state: 'unreachable', tone: 'bad', word: 'No response', reason: `${unreachable()} The page keeps trying.${old}` };
   }
   if (news.error) return { state: 'unknown', tone: 'bad', word: 'Unknown', reason: `The NameNode at ${api.through()} cannot report the status: ${news.error.message}.${old}` };
   if (!news.led) return { state: 'no_quorum', ...states.no_quorum, reason: 'There is no leader, so files cannot be read or changed. Tell an administrator.' };
   return { state: 'connected', tone: 'plain', word: 'Connected', reason: 'The status of the cluster needs a key with the `metrics` grant.' };
+}
+
+// unreachable claims nothing of NameNodes that the page does not know, or whose certificate the browser refuses.
+function unreachable() {
+  const hosts = api.candidates().map(origin => new URL(origin).host);
+  return hosts.length === 1 ? `${hosts[0]} does not respond, and this page knows no other address. If the cluster has more servers, open the dashboard of another.`
+    : `This browser reaches none of ${hosts.join(', ')}. Open another one in a new tab, since the browser may not trust its certificate, or run \`dfs status\` there.`;
 }
 
 function headline() {
@@ -197,15 +204,19 @@ async function comeBack() {
   }
 }
 
-// follow listens only while somebody can see the page: a forgotten tab costs the cluster nothing.
+const isForgotten = () => document.hidden && !isUploading();
+
+// follow listens only while somebody can see the page, or an upload may need another NameNode: news cost the cluster work.
 function follow() {
   following?.abort();
-  if (document.hidden || !state.identity) return;
+  if (!state.identity) return;
   following = new AbortController();
+  if (isForgotten()) return api.watchMembers(following.signal);
   api.follow(news => {
     if (news.error?.code === 'unauthenticated') return expel(news.error.message);
     learn(news);
     redraw();
+    if (isForgotten()) follow();
   }, following.signal);
 }
 

@@ -55,7 +55,8 @@ const offsite = ({ offsite }) => offsite?.length > 0 && card('Off-site copies', 
   ['Lag', c => c.point ? duration(c.lag_seconds) : `no restore point after ${duration(c.lag_seconds)}`],
 ], offsite, c => `${c.dir} ${c.target}`));
 
-export const dataNodeTone = n => n.state === 'down' ? 'bad' : n.state === 'up' && n.writable ? 'good' : n.state === 'drained' ? 'plain' : 'busy';
+export const dataNodeTone = n => n.state === 'down' ? 'bad' : n.state === 'up' && n.writable ? 'good' : ['drained', 'unknown'].includes(n.state) ? 'plain' : 'busy';
+export const isSilent = n => ['down', 'suspect', 'unknown'].includes(n.state);
 const dots = (all, tone) => h('div.dots', { 'aria-hidden': 'true' }, all.map(n => h('span', { 'data-tone': tone(n), title: n.id })));
 
 export const overview = () => () => {
@@ -66,16 +67,17 @@ export const overview = () => () => {
   const deciding = servers.length ? voters : nameNodes;
   const leader = servers.find(s => s.namenode?.id === status.leader)?.name ?? status.leader;
   const machines = servers.length ? servers.map(s => s.datanode).filter(Boolean) : dataNodes;
+  const heard = Boolean(state.news.status), led = heard && Boolean(status.leader);
   const busy = (status.queues ?? []).filter(q => q.chunks > 0);
   return [
     findings(status.findings),
     h('div.tiles',
       room(status),
       tile('Stored', size(status.totals.bytes), note(plural(status.totals.names, 'name'), h('br'), plural(status.totals.chunks, 'chunk'), h('br'), more('protection', offsiteCopy(status)))),
-      tile(servers.length ? 'Voters' : 'NameNodes', of(deciding.filter(n => n.reachable), deciding), dots(deciding, n => n.reachable ? 'good' : 'bad'),
-        note(status.leader ? `${leader} is the leader` : 'No leader')),
-      tile(servers.length ? 'Servers' : 'DataNodes', of(dataNodes.filter(n => n.state !== 'down' && n.state !== 'suspect'), dataNodes), dots(machines, dataNodeTone),
-        note(`${count(dataNodes.filter(n => n.writable && n.state === 'up').length)} accept writes`))),
+      tile(servers.length ? 'Voters' : 'NameNodes', heard ? of(deciding.filter(n => n.reachable), deciding) : 'Unknown', dots(deciding, n => !heard ? 'plain' : n.reachable ? 'good' : 'bad'),
+        heard && note(led ? `${leader} is the leader` : 'No leader')),
+      tile(servers.length ? 'Servers' : 'DataNodes', led ? of(dataNodes.filter(n => !isSilent(n)), dataNodes) : 'Unknown', dots(machines, dataNodeTone),
+        note(led ? `${count(dataNodes.filter(n => n.writable && n.state === 'up').length)} accept writes` : 'Only a leader knows which are up'))),
     busy.length > 0 && queues(busy),
     offsite(status),
     h('div.charts', throughputChart(history.traffic), requestsChart(history.traffic)),
@@ -160,9 +162,10 @@ export function problems() {
       card('Chunks', null, c.surveyed ? facts([
         ['Missing', c.missing], ['Under-replicated', c.under_replicated], ['Damaged', c.corrupt], [status.disk_margin === undefined ? 'On too few racks' : 'On too few racks, servers or disks', c.misplaced],
         ['Draining', c.draining], ['Over-replicated', c.over_replicated], ['Retained after restore', c.kept_aside],
-        ...(status.margin >= 0 && status.margin !== null ? [['DataNodes that may still fail', status.margin]] : []),
-        ...(status.disk_margin >= 0 ? [['Or disks that may still fail', status.disk_margin]] : []),
-      ].map(([term, n]) => [term, h('span.figure', count(n))])) : empty('The leader has not counted them yet.')),
+        ...(status.margin >= 0 && status.margin !== null ? [['Spare DataNodes of the weakest chunk', status.margin]] : []),
+        ...(status.disk_margin >= 0 ? [['Spare disks of the weakest chunk', status.disk_margin]] : []),
+      ].map(([term, n]) => [term, h('span.figure', count(n))])) : empty('The leader has not counted them yet.'),
+        c.surveyed && status.margin > 0 && note('Spares keep data from being lost. To keep working, the cluster also needs a majority of its voters.')),
       queues(status.queues ?? []),
       card('Affected files', has('admin') && button(report.value ? 'Check again' : 'Check all files', () => report.busy || report.load()),
         report.busy || report.value || report.error ? report.show(chunkTable) : empty(sentence(has('admin')

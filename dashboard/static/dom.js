@@ -2,7 +2,7 @@
 // name of a file can become markup.
 
 const svgTags = new Set(['svg', 'path', 'line']);
-const handlers = ['onclick', 'onsubmit', 'oninput', 'onchange', 'onpointermove', 'onpointerleave'];
+const handlers = ['onclick', 'onsubmit', 'oninput', 'onchange', 'oncancel', 'onpointermove', 'onpointerleave'];
 
 // h makes an element. Its tag may have classes: 'p.note.small'. Attributes and children that are
 // false or absent are left out. A style is set through the CSSOM, which the policy allows.
@@ -13,13 +13,34 @@ export function h(selector, ...children) {
   const attributes = children[0]?.constructor === Object ? children.shift() : {};
   for (const [name, value] of Object.entries(attributes)) {
     if (value === false || value == null) continue;
-    if (handlers.includes(name)) element[name] = value;
+    if (handlers.includes(name)) element[name] = tag === 'button' && name === 'onclick' ? oneAtATime(value) : value;
     else if (name === 'style') element.style.cssText = value;
     else element.setAttribute(name, value === true ? '' : value);
   }
   element.append(...present(children));
   return element;
 }
+
+const acting = new WeakSet(); // of buttons
+
+// oneAtATime ignores a button until the promise that its last click has returned is settled.
+const oneAtATime = act => async event => {
+  const pressed = event.currentTarget;
+  if (acting.has(pressed)) return;
+  acting.add(pressed);
+  try {
+    await act(event);
+  } finally {
+    acting.delete(pressed);
+  }
+};
+
+// The second click of a double click would act again, or on whatever has taken the place of its target.
+addEventListener('click', event => {
+  if (event.detail < 2 || !event.target.closest('a, button') || event.target.closest('.pager')) return;
+  event.preventDefault();
+  event.stopPropagation();
+}, { capture: true });
 
 const present = children => children.flat(Infinity).filter(child => child !== false && child != null && child !== '');
 
@@ -121,9 +142,9 @@ export const base = path => path.slice(path.lastIndexOf('/') + 1);
 export const parentOf = path => path.slice(0, path.lastIndexOf('/')) || '/';
 
 // crumbs leads to each directory above path in a view.
-export function crumbs(view, path) {
+export function crumbs(view, path, top = 'All files') {
   const names = path.split('/').filter(Boolean);
-  const steps = [['All files', '/'], ...names.map((step, i) => [step, `/${names.slice(0, i + 1).join('/')}`])];
+  const steps = [[top, '/'], ...names.map((step, i) => [step, `/${names.slice(0, i + 1).join('/')}`])];
   return h('nav.crumbs', { 'aria-label': 'Path' }, h('ol', steps.map(([text, to], i) => h('li', i === names.length
     ? h('span', { 'aria-current': 'location' }, name(text))
     : h('a', { href: link(text === '.snapshot' ? 'snapshots' : view, { path: text === '.snapshot' ? parentOf(to) : to }) }, name(text))))));

@@ -20,7 +20,6 @@ const uploadTarget = dir => ({
   route: 'content',
   nameOf: rest => join(dir, rest),
   query: rest => ({ path: join(dir, rest) }),
-  exists: rest => get('content/upload', { path: join(dir, rest) }).then(plan => plan.exists, () => false), // the upload meets the error itself
   replacing: 'Its current content will be lost permanently.',
 });
 
@@ -89,6 +88,7 @@ export function files(query) {
     h('div.toolbar', crumbs('files', path), h('div.tools',
       frozen(path) && badge('plain', 'snapshot, read-only'),
       snapshotsLink(path),
+      mayAdd() && path !== '/' && h('a.button', { href: link('trash', { path }) }, 'Deleted here'),
       pages.value?.rows.length > 0 && button('Download folder', () => downloadFolder(path)),
       mayAdd() && [button('New directory', mkdir), uploadButtons()])),
     h('section.card.listing', { 'aria-label': 'Names', 'aria-busy': (pages.busy || directory.busy) && 'true' },

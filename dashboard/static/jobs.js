@@ -1,7 +1,7 @@
 // Deletions, downloads and removals of servers. They go on while the viewer looks at other views, and a failure stays
 // on the page, object by object, until it is dismissed.
 
-import { download, failure, pause, post, stream } from './api.js';
+import { download, failure, isPassing, pause, post, stream } from './api.js';
 import { h, button, iconButton, name, sub } from './dom.js';
 import { count, plural } from './format.js';
 import { redraw, state } from './state.js';
@@ -15,27 +15,28 @@ export const failures = failed => failed.length > 0 && h('ul.failures', { tabind
   failed.slice(0, mostShown).map(({ key, version, message }) => h('li', key && name(key), version && sub(`version ${version}`), h('span.sub.trouble', message))),
   failed.length > mostShown && h('li', `and ${count(failed.length - mostShown)} more`));
 
+export const unknown = n => n ? `, ${count(n)} not known` : '';
+
 export function showFailures(title, failed) {
   shown.push({ title: () => title, failed });
   redraw();
 }
 
 // startDownload takes the request for a link. The browser shows the progress, and the page what has failed.
-export async function startDownload(label, askForLink) {
+export function startDownload(label, askForLink) {
   const { signal } = session;
-  const failed = await download(askForLink, signal).catch(error => [{ message: error.message }]);
-  if (!failed.length || signal.aborted) return;
-  shown.push({ title: () => [name(label), ' is not downloaded'], failed });
-  redraw();
+  download(askForLink, signal).catch(error => [{ message: error.message }]).then(failed => {
+    if (failed.length && !signal.aborted) showFailures([name(label), ' is not downloaded'], failed);
+  });
 }
 
 // startDeletion takes an iterable of {key, version, bypass, uncounted}, which may be asynchronous and may fail.
 export async function startDeletion(path, noun, deletions) {
-  let deleted = 0, refused = 0, ending = '';
+  let deleted = 0, refused = 0, doubted = 0, ending = '';
   const job = {
     failed: [], running: true,
     stop() { ending = '; stopped before the end'; },
-    title: () => `${job.running ? 'Deleting: ' : ''}${plural(deleted, noun)} deleted${refused ? `, ${count(refused)} not` : ''}${ending}`,
+    title: () => `${job.running ? 'Deleting: ' : ''}${plural(deleted, noun)} deleted${refused ? `, ${count(refused)} not` : ''}${unknown(doubted)}${ending}`,
   };
   shown = [...shown.filter(other => other.running || other.failed.length), job];
   redraw();
@@ -46,9 +47,10 @@ export async function startDeletion(path, noun, deletions) {
         await post('object/delete', { path, ...deletion });
         if (!uncounted) deleted++;
       } catch (error) {
-        refused++;
+        if (isPassing(error)) doubted++;
+        else refused++;
         job.failed.push({ ...deletion, message: error.message });
-        if (['unreachable', 'unavailable', 'timeout', 'unknown_outcome'].includes(error.code)) job.stop(); // the rest would only wait
+        if (doubted) job.stop(); // the rest would only wait
       }
       redraw();
     }

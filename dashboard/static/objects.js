@@ -73,11 +73,6 @@ const uploadTarget = (path, prefix, versioning) => ({
   route: 'object',
   nameOf: rest => prefix + rest,
   query: (rest, file) => ({ path, key: prefix + rest, type: file.type }),
-  async exists(rest) {
-    const plan = await get('object/upload', { path, key: prefix + rest });
-    if (plan.refusal) throw new Error(plan.refusal);
-    return plan.exists;
-  },
   replacing: replacing(versioning),
 });
 

@@ -2,7 +2,7 @@
 
 import { post } from './api.js';
 import { serverCharts } from './charts.js';
-import { eventList, findings, isEncrypted, scrub, words } from './cluster.js';
+import { eventList, findings, isEncrypted, isSilent, scrub, words } from './cluster.js';
 import { h, ask, badge, bar, button, card, empty, facts, fullness, name, sentence, sub, table, trouble } from './dom.js';
 import { ago, count, size } from './format.js';
 import { isBeingRemoved, startRemoval, stopRemoval } from './jobs.js';
@@ -11,7 +11,6 @@ import { attempt, has, joinedServers, say, state } from './state.js';
 
 const sayIfDone = text => done => done && say(text);
 const isLeaving = node => ['draining', 'drained'].includes(node?.service);
-const isSilent = node => node.state === 'down' || node.state === 'suspect';
 
 function startMaintenance(server) {
   const obstacle = state.status.machines?.find(m => m.name === server.name)?.obstacle;

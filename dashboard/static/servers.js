@@ -2,15 +2,16 @@
 // with which others join. It judges nothing.
 
 import { get, post, put } from './api.js';
-import { dataNodeTone, isEncrypted, words } from './cluster.js';
+import { dataNodeTone, isEncrypted, isSilent, words } from './cluster.js';
 import { h, ask, badge, button, card, empty, fullness, link, name, note, sentence, sub, table, trouble } from './dom.js';
 import { day, known, moment, plural, size } from './format.js';
 import { Loaded, after, has, joinedServers, redraw, state } from './state.js';
 
 const protocols = new Map([['s3', 'S3'], ['webdav', 'WebDAV'], ['sftp', 'SFTP']]);
 
-export const condition = ({ datanode: n }) => n
-  ? [badge(dataNodeTone(n), n.state), n.maintenance_until && sub(`in maintenance until ${moment(n.maintenance_until)}`), trouble(n.reason && words(n.reason)), trouble(n.unreachable)]
+export const condition = ({ datanode: n, namenode }) => n
+  ? [n.state === 'unknown' && namenode && !namenode.reachable ? badge('bad', 'no response') : badge(dataNodeTone(n), n.state),
+    n.maintenance_until && sub(`in maintenance until ${moment(n.maintenance_until)}`), trouble(n.reason && words(n.reason)), trouble(n.unreachable)]
   : badge('plain', 'no DataNode');
 
 export function vote({ namenode: n, votes }) {
@@ -21,9 +22,8 @@ export function vote({ namenode: n, votes }) {
 // reported shows a list of what a server says of itself. An old or silent one says nothing.
 const reported = (list, view) => ({ datanode }) => datanode?.server ? datanode.server[list]?.map(item => view(item, datanode)) ?? 'none' : 'unknown';
 
-const reportIsOld = node => node.state === 'down' || node.state === 'suspect';
-const gatewayBadge = ({ protocol, problem }, node) => badge(reportIsOld(node) ? 'plain' : problem ? 'bad' : 'good', protocols.get(protocol) ?? protocol);
-const gateway = (g, node) => h('div.gateway', gatewayBadge(g, node), ' ', h('span.note', name(g.url)), !reportIsOld(node) && trouble(g.problem));
+const gatewayBadge = ({ protocol, problem }, node) => badge(isSilent(node) ? 'plain' : problem ? 'bad' : 'good', protocols.get(protocol) ?? protocol);
+const gateway = (g, node) => h('div.gateway', gatewayBadge(g, node), ' ', h('span.note', name(g.url)), !isSilent(node) && trouble(g.problem));
 
 export const gateways = reported('gateways', gateway);
 
@@ -65,7 +65,7 @@ function gatewaySummary(server) {
   const node = server.datanode, failing = node?.server?.gateways?.filter(g => g.problem) ?? [];
   return [
     h('div.chips', reported('gateways', gatewayBadge)(server)),
-    trouble(failing.length > 0 && !reportIsOld(node) && `${failing.map(g => protocols.get(g.protocol)).join(', ')}: not serving`),
+    trouble(failing.length > 0 && !isSilent(node) && `${failing.map(g => protocols.get(g.protocol)).join(', ')}: not serving`),
     certificateTrouble(server),
   ];
 }

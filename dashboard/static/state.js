@@ -29,6 +29,8 @@ export const redraw = () => dispatchEvent(new Event('redraw'));
 export function learn(news) {
   state.news = news;
   if (news.status) Object.assign(state, { status: news.status, servers: news.servers ?? [] });
+  // Only a leader hears heartbeats. Without one, a DataNode that has died since would stay up.
+  if (!news.status?.leader) for (const node of state.status?.datanodes ?? []) node.state = 'unknown';
   for (const [list, most] of Object.entries(news.history ? { events: 1000, traffic: 360, servers: 7200, usage: 168 } : {})) {
     const all = new Map([...state.history[list], ...news.history[list] ?? []].map(item => [item.time + (item.message ?? item.server ?? ''), item]));
     state.history[list] = [...all.values()].sort((a, b) => Date.parse(a.time) - Date.parse(b.time)).slice(-most);
@@ -40,7 +42,7 @@ export const has = grant => !state.identity.key || (state.identity.key.grants ??
 export function say(text, tone = 'good') {
   const message = state.message = { text, tone };
   redraw();
-  if (tone === 'good') setTimeout(() => { if (state.message === message) dismiss(); }, 6000);
+  if (tone !== 'bad') setTimeout(() => { if (state.message === message) dismiss(); }, 6000);
 }
 
 export function dismiss() {
