@@ -24,8 +24,18 @@ import (
 
 // proxy is an nginx with the configuration of the runbook. Only addresses and file names differ.
 type proxy struct {
-	origin    string // of the dashboard
-	upstreams string // a file with the server of each request
+	origin    string   // of the dashboard
+	upstreams string   // a file with the server of each request
+	flags     []string // of each start of a server
+}
+
+// open returns a Tab that may ask only the proxy, also when a server fails.
+func (p proxy) open(t *testing.T, bed *faults.Bed) *Tab {
+	tab := Open(t, bed)
+	tab.mu.Lock()
+	defer tab.mu.Unlock()
+	tab.proxy, tab.mayAsk = p.origin, []string{p.origin + "/"}
+	return tab
 }
 
 // lastUpstream returns the server that nginx has used last.
@@ -60,15 +70,20 @@ func startNginx(t *testing.T, bed *faults.Bed) proxy {
 	}
 	dir, host := t.TempDir(), bed.Address("s1")
 	address := net.JoinHostPort(host, "8443")
-	started := proxy{"https://" + address, filepath.Join(dir, "upstreams.log")}
+	started := proxy{origin: "https://" + address, upstreams: filepath.Join(dir, "upstreams.log")}
+	started.flags = []string{"--tls-cert", dir + "/cert.pem", "--tls-key", dir + "/key.pem", "--trusted-proxy", "127.0.0.1", "--dashboard-url", started.origin}
 	writeCertificate(t, dir)
 	bed.Stop(bed.Servers()...)
 	changes := []string{
 		"/etc/dfs/", dir + "/", "/etc/ssl/certs/ca-certificates.crt", dir + "/cert.pem",
 		"listen 443", "listen " + host + ":7443", "dfs-443", "dfs-7443", "listen ", "listen " + host + ":",
 	}
-	for i, id := range bed.Servers() {
-		bed.StartServer(id, "--tls-cert", dir+"/cert.pem", "--tls-key", dir+"/key.pem", "--trusted-proxy", "127.0.0.1", "--dashboard-url", started.origin)
+	servers := bed.Servers()
+	for _, id := range servers {
+		bed.StartServer(id, started.flags...)
+	}
+	for i := range 3 {
+		id := servers[i%len(servers)]
 		for port, url := range map[int]string{8000: bed.URL(id), 9100: bed.S3URL(id), 9101: bed.WebDAVURL(id)} {
 			changes = append(changes, fmt.Sprintf("host%d:%d", i+1, port), hostPort(url))
 		}

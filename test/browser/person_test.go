@@ -135,7 +135,7 @@ func (p *person) tidiesUp() {
 		p.waitUntil(name+" to go", func() bool { return !slices.Contains(p.names(), name) })
 	}
 	p.click("nav", "Trash")
-	p.click("tbody tr:last-child", "Restore")
+	p.click(".trash tbody tr:last-child", "Restore")
 	p.answer("Restore")
 	p.click(".toast", "Dismiss")
 	p.holds("/projects/atlas/README.md", []byte(notes))

@@ -24,11 +24,11 @@ type rescuer struct {
 	own *client.Client // with her key
 }
 
-// TestGettingFilesBack does each job as a person with one home directory, and as an admin.
+// TestGettingFilesBack does each job as a person with one home directory, and as an admin, behind nginx.
 func TestGettingFilesBack(t *testing.T) {
 	takeTurn(t)
-	bed := faults.New(t, faults.Options{NameNodes: 1, DataNodes: 3})
-	p := &person{Tab: Open(t, bed), cluster: bed.Client()}
+	bed := faults.New(t, faults.Options{Servers: make([]faults.Server, 1)})
+	p := &person{Tab: startNginx(t, bed).open(t, bed), cluster: bed.Client()}
 	keys := map[string]string{"alice": bed.Key("alice", "write:/home/alice", "write:/s3/alice"), "ops": bed.Key("ops", "admin")}
 	for _, name := range []string{"alice", "ops"} {
 		p.must(p.cluster.MkdirAll(t.Context(), "/s3/"+name))

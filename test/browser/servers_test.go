@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/chromedp"
-
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
@@ -34,12 +32,8 @@ func TestServers(t *testing.T) {
 
 	t.Run("behind nginx", func(t *testing.T) {
 		nginx := startNginx(t, bed)
-		p := &person{Tab: Open(t, bed), cluster: bed.Client(), key: key, large: large}
-		p.mu.Lock()
-		p.mayAsk = []string{nginx.origin + "/"} // and no server, also when one fails
-		p.mu.Unlock()
-		run(p.Tab, chromedp.Navigate(nginx.origin+"/"))
-		p.enter(key)
+		p := &person{Tab: nginx.open(t, bed), cluster: bed.Client(), key: key, large: large}
+		p.LogIn("s1", key)
 		p.seesServers("cert.pem")
 		p.worksWithObjects("proxied", func(string) {})
 

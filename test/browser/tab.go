@@ -3,6 +3,7 @@
 package browser
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	cdpbrowser "github.com/chromedp/cdproto/browser"
+	"github.com/chromedp/cdproto/fetch"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/page"
@@ -33,6 +35,7 @@ type Tab struct {
 	bed       *faults.Bed
 	downloads string // directory
 	scheme    string
+	proxy     string // the origin of all NameNodes, if there is one
 
 	mu       sync.Mutex // guards what follows
 	faults   []string
@@ -40,6 +43,7 @@ type Tab struct {
 	mayFail  []string // likewise
 	loads    int      // of the page
 	requests int
+	held     []fetch.RequestID // responses that the page has not got yet
 }
 
 // Open starts the chromium that is in PATH. It ends with the test.
@@ -91,7 +95,9 @@ func (b *Tab) logText() {
 	b.t.Logf("the page says (%v):\n%.3000s", err, text)
 }
 
-func (b *Tab) origin(id string) string { return strings.Replace(b.bed.URL(id), "http:", b.scheme, 1) }
+func (b *Tab) origin(id string) string {
+	return cmp.Or(b.proxy, strings.Replace(b.bed.URL(id), "http:", b.scheme, 1))
+}
 
 func (b *Tab) note(event any) {
 	b.mu.Lock()
@@ -104,6 +110,8 @@ func (b *Tab) note(event any) {
 		if b.requests++; !at(e.Request.URL, b.mayAsk) && !strings.HasPrefix(e.Request.URL, "data:") {
 			b.faults = append(b.faults, "a request left the cluster: "+e.Request.URL)
 		}
+	case *fetch.EventRequestPaused:
+		b.held = append(b.held, e.RequestID)
 	case *page.EventLoadEventFired:
 		b.loads++
 	case *page.EventJavascriptDialogOpening:
