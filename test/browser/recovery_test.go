@@ -34,7 +34,7 @@ func TestGettingFilesBack(t *testing.T) {
 		p.must(p.cluster.MkdirAll(t.Context(), "/s3/"+name))
 		p.must(p.cluster.Bucket("/s3/"+name).SetVersioning(t.Context(), true))
 		for _, dir := range []string{"/home/", "/s3/"} {
-			for _, file := range append([]string{"../notes.md", "../todo.md"}, reportFiles...) {
+			for _, file := range append([]string{"../notes.md", "../todo.md", "../stays.md"}, reportFiles...) {
 				_, err := p.cluster.Upload(t.Context(), path.Join(dir, name, "reports", file), strings.NewReader(path.Base(file)), client.UploadOptions{})
 				p.must(err)
 			}
