@@ -30,10 +30,9 @@ func firstDay(t *testing.T, between func(*person)) *person {
 // goesOn waits until the page has turned to another server after the death of s1.
 func (p *person) goesOn() {
 	p.t.Helper()
-	p.waitFor("[data-cause]", "s1")
-	if p.through() == "s1" {
-		p.t.Error("the page is still at s1")
-	}
+	p.waitUntil("news through another server", func() bool {
+		return p.through() != "s1" && p.State() == "at_risk" && p.bed.LeaderAmong(p.bed.Others("s1")...) != ""
+	})
 }
 
 func TestATabFindsServersThatJoinedLater(t *testing.T) {
