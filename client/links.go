@@ -20,7 +20,7 @@ func WithoutLinks(ctx context.Context) context.Context {
 func (c *Client) RealPath(ctx context.Context, name string) (string, error) {
 	path, err := dfs.ParsePath(name)
 	if err == nil {
-		path, err = c.names.Follow(ctx, path, namenodes.FollowLast)
+		path, err = c.names.RealPath(ctx, path)
 	}
 	return path.String(), outcome(err)
 }

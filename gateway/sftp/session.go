@@ -431,11 +431,15 @@ func (s *session) setstat(ctx context.Context, r *sftp.Request) error {
 	if given.Acmodtime {
 		set[dfs.AttrMTime] = dfs.FormatTime(values.ModTime())
 	}
-	full, err := s.resolve(ctx, r.Filepath, true)
-	if err != nil {
-		return err
+	var full string
+	var err error
+	f := s.file
+	if f == nil {
+		if full, err = s.resolve(ctx, r.Filepath, true); err != nil {
+			return err
+		}
+		f = s.written(full)
 	}
-	f := cmp.Or(s.file, s.written(full))
 	if given.Size && f != nil {
 		err = f.truncate(int64(values.Size))
 	} else if given.Size {

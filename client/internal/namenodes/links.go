@@ -31,7 +31,7 @@ func (c *Caller) At(ctx context.Context, name string, last bool, do func(dfs.Pat
 		err = do(path)
 	}
 	if dfs.CodeOf(err) == dfs.IsSymlink && ctx.Value(noLinks{}) == nil {
-		if path, err = c.Follow(ctx, path, last); err == nil {
+		if path, err = c.follow(ctx, path, last); err == nil {
 			err = do(path)
 		}
 	}
@@ -45,8 +45,27 @@ func (c *Caller) Between(ctx context.Context, from, to string, do func(from, to 
 	})
 }
 
-// Follow returns a path without links, as path_resolution(7) finds it. What does not exist stays.
-func (c *Caller) Follow(ctx context.Context, path dfs.Path, last bool) (dfs.Path, error) {
+// RealPath is follow for a path that probably has no link, at a cost that does not depend on its depth.
+// What a NameNode finds has no link on the way. A missing path proves nothing: it may only be hidden from
+// the caller, who can see a link above it.
+func (c *Caller) RealPath(ctx context.Context, path dfs.Path) (dfs.Path, error) {
+	for at := path; !at.IsRoot(); at = at.Parent() {
+		entry, err := c.Stat(ctx, at)
+		switch _, isLink := entry.Attributes.Get(dfs.AttrTarget); {
+		case dfs.CodeOf(err) == dfs.NotFound:
+		case dfs.Unanswered(err):
+			return path, err
+		case err != nil || isLink:
+			return c.follow(ctx, path, FollowLast)
+		default:
+			return path, nil
+		}
+	}
+	return path, nil
+}
+
+// follow returns a path without links, as path_resolution(7) finds it. What does not exist stays.
+func (c *Caller) follow(ctx context.Context, path dfs.Path, last bool) (dfs.Path, error) {
 	done, links := dfs.Root, 0
 	for rest := path.Names(); len(rest) > 0; {
 		name := rest[0]
