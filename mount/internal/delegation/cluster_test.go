@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -20,6 +21,8 @@ import (
 // fakeCluster keeps a tree by the rules of decision 0040, behind a link that can be slow, lossy or cut.
 // It is also the Mount.
 type fakeCluster struct {
+	lookups atomic.Int64 // requests for an inode or a listing
+
 	inodes.Namespace // nil; the tests make no links
 	t                *testing.T
 
@@ -248,6 +251,7 @@ func (c *fakeCluster) write(ctx context.Context, before client.Operations, inode
 }
 
 func (c *fakeCluster) Stat(ctx context.Context, at inodes.Place) (info client.Inode, _ error) {
+	c.lookups.Add(1)
 	err := c.request(ctx, false, func() error {
 		id, err := c.tree.find(at.Ref)
 		info = c.tree.inode(id, c.index)
@@ -264,6 +268,7 @@ type fakePager struct {
 func (c *fakeCluster) List(dir inodes.Place, _ string) inodes.Pager { return fakePager{c, dir.Dir} }
 
 func (p fakePager) Next(ctx context.Context) (page client.InodePage, _ error) {
+	p.c.lookups.Add(1)
 	c := p.c
 	err := c.request(ctx, false, func() error {
 		page.Dir, page.Replication = c.tree.inode(p.dir, c.index), 3

@@ -5,6 +5,7 @@ package delegation
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -41,9 +42,9 @@ func (w *world) covered(dirs []uint64) (count int) {
 
 func TestReaderHoldsEightSubtrees(t *testing.T) {
 	inDefaultWorld(t, func(w *world) {
-		var trees []uint64
-		for i := range maxHeld + 3 {
-			trees = append(trees, w.existing(topInode, fmt.Sprint(i)))
+		trees := []uint64{w.existing(topInode, "first")}
+		for i := range maxHeld + 2 {
+			trees = append(trees, w.existing(0, fmt.Sprint(i)))
 		}
 		w.searchIn(trees[:2]...)
 		if w.covered(trees) != 2 {
@@ -62,8 +63,68 @@ func TestReaderHoldsEightSubtrees(t *testing.T) {
 			w.t.Error("a new tree has not taken the place of one that is idle")
 		}
 		w.searchIn(topInode, late, trees[0])
-		if held := w.Status().reliable; len(held) != 1 || held[0].top != "/top" {
+		held := slices.DeleteFunc(w.Status().reliable, func(held wish) bool { return !within(held.top, "/top") })
+		if len(held) != 1 || held[0].top != "/top" {
 			w.t.Errorf("with work in their parent, the delegations are %v", held)
+		}
+	})
+}
+
+// leaves makes directories two levels below a parent, each in a branch of its own.
+func (w *world) leaves(parent uint64, count int) (dirs []uint64) {
+	for i := range count {
+		dirs = append(dirs, w.existing(w.existing(parent, fmt.Sprint(i)), "leaf"))
+	}
+	return dirs
+}
+
+func TestReadingBelowFourSubdirectoriesIsWorkInTheirParent(t *testing.T) {
+	for _, test := range []struct {
+		parent   uint64
+		branches int
+		widens   bool
+	}{{topInode, 2, false}, {topInode, minBranches - 1, false}, {topInode, minBranches, true}, {0, maxHeld, false}} {
+		inDefaultWorld(t, func(w *world) {
+			dirs := w.leaves(test.parent, test.branches)
+			w.searchIn(dirs...)
+			if (w.covered([]uint64{test.parent}) == 1) != test.widens || w.Status().Covers("/", false) {
+				w.t.Errorf("%+v: the delegations are %v", test, w.Status().reliable)
+			}
+		})
+	}
+}
+
+// This is rsync, or a job that reads by a manifest.
+func TestAProgramThatListsNothingAsksOnceForEachDirectory(t *testing.T) {
+	inDefaultWorld(t, func(w *world) {
+		const each = 10
+		dirs := w.leaves(topInode, 60)
+		pass := func() int {
+			before := w.cluster.lookups.Load()
+			for _, dir := range dirs {
+				for i := range each {
+					if _, err := w.Stat(w.ctx, w.place(dir, fmt.Sprint(i))); client.CodeOf(err) != client.ErrNotFound {
+						w.t.Fatalf("a missing name: %v", err)
+					}
+					synctest.Wait()
+				}
+			}
+			return int(w.cluster.lookups.Load() - before)
+		}
+		if first := pass(); first > len(dirs)*each*3/10 {
+			w.t.Errorf("%d names take %d requests", len(dirs)*each, first)
+		}
+		if second := pass(); second > minBranches {
+			w.t.Errorf("the second pass takes %d requests", second)
+		}
+	})
+}
+
+func TestWritingBelowManySubdirectoriesDoesNotWiden(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.workIn(w.leaves(topInode, 2*minBranches)...)
+		if status := w.Status(); !status.Write || status.Covers("/top", false) {
+			w.t.Errorf("the delegations are %v", status.reliable)
 		}
 	})
 }
