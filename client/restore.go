@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
@@ -22,7 +23,7 @@ type RestoreStep struct {
 	Trash bool // what is at Path moves to the trash
 	Copy  bool // the snapshot's file or directory is copied to Path
 
-	source        string    // in the snapshot
+	source        string    // in the snapshot; "" in a step that resets attributes
 	size          dfs.Usage // of the copy
 	freed         dfs.Usage // of what moves to the trash
 	inode         uint64    // at Path before the restore
@@ -49,6 +50,38 @@ func (s *RestoreStep) rank() int {
 		return 2
 	}
 	return 1
+}
+
+// takenAlone tells whether other steps may depend on this one: attributes apply to what comes into a
+// directory, and an alias shares its key with another name.
+func (s *RestoreStep) takenAlone() bool {
+	return s.source == "" || strings.HasPrefix(path.Base(s.Path), dfs.AliasPrefix)
+}
+
+// groupSteps returns the steps that are taken together, and so share log entries. The first step is
+// alone, so that a restore which lacks a right changes nothing.
+func groupSteps(steps []RestoreStep) (groups [][]RestoreStep) {
+	for len(steps) > 0 {
+		n := 1
+		if len(groups) > 0 && !steps[0].takenAlone() {
+			for n < min(len(steps), filesAtOnce) && !steps[n].takenAlone() && steps[n].rank() == steps[0].rank() {
+				n++
+			}
+		}
+		groups, steps = append(groups, steps[:n]), steps[n:]
+	}
+	return groups
+}
+
+// eachStep calls do for all steps at once, and returns their errors.
+func eachStep(group []RestoreStep, do func(*RestoreStep) error) []error {
+	errs := make([]error, len(group))
+	var all sync.WaitGroup
+	for i := range group {
+		all.Go(func() { errs[i] = do(&group[i]) })
+	}
+	all.Wait()
+	return errs
 }
 
 // PlanRestore returns the steps that RestoreSnapshot would take, and changes nothing.
@@ -242,8 +275,8 @@ func restoreTooLarge(dir string, q *dfs.QuotaExcess) error {
 // get their storage policies back, except for a redundancy that is weaker. Buckets keep their settings.
 // Names that were one file are one again; if that fails, all else stays restored.
 //
-// It takes the steps of PlanRestore one by one, and other clients see each. When a step fails or
-// ctx ends, it rolls back the earlier steps. If that fails too, the error says so, and calling it
+// It takes the steps of PlanRestore, up to 32 at once, and other clients see each. When a step fails or
+// ctx ends, it rolls back all that began. If that fails too, the error says so, and calling it
 // again completes the restore. For a copy at another path, use RestoreTo.
 func (c *Client) RestoreSnapshot(ctx context.Context, dir, name string) error {
 	source, err := FindSnapshot(ctx, c, dir, name)
@@ -261,12 +294,13 @@ func (c *Client) RestoreFrom(ctx context.Context, source, dir string) error {
 		return err
 	}
 	steady := context.WithoutCancel(ctx) // a canceled request could still take effect after the rollback
-	for i := range steps {
-		begun := steps[:i]
+	groups := groupSteps(steps)
+	for i, group := range groups {
+		begun := groups[:i]
 		if ctx.Err() != nil {
 			err = dfs.Errorf(dfs.Unavailable, "%w", ctx.Err())
 		} else {
-			begun, err = steps[:i+1], c.restore(steady, &steps[i])
+			begun, err = groups[:i+1], c.restore(steady, group)
 		}
 		if err == nil {
 			continue
@@ -288,26 +322,36 @@ func (c *Client) RestoreTo(ctx context.Context, source, to string) error {
 	return c.restoreLinks(ctx, source, to)
 }
 
-func (c *Client) restore(ctx context.Context, step *RestoreStep) error {
-	if !step.Trash && !step.Copy {
-		return c.replaceAttributes(ctx, step.Path, step.after)
+// restore frees all paths of a group before it fills one, so a quota has room for what comes.
+func (c *Client) restore(ctx context.Context, group []RestoreStep) error {
+	if err := cmp.Or(eachStep(group, func(step *RestoreStep) error { return c.trashPresent(ctx, step) })...); err != nil {
+		return err
 	}
-	if step.Trash {
-		err := c.Delete(ctx, step.Path, DeleteOptions{Recursive: true})
-		if errors.Is(err, ErrNotFound) {
-			step.Trash = false // another client has removed it, so a rollback has nothing to bring back
-		} else if err != nil {
-			return err
+	return cmp.Or(eachStep(group, func(step *RestoreStep) error {
+		switch {
+		case step.source == "":
+			return c.replaceAttributes(ctx, step.Path, step.after)
+		case step.Copy:
+			return c.CopyAll(ctx, step.source, step.Path, Placing{})
 		}
-	}
-	if !step.Copy {
 		return nil
-	}
-	return c.CopyAll(ctx, step.source, step.Path, Placing{})
+	})...)
 }
 
-// rollBack undoes steps, of which the last may have taken effect in part or not at all.
-func (c *Client) rollBack(ctx context.Context, dir string, steps []RestoreStep) error {
+func (c *Client) trashPresent(ctx context.Context, step *RestoreStep) error {
+	if !step.Trash {
+		return nil
+	}
+	err := c.Delete(ctx, step.Path, DeleteOptions{Recursive: true})
+	if errors.Is(err, ErrNotFound) {
+		step.Trash = false // another client has removed it, so a rollback has nothing to bring back
+		return nil
+	}
+	return err
+}
+
+// rollBack undoes groups of steps. Those of the last may have taken effect in part or not at all.
+func (c *Client) rollBack(ctx context.Context, dir string, groups [][]RestoreStep) error {
 	dir, err := c.RealPath(ctx, dir)
 	if err != nil {
 		return err
@@ -319,38 +363,44 @@ func (c *Client) rollBack(ctx context.Context, dir string, steps []RestoreStep) 
 		}
 		newest[item.Path] = item.ID
 	}
+	undo := func(step *RestoreStep) error {
+		vacant, err := c.undo(ctx, step)
+		step.Trash = step.Trash && vacant
+		return err
+	}
+	bringBack := func(step *RestoreStep) error {
+		if !step.Trash {
+			return nil
+		}
+		return c.Restore(ctx, newest[step.Path], step.Path)
+	}
 	var conflict error
-	for _, step := range slices.Backward(steps) {
-		switch err := c.undo(ctx, step, newest[step.Path]); {
-		case errors.Is(err, ErrConflict), errors.Is(err, ErrExists): // concerns this path only
-			conflict = cmp.Or(conflict, err)
-		case err != nil:
-			return err
+	for _, group := range slices.Backward(groups) {
+		for _, err := range append(eachStep(group, undo), eachStep(group, bringBack)...) {
+			if errors.Is(err, ErrConflict) || errors.Is(err, ErrExists) { // concerns this path only
+				conflict = cmp.Or(conflict, err)
+			} else if err != nil {
+				return err
+			}
 		}
 	}
 	return conflict
 }
 
-func (c *Client) undo(ctx context.Context, step RestoreStep, trashID string) error {
-	if !step.Trash && !step.Copy {
-		if step.source != "" { // a removal that found nothing
-			return nil
-		}
-		return c.replaceAttributes(ctx, step.Path, step.before)
+// undo takes back the attributes or the copy of a step, and tells whether its path is free.
+func (c *Client) undo(ctx context.Context, step *RestoreStep) (vacant bool, _ error) {
+	if step.source == "" {
+		return false, c.replaceAttributes(ctx, step.Path, step.before)
 	}
 	switch now, err := c.Lstat(ctx, step.Path); {
 	case errors.Is(err, ErrNotFound):
 	case err != nil || now.Inode == step.inode:
-		return err
+		return false, err
 	case step.Copy:
-		if err := c.removeCopy(ctx, step.source, now); err != nil {
-			return err
-		}
+		err := c.removeCopy(ctx, step.source, now)
+		return err == nil, err
 	}
-	if !step.Trash {
-		return nil
-	}
-	return c.Restore(ctx, trashID, step.Path)
+	return true, nil
 }
 
 // removeCopy deletes a copy permanently, unless it has something that its source lacks.

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -75,8 +76,71 @@ func TestInterruptedSnapshotRestoreRollsBack(t *testing.T) {
 				rollbacks++
 			}
 		}
-		if rollbacks < 9 {
-			t.Errorf("%d rollbacks, want one before each of 9 steps", rollbacks)
+		if rollbacks < 5 {
+			t.Errorf("%d rollbacks, want one before each of 5 groups of steps", rollbacks)
+		}
+	})
+}
+
+// A restore fails at one file of a hundred, whose neighbours are under way.
+func TestSnapshotRestoreRollsBackAFailureWithinAGroup(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		cluster, c := inproc.Run(t, 1, 2)
+		ctx := t.Context()
+		fill := func(content string, from, to int) {
+			for i := from; i < to; i++ {
+				_, err := c.Upload(ctx, fmt.Sprintf("/s3/b/%03d", i), strings.NewReader(content), client.UploadOptions{Overwrite: true})
+				must(t, err)
+			}
+		}
+		fill("old", 0, 100)
+		must(t, c.TakeSnapshot(ctx, "/s3/b", "old"))
+		fill("newer", 0, 80)
+		fill("added", 100, 140)
+		for i := 80; i < 100; i++ {
+			must(t, c.Remove(ctx, fmt.Sprintf("/s3/b/%03d", i)))
+		}
+		must(t, c.TakeSnapshot(ctx, "/s3/b", "new"))
+		alice := inproc.ClientWith(t, cluster, inproc.NewKey(t, c, "alice", "write:/s3"))
+		for _, test := range []struct{ action, name string }{{"DeleteObject", "000"}, {"DeleteObject", "050"}, {"PutObject", "090"}, {"DeleteObject", "120"}} {
+			policy := fmt.Sprintf(`{"Statement":[{"Effect":"Deny","Action":"s3:%s","Resource":"arn:aws:s3:::b/%s"}]}`, test.action, test.name)
+			_, err := admin.New(c).ImportKey(ctx, admin.KeyImport{ID: "alice", Policy: &policy})
+			must(t, err)
+			if err := alice.RestoreSnapshot(ctx, "/s3/b", "old"); !errors.Is(err, client.ErrForbidden) || !strings.Contains(err.Error(), "was rolled back") {
+				t.Fatalf("%v: %v", test, err)
+			}
+			for d, failed := range c.Diff(ctx, client.SnapshotPath("/s3/b", "new"), "/s3/b") {
+				t.Fatalf("%v: the rollback has left %v %v", test, d, failed)
+			}
+			for item, failed := range c.Trash(ctx, "/", true) {
+				t.Fatalf("%v: the trash has %v %v", test, item, failed)
+			}
+		}
+	})
+}
+
+// Files that shrink make room for those that grow, also when they are replaced at the same time.
+func TestSnapshotRestoreAtAFullQuota(t *testing.T) {
+	virtual.Parallel(t, func(t *testing.T) {
+		_, c := inproc.Run(t, 1, 2)
+		ctx := t.Context()
+		fill := func(first, odd, even int) {
+			for i := range 21 {
+				size := []int{even, odd}[i%2]
+				if i == 0 {
+					size = first
+				}
+				_, err := c.Upload(ctx, fmt.Sprintf("/d/%02d", i), strings.NewReader(strings.Repeat(fmt.Sprint(odd)[:1], size)), client.UploadOptions{Overwrite: true})
+				must(t, err)
+			}
+		}
+		fill(1, 1, 200)
+		must(t, c.TakeSnapshot(ctx, "/d", "old"))
+		fill(1, 200, 1)
+		must(t, c.SetQuota(ctx, "/d", client.Quota{Bytes: 1 + 10*201}))
+		must(t, c.RestoreSnapshot(ctx, "/d", "old"))
+		for d, failed := range c.Diff(ctx, client.SnapshotPath("/d", "old"), "/d") {
+			t.Fatalf("the restore has left %v %v", d, failed)
 		}
 	})
 }

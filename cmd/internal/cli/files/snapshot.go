@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -257,39 +258,44 @@ func noteKeptRedundancies(ctx context.Context, r *verb.Run, c *client.Client, di
 	if top, err := c.Lstat(ctx, snapshot); err != nil || !top.IsDir() {
 		return err
 	}
-	keys := []string{""}
-	for d, err := range c.Diff(ctx, snapshot, dir) {
-		if err != nil {
-			return err
-		}
-		if d.Type == client.EventAttributes {
-			keys = append(keys, d.Key)
-		}
+	had, errOld := ownRedundancies(ctx, c, snapshot)
+	has, errNow := ownRedundancies(ctx, c, dir)
+	if err := cmp.Or(errOld, errNow); err != nil {
+		return err
 	}
-	for _, key := range keys {
-		had, errOld := ownRedundancy(ctx, c, path.Join(snapshot, key))
-		has, errNow := ownRedundancy(ctx, c, path.Join(dir, key))
-		if err := cmp.Or(errOld, errNow); err != nil {
-			return err
-		}
-		if had != has {
-			r.Notice(fmt.Sprintf("%s keeps %s, and had %s; 'dfs policy set --allow-weaker' lowers it", path.Join(dir, key), has, had))
+	for _, key := range slices.Sorted(maps.Keys(has)) {
+		if old, existed := had[key]; existed && old != has[key] {
+			r.Notice(fmt.Sprintf("%s keeps %s, and had %s; 'dfs policy set --allow-weaker' lowers it", path.Join(dir, key), has[key], old))
 		}
 	}
 	return nil
 }
 
-func ownRedundancy(ctx context.Context, c *client.Client, dir string) (words string, _ error) {
-	entry, err := c.Stat(ctx, dir)
+// ownRedundancies describes the redundancy of each directory in a tree, by its key.
+func ownRedundancies(ctx context.Context, c *client.Client, dir string) (map[string]string, error) {
+	top, err := c.Stat(ctx, dir)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	text, _ := entry.Attributes.Get(dfs.AttrStorage)
+	all := map[string]string{"": ownRedundancy(top)}
+	for entry, err := range c.Walk(ctx, dir, client.WalkOptions{}) {
+		if err != nil {
+			return nil, err
+		}
+		if entry.IsDir() {
+			all[entry.Name] = ownRedundancy(entry)
+		}
+	}
+	return all, nil
+}
+
+func ownRedundancy(dir client.Entry) string {
+	text, _ := dir.Attributes.Get(dfs.AttrStorage)
 	policy, _ := dfs.ParseStoragePolicy(text) // what is no policy has no effect
 	if policy[dfs.SettingRedundancy] == "" {
-		return "the redundancy of its parent", nil
+		return "the redundancy of its parent"
 	}
-	return "the redundancy " + policy[dfs.SettingRedundancy], nil
+	return "the redundancy " + policy[dfs.SettingRedundancy]
 }
 
 func hintQuota(err error) error {
