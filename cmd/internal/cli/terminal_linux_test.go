@@ -31,10 +31,15 @@ func (s session) onTerminal(typed string, args ...string) (code int, shown strin
 	defer keyboard.Close()
 	_, err := keyboard.WriteString(typed)
 	succeed(s.t, err)
+	succeed(s.t, unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: 120}))
+	screen := make(chan []byte)
+	go func() {
+		all, _ := io.ReadAll(keyboard) // it ends with EIO once the terminal is closed
+		screen <- all
+	}()
 	code = cli.Main(s.t.Context(), append([]string{"--namenodes", s.names}, args...), terminal, terminal, terminal)
 	succeed(s.t, terminal.Close())
-	screen, _ := io.ReadAll(keyboard) // it ends with EIO once the terminal is closed
-	return code, string(screen)
+	return code, string(<-screen)
 }
 
 func TestConfigSetAsksOnATerminal(t *testing.T) {
@@ -65,5 +70,19 @@ func TestConfigSetAsksOnATerminal(t *testing.T) {
 	defer null.Close()
 	if code := cli.Main(t.Context(), []string{"--namenodes", s.names, "admin", "config", "set", "trash-expiry", "1h"}, null, null, null); code != 0 {
 		t.Errorf("with the null device: exit %d", code)
+	}
+}
+
+func TestManyFilesShareOneBar(t *testing.T) {
+	s := newCluster(t, 1, 3)
+	files := localFiles(t, 5, "content")
+	for _, args := range [][]string{line("upload", files, "/d/"), {"download", "/d/*", t.TempDir()}} {
+		if code, shown := s.onTerminal("", args...); code != 0 || !strings.Contains(shown, "5 files") || strings.Contains(shown, ".log") {
+			t.Errorf("%s: exit %d, %q", args[0], code, shown)
+		}
+	}
+	s.ok("rm", "/d/00[013]*")
+	if code, shown := s.onTerminal("", line("upload", files, "/d/")...); code != 1 || strings.Count(shown, "exists; --force") != 2 {
+		t.Errorf("with two failures: exit %d, %q", code, shown)
 	}
 }

@@ -31,7 +31,7 @@ to a new path without filters appears atomically, as a point-in-time copy.
 	flags.add(command)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, args []string) error {
 		p := c.Preflight(ctx)
-		return eachPair(ctx, r, c, args, func(from, _ dfs.Path, o operands) error {
+		return eachPair(ctx, &bulk{r: r, c: c, dry: flags.DryRun}, args, func(r *verb.Run, from, _ dfs.Path, o operands) error {
 			return placeTree(r, o, flags, func(text string, flags *treeFlags) error {
 				to, err := arguments.RemotePath(text)
 				if err != nil {
@@ -45,8 +45,9 @@ to a new path without filters appears atomically, as a point-in-time copy.
 }
 
 // eachPair calls f for each source of SRC... DST, all in the cluster, with where it goes.
-func eachPair(ctx context.Context, r *verb.Run, c *client.Client, args []string, f func(from, to dfs.Path, o operands) error) error {
-	sources, err := expandAll(ctx, r, c, args[:len(args)-1])
+func eachPair(ctx context.Context, b *bulk, args []string, f func(r *verb.Run, from, to dfs.Path, o operands) error) error {
+	c := b.c
+	sources, err := expandAll(ctx, b.r, c, args[:len(args)-1])
 	if err != nil {
 		return err
 	}
@@ -54,7 +55,14 @@ func eachPair(ctx context.Context, r *verb.Run, c *client.Client, args []string,
 	if err != nil {
 		return err
 	}
-	return verb.Each(ctx, r, sources, func(source string) error {
+	look := func(ctx context.Context, source string) (client.Entry, error) {
+		file, err := b.source(ctx, source)
+		if err != nil {
+			return file, err
+		}
+		return b.replacing(ctx, file, place, "./"+file.Name)
+	}
+	return together(ctx, b, sources, look, func(r *verb.Run, source string) error {
 		from, name, err := remoteSource(source)
 		if err != nil {
 			return err
@@ -68,7 +76,7 @@ func eachPair(ctx context.Context, r *verb.Run, c *client.Client, args []string,
 				return err
 			}
 		}
-		return f(from, to, operands{source, args[len(args)-1], place.path.String(), to.String()})
+		return f(r, from, to, operands{source, args[len(args)-1], place.path.String(), to.String()})
 	})
 }
 

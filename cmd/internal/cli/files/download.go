@@ -84,7 +84,15 @@ func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest 
 	if info, err := os.Stat(dst); len(sources) > 1 && (err != nil || !info.IsDir()) {
 		return arguments.Errorf("%s is not a directory, and several sources need one", dst)
 	}
-	return verb.Each(ctx, r, sources, func(source string) error {
+	b := &bulk{r: r, c: c, dry: flags.DryRun, transfers: true, downloads: true, noProgress: flags.noProgress}
+	look := func(ctx context.Context, source string) (client.Entry, error) {
+		file, err := b.source(ctx, source)
+		if old, missing := os.Lstat(localTarget(escape.Decode(file.Name), rest)); missing == nil && !old.Mode().IsRegular() {
+			return client.Entry{}, err
+		}
+		return file, err
+	}
+	return together(ctx, b, sources, look, func(r *verb.Run, source string) error {
 		path, name, err := remoteSource(source)
 		if err != nil {
 			return err

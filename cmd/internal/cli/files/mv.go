@@ -35,7 +35,7 @@ atomic, and what is replaced does not go to the trash.`,
 			p := c.Preflight(ctx)
 			rename = func(from, to dfs.Path) error { return p.Rename(from.String(), to.String(), how.Replace) }
 		}
-		return eachPair(ctx, r, c, args, func(from, to dfs.Path, o operands) error {
+		return eachPair(ctx, &bulk{r: r, c: c, dry: dry}, args, func(r *verb.Run, from, to dfs.Path, o operands) error {
 			if from.IsRoot() || strings.HasSuffix(o.source, "/.") {
 				return arguments.Errorf("%s cannot be moved; name a directory without \"/.\", or its contents with a pattern like 'DIR/*'", o.source)
 			}

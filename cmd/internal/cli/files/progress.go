@@ -16,10 +16,12 @@ type progress struct {
 	bar       *mpb.Bar
 }
 
+func showsProgress(r *verb.Run) bool { return !r.Quiet && verb.IsTerminal(r.Stderr) }
+
 // newProgress shows a bar on stderr if that is a terminal. The size is below
 // zero when it is not known.
 func newProgress(ctx context.Context, r *verb.Run, name string, size int64) *progress {
-	if r.Quiet || !verb.IsTerminal(r.Stderr) {
+	if !showsProgress(r) {
 		return nil
 	}
 	container := mpb.NewWithContext(ctx, mpb.WithOutput(r.Stderr), mpb.WithWidth(40))

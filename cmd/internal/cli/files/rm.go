@@ -45,26 +45,30 @@ then they use space, but count toward no quota. --permanent bypasses the trash.`
 			return err
 		}
 		remove := func(path dfs.Path) error { return c.Delete(ctx, path.String(), options) }
-		report := func(path dfs.Path) error { return printPath(r, path) }
+		report := printPath
 		if dry {
 			p := c.Preflight(ctx)
 			remove = func(path dfs.Path) error { return p.Delete(path.String(), options) }
-			report = func(path dfs.Path) error { return showStep(r, step{Action: "delete", Path: path.String()}) }
+			report = func(r *verb.Run, path dfs.Path) error {
+				return showStep(r, step{Action: "delete", Path: path.String()})
+			}
 		}
-		return verb.Each(ctx, r, args, func(arg string) error {
+		expand := func(r *verb.Run, arg string) ([]dfs.Path, error) {
 			paths, err := pathsToRemove(ctx, r, c, arg, options.Permanent)
 			if err != nil {
-				return forgive(err)
+				return nil, forgive(err)
 			}
-			return verb.Each(ctx, r, paths, func(path dfs.Path) error {
-				if path.IsRoot() {
-					return dfs.Errorf(dfs.Invalid, "/ cannot be deleted; name what is in it")
-				}
-				if err := remove(path); err != nil {
-					return forgive(explainRemoval(path, options, err))
-				}
-				return report(path)
-			})
+			return paths, nil
+		}
+		b := &bulk{r: r, c: c, dry: dry}
+		return b.eachPath(ctx, args, expand, func(r *verb.Run, path dfs.Path) error {
+			if path.IsRoot() {
+				return dfs.Errorf(dfs.Invalid, "/ cannot be deleted; name what is in it")
+			}
+			if err := remove(path); err != nil {
+				return forgive(explainRemoval(path, options, err))
+			}
+			return report(r, path)
 		})
 	})
 	return command

@@ -1,9 +1,11 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -34,12 +36,22 @@ The cluster adds or removes replicas in the background; 'dfs fsck' shows the pro
 		if err != nil || strings.HasPrefix(args[0], "+") { // +1 must not mean one replica
 			return arguments.Errorf("%.40q is not a number of replicas: give 1 to %d, without a sign; see `dfs setrep --help`", args[0], dfs.MaxReplication)
 		}
-		set := setReplication
-		if recursive {
-			set = setReplicationBelow
-		}
-		return r.With(func(ctx context.Context, c *client.Client, paths []string) error {
-			return eachPath(ctx, r, c, paths, func(path dfs.Path) error { return set(ctx, r, c, path, replication) })
+		return r.With(func(ctx context.Context, c *client.Client, args []string) error {
+			paths := func(r *verb.Run, arg string) ([]dfs.Path, error) {
+				paths, _, err := expand(ctx, r, c, arg)
+				return paths, err
+			}
+			b := &bulk{r: r, c: c}
+			return b.eachPath(ctx, args, paths, func(r *verb.Run, path dfs.Path) error {
+				if recursive {
+					if entry, err := c.Stat(ctx, path.String()); err != nil {
+						return err
+					} else if entry.IsDir() {
+						return setReplicationBelow(ctx, b, path, replication)
+					}
+				}
+				return setReplication(ctx, r, c, path, replication)
+			})
 		})(command, args[1:])
 	}
 	return command
@@ -60,26 +72,41 @@ func setReplication(ctx context.Context, r *verb.Run, c *client.Client, path dfs
 	return printSetUp(r, path, changed)
 }
 
-// setReplicationBelow goes through a directory tree. A file that disappears
-// meanwhile is passed over.
-func setReplicationBelow(ctx context.Context, r *verb.Run, c *client.Client, path dfs.Path, replication int) error {
-	entry, err := c.Stat(ctx, path.String())
-	if err != nil {
-		return err
+// setReplicationBelow goes through a directory tree, and begins no file after a failure. A file that
+// disappears meanwhile is passed over.
+func setReplicationBelow(ctx context.Context, b *bulk, top dfs.Path, replication int) error {
+	const mostListed = 32 * filesAtOnce
+	var files []dfs.Path
+	var failed atomic.Bool
+	inodes := make(map[dfs.Path]uint64)
+	look := func(_ context.Context, file dfs.Path) (client.Entry, error) {
+		return client.Entry{Type: client.TypeFile, Inode: inodes[file]}, nil
 	}
-	if entry.Type == client.TypeFile {
-		return setReplication(ctx, r, c, path, replication)
+	setListed := func() error {
+		defer clear(inodes)
+		return together(ctx, b, files, look, func(r *verb.Run, file dfs.Path) error {
+			if failed.Load() {
+				return nil
+			}
+			if err := setReplication(ctx, r, b.c, file, replication); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+				failed.Store(true)
+				return err
+			}
+			return nil
+		})
 	}
-	open := []dfs.Path{path}
-	for len(open) > 0 {
+	for open := []dfs.Path{top}; len(open) > 0; {
 		dir := open[len(open)-1]
 		open = open[:len(open)-1]
-		for entry, err := range c.List(ctx, dir.String()) {
-			if gone := dfs.CodeOf(err) == dfs.NotFound && dir != path; gone {
+		for entry, err := range b.c.List(ctx, dir.String()) {
+			if gone := dfs.CodeOf(err) == dfs.NotFound && dir != top; gone {
 				break
 			}
-			if err != nil {
+			if unanswered(err) {
 				return err
+			}
+			if err != nil {
+				return cmp.Or(setListed(), err)
 			}
 			child, err := dir.Join(entry.Name)
 			if err != nil {
@@ -88,13 +115,16 @@ func setReplicationBelow(ctx context.Context, r *verb.Run, c *client.Client, pat
 			if entry.IsDir() {
 				open = append(open, child)
 			}
-			if entry.Type != client.TypeFile { // a link may lead out of the directory
-				continue
+			if entry.Type == client.TypeFile { // a link may lead out of the directory
+				files, inodes[child] = append(files, child), entry.Inode
 			}
-			if err := setReplication(ctx, r, c, child, replication); err != nil && dfs.CodeOf(err) != dfs.NotFound {
-				return err
+			if len(files) == mostListed {
+				if err := setListed(); err != nil {
+					return err
+				}
+				files = files[:0]
 			}
 		}
 	}
-	return nil
+	return setListed()
 }

@@ -109,7 +109,19 @@ func uploadAll(ctx context.Context, r *verb.Run, c *client.Client, sources []str
 	if err != nil {
 		return err
 	}
-	return verb.Each(ctx, r, sources, func(source string) error {
+	b := &bulk{r: r, c: c, dry: flags.DryRun, transfers: true, noProgress: flags.noProgress}
+	look := func(ctx context.Context, source string) (client.Entry, error) {
+		info, err := os.Stat(source)
+		if err != nil || !info.Mode().IsRegular() {
+			return client.Entry{}, nil
+		}
+		file := client.Entry{Type: client.TypeFile, Size: info.Size()}
+		if !flags.overwrite && !flags.ifNewer {
+			return file, nil
+		}
+		return b.replacing(ctx, file, place, source)
+	}
+	return together(ctx, b, sources, look, func(r *verb.Run, source string) error {
 		path, err := place.of(source)
 		if err != nil {
 			return err

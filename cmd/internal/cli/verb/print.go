@@ -1,6 +1,7 @@
 package verb
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -92,6 +93,35 @@ func (r *Run) printError(line string) {
 	r.printing.Lock()
 	defer r.printing.Unlock()
 	fmt.Fprintf(r.Stderr, "%s: %s\n", r.Name, line)
+}
+
+// Buffered returns a Run for work that goes on beside other work. What that prints waits for Flush.
+func (r *Run) Buffered() *Buffered {
+	b := &Buffered{to: r}
+	b.Run = &Run{
+		Name: r.Name, Stdin: r.Stdin, Stdout: &b.out, Stderr: &b.errors, Network: r.Network, NameNodes: r.NameNodes, Cluster: r.Cluster,
+		JSON: r.JSON, Quiet: r.Quiet, Verbose: r.Verbose, Timeout: r.Timeout, Glob: r.Glob, NoGlob: r.NoGlob,
+	}
+	return b
+}
+
+// Buffered is a Run that prints into memory, and makes no client.
+type Buffered struct {
+	*Run
+	to          *Run
+	out, errors bytes.Buffer
+}
+
+// Empty tells whether there is nothing to flush.
+func (b *Buffered) Empty() bool { return b.out.Len()+b.errors.Len() == 0 }
+
+// Flush prints what has waited.
+func (b *Buffered) Flush() error {
+	b.to.printing.Lock()
+	defer b.to.printing.Unlock()
+	_, _ = b.errors.WriteTo(b.to.Stderr) // there is nowhere to tell of a failure
+	_, err := b.out.WriteTo(b.to.Stdout)
+	return err
 }
 
 // Colours tells whether the output may have some: only on a terminal, and not with NO_COLOR.
