@@ -42,8 +42,8 @@ type Cluster interface {
 
 func (r *restore) versioned(e *archive.Entry) bool { return r.cluster != nil && r.cluster.Versioned(e) }
 
-// writeVersions comes after the current files. It writes the versions of a key from the newest on,
-// so that no older one is current in between.
+// writeVersions comes after the current files. The older versions of a key wait until a newer one is
+// there, so that none is current in between. Then they are written together.
 func (r *restore) writeVersions(ctx context.Context, point *archive.Point, pages iter.Seq2[*archive.Page, error]) error {
 	if err := r.workers.drain(); err != nil {
 		return err
@@ -74,15 +74,23 @@ func (r *restore) writeVersions(ctx context.Context, point *archive.Point, pages
 	return nil
 }
 
+// writeVersion ends its task as soon as the next older version may begin.
 func (r *restore) writeVersion(ctx context.Context, own, before *task) error {
-	defer close(own.done)
-	if before != nil {
-		_, key := own.entry.BucketAndKey()
-		if _, other := before.entry.BucketAndKey(); other == key {
-			<-before.done
-		}
+	if before != nil && sameKey(own.entry, before.entry) && before.succeeded() {
+		own.ok = true
+		close(own.done)
+		return r.outcome(own.entry, r.write(ctx, own.entry, nil))
 	}
-	return r.outcome(own.entry, r.write(ctx, own.entry, nil))
+	defer close(own.done)
+	err := r.write(ctx, own.entry, nil)
+	own.ok = err == nil
+	return r.outcome(own.entry, err)
+}
+
+func sameKey(a, b *archive.Entry) bool {
+	bucket, key := a.BucketAndKey()
+	otherBucket, otherKey := b.BucketAndKey()
+	return bucket == otherBucket && key == otherKey
 }
 
 // failOmissions names what the run could not read, as far as it is wanted.

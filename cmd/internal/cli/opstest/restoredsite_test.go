@@ -184,6 +184,45 @@ func TestRestoredVersionsOfALogShareTheirChunks(t *testing.T) {
 	})
 }
 
+func TestRestoredVersionsOfOneKeyShareLogEntries(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		const count = 300
+		s := nearSite(t)
+		ctx, vault := t.Context(), t.TempDir()
+		s.must(s.near.MkdirAll(ctx, "/s3/b"))
+		s.must(s.near.Bucket("/s3/b").SetVersioning(ctx, true))
+		for range count {
+			_, err := s.near.Bucket("/s3/b").Put(ctx, "key", strings.NewReader(""), client.PutObjectOptions{UploadOptions: client.UploadOptions{Overwrite: true}})
+			s.must(err)
+		}
+		_, err := s.near.Bucket("/s3/b").Delete(ctx, "key", client.DeleteObjectOptions{})
+		s.must(err)
+		versions := func() (all []string) {
+			for o, err := range s.near.Bucket("/s3/b").List(ctx, client.ListObjectsOptions{Versions: true}) {
+				s.must(err)
+				all = append(all, fmt.Sprint(o.VersionID, o.Latest, o.DeleteMarker))
+			}
+			return all
+		}
+		want := versions()
+		s.dfs(0, "restore point", "offsite", "run", "/", vault)
+
+		s = nearSite(t)
+		s.cluster.SlowDisk("nn1", 5*time.Millisecond)
+		before, err := admin.New(s.near).Leader(ctx)
+		s.must(err)
+		s.dfs(0, "", "offsite", "restore", vault, "dfs:/")
+		after, err := admin.New(s.near).Leader(ctx)
+		s.must(err)
+		if entries := after.AppliedIndex - before.AppliedIndex; entries > count/5 {
+			t.Errorf("%d versions take %d log entries", count, entries)
+		}
+		if got := versions(); !slices.Equal(got, want) {
+			t.Errorf("the versions are %v, want %v", got, want)
+		}
+	})
+}
+
 // A user may do this, and so does the restore: an object moves to an alias when a key below it arrives.
 func TestRestoreOutlivesTheFileWhoseChunksItWouldShare(t *testing.T) {
 	changes := map[string]func(*sites) error{
