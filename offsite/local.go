@@ -33,6 +33,7 @@ type Local struct {
 	root *os.Root // which no path and no symbolic link can leave
 	top  string   // the name of the first entry in it
 
+	flusher *flusher
 	escaped sync.Map // by Entry.Path, the names of directories and linked files that are not stored as they are
 }
 
@@ -106,6 +107,7 @@ func (l *Local) Begin(_ context.Context, top *archive.Entry, parents Parents) (e
 		return false, localError(err)
 	}
 	defer opened.Close() // only read from
+	l.flusher = newFlusher(flushFileSystem, sharesFlushWith(opened))
 	_, err = opened.Readdirnames(1)
 	return err == io.EOF, nil // anything else only costs lookups
 }
@@ -258,7 +260,7 @@ func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how 
 			return err
 		}
 		if err = fill(file, e, content); err == nil {
-			err = cmp.Or(describe(partial, file), file.Sync())
+			err = cmp.Or(describe(partial, file), l.flusher.flush(file, e.Size))
 		}
 		return cmp.Or(err, file.Close())
 	})
