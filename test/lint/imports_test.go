@@ -53,7 +53,7 @@ var importRules = []importRule{
 	},
 	{
 		of: []string{
-			"namenode/internal/commands", "namenode/internal/placement", "namenode/internal/repair", "namenode/internal/reclaim", "namenode/internal/compaction",
+			"namenode/internal/commands", "namenode/internal/datanodes", "namenode/internal/placement", "namenode/internal/repair", "namenode/internal/reclaim", "namenode/internal/compaction",
 			"namenode/internal/reconcile", "namenode/internal/striping", "namenode/internal/duties", "namenode/internal/namespace",
 		},
 		never: []string{"cluster", "internal/rpc"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},

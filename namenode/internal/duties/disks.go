@@ -8,6 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 // Disks is what heartbeats say about the DataNodes' disks beyond what goes into the log. The zero
@@ -20,7 +21,7 @@ type Disks struct {
 type diskReport struct {
 	working      int       // disks
 	reserve      int64     // see protocol.HeartbeatRequest.Reserve
-	emptiest     int64     // see placement.Node.EmptiestDisk
+	emptiest     int64     // see datanodes.Node.EmptiestDisk
 	failingSince time.Time // zero while a disk works, however full it is
 	away         bool      // see IsAway
 	pairs        pairReport
@@ -121,6 +122,18 @@ func (d *Disks) BytesOnFailing(num fsm.NodeNum) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return max(d.nodes[num].onFailing, d.nodes[num].onFailingBefore)
+}
+
+// mark adds what the DataNodes have said of their disks.
+func (d *Disks) mark(nodes []datanodes.Node) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i := range nodes {
+		n := &nodes[i]
+		report, heard := d.nodes[n.Num]
+		n.Heard, n.Disks, n.EmptiestDisk, n.Reserve = heard, report.working, report.emptiest, report.reserve
+		n.Failing = n.Failing || !report.failingSince.IsZero()
+	}
 }
 
 func (d *Disks) reports() map[fsm.NodeNum]diskReport {

@@ -12,7 +12,8 @@
 //   - liveness.go: which DataNodes are silent
 //   - reports.go: how the reports of a tick become one log entry; idlereports.go: those that can wait
 //   - repair.go: how chunks get the replicas they should have; what is decided is in
-//     package repair. watchednodes.go: who comes and goes; healed.go: who is missed by nobody
+//     package repair. datanodes.go: the record of each DataNode that planners get; watchednodes.go: who comes and goes;
+//     healed.go: who is missed by nobody
 //   - stripes.go: erasure coding; what is decided is in package striping
 //   - orders.go: what DataNodes are told with the answers to their heartbeats; the queue is in package commands
 //   - reclaim.go: how garbage is ordered to be deleted; what is decided is in

@@ -151,7 +151,7 @@ func New(ctx context.Context, o Options) *Duties {
 	d.salvager = &salvager{group: g, repair: d.Repair, disks: d.Disks}
 	d.comparer = &comparer{group: g, stat: o.Stat, clean: make(map[fsm.NodeNum]bool)}
 	d.Digests = dedup.New(o.Reader, dedup.MaxEntries)
-	d.Stripes = newStripes(g, o.Config, d.Repair, d.Disks)
+	d.Stripes = newStripes(g, o.Config, d.Repair)
 	d.Policies = &Policies{group: g, repair: d.Repair, stripes: d.Stripes}
 	d.adopter = &adopter{group: g, examine: o.Examine, repair: d.Repair, stripes: d.Stripes}
 	d.reclaim.stock = d.Stock

@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
@@ -137,9 +138,9 @@ func (f *Flights) fitsWithout(garbage, kept map[fsm.NodeNum]int64, request place
 	defer f.mu.Unlock()
 	nodes, gained := f.view(f.shards), int64(0)
 	for i := range nodes {
-		num := fsm.NodeNum(nodes[i].Num)
+		num := nodes[i].Num
 		bytes := garbage[num] - kept[num]
-		nodes[i].Free += bytes
+		nodes[i].Usable += bytes
 		if nodes[i].EmptiestDisk > 0 {
 			nodes[i].EmptiestDisk += bytes
 		}
@@ -158,30 +159,29 @@ func (f *Flights) place(request placement.Request, moving bool) ([][]fsm.NodeNum
 	}
 	f.fullAt = time.Time{}
 	f.placedSinceRefresh.Store(true)
-	targets := make([][]fsm.NodeNum, len(plan))
-	for i, nodes := range plan {
-		for _, num := range nodes {
-			targets[i] = append(targets[i], fsm.NodeNum(num))
-			if i < idleWindow {
-				f.inFlight[fsm.NodeNum(num)] = f.inFlight[fsm.NodeNum(num)].with(moving, request.ChunkSize)
-			}
+	for _, nums := range plan[:min(len(plan), idleWindow)] {
+		for _, num := range nums {
+			f.inFlight[num] = f.inFlight[num].with(moving, request.ChunkSize)
 		}
 	}
-	return targets, nil
+	return plan, nil
 }
 
 // placeable is the DataNodes as placement sees them.
-func (f *Flights) placeable() []placement.Node {
+func (f *Flights) placeable() []datanodes.Node {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.view(f.shards)
 }
 
-// placeableForStripes leaves out the shards on their way, which the planner of stripes counts itself.
-func (f *Flights) placeableForStripes() []placement.Node {
+// nodesIn is placeable for a frozen state. The planner of stripes counts the shards on their way itself.
+func (f *Flights) nodesIn(s *fsm.State, withShards bool) []datanodes.Node {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.view(nil)
+	if withShards {
+		return f.measure(s, f.shards)
+	}
+	return f.measure(s, nil)
 }
 
 func (f *Flights) setShards(incoming map[fsm.NodeNum]int64, coding bool) {
@@ -194,34 +194,28 @@ func (f *Flights) setShards(incoming map[fsm.NodeNum]int64, coding bool) {
 }
 
 // view is placeable for those who hold mu.
-func (f *Flights) view(shards map[fsm.NodeNum]int64) []placement.Node {
-	pending := f.queue.Pending()
-	disks := f.disks.reports()
-	var nodes []placement.Node
-	f.Read(func(s *fsm.State) {
-		all := s.Nodes()
-		freed := f.shareFreedByCoding(all)
-		for _, node := range all {
-			free := freeNow(s, &node)
-			nodes = append(nodes, placement.Node{
-				Num: uint32(node.Num), ID: node.ID, Rack: node.Rack,
-				Live:     node.Liveness == fsm.Up,
-				Serving:  node.Service == fsm.InService,
-				Writable: node.Writable && node.URL != "",
-				Free:     free,
-				InFlight: f.inFlight[node.Num].with(true, shards[node.Num]).kept(free, stillToCopy(pending, &node, s.Chunk)),
+func (f *Flights) view(shards map[fsm.NodeNum]int64) (nodes []datanodes.Node) {
+	f.Read(func(s *fsm.State) { nodes = f.measure(s, shards) })
+	return nodes
+}
 
-				Disks:         disks[node.Num].working,
-				EmptiestDisk:  disks[node.Num].emptiest,
-				FreedByCoding: int64(freed * float64(node.Used)),
-			})
-		}
-	})
+// measure returns the DataNodes with their disks and their space. The caller holds mu.
+func (f *Flights) measure(s *fsm.State, shards map[fsm.NodeNum]int64) []datanodes.Node {
+	nodes, pending := datanodes.Of(s), f.queue.Pending()
+	f.disks.mark(nodes)
+	freed := f.shareFreedByCoding(nodes)
+	for i := range nodes {
+		n := &nodes[i]
+		n.Writable = n.Writable && n.URL != ""
+		n.Usable = freeNow(s, &n.Node)
+		n.InFlight = f.inFlight[n.Num].with(true, shards[n.Num]).kept(n.Usable, stillToCopy(pending, &n.Node, s.Chunk))
+		n.FreedByCoding = int64(freed * float64(n.Used))
+	}
 	return nodes
 }
 
 // shareFreedByCoding returns how much of what the DataNodes hold may go when all is coded that is to be.
-func (f *Flights) shareFreedByCoding(nodes []fsm.Node) float64 {
+func (f *Flights) shareFreedByCoding(nodes []datanodes.Node) float64 {
 	used := 1.0
 	for i := range nodes {
 		used += float64(nodes[i].Used)

@@ -31,15 +31,3 @@ func (v *Services) SetMaintenance(ctx context.Context, request *protocol.Mainten
 	node, err = v.dataNode(ctx, request.ID)
 	return node.ExpectedUntil(v.now()), err
 }
-
-// expected returns the DataNodes that repair waits for when they are down. It goes by the leader's
-// time, because that of the state stands still while nothing is changed.
-func (g *group) expected(nodes []fsm.Node) (nums []fsm.NodeNum) {
-	now := g.now()
-	for i := range nodes {
-		if !nodes[i].ExpectedUntil(now).IsZero() {
-			nums = append(nums, nodes[i].Num)
-		}
-	}
-	return nums
-}

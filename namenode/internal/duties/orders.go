@@ -8,6 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/reclaim"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
@@ -50,9 +51,10 @@ func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uin
 		return nil
 	}
 	view := d.Repair.view()
-	most := maxOrderBytes / largestOrder(view.Nodes)
+	rows := datanodes.Rows(view.Nodes)
+	most := maxOrderBytes / largestOrder(rows)
 	r := &response{
-		state: d.Freeze(), at: addresses(view.Nodes), keepersOf: repair.KeepersIn(view), deleting: d.reclaim.deleting,
+		state: d.Freeze(), at: addresses(rows), keepersOf: repair.KeepersIn(view), deleting: d.reclaim.deleting,
 		onlyAdds: d.reclaim.paused(), mayTrim: !d.Repair.outdated.Load(), mayTrimShards: !d.Stripes.outdated.Load(),
 		copies: most, trims: most, stripes: maxStripeOrders,
 	}

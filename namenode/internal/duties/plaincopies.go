@@ -200,8 +200,8 @@ func (p *PlainCopies) checkRoom(parts []compaction.Part, position, replication i
 	}
 	serving := 0
 	for _, node := range p.flights.placeable() {
-		if node.Live && node.Serving {
-			serving, free = serving+1, free+node.Free
+		if node.Eligible() {
+			serving, free = serving+1, free+node.Usable
 		}
 	}
 	if needed := bytes * int64(min(replication, serving)); needed > free/2 {

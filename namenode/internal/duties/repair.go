@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
-	"github.com/dfs-go/dfs-go/namenode/internal/placement"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
@@ -32,6 +32,7 @@ type Repair struct {
 	flights  *Flights
 	healed   *healed
 	replaced replaced
+	watched  watchedNodes
 
 	unsettled    atomic.Bool                   // chunks may lack replicas since the last survey
 	outdated     atomic.Bool                   // a replication has changed since the last survey began
@@ -50,7 +51,6 @@ type Repair struct {
 	refills  refillBudget
 	ordered  struct{ copies, moves, trims int } // since the last survey
 	dice     *rand.Rand
-	nodes    watchedNodes
 	backlog  repair.Backlog
 	balancer *repair.Balancer
 	seeking  bool      // the last survey looked for chunks to move, and no move has been planned since
@@ -85,12 +85,13 @@ func (d *Repair) Surveyed() *repair.Report { return d.surveyed.Load() }
 
 func (d *Repair) round() {
 	now := time.Now()
+	d.watch()
 	d.mu.Lock()
 	view := d.view()
-	if d.nodes.look(view.Nodes, now) || !slices.Equal(view.Unreported, d.report.Unreported) {
-		d.Unsettle() // what was too few may be too many
+	if !slices.Equal(view.Unreported, d.report.Unreported) {
+		d.Unsettle()
 	}
-	down := countDown(view.Nodes)
+	down := countDown(datanodes.Rows(view.Nodes))
 	if down > d.down {
 		d.next = now // chunks are at risk: that does not wait for the pause between surveys
 	}
@@ -154,14 +155,14 @@ func (b *refillBudget) spend(began time.Time, took time.Duration) {
 
 // settleCopies takes note of what has come of the copies under way. The caller holds mu.
 func (d *Repair) settleCopies(view repair.View) {
-	for _, failure := range settle(d.group, view.Nodes, repair.CheckCopies(view)) {
+	for _, failure := range settle(d.group, datanodes.Rows(view.Nodes), repair.CheckCopies(view)) {
 		d.backlog.Reopen(failure.Work.Chunk.ID)
 	}
 }
 
 // settleTrims does the same for trims.
 func (d *Repair) settleTrims(view repair.View) {
-	for _, failure := range settle(d.group, view.Nodes, repair.CheckTrims(view, d.report)) {
+	for _, failure := range settle(d.group, datanodes.Rows(view.Nodes), repair.CheckTrims(view, d.report)) {
 		d.backlog.Reopen(failure.Work.Chunk.ID)
 	}
 }
@@ -202,14 +203,14 @@ func (d *Repair) survey(now time.Time) {
 	report, backlog := repair.SurveyBacklog(view, surveyLimit, d.random, &d.backlog, began)
 	took := time.Since(began)
 	d.scanTime.Store(int64(took))
-	d.heal(view.Nodes, report)
+	d.heal(datanodes.Rows(view.Nodes), report)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.log(report)
 	d.report, d.seeking = report, view.Imbalance != nil
 	d.backlog.Replace(backlog)
 	d.surveyed.Store(report)
-	d.surveyedDown.Store(int64(countDown(view.Nodes)))
+	d.surveyedDown.Store(int64(countDown(datanodes.Rows(view.Nodes))))
 	d.settleTrims(d.view())
 	d.last, d.next = now, began.Add(d.config.surveyRest(took))
 }
@@ -229,10 +230,10 @@ func (d *Repair) plan(now time.Time, trims bool) {
 	// Nodes that an earlier leader took for dead get the time to show up that a
 	// new leader gives to all.
 	if d.report.Down == 0 || now.Sub(d.began) >= d.settings().DownAfter {
-		copies := d.backlog.PlanCopies(view, d.targets(), d.config.Copies, d.dice)
+		copies := d.backlog.PlanCopies(view, d.config.Copies, d.dice)
 		d.queue.Add(d.running.Now(), repair.CopyCommands(copies)...)
 		d.ordered.copies += len(copies)
-		view.Pending = d.queue.Pending()
+		view = d.view()
 	}
 	if trims {
 		planned := d.backlog.PlanTrims(d.trimView(view, now))
@@ -241,7 +242,7 @@ func (d *Repair) plan(now time.Time, trims bool) {
 		view.Pending = d.queue.Pending()
 	}
 	if !d.settings().NoBalance {
-		moves := d.balancer.PlanMoves(d.trimView(view, now), d.targets(), d.config.Moves, d.dice)
+		moves := d.balancer.PlanMoves(d.trimView(view, now), d.config.Moves, d.dice)
 		d.queue.Add(d.running.Now(), repair.CopyCommands(moves)...)
 		d.ordered.moves += len(moves)
 		if d.seeking && len(moves) == 0 && d.balancer.Moving() == 0 && d.report.Under+d.report.Draining+d.report.Over == 0 {
@@ -253,10 +254,7 @@ func (d *Repair) plan(now time.Time, trims bool) {
 
 // trimView is what trims are planned by. The caller holds mu.
 func (d *Repair) trimView(view repair.View, now time.Time) *repair.TrimView {
-	return &repair.TrimView{
-		View: view, Report: d.report, Clock: now, Delay: d.settings().TrimDelay, Changed: d.nodes.changes(),
-		Flapping: func(num fsm.NodeNum) bool { return d.nodes.flapping(num, now) },
-	}
+	return &repair.TrimView{View: view, Report: d.report, Clock: now, Delay: d.settings().TrimDelay}
 }
 
 // log tells what has changed since the last survey. The caller holds mu.
@@ -287,9 +285,8 @@ func (d *Repair) log(report *repair.Report) {
 // view is the state as repair looks at it, which does not change any more.
 func (d *Repair) view() repair.View {
 	pending := d.queue.Pending() // before the state
-	view := repair.ViewOf(d.Freeze())
+	view := d.viewOf(d.Freeze(), true)
 	view.Pending = pending
-	d.mark(&view)
 	return view
 }
 
@@ -314,34 +311,19 @@ func (d *Repair) newlyDown(nodes []fsm.Node) int {
 	return max(0, countDown(nodes)-int(d.surveyedDown.Load()))
 }
 
-// targets is the DataNodes as repair sees them: those that only know the short
-// heartbeat take no orders.
-func (d *Repair) targets() []placement.Node { return d.takingOrders(d.flights.placeable()) }
-
-func (d *Repair) takingOrders(nodes []placement.Node) []placement.Node {
-	d.Read(func(s *fsm.State) {
-		for i := range nodes {
-			node, _ := s.NodeByNum(fsm.NodeNum(nodes[i].Num))
-			nodes[i].Writable = nodes[i].Writable && node.Incarnation > 0
-		}
-	})
-	return nodes
-}
-
 // Plans is what the leader does about chunks that are not as they should be.
 type Plans struct {
-	Nodes    []placement.Node // where copies may go
-	Copies   []repair.Copy    // that are under way
+	Copies   []repair.Copy // that are under way
 	Obstacle func(*repair.Problem) (repair.Obstacle, []fsm.NodeNum)
 }
 
-// Plans also adds to the view what only the leader knows.
-func (d *Repair) Plans(view *repair.View) Plans {
+// Plans also sets view to a frozen state, with what only the leader knows.
+func (d *Repair) Plans(state *fsm.State, view *repair.View) Plans {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.mark(view)
+	*view = d.viewOf(state, true)
 	view.Pending = d.queue.Pending()
-	plans := Plans{Nodes: d.targets(), Obstacle: repair.ObstacleTo(d.trimView(*view, time.Now()))}
+	plans := Plans{Obstacle: repair.ObstacleTo(d.trimView(*view, time.Now()))}
 	check := repair.CheckCopies(*view)
 	for c := range commands.WorkOf[*repair.Copy](view.Pending.Open) {
 		if needed, _ := check(c, nil); needed {
@@ -374,7 +356,7 @@ func (d *Repair) Outlook() Outlook {
 	if len(problems) == 0 {
 		return outlook
 	}
-	nodes, coming := d.targets(), make(map[dfs.ChunkID]bool)
+	nodes, coming := d.dataNodes(d.Freeze(), true), make(map[dfs.ChunkID]bool)
 	for c := range commands.WorkOf[*repair.Copy](d.queue.Pending().Open) {
 		coming[c.Chunk.ID] = true
 	}

@@ -176,8 +176,7 @@ func TestBalanceMovesChunks(t *testing.T) {
 					copies++
 				}
 			}
-			view := repair.ViewOf(l.fakeGroup.Freeze())
-			if plans := l.Repair.Plans(&view); off != (copies == 0) || len(plans.Copies) != copies {
+			if plans := l.Repair.Plans(l.fakeGroup.Freeze(), new(repair.View)); off != (copies == 0) || len(plans.Copies) != copies {
 				t.Errorf("balancing is off: %t; %d copies were ordered, and shown are %+v", off, copies, plans.Copies)
 			}
 			for _, n := range nodes {

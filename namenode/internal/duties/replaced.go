@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
 // replaced is the silent DataNodes for each of which a new one has registered since. Only this
@@ -26,7 +25,7 @@ func (r *replaced) add(nodes []fsm.Node) {
 		silent := n.Liveness == fsm.Down || n.Liveness == fsm.Suspect && n.Inventoried // a new one is suspect until it reports
 		switch {
 		case !silent || n.Service != fsm.InService || n.Healed:
-		case r.has(n):
+		case r.since[n.Num].Equal(n.LastHeartbeat):
 			still[n.Num] = n.LastHeartbeat
 		case chosen == nil || n.Liveness == fsm.Down:
 			chosen = n
@@ -38,35 +37,15 @@ func (r *replaced) add(nodes []fsm.Node) {
 	r.since = still
 }
 
-// has needs mu.
 func (r *replaced) has(n *fsm.Node) bool {
-	last, known := r.since[n.Num]
-	return known && last.Equal(n.LastHeartbeat)
-}
-
-func (r *replaced) among(nodes []fsm.Node) (nums []fsm.NodeNum) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for i := range nodes {
-		if r.has(&nodes[i]) {
-			nums = append(nums, nodes[i].Num)
-		}
-	}
-	return nums
+	last, known := r.since[n.Num]
+	return known && last.Equal(n.LastHeartbeat)
 }
 
 // NoteNewNode is told of each DataNode that registers for the first time.
 func (d *Repair) NoteNewNode() {
 	d.replaced.add(d.healed.knownNodes())
 	d.Unsettle()
-}
-
-// mark adds to a view of the state what only the leader knows of its DataNodes.
-func (d *Repair) mark(view *repair.View) {
-	d.healed.mark(view.Nodes)
-	view.Replaced = d.replaced.among(view.Nodes)
-	view.Expected = d.expected(view.Nodes)
-	if view.Pairs.Used {
-		view.Pairs.Nodes = d.pairNodes()
-	}
 }

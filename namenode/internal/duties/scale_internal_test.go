@@ -16,6 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/storage"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
@@ -212,8 +213,11 @@ func measureState(b *testing.B, state *fsm.State) {
 		return nil
 	})
 	timed("stripe-scan", func() error {
-		is := func(answer bool) func(*fsm.Node) bool { return func(*fsm.Node) bool { return answer } }
-		striping.Scan(&striping.View{State: state, Gone: is(false), Steady: is(true)})
+		nodes := datanodes.Of(state)
+		for i := range nodes {
+			nodes[i].Steady = true
+		}
+		striping.Scan(&striping.View{State: state, Nodes: nodes})
 		return nil
 	})
 	b.ReportMetric(float64(size)/1e6, "MB-snapshot")

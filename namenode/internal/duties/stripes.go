@@ -2,21 +2,15 @@ package duties
 
 import (
 	"math"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 )
-
-// goneSeen bounds for how long a leader must have led before it re-encodes stripes without a DataNode
-// that is down: after an outage of the whole cluster, all of them have been silent for long.
-const goneSeen = 10 * time.Minute
 
 // Stripes codes chunks as their storage policies say, and keeps the stripes whole. What is decided
 // is in package striping. In a cluster without codes it only looks at the directories now and then.
@@ -24,7 +18,6 @@ type Stripes struct {
 	*group
 	config Config
 	repair *Repair
-	disks  *Disks
 	began  time.Time
 
 	woken       atomic.Bool // the next round scans, if the last scan's pause is over
@@ -41,11 +34,10 @@ type Stripes struct {
 
 	mu      sync.Mutex // guards all that follows
 	planner *striping.Planner
-	nodes   watchedNodes
 }
 
-func newStripes(g *group, config Config, r *Repair, disks *Disks) *Stripes {
-	return &Stripes{group: g, config: config, repair: r, disks: disks, began: time.Now(), planner: striping.NewPlanner(g.queue, config.BalanceSlack, newDice())}
+func newStripes(g *group, config Config, r *Repair) *Stripes {
+	return &Stripes{group: g, config: config, repair: r, began: time.Now(), planner: striping.NewPlanner(g.queue, config.BalanceSlack, newDice())}
 }
 
 // Changed suspends trimming until all files have been looked at again.
@@ -66,10 +58,7 @@ func (d *Stripes) ScanTime() time.Duration { return time.Duration(d.scanTime.Loa
 
 func (d *Stripes) round() {
 	now, surveyed := time.Now(), d.repair.Surveyed()
-	nodes := d.group.nodes()
-	d.mu.Lock()
-	d.nodes.look(nodes, now)
-	d.mu.Unlock()
+	d.repair.watch() // its own round may be in a long survey
 	due := !now.Before(d.pause) && (!now.Before(d.rest) || d.woken.Load() || d.inUse && surveyed != d.surveyed)
 	if !due && !d.busy.Load() {
 		return
@@ -157,40 +146,19 @@ func (d *Stripes) step() {
 }
 
 func (d *Stripes) view(state *fsm.State, now time.Time) *striping.View {
-	plain := repair.ViewOf(state)
-	d.repair.mark(&plain)
+	plain := d.repair.viewOf(state, false)
 	copies, _ := d.repair.UnderWay()
-	report, led := d.repair.Surveyed(), now.Sub(d.began)
-	disks, clock := d.disks.reports(), d.clock()
+	report := d.repair.Surveyed()
 	view := &striping.View{
-		Failing: make(map[fsm.NodeNum]bool), Reserves: make(map[fsm.NodeNum]int64),
-		NoBalance: d.settings().NoBalance,
-		State:     state, Time: clock, Targets: d.repair.takingOrders(d.repair.flights.placeableForStripes()), Partition: repair.MassLossIn(plain), Outdated: d.outdated.Load(), Expected: plain.Expected,
-		NewLeader: led < d.settings().DownAfter && countDown(plain.Nodes) > 0, Repairing: copies > 0 && report != nil && report.Under > report.Missing,
-		Gone: func(n *fsm.Node) bool {
-			if n.Liveness == fsm.Down && slices.Contains(plain.Expected, n.Num) {
-				return false
-			}
-			if since := disks[n.Num].failingSince; !since.IsZero() {
-				return now.Sub(since) >= d.settings().RecodeAfter
-			}
-			return n.Liveness == fsm.Down && led >= min(d.settings().RecodeAfter, goneSeen) && clock.Sub(n.LastHeartbeat) >= d.settings().RecodeAfter
-		},
+		State: state, Time: d.clock(), Nodes: plain.Nodes, Pairs: plain.Pairs,
+		NoBalance: d.settings().NoBalance, Partition: repair.MassLossIn(plain), Outdated: d.outdated.Load(),
+		NewLeader: now.Sub(d.began) < d.settings().DownAfter && countDown(state.Nodes()) > 0,
+		Repairing: copies > 0 && report != nil && report.Under > report.Missing,
 	}
-	view.Pairs = pairs.Of(state)
 	view.Pairs.Nodes = d.repair.pairNodes()
-	for num, disk := range disks {
-		view.Failing[num] = !disk.failingSince.IsZero()
-		view.Reserves[num] = disk.reserve
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	changes := d.nodes.changes()
 	view.Trouble = d.planner.Trouble(d.running.Now())
-	view.Steady = func(n *fsm.Node) bool {
-		changed, seen := changes[n.Num]
-		return seen && now.Sub(changed) >= d.settings().TrimDelay
-	}
 	return view
 }
 

@@ -2,6 +2,7 @@ package duties
 
 import (
 	"maps"
+	"sync"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
@@ -13,8 +14,9 @@ const (
 )
 
 // watchedNodes is what a leader remembers of the coming and going of DataNodes.
-// Its zero value has seen none.
+// Its zero value has seen none. It is safe for concurrent use.
 type watchedNodes struct {
+	mu    sync.Mutex
 	known map[fsm.NodeNum]*watchedNode
 }
 
@@ -29,6 +31,8 @@ type watchedNode struct {
 // look compares the nodes with what was seen before, and tells whether one has
 // come, gone or started anew.
 func (w *watchedNodes) look(nodes []fsm.Node, now time.Time) (changed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if w.known == nil {
 		w.known = make(map[fsm.NodeNum]*watchedNode)
 	}
@@ -61,17 +65,18 @@ func (w *watchedNodes) look(nodes []fsm.Node, now time.Time) (changed bool) {
 	return changed
 }
 
-// changes returns when each node was last seen to come, go or start anew.
-func (w *watchedNodes) changes() map[fsm.NodeNum]time.Time {
-	changes := make(map[fsm.NodeNum]time.Time, len(w.known))
-	for num, seen := range w.known {
-		changes[num] = seen.changed
-	}
-	return changes
+// steady tells whether a node has been seen as it is now since some time.
+func (w *watchedNodes) steady(n *fsm.Node, since time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	seen := w.known[n.Num]
+	return seen != nil && seen.liveness == n.Liveness && seen.incarnation == n.Incarnation && !seen.changed.After(since)
 }
 
 // flapping tells whether a node has come back more than once lately.
 func (w *watchedNodes) flapping(num fsm.NodeNum, now time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	seen := w.known[num]
 	return seen != nil && len(seen.returns) == flapReturns && now.Sub(seen.returns[0]) < flapWindow
 }

@@ -29,8 +29,8 @@ func TestWatchedNodes(t *testing.T) {
 		if changed := look(step.liveness); changed != step.changed || w.flapping(1, now) != step.flaps {
 			t.Errorf("step %d: changed %v, flapping %v", i, changed, w.flapping(1, now))
 		}
-		if changed := w.changes()[1].Equal(now); changed != step.changed {
-			t.Errorf("step %d: quiet since %s, now is %s", i, w.changes()[1], now)
+		if changed := !w.steady(&node, now.Add(-1)); changed != step.changed {
+			t.Errorf("step %d: steady is %t", i, !changed)
 		}
 	}
 	if node.Incarnation++; !look(fsm.Up) {
@@ -53,7 +53,7 @@ func TestWatchedNumberIsUsedAgain(t *testing.T) {
 		t.Fatal("it comes and goes")
 	}
 	w.look(nil, now) // it is forgotten
-	if now = now.Add(time.Second); !w.look([]fsm.Node{{Num: 1}}, now) || w.flapping(1, now) || !w.changes()[1].Equal(now) {
+	if now = now.Add(time.Second); !w.look([]fsm.Node{{Num: 1}}, now) || w.flapping(1, now) || w.steady(&fsm.Node{Num: 1}, now.Add(-1)) {
 		t.Error("the new one is taken for the old one")
 	}
 }

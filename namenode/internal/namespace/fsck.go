@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/calls"
-	"github.com/dfs-go/dfs-go/namenode/internal/placement"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 	"github.com/dfs-go/dfs-go/namenode/internal/striping"
 )
@@ -35,7 +35,7 @@ func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
 	defer leave()
 	state := n.State.Freeze()
 	view := repair.ViewOf(state)
-	d := n.describer(&view)
+	d := n.describer(state, &view)
 	report := repair.Survey(view, protocol.MaxProblems, nil)
 	d.report = report
 	kept, _ := state.KeptAside()
@@ -72,14 +72,14 @@ func (n *Namespace) fsck(c *calls.Call) (calls.Reply, error) {
 // addPairs adds what the DataNodes have reported about pairs. Only the leader knows that.
 func addPairs(answer *protocol.FsckReply, view *repair.View, report *repair.Report) {
 	if report.Chunks > 0 {
-		answer.DiskMargin = new(view.Pairs.Promise(view.Nodes, report.Margin, report.DiskMargin))
+		answer.DiskMargin = new(view.Pairs.Promise(datanodes.Rows(view.Nodes), report.Margin, report.DiskMargin))
 	}
 	for i := range view.Nodes {
 		n := &view.Nodes[i]
-		if view.Pairs.Unchecked(n) {
+		if view.Pairs.Unchecked(&n.Node) {
 			answer.PairsUnchecked = append(answer.PairsUnchecked, n.ID)
 		}
-		if n.Liveness != fsm.Down {
+		if !n.Absent() {
 			answer.SharedPairs += view.Pairs.Nodes[n.Num].SharedPairs
 		}
 	}
@@ -99,7 +99,7 @@ func problemSize(p *protocol.Problem) int {
 type describer struct {
 	report   *repair.Report
 	locate   locator
-	nodes    []placement.Node // what the leader knows; nil elsewhere
+	nodes    []datanodes.Node // what the leader knows; nil elsewhere
 	random   *rand.Rand
 	targets  map[dfs.ChunkID][]fsm.NodeNum // of copies under way
 	copies   int64
@@ -107,17 +107,17 @@ type describer struct {
 }
 
 // describer also adds to the view what only the leader knows.
-func (n *Namespace) describer(view *repair.View) *describer {
+func (n *Namespace) describer(state *fsm.State, view *repair.View) *describer {
 	d := &describer{
-		locate: newLocator(view.Nodes), random: rand.New(rand.NewPCG(1, 2)),
+		locate: newLocator(datanodes.Rows(view.Nodes)), random: rand.New(rand.NewPCG(1, 2)),
 		targets: make(map[dfs.ChunkID][]fsm.NodeNum),
 	}
 	l := n.Duties()
 	if l == nil {
 		return d
 	}
-	plans := l.Repair.Plans(view)
-	d.nodes, d.obstacle, d.copies = plans.Nodes, plans.Obstacle, int64(len(plans.Copies))
+	plans := l.Repair.Plans(state, view)
+	d.nodes, d.obstacle, d.copies = view.Nodes, plans.Obstacle, int64(len(plans.Copies))
 	for _, c := range plans.Copies {
 		d.targets[c.Chunk.ID] = append(d.targets[c.Chunk.ID], c.Target)
 	}

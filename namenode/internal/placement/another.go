@@ -3,6 +3,9 @@ package placement
 import (
 	"math/rand/v2"
 	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 // Another returns the node that should get one more replica of a chunk of size
@@ -11,7 +14,7 @@ import (
 // to none of them, and to a rack with as few of them as there is. Nor does it go
 // to a node in avoid, but those take up no rack. It tells whether any node can
 // take it.
-func Another(nodes []Node, size int64, holders, avoid []uint32, random *rand.Rand) (uint32, bool) {
+func Another(nodes []datanodes.Node, size int64, holders, avoid []fsm.NodeNum, random *rand.Rand) (fsm.NodeNum, bool) {
 	request := Request{ChunkSize: size}
 	planner := &planner{request: request, random: random}
 	var chosen []int
@@ -30,10 +33,4 @@ func Another(nodes []Node, size int64, holders, avoid []uint32, random *rand.Ran
 		return 0, false
 	}
 	return planner.nodes[at].Num, true
-}
-
-// Takes tells whether a chunk of size bytes can be placed on the node.
-func (n *Node) Takes(size int64) bool {
-	request := Request{ChunkSize: size}
-	return request.usable(n)
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 // ErrFileTooLarge is the cause of a refusal for Request.FileSize.
@@ -17,15 +18,15 @@ const filePieces = 256
 // checkFile refuses a file whose later chunks could not be placed. It tries the planner itself, which
 // knows the racks, and makes do with fewer replicas. In doubt the file fits: nodes that are away may
 // return, and chunks in flight may never arrive.
-func checkFile(nodes []Node, request Request, random *rand.Rand) error {
+func checkFile(nodes []datanodes.Node, request Request, random *rand.Rand) error {
 	if request.FileSize <= int64(request.Chunks)*request.ChunkSize {
 		return nil
 	}
 	piece := request.FileSize / filePieces
 	trial := &planner{request: Request{ChunkSize: max(1, piece), Replication: request.Replication}, random: random}
 	for _, n := range nodes {
-		if n.Serving {
-			trial.nodes = append(trial.nodes, Node{Rack: n.Rack, Free: n.Free + n.FreedByCoding + piece}) // real chunks can use the remainder
+		if n.InService() {
+			trial.nodes = append(trial.nodes, datanodes.Node{Node: n.Node, Usable: n.Usable + n.FreedByCoding + piece}) // real chunks can use the remainder
 		}
 	}
 	for range filePieces * 95 / 100 { // another draw may fill the nodes more evenly

@@ -7,11 +7,13 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
-func planFile(nodes []placement.Node, size int64, replication int, random *rand.Rand) error {
+func planFile(nodes []datanodes.Node, size int64, replication int, random *rand.Rand) error {
 	_, err := placement.Plan(nodes, placement.Request{Chunks: 1, ChunkSize: 4 * mib, Replication: replication, FileSize: size}, random)
 	return err
 }
@@ -20,18 +22,18 @@ func planFile(nodes []placement.Node, size int64, replication int, random *rand.
 func TestAFileIsRefusedOnlyIfItsChunksWouldBe(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		nodes, replication, racks := make([]placement.Node, 3+random.IntN(10)), 1+random.IntN(4), 1+random.IntN(4)
+		nodes, replication, racks := make([]datanodes.Node, 3+random.IntN(10)), 1+random.IntN(4), 1+random.IntN(4)
 		for i := range nodes {
-			nodes[i] = node(uint32(i), free((40+random.Int64N(2000))*mib), rack(fmt.Sprint(random.IntN(racks))))
+			nodes[i] = node(fsm.NodeNum(i), free((40+random.Int64N(2000))*mib), rack(fmt.Sprint(random.IntN(racks))))
 		}
 		var fits int64
-		for filling := append([]placement.Node(nil), nodes...); ; fits += 4 * mib {
+		for filling := append([]datanodes.Node(nil), nodes...); ; fits += 4 * mib {
 			plan, err := placement.Plan(filling, placement.Request{Chunks: 1, ChunkSize: 4 * mib, Replication: replication}, random)
 			if err != nil {
 				break
 			}
 			for _, num := range plan[0] {
-				filling[num].Free -= 4 * mib
+				filling[num].Usable -= 4 * mib
 			}
 		}
 		if err := planFile(nodes, fits, replication, random); err != nil {
@@ -45,19 +47,19 @@ func TestAFileIsRefusedOnlyIfItsChunksWouldBe(t *testing.T) {
 
 func TestInDoubtAFileFits(t *testing.T) {
 	for name, c := range map[string]struct {
-		change  func(*placement.Node) // of two of the four nodes
+		change  func(*datanodes.Node) // of two of the four nodes
 		size    int64
 		refused bool
 	}{
-		"too large":              {func(*placement.Node) {}, 1500 * mib, true},
-		"the largest number":     {func(*placement.Node) {}, math.MaxInt64, true},
+		"too large":              {func(*datanodes.Node) {}, 1500 * mib, true},
+		"the largest number":     {func(*datanodes.Node) {}, math.MaxInt64, true},
 		"nodes are away":         {silent, 1000 * mib, false},
 		"nodes are starting":     {unwritable, 1000 * mib, false},
 		"nodes are draining":     {draining, 1000 * mib, true},
 		"chunks are in flight":   {inFlight(500 * mib), 1000 * mib, false},
-		"coding will free space": {func(n *placement.Node) { n.FreedByCoding = 500 * mib }, 1500 * mib, false},
+		"coding will free space": {func(n *datanodes.Node) { n.FreedByCoding = 500 * mib }, 1500 * mib, false},
 	} {
-		nodes := []placement.Node{node(1, free(500*mib)), node(2, free(500*mib)), node(3, free(500*mib), c.change), node(4, free(500*mib), c.change)}
+		nodes := []datanodes.Node{node(1, free(500*mib)), node(2, free(500*mib)), node(3, free(500*mib), c.change), node(4, free(500*mib), c.change)}
 		if err := planFile(nodes, c.size, 2, source()); (err != nil) != c.refused || c.refused && !errors.Is(err, placement.ErrFileTooLarge) {
 			t.Errorf("%s: %v", name, err)
 		}

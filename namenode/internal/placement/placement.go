@@ -7,32 +7,10 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
-
-// Node is a DataNode as placement sees it.
-type Node struct {
-	Num      uint32
-	ID       dfs.NodeID
-	Rack     string
-	Live     bool  // heard of lately, not suspect
-	Serving  bool  // not draining or drained
-	Writable bool  // says that it can take chunks
-	Free     int64 // bytes that may still be written
-	InFlight int64 // bytes allocated on it and not yet stored
-
-	Disks int // that work; 0 if that is not known
-	// EmptiestDisk is the free bytes of the disk that has the most. It is 0 for a node with a single
-	// disk, and where it is not known.
-	EmptiestDisk int64
-	// FreedByCoding is how many bytes erasure coding may still free, at most.
-	FreedByCoding int64
-}
-
-// HasDiskFor tells whether a chunk of size bytes would fit on one disk of the node.
-func (n *Node) HasDiskFor(size int64) bool { return n.EmptiestDisk == 0 || n.EmptiestDisk >= size }
-
-func (n *Node) hasRoom(size int64) bool { return n.room() >= size && n.HasDiskFor(size) }
 
 // Request says what is to be placed.
 type Request struct {
@@ -54,7 +32,7 @@ var ErrNotReady = errors.New("DataNodes are not ready")
 // dfs.MinReplicas. When that cannot be done the error says why and what to do:
 // Unavailable for too few nodes, with the cause ErrNotReady when there will be
 // enough soon, NoSpace for too little room.
-func Plan(nodes []Node, request Request, random *rand.Rand) ([][]uint32, error) {
+func Plan(nodes []datanodes.Node, request Request, random *rand.Rand) ([][]fsm.NodeNum, error) {
 	if err := feasible(nodes, request); err != nil {
 		return nil, err
 	}
@@ -67,7 +45,7 @@ func Plan(nodes []Node, request Request, random *rand.Rand) ([][]uint32, error) 
 			planner.nodes = append(planner.nodes, n)
 		}
 	}
-	plan := make([][]uint32, 0, request.Chunks)
+	plan := make([][]fsm.NodeNum, 0, request.Chunks)
 	for range request.Chunks {
 		targets := planner.next()
 		if len(targets) < dfs.MinReplicas(request.Replication) {
@@ -81,27 +59,24 @@ func Plan(nodes []Node, request Request, random *rand.Rand) ([][]uint32, error) 
 	return plan, nil
 }
 
-func (r *Request) excluded(n *Node) bool { return slices.Contains(r.Exclude, n.ID) }
+func (r *Request) excluded(n *datanodes.Node) bool { return slices.Contains(r.Exclude, n.ID) }
 
-func (r *Request) usable(n *Node) bool {
-	return n.Live && n.Serving && n.Writable && !r.excluded(n) && n.hasRoom(r.ChunkSize)
+func (r *Request) usable(n *datanodes.Node) bool {
+	return n.Takes(r.ChunkSize) && !r.excluded(n)
 }
 
 // ready tells whether the node takes chunks for which it has room. One that has
 // room and takes none is reading its directories, as after a start.
-func (r *Request) ready(n *Node) bool { return n.Writable || !n.hasRoom(r.ChunkSize) }
+func (r *Request) ready(n *datanodes.Node) bool { return n.Writable || !n.HasRoom(r.ChunkSize) }
 
-// room is the free space that is not spoken for.
-func (n *Node) room() int64 { return n.Free - n.InFlight }
-
-func feasible(nodes []Node, request Request) error {
+func feasible(nodes []datanodes.Node, request Request) error {
 	needed := dfs.MinReplicas(request.Replication)
 	live, usable, excluded := 0, 0, 0
 	waiting := notReady(nodes, request)
 	for i := range nodes {
 		n := &nodes[i]
 		switch {
-		case !n.Live || !n.Serving:
+		case !n.Eligible():
 		case request.excluded(n):
 			excluded++
 		default:
@@ -123,10 +98,10 @@ func feasible(nodes []Node, request Request) error {
 }
 
 // notReady counts the nodes that may be usable soon.
-func notReady(nodes []Node, request Request) int {
+func notReady(nodes []datanodes.Node, request Request) int {
 	count := 0
 	for i := range nodes {
-		if n := &nodes[i]; n.Live && n.Serving && !request.excluded(n) && !request.ready(n) {
+		if n := &nodes[i]; n.Eligible() && !request.excluded(n) && !request.ready(n) {
 			count++
 		}
 	}
@@ -177,12 +152,12 @@ func isOrAre(n int) string {
 // planner draws the nodes of one chunk after another and keeps account of what
 // it has promised.
 type planner struct {
-	nodes   []Node
+	nodes   []datanodes.Node
 	request Request
 	random  *rand.Rand
 }
 
-func (p *planner) next() []uint32 {
+func (p *planner) next() []fsm.NodeNum {
 	chosen := make([]int, 0, p.request.Replication)
 	for len(chosen) < p.request.Replication {
 		i := p.draw(chosen)
@@ -191,7 +166,7 @@ func (p *planner) next() []uint32 {
 		}
 		chosen = append(chosen, i)
 	}
-	targets := make([]uint32, len(chosen))
+	targets := make([]fsm.NodeNum, len(chosen))
 	for at, i := range chosen {
 		p.nodes[i].InFlight += p.request.ChunkSize
 		targets[at] = p.nodes[i].Num
@@ -210,7 +185,7 @@ func (p *planner) draw(chosen []int) int {
 	total, best := 0.0, math.MaxInt
 	picked := -1
 	for i := range p.nodes {
-		if slices.Contains(chosen, i) || p.nodes[i].room() < p.request.ChunkSize {
+		if slices.Contains(chosen, i) || p.nodes[i].Room() < p.request.ChunkSize {
 			continue
 		}
 		rank := 3 * p.sharing(chosen, p.nodes[i].Rack)
@@ -239,7 +214,7 @@ func (p *planner) draw(chosen []int) int {
 
 // chunks returns how many more a node has room for. The chunk of a small file may turn out to be a whole one.
 func (p *planner) chunks(i int) float64 {
-	return float64(max(0, p.nodes[i].room()) / max(dfs.DefaultChunkSize, p.request.ChunkSize))
+	return float64(max(0, p.nodes[i].Room()) / max(dfs.DefaultChunkSize, p.request.ChunkSize))
 }
 
 // share divides the room of the nodes that are not chosen, in chunks, by the replicas that are left to place.
@@ -267,7 +242,7 @@ func (p *planner) sharing(chosen []int, rack string) int {
 // queueDepth is how many chunks on their way to a node halve its weight.
 const queueDepth = 16
 
-func (p *planner) weight(n *Node) float64 {
+func (p *planner) weight(n *datanodes.Node) float64 {
 	queued := float64(n.InFlight) / float64(p.request.ChunkSize)
-	return float64(n.room()) / (1 + queued/queueDepth)
+	return float64(n.Room()) / (1 + queued/queueDepth)
 }

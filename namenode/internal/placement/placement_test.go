@@ -7,17 +7,18 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
 const mib = 1 << 20
 
-func node(num uint32, change ...func(*placement.Node)) placement.Node {
-	n := placement.Node{
-		Num: num, ID: dfs.NodeID(fmt.Sprintf("dn%d", num)),
-		Live: true, Serving: true, Writable: true, Free: 1 << 40,
+func node(num fsm.NodeNum, change ...func(*datanodes.Node)) datanodes.Node {
+	n := datanodes.Node{
+		Node: fsm.Node{Num: num, ID: dfs.NodeID(fmt.Sprintf("dn%d", num)), Writable: true}, Usable: 1 << 40,
 	}
 	for _, c := range change {
 		c(&n)
@@ -25,15 +26,15 @@ func node(num uint32, change ...func(*placement.Node)) placement.Node {
 	return n
 }
 
-func silent(n *placement.Node)     { n.Live = false }
-func draining(n *placement.Node)   { n.Serving = false }
-func unwritable(n *placement.Node) { n.Writable = false }
+func silent(n *datanodes.Node)     { n.Liveness = fsm.Suspect }
+func draining(n *datanodes.Node)   { n.Service = fsm.Draining }
+func unwritable(n *datanodes.Node) { n.Writable = false }
 
-func free(bytes int64) func(*placement.Node) { return func(n *placement.Node) { n.Free = bytes } }
-func inFlight(bytes int64) func(*placement.Node) {
-	return func(n *placement.Node) { n.InFlight = bytes }
+func free(bytes int64) func(*datanodes.Node) { return func(n *datanodes.Node) { n.Usable = bytes } }
+func inFlight(bytes int64) func(*datanodes.Node) {
+	return func(n *datanodes.Node) { n.InFlight = bytes }
 }
-func rack(name string) func(*placement.Node) { return func(n *placement.Node) { n.Rack = name } }
+func rack(name string) func(*datanodes.Node) { return func(n *datanodes.Node) { n.Rack = name } }
 
 func source() *rand.Rand { return rand.New(rand.NewPCG(1, 2)) }
 
@@ -41,7 +42,7 @@ func TestPlanRefusals(t *testing.T) {
 	full := free(3 * mib)
 	tests := []struct {
 		name        string
-		nodes       []placement.Node
+		nodes       []datanodes.Node
 		replication int
 		exclude     []dfs.NodeID
 		code        dfs.Code
@@ -49,23 +50,23 @@ func TestPlanRefusals(t *testing.T) {
 	}{
 		{"no node", nil, 3, nil, dfs.Unavailable,
 			"0 DataNodes are live, 2 are needed for replication 3: start 2 more"},
-		{"one node", []placement.Node{node(1)}, 3, nil, dfs.Unavailable,
+		{"one node", []datanodes.Node{node(1)}, 3, nil, dfs.Unavailable,
 			"1 DataNode is live, 2 are needed for replication 3: start another or pass --replication 1"},
-		{"one of two silent", []placement.Node{node(1), node(2, silent)}, 2, nil, dfs.Unavailable,
+		{"one of two silent", []datanodes.Node{node(1), node(2, silent)}, 2, nil, dfs.Unavailable,
 			"1 DataNode is live, 2 are needed for replication 2"},
-		{"one of two draining", []placement.Node{node(1), node(2, draining)}, 2, nil, dfs.Unavailable, "1 DataNode is live"},
-		{"none for one replica", []placement.Node{node(1, silent)}, 1, nil, dfs.Unavailable,
+		{"one of two draining", []datanodes.Node{node(1), node(2, draining)}, 2, nil, dfs.Unavailable, "1 DataNode is live"},
+		{"none for one replica", []datanodes.Node{node(1, silent)}, 1, nil, dfs.Unavailable,
 			"0 DataNodes are live, 1 is needed for replication 1: start another"},
-		{"excluded", []placement.Node{node(1), node(2)}, 2, []dfs.NodeID{"dn2"}, dfs.Unavailable,
+		{"excluded", []datanodes.Node{node(1), node(2)}, 2, []dfs.NodeID{"dn2"}, dfs.Unavailable,
 			"1 DataNode is live (1 more could not be reached by you), 2 are needed"},
-		{"full", []placement.Node{node(1), node(2, full), node(3, full)}, 3, nil, dfs.NoSpace,
+		{"full", []datanodes.Node{node(1), node(2, full), node(3, full)}, 3, nil, dfs.NoSpace,
 			"3 DataNodes are live, but only 1 can take a chunk of 4194304 bytes and 2 are needed"},
-		{"unwritable and full", []placement.Node{node(1), node(2, unwritable, full)}, 3, nil, dfs.NoSpace, "only 1 can take"},
-		{"just started", []placement.Node{node(1), node(2, unwritable), node(3, full)}, 3, nil, dfs.Unavailable,
+		{"unwritable and full", []datanodes.Node{node(1), node(2, unwritable, full)}, 3, nil, dfs.NoSpace, "only 1 can take"},
+		{"just started", []datanodes.Node{node(1), node(2, unwritable), node(3, full)}, 3, nil, dfs.Unavailable,
 			"1 DataNode is live but not ready for new chunks"},
-		{"all just started", []placement.Node{node(1, unwritable), node(2, unwritable)}, 3, nil, dfs.Unavailable, "2 DataNodes are live but not ready"},
-		{"too few, one just started", []placement.Node{node(1, unwritable)}, 3, nil, dfs.Unavailable, "1 DataNode is live, 2 are needed"},
-		{"spoken for", []placement.Node{node(1), node(2, free(8*mib), inFlight(5*mib))}, 3, nil, dfs.NoSpace, "only 1 can take"},
+		{"all just started", []datanodes.Node{node(1, unwritable), node(2, unwritable)}, 3, nil, dfs.Unavailable, "2 DataNodes are live but not ready"},
+		{"too few, one just started", []datanodes.Node{node(1, unwritable)}, 3, nil, dfs.Unavailable, "1 DataNode is live, 2 are needed"},
+		{"spoken for", []datanodes.Node{node(1), node(2, free(8*mib), inFlight(5*mib))}, 3, nil, dfs.NoSpace, "only 1 can take"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -80,7 +81,7 @@ func TestPlanRefusals(t *testing.T) {
 }
 
 func TestPlanRunsOutOfRoom(t *testing.T) {
-	nodes := []placement.Node{node(1, free(20*mib)), node(2, free(20*mib)), node(3, free(20*mib))}
+	nodes := []datanodes.Node{node(1, free(20*mib)), node(2, free(20*mib)), node(3, free(20*mib))}
 	request := placement.Request{Chunks: 5, ChunkSize: 4 * mib, Replication: 3}
 	if _, err := placement.Plan(nodes, request, source()); err != nil {
 		t.Fatalf("five chunks fit exactly: %v", err)
@@ -103,9 +104,9 @@ func TestPlanFillsUnequalNodes(t *testing.T) {
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		replication := 2 + random.IntN(2)
-		var nodes []placement.Node
+		var nodes []datanodes.Node
 		offered := make(capacity.Racks)
-		for num := range uint32(replication + random.IntN(4)) {
+		for num := range fsm.NodeNum(replication + random.IntN(4)) {
 			bytes := (1 + random.Int64N(60)) * chunk
 			nodes = append(nodes, node(num, free(bytes)))
 			offered.Add("", bytes)
@@ -117,7 +118,7 @@ func TestPlanFillsUnequalNodes(t *testing.T) {
 				break
 			}
 			for _, num := range plan[0] {
-				nodes[num].Free -= chunk
+				nodes[num].Usable -= chunk
 			}
 			placed++
 		}
@@ -128,13 +129,13 @@ func TestPlanFillsUnequalNodes(t *testing.T) {
 }
 
 func TestPlanDistinctAndEligible(t *testing.T) {
-	nodes := []placement.Node{node(1), node(2, silent), node(3), node(4, draining), node(5), node(6, unwritable), node(7, free(0))}
+	nodes := []datanodes.Node{node(1), node(2, silent), node(3), node(4, draining), node(5), node(6, unwritable), node(7, free(0))}
 	plan, err := placement.Plan(nodes, placement.Request{Chunks: 200, ChunkSize: 4 * mib, Replication: 3, Exclude: nil}, source())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, targets := range plan {
-		seen := map[uint32]bool{}
+		seen := map[fsm.NodeNum]bool{}
 		for _, num := range targets {
 			if num != 1 && num != 3 && num != 5 {
 				t.Fatalf("chunk %d: node %d must not be used", i, num)
@@ -148,11 +149,11 @@ func TestPlanDistinctAndEligible(t *testing.T) {
 }
 
 func TestPlanTakesWhatThereIs(t *testing.T) {
-	plan, err := placement.Plan([]placement.Node{node(1), node(2)}, placement.Request{Chunks: 1, ChunkSize: mib, Replication: 3}, source())
+	plan, err := placement.Plan([]datanodes.Node{node(1), node(2)}, placement.Request{Chunks: 1, ChunkSize: mib, Replication: 3}, source())
 	if err != nil || len(plan[0]) != 2 {
 		t.Fatalf("two nodes, replication 3: %v %v", plan, err)
 	}
-	plan, err = placement.Plan([]placement.Node{node(1)}, placement.Request{Chunks: 0, ChunkSize: mib, Replication: 1}, source())
+	plan, err = placement.Plan([]datanodes.Node{node(1)}, placement.Request{Chunks: 0, ChunkSize: mib, Replication: 1}, source())
 	if err != nil || len(plan) != 0 {
 		t.Fatalf("no chunks: %v %v", plan, err)
 	}
@@ -160,7 +161,7 @@ func TestPlanTakesWhatThereIs(t *testing.T) {
 
 func TestPlanSpreadsOverRacks(t *testing.T) {
 	// Rack b has one small node; still every chunk has a replica there.
-	nodes := []placement.Node{
+	nodes := []datanodes.Node{
 		node(1, rack("a")), node(2, rack("a")), node(3, rack("a")), node(4, rack("b"), free(1<<36)),
 	}
 	plan, err := placement.Plan(nodes, placement.Request{Chunks: 100, ChunkSize: 4 * mib, Replication: 3}, source())
@@ -181,26 +182,26 @@ func TestPlanSpreadsOverRacks(t *testing.T) {
 }
 
 func TestPlanWeighs(t *testing.T) {
-	count := func(nodes []placement.Node) map[uint32]int {
+	count := func(nodes []datanodes.Node) map[fsm.NodeNum]int {
 		plan, err := placement.Plan(nodes, placement.Request{Chunks: 3000, ChunkSize: mib, Replication: 1}, source())
 		if err != nil {
 			t.Fatal(err)
 		}
-		counts := map[uint32]int{}
+		counts := map[fsm.NodeNum]int{}
 		for _, targets := range plan {
 			counts[targets[0]]++
 		}
 		return counts
 	}
-	byFree := count([]placement.Node{node(1, free(300<<30)), node(2, free(100<<30))})
+	byFree := count([]datanodes.Node{node(1, free(300<<30)), node(2, free(100<<30))})
 	if byFree[1] <= byFree[2] {
 		t.Errorf("the node with three times the space got %d chunks, the other %d", byFree[1], byFree[2])
 	}
-	byQueue := count([]placement.Node{node(1, inFlight(4000*mib)), node(2)})
+	byQueue := count([]datanodes.Node{node(1, inFlight(4000*mib)), node(2)})
 	if byQueue[1] >= byQueue[2] {
 		t.Errorf("the busy node got %d chunks, the idle one %d", byQueue[1], byQueue[2])
 	}
-	even := count([]placement.Node{node(1), node(2), node(3)})
+	even := count([]datanodes.Node{node(1), node(2), node(3)})
 	for num, n := range even {
 		if n < 900 || n > 1100 {
 			t.Errorf("of equal nodes, node %d got %d of 3000 chunks", num, n)
@@ -209,8 +210,8 @@ func TestPlanWeighs(t *testing.T) {
 }
 
 func BenchmarkPlan(b *testing.B) {
-	var nodes []placement.Node
-	for i := range uint32(20) {
+	var nodes []datanodes.Node
+	for i := range fsm.NodeNum(20) {
 		nodes = append(nodes, node(i+1, rack(fmt.Sprint(i%4))))
 	}
 	random := source()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 // Hold says what garbage stays on DataNodes that have space, so that namespace backups can be
@@ -142,9 +143,9 @@ func (c *Census) Bytes(s *fsm.State) (held, all map[fsm.NodeNum]int64) {
 	if c == nil {
 		return held, all
 	}
-	for _, node := range s.Nodes() {
-		counted, lowest := c.nodes[node.Num], c.affords(&node)
-		if counted == nil || !reliable(&node) || lowest == unaffordable {
+	for _, node := range datanodes.Of(s) {
+		counted, lowest := c.nodes[node.Num], c.affords(&node.Node)
+		if counted == nil || !node.Reliable() || lowest == unaffordable {
 			continue
 		}
 		for level, bytes := range counted.bytes {

@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 // Order is chunks that a node is to give up.
@@ -37,7 +38,8 @@ func CheckIn(s *fsm.State) commands.Check[*Order] {
 
 // Build returns the command for the node, if s is a state in which it may be told.
 func (o *Order) Build(s *fsm.State) (protocol.Order, bool) {
-	if node, known := s.NodeByNum(o.Node); !known || !reliable(&node) {
+	row, known := s.NodeByNum(o.Node)
+	if node := (datanodes.Node{Node: row}); !known || !node.Reliable() {
 		return protocol.Order{}, false
 	}
 	chunks := o.left(s)

@@ -4,6 +4,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 // Limits bound one round of planning.
@@ -84,12 +85,12 @@ func newPlanner(s *fsm.State, cutoff uint64, pending *commands.Pending, limits L
 			underWay[o.Node] += p.cost(id)
 		}
 	}
-	for _, node := range s.Nodes() {
-		if !reliable(&node) {
+	for _, node := range datanodes.Of(s) {
+		if !node.Reliable() {
 			continue
 		}
 		p.nodes = append(p.nodes, node.Num)
-		p.affords[node.Num] = census.affords(&node)
+		p.affords[node.Num] = census.affords(&node.Node)
 		if room := limits.PerNode*p.whole - underWay[node.Num]; room > 0 {
 			p.room[node.Num] = room
 			p.free++
@@ -104,12 +105,6 @@ func (p *planner) cost(id dfs.ChunkID) int {
 		return 1
 	}
 	return p.whole
-}
-
-// reliable tells whether the node answers, understands orders, and holds what
-// the state believes. One that came back has to show its inventory first.
-func reliable(n *fsm.Node) bool {
-	return n.Liveness == fsm.Up && n.Incarnation > 0 && n.Inventoried
 }
 
 // goOn counts what is looked at, and tells whether there is a point in it.

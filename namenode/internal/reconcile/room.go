@@ -6,6 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 // reserveShare keeps one part in so many of each DataNode free for users' writes.
@@ -22,9 +23,9 @@ type room struct {
 func (r *room) measure() {
 	r.spare = make(map[fsm.NodeNum]int64)
 	r.placed = make(map[dfs.ChunkID][]fsm.NodeNum)
-	for _, n := range r.state.Nodes() {
+	for _, n := range datanodes.Of(r.state) {
 		switch {
-		case n.Liveness == fsm.Down || n.Service != fsm.InService:
+		case n.Absent() || !n.InService():
 		case n.Writable:
 			r.spare[n.Num] = n.Free - (n.Used+n.Free)/reserveShare
 		default:

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
 // maxSkipped bounds the chunks of one queue that a planning step looks at without
@@ -172,11 +171,11 @@ func (f *fleet) current(it *item, view *View) (p Problem, used bool) {
 // PlanCopies returns the copies to be ordered now, at most one of each chunk: those with the fewest
 // replicas first, then those on too few racks, then those on draining nodes. What is on its way to the
 // nodes must have been taken from their room. A chunk that no DataNode can take is left to the next survey.
-func (b *Backlog) PlanCopies(view View, nodes []placement.Node, limits Limits, random *rand.Rand) (plan []Copy) {
+func (b *Backlog) PlanCopies(view View, limits Limits, random *rand.Rand) (plan []Copy) {
 	if copies, _ := b.Open(); copies == 0 {
 		return nil
 	}
-	p, f := newPlanner(nodes, view.Pending, limits, random), newFleet(&view)
+	p, f := newPlanner(view.Nodes, view.Pending, limits, random), newFleet(&view)
 	visit := func(it *item) bool {
 		problem, used := f.current(it, &view)
 		next, needed := p.candidate(&problem, f.massLoss())

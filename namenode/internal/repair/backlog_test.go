@@ -11,7 +11,7 @@ import (
 
 func (s *sim) planCopies() []Copy {
 	s.settle()
-	plan := s.backlog.PlanCopies(s.view(), s.w.placement(s.queue), s.repairs, s.random)
+	plan := s.backlog.PlanCopies(s.view(), s.repairs, s.random)
 	s.queue.Add(s.clock, CopyCommands(plan)...)
 	return plan
 }
@@ -112,7 +112,7 @@ func TestSmallChunksAreBalancedInBatches(t *testing.T) {
 		s.settle()
 		view := s.trimView(s.survey())
 		s.addTrims(s.backlog.PlanTrims(view))
-		s.queue.Add(s.clock, CopyCommands(s.balancer.PlanMoves(s.trimView(view.Report), w.placement(s.queue), s.moves, s.random))...)
+		s.queue.Add(s.clock, CopyCommands(s.balancer.PlanMoves(s.trimView(view.Report), s.moves, s.random))...)
 	}
 	if fills := w.fills(); slices.Max(fills)-slices.Min(fills) > 0.02 || w.survey().Over > 0 {
 		t.Errorf("the nodes are filled to %v", fills)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/namenode/internal/placement"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 const (
@@ -87,7 +87,7 @@ func (b *Balancer) Look(view View) *Imbalance {
 
 // PlanMoves returns the copies to be ordered now. It looks at a report that Look
 // was asked for before, and does nothing as long as there is something that can be repaired.
-func (b *Balancer) PlanMoves(v *TrimView, nodes []placement.Node, limits Limits, random *rand.Rand) []Copy {
+func (b *Balancer) PlanMoves(v *TrimView, limits Limits, random *rand.Rand) []Copy {
 	report := v.Report
 	s := b.scale(v.View)
 	// Surplus that others have left is trimmed first, where it is fullest: a
@@ -95,11 +95,11 @@ func (b *Balancer) PlanMoves(v *TrimView, nodes []placement.Node, limits Limits,
 	if s == nil || !b.active || report.Missing > 0 || report.MassLoss() || report.Over > int64(len(b.moves)) {
 		return nil
 	}
-	if report.Under+report.Draining > 0 && !waitsForRoom(report, nodes, random) {
+	if report.Under+report.Draining > 0 && !waitsForRoom(report, v.Nodes, random) {
 		return nil
 	}
 	p := &movePlanner{
-		planner: newPlanner(nodes, v.Pending, limits, random), scale: s, view: v, fleet: newFleet(&v.View), moves: b.moves,
+		planner: newPlanner(v.Nodes, v.Pending, limits, random), scale: s, view: v, fleet: newFleet(&v.View), moves: b.moves,
 		tried: make(map[fsm.NodeNum]int),
 	}
 	var plan []Copy
@@ -121,7 +121,7 @@ func (b *Balancer) PlanMoves(v *TrimView, nodes []placement.Node, limits Limits,
 
 // waitsForRoom tells whether all listed chunks that lack a replica wait for a full node. Moves may make
 // room there.
-func waitsForRoom(report *Report, nodes []placement.Node, random *rand.Rand) (waits bool) {
+func waitsForRoom(report *Report, nodes []datanodes.Node, random *rand.Rand) (waits bool) {
 	for i := range report.Problems {
 		if p := &report.Problems[i]; p.Kind == Under || p.Kind == Draining {
 			if OutlookOf(p, nodes, random) != NoRoom {
@@ -148,10 +148,10 @@ func (b *Balancer) scale(view View) *scale {
 	var used, total int64
 	for i := range view.Nodes {
 		n := &view.Nodes[i]
-		if n.Service != fsm.InService || n.Incarnation == 0 || gone(n, view.Now) {
+		if !n.InService() || !n.TakesCommands() || n.Gone(view.Now) {
 			continue
 		}
-		if n.Liveness != fsm.Up {
+		if n.State() != datanodes.Up {
 			return nil
 		}
 		s.nodes = append(s.nodes, n.Num)
@@ -303,7 +303,7 @@ func (p *movePlanner) helps(problem *Problem, from, to fsm.NodeNum) bool {
 	}
 	holders := append(slices.Clone(problem.Live), to)
 	p.scale.loads.add(to, size)
-	victim := p.fleet.least(holders, p.scale.loads, p.view.Flapping)
+	victim := p.fleet.least(holders, p.scale.loads)
 	p.scale.loads.add(to, -size)
 	return victim == from
 }

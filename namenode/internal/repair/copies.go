@@ -32,7 +32,7 @@ func CopyCommands(plan []Copy) (list []commands.Command) {
 func CheckCopies(view View) commands.Check[*Copy] {
 	f := newFleet(&view)
 	return func(c *Copy, _ *protocol.OrderResult) (needed bool, obstacle string) {
-		if target := f.nodes[c.Target]; !target.Writable || target.Free < c.Chunk.Size {
+		if target := f.node(c.Target); !target.Writable || target.Free < c.Chunk.Size {
 			obstacle = "the target has no free space"
 		}
 		return f.needsCopy(c), obstacle
@@ -41,9 +41,7 @@ func CheckCopies(view View) commands.Check[*Copy] {
 
 func (f *fleet) needsCopy(c *Copy) bool {
 	chunk, known := f.view.Chunk(c.Chunk.ID)
-	target, registered := f.nodes[c.Target]
-	if !known || chunk.Refs == 0 || !registered || target.Liveness == fsm.Down || target.Service != fsm.InService ||
-		slices.Contains(chunk.Replicas, c.Target) {
+	if !known || chunk.Refs == 0 || !f.node(c.Target).Serving() || slices.Contains(chunk.Replicas, c.Target) {
 		return false
 	}
 	p := Problem{Chunk: chunk, Wanted: c.Wanted}

@@ -2,22 +2,18 @@ package repair
 
 import (
 	"slices"
-	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
-
-// goneAfter is how long a node is silent before it is taken for gone for good.
-// It does not speak for a partition any more, or nodes that were lost one by
-// one over the years would hold up repair for ever.
-const goneAfter = 24 * time.Hour
 
 // fleet is the DataNodes by which chunks are judged.
 type fleet struct {
-	nodes     map[fsm.NodeNum]fsm.Node
-	racks     int // that replicas could be spread over
-	inService int // without those that are gone
-	down      int // of those
+	nodes     map[fsm.NodeNum]*datanodes.Node
+	expected  bool // some node is in maintenance
+	racks     int  // that replicas could be spread over
+	inService int  // without those that are gone
+	down      int  // of those
 
 	view  *View
 	spans map[uint8]bool // results of spansRacks
@@ -25,27 +21,25 @@ type fleet struct {
 }
 
 func newFleet(view *View) *fleet {
-	f := &fleet{nodes: make(map[fsm.NodeNum]fsm.Node, len(view.Nodes)), view: view}
+	f := &fleet{nodes: make(map[fsm.NodeNum]*datanodes.Node, len(view.Nodes)), view: view}
 	racks := make(map[string]bool)
 	replaced := 0
-	for _, n := range view.Nodes {
+	for i := range view.Nodes {
+		n := &view.Nodes[i]
 		f.nodes[n.Num] = n
-		if n.Service != fsm.InService || gone(&n, view.Now) {
+		f.expected = f.expected || n.Expected
+		if !n.InService() || n.Gone(view.Now) {
 			continue
 		}
 		f.inService++
-		if f.awaits(n.Num) { // it speaks for no partition
-			continue
-		}
-		if n.Liveness == fsm.Down {
+		switch {
+		case n.Live():
+			racks[n.Rack] = true
+		case n.State() == datanodes.Down: // one in maintenance speaks for no partition
 			f.down++
-			if slices.Contains(view.Replaced, n.Num) {
+			if n.Replaced {
 				replaced++
 			}
-			continue
-		}
-		if n.URL != "" {
-			racks[n.Rack] = true
 		}
 	}
 	f.racks = len(racks)
@@ -55,22 +49,18 @@ func newFleet(view *View) *fleet {
 	return f
 }
 
-// gone tells whether the node speaks for no partition any more: nothing waits for
-// its return. Once healed it stays so, also when others lose what it held: to
-// repair that must not depend on what was lost before.
-func gone(n *fsm.Node, now time.Time) bool {
-	return n.Liveness == fsm.Down && (n.Healed || now.Sub(n.LastHeartbeat) > goneAfter)
-}
-
-// awaits tells whether a node is down, and in maintenance.
-func (f *fleet) awaits(num fsm.NodeNum) bool {
-	return slices.Contains(f.view.Expected, num) && f.nodes[num].Liveness == fsm.Down
+// node returns a DataNode without an address for a number that is not known.
+func (f *fleet) node(num fsm.NodeNum) *datanodes.Node {
+	if n := f.nodes[num]; n != nil {
+		return n
+	}
+	return new(datanodes.Node)
 }
 
 // awaited returns those of some nodes that are down, and in maintenance.
 func (f *fleet) awaited(nums []fsm.NodeNum) (awaited []fsm.NodeNum) {
 	for _, num := range nums {
-		if f.awaits(num) {
+		if f.node(num).State() == datanodes.Maintenance {
 			awaited = append(awaited, num)
 		}
 	}
@@ -109,7 +99,7 @@ func (f *fleet) judge(p *Problem) {
 
 func (f *fleet) allServing(replicas []fsm.NodeNum) bool {
 	for _, num := range replicas {
-		if n, known := f.nodes[num]; !known || n.URL == "" || n.Liveness == fsm.Down || n.Service != fsm.InService {
+		if !f.node(num).Serving() {
 			return false
 		}
 	}
@@ -121,19 +111,18 @@ func (f *fleet) allServing(replicas []fsm.NodeNum) bool {
 func (f *fleet) split(p *Problem, doomed []fsm.NodeNum) {
 	p.Live = make([]fsm.NodeNum, 0, len(p.Chunk.Replicas))
 	for _, num := range p.Chunk.Replicas {
-		switch n, known := f.nodes[num]; {
-		case !known || n.URL == "": // nobody could read from it
-		case n.Liveness == fsm.Down:
-			p.Lost = append(p.Lost, num)
-		default:
+		switch n := f.node(num); {
+		case n.Live():
 			p.Live = append(p.Live, num)
+		case n.URL != "": // or nobody could ever read from it
+			p.Lost = append(p.Lost, num)
 		}
 	}
 	for _, num := range p.Live {
 		switch {
 		case slices.Contains(doomed, num):
 			p.Doomed = append(p.Doomed, num)
-		case f.nodes[num].Service == fsm.InService:
+		case f.node(num).InService():
 			p.Serving = append(p.Serving, num)
 		}
 	}
@@ -168,6 +157,6 @@ func (f *fleet) spread(nums []fsm.NodeNum) int {
 
 // onRackOf tells whether one of the nodes is on the rack of num.
 func (f *fleet) onRackOf(nums []fsm.NodeNum, num fsm.NodeNum) bool {
-	rack := f.nodes[num].Rack
-	return slices.ContainsFunc(nums, func(other fsm.NodeNum) bool { return f.nodes[other].Rack == rack })
+	rack := f.node(num).Rack
+	return slices.ContainsFunc(nums, func(other fsm.NodeNum) bool { return f.node(other).Rack == rack })
 }

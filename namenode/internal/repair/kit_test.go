@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
-	"github.com/dfs-go/dfs-go/namenode/internal/placement"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 const chunkSize = dfs.DefaultChunkSize // a batch
@@ -81,7 +81,7 @@ func (w *world) lookup(id dfs.ChunkID) (fsm.Chunk, bool) {
 }
 
 func (w *world) view() View {
-	return View{Now: w.now, Nodes: w.nodes, Chunk: w.lookup, Reported: func(num fsm.NodeNum, id dfs.ChunkID) bool {
+	return View{Now: w.now, Nodes: w.placement(newQueue()), Chunk: w.lookup, Reported: func(num fsm.NodeNum, id dfs.ChunkID) bool {
 		return !w.unreported[replica{num, id}]
 	}, Files: func(yield func(*fsm.File) bool) {
 		for i := range w.files {
@@ -94,18 +94,10 @@ func (w *world) view() View {
 
 func (w *world) survey() *Report { return Survey(w.view(), 1000, nil) }
 
-func (w *world) placement(queue *commands.Queue) []placement.Node {
-	nodes := make([]placement.Node, len(w.nodes))
+func (w *world) placement(queue *commands.Queue) []datanodes.Node {
+	nodes := make([]datanodes.Node, len(w.nodes))
 	for i, n := range w.nodes {
-		nodes[i] = placement.Node{
-			Num: uint32(n.Num), ID: n.ID, Rack: n.Rack, Live: n.Liveness == fsm.Up,
-			Serving: n.Service == fsm.InService, Writable: n.Writable, Free: w.free[n.Num], Disks: w.disks[n.Num],
-		}
-		for _, c := range underWay(queue) {
-			if c.Target == n.Num {
-				nodes[i].InFlight += c.Chunk.Size
-			}
-		}
+		nodes[i] = datanodes.Node{Node: n, Usable: w.free[n.Num], Disks: w.disks[n.Num], InFlight: queue.Pending().Incoming[n.Num]}
 	}
 	return nodes
 }
@@ -157,8 +149,8 @@ func (w *world) check(t *testing.T, plan []Copy, queue *commands.Queue, limits L
 func (w *world) planCopies(queue *commands.Queue, limits Limits, random *rand.Rand) []Copy {
 	_, backlog := SurveyBacklog(w.view(), 0, nil, new(Backlog), time.Time{})
 	view := w.view()
-	view.Pending = queue.Pending()
-	return backlog.PlanCopies(view, w.placement(queue), limits, random)
+	view.Nodes, view.Pending = w.placement(queue), queue.Pending()
+	return backlog.PlanCopies(view, limits, random)
 }
 
 func newQueue() *commands.Queue { return commands.New(time.Time{}) }

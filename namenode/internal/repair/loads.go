@@ -3,6 +3,7 @@ package repair
 import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 // loads is how full DataNodes are, as far as is known, and will be when what is
@@ -14,7 +15,7 @@ type load struct{ used, total int64 }
 
 // newLoads takes the copies under way for done, and the doomed replicas for
 // gone.
-func newLoads(nodes []fsm.Node, pending *commands.Pending) loads {
+func newLoads(nodes []datanodes.Node, pending *commands.Pending) loads {
 	l := make(loads, len(nodes))
 	for i := range nodes {
 		n := &nodes[i]

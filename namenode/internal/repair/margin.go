@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 )
 
@@ -65,7 +66,7 @@ func (f *fleet) spansRacks(parity uint8) bool {
 	if known {
 		return spans
 	}
-	nodes := slices.DeleteFunc(slices.Clone(f.view.Nodes), func(n fsm.Node) bool { return n.Service != fsm.InService || n.Liveness == fsm.Down })
+	nodes := datanodes.Rows(slices.DeleteFunc(slices.Clone(f.view.Nodes), func(n datanodes.Node) bool { return !n.InService() || n.Absent() }))
 	if f.spans == nil {
 		f.spans = make(map[uint8]bool)
 	}
@@ -111,7 +112,7 @@ func (f *fleet) standingOf(stripe *fsm.Stripe) *standing {
 		if s.live, s.serving = append(s.live, p.Live), append(s.serving, p.Serving); len(p.Live) == 0 {
 			s.lost = append(s.lost, p.Lost...)
 		}
-		if len(f.view.Expected) > 0 {
+		if f.expected {
 			s.expected = append(s.expected, slices.Concat(p.Serving, f.awaited(p.Lost)))
 		}
 		if f.spansRacks(stripe.Parity) && f.spread(p.Live) == 1 {
@@ -119,7 +120,7 @@ func (f *fleet) standingOf(stripe *fsm.Stripe) *standing {
 		}
 	}
 	for _, num := range confined {
-		others := slices.DeleteFunc(slices.Clone(confined), func(other fsm.NodeNum) bool { return f.nodes[other].Rack == f.nodes[num].Rack })
+		others := slices.DeleteFunc(slices.Clone(confined), func(other fsm.NodeNum) bool { return f.node(other).Rack == f.node(num).Rack })
 		s.crowded = s.crowded || len(confined)-len(others) > int(stripe.Parity)
 	}
 	if f.view.Pairs.Protect(stripe) {

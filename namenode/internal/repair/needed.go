@@ -41,8 +41,5 @@ func (f *fleet) needs(c *fsm.Chunk, num fsm.NodeNum) bool {
 
 // answersBut tells whether one of the nodes besides num answers.
 func (f *fleet) answersBut(num fsm.NodeNum, nodes []fsm.NodeNum) bool {
-	return slices.ContainsFunc(nodes, func(other fsm.NodeNum) bool {
-		n, known := f.nodes[other]
-		return other != num && known && n.URL != "" && n.Liveness != fsm.Down
-	})
+	return slices.ContainsFunc(nodes, func(other fsm.NodeNum) bool { return other != num && f.node(other).Live() })
 }

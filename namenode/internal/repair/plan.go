@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
@@ -51,7 +52,7 @@ func (u urgency) compare(other urgency) int {
 }
 
 type planner struct {
-	nodes   []placement.Node
+	nodes   []datanodes.Node
 	at      map[fsm.NodeNum]int // index into nodes
 	copies  map[dfs.ChunkID]targets
 	limits  Limits
@@ -63,7 +64,7 @@ type planner struct {
 	limited bool // some node is at its limit
 }
 
-func newPlanner(nodes []placement.Node, pending *commands.Pending, limits Limits, random *rand.Rand) *planner {
+func newPlanner(nodes []datanodes.Node, pending *commands.Pending, limits Limits, random *rand.Rand) *planner {
 	p := &planner{
 		nodes: slices.Clone(nodes), at: make(map[fsm.NodeNum]int, len(nodes)),
 		copies: targetsOf(pending), limits: limits, random: random,
@@ -71,8 +72,8 @@ func newPlanner(nodes []placement.Node, pending *commands.Pending, limits Limits
 	}
 	disks := 0
 	for i := range p.nodes {
-		p.at[fsm.NodeNum(p.nodes[i].Num)] = i
-		disks += p.disksOf(fsm.NodeNum(p.nodes[i].Num))
+		p.at[p.nodes[i].Num] = i
+		disks += p.disksOf(p.nodes[i].Num)
 	}
 	if disks > len(nodes) {
 		p.limits.InCluster = limits.InCluster * disks / len(nodes)
@@ -119,7 +120,7 @@ func (p *planner) reserve(c *Copy) { p.nodes[p.at[c.Target]].InFlight += c.Chunk
 
 // full tells whether nothing more can be ordered, whatever the chunk.
 func (p *planner) full() bool {
-	return p.total/dfs.BatchCost >= p.limits.InCluster || !slices.ContainsFunc(p.nodes, func(n placement.Node) bool { return n.Takes(1) })
+	return p.total/dfs.BatchCost >= p.limits.InCluster || !slices.ContainsFunc(p.nodes, func(n datanodes.Node) bool { return n.Takes(1) })
 }
 
 // candidate tells whether a chunk is to get another copy besides those under way.
@@ -146,21 +147,21 @@ func (p *planner) choose(c candidate) (Copy, bool) {
 	if p.excess(sources[0]) > 0 {
 		return Copy{}, false
 	}
-	holders := numbers(c.Serving, c.ongoing)
-	target, ok := placement.Another(p.nodes, c.Chunk.Size, holders, numbers(c.Live, c.failed), p.random)
+	holders := slices.Concat(c.Serving, c.ongoing)
+	target, ok := placement.Another(p.nodes, c.Chunk.Size, holders, slices.Concat(c.Live, c.failed), p.random)
 	if !ok && len(c.failed) > 0 { // better once more there than not at all
-		target, ok = placement.Another(p.nodes, c.Chunk.Size, holders, numbers(c.Live), p.random)
+		target, ok = placement.Another(p.nodes, c.Chunk.Size, holders, c.Live, p.random)
 	}
 	if ok && c.urgency.kind == Misplaced && sharesRack(p.nodes, target, holders) {
 		return Copy{}, false // that would help nobody
 	}
-	return Copy{Chunk: c.Chunk, Kind: c.urgency.kind, Wanted: c.Wanted, Target: fsm.NodeNum(target), Sources: sources}, ok
+	return Copy{Chunk: c.Chunk, Kind: c.urgency.kind, Wanted: c.Wanted, Target: target, Sources: sources}, ok
 }
 
 // sharesRack tells whether one of the holders is on the target's rack.
-func sharesRack(nodes []placement.Node, target uint32, holders []uint32) bool {
-	at := slices.IndexFunc(nodes, func(n placement.Node) bool { return n.Num == target })
-	return slices.ContainsFunc(nodes, func(n placement.Node) bool {
+func sharesRack(nodes []datanodes.Node, target fsm.NodeNum, holders []fsm.NodeNum) bool {
+	at := slices.IndexFunc(nodes, func(n datanodes.Node) bool { return n.Num == target })
+	return slices.ContainsFunc(nodes, func(n datanodes.Node) bool {
 		return n.Rack == nodes[at].Rack && slices.Contains(holders, n.Num)
 	})
 }
@@ -175,7 +176,7 @@ func (p *planner) rank(problem *Problem) []fsm.NodeNum {
 		if slices.Contains(problem.Doomed, num) {
 			return 2
 		}
-		if i, known := p.at[num]; known && p.nodes[i].Live {
+		if i, known := p.at[num]; known && p.nodes[i].Up() {
 			return 0
 		}
 		return 1
@@ -187,16 +188,6 @@ func (p *planner) rank(problem *Problem) []fsm.NodeNum {
 		return p.excess(a) - p.excess(b)
 	})
 	return ranked[:min(len(ranked), dfs.MaxReplication)]
-}
-
-func numbers(lists ...[]fsm.NodeNum) []uint32 {
-	all := make([]uint32, 0, 2*dfs.DefaultReplication)
-	for _, list := range lists {
-		for _, num := range list {
-			all = append(all, uint32(num))
-		}
-	}
-	return all
 }
 
 // Outlook says whether a chunk that is to have another replica can get one.
@@ -211,13 +202,13 @@ const (
 )
 
 // OutlookOf tells whether there is a node for another replica.
-func OutlookOf(p *Problem, nodes []placement.Node, random *rand.Rand) Outlook {
+func OutlookOf(p *Problem, nodes []datanodes.Node, random *rand.Rand) Outlook {
 	if len(p.OnOneDisk)+len(p.Overloaded) > 0 { // that takes no further node: shards move within one, or are re-encoded
 		return Possible
 	}
-	holders, taken := numbers(p.Serving), numbers(p.Live, p.siblings)
+	holders, taken := p.Serving, slices.Concat(p.Live, p.siblings)
 	if p.paired && p.Kind != Misplaced {
-		holders, taken = nil, numbers(p.siblings)
+		holders, taken = nil, p.siblings
 	}
 	if target, ok := placement.Another(nodes, p.Chunk.Size, holders, taken, random); ok {
 		if p.Kind == Misplaced && sharesRack(nodes, target, holders) {
@@ -226,7 +217,7 @@ func OutlookOf(p *Problem, nodes []placement.Node, random *rand.Rand) Outlook {
 		return Possible
 	}
 	for i := range nodes {
-		if n := &nodes[i]; n.Live && n.Serving && !slices.Contains(taken, n.Num) {
+		if n := &nodes[i]; n.Eligible() && !slices.Contains(taken, n.Num) {
 			return NoRoom
 		}
 	}

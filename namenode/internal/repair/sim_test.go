@@ -10,6 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
 
@@ -60,15 +61,17 @@ func (s *sim) trims() int { return s.queue.Pending().Count(protocol.OrderTrim) }
 
 func (s *sim) view() View {
 	view := s.w.view()
-	view.Pending = s.queue.Pending()
+	view.Nodes, view.Pending = s.w.placement(s.queue), s.queue.Pending()
+	for i := range view.Nodes {
+		n := &view.Nodes[i]
+		changed, seen := s.changed[n.Num]
+		n.Steady, n.Flapping = seen && s.clock.Sub(changed) >= s.delay, s.flapping[n.Num]
+	}
 	return view
 }
 
 func (s *sim) trimView(report *Report) *TrimView {
-	return &TrimView{
-		View: s.view(), Report: report, Clock: s.clock, Delay: s.delay, Changed: s.changed,
-		Flapping: func(num fsm.NodeNum) bool { return s.flapping[num] },
-	}
+	return &TrimView{View: s.view(), Report: report, Clock: s.clock, Delay: s.delay}
 }
 
 // settle and plan do what the leader does with these.
@@ -90,12 +93,12 @@ func (s *sim) plan() *Report {
 	s.settle()
 	report := Refresh(s.survey(), s.view())
 	s.settle()
-	copies := s.backlog.PlanCopies(s.view(), s.w.placement(s.queue), s.repairs, s.random)
+	copies := s.backlog.PlanCopies(s.view(), s.repairs, s.random)
 	s.w.check(s.t, copies, s.queue, s.repairs)
 	s.queue.Add(s.clock, CopyCommands(copies)...)
 	trims := s.backlog.PlanTrims(s.trimView(report))
 	s.addTrims(trims)
-	moves := s.balancer.PlanMoves(s.trimView(report), s.w.placement(s.queue), s.moves, s.random)
+	moves := s.balancer.PlanMoves(s.trimView(report), s.moves, s.random)
 	if len(moves) > 0 && !s.lossy { // or what is left of repairs may be more than moves may be
 		s.w.check(s.t, moves, s.queue, s.moves)
 	}
@@ -254,17 +257,17 @@ func (w *world) fillUp(count, replication int, random *rand.Rand, nums ...fsm.No
 	for range count {
 		id := w.file(replication)
 		for range replication {
-			target, ok := placement.Another(w.onlyThese(nums), chunkSize, numbers(w.chunk(id).Replicas), nil, random)
+			target, ok := placement.Another(w.onlyThese(nums), chunkSize, w.chunk(id).Replicas, nil, random)
 			if ok {
-				w.put(id, fsm.NodeNum(target))
+				w.put(id, target)
 			}
 		}
 	}
 }
 
-func (w *world) onlyThese(nums []fsm.NodeNum) []placement.Node {
-	return slices.DeleteFunc(w.placement(newQueue()), func(n placement.Node) bool {
-		return !slices.Contains(nums, fsm.NodeNum(n.Num))
+func (w *world) onlyThese(nums []fsm.NodeNum) []datanodes.Node {
+	return slices.DeleteFunc(w.placement(newQueue()), func(n datanodes.Node) bool {
+		return !slices.Contains(nums, n.Num)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 )
 
@@ -33,7 +34,7 @@ const (
 // beyond it. The functions may be nil unless they are said to be needed.
 type View struct {
 	Now   time.Time // of the state's own clock
-	Nodes []fsm.Node
+	Nodes []datanodes.Node
 	// Files yields every file that counts; Survey needs it. What it yields is
 	// used only until the next one.
 	Files iter.Seq[*fsm.File]
@@ -45,10 +46,6 @@ type View struct {
 	OnlyInUndo func(dfs.ChunkID) bool
 	// Unreported is as fsm.State.Unreported returns it.
 	Unreported []fsm.NodeNum
-	// Replaced are silent nodes for each of which a new one has registered since.
-	Replaced []fsm.NodeNum
-	// Expected are nodes in maintenance. What they hold is not replaced while a margin is left.
-	Expected []fsm.NodeNum
 	// Stripe returns that of a chunk, or nil, and Shards the chunks of one. Both are nil without stripes.
 	Stripe func(dfs.ChunkID) *fsm.Stripe
 	Shards func(*fsm.Stripe) []fsm.Chunk
@@ -61,7 +58,7 @@ type View struct {
 // ViewOf returns the view of a state that does not change any more.
 func ViewOf(s *fsm.State) View {
 	view := View{
-		Now: s.Clock(), Nodes: s.Nodes(), Files: func(yield func(*fsm.File) bool) { s.WalkDistinct(yield) },
+		Now: s.Clock(), Nodes: datanodes.Of(s), Files: func(yield func(*fsm.File) bool) { s.WalkDistinct(yield) },
 		Chunk: s.Chunk, Reported: s.Reported, Unreported: s.Unreported(), Pairs: pairs.Of(s), OnlyInUndo: s.OnlyInUndo(),
 	}
 	if s.StripeCount() > 0 {

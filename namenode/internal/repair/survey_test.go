@@ -213,7 +213,9 @@ func TestMassLoss(t *testing.T) {
 func TestReplacementsEndAMassLoss(t *testing.T) {
 	view := newWorld(5).set(fsm.Down, 1, 2).view()
 	for count, want := range []bool{true, true, false} {
-		view.Replaced = []fsm.NodeNum{1, 2}[:count]
+		for i := range count {
+			view.Nodes[i].Replaced = true
+		}
 		if got := MassLossIn(view); got != want {
 			t.Errorf("with %d of 2 replaced: %t", count, got)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 )
 
 const (
@@ -20,11 +21,6 @@ type TrimView struct {
 	Report *Report   // a refreshed one
 	Clock  time.Time // of the leader, monotonic
 	Delay  time.Duration
-	// Changed is when each node was last seen to change its liveness or to start
-	// anew. One that is not in it was not seen yet.
-	Changed map[fsm.NodeNum]time.Time
-	// Flapping tells whether the node keeps going down and coming back.
-	Flapping func(fsm.NodeNum) bool
 }
 
 // Obstacle is why no replica of a chunk with too many is being trimmed.
@@ -88,23 +84,19 @@ func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
 	if coming := p.coming(problem); len(coming) > 0 {
 		return Copying, coming
 	}
-	var n fsm.Node // escapes: one allocation instead of one for each check
 	for _, hindered := range []struct {
 		obstacle Obstacle
-		by       func(*fsm.Node) bool
+		unless   func(*datanodes.Node) bool
 	}{
-		{Silent, func(n *fsm.Node) bool { return n.Liveness != fsm.Up }},
-		{NoOrders, func(n *fsm.Node) bool { return n.Incarnation == 0 }},
-		{NoInventory, func(n *fsm.Node) bool { return !n.Inventoried }},
-		{Unreported, func(n *fsm.Node) bool { return !p.Reported(n.Num, problem.Chunk.ID) }},
-		{Unsteady, func(n *fsm.Node) bool {
-			changed, seen := p.Changed[n.Num]
-			return !seen || p.Clock.Sub(changed) < p.Delay
-		}},
+		{Silent, (*datanodes.Node).Up},
+		{NoOrders, (*datanodes.Node).TakesCommands},
+		{NoInventory, (*datanodes.Node).Reliable},
+		{Unreported, func(n *datanodes.Node) bool { return p.Reported(n.Num, problem.Chunk.ID) }},
+		{Unsteady, func(n *datanodes.Node) bool { return n.Steady }},
 	} {
 		var nodes []fsm.NodeNum
 		for _, num := range problem.Live {
-			if n = p.fleet.nodes[num]; hindered.by(&n) {
+			if !hindered.unless(p.fleet.node(num)) {
 				nodes = append(nodes, num)
 			}
 		}
@@ -126,11 +118,11 @@ func (p *trimPlanner) coming(problem *Problem) []fsm.NodeNum {
 // choose makes a trim of the replica that is needed least. A node that has
 // enough to see to is waited for: another victim would be a worse one.
 func (p *trimPlanner) choose(problem *Problem) (Trim, bool) {
-	victim := p.fleet.least(problem.Live, p.loads, p.Flapping)
+	victim := p.fleet.least(problem.Live, p.loads)
 	if p.victims[victim]/dfs.BatchCost >= maxTrims {
 		return Trim{}, false
 	}
-	trim := Trim{Chunk: problem.Chunk, Wanted: problem.Wanted, Victim: victim, Incarnation: p.fleet.nodes[victim].Incarnation}
+	trim := Trim{Chunk: problem.Chunk, Wanted: problem.Wanted, Victim: victim, Incarnation: p.fleet.node(victim).Incarnation}
 	p.account(&trim)
 	p.loads.add(victim, -problem.Chunk.Size)
 	return trim, true
@@ -139,10 +131,10 @@ func (p *trimPlanner) choose(problem *Problem) (Trim, bool) {
 // least returns the holder whose replica is needed least: one that is being
 // emptied, then one without whom the others are on as many racks as can be, then
 // one that comes and goes, then the fullest.
-func (f *fleet) least(holders []fsm.NodeNum, loads loads, flapping func(fsm.NodeNum) bool) fsm.NodeNum {
+func (f *fleet) least(holders []fsm.NodeNum, loads loads) fsm.NodeNum {
 	serving := make([]fsm.NodeNum, 0, len(holders))
 	for _, num := range holders {
-		if f.nodes[num].Service == fsm.InService {
+		if f.node(num).InService() {
 			serving = append(serving, num)
 		}
 	}
@@ -151,9 +143,9 @@ func (f *fleet) least(holders []fsm.NodeNum, loads loads, flapping func(fsm.Node
 	}
 	return slices.MaxFunc(holders, func(a, b fsm.NodeNum) int {
 		for _, difference := range []int{
-			yes(f.nodes[a].Service != fsm.InService) - yes(f.nodes[b].Service != fsm.InService),
+			yes(!f.node(a).InService()) - yes(!f.node(b).InService()),
 			spread(a) - spread(b),
-			yes(flapping(a)) - yes(flapping(b)),
+			yes(f.node(a).Flapping) - yes(f.node(b).Flapping),
 		} {
 			if difference != 0 {
 				return difference

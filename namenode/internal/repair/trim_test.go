@@ -243,7 +243,7 @@ func TestSentTrimDoesNotCount(t *testing.T) {
 
 func (w *world) planWith(s *sim) []Copy {
 	s.survey()
-	return s.backlog.PlanCopies(s.view(), w.placement(s.queue), wide(), s.random)
+	return s.backlog.PlanCopies(s.view(), wide(), s.random)
 }
 
 // TestTrimsAreKept is about trims that were not sent: who is doomed stays so until it is over.

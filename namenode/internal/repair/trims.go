@@ -32,7 +32,7 @@ func CheckTrims(view View, report *Report) commands.Check[*Trim] {
 	f := newFleet(&view)
 	return func(t *Trim, _ *protocol.OrderResult) (bool, string) {
 		p, ok := f.victim(t)
-		missed := f.nodes[t.Victim].Service == fsm.InService && len(p.Serving) < t.Wanted
+		missed := f.node(t.Victim).InService() && len(p.Serving) < t.Wanted
 		return ok && len(p.Live) > t.Wanted && !missed && report.WantedOf[t.Chunk.ID] <= t.Wanted, ""
 	}
 }
@@ -48,7 +48,7 @@ func KeepersIn(view View) func(*Trim) []fsm.NodeNum {
 			return nil
 		}
 		for _, num := range p.Serving {
-			if n := f.nodes[num]; n.Liveness == fsm.Up && n.Inventoried && view.Reported(num, t.Chunk.ID) {
+			if f.node(num).Reliable() && view.Reported(num, t.Chunk.ID) {
 				keepers = append(keepers, num)
 			}
 		}
@@ -63,7 +63,7 @@ func KeepersIn(view View) func(*Trim) []fsm.NodeNum {
 // still what it was.
 func (f *fleet) victim(t *Trim) (Problem, bool) {
 	chunk, known := f.view.Chunk(t.Chunk.ID)
-	if !known || chunk.Refs == 0 || !slices.Contains(chunk.Replicas, t.Victim) || f.nodes[t.Victim].Incarnation != t.Incarnation {
+	if !known || chunk.Refs == 0 || !slices.Contains(chunk.Replicas, t.Victim) || f.node(t.Victim).Incarnation != t.Incarnation {
 		return Problem{}, false
 	}
 	p := Problem{Chunk: chunk, Wanted: t.Wanted}

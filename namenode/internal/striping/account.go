@@ -223,7 +223,7 @@ func (s *scanner) whyStriped(stripe *fsm.Stripe, shards []fsm.Chunk) cause {
 	case s.Partition:
 		return nodesDown
 	}
-	m := s.match(s.holders(shards, (*node).serving), stripe.Parity, s.limitFor(shards, stripe.Parity))
+	m := s.match(s.holders(shards, (*node).Serving), stripe.Parity, s.limitFor(shards, stripe.Parity))
 	switch {
 	case m.complete() && s.cannotSeparate(m.keepers, shards):
 		return noRoom
@@ -241,7 +241,7 @@ func (s *scanner) willSplit(shards []fsm.Chunk, parity uint8) bool {
 		return false
 	}
 	working := slices.DeleteFunc(slices.Clone(s.all), func(n *node) bool { return !n.working() })
-	for i, holders := range s.holders(shards, (*node).live) {
+	for i, holders := range s.holders(shards, (*node).Live) {
 		if from := s.nodes[holders[0]]; s.shouldSplit(from, shards, parity) && s.moveTarget(working, from, shards, i, parity, 0) != nil {
 			return len(working) == s.count(func(n *node) bool { return n.counts && !n.Healed })
 		}

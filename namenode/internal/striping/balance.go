@@ -86,7 +86,7 @@ func (s *site) byFill() (nodes []*node) {
 		if n.counts && n.Healed {
 			continue
 		}
-		if n.counts && !n.steady {
+		if n.counts && !n.Steady {
 			return nil
 		}
 		if n.counts {
@@ -183,7 +183,7 @@ func (s *site) mayMove(shards []fsm.Chunk, shard int, from, to *node, parity uin
 		}
 	}
 	var keepers []*node
-	for i, holders := range s.holders(shards, (*node).live) {
+	for i, holders := range s.holders(shards, (*node).Live) {
 		if i != shard {
 			keepers = append(keepers, s.nodes[holders[0]])
 		}

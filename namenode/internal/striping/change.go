@@ -42,7 +42,7 @@ func (s *scanner) judgeDeleted(stripe *fsm.Stripe, shards []fsm.Chunk) {
 	if !slices.ContainsFunc(shards[:len(stripe.Data)], func(c fsm.Chunk) bool { return c.Refs == 0 }) {
 		return
 	}
-	short := func(n *node) bool { return n.live() && (n.spare() == 0 || n.Free < 2*dfs.DefaultChunkSize) }
+	short := func(n *node) bool { return n.Live() && (n.spare() == 0 || n.Free < 2*dfs.DefaultChunkSize) }
 	switch used := len(inUse(shards)); {
 	case used > 0 && !s.expired[stripe.ID] && !s.heldBy(shards, short):
 	case used <= 1:
@@ -59,12 +59,12 @@ func (s *site) heldBy(shards []fsm.Chunk, pass func(*node) bool) bool {
 	return slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return len(s.those(c.Replicas, pass)) > 0 })
 }
 
-func (n *node) leaving() bool { return n.live() && !n.serving() }
+func (n *node) leaving() bool { return n.Live() && !n.Serving() }
 
 // eventualKeepers returns where the shards can be once all nodes that are expected back are there, on
 // whatever racks; nil if there are too few with room.
 func (s *site) eventualKeepers(shards []fsm.Chunk, parity uint8, hasRoom func(*node, int64) bool) []fsm.NodeNum {
-	m := s.match(s.holders(shards, func(n *node) bool { return n.counts || n.serving() }), parity, noLimit)
+	m := s.match(s.holders(shards, func(n *node) bool { return n.counts || n.Serving() }), parity, noLimit)
 	targets := func(shard int) []fsm.NodeNum {
 		nums := s.numbers(func(n *node) bool { return hasRoom(n, shards[shard].Size) })
 		slices.SortStableFunc(nums, func(a, b fsm.NodeNum) int { return cmp.Compare(s.nodes[a].fill(), s.nodes[b].fill()) })
@@ -99,7 +99,7 @@ func (s *scanner) judgePlacement(stripe *fsm.Stripe, shards []fsm.Chunk) {
 func (s *site) extra(f *Findings, stripe *fsm.Stripe, shards []fsm.Chunk) (bytes int64) {
 	for i, id := range stripe.Data {
 		if shards[i].Refs > 0 {
-			bytes += shards[i].Size * int64(max(0, f.wantedOf(stripe, id)-len(s.those(shards[i].Replicas, (*node).serving))))
+			bytes += shards[i].Size * int64(max(0, f.wantedOf(stripe, id)-len(s.those(shards[i].Replicas, (*node).Serving))))
 		}
 	}
 	return bytes

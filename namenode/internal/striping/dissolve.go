@@ -93,7 +93,7 @@ func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.
 	last := len(inUse(shards)) == 1
 	fit = true
 	for i, c := range shards {
-		holders := s.those(c.Replicas, (*node).serving)
+		holders := s.those(c.Replicas, (*node).Serving)
 		for len(holders) < counts[i] {
 			others := s.numbers(func(n *node) bool { return n.working() && !slices.Contains(holders, n.Num) })
 			options := s.those(others, func(n *node) bool { return n.takes(planned[n.Num]+c.Size) || last && s.lends(n, c.Size, shards) })
@@ -102,7 +102,7 @@ func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.
 				break
 			}
 			best := slices.MinFunc(options, func(a, b fsm.NodeNum) int {
-				return cmp.Or(s.sharingRack(holders, a)-s.sharingRack(holders, b), cmp.Compare(s.nodes[b].room()-planned[b], s.nodes[a].room()-planned[a]))
+				return cmp.Or(s.sharingRack(holders, a)-s.sharingRack(holders, b), cmp.Compare(s.nodes[b].Room()-planned[b], s.nodes[a].Room()-planned[a]))
 			})
 			planned[best] += c.Size
 			holders = append(holders, best)
@@ -114,10 +114,10 @@ func (s *site) placeReplicas(shards []fsm.Chunk, counts []int) (targets [][]fsm.
 
 // placeAvoiding is placeReplicas without the node whose order has failed last, if there are others.
 func (s *site) placeAvoiding(failed fsm.NodeNum, shards []fsm.Chunk, counts []int) [][]fsm.NodeNum {
-	if n := s.nodes[failed]; n != nil && n.target.Writable {
-		n.target.Writable = false
+	if n := s.nodes[failed]; n != nil && n.Writable {
+		n.Writable = false
 		targets, fit := s.placeReplicas(shards, counts)
-		n.target.Writable = true
+		n.Writable = true
 		if fit {
 			return targets
 		}
@@ -149,7 +149,7 @@ func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesO
 	if s.Outdated || s.postponed(stripe, shards) {
 		return false
 	}
-	live, serving := s.holders(shards, (*node).live), s.holders(shards, (*node).serving)
+	live, serving := s.holders(shards, (*node).Live), s.holders(shards, (*node).Serving)
 	stuck, complete := s.margin(stripe, shards) < 0, true
 	wanted := make([]uint8, len(stripe.Data))
 	counts := s.findings.replicasOf(stripe, shards)
@@ -164,7 +164,7 @@ func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesO
 	w.reserve = len(inUse(shards)) == 1
 	var tasks []*Task
 	for i, count := range counts {
-		sure := s.those(serving[i], func(n *node) bool { return n.up() && n.Inventoried && s.State.Reported(n.Num, shards[i].ID) })
+		sure := s.those(serving[i], func(n *node) bool { return n.Up() && n.Inventoried && s.State.Reported(n.Num, shards[i].ID) })
 		complete = complete && len(sure) >= count
 		switch {
 		case len(serving[i]) < count && obtainable(live, i, stripe):
@@ -175,7 +175,7 @@ func (s *step) replicate(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesO
 				}
 			}
 		case stuck && count > 0 && len(sure) >= count && !s.Partition:
-			for _, num := range s.those(live[i], func(n *node) bool { return !n.serving() && n.steady }) {
+			for _, num := range s.those(live[i], func(n *node) bool { return !n.Serving() && n.Steady }) {
 				tasks = append(tasks, &Task{kind: protocol.OrderTrim, node: num, shard: i, victims: []int{i}, keepers: sure, keep: count})
 			}
 		}

@@ -26,10 +26,9 @@ func newDrainCheck(s *site) *drainCheck {
 	for _, n := range s.all {
 		n.Used -= s.Garbage[n.Num]
 		n.Free += s.Garbage[n.Num]
-		n.target.Live = true
-		n.target.Free = int64(usable * float64(n.Free))
-		n.target.EmptiestDisk = 0 // it says what fits now, not in the end
-		n.target.Writable = true  // one that is starting will be
+		n.Usable = int64(usable * float64(n.Free))
+		n.EmptiestDisk = 0 // it says what fits now, not in the end
+		n.Writable = true  // one that is starting will be
 	}
 	return &drainCheck{site: s}
 }
@@ -39,7 +38,7 @@ func newDrainCheck(s *site) *drainCheck {
 func CheckDrain(v *View, num fsm.NodeNum) DrainOutlook {
 	s := newScanner(v)
 	leaving := s.nodes[num]
-	if leaving == nil || !leaving.live() {
+	if leaving == nil || !leaving.Live() {
 		return DrainOutlook{}
 	}
 	leaving.counts = false
@@ -89,7 +88,7 @@ func (d *drainCheck) replicate(chunks []fsm.Chunk, counts []int) {
 		for _, num := range targets[i] {
 			d.add(num, c.Size)
 		}
-		lacking := counts[i] - len(d.those(c.Replicas, (*node).serving)) - len(targets[i])
+		lacking := counts[i] - len(d.those(c.Replicas, (*node).Serving)) - len(targets[i])
 		if lacking > 0 && d.heldBy(chunks, (*node).leaving) && d.enoughNodes(counts[i]) {
 			d.MissingRoom += int64(lacking) * c.Size
 		}

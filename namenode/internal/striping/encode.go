@@ -31,7 +31,7 @@ func (s *site) layOut(data []fsm.Chunk, parity uint8, limit int, freed []fsm.Chu
 			if !reserve {
 				return takers
 			}
-			current := func(n *node) bool { _, knows := s.Reserves[n.Num]; return knows }
+			current := func(n *node) bool { return n.Heard }
 			return append(s.those(takers, current), s.numbers(func(n *node) bool { return s.lends(n, shards[shard].Size, freed) })...)
 		}
 		options := s.holders(shards, (*node).working)
@@ -84,7 +84,7 @@ func (s *step) begin(command fsm.Command, l *layout) {
 	s.encoding++
 }
 
-func (s *step) encodingLimit() int { return min(maxEncoding, maxTasks/2*s.count((*node).up)) }
+func (s *step) encodingLimit() int { return min(maxEncoding, maxTasks/2*s.count((*node).Up)) }
 
 // encodeShare bounds the parity that exists beside all the replicas of its chunks, to one part in so
 // many of the free space: the rest is for clients. One stripe may always be encoded.
@@ -149,7 +149,7 @@ func (s *step) convert(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn 
 	// No trim checks the pairs of a replacement again, so their audit is the last step before the seal.
 	awaitsTrims := s.mayBeTrimming(stripe) || s.mayBeTrimming(s.stripe(stripe.Replaces)) // those count on other keepers
 	switch {
-	case w.keepers == nil, w.failure != "", len(s.those(w.keepers, (*node).up)) < len(shards), w.encoder != 0 && lacking != nil:
+	case w.keepers == nil, w.failure != "", len(s.those(w.keepers, (*node).Up)) < len(shards), w.encoder != 0 && lacking != nil:
 		s.propose(&fsm.DropStripe{Stripe: stripe.ID})
 		return false
 	case awaitsTrims && (w.proved != nil || w.encoder != 0 && len(pairKeepers(w.keepers)) > 0):

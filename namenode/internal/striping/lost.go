@@ -8,6 +8,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 )
@@ -20,8 +21,7 @@ const snapshotBytes = 8
 
 // plainSite returns a site for questions that need no knowledge of the leader.
 func plainSite(state *fsm.State) *site {
-	never := func(*fsm.Node) bool { return false }
-	return newSite(&View{State: state, Gone: never, Steady: never, Pairs: pairs.Of(state)})
+	return newSite(&View{State: state, Nodes: datanodes.Of(state), Pairs: pairs.Of(state)})
 }
 
 // isLost tells whether a chunk can be neither copied nor decoded.
@@ -30,13 +30,13 @@ func (s *site) isLost(c *fsm.Chunk) bool {
 		return false
 	}
 	stripe, shards := s.protection(c)
-	return stripe == nil || !obtainable(s.holders(shards, (*node).live), slices.Index(stripe.Data, c.ID), stripe)
+	return stripe == nil || !obtainable(s.holders(shards, (*node).Live), slices.Index(stripe.Data, c.ID), stripe)
 }
 
 // homesFor returns the DataNodes that can store a lost chunk again, the best first.
 func (s *site) homesFor(c *fsm.Chunk, able func(n *fsm.Node, size int64) bool) (nums []fsm.NodeNum) {
 	for _, n := range s.all {
-		if n.up() && able(&n.Node, c.Size) {
+		if n.Up() && able(&n.Node.Node, c.Size) {
 			nums = append(nums, n.Num)
 		}
 	}
@@ -45,7 +45,7 @@ func (s *site) homesFor(c *fsm.Chunk, able func(n *fsm.Node, size int64) bool) (
 		switch siblings := len(heldOn(s.nodes[num], shards)); {
 		case slices.Contains(c.Damaged, num): // the chunk had its slot there
 			return 0
-		case !s.nodes[num].serving():
+		case !s.nodes[num].Serving():
 			return 4
 		case siblings > 1 && s.Pairs.Used:
 			return 3
@@ -66,7 +66,7 @@ func Takers(state *fsm.State, c *fsm.Chunk) ([]protocol.Target, error) {
 	if s.hasLiveReplica(c) {
 		return nil, nil
 	}
-	if !slices.ContainsFunc(s.all, (*node).up) {
+	if !slices.ContainsFunc(s.all, (*node).Up) {
 		return nil, dfs.Errorf(dfs.Unavailable, "no DataNode is up to take chunk %s; 'dfs status' says what to do", c.ID)
 	}
 	var all []protocol.Target

@@ -20,36 +20,36 @@ func obtainable(live [][]fsm.NodeNum, shard int, stripe *fsm.Stripe) bool {
 
 // postponed tells whether what a stripe lacks is expected back.
 func (s *step) postponed(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
-	absent := slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return len(s.those(c.Replicas, (*node).live)) < len(c.Replicas) })
+	absent := slices.ContainsFunc(shards, func(c fsm.Chunk) bool { return len(s.those(c.Replicas, (*node).Live)) < len(c.Replicas) })
 	return s.NewLeader && absent || s.Partition && s.margin(stripe, shards) > 0
 }
 
 // awaitsMaintenance tells whether a stripe has a margin, and is whole again once the nodes in
 // maintenance are back.
 func (s *step) awaitsMaintenance(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
-	if len(s.Expected) == 0 || s.margin(stripe, shards) <= 0 {
+	if s.count(func(n *node) bool { return n.Expected }) == 0 || s.margin(stripe, shards) <= 0 {
 		return false
 	}
-	expected := s.holders(shards, func(n *node) bool { return n.serving() || slices.Contains(s.Expected, n.Num) })
+	expected := s.holders(shards, func(n *node) bool { return n.Serving() || n.Expected })
 	return s.match(expected, stripe.Parity, s.limitFor(shards, stripe.Parity)).complete()
 }
 
 // mend gives each shard of a sealed stripe a keeper, and then has all other replicas go.
 func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn bool) {
-	if w.failure != "" || len(s.those(w.audited, (*node).serving)) < len(shards) || s.lacking(w.audited, shards) != nil {
+	if w.failure != "" || len(s.those(w.audited, (*node).Serving)) < len(shards) || s.lacking(w.audited, shards) != nil {
 		w.audited = nil
 	}
 	if w.audited != nil {
 		return s.trim(w, stripe, shards, w.audited)
 	}
-	m := s.match(s.holders(shards, (*node).serving), stripe.Parity, s.limitFor(shards, stripe.Parity))
+	m := s.match(s.holders(shards, (*node).Serving), stripe.Parity, s.limitFor(shards, stripe.Parity))
 	if m.complete() {
 		return s.trim(w, stripe, shards, m.keepers)
 	}
 	if s.postponed(stripe, shards) || s.awaitsMaintenance(stripe, shards) {
 		return false
 	}
-	live := s.holders(shards, (*node).live)
+	live := s.holders(shards, (*node).Live)
 	targets := func(shard int) []fsm.NodeNum {
 		if !obtainable(live, shard, stripe) {
 			return nil
@@ -59,7 +59,7 @@ func (s *step) mend(w *work, stripe *fsm.Stripe, shards []fsm.Chunk) (goesOn boo
 		return slices.Concat(inPlace, s.those(takers, func(n *node) bool { return !s.busy(n.Num, protocol.OrderReconstruct) }), takers)
 	}
 	if !m.extend(targets) { // any DataNode is better than none, on whatever rack
-		m = s.match(s.holders(shards, (*node).serving), stripe.Parity, noLimit)
+		m = s.match(s.holders(shards, (*node).Serving), stripe.Parity, noLimit)
 		if m.complete() {
 			return s.trim(w, stripe, shards, m.keepers)
 		}
@@ -82,13 +82,13 @@ func (s *step) trim(w *work, stripe *fsm.Stripe, shards []fsm.Chunk, keepers []f
 		return false
 	}
 	var tasks []*Task
-	for i, holders := range s.holders(shards, (*node).live) {
+	for i, holders := range s.holders(shards, (*node).Live) {
 		if i < len(stripe.Data) && s.findings.wantedOf(stripe, shards[i].ID) > stripe.Code().Replication() {
 			return false
 		}
 		for _, num := range holders {
-			if !s.nodes[num].steady {
-				return w.parity > 0 && s.nodes[num].up() && s.nodes[num].Inventoried // it will be soon; until then the parity counts as in flight
+			if !s.nodes[num].Steady {
+				return w.parity > 0 && s.nodes[num].Up() && s.nodes[num].Inventoried // it will be soon; until then the parity counts as in flight
 			}
 			if num == keepers[i] {
 				continue

@@ -16,12 +16,12 @@ func (n *node) hasTwoSlots() bool { return n.lastingPairs && n.slots > 1 }
 
 // takesPair tells whether two of its disks have room for a shard now.
 func (n *node) takesPair(size int64) bool {
-	return n.hasTwoSlots() && min(n.pairRoom, n.room()) >= 2*(size+fileOverhead)
+	return n.hasTwoSlots() && min(n.pairRoom, n.Room()) >= 2*(size+fileOverhead)
 }
 
 // mayTakePair is takesPair for the time when all nodes and disks that are expected back are there.
 func (n *node) mayTakePair(size int64) bool {
-	return n.keepsPairs() && (!n.hasTwoSlots() || n.failing || min(n.pairRoom, n.Free) >= 2*(size+fileOverhead))
+	return n.keepsPairs() && (!n.hasTwoSlots() || n.Failing || min(n.pairRoom, n.Free) >= 2*(size+fileOverhead))
 }
 
 // makesPairs tells whether stripes of a code get pairs in this cluster.
@@ -33,7 +33,7 @@ func (s *site) makesPairs(code dfs.Redundancy) bool {
 func (s *site) awaitsSlots() bool {
 	return s.Pairs.Allowed && slices.ContainsFunc(s.all, func(n *node) bool {
 		_, heard := s.Pairs.Nodes[n.Num]
-		return n.counts && n.live() && !heard
+		return n.counts && n.Live() && !heard
 	})
 }
 
@@ -61,7 +61,7 @@ func (s *site) newPairRule(code dfs.Redundancy, size int64, reserve bool) func(*
 		return nil
 	}
 	return func(n *node) bool {
-		lends := n.hasTwoSlots() && n.Free-n.pairRoom < 2*size && n.room()+s.Reserves[n.Num] >= 2*(size+fileOverhead)
+		lends := n.hasTwoSlots() && n.Free-n.pairRoom < 2*size && n.Room()+n.Reserve >= 2*(size+fileOverhead)
 		return n.takesPair(size) || reserve && lends
 	}
 }

@@ -47,7 +47,7 @@ func (w *world) serverMargin() int {
 func (w *world) pairedStripes() (count int) {
 	s := plainSite(w.state())
 	for stripe := range w.state().Stripes {
-		if pairs.In(s.holders(w.state().ShardsOf(stripe), (*node).live)) {
+		if pairs.In(s.holders(w.state().ShardsOf(stripe), (*node).Live)) {
 			count++
 		}
 	}
@@ -180,7 +180,7 @@ func TestPairsAreRebuiltOnAnotherDisk(t *testing.T) {
 	w.report()
 	w.expectMargins(0, 1)
 	problem := w.survey().Problems[0]
-	if outlook := repair.OutlookOf(&problem, w.view().Targets, w.random); problem.Kind != repair.Under || outlook != repair.Possible {
+	if outlook := repair.OutlookOf(&problem, w.view().Nodes, w.random); problem.Kind != repair.Under || outlook != repair.Possible {
 		t.Fatalf("a lost disk is a problem of kind %d, with the outlook %d", problem.Kind, outlook)
 	}
 	w.disks[1].loseDrive(2)

@@ -157,10 +157,8 @@ func (p *Planner) Step(v *View, now time.Time) []Proposal {
 	s.balance()
 	p.queue.Add(now, s.assigned...)
 	p.incoming = make(map[fsm.NodeNum]int64)
-	for _, target := range v.Targets {
-		if n := s.nodes[fsm.NodeNum(target.Num)]; n != nil {
-			p.incoming[n.Num] = n.target.InFlight - target.InFlight
-		}
+	for i, n := range s.all {
+		p.incoming[n.Num] = n.InFlight - v.Nodes[i].InFlight
 	}
 	return s.proposals
 }

@@ -33,7 +33,7 @@ func (s *site) attainableLimit(shards []fsm.Chunk, parity uint8) int {
 		takers := func(shard int) []fsm.NodeNum {
 			return s.numbers(func(n *node) bool { return n.takes(shards[shard].Size) })
 		}
-		if s.match(s.holders(shards, (*node).serving), parity, int(parity)).extend(takers) {
+		if s.match(s.holders(shards, (*node).Serving), parity, int(parity)).extend(takers) {
 			return int(parity)
 		}
 	}
@@ -61,7 +61,7 @@ func (s *scanner) staysSpread(c *fsm.Chunk, code dfs.Redundancy) bool {
 	}
 	holdsOrWill := func(n *node) bool {
 		expectedBack := n.counts && !n.working()
-		return n.live() && slices.Contains(c.Replicas, n.Num) || n.takes(c.Size) || expectedBack
+		return n.Live() && slices.Contains(c.Replicas, n.Num) || n.takes(c.Size) || expectedBack
 	}
 	return s.width(1, holdsOrWill) > 1
 }

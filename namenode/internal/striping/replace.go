@@ -29,7 +29,7 @@ func (s *site) layOutReplacement(f *Findings, stripe *fsm.Stripe, shards []fsm.C
 	}
 	limit := s.limitFor(shards, stripe.Parity)
 	l := s.layOut(data, stripe.Parity, limit, shards, random)
-	if l == nil && !s.match(s.holders(shards, (*node).serving), stripe.Parity, limit).complete() { // the old one is not spread either
+	if l == nil && !s.match(s.holders(shards, (*node).Serving), stripe.Parity, limit).complete() { // the old one is not spread either
 		l = s.layOut(data, stripe.Parity, noLimit, shards, random)
 	}
 	return l

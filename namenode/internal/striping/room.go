@@ -16,17 +16,14 @@ const nearFull = 0.85
 // fileOverhead bounds what a chunk takes on a disk beyond its bytes: a footer, and a part of a page.
 const fileOverhead = 12 << 10
 
-// room is the free space that nothing is on its way to.
-func (n *node) room() int64 { return n.target.Free - n.target.InFlight }
-
 // spare is what the node can take before it is near full.
 func (n *node) spare() int64 { return max(0, int64(nearFull*float64(n.Used+n.Free))-n.Used) }
 
-func (n *node) takes(size int64) bool { return n.working() && n.target.Takes(size+fileOverhead) }
+func (n *node) takes(size int64) bool { return n.working() && n.Takes(size+fileOverhead) }
 
 // mayTake is takes for the time when all nodes that are expected back are there.
 func (n *node) mayTake(size int64) bool {
-	return n.counts && (n.failing || n.Free >= size+fileOverhead && n.target.HasDiskFor(size+fileOverhead))
+	return n.counts && (n.Failing || n.Free >= size+fileOverhead && n.HasDiskFor(size+fileOverhead))
 }
 
 // lends tells whether a node can take a chunk into its reserve. It must get the space back in the end,
@@ -38,8 +35,8 @@ func (s *site) lends(n *node, size int64, freed []fsm.Chunk) bool {
 			repaid += freed[i].Size
 		}
 	}
-	reserve := s.Reserves[n.Num]
-	return n.working() && repaid >= size && reserve > 0 && n.room()+reserve >= size+fileOverhead
+	reserve := n.Reserve
+	return n.working() && repaid >= size && reserve > 0 && n.Room()+reserve >= size+fileOverhead
 }
 
 // numbers returns the nodes that pass a test.
@@ -84,7 +81,7 @@ func (s *site) takers(size int64, random *rand.Rand) (nums []fsm.NodeNum) {
 // canHold tells whether so many nodes in service have a chunk or can take it.
 func (s *site) canHold(c *fsm.Chunk, wanted int) bool {
 	for _, n := range s.all {
-		if n.serving() && (slices.Contains(c.Replicas, n.Num) || n.target.Takes(c.Size)) {
+		if n.Serving() && (slices.Contains(c.Replicas, n.Num) || n.Takes(c.Size)) {
 			wanted--
 		}
 	}
@@ -95,7 +92,7 @@ func (s *site) canHold(c *fsm.Chunk, wanted int) bool {
 func (s *site) add(num fsm.NodeNum, bytes int64) {
 	if n := s.nodes[num]; n != nil {
 		n.Used, n.Free = n.Used+bytes, n.Free-bytes
-		n.target.InFlight += max(0, bytes)
+		n.InFlight += max(0, bytes)
 		n.pairRoom -= max(0, bytes)
 	}
 }
@@ -103,7 +100,7 @@ func (s *site) add(num fsm.NodeNum, bytes int64) {
 // room returns the bytes that the nodes in service can take at all, and before they are near full.
 func (s *site) room() (free, spare int64) {
 	for _, n := range s.all {
-		if n.counts && n.up() && n.target.Writable {
+		if n.counts && n.Up() && n.Writable {
 			free += max(0, n.Free)
 			spare += n.spare()
 		}

@@ -43,7 +43,7 @@ func digestOf(c *fsm.Chunk) (digest dfs.SHA256) {
 }
 
 func (s *site) hasLiveReplica(c *fsm.Chunk) bool {
-	return slices.ContainsFunc(c.Replicas, func(num fsm.NodeNum) bool { return s.nodes[num] != nil && s.nodes[num].live() })
+	return slices.ContainsFunc(c.Replicas, func(num fsm.NodeNum) bool { return s.nodes[num] != nil && s.nodes[num].Live() })
 }
 
 // lostChunks also returns, for the digests of those, the newest chunk with a live replica, or 0.

@@ -185,7 +185,7 @@ func (s *scanner) judge(c *fsm.Chunk, d demand) {
 
 // whyCopies tells why a chunk is in no stripe, or not as its policy says.
 func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause {
-	live, wanted := len(s.those(c.Replicas, (*node).live)), int(d.wanted)
+	live, wanted := len(s.those(c.Replicas, (*node).Live)), int(d.wanted)
 	switch {
 	case live == 0:
 		return unreadable
@@ -195,7 +195,7 @@ func (s *scanner) whyCopies(c *fsm.Chunk, d demand, target dfs.Redundancy) cause
 		return nodesDown
 	case live < wanted && s.canHold(c, wanted) && !s.Partition:
 		return repairing
-	case live < wanted && (s.Partition || s.count((*node).serving) < wanted):
+	case live < wanted && (s.Partition || s.count((*node).Serving) < wanted):
 		return nodesDown
 	case target.Coded(): // a stripe may fit where a further replica does not
 		return queued
@@ -293,11 +293,11 @@ func (s *site) settled(stripe *fsm.Stripe, shards []fsm.Chunk) bool {
 	keepers := make([]*node, 0, len(shards))
 	for i := range shards {
 		for _, num := range shards[i].Replicas {
-			if n := s.nodes[num]; n != nil && n.live() {
+			if n := s.nodes[num]; n != nil && n.Live() {
 				keepers = append(keepers, n)
 			}
 		}
-		if len(keepers) != i+1 || !keepers[i].serving() || !s.apart(keepers[:i], keepers[i], stripe.Parity, limit) {
+		if len(keepers) != i+1 || !keepers[i].Serving() || !s.apart(keepers[:i], keepers[i], stripe.Parity, limit) {
 			return false
 		}
 	}

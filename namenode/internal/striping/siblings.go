@@ -11,7 +11,7 @@ import (
 // SiblingsOf tells a DataNode which of its chunks are in stripes that may have pairs.
 func SiblingsOf(state *fsm.State, asker fsm.NodeNum, ids []dfs.ChunkID) []protocol.Siblings {
 	s := plainSite(state)
-	restoring := len(s.those(state.Unreported(), (*node).live)) > 0 // so some listed replicas may be gone
+	restoring := len(s.those(state.Unreported(), (*node).Live)) > 0 // so some listed replicas may be gone
 	found := []protocol.Siblings{}
 	for _, id := range ids {
 		if stripe := state.StripeOf(id); stripe != nil && dfs.ShardsPerNode(int(stripe.Parity)) > 1 {
@@ -55,7 +55,7 @@ func (s *site) pairOn(num fsm.NodeNum, shards []fsm.Chunk) []dfs.ChunkID {
 			continue
 		}
 		held = append(held, c.ID)
-		if len(s.those(c.Replicas, func(n *node) bool { return n.live() && n.Num != num })) == 0 {
+		if len(s.those(c.Replicas, func(n *node) bool { return n.Live() && n.Num != num })) == 0 {
 			alone = append(alone, c.ID)
 		}
 	}

@@ -8,24 +8,18 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/capacity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/pairs"
-	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 )
 
 // View is a state that does not change, and what only the leader knows.
 type View struct {
 	State   *fsm.State
-	Time    time.Time            // the cluster's; zero means that of State
-	Targets []placement.Node     // where chunks may go
-	Gone    func(*fsm.Node) bool // of a node that is down or failing: stripes are re-encoded without it
-	Steady  func(*fsm.Node) bool // it has not come, gone or restarted lately
-
-	Failing  map[fsm.NodeNum]bool  // nodes that run, and none of whose disks works
-	Reserves map[fsm.NodeNum]int64 // of the nodes that know protocol.Order.Reserve: what they lend
-	Garbage  map[fsm.NodeNum]int64 // bytes that give way as a node fills up
-	Expected []fsm.NodeNum         // nodes in maintenance
-	Pairs    pairs.View
+	Time    time.Time             // the cluster's; zero means that of State
+	Nodes   []datanodes.Node      // InFlight is without the shards, which the planner counts itself
+	Garbage map[fsm.NodeNum]int64 // bytes that give way as a node fills up
+	Pairs   pairs.View
 
 	Partition bool   // so many nodes are down that most are expected back
 	NewLeader bool   // the leader is new, and nodes that are down may be about to show up
@@ -42,23 +36,16 @@ func (v *View) age(then time.Time) time.Duration {
 
 // node is a DataNode, as it will be when what is planned is done.
 type node struct {
-	fsm.Node
-	target  placement.Node
-	counts  bool // for the width of codes: it is in service, and up or expected back
-	steady  bool
-	failing bool
+	datanodes.Node
+	counts bool // for the width of codes: it is in service, and up or expected back
 
 	lastingPairs bool  // see pairs.View.Keeps
 	slots        int   // that it has reported
 	pairRoom     int64 // see protocol.PairReport
 }
 
-func (n *node) live() bool    { return n.URL != "" && n.Liveness != fsm.Down }
-func (n *node) up() bool      { return n.URL != "" && n.Liveness == fsm.Up }
-func (n *node) serving() bool { return n.live() && n.Service == fsm.InService }
-
 // working tells whether the node can be given shards now, if it has room.
-func (n *node) working() bool { return n.counts && n.up() && !n.failing }
+func (n *node) working() bool { return n.counts && n.Up() && !n.Failing }
 
 func (n *node) fill() float64 {
 	if n.Used+n.Free <= 0 {
@@ -80,22 +67,14 @@ type site struct {
 }
 
 func newSite(v *View) *site {
-	nodes := v.State.Nodes()
-	s := &site{View: v, nodes: make(map[fsm.NodeNum]*node, len(nodes))}
-	for i := range nodes {
-		n := &node{Node: nodes[i]}
-		n.failing = v.Failing[n.Num] || !n.Writable && n.Capacity == 0
-		absent := n.Liveness == fsm.Down || n.failing
-		n.counts = n.Service == fsm.InService && n.URL != "" && n.Incarnation > 0 && (!absent || !v.Gone(&n.Node))
-		n.steady = n.up() && n.Inventoried && v.Steady(&n.Node)
+	s := &site{View: v, nodes: make(map[fsm.NodeNum]*node, len(v.Nodes))}
+	for i := range v.Nodes {
+		n := &node{Node: v.Nodes[i]}
+		n.counts = n.InService() && n.URL != "" && n.TakesCommands() && !n.WrittenOff
+		n.Steady = n.Steady && n.Reliable()
 		n.lastingPairs = v.Pairs.Keeps(n.Num)
 		n.slots, n.pairRoom = v.Pairs.Nodes[n.Num].Slots, v.Pairs.Nodes[n.Num].PairRoom
 		s.all, s.nodes[n.Num] = append(s.all, n), n
-	}
-	for _, target := range v.Targets {
-		if n := s.nodes[fsm.NodeNum(target.Num)]; n != nil {
-			n.target = target
-		}
 	}
 	s.spread = &site{View: v, all: s.all, nodes: s.nodes}
 	s.spread.spread = s.spread
@@ -115,7 +94,7 @@ func (s *site) measure(parity uint8) {
 	sizes := make(capacity.Racks)
 	for _, n := range s.all {
 		if n.counts {
-			counted = append(counted, n.Node)
+			counted = append(counted, n.Node.Node)
 			sizes.Add(n.Rack, n.Capacity)
 		}
 	}
@@ -203,14 +182,14 @@ func (s *site) holders(shards []fsm.Chunk, pass func(*node) bool) [][]fsm.NodeNu
 func (s *site) margin(stripe *fsm.Stripe, shards []fsm.Chunk) int {
 	margin := s.nodeMargin(stripe, shards)
 	if s.Pairs.Protect(stripe) {
-		return max(margin, pairs.ShardMargin(s.holders(shards, (*node).live), stripe.Parity))
+		return max(margin, pairs.ShardMargin(s.holders(shards, (*node).Live), stripe.Parity))
 	}
 	return margin
 }
 
 // nodeMargin returns the lowest margin of the chunks of a stripe that are in use.
 func (s *site) nodeMargin(stripe *fsm.Stripe, shards []fsm.Chunk) int {
-	live, lowest := s.holders(shards, (*node).live), noLimit
+	live, lowest := s.holders(shards, (*node).Live), noLimit
 	for i := range stripe.Data {
 		if shards[i].Refs > 0 {
 			lowest = min(lowest, repair.Margin(live, i, int(stripe.Parity)))

@@ -129,7 +129,7 @@ func (s *step) check(t *Task, result *protocol.OrderResult) (needed bool, obstac
 	default:
 		needed = slices.ContainsFunc(t.victims, func(shard int) bool { return slices.Contains(shards[shard].Replicas, t.node) })
 	}
-	if n := s.nodes[t.node]; n == nil || !n.up() || n.Incarnation != t.incarnation {
+	if n := s.nodes[t.node]; n == nil || !n.Up() || n.Incarnation != t.incarnation {
 		obstacle = "the DataNode has stopped or restarted"
 	}
 	return needed, obstacle

@@ -15,6 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/datanodes"
 	"github.com/dfs-go/dfs-go/namenode/internal/placement"
 	"github.com/dfs-go/dfs-go/namenode/internal/repair"
 	"github.com/dfs-go/dfs-go/test/testbed/fsmtest"
@@ -199,17 +200,11 @@ func (w *world) setPolicy(dir, policy string) {
 func (w *world) write(path string, size int64) bool {
 	begin := &fsm.BeginUpload{Path: w.path(path), ChunkSize: chunkSize, Overwrite: true}
 	begin.Replication = w.state().PolicyAt(begin.Path).Redundancy().Replication()
-	plan, err := placement.Plan(w.view().Targets, placement.Request{Chunks: int((size + chunkSize - 1) / chunkSize), ChunkSize: chunkSize, Replication: begin.Replication}, w.random)
+	plan, err := placement.Plan(w.view().Nodes, placement.Request{Chunks: int((size + chunkSize - 1) / chunkSize), ChunkSize: chunkSize, Replication: begin.Replication}, w.random)
 	if err != nil {
 		return false
 	}
-	for _, nodes := range plan {
-		var nums []fsm.NodeNum
-		for _, num := range nodes {
-			nums = append(nums, fsm.NodeNum(num))
-		}
-		begin.Targets = append(begin.Targets, nums)
-	}
+	begin.Targets = plan
 	upload := w.must(begin)
 	commit := &fsm.Commit{Upload: upload.Upload, Final: true}
 	for i, nodes := range begin.Targets {
@@ -227,16 +222,13 @@ func (w *world) write(path string, size int64) bool {
 func (w *world) view() *View {
 	s := w.state()
 	v := &View{
-		State: s, Steady: func(*fsm.Node) bool { return true }, Outdated: w.changed, Partition: repair.MassLossIn(repair.ViewOf(s)),
-		Gone: func(n *fsm.Node) bool {
-			return w.now.Sub(cmp.Or(w.disks[n.Num-1].broken, n.LastHeartbeat)) >= recodeAfter
-		},
-		Reserves: make(map[fsm.NodeNum]int64), Repairing: w.copyHangs, NoBalance: w.noBalance, Pairs: w.pairs(),
+		State: s, Nodes: datanodes.Of(s), Outdated: w.changed, Partition: repair.MassLossIn(repair.ViewOf(s)),
+		Repairing: w.copyHangs, NoBalance: w.noBalance, Pairs: w.pairs(),
 	}
-	for _, n := range s.Nodes() {
-		d := w.disks[n.Num-1]
-		v.Reserves[n.Num] = d.reserve - max(0, n.Used-d.capacity)
-		v.Targets = append(v.Targets, placement.Node{Num: uint32(n.Num), ID: n.ID, Rack: n.Rack, Live: n.Liveness == fsm.Up, Serving: n.Service == fsm.InService, Writable: n.Writable, Free: n.Free})
+	for i := range v.Nodes {
+		n, d := &v.Nodes[i], w.disks[v.Nodes[i].Num-1]
+		n.Heard, n.Steady, n.Reserve = true, true, d.reserve-max(0, n.Used-d.capacity)
+		n.WrittenOff = (n.Absent() || n.Failing) && w.now.Sub(cmp.Or(d.broken, n.LastHeartbeat)) >= recodeAfter
 	}
 	return v
 }
@@ -497,27 +489,21 @@ func (w *world) obey(d *disk, o protocol.Order) (ok bool) {
 // repairReplicas does at once what package repair plans.
 func (w *world) repairReplicas() {
 	limits := repair.Limits{PerTarget: 99, PerSource: 99, InCluster: 999}
-	v := &repair.TrimView{
-		View: repair.ViewOf(w.state()), Clock: w.now, Changed: make(map[fsm.NodeNum]time.Time),
-		Flapping: func(fsm.NodeNum) bool { return false },
-	}
+	v := &repair.TrimView{View: repair.ViewOf(w.state()), Clock: w.now}
+	v.Nodes = w.view().Nodes
 	queue := commands.New(w.now)
 	v.Pending = queue.Pending()
-	for _, d := range w.disks {
-		v.Changed[d.num] = time.Time{}
-	}
 	v.Imbalance = w.balancer.Look(v.View)
 	report, backlog := repair.SurveyBacklog(v.View, 100, nil, &w.backlog, w.now)
 	v.Report = report
 	w.backlog.Replace(backlog)
-	targets := w.view().Targets
-	copies := w.backlog.PlanCopies(v.View, targets, limits, w.random)
+	copies := w.backlog.PlanCopies(v.View, limits, w.random)
 	queue.Add(w.now, repair.CopyCommands(copies)...)
 	v.Pending = queue.Pending()
 	trims := w.backlog.PlanTrims(v)
 	queue.Add(w.now, repair.TrimCommands(trims)...)
 	v.Pending = queue.Pending()
-	for _, c := range append(copies, w.balancer.PlanMoves(v, targets, limits, w.random)...) {
+	for _, c := range append(copies, w.balancer.PlanMoves(v, limits, w.random)...) {
 		w.disks[c.Target-1].store(protocol.ChunkInfo{ID: c.Chunk.ID, Size: c.Chunk.Size}, false)
 	}
 	for _, trim := range trims {
