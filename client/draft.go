@@ -99,7 +99,7 @@ func (c *Client) newDraft(ctx context.Context, entry Entry, opened *File, scratc
 		chunkSize = c.ChunkSize()
 	}
 	d := &Draft{c: c, ctx: outage.Bounded(ctx), sending: ctx, scratch: scratch, entry: entry, path: path, opened: opened, shared: shared, cut: uncut}
-	d.buffer = writeBuffer{c: c, mu: &d.mu, scratch: scratch, chunkSize: chunkSize, spool: spool.New(scratch.disk), refuse: d.refuse, begin: func() (*upload.Staging, error) {
+	d.buffer = writeBuffer{c: c, mu: &d.mu, scratch: scratch, chunkSize: chunkSize, spool: spool.New(scratch.disk), copies: spool.New(scratch.disk), refuse: d.refuse, begin: func() (*upload.Staging, error) {
 		options := d.uploadOptions()
 		options.ChunkSize = chunkSize // the commit of these chunks raises that of the file
 		return c.uploads.Stage(ctx, d.path, options)

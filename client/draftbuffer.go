@@ -29,6 +29,8 @@ type writeBuffer struct {
 	spool   spool.Spool
 	staging *upload.Staging // nil until tail outgrows a chunk in stock
 	sent    int64           // bytes of the log that are in chunks of the staging
+	copies  spool.Spool     // of the first of those, at their places in the log; only the owner uses it
+	copied  int64           // bytes in copies
 	tail    []byte
 	buffer  *[]byte // of the staging, in which tail lies
 	next    int64   // the offset behind what was logged last
@@ -101,6 +103,7 @@ func (b *writeBuffer) writeToSpool(p []byte, offset int64) error {
 // sendChunk makes a chunk of the beginning of the tail, which has enough for one.
 func (b *writeBuffer) sendChunk() error {
 	full, end := b.buffer, b.staging.Boundary(b.tail)
+	b.keepCopy(b.tail[:end])
 	b.mu.Lock()
 	b.sent += int64(end)
 	b.tail, b.buffer = bytes.Clone(b.tail[end:]), nil // it must leave the buffer before that is given away
@@ -109,6 +112,27 @@ func (b *writeBuffer) sendChunk() error {
 		return err
 	}
 	return b.growTail()
+}
+
+// keepCopy puts the next chunk on the local disk too, if that has room to spare. The DataNodes give it back
+// only while its upload lasts, and to a caller who may still use that.
+func (b *writeBuffer) keepCopy(chunk []byte) {
+	if s := b.scratch; s.copiesLeave == 0 || b.copied != b.sent || s.disk.Free()-int64(len(chunk)) < s.copiesLeave {
+		return
+	}
+	for len(chunk) > 0 {
+		n := min(int64(len(chunk)), spool.PageSize-b.copied%spool.PageSize)
+		if b.copies.Write(chunk[:n], b.copied) != nil { // others need the room more
+			b.dropCopies()
+			return
+		}
+		chunk, b.copied = chunk[n:], b.copied+n
+	}
+}
+
+func (b *writeBuffer) dropCopies() {
+	b.copies.Clear()
+	b.copied = 0
 }
 
 func (b *writeBuffer) stage() (err error) {
@@ -147,6 +171,9 @@ func (b *writeBuffer) read(p []byte, c spool.Change) (int, error) {
 		return len(p), b.spool.Read(p, c.Offset)
 	case inTail >= 0:
 		return copy(p, b.tail[inTail:]), nil
+	case c.At < b.copied:
+		p = p[:min(int64(len(p)), spool.PageSize-c.At%spool.PageSize, b.copied-c.At)]
+		return len(p), b.copies.Read(p, c.At)
 	}
 	data, err := b.staging.Read(c.At)
 	if err != nil {
@@ -162,6 +189,7 @@ func (b *writeBuffer) truncate(size int64) {
 	if b.next = min(b.next, size); slices.ContainsFunc(b.changes, func(c spool.Change) bool { return c.Kind == spool.Logged }) {
 		return
 	}
+	b.dropCopies()
 	if b.tail, b.sent, b.next = b.tail[:0], 0, 0; b.staging != nil {
 		b.staging.Chunks = nil
 	}
@@ -189,6 +217,7 @@ func (b *writeBuffer) releaseLog() {
 	if b.buffer != nil {
 		b.c.buffers.Put(b.buffer)
 	}
+	b.dropCopies()
 	b.scratch.writes.LetGo(&b.writing)
 	b.staging, b.tail, b.buffer, b.sent, b.next = nil, nil, nil, 0, 0
 }

@@ -18,6 +18,12 @@ type forMount struct{ c *Client }
 // NewReader returns a reader of a draft. Only the draft's owner may call it.
 func (forMount) NewReader(d *Draft) draftread.Reader { return d.newReader() }
 
+// KeepCopies has the drafts of a new Scratch keep local copies of the chunks that they send ahead, while it holds less than so many
+// bytes. Those are at most half of what it allows.
+func (forMount) KeepCopies(s *Scratch, bytes int64) {
+	s.copiesLeave = s.disk.Free() - min(bytes, s.disk.Free()/2)
+}
+
 // These are for the owner of a shared draft, too. See draftrefusal.go.
 
 // Refusal returns why a draft could not store the changes that it keeps, or nil.

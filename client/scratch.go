@@ -14,6 +14,7 @@ type Scratch struct {
 	commits *upload.Budget // of drafts that do not stream
 
 	clusterChunks bool
+	copiesLeave   int64 // bytes of the disk that copies of sent chunks leave free; 0 for no copies
 }
 
 // The drafts that send their changes from the disk share a budget of memory. A large one takes four chunks of it.

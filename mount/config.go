@@ -15,7 +15,7 @@ type Config struct {
 	NoExec      bool          // refuse to run programs
 	AllowOther  bool          // let other local users in, as far as modes allow
 	AttrTimeout time.Duration // how long the changes of others may stay unseen
-	SpoolDir    string        // for changes that are not written in order, and for lost ones; "" means os.TempDir, and durableDir for the lost
+	SpoolDir    string        // for changes until their commit, and for lost ones; "" means os.TempDir, and durableDir for the lost
 	SpoolSize   int64         // bytes in there at most; 0 means DefaultSpoolSize
 	Logger      hclog.Logger  // is told why a program got an error; nil logs nothing
 

@@ -132,6 +132,7 @@ func newFileSystem(ctx, life context.Context, cancel context.CancelFunc, c *clie
 		Outages: &fs.outages, Nodes: fs.nodes, Cluster: fs.cluster, Session: fs.session, Writeback: config.Writeback,
 		CommitInterval: config.CommitInterval, Restat: fs.restat, Collect: fs.collectMapped, Discarded: fs.dropAttributes,
 	}
+	fs.session.extra.KeepCopies(fs.files.Scratch, config.roomForCopies())
 	if err := fs.session.meetPredecessors(ctx, &config); err != nil {
 		return nil, err
 	}

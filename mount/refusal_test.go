@@ -357,7 +357,7 @@ func umountSaysWhyAndWhere(r refusing) {
 	r.begin()
 	r.refused("close", f.Close(), r.errno)
 	said := fmt.Sprint(mount.Unmount(r.one, false))
-	causes := map[syscall.Errno][]string{syscall.EDQUOT: {"quota of " + r.root}, syscall.EACCES: {"needs the grant", "loses all but"}}
+	causes := map[syscall.Errno][]string{syscall.EDQUOT: {"quota of " + r.root}, syscall.EACCES: {"needs the grant", "had no room for a copy"}}
 	for _, want := range append(causes[r.errno], "changes of "+r.root+"/output", "save them in "+r.spool) {
 		if !strings.Contains(said, want) {
 			r.t.Errorf("umount does not say %q: %s", want, said)

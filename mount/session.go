@@ -332,6 +332,7 @@ type clientCalls interface {
 	openfile.DraftCalls
 	BindToGeneration() (fenced <-chan struct{})
 	HasCredential() bool
+	KeepCopies(s *client.Scratch, bytes int64)
 	Locks(ctx context.Context, name string) ([]protocol.Lock, error)
 	Renew(ctx context.Context, session, acknowledge uint64) (revoked []uint64, _ error)
 	OpenToEdit(ctx context.Context, session uint64, name string, at client.Ref, pinned bool) (*client.File, *client.Room, error)

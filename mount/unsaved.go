@@ -74,7 +74,7 @@ func explainDrain(err error, savedDir string) string {
 	case code == client.ErrOverQuota || code == client.ErrNoSpace:
 		return fmt.Sprintf(kept, err, savedDir)
 	}
-	return fmt.Sprintf(kept+". Without access to the cluster, that loses all but the last 4 MiB of a file's unstored writes", err, savedDir)
+	return fmt.Sprintf(kept+". Without access to the cluster, that loses those of which --spool-dir had no room for a copy", err, savedDir)
 }
 
 // stateDirs returns the places for the lost bytes of a user that a reboot does not empty, the best first.
@@ -84,6 +84,16 @@ func stateDirs(uid int) []string {
 		own = filepath.Join(cmp.Or(os.Getenv("XDG_STATE_HOME"), filepath.Join(os.Getenv("HOME"), ".local/state")), "dfs/saved")
 	}
 	return []string{own, fmt.Sprint("/var/tmp/dfs-saved-", uid)}
+}
+
+// roomForCopies returns how much of the spool's disk the copies of chunks may take, with which those can be saved without the cluster.
+func (c *Config) roomForCopies() int64 {
+	const share = 4
+	var disk unix.Statfs_t
+	if c.ReadOnly || unix.Statfs(c.SpoolDir, &disk) != nil {
+		return 0
+	}
+	return int64(disk.Bavail) * int64(disk.Bsize) / share
 }
 
 // spareDir is for lost bytes that do not fit into savedDir.

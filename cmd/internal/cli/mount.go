@@ -113,7 +113,7 @@ See docs/connect/mount.md.`,
 	f.BoolVar(&m.Delegations, "delegations", true, "look up, list and open files without asking the cluster, in subtrees that nobody else changes; name it to keep that while the audit log is on")
 	f.BoolVar(&m.Writeback, "writeback", false, "queue deletions and small new files, in a subtree that nobody else uses; for unpacking and building")
 	f.Var(&m.cacheSize, "cache-size", "memory for caching blocks that were read, in addition to the kernel's cache (default none)")
-	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` that buffers non-sequential writes, and saves lost ones (default $TMPDIR or /tmp; for lost ones ~/.local/state/dfs/saved, or as root /var/lib/dfs-mount/saved)")
+	f.StringVar(&m.SpoolDir, "spool-dir", "", "the local `DIR` that keeps writes until their commit, and saves lost ones (default $TMPDIR or /tmp; for lost ones ~/.local/state/dfs/saved, or as root /var/lib/dfs-mount/saved)")
 	verb.Overridable(f.Lookup("spool-dir")) // the systemd unit sets it before the user's flags
 	f.Var((*arguments.Size)(&m.SpoolSize), "spool-size", "limit for the data in --spool-dir (default 8GiB)")
 	f.StringVar(&m.keyFile, "key-file", "", "use the key in `FILE`; $"+verb.KeyFileVariable)

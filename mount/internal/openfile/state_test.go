@@ -33,6 +33,7 @@ const silence = 35 * time.Second
 
 type mountCalls interface {
 	DraftCalls
+	KeepCopies(*client.Scratch, int64)
 	Renew(ctx context.Context, session, acknowledge uint64) ([]uint64, error)
 }
 
@@ -735,7 +736,21 @@ func TestLostBytesThatDoNotFitAreSavedInAnotherDirectory(t *testing.T) {
 	}
 }
 
-// Without its key, a mount cannot read back the chunks that it has sent ahead.
+func TestChunksThatWereSentAheadAreSavedWithoutTheCluster(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		r.session.calls.KeepCopies(r.m.Scratch, 1<<30)
+		content := string(inproc.Content(10<<20, 1))
+		r.must(r.write(Write{Data: make([]byte, 5<<20)}), r.sync(), r.write(Write{Data: []byte(content)}))
+		time.Sleep(time.Second)
+		r.must(errorOf(admin.New(r.operator).DisableKey(r.ctx, r.key, true)))
+		if err := errors.Join(r.m.Finish(r.ctx), r.Abandon()); err == nil || r.saved() != content || strings.Contains(err.Error(), incompleteSuffix) {
+			r.t.Errorf("%d bytes are saved: %v", len(r.saved()), err)
+		}
+	})
+}
+
+// Without its key and without room for copies, a mount cannot read back the chunks that it has sent ahead.
 func TestASavedFileThatLacksBytesSaysSo(t *testing.T) {
 	withRigs(t, func(next func() *rig) {
 		r := next()
