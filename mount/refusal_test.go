@@ -170,6 +170,9 @@ func hiddenFilesAreKept(r refusing) {
 		r.holds(f, "line")
 	}
 	r.end()
+	r.refused("fsync of writes whose file was deleted before their commit", deleted.Sync(), syscall.EIO)
+	r.refused("sync", r.sync(r.one), syscall.EIO)
+	r.hasSaved("line")
 	must(r.t, write(kept, " and more"), write(deleted, " and more"), deleted.Sync())
 	r.shows(kept.Name(), "line and more")
 	r.holds(deleted, "line and more")
