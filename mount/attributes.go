@@ -180,7 +180,7 @@ func (fs *fileSystem) GetAttr(_ <-chan struct{}, in *fuse.GetAttrIn, out *fuse.A
 func (fs *fileSystem) revalidate(in *fuse.InHeader) fuse.Status {
 	n := fs.nodes.Get(in.NodeId)
 	if fs.nodes.Due(n, 0) {
-		status := fs.status(fs.await(in.Pid, func(ctx context.Context) error { return fs.restat(ctx, n) }))
+		status := fs.status(fs.await(in, func(ctx context.Context) error { return fs.restat(ctx, n) }))
 		if !status.Ok() && status != fuse.Status(syscall.ESTALE) {
 			return status
 		}

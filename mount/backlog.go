@@ -76,6 +76,12 @@ func (b *backlog) isOverdue() bool {
 	return b.overdue
 }
 
+func (b *backlog) isWaiting() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.writes) > 0 && !b.overdue
+}
+
 // writeMapped takes pages that the kernel writes back. It takes over data.
 func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	h.everMapped.Store(true)
@@ -87,6 +93,8 @@ func (fs *fileSystem) writeMapped(h *handle, offset int64, data []byte) error {
 	if overdue := h.backlog.add(w); overdue && fits {
 		return nil
 	}
+	fs.barrier.enter() // only now that the barrier finds the write in the backlog
+	defer fs.barrier.leave()
 	ctx := fs.ctx
 	if fits {
 		var cancel context.CancelFunc

@@ -3,6 +3,7 @@
 package mount_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -10,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dfs-go/dfs-go/mount"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
@@ -41,4 +43,28 @@ func TestInvalidationDuringABlockedRead(t *testing.T) {
 	b.same("the blocked read", got, <-read, content[:len(got)])
 	virtual.Eventually(b.t, "the change is seen", func() bool { return b.stat(dir+"/f").Size == 600_000 })
 	b.holds(f, content[:600_000])
+}
+
+func TestTheBarrierReadsTheKernelsCount(t *testing.T) {
+	b, probe := newBed(t, 1), new(mount.Probe)
+	b.put("/f", "f")
+	dir := b.mount("/", func(s *setup) { s.SetProbe(probe) })
+	if _, err := probe.Unanswered(); errors.Is(err, errors.ErrUnsupported) {
+		t.Skip("this test needs fusectl")
+	}
+	counts := func(want int64) func() bool {
+		return func() bool {
+			count, err := probe.Unanswered()
+			must(t, err)
+			return count == want
+		}
+	}
+	holder, waiter := int(b.open(dir+"/f", os.O_RDWR).Fd()), int(b.open(dir+"/f", os.O_RDWR).Fd())
+	must(t, syscall.Flock(holder, syscall.LOCK_EX))
+	virtual.Eventually(t, "no request is counted", counts(0))
+	locked := make(chan error, 1)
+	go func() { locked <- syscall.Flock(waiter, syscall.LOCK_EX) }()
+	virtual.Eventually(t, "the wait for the lock is counted", counts(1))
+	must(t, syscall.Flock(holder, syscall.LOCK_UN))
+	must(t, <-locked)
 }

@@ -42,7 +42,7 @@ func (fs *fileSystem) Release(_ <-chan struct{}, in *fuse.ReleaseIn) {
 		})
 		return
 	}
-	_ = fs.await(0, func(ctx context.Context) error { return fs.release(ctx, id, h) }) // it goes on after a timeout
+	_ = fs.await(&in.InHeader, func(ctx context.Context) error { return fs.release(ctx, id, h) }) // it goes on after a timeout
 }
 
 func (fs *fileSystem) release(ctx context.Context, id uint64, h *handle) error {
@@ -117,7 +117,7 @@ func (fs *fileSystem) finish(ctx context.Context) error {
 // end calls store until it times out, ends all work of the mount, and saves what is not stored then. It
 // returns what no program was told.
 func (fs *fileSystem) end(store func(context.Context) error) error {
-	err := fs.await(0, store)
+	err := fs.await(nil, store)
 	if err == errTimedOut {
 		err = dfs.Errorf(dfs.Unavailable, "%s was unmounted while the cluster was unavailable, so its last writes may not be stored", fs.config.Dir)
 		fs.cancel()
@@ -129,7 +129,7 @@ func (fs *fileSystem) end(store func(context.Context) error) error {
 		f.Give()
 	}
 	var busy []*file
-	_ = fs.await(0, func(ctx context.Context) error { // the chunks that were sent ahead can be read back only now
+	_ = fs.await(nil, func(ctx context.Context) error { // the chunks that were sent ahead can be read back only now
 		context.AfterFunc(ctx, fs.cancel)
 		for _, n := range fs.nodes.OpenNodes() {
 			if f := fs.nodes.FileOf(n); f.LateClose() == nil && f.Take(ctx) == nil {

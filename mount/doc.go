@@ -12,6 +12,7 @@
 //     that are not stored yet. One request at a time has its turn; reads pass it by (read.go)
 //   - refills (refills.go): the pages of a file that a read may have filled without a write that is under way
 //   - backlog (backlog.go): mapped pages that the kernel has written back while the file had no turn for them
+//   - barrier (barrier.go): whether such pages are still on their way, before Linux 6.16
 //   - session (session.go): the lease, and the files that it pins
 //   - doubts (predecessors.go): the sessions that may belong to dead mounts of this machine
 //   - fence (fence.go): whether the cluster refuses the mount for good

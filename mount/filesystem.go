@@ -67,6 +67,7 @@ type fileSystem struct {
 	orphans  orphans
 	retries  retries
 	pacer    pacer
+	barrier  barrier
 	watched  atomic.Uint64 // the log index up to which changes were taken in; 0 for none
 	stopped  atomic.Bool   // by Config.Stop
 	outages  outage.Monitor
@@ -147,6 +148,7 @@ func (fs *fileSystem) close() {
 	fs.running.Wait()
 	fs.retries.expire(0)
 	fs.files.Close()
+	fs.barrier.close()
 	fs.session.close(fs.ctx)
 }
 

@@ -27,7 +27,7 @@ var errTimedOut = dfs.Errorf(dfs.Timeout, "the cluster has been unavailable for 
 
 // serve answers a request of the kernel with the error of do.
 func (fs *fileSystem) serve(in *fuse.InHeader, do func(context.Context) error) fuse.Status {
-	return fs.status(fs.await(in.Pid, func(ctx context.Context) error {
+	return fs.status(fs.await(in, func(ctx context.Context) error {
 		err := do(ctx)
 		if err != syscall.ESTALE && client.CodeOf(err) != client.ErrConflict {
 			return err
@@ -47,9 +47,15 @@ func isHidden(ctx context.Context, c *client.Client, path string) bool {
 	return errors.Is(c.Preflight(ctx).Put(path, client.Amount{}, true), client.ErrForbidden) // a key that may only add sees no file either
 }
 
-// await calls do with a context that ends when the thread gives up, or when it has waited through an outage
-// for the timeout. The thread is 0 if no program waits.
-func (fs *fileSystem) await(thread uint32, do func(context.Context) error) error {
+// await calls do with a context that ends when the thread of a request gives up, or when it has waited through an outage
+// for the timeout. The request is nil for the mount's own work.
+func (fs *fileSystem) await(in *fuse.InHeader, do func(context.Context) error) error {
+	var thread uint32 // 0 if no program waits
+	if in != nil {
+		thread = in.Pid
+		fs.barrier.enter()
+		defer fs.barrier.respond()
+	}
 	ctx, cancel := context.WithCancelCause(fs.ctx)
 	defer cancel(nil)
 	began := time.Now()

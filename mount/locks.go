@@ -86,8 +86,8 @@ func (fs *fileSystem) setLock(interrupted <-chan struct{}, in *fuse.LkIn, blocks
 	}
 	if wanted.Kind == client.LockNone {
 		return fs.serve(&in.InHeader, func(ctx context.Context) error {
-			if h.Locked() && fs.mayBeMapped(h.file, in.Pid) {
-				if err := fs.collectMapped(ctx, h.Node); err != nil {
+			if h.Locked() {
+				if err := h.collectForUnlock(ctx, fs, in.Pid); err != nil {
 					return err
 				}
 			}
@@ -142,8 +142,8 @@ func (fs *fileSystem) beforeLock(ctx context.Context, h *handle, wanted client.F
 	holds, contended = h.Holds(wanted)
 	h.Give()
 	mayDowngrade := holds && wanted.Kind == client.LockShared
-	if mayDowngrade && fs.mayBeMapped(h.file, thread) {
-		if err := fs.collectMapped(ctx, h.Node); err != nil {
+	if mayDowngrade {
+		if err := h.collectForUnlock(ctx, fs, thread); err != nil {
 			return false, false, err
 		}
 	}

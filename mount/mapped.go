@@ -30,6 +30,7 @@ func (fs *fileSystem) collectMapped(ctx context.Context, n *node) error {
 	fs.running.Go(func() {
 		defer close(done)
 		fs.invalidate(f, allPages)
+		fs.barrier.await(&f.backlog)
 	})
 	select {
 	case <-done:
@@ -37,6 +38,17 @@ func (fs *fileSystem) collectMapped(ctx context.Context, n *node) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// collectForUnlock is collectMapped that drops no pages of a file that nobody maps.
+func (h *handle) collectForUnlock(ctx context.Context, fs *fileSystem, caller uint32) error {
+	if fs.mayBeMapped(h.file, caller) {
+		return fs.collectMapped(ctx, h.Node)
+	}
+	if len(h.mappers()) > 0 { // munmap may have left pages on their way
+		fs.barrier.await(&h.backlog)
+	}
+	return nil
 }
 
 // mayBeMapped spares the cache of a database that maps nothing. It looks at the processes that have opened the
@@ -157,7 +169,7 @@ func (fs *fileSystem) commitMappings() {
 					f.cleanAt.Store(&began)
 				}
 			case f.State() != openfile.Held: // the pages may be hard to get back
-				_ = fs.await(0, func(ctx context.Context) error { return fs.commitMapped(ctx, f) }) // a loss is recorded
+				_ = fs.await(nil, func(ctx context.Context) error { return fs.commitMapped(ctx, f) }) // a loss is recorded
 			}
 		}
 	}

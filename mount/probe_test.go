@@ -4,6 +4,7 @@ package mount
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -61,4 +62,15 @@ func (p *Probe) Session() uint64 { return p.status().Session }
 // RenewSession does so now, and returns the token that the mount has then.
 func (p *Probe) RenewSession(ctx context.Context) uint64 {
 	return p.fs.Load().(*fileSystem).session.Renew(ctx)
+}
+
+// Unanswered returns the kernel's count of requests, as the barrier of an older kernel reads it.
+func (p *Probe) Unanswered() (int64, error) {
+	fs := p.fs.Load().(*fileSystem)
+	var b barrier
+	if b.open(fs.mounted, fs.log); b.connection == nil {
+		return 0, errors.ErrUnsupported
+	}
+	defer b.close()
+	return b.unanswered()
 }

@@ -42,7 +42,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 	for logged := false; ; logged = true {
 		var result fuse.ReadResult
 		var unavailable bool
-		err := fs.await(in.Pid, func(ctx context.Context) (err error) {
+		err := fs.await(&in.InHeader, func(ctx context.Context) (err error) {
 			fs.nodes.Caching(h.Node) // also a direct handle can be mapped
 			result, err = fs.readUnlocked(ctx, h, buffer, offset)
 			if errors.Is(err, draftread.ErrUseDraft) || errors.Is(err, client.ErrConflict) { // the draft may have an old path

@@ -108,6 +108,9 @@ func (fs *fileSystem) attach() (swap *replacement, err error) {
 	}
 	fs.mapsUncached = fs.kernel.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
 	fs.mounted, _ = mountedAt(point)
+	if fs.kernel.KernelSettings().Minor < minorOfLinux616 {
+		fs.barrier.open(fs.mounted, fs.log)
+	}
 	if swap != nil {
 		if fs.mounted.id, err = swap.clone(); err != nil {
 			swap.close()

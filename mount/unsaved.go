@@ -52,7 +52,7 @@ func (fs *fileSystem) serveDrain(in *fuse.InHeader, name string, dest []byte) (u
 		}
 		return fill(dest, []byte(*reason))
 	}
-	err := fs.await(in.Pid, func(ctx context.Context) error { return fs.files.Sync(ctx, openfile.Unmounter) })
+	err := fs.await(in, func(ctx context.Context) error { return fs.files.Sync(ctx, openfile.Unmounter) })
 	if err == nil {
 		return 0, fuse.ENOATTR
 	}

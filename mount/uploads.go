@@ -287,5 +287,5 @@ func (u *uploader) Release(interrupted <-chan struct{}, in *fuse.ReleaseIn) {
 		u.nodes.Forget(up.at.Dir.ID, 1)
 		return cmp.Or(err, up.spool.Close())
 	}
-	_ = u.await(0, func(ctx context.Context) error { return up.file.Eventually(ctx, end) }) // send has recorded a loss
+	_ = u.await(&in.InHeader, func(ctx context.Context) error { return up.file.Eventually(ctx, end) }) // send has recorded a loss
 }

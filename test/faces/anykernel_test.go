@@ -43,8 +43,8 @@ func twoMounts(t *testing.T) []string {
 	return []string{site.mount().dir, site.mount().dir}
 }
 
-// needsMsync tells whether only msync, fsync and close are sure to commit mapped pages, as the table of
-// kernels in docs/reference/mount-cases.md says.
+// needsMsync tells whether only msync, fsync and close are sure to commit mapped pages while other threads close or
+// sync the file, as the table of kernels in docs/reference/mount-cases.md says.
 var needsMsync = sync.OnceValue(func() bool {
 	var name unix.Utsname
 	var major, minor int
@@ -124,7 +124,7 @@ func TestAnyKernelKeepsAppendsWhole(t *testing.T) {
 // TestAnyKernelCountsInAMappingUnderALock has the kernel begin to write the page back just before each unlock,
 // as its flusher may at any time.
 func TestAnyKernelCountsInAMappingUnderALock(t *testing.T) {
-	const steps = 30
+	const steps = 150 // without the mount's barrier, Linux 6.1 loses about one in twenty
 	dirs := twoMounts(t)
 	check(t, os.WriteFile(dirs[0]+"/counter", make([]byte, kernelPage), 0o644))
 	var fds [2]int
@@ -137,9 +137,6 @@ func TestAnyKernelCountsInAMappingUnderALock(t *testing.T) {
 		check(t, syscall.Flock(fd, syscall.LOCK_EX))
 		page[0]++
 		check(t, unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE))
-		if needsMsync() {
-			check(t, unix.Msync(page, unix.MS_SYNC))
-		}
 		check(t, syscall.Flock(fd, syscall.LOCK_UN))
 	}
 	for i := range dirs {
@@ -147,5 +144,22 @@ func TestAnyKernelCountsInAMappingUnderALock(t *testing.T) {
 	}
 	if got := readFile(t, dirs[0]+"/counter")[0]; got != steps {
 		t.Errorf("the counter is %d after %d steps", got, steps)
+	}
+}
+
+// TestAnyKernelCommitsAnUnmappedPageAtTheUnlock uses new files, so that nothing tells the mount of the mapping.
+func TestAnyKernelCommitsAnUnmappedPageAtTheUnlock(t *testing.T) {
+	dirs := twoMounts(t)
+	for step := range 30 {
+		name := fmt.Sprint("/", step)
+		check(t, os.WriteFile(dirs[0]+name, make([]byte, kernelPage), 0o644))
+		fd, page := mapFile(t, dirs[0]+name, kernelPage)
+		check(t, syscall.Flock(fd, syscall.LOCK_EX))
+		page[0] = 1
+		check(t, errors.Join(syscall.Munmap(page), syscall.Flock(fd, syscall.LOCK_UN)))
+		if readFile(t, dirs[1]+name)[0] != 1 {
+			t.Errorf("the unlock of %s has missed the store", name)
+		}
+		check(t, syscall.Close(fd))
 	}
 }

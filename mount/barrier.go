@@ -1,0 +1,143 @@
+//go:build linux
+
+package mount
+
+import (
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
+)
+
+// Before Linux 6.16 the kernel writes back a copy of a page, and calls the page clean at once. No drop waits for that
+// WRITE, so an unlock can overtake it. But the kernel counts its unanswered requests: when the mount is serving as
+// many, no WRITE is on its way. Not counted is a page that the kernel keeps back while another thread closes, syncs or
+// truncates the file.
+//
+// An fsync through the mount point would wait for that page too. But a process that is killed during a call to its own
+// mount cannot exit, rename and link hold the lock that fsync needs, and a deleted file or a detached mount has no path.
+
+const (
+	minorOfLinux616 = 44 // of the FUSE protocol
+
+	barrierRounds = 40
+	barrierPolls  = 20 // of a round
+	barrierPoll   = 100 * time.Microsecond
+	barrierPause  = 20 * time.Millisecond // between rounds, for the responses that were held
+)
+
+// connection is the directory of a mount in fusectl.
+type connection interface {
+	ReadFile(name string) ([]byte, error)
+	Close() error
+}
+
+// barrier waits for mapped pages that the kernel has sent. The zero value waits for nothing.
+type barrier struct {
+	connection connection
+	log        hclog.Logger
+
+	entered, left atomic.Int64 // requests; one that is not counted only prolongs the wait
+	responses     sync.RWMutex // locked to hold them, so that busy programs send no further requests
+}
+
+// open comes before the first request.
+func (b *barrier) open(m mounted, log hclog.Logger) {
+	name := strings.TrimPrefix(m.device, "0:")
+	dir, err := os.OpenRoot("/sys/fs/fuse/connections/" + name)
+	if err != nil {
+		dir, err = openInFusectl(name)
+	}
+	if err != nil {
+		log.Info("/sys/fs/fuse/connections is not mounted, so an unlock can miss a mapped page on this kernel", "error", err)
+		return
+	}
+	b.connection, b.log = dir, log
+}
+
+// openInFusectl is for root in a container. Its mount is attached nowhere.
+func openInFusectl(name string) (*os.Root, error) {
+	config, err := unix.Fsopen("fusectl", unix.FSOPEN_CLOEXEC)
+	if err != nil {
+		return nil, err
+	}
+	defer unix.Close(config)
+	if err := unix.FsconfigCreate(config); err != nil {
+		return nil, err
+	}
+	root, err := unix.Fsmount(config, unix.FSMOUNT_CLOEXEC, unix.MOUNT_ATTR_RDONLY)
+	if err != nil {
+		return nil, err
+	}
+	defer unix.Close(root)
+	return os.OpenRoot(ownProcess + "/fd/" + strconv.Itoa(root) + "/" + name)
+}
+
+func (b *barrier) close() {
+	if b.connection != nil {
+		_ = b.connection.Close() // only read from
+	}
+}
+
+// enter counts a request that is being served, until leave. No request may be counted twice at a time.
+func (b *barrier) enter() { b.entered.Add(1) }
+func (b *barrier) leave() { b.left.Add(1) }
+
+// respond is leave that waits while responses are held.
+func (b *barrier) respond() {
+	b.responses.RLock()
+	defer b.responses.RUnlock()
+	b.leave()
+}
+
+// await returns when the pages that the kernel has sent are in the draft of a backlog, or in line for its turn.
+// It gives up after about a second, since the mount may have stopped reading requests. The caller has no turn.
+func (b *barrier) await(pages *backlog) {
+	if b.connection == nil || b.isClear(pages) {
+		return
+	}
+	for range barrierRounds {
+		if b.clearsWhileHeld(pages) {
+			return
+		}
+		time.Sleep(barrierPause)
+	}
+	b.log.Debug("the mount is too busy to know that it has all mapped pages")
+}
+
+func (b *barrier) clearsWhileHeld(pages *backlog) bool {
+	b.responses.Lock()
+	defer b.responses.Unlock()
+	for range barrierPolls {
+		if b.isClear(pages) {
+			return true
+		}
+		time.Sleep(barrierPoll)
+	}
+	return false
+}
+
+// isClear counts only the requests that were being served both before and after it has asked the kernel.
+func (b *barrier) isClear(pages *backlog) bool {
+	entered := b.entered.Load()
+	unanswered, err := b.unanswered()
+	if err != nil { // as when the mount has ended
+		b.log.Debug("the kernel's count of requests cannot be read", "error", err)
+		return true
+	}
+	return entered-b.left.Load() >= unanswered && !pages.isWaiting()
+}
+
+// unanswered opens the file each time, since it allows neither lseek nor pread.
+func (b *barrier) unanswered() (int64, error) {
+	text, err := b.connection.ReadFile("waiting")
+	if err != nil {
+		return 0, err
+	}
+	return strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+}
