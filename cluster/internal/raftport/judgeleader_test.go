@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster/wire"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
 func TestADoubtedLeaderIsNotDeposed(t *testing.T) {
@@ -65,4 +66,22 @@ func TestATermThatIsUsedTwiceChangesNoLog(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func TestALeaderSendsTheChecksumOfThePreviousEntry(t *testing.T) {
+	virtual.Run(t, func(t *testing.T) {
+		const own = 7
+		leader, leaderPort := newTestTransport(t, "nn1")
+		follower, followerPort := newTestTransport(t, "nn2")
+		followerPort.view.Checksum = func(uint64, uint64) uint32 { return own }
+		answerAll(t, follower, func(any) any { return &raft.AppendEntriesResponse{Term: 3, Success: true} })
+		for _, checksum := range []uint32{own, own + 1} {
+			leaderPort.view.Checksum = func(uint64, uint64) uint32 { return checksum }
+			var response raft.AppendEntriesResponse
+			err := leader.AppendEntries("nn2", follower.LocalAddr(), &raft.AppendEntriesRequest{RPCHeader: spokenBy("nn1"), Term: 3, PrevLogEntry: 9, PrevLogTerm: 2}, &response)
+			if accepted := err == nil && response.Success; accepted != (checksum == own) {
+				t.Errorf("the follower has the checksum %d, and the leader %d: accepted: %t, error: %v", own, checksum, accepted, err)
+			}
+		}
+	})
 }
