@@ -27,7 +27,7 @@ type rescuer struct {
 // TestGettingFilesBack does each job as a person with one home directory, and as an admin, behind nginx.
 func TestGettingFilesBack(t *testing.T) {
 	takeTurn(t)
-	bed := faults.New(t, faults.Options{Servers: make([]faults.Server, 1)})
+	bed := faults.New(t, faults.Options{Servers: make([]faults.Server, 3)})
 	p := &person{Tab: startNginx(t, bed).open(t, bed), cluster: bed.Client()}
 	keys := map[string]string{"alice": bed.Key("alice", "write:/home/alice", "write:/s3/alice"), "ops": bed.Key("ops", "admin")}
 	for _, name := range []string{"alice", "ops"} {
