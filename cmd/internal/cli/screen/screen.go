@@ -165,6 +165,9 @@ func nameNodes(status *health.Status) string {
 }
 
 func dataNodes(status *health.Status) string {
+	if status.Leader == "" { // which alone hears heartbeats
+		return fmt.Sprintf("%d, in a state that is not known without a leader", len(status.DataNodes))
+	}
 	counts := make(map[string]int)
 	for _, n := range status.DataNodes {
 		counts[n.State]++
@@ -256,8 +259,12 @@ func (s *Screen) Top(status *health.Status, history *health.History) {
 		if n == nil {
 			continue
 		}
+		state := strings.TrimSuffix(n.State+","+n.Reason, ",")
+		if status.Leader == "" {
+			state = "unknown"
+		}
 		rows = append(rows, []string{
-			n.ID, strings.TrimSuffix(n.State+","+n.Reason, ","), n.Rack, bar(n.Used, n.Free), health.Size(n.Used), health.Size(n.Free), fmt.Sprint(n.Chunks),
+			n.ID, state, n.Rack, bar(n.Used, n.Free), health.Size(n.Used), health.Size(n.Free), fmt.Sprint(n.Chunks),
 			age(n.LastHeartbeat, status.Time), scrubbed(n),
 		})
 	}

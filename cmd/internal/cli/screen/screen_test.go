@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,18 @@ func TestNobodyPlaysWithTheTerminal(t *testing.T) {
 	s.Top(status, &health.History{Events: []health.Event{{Message: evil}}, Traffic: []health.Traffic{{ReadBytes: -1}, {ReadBytes: 1e300}}})
 	if text := s.String(); strings.ContainsAny(text, "\x1b\r\t\u202e") {
 		t.Errorf("%q", text)
+	}
+}
+
+func TestOnlyALeaderCallsADataNodeUp(t *testing.T) {
+	for leader, want := range map[string]int{"": 0, "nn1": 3} {
+		status := &health.Status{Leader: leader, DataNodes: []health.DataNode{{ID: "dn1", State: "up"}}}
+		var s Screen
+		s.Status(status)
+		s.Top(status, &health.History{})
+		if calls := regexp.MustCompile(`(?m)^(DataNodes|dn1) .*\bup\b`).FindAllString(s.String(), -1); len(calls) != want {
+			t.Errorf("with the leader %q:\n%s", leader, &s)
+		}
 	}
 }
 
