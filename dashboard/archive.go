@@ -130,17 +130,21 @@ func writeEntry(archive *zip.Writer, header *zip.FileHeader, file *client.File, 
 
 // offerDirectory offers what the viewer sees below a directory as one ZIP file, with the empty
 // directories and the symbolic links. A file that cannot be read breaks the download off.
+// What is private to others is refused, or left out with "partial".
 func (d *Dashboard) offerDirectory(c *call) (any, error) {
-	dir := c.path()
-	if _, err := c.entriesBelow(dir); err != nil {
+	dir, partial := c.path(), c.query.Has("partial")
+	if _, err := c.entriesBelow(dir, partial); err != nil {
 		return nil, err
 	}
-	return d.issueTicket(c, func(c *call) error { return c.sendDirectory(dir) }), nil
+	return d.issueTicket(c, func(c *call) error { return c.sendDirectory(dir, partial) }), nil
 }
 
-func (c *call) entriesBelow(dir string) (entries []entry, _ error) {
+func (c *call) entriesBelow(dir string, partial bool) (entries []entry, _ error) {
 	var names []string
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{GrantedOnly: true}) {
+		if partial && e.Closed {
+			continue
+		}
 		if err := cmp.Or(err, e.Refusal()); err != nil {
 			return nil, err
 		}
@@ -153,8 +157,8 @@ func (c *call) entriesBelow(dir string) (entries []entry, _ error) {
 	return entries, checkDistinct(names)
 }
 
-func (c *call) sendDirectory(dir string) error {
-	entries, err := c.entriesBelow(dir)
+func (c *call) sendDirectory(dir string, partial bool) error {
+	entries, err := c.entriesBelow(dir, partial)
 	if err != nil {
 		return err
 	}

@@ -149,7 +149,7 @@ func bucketSettings(c *call) (any, error) {
 
 // bucketKeys returns the keys whose grants would open the next bucket of the same name.
 func bucketKeys(c *call) (any, error) {
-	grants, err := c.grantsWithin(c.path())
+	grants, err := s3bucket.Grants(c.ctx, c.client, c.path())
 	return slices.Sorted(maps.Keys(grants)), err
 }
 
@@ -207,7 +207,7 @@ func (c *call) ignorePublicACLs() error {
 
 // revokeFromEverybody takes back the grants to anonymous within the bucket, if the viewer manages that key.
 func (c *call) revokeFromEverybody() error {
-	grants, err := c.grantsWithin(c.path())
+	grants, err := s3bucket.Grants(c.ctx, c.client, c.path())
 	if public := grants[admin.Anonymous]; len(public) > 0 {
 		_, err = c.admin.Revoke(c.ctx, admin.Anonymous, false, public...)
 	}

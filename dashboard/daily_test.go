@@ -94,6 +94,7 @@ func TestKeysForApplications(t *testing.T) {
 		}
 
 		until := `"expires":"` + all[0].Expires.Format(time.RFC3339)
+		s.expect(200, `"seen":0`, "GET credentials", nil, boss)
 		s.expect(412, "shown only once", "POST keys/reveal?id=expiring", nil, boss)
 		renewed := decode[pair](s, "POST keys/renew?id=expiring", nil, boss)
 		s.expect(200, until, "GET keys?text=expiring", nil, boss)

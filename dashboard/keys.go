@@ -16,7 +16,8 @@ import (
 
 type keyRow struct {
 	admin.Key
-	Expires   time.Time `json:"expires,omitzero"`     // see expiringPairs
+	AccessKey string    `json:"access_key,omitempty"` // see expiringPairs
+	Expires   time.Time `json:"expires,omitzero"`     // likewise
 	LastAdmin bool      `json:"last_admin,omitempty"` // it cannot lock itself out
 }
 
@@ -33,31 +34,10 @@ func listKeys(c *call) (any, error) {
 	var rows []keyRow
 	for _, k := range keys {
 		if mentions(k, strings.ToLower(c.query.Get("text"))) {
-			rows = append(rows, keyRow{k, pairs[k.ID].Expires, len(admins) == 1 && admins[0].ID == k.ID})
+			rows = append(rows, keyRow{k, pairs[k.ID].ID, pairs[k.ID].Expires, len(admins) == 1 && admins[0].ID == k.ID})
 		}
 	}
 	return pageOf(rows, c.query.Get("after"), func(k keyRow) string { return k.ID })
-}
-
-// grantsWithin returns the grants on a directory and in it, by key, of the keys that the viewer manages.
-func (c *call) grantsWithin(dir string) (map[string][]string, error) {
-	who, err := c.admin.Whoami(c.ctx, admin.Current)
-	if err != nil || who.Key == nil {
-		return nil, err
-	}
-	keys, err := c.admin.Keys(c.ctx)
-	if refused(err) {
-		return nil, nil
-	}
-	grants := make(map[string][]string)
-	for _, k := range keys {
-		for _, grant := range k.Grants {
-			if _, name, onPath := strings.Cut(grant, ":"); onPath && isWithin(name, path.Join("/", who.Key.Root, dir)) {
-				grants[k.ID] = append(grants[k.ID], grant)
-			}
-		}
-	}
-	return grants, err
 }
 
 // mentions tells whether a text in lower case is in the name of a key, or in what is known of its user.
@@ -165,13 +145,14 @@ func revealKey(c *call) (any, error) {
 	return withS3Secret(admin.Change{ID: id, Key: text})
 }
 
-// listCredentials returns a page of the imported access keys of S3.
+// listCredentials returns a page of the imported access keys of S3. It leaves out expiringPairs: they are
+// managed through their keys, which would lose their expiry with them.
 func listCredentials(c *call) (any, error) {
 	all, err := c.admin.Credentials(c.ctx)
 	if err != nil && !errors.Is(err, client.ErrConflict) { // a cluster that is not secured has none
 		return nil, err
 	}
-	return pageOf(all, c.query.Get("after"), func(c admin.Credential) string { return c.ID })
+	return pageOf(slices.DeleteFunc(all, isExpiringPair), c.query.Get("after"), func(c admin.Credential) string { return c.ID })
 }
 
 func removeCredential(c *call) (any, error) {

@@ -98,10 +98,6 @@ func showProtection(c *call) (any, error) {
 	return p, nil
 }
 
-func isWithin(dir, above string) bool {
-	return strings.HasPrefix(dir+"/", strings.TrimSuffix(above, "/")+"/")
-}
-
 // coverOf judges the newest snapshot of a schedule by its age, as the status judges a copy.
 func (p *protection) coverOf(s client.ScheduledDirectory) cover {
 	switch {
@@ -118,7 +114,7 @@ func (p *protection) coverBySchedule(dir string) (best cover) {
 	for _, s := range p.Schedules {
 		if s.Path == dir {
 			best = max(best, p.coverOf(s))
-		} else if isWithin(dir, s.Path) {
+		} else if within(dir, s.Path) {
 			best = max(best, coverLacking)
 		}
 	}
@@ -129,7 +125,7 @@ func (p *protection) coverBySchedule(dir string) (best cover) {
 func (c *call) heldBySnapshots(p *protection, parent string) (map[uint64]cover, error) {
 	held := make(map[uint64]cover)
 	for _, s := range p.Schedules {
-		if !isWithin(parent, s.Path) || s.Newest.IsZero() {
+		if !within(parent, s.Path) || s.Newest.IsZero() {
 			continue
 		}
 		snapshot := client.SnapshotPath(s.Path, s.Newest.UTC().Format(dfs.ScheduledSnapshotLayout))
@@ -149,7 +145,7 @@ func (c *call) heldBySnapshots(p *protection, parent string) (map[uint64]cover, 
 func coverByCopies(dir string, copies []health.Offsite) (best cover) {
 	for _, c := range copies {
 		switch gaps := cmp.Or(c.Gaps, &health.OffsiteGaps{}); {
-		case !isWithin(dir, c.Dir) || c.Point == "":
+		case !within(dir, c.Dir) || c.Point == "":
 		case slices.Contains(gaps.Paths, dir):
 			best = max(best, coverLacking)
 		case c.IsOld():

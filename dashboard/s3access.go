@@ -141,6 +141,8 @@ func expiringID(key string, expires time.Time) string {
 	return key + "-until-" + expires.UTC().Format("20060102")
 }
 
+func isExpiringPair(pair admin.Credential) bool { return pair.ID == expiringID(pair.Key, pair.Expires) }
+
 func (c *call) addExpiringPair(key string, expires time.Time) (s3Key, error) {
 	pair := admin.SecretCredential{ID: expiringID(key, expires), Secret: (rand.Text() + rand.Text())[:40], Expires: expires}
 	change, err := c.admin.ImportKey(c.ctx, admin.KeyImport{ID: key, Credentials: []admin.SecretCredential{pair}})
@@ -155,7 +157,7 @@ func (c *call) expiringPairs() (map[string]admin.Credential, error) {
 	}
 	pairs := make(map[string]admin.Credential)
 	for _, pair := range all {
-		if pair.ID == expiringID(pair.Key, pair.Expires) {
+		if isExpiringPair(pair) {
 			pairs[pair.Key] = pair
 		}
 	}

@@ -272,6 +272,7 @@ type restored struct {
 	Refused  int       `json:"refused"`
 	Failed   []refusal `json:"failed"`           // the first of those
 	Others   int       `json:"others,omitempty"` // items of the same folders in the trash that were not asked for
+	Files    int64     `json:"files,omitempty"`  // in the items that were restored
 }
 
 type refusal struct {
@@ -319,7 +320,11 @@ func (d *Dashboard) restoreTrashRows(c *call) (any, error) {
 	outcome := restored{Failed: []refusal{}, Others: others}
 	for _, s := range spans {
 		folder := undelete.Folder{From: s.Path, To: s.Path, Items: undelete.Newest(s.items)}
-		folder.Report = func(item client.Trashed, _ string, err error) { outcome.add(item.Path, err) }
+		folder.Report = func(item client.Trashed, _ string, err error) {
+			if outcome.add(item.Path, err); err == nil {
+				outcome.Files += item.Files
+			}
+		}
 		if to := c.query.Get("to"); len(spans) == 1 && to != "" && to != s.Path {
 			if folder.To, err = c.client.RealPath(c.ctx, to); err != nil {
 				return nil, err

@@ -98,3 +98,28 @@ func Remove(ctx context.Context, c *client.Client, dir string, reserve func(cont
 	}
 	return nil
 }
+
+// Grants returns the grants on a bucket and in it, by key, of the keys that the caller manages. They
+// outlast the bucket, and open the next one of its name.
+func Grants(ctx context.Context, c *client.Client, dir string) (map[string][]string, error) {
+	who, err := admin.New(c).Whoami(ctx, admin.Current)
+	if err != nil || who.Role == "" && who.Key == nil { // there are no keys
+		return nil, err
+	}
+	if who.Key != nil {
+		dir = path.Join(who.Key.Root, dir)
+	}
+	keys, err := admin.New(c).Keys(ctx)
+	if dfs.Hidden(err) {
+		return nil, nil
+	}
+	grants := make(map[string][]string)
+	for _, k := range keys {
+		for _, grant := range k.Grants {
+			if _, name, onPath := strings.Cut(grant, ":"); onPath && strings.HasPrefix(name+"/", path.Join("/", dir)+"/") {
+				grants[k.ID] = append(grants[k.ID], grant)
+			}
+		}
+	}
+	return grants, err
+}

@@ -33,7 +33,7 @@ func (r *folderRun) merge(ctx context.Context, item client.Trashed, to string) e
 		rest := taken[len(taken)-1]
 		var more []string
 		if more, err = m.moveContent(ctx, rest); concernsOne(err) {
-			m.report(rest, err)
+			m.report(rest, 0, err)
 			err = nil
 		}
 		taken = append(taken[:len(taken)-1], more...)
@@ -61,11 +61,13 @@ func (m merger) moveContent(ctx context.Context, rest string) (taken []string, _
 		return nil, dfs.Errorf(dfs.Forbidden, "%s was private, and has other permissions now", m.to+rest)
 	}
 	var paths []string
+	isDir := make(map[string]bool)
 	for e, err := range m.client.Walk(ctx, m.staging+rest, client.WalkOptions{Shallow: true}) {
 		if err != nil {
 			return nil, err
 		}
-		paths = append(paths, path.Join("/", rest, e.Name))
+		name := path.Join("/", rest, e.Name)
+		paths, isDir[name] = append(paths, name), e.IsDir()
 	}
 	group, stopped := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
@@ -75,12 +77,15 @@ func (m merger) moveContent(ctx context.Context, rest string) (taken []string, _
 			break
 		}
 		group.Go(func() error {
-			err := m.client.Rename(ctx, m.staging+name, m.to+name)
+			files, err := m.countFiles(ctx, name, isDir[name])
+			if err == nil {
+				err = m.client.Rename(ctx, m.staging+name, m.to+name)
+			}
 			if err != nil && !concernsOne(err) {
 				return err
 			}
 			if exists[i] = dfs.CodeOf(err) == dfs.Exists; !exists[i] {
-				m.report(name, err)
+				m.report(name, files, err)
 			}
 			return nil
 		})
@@ -94,6 +99,14 @@ func (m merger) moveContent(ctx context.Context, rest string) (taken []string, _
 	return taken, err
 }
 
+func (m merger) countFiles(ctx context.Context, rest string, isDir bool) (int64, error) {
+	if !isDir {
+		return 1, nil
+	}
+	used, err := m.client.Usage(ctx, m.staging+rest)
+	return used.Files, err
+}
+
 // wouldExpose tells whether others could read in the present directory what the deleted one has hidden.
 func wouldExpose(deleted, present client.Entry) bool {
 	return deleted.Mode().Perm()&0o005 != 0o005 && slices.ContainsFunc(
@@ -105,9 +118,10 @@ func wouldExpose(deleted, present client.Entry) bool {
 		})
 }
 
-func (m merger) report(rest string, err error) {
+func (m merger) report(rest string, files int64, err error) {
 	part := m.item
 	part.Path += rest
+	part.Files = files
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if err == nil {

@@ -17,13 +17,13 @@ const fixedChip = grant => h('span.chip.fixed', name(grant)); // of a rule, whic
 
 const isLockedIn = k => k.last_admin && k.id === state.identity.key.id;
 
-// imported lists the access keys that 'dfs admin key import' has brought, and those that expire, if there are any.
+// imported lists the access keys that 'dfs admin key import' has brought, if there are any.
 function imported() {
   const pages = new Pages('credentials', {});
   const remove = ({ id }) => ask({
     title: 'Remove the access key?', text: [name(id), ' stops working at once.'], confirm: 'Remove', danger: true, act: () => post('credentials/remove', { id }),
   }).then(done => done && pages.load());
-  const show = () => (pages.error || pages.value?.rows.length > 0 || pages.cursors.length > 1) && card('Imported and expiring access keys', null, pages.rows('There are no more.', rows => table([
+  const show = () => (pages.error || pages.value?.rows.length > 0 || pages.cursors.length > 1) && card('Imported access keys', null, pages.rows('There are no more.', rows => table([
     ['Access key ID', c => [h('strong', name(c.id)), c.session_policy && sub('has a policy of its own'), c.lost && badge('bad', 'has to be imported again')], 'lead'],
     ['Stands for', c => c.key],
     ['Expires', c => moment(c.expires) || 'never'],
@@ -105,6 +105,7 @@ export function keys() {
   return () => [card('Keys and their grants', [button('New key', add), button('Key for an application', () => attempt(() => applicationKey(null, reload)), '.primary')], search(), pages.rows(nothing(), rows => table([
     ['Name', k => [
       h('strong', name(k.id)), k.id === 'anonymous' && sub('applies to everyone'), k.maker && sub(`created by ${k.maker}`), k.user && origin(k.user),
+      k.access_key && sub('access key ID ', name(k.access_key)),
       k.expires && sub(`${Date.parse(k.expires) < Date.now() ? 'expired' : 'expires'} ${moment(k.expires)}`), isLockedIn(k) && sub('the last admin key, which has to stay'),
       k.lost && badge('bad', 'has to be renewed'), k.disabled && h('div', badge('bad', 'disabled')),
     ], 'lead'],

@@ -120,12 +120,12 @@ export function settingsOf(path, changed) {
   }));
   const conceal = () => ask({
     title: 'Make the bucket private?', confirm: 'Make it private',
-    text: ['The public addresses of the objects in ', name(base(path)), ' stop working. Its policy loses the statements for everybody, and public ACLs are ignored from now on. Shared links stay valid.'],
+    text: ['The policy of ', name(base(path)), ' loses its statements for everybody, grants to anonymous within it are revoked, and public ACLs are ignored from now on. Shared links stay valid, and so does what a directory above makes public.'],
     act: () => post('bucket/private', { path }),
   }).then(async done => {
     if (!done) return;
     await settings.load();
-    if (settings.value?.public) say('Some of the bucket is still public, through a directory above it or a grant to anonymous. An administrator can end that.', 'busy');
+    if (settings.value?.public) say(`The bucket is still public, through a directory above it or a grant to anonymous. ${has('admin') ? 'See anonymous under Keys.' : 'An administrator can end that.'}`, 'bad');
     else say('The bucket is private.');
   });
   const tools = () => {

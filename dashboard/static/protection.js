@@ -2,10 +2,12 @@
 // directories that have none.
 
 import { get } from './api.js';
-import { h, badge, button, card, empty, link, name, note, sentence, sub, table, trouble } from './dom.js';
+import { h, badge, card, empty, link, name, note, sentence, sub, table, trouble } from './dom.js';
 import { ago, duration, known, plural, size } from './format.js';
 import { askSchedule } from './snapshots.js';
 import { Loaded, after, has, state } from './state.js';
+
+const reloadInterval = 15000; // ms
 
 const command = text => h('span.block.advice', h('code', name(text)));
 const directory = (view, path) => h('a', { href: link(view, { path }) }, name(path));
@@ -87,12 +89,20 @@ const gaps = (found, loaded) => [
 
 export function protection() {
   const found = new Loaded(() => get('protection'));
-  found.load();
-  return () => [
-    backups(state.status),
-    // The ages are as of the load, so that a page which stays open does not call a schedule late.
-    card('Snapshot schedules', button('Refresh', () => found.load()), found.show(value => schedules(value, value.time, found))),
-    offsite(state.status),
-    found.value && card('Not protected', null, gaps(found.value, found)),
-  ];
+  let loadedFor;
+  return () => {
+    // It is loaded again when a copy has changed, and at an interval for what the status does not tell.
+    const cause = JSON.stringify([Math.floor(Date.now() / reloadInterval), state.status.offsite?.map(c => [c.point, c.gaps])]);
+    if (cause !== loadedFor && !found.busy) {
+      loadedFor = cause;
+      found.load();
+    }
+    return [
+      backups(state.status),
+      // The ages are as of the load, so that a schedule is not called late for the page's delay.
+      card('Snapshot schedules', null, found.show(value => schedules(value, value.time, found))),
+      offsite(state.status),
+      found.value && card('Not protected', null, gaps(found.value, found)),
+    ];
+  };
 }

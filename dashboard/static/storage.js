@@ -7,7 +7,10 @@ import { Loaded, Pages, say } from './state.js';
 
 const hints = { redundancy: 'Replicas, like 3, or an erasure code, like 4+2', 'encode-after': 'How long a file must be unchanged before it is coded, like 24h' };
 const tones = { converting: 'busy', not_due: 'plain', blocked: 'bad' };
-const reasons = { replication: 'a file, a version, a snapshot or the trash still wants more replicas of these chunks than the code survives' }; // the cluster's names flags
+const reasons = { // in the place of the cluster's, which advise commands
+  replication: 'a file, a version, a snapshot or the trash still wants more replicas of these chunks than the code survives',
+  datanodes_down: 'the policy needs more servers than the cluster has running',
+};
 const brief = value => value.replace(/(\dh)0m0s$|(\dm)0s$/, '$1$2'); // Go writes 24h as 24h0m0s
 
 export function storage(query) {

@@ -7,10 +7,11 @@ import { showFailures } from './jobs.js';
 import { Loaded, attempt, say, state } from './state.js';
 
 // tellRestored shows the outcome of a restore of many files.
-export function tellRestored({ restored, refused, failed, others }, noun) {
+export function tellRestored({ restored, refused, failed, others, files }, noun) {
+  const back = files ? plural(files, 'file') : plural(restored, noun);
   const rest = others ? ` The trash still has ${plural(others, 'other item')} from there.` : '';
-  if (refused || others) showFailures(`${plural(restored, noun)} restored${refused ? `, ${count(refused)} not` : ''}.${rest}`, failed);
-  else say(restored ? `${plural(restored, noun)} restored.` : 'Nothing was left to restore.');
+  if (refused || others) showFailures(`${back} restored${refused ? `, ${count(refused)} not` : ''}.${rest}`, failed);
+  else say(restored ? `${back} restored.` : 'Nothing was left to restore.');
 }
 
 const amount = ({ objects, bytes }) => `${plural(objects, 'object')}, ${size(bytes)}`;

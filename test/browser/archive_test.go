@@ -28,4 +28,14 @@ func TestAnArchiveKeepsItsFolders(t *testing.T) {
 	w.press("Download folder")
 	want["A%3A Offers/2026/"] = ""
 	w.getsArchive("A_ Offers.zip", want)
+
+	w.create(top + "/hers/diary")
+	w.dfs("attr", "set", top+"/hers", "uid", "4000")
+	w.dfs("attr", "set", top+"/hers", "mode", "700")
+	w.MayFail("s1")
+	w.press("Download folder")
+	w.dialogSays("/hers is private: it belongs to user 4000", ". Its owner or an administrator can give you access. The ZIP")
+	w.inspect("private-in-folder")
+	w.answer("Download the rest")
+	w.getsArchive("A_ Offers.zip", want)
 }

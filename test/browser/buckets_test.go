@@ -104,7 +104,9 @@ func (p *person) setsStoragePolicy() {
 	p.click("main", "Set the policy")
 	p.answer("Set it", "redundancy", "2")
 	p.dialogSays("the loss of fewer servers")
+	p.inspect("weaker")
 	p.click("dialog", "Cancel")
+	p.waitFor("dd", "3default")
 	p.click("main", "Set the policy")
 	p.answer("Set it", "redundancy", "2+2")
 	p.done("policy is set")
@@ -115,4 +117,13 @@ func (p *person) setsStoragePolicy() {
 	p.answer("Inherit")
 	p.done("policy is set")
 	p.waitFor("dd", "3default")
+
+	p.create("/scratch/build.log")
+	p.visit("#storage?path=/scratch")
+	p.click("main", "Set the policy")
+	p.answer("Set it", "redundancy", "2")
+	p.answer("Lower it")
+	p.done("policy is set")
+	p.waitFor("dd", "2set here")
+	p.must(p.cluster.Delete(p.t.Context(), "/scratch", client.DeleteOptions{Recursive: true, Permanent: true}))
 }

@@ -112,7 +112,7 @@ func (r *rescuer) restoresFolder() {
 	r.look("trash")
 	r.press("Restore")
 	r.confirms("Restore")
-	r.told("6 items restored")
+	r.told("3 files restored")
 	r.hasReports(r.home())
 }
 
@@ -125,7 +125,7 @@ func (r *rescuer) restoresSelection() {
 	r.waitFor(".selection", "2 selected")
 	r.press("Restore")
 	r.confirms("Restore")
-	r.told("2 items restored")
+	r.told("2 files restored")
 	r.holds(r.home()+"/todo.md", []byte("todo.md"))
 }
 
@@ -136,7 +136,7 @@ func (r *rescuer) meetsTakenName() {
 	r.openTrash()
 	r.press("Restore")
 	r.confirms("Restore")
-	r.waitFor(".job", "4 items restored, 1 not")
+	r.waitFor(".job", "2 files restored, 1 not")
 	r.waitFor(".failures", "reports/index.md exists")
 	r.click(".job", "Dismiss")
 	r.holds(r.home()+"/reports/index.md", []byte("new"))

@@ -90,6 +90,7 @@ func (p *person) findsWhatCopiesLack() {
 	p.must(p.cluster.RemoveAll(p.t.Context(), "/s3/invoices"))
 	p.bucketWith("invoices")
 	p.bucketWith("later")
+	p.waitForTexts(gaps+`tr:has([data-label="Off-site copy"] [data-tone=bad]) a`, "/s3/invoices", "/s3/later") // on the page that is open
 	lacks("/s3/invoices", "/s3/later")
 	p.inspect("protection")
 }
@@ -128,6 +129,10 @@ func (p *person) renewsApplicationKey() {
 	p.waitFor(row("till"), "expires 2")
 	if offered := p.texts(row("till") + " .actions button"); slices.Contains(offered, "S3 credentials") {
 		p.t.Errorf("the key offers %q", offered)
+	}
+	if rows := p.texts("tbody tr"); len(slices.DeleteFunc(rows, func(text string) bool { return !strings.Contains(text, "till-until-") })) != 1 ||
+		!strings.Contains(p.texts(row("till"))[0], "till-until-") {
+		p.t.Error("the pair must be shown with its key only, which would lose its expiry without it")
 	}
 	p.inspect("expiring")
 }

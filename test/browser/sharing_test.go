@@ -44,6 +44,14 @@ func (p *person) makesBucketsPrivate() {
 		p.done("is private")
 		p.fetches(address, http.StatusForbidden, "")
 	}
+
+	p.dfs("admin", "grant", admin.Anonymous, "read:/s3")
+	p.visit("#bucket?path=/s3/site")
+	p.click("main", "Make private")
+	p.dialogSays("what a directory above makes public")
+	p.answer("Make it private")
+	p.waitFor(".toast[data-tone=bad]", "See anonymous under Keys")
+	p.dfs("admin", "revoke", admin.Anonymous, "read:/s3")
 }
 
 func (p *person) mistypesAddress() {
@@ -137,6 +145,7 @@ func (p *person) isOfferedWhatWorks() {
 	_, err := p.cluster.Upload(ctx, "/home/lead/project/draft", strings.NewReader("12345"), client.UploadOptions{})
 	p.must(err)
 	p.must(p.cluster.MkdirAll(ctx, "/pub"))
+	p.create("/home/lead/notes") // which has too few replicas on one server
 	p.must(p.cluster.ScheduleSnapshots(ctx, "/home", client.Schedule{Seconds: 86400, Keep: 2}))
 	p.waitUntil("the first snapshot", func() bool {
 		above, err := p.cluster.SnapshotsAbove(ctx, "/home/lead")
@@ -158,6 +167,11 @@ func (p *person) isOfferedWhatWorks() {
 		}
 	}
 	p.inspect("own-schedule")
+	p.waitUntil("a reason in her words", func() bool {
+		p.visit("#files")
+		p.visit("#storage?path=/home/lead")
+		return slices.Contains(p.texts("[data-label=Why]"), "the policy needs more servers than the cluster has running")
+	})
 	p.visit("#storage?path=/pub")
 	p.waitForTexts(".view button")
 	p.visit("#quotas?path=/home/lead")

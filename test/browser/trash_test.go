@@ -59,6 +59,7 @@ func TestAFolderComesBackWhole(t *testing.T) {
 			}
 			p.click("tbody tr:first-child", "Restore")
 			p.answer("Restore")
+			p.waitFor(".toast", fmt.Sprint(test.shown, " files restored"))
 			p.click(".toast", "Dismiss")
 			for _, file := range files {
 				p.holds(dir+"/"+file, []byte(dir+"/"+file))
@@ -78,7 +79,7 @@ func TestAFolderComesBackWhole(t *testing.T) {
 		p.inspect("trash-of-a-folder")
 		p.click("main", "Restore all")
 		p.answer("Restore")
-		p.waitFor(".toast", "2 items restored")
+		p.waitFor(".toast", "2 files restored")
 	})
 	t.Run("a double click", func(t *testing.T) {
 		defer p.failing(t)()

@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -236,6 +238,10 @@ func (r *run) remove(ctx context.Context, c *client.Client, arg string, ifExists
 	if !found {
 		return report(false)
 	}
+	grants, err := s3bucket.Grants(ctx, c, bucket.Path)
+	if err != nil {
+		return err
+	}
 	switch err := s3bucket.Remove(ctx, c, bucket.Path, nil); {
 	case errors.Is(err, s3bucket.ErrHasObjects):
 		return dfs.Errorf(dfs.NotEmpty, "the bucket %s is not empty; 'dfs rm -r %s' moves it to the trash with its objects", bucket.Name, dfs.ShellQuote(bucket.Path))
@@ -243,6 +249,9 @@ func (r *run) remove(ctx context.Context, c *client.Client, arg string, ifExists
 		return dfs.Errorf(dfs.NotEmpty, "the bucket %s is not empty; 'dfs versions rm --all %s' moves all its versions to the trash", bucket.Name, dfs.ShellQuote(bucket.Path))
 	case err != nil:
 		return err
+	}
+	if len(grants) > 0 {
+		r.Notice("these keys keep their grants, which would open a new bucket " + bucket.Name + ": " + strings.Join(slices.Sorted(maps.Keys(grants)), ", "))
 	}
 	return report(true)
 }
