@@ -25,10 +25,13 @@ type merger struct {
 func (r *folderRun) merge(ctx context.Context, item client.Trashed, to string) error {
 	ctx = context.WithoutCancel(ctx) // another run would not find the item again
 	m := merger{r, item, to, path.Join(to, "restored-"+strings.TrimLeft(item.ID, "0"))}
-	if err := r.client.Restore(ctx, item.ID, m.staging); err != nil {
+	err := r.client.Restore(ctx, item.ID, m.staging)
+	if code := dfs.CodeOf(err); code == dfs.Invalid || code == dfs.CrossDevice { // as in a versioned bucket; the message would be about the staging directory
+		err = dfs.Errorf(dfs.Conflict, "%s exists, and the deleted one cannot be merged into it; restore that under another name", to)
+	}
+	if err != nil {
 		return err
 	}
-	var err error
 	for taken := []string{""}; len(taken) > 0 && err == nil; {
 		rest := taken[len(taken)-1]
 		var more []string
@@ -59,6 +62,13 @@ func (m merger) moveContent(ctx context.Context, rest string) (taken []string, _
 		return nil, dfs.Errorf(dfs.Exists, "%s exists", m.to+rest)
 	case wouldExpose(deleted, present):
 		return nil, dfs.Errorf(dfs.Forbidden, "%s was private, and has other permissions now", m.to+rest)
+	}
+	config, err := m.client.Bucket(m.staging + rest).Config(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if config.Versioning != "" { // its versions would stay behind
+		return nil, dfs.Errorf(dfs.Conflict, "%s exists, and a bucket with versions comes back only whole, under another name", m.to+rest)
 	}
 	var paths []string
 	isDir := make(map[string]bool)
