@@ -130,37 +130,42 @@ func writeEntry(archive *zip.Writer, header *zip.FileHeader, file *client.File, 
 
 // offerDirectory offers what the viewer sees below a directory as one ZIP file, with the empty
 // directories and the symbolic links. A file that cannot be read breaks the download off.
-// What is private to others is refused, or left out with "partial".
+// If some of it is private to others, it returns those names, or leaves them out with "partial".
 func (d *Dashboard) offerDirectory(c *call) (any, error) {
 	dir, partial := c.path(), c.query.Has("partial")
-	if _, err := c.entriesBelow(dir, partial); err != nil {
-		return nil, err
+	_, private, err := c.entriesBelow(dir)
+	if err != nil || len(private) > 0 && !partial {
+		return map[string][]string{"private": private}, err
 	}
 	return d.issueTicket(c, func(c *call) error { return c.sendDirectory(dir, partial) }), nil
 }
 
-func (c *call) entriesBelow(dir string, partial bool) (entries []entry, _ error) {
+func (c *call) entriesBelow(dir string) (entries []entry, private []string, _ error) {
 	var names []string
 	for e, err := range c.client.Walk(c.ctx, dir, client.WalkOptions{GrantedOnly: true}) {
-		if partial && e.Closed {
+		if err != nil {
+			return nil, nil, err
+		}
+		if len(entries)+len(private) == maxArchived {
+			return nil, nil, dfs.Errorf(dfs.TooLarge, "%s has more than %d files and directories; use 'dfs download -r'", dir, maxArchived)
+		}
+		if e.Closed {
+			private = append(private, e.Name)
 			continue
-		}
-		if err := cmp.Or(err, e.Refusal()); err != nil {
-			return nil, err
-		}
-		if len(entries) == maxArchived {
-			return nil, dfs.Errorf(dfs.TooLarge, "%s has more than %d files and directories; use 'dfs download -r'", dir, maxArchived)
 		}
 		row, _ := entryOf(e)
 		entries, names = append(entries, row), append(names, path.Join(path.Base(dir), row.Name))
 	}
-	return entries, checkDistinct(names)
+	return entries, private, checkDistinct(names)
 }
 
 func (c *call) sendDirectory(dir string, partial bool) error {
-	entries, err := c.entriesBelow(dir, partial)
+	entries, private, err := c.entriesBelow(dir)
 	if err != nil {
 		return err
+	}
+	if len(private) > 0 && !partial {
+		return objectError{private[0], "it has become private"}
 	}
 	top := cmp.Or(strings.Trim(path.Base(path.Join("/", dir)), "/"), "files")
 	archive := zip.NewWriter(c.beginAttachment(top + ".zip"))

@@ -42,7 +42,7 @@ func TestNoPageGivesWhatIsPrivate(t *testing.T) {
 				p.Check(route+" "+name, ask(p.Bob, route, name))
 			}
 		}
-		s.expect(403, "is private", "POST download/folder?path=/s3/plain/study", nil, "Authorization: Bearer "+p.Bob)
+		s.expect(200, `{"private":[`, "POST download/folder?path=/s3/plain/study", nil, "Authorization: Bearer "+p.Bob)
 		rest := decode[link](s, "POST download/folder?path=/s3/plain/study&partial=true", nil, "Authorization: Bearer "+p.Bob)
 		p.Check("the rest of a folder", string(s.expect(200, "study.zip", "GET "+rest.URL, nil)))
 	})

@@ -37,7 +37,7 @@ export const key = {
 export const through = () => new URL(base).host;
 export const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
 
-export const failure = ({ code, message, reason }) => Object.assign(new Error(message), { code, reason });
+export const failure = ({ code, message }) => Object.assign(new Error(message), { code });
 const gone = method => failure({
   code: 'unreachable',
   message: `The NameNode at ${through()} does not respond${method === 'GET' ? '' : ', so it is not known whether it has done this'}. Try again${members.length > 1 ? ': the page is looking for another one' : ''}.`,
@@ -54,7 +54,7 @@ const authorization = () => key.get() ? { Authorization: `Bearer ${key.get()}` }
 
 // explain words a private file and a full quota for this page. Their messages advise commands.
 function explain({ message, reason, quota }) {
-  if (reason === 'closed') return message.replace(/, with mode \d+; its owner can share it .*$/s, '. Its owner or an administrator can give you access.');
+  if (reason === 'closed') return 'This is private to another user. Its owner or an administrator can give you access.';
   if (!quota) return message;
   const amount = n => quota.unit === 'files' ? `${count(n)} files` : `${quota.unit === 'raw bytes' ? 'raw ' : ''}${size(n)}`;
   const shortage = `The quota of ${quota.dir} is ${amount(quota.limit)}, and this needs ${amount(quota.needed)}.`;
@@ -65,7 +65,7 @@ function explain({ message, reason, quota }) {
 
 // refusal makes an error of a response. One without our JSON is from a proxy.
 function refusal(method, status, body) {
-  if (body?.error?.code) return failure({ ...body.error, message: explain(body.error) });
+  if (body?.error?.code) return failure({ code: body.error.code, message: explain(body.error) });
   if ([502, 503, 504].includes(status)) return gone(method);
   return failure({ code: 'proxy', message: `A proxy in front of the cluster has refused this with the status ${status}${status === 413 ? ': it limits the size of uploads' : ''}.` });
 }

@@ -14,13 +14,13 @@ const pathOf = query => query.get('path') || '/';
 const frozen = path => path.split('/').includes('.snapshot');
 const isGone = (path, loaded) => loaded.error?.code === 'not_found' && !frozen(path);
 const download = path => startDownload(path, () => post('download', { path }));
-const downloadFolder = path => startDownload(path, () => post('download/folder', { path }).catch(async error => {
-  if (error.reason !== 'closed') throw error;
-  return await ask({
-    title: 'Download without what is private?', text: [error.message, ' The ZIP file will lack all that is private to others.'], confirm: 'Download the rest',
-    act: () => post('download/folder', { path, partial: true }),
+const downloadFolder = path => startDownload(path, async () => {
+  const offer = await post('download/folder', { path });
+  return !offer.private ? offer : await ask({
+    title: 'Download without what is private?', confirm: 'Download the rest', act: () => post('download/folder', { path, partial: true }),
+    text: ['The ZIP file will lack what is private to other users:', offer.private.slice(0, 5).map(rest => h('strong.block', name(rest))), offer.private.length > 5 && `and ${count(offer.private.length - 5)} more`],
   }) || { failed: [] };
-}));
+});
 
 const uploadTarget = dir => ({
   route: 'content',

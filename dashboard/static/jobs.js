@@ -49,7 +49,7 @@ export async function startDeletion(path, noun, deletions) {
       } catch (error) {
         if (isPassing(error)) doubted++;
         else refused++;
-        job.failed.push({ ...deletion, message: error.message });
+        job.failed.push({ ...deletion, message: isPassing(error) ? 'It may or may not be deleted: the cluster has not confirmed it.' : error.message });
         if (doubted) job.stop(); // the rest would only wait
       }
       redraw();

@@ -14,9 +14,9 @@ export const condition = ({ datanode: n, namenode }) => n
     n.maintenance_until && sub(`in maintenance until ${moment(n.maintenance_until)}`), trouble(n.reason && words(n.reason)), trouble(n.unreachable)]
   : badge('plain', 'no DataNode');
 
-export function vote({ namenode: n, votes }) {
+export function vote({ namenode: n, datanode, votes }) {
   if (!n) return 'none';
-  return [badge(!n.reachable ? 'bad' : n.role === 'leader' ? 'accent' : 'plain', votes ? n.role : 'joining'), trouble(n.reachable ? n.problem : 'no response')];
+  return [badge(!n.reachable ? 'bad' : n.role === 'leader' ? 'accent' : 'plain', votes ? n.role : 'joining'), trouble(n.reachable ? n.problem : datanode?.state !== 'unknown' && 'no response')]; // or else condition says so
 }
 
 // reported shows a list of what a server says of itself. An old or silent one says nothing.

@@ -34,8 +34,10 @@ func TestAnArchiveKeepsItsFolders(t *testing.T) {
 	w.dfs("attr", "set", top+"/hers", "mode", "700")
 	w.MayFail("s1")
 	w.press("Download folder")
-	w.dialogSays("/hers is private: it belongs to user 4000", ". Its owner or an administrator can give you access. The ZIP")
+	w.dialogSays("private to other users:hers")
 	w.inspect("private-in-folder")
 	w.answer("Download the rest")
 	w.getsArchive("A_ Offers.zip", want)
+	w.visit("#files?path=" + url.QueryEscape(top+"/hers"))
+	w.waitFor("[role=alert]", "Its owner or an administrator can give you access.")
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 )
@@ -18,7 +20,8 @@ import (
 func TestBucketsAreSharedAndDeleted(t *testing.T) {
 	playScenes(t, []scene{
 		{"private", (*person).makesBucketsPrivate}, {"address", (*person).mistypesAddress}, {"files", (*person).sharesFromFiles},
-		{"versions", (*person).deletesVersionedBucket}, {"last page", (*person).emptiesLastPage}, {"colleague", (*person).isOfferedWhatWorks},
+		{"versions", (*person).deletesVersionedBucket}, {"last page", (*person).emptiesLastPage}, {"unconfirmed", (*person).deletesUnconfirmed},
+		{"colleague", (*person).isOfferedWhatWorks},
 	})
 }
 
@@ -138,6 +141,20 @@ func (p *person) emptiesLastPage() {
 	if shown := len(p.names()); shown != 100 {
 		p.t.Errorf("%d rows are shown, and the page says %q", shown, p.texts(".objects .empty"))
 	}
+}
+
+// deletesUnconfirmed gets the response of a cluster that loses its quorum at that moment.
+func (p *person) deletesUnconfirmed() {
+	p.bucketWith("drafts", "a")
+	p.visit("#bucket?path=/s3/drafts")
+	eval[chromedp.Void](p.Tab, `{
+		const real = fetch, error = {code: 'unknown_outcome', message: %s};
+		fetch = async (url, options) => url.includes('object/delete') ? Response.json({error}, {status: 504}) : real(url, options);
+	}`, "it may have happened, but no NameNode confirmed it; look before you try again (https://s1:8000: no response)")
+	p.click(".listing", "Delete a")
+	p.answer("Delete")
+	p.waitFor(".job[data-done]", "1 not known")
+	p.waitForTexts(".failures .trouble", "It may or may not be deleted: the cluster has not confirmed it.")
 }
 
 func (p *person) isOfferedWhatWorks() {
