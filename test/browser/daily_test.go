@@ -294,7 +294,7 @@ func (w *worker) makesApplicationKey() {
 	w.answer("Done")
 	w.waitFor(fmt.Sprintf(`tr[data-key="%s-shop"] .chip`, w.name), "write:/s3/"+w.name)
 	if w.isAdmin {
-		w.waitFor(fmt.Sprintf(`tr[data-key=%q] [data-label=Expires]`, access), ":")
+		w.waitFor(row(w.name+"-shop"), access+"expires 2")
 		return
 	}
 	shown, err := w.bed.Command("admin", "key", "show", access, "--s3", "--short").Output()

@@ -102,7 +102,7 @@ func (r *rescuer) restoresFolder() {
 	r.remove(r.home(), false, "notes.md", "todo.md")
 	r.deletesLikeADesktop(r.home())
 	r.openTrash()
-	if got, want := r.names(), []string{r.home() + "/reports", r.home() + "/todo.md", r.home() + "/notes.md"}; !slices.Equal(got[:3], want) {
+	if got, want := r.names(), []string{r.home() + "/reports", r.home() + "/todo.md", r.home() + "/notes.md"}; !slices.Equal(got[:min(3, len(got))], want) {
 		r.t.Errorf("the trash begins with %q, want %q", got, want)
 	}
 	r.waitFor("tbody tr:first-child", "3 files")
