@@ -22,11 +22,14 @@ const (
 	restPoll = time.Millisecond
 )
 
-// appendsDirectly tells whether a handle with these flags of open(2) bypasses the kernel's pages. Before
-// Linux 6.6 it could then not be mapped, so there only a handle does that no program can map.
-func (fs *fileSystem) appendsDirectly(flags uint32) bool {
-	mayBypass := fs.mapsUncached || flags&syscall.O_ACCMODE == syscall.O_WRONLY
-	return flags&syscall.O_APPEND != 0 && mayBypass
+// writesDirectly tells whether a handle with these flags of open(2) bypasses the kernel's pages. One for synchronous
+// writes does too: the bytes of one that fails could not be taken out of a page that a mapping has changed. Before
+// Linux 6.6 such a handle cannot be mapped, and its writes leave the old bytes in the cache.
+func (fs *fileSystem) writesDirectly(flags uint32) bool {
+	if fs.mapsUncached {
+		return flags&(syscall.O_APPEND|syscall.O_DSYNC) != 0
+	}
+	return flags&syscall.O_APPEND != 0 && flags&syscall.O_ACCMODE == syscall.O_WRONLY
 }
 
 // noteAppend records whether the kernel may have more of the same write. It tells whether the append may be a

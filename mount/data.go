@@ -48,9 +48,10 @@ func (fs *fileSystem) Write(_ <-chan struct{}, in *fuse.WriteIn, data []byte) (u
 	if !appends {
 		h.refills.beginWrite(offset, data)
 	}
-	// When a write fails, its pages are dropped, also what was stored in them through a mapping.
+	// When a write fails, its pages are dropped, also what was stored in them through a mapping. A synchronous one
+	// would fail all the same, with the fsync that the kernel sends after it.
 	mustNotFail := func() bool {
-		return cached && offset/pageSize*pageSize < fs.nodes.Info(h.Node).Size && fs.mayBeMappedByAny(h.file)
+		return cached && in.Flags&syscall.O_DSYNC == 0 && offset/pageSize*pageSize < fs.nodes.Info(h.Node).Size && fs.mayBeMappedByAny(h.file)
 	}
 	var n int
 	status := fs.serve(&in.InHeader, func(ctx context.Context) (err error) {
@@ -120,6 +121,9 @@ func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (in
 	if err := h.Admit(h.Handle, &w.Write); err != nil {
 		return 0, err
 	}
+	if w.Mapped && h.openedEmpty && h.Size() == 0 { // the truncation has overtaken the page
+		return len(w.Data), nil
+	}
 	if err := fs.dropCapabilities(fs.ctx, h.file); err != nil {
 		return 0, err
 	}
@@ -139,7 +143,7 @@ func (fs *fileSystem) write(ctx context.Context, h *handle, w *pendingWrite) (in
 	}
 	n, err := h.Write(ctx, h.Handle, &w.Write)
 	if n > 0 {
-		h.Shown = max(h.Shown, w.Offset+int64(n))
+		h.Shown, h.openedEmpty = max(h.Shown, w.Offset+int64(n)), false
 	}
 	return n, err
 }

@@ -31,7 +31,9 @@ type file struct {
 	refills    refills
 	backlog    backlog
 
-	splitAt time.Time // of the last append, if that may be the first part of a write; else zero. The turn guards it
+	// The turn guards these.
+	splitAt     time.Time // of the last append, if that may be the first part of a write; else zero
+	openedEmpty bool      // by O_TRUNC, and not written since
 }
 
 // handle is a file that a program has opened.
@@ -47,6 +49,7 @@ func (f *file) newHandle(thread, flags uint32, direct bool) *handle {
 		f.collected.Store(false)
 		f.inherited.Store(false)
 		f.refills.reset()
+		f.openedEmpty = false
 	}
 	if len(f.mappers()) == 0 {
 		f.cleanAt.Store(new(time.Now()))

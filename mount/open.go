@@ -165,8 +165,8 @@ func (fs *fileSystem) askToWrite(ctx context.Context, n *node) (editable, error)
 // fails. The caller has no turn.
 func (fs *fileSystem) completeOpen(ctx context.Context, id uint64, flags uint32, grown bool) (err error) {
 	h := fs.handles.get(id)
-	if flags&syscall.O_TRUNC != 0 { // the kernel drops the pages itself, and would hold their writes back
-		err = h.InTurn(ctx, func() error { return h.truncate(ctx, h.Handle, 0) })
+	if flags&syscall.O_TRUNC != 0 {
+		err = h.truncateAtOpen(ctx, fs)
 	} else {
 		fs.dropPages(h.Node)
 		if grown && flags&syscall.O_ACCMODE != syscall.O_WRONLY {
@@ -256,7 +256,7 @@ func (fs *fileSystem) open(ctx context.Context, f *file, opened *client.File, ho
 	// A file that does not fit into the page cache would only push all others out, and is read faster without the copy.
 	direct := fs.mapsUncached && f.Size() > fs.config.memory
 	if writes(how.flags) {
-		direct = fs.appendsDirectly(how.flags)
+		direct = fs.writesDirectly(how.flags)
 	}
 	h := f.newHandle(how.by.Pid, how.flags, direct)
 	if out.Fh, out.OpenFlags = fs.handles.add(h), fuse.FOPEN_KEEP_CACHE; h.Direct {

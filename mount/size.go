@@ -17,6 +17,21 @@ func (f *file) truncate(ctx context.Context, through *openfile.Handle, size int6
 	return f.Truncate(ctx, through, size)
 }
 
+// truncateAtOpen is O_TRUNC. Unlike during ftruncate, the kernel goes on writing back mapped pages until it has the
+// response. So those that are changed already come first, and later ones find the file empty. The caller has no turn.
+func (h *handle) truncateAtOpen(ctx context.Context, fs *fileSystem) error {
+	if len(h.Handles()) > 1 { // a mapping keeps its handle
+		if err := fs.collectMapped(ctx, h.Node); err != nil {
+			return err
+		}
+	}
+	return h.InTurn(ctx, func() error {
+		err := h.truncate(ctx, h.Handle, 0)
+		h.openedEmpty = h.openedEmpty || err == nil
+		return err
+	})
+}
+
 // resize is truncate(2), which has no close that would commit.
 func (fs *fileSystem) resize(ctx context.Context, f *file, t try, size int64) error {
 	opened, err := fs.current(ctx, f.Node)
