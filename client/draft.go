@@ -234,6 +234,9 @@ func (d *Draft) change(appends bool) error {
 	crowded := len(d.buffer.changes) >= maxChanges && d.buffer.refusal == nil
 	if d.shared && (d.appending != appends || crowded) {
 		err := d.Merge(Attributes{})
+		if err != nil && d.failure == nil && d.appending && !appends {
+			err = d.placeAppends()
+		}
 		if err != nil && (d.failure != nil || d.appending != appends) {
 			return err
 		}

@@ -21,6 +21,7 @@ import (
 //     new upload, so one that fails half way leaves nothing behind that would take the room of the next.
 //   - If the refusal lasts, those chunks move to the spool, because an upload expires when its renewals are refused too.
 //   - The draft may collect more changes than one commit can have. They are then committed in batches.
+//   - Appends that another kind of change follows become plain writes.
 
 // unstageAfter is how long a refusal lasts before the chunks that were sent ahead move to the spool.
 // Most programs close the file before that.
@@ -128,6 +129,33 @@ func (d *Draft) shrinkRefused(size int64, attributes Attributes) error {
 	d.buffer.truncate(d.end)
 	d.mu.Unlock()
 	d.resetIfEmpty()
+	return nil
+}
+
+// placeAppends turns refused appends into writes at the end that the file has now. After an error nothing has changed.
+func (d *Draft) placeAppends() error {
+	b, start := &d.buffer, d.entry.Size
+	other, page := spool.New(d.scratch.disk), make([]byte, spool.PageSize)
+	defer other.Clear()
+	var placed spool.Changes
+	for _, c := range b.changes {
+		placed.Put(spool.Change{Offset: start + c.Offset, End: start + c.End, Kind: c.Kind, At: c.At})
+		for c.Kind == spool.Spooled && c.Offset < c.End {
+			n, err := b.read(page[(start+c.Offset)%spool.PageSize:], c)
+			if err == nil {
+				err = other.Write(page[(start+c.Offset)%spool.PageSize:][:n], start+c.Offset)
+			}
+			if err != nil {
+				return outcome(err)
+			}
+			c = c.From(c.Offset + int64(n))
+		}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	b.spool, other = other, b.spool
+	b.changes, b.next = placed, start+b.next
+	d.end, d.appending = start+d.end, false
 	return nil
 }
 

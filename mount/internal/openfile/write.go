@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -94,7 +95,7 @@ func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, cha
 		return err
 	}
 	f.noteSave(h)
-	err := f.send(ctx, func() error {
+	request := func() error {
 		defer f.describe(inodes.NoEdit)
 		if err := cmp.Or(change(), ctx.Err()); err != nil || !f.draft.Changed() {
 			f.m.Drafts.Discard(f.draft)
@@ -102,7 +103,11 @@ func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, cha
 		}
 		f.describe(what)
 		return f.store(f.m.Drafts.MergeOrDiscard)
-	})
+	}
+	err := f.send(ctx, request)
+	if errors.Is(err, client.ErrNotFound) && !outage.IsRefusal(err) { // its upload has expired during a stall
+		err = f.send(ctx, request)
+	}
 	f.made = false
 	if err = f.note(inodes.NoEdit, err); err != nil {
 		f.m.Nodes.Rewritten(f.Node) // it may have been read meanwhile
