@@ -154,6 +154,27 @@ func TestRefusedAppendsAreReadAndCut(t *testing.T) {
 	})
 }
 
+func TestAWriteFollowsRefusedAppends(t *testing.T) {
+	withRefusedDrafts(t, func(r refusedDrafts) {
+		for round := range 8 {
+			m := r.model(fmt.Sprint("/", round), 1<<30)
+			end := r.fillQuota()
+			for range 1 + round%3 { // the later ones go to the spool
+				appended := m.bytes(1 + m.upTo([]int{100, 4 * m.chunk}[round%2]))
+				_, err := m.d.Append(appended)
+				succeeds(r.t, err)
+				m.content = append(m.content, appended...)
+				m.refusedCommit()
+			}
+			m.write(m.upTo(len(m.content)), m.bytes(100))
+			m.read(0, len(m.content)+1)
+			m.refusedCommit()
+			end()
+			m.commit()
+		}
+	})
+}
+
 func TestAFullSpoolRefusesOnlyTheWrite(t *testing.T) {
 	withRefusedDrafts(t, func(r refusedDrafts) {
 		m := r.model("/f", 128<<10)

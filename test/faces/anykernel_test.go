@@ -45,7 +45,9 @@ func twoMounts(t *testing.T) []string {
 
 // needsMsync tells whether only msync, fsync and close are sure to commit mapped pages while other threads close or
 // sync the file, as the table of kernels in docs/reference/mount-cases.md says.
-var needsMsync = sync.OnceValue(func() bool {
+var needsMsync = sync.OnceValue(func() bool { return kernelBefore(6, 16) })
+
+func kernelBefore(wantMajor, wantMinor int) bool {
 	var name unix.Utsname
 	var major, minor int
 	if err := unix.Uname(&name); err != nil {
@@ -54,8 +56,8 @@ var needsMsync = sync.OnceValue(func() bool {
 	if _, err := fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &major, &minor); err != nil {
 		panic(err)
 	}
-	return major < 6 || major == 6 && minor < 16
-})
+	return major < wantMajor || major == wantMajor && minor < wantMinor
+}
 
 func TestAnyKernelMapsAFileThatIsOpenForAppending(t *testing.T) {
 	dirs := twoMounts(t)

@@ -9,10 +9,14 @@ import (
 	"os"
 	"os/exec"
 	"runtime/debug"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/test/testbed/faults"
 )
 
@@ -94,6 +98,69 @@ func TestEveryCommitPointIncludesMappedPages(t *testing.T) {
 	defer unmap(other, timed)
 	timed[0] = 100
 	site.WaitUntil("the interval commits the page", func() bool { return readFile(t, writer.dir+"/f")[0] == 100 })
+}
+
+func TestARefusalKeepsMappedPagesAndNoFailedWrite(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	writer, reader, operator := site.mount("--commit-interval", "0s"), site.mount(), site.Client()
+	old := strings.Repeat("o", 2*kernelPage)
+	rows := []struct {
+		name   string
+		flags  int
+		stores bool
+	}{
+		{"/clean", syscall.O_SYNC, false},
+		{"/changed", syscall.O_DSYNC, !kernelBefore(6, 6)},
+		{"/appended", syscall.O_APPEND, true},
+	}
+	for _, row := range rows {
+		check(t, os.WriteFile(reader.dir+row.name, []byte(old), 0o644))
+		f, err := os.OpenFile(writer.dir+row.name, os.O_RDWR|row.flags, 0)
+		check(t, err)
+		mapped, err := syscall.Mmap(int(f.Fd()), 0, len(old), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
+		check(t, err)
+		if row.stores {
+			mapped[1] = 'M'
+		}
+		want := string(mapped)
+		site.WaitUntil("the quota is what is used", func() bool {
+			used, err := operator.Usage(t.Context(), "/")
+			return err == nil && operator.SetQuota(t.Context(), "/", client.Quota{Bytes: used.Bytes}) == nil
+		})
+		data := strings.Repeat("W", 3*kernelPage)
+		n, err := f.WriteString(data)
+		if want += data[:n]; err == nil && row.flags == syscall.O_APPEND { // the mount has not heard of the quota yet
+			err = f.Sync()
+		}
+		if !errors.Is(err, syscall.EDQUOT) {
+			t.Errorf("%s at a full quota: %v", row.name, err)
+		}
+		check(t, operator.SetQuota(t.Context(), "/", client.Quota{}))
+		check(t, errors.Join(syscall.Munmap(mapped), f.Close()))
+		reader.shows(row.name, want)
+	}
+}
+
+// The kernel goes on writing back mapped pages while an open with O_TRUNC is under way.
+func TestOTruncBringsNoMappedPageBack(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	writer, reader := site.mount("--commit-interval", "0s"), site.mount()
+	for round := range 60 {
+		name := fmt.Sprint("/", round)
+		check(t, os.WriteFile(writer.dir+name, noise(2*kernelPage), 0o644))
+		fd, mapped := mapFile(t, writer.dir+name, kernelPage)
+		_, err := syscall.Pwrite(fd, []byte("pending"), kernelPage) // its commit prolongs the truncation
+		check(t, err)
+		mapped[0]++
+		written := make(chan error)
+		go func() {
+			time.Sleep(time.Duration(round) * 200 * time.Microsecond)
+			written <- unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE)
+		}()
+		check(t, errors.Join(os.WriteFile(writer.dir+name, []byte("new"), 0o644), <-written))
+		check(t, errors.Join(syscall.Munmap(mapped), syscall.Close(fd)))
+		reader.shows(name, "new")
+	}
 }
 
 // TestACopyOfAMappedFileHasItsBytes has programs that skip holes copy pages that are dirty only in the kernel.

@@ -22,6 +22,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
@@ -600,6 +601,41 @@ func TestAppendsOutlastAnotherWriter(t *testing.T) {
 		r.timer(0)
 		if got := r.outcome(nil); got != "ok Closed 0123ZAB -" {
 			r.t.Error(got)
+		}
+	})
+}
+
+func TestAMappedPageJoinsHeldAppends(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		for overtaken, want := range map[bool]string{false: "ok Clean x123AB -", true: "fails Lost 0123Z x...AB"} {
+			r := next()
+			r.must(r.write(Write{Data: []byte("AB"), Appends: true}))
+			r.refuse()
+			_ = r.Commit() // the outcome tells
+			r.must(r.write(Write{Data: []byte("x"), Mapped: true, Forced: true, Since: time.Now()}))
+			if overtaken {
+				r.overtake(4)
+			}
+			r.allow()
+			if got := r.outcome(r.sync()); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+	})
+}
+
+func TestASynchronousWriteOutlastsItsUpload(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r, expired := next(), true
+		r.draft.Around(func(_ context.Context, send func(client.Operations) (client.Committed, error)) error {
+			if expired {
+				expired = false
+				return dfs.Errorf(dfs.NotFound, "there is no upload")
+			}
+			return errorOf(send(client.Operations{}))
+		})
+		if got := r.outcome(r.write(Write{Data: []byte("AB"), Appends: true, Synchronous: true})); got != "ok Clean 0123AB -" {
+			t.Error(got)
 		}
 	})
 }
