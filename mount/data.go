@@ -159,11 +159,22 @@ func (fs *fileSystem) Fallocate(_ <-chan struct{}, in *fuse.FallocateIn) fuse.St
 	if h == nil {
 		return fuse.EBADF
 	}
+	punches, made := mode&holes != 0, h.refills.beginHole(offset, length)
+	defer h.refills.reset()
 	return fs.serve(&in.InHeader, func(ctx context.Context) error {
-		return h.InTurn(ctx, func() error {
-			h.refills.reset()
-			return h.Allocate(ctx, h.Handle, offset, length, mode&unix.FALLOC_FL_KEEP_SIZE == 0, mode&holes != 0)
+		err := h.InTurn(ctx, func() error {
+			err := h.Allocate(ctx, h.Handle, offset, length, mode&unix.FALLOC_FL_KEEP_SIZE == 0, punches)
+			made.Store(punches && err == nil)
+			return err
 		})
+		// The kernel makes the hole in its pages only after the response, and writes them back until then.
+		if err == nil && punches && h.collect(ctx, fs, pagesOf(offset, int(length))) == nil && h.backlog.oldest() != nil {
+			_ = h.InTurn(ctx, func() error { // the hole is stored in any case
+				fs.writeBacklog(h.file)
+				return nil
+			})
+		}
+		return err
 	})
 }
 

@@ -21,7 +21,11 @@ import (
 // collectMapped has the kernel write the dirty pages of a file into its draft. The only way to ask for that is
 // to drop all its pages. The caller has no turn.
 func (fs *fileSystem) collectMapped(ctx context.Context, n *node) error {
-	f := fs.nodes.FileOf(n)
+	return fs.nodes.FileOf(n).collect(ctx, fs, allPages)
+}
+
+// collect is collectMapped for some pages.
+func (f *file) collect(ctx context.Context, fs *fileSystem, pages pageRange) error {
 	if !f.AnyHandle(func(h *openfile.Handle) bool { return h.Mappable }) {
 		return nil
 	}
@@ -29,7 +33,7 @@ func (fs *fileSystem) collectMapped(ctx context.Context, n *node) error {
 	done := make(chan struct{})
 	fs.running.Go(func() {
 		defer close(done)
-		fs.invalidate(f, allPages)
+		fs.invalidate(f, pages)
 		fs.barrier.await(&f.backlog)
 	})
 	select {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
@@ -52,6 +53,13 @@ type refills struct {
 	// The write that is not acknowledged yet; its data is nil if there is none.
 	offset int64
 	data   []byte
+	hole   *hole // likewise; may be nil
+}
+
+// hole is a range of bytes that are zeros once it is made.
+type hole struct {
+	from, to int64
+	made     atomic.Bool
 }
 
 // drop calls notify, which drops a range of pages.
@@ -145,7 +153,15 @@ func (r *refills) beginWrite(offset int64, data []byte) {
 	r.data = data
 }
 
-// overlay copies the write that is under way into pages that the kernel writes back. They may have been
+// beginHole notes a hole until reset is called. The caller says when it is made.
+func (r *refills) beginHole(offset, length int64) (made *atomic.Bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.hole = &hole{from: offset, to: offset + length}
+	return &r.hole.made
+}
+
+// overlay copies the write or the hole that is under way into pages that the kernel writes back. They may have been
 // refilled without it, and then dirtied through a mapping.
 func (r *refills) overlay(offset int64, pages []byte) {
 	r.mu.Lock()
@@ -154,6 +170,11 @@ func (r *refills) overlay(offset int64, pages []byte) {
 	to := min(offset+int64(len(pages)), r.offset+int64(len(r.data)))
 	if from < to {
 		copy(pages[from-offset:to-offset], r.data[from-r.offset:])
+	}
+	if h := r.hole; h != nil && h.made.Load() {
+		if from, to := max(offset, h.from), min(offset+int64(len(pages)), h.to); from < to {
+			clear(pages[from-offset : to-offset])
+		}
 	}
 }
 
@@ -164,7 +185,7 @@ func (r *refills) reset() {
 	r.dropped = r.dropping > 0
 	r.pages = nil
 	r.overflow = false
-	r.data = nil
+	r.data, r.hole = nil, nil
 }
 
 // noteRefill comes before a read that fills pages looks at the draft. The caller calls done after the read.

@@ -163,6 +163,25 @@ func TestOTruncBringsNoMappedPageBack(t *testing.T) {
 	}
 }
 
+func TestAHoleOutlastsStoresToItsPage(t *testing.T) {
+	site := newSite(t, faults.Options{NameNodes: 1, DataNodes: 2})
+	writer, reader := site.mount("--commit-interval", "0s"), site.mount()
+	const holes = 100
+	check(t, os.WriteFile(writer.dir+"/f", bytes.Repeat([]byte("o"), 1+holes), 0o644))
+	fd, mapped := mapFile(t, writer.dir+"/f", 1)
+	for offset := int64(1); offset <= holes; offset++ {
+		written := make(chan error)
+		go func() {
+			time.Sleep(time.Duration(offset) * 30 * time.Microsecond)
+			mapped[0]++
+			written <- unix.SyncFileRange(fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE)
+		}()
+		check(t, errors.Join(unix.Fallocate(fd, unix.FALLOC_FL_ZERO_RANGE, offset, 1), <-written, syscall.Fsync(fd)))
+		reader.shows("/f", string(mapped)+strings.Repeat("\x00", int(offset))+strings.Repeat("o", int(holes-offset)))
+	}
+	check(t, errors.Join(syscall.Munmap(mapped), syscall.Close(fd)))
+}
+
 // TestACopyOfAMappedFileHasItsBytes has programs that skip holes copy pages that are dirty only in the kernel.
 func TestACopyOfAMappedFileHasItsBytes(t *testing.T) {
 	need(t, "cp", "tar", *pythonFlag)
