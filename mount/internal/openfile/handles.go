@@ -30,6 +30,7 @@ type Handle struct {
 	closeCommits uint64    // its close commits until File.commits has reached this
 	closed       time.Time // when a descriptor of it was last closed
 	released     bool
+	refused      refusedGrowth
 }
 
 // Reader returns one that needs no turn, or nil if the handle cannot be used.

@@ -100,6 +100,23 @@ func (m *Mount[F]) pendingByDir(quota int64, except *File[F]) map[string]int64 {
 	return pending
 }
 
+// refusedGrowth is a write that has not fitted, and the size that its file had.
+type refusedGrowth struct{ bytes, size int64 }
+
+// checkRoomOf is checkRoom that lets no smaller write take the place of a refused one. A local disk would be full by
+// then, so programs such as zip check only their last write, and would take a file with a gap for whole.
+func (f *File[F]) checkRoomOf(h *Handle, growth int64) error {
+	size := f.draft.Size()
+	if growth > 0 && size == h.refused.size {
+		growth = max(growth, h.refused.bytes)
+	}
+	err := f.checkRoom(growth)
+	if growth > 0 && dfs.CodeOf(err) == dfs.OverQuota {
+		h.refused = refusedGrowth{growth, size}
+	}
+	return err
+}
+
 // checkRoom refuses a write whose commit would certainly fail: shells do not check close, and a refused commit holds
 // up the earlier writes too.
 func (f *File[F]) checkRoom(growth int64) error {

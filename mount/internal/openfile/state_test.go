@@ -702,7 +702,26 @@ func TestPendingBytesOfAllFilesCountUnderOneQuota(t *testing.T) {
 		if err := r.write(Write{Data: make([]byte, 60)}); client.CodeOf(err) != client.ErrOverQuota {
 			r.t.Errorf("a write beyond the quota says %v", err)
 		}
+		r.h.refused = refusedGrowth{} // as of another descriptor
 		r.must(r.write(Write{Data: make([]byte, 40)}), r.m.CommitAll(r.ctx))
+	})
+}
+
+func TestNoSmallerWriteFollowsOneThatAQuotaHasRefused(t *testing.T) {
+	withRigs(t, func(next func() *rig) {
+		r := next()
+		r.must(errorOf(r.operator.Upload(r.ctx, r.dir+"/limited/f", strings.NewReader(""), client.UploadOptions{})))
+		r.must(r.operator.SetQuota(r.ctx, r.dir+"/limited", client.Quota{Bytes: 100}))
+		r.File, r.h = r.open(r.m, "limited/f")
+		r.must(r.write(Write{Data: make([]byte, 50)}))
+		for _, size := range []int{60, 10} {
+			if err := r.write(Write{Data: make([]byte, size), Offset: 50}); client.CodeOf(err) != client.ErrOverQuota {
+				r.t.Errorf("a write of %d bytes says %v", size, err)
+			}
+		}
+		r.must(r.write(Write{Data: make([]byte, 50)})) // it takes no room
+		r.must(r.operator.SetQuota(r.ctx, r.dir+"/limited", client.Quota{Bytes: 110}))
+		r.must(r.write(Write{Data: make([]byte, 10), Offset: 50}), r.m.CommitAll(r.ctx))
 	})
 }
 

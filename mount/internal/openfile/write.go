@@ -48,7 +48,7 @@ func (f *File[F]) Admit(h *Handle, w *Write) error {
 			return err
 		}
 	}
-	return f.checkRoom(w.growth(f.draft.Size()))
+	return f.checkRoomOf(h, w.growth(f.draft.Size()))
 }
 
 // Write returns how many bytes the file has taken, also with an error. Only a synchronous write looks at ctx.
