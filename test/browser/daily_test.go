@@ -144,6 +144,7 @@ func (w *worker) chooseFolder(files map[string]string) {
 		top, _, _ = strings.Cut(name, "/")
 	}
 	w.waitFor("button", "Upload folder")
+	w.settle() // the chooser is drawn anew when a button appears in front of it
 	w.clicks++
 	run(w.Tab, chromedp.SetUploadFiles(chromedp.CSS("#folder-chooser"), []string{filepath.Join(dir, top)}))
 }
