@@ -1,5 +1,7 @@
 package wire
 
+//lint:file-ignore SA1019 the checksum takes the field Leader because Raft no longer reads it
+
 import (
 	"encoding/binary"
 	"hash/crc32"

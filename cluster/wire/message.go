@@ -119,7 +119,8 @@ func (u *unpacker) appendEntries() *raft.AppendEntriesRequest {
 			q.PrevLogEntry = u.uint()
 		case "PrevLogTerm":
 			q.PrevLogTerm = u.uint()
-		case "Leader": // see PrevChecksum
+		case "Leader":
+			//lint:ignore SA1019 see PrevChecksum
 			q.Leader = u.bytes(maxPeerAddress)
 		case "LeaderCommitIndex":
 			q.LeaderCommitIndex = u.uint()
