@@ -26,6 +26,8 @@ const (
 
 	// Freeing is of OverLimit: the space of deleted files is being freed for this request.
 	Freeing Reason = "freeing"
+	// BadKey is of OverLimit: the key is not valid, and its address has shown such keys too often.
+	BadKey Reason = "bad_key"
 
 	// Throttled is of Unavailable and UnknownOutcome: the client has retried OverLimit until its timeout.
 	Throttled Reason = "throttled"

@@ -173,10 +173,14 @@ func (c *Caller) refusal(response *http.Response) verdict {
 // readRefusal also tells whether the answer had an error body, as all of ours.
 func readRefusal(response *http.Response) (err error, spoken bool) {
 	var reply protocol.ErrorReply
-	if protocol.DecodeJSON(response.Body, maxErrorAnswer, false, &reply) == nil && reply.Error.Code != "" {
-		return reply.Error.Err(), true
+	if protocol.DecodeJSON(response.Body, maxErrorAnswer, false, &reply) != nil || reply.Error.Code == "" {
+		return protocol.ReadError(response), false // by the status alone
 	}
-	return protocol.ReadError(response), false // by the status alone
+	err = reply.Error.Err()
+	if dfs.ReasonOf(err) == dfs.BadKey { // a retry would hide that from a mount, whose commit would then land late
+		return dfs.Errorf(dfs.Unauthenticated, "%s", dfs.MessageOf(err)), true
+	}
+	return err, true
 }
 
 func (c *Caller) hintOf(header http.Header) string {

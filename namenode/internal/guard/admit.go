@@ -63,7 +63,11 @@ func (g *Guard) CountBadLogin() { g.failures.WithLabelValues(badLogin).Inc() }
 // wait; right ones from there are served all the same, so nobody can be locked out.
 func (g *Guard) refuse(r *http.Request, reason string, err error) error {
 	if (reason == badKey || reason == badCertificate || reason == badJoin) && !g.callers.at(r.RemoteAddr).failures.Allow() {
-		reason, err = tooOften, dfs.Errorf(dfs.OverLimit, "this address fails more than %d times a second: %w", failuresPerSecond, err)
+		err = dfs.Errorf(dfs.OverLimit, "this address fails more than %d times a second: %w", failuresPerSecond, err)
+		if reason == badKey {
+			err = dfs.Because(dfs.BadKey, err)
+		}
+		reason = tooOften
 	}
 	g.failures.WithLabelValues(reason).Inc()
 	return err

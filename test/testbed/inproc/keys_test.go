@@ -247,6 +247,21 @@ func TestFailuresAreLimited(t *testing.T) {
 		if got := status(key); got != http.StatusOK || !strings.Contains(metrics, `authentication_failures_total{reason="too_often"}`) {
 			t.Error(got, err)
 		}
+
+		// A client does not wait: a mount must hear at once that its commit is refused.
+		disabled := inproc.ClientWith(t, cluster, key)
+		if _, err := admin.New(c).DisableKey(t.Context(), "alice", true); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		for range 200 {
+			if _, err := disabled.Stat(t.Context(), "/"); !errors.Is(err, client.ErrUnauthenticated) {
+				t.Fatalf("a disabled key is told %v", err)
+			}
+		}
+		if waited := time.Since(began); waited > time.Second {
+			t.Errorf("the client has waited for %v", waited)
+		}
 	})
 }
 
