@@ -435,6 +435,7 @@ func TestTheEndOfAMountSavesWhatIsNotStored(t *testing.T) {
 			b.refused("close", f.Close(), syscall.EDQUOT)
 			b.refused("umount", mount.Unmount(r.one, false), syscall.EDQUOT)
 			b.insist("another umount", func() error { return mount.Unmount(r.one, false) })
+			r.hasSaved("accepted") // before the mount has ended
 		} else {
 			must(t, b.Stop("nn1"))
 			b.refused("close", f.Close(), syscall.EIO)

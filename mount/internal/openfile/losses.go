@@ -175,14 +175,18 @@ func (f *File[F]) Abandon() error {
 	}
 	cause := cmp.Or(f.cause, error(dfs.Errorf(dfs.Unavailable, "the mount has ended")))
 	_ = f.Lose(cause) // the result says more
-	outcome := "they are saved in " + f.saved
+	outcome := "they are lost"
 	switch {
-	case f.saved == "":
-		outcome = "they are lost"
-	case strings.HasSuffix(f.saved, incompleteSuffix):
+	case f.isSavedWhole():
+		outcome = "they are saved in " + f.saved
+	case f.saved != "":
 		outcome = "some are lost, and the others are saved in " + f.saved
 	}
 	return fmt.Errorf("the changes of %s are not stored; %s: %w", f.path(), outcome, cause)
+}
+
+func (f *File[F]) isSavedWhole() bool {
+	return f.saved != "" && !strings.HasSuffix(f.saved, incompleteSuffix)
 }
 
 // LoseUpload records that the cluster has not stored a whole new file, and saves its content unless that is nil.

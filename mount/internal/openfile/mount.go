@@ -162,7 +162,7 @@ func (m *Mount[F]) PublishBelow(ctx context.Context, dir *inodes.Node[F], how Na
 }
 
 // Sync is CommitAll that also reports what was lost since the audience has last asked. The Unmounter hears of the
-// same held files only once, so that it can end the mount, which saves their changes.
+// same held files only once. When it asks again, their changes are saved, so that it can end the mount.
 func (m *Mount[F]) Sync(ctx context.Context, who Audience) error {
 	err, refusal := m.commitAll(ctx, func(f *File[F]) error {
 		if err := f.CommitIfOpen(); who != Unmounter || !f.endsWithItsHandles() {
@@ -173,10 +173,38 @@ func (m *Mount[F]) Sync(ctx context.Context, who Audience) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if holds := m.holds.Load(); who == Unmounter && refusal != nil && m.told.Swap(holds) == holds {
-		refusal = nil
+	err = cmp.Or(m.Losses.report(who), err)
+	holds := m.holds.Load()
+	repeated := who == Unmounter && refusal != nil && m.told.Swap(holds) == holds
+	if err == nil && repeated {
+		return m.saveHeld(ctx)
 	}
-	return cmp.Or(m.Losses.report(who), err, refusal)
+	return cmp.Or(err, refusal)
+}
+
+// saveHeld gives up the held files, and fails unless all their changes are saved. The end of the mount would save
+// them too, but the kernel lets an unmount return before that, and the machine may be switched off next.
+func (m *Mount[F]) saveHeld(ctx context.Context) (err error) {
+	files := m.files()
+	if slices.ContainsFunc(files, func(f *File[F]) bool { return len(f.Handles()) > 0 }) {
+		return nil // the mount is in use, and stays
+	}
+	for _, f := range files {
+		err = errors.Join(err, f.InTurn(ctx, func() error {
+			if f.State() != Held {
+				return nil
+			}
+			hasBytes := f.draft.Changed()
+			if lost := f.Abandon(); hasBytes && !f.isSavedWhole() {
+				return lost
+			}
+			return nil
+		}))
+	}
+	if err != nil {
+		return cmp.Or(m.Losses.report(Unmounter), err) // so that the next request does not repeat it
+	}
+	return nil
 }
 
 // Finish is for the end of the mount, at which the kernel may drop the last releases. It commits what is left.
