@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/server"
@@ -88,9 +87,9 @@ func (a *app) daemonsOf(server, file string) (daemons []doctor.Daemon) {
 	return daemons
 }
 
-// examineCluster returns the inquiry.AdminNote for the advice of the cluster.
+// examineCluster returns the verb.AdminNote for the advice of the cluster.
 func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []string) {
-	c, err := a.Client(inquiry.Unannounced)
+	c, err := a.Client(verb.Unannounced)
 	if err != nil {
 		exam.NoStatus = err
 		return nil
@@ -98,7 +97,7 @@ func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []str
 	defer c.Close()
 	// A status is shared for a moment, so it may be a little older than the question.
 	exam.Asked = time.Now().Add(-time.Second)
-	status, err := inquiry.SettledStatus(ctx, admin.New(c))
+	status, err := verb.SettledStatus(ctx, admin.New(c))
 	if exam.Answered, exam.NoStatus = time.Now(), err; err == nil {
 		exam.Status = &status
 	}
@@ -106,7 +105,7 @@ func (a *app) examineCluster(ctx context.Context, exam *doctor.Exam) (note []str
 		security, _ := admin.New(c).Security(ctx) // without the admin grant, the issuer of certificates is not checked
 		exam.CA = security.CA
 	}
-	return inquiry.AdminNote(ctx, admin.New(c), status.Advice)
+	return verb.AdminNote(ctx, admin.New(c), status.Advice)
 }
 
 func (a *app) printFindings(findings []doctor.Finding, note []string) error {

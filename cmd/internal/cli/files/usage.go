@@ -12,7 +12,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -172,7 +171,7 @@ It needs the metrics grant; 'dfs quota show' needs none.`,
 	}
 	size := sizeFlag(command)
 	command.RunE = r.With(func(ctx context.Context, c *client.Client, _ []string) error {
-		status, err := inquiry.SettledStatus(ctx, admin.New(c))
+		status, err := verb.SettledStatus(ctx, admin.New(c))
 		if err != nil {
 			return err
 		}

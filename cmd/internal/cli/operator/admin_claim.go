@@ -9,7 +9,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -117,7 +116,7 @@ func (v *stopVerdict) contend(ctx context.Context, c *admin.Client, period time.
 		return n.ID == last && !until.IsZero() && !n.MaintenanceUntil.Before(until)
 	}
 	for began := time.Now(); ; {
-		status, err := inquiry.SettledStatus(ctx, c)
+		status, err := verb.SettledStatus(ctx, c)
 		if err != nil {
 			return until, err
 		}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -52,7 +51,7 @@ func keyPolicy(run *verb.Run) *cobra.Command {
 			}
 			change, err := c.ImportKey(ctx, admin.KeyImport{ID: args[0], Buckets: buckets, Policy: new(string(text))})
 			return printChange(run, change, err, "key %s has the policy, for the buckets in %s", args[0], buckets)
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}
 	command.Flags().BoolVar(&remove, "remove", false, "remove the policy")
 	bucketsFlag(command, &buckets)
@@ -110,7 +109,7 @@ func credentialRemove(run *verb.Run) *cobra.Command {
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		change, err := removeCredential(ctx, c, args[0])
 		return printRemoval(run, change, err, *ifExists, "credential %s is removed", args[0])
-	}, inquiry.Unannounced)
+	}, verb.Unannounced)
 	return command
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -299,7 +298,7 @@ func keyRenew(run *verb.Run) *cobra.Command {
 				return printChange(run, change, nil, "the credentials of user %s are ended", args[0])
 			}
 			return printChange(run, change, err, "%s", change.Key)
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}
 	command.Flags().BoolVar(&all, "all", false, "renew every key")
 	return nowFlag(command, &now)
@@ -348,7 +347,7 @@ func keyRemove(run *verb.Run) *cobra.Command {
 			}
 			change, err := c.RemoveKey(ctx, args[0], now)
 			return printRemoval(run, change, err, *ifExists, "key %s is removed", args[0])
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}
 	ifExists = verb.IfExists(command, "the key")
 	return nowFlag(command, &now)
@@ -368,7 +367,7 @@ func keyDisable(run *verb.Run) *cobra.Command {
 			}
 			change, err := observed(run, keyState(ctx, c, args[0]), func() (admin.Change, error) { return c.DisableKey(ctx, args[0], now) })
 			return printChange(run, change, err, "key %s is disabled", args[0])
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}, &now)
 }
 
@@ -419,7 +418,7 @@ func adminRevoke(run *verb.Run) *cobra.Command {
 			}
 			change, err := revokeHeld(args[1:], *ifExists, func(grants []string) (admin.Change, error) { return c.Revoke(ctx, args[0], now, grants...) })
 			return printRemoval(run, change, err, *ifExists, "%s has lost %s", args[0], strings.Join(args[1:], " "))
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}
 	ifExists = verb.IfExists(command, "the key or a grant")
 	return nowFlag(command, &now)

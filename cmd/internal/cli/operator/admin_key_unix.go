@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -80,7 +79,7 @@ creates has that owner. Its mounts must be started again.`,
 			}
 			change, err := observed(run, keyState(ctx, c, args[0]), func() (admin.Change, error) { return c.SetUnixUser(ctx, args[0], user) })
 			return printChange(run, change, err, "key %s has %s", args[0], describeUnixUser(user))
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}
 	flags.add(command, "the user `ID`; none removes it and the groups")
 	return command

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -73,7 +72,7 @@ be reached by the others at its address.
 				return verb.ErrReported
 			}
 			return nil
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}
 	return command
 }
@@ -87,7 +86,7 @@ func askMembers(ctx context.Context, run *verb.Run, c *admin.Client) (admin.Grou
 		if err == nil || !dfs.Unanswered(err) {
 			return group, views, err
 		}
-		if ctx.Err() != nil || time.Since(begun) > inquiry.Patience {
+		if ctx.Err() != nil || time.Since(begun) > verb.StatusTimeout {
 			return group, views, verb.NoAnswer(err)
 		}
 		select {

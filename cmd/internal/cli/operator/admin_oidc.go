@@ -10,7 +10,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -194,7 +193,7 @@ func oidcRemove(run *verb.Run) *cobra.Command {
 	command.RunE = operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		change, err := c.RemoveProvider(ctx, args[0])
 		return printRemoval(run, change, err, *ifExists, "provider %s is removed", args[0])
-	}, inquiry.Unannounced)
+	}, verb.Unannounced)
 	return command
 }
 

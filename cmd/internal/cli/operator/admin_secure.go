@@ -11,7 +11,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -21,7 +20,7 @@ const openWarning = "This cluster is OPEN: anyone who can reach it can read, cha
 // warnIfOpen returns a line for the end of a status, or none. A cluster that does not say
 // does not spoil the status.
 func warnIfOpen(ctx context.Context, c *admin.Client) []string {
-	ctx, cancel := context.WithTimeout(ctx, inquiry.Patience)
+	ctx, cancel := context.WithTimeout(ctx, verb.StatusTimeout)
 	defer cancel()
 	if who, err := c.Whoami(ctx, admin.Stale); err == nil && who.Open() {
 		return []string{openWarning}
@@ -34,7 +33,7 @@ func changing(run *verb.Run, change func(*admin.Client, context.Context, string)
 	return operate(run, func(ctx context.Context, c *admin.Client, args []string) error {
 		changed, err := observed(run, securityState(ctx, c), func() (admin.Change, error) { return change(c, ctx, args[0]) })
 		return printChange(run, changed, err, done, args[0])
-	}, inquiry.Unannounced)
+	}, verb.Unannounced)
 }
 
 func adminNode(run *verb.Run) *cobra.Command {
@@ -128,7 +127,7 @@ func adminSecure(run *verb.Run) *cobra.Command {
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			change, err := observed(run, securityState(ctx, c), func() (admin.Change, error) { return c.RequireCredentials(ctx) })
 			return printChange(run, change, err, "the cluster is secured")
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/removal"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 )
@@ -50,7 +49,7 @@ Only the leader knows disks, gateways and certificates. The command needs the me
 		Example: "  dfs admin server ls\n  dfs admin server ls --json | jq -r '.servers[].gateways[].url'",
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			status, err := inquiry.SettledStatus(ctx, c)
+			status, err := verb.SettledStatus(ctx, c)
 			if err != nil {
 				return err
 			}
@@ -68,7 +67,7 @@ Only the leader knows disks, gateways and certificates. The command needs the me
 				return run.PrintJSON(map[string][]serverRow{"servers": rows})
 			}
 			return printServers(run, rows)
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
@@ -76,7 +75,7 @@ The exit code is 0 if that is safe or accepted, 1 if not, and 3 if no NameNode r
 		if command.Flags().Changed("for") && (!claim || period < time.Minute || period > dfs.MaxMaintenance) {
 			return arguments.Errorf("--for needs --claim, and a time from 1m to 7d")
 		}
-		status, err := inquiry.SettledStatus(ctx, c)
+		status, err := verb.SettledStatus(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -95,7 +94,7 @@ The exit code is 0 if that is safe or accepted, 1 if not, and 3 if no NameNode r
 			}
 		}
 		return verdict.print(run)
-	}, inquiry.Unannounced)
+	}, verb.Unannounced)
 	return command
 }
 

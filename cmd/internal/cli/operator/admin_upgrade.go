@@ -11,7 +11,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -35,7 +34,7 @@ func adminUpgrade(run *verb.Run) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			return showUpgrade(ctx, run, c, false)
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}, &cobra.Command{
 		Use:     "finalize",
 		Short:   "Raise the feature level, which rules out a downgrade",
@@ -44,14 +43,14 @@ func adminUpgrade(run *verb.Run) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
 			return showUpgrade(ctx, run, c, true)
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	})
 	return command
 }
 
 func showUpgrade(ctx context.Context, run *verb.Run, c *admin.Client, finalize bool) error {
 	var changed bool
-	reply, err := inquiry.WhileLed(ctx, c, func(ctx context.Context) (reply admin.Upgrade, err error) {
+	reply, err := verb.WhileLed(ctx, c, func(ctx context.Context) (reply admin.Upgrade, err error) {
 		if !finalize {
 			return c.Upgrade(ctx)
 		}

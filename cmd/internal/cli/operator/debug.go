@@ -11,7 +11,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/cmd/internal/debugbundle"
 	"github.com/dfs-go/dfs-go/internal/arguments"
@@ -42,7 +41,7 @@ The exit code is 0 when a bundle was written, and 3 when no NameNode responds.`,
 			return arguments.Errorf("--cpu is %s and must be from 1s to %s", cpu, dfs.MaxProfileTime)
 		}
 		return debugBundle(ctx, run, c, args[0], debugbundle.Options{CPU: cpu, Client: version})
-	}, inquiry.Unannounced)
+	}, verb.Unannounced)
 	return verb.Family("debug", "Collect diagnostics", bundle)
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
@@ -158,7 +157,7 @@ This cannot be undone.`,
 				return err
 			}
 			return run.Show(verb.WithChanged(map[string]bool{"required": true}, changed), "encryption at rest is required")
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	})
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 )
 
@@ -32,7 +31,7 @@ and abandoned uploads) are counted, but are harmless.
   dfs fsck --json | jq .under_replicated`,
 		Args: cobra.NoArgs,
 		RunE: operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			report, old, err := inquiry.Ask(ctx, run, c, stale, c.FsckAs)
+			report, old, err := verb.AskStatus(ctx, run, c, stale, c.FsckAs)
 			if err != nil {
 				return err
 			}
@@ -43,7 +42,7 @@ and abandoned uploads) are counted, but are harmless.
 				return verb.ErrReported
 			}
 			return nil
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}
 	staleFlag(command, &stale)
 	return command

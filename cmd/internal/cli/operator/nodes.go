@@ -12,7 +12,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -41,7 +40,7 @@ the exit code while its DataNode has another that works, but 'dfs status' then e
 			if disks {
 				return listDisks(ctx, run, c)
 			}
-			nodes, old, err := inquiry.Ask(ctx, run, c, stale, c.NodesAs)
+			nodes, old, err := verb.AskStatus(ctx, run, c, stale, c.NodesAs)
 			if err != nil {
 				return err
 			}
@@ -52,13 +51,13 @@ the exit code while its DataNode has another that works, but 'dfs status' then e
 			if run.JSON {
 				err = run.PrintJSON(map[string][]nodeRow{"nodes": rows})
 			} else {
-				err = printNodes(run, nodes, slices.Concat(warnIfOpen(ctx, c), problems, diskLines(rows), inquiry.AdminNote(ctx, c, problems)))
+				err = printNodes(run, nodes, slices.Concat(warnIfOpen(ctx, c), problems, diskLines(rows), verb.AdminNote(ctx, c, problems)))
 			}
 			if err == nil && (old || len(problems) > 0) {
 				return verb.ErrReported
 			}
 			return err
-		}, inquiry.Unannounced),
+		}, verb.Unannounced),
 	}
 	staleFlag(command, &stale)
 	command.Flags().BoolVar(&disks, "disks", false, "show each data directory instead: its kind, usage, and progress of loading and scrubbing")
@@ -68,7 +67,7 @@ the exit code while its DataNode has another that works, but 'dfs status' then e
 
 // statusIfAny returns the zero status if there is none: the list of nodes is worth having without it.
 func statusIfAny(ctx context.Context, c *admin.Client) health.Status {
-	ctx, cancel := context.WithTimeout(ctx, inquiry.Patience)
+	ctx, cancel := context.WithTimeout(ctx, verb.StatusTimeout)
 	defer cancel()
 	status, err := c.Status(ctx)
 	if err != nil {

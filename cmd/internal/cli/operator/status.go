@@ -14,7 +14,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/inquiry"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/screen"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
@@ -42,7 +41,7 @@ The exit code is 0 if the cluster is healthy, 1 if not, and 3 if no NameNode res
 		Example: "  dfs status\n  dfs status --json | jq -r '.findings[].cause'",
 		Args:    cobra.NoArgs,
 		RunE: orWithSecret(run, operate(run, func(ctx context.Context, c *admin.Client, _ []string) error {
-			status, err := inquiry.SettledStatus(ctx, c)
+			status, err := verb.SettledStatus(ctx, c)
 			if err != nil {
 				return err
 			}
@@ -52,13 +51,13 @@ The exit code is 0 if the cluster is healthy, 1 if not, and 3 if no NameNode res
 				s := screen.Screen{Colour: run.Colours()}
 				s.Status(&status)
 				_, err = io.WriteString(run.Stdout, s.String())
-				err = cmp.Or(err, run.PrintLines(inquiry.AdminNote(ctx, c, status.Advice)))
+				err = cmp.Or(err, run.PrintLines(verb.AdminNote(ctx, c, status.Advice)))
 			}
 			if err == nil && status.State != health.Healthy {
 				return verb.ErrReported
 			}
 			return err
-		}, inquiry.Unannounced)),
+		}, verb.Unannounced)),
 	}
 }
 
@@ -131,7 +130,7 @@ is not a terminal, frames are appended; --json prints one status per line.`,
 				return nil
 			}
 		}
-	}, inquiry.Unannounced))
+	}, verb.Unannounced))
 	return command
 }
 
@@ -152,7 +151,7 @@ func showFrame(ctx context.Context, run *verb.Run, c *admin.Client, history *hea
 	case run.JSON:
 		return run.PrintLine(status)
 	default:
-		asking, cancel := context.WithTimeout(ctx, inquiry.Patience)
+		asking, cancel := context.WithTimeout(ctx, verb.StatusTimeout)
 		defer cancel()
 		if fresh, err := c.History(asking, time.Time{}); err == nil {
 			*history = fresh

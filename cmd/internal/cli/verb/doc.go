@@ -6,5 +6,6 @@
 // Run.Execute, which prints one line and chooses the exit code: 0 for done, 1 for failed, 2
 // for a wrong command line, 3 when nobody could be asked.
 //
-// Start reading at run.go; client.go finds the cluster and the credential.
+// Start reading at run.go; client.go finds the cluster and the credential, and status.go asks
+// a cluster that may have no leader.
 package verb

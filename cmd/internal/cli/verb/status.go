@@ -1,4 +1,4 @@
-package inquiry
+package verb
 
 import (
 	"context"
@@ -9,25 +9,27 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// A cluster may have no leader when its status is wanted. These requests sit out an election, then
+// take the word of any NameNode, and give up long before --timeout.
+
 const (
-	// Patience is how long a status waits for a NameNode that leads, or for any
+	// StatusTimeout is how long a status waits for a NameNode that leads, or for any
 	// that answers: longer than an election. What is said then is soon said.
-	Patience     = 4 * time.Second
-	lookInterval = 500 * time.Millisecond // between two looks
+	StatusTimeout = 4 * time.Second
+	lookInterval  = 500 * time.Millisecond // between two looks
 )
 
 // Unannounced keeps a client from saying that it will wait for --timeout: a
 // status gives up sooner, and a change of access waits for the daemons.
 func Unannounced(config *client.Config) { config.Notice = nil }
 
-// Ask gets an answer from the leader. When that is not wanted, or nobody leads
+// AskStatus gets an answer from the leader. When that is not wanted, or nobody leads
 // for a while, any NameNode is asked, and old tells so.
-func Ask[T any](ctx context.Context, r *verb.Run, c *admin.Client, stale bool, get func(context.Context, admin.Freshness) (T, error)) (answer T, old bool, err error) {
+func AskStatus[T any](ctx context.Context, r *Run, c *admin.Client, stale bool, get func(context.Context, admin.Freshness) (T, error)) (answer T, old bool, err error) {
 	if !stale {
 		watch := watchGroup(ctx, c, true)
 		answer, err = get(watch.ctx, admin.Current)
@@ -36,7 +38,7 @@ func Ask[T any](ctx context.Context, r *verb.Run, c *admin.Client, stale bool, g
 			return answer, false, err
 		}
 		if !watch.answered {
-			return answer, false, verb.NoAnswer(err)
+			return answer, false, NoAnswer(err)
 		}
 	}
 	watch := watchGroup(ctx, c, false)
@@ -44,7 +46,7 @@ func Ask[T any](ctx context.Context, r *verb.Run, c *admin.Client, stale bool, g
 	answer, failure := get(watch.ctx, admin.Stale)
 	switch {
 	case failure != nil && dfs.Unanswered(failure):
-		return answer, false, verb.NoAnswer(failure)
+		return answer, false, NoAnswer(failure)
 	case failure == nil && !stale:
 		r.Notice(fmt.Sprintf("there is no leader, so this comes from a follower and may be stale: %s", dfs.MessageOf(err)))
 		return answer, true, nil
@@ -74,7 +76,7 @@ func watchGroup(ctx context.Context, c *admin.Client, leader bool) *groupWatch {
 	go func() {
 		defer close(w.ended)
 		defer func() { w.cancel(w.cause()) }()
-		for last := time.Now(); time.Since(last) < Patience; {
+		for last := time.Now(); time.Since(last) < StatusTimeout; {
 			select {
 			case <-w.ctx.Done():
 				return
@@ -113,9 +115,9 @@ func SettledStatus(ctx context.Context, c *admin.Client) (health.Status, error) 
 		if err == nil && status.Chunks.Surveyed || err != nil && !dfs.Unanswered(err) {
 			return status, err
 		}
-		if time.Since(begun) > Patience || dfs.Sleep(ctx, lookInterval) != nil {
+		if time.Since(begun) > StatusTimeout || dfs.Sleep(ctx, lookInterval) != nil {
 			if err != nil {
-				return status, verb.NoAnswer(err)
+				return status, NoAnswer(err)
 			}
 			return status, nil
 		}
@@ -128,7 +130,7 @@ func AdminNote(ctx context.Context, c *admin.Client, advice []string) []string {
 	if !slices.ContainsFunc(advice, regexp.MustCompile(`dfs (admin|fsck|namenode|du|trash)\b`).MatchString) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, Patience)
+	ctx, cancel := context.WithTimeout(ctx, StatusTimeout)
 	defer cancel()
 	who, err := c.Whoami(ctx, admin.Stale)
 	if err != nil || who.Key == nil || slices.Contains(who.Key.Grants, "admin") {
