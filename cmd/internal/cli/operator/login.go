@@ -16,7 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -73,7 +72,7 @@ Scripts need no login: they set DFS_KEY_FILE or DFS_KEY, and DFS_NAMENODES.`,
 }
 
 func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) error {
-	file, err := logins.Read()
+	file, err := verb.ReadLogins()
 	if err != nil {
 		return err
 	}
@@ -96,7 +95,7 @@ func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) er
 	previous := file.Current
 	file.Current = cmp.Or(run.Cluster, defaultCluster)
 	replaced := file.Clusters[file.Current]
-	file.Clusters[file.Current] = logins.Cluster{NameNodes: nameNodes, Key: key.Text()}
+	file.Clusters[file.Current] = verb.Login{NameNodes: nameNodes, Key: key.Text()}
 	if err := file.Write(); err != nil {
 		return err
 	}
@@ -119,7 +118,7 @@ func (f *loginFlags) logIn(ctx context.Context, run *verb.Run, urls []string) er
 	return run.Say("logged in to cluster %q as %s%s", file.Current, who.Key.ID, until)
 }
 
-func (f *loginFlags) obtain(ctx context.Context, run *verb.Run, urls []string, saved logins.Cluster) (credential.Key, error) {
+func (f *loginFlags) obtain(ctx context.Context, run *verb.Run, urls []string, saved verb.Login) (credential.Key, error) {
 	if f.tokenFile != "" {
 		return exchangeToken(ctx, run, urls, saved, f.tokenFile, f.ttl)
 	}
@@ -183,7 +182,7 @@ func logoutCommand(run *verb.Run) *cobra.Command {
 	}
 	ifExists := verb.IfExists(command, "the login")
 	command.RunE = func(command *cobra.Command, _ []string) error {
-		file, err := logins.Read()
+		file, err := verb.ReadLogins()
 		if err != nil {
 			return err
 		}

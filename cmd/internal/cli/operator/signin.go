@@ -10,7 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -57,7 +56,7 @@ func printLoginLink(ctx context.Context, run *verb.Run, urls []string, ttl time.
 }
 
 // exchangeToken gets a login for a JWT. It shows the token only to a cluster whose CA is known.
-func exchangeToken(ctx context.Context, run *verb.Run, urls []string, saved logins.Cluster, file string, ttl time.Duration) (credential.Key, error) {
+func exchangeToken(ctx context.Context, run *verb.Run, urls []string, saved verb.Login, file string, ttl time.Duration) (credential.Key, error) {
 	fingerprint, err := run.Fingerprint(saved)
 	if err != nil {
 		return credential.Key{}, err
@@ -82,7 +81,7 @@ func exchangeToken(ctx context.Context, run *verb.Run, urls []string, saved logi
 }
 
 // endLogin ends a saved credential if it is a temporary one. A failure does not prevent the logout.
-func endLogin(ctx context.Context, run *verb.Run, saved logins.Cluster) {
+func endLogin(ctx context.Context, run *verb.Run, saved verb.Login) {
 	key, err := credential.ParseKey(credential.Clean(saved.Key))
 	if err != nil || !dfs.IsTemporaryID(string(key.ID)) {
 		return
@@ -101,7 +100,7 @@ func endLogin(ctx context.Context, run *verb.Run, saved logins.Cluster) {
 
 // mentionReplaced tells of a temporary credential that a login has replaced. It is not ended, because
 // an S3 client may be using it, or a mount that has not yet taken the new one.
-func mentionReplaced(ctx context.Context, run *verb.Run, saved logins.Cluster) {
+func mentionReplaced(ctx context.Context, run *verb.Run, saved verb.Login) {
 	key, err := credential.ParseKey(credential.Clean(saved.Key))
 	if err != nil || !dfs.IsTemporaryID(string(key.ID)) {
 		return

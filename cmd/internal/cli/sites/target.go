@@ -12,7 +12,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
@@ -145,7 +144,7 @@ func (f *targetFlags) with(r *verb.Run, do func(ctx context.Context, a *archive.
 
 // loggedIn uses the login alone: flags and variables are meant for the other cluster.
 func loggedIn(r *verb.Run, name string) (*client.Client, error) {
-	file, err := logins.Read()
+	file, err := verb.ReadLogins()
 	if err != nil {
 		return nil, err
 	}
@@ -153,7 +152,7 @@ func loggedIn(r *verb.Run, name string) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return client.New(client.Config{NameNodes: login.NameNodes, Credential: login.Key, LatestLogin: logins.Latest(name), Timeout: r.Timeout, Notice: r.Notice, Network: r.Network})
+	return client.New(client.Config{NameNodes: login.NameNodes, Credential: login.Key, LatestLogin: verb.LatestLogin(name), Timeout: r.Timeout, Notice: r.Notice, Network: r.Network})
 }
 
 func readKey(file string) (*archive.Key, error) {

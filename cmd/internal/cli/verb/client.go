@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -106,7 +105,7 @@ func (r *Run) nameNodesFrom() string {
 // destination finds out which NameNodes are meant, and with which credential. Flags count
 // before the environment, that before a login, and that before the usual secret file.
 func (r *Run) destination() (config client.Config, err error) {
-	file, err := logins.Read()
+	file, err := ReadLogins()
 	if err != nil {
 		return config, err
 	}
@@ -152,17 +151,17 @@ func loginInFile(name string) func() string {
 }
 
 // savedLogin is a client.Config.LatestLogin for what 'dfs login' saves in the place of a login.
-func savedLogin(file logins.File, login logins.Cluster) func() string {
+func savedLogin(file Logins, login Login) func() string {
 	for name, saved := range file.Clusters {
 		if saved.Key == login.Key {
-			return logins.Latest(name)
+			return LatestLogin(name)
 		}
 	}
 	return nil
 }
 
 // Fingerprint returns the CA that the credential of this run, or else a saved login, believes; "" for none.
-func (r *Run) Fingerprint(login logins.Cluster) (dfs.Fingerprint, error) {
+func (r *Run) Fingerprint(login Login) (dfs.Fingerprint, error) {
 	proof, source, _, err := r.credential(login)
 	if err != nil {
 		return "", arguments.Errorf("%s", err)
@@ -179,7 +178,7 @@ func (r *Run) Fingerprint(login logins.Cluster) (dfs.Fingerprint, error) {
 
 // credential returns the text of the credential, "" for none, and where it comes from. The first
 // source that is set counts, and is refused when it is empty: the next one may be the operator's.
-func (r *Run) credential(login logins.Cluster) (text, source string, isFile bool, err error) {
+func (r *Run) credential(login Login) (text, source string, isFile bool, err error) {
 	variable, value := firstSet(keyVariable, KeyFileVariable, arguments.SecretFileVariable)
 	switch inEnvironment := r.Cluster == "" && variable != ""; {
 	case r.SecretFile != "":
@@ -192,9 +191,9 @@ func (r *Run) credential(login logins.Cluster) (text, source string, isFile bool
 		source = value
 	case login.NameNodes != nil || login.Key != "":
 		if credential.Clean(login.Key) == "" {
-			return "", "", false, dfs.Errorf(dfs.Invalid, "the key in %s is empty; run 'dfs login' again", logins.Path())
+			return "", "", false, dfs.Errorf(dfs.Invalid, "the key in %s is empty; run 'dfs login' again", LoginsPath())
 		}
-		return login.Key, "the key in " + logins.Path(), false, nil
+		return login.Key, "the key in " + LoginsPath(), false, nil
 	default:
 		if usual, err := credential.ReadSecrets(UsualSecretFile); err != nil || len(usual.All) == 0 {
 			return "", "", false, nil // this is no operator on a NameNode

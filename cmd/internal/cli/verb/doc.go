@@ -7,5 +7,6 @@
 // for a wrong command line, 3 when nobody could be asked.
 //
 // Start reading at run.go; client.go finds the cluster and the credential, and status.go asks
-// a cluster that may have no leader.
+// a cluster that may have no leader. logins.go keeps the clusters that a user has logged in to, with
+// the user's keys, in ~/.config/dfs/config.yaml.
 package verb

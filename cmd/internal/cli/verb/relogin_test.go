@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/logins"
 )
 
 // A fingerprint stands for the login here: only the client looks at what kind of credential it is.
@@ -18,8 +16,8 @@ func TestANewLoginIsLookedForWhereTheFirstCameFrom(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	keyFile := filepath.Join(t.TempDir(), "key")
 	save := func(current, key string) {
-		clusters := map[string]logins.Cluster{"lab": {NameNodes: []string{"https://lab:8000"}, Key: key}, "far": {Key: other}}
-		if err := (logins.File{Current: current, Clusters: clusters}).Write(); err != nil {
+		clusters := map[string]Login{"lab": {NameNodes: []string{"https://lab:8000"}, Key: key}, "far": {Key: other}}
+		if err := (Logins{Current: current, Clusters: clusters}).Write(); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.WriteFile(keyFile, []byte(key), 0o600); err != nil {

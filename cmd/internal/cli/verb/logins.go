@@ -1,4 +1,4 @@
-package logins
+package verb
 
 import (
 	"errors"
@@ -16,20 +16,20 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/durable"
 )
 
-// File is the content of config.yaml.
-type File struct {
-	Current  string             `yaml:"current,omitempty"` // the cluster that is meant when none is named
-	Clusters map[string]Cluster `yaml:"clusters"`          // by name; never nil
+// Logins is the content of config.yaml.
+type Logins struct {
+	Current  string           `yaml:"current,omitempty"` // the cluster that is meant when none is named
+	Clusters map[string]Login `yaml:"clusters"`          // by name; never nil
 }
 
-// Cluster is one login.
-type Cluster struct {
+// Login is one login.
+type Login struct {
 	NameNodes []string `yaml:"namenodes"` // base URLs
 	Key       string   `yaml:"key"`
 }
 
-// Path returns where the file lies, "" for a user without a home.
-func Path() string {
+// LoginsPath returns where the file lies, "" for a user without a home.
+func LoginsPath() string {
 	if dir := os.Getenv("XDG_CONFIG_HOME"); dir != "" {
 		return filepath.Join(dir, "dfs", "config.yaml")
 	}
@@ -39,11 +39,11 @@ func Path() string {
 	return ""
 }
 
-// Read reads the file. One that the user cannot see is an empty one. Errors: dfs.Invalid,
+// ReadLogins reads the file. One that the user cannot see is an empty one. Errors: dfs.Invalid,
 // also when others may read it.
-func Read() (file File, err error) {
-	if _, missing := os.Stat(Path()); missing == nil {
-		text, err := credential.ReadPrivate(Path())
+func ReadLogins() (file Logins, err error) {
+	if _, missing := os.Stat(LoginsPath()); missing == nil {
+		text, err := credential.ReadPrivate(LoginsPath())
 		if err != nil {
 			return file, err
 		}
@@ -51,35 +51,35 @@ func Read() (file File, err error) {
 		decoder.KnownFields(true)
 		if err := decoder.Decode(&file); err != nil && !errors.Is(err, io.EOF) {
 			// The decoder's words may quote a key.
-			return file, dfs.Errorf(dfs.Invalid, "%s is not the YAML that 'dfs login' writes; correct it, or remove it and log in again", Path())
+			return file, dfs.Errorf(dfs.Invalid, "%s is not the YAML that 'dfs login' writes; correct it, or remove it and log in again", LoginsPath())
 		}
 	}
 	if file.Clusters == nil {
-		file.Clusters = make(map[string]Cluster)
+		file.Clusters = make(map[string]Login)
 	}
 	return file, nil
 }
 
 // Find returns the cluster of a name. Errors: dfs.NotFound.
-func (f File) Find(name string) (Cluster, error) {
+func (f Logins) Find(name string) (Login, error) {
 	cluster, ok := f.Clusters[name]
 	if !ok {
-		return cluster, dfs.Errorf(dfs.NotFound, "you are not logged in to a cluster %q; %s has %q", name, Path(), slices.Sorted(maps.Keys(f.Clusters)))
+		return cluster, dfs.Errorf(dfs.NotFound, "you are not logged in to a cluster %q; %s has %q", name, LoginsPath(), slices.Sorted(maps.Keys(f.Clusters)))
 	}
 	return cluster, nil
 }
 
-// Latest is a client.Config.LatestLogin for what 'dfs login' saves under a name.
-func Latest(name string) func() string {
+// LatestLogin is a client.Config.LatestLogin for what 'dfs login' saves under a name.
+func LatestLogin(name string) func() string {
 	return func() string {
-		file, _ := Read() // the client keeps its login
+		file, _ := ReadLogins() // the client keeps its login
 		return file.Clusters[name].Key
 	}
 }
 
 // At returns a cluster that has one of these NameNodes, the current one first; else the
 // zero Cluster.
-func (f File) At(nameNodes []string) Cluster {
+func (f Logins) At(nameNodes []string) Login {
 	for _, name := range append([]string{f.Current}, slices.Sorted(maps.Keys(f.Clusters))...) {
 		for _, text := range nameNodes {
 			if url, err := dfs.ParseBaseURL(text); err == nil && slices.Contains(f.Clusters[name].NameNodes, url) {
@@ -87,23 +87,23 @@ func (f File) At(nameNodes []string) Cluster {
 			}
 		}
 	}
-	return Cluster{}
+	return Login{}
 }
 
 // Write replaces the file by one that only the user can read.
-func (f File) Write() error {
-	if Path() == "" {
+func (f Logins) Write() error {
+	if LoginsPath() == "" {
 		return dfs.Errorf(dfs.Invalid, "there is no directory to save the key in: set HOME, or use DFS_KEY_FILE")
 	}
 	text, err := yaml.Marshal(f)
 	if err == nil {
-		err = os.MkdirAll(filepath.Dir(Path()), 0o700)
+		err = os.MkdirAll(filepath.Dir(LoginsPath()), 0o700)
 	}
 	if err == nil {
-		err = durable.Replace(Path(), text)
+		err = durable.Replace(LoginsPath(), text)
 	}
 	if err != nil {
-		return dfs.Errorf(dfs.Invalid, "%s cannot be written: %w", Path(), err)
+		return dfs.Errorf(dfs.Invalid, "%s cannot be written: %w", LoginsPath(), err)
 	}
 	return nil
 }
