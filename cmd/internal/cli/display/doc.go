@@ -3,4 +3,6 @@
 // terminal or the eye.
 //
 // Start reading at text.go.
+//
+// screen.go writes the first screen of `dfs status`, and the frames of `dfs top`.
 package display

@@ -14,7 +14,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
-	"github.com/dfs-go/dfs-go/cmd/internal/cli/screen"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/arguments"
@@ -48,7 +47,7 @@ The exit code is 0 if the cluster is healthy, 1 if not, and 3 if no NameNode res
 			if run.JSON {
 				err = run.PrintJSON(status)
 			} else {
-				s := screen.Screen{Colour: run.Colours()}
+				s := display.Screen{Colour: run.Colours()}
 				s.Status(&status)
 				_, err = io.WriteString(run.Stdout, s.String())
 				err = cmp.Or(err, run.PrintLines(verb.AdminNote(ctx, c, status.Advice)))
@@ -118,8 +117,8 @@ is not a terminal, frames are appended; --json prints one status per line.`,
 		}
 		live := verb.IsTerminal(run.Stdout) && !run.JSON && *count == 0
 		if live {
-			fmt.Fprint(run.Stdout, screen.Enter)
-			defer fmt.Fprint(run.Stdout, screen.Leave)
+			fmt.Fprint(run.Stdout, display.EnterFullScreen)
+			defer fmt.Fprint(run.Stdout, display.LeaveFullScreen)
 		}
 		var history health.History
 		for ; ; frame++ {
@@ -156,12 +155,12 @@ func showFrame(ctx context.Context, run *verb.Run, c *admin.Client, history *hea
 		if fresh, err := c.History(asking, time.Time{}); err == nil {
 			*history = fresh
 		}
-		s := screen.Screen{Colour: run.Colours()}
+		s := display.Screen{Colour: run.Colours()}
 		s.Top(&status, history)
 		text = s.String()
 	}
 	if live {
-		_, err = io.WriteString(run.Stdout, screen.Frame(text, terminalRows()))
+		_, err = io.WriteString(run.Stdout, display.Frame(text, terminalRows()))
 	} else {
 		_, err = fmt.Fprintln(run.Stdout, text)
 	}

@@ -1,4 +1,4 @@
-package screen
+package display
 
 import (
 	"cmp"
@@ -338,6 +338,6 @@ func Frame(text string, rows int) string {
 
 // What begins and ends the showing of frames: the alternate screen, without cursor and wrapping.
 const (
-	Enter = "\x1b[?1049h\x1b[?25l\x1b[?7l"
-	Leave = "\x1b[?7h\x1b[?25h\x1b[?1049l"
+	EnterFullScreen = "\x1b[?1049h\x1b[?25l\x1b[?7l"
+	LeaveFullScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 )
