@@ -12,7 +12,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
-	"github.com/dfs-go/dfs-go/cmd/internal/debugbundle"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -40,15 +39,15 @@ The exit code is 0 when a bundle was written, and 3 when no NameNode responds.`,
 		if bundle.Flags().Changed("cpu") && (cpu < time.Second || cpu > dfs.MaxProfileTime) {
 			return arguments.Errorf("--cpu is %s and must be from 1s to %s", cpu, dfs.MaxProfileTime)
 		}
-		return debugBundle(ctx, run, c, args[0], debugbundle.Options{CPU: cpu, Client: version})
+		return debugBundle(ctx, run, c, args[0], BundleOptions{CPU: cpu, Client: version})
 	}, verb.Unannounced)
 	return verb.Family("debug", "Collect diagnostics", bundle)
 }
 
-func debugBundle(ctx context.Context, run *verb.Run, c *admin.Client, path string, options debugbundle.Options) (err error) {
-	var index debugbundle.Index
+func debugBundle(ctx context.Context, run *verb.Run, c *admin.Client, path string, options BundleOptions) (err error) {
+	var index BundleIndex
 	write := func(w io.Writer) (err error) {
-		index, err = debugbundle.Write(ctx, c, w, options)
+		index, err = WriteBundle(ctx, c, w, options)
 		return err
 	}
 	number, open := client.Descriptor(path)

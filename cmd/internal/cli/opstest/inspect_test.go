@@ -23,7 +23,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
-	"github.com/dfs-go/dfs-go/cmd/internal/debugbundle"
+	operatorcli "github.com/dfs-go/dfs-go/cmd/internal/cli/operator"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/health"
@@ -324,7 +324,7 @@ func TestDebugBundleWithoutQuorumOrSecrets(t *testing.T) {
 			t.Errorf("a path that is not there: %v", err)
 		}
 		leader := inproc.LeaderID(t, c)
-		if _, err := debugbundle.Write(t.Context(), admin.New(inproc.ClientWith(t, cluster, key)), io.Discard, debugbundle.Options{}); !errors.Is(err, client.ErrForbidden) {
+		if _, err := operatorcli.WriteBundle(t.Context(), admin.New(inproc.ClientWith(t, cluster, key)), io.Discard, operatorcli.BundleOptions{}); !errors.Is(err, client.ErrForbidden) {
 			t.Errorf("a user collects a bundle: %v", err)
 		}
 		operator(t, cluster, 2, "debug", "bundle", "--cpu", "1h", bundle)

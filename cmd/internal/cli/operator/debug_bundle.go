@@ -1,4 +1,4 @@
-package debugbundle
+package operator
 
 import (
 	"archive/tar"
@@ -20,67 +20,70 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// The archive of 'dfs debug bundle' holds what all daemons of a cluster say of themselves, at a time
+// when some of them may say nothing. Start reading at WriteBundle.
+
 const (
-	top      = "dfs-debug/" // the one directory of the archive
-	atATime  = 16           // daemons; the answers of each lie in memory for a moment
-	patience = 30 * time.Second
+	bundleDir         = "dfs-debug/" // the one directory of the archive
+	bundleParallelism = 16           // daemons; the answers of each lie in memory for a moment
+	bundleTimeout     = 30 * time.Second
 )
 
-// Options says what goes into a bundle besides the usual.
-type Options struct {
+// BundleOptions says what goes into a bundle besides the usual.
+type BundleOptions struct {
 	CPU    time.Duration // that the processor of each daemon is watched; 0 for not at all
 	Client string        // the version of the program that collects
 }
 
-// Index is index.json, the last file of a bundle.
-type Index struct {
-	Created  time.Time `json:"created"`
-	Client   string    `json:"client"`
-	Led      bool      `json:"led"`      // else nodes.json and fsck.json are the word of any NameNode, and may be old
-	Answered []string  `json:"answered"` // IDs of daemons
-	Silent   []string  `json:"silent"`   // those of which there is nothing
-	Missing  []Gap     `json:"missing"`
+// BundleIndex is index.json, the last file of a bundle.
+type BundleIndex struct {
+	Created  time.Time   `json:"created"`
+	Client   string      `json:"client"`
+	Led      bool        `json:"led"`      // else nodes.json and fsck.json are the word of any NameNode, and may be old
+	Answered []string    `json:"answered"` // IDs of daemons
+	Silent   []string    `json:"silent"`   // those of which there is nothing
+	Missing  []BundleGap `json:"missing"`
 }
 
-// Gap is a file, or the directory of a daemon, that could not be had.
-type Gap struct {
+// BundleGap is a file, or the directory of a daemon, that could not be had.
+type BundleGap struct {
 	Name string `json:"name"`
 	Why  string `json:"why"`
 }
 
-// part is a file of the bundle, and how to get it.
-type part struct {
+// bundlePart is a file of the bundle, and how to get it.
+type bundlePart struct {
 	name string
 	get  func(context.Context) ([]byte, error)
 }
 
-// collector is a bundle in the making.
-type collector struct {
+// bundleCollector is a bundle in the making.
+type bundleCollector struct {
 	client  *admin.Client
-	options Options
+	options BundleOptions
 
 	mu      sync.Mutex // guards the rest
 	archive *tar.Writer
-	index   Index
+	index   BundleIndex
 }
 
-// Write writes a bundle as tar.gz. What cannot be had is no error, and is listed in the index. It
+// WriteBundle writes a bundle as tar.gz. What cannot be had is no error, and is listed in the index. It
 // fails like w, when ctx ends, when no NameNode answers, and when the caller is no admin.
-func Write(ctx context.Context, client *admin.Client, w io.Writer, options Options) (Index, error) {
+func WriteBundle(ctx context.Context, client *admin.Client, w io.Writer, options BundleOptions) (BundleIndex, error) {
 	group, views, err := client.Members(ctx)
 	if err != nil {
-		return Index{}, err
+		return BundleIndex{}, err
 	}
 	zipped := gzip.NewWriter(w)
-	c := &collector{client: client, options: options, archive: tar.NewWriter(zipped), index: Index{
-		Created: time.Now().UTC(), Client: options.Client, Led: group.Leads(), Answered: []string{}, Silent: []string{}, Missing: []Gap{},
+	c := &bundleCollector{client: client, options: options, archive: tar.NewWriter(zipped), index: BundleIndex{
+		Created: time.Now().UTC(), Client: options.Client, Led: group.Leads(), Answered: []string{}, Silent: []string{}, Missing: []BundleGap{},
 	}}
 	daemons, err := client.Servers(ctx)
 	if err != nil {
-		c.index.Missing = append(c.index.Missing, Gap{"datanodes/", err.Error()})
+		c.index.Missing = append(c.index.Missing, BundleGap{"datanodes/", err.Error()})
 	}
 	work, working := errgroup.WithContext(ctx)
-	work.SetLimit(atATime)
+	work.SetLimit(bundleParallelism)
 	for _, p := range c.ofCluster(group, views) {
 		work.Go(func() error { return c.collect(working, p) })
 	}
@@ -88,18 +91,18 @@ func Write(ctx context.Context, client *admin.Client, w io.Writer, options Optio
 		work.Go(func() error { return c.collectDaemon(working, d) })
 	}
 	if err := cmp.Or(work.Wait(), ctx.Err()); err != nil {
-		return Index{}, err
+		return BundleIndex{}, err
 	}
 	slices.Sort(c.index.Answered)
 	slices.Sort(c.index.Silent)
-	slices.SortFunc(c.index.Missing, func(a, b Gap) int { return cmp.Compare(a.Name, b.Name) })
-	if err := c.collect(ctx, part{"index.json", func(context.Context) ([]byte, error) { return asJSON(c.index, nil) }}); err != nil {
-		return Index{}, err
+	slices.SortFunc(c.index.Missing, func(a, b BundleGap) int { return cmp.Compare(a.Name, b.Name) })
+	if err := c.collect(ctx, bundlePart{"index.json", func(context.Context) ([]byte, error) { return asJSON(c.index, nil) }}); err != nil {
+		return BundleIndex{}, err
 	}
 	return c.index, errors.Join(c.archive.Close(), zipped.Close())
 }
 
-func (c *collector) ofCluster(group admin.Group, views []admin.MemberView) []part {
+func (c *bundleCollector) ofCluster(group admin.Group, views []admin.MemberView) []bundlePart {
 	fresh := admin.Stale
 	if group.Leads() {
 		fresh = admin.Current
@@ -110,7 +113,7 @@ func (c *collector) ofCluster(group admin.Group, views []admin.MemberView) []par
 			own[v.ID] = v.Err.Error()
 		}
 	}
-	return []part{
+	return []bundlePart{
 		{"members.json", func(context.Context) ([]byte, error) {
 			return asJSON(map[string]any{"group": group, "views": own}, nil)
 		}},
@@ -122,8 +125,8 @@ func (c *collector) ofCluster(group admin.Group, views []admin.MemberView) []par
 }
 
 // ofDaemon begins with what a daemon can say without a look at its state, which may stand still.
-func (c *collector) ofDaemon(d admin.Server) []part {
-	parts := []part{
+func (c *bundleCollector) ofDaemon(d admin.Server) []bundlePart {
+	parts := []bundlePart{
 		{"log.txt", func(ctx context.Context) ([]byte, error) { return c.client.RecentLog(ctx, d) }},
 		{"goroutines.txt", func(ctx context.Context) ([]byte, error) { return c.client.Profile(ctx, d, "goroutine", true) }},
 		{"heap.pprof", func(ctx context.Context) ([]byte, error) { return c.client.Profile(ctx, d, "heap", false) }},
@@ -131,7 +134,7 @@ func (c *collector) ofDaemon(d admin.Server) []part {
 		{"about.json", func(ctx context.Context) ([]byte, error) { return asJSON(c.client.About(ctx, d)) }},
 	}
 	if c.options.CPU > 0 {
-		parts = append(parts, part{"cpu.pprof", func(ctx context.Context) ([]byte, error) { return c.client.CPUProfile(ctx, d, c.options.CPU) }})
+		parts = append(parts, bundlePart{"cpu.pprof", func(ctx context.Context) ([]byte, error) { return c.client.CPUProfile(ctx, d, c.options.CPU) }})
 	}
 	return parts
 }
@@ -146,7 +149,7 @@ func asJSON[T any](value T, err error) ([]byte, error) {
 
 // collectDaemon gives up a daemon that does not answer the first question: each further one
 // would take as long.
-func (c *collector) collectDaemon(ctx context.Context, d admin.Server) error {
+func (c *bundleCollector) collectDaemon(ctx context.Context, d admin.Server) error {
 	dir := "namenodes/"
 	if d.DataNode {
 		dir = "datanodes/"
@@ -174,7 +177,7 @@ func (c *collector) collectDaemon(ctx context.Context, d admin.Server) error {
 	return nil
 }
 
-func (c *collector) note(id string, silent bool) {
+func (c *bundleCollector) note(id string, silent bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if silent {
@@ -184,29 +187,29 @@ func (c *collector) note(id string, silent bool) {
 	}
 }
 
-func (c *collector) get(ctx context.Context, p part) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience+c.options.CPU)
+func (c *bundleCollector) get(ctx context.Context, p bundlePart) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, bundleTimeout+c.options.CPU)
 	defer cancel()
 	return p.get(ctx)
 }
 
-func (c *collector) collect(ctx context.Context, p part) error {
+func (c *bundleCollector) collect(ctx context.Context, p bundlePart) error {
 	content, err := c.get(ctx, p)
 	return c.add(p.name, content, err)
 }
 
 // add puts a file into the archive, or why it is missing into the index. It fails like the writer.
-func (c *collector) add(name string, content []byte, missing error) error {
+func (c *bundleCollector) add(name string, content []byte, missing error) error {
 	if !strings.HasSuffix(name, ".pprof") { // which is compressed, and holds no text but names of functions
 		content = credential.Redact(content)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if missing != nil {
-		c.index.Missing = append(c.index.Missing, Gap{name, missing.Error()})
+		c.index.Missing = append(c.index.Missing, BundleGap{name, missing.Error()})
 		return nil
 	}
-	if err := c.archive.WriteHeader(&tar.Header{Name: top + name, Mode: 0o600, Size: int64(len(content)), ModTime: c.index.Created}); err != nil {
+	if err := c.archive.WriteHeader(&tar.Header{Name: bundleDir + name, Mode: 0o600, Size: int64(len(content)), ModTime: c.index.Created}); err != nil {
 		return err
 	}
 	_, err := c.archive.Write(content)
