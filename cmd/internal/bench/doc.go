@@ -5,5 +5,8 @@
 // Failover and Recover lose a daemon while a load (pulse.go) goes on. A client
 // cannot kill, so their caller says how.
 //
+// command.go is the subcommand 'dfs bench': its flags, the order of its measurements,
+// and their table. command_faults.go has the measurements that kill daemons.
+//
 // Everything happens below a directory of its own, which is removed afterwards.
 package bench

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/bench/benchmark"
+	"github.com/dfs-go/dfs-go/cmd/internal/bench"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/buckets"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/files"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/operator"
@@ -106,7 +106,7 @@ func (a *app) addClientVerbs(root *cobra.Command) {
 	add("Change", verb.OwnChecks(files.Changing(a.Run)...)...)
 	add("Protect", append(verb.OwnChecks(files.Protecting(a.Run)...), sites.Offsite(a.Run))...)
 	add("S3", buckets.Command(a.Run))
-	add("Cluster", slices.Concat(operator.Checks(a.Run), []*cobra.Command{benchmark.Command(a.Run)}, operator.Tools(a.Run, a.console.Version))...)
+	add("Cluster", slices.Concat(operator.Checks(a.Run), []*cobra.Command{bench.Command(a.Run)}, operator.Tools(a.Run, a.console.Version))...)
 	root.AddCommand(a.version(), manCommand(root))
 }
 

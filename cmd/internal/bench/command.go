@@ -1,4 +1,4 @@
-package benchmark
+package bench
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/cmd/internal/bench"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
@@ -66,41 +65,41 @@ func (f *benchFlags) add(command *cobra.Command, size int64, count int64, concur
 	flags.DurationVar(&f.warmUp, "warm-up", 0, "time to run before measuring")
 }
 
-func (f *benchFlags) plan() (bench.Plan, error) {
+func (f *benchFlags) plan() (Plan, error) {
 	switch {
 	case f.concurrency < 1 || f.concurrency > 10_000:
-		return bench.Plan{}, arguments.Errorf("--concurrency: choose 1 to 10000")
+		return Plan{}, arguments.Errorf("--concurrency: choose 1 to 10000")
 	case f.count < 0 || f.duration < 0 || f.warmUp < 0 || f.count == 0 && f.duration == 0:
-		return bench.Plan{}, arguments.Errorf("--count or --duration must be above 0, and neither can be negative")
+		return Plan{}, arguments.Errorf("--count or --duration must be above 0, and neither can be negative")
 	}
 	if err := dfs.CheckReplication(f.replication); err != nil && f.replicated {
-		return bench.Plan{}, arguments.Errorf("--replication: %s", err)
+		return Plan{}, arguments.Errorf("--replication: %s", err)
 	}
-	return bench.Plan{Concurrency: f.concurrency, Count: f.count, Duration: f.duration, WarmUp: f.warmUp}, nil
+	return Plan{Concurrency: f.concurrency, Count: f.count, Duration: f.duration, WarmUp: f.warmUp}, nil
 }
 
 // measurement is one run of dfs bench.
 type measurement struct {
 	*verb.Run
 	c       *client.Client
-	field   *bench.Field
-	plan    bench.Plan
+	field   *Field
+	plan    Plan
 	flags   *benchFlags
-	results []bench.Result
+	results []Result
 }
 
 // run measures one kind of work, and what it cost the servers.
-func (m *measurement) run(ctx context.Context, name string, plan bench.Plan, work bench.Work) bench.Result {
-	names, data := bench.Servers(ctx, m.c)
-	result := bench.Run(ctx, name, plan, work)
-	namesAfter, dataAfter := bench.Servers(ctx, m.c)
+func (m *measurement) run(ctx context.Context, name string, plan Plan, work Work) Result {
+	names, data := Servers(ctx, m.c)
+	result := Run(ctx, name, plan, work)
+	namesAfter, dataAfter := Servers(ctx, m.c)
 	result.NameNodes, result.DataNodes = namesAfter.Since(names), dataAfter.Since(data)
 	m.results = append(m.results, result)
 	return result
 }
 
 // put stores files as the flags say.
-func (m *measurement) put() bench.Work {
+func (m *measurement) put() Work {
 	if !m.flags.replicated {
 		return m.field.Put(int64(m.flags.size), nil)
 	}
@@ -118,7 +117,7 @@ func (v *verbs) measure(flags *benchFlags, steps func(context.Context, *measurem
 		if err != nil {
 			return err
 		}
-		field, err := bench.NewField(ctx, c, parent.String())
+		field, err := NewField(ctx, c, parent.String())
 		if err != nil {
 			return err
 		}
@@ -168,7 +167,7 @@ func (v *verbs) benchGet() *cobra.Command {
 		RunE: v.measure(&flags, func(ctx context.Context, m *measurement) error {
 			put := m.put()
 			stored := int64(m.plan.Concurrency)
-			if err := prepared(bench.Run(ctx, "prepare", bench.Plan{Concurrency: 1, Count: stored}, put)); err != nil {
+			if err := prepared(Run(ctx, "prepare", Plan{Concurrency: 1, Count: stored}, put)); err != nil {
 				return err
 			}
 			m.run(ctx, "get", m.plan, m.field.Get(stored))
@@ -217,9 +216,9 @@ delete. An operation that needs files and is not preceded by create makes --name
 		}),
 	}
 	flags.add(command, 0, 0, 128, 5*time.Second)
-	command.Flags().StringSliceVar(&flags.operations, "operations", bench.MetaKinds(), "operations to measure, one after the other")
+	command.Flags().StringSliceVar(&flags.operations, "operations", MetaKinds(), "operations to measure, one after the other")
 	command.Flags().Int64Var(&flags.names, "names", 2000, "files to create for operations that need some")
-	command.Flags().Int64Var(&flags.perDirectory, "per-directory", bench.DefaultPerDirectory, "names in each directory")
+	command.Flags().Int64Var(&flags.perDirectory, "per-directory", DefaultPerDirectory, "names in each directory")
 	return command
 }
 
@@ -268,12 +267,12 @@ func (m *measurement) makeNames(ctx context.Context) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	result := bench.Run(ctx, "prepare", bench.Plan{Concurrency: max(m.plan.Concurrency, atLeast), Count: m.flags.names}, work)
+	result := Run(ctx, "prepare", Plan{Concurrency: max(m.plan.Concurrency, atLeast), Count: m.flags.names}, work)
 	return result.Operations, prepared(result)
 }
 
 // prepared is why what a measurement needs is not there.
-func prepared(r bench.Result) error {
+func prepared(r Result) error {
 	if r.Errors == 0 {
 		return nil
 	}
@@ -322,6 +321,6 @@ func shortTime(seconds float64) string {
 	return d.Round(time.Microsecond).String()
 }
 
-func cpu(u bench.Usage) string {
+func cpu(u Usage) string {
 	return fmt.Sprintf("%.1fs %s", u.CPUSeconds, display.Size(u.Resident))
 }

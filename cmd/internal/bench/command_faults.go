@@ -1,4 +1,4 @@
-package benchmark
+package bench
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/bench"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/display"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -51,9 +50,9 @@ says so.`,
 			if err != nil {
 				return err
 			}
-			plan := bench.FailoverPlan{Count: int(flags.count), Duration: flags.duration, WarmUp: flags.warmUp, Concurrency: flags.concurrency}
-			return m.faulted(ctx, func() ([]bench.Result, error) {
-				return bench.Failover(ctx, m.c, plan, v.faults(&flags), write, read)
+			plan := FailoverPlan{Count: int(flags.count), Duration: flags.duration, WarmUp: flags.warmUp, Concurrency: flags.concurrency}
+			return m.faulted(ctx, func() ([]Result, error) {
+				return Failover(ctx, m.c, plan, v.faults(&flags), write, read)
 			})
 		}),
 	}
@@ -67,7 +66,7 @@ says so.`,
 
 // failoverLoad is what goes on while leaders are lost. Reads are of the
 // directory that everything happens in.
-func (m *measurement) failoverLoad() (write, read bench.Work, err error) {
+func (m *measurement) failoverLoad() (write, read Work, err error) {
 	if m.flags.size > 0 {
 		write = m.field.Put(int64(m.flags.size), nil)
 	} else if write, err = m.field.Meta("mkdir", 0); err != nil {
@@ -101,9 +100,9 @@ than replicas are wanted.`,
 			if flags.count == 0 || flags.size == 0 {
 				return arguments.Errorf("--count and --size must say how many files to store, and how large; both must be above 0")
 			}
-			plan := bench.RecoverPlan{Files: flags.count, Size: int64(flags.size), Node: string(flags.node), Concurrency: flags.concurrency}
-			return m.faulted(ctx, func() ([]bench.Result, error) {
-				return bench.Recover(ctx, m.c, m.field, plan, v.faults(&flags))
+			plan := RecoverPlan{Files: flags.count, Size: int64(flags.size), Node: string(flags.node), Concurrency: flags.concurrency}
+			return m.faulted(ctx, func() ([]Result, error) {
+				return Recover(ctx, m.c, m.field, plan, v.faults(&flags))
 			})
 		}),
 	}
@@ -126,13 +125,13 @@ func (f *benchFlags) addFaults(command *cobra.Command) {
 }
 
 // faulted measures around what restarts daemons.
-func (m *measurement) faulted(ctx context.Context, measure func() ([]bench.Result, error)) error {
-	names, data := bench.Servers(ctx, m.c)
+func (m *measurement) faulted(ctx context.Context, measure func() ([]Result, error)) error {
+	names, data := Servers(ctx, m.c)
 	results, err := measure()
 	if err != nil {
 		return err
 	}
-	namesAfter, dataAfter := bench.Servers(ctx, m.c)
+	namesAfter, dataAfter := Servers(ctx, m.c)
 	for i := range results {
 		results[i].NameNodes, results[i].DataNodes = namesAfter.Since(names), dataAfter.Since(data)
 	}
@@ -140,8 +139,8 @@ func (m *measurement) faulted(ctx context.Context, measure func() ([]bench.Resul
 	return nil
 }
 
-func (v *verbs) faults(flags *benchFlags) bench.Faults {
-	return bench.Faults{Kill: v.shell(flags.kill), Wipe: v.shell(flags.wipe), Start: v.shell(flags.start)}
+func (v *verbs) faults(flags *benchFlags) Faults {
+	return Faults{Kill: v.shell(flags.kill), Wipe: v.shell(flags.wipe), Start: v.shell(flags.start)}
 }
 
 // shell returns nil for no command.
@@ -165,7 +164,7 @@ func (v *verbs) shell(command string) func(context.Context, string) error {
 	}
 }
 
-func repairSentence(r *bench.Repair) string {
+func repairSentence(r *Repair) string {
 	return fmt.Sprintf("%s had %d chunks, %s: %s from its death until all was healthy, of which %s until it was declared down and %s copying, at %s/s",
 		r.Node, r.Chunks, display.Size(r.Bytes), shortTime(r.Total), shortTime(r.Down), shortTime(r.Copying), display.Size(int64(r.BytesPerSec)))
 }

@@ -1,10 +1,9 @@
-package benchmark
+package bench
 
 import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/cmd/internal/bench"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -29,7 +28,7 @@ func TestShell(t *testing.T) {
 }
 
 func TestRepairSentence(t *testing.T) {
-	got := repairSentence(&bench.Repair{Node: "dn2", Chunks: 3, Bytes: 12 << 20, Down: 20, Copying: 1.5, Total: 21.5, BytesPerSec: 8 << 20})
+	got := repairSentence(&Repair{Node: "dn2", Chunks: 3, Bytes: 12 << 20, Down: 20, Copying: 1.5, Total: 21.5, BytesPerSec: 8 << 20})
 	for _, part := range []string{"dn2", "3 chunks", "12.0 MiB", "21.5s", "20s", "1.5s copying", "8.0 MiB/s"} {
 		if !strings.Contains(got, part) {
 			t.Errorf("%q lacks %q", got, part)
