@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
@@ -35,27 +35,27 @@ func (d *DataNode) Check() error {
 
 // checkDirs returns the identity that the directories agree on. Like a start, it accepts the loss
 // of a disk that another directory has a record of.
-func checkDirs(id dfs.NodeID, dirs []string) (identity.Identity, error) {
-	var found []identity.Found
+func checkDirs(id dfs.NodeID, dirs []string) (chunkstore.Identity, error) {
+	var found []chunkstore.FoundIdentity
 	faults := make([]error, len(dirs))
 	for i, dir := range dirs {
 		document, err := readDir(dir)
 		switch {
 		case err == nil:
-			found = append(found, identity.Found{Dir: dir, Document: document})
+			found = append(found, chunkstore.FoundIdentity{Dir: dir, IdentityDocument: document})
 		case dfs.CodeOf(err) == dfs.Conflict:
-			return identity.Identity{}, err
+			return chunkstore.Identity{}, err
 		case !errors.Is(err, errNewDir):
 			faults[i] = err
 		}
 	}
-	own, known, err := identity.Agree(id, found)
+	own, known, err := chunkstore.AgreeOnIdentity(id, found)
 	if err != nil {
 		return own, err
 	}
 	for i, fault := range faults {
 		path, _ := filepath.Abs(dirs[i]) // "" is in no record
-		if fault != nil && !slices.ContainsFunc(known, func(r identity.Record) bool { return r.Dir == path }) {
+		if fault != nil && !slices.ContainsFunc(known, func(r chunkstore.VolumeRecord) bool { return r.Dir == path }) {
 			return own, fault
 		}
 	}
@@ -64,7 +64,7 @@ func checkDirs(id dfs.NodeID, dirs []string) (identity.Identity, error) {
 
 var errNewDir = errors.New("the data directory is new")
 
-func readDir(dir string) (document identity.Document, err error) {
+func readDir(dir string) (document chunkstore.IdentityDocument, err error) {
 	content, err := owner.Look(dir)
 	if err != nil {
 		return document, disk.Unreadable(dir, err)
@@ -75,11 +75,11 @@ func readDir(dir string) (document identity.Document, err error) {
 	if err := owner.CanUseDir(dir); err != nil {
 		return document, disk.Unreadable(dir, err)
 	}
-	switch document, err = identity.Read(dir); {
+	switch document, err = chunkstore.ReadIdentity(dir); {
 	case !errors.Is(err, fs.ErrNotExist):
 		return document, err
 	case content.HasChunks():
-		return document, dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir (on a server, give it up with --drop-data-dir)", dir, identity.File)
+		return document, dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir (on a server, give it up with --drop-data-dir)", dir, chunkstore.IdentityFile)
 	}
 	return document, errNewDir
 }

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
@@ -23,20 +23,20 @@ func (d *DataNode) unlockDirs() (fresh []string, err error) {
 	if keyring.Master() == nil && !keyring.Required() {
 		return nil, nil
 	}
-	var stores []identity.Found
+	var stores []chunkstore.FoundIdentity
 	for _, dir := range d.config.DataDirs {
 		if keyring.Report(dir).Method == "" { // it may hang
 			fresh = append(fresh, dir)
 			continue
 		}
-		document, err := identity.Read(dir)
+		document, err := chunkstore.ReadIdentity(dir)
 		if errors.Is(err, fs.ErrNotExist) {
 			fresh = append(fresh, dir)
 		} else if err == nil { // else the store says what is wrong
-			stores = append(stores, identity.Found{Dir: dir, Document: document})
+			stores = append(stores, chunkstore.FoundIdentity{Dir: dir, IdentityDocument: document})
 		}
 	}
-	_, known, err := identity.Agree(d.config.ID, stores)
+	_, known, err := chunkstore.AgreeOnIdentity(d.config.ID, stores)
 	if err != nil {
 		return nil, err
 	}
@@ -45,12 +45,12 @@ func (d *DataNode) unlockDirs() (fresh []string, err error) {
 			return nil, err
 		}
 	}
-	known = slices.DeleteFunc(known, func(r identity.Record) bool { // a disk that has moved leaves its path to a new one
-		return slices.ContainsFunc(stores, func(store identity.Found) bool { return store.Volume == r.ID })
+	known = slices.DeleteFunc(known, func(r chunkstore.VolumeRecord) bool { // a disk that has moved leaves its path to a new one
+		return slices.ContainsFunc(stores, func(store chunkstore.FoundIdentity) bool { return store.Volume == r.ID })
 	})
 	fresh = slices.DeleteFunc(fresh, func(dir string) bool {
 		path, _ := filepath.Abs(dir) // "" is in no record
-		return slices.ContainsFunc(known, func(r identity.Record) bool { return r.Dir == path })
+		return slices.ContainsFunc(known, func(r chunkstore.VolumeRecord) bool { return r.Dir == path })
 	})
 	for _, dir := range fresh {
 		if keyring.Report(dir).Method == "" {
@@ -82,7 +82,7 @@ func (d *DataNode) admitDir(dir string) error {
 	if err := d.config.Keyring.Unlock(dir); err != nil {
 		return err
 	}
-	if _, err := identity.Read(dir); err != nil {
+	if _, err := chunkstore.ReadIdentity(dir); err != nil {
 		return nil // the store says what is wrong; the mount point of a missing disk is plain
 	}
 	return d.config.Keyring.CheckRequired(dir)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/server/roles/settings"
@@ -82,7 +81,7 @@ func without(dirs, others []string) []string {
 
 // dataDisk is a data directory, and the store that was found in it.
 type dataDisk struct {
-	identity.Found
+	chunkstore.FoundIdentity
 	fault error // why there is none
 }
 
@@ -92,12 +91,12 @@ func lookAtDisks(dirs []string) []dataDisk {
 	for i, dir := range dirs {
 		answers[i] = make(chan dataDisk, 2) // the answer and the timeout
 		timer := time.AfterFunc(diskTimeout, func() {
-			answers[i] <- dataDisk{Found: identity.Found{Dir: dir}, fault: fmt.Errorf("it has not responded for %s", diskTimeout)}
+			answers[i] <- dataDisk{FoundIdentity: chunkstore.FoundIdentity{Dir: dir}, fault: fmt.Errorf("it has not responded for %s", diskTimeout)}
 		})
 		defer timer.Stop()
 		go func() { // on a disk that hangs, it ends with the process
-			document, err := identity.Read(dir)
-			answers[i] <- dataDisk{Found: identity.Found{Dir: dir, Document: document}, fault: err}
+			document, err := chunkstore.ReadIdentity(dir)
+			answers[i] <- dataDisk{FoundIdentity: chunkstore.FoundIdentity{Dir: dir, IdentityDocument: document}, fault: err}
 		}()
 	}
 	disks := make([]dataDisk, len(dirs))
@@ -108,10 +107,10 @@ func lookAtDisks(dirs []string) []dataDisk {
 }
 
 // storesOn returns the stores that were found.
-func storesOn(disks []dataDisk) (stores []identity.Found) {
+func storesOn(disks []dataDisk) (stores []chunkstore.FoundIdentity) {
 	for _, disk := range disks {
 		if disk.fault == nil {
-			stores = append(stores, disk.Found)
+			stores = append(stores, disk.FoundIdentity)
 		}
 	}
 	return stores
@@ -121,9 +120,9 @@ func storesOn(disks []dataDisk) (stores []identity.Found) {
 // the disks. The DataNode keeps those out of service. In any other empty one it makes a new store.
 func (s *serverSetup) missedVolumes(disks []dataDisk) (dirs []string, err error) {
 	stores := storesOn(disks)
-	_, volumes, err := identity.Agree(s.record.DataNodeID, stores)
+	_, volumes, err := chunkstore.AgreeOnIdentity(s.record.DataNodeID, stores)
 	for _, volume := range volumes {
-		if !slices.ContainsFunc(stores, func(store identity.Found) bool { return store.Volume == volume.ID }) {
+		if !slices.ContainsFunc(stores, func(store chunkstore.FoundIdentity) bool { return store.Volume == volume.ID }) {
 			dirs = append(dirs, volume.Dir)
 		}
 	}
@@ -191,7 +190,7 @@ func (s *serverSetup) changeDisks() error {
 	if err := s.releaseReplaced(disks, drop); err != nil {
 		return err
 	}
-	isEnrolled := func(store identity.Found) bool { return store.ClusterID != "" }
+	isEnrolled := func(store chunkstore.FoundIdentity) bool { return store.ClusterID != "" }
 	if len(drop) > 0 && r.ClusterID != "" && !slices.ContainsFunc(storesOn(disks), isEnrolled) {
 		r.Replaces = true // the key of the DataNode was on the dropped disks
 	}
@@ -250,7 +249,7 @@ func (s *serverSetup) drainable(drop, remaining []string) (dirs []string) {
 	stores := storesOn(lookAtDisks(slices.Compact(slices.Sorted(slices.Values(remaining)))))
 	for _, dropped := range storesOn(lookAtDisks(drop)) {
 		together := append(slices.Clip(stores), dropped)
-		agreed, _, err := identity.Agree(s.record.DataNodeID, together)
+		agreed, _, err := chunkstore.AgreeOnIdentity(s.record.DataNodeID, together)
 		if err == nil && (agreed.ClusterID == "" || s.record.ClusterID == "" || agreed.ClusterID == s.record.ClusterID) {
 			stores, dirs = together, append(dirs, dropped.Dir)
 		}

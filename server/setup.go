@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/members"
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/datanode"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -164,7 +164,7 @@ func (s *serverSetup) adoptDirectories() error {
 		return err
 	}
 	for _, dir := range s.dataDirs(r.Settings) {
-		data, err := identity.Read(dir)
+		data, err := chunkstore.ReadIdentity(dir)
 		if err := adopt(dir, &r.DataNodeID, data.NodeID, data.ClusterID, err); err != nil {
 			return err
 		}

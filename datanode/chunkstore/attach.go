@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
@@ -17,21 +16,21 @@ import (
 // anything in them.
 type attachment struct {
 	known  map[*volume]bool  // that have an identity; others are new, or a disk that is not mounted
-	say    []identity.Found  // what these say
+	say    []FoundIdentity   // what these say
 	faults map[*volume]error // of which it cannot be told
 }
 
 // attach finds out which directories are this node's, makes the new ones ready,
 // and begins a new incarnation in all that serve. It returns what it has written to
 // identity.json.
-func (set *volumeSet) attach(node dfs.NodeID) (mine Identity, records []identity.Record, err error) {
+func (set *volumeSet) attach(node dfs.NodeID) (mine Identity, records []VolumeRecord, err error) {
 	found, err := set.lookAt()
 	if err != nil {
 		return mine, nil, err
 	}
-	mine, before := identity.New(node), []identity.Record(nil)
+	mine, before := NewIdentity(node), []VolumeRecord(nil)
 	if len(found.say) > 0 {
-		if mine, before, err = identity.Agree(node, found.say); err != nil {
+		if mine, before, err = AgreeOnIdentity(node, found.say); err != nil {
 			return mine, nil, err
 		}
 	}
@@ -50,7 +49,7 @@ func (set *volumeSet) attach(node dfs.NodeID) (mine Identity, records []identity
 func (set *volumeSet) lookAt() (attachment, error) {
 	found := attachment{known: make(map[*volume]bool), faults: make(map[*volume]error)}
 	for _, v := range set.volumes() {
-		var doc identity.Document
+		var doc IdentityDocument
 		err := v.Within(disk.LoadTimeout, "look at the directory", func() (err error) {
 			doc, err = v.lookAt()
 			return err
@@ -60,7 +59,7 @@ func (set *volumeSet) lookAt() (attachment, error) {
 		case err == nil:
 			v.id = doc.Volume
 			found.known[v] = true
-			found.say = append(found.say, identity.Found{Dir: v.Dir, Document: doc})
+			found.say = append(found.say, FoundIdentity{Dir: v.Dir, IdentityDocument: doc})
 		case errors.Is(err, fs.ErrNotExist):
 			// It is new, or was this node's: setAside tells.
 		case dfs.CodeOf(err) == dfs.Conflict, disk.IsShortage(err), len(set.volumes()) == 1:
@@ -81,18 +80,18 @@ func named(v *volume, err error) error {
 }
 
 // lookAt leaves a directory that is no DataNode's exactly as it is.
-func (v *volume) lookAt() (identity.Document, error) {
+func (v *volume) lookAt() (IdentityDocument, error) {
 	found, err := v.mayUse()
 	if err != nil {
-		return identity.Document{}, err
+		return IdentityDocument{}, err
 	}
 	if !found.Identified {
-		return identity.Document{}, fs.ErrNotExist
+		return IdentityDocument{}, fs.ErrNotExist
 	}
 	if err := v.TakeLock(); err != nil {
-		return identity.Document{}, err
+		return IdentityDocument{}, err
 	}
-	return identity.Read(v.Dir)
+	return ReadIdentity(v.Dir)
 }
 
 // mayUse refuses a directory in which no DataNode must settle.
@@ -106,7 +105,7 @@ func (v *volume) mayUse() (*owner.Directory, error) {
 
 // setAside leaves out of service what was this node's and is not there, so
 // that no new directory is made where a disk should be mounted.
-func (set *volumeSet) setAside(found attachment, before []identity.Record) error {
+func (set *volumeSet) setAside(found attachment, before []VolumeRecord) error {
 	unseen := make(map[string]string) // IDs by directory
 	for _, record := range before {
 		here := func(v *volume) bool { return found.known[v] && v.id == record.ID }
@@ -130,7 +129,7 @@ func (set *volumeSet) setAside(found attachment, before []identity.Record) error
 		case id == "":
 			continue // it is new
 		case fault == nil:
-			fault = dfs.Errorf(dfs.Internal, "the data directory %s has lost its %s: the disk may not be mounted; mount it, or abandon it: start a server with --drop-data-dir, a separate daemon once without this directory", v.Dir, identity.File)
+			fault = dfs.Errorf(dfs.Internal, "the data directory %s has lost its %s: the disk may not be mounted; mount it, or abandon it: start a server with --drop-data-dir, a separate daemon once without this directory", v.Dir, IdentityFile)
 		}
 		v.id = id
 		v.absence.away.Store(true)
@@ -146,7 +145,7 @@ func (set *volumeSet) setAside(found attachment, before []identity.Record) error
 // begin makes the directories ready and writes the identity, to new ones
 // first: were another to list one that has none, it would be taken for a disk
 // that is not mounted.
-func (set *volumeSet) begin(mine Identity, found attachment) ([]identity.Record, error) {
+func (set *volumeSet) begin(mine Identity, found attachment) ([]VolumeRecord, error) {
 	var failure error
 	var fresh, old []*volume
 	for _, v := range set.volumes() {
@@ -198,7 +197,7 @@ func (set *volumeSet) begin(mine Identity, found attachment) ([]identity.Record,
 			failure = err
 			allReadOnly = allReadOnly && disk.Scarcity(err) == disk.ReadOnly
 			if disk.Scarcity(err) == "" { // or else a probe writes it when there is room
-				v.Fail("write "+identity.File, err)
+				v.Fail("write "+IdentityFile, err)
 			}
 			continue
 		}
@@ -212,9 +211,9 @@ func (set *volumeSet) begin(mine Identity, found attachment) ([]identity.Record,
 
 // introduce gives several new directories an identity, one after the other.
 // None is in the list of another before it has its own.
-func introduce(mine Identity, records []identity.Record, fresh []*volume) error {
+func introduce(mine Identity, records []VolumeRecord, fresh []*volume) error {
 	for i := range fresh {
-		later := func(r identity.Record) bool {
+		later := func(r VolumeRecord) bool {
 			return slices.ContainsFunc(fresh[i+1:], func(v *volume) bool { return v.id == r.ID })
 		}
 		known := slices.DeleteFunc(slices.Clone(records), later)
@@ -256,7 +255,7 @@ func (v *volume) prepare(isNew bool) error {
 }
 
 // record tells the volumes whose they are, and lists them.
-func (set *volumeSet) record(mine Identity) ([]identity.Record, error) {
+func (set *volumeSet) record(mine Identity) ([]VolumeRecord, error) {
 	for _, v := range set.volumes() {
 		v.files.Incarnation, v.instance = mine.Incarnation, mine.Instance
 	}
@@ -264,14 +263,14 @@ func (set *volumeSet) record(mine Identity) ([]identity.Record, error) {
 }
 
 // recordsOf lists volumes, those out of service included, so that they are looked for at the next start.
-func recordsOf(volumes []*volume) (records []identity.Record, err error) {
+func recordsOf(volumes []*volume) (records []VolumeRecord, err error) {
 	for _, v := range volumes {
 		path, err := filepath.Abs(v.Dir)
 		if err != nil {
 			return nil, disk.Unreadable(v.Dir, err)
 		}
 		if v.id != "" {
-			records = append(records, identity.Record{ID: v.id, Dir: path})
+			records = append(records, VolumeRecord{ID: v.id, Dir: path})
 		}
 	}
 	return records, nil
@@ -328,7 +327,7 @@ func (v *volume) checkUnused() error {
 			return disk.Unreadable(v.Dir, err)
 		}
 		if len(entries) > 0 {
-			return dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir (on a server, give it up with --drop-data-dir)", v.Dir, identity.File)
+			return dfs.Errorf(dfs.Invalid, "the data directory %s has chunks but no %s; put that file back, or choose another -data-dir (on a server, give it up with --drop-data-dir)", v.Dir, IdentityFile)
 		}
 	}
 	return nil

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -124,7 +123,7 @@ func TestTheRestGoesOnWhileADiskHangs(t *testing.T) {
 		checkTerm := func(want uint64) {
 			t.Helper()
 			for _, v := range s.volumes() {
-				if found, err := identity.Read(v.Dir); err != nil || found.Term != want || found.Volume != v.id {
+				if found, err := ReadIdentity(v.Dir); err != nil || found.Term != want || found.Volume != v.id {
 					t.Errorf("%+v, %v; want term %d", found, err, want)
 				}
 			}

@@ -6,28 +6,21 @@ import (
 	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
-)
-
-// Whose the directories of a store are, and who led when they were last written.
-type (
-	Identity = identity.Identity
-	Era      = identity.Era
 )
 
 // identityState owns the identity of the node, and keeps identity.json up to date in
 // every volume.
 type identityState struct {
 	dirs    *volumeSet
-	records atomic.Pointer[[]identity.Record] // all volumes, for identity.json
+	records atomic.Pointer[[]VolumeRecord] // all volumes, for identity.json
 
 	changing iolock.Mutex // one change at a time
 	current  atomic.Pointer[Identity]
 }
 
-func newIdentityState(dirs *volumeSet, mine Identity, records []identity.Record) *identityState {
+func newIdentityState(dirs *volumeSet, mine Identity, records []VolumeRecord) *identityState {
 	s := &identityState{dirs: dirs}
 	s.records.Store(&records)
 	s.current.Store(&mine)
@@ -134,9 +127,9 @@ func (s *identityState) recordDirs() error {
 // changeIdentity is done when one directory has it: the highest counts at the
 // next start. One that does not take it gets it from a later probe.
 func (s *identityState) changeIdentity(next Identity) error {
-	failure := dfs.Errorf(dfs.Internal, "%s cannot be written: no data directory is in service", identity.File)
+	failure := dfs.Errorf(dfs.Internal, "%s cannot be written: no data directory is in service", IdentityFile)
 	written := false
-	for _, err := range s.dirs.onEach("write "+identity.File, func(v *volume) error { return v.writeIdentity(next, *s.records.Load()) }) {
+	for _, err := range s.dirs.onEach("write "+IdentityFile, func(v *volume) error { return v.writeIdentity(next, *s.records.Load()) }) {
 		if err != nil {
 			failure = err
 			continue
@@ -150,11 +143,11 @@ func (s *identityState) changeIdentity(next Identity) error {
 	return nil
 }
 
-func (v *volume) saveIdentity(mine Identity, records []identity.Record) error {
-	return named(v, v.Within(disk.LoadTimeout, "write "+identity.File, func() error { return v.writeIdentity(mine, records) }))
+func (v *volume) saveIdentity(mine Identity, records []VolumeRecord) error {
+	return named(v, v.Within(disk.LoadTimeout, "write "+IdentityFile, func() error { return v.writeIdentity(mine, records) }))
 }
 
-func (v *volume) writeIdentity(mine Identity, records []identity.Record) error {
+func (v *volume) writeIdentity(mine Identity, records []VolumeRecord) error {
 	v.saving.Lock()
 	defer v.saving.Unlock()
 	return v.replaceIdentity(mine, records)
@@ -174,13 +167,13 @@ func (s *identityState) catchUp(v *volume) error {
 }
 
 // replaceIdentity is called with saving held.
-func (v *volume) replaceIdentity(mine Identity, records []identity.Record) error {
-	content, err := identity.Document{Identity: mine, Volume: v.id, Volumes: records}.Encode()
+func (v *volume) replaceIdentity(mine Identity, records []VolumeRecord) error {
+	content, err := IdentityDocument{Identity: mine, Volume: v.id, Volumes: records}.Encode()
 	if err != nil {
 		return err
 	}
 	if err := v.WriteFile(v.identityPath(), content); err != nil {
-		return dfs.Errorf(dfs.Internal, "%s in %s could not be written: %w", identity.File, v.Dir, disk.Cause(err))
+		return dfs.Errorf(dfs.Internal, "%s in %s could not be written: %w", IdentityFile, v.Dir, disk.Cause(err))
 	}
 	v.saved, v.savedRecords = mine, records
 	return nil

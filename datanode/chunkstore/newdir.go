@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 )
 
 // What an AddDir that was killed may have left.
@@ -49,7 +48,7 @@ func (s *Store) checkNewDir(dir string) error {
 	}
 	for above := dir; above != "/"; {
 		above = filepath.Dir(above)
-		if _, err := os.Lstat(filepath.Join(above, identity.File)); err == nil {
+		if _, err := os.Lstat(filepath.Join(above, IdentityFile)); err == nil {
 			return fmt.Errorf("it lies in %s, which is the directory of a node", above)
 		}
 	}
@@ -75,12 +74,12 @@ func checkEmpty(dir string) error {
 
 // checkLeftIdentity accepts an identity only if this node has written it, and does not use it.
 func (s *Store) checkLeftIdentity(dir string) error {
-	left, err := identity.Read(dir)
+	left, err := ReadIdentity(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil || left.Instance != s.Identity().Instance:
-		return fmt.Errorf("it is not empty: it has the %s of another node", identity.File)
+		return fmt.Errorf("it is not empty: it has the %s of another node", IdentityFile)
 	case slices.ContainsFunc(s.listed(), func(v *volume) bool { return v.id == left.Volume }):
 		return errors.New("it is one of the data directories under another name")
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/segment"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -46,7 +45,7 @@ func (v *volume) probe(catchUp func(*volume) error, alwaysWrite bool) {
 		what, err = v.TryWriting()
 	}
 	if err == nil {
-		what, err = "write "+identity.File, catchUp(v)
+		what, err = "write "+IdentityFile, catchUp(v)
 	}
 	if err != nil && disk.Scarcity(err) == "" && !disk.IsShortage(err) {
 		v.Fail(what, err)
@@ -61,10 +60,10 @@ func (v *volume) missing() error {
 			return vanished(err)
 		}
 	}
-	found, err := identity.Read(v.Dir)
+	found, err := ReadIdentity(v.Dir)
 	switch {
 	case dfs.CodeOf(err) == dfs.Corrupt:
-		v.Fail("read "+identity.File, err)
+		v.Fail("read "+IdentityFile, err)
 		return nil
 	case err != nil:
 		return vanished(err)

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/inventory"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -104,7 +103,7 @@ func (s *Store) lookFor(old *volume) error {
 		if err := lookout.Before(disk.OpStat, old.Dir); err != nil {
 			return err
 		}
-		document, err := identity.Read(old.Dir)
+		document, err := ReadIdentity(old.Dir)
 		if disk.IsMissing(err) {
 			return errors.New("it is missing or empty: its disk may not be mounted")
 		}
@@ -124,7 +123,7 @@ func (s *Store) admitDir(dir string) error {
 
 // checkReturned refuses any other directory than that of a volume. It also refuses one that knows a
 // newer leader or secret than this process, because its identity is about to be overwritten.
-func (s *Store) checkReturned(old *volume, document identity.Document) error {
+func (s *Store) checkReturned(old *volume, document IdentityDocument) error {
 	mine := s.Identity()
 	otherCluster := document.ClusterID != "" && mine.ClusterID != "" && document.ClusterID != mine.ClusterID
 	joinedLater := mine.ClusterID == "" && document.ClusterID != ""

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -81,7 +80,7 @@ func TestRaiseTerm(t *testing.T) {
 		if identity := s.Identity(); dfs.CodeOf(err) != code || identity.Era() != want {
 			t.Errorf("generation %d, term %d: %v, %+v", generation, term, err, identity)
 		}
-		if doc, err := identity.Read(dir); err != nil || doc.Era() != want {
+		if doc, err := ReadIdentity(dir); err != nil || doc.Era() != want {
 			t.Errorf("generation %d, term %d: %v, %+v on disk", generation, term, err, doc)
 		}
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/internal/segment"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
@@ -30,7 +29,7 @@ type volume struct {
 
 	saving       iolock.Mutex // of identity.json; guards the next two
 	saved        Identity     // what it says
-	savedRecords []identity.Record
+	savedRecords []VolumeRecord
 
 	compacting iolock.Mutex
 	spare      spareState
@@ -80,4 +79,4 @@ func (v *volume) setKind(kind disk.Kind) {
 	v.SetKind(kind)
 }
 
-func (v *volume) identityPath() string { return filepath.Join(v.Dir, identity.File) }
+func (v *volume) identityPath() string { return filepath.Join(v.Dir, IdentityFile) }

@@ -69,7 +69,7 @@ func ofIdentity() []Mutant {
 		{
 			Name: "terms-of-any-generation",
 			Edits: []Edit{{
-				File: "datanode/chunkstore/identity/identity.go",
+				File: "datanode/chunkstore/identityfile.go",
 				Old:  "return e.Generation < next.Generation || e.Generation == next.Generation && e.Term < next.Term",
 				New:  "return e.Term < next.Term",
 			}},

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/datanode/chunkstore/identity"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -46,7 +46,7 @@ func certified(t *testing.T, by credential.Secret, role dfs.Role, id dfs.NodeID)
 // nodeKey reads the private key from the disk of a DataNode.
 func nodeKey(t *testing.T, cluster *inproc.Cluster, id dfs.NodeID) *ecdsa.PrivateKey {
 	t.Helper()
-	found, err := identity.Read(cluster.DataDir(id))
+	found, err := chunkstore.ReadIdentity(cluster.DataDir(id))
 	if err != nil {
 		t.Fatal(err)
 	}

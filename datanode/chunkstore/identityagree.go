@@ -1,19 +1,19 @@
-package identity
+package chunkstore
 
 import "github.com/dfs-go/dfs-go/internal/dfs"
 
-// Found is what a data directory says.
-type Found struct {
+// FoundIdentity is what a data directory says.
+type FoundIdentity struct {
 	Dir string
-	Document
+	IdentityDocument
 }
 
-// Agree makes sure that all directories are of one node, and of one life of it. It
+// AgreeOnIdentity makes sure that all directories are of one node, and of one life of it. It
 // returns what they say together, and which volumes there were at the last start. It
 // fails with Conflict.
-func Agree(node dfs.NodeID, found []Found) (Identity, []Record, error) {
+func AgreeOnIdentity(node dfs.NodeID, found []FoundIdentity) (Identity, []VolumeRecord, error) {
 	var all Identity
-	var records []Record
+	var records []VolumeRecord
 	dirs := make(map[string]string) // by volume
 	for i, f := range found {
 		if f.NodeID != node {

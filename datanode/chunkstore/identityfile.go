@@ -1,4 +1,4 @@
-package identity
+package chunkstore
 
 import (
 	"encoding/json"
@@ -12,10 +12,13 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
 )
 
-// File is the name of the file in a data directory.
-const File = owner.IdentityFile
+// identity.json says whose a data directory is: of which DataNode and of which cluster, how often
+// that DataNode was started, and which leader it believed last. Start reading at IdentityDocument.
 
-const format = 1
+// IdentityFile is the name of the file in a data directory.
+const IdentityFile = owner.IdentityFile
+
+const identityFormat = 1
 
 // Identity says whose directories they are. It lives and dies with them, so
 // that a copied, emptied or exchanged disk is noticed.
@@ -55,82 +58,82 @@ func (e Era) String() string {
 	return fmt.Sprintf("term %d of generation %d", e.Term, e.Generation)
 }
 
-// New is the identity of a node whose directories are all new.
-func New(node dfs.NodeID) Identity {
-	return Identity{Format: format, Instance: dfs.RandomHex(), NodeID: node}
+// NewIdentity is the identity of a node whose directories are all new.
+func NewIdentity(node dfs.NodeID) Identity {
+	return Identity{Format: identityFormat, Instance: dfs.RandomHex(), NodeID: node}
 }
 
-// Document is identity.json: the identity, which all directories of a node
+// IdentityDocument is identity.json: the identity, which all directories of a node
 // share, and which of them this one is.
-type Document struct {
+type IdentityDocument struct {
 	Identity
-	Volume  string   `json:"volume,omitempty"`  // random, 32 hexadecimal digits; "" from an earlier version
-	Volumes []Record `json:"volumes,omitempty"` // all directories of the node at its last start
+	Volume  string         `json:"volume,omitempty"`  // random, 32 hexadecimal digits; "" from an earlier version
+	Volumes []VolumeRecord `json:"volumes,omitempty"` // all directories of the node at its last start
 }
 
-// Record is a directory that the node has used.
-type Record struct {
+// VolumeRecord is a directory that the node has used.
+type VolumeRecord struct {
 	ID  string `json:"id"`
 	Dir string `json:"dir"` // absolute
 }
 
-// Read reads the file of a data directory. It fails with fs.ErrNotExist when there is
+// ReadIdentity reads the file of a data directory. It fails with fs.ErrNotExist when there is
 // none, Corrupt when it makes no sense, and else like disk.Unreadable.
-func Read(dir string) (Document, error) {
+func ReadIdentity(dir string) (IdentityDocument, error) {
 	content, err := owner.ReadIdentity(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return Document{}, err
+		return IdentityDocument{}, err
 	case dfs.CodeOf(err) == dfs.Corrupt:
-		return Document{}, dfs.Errorf(dfs.Corrupt, "%w; put back the one that was there, or choose another -data-dir (on a server, give it up with --drop-data-dir)", err)
+		return IdentityDocument{}, dfs.Errorf(dfs.Corrupt, "%w; put back the one that was there, or choose another -data-dir (on a server, give it up with --drop-data-dir)", err)
 	case err != nil:
-		return Document{}, disk.Unreadable(dir, err)
+		return IdentityDocument{}, disk.Unreadable(dir, err)
 	}
-	found, err := decode(content)
+	found, err := decodeIdentity(content)
 	if err != nil {
-		return Document{}, dfs.Errorf(dfs.Corrupt, "%s is damaged (%w); put back the one that was there, or choose another -data-dir (on a server, give it up with --drop-data-dir)", filepath.Join(dir, File), err)
+		return IdentityDocument{}, dfs.Errorf(dfs.Corrupt, "%s is damaged (%w); put back the one that was there, or choose another -data-dir (on a server, give it up with --drop-data-dir)", filepath.Join(dir, IdentityFile), err)
 	}
 	return found, nil
 }
 
-func decode(content []byte) (Document, error) {
-	var found Document
+func decodeIdentity(content []byte) (IdentityDocument, error) {
+	var found IdentityDocument
 	if err := json.Unmarshal(content, &found); err != nil {
-		return Document{}, err
+		return IdentityDocument{}, err
 	}
-	if found.Format != format {
-		return Document{}, fmt.Errorf("format %d is not known", found.Format)
+	if found.Format != identityFormat {
+		return IdentityDocument{}, fmt.Errorf("format %d is not known", found.Format)
 	}
 	if found.Role != "" && found.Role != dfs.RoleDataNode {
-		return Document{}, fmt.Errorf("it is of a %.40q", string(found.Role))
+		return IdentityDocument{}, fmt.Errorf("it is of a %.40q", string(found.Role))
 	}
 	if _, err := dfs.ParseNodeID(string(found.NodeID)); err != nil {
-		return Document{}, err
+		return IdentityDocument{}, err
 	}
 	if !dfs.IsRandomHex(found.Instance) {
-		return Document{}, errors.New("the instance is not 32 hexadecimal digits")
+		return IdentityDocument{}, errors.New("the instance is not 32 hexadecimal digits")
 	}
 	if found.ClusterID != "" {
 		if _, err := dfs.ParseClusterID(string(found.ClusterID)); err != nil {
-			return Document{}, err
+			return IdentityDocument{}, err
 		}
 	}
 	if found.Volume != "" && !dfs.IsRandomHex(found.Volume) {
-		return Document{}, errors.New("the volume is not 32 hexadecimal digits")
+		return IdentityDocument{}, errors.New("the volume is not 32 hexadecimal digits")
 	}
 	if len(found.Volumes) > disk.MaxDisks {
-		return Document{}, fmt.Errorf("it lists %d volumes, more than %d", len(found.Volumes), disk.MaxDisks)
+		return IdentityDocument{}, fmt.Errorf("it lists %d volumes, more than %d", len(found.Volumes), disk.MaxDisks)
 	}
 	for _, record := range found.Volumes {
 		if !dfs.IsRandomHex(record.ID) || !filepath.IsAbs(record.Dir) {
-			return Document{}, errors.New("a volume in the list is invalid")
+			return IdentityDocument{}, errors.New("a volume in the list is invalid")
 		}
 	}
 	return found, nil
 }
 
 // Encode returns what the file is to contain.
-func (d Document) Encode() ([]byte, error) {
+func (d IdentityDocument) Encode() ([]byte, error) {
 	content, err := json.MarshalIndent(d, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("encode the identity: %w", err)

@@ -1,4 +1,4 @@
-package identity
+package chunkstore
 
 import (
 	"path/filepath"
@@ -15,7 +15,7 @@ func FuzzDecodeIdentity(f *testing.F) {
 	f.Add([]byte(`{"format":1}`))
 	f.Add([]byte(`null`))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		found, err := decode(content)
+		found, err := decodeIdentity(content)
 		if err != nil {
 			return
 		}
