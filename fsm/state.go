@@ -4,7 +4,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/internal/backups"
-	"github.com/dfs-go/dfs-go/fsm/internal/buckets"
 	"github.com/dfs-go/dfs-go/fsm/internal/departures"
 	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
 	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
@@ -38,7 +37,7 @@ type tables struct {
 	members  *roster.Roster
 	keys     *access.Keys
 	policy   *access.Policy
-	buckets  buckets.Table
+	buckets  access.Buckets
 	outbox   outbox.Table
 	config   configTable
 
@@ -62,7 +61,7 @@ type position struct {
 func newState() *State {
 	s := &State{tables: tables{
 		position: position{level: MinLevel}, leases: lease.NewTable(), requests: request.NewMemory(), members: roster.New(),
-		keys: access.NewKeys(), policy: new(access.Policy), buckets: buckets.NewTable(),
+		keys: access.NewKeys(), policy: new(access.Policy), buckets: access.NewBuckets(),
 		store: storage.NewLedger(), open: openfiles.NewTable(),
 	}}
 	s.backups = backups.NewTable()

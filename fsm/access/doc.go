@@ -9,6 +9,8 @@
 //   - workloads.go: what sets workloads apart from people
 //   - temporary.go: credentials that expire
 //   - policy.go: the secrets of the cluster, the keys of DataNodes, the epoch of tickets
+//   - buckets.go: the owner and the access settings of directories, by their IDs; a copy of a
+//     directory has another ID, and so no settings
 //   - snapshot.go: all of it in nodes.json
 //
 // It holds no secret that can be read, and computes no cryptography: a NameNode finds out

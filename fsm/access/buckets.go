@@ -1,4 +1,4 @@
-package buckets
+package access
 
 import (
 	"math"
@@ -11,14 +11,14 @@ import (
 
 // Bounds of a Table.
 const (
-	maxBuckets = 1 << 16
-	maxBytes   = 64 << 20 // of all settings
+	maxBuckets     = 1 << 16
+	maxBucketBytes = 64 << 20 // of all settings
 )
 
-// Table has the buckets, and counts those of each kind, so that a request need not look for a kind
+// Buckets has the buckets, and counts those of each kind, so that a request need not look for a kind
 // of which there is none.
-type Table struct {
-	Count
+type Buckets struct {
+	BucketCount
 	all        ordered.Map[uint64, *iam.Bucket]
 	denying    ordered.Map[uint64, *iam.Bucket]
 	restricted ordered.Map[uint64, *iam.Bucket]
@@ -26,54 +26,54 @@ type Table struct {
 	bytes      int
 }
 
-// Count says how many buckets have something.
-type Count struct {
+// BucketCount says how many buckets have something.
+type BucketCount struct {
 	Policies   int
 	Open       int // see iam.Bucket.Open
 	ObjectACLs int
 }
 
-// NewTable returns a Table without buckets.
-func NewTable() Table {
+// NewBuckets returns a Table without buckets.
+func NewBuckets() Buckets {
 	empty := ordered.NewMap[uint64, *iam.Bucket]
-	return Table{all: empty(), denying: empty(), restricted: empty(), notifying: empty()}
+	return Buckets{all: empty(), denying: empty(), restricted: empty(), notifying: empty()}
 }
 
 // Copy returns a Table that later changes of t do not reach.
-func (t *Table) Copy() Table {
-	return Table{t.Count, t.all.Copy(), t.denying.Copy(), t.restricted.Copy(), t.notifying.Copy(), t.bytes}
+func (t *Buckets) Copy() Buckets {
+	return Buckets{t.BucketCount, t.all.Copy(), t.denying.Copy(), t.restricted.Copy(), t.notifying.Copy(), t.bytes}
 }
 
 // Len returns how many buckets there are.
-func (t *Table) Len() int { return t.all.Len() }
+func (t *Buckets) Len() int { return t.all.Len() }
 
 // Get returns a bucket, which must not be changed, or nil.
-func (t *Table) Get(dir uint64) *iam.Bucket {
+func (t *Buckets) Get(dir uint64) *iam.Bucket {
 	b, _ := t.all.Get(dir)
 	return b
 }
 
 // All yields the buckets by ID. The Table must not change meanwhile.
-func (t *Table) All(yield func(uint64, *iam.Bucket) bool) { t.all.Scan(yield) }
+func (t *Buckets) All(yield func(uint64, *iam.Bucket) bool) { t.all.Scan(yield) }
 
 // Denying is All for those whose policy has a deny.
-func (t *Table) Denying(yield func(uint64, *iam.Bucket) bool) { t.denying.Scan(yield) }
+func (t *Buckets) Denying(yield func(uint64, *iam.Bucket) bool) { t.denying.Scan(yield) }
 
 // Denies tells whether there is any such.
-func (t *Table) Denies() bool { return t.denying.Len() > 0 }
+func (t *Buckets) Denies() bool { return t.denying.Len() > 0 }
 
 // Restricted is All for those whose public access block has RestrictPublicBuckets.
-func (t *Table) Restricted(yield func(uint64, *iam.Bucket) bool) { t.restricted.Scan(yield) }
+func (t *Buckets) Restricted(yield func(uint64, *iam.Bucket) bool) { t.restricted.Scan(yield) }
 
 // Notifying is All for those with notification rules.
-func (t *Table) Notifying(yield func(uint64, *iam.Bucket) bool) { t.notifying.Scan(yield) }
+func (t *Buckets) Notifying(yield func(uint64, *iam.Bucket) bool) { t.notifying.Scan(yield) }
 
 // Notifies tells whether there is any such.
-func (t *Table) Notifies() bool { return t.notifying.Len() > 0 }
+func (t *Buckets) Notifies() bool { return t.notifying.Len() > 0 }
 
 // Favoured returns the names of the keys to which a policy or an ACL gives something, each with the ID
 // of one such directory.
-func (t *Table) Favoured() map[dfs.KeyID]uint64 {
+func (t *Buckets) Favoured() map[dfs.KeyID]uint64 {
 	names := make(map[dfs.KeyID]uint64)
 	for dir, b := range t.All {
 		for _, name := range b.Policy.Favoured() {
@@ -88,19 +88,19 @@ func (t *Table) Favoured() map[dfs.KeyID]uint64 {
 
 // Admit tells whether there is room for a bucket in the place of old, which may be nil. Errors:
 // dfs.OverLimit.
-func (t *Table) Admit(old, b *iam.Bucket) error {
+func (t *Buckets) Admit(old, b *iam.Bucket) error {
 	growth := b.Bytes()
 	if old != nil {
 		growth -= old.Bytes()
 	}
-	if old == nil && t.Len() >= maxBuckets || growth > 0 && t.bytes+growth > maxBytes {
-		return dfs.TableFull("a cluster has at most %d buckets, with %d bytes of policies and other settings: delete some", maxBuckets, maxBytes)
+	if old == nil && t.Len() >= maxBuckets || growth > 0 && t.bytes+growth > maxBucketBytes {
+		return dfs.TableFull("a cluster has at most %d buckets, with %d bytes of policies and other settings: delete some", maxBuckets, maxBucketBytes)
 	}
 	return nil
 }
 
 // Set gives a directory its settings, which must not be changed after that.
-func (t *Table) Set(dir uint64, b *iam.Bucket) {
+func (t *Buckets) Set(dir uint64, b *iam.Bucket) {
 	t.Delete(dir)
 	t.all.Set(dir, b)
 	if t.count(b, 1); b.Policy.HasDeny() {
@@ -115,7 +115,7 @@ func (t *Table) Set(dir uint64, b *iam.Bucket) {
 }
 
 // Delete forgets a directory.
-func (t *Table) Delete(dir uint64) {
+func (t *Buckets) Delete(dir uint64) {
 	if old, found := t.all.Delete(dir); found {
 		t.count(old, -1)
 		t.denying.Delete(dir)
@@ -124,7 +124,7 @@ func (t *Table) Delete(dir uint64) {
 	}
 }
 
-func (t *Table) count(b *iam.Bucket, sign int) {
+func (t *Buckets) count(b *iam.Bucket, sign int) {
 	add := func(counter *int, has bool) {
 		if has {
 			*counter += sign
@@ -136,26 +136,26 @@ func (t *Table) count(b *iam.Bucket, sign int) {
 	t.bytes += sign * b.Bytes()
 }
 
-type record struct {
+type bucketRecord struct {
 	dir         uint64
 	name, owner string
 	settings    [len(iam.Settings)]string
 }
 
 // Code writes the section of a snapshot, or reads it into a Table that is new.
-func (t *Table) Code(x *document.Coder) {
-	document.Records(x, "bucket_access", func(yield func(*record) bool) {
+func (t *Buckets) Code(x *document.Coder) {
+	document.Records(x, "bucket_access", func(yield func(*bucketRecord) bool) {
 		t.all.Scan(func(dir uint64, b *iam.Bucket) bool {
-			r := record{dir: dir, name: b.Name, owner: b.Owner}
+			r := bucketRecord{dir: dir, name: b.Name, owner: b.Owner}
 			for i, setting := range iam.Settings {
 				r.settings[i] = b.Get(setting)
 			}
 			return yield(&r)
 		})
-	}, (*record).code, t.take)
+	}, (*bucketRecord).code, t.take)
 }
 
-func (r *record) code(x *document.Coder) {
+func (r *bucketRecord) code(x *document.Coder) {
 	for x.Fields() {
 		document.Number(x, "directory", &r.dir, math.MaxUint64)
 		document.Text(x, "name", &r.name)
@@ -166,7 +166,7 @@ func (r *record) code(x *document.Coder) {
 	}
 }
 
-func (t *Table) take(r *record) error {
+func (t *Buckets) take(r *bucketRecord) error {
 	if t.Get(r.dir) != nil {
 		return document.ErrTwice
 	}

@@ -1,7 +1,0 @@
-package buckets
-
-// Bounds reports how full the table is.
-func (t *Table) Bounds(report func(name string, used, limit int)) {
-	report("buckets", t.Len(), maxBuckets)
-	report("bytes_of_bucket_settings", int(t.bytes), maxBytes)
-}
