@@ -1,8 +1,8 @@
 package fsm
 
 import (
+	"github.com/dfs-go/dfs-go/fsm/fleet"
 	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
-	"github.com/dfs-go/dfs-go/fsm/internal/roster"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -35,7 +35,7 @@ func (s *tables) mayReserve(count int) bool { return !s.bounded() || s.store.Ope
 
 // mayAddMember refuses a NameNode that is not known yet when the roster is full.
 func (tx *transaction) mayAddMember(id dfs.NodeID) error {
-	if _, known := tx.members.Get(id); !known && tx.bounded() && tx.members.Len() >= roster.Max {
+	if _, known := tx.members.Get(id); !known && tx.bounded() && tx.members.Len() >= fleet.MaxMembers {
 		return dfs.TableFull("%d NameNodes are or were members, and all are remembered; use the ID of one that was removed", tx.members.Len())
 	}
 	return nil
@@ -52,7 +52,7 @@ func (s *State) Bounds(report func(name string, used, limit int)) {
 	s.buckets.Bounds(report)
 	s.outbox.Bounds(report)
 	report("open_files_and_file_locks", s.open.Len(), openfiles.Max)
-	report("namenodes_ever_added", s.members.Len(), roster.Max)
+	report("namenodes_ever_added", s.members.Len(), fleet.MaxMembers)
 }
 
 // What the records of the large tables take in memory, in bytes, the trees around

@@ -8,7 +8,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/fsm/fleet"
-	"github.com/dfs-go/dfs-go/fsm/internal/roster"
 	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/storage"
@@ -439,7 +438,7 @@ func TestRegisteredDataNodesAreBounded(t *testing.T) {
 
 func TestMembersAreBounded(t *testing.T) {
 	r := raised(t)
-	for i := range roster.Max {
+	for i := range fleet.MaxMembers {
 		r.must(&RemoveMember{ID: dfs.NodeID(fmt.Sprint("nn", i))})
 	}
 	r.refused(dfs.OverLimit, &RemoveMember{ID: "another"})

@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"github.com/dfs-go/dfs-go/fsm/internal/roster"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
 	"github.com/dfs-go/dfs-go/internal/codec"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -30,7 +30,7 @@ func (c *SetMember) apply(tx *transaction) (Result, error) {
 }
 
 // Incarnation is one start of a NameNode.
-type Incarnation = roster.Incarnation
+type Incarnation = fleet.Incarnation
 
 // SeatMember takes note of a NameNode as SetMember does, and of the incarnation
 // that acts as the member from here on. An earlier one, or another with the same

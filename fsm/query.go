@@ -6,8 +6,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
 	"github.com/dfs-go/dfs-go/fsm/internal/document"
-	"github.com/dfs-go/dfs-go/fsm/internal/roster"
 	"github.com/dfs-go/dfs-go/fsm/internal/upload"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/request"
@@ -39,7 +39,7 @@ type File struct {
 }
 
 // Member is a NameNode.
-type Member = roster.Member
+type Member = fleet.Member
 
 // Upload is a file in the making.
 type Upload struct {

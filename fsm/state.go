@@ -3,11 +3,11 @@ package fsm
 import (
 	"github.com/dfs-go/dfs-go/fsm/access"
 	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/fsm/fleet"
 	"github.com/dfs-go/dfs-go/fsm/internal/backups"
 	"github.com/dfs-go/dfs-go/fsm/internal/departures"
 	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
 	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
-	"github.com/dfs-go/dfs-go/fsm/internal/roster"
 	"github.com/dfs-go/dfs-go/fsm/lease"
 	"github.com/dfs-go/dfs-go/fsm/request"
 	"github.com/dfs-go/dfs-go/fsm/storage"
@@ -34,7 +34,7 @@ type tables struct {
 	events   event.Feed
 	backups  backups.Table
 	requests request.Memory
-	members  *roster.Roster
+	members  *fleet.Roster
 	keys     *access.Keys
 	policy   *access.Policy
 	buckets  access.Buckets
@@ -60,7 +60,7 @@ type position struct {
 // newState returns the state before the first log entry: an empty root.
 func newState() *State {
 	s := &State{tables: tables{
-		position: position{level: MinLevel}, leases: lease.NewTable(), requests: request.NewMemory(), members: roster.New(),
+		position: position{level: MinLevel}, leases: lease.NewTable(), requests: request.NewMemory(), members: fleet.NewRoster(),
 		keys: access.NewKeys(), policy: new(access.Policy), buckets: access.NewBuckets(),
 		store: storage.NewLedger(), open: openfiles.NewTable(),
 	}}

@@ -5,4 +5,8 @@
 //   - row.go: one DataNode; table.go: all of them, by number and by ID
 //   - register.go: how one gets its number; change.go: what becomes of it
 //   - snapshot.go: their records in nodes.json
+//
+// roster.go is the same for NameNodes: where each is, which meta-dir and which process it is, and how
+// much it has acknowledged. Raft's configuration says who votes; the roster keeps a copy or an old
+// meta-dir from passing for a voter.
 package fleet

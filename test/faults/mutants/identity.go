@@ -16,7 +16,7 @@ func ofIdentity() []Mutant {
 			Name: "seat-of-any-process",
 			Edits: []Edit{
 				{File: "cluster/internal/seat/seat.go", Old: "if addr == \"\" {\n\t\treturn wire.StatusOK, \"\" // there is no seat to take", New: "if addr == \"\" || t != nil {\n\t\treturn wire.StatusOK, \"\" // there is no seat to take"},
-				{File: "fsm/internal/roster/roster.go", Old: "&& !ordered {", New: "&& !ordered && m.Instance == \"\" {"},
+				{File: "fsm/fleet/roster.go", Old: "&& !ordered {", New: "&& !ordered && m.Instance == \"\" {"},
 				{File: "cluster/identity.go", Old: "\tif err := member.Check(id, raftAddr); err != nil {\n\t\treturn err\n\t}\n\tif id == n.state.id {\n\t\treturn n.checkOwn(instance, inc)\n\t}", New: "\tif err := member.Check(id, raftAddr); err != nil || inc.Nonce != 0 {\n\t\treturn err\n\t}\n\tif id == n.state.id {\n\t\treturn n.checkOwn(instance, inc)\n\t}"},
 			},
 			Scenario: "TestClone", Symptom: `both run|was taken for|acknowledged and is gone|differ at index|waited in vain|does not say why`, Rounds: 10,

@@ -1,4 +1,4 @@
-package roster
+package fleet
 
 import (
 	"math"
@@ -8,8 +8,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// Max bounds the NameNodes that are or were members.
-const Max = 1 << 10
+// MaxMembers bounds the NameNodes that are or were members.
+const MaxMembers = 1 << 10
 
 // Member is a NameNode.
 type Member struct {
@@ -50,8 +50,8 @@ type Roster struct {
 	members ordered.Map[dfs.NodeID, Member]
 }
 
-// New returns a Roster without anybody.
-func New() *Roster { return &Roster{ordered.NewMap[dfs.NodeID, Member]()} }
+// NewRoster returns a Roster without anybody.
+func NewRoster() *Roster { return &Roster{ordered.NewMap[dfs.NodeID, Member]()} }
 
 // Copy returns a Roster that later changes of r do not reach, in O(1).
 func (r *Roster) Copy() *Roster { return &Roster{r.members.Copy()} }
