@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/dfs-go/dfs-go/fsm/internal/departures"
+	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/tree"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -16,7 +16,7 @@ func (tx *transaction) recordDeparture(n *tree.Inode, path, to dfs.Path) {
 	if bucket, _ := multipartOn(path); tx.level < dfs.Level012 || !bucket.IsZero() || n.IsFolder() {
 		return
 	}
-	r := &departures.Record{Parent: n.Parent, Name: n.Name, Time: tx.clock, Key: tx.acting.Key(), To: to}
+	r := &event.Departure{Parent: n.Parent, Name: n.Name, Time: tx.clock, Key: tx.acting.Key(), To: to}
 	if n.Directory {
 		r.Directory, r.Permissions = n.ID, n.Attributes().Permissions()
 	}
@@ -25,7 +25,7 @@ func (tx *transaction) recordDeparture(n *tree.Inode, path, to dfs.Path) {
 
 // Departure is the last deletion or move of a path.
 type Departure struct {
-	*departures.Record
+	*event.Departure
 	Path    dfs.Path
 	ShownTo dfs.Path // To, if the caller may read there
 
@@ -90,7 +90,7 @@ func (s *tables) descend(parents []*standing, path dfs.Path) (dirs []*standing, 
 			add(&standing{r.Directory, r.Permissions, min(r.Serial, parent.until), parent})
 		}
 		if r != nil && r.Serial < parent.until {
-			found = append(found, Departure{Record: r, Path: path, in: parent})
+			found = append(found, Departure{Departure: r, Path: path, in: parent})
 		}
 	}
 	return slices.SortedFunc(maps.Values(byID), func(a, b *standing) int { return cmp.Compare(a.id, b.id) }), found
@@ -99,9 +99,9 @@ func (s *tables) descend(parents []*standing, path dfs.Path) (dirs []*standing, 
 // departuresIn returns those of the names in the directories that are or were at a path.
 func (s *tables) departuresIn(dirs []*standing, path dfs.Path) (found []Departure) {
 	for _, dir := range dirs {
-		s.departures.In(dir.id, func(r *departures.Record) {
+		s.departures.In(dir.id, func(r *event.Departure) {
 			if below, err := path.Join(r.Name); err == nil && r.Serial < dir.until { // else no path led there
-				found = append(found, Departure{Record: r, Path: below, in: dir})
+				found = append(found, Departure{Departure: r, Path: below, in: dir})
 			}
 		})
 	}

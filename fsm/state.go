@@ -5,7 +5,6 @@ import (
 	"github.com/dfs-go/dfs-go/fsm/event"
 	"github.com/dfs-go/dfs-go/fsm/fleet"
 	"github.com/dfs-go/dfs-go/fsm/internal/backups"
-	"github.com/dfs-go/dfs-go/fsm/internal/departures"
 	"github.com/dfs-go/dfs-go/fsm/internal/openfiles"
 	"github.com/dfs-go/dfs-go/fsm/internal/outbox"
 	"github.com/dfs-go/dfs-go/fsm/lease"
@@ -41,7 +40,7 @@ type tables struct {
 	outbox   outbox.Table
 	config   configTable
 
-	departures departures.Table
+	departures event.Departures
 
 	delegations []Delegation // follows from leases; replaced, never changed
 }
@@ -65,7 +64,7 @@ func newState() *State {
 		store: storage.NewLedger(), open: openfiles.NewTable(),
 	}}
 	s.backups = backups.NewTable()
-	s.departures = departures.NewTable()
+	s.departures = event.NewDepartures()
 	s.tree, s.Reader = tree.New(references{&s.store, &s.position}), s.store.Reader()
 	return s
 }

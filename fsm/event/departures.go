@@ -1,4 +1,4 @@
-package departures
+package event
 
 import (
 	"cmp"
@@ -13,17 +13,17 @@ import (
 
 // Bounds of a Table, in slots. Beyond either, the oldest records of the key with the most are forgotten.
 const (
-	Max       = 1 << 16
-	MaxPerKey = Max / 4
+	MaxDepartures       = 1 << 16
+	MaxDeparturesPerKey = MaxDepartures / 4
 )
 
 const (
-	recordBytes = 128 // of memory, without texts
-	slotBytes   = 512 // a record takes one more slot for each so many bytes of text
+	departureBytes = 128 // of memory, without texts
+	slotBytes      = 512 // a record takes one more slot for each so many bytes of text
 )
 
-// Record is a deletion or a move. It never changes once it is in a Table.
-type Record struct {
+// Departure is a deletion or a move. It never changes once it is in a Table.
+type Departure struct {
 	Parent uint64
 	Name   string
 	Serial uint64    // later records have higher ones
@@ -35,9 +35,9 @@ type Record struct {
 	Permissions dfs.Attributes // the owner, mode and ACLs of a directory
 }
 
-func (r *Record) text() int { return len(r.Name) + len(r.To.String()) + len(r.Permissions) }
+func (r *Departure) text() int { return len(r.Name) + len(r.To.String()) + len(r.Permissions) }
 
-func (r *Record) slots() int { return 1 + r.text()/slotBytes }
+func (r *Departure) slots() int { return 1 + r.text()/slotBytes }
 
 // share is the slots of one key.
 type share struct {
@@ -45,12 +45,12 @@ type share struct {
 	key   dfs.KeyID
 }
 
-// Table has at most one record for a name in a directory.
-type Table struct {
+// Departures has at most one record for a name in a directory.
+type Departures struct {
 	Since int64 // no record from after this time is forgotten; Unix milliseconds
 
-	byName  ordered.Set[*Record]
-	byKey   ordered.Set[*Record] // the oldest first
+	byName  ordered.Set[*Departure]
+	byKey   ordered.Set[*Departure] // the oldest first
 	slotsOf ordered.Map[dfs.KeyID, int]
 	shares  ordered.Set[share] // the largest first
 	slots   int
@@ -58,13 +58,13 @@ type Table struct {
 	last    uint64 // serial
 }
 
-// NewTable returns an empty table.
-func NewTable() Table {
-	return Table{
-		byName: ordered.NewSet(func(a, b *Record) bool {
+// NewDepartures returns an empty table.
+func NewDepartures() Departures {
+	return Departures{
+		byName: ordered.NewSet(func(a, b *Departure) bool {
 			return a.Parent < b.Parent || a.Parent == b.Parent && a.Name < b.Name
 		}),
-		byKey: ordered.NewSet(func(a, b *Record) bool {
+		byKey: ordered.NewSet(func(a, b *Departure) bool {
 			return cmp.Or(strings.Compare(string(a.Key), string(b.Key)), cmp.Compare(a.Serial, b.Serial)) < 0
 		}),
 		slotsOf: ordered.NewMap[dfs.KeyID, int](),
@@ -75,17 +75,17 @@ func NewTable() Table {
 }
 
 // Copy returns a table that later changes of t do not reach, in O(1).
-func (t *Table) Copy() Table {
+func (t *Departures) Copy() Departures {
 	c := *t
 	c.byName, c.byKey, c.slotsOf, c.shares = t.byName.Copy(), t.byKey.Copy(), t.slotsOf.Copy(), t.shares.Copy()
 	return c
 }
 
 // Bytes estimates the memory that the records take.
-func (t *Table) Bytes() int64 { return t.bytes }
+func (t *Departures) Bytes() int64 { return t.bytes }
 
 // Add gives a record its Serial, and replaces that of its name.
-func (t *Table) Add(r *Record) {
+func (t *Departures) Add(r *Departure) {
 	r.Serial = t.last + 1
 	t.insert(r)
 	for {
@@ -93,11 +93,11 @@ func (t *Table) Add(r *Record) {
 		for largest = range t.shares.Scan {
 			break
 		}
-		if t.slots <= Max && largest.slots <= MaxPerKey {
+		if t.slots <= MaxDepartures && largest.slots <= MaxDeparturesPerKey {
 			return
 		}
-		var oldest *Record
-		t.byKey.Ascend(&Record{Key: largest.key}, func(r *Record) bool {
+		var oldest *Departure
+		t.byKey.Ascend(&Departure{Key: largest.key}, func(r *Departure) bool {
 			oldest = r
 			return false
 		})
@@ -108,7 +108,7 @@ func (t *Table) Add(r *Record) {
 	}
 }
 
-func (t *Table) insert(r *Record) (twice bool) {
+func (t *Departures) insert(r *Departure) (twice bool) {
 	old, replaced := t.byName.Set(r)
 	if replaced {
 		t.byKey.Delete(old)
@@ -120,9 +120,9 @@ func (t *Table) insert(r *Record) (twice bool) {
 	return replaced || twice
 }
 
-func (t *Table) count(r *Record, sign int) {
+func (t *Departures) count(r *Departure, sign int) {
 	t.slots += sign * r.slots()
-	t.bytes += int64(sign * (recordBytes + r.text()))
+	t.bytes += int64(sign * (departureBytes + r.text()))
 	slots, _ := t.slotsOf.Get(r.Key)
 	t.shares.Delete(share{slots, r.Key})
 	if slots += sign * r.slots(); slots == 0 {
@@ -134,14 +134,14 @@ func (t *Table) count(r *Record, sign int) {
 }
 
 // Get returns the record of a name, or nil.
-func (t *Table) Get(parent uint64, name string) *Record {
-	r, _ := t.byName.Get(&Record{Parent: parent, Name: name})
+func (t *Departures) Get(parent uint64, name string) *Departure {
+	r, _ := t.byName.Get(&Departure{Parent: parent, Name: name})
 	return r
 }
 
 // In calls visit with the records of the names in a directory.
-func (t *Table) In(parent uint64, visit func(*Record)) {
-	t.byName.Ascend(&Record{Parent: parent}, func(r *Record) bool {
+func (t *Departures) In(parent uint64, visit func(*Departure)) {
+	t.byName.Ascend(&Departure{Parent: parent}, func(r *Departure) bool {
 		if r.Parent == parent {
 			visit(r)
 		}
@@ -150,15 +150,17 @@ func (t *Table) In(parent uint64, visit func(*Record)) {
 }
 
 // CodeHeader is the field that files.json has in its header.
-func (t *Table) CodeHeader(x *document.Coder) { document.SomeInt(x, "departures_since_ms", &t.Since) }
+func (t *Departures) CodeHeader(x *document.Coder) {
+	document.SomeInt(x, "departures_since_ms", &t.Since)
+}
 
 // Code writes the records into a snapshot, or reads them into a table that has none.
-func (t *Table) Code(x *document.Coder) {
+func (t *Departures) Code(x *document.Coder) {
 	const name = "departures"
 	if !x.Optional(name, t.slots > 0) {
 		return
 	}
-	document.Records(x, name, t.byName.Scan, (*Record).code, func(r *Record) error {
+	document.Records(x, name, t.byName.Scan, (*Departure).code, func(r *Departure) error {
 		if dfs.CheckName(r.Name) != nil || !r.Permissions.Valid() {
 			return errors.New("its name or its attributes are not valid")
 		}
@@ -169,7 +171,7 @@ func (t *Table) Code(x *document.Coder) {
 	})
 }
 
-func (r *Record) code(x *document.Coder) {
+func (r *Departure) code(x *document.Coder) {
 	for x.Fields() {
 		document.Number(x, "parent", &r.Parent, math.MaxUint64)
 		document.Text(x, "name", &r.Name)
