@@ -23,7 +23,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/lru"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
-	"github.com/dfs-go/dfs-go/internal/serve/proxy"
 )
 
 // What all viewers of one NameNode may have at once. It runs the cluster; they only look.
@@ -389,7 +388,7 @@ func (d *Dashboard) serveFile(c *call) error {
 			if d.host.Mode() == dfs.ModeLocal {
 				return err
 			}
-			if proxy.ClaimsTLS(c.r) { // a redirect would lead here again
+			if edge.ClaimsTLS(c.r) { // a redirect would lead here again
 				return dfs.Errorf(dfs.Forbidden, "this server does not trust the proxy at %s; start it with --trusted-proxy", dfs.HostOf(c.r.RemoteAddr))
 			}
 			c.w.Header().Set("Location", "https://"+c.r.Host+"/") // before anybody types a key

@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/serve/proxy"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
 const (
@@ -75,7 +75,7 @@ func serversOf(status *health.Status) (servers []server) {
 
 // beginEvents starts a stream of server-sent events, and returns the function that sends one as JSON.
 func (c *call) beginEvents() (send func(event any) error) {
-	proxy.MarkStream(c.w.Header())
+	edge.MarkStream(c.w.Header())
 	w := c.begin("text/event-stream")
 	return func(event any) error {
 		data, err := json.Marshal(event)

@@ -25,7 +25,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
-	"github.com/dfs-go/dfs-go/internal/serve/proxy"
 )
 
 const (
@@ -55,7 +54,7 @@ type Face interface {
 func (g *Gate) Serve(ctx context.Context, listener net.Listener, name string, face Face) error {
 	return g.serve(ctx, listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		received := r.Host
-		r, err := proxy.Trusted(g.config.TrustedProxies).Resolve(w, r)
+		r, err := edge.TrustedProxies(g.config.TrustedProxies).Resolve(w, r)
 		x := &Exchange{Request: r, ReceivedHost: received, serving: ctx, Account: g.budget.Open(admission.Address(r.RemoteAddr)), gate: g, w: w}
 		x.Record = Record{Face: name, Operation: "other", Address: r.RemoteAddr, Subject: r.URL.Path, Began: time.Now()}
 		x.Context, x.ID = dfs.WithTrace(r.Context())

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/serve/proxy"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
 // tlsConfig shows the operator's certificate to whoever asks for one of its names, and the
@@ -33,7 +33,7 @@ func (n *NameNode) tlsConfig() *tls.Config {
 	return native
 }
 
-func (n *NameNode) proxies() proxy.Trusted { return n.config.TrustedProxies }
+func (n *NameNode) proxies() edge.TrustedProxies { return n.config.TrustedProxies }
 
 // behindProxies lets next see the clients of trusted proxies.
 func (n *NameNode) behindProxies(next http.Handler) http.Handler {

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/dfs-go/dfs-go/internal/arguments"
-	"github.com/dfs-go/dfs-go/internal/serve/proxy"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
 // The flag that names reverse proxies.
@@ -19,7 +19,7 @@ func ParseProxies(flag string, lists ...string) ([]netip.Prefix, error) {
 	for _, list := range lists {
 		items = append(items, arguments.SplitList(list)...)
 	}
-	trusted, err := proxy.Parse(items)
+	trusted, err := edge.ParseProxies(items)
 	if err != nil {
 		return nil, arguments.Errorf("%s: %s", flag, err)
 	}

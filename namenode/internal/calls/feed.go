@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/serve/proxy"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
 // Feed is the body of a reply that goes on as server-sent events (HTML Standard, section 9.2).
@@ -36,7 +36,7 @@ func (s *Server) sendFeed(c *Call, next Feed) error {
 	controller := http.NewResponseController(c.w)
 	defer context.AfterFunc(s.Serving, func() { _ = controller.SetWriteDeadline(time.Now()) })() // fails when the caller is gone
 	s.setIdentity(c.w)
-	proxy.MarkStream(c.w.Header())
+	edge.MarkStream(c.w.Header())
 	c.w.WriteHeader(http.StatusOK)
 	for s.Serving.Err() == nil && c.Method != http.MethodHead {
 		page, failure := next(s.Serving)

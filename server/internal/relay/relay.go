@@ -19,7 +19,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
-	"github.com/dfs-go/dfs-go/internal/serve/proxy"
 )
 
 const maxConnections = 256
@@ -31,7 +30,7 @@ var pace = admission.Pace{Idle: 30 * time.Second, Grace: time.Minute, Rate: 16 <
 type Config struct {
 	Certificate       func() *tls.Certificate // from Issue
 	CertFile, KeyFile string                  // the operator's; "" for none
-	Proxies           proxy.Trusted
+	Proxies           edge.TrustedProxies
 	Members           func() []string          // base URLs of the NameNodes
 	Leader            func() string            // one of them; "" while none is known
 	Party             func() *credential.Party // of the operator

@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/serve/proxy"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
 const (
@@ -48,7 +48,7 @@ func (r *Relay) newUpstream(w way) *httputil.ReverseProxy {
 			request.Out.URL.Scheme = "https"
 			request.Out.URL.Host = "namenode" // dial chooses one
 			if w.dashboard || !w.operator {   // without these headers, a NameNode on this machine would take it for a local request
-				proxy.Describe(request.Out.Header, request.In)
+				edge.DescribeForwarding(request.Out.Header, request.In)
 			}
 			if request.In.URL.Path == protocol.Metrics.Pattern {
 				askForText(request.Out.Header)

@@ -1,4 +1,4 @@
-package proxy
+package edge
 
 import (
 	"crypto/tls"
@@ -9,6 +9,13 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
+
+// A server calls TrustedProxies.Resolve once, before anything else looks at a request. From then on
+// RemoteAddr, TLS and Host describe the client's connection to the proxy, so no other code reads
+// forwarded headers.
+//
+// Forwarded and X-Real-IP are not read: a proxy that sets X-Forwarded-For passes them on as the
+// client has written them.
 
 // The headers that a trusted proxy sets.
 const (
@@ -28,12 +35,12 @@ func MarkStream(h http.Header) {
 	h.Set(headerBuffering, "no")
 }
 
-// Trusted are the networks of the proxies whose headers count.
-type Trusted []netip.Prefix
+// TrustedProxies are the networks of the proxies whose headers count.
+type TrustedProxies []netip.Prefix
 
-// Parse reads networks in CIDR notation, and single addresses. Errors: dfs.Invalid.
-func Parse(items []string) (Trusted, error) {
-	var all Trusted
+// ParseProxies reads networks in CIDR notation, and single addresses. Errors: dfs.Invalid.
+func ParseProxies(items []string) (TrustedProxies, error) {
+	var all TrustedProxies
 	for _, item := range items {
 		network, err := parseNetwork(item)
 		if err != nil {
@@ -60,7 +67,7 @@ func parseNetwork(text string) (netip.Prefix, error) {
 }
 
 // Has tells whether the remote address of a connection is that of a trusted proxy.
-func (t Trusted) Has(remote string) bool {
+func (t TrustedProxies) Has(remote string) bool {
 	if len(t) == 0 {
 		return false
 	}
@@ -68,13 +75,13 @@ func (t Trusted) Has(remote string) bool {
 	return ok && t.contains(address)
 }
 
-func (t Trusted) contains(address netip.Addr) bool {
+func (t TrustedProxies) contains(address netip.Addr) bool {
 	return slices.ContainsFunc(t, func(network netip.Prefix) bool { return network.Contains(address) })
 }
 
 // Resolve returns a request as its client has made it, if it comes from a trusted proxy, and
 // otherwise as it is. With an error it returns r. Errors: dfs.Invalid.
-func (t Trusted) Resolve(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
+func (t TrustedProxies) Resolve(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
 	if !t.Has(r.RemoteAddr) {
 		return r, nil
 	}
@@ -83,8 +90,8 @@ func (t Trusted) Resolve(w http.ResponseWriter, r *http.Request) (*http.Request,
 
 // Apply is Resolve for a request whose sender has proved in another way that it is trusted.
 // What has no header stays as the connection has it.
-func (t Trusted) Apply(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
-	hops, scheme, host := values(r, headerFor), last(r, headerProto), last(r, headerHost)
+func (t TrustedProxies) Apply(w http.ResponseWriter, r *http.Request) (*http.Request, error) {
+	hops, scheme, host := headerValues(r, headerFor), lastHeaderValue(r, headerProto), lastHeaderValue(r, headerHost)
 	if len(hops) == 0 && scheme == "" && host == "" {
 		return r, nil // a program on the proxy's machine calls for itself
 	}
@@ -124,8 +131,8 @@ const (
 	hostCharacters = "abcdefghijklmnopqrstuvwxyz0123456789-_.:[]"
 )
 
-// Describe sets the headers of a request that is passed on for the client of another.
-func Describe(out http.Header, in *http.Request) {
+// DescribeForwarding sets the headers of a request that is passed on for the client of another.
+func DescribeForwarding(out http.Header, in *http.Request) {
 	out.Set(headerFor, dfs.HostOf(in.RemoteAddr))
 	out.Set(headerHost, in.Host)
 	out.Set(headerProto, "http")
@@ -137,11 +144,11 @@ func Describe(out http.Header, in *http.Request) {
 // ClaimsTLS tells whether a request that counts as plain says that a proxy has received it over TLS.
 // That is good only for explaining a refusal.
 func ClaimsTLS(r *http.Request) bool {
-	return r.TLS == nil && strings.EqualFold(last(r, headerProto), "https")
+	return r.TLS == nil && strings.EqualFold(lastHeaderValue(r, headerProto), "https")
 }
 
-// values returns the items of a header, over all its lines.
-func values(r *http.Request, name string) (all []string) {
+// headerValues returns the items of a header, over all its lines.
+func headerValues(r *http.Request, name string) (all []string) {
 	for _, line := range r.Header[name] {
 		for item := range strings.SplitSeq(line, ",") {
 			item = strings.TrimSpace(item)
@@ -153,9 +160,9 @@ func values(r *http.Request, name string) (all []string) {
 	return all
 }
 
-// last returns the item that the nearest proxy has written.
-func last(r *http.Request, name string) string {
-	all := values(r, name)
+// lastHeaderValue returns the item that the nearest proxy has written.
+func lastHeaderValue(r *http.Request, name string) string {
+	all := headerValues(r, name)
 	if len(all) == 0 {
 		return ""
 	}

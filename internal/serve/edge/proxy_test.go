@@ -1,4 +1,4 @@
-package proxy_test
+package edge_test
 
 import (
 	"crypto/tls"
@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/internal/serve/proxy"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
 func TestParse(t *testing.T) {
@@ -16,14 +16,14 @@ func TestParse(t *testing.T) {
 		"10.0.0.0/24": "[10.0.0.0/24]", "10.0.0.5": "[10.0.0.5/32]", "::1": "[::1/128]", "::ffff:10.0.0.5": "[10.0.0.5/32]",
 		"10.0.0.5/24": "write 10.0.0.5 for one machine, or 10.0.0.0/24", "proxy.example": "neither", "10.0.0.0/33": "neither", "10.0.0.1:80": "neither",
 	} {
-		if got := fmt.Sprint(proxy.Parse([]string{text})); !strings.Contains(got, want) {
+		if got := fmt.Sprint(edge.ParseProxies([]string{text})); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}
 }
 
 func TestResolve(t *testing.T) {
-	trusted, err := proxy.Parse([]string{"10.0.0.0/24", "fd00::1"})
+	trusted, err := edge.ParseProxies([]string{"10.0.0.0/24", "fd00::1"})
 	if err != nil {
 		t.Fatal(err)
 	}
