@@ -29,7 +29,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/lru"
-	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
@@ -64,7 +63,7 @@ type Gate struct {
 	config      Config
 	mode        dfs.Mode
 	hosts       []string
-	certificate *certfile.Pair // nil without TLS
+	certificate *edge.CertFiles // nil without TLS
 
 	users   lru.Cache[[sha256.Size]byte, User] // by the hash of the key
 	signers lru.Cache[string, signers]         // by access key ID
@@ -137,7 +136,7 @@ func (g *Gate) divide(memory admission.Memory) {
 
 func (g *Gate) open(ctx context.Context) (err error) {
 	if g.config.CertFile+g.config.KeyFile != "" {
-		g.certificate, err = certfile.Load(g.config.CertFile, g.config.KeyFile)
+		g.certificate, err = edge.LoadCertFiles(g.config.CertFile, g.config.KeyFile)
 		if err != nil {
 			return err
 		}

@@ -23,7 +23,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
-	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/internal/calls"
@@ -70,7 +69,7 @@ type NameNode struct {
 	server *http.Server
 	page   Page // nil for none
 
-	certificate *certfile.Pair // the operator's; nil for none
+	certificate *edge.CertFiles // the operator's; nil for none
 
 	membership *membershipWatch
 	desk       *probe.Desk // where others ask what this NameNode reaches
@@ -116,7 +115,7 @@ func New(config Config) (*NameNode, error) {
 		return nil, err
 	}
 	if config.CertFile != "" {
-		if n.certificate, err = certfile.Load(config.CertFile, config.KeyFile); err != nil {
+		if n.certificate, err = edge.LoadCertFiles(config.CertFile, config.KeyFile); err != nil {
 			return nil, err
 		}
 	}

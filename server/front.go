@@ -15,7 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/serve/certfile"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/server/roles"
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 	"github.com/dfs-go/dfs-go/server/serverdir"
@@ -95,7 +95,7 @@ func (s *serverSetup) planFront(p *serverPlan) error {
 	if gate.CertFile == "" {
 		return nil
 	}
-	certificate, err := certfile.Load(gate.CertFile, gate.KeyFile)
+	certificate, err := edge.LoadCertFiles(gate.CertFile, gate.KeyFile)
 	if err != nil && s.record.TLSCert == "" {
 		return p.settings[settings.Gateway].Locate(err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/sftp"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
-	"github.com/dfs-go/dfs-go/internal/serve/certfile"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
 // checkTimeout bounds the check of one daemon: a disk may hang.
@@ -113,7 +113,7 @@ func CheckAuditFile(flag, name string, created ...string) error {
 func (f *Faces) Check() error {
 	gate := &f.Gate
 	if gate.CertFile != "" {
-		if _, err := certfile.Load(gate.CertFile, gate.KeyFile); err != nil {
+		if _, err := edge.LoadCertFiles(gate.CertFile, gate.KeyFile); err != nil {
 			return err
 		}
 	}

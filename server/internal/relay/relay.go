@@ -17,7 +17,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/network"
-	"github.com/dfs-go/dfs-go/internal/serve/certfile"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 )
 
@@ -41,7 +40,7 @@ type Config struct {
 // Relay runs from Open to Close.
 type Relay struct {
 	config    Config
-	operators *certfile.Pair // the operator's certificate; nil for none
+	operators *edge.CertFiles // the operator's certificate; nil for none
 	server    *http.Server
 	lines     []*leaderLine
 	responded atomic.Pointer[string] // the NameNode that did so last
@@ -55,7 +54,7 @@ type Relay struct {
 func Open(listener net.Listener, config Config) (_ *Relay, err error) {
 	r := &Relay{config: config}
 	if config.CertFile != "" {
-		if r.operators, err = certfile.Load(config.CertFile, config.KeyFile); err != nil {
+		if r.operators, err = edge.LoadCertFiles(config.CertFile, config.KeyFile); err != nil {
 			return nil, errors.Join(err, listener.Close())
 		}
 	}

@@ -1,4 +1,4 @@
-package certfile
+package edge
 
 import (
 	"crypto/x509"
@@ -35,7 +35,7 @@ func TestOnlyAGoodRenewalReplacesTheCertificate(t *testing.T) {
 	}
 	oldCert, oldKey := issue("old.test", time.Now())
 	write(oldCert, oldKey)
-	pair, err := Load(certFile, keyFile)
+	pair, err := LoadCertFiles(certFile, keyFile)
 	must(err)
 	expect := func(name, line string) {
 		t.Helper()

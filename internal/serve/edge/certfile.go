@@ -1,4 +1,4 @@
-package certfile
+package edge
 
 import (
 	"context"
@@ -15,31 +15,31 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// interval is how often the files are read.
-const interval = 2 * time.Second
+// reloadInterval is how often the files are read.
+const reloadInterval = 2 * time.Second
 
-// Pair is a certificate and its key. It is safe for concurrent use.
-type Pair struct {
+// CertFiles is a certificate and its key. It is safe for concurrent use.
+type CertFiles struct {
 	certFile, keyFile string
 	current           atomic.Pointer[tls.Certificate]
 
 	problem string // that was logged last; it belongs to Run
 }
 
-// Load reads the files, which may be one. Errors: dfs.Invalid.
-func Load(certFile, keyFile string) (*Pair, error) {
+// LoadCertFiles reads the files, which may be one. Errors: dfs.Invalid.
+func LoadCertFiles(certFile, keyFile string) (*CertFiles, error) {
 	certificate, err := credential.LoadKeyPair(certFile, keyFile)
 	if err != nil {
 		return nil, dfs.Errorf(dfs.Invalid, "--tls-cert and --tls-key must name a certificate and its key, in PEM: %w", err)
 	}
-	p := &Pair{certFile: certFile, keyFile: keyFile}
+	p := &CertFiles{certFile: certFile, keyFile: keyFile}
 	p.current.Store(&certificate)
 	return p, nil
 }
 
 // Replace reads the files at once, for a caller that has just written them.
-func (p *Pair) Replace() error {
-	next, err := Load(p.certFile, p.keyFile)
+func (p *CertFiles) Replace() error {
+	next, err := LoadCertFiles(p.certFile, p.keyFile)
 	if err == nil {
 		p.current.Store(next.current.Load())
 	}
@@ -47,25 +47,25 @@ func (p *Pair) Replace() error {
 }
 
 // Get is for tls.Config.GetCertificate.
-func (p *Pair) Get(*tls.ClientHelloInfo) (*tls.Certificate, error) { return p.current.Load(), nil }
+func (p *CertFiles) Get(*tls.ClientHelloInfo) (*tls.Certificate, error) { return p.current.Load(), nil }
 
 // Covers tells whether the certificate is for a host.
-func (p *Pair) Covers(host string) bool {
+func (p *CertFiles) Covers(host string) bool {
 	return host != "" && p.current.Load().Leaf.VerifyHostname(host) == nil
 }
 
 // Names returns the DNS names of the certificate, with their wildcards.
-func (p *Pair) Names() []string { return p.current.Load().Leaf.DNSNames }
+func (p *CertFiles) Names() []string { return p.current.Load().Leaf.DNSNames }
 
 // Run follows the files until ctx ends.
-func (p *Pair) Run(ctx context.Context, logger hclog.Logger) {
+func (p *CertFiles) Run(ctx context.Context, logger hclog.Logger) {
 	if err := checkDates(p.current.Load()); err != nil {
 		logger.Warn("clients will refuse the certificate", "file", p.certFile, "error", err)
 	}
 	if isPipe(p.certFile) || isPipe(p.keyFile) {
 		return // it gives its content once
 	}
-	ticker := time.NewTicker(interval)
+	ticker := time.NewTicker(reloadInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -83,7 +83,7 @@ func isPipe(name string) bool {
 }
 
 // reload logs each problem once.
-func (p *Pair) reload(logger hclog.Logger) {
+func (p *CertFiles) reload(logger hclog.Logger) {
 	next, err := credential.LoadKeyPair(p.certFile, p.keyFile)
 	if err == nil && slices.EqualFunc(next.Certificate, p.current.Load().Certificate, slices.Equal) {
 		p.problem = ""
