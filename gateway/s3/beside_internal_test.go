@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 func TestHashBesideGivesTheSameSum(t *testing.T) {
@@ -38,7 +37,7 @@ func BenchmarkLargeBody(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.SetBytes(int64(len(data)))
 			for b.Loop() {
-				body := newContent(bytes.NewReader(data), int64(len(data)), s3meta.Checksum{Algorithm: digest.Algorithm("SHA256")})
+				body := newContent(bytes.NewReader(data), int64(len(data)), s3meta.Checksum{Algorithm: s3meta.Algorithm("SHA256")})
 				body.md5 = wrap(body.md5)
 				if _, err := io.Copy(io.Discard, body); err != nil {
 					b.Fatal(err)

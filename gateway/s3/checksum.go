@@ -6,13 +6,12 @@ import (
 
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3err"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 const checksumPrefix = "x-amz-checksum-"
 
 // checksumMD5 is the algorithm whose checksum Amazon's JavaScript SDK sends as Content-MD5.
-const checksumMD5 digest.Algorithm = "MD5"
+const checksumMD5 s3meta.Algorithm = "MD5"
 
 func badChecksum(s s3meta.Checksum) s3err.Error {
 	return s3err.New(http.StatusBadRequest, "BadDigest", "The "+string(s.Algorithm)+" you specified did not match the calculated checksum.")
@@ -27,9 +26,9 @@ func (out *response) tellChecksum(s s3meta.Checksum) {
 var errTwoChecksums = s3err.InvalidRequest("Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")
 
 // algorithmIn reads a header that names an algorithm, or is missing.
-func algorithmIn(h http.Header, header string) (digest.Algorithm, error) {
+func algorithmIn(h http.Header, header string) (s3meta.Algorithm, error) {
 	name := h.Get(header)
-	algorithm, ok := digest.Parse(name)
+	algorithm, ok := s3meta.ParseAlgorithm(name)
 	if name != "" && !ok {
 		return "", s3err.InvalidRequest("Checksum algorithm provided is unsupported. Please try again with any of the valid types: [CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256, SHA512, XXHASH128, XXHASH3, XXHASH64]")
 	}
@@ -52,7 +51,7 @@ func checksumInHeader(h http.Header) (given s3meta.Checksum, _ error) {
 		if !ok || rest == "Type" || rest == "Algorithm" || rest == "Mode" {
 			continue
 		}
-		algorithm, ok := digest.Parse(rest)
+		algorithm, ok := s3meta.ParseAlgorithm(rest)
 		switch {
 		case !ok:
 			return given, s3err.InvalidRequest("The algorithm type you specified in x-amz-checksum- header is invalid.")
@@ -81,7 +80,7 @@ func (c *call) promised() (s3meta.Checksum, error) {
 		given.Algorithm = checksumMD5
 	case trailer != "":
 		name, prefixed := strings.CutPrefix(strings.ToLower(trailer), checksumPrefix)
-		if given.Algorithm, _ = digest.Parse(name); !prefixed || given.Algorithm == "" || !c.signed.Payload.Chunked() {
+		if given.Algorithm, _ = s3meta.ParseAlgorithm(name); !prefixed || given.Algorithm == "" || !c.signed.Payload.Chunked() {
 			return given, s3err.InvalidRequest("The value specified in the x-amz-trailer header is not supported")
 		}
 	case given.Algorithm != "" && !given.Algorithm.Valid(given.Value):

@@ -19,7 +19,6 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 const (
@@ -70,7 +69,7 @@ func (c *call) parseCompletion() (q completion, err error) {
 		if !valid && !counted {
 			return q, badChecksum(q.checksum)
 		}
-		if _, err := strconv.ParseUint(count, 10, 16); !valid || counted && (err != nil || q.checksum.Algorithm == digest.CRC64NVME) {
+		if _, err := strconv.ParseUint(count, 10, 16); !valid || counted && (err != nil || q.checksum.Algorithm == s3meta.CRC64NVME) {
 			return q, s3err.InvalidHeader(q.checksum.Header())
 		}
 	}
@@ -211,7 +210,7 @@ func (u upload) checkPart(e client.Entry, named namedPart) error {
 	var given s3meta.Checksum
 	for _, element := range named.Checksums {
 		name, isChecksum := strings.CutPrefix(element.XMLName.Local, "Checksum")
-		algorithm, known := digest.Parse(name)
+		algorithm, known := s3meta.ParseAlgorithm(name)
 		switch {
 		case !isChecksum || element.Value == "": // some clients send back all that ListParts has said
 		case !known || given.Algorithm != "" || !algorithm.Valid(element.Value):

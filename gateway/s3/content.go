@@ -20,7 +20,6 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/signature"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 const (
@@ -97,7 +96,7 @@ func (c *call) verified(r io.Reader, size int64, promised s3meta.Checksum) (*con
 
 // content returns the body of PutObject or UploadPart, without the encoding aws-chunked. It gets a
 // checksum by the fallback, or else by CRC64NVME, if none is promised.
-func (c *call) content(promised s3meta.Checksum, fallback digest.Algorithm) (*content, error) {
+func (c *call) content(promised s3meta.Checksum, fallback s3meta.Algorithm) (*content, error) {
 	var source io.Reader = rawBody{c.Exchange}
 	var trailing *signature.ChunkReader
 	size := c.Request.ContentLength
@@ -117,7 +116,7 @@ func (c *call) content(promised s3meta.Checksum, fallback digest.Algorithm) (*co
 	if size > s3meta.MaxPut {
 		return nil, tooLarge(size, s3meta.MaxPut)
 	}
-	promised.Algorithm = cmp.Or(promised.Algorithm, fallback, digest.CRC64NVME)
+	promised.Algorithm = cmp.Or(promised.Algorithm, fallback, s3meta.CRC64NVME)
 	body, err := c.verified(source, size, promised)
 	if err == nil {
 		body.chunks = trailing
@@ -171,7 +170,7 @@ func (c *content) verify() error {
 	if c.wantMD5 != "" {
 		if want, _ := base64.StdEncoding.DecodeString(c.wantMD5); !bytes.Equal(want, c.md5.Sum(nil)) { // it was found valid
 			return s3err.New(http.StatusBadRequest, "BadDigest", "The Content-MD5 you specified did not match what we received.").
-				With("CalculatedDigest", digest.Encode(c.md5)).With("ExpectedDigest", hex.EncodeToString(want))
+				With("CalculatedDigest", s3meta.EncodeDigest(c.md5)).With("ExpectedDigest", hex.EncodeToString(want))
 		}
 	}
 	if c.sum == nil {
@@ -182,7 +181,7 @@ func (c *content) verify() error {
 			return s3err.InvalidRequest("Value for " + c.checksum.Header() + " trailing header is invalid.")
 		}
 	}
-	got := digest.Encode(c.sum)
+	got := s3meta.EncodeDigest(c.sum)
 	if c.checksum.Value = cmp.Or(c.checksum.Value, got); c.checksum.Value != got {
 		return badChecksum(c.checksum)
 	}

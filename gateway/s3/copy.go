@@ -17,7 +17,6 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 // copySource is what x-amz-copy-source names.
@@ -80,8 +79,8 @@ func (c *call) source(s copySource, ranges string) (object, span, error) {
 }
 
 // digestOf reads a range of an object for its MD5 and a checksum.
-func digestOf(o object, offset, length int64, algorithm digest.Algorithm) (out *content, err error) {
-	out = newContent(io.NewSectionReader(o.file, offset, length), length, s3meta.Checksum{Algorithm: cmp.Or(algorithm, digest.CRC64NVME)})
+func digestOf(o object, offset, length int64, algorithm s3meta.Algorithm) (out *content, err error) {
+	out = newContent(io.NewSectionReader(o.file, offset, length), length, s3meta.Checksum{Algorithm: cmp.Or(algorithm, s3meta.CRC64NVME)})
 	for buffer := make([]byte, min(length+1, 1<<20)); err == nil; {
 		_, err = out.Read(buffer)
 	}
@@ -122,7 +121,7 @@ type copyRequest struct {
 	source                       copySource
 	given                        s3meta.Metadata
 	replaceMetadata, replaceTags bool
-	algorithm                    digest.Algorithm // "" keeps the checksum
+	algorithm                    s3meta.Algorithm // "" keeps the checksum
 	lock                         client.ObjectLock
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/dfs-go/dfs-go/gateway/s3/internal/s3xml"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 // maxPartChunk bounds the chunks of a part, in bytes, and so an object to 2 TiB.
@@ -28,8 +27,8 @@ const maxPartChunk = 16 << 20
 // the object to come, and its files are the parts.
 type upload struct{ client.Entry }
 
-func (u upload) algorithm() digest.Algorithm {
-	algorithm, _ := digest.Parse(attribute(u.Entry, s3meta.AttrChecksumAlgorithm)) // "" if it names none
+func (u upload) algorithm() s3meta.Algorithm {
+	algorithm, _ := s3meta.ParseAlgorithm(attribute(u.Entry, s3meta.AttrChecksumAlgorithm)) // "" if it names none
 	return algorithm
 }
 
@@ -78,7 +77,7 @@ func partNumber(query url.Values) (int, error) {
 }
 
 // uploadChecksum reads how the object of a new upload is to get its checksum.
-func uploadChecksum(h http.Header) (digest.Algorithm, string, error) {
+func uploadChecksum(h http.Header) (s3meta.Algorithm, string, error) {
 	algorithm, bad := algorithmIn(h, "X-Amz-Checksum-Algorithm")
 	kind, worse := checksumKind(h)
 	switch err := cmp.Or(bad, worse); {
@@ -86,9 +85,9 @@ func uploadChecksum(h http.Header) (digest.Algorithm, string, error) {
 		return "", "", err
 	case algorithm == "":
 		return "", "", s3err.InvalidRequest("The x-amz-checksum-type header can only be used with the x-amz-checksum-algorithm header.")
-	case kind == s3meta.FullObject && !algorithm.IsCRC(), kind == s3meta.Composite && algorithm == digest.CRC64NVME:
+	case kind == s3meta.FullObject && !algorithm.IsCRC(), kind == s3meta.Composite && algorithm == s3meta.CRC64NVME:
 		return "", "", s3err.InvalidRequest("The " + kind + " checksum type cannot be used with the " + algorithm.Lower() + " checksum algorithm.")
-	case algorithm == digest.CRC64NVME:
+	case algorithm == s3meta.CRC64NVME:
 		return algorithm, s3meta.FullObject, nil
 	}
 	return algorithm, cmp.Or(kind, s3meta.Composite), nil

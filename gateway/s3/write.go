@@ -19,7 +19,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/s3doc"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 // commit is how an object, or a part of a multipart upload, is to appear.
@@ -190,7 +189,7 @@ func (c *call) postObject() error {
 	if err != nil {
 		return err
 	}
-	promised.Algorithm = cmp.Or(promised.Algorithm, digest.CRC64NVME)
+	promised.Algorithm = cmp.Or(promised.Algorithm, s3meta.CRC64NVME)
 	body, err := c.verified(c.form.File, -1, promised)
 	if err != nil {
 		return err

@@ -2,8 +2,6 @@ package s3meta
 
 import (
 	"strings"
-
-	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 // The values of x-amz-checksum-type.
@@ -16,7 +14,7 @@ const checksumPrefix = "checksum-" // followed by the algorithm in lower case
 
 // Checksum is what S3 keeps of an object or a part beside its ETag. The zero value is none.
 type Checksum struct {
-	Algorithm digest.Algorithm
+	Algorithm Algorithm
 	Value     string // base64; a composite one ends in "-N" for N parts
 }
 
@@ -24,7 +22,7 @@ type Checksum struct {
 func ChecksumOf(attributes Attributes) Checksum {
 	for name, value := range attributes.All() {
 		if rest, ok := strings.CutPrefix(name, checksumPrefix); ok {
-			if algorithm, ok := digest.Parse(rest); ok {
+			if algorithm, ok := ParseAlgorithm(rest); ok {
 				return Checksum{algorithm, value}
 			}
 		}

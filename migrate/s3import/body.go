@@ -19,7 +19,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/internal/s3meta/digest"
 )
 
 var (
@@ -58,7 +57,7 @@ func checksumIn(result middleware.Metadata) s3meta.Checksum {
 	header := awsmiddleware.GetRawResponse(result).(*smithyhttp.Response).Header
 	for _, name := range slices.Sorted(maps.Keys(header)) {
 		suffix, isChecksum := strings.CutPrefix(name, "X-Amz-Checksum-")
-		if algorithm, known := digest.Parse(suffix); isChecksum && known {
+		if algorithm, known := s3meta.ParseAlgorithm(suffix); isChecksum && known {
 			return s3meta.Checksum{Algorithm: algorithm, Value: header.Get(name)}
 		}
 	}

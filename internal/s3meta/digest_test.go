@@ -1,4 +1,4 @@
-package digest
+package s3meta
 
 import (
 	"encoding/hex"
@@ -8,7 +8,7 @@ import (
 func value(a Algorithm, data []byte) string {
 	h := a.New()
 	h.Write(data)
-	return Encode(h)
+	return EncodeDigest(h)
 }
 
 // The CRCs have the check values of their definitions, and xxHash those for no input.
@@ -17,7 +17,7 @@ func TestKnownValues(t *testing.T) {
 		"crc32": {"123456789", "cbf43926"}, "Crc32c": {"123456789", "e3069283"}, "CRC64NVME": {"123456789", "ae8b14860a799888"},
 		"xxhash64": {"", "ef46db3751d8e999"}, "xxhash3": {"", "2d06800538d394c2"}, "xxhash128": {"", "99aa06d3014798d86001c324468d497f"},
 	} {
-		a, ok := Parse(name)
+		a, ok := ParseAlgorithm(name)
 		if !ok {
 			t.Fatalf("%s is not known", name)
 		}

@@ -1,4 +1,4 @@
-package digest
+package s3meta
 
 import (
 	"crypto/md5"
@@ -14,6 +14,9 @@ import (
 	"github.com/minio/crc64nvme"
 	"github.com/zeebo/xxh3"
 )
+
+// S3 has ten checksum algorithms, and writes their values in base64. ParseAlgorithm finds one; Concat
+// and Composite make the checksum of an object from those of its parts.
 
 // Algorithm is the name of one, in upper case.
 type Algorithm string
@@ -51,8 +54,8 @@ func (w wide) Sum(b []byte) []byte {
 	return append(b, sum[:]...)
 }
 
-// Parse finds an algorithm by its name in any case.
-func Parse(name string) (Algorithm, bool) {
+// ParseAlgorithm finds an algorithm by its name in any case.
+func ParseAlgorithm(name string) (Algorithm, bool) {
 	var upper [16]byte
 	if len(name) > len(upper) {
 		return "", false
@@ -84,8 +87,8 @@ func (a Algorithm) New() hash.Hash { return algorithms[a].new() }
 // IsCRC tells whether Concat works.
 func (a Algorithm) IsCRC() bool { return algorithms[a].polynomial != 0 }
 
-// Encode returns the value of a hash.
-func Encode(h hash.Hash) string { return base64.StdEncoding.EncodeToString(h.Sum(nil)) }
+// EncodeDigest returns the value of a hash.
+func EncodeDigest(h hash.Hash) string { return base64.StdEncoding.EncodeToString(h.Sum(nil)) }
 
 func (a Algorithm) decode(value string) ([]byte, bool) {
 	raw, err := base64.StdEncoding.DecodeString(value)
@@ -108,7 +111,7 @@ func (a Algorithm) Composite(values []string) (string, bool) {
 		}
 		h.Write(raw)
 	}
-	return Encode(h) + "-" + strconv.Itoa(len(values)), true
+	return EncodeDigest(h) + "-" + strconv.Itoa(len(values)), true
 }
 
 // Concat returns the CRC of two pieces in a row, from their CRCs and the length of the second.
