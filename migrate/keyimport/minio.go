@@ -16,7 +16,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/migrate/internal/miniopolicy"
 )
 
 // export is the files in iam-assets/ of the archive, each an object by name.
@@ -195,18 +194,18 @@ func (e *export) user(name string) (User, error) {
 	if err := cmp.Or(dfs.CheckAccessKeyID(name), dfs.CheckSecretAccessKey(e.users[name].SecretKey)); err != nil {
 		return user, err
 	}
-	var all []miniopolicy.Statement
+	var all []Statement
 	for _, policy := range e.policiesOf(name) {
 		some, err := translate(e.policies[policy], name, user.Key)
 		if err == nil {
-			_, err = miniopolicy.KeyPolicy(some)
+			_, err = keyPolicy(some)
 		}
 		if err != nil {
 			return user, fmt.Errorf("policy %s: %w", policy, err)
 		}
 		all = append(all, some...)
 	}
-	text, err := miniopolicy.KeyPolicy(all)
+	text, err := keyPolicy(all)
 	user.Policy = &text
 	return user, err
 }
@@ -272,9 +271,9 @@ func (u *User) add(id string, a serviceAccount) error {
 			return err
 		}
 		if len(statements) == 0 { // nothing in it is about S3, so it allows nothing here
-			statements = []miniopolicy.Statement{{"Effect": "Deny", "Action": "*", "Resource": "*"}}
+			statements = []Statement{{"Effect": "Deny", "Action": "*", "Resource": "*"}}
 		}
-		if c.SessionPolicy, err = miniopolicy.KeyPolicy(statements); err != nil {
+		if c.SessionPolicy, err = keyPolicy(statements); err != nil {
 			return err
 		}
 	}
@@ -282,8 +281,8 @@ func (u *User) add(id string, a serviceAccount) error {
 	return nil
 }
 
-// translate is miniopolicy.Translate for a user who gets a key.
-func translate(policy json.RawMessage, user, key string) ([]miniopolicy.Statement, error) {
+// translate is translatePolicy for a user who gets a key.
+func translate(policy json.RawMessage, user, key string) ([]Statement, error) {
 	text := string(policy)
 	if key != user { // the variable would be the name of the key
 		if strings.ContainsAny(user, `*?$"\`) && strings.Contains(text, "${aws:user") {
@@ -294,5 +293,5 @@ func translate(policy json.RawMessage, user, key string) ([]miniopolicy.Statemen
 		}
 		text = strings.NewReplacer("${aws:username}", user, "${aws:userid}", user).Replace(text)
 	}
-	return miniopolicy.Translate(text)
+	return translatePolicy(text)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/s3client"
 	"github.com/dfs-go/dfs-go/internal/s3meta"
-	"github.com/dfs-go/dfs-go/migrate/internal/miniopolicy"
+	"github.com/dfs-go/dfs-go/migrate/keyimport"
 )
 
 // settings are those of a bucket at the source.
@@ -196,7 +196,7 @@ func (b *bucket) readPolicy(ctx context.Context, _ *settings) error {
 
 // translatePolicy names the policy that means here what one of MinIO's means there.
 func (b *bucket) translatePolicy(ctx context.Context, policy string) {
-	same, warnings, err := miniopolicy.BucketPolicy(policy, b.name, path.Base(b.dir))
+	same, warnings, err := keyimport.MinIOBucketPolicy(policy, b.name, path.Base(b.dir))
 	why := strings.Join(append([]string{minioPolicies}, warnings...), "; ")
 	switch {
 	case err != nil:

@@ -1,4 +1,4 @@
-package miniopolicy
+package keyimport
 
 import (
 	"fmt"
@@ -24,7 +24,7 @@ func policyOf(statements ...string) string {
 
 func TestABucketPolicyBindsOnlyCallersWithoutAKey(t *testing.T) {
 	given := policyOf("Allow * * shop/*", "Deny * GetObject shop/private/*", "Allow app GetObject shop/private/*", "Deny app ListBucket shop")
-	same, warnings, err := BucketPolicy(given, "shop", "store")
+	same, warnings, err := MinIOBucketPolicy(given, "shop", "store")
 	if err != nil || len(warnings) != 3 {
 		t.Fatalf("%q, %v", warnings, err)
 	}
@@ -44,10 +44,10 @@ func TestABucketPolicyBindsOnlyCallersWithoutAKey(t *testing.T) {
 			t.Errorf("%s applies to a key: %+v", same, test)
 		}
 	}
-	if same, warnings, err := BucketPolicy(policyOf("Allow app PutObject shop/*"), "shop", "shop"); same != "" || len(warnings) != 1 || err != nil {
+	if same, warnings, err := MinIOBucketPolicy(policyOf("Allow app PutObject shop/*"), "shop", "shop"); same != "" || len(warnings) != 1 || err != nil {
 		t.Errorf("an idle policy: %q, %q, %v", same, warnings, err)
 	}
-	if _, warnings, err := BucketPolicy(policyOf("Allow * GetObject shop/*"), "shop", "shop"); warnings != nil || err != nil {
+	if _, warnings, err := MinIOBucketPolicy(policyOf("Allow * GetObject shop/*"), "shop", "shop"); warnings != nil || err != nil {
 		t.Errorf("a policy for downloads: %q, %v", warnings, err)
 	}
 }
@@ -58,11 +58,11 @@ func TestActionsOnVersionsGiveNoMoreThanAtMinIO(t *testing.T) {
 		"s3:PutObjectVersionTagging": {"Allow - PutObjectVersionTagging *"},
 		iam.GetObject:                {"Allow - GetObject *", "Deny - GetObjectVersion *"},
 	} {
-		translated, err := Translate(policyOf(append(statements, "Allow - ListBucket *")...))
+		translated, err := translatePolicy(policyOf(append(statements, "Allow - ListBucket *")...))
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, err := KeyPolicy(translated)
+		text, err := keyPolicy(translated)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,11 +74,11 @@ func TestActionsOnVersionsGiveNoMoreThanAtMinIO(t *testing.T) {
 }
 
 func TestAnUploadMayBringTagsAsAtMinIO(t *testing.T) {
-	statements, err := Translate(policyOf("Allow - PutObject shop/in/*", "Allow - GetObject shop/*"))
+	statements, err := translatePolicy(policyOf("Allow - PutObject shop/in/*", "Allow - GetObject shop/*"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := KeyPolicy(statements)
+	text, err := keyPolicy(statements)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package miniopolicy
+package keyimport
 
 import (
 	"encoding/json"
@@ -13,8 +13,8 @@ import (
 // Statement is one of a policy, as JSON has it.
 type Statement map[string]any
 
-// Translate returns the statements of a policy that are about S3.
-func Translate(policy string) (kept []Statement, _ error) {
+// translatePolicy returns the statements of a policy that are about S3.
+func translatePolicy(policy string) (kept []Statement, _ error) {
 	var document struct{ Statement []Statement }
 	if json.Unmarshal([]byte(policy), &document) != nil {
 		return nil, errors.New("it is not a policy")
@@ -87,8 +87,8 @@ func actionsHere(given []any, restricts bool) (actions []string) {
 	return slices.Compact(actions)
 }
 
-// KeyPolicy returns a policy for a key that the cluster accepts; "" without statements.
-func KeyPolicy(statements []Statement) (string, error) {
+// keyPolicy returns a policy for a key that the cluster accepts; "" without statements.
+func keyPolicy(statements []Statement) (string, error) {
 	all := slices.Clone(statements)
 	for _, s := range statements {
 		if actions, _ := s["Action"].([]string); s["Effect"] == "Allow" && iam.Covers(actions, iam.PutObject) && !iam.Covers(actions, iam.PutObjectTagging) {

@@ -1,4 +1,4 @@
-package miniopolicy
+package keyimport
 
 import (
 	"slices"
@@ -7,10 +7,10 @@ import (
 	"github.com/dfs-go/dfs-go/internal/iam"
 )
 
-// BucketPolicy returns the policy that means for the bucket to what a policy means for the bucket from
+// MinIOBucketPolicy returns the policy that means for the bucket to what a policy means for the bucket from
 // at MinIO; "" if that has no effect. The warnings say what a plain copy would change, and what is lost.
-func BucketPolicy(policy, from, to string) (same string, warnings []string, _ error) {
-	statements, err := Translate(policy)
+func MinIOBucketPolicy(policy, from, to string) (same string, warnings []string, _ error) {
+	statements, err := translatePolicy(policy)
 	if err != nil {
 		return "", nil, err
 	}
