@@ -70,7 +70,7 @@ run_mount_programs() { process_test ./test/faces -parallel=1 -run=TestProgram -p
 suite race rotation any gcc libc6-dev
 run_race() {
   local packages=(./client ./client/internal/... ./cluster/internal/raftport ./datanode/internal/upkeep ./namenode/internal/{calls,contacts,duties,proposals}
-    ./internal/{admission,batch} ./internal/rpc/{transport,leader,peer} ./server/daemon/logsink ./test/sim)
+    ./internal/{admission,batch} ./internal/rpc/{transport,leader,peer} ./server/daemon ./test/sim)
   local clusters='Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents'
   if [[ ${PACKAGES:-} ]]; then
     read -ra packages <<<"$PACKAGES"

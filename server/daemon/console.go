@@ -8,7 +8,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
 
-	"github.com/dfs-go/dfs-go/server/daemon/logsink"
 	"github.com/dfs-go/dfs-go/server/roles"
 )
 
@@ -18,7 +17,7 @@ type Console struct {
 	Version        string
 	ClientFlags    func(*pflag.FlagSet) roles.Connect // see roles.Loader
 
-	sinks []*logsink.Sink
+	sinks []*LogSink
 	undo  func() // takes from the libraries where they log to
 }
 
@@ -31,7 +30,7 @@ func (c *Console) Loader() *roles.Loader {
 // hold up a daemon. CloseLogs is to follow.
 func (c *Console) OpenLogs() error {
 	for _, output := range []*io.Writer{c.Stdout, c.Stderr} {
-		sink, err := logsink.New(*output, logsink.DefaultLimit)
+		sink, err := NewLogSink(*output, DefaultLogLimit)
 		if err != nil {
 			return fmt.Errorf("the log cannot be written: %w", err)
 		}
@@ -48,7 +47,7 @@ func (c *Console) OpenLogs() error {
 // standard error is JSON from now on, too.
 func (c *Console) Logger(name, level, format string) hclog.Logger {
 	json := format == "json"
-	if sink, ok := (*c.Stderr).(*logsink.Sink); ok && json {
+	if sink, ok := (*c.Stderr).(*LogSink); ok && json {
 		sink.UseJSON()
 	}
 	return hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.LevelFromString(level), JSONFormat: json, Output: *c.Stderr})

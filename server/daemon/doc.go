@@ -2,7 +2,8 @@
 // process: it keeps the log from holding anybody up, heeds signals, and ends the process in a
 // bounded time, whatever hangs. Package roles reads their settings, and package server is 'dfs server'.
 //
-// Start reading at Serve in daemon.go. group.go runs several daemons in one process, as
+// Start reading at Serve in daemon.go. logsink.go has the log that never blocks.
+// group.go runs several daemons in one process, as
 // devcluster.go does for 'dfs dev'. renew.go makes the meta-dir of a NameNode anew: restore and
 // recover; renewserver.go has what is special on a server.
 package daemon

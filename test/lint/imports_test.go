@@ -102,7 +102,7 @@ var libraryHomes = map[string][]string{
 	"golang.org/x/crypto/ssh/...": {"gateway/sftp"},
 	"golang.org/x/net/webdav/...": {"gateway/webdav"},
 	"io/ioutil":                   nil,
-	"log":                         {"server/daemon/logsink"}, // which takes in what libraries log
+	"log":                         {"server/daemon"}, // which takes in what libraries log
 }
 
 func TestImports(t *testing.T) {
@@ -199,7 +199,7 @@ func TestImportRulesBite(t *testing.T) {
 		{"gateway/s3/x.go", "github.com/aws/aws-sdk-go-v2/aws", false},
 		{"namenode/backup/bucket/x.go", "github.com/aws/aws-sdk-go-v2/aws", true},
 		{"datanode/x.go", "log", false},
-		{"server/daemon/logsink/x.go", "log", true},
+		{"server/daemon/x.go", "log", true},
 		{"test/testbed/inproc/x.go", module + "namenode", true},
 	}
 	for _, test := range tests {

@@ -12,30 +12,30 @@ func ofProgress() []Mutant {
 		{
 			Name: "log-reader-takes-the-daemon-along",
 			Edits: []Edit{
-				{File: "server/daemon/logsink/file.go", Old: "\treturn duplicate, duplicate, nil", New: "\treturn out, duplicate, nil"},
+				{File: "server/daemon/logfile.go", Old: "\treturn duplicate, duplicate, nil", New: "\treturn out, duplicate, nil"},
 				{File: "server/daemon/process.go", Old: "\tsignal.Notify(signals, syscall.SIGPIPE)\n", New: ""},
 			},
 			Scenario: "TestEndedLog", Symptom: `has ended|is not running|connection refused|waited in vain`, Rounds: 1,
 		},
 		{
 			Name:     "log-keeps-the-oldest",
-			Edits:    []Edit{{File: "server/daemon/logsink/sink.go", Old: "\tfor s.size+len(line) > s.limit {\n\t\ts.drop(s.pop())\n\t}\n", New: "\tif s.size+len(line) > s.limit {\n\t\ts.drop(line)\n\t\treturn len(line), nil\n\t}\n"}},
-			Scenario: "TestNobodyReads", Package: "server/daemon/logsink", Symptom: `follows line`,
+			Edits:    []Edit{{File: "server/daemon/logsink.go", Old: "\tfor s.size+len(line) > s.limit {\n\t\ts.drop(s.pop())\n\t}\n", New: "\tif s.size+len(line) > s.limit {\n\t\ts.drop(line)\n\t\treturn len(line), nil\n\t}\n"}},
+			Scenario: "TestNobodyReads", Package: "server/daemon", Symptom: `follows line`,
 		},
 		{
 			Name:     "log-without-a-bound",
-			Edits:    []Edit{{File: "server/daemon/logsink/sink.go", Old: "for s.size+len(line) > s.limit {", New: "for s.size+len(line) > s.limit && s.closed {"}},
-			Scenario: "TestMemoryIsBounded", Package: "server/daemon/logsink", Symptom: `lines were kept`,
+			Edits:    []Edit{{File: "server/daemon/logsink.go", Old: "for s.size+len(line) > s.limit {", New: "for s.size+len(line) > s.limit && s.closed {"}},
+			Scenario: "TestMemoryIsBounded", Package: "server/daemon", Symptom: `lines were kept`,
 		},
 		{
 			Name:     "log-holds-up-the-end",
-			Edits:    []Edit{{File: "server/daemon/logsink/sink.go", Old: "\t\tcase <-timer.C:\n", New: ""}},
-			Scenario: "TestCloseIsBounded", Package: "server/daemon/logsink", Symptom: `Close waits for a reader`,
+			Edits:    []Edit{{File: "server/daemon/logsink.go", Old: "\t\tcase <-timer.C:\n", New: ""}},
+			Scenario: "TestCloseIsBounded", Package: "server/daemon", Symptom: `Close waits for a reader`,
 		},
 		{
 			Name:     "crash-waits-for-the-log",
-			Edits:    []Edit{{File: "server/daemon/logsink/crash_linux.go", Old: "timer := time.AfterFunc(crashPatience,", New: "timer := time.AfterFunc(1000*crashPatience,"}},
-			Scenario: "TestCrashWaitsForNobody", Package: "server/daemon/logsink", Symptom: `stalled: it ends with signal: killed`,
+			Edits:    []Edit{{File: "server/daemon/logcrash_linux.go", Old: "timer := time.AfterFunc(crashPatience,", New: "timer := time.AfterFunc(1000*crashPatience,"}},
+			Scenario: "TestCrashWaitsForNobody", Package: "server/daemon", Symptom: `stalled: it ends with signal: killed`,
 		},
 		{
 			Name:     "pause-taken-for-a-standstill",

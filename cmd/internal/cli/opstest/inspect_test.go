@@ -30,7 +30,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/offsite/archive"
-	"github.com/dfs-go/dfs-go/server/daemon/logsink"
+	"github.com/dfs-go/dfs-go/server/daemon"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/leak"
 	"github.com/dfs-go/dfs-go/test/testbed/port"
@@ -75,7 +75,7 @@ func says(t *testing.T, text string, patterns ...string) {
 // ownLogs gives each daemon a log of its own, as a process has.
 func ownLogs(t *testing.T) func(*inproc.Config) {
 	open := func(id dfs.NodeID) (hclog.Logger, func() []byte) {
-		sink, err := logsink.New(io.Discard, logsink.DefaultLimit)
+		sink, err := daemon.NewLogSink(io.Discard, daemon.DefaultLogLimit)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-package logsink_test
+package daemon_test
 
 import (
 	"fmt"
@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dfs-go/dfs-go/server/daemon/logsink"
+	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
 func TestRecentHasTheLatestWholeLines(t *testing.T) {
-	sink, err := logsink.New(io.Discard, logsink.DefaultLimit)
+	sink, err := daemon.NewLogSink(io.Discard, daemon.DefaultLogLimit)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestRecentHasTheLatestWholeLines(t *testing.T) {
 		}
 		got := string(sink.Recent())
 		before, isEnd := strings.CutSuffix(all.String(), got)
-		if !isEnd || before != "" && !strings.HasSuffix(before, "\n") || len(got) > logsink.RecentLimit || len(got) < min(all.Len(), logsink.RecentLimit-1100) {
+		if !isEnd || before != "" && !strings.HasSuffix(before, "\n") || len(got) > daemon.RecentLogLimit || len(got) < min(all.Len(), daemon.RecentLogLimit-1100) {
 			t.Fatalf("of %d bytes it has %d, which begin with %.20q", all.Len(), len(got), got)
 		}
 	}

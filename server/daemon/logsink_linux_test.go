@@ -1,4 +1,4 @@
-package logsink_test
+package daemon_test
 
 import (
 	"bufio"
@@ -16,7 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/dfs-go/dfs-go/server/daemon/logsink"
+	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
 func TestMain(m *testing.M) {
@@ -28,9 +28,9 @@ func TestMain(m *testing.M) {
 
 const patience = 30 * time.Second // for what happens at once, on a machine that is busy
 
-func open(t *testing.T, out io.Writer, limit int) *logsink.Sink {
+func openSink(t *testing.T, out io.Writer, limit int) *daemon.LogSink {
 	t.Helper()
-	s, err := logsink.New(out, limit)
+	s, err := daemon.NewLogSink(out, limit)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func open(t *testing.T, out io.Writer, limit int) *logsink.Sink {
 	return s
 }
 
-func write(t *testing.T, s *logsink.Sink, line string) {
+func write(t *testing.T, s *daemon.LogSink, line string) {
 	t.Helper()
 	if n, err := s.Write([]byte(line)); n != len(line) || err != nil {
 		t.Errorf("Write: %d, %v", n, err)
@@ -58,7 +58,7 @@ func pipe(t *testing.T) (r, w *os.File) {
 
 func TestLinesArriveInOrder(t *testing.T) {
 	var out bytes.Buffer
-	s := open(t, &out, logsink.DefaultLimit)
+	s := openSink(t, &out, daemon.DefaultLogLimit)
 	var want strings.Builder
 	for i := range 5000 {
 		line := fmt.Sprintf("line %d\n", i)
@@ -79,7 +79,7 @@ func TestLinesArriveInOrder(t *testing.T) {
 func TestNobodyReads(t *testing.T) {
 	const limit, total = 100_000, 100_000
 	r, w := pipe(t)
-	s := open(t, w, limit)
+	s := openSink(t, w, limit)
 	for i := range total { // far more than the pipe and the memory hold
 		write(t, s, fmt.Sprintf("line %d\n", i))
 	}
@@ -119,7 +119,7 @@ func TestNobodyReads(t *testing.T) {
 // one that is longer than that is dropped.
 func TestMemoryIsBounded(t *testing.T) {
 	r, w := pipe(t)
-	s := open(t, w, 1000)
+	s := openSink(t, w, 1000)
 	write(t, s, strings.Repeat("x", 1001))
 	if s.Dropped() != 1 {
 		t.Errorf("a line that is longer than the limit is not dropped")
@@ -150,7 +150,7 @@ func TestReaderEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Close()
-	s := open(t, w, logsink.DefaultLimit)
+	s := openSink(t, w, daemon.DefaultLogLimit)
 	both.Close() // the last reader
 	write(t, s, "to nobody\n")
 	again, err := os.Open(name)
@@ -175,7 +175,7 @@ func TestFullDisk(t *testing.T) {
 		t.Skipf("no /dev/full: %v", err)
 	}
 	defer full.Close()
-	s := open(t, full, 100)
+	s := openSink(t, full, 100)
 	for range 100 {
 		write(t, s, "a line that finds no room\n")
 	}
@@ -189,7 +189,7 @@ func TestFullDisk(t *testing.T) {
 // stands still, and lines that come later are counted.
 func TestCloseIsBounded(t *testing.T) {
 	r, w := pipe(t)
-	s := open(t, w, logsink.DefaultLimit)
+	s := openSink(t, w, daemon.DefaultLogLimit)
 	for range 200 {
 		write(t, s, strings.Repeat("x", 1000))
 	}
@@ -215,7 +215,7 @@ func TestCloseIsBounded(t *testing.T) {
 // TestSlowReader: one who reads byte by byte gets every byte.
 func TestSlowReader(t *testing.T) {
 	r, w := pipe(t)
-	s := open(t, w, logsink.DefaultLimit)
+	s := openSink(t, w, daemon.DefaultLogLimit)
 	var want strings.Builder
 	for i := range 10_000 {
 		line := fmt.Sprintf("line %d of many\n", i)
@@ -239,7 +239,7 @@ func TestSlowReader(t *testing.T) {
 // TestWhatLibrariesLog goes the same way.
 func TestWhatLibrariesLog(t *testing.T) {
 	var out bytes.Buffer
-	s := open(t, &out, logsink.DefaultLimit)
+	s := openSink(t, &out, daemon.DefaultLogLimit)
 	undo := s.TakeStandardLog()
 	log.Print("from a library")
 	undo()
@@ -253,7 +253,7 @@ func TestWhatLibrariesLog(t *testing.T) {
 // dropped, become JSON.
 func TestJSON(t *testing.T) {
 	var out bytes.Buffer
-	s := open(t, &out, 200)
+	s := openSink(t, &out, 200)
 	s.UseJSON()
 	write(t, s, strings.Repeat("x", 200)+"\n")
 	write(t, s, `{"@message":"whole"}`+"\n")

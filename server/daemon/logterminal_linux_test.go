@@ -1,4 +1,4 @@
-package logsink_test
+package daemon_test
 
 import (
 	"bufio"
@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/dfs-go/dfs-go/server/daemon/logsink"
+	"github.com/dfs-go/dfs-go/server/daemon"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
@@ -46,7 +46,7 @@ func TestStoppedTerminal(t *testing.T) {
 	if _, err := screen.WriteString(ctrlS); err != nil {
 		t.Fatal(err)
 	}
-	s := open(t, tty, logsink.DefaultLimit)
+	s := openSink(t, tty, daemon.DefaultLogLimit)
 	for i := range 2000 {
 		write(t, s, fmt.Sprintf("line %d\n", i))
 	}
@@ -70,7 +70,7 @@ func TestStoppedTerminal(t *testing.T) {
 // and no more than that.
 func TestTerminalGoesAway(t *testing.T) {
 	screen, tty := terminal(t)
-	s := open(t, tty, 1000)
+	s := openSink(t, tty, 1000)
 	screen.Close()
 	for range 1000 {
 		write(t, s, "to a terminal that is gone\n")

@@ -1,4 +1,4 @@
-package logsink_test
+package daemon_test
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dfs-go/dfs-go/server/daemon/logsink"
+	"github.com/dfs-go/dfs-go/server/daemon"
 )
 
 // crashVariable has this test program crash: "stalled" when its standard error
@@ -19,7 +19,7 @@ import (
 const crashVariable = "DFS_LOGSINK_CRASH"
 
 func crash() {
-	s, err := logsink.New(os.Stderr, logsink.DefaultLimit)
+	s, err := daemon.NewLogSink(os.Stderr, daemon.DefaultLogLimit)
 	if err != nil {
 		os.Exit(3)
 	}

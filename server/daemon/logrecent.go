@@ -1,29 +1,29 @@
-package logsink
+package daemon
 
 import "bytes"
 
-// RecentLimit is how many bytes of its latest lines a Sink remembers.
-const RecentLimit = 1 << 20
+// RecentLogLimit is how many bytes of its latest lines a Sink remembers.
+const RecentLogLimit = 1 << 20
 
-// recent is a ring of the latest bytes. It takes memory only as it fills.
-type recent struct {
+// recentLog is a ring of the latest bytes. It takes memory only as it fills.
+type recentLog struct {
 	ring    []byte
 	oldest  int  // where the next byte goes, once the ring is full
 	wrapped bool // something has been overwritten
 }
 
-func (r *recent) add(line []byte) {
-	fits := min(len(line), RecentLimit-len(r.ring))
+func (r *recentLog) add(line []byte) {
+	fits := min(len(line), RecentLogLimit-len(r.ring))
 	r.ring = append(r.ring, line[:fits]...)
 	for line = line[fits:]; len(line) > 0; r.wrapped = true {
 		n := copy(r.ring[r.oldest:], line)
-		line, r.oldest = line[n:], (r.oldest+n)%RecentLimit
+		line, r.oldest = line[n:], (r.oldest+n)%RecentLogLimit
 	}
 }
 
 // Recent returns a copy of the latest whole lines, the oldest first, RecentLimit bytes at
 // most. It has them whether the output has taken them or not.
-func (s *Sink) Recent() []byte {
+func (s *LogSink) Recent() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := &s.recent

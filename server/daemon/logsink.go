@@ -1,4 +1,4 @@
-package logsink
+package daemon
 
 import (
 	"bytes"
@@ -11,23 +11,29 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
+// A log that nobody reads must not hold up whoever writes to it. A LogSink takes lines into a bounded
+// memory and never blocks; a goroutine of its own hands them to the real output. While that takes none
+// (its reader stands still, has ended, or the disk is full) the oldest lines make room for the newest,
+// and how many are missing is said in their place as soon as somebody reads again. The sink also
+// remembers its latest lines, for a debug bundle. Start reading at LogSink.Write and LogSink.run.
+
 const (
-	// DefaultLimit is how many bytes of lines wait at most, besides those that
+	// DefaultLogLimit is how many bytes of lines wait at most, besides those that
 	// are being written: some thousand lines.
-	DefaultLimit = 1 << 20
+	DefaultLogLimit = 1 << 20
 
-	// batchSize is how much is written at a time: what a pipe takes at once.
-	batchSize = 64 << 10
+	// logBatchSize is how much is written at a time: what a pipe takes at once.
+	logBatchSize = 64 << 10
 
-	// retryPause is how long a Sink waits before it tries again what the output
+	// logRetryPause is how long a Sink waits before it tries again what the output
 	// has refused.
-	retryPause = 250 * time.Millisecond
+	logRetryPause = 250 * time.Millisecond
 )
 
-// Sink is an io.Writer that never blocks and never fails. Each call of Write is
+// LogSink is an io.Writer that never blocks and never fails. Each call of Write is
 // one line of the log, whatever is in it. All methods may be called
 // concurrently.
-type Sink struct {
+type LogSink struct {
 	out   io.Writer
 	own   io.Closer // of out, when that is the Sink's
 	crash *crashOutput
@@ -46,19 +52,19 @@ type Sink struct {
 	dropped uint64   // lines dropped in all
 	closed  bool
 	json    bool
-	recent  recent
+	recent  recentLog
 }
 
-// New returns a Sink in front of out, which may block and fail as it likes and
+// NewLogSink returns a Sink in front of out, which may block and fail as it likes and
 // stays the caller's. At most limit bytes of lines wait for it; a line that is
 // longer is dropped. It fails only when there are no file descriptors left. The
 // caller calls Close.
-func New(out io.Writer, limit int) (*Sink, error) {
+func NewLogSink(out io.Writer, limit int) (*LogSink, error) {
 	duplicate, own, err := ownDescriptor(out)
 	if err != nil {
 		return nil, err
 	}
-	s := &Sink{
+	s := &LogSink{
 		out: duplicate, own: own, crash: newCrashOutput(out, duplicate), limit: limit,
 		wake: make(chan struct{}, 1), closing: make(chan struct{}), givenUp: make(chan struct{}), ended: make(chan struct{}),
 	}
@@ -68,7 +74,7 @@ func New(out io.Writer, limit int) (*Sink, error) {
 
 // Write takes a line. It always says that all is well: nobody who logs could do
 // anything about it.
-func (s *Sink) Write(line []byte) (int, error) {
+func (s *LogSink) Write(line []byte) (int, error) {
 	if len(line) == 0 {
 		return 0, nil
 	}
@@ -98,7 +104,7 @@ func (s *Sink) Write(line []byte) (int, error) {
 // UseJSON says that the log is one JSON object a line from now on. The Sink's own lines are then,
 // too, and a line that is none, as from a library or the last words of the process, becomes the
 // message of an error.
-func (s *Sink) UseJSON() {
+func (s *LogSink) UseJSON() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.json = true
@@ -113,14 +119,14 @@ func jsonLine(level hclog.Level, message string) []byte {
 }
 
 // drop counts a line that nobody will read. The caller holds mu.
-func (s *Sink) drop(line []byte) {
+func (s *LogSink) drop(line []byte) {
 	count := uint64(max(1, bytes.Count(line, []byte{'\n'})))
 	s.missing += count
 	s.dropped += count
 }
 
 // pop takes the oldest line. The caller holds mu and knows that there is one.
-func (s *Sink) pop() []byte {
+func (s *LogSink) pop() []byte {
 	line := s.lines[0]
 	s.lines[0] = nil
 	s.lines = s.lines[1:]
@@ -129,7 +135,7 @@ func (s *Sink) pop() []byte {
 }
 
 // Dropped returns how many lines were dropped so far.
-func (s *Sink) Dropped() uint64 {
+func (s *LogSink) Dropped() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.dropped
@@ -138,7 +144,7 @@ func (s *Sink) Dropped() uint64 {
 // Close takes no more lines and waits until those that it has are written, for
 // patience at most. What is left then is lost, and the goroutine ends as soon
 // as the output lets go of it.
-func (s *Sink) Close(patience time.Duration) {
+func (s *LogSink) Close(patience time.Duration) {
 	s.once.Do(func() {
 		s.mu.Lock()
 		s.closed = true
@@ -156,7 +162,7 @@ func (s *Sink) Close(patience time.Duration) {
 
 // run writes lines until the Sink is closed and they are all written, or given
 // up.
-func (s *Sink) run() {
+func (s *LogSink) run() {
 	defer close(s.ended)
 	defer s.own.Close() // nothing is to be done about it
 	for {
@@ -179,7 +185,7 @@ func (s *Sink) run() {
 
 // take returns some of the lines that wait, after a word about those that are
 // missing before them; nil when there is nothing to say.
-func (s *Sink) take() []byte {
+func (s *LogSink) take() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var batch []byte
@@ -192,7 +198,7 @@ func (s *Sink) take() []byte {
 		}
 		s.missing = 0
 	}
-	for len(s.lines) > 0 && (batch == nil || len(batch)+len(s.lines[0]) <= batchSize) {
+	for len(s.lines) > 0 && (batch == nil || len(batch)+len(s.lines[0]) <= logBatchSize) {
 		batch = append(batch, s.pop()...)
 	}
 	if len(s.lines) == 0 {
@@ -211,7 +217,7 @@ func counted(lines uint64) string {
 // deliver writes a batch, however often the output refuses it, and tells whether
 // to go on. Whatever was refused before may be taken later: a pipe in the file
 // system may get another reader, a disk may have room again.
-func (s *Sink) deliver(batch []byte) bool {
+func (s *LogSink) deliver(batch []byte) bool {
 	for {
 		ended := s.crash.writing()
 		n, err := s.out.Write(batch)
@@ -223,7 +229,7 @@ func (s *Sink) deliver(batch []byte) bool {
 		if err == nil {
 			continue
 		}
-		pause := time.NewTimer(retryPause)
+		pause := time.NewTimer(logRetryPause)
 		select {
 		case <-pause.C:
 		case <-s.givenUp:

@@ -1,4 +1,4 @@
-package logsink
+package daemon
 
 import (
 	"errors"
@@ -38,7 +38,7 @@ func ownDescriptor(out io.Writer) (io.Writer, io.Closer, error) {
 // TakeStandardLog lets what libraries write with the package log, which is
 // standard error itself by default, go through the Sink too. The function that
 // is returned takes that back.
-func (s *Sink) TakeStandardLog() (undo func()) {
+func (s *LogSink) TakeStandardLog() (undo func()) {
 	before := log.Writer()
 	log.SetOutput(s)
 	return func() { log.SetOutput(before) }

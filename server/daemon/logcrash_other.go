@@ -1,6 +1,6 @@
 //go:build !linux
 
-package logsink
+package daemon
 
 // crashOutput does nothing here: a crash waits for whoever reads its message.
 type crashOutput struct{}
