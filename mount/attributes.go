@@ -18,7 +18,6 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
@@ -44,7 +43,7 @@ func parseNumber(text string, base int, otherwise uint32) uint32 {
 	return otherwise
 }
 
-func targetOf(link client.Entry) string { return escape.DecodeTarget(link.Target(), link.Attributes) }
+func targetOf(link client.Entry) string { return posix.UnescapeTarget(link.Target(), link.Attributes) }
 
 // attrOf is what stat shows of a node.
 func (fs *fileSystem) attrOf(n *node) fuse.Attr { return fs.attrIn(fs.nodes.View(n)) }
@@ -104,7 +103,7 @@ func (fs *fileSystem) firstAttributes(at name, owner fuse.Owner, what newNode) (
 	if kind != syscall.S_IFLNK {
 		maps.Copy(all, dfs.FirstPermissions(kind == syscall.S_IFDIR, fileMode(what.mode), fileMode(what.umask), aclOf(dir.Entry, xattrDefaultACL)))
 	}
-	if attribute, value := escape.Long(at.Name); attribute != "" {
+	if attribute, value := posix.LongName(at.Name); attribute != "" {
 		all[attribute] = value
 	}
 	if what.longTarget != "" {

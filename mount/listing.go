@@ -13,7 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -186,7 +186,7 @@ func (fs *fileSystem) fetch(ctx context.Context, l *listing, index int) error {
 		for _, info := range page.Inodes {
 			l.count++
 			offset := l.offsets.of(info.Name, l.count)
-			info.Name = escape.DecodeName(info.Name, info.Attributes)
+			info.Name = posix.UnescapeName(info.Name, info.Attributes)
 			l.kept = append(l.kept, listed{info, offset, asked})
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
@@ -48,7 +48,7 @@ func (fs *fileSystem) writablePlace(t try, at name) (place, error) {
 // newNode is what a program asks to be made.
 type newNode struct {
 	mode, umask, device uint32
-	target, longTarget  string // see escape.Target
+	target, longTarget  string // see posix.EscapeTarget
 	pinned              bool
 }
 
@@ -123,7 +123,7 @@ func (fs *fileSystem) Mkdir(_ <-chan struct{}, in *fuse.MkdirIn, name string, ou
 
 // Symlink implements fuse.RawFileSystem.
 func (fs *fileSystem) Symlink(_ <-chan struct{}, in *fuse.InHeader, target, name string, out *fuse.EntryOut) fuse.Status {
-	stored, long := escape.Target(target)
+	stored, long := posix.EscapeTarget(target)
 	return fs.serveAdd(in, name, newNode{mode: syscall.S_IFLNK | 0o777, target: stored, longTarget: long}, out)
 }
 
@@ -287,7 +287,7 @@ func (fs *fileSystem) prepareMove(ctx context.Context, from, to name, how openfi
 
 // storeLongName comes before a node, which may be nil, gets a name. Those that it no longer has are dropped then.
 func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) error {
-	attribute, value := escape.Long(text)
+	attribute, value := posix.LongName(text)
 	if attribute == "" {
 		return nil
 	}
@@ -300,7 +300,7 @@ func (fs *fileSystem) storeLongName(ctx context.Context, n *node, text string) e
 	}
 	defer f.Give()
 	info := fs.nodes.Info(n)
-	present, _ := escape.Long(fs.nodes.LastName(n).Name)
+	present, _ := posix.LongName(fs.nodes.LastName(n).Name)
 	var former []string
 	for other := range info.Attributes.All() {
 		if info.Links < 2 && other != present && strings.HasPrefix(other, dfs.AttrLongNamePrefix) {

@@ -11,7 +11,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -166,7 +166,7 @@ func (fs *fileSystem) missingByPath(ctx context.Context, at name) bool {
 	if err != nil || !dir.IsDir() {
 		return false
 	}
-	_, err = fs.c.Inodes().Stat(ctx, client.Ref{Dir: dir.Inode, Name: escape.Name(at.Name)})
+	_, err = fs.c.Inodes().Stat(ctx, client.Ref{Dir: dir.Inode, Name: posix.EscapeName(at.Name)})
 	return missing(err)
 }
 

@@ -19,7 +19,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
@@ -199,7 +199,7 @@ func (b bed) lists(dir string, want ...string) {
 func namesOfAnyBytes(b bed, root string) {
 	one, two := b.mount(root)+"/\xff/", b.mount(root, uncached)+"/\xff/"
 	long := strings.Repeat("\xe9", 254)
-	names := []string{long + "1", long + "2", "Icon\r", "caf\xe9", "caf%E9", escape.Name("caf\xe9")}
+	names := []string{long + "1", long + "2", "Icon\r", "caf\xe9", "caf%E9", posix.EscapeName("caf\xe9")}
 	must(b.t, os.Mkdir(one, 0o755))
 	for _, name := range names {
 		must(b.t, writeFile(one+name, name))
@@ -210,7 +210,7 @@ func namesOfAnyBytes(b bed, root string) {
 		target, err := os.Readlink(two + "link")
 		b.same("the target", []byte(target), err, "../\xff/"+name)
 		b.shows(two+"link", name)
-		b.stored(root+"/"+escape.Name("\xff")+"/link", name)
+		b.stored(root+"/"+posix.EscapeName("\xff")+"/link", name)
 		must(b.t, os.Remove(one+"link"))
 	}
 	must(b.t, os.Rename(one+names[0], one+long+"3"))
@@ -218,7 +218,7 @@ func namesOfAnyBytes(b bed, root string) {
 	names = append(names, long+"4")
 	must(b.t, os.Link(one+names[0], one+long+"4"), swap(one+names[0], one+names[1]))
 	b.lists(two, names...)
-	b.put(root+"/"+escape.Name("\xff")+"/"+escape.Name(names[0]), "uploaded")
+	b.put(root+"/"+posix.EscapeName("\xff")+"/"+posix.EscapeName(names[0]), "uploaded")
 	b.lists(two, names...)
 	must(b.t, os.RemoveAll(two))
 }

@@ -18,7 +18,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
@@ -63,7 +62,7 @@ func localError(err error) error {
 // name is called for a directory before it is called for what is in it.
 func (l *Local) name(e *archive.Entry) string {
 	stored := strings.TrimSuffix(e.Path[len(e.Parent()):], "/")
-	name := path.Join(l.nameAt(e.Parent()), escape.DecodeName(stored, e.Attributes))
+	name := path.Join(l.nameAt(e.Parent()), posix.UnescapeName(stored, e.Attributes))
 	if name != path.Join(l.top, e.Path) && (e.Type == archive.Directory || e.Links > 1) {
 		l.escaped.Store(e.Path, name)
 	}
@@ -209,7 +208,7 @@ func (l *Local) Find(_ context.Context, e *archive.Entry) (*Existing, error) {
 	case fs.ModeSymlink:
 		there.Type = archive.Symlink
 		there.Target, err = l.root.Readlink(name)
-		there.Target, _ = escape.Target(there.Target)
+		there.Target, _ = posix.EscapeTarget(there.Target)
 	}
 	return there, localError(err)
 }
@@ -247,7 +246,7 @@ func (l *Local) Write(_ context.Context, e *archive.Entry, content Content, how 
 	}
 	err := l.place(e, how != Keep, func(partial string) error {
 		if target, ok := e.Attributes.Get(dfs.AttrTarget); ok {
-			if err := l.root.Symlink(escape.DecodeTarget(target, e.Attributes), partial); err != nil {
+			if err := l.root.Symlink(posix.UnescapeTarget(target, e.Attributes), partial); err != nil {
 				return err
 			}
 			return describe(partial, nil)

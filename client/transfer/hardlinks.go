@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
@@ -143,7 +142,7 @@ func (t *remote) hardLink(ctx context.Context, existing, key string) error {
 }
 
 func (t *remote) name(ctx context.Context, key string, it *item) error {
-	attribute, value := escape.Long(path.Base(it.key))
+	attribute, value := posix.LongName(path.Base(it.key))
 	if attribute == "" {
 		return nil
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
@@ -58,12 +57,12 @@ func (t *remote) facing(other *local) *remote {
 	return t
 }
 
-func (t *remote) path(key string) string { return path.Join("/", t.root, escape.Path(key)) }
+func (t *remote) path(key string) string { return path.Join("/", t.root, posix.EscapePath(key)) }
 
 // realPath is path without symbolic links above the tree.
 func (t *remote) realPath(key string) (string, error) {
 	root, err := t.realRoot()
-	return path.Join(root, escape.Path(key)), err
+	return path.Join(root, posix.EscapePath(key)), err
 }
 
 func (t *remote) spellings() []string {
@@ -72,7 +71,7 @@ func (t *remote) spellings() []string {
 
 func (t *remote) itemOf(key string, e *client.Entry) *item {
 	it := &item{
-		key: key, mode: e.Mode(), size: e.Size, mtime: e.MTime, target: escape.DecodeTarget(e.Target(), e.Attributes), stored: e.Attributes,
+		key: key, mode: e.Mode(), size: e.Size, mtime: e.MTime, target: posix.UnescapeTarget(e.Target(), e.Attributes), stored: e.Attributes,
 		replication: e.Replication, id: fileID{e.Version, e.Inode}, linked: e.Links > 1,
 	}
 	text, _ := e.Attributes.Get(dfs.AttrNode)
@@ -108,7 +107,7 @@ func (t *remote) scan(ctx context.Context, follow bool, visit func(*item) bool, 
 			continue
 		}
 		dir, name := path.Split(strings.TrimSuffix(e.Name, "/"))
-		key := cmp.Or(escaped[dir], dir) + escape.DecodeName(name, e.Attributes)
+		key := cmp.Or(escaped[dir], dir) + posix.UnescapeName(name, e.Attributes)
 		if e.IsDir() && key+"/" != e.Name {
 			escaped[e.Name] = key + "/"
 		}
@@ -228,7 +227,7 @@ func (t *remote) create(ctx context.Context, key string, it *item, overwrite boo
 		_, err := t.c.Upload(ctx, t.path(key), strings.NewReader(""), client.UploadOptions{Overwrite: overwrite, Attributes: attributes})
 		return err
 	}
-	target, _ := escape.Target(it.target)
+	target, _ := posix.EscapeTarget(it.target)
 	return t.c.Symlink(ctx, target, t.path(key), client.SymlinkOptions{Overwrite: overwrite, Attributes: attributes})
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/internal/localfile"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
@@ -88,10 +87,10 @@ func (it *item) attributes(old *item, preserve bool, scope posix.Scope) (_ clien
 		}
 		all[dfs.AttrMTime] = dfs.FormatTime(it.mtime)
 	}
-	if name, value := escape.Long(path.Base(it.key)); name != "" {
+	if name, value := posix.LongName(path.Base(it.key)); name != "" {
 		all[name] = value
 	}
-	if _, long := escape.Target(it.target); long != "" {
+	if _, long := posix.EscapeTarget(it.target); long != "" {
 		all[dfs.AttrLongTarget] = long
 	}
 	return client.NewAttributes(all)

@@ -15,7 +15,7 @@ const (
 	AttrNode  = "posix.node"  // makes an empty file a FIFO, a socket or a device; see Node
 )
 
-// Attributes in which a mount keeps what is too long once it is escaped; see internal/localfs/escape.
+// Attributes in which a mount keeps what is too long once it is escaped; see internal/localfs/posix.
 const (
 	AttrLongNamePrefix = "posix.name." // and the hash of the name
 	AttrLongTarget     = "posix.target"

@@ -12,7 +12,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
 )
 
 // Attributes are those of a file in a cluster or in an archive.
@@ -91,9 +90,9 @@ func AttributeOf(xattr string) (string, syscall.Errno) {
 	if !kept {
 		return "", syscall.ENOTSUP
 	}
-	stored := escape.Name(rest)
+	stored := EscapeName(rest)
 	attribute := class + "." + stored
-	if len(attribute) > dfs.MaxNameLength || escape.Decode(stored) != rest {
+	if len(attribute) > dfs.MaxNameLength || Unescape(stored) != rest {
 		return "", syscall.ERANGE
 	}
 	return attribute, 0
@@ -105,7 +104,7 @@ func XattrOf(attribute string) (string, bool) {
 	if !kept {
 		return "", false
 	}
-	return class + "." + escape.Decode(rest), true
+	return class + "." + Unescape(rest), true
 }
 
 // EncodeValue returns the stored form of the value of an extended attribute.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // Cached counts a lookup of the node of a name, and returns it with the time for which the name may be
@@ -47,7 +47,7 @@ func (t *Table[F]) Cached(at Name[F], behind bool) (*Node[F], time.Duration) {
 
 // confirms returns how much longer it is known that a name leads to a node. The caller holds mu.
 func (t *Table[F]) confirms(at Name[F], n *Node[F]) time.Duration {
-	if n.missing || n.info.Deleted || n.info.Path != path.Join(at.Dir.info.Path, escape.Name(at.Name)) {
+	if n.missing || n.info.Deleted || n.info.Path != path.Join(at.Dir.info.Path, posix.EscapeName(at.Name)) {
 		return 0
 	}
 	return min(t.validFor(n), t.validFor(at.Dir))
@@ -101,7 +101,7 @@ func (t *Table[F]) Expect(at Name[F], n *Node[F]) (*Expected, error) {
 		if ring || at.Dir == nil || at.Dir.children[at.Name] != step {
 			return nil, syscall.ESTALE
 		}
-		steps = append(steps, escape.Name(at.Name))
+		steps = append(steps, posix.EscapeName(at.Name))
 		step = at.Dir
 	}
 	slices.Reverse(steps)

@@ -14,7 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 // RootID is the node ID that FUSE gives the root.
@@ -107,7 +107,7 @@ func (t *Table[F]) PlaceOf(n *Node[F]) Place {
 	case n.info.IsDir():
 		p.Dir = n.info.Inode
 	case len(n.names) > 0:
-		p.Dir, p.Name = n.names[0].Dir.info.Inode, escape.Name(n.names[0].Name)
+		p.Dir, p.Name = n.names[0].Dir.info.Inode, posix.EscapeName(n.names[0].Name)
 	}
 	return p
 }
@@ -115,7 +115,7 @@ func (t *Table[F]) PlaceOf(n *Node[F]) Place {
 // PlaceIn is placeOf for whatever has a name.
 func (t *Table[F]) PlaceIn(at Name[F]) (Place, error) {
 	p := t.PlaceOf(at.Dir)
-	p.Name, p.Inode = escape.Name(at.Name), 0
+	p.Name, p.Inode = posix.EscapeName(at.Name), 0
 	p.Path = path.Join(p.Path, p.Name)
 	switch {
 	case !p.Attached:

@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/cmd/internal/cli/verb"
 	"github.com/dfs-go/dfs-go/internal/arguments"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/localfs/escape"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )
 
 type downloadFlags struct {
@@ -87,7 +87,7 @@ func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest 
 	b := &bulk{r: r, c: c, dry: flags.DryRun, transfers: true, downloads: true, noProgress: flags.noProgress}
 	look := func(ctx context.Context, source string) (client.Entry, error) {
 		file, err := b.source(ctx, source)
-		if old, missing := os.Lstat(localTarget(escape.Decode(file.Name), rest)); missing == nil && !old.Mode().IsRegular() {
+		if old, missing := os.Lstat(localTarget(posix.Unescape(file.Name), rest)); missing == nil && !old.Mode().IsRegular() {
 			return client.Entry{}, err
 		}
 		return file, err
@@ -97,7 +97,7 @@ func downloadAll(ctx context.Context, r *verb.Run, c *client.Client, args, rest 
 		if err != nil {
 			return err
 		}
-		local := localTarget(escape.Decode(name), rest)
+		local := localTarget(posix.Unescape(name), rest)
 		if flags.recursive || flags.compares() {
 			if err := checkTarget(ctx, c, path, local, &flags.treeFlags); err != nil {
 				return err

@@ -1,4 +1,4 @@
-package escape
+package posix
 
 import (
 	"strings"
@@ -9,15 +9,15 @@ import (
 
 func TestStoredForms(t *testing.T) {
 	for _, name := range []string{"café", "caf%E9", "\ufffd", "Icon\uf00d", "Icon␍", "~x0123456789abcdef~caf%E9", "~x0123456789abcdef~%%"} {
-		if Name(name) != name || DecodeName(name, dfs.Attributes("")) != name {
+		if EscapeName(name) != name || UnescapeName(name, dfs.Attributes("")) != name {
 			t.Errorf("%q does not stay as it is", name)
 		}
 	}
-	if got := Name("caf\xe9.txt"); got != "~x9c03503956b369f4~caf%E9.txt" {
+	if got := EscapeName("caf\xe9.txt"); got != "~x9c03503956b369f4~caf%E9.txt" {
 		t.Errorf("the stored form has changed to %q", got)
 	}
 	for _, name := range []string{"..", "plain", "\xff/x", "\x00"} {
-		if stored := encode(name); Decode(stored) != stored {
+		if stored := encodeName(name); Unescape(stored) != stored {
 			t.Errorf("a stored name can pose as %q", name)
 		}
 	}
@@ -25,8 +25,8 @@ func TestStoredForms(t *testing.T) {
 
 func FuzzRoundTrip(f *testing.F) {
 	for _, seed := range []string{
-		"a", "%\r\u0085\ufffd", Name("\xff"), Name(Name("\xff")), strings.Repeat("\xe9", 255), "\n" + strings.Repeat("é", 127),
-		Name(strings.Repeat("\xe9", 78)), "/../\xff//", strings.Repeat("\xff/", 2047), strings.Repeat("\xff", 4095),
+		"a", "%\r\u0085\ufffd", EscapeName("\xff"), EscapeName(EscapeName("\xff")), strings.Repeat("\xe9", 255), "\n" + strings.Repeat("é", 127),
+		EscapeName(strings.Repeat("\xe9", 78)), "/../\xff//", strings.Repeat("\xff/", 2047), strings.Repeat("\xff", 4095),
 	} {
 		f.Add(seed)
 	}
@@ -42,18 +42,18 @@ func FuzzRoundTrip(f *testing.F) {
 		if strings.Contains(text, "\x00") || len(text) >= dfs.MaxPathLength {
 			return
 		}
-		stored, long := Target(text)
+		stored, long := EscapeTarget(text)
 		of := attributes(t, map[string]string{dfs.AttrTarget: stored, dfs.AttrLongTarget: long})
-		if got := DecodeTarget(stored, of); got != text || len(stored) > dfs.MaxPathLength {
+		if got := UnescapeTarget(stored, of); got != text || len(stored) > dfs.MaxPathLength {
 			t.Errorf("the target %q is stored as %q and read as %q", text, stored, got)
 		}
 		if strings.Contains(text, "/") || len(text) > dfs.MaxNameLength || strings.Trim(text, ".") == "" {
 			return
 		}
-		attribute, value := Long(text)
-		got := DecodeName(Name(text), attributes(t, map[string]string{attribute: value}))
-		if err := dfs.CheckName(Name(text)); got != text || err != nil {
-			t.Errorf("the name %q is stored as %q and read as %q: %v", text, Name(text), got, err)
+		attribute, value := LongName(text)
+		got := UnescapeName(EscapeName(text), attributes(t, map[string]string{attribute: value}))
+		if err := dfs.CheckName(EscapeName(text)); got != text || err != nil {
+			t.Errorf("the name %q is stored as %q and read as %q: %v", text, EscapeName(text), got, err)
 		}
 	})
 }

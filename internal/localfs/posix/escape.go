@@ -1,0 +1,137 @@
+package posix
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The names of Linux are any bytes, and those of a cluster are UTF-8 without control characters.
+//
+// A name that the cluster accepts is stored as it is. Any other becomes "~xHASH~TEXT": TEXT is the name
+// with %XX for each offending byte and for '%', and HASH is 64 bits of its SHA-256. A stored name is
+// decoded only if encoding the result gives it back, so none that came about otherwise changes.
+
+const (
+	escapeMarker = "~x"
+	headerLength = len(escapeMarker) + 16 + len("~")
+	cutMark      = "%%" // ends a TEXT that was cut to fit
+)
+
+// EscapeName returns the stored form of a name. If that had to be cut, Decode cannot reverse it; see Long.
+func EscapeName(name string) string {
+	acceptable := utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
+	if acceptable && Unescape(name) == name {
+		return name
+	}
+	return encodeName(name)
+}
+
+// EscapePath is Name for each name of a path.
+func EscapePath(path string) string { return eachName(path, EscapeName) }
+
+func encodeName(name string) string {
+	stored := escapeMarker + nameHash(name) + "~" + percent(name)
+	if len(stored) <= dfs.MaxNameLength {
+		return stored
+	}
+	return strings.ToValidUTF8(stored[:dfs.MaxNameLength-len(cutMark)], "") + cutMark
+}
+
+func nameHash(name string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(name))) }
+
+func percent(name string) string {
+	var text strings.Builder
+	for name != "" {
+		r, size := utf8.DecodeRuneInString(name)
+		if r == utf8.RuneError || r == '%' || r == '/' || unicode.IsControl(r) {
+			size = 1
+			fmt.Fprintf(&text, "%%%02X", name[0])
+		} else {
+			text.WriteRune(r)
+		}
+		name = name[size:]
+	}
+	return text.String()
+}
+
+func hasHeader(stored string) bool {
+	return len(stored) > headerLength && strings.HasPrefix(stored, escapeMarker)
+}
+
+// Unescape reverses Name, and returns every other text as it is.
+func Unescape(stored string) string {
+	if !hasHeader(stored) {
+		return stored
+	}
+	return verified(stored, stored[headerLength:])
+}
+
+// verified returns the name that text spells if stored is its stored form, and else stored.
+func verified(stored, text string) string {
+	name, err := url.PathUnescape(text)
+	possible := err == nil && len(name) <= dfs.MaxNameLength && !strings.ContainsAny(name, "/\x00")
+	if possible && EscapeName(name) == stored {
+		return name
+	}
+	return stored
+}
+
+// LongName returns the attribute that a file needs if its stored name is cut; else attribute is "".
+func LongName(name string) (attribute, value string) {
+	if Unescape(EscapeName(name)) == name {
+		return "", ""
+	}
+	return dfs.AttrLongNamePrefix + nameHash(name), percent(name)
+}
+
+// AttributeReader are those of a file.
+type AttributeReader interface {
+	Get(name string) (string, bool)
+}
+
+// UnescapeName is Decode that also knows the long names of a file.
+func UnescapeName(stored string, of AttributeReader) string {
+	if !hasHeader(stored) || !strings.HasSuffix(stored, cutMark) {
+		return Unescape(stored)
+	}
+	text, _ := of.Get(dfs.AttrLongNamePrefix + stored[len(escapeMarker):headerLength-1])
+	return verified(stored, text)
+}
+
+// EscapeTarget returns the stored form of the target of a symbolic link. Its names are mapped one by one, so
+// that other clients can follow the link. Unless long is "", the link needs it as dfs.AttrLongTarget.
+func EscapeTarget(target string) (stored, long string) {
+	stored = EscapePath(target)
+	if len(stored) > dfs.MaxPathLength {
+		stored = encodeName(target)
+	}
+	if eachName(stored, Unescape) != target {
+		long = percent(target)
+	}
+	return stored, long
+}
+
+// UnescapeTarget reverses Target.
+func UnescapeTarget(stored string, of AttributeReader) string {
+	if long, ok := of.Get(dfs.AttrLongTarget); ok {
+		target, err := url.PathUnescape(long)
+		if again, _ := EscapeTarget(target); err == nil && again == stored {
+			return target
+		}
+	}
+	return eachName(stored, Unescape)
+}
+
+func eachName(path string, change func(string) string) string {
+	names := strings.Split(path, "/")
+	for i, name := range names {
+		names[i] = change(name)
+	}
+	return strings.Join(names, "/")
+}
