@@ -6,9 +6,9 @@ import (
 	"io"
 	"slices"
 
-	"github.com/dfs-go/dfs-go/datanode/internal/remote"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // Salvage writes a data chunk of which no replica is whole. Each block comes from a holder that has it
@@ -133,7 +133,7 @@ func (r *remains) load(ctx context.Context, start int64) {
 }
 
 func (r *remains) fetch(ctx context.Context, holder protocol.Target, data []byte) error {
-	header := remote.Range(r.start, len(data))
+	header := peer.RangeHeader(r.start, len(data))
 	header.Set(protocol.HeaderSalvage, r.CRC32C.String())
 	download, err := r.node.remote().Get(ctx, holder, r.ID, header)
 	if err != nil {

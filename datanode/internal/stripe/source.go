@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/datanode/internal/remote"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -24,8 +23,8 @@ type Node struct {
 	Count    func(bytes int)                 // is told of what was read, here or elsewhere
 }
 
-func (n *Node) remote() remote.Client {
-	return remote.Client{Peers: n.Peers, Patience: n.Patience, Allowed: n.Allowed}
+func (n *Node) remote() peer.ChunkClient {
+	return peer.ChunkClient{Peers: n.Peers, Patience: n.Patience, Allowed: n.Allowed}
 }
 
 // source reads one shard from the first of its holders that has not failed.
@@ -111,7 +110,7 @@ func (s *source) load(_ context.Context, at int64, data []byte) ([]dfs.Checksum,
 
 // fetch reads from the first holder.
 func (s *source) fetch(ctx context.Context, at int64, data []byte) ([]dfs.Checksum, error) {
-	download, err := s.node.remote().Get(ctx, s.Holders[0], s.ID, remote.Range(at, len(data)))
+	download, err := s.node.remote().Get(ctx, s.Holders[0], s.ID, peer.RangeHeader(at, len(data)))
 	if err != nil {
 		return nil, err
 	}

@@ -9,14 +9,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/datanode/chunkstore"
-	"github.com/dfs-go/dfs-go/datanode/internal/remote"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // pieceSize is how much of a copy is received at a time.
-const pieceSize = remote.PieceSize
+const pieceSize = peer.PieceSize
 
 // fetcher copies chunks from other DataNodes to this one.
 type fetcher struct {
@@ -84,8 +83,8 @@ func (f *fetcher) copyFrom(ctx context.Context, source protocol.Target, want chu
 	return err
 }
 
-func (f *fetcher) remote() remote.Client {
-	return remote.Client{Peers: f.peers, Patience: f.limit, Allowed: f.allowed}
+func (f *fetcher) remote() peer.ChunkClient {
+	return peer.ChunkClient{Peers: f.peers, Patience: f.limit, Allowed: f.allowed}
 }
 
 func (f *fetcher) receive(ctx context.Context, source protocol.Target, want chunkstore.Info, writer *chunkstore.Writer) error {

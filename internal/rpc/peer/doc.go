@@ -10,5 +10,7 @@
 // decides when that is inside TLS, and whom the certificate must name. Exchange.Send signs
 // requests to DataNodes with their tickets, and checks the signatures of the answers.
 //
+// chunk.go is how a DataNode reads a chunk from another. The caller verifies the bytes.
+//
 // Start reading at Client.Begin.
 package peer

@@ -1,4 +1,4 @@
-package remote
+package peer
 
 import (
 	"context"
@@ -11,33 +11,32 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // PieceSize is how many bytes must arrive within Client.Patience.
 const PieceSize = 128 << 10
 
-// Client reads chunks as background traffic.
-type Client struct {
-	Peers    *peer.Client
+// ChunkClient reads chunks as background traffic.
+type ChunkClient struct {
+	Peers    *Client
 	Patience time.Duration
 	Allowed  func(bytes int64) time.Duration // for so many bytes in all
 }
 
-// Download is a successful response whose body has yet to be read.
-type Download struct {
+// ChunkDownload is a successful response whose body has yet to be read.
+type ChunkDownload struct {
 	Response *http.Response
 
-	client   Client
-	exchange *peer.Exchange
+	client   ChunkClient
+	exchange *Exchange
 	id       dfs.ChunkID
 	from     dfs.NodeID
 	received int64
 	waited   time.Duration // for the source; the time between two calls of Fill is the caller's
 }
 
-// Range returns the header that asks for stored bytes of a chunk, and for its block checksums.
-func Range(offset int64, length int) http.Header {
+// RangeHeader returns the header that asks for stored bytes of a chunk, and for its block checksums.
+func RangeHeader(offset int64, length int) http.Header {
 	header := make(http.Header)
 	header.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+int64(length)-1))
 	header.Set(protocol.HeaderWantBlocks, protocol.WantBlocks)
@@ -46,14 +45,14 @@ func Range(offset int64, length int) http.Header {
 }
 
 // Get requests a chunk. The caller closes the download.
-func (c Client) Get(ctx context.Context, from protocol.Target, id dfs.ChunkID, header http.Header) (*Download, error) {
-	x, err := c.Peers.Begin(ctx, peer.Call{Route: protocol.GetChunk, To: from, Target: protocol.GetChunk.Path(id.String()), Patience: c.Patience})
+func (c ChunkClient) Get(ctx context.Context, from protocol.Target, id dfs.ChunkID, header http.Header) (*ChunkDownload, error) {
+	x, err := c.Peers.Begin(ctx, Call{Route: protocol.GetChunk, To: from, Target: protocol.GetChunk.Path(id.String()), Patience: c.Patience})
 	if err != nil {
 		return nil, err
 	}
 	maps.Copy(x.Header, header)
 	x.Header.Set(protocol.HeaderBackground, "1")
-	d := &Download{client: c, exchange: x, id: id, from: from.ID}
+	d := &ChunkDownload{client: c, exchange: x, id: id, from: from.ID}
 	d.Response, err = x.Send()
 	if err != nil {
 		defer x.End()
@@ -67,7 +66,7 @@ func (c Client) Get(ctx context.Context, from protocol.Target, id dfs.ChunkID, h
 }
 
 // Fill reads the next len(data) bytes. Errors: Timeout, Unavailable.
-func (d *Download) Fill(data []byte) error {
+func (d *ChunkDownload) Fill(data []byte) error {
 	for piece := range slices.Chunk(data, PieceSize) {
 		d.exchange.Guard.Moved()
 		began := time.Now()
@@ -85,7 +84,7 @@ func (d *Download) Fill(data []byte) error {
 	return nil
 }
 
-func (d *Download) failure(what string, err error) error {
+func (d *ChunkDownload) failure(what string, err error) error {
 	if d.exchange.Stalled() {
 		return dfs.Errorf(dfs.Timeout, "chunk %s comes too slowly from DataNode %s: the next %d bytes took longer than %s", d.id, d.from, PieceSize, d.client.Patience)
 	}
@@ -93,7 +92,7 @@ func (d *Download) failure(what string, err error) error {
 }
 
 // Close ends the download.
-func (d *Download) Close() {
+func (d *ChunkDownload) Close() {
 	_ = d.Response.Body.Close() // a body that was not read to its end costs the connection, nothing else
 	d.exchange.End()
 }
