@@ -19,7 +19,7 @@ import (
 	"github.com/dfs-go/dfs-go/datanode/internal/upkeep"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/stall"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 func newTestServer(t testing.TB) (*server, *chunkstore.Store) {
@@ -195,7 +195,7 @@ func TestTailReader(t *testing.T) {
 	defer file.Close()
 	synctest.Test(t, func(t *testing.T) {
 		followed := newTail(file, 30)
-		ctx, guard := stall.Watch(t.Context(), limit)
+		ctx, guard := peer.WatchStall(t.Context(), limit)
 		defer guard.Stop()
 		r := &tailReader{ctx: ctx, tail: followed, guard: guard, limit: limit}
 		go func() { // ends by itself

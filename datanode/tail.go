@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/rpc/stall"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // tail is data of known size that is still coming. It may be followed from the
@@ -35,7 +35,7 @@ func wholeTail(data []byte) *tail {
 	return &tail{data: bytes.NewReader(data), memory: data, size: size, available: size, changed: make(chan struct{})}
 }
 
-func (t *tail) follow(ctx context.Context, guard *stall.Guard, limit time.Duration) *tailReader {
+func (t *tail) follow(ctx context.Context, guard *peer.StallGuard, limit time.Duration) *tailReader {
 	return &tailReader{ctx: ctx, tail: t, guard: guard, limit: limit}
 }
 
@@ -58,7 +58,7 @@ func (t *tail) state() (available int64, changed <-chan struct{}) {
 type tailReader struct {
 	ctx    context.Context
 	tail   *tail
-	guard  *stall.Guard
+	guard  *peer.StallGuard
 	limit  time.Duration // of guard
 	offset int64
 

@@ -23,7 +23,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
-	"github.com/dfs-go/dfs-go/internal/rpc/stall"
 )
 
 const (
@@ -281,7 +280,7 @@ func pipelineOf(targets []protocol.Target) string {
 // moving is a request body in memory. Each piece that the connection takes is
 // movement.
 type moving struct {
-	guard    *stall.Guard
+	guard    *peer.StallGuard
 	data     []byte    // that is left
 	progress *progress // may be nil
 }

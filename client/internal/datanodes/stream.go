@@ -9,7 +9,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/stall"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // Stream sends a chunk through a pipeline while its buffer fills. No DataNode keeps it before
@@ -93,7 +93,7 @@ func (s *Stream) finish(ctx context.Context, c Chunk) (protocol.ChunkReply, erro
 type streamBody struct {
 	ctx     context.Context
 	stream  *Stream
-	guard   *stall.Guard
+	guard   *peer.StallGuard
 	sent    int64  // bytes of data
 	trailer []byte // what is left of it; nil before its time
 }

@@ -10,6 +10,9 @@
 // decides when that is inside TLS, and whom the certificate must name. Exchange.Send signs
 // requests to DataNodes with their tickets, and checks the signatures of the answers.
 //
+// stall.go tells a slow transfer from a dead one: a context that a StallGuard watches ends when
+// nothing has moved for a while, however long the whole takes.
+//
 // chunk.go is how a DataNode reads a chunk from another. The caller verifies the bytes.
 //
 // Start reading at Client.Begin.

@@ -14,7 +14,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/stall"
 	"github.com/dfs-go/dfs-go/internal/rpc/transport"
 )
 
@@ -48,7 +47,7 @@ type Exchange struct {
 	Header http.Header
 	// Guard ends the exchange when nothing has moved for the Patience of the Call:
 	// whoever moves bytes tells it. It is nil without Patience.
-	Guard *stall.Guard
+	Guard *StallGuard
 
 	client  *Client
 	call    Call
@@ -68,7 +67,7 @@ func (c *Client) Begin(ctx context.Context, call Call) (*Exchange, error) {
 	}
 	x := &Exchange{client: c, call: call}
 	if call.Patience > 0 {
-		ctx, x.Guard = stall.Watch(ctx, call.Patience)
+		ctx, x.Guard = WatchStall(ctx, call.Patience)
 	}
 	x.request, err = http.NewRequestWithContext(ctx, call.Route.Method, "/", nil)
 	if err != nil {

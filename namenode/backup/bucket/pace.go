@@ -8,7 +8,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/dfs-go/dfs-go/internal/rpc/stall"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 // A request ends when fewer than paceBytes have moved within paceTime. A backup that keeps that
@@ -25,7 +25,7 @@ type pacedClient struct{ next s3.HTTPClient }
 
 // Do is part of s3.HTTPClient.
 func (c pacedClient) Do(request *http.Request) (*http.Response, error) {
-	ctx, guard := stall.Watch(request.Context(), paceTime)
+	ctx, guard := peer.WatchStall(request.Context(), paceTime)
 	request = request.WithContext(ctx)
 	if request.Body != nil && request.Body != http.NoBody {
 		request.Body = struct {
@@ -44,7 +44,7 @@ func (c pacedClient) Do(request *http.Request) (*http.Response, error) {
 }
 
 // explain keeps a stall from looking like a cancellation by the caller.
-func explain(guard *stall.Guard, err error) error {
+func explain(guard *peer.StallGuard, err error) error {
 	if err != nil && guard.Stalled() {
 		return errStalled
 	}
@@ -55,7 +55,7 @@ func explain(guard *stall.Guard, err error) error {
 type pacedResponse struct {
 	paced io.Reader
 	body  io.Closer
-	guard *stall.Guard
+	guard *peer.StallGuard
 }
 
 func (r *pacedResponse) Read(p []byte) (int, error) {

@@ -183,11 +183,11 @@ func ofBelief() []Mutant {
 		{
 			Name: "a-byte-now-and-then-is-work",
 			Edits: []Edit{{
-				File: "internal/rpc/stall/stall.go",
+				File: "internal/rpc/peer/stall.go",
 				Old:  "\tif r.got += n; r.got >= r.pace {",
 				New:  "\tif r.got += n; r.got > 0 {",
 			}},
-			Scenario: "TestPace", Package: "internal/rpc/stall", Symptom: `went on although hardly anything moved`,
+			Scenario: "TestPace", Package: "internal/rpc/peer", Symptom: `went on although hardly anything moved`,
 		},
 		{
 			Name: "slow-senders-are-not-read",

@@ -1,4 +1,4 @@
-package stall_test
+package peer_test
 
 import (
 	"context"
@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dfs-go/dfs-go/internal/rpc/stall"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 )
 
 func TestGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, guard := stall.Watch(t.Context(), time.Second)
+		ctx, guard := peer.WatchStall(t.Context(), time.Second)
 		defer guard.Stop()
 		r := guard.Paced(iotest.OneByteReader(strings.NewReader("12345")), 1)
 		for range 5 {
@@ -38,7 +38,7 @@ func TestGuard(t *testing.T) {
 // A byte now and then is no work.
 func TestPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, guard := stall.Watch(t.Context(), time.Second)
+		ctx, guard := peer.WatchStall(t.Context(), time.Second)
 		defer guard.Stop()
 		r := guard.Paced(strings.NewReader(strings.Repeat("x", 1000)), 10)
 		for range 3 { // 10 in less than a second is
@@ -64,7 +64,7 @@ func TestPace(t *testing.T) {
 
 func TestEndedByOthers(t *testing.T) {
 	parent, cancel := context.WithCancel(t.Context())
-	ctx, guard := stall.Watch(parent, time.Hour)
+	ctx, guard := peer.WatchStall(parent, time.Hour)
 	cancel()
 	<-ctx.Done()
 	if guard.Stalled() || !errors.Is(ctx.Err(), context.Canceled) {
@@ -72,7 +72,7 @@ func TestEndedByOthers(t *testing.T) {
 	}
 	guard.Stop()
 
-	ctx, guard = stall.Watch(t.Context(), time.Hour)
+	ctx, guard = peer.WatchStall(t.Context(), time.Hour)
 	guard.Stop()
 	if ctx.Err() == nil || guard.Stalled() {
 		t.Fatal("Stop must end the context, and not as a stall")

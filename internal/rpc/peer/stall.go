@@ -1,4 +1,4 @@
-package stall
+package peer
 
 import (
 	"context"
@@ -10,46 +10,46 @@ import (
 // ErrStalled is the cause of a context that a Guard ended.
 var ErrStalled = errors.New("the transfer stalled")
 
-// Guard ends its context when Moved has not been called for its limit.
-type Guard struct {
+// StallGuard ends its context when Moved has not been called for its limit.
+type StallGuard struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	timer  *time.Timer
 	limit  time.Duration
 }
 
-// Watch returns a child of ctx that ends when nothing has moved for limit, or
+// WatchStall returns a child of ctx that ends when nothing has moved for limit, or
 // when Stop is called. The caller must call Stop.
-func Watch(ctx context.Context, limit time.Duration) (context.Context, *Guard) {
+func WatchStall(ctx context.Context, limit time.Duration) (context.Context, *StallGuard) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(limit, func() { cancel(ErrStalled) })
-	return ctx, &Guard{ctx: ctx, cancel: cancel, timer: timer, limit: limit}
+	return ctx, &StallGuard{ctx: ctx, cancel: cancel, timer: timer, limit: limit}
 }
 
 // Moved starts the limit anew. It does not revive a context that has ended.
-func (g *Guard) Moved() { g.timer.Reset(g.limit) }
+func (g *StallGuard) Moved() { g.timer.Reset(g.limit) }
 
 // Stalled tells whether it was the Guard that ended the context.
-func (g *Guard) Stalled() bool { return errors.Is(context.Cause(g.ctx), ErrStalled) }
+func (g *StallGuard) Stalled() bool { return errors.Is(context.Cause(g.ctx), ErrStalled) }
 
 // Abort ends the context with a cause, unless it has ended.
-func (g *Guard) Abort(cause error) { g.cancel(cause) }
+func (g *StallGuard) Abort(cause error) { g.cancel(cause) }
 
 // Stop ends the context and releases the timer.
-func (g *Guard) Stop() {
+func (g *StallGuard) Stop() {
 	g.cancel(nil)
 	g.timer.Stop()
 }
 
 // Paced returns r with every so many bytes read counted as movement: who sends one
 // at a time, to be thought at work, stalls.
-func (g *Guard) Paced(r io.Reader, bytes int) io.Reader {
+func (g *StallGuard) Paced(r io.Reader, bytes int) io.Reader {
 	return &pacedReader{r: r, g: g, pace: bytes}
 }
 
 type pacedReader struct {
 	r    io.Reader
-	g    *Guard
+	g    *StallGuard
 	pace int
 	got  int // since the last movement
 }
