@@ -13,7 +13,7 @@
 //   - volumeSet: the data directories. A volume is one of them: its chunk files and
 //     segments, and the disk below (package disk). No caller needs to know which volume
 //     has a chunk.
-//   - identityState: whose the directories are (package identity).
+//   - identityState: whose the directories are (identityfile.go).
 //
 // Open finds out which directories are this node's (attach.go) and returns;
 // what lies in them is read in the background (recover.go), while single chunks are

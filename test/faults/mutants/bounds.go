@@ -189,8 +189,8 @@ func ofTables() []Mutant {
 			Name: "members-without-bound",
 			Edits: []Edit{{
 				File: "fsm/bounds.go",
-				Old:  "tx.members.Len() >= roster.Max {",
-				New:  "tx.members.Len() > roster.Max {",
+				Old:  "tx.members.Len() >= fleet.MaxMembers {",
+				New:  "tx.members.Len() > fleet.MaxMembers {",
 			}},
 			Scenario: "TestMembersAreBounded", Package: "fsm", Symptom: `want "over_limit"`,
 		},
