@@ -41,7 +41,7 @@ func textOf(t *testing.T, pattern string) (text string) {
 
 // These are steps of "Add a state machine command" in CONTRIBUTING.md.
 func TestNoCommandLacksAStep(t *testing.T) {
-	handlers := textOf(t, "../namenode/internal/namespace/*.go")
+	handlers := textOf(t, "../namenode/internal/api/namespace/*.go")
 	notForUsers := []string{"DropLost", "RecordContents", "RestoreVersion", "RestoreSettings"} // although their handlers propose them
 	noObjects := []string{"Symlink", "CreateBucket"}                                           // so an ACL among their attributes means nothing
 	for _, k := range kinds {

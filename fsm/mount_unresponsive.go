@@ -12,7 +12,7 @@ import (
 
 // A session that has not been renewed for its time is silent. It loses a lock only when somebody asks for that
 // lock, and an open file only when somebody else has edited that file since its last renewal. The leader measures
-// the silence (namenode/internal/duties/leases.go); this file has what it needs to know.
+// the silence (namenode/internal/leader/leases.go); this file has what it needs to know.
 
 func codeInodeTail(x *codec.Coder, inode **uint64) {
 	codec.Tail(x, dfs.ConvergenceLevel, inode, (*codec.Coder).Uint)

@@ -10,8 +10,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/backup"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
-	"github.com/dfs-go/dfs-go/namenode/internal/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
 // maxBackups is how many callers may wait for a backup, that of the one who is
@@ -21,7 +21,7 @@ const maxBackups = 8
 // backups gives copies of the state to whoever asks, one caller after the other.
 type backups struct {
 	*self
-	leading func() *duties.Duties // nil while another NameNode leads
+	leading func() *leader.Duties // nil while another NameNode leads
 	waiting chan struct{}         // one token for each caller
 	serving chan struct{}         // one for the caller who is served
 
@@ -29,7 +29,7 @@ type backups struct {
 	begun, sent atomic.Uint64
 }
 
-func newBackups(n *self, leading func() *duties.Duties) *backups {
+func newBackups(n *self, leading func() *leader.Duties) *backups {
 	return &backups{self: n, leading: leading, waiting: make(chan struct{}, maxBackups), serving: make(chan struct{}, 1)}
 }
 
@@ -51,18 +51,18 @@ func (b *backups) enter(ctx context.Context) (leave func(), err error) {
 
 // backupCluster sends the state as it is now, or as it is when it has come to
 // the index asked for. Applying goes on meanwhile, however slow the caller is.
-func (b *backups) backupCluster(c *calls.Call) (calls.Reply, error) {
+func (b *backups) backupCluster(c *api.Call) (api.Reply, error) {
 	atLeast, err := c.Index(protocol.QueryAtLeast)
 	if err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	byLeader, err := c.Flag(protocol.QueryLeader)
 	if err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	compressed, err := c.Flag(protocol.QueryCompressed)
 	if err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	write := backup.Write
 	if compressed {
@@ -70,29 +70,29 @@ func (b *backups) backupCluster(c *calls.Call) (calls.Reply, error) {
 	}
 	if byLeader {
 		if b.leading() == nil {
-			return calls.Reply{}, calls.NotLeader()
+			return api.Reply{}, api.NotLeader()
 		}
 		if err := b.group.ReadIndex(c.Context()); err != nil {
-			return calls.Reply{}, err
+			return api.Reply{}, err
 		}
 	}
 	if err := b.waitApplied(c.Context(), atLeast); err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	leave, err := b.enter(c.Context())
 	if err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	state, header, err := b.freeze()
 	if err != nil {
 		leave()
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	if leader := b.leading(); leader != nil { // the caller may stop this NameNode right afterwards
 		leader.NoteBackups()
 	}
 	name := backup.Name(header.ClusterID, b.config.ID, state.AppliedIndex())
-	return calls.OK(&calls.File{Name: name, Close: leave, Write: func(w io.Writer) error {
+	return api.OK(&api.File{Name: name, Close: leave, Write: func(w io.Writer) error {
 		_, err := write(w, state, header)
 		if err == nil {
 			b.sent.Store(state.AppliedIndex())
@@ -152,19 +152,19 @@ func (b *backups) asOf(s *fsm.State) time.Time {
 }
 
 // takeSnapshot has Raft keep the state as it is now, or when it has come to an index.
-func (b *backups) takeSnapshot(c *calls.Call) (calls.Reply, error) {
+func (b *backups) takeSnapshot(c *api.Call) (api.Reply, error) {
 	var request protocol.SnapshotRequest
 	if err := c.Decode(&request); err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	if err := b.waitApplied(c.Context(), request.AtLeast); err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	index, err := b.group.Snapshot(c.Context())
 	if err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
-	return calls.OK(protocol.SnapshotReply{Index: index}), nil
+	return api.OK(protocol.SnapshotReply{Index: index}), nil
 }
 
 // ownBackups returns the newest backups of this NameNode in the present history.

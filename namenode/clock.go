@@ -7,8 +7,8 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
-	"github.com/dfs-go/dfs-go/namenode/internal/clustertime"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
 // maxStateLag is far more than the time of a follower's state lags while the cluster is idle.
@@ -47,8 +47,8 @@ func (n *NameNode) timeOfDay() (now time.Time, leads bool) {
 }
 
 // newClock returns the cluster's time for a new leadership.
-func (n *NameNode) newClock() *clustertime.Clock {
-	return clustertime.New(clustertime.Config{
+func (n *NameNode) newClock() *leader.Clock {
+	return leader.NewClock(leader.ClockConfig{
 		Wall: n.config.Now, State: n.stateTime, JumpedFrom: n.meta.Current().ClockJumpedFrom,
 		SaveJump: func(from time.Time) error {
 			err := n.meta.SetClockJump(from)
@@ -64,19 +64,19 @@ func (n *NameNode) newClock() *clustertime.Clock {
 
 // compareClocks calls look, which dials the other NameNodes, and takes their clocks as a vote on this one.
 func (l *leadership) compareClocks(look func()) {
-	l.clock.Compare(func() (clustertime.Vote, []time.Duration) {
+	l.clock.Compare(func() (leader.ClockVote, []time.Duration) {
 		look()
 		switch {
 		case l.members.Contacts.OnlyVoter():
-			return clustertime.Alone, nil
+			return leader.ClockAlone, nil
 		case l.members.Contacts.ClockConfirmed():
-			return clustertime.Confirmed, nil
+			return leader.ClockConfirmed, nil
 		}
 		skews, allRestarted := l.members.Contacts.VoterSkews()
 		if allRestarted {
-			return clustertime.Restarted, skews
+			return leader.ClockRestarted, skews
 		}
-		return clustertime.Unconfirmed, skews
+		return leader.ClockUnconfirmed, skews
 	})
 }
 
@@ -116,7 +116,7 @@ func (l *leadership) undoJump() {
 
 // timeAhead returns how far the cluster's time is from a clock that nobody contests, or 0 if they agree.
 func (l *leadership) timeAhead() time.Duration {
-	if now := l.clock.Read(); now.Uncontested && now.Ahead.Abs() > clustertime.Tolerance {
+	if now := l.clock.Read(); now.Uncontested && now.Ahead.Abs() > leader.ClockTolerance {
 		return now.Ahead
 	}
 	return 0
@@ -134,7 +134,7 @@ func (n *NameNode) checkTime(command fsm.Command) error {
 }
 
 // setClock makes the leader's clock the cluster's time, and returns the reading from before.
-func (l *leadership) setClock(ctx context.Context) (clustertime.Reading, error) {
+func (l *leadership) setClock(ctx context.Context) (leader.ClockReading, error) {
 	return l.clock.Accept(func() error {
 		_, err := l.n.proposals.Propose(ctx, new(fsm.SetClock), fsm.Asked{})
 		return err
@@ -142,28 +142,28 @@ func (l *leadership) setClock(ctx context.Context) (clustertime.Reading, error) 
 }
 
 // acceptClock makes the leader's clock the cluster's time.
-func (n *NameNode) acceptClock(c *calls.Call) (calls.Reply, error) {
+func (n *NameNode) acceptClock(c *api.Call) (api.Reply, error) {
 	if c.ContentLength != 0 {
 		if err := c.Decode(&protocol.Empty{}); err != nil {
-			return calls.Reply{}, err
+			return api.Reply{}, err
 		}
 	}
 	l := n.lead.Load()
 	if l == nil {
-		return calls.Reply{}, calls.NotLeader()
+		return api.Reply{}, api.NotLeader()
 	}
 	before, err := l.setClock(c.Context())
 	if err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	if before.Trusted() {
-		return calls.OK(protocol.AcceptClockReply{Time: before.Time.UTC()}), nil
+		return api.OK(protocol.AcceptClockReply{Time: before.Time.UTC()}), nil
 	}
 	from := before.Time
-	if !before.JumpedFrom.IsZero() && before.Ahead <= clustertime.Tolerance { // expiry has waited at that time
+	if !before.JumpedFrom.IsZero() && before.Ahead <= leader.ClockTolerance { // expiry has waited at that time
 		from = before.JumpedFrom
 	}
 	now := before.Time.Add(-before.Ahead)
 	n.logger.Warn("the operator has set the cluster's time", "from", from.UTC(), "to", now.UTC())
-	return calls.OK(protocol.AcceptClockReply{Time: now.UTC(), MovedSeconds: now.Sub(from).Seconds()}), nil
+	return api.OK(protocol.AcceptClockReply{Time: now.UTC(), MovedSeconds: now.Sub(from).Seconds()}), nil
 }

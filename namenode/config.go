@@ -22,8 +22,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/namenode/backup"
-	"github.com/dfs-go/dfs-go/namenode/internal/duties"
-	"github.com/dfs-go/dfs-go/namenode/internal/security"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/security"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
@@ -58,7 +58,7 @@ type Config struct {
 	TrailingLogs      uint64        // log entries kept behind a snapshot
 	DiskTimeout       time.Duration // a write that takes longer ends the process
 
-	duties.Config // how often, how fast and how patiently a leader does its work
+	leader.Config // how often, how fast and how patiently a leader does its work
 
 	// LocalSettings returns what this machine says about the settings of the cluster, in place of the
 	// fields for them; never nil. Where NameNodes differ, the value that deletes least applies.
@@ -131,11 +131,11 @@ type Config struct {
 	wrapFSM      func(*metadir.StateMachine) raft.FSM      // wraps what Raft applies entries to
 }
 
-// The same of duties.Config, for those who configure a NameNode.
+// The same of leader.Config, for those who configure a NameNode.
 const (
-	AtOnce = duties.AtOnce
-	Never  = duties.Never
-	ByHand = duties.ByHand
+	AtOnce = leader.AtOnce
+	Never  = leader.Never
+	ByHand = leader.ByHand
 )
 
 // WithDefaults returns the configuration as New fills it in.

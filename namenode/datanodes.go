@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
-	"github.com/dfs-go/dfs-go/namenode/internal/namespace"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/namespace"
 )
 
 const statTimeout = 5 * time.Second // for one DataNode to answer for up to MaxChunksPerReport chunks

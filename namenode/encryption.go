@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
 	"github.com/dfs-go/dfs-go/namenode/backup"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
 // Encryption at rest: of this NameNode's meta-dir, and as a requirement of the cluster.
@@ -127,28 +127,28 @@ func (n *NameNode) followEncryption(ctx context.Context) {
 }
 
 // requireEncryption has the cluster refuse plain directories for good.
-func (n *NameNode) requireEncryption(c *calls.Call) (calls.Reply, error) {
+func (n *NameNode) requireEncryption(c *api.Call) (api.Reply, error) {
 	if err := c.Decode(&protocol.Empty{}); err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	if n.machine.Policy().EncryptedAtRest {
-		return calls.OK(protocol.Empty{}), nil
+		return api.OK(protocol.Empty{}), nil
 	}
 	command := new(fsm.RequireEncryption)
 	status, err := n.overview.Status(c.Context())
 	if err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	if status.Leader == "" {
-		return calls.Reply{}, calls.NotLeader()
+		return api.Reply{}, api.NotLeader()
 	}
 	if err := checkAllEncrypted(status.Directories()); err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	if _, err := n.proposals.Propose(c.Context(), command, c.Asked()); err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
-	return calls.OK(protocol.Empty{}), nil
+	return api.OK(protocol.Empty{}), nil
 }
 
 func checkAllEncrypted(dirs []health.Directory) error {

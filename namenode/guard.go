@@ -10,8 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
-	"github.com/dfs-go/dfs-go/namenode/internal/guard"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
 // currentTimeout bounds how long a caller who is not known yet can have this NameNode wait.
@@ -20,9 +19,9 @@ const currentTimeout = 5 * time.Second
 // usualLag is how many committed entries a follower under load may have yet to apply.
 const usualLag = 16
 
-func (n *NameNode) newGuard() (*guard.Guard, error) {
+func (n *NameNode) newGuard() (*api.Guard, error) {
 	c := &n.config
-	return guard.New(guard.Config{
+	return api.NewGuard(api.GuardConfig{
 		ID: c.ID, Hosts: edge.Hosts(c.Advertise, c.Addr), TLSNames: c.TLSNames, SecretFile: c.SecretFile, Insecure: c.Insecure, AdoptSecret: c.AdoptSecret,
 		Machine: n.machine, Fatal: n.fatal, Now: c.Now, LeaderTime: n.timeOfDay, Logger: n.logger,
 		Keep:         func(trust *dfs.Trust) error { return n.meta.SetTrust(trust) },
@@ -30,7 +29,7 @@ func (n *NameNode) newGuard() (*guard.Guard, error) {
 		Behind:       n.behind,
 		Current: func(ctx context.Context) error {
 			if !n.leads() {
-				return calls.NotLeader()
+				return api.NotLeader()
 			}
 			ctx, cancel := context.WithTimeout(ctx, currentTimeout)
 			defer cancel()

@@ -5,22 +5,22 @@ import (
 
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
 // health says that the process is there and that its work goes on.
-func (n *NameNode) health(*calls.Call) (calls.Reply, error) {
+func (n *NameNode) health(*api.Call) (api.Reply, error) {
 	if err := n.progress.standstill(); err != nil {
-		return calls.Reply{Status: http.StatusServiceUnavailable, Body: protocol.HealthReply{ID: n.config.ID, Status: dfs.MessageOf(err)}}, nil
+		return api.Reply{Status: http.StatusServiceUnavailable, Body: protocol.HealthReply{ID: n.config.ID, Status: dfs.MessageOf(err)}}, nil
 	}
 	if n.hasFailed() {
-		return calls.Reply{Status: http.StatusServiceUnavailable, Body: protocol.HealthReply{ID: n.config.ID, Status: dfs.MessageOf(n.failure)}}, nil
+		return api.Reply{Status: http.StatusServiceUnavailable, Body: protocol.HealthReply{ID: n.config.ID, Status: dfs.MessageOf(n.failure)}}, nil
 	}
-	return calls.OK(protocol.HealthReply{ID: n.config.ID, ClusterID: n.clusterID(), Status: "ok"}), nil
+	return api.OK(protocol.HealthReply{ID: n.config.ID, ClusterID: n.clusterID(), Status: "ok"}), nil
 }
 
 // ready says whether this NameNode can be of use to a client.
-func (n *NameNode) ready(c *calls.Call) (calls.Reply, error) {
+func (n *NameNode) ready(c *api.Call) (api.Reply, error) {
 	if n.progress.standstill() != nil {
 		return n.health(c) // without asking what stands still
 	}
@@ -39,15 +39,15 @@ func (n *NameNode) ready(c *calls.Call) (calls.Reply, error) {
 	case !hasLeader:
 		answer.Status = "no NameNode is the leader"
 	default:
-		return calls.OK(answer), nil
+		return api.OK(answer), nil
 	}
-	return calls.Reply{Status: http.StatusServiceUnavailable, Body: answer}, nil
+	return api.Reply{Status: http.StatusServiceUnavailable, Body: answer}, nil
 }
 
 // discreet tells only those who have the secret more than a status: the sentences name
 // directories and addresses.
-func discreet(serve calls.Handler) calls.Handler {
-	return func(c *calls.Call) (calls.Reply, error) {
+func discreet(serve api.Handler) api.Handler {
+	return func(c *api.Call) (api.Reply, error) {
 		answer, err := serve(c)
 		if c.By.Key != "" {
 			answer.Body = protocol.BareHealth(answer.Status == http.StatusOK)

@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
 // identify says which process this is.
@@ -20,22 +20,22 @@ func (n *self) identify() protocol.IdentityReply {
 	}
 }
 
-func (n *NameNode) getIdentity(*calls.Call) (calls.Reply, error) {
-	return calls.OK(n.identify()), nil
+func (n *NameNode) getIdentity(*api.Call) (api.Reply, error) {
+	return api.OK(n.identify()), nil
 }
 
 // reachFor dials another daemon for somebody who wants to know whether it can
 // be reached from here.
-func (n *NameNode) reachFor(c *calls.Call) (calls.Reply, error) {
+func (n *NameNode) reachFor(c *api.Call) (api.Reply, error) {
 	var request protocol.ReachRequest
 	if err := c.Decode(&request); err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	answer, err := n.desk.Reach(c.Context(), request)
 	if err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
-	return calls.OK(answer), nil
+	return api.OK(answer), nil
 }
 
 // dialer dials others and compares their clocks with the one of this NameNode.

@@ -4,11 +4,11 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
-	"github.com/dfs-go/dfs-go/namenode/internal/inspection"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/nodes"
 )
 
-func (n *self) newInspection() *inspection.Inspection {
-	return &inspection.Inspection{Read: n.machine.Read, Peers: n.peers, Inspector: inspect.New(inspect.Config{
+func (n *self) newInspection() *nodes.Inspection {
+	return &nodes.Inspection{Read: n.machine.Read, Peers: n.peers, Inspector: inspect.New(inspect.Config{
 		ID: n.config.ID, Role: dfs.RoleNameNode, Logger: n.config.Logger, RecentLog: n.config.RecentLog, Settings: n.config, Sizes: n.sizes,
 	})}
 }

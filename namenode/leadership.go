@@ -13,27 +13,23 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/internal/clustertime"
-	"github.com/dfs-go/dfs-go/namenode/internal/contacts"
-	"github.com/dfs-go/dfs-go/namenode/internal/duties"
-	"github.com/dfs-go/dfs-go/namenode/internal/members"
-	"github.com/dfs-go/dfs-go/namenode/internal/nodetable"
-	"github.com/dfs-go/dfs-go/namenode/internal/votes"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/nodes"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
 // leadership is a leader's duties, and what only it knows of how others are
 // reached, from its election to its loss.
 type leadership struct {
-	*duties.Duties
+	*leader.Duties
 	n    *NameNode
 	ctx  context.Context
 	term uint64 // in which this NameNode leads; orders are fenced with it
 
-	clock     *clustertime.Clock
-	prober    *contacts.Prober
-	dataNodes *contacts.DataNodes
-	nodes     *nodetable.Leadership
-	members   *members.Leadership
+	clock     *leader.Clock
+	prober    *leader.Prober
+	dataNodes *leader.DataNodeContacts
+	nodes     *nodes.TableLeadership
+	members   *nodes.MembersLeadership
 }
 
 // leadGroup is run by the group, with an up-to-date state, from when this
@@ -51,12 +47,12 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 	tasks, ctx := errgroup.WithContext(ctx)
 	l := &leadership{n: n, ctx: ctx, term: term}
 	l.clock = n.newClock()
-	histories := nodetable.NewHistories()
+	histories := nodes.NewHistories()
 	led := ledGroup{n.proposals, n}
 	l.prober = led.prober()
-	l.dataNodes = contacts.NewDataNodes(ctx, l.prober)
+	l.dataNodes = leader.NewDataNodeContacts(ctx, l.prober)
 	n.settings.Lead()
-	options := duties.Options{
+	options := leader.Options{
 		Settings: n.applied.duties.Load, SettingsComplete: func() bool { return n.settings.Current().Complete },
 		Config: *n.applied.duties.Load(), Reader: led, Proposer: led, Members: led, Now: n.clusterTime, Logger: n.logger,
 		Surveys: n.surveys, Down: l.dataNodes.Lost, Forgotten: histories.Forget,
@@ -73,16 +69,16 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 			return n.statChunks(node, ids)
 		},
 	}
-	l.members = &members.Leadership{Contacts: contacts.NewNameNodes(ctx, l.prober, led), Upgrade: duties.NewUpgrade(ctx, options), Votes: n.newVotes()}
+	l.members = &nodes.MembersLeadership{Contacts: leader.NewNameNodeContacts(ctx, l.prober, led), Upgrade: leader.NewUpgrade(ctx, options), Votes: n.newVotes()}
 	l.compareClocks(l.members.Contacts.DialForClock) // before the first entry: the cluster may have been off for days
 	n.clock.Store(l.clock)
 	defer n.clock.Store(nil)
 	if err := l.establish(); err != nil {
 		return err
 	}
-	l.Duties = duties.New(ctx, options)
+	l.Duties = leader.New(ctx, options)
 	l.prober.RunningTime = l.RunningTime
-	l.nodes = &nodetable.Leadership{Duties: l.Duties, Term: term, Contacts: l.dataNodes, Histories: histories}
+	l.nodes = &nodes.TableLeadership{Duties: l.Duties, Term: term, Contacts: l.dataNodes, Histories: histories}
 	n.lead.Store(l)
 	defer n.lead.Store(nil)
 	n.logger.Info("leading", "term", term)
@@ -95,8 +91,8 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 	return err
 }
 
-func (n *NameNode) newVotes() *votes.Keeper {
-	return votes.New(votes.Config{
+func (n *NameNode) newVotes() *leader.Votes {
+	return leader.NewVotes(leader.VotesConfig{
 		Voters:     func() *health.Setting { return n.settings.Current().Setting(clusterconfig.Voters) },
 		RolledBack: n.overview.RolledBack,
 		WasRemoved: func(id string) (removed bool) {
@@ -117,7 +113,7 @@ func (l *leadership) run(tasks *errgroup.Group) {
 	tasks.Go(l.dataNodes.Run)
 	tasks.Go(func() error { return l.members.Votes.Run(l.ctx) })
 	look := func(interval time.Duration, round func()) {
-		tasks.Go(func() error { round(); return duties.Every(l.ctx, interval, round) })
+		tasks.Go(func() error { round(); return leader.Every(l.ctx, interval, round) })
 	}
 	look(l.n.config.ReachInterval, l.dataNodes.Round)
 	tasks.Go(l.watchClocks)
@@ -168,7 +164,7 @@ func (l *leadership) establish() error {
 }
 
 // leading returns the duties of this NameNode if it leads, else nil.
-func (n *NameNode) leading() *duties.Duties {
+func (n *NameNode) leading() *leader.Duties {
 	if l := n.lead.Load(); l != nil {
 		return l.Duties
 	}
@@ -176,7 +172,7 @@ func (n *NameNode) leading() *duties.Duties {
 }
 
 // leadingNodes returns what this NameNode knows of DataNodes if it leads, else nil.
-func (n *NameNode) leadingNodes() *nodetable.Leadership {
+func (n *NameNode) leadingNodes() *nodes.TableLeadership {
 	if l := n.lead.Load(); l != nil {
 		return l.nodes
 	}
@@ -184,7 +180,7 @@ func (n *NameNode) leadingNodes() *nodetable.Leadership {
 }
 
 // leadingMembers returns what this NameNode knows of the others if it leads, else nil.
-func (n *NameNode) leadingMembers() *members.Leadership {
+func (n *NameNode) leadingMembers() *nodes.MembersLeadership {
 	if l := n.lead.Load(); l != nil {
 		return l.members
 	}

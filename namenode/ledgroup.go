@@ -8,15 +8,15 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
-	"github.com/dfs-go/dfs-go/namenode/internal/contacts"
-	"github.com/dfs-go/dfs-go/namenode/internal/proposals"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
 // ledGroup is the group as the duties and the contacts of its leader see it. It is all
 // that they know of a NameNode.
 type ledGroup struct {
-	*proposals.Proposer
+	*member.Proposer
 	n *NameNode
 }
 
@@ -48,22 +48,22 @@ func (g ledGroup) TakeSeat(ctx context.Context) error {
 	return g.n.members.Set(ctx, g.n.ownSeat(g.n.ownURL()))
 }
 
-func (g ledGroup) prober() *contacts.Prober {
+func (g ledGroup) prober() *leader.Prober {
 	n := g.n
-	return &contacts.Prober{Options: contacts.Options{
+	return &leader.Prober{ProberConfig: leader.ProberConfig{
 		ID: n.config.ID, OwnDataNode: n.config.OwnDataNode, ClusterID: n.clusterID, Itself: n.itself, Read: g.Read,
 		Dialer: n.dialer(), DialRaft: n.dialRaft, Logger: n.logger,
-		SuspectAfter: n.config.SuspectAfter, UnreachableAfter: n.config.UnreachableAfter, MaxWaiting: calls.MaxNodes / 4,
+		SuspectAfter: n.config.SuspectAfter, UnreachableAfter: n.config.UnreachableAfter, MaxWaiting: api.MaxNodes / 4,
 	}}
 }
 
-// Members is part of contacts.Peers.
+// Members is part of leader.Peers.
 func (g ledGroup) Members() ([]cluster.Member, error) { return g.n.group.Members() }
 
-// URLOf is part of contacts.Peers.
+// URLOf is part of leader.Peers.
 func (g ledGroup) URLOf(id dfs.NodeID) string { return g.n.urlOf(id) }
 
-// GuessedURL is part of contacts.Peers.
+// GuessedURL is part of leader.Peers.
 func (g ledGroup) GuessedURL() string {
 	if url, guessed := g.n.saidURL(); guessed {
 		return url
@@ -71,12 +71,12 @@ func (g ledGroup) GuessedURL() string {
 	return ""
 }
 
-// CorrectURL is part of contacts.Peers.
+// CorrectURL is part of leader.Peers.
 func (g ledGroup) CorrectURL(ctx context.Context, url string) error {
 	return g.n.members.Set(ctx, g.n.ownSeat(url))
 }
 
-// HandOver is part of contacts.Peers.
+// HandOver is part of leader.Peers.
 func (g ledGroup) HandOver(ctx context.Context, to dfs.NodeID) error {
 	now := time.Now()
 	g.n.handedOver.Store(&now)
@@ -86,7 +86,7 @@ func (g ledGroup) HandOver(ctx context.Context, to dfs.NodeID) error {
 	return g.n.group.Transfer(ctx, to)
 }
 
-// HandedOver is part of contacts.Peers.
+// HandedOver is part of leader.Peers.
 func (g ledGroup) HandedOver() time.Time {
 	if last := g.n.handedOver.Load(); last != nil {
 		return *last

@@ -13,8 +13,8 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/diag/inspect"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/internal/duties"
-	"github.com/dfs-go/dfs-go/namenode/internal/proposals"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
 // metrics is what GET /metrics shows.
@@ -94,11 +94,11 @@ func (m *metrics) observe(route *protocol.Route, status int, took time.Duration)
 
 // timedLog measures how long entries take.
 type timedLog struct {
-	proposals.Group
+	member.Group
 	seconds prometheus.Histogram
 }
 
-// Apply is part of proposals.Group.
+// Apply is part of member.Group.
 func (l timedLog) Apply(ctx context.Context, entry []byte) (any, error) {
 	began := time.Now()
 	response, err := l.Group.Apply(ctx, entry)
@@ -161,8 +161,8 @@ func (s *stateCollector) Describe(descriptions chan<- *prometheus.Desc) {
 // they must not keep an alarm on.
 func alarmState(node *fsm.Node) string {
 	switch {
-	case !duties.MissedByNobody(node):
-		return duties.StateOf(node)
+	case !leader.MissedByNobody(node):
+		return leader.StateOf(node)
 	case node.Service == fsm.Drained:
 		return protocol.StateDrained
 	}
@@ -201,7 +201,7 @@ func (s *stateCollector) Collect(values chan<- prometheus.Metric) {
 	}
 	var inodes, chunks, uploads, garbage, orphans int
 	var kept, weight int64
-	nodes := duties.KnownNodes(s.n.proposals, s.n.leading())
+	nodes := leader.KnownNodes(s.n.proposals, s.n.leading())
 	s.n.machine.Read(func(state *fsm.State) {
 		inodes, chunks, uploads = state.Counts()
 		garbage, orphans = state.Reclaimable()

@@ -25,17 +25,15 @@ import (
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
 	"github.com/dfs-go/dfs-go/namenode/backup"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
-	"github.com/dfs-go/dfs-go/namenode/internal/clustertime"
-	"github.com/dfs-go/dfs-go/namenode/internal/inspection"
-	"github.com/dfs-go/dfs-go/namenode/internal/members"
-	"github.com/dfs-go/dfs-go/namenode/internal/namespace"
-	"github.com/dfs-go/dfs-go/namenode/internal/nodetable"
-	"github.com/dfs-go/dfs-go/namenode/internal/overview"
-	"github.com/dfs-go/dfs-go/namenode/internal/proposals"
-	"github.com/dfs-go/dfs-go/namenode/internal/security"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/namespace"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/nodes"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/overview"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/security"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/webhooks"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
 	"github.com/dfs-go/dfs-go/namenode/internal/settings"
-	"github.com/dfs-go/dfs-go/namenode/internal/webhooks"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 	"github.com/dfs-go/dfs-go/namenode/renewal"
 )
@@ -44,11 +42,11 @@ import (
 type NameNode struct {
 	*self
 	metrics   *metrics
-	calls     *calls.Server
-	proposals *proposals.Proposer  // set before opened is closed
+	calls     *api.Server
+	proposals *member.Proposer     // set before opened is closed
 	namespace *namespace.Namespace // likewise
-	nodes     *nodetable.Table     // likewise
-	members   *members.Members     // likewise
+	nodes     *nodes.Table         // likewise
+	members   *nodes.Members       // likewise
 	webhooks  *webhooks.Webhooks   // likewise
 	security  *security.Security   // likewise
 	overview  *overview.Overview   // likewise
@@ -61,7 +59,7 @@ type NameNode struct {
 	chunkSize atomic.Int64 // the setting; 0 until it is known
 
 	progress   *progress
-	inspection *inspection.Inspection
+	inspection *nodes.Inspection
 
 	guarded chan struct{} // closed when the guard is open, which is before the namespace loads
 
@@ -74,9 +72,9 @@ type NameNode struct {
 	membership *membershipWatch
 	desk       *probe.Desk // where others ask what this NameNode reaches
 
-	lead       atomic.Pointer[leadership]        // nil while another NameNode leads
-	clock      atomic.Pointer[clustertime.Clock] // that of lead, and set before it
-	handedOver atomic.Pointer[time.Time]         // when it last did because nobody reached it
+	lead       atomic.Pointer[leadership]   // nil while another NameNode leads
+	clock      atomic.Pointer[leader.Clock] // that of lead, and set before it
+	handedOver atomic.Pointer[time.Time]    // when it last did because nobody reached it
 
 	ctx        context.Context // ends with Close
 	cancel     context.CancelFunc
@@ -194,7 +192,7 @@ func (n *NameNode) Open(ctx context.Context) (err error) {
 		}
 		return err
 	}
-	n.proposals = proposals.New(n.ctx, proposals.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateLimit: n.stateLimit, Now: n.clusterTime, Check: n.checkCommand, MakeWay: n.makeWay, Recall: n.recall, HandsOver: n.group.HandsOver})
+	n.proposals = member.New(n.ctx, member.Config{Group: timedLog{n.log(), n.metrics.commits}, Machine: n.machine, StateLimit: n.stateLimit, Now: n.clusterTime, Check: n.checkCommand, MakeWay: n.makeWay, Recall: n.recall, HandsOver: n.group.HandsOver})
 	n.openSettings(auditLog)
 	n.openHandlers()
 	close(n.opened)
@@ -234,11 +232,11 @@ func (n *NameNode) openHandlers() {
 		NoteRead: n.webhooks.NoteRead, Listened: n.webhooks.Listened, Audited: n.applied.audit.On, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
 		ChunkSize: n.chunkSize.Load,
 	})
-	n.nodes = nodetable.New(nodetable.Config{
+	n.nodes = nodes.NewTable(nodes.TableConfig{
 		ID: n.config.ID, MetaDir: n.config.MetaDir, ClusterID: n.clusterID, State: n.proposals, Leading: n.leadingNodes, Alone: n.alone,
 		Stamp: n.security.Stamp, Fatal: n.fatal, Logger: n.logger,
 	})
-	n.members = members.New(members.Config{
+	n.members = nodes.NewMembers(nodes.MembersConfig{
 		LockedOut: n.lockedOut, Lacks: n.lacks, CheckJoiner: n.checkJoiner,
 		ID: n.config.ID, Starts: n.incarnation.Count, ClusterID: n.clusterID, Group: n.group, State: n.proposals, Leading: n.leadingMembers,
 		Leader: n.leader, URLOf: n.urlOf, Dialer: n.dialer(), MoveDataNode: n.nodes.Readdress, Logger: n.logger,
@@ -309,7 +307,7 @@ func (n *NameNode) openGroup(ctx context.Context, load *loading) (*cluster.Group
 }
 
 // log is the group as changes need it.
-func (n *NameNode) log() proposals.Group {
+func (n *NameNode) log() member.Group {
 	if n.config.room != nil {
 		return roomOf{n.group, n.config.room}
 	}
@@ -318,11 +316,11 @@ func (n *NameNode) log() proposals.Group {
 
 // roomOf is a group of which somebody else says whether there is room for more log.
 type roomOf struct {
-	proposals.Group
+	member.Group
 	room func() error
 }
 
-// Room is part of proposals.Group.
+// Room is part of member.Group.
 func (r roomOf) Room() error { return r.room() }
 
 // learnCluster is called by the state machine when it first sees the ID, and

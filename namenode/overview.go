@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/internal/overview"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/overview"
 )
 
 func (n *NameNode) newOverview() *overview.Overview {

@@ -11,7 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/rpc/probe"
-	"github.com/dfs-go/dfs-go/namenode/internal/contacts"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
 // selfDialTimeout is how long a new leader waits to see whether an address of
@@ -41,8 +41,8 @@ func (n *self) saidURL() (url string, guessed bool) {
 }
 
 // itself is this NameNode as others should see it.
-func (n *self) itself() contacts.Subject {
-	return contacts.Subject{URL: n.ownURL(), Want: probe.Want{
+func (n *self) itself() leader.Subject {
+	return leader.Subject{URL: n.ownURL(), Want: probe.Want{
 		ID: n.config.ID, Role: dfs.RoleNameNode, Instance: n.meta.Current().Instance, Nonce: n.incarnation.Nonce,
 	}}
 }

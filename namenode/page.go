@@ -7,7 +7,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/serve/edge"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
 )
 
 // Page answers browsers: GET /, and all below /ui/. Close is called when nothing is served any more.
@@ -59,7 +59,7 @@ func (s Site) Admit(r *http.Request) error {
 	}
 	caller, err := s.n.guard.Admit(r, &route)
 	if err != nil {
-		s.n.guard.Audit(&calls.Call{Request: r, Caller: caller}, &route, err)
+		s.n.guard.Audit(&api.Call{Request: r, Caller: caller}, &route, err)
 	}
 	return err
 }

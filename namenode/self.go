@@ -13,7 +13,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
-	"github.com/dfs-go/dfs-go/namenode/internal/guard"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
 	"github.com/dfs-go/dfs-go/namenode/metadir"
 )
 
@@ -25,7 +25,7 @@ type self struct {
 	machine   *fsm.Machine
 	foresight fsm.Foresight
 	peers     *peer.Client // what asks the other daemons
-	guard     *guard.Guard
+	guard     *api.Guard
 
 	// Open sets these before anybody is answered.
 	meta        *metadir.Dir

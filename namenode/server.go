@@ -8,14 +8,14 @@ import (
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
-	"github.com/dfs-go/dfs-go/namenode/internal/proposals"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
 )
 
 // endpoints is the table of everything this server answers, but for metrics.
-// See calls.Reply for what is answered.
-func (n *NameNode) endpoints() []calls.Endpoint {
-	all := slices.Concat(n.namespace.Endpoints(), n.nodes.Endpoints(), n.members.Endpoints(), n.security.Endpoints(), n.webhooks.Endpoints(), n.overview.Endpoints(), n.settings.Endpoints(), n.inspection.Endpoints(), []calls.Endpoint{
+// See api.Reply for what is answered.
+func (n *NameNode) endpoints() []api.Endpoint {
+	all := slices.Concat(n.namespace.Endpoints(), n.nodes.Endpoints(), n.members.Endpoints(), n.security.Endpoints(), n.webhooks.Endpoints(), n.overview.Endpoints(), n.settings.Endpoints(), n.inspection.Endpoints(), []api.Endpoint{
 		{Route: protocol.TakeSnapshot, Serve: n.backups.takeSnapshot},
 		{Route: protocol.BackupCluster, Serve: n.backups.backupCluster},
 		{Route: protocol.AcceptClock, Serve: n.acceptClock},
@@ -31,8 +31,8 @@ func (n *NameNode) endpoints() []calls.Endpoint {
 	return all
 }
 
-func (n *NameNode) newCalls() *calls.Server {
-	return calls.New(calls.Config{
+func (n *NameNode) newCalls() *api.Server {
+	return api.NewServer(api.Config{
 		ID: n.config.ID, ClusterID: n.clusterID, AppliedIndex: n.appliedIndex, ChunkSize: n.chunkSize.Load,
 		Generation: func() uint64 { return n.meta.Current().Generation },
 		Well:       func() bool { return n.progress.standstill() == nil && !n.hasFailed() },
@@ -54,7 +54,7 @@ func (n *NameNode) delegations() (all []fsm.Delegation) {
 func (n *NameNode) recall(ctx context.Context, tokens []uint64) error {
 	l := n.leading()
 	if l == nil {
-		return calls.NotLeader()
+		return api.NotLeader()
 	}
 	return l.Delegations.Recall(ctx, tokens)
 }
@@ -82,7 +82,7 @@ func (n *NameNode) checkCommand(command fsm.Command) error {
 		n.machine.Read(func(s *fsm.State) { changes = s.ChangesUserData(command) })
 	}
 	if changes {
-		return proposals.Final{Err: dfs.Errorf(dfs.Unavailable,
+		return member.Final{Err: dfs.Errorf(dfs.Unavailable,
 			"the cluster is read-only: most NameNodes were rolled back, as the log of %s proves, and the recovery would lose this change; follow 'dfs status'", conflicts[0])}
 	}
 	return n.checkTime(command)

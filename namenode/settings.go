@@ -15,8 +15,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/backup"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
-	"github.com/dfs-go/dfs-go/namenode/internal/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 	"github.com/dfs-go/dfs-go/namenode/internal/settings"
 )
 
@@ -30,7 +30,7 @@ type appliedSettings struct {
 	keeper    *backup.Keeper // may be nil
 	chunkSize *atomic.Int64
 
-	duties    atomic.Pointer[duties.Config]
+	duties    atomic.Pointer[leader.Config]
 	auditedAt time.Time // when audit was last on; of apply alone
 }
 
@@ -53,7 +53,7 @@ func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, val
 	if key == clusterconfig.ShardsPerServer {
 		l := n.leading()
 		if l == nil {
-			return calls.NotLeader()
+			return api.NotLeader()
 		}
 		if err := n.proposals.ReadIndex(ctx); err != nil {
 			return err
@@ -93,7 +93,7 @@ func (a *appliedSettings) apply(v *settings.Values) {
 	a.audit.Configure(time.Since(a.auditedAt) < auditLinger, auditSize)
 }
 
-func (a *appliedSettings) dutiesBy(v *settings.Values) *duties.Config {
+func (a *appliedSettings) dutiesBy(v *settings.Values) *leader.Config {
 	period := func(key *clusterconfig.Key, zero time.Duration) time.Duration {
 		if d := time.Duration(v.SparingNumber(key)); d != 0 {
 			return d
@@ -104,7 +104,7 @@ func (a *appliedSettings) dutiesBy(v *settings.Values) *duties.Config {
 	c.TrashExpiry = cmp.Or(time.Duration(v.Number(clusterconfig.TrashExpiry)), c.TrashExpiry)
 	if trash := v.Setting(clusterconfig.TrashExpiry); trash.Earlier != "" {
 		earlier := time.Duration(clusterconfig.TrashExpiry.Number(trash.Earlier))
-		c.SparedTrash = duties.Sparing{Earlier: earlier, Since: v.SparedSince(clusterconfig.TrashExpiry), Until: trash.SparedUntil}
+		c.SparedTrash = leader.Sparing{Earlier: earlier, Since: v.SparedSince(clusterconfig.TrashExpiry), Until: trash.SparedUntil}
 	}
 	c.MaxRetention = period(clusterconfig.MaxRetention, c.MaxRetention)
 	c.UploadExpiry = period(clusterconfig.UploadExpiry, c.UploadExpiry)

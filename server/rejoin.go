@@ -18,7 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/server/internal/entry"
 )
 
-// The states of a server's vote. The leader decides who votes (namenode/internal/votes); a server
+// The states of a server's vote. The leader decides who votes (namenode/internal/leader); a server
 // derives its state in each round from its meta-dir and from the Raft group. In every state without
 // a NameNode, the relay answers on its port. While a NameNode loads, the state does not change.
 //

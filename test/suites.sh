@@ -69,7 +69,7 @@ run_mount_programs() { process_test ./test/faces -parallel=1 -run=TestProgram -p
 
 suite race rotation any gcc libc6-dev
 run_race() {
-  local packages=(./client ./client/internal/... ./cluster/internal/raftport ./datanode/internal/upkeep ./namenode/internal/{calls,contacts,duties,proposals}
+  local packages=(./client ./client/internal/... ./cluster/internal/raftport ./datanode/internal/upkeep ./namenode/internal/{api,leader,member}
     ./internal/{admission,batch} ./internal/rpc/{transport,leader,peer} ./server/daemon ./test/sim)
   local clusters='Linearizable|WhileLeadersChange|WhileDataNodesEnd|LostDataNode|GrowAndShrink|DamagedChunk|RestartOfEverything|StatusAndEvents'
   if [[ ${PACKAGES:-} ]]; then
@@ -138,8 +138,8 @@ run_compat() {
   go_test ./cmd/internal/cli -parallel=4 -run=ReleasedScripts -released-scripts
   # Results of 0.7.0 that no script can reach: they need a dead mount, a full disk, or days.
   named_tests ./test/testbed/inproc TestSilentExclusiveSessionEndsOnlyOnDemand TestALoneNameNodeWhoseClockHasJumped
-  named_tests ./namenode/internal/striping TestOnlyTheDefaultOfEncodeAfterYieldsWhenSpaceIsShort
-  named_tests ./namenode/internal/reclaim TestHoldAgreesWithTheBackups TestTheStateKnowsWhichBackupsHaveLostChunks
+  named_tests ./namenode/internal/plan/striping TestOnlyTheDefaultOfEncodeAfterYieldsWhenSpaceIsShort
+  named_tests ./namenode/internal/plan/gc TestHoldAgreesWithTheBackups TestTheStateKnowsWhichBackupsHaveLostChunks
 }
 
 suite fuzz rotation any
@@ -164,7 +164,7 @@ suite outages always root openssh-client
 run_outages() { process_test ./test/outage -parallel=7; }
 
 suite planners rotation any
-run_planners() { GOGC=800 go_test ./namenode/internal/striping -timeout=2h -run='^TestSimulation$' -clusters=500 -seed=1; }
+run_planners() { GOGC=800 go_test ./namenode/internal/plan/striping -timeout=2h -run='^TestSimulation$' -clusters=500 -seed=1; }
 
 suite chunkstore rotation any
 run_chunkstore() { go_test ./datanode/chunkstore -exhaustive; }

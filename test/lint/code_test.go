@@ -32,7 +32,7 @@ var nameRules = []nameRule{
 		instead: "differs from NameNode to NameNode: let the leader stamp it into the command",
 	},
 	{
-		except: []string{"internal/rpc/peer", "test/testbed/gateways", "test/testbed/faults", "test/testbed/memnet", "test/testbed/port", "test/testbed/scenario", "internal/rpc/s3client", "namenode/internal/webhooks", "namenode/internal/federation", "server/internal/relay", "server/doctor"},
+		except: []string{"internal/rpc/peer", "test/testbed/gateways", "test/testbed/faults", "test/testbed/memnet", "test/testbed/port", "test/testbed/scenario", "internal/rpc/s3client", "namenode/internal/api/webhooks", "namenode/internal/api/federation", "server/internal/relay", "server/doctor"},
 		names: map[string][]string{
 			"http": {"NewRequest", "NewRequestWithContext", "Get", "Post", "Client", "DefaultClient", "Transport", "DefaultTransport"},
 		},

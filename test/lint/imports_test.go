@@ -28,7 +28,7 @@ var importRules = []importRule{
 	},
 	{
 		of: []string{"health", "internal/capacity", "internal/fitness"}, only: []string{"health", "internal/capacity", "internal/fitness"}, stdlib: true, nor: []string{"net/http/...", "os/..."},
-		instead: "a finding is a pure function of the facts: let namenode/internal/overview gather them",
+		instead: "a finding is a pure function of the facts: let namenode/internal/api/overview gather them",
 	},
 	{
 		of: []string{"internal"}, only: []string{"internal", "health"},
@@ -52,12 +52,12 @@ var importRules = []importRule{
 		instead: "the daemons and the client speak over HTTP: share the messages in internal/protocol",
 	},
 	{
-		of: []string{
-			"namenode/internal/commands", "namenode/internal/datanodes", "namenode/internal/placement", "namenode/internal/repair", "namenode/internal/reclaim", "namenode/internal/compaction",
-			"namenode/internal/reconcile", "namenode/internal/striping", "namenode/internal/duties", "namenode/internal/namespace",
-		},
-		never: []string{"cluster", "internal/rpc"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
-		instead: "planners, background tasks and the namespace's handlers are tested without a network or Raft: let namenode hand them what they need",
+		of: []string{"namenode/internal/plan"}, only: []string{"namenode/internal/plan", "fsm", "health", "internal"}, never: []string{"internal/rpc"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
+		instead: "planners are tested without a network or Raft: let package leader hand them what they need",
+	},
+	{
+		of: []string{"namenode/internal/leader", "namenode/internal/member"}, never: []string{"namenode/internal/api"}, nor: []string{"net/...", "github.com/hashicorp/raft/..."},
+		instead: "handlers call the leader, not the reverse, and the leader reaches the network and Raft through interfaces",
 	},
 	{
 		of: []string{"datanode"}, only: []string{"datanode", "health", "internal"},
@@ -88,7 +88,7 @@ var importRules = []importRule{
 		instead: "all requests to daemons go one way: make them with internal/rpc/peer",
 	},
 	{
-		of: product, except: []string{"cmd/internal/simulation"}, never: []string{"test", "cluster/impostor", "cmd/internal/simulation", "namenode/internal/solo"},
+		of: product, except: []string{"cmd/internal/simulation"}, never: []string{"test", "cluster/impostor", "cmd/internal/simulation"},
 		instead: "that is for tests: use it from one",
 	},
 }
@@ -181,8 +181,9 @@ func TestImportRulesBite(t *testing.T) {
 		{"namenode/x.go", module + "fsm", true},
 		{"namenode/x.go", "net/http", true},
 		{"namenode/x.go", module + "datanode/chunkstore", false},
-		{"namenode/internal/repair/x.go", "github.com/hashicorp/raft", false},
-		{"namenode/internal/duties/x.go", module + "cluster", false},
+		{"namenode/internal/plan/repair/x.go", "github.com/hashicorp/raft", false},
+		{"namenode/internal/plan/x.go", module + "cluster", false},
+		{"namenode/internal/leader/x.go", module + "namenode/internal/api", false},
 		{"datanode/x.go", module + "internal/rpc/leader", true},
 		{"datanode/x.go", module + "namenode", false},
 		{"datanode/x.go", module + "internal/rpc/transport", false},

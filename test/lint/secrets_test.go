@@ -14,7 +14,7 @@ var secretName = regexp.MustCompile(`(?i)(secret|proof|claim|claimOf|bearer|auth
 
 // comparisonBreaches finds secrets that are compared in a time that depends on them.
 func comparisonBreaches(file *source) (breaches []string) {
-	if file.test || !within(file.dir, "internal/auth/credential", "internal/auth/ticket", "namenode/internal/guard", "namenode/internal/security", "datanode/enrolment") {
+	if file.test || !within(file.dir, "internal/auth/credential", "internal/auth/ticket", "namenode/internal/api", "datanode/enrolment") {
 		return nil
 	}
 	ast.Inspect(file.tree, func(n ast.Node) bool {

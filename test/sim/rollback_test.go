@@ -26,7 +26,7 @@ import (
 const noticeTime = 15 * time.Second
 
 // confirmTime is how long, by the cluster's time, the leader may believe in a replica that a DataNode has acknowledged and
-// lost before it could report it: see unconfirmedAfter in namenode/internal/nodetable.
+// lost before it could report it: see unconfirmedAfter in namenode/internal/api/nodes.
 const confirmTime = time.Minute
 
 // rollback returns some machines to images of their disks, which were taken at one moment of the

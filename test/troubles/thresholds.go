@@ -28,9 +28,9 @@ var lowThresholds = []struct{ file, pattern, value string }{
 	{"fsm/internal/outbox/outbox.go", `(MaxEvents += ).*`, "4"},
 	{"cluster/snapshot.go", `(overdueAfter += ).*`, "time.Second"},
 	{"cluster/internal/raftdir/stats.go", `(syncWindow += ).*`, "45 * time.Second"},
-	{"namenode/internal/dedup/index.go", `(MaxEntries = ).*`, "4"},
-	{"namenode/internal/overview/history.go", `(usageInterval += ).*`, "time.Second"},
-	{"namenode/internal/overview/history.go", `(usageSpan += ).*`, "25 * time.Second"},
+	{"namenode/internal/leader/dedup.go", `(MaxEntries = ).*`, "4"},
+	{"namenode/internal/api/overview/history.go", `(usageInterval += ).*`, "time.Second"},
+	{"namenode/internal/api/overview/history.go", `(usageSpan += ).*`, "25 * time.Second"},
 	{"namenode/config.go", `(return int64\(memory\) / )2`, "2048"},
 	{"health/limits.go", `(memoryForecast = ).*`, "70"}, // remembered requests alone can take a quarter of so little memory
 	{"namenode/progress.go", `(limit := )max\(standstillAfter.*`, "n.config.DiskTimeout / 100"},

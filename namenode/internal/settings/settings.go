@@ -17,8 +17,8 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/namenode/internal/calls"
-	"github.com/dfs-go/dfs-go/namenode/internal/duties"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
 const (
@@ -30,8 +30,8 @@ const (
 
 // State is the replicated state, and the way to change it.
 type State interface {
-	duties.Reader
-	duties.Proposer
+	leader.Reader
+	leader.Proposer
 }
 
 // Config is a NameNode, as far as its settings need it.
@@ -113,7 +113,7 @@ func (s *Settings) Current() *Values { return s.current.Load() }
 
 // Run follows the state until ctx ends. While this NameNode leads, it stores what nodes report.
 func (s *Settings) Run(ctx context.Context) {
-	_ = duties.Every(ctx, refreshInterval, func() { // ends with ctx alone
+	_ = leader.Every(ctx, refreshInterval, func() { // ends with ctx alone
 		s.noteProgress(!s.config.Behind())
 		s.refresh()
 		if s.config.Leads() {
@@ -272,37 +272,37 @@ func (s *Settings) store(ctx context.Context, change func(clusterconfig.Table) c
 }
 
 // Endpoints says which calls are answered here.
-func (s *Settings) Endpoints() []calls.Endpoint {
-	return []calls.Endpoint{{Route: protocol.GetConfig, Serve: s.get}, {Route: protocol.SetConfig, Serve: s.set}}
+func (s *Settings) Endpoints() []api.Endpoint {
+	return []api.Endpoint{{Route: protocol.GetConfig, Serve: s.get}, {Route: protocol.SetConfig, Serve: s.set}}
 }
 
-func (s *Settings) get(c *calls.Call) (calls.Reply, error) {
+func (s *Settings) get(c *api.Call) (api.Reply, error) {
 	if err := s.config.State.ReadIndex(c.Context()); err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
-	return calls.OK(s.refresh().ConfigReply), nil
+	return api.OK(s.refresh().ConfigReply), nil
 }
 
-func (s *Settings) set(c *calls.Call) (calls.Reply, error) {
+func (s *Settings) set(c *api.Call) (api.Reply, error) {
 	var request protocol.ConfigRequest
 	if err := c.Decode(&request); err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	key, value, err := s.parse(c.Context(), request)
 	if err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	c.Subject = key.Name + "=" + value
 	if err := s.config.State.ReadIndex(c.Context()); err != nil { // it may find nothing to propose
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
 	err = s.store(c.Context(), func(t clusterconfig.Table) clusterconfig.Table {
 		return t.Set(key, value, request.OverrideFiles).Spare(key, t, s.config.Now())
 	})
 	if err != nil {
-		return calls.Reply{}, err
+		return api.Reply{}, err
 	}
-	return calls.OK(s.refresh().ConfigReply), nil
+	return api.OK(s.refresh().ConfigReply), nil
 }
 
 // parse returns the canonical value of a request, "" to unset the key.

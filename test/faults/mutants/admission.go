@@ -9,12 +9,12 @@ func ofAdmission() []Mutant {
 
 // ofEntrances are bugs in how a NameNode lets calls in and answers out.
 func ofEntrances() []Mutant {
-	const namenode, calls = "namenode", "namenode/internal/calls"
+	const namenode, calls = "namenode", "namenode/internal/api"
 	return []Mutant{
 		{
 			Name: "place-before-body",
 			Edits: []Edit{{
-				File: "namenode/internal/calls/server.go",
+				File: "namenode/internal/api/server.go",
 				Old:  "\terr := s.receive(c, route)\n\tif err == nil {\n\t\terr = s.enter(r, class)\n\t}\n",
 				New:  "\terr := s.enter(r, class)\n\tif err == nil {\n\t\tif err = s.receive(c, route); err != nil {\n\t\t\ts.leave(r, class)\n\t\t}\n\t}\n",
 			}},
@@ -32,7 +32,7 @@ func ofEntrances() []Mutant {
 		{
 			Name: "unread-body-is-ignored",
 			Edits: []Edit{{
-				File: "namenode/internal/calls/server.go",
+				File: "namenode/internal/api/server.go",
 				Old:  "\t\treturn refuseBody(c.Request)\n",
 				New:  "\t\treturn nil\n",
 			}},
@@ -41,16 +41,16 @@ func ofEntrances() []Mutant {
 		{
 			Name: "listings-by-number-only",
 			Edits: []Edit{{
-				File: "namenode/internal/namespace/files.go",
+				File: "namenode/internal/api/namespace/files.go",
 				Old:  "!last && len(encoded) >= bytes {",
 				New:  "!last && bytes < 0 {",
 			}},
-			Scenario: "TestListingsInBytes", Package: "namenode/internal/namespace", Symptom: `no room: 3 entries`,
+			Scenario: "TestListingsInBytes", Package: "namenode/internal/api/namespace", Symptom: `no room: 3 entries`,
 		},
 		{
 			Name: "done-and-refused-for-memory",
 			Edits: []Edit{{
-				File: "namenode/internal/calls/answer.go",
+				File: "namenode/internal/api/answer.go",
 				Old:  "if c.Method == http.MethodGet {",
 				New:  "if c.Method != \"\" {",
 			}},
@@ -59,7 +59,7 @@ func ofEntrances() []Mutant {
 		{
 			Name: "late-answers-have-no-time",
 			Edits: []Edit{{
-				File: "namenode/internal/calls/server.go",
+				File: "namenode/internal/api/server.go",
 				Old:  "> writeTimeout-restTimeout {",
 				New:  "> writeTimeout*10 {",
 			}},
@@ -205,8 +205,8 @@ func ofUnreadAnswers() []Mutant {
 		},
 		{
 			Name:     "listing-charged-for-a-page",
-			Edits:    []Edit{{File: "namenode/internal/namespace/files.go", Old: "return min(bytes, page), err", New: "return page, err"}},
-			Scenario: "TestListingsAreChargedForWhatIsThere", Package: "namenode/internal/namespace", Symptom: `charged for`,
+			Edits:    []Edit{{File: "namenode/internal/api/namespace/files.go", Old: "return min(bytes, page), err", New: "return page, err"}},
+			Scenario: "TestListingsAreChargedForWhatIsThere", Package: "namenode/internal/api/namespace", Symptom: `charged for`,
 		},
 	}...)
 }

@@ -23,7 +23,7 @@ func ofRequests() []Mutant {
 		{
 			Name: "digest-without-body",
 			Edits: []Edit{{
-				File: "namenode/internal/calls/asked.go",
+				File: "namenode/internal/api/asked.go",
 				Old:  "\th.Write(c.body)\n",
 				New:  "",
 			}},
@@ -32,7 +32,7 @@ func ofRequests() []Mutant {
 		{
 			Name: "digest-without-query",
 			Edits: []Edit{{
-				File: "namenode/internal/calls/asked.go",
+				File: "namenode/internal/api/asked.go",
 				Old:  "[]string{c.route.Method, path, c.URL.RawQuery}",
 				New:  "[]string{c.route.Method, path}",
 			}},
@@ -203,34 +203,34 @@ func ofLeaderTables() []Mutant {
 		{
 			Name: "uploads-without-a-byte-live-on",
 			Edits: []Edit{{
-				File: "namenode/internal/duties/uploads.go",
+				File: "namenode/internal/leader/uploads.go",
 				Old:  "return silent > min(firstByte, life)",
 				New:  "return silent > life",
 			}},
-			Scenario: "TestWhenUploadsEnd", Package: "namenode/internal/duties", Symptom: `it is not over`,
+			Scenario: "TestWhenUploadsEnd", Package: "namenode/internal/leader", Symptom: `it is not over`,
 		},
 		{
 			Name: "pools-live-on",
 			Edits: []Edit{{
-				File: "namenode/internal/duties/uploads.go",
+				File: "namenode/internal/leader/uploads.go",
 				Old:  "return now.Sub(k.first) > min(poolAge, life)",
 				New:  "return now.Sub(k.first) > life",
 			}},
-			Scenario: "TestWhenUploadsEnd", Package: "namenode/internal/duties", Symptom: `it is not over`,
+			Scenario: "TestWhenUploadsEnd", Package: "namenode/internal/leader", Symptom: `it is not over`,
 		},
 		{
 			Name: "room-for-uploads-that-send-nothing",
 			Edits: []Edit{{
-				File: "namenode/internal/duties/uploads.go",
+				File: "namenode/internal/leader/uploads.go",
 				Old:  "\tcase u.Stored == 0:\n\t\treturn 0\n",
 				New:  "\tcase u.Stored == 0:\n\t\treturn idleWindow\n",
 			}},
-			Scenario: "TestWindowFollowsWhatIsStored", Package: "namenode/internal/duties", Symptom: `room is kept for`,
+			Scenario: "TestWindowFollowsWhatIsStored", Package: "namenode/internal/leader", Symptom: `room is kept for`,
 		},
 		{
 			Name: "all-room-for-begun-uploads",
 			Edits: []Edit{{
-				File: "namenode/internal/duties/flights.go",
+				File: "namenode/internal/leader/flights.go",
 				Old:  "return copying + min(f.moving+min(f.idle, free/4), free/4*3)",
 				New:  "return copying + f.moving + f.idle",
 			}},
@@ -239,7 +239,7 @@ func ofLeaderTables() []Mutant {
 		{
 			Name: "namespace-without-bound",
 			Edits: []Edit{{
-				File: "namenode/internal/proposals/proposer.go",
+				File: "namenode/internal/member/proposer.go",
 				Old:  "if weight < limit {",
 				New:  "if weight < limit<<20 {",
 			}},
@@ -248,11 +248,11 @@ func ofLeaderTables() []Mutant {
 		{
 			Name: "strangers-keep-datanodes-out",
 			Edits: []Edit{{
-				File: "namenode/internal/contacts/datanodes.go",
+				File: "namenode/internal/leader/contacts_datanodes.go",
 				Old:  "if k == nil && !c.hasRoom() && !known {",
 				New:  "if k == nil && !c.hasRoom() {",
 			}},
-			Scenario: "TestCrowdOfStrangers", Package: "namenode/internal/contacts", Symptom: `one that is registered`,
+			Scenario: "TestCrowdOfStrangers", Package: "namenode/internal/leader", Symptom: `one that is registered`,
 		},
 	}
 }

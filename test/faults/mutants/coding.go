@@ -2,7 +2,7 @@ package mutants
 
 // ofCoding are bugs that give up replicas for parity that does not protect them.
 func ofCoding() []Mutant {
-	const planner, coder = "namenode/internal/striping", "datanode/internal/stripe"
+	const planner, coder = "namenode/internal/plan/striping", "datanode/internal/stripe"
 	return append(ofStripePlans(planner), []Mutant{
 		{
 			Name:    "audit-that-proves-nothing",

@@ -84,7 +84,7 @@ func ofAddresses() []Mutant {
 		{
 			Name: "datanodes-not-dialled-back",
 			Edits: []Edit{{
-				File: "namenode/internal/contacts/datanodes.go",
+				File: "namenode/internal/leader/contacts_datanodes.go",
 				Old:  "k = &contact{claim: who, counts: settled, reached: c.running()}",
 				New:  "k = &contact{claim: who, counts: settled || who.URL != \"\", reached: c.running()}",
 			}},
@@ -93,16 +93,16 @@ func ofAddresses() []Mutant {
 		{
 			Name: "reached-by-the-leader-is-enough",
 			Edits: []Edit{{
-				File: "namenode/internal/contacts/sightings.go",
+				File: "namenode/internal/leader/contacts_sightings.go",
 				Old:  "return len(s.reachedBy) > 0 || len(s.deniedBy) == 0",
 				New:  "return true",
 			}},
-			Scenario: "TestSightings", Package: "namenode/internal/contacts", Symptom: `admits true`,
+			Scenario: "TestSightings", Package: "namenode/internal/leader", Symptom: `admits true`,
 		},
 		{
 			Name: "leader-that-is-cut-off-judges",
 			Edits: []Edit{{
-				File: "namenode/internal/contacts/sightings.go",
+				File: "namenode/internal/leader/contacts_sightings.go",
 				Old:  "case cutOff && len(s.deniedBy) == 0:",
 				New:  "case false:",
 			}},
@@ -111,7 +111,7 @@ func ofAddresses() []Mutant {
 		{
 			Name: "unreachable-datanodes-count",
 			Edits: []Edit{{
-				File: "namenode/internal/contacts/datanodes.go",
+				File: "namenode/internal/leader/contacts_datanodes.go",
 				Old:  "if begun.Sub(k.reached) > c.UnreachableAfter {",
 				New:  "if begun.Sub(k.reached) > 1000*c.UnreachableAfter {",
 			}},
@@ -129,7 +129,7 @@ func ofAddresses() []Mutant {
 		{
 			Name: "unreachable-leader-stays",
 			Edits: []Edit{{
-				File: "namenode/internal/contacts/namenodes.go",
+				File: "namenode/internal/leader/contacts_namenodes.go",
 				Old:  "if denied == 0 || reached || f.ctx.Err() != nil {",
 				New:  "if denied >= 0 || reached || f.ctx.Err() != nil {",
 			}},
@@ -162,7 +162,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "join-of-a-copy",
 			Edits: []Edit{{
-				File: "namenode/internal/members/change.go",
+				File: "namenode/internal/api/nodes/members_change.go",
 				Old:  "\t\tif err := m.checkSeat(ctx, &command); err != nil {\n\t\t\treturn err\n\t\t}\n\t\tif err := m.Set(",
 				New:  "\t\tif err := m.checkSeat(ctx, &command); err != nil && joiner.ID == \"\" {\n\t\t\treturn err\n\t\t}\n\t\tif err := m.Set(",
 			}},
@@ -171,7 +171,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "deposed-leader-ends-others",
 			Edits: []Edit{{
-				File: "namenode/internal/members/seat.go",
+				File: "namenode/internal/api/nodes/members_seat.go",
 				Old:  "if dfs.CodeOf(err) != dfs.Conflict {",
 				New:  "if dfs.CodeOf(err) != dfs.Conflict || m != nil {",
 			}},
@@ -180,7 +180,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "forged-heartbeat-ends-a-namenode",
 			Edits: []Edit{{
-				File: "namenode/internal/nodetable/history.go",
+				File: "namenode/internal/api/nodes/datanodes_history.go",
 				Old:  "case !later(answer.Generation, answer.Term) ||",
 				New:  "case false &&",
 			}},
@@ -189,7 +189,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "one-datanode-ends-a-group",
 			Edits: []Edit{{
-				File: "namenode/internal/nodetable/history.go",
+				File: "namenode/internal/api/nodes/datanodes_history.go",
 				Old:  "return 2*gone > present",
 				New:  "return 2*gone > 0*present",
 			}},
@@ -224,7 +224,7 @@ func ofRevival() []Mutant {
 		{
 			Name: "needed-datanodes-forgotten",
 			Edits: []Edit{{
-				File: "namenode/internal/duties/forget.go",
+				File: "namenode/internal/leader/forget.go",
 				Old:  "case lose == nil && count > 0:",
 				New:  "case lose == nil && count < 0:",
 			}},
@@ -239,11 +239,11 @@ func ofUpgrades() []Mutant {
 		{
 			Name: "level-without-all",
 			Edits: []Edit{{
-				File: "namenode/internal/duties/upgrade.go",
+				File: "namenode/internal/leader/upgrade.go",
 				Old:  "next = min(next, m.MaxLevel)",
 				New:  "next = max(next, m.MaxLevel)",
 			}},
-			Scenario: "TestSupported", Package: "namenode/internal/duties", Symptom: `one knows less`,
+			Scenario: "TestSupported", Package: "namenode/internal/leader", Symptom: `one knows less`,
 		},
 		{
 			Name: "entries-that-cannot-be-read-are-skipped",

@@ -132,7 +132,7 @@ func ofDurability() []Mutant {
 		{
 			Name: "commit-without-asking-datanodes",
 			Edits: []Edit{{
-				File: "namenode/internal/namespace/verify.go",
+				File: "namenode/internal/api/namespace/verify.go",
 				Old:  "	inventory := n.askNodes(ctx, nodes, fresh, needed)\n",
 				New: `	_ = needed
 	inventory := &holdings{nodes: nodes, held: make(map[dfs.NodeID]Holding)}
@@ -174,7 +174,7 @@ func ofNameNodes() []Mutant {
 		{
 			Name: "expiry-by-wall-clock",
 			Edits: []Edit{{
-				File: "namenode/internal/duties/uploads.go",
+				File: "namenode/internal/leader/uploads.go",
 				Old:  "silent := now.Sub(k.alive)",
 				New:  "silent := now.Sub(time.UnixMilli(k.touched)).Abs()",
 			}},
@@ -207,7 +207,7 @@ func ofNameNodes() []Mutant {
 					Old:  "return nil, err\n\t\t}\n\t\tif level := max(1, m.level()); !info.Levels.Contain(level) {",
 					New:  "m.logger.Debug(\"nobody is there\", \"error\", err)\n\t\t}\n\t\tif level := max(1, m.level()); err == nil && !info.Levels.Contain(level) {",
 				},
-				{File: "namenode/internal/members/change.go", Old: "joiner, err := m.Group.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\treturn notThere(&command, err)\n\t}", New: "joiner, err := m.Group.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\tm.Logger.Debug(\"nobody is there\", \"error\", notThere(&command, err))\n\t}"},
+				{File: "namenode/internal/api/nodes/members_change.go", Old: "joiner, err := m.Group.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\treturn notThere(&command, err)\n\t}", New: "joiner, err := m.Group.Probe(ctx, command.RaftAddr)\n\tif err != nil {\n\t\tm.Logger.Debug(\"nobody is there\", \"error\", notThere(&command, err))\n\t}"},
 			},
 			Scenario: "TestMembershipChurn", Symptom: `a join that makes no sense|bad joins made`, Rounds: 1,
 		},
@@ -238,9 +238,9 @@ func ofDeletion() []Mutant {
 		{
 			Name: "reclaim-without-grace",
 			Edits: []Edit{{
-				File: "namenode/internal/duties/reclaim.go",
-				Old:  "reclaim.NewGrace(max(0, config.ReclaimGrace))",
-				New:  "reclaim.NewGrace(0)",
+				File: "namenode/internal/leader/reclaim.go",
+				Old:  "gc.NewGrace(max(0, config.ReclaimGrace))",
+				New:  "gc.NewGrace(0)",
 			}},
 			Scenario: "TestSlowReaderOfDeletedFile", Symptom: `a slow reader of a file that was deleted got`, Rounds: 1,
 		},

@@ -43,7 +43,7 @@ func ofNamespace() []Mutant {
 			cut{"trash-of-anybody", "item.Key == v.Key() && ", ""},
 			cut{"lease-of-anybody", "l.Key != v.Key()", "l == nil"},
 		),
-		in("namenode/internal/duties/compact.go", "namenode/internal/duties", "TestCompactionYieldsToAPlainCopy", "under its plain copy",
+		in("namenode/internal/leader/compact.go", "namenode/internal/leader", "TestCompactionYieldsToAPlainCopy", "under its plain copy",
 			cut{"compaction-overtakes-a-plain-copy", "d.plain.unlessCopied(e.Inode, commit)", "commit()"},
 		),
 		in("fsm/view.go", "fsm", "TestGrantsOfLevel4", `; want "`, cut{"inode-goes-around-grants", " || !v.May(right, path)", ""}),

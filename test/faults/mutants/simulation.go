@@ -5,17 +5,17 @@ func ofSimulation() []Mutant {
 	return []Mutant{
 		{
 			Name:     "repair-never-ends",
-			Edits:    []Edit{{File: "namenode/internal/repair/backlog.go", Old: "if copies, _ := b.Open(); copies == 0 {", New: "if copies, _ := b.Open(); copies <= 1 {"}},
+			Edits:    []Edit{{File: "namenode/internal/plan/repair/backlog.go", Old: "if copies, _ := b.Open(); copies == 0 {", New: "if copies, _ := b.Open(); copies <= 1 {"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `repair has not ended`,
 		},
 		{
 			Name:     "one-clock-is-believed",
-			Edits:    []Edit{{File: "namenode/internal/clustertime/clock.go", Old: "confirmed := c.vote == Confirmed && !c.stepped(now)", New: "confirmed := true"}},
+			Edits:    []Edit{{File: "namenode/internal/leader/clock.go", Old: "confirmed := c.vote == Confirmed && !c.stepped(now)", New: "confirmed := true"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `the trash holds 0 items|the cluster's time is off`,
 		},
 		{
 			Name:     "delegation-is-revoked-early",
-			Edits:    []Edit{{File: "namenode/internal/duties/delegations.go", Old: "revokeAfter = 3 * time.Second", New: "revokeAfter = time.Second"}},
+			Edits:    []Edit{{File: "namenode/internal/leader/delegations.go", Old: "revokeAfter = 3 * time.Second", New: "revokeAfter = time.Second"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `is older than a change that was acknowledged before it`,
 		},
 		{
@@ -25,7 +25,7 @@ func ofSimulation() []Mutant {
 		},
 		{
 			Name:     "garbage-of-a-backup-is-collected",
-			Edits:    []Edit{{File: "namenode/internal/reclaim/plan.go", Old: "hold: limits.Hold,", New: "hold: Hold{},"}},
+			Edits:    []Edit{{File: "namenode/internal/plan/gc/plan.go", Old: "hold: limits.Hold,", New: "hold: Hold{},"}},
 			Scenario: "TestSimulation", Package: "test/sim", Symptom: `cannot be read after the faults`,
 		},
 	}
@@ -34,7 +34,7 @@ func ofSimulation() []Mutant {
 // ofServerSimulation are bugs that random histories of whole servers must find. To save time, each
 // run selects the procedure or fault that meets its bug.
 func ofServerSimulation() []Mutant {
-	const simulation, rejoin, planner = "cmd/internal/simulation", "server/rejoin.go", "namenode/internal/striping"
+	const simulation, rejoin, planner = "cmd/internal/simulation", "server/rejoin.go", "namenode/internal/plan/striping"
 	return []Mutant{
 		{
 			Name: "rejoin-during-a-rollback",

@@ -1,0 +1,106 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	maxCalls   = 4096 // of clients at once; more are told to come back
+	MaxNodes   = 1024 // of DataNodes and NameNodes
+	maxProbes  = 256  // of probes and operators
+	maxWaiting = 256  // that wait for something
+	maxFeeds   = 512
+)
+
+// decodedFactor is how many bytes a body takes for each of its own: itself, and what it
+// is decoded into. Lists are bounded in number before anything is made of them.
+const decodedFactor = 2
+
+// entrance is what decides which calls are served.
+type entrance struct {
+	places      [protocol.Classes]*admission.Places
+	budget      *admission.Budget
+	connections *admission.Connections
+	shares      [protocol.Classes]*keyShares
+	feeds       *admission.Places
+	feedShares  *keyShares
+}
+
+func newEntrance(memory admission.Memory) *entrance {
+	return &entrance{
+		places: [protocol.Classes]*admission.Places{
+			protocol.ClientClass:  admission.NewPlaces("client requests", maxCalls),
+			protocol.NodeClass:    admission.NewPlaces("node reports", MaxNodes),
+			protocol.ProbeClass:   admission.NewPlaces("probe and operator requests", maxProbes),
+			protocol.WaitingClass: admission.NewPlaces("long-running requests", maxWaiting),
+		},
+		shares: [protocol.Classes]*keyShares{
+			protocol.ClientClass: newKeyShares(maxCalls), protocol.NodeClass: newKeyShares(MaxNodes),
+			protocol.ProbeClass: newKeyShares(maxProbes), protocol.WaitingClass: newKeyShares(maxWaiting),
+		},
+		feeds:       admission.NewPlaces("event streams", maxFeeds),
+		feedShares:  newKeyShares(maxFeeds),
+		budget:      admission.NewBudget(memory.Bytes()),
+		connections: admission.NewConnections(memory.Connections()),
+	}
+}
+
+// className is what a class is called in metrics.
+var className = [protocol.Classes]string{
+	protocol.ClientClass: "client", protocol.NodeClass: "node", protocol.ProbeClass: "probe", protocol.WaitingClass: "waiting",
+}
+
+// read reads the body of a call. Nobody else waits for it: the call has no place yet.
+func (c *Call) read(route *protocol.Route) error {
+	body, err := admission.Calls.Body(c.w, c.Request, route.MaxBody, &c.Account, decodedFactor)
+	if err != nil {
+		return err
+	}
+	if c.body, err = body.ReadAll(); err != nil {
+		return err
+	}
+	c.Body = http.NoBody // the answer to a refusal need not end the connection
+	return body.Finish(c.w)
+}
+
+// refuseBody refuses a body where none is taken. What has an effect must not look as
+// if the body had been read.
+func refuseBody(r *http.Request) error {
+	if r.ContentLength == 0 {
+		return nil
+	}
+	return dfs.Errorf(dfs.Invalid, "%.20s %.200s takes no body; send none", r.Method, r.URL.Path)
+}
+
+// enter takes a place for a call whose body is here. Whoever has entered leaves.
+func (s *Server) enter(r *http.Request, class protocol.Class) error {
+	if err := s.entrance.places[class].Take(admission.Address(r.RemoteAddr)); err != nil {
+		return err
+	}
+	admission.ConnectionOf(r.Context()).Busy()
+	return nil
+}
+
+func (s *Server) leave(r *http.Request, class protocol.Class) {
+	s.entrance.places[class].Give(admission.Address(r.RemoteAddr))
+}
+
+// guarded has the guard judge a request for no route. It tells whether the request may go on.
+func (s *Server) guarded(w http.ResponseWriter, r *http.Request) bool {
+	caller, err := s.Guard.Admit(r, &protocol.Unknown)
+	if err != nil {
+		s.Guard.Audit(&Call{Request: r, Caller: caller}, &protocol.Unknown, err)
+		s.fail(w, r, err)
+	}
+	return err == nil
+}
+
+// Relieve gives memory back to the system after bursts, until ctx ends.
+func (s *Server) Relieve(ctx context.Context) {
+	admission.Relieve(ctx, s.entrance.budget, s.entrance.connections)
+}

@@ -1,0 +1,163 @@
+package api
+
+import (
+	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strconv"
+
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// PageBytes bounds the JSON of one page of a listing, but for its last entry. What
+	// is longer goes on with a cursor.
+	PageBytes = 768 << 10
+	// flushBytes is how much of an answer that is written as it is made lies in memory.
+	flushBytes = 32 << 10
+	// wholeBytes is the largest answer that is handed to the system without watching
+	// whether it is taken.
+	wholeBytes = 64 << 10
+)
+
+// Stream is the body of a reply that is JSON, but written as it is made.
+type Stream struct {
+	Write func(*Encoder) error
+}
+
+// JSON is the body of a reply that is JSON already, and charged to its call.
+type JSON []byte
+
+// Bytes is the body of a reply that is no JSON and lies in memory, charged to its call.
+type Bytes struct {
+	ContentType string
+	Content     []byte
+}
+
+// sent is the body of a reply that has been written already.
+type sent struct{}
+
+// send sends an answer. An error means that nothing has been sent.
+func (s *Server) send(c *Call, answer Reply) error {
+	switch body := answer.Body.(type) {
+	case sent:
+		return nil
+	case Bytes:
+		s.setIdentity(c.w)
+		c.w.Header().Set("Content-Type", body.ContentType)
+		c.w.Header().Set("Content-Length", strconv.Itoa(len(body.Content)))
+		c.w.WriteHeader(answer.Status)
+		_, _ = admission.Calls.Answer(c.w).Write(body.Content) // fails when the caller is gone
+		return nil
+	case *File:
+		s.sendFile(c.w, c.Request, body)
+		return nil
+	case Feed:
+		return s.sendFeed(c, body)
+	case *Stream:
+		s.sendStream(c, answer.Status, body)
+		return nil
+	case JSON:
+		s.sendWhole(c, answer.Status, body)
+		return nil
+	}
+	encoded, err := json.Marshal(answer.Body)
+	if err != nil {
+		return dfs.Errorf(dfs.Internal, "the response could not be encoded: %w", err)
+	}
+	if err := c.Bill(len(encoded)); err != nil {
+		return err
+	}
+	s.sendWhole(c, answer.Status, encoded)
+	return nil
+}
+
+func (s *Server) sendWhole(c *Call, status int, encoded []byte) {
+	s.setIdentity(c.w)
+	c.w.extend()
+	header := c.w.Header()
+	header.Set("Content-Type", "application/json")
+	header.Set("Content-Length", strconv.Itoa(len(encoded)+1))
+	c.w.WriteHeader(status)
+	encoded = append(encoded, '\n')
+	// The caller is gone when it fails.
+	if len(encoded) > wholeBytes {
+		_, _ = admission.Calls.Answer(c.w).Write(encoded)
+	} else {
+		_, _ = c.w.Write(encoded)
+	}
+}
+
+// Bill charges an answer to its call. What has changed something is answered whether
+// there is room or not.
+func (c *Call) Bill(bytes int) error {
+	if c.Method == http.MethodGet {
+		return c.Account.Take(c.Context(), int64(bytes))
+	}
+	c.Account.Owe(int64(bytes))
+	return nil
+}
+
+// sendStream sends what is written as it is made. What goes wrong after its first byte
+// cuts the connection: the caller must not take a part for the whole.
+func (s *Server) sendStream(c *Call, status int, body *Stream) {
+	s.setIdentity(c.w)
+	c.w.Header().Set("Content-Type", "application/json")
+	c.w.WriteHeader(status)
+	e := &Encoder{to: admission.Calls.Answer(c.w)}
+	err := body.Write(e)
+	if err == nil {
+		e.data = append(e.data, '\n')
+		err = e.flush()
+	}
+	if err == nil {
+		return
+	}
+	s.Logger.Debug("an answer was not sent to its end", "path", c.URL.Path, "to", c.RemoteAddr, "error", err)
+	panic(http.ErrAbortHandler)
+}
+
+// Encoder writes JSON piece by piece.
+type Encoder struct {
+	to   io.Writer
+	data []byte
+}
+
+// Object writes v, whose list of the name is empty, with count values of element in
+// that list.
+func (e *Encoder) Object(v any, name string, count int, element func(i int) any) error {
+	whole, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	begin, end, found := bytes.Cut(whole, []byte(`"`+name+`":[]`))
+	if !found || bytes.Contains(end, []byte(`"`+name+`":[]`)) {
+		return dfs.Errorf(dfs.Internal, "%T has no one list %q", v, name)
+	}
+	e.data = append(append(e.data, begin...), `"`+name+`":[`...)
+	for i := range count {
+		if i > 0 {
+			e.data = append(e.data, ',')
+		}
+		encoded, err := json.Marshal(element(i))
+		if err != nil {
+			return err
+		}
+		if e.data = append(e.data, encoded...); len(e.data) >= flushBytes {
+			if err := e.flush(); err != nil {
+				return err
+			}
+		}
+	}
+	e.data = append(append(e.data, ']'), end...)
+	return nil
+}
+
+// flush writes what has come together.
+func (e *Encoder) flush() error {
+	_, err := e.to.Write(e.data)
+	e.data = e.data[:0]
+	return err
+}

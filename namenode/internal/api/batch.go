@@ -1,0 +1,90 @@
+package api
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+)
+
+// itemBytes is about what an item of a batch takes while it is served, without its path.
+const itemBytes = 1 << 10
+
+// Item is one question of a batch, as a call of its own. Its memory is charged to the batch.
+type Item[Q, A any] struct {
+	Call
+	Question *Q
+	*frame.Outcome[A]
+}
+
+// Batch makes the endpoint for a kind of batch, which takes one place and one check of the
+// leadership. Serve sets the outcome of each item, or returns an error and has done nothing.
+// Items are audited, logged and counted like the plain calls that they stand for.
+func Batch[Q, A any](kind *frame.Kind[Q, A], serve func(*Call, []Item[Q, A]) error) Endpoint {
+	return Endpoint{kind.Route, func(c *Call) (Reply, error) {
+		kind := kind.Of(c.body)
+		questions, err := kind.Decode(c.body)
+		if err != nil {
+			return Reply{}, err
+		}
+		if err := c.Account.TryTake(int64(len(questions)) * itemBytes); err != nil {
+			return Reply{}, err
+		}
+		items, outcomes := make([]Item[Q, A], len(questions)), make([]frame.Outcome[A], len(questions))
+		for i := range items {
+			items[i] = Item[Q, A]{Call{Request: c.Request, Caller: c.Caller, route: &kind.Alone, batched: true}, &questions[i], &outcomes[i]}
+		}
+		if err := serve(c, items); err != nil {
+			return Reply{}, err
+		}
+		encode := kind.EncodeOutcomes
+		if c.Header.Get(frame.HeaderReasons) == "1" {
+			encode = kind.EncodeWithReasons
+		}
+		answer := encode(outcomes)
+		if kind.Alone.Mutates() { // what is done is answered, whether there is room or not
+			c.Account.Owe(int64(len(answer)))
+		} else if err := c.Account.TryTake(int64(len(answer))); err != nil {
+			return Reply{}, err
+		}
+		took := time.Since(c.w.started)
+		for i := range items {
+			if !kind.Alone.Mutates() {
+				c.reads = append(append(c.reads, items[i].Paths...), items[i].reads...)
+			}
+			c.server.itemEnded(&items[i].Call, i, outcomes[i].Err, took)
+		}
+		return OK(Bytes{frame.ContentType, answer}), nil
+	}}
+}
+
+func (s *Server) itemEnded(item *Call, place int, err error, took time.Duration) {
+	if errors.Is(err, frame.ErrAlone) || item.route.Pattern == "" {
+		return
+	}
+	status := cmp.Or(item.status, http.StatusOK)
+	if err != nil {
+		status = protocol.StatusOf(dfs.CodeOf(err))
+	}
+	s.Guard.Audit(item, item.route, err)
+	s.log.Note(item.route, inspect.Ended{Request: item.Request, Item: place, Paths: item.Paths, Status: status, Took: took, Err: unlessAbandoned(err)})
+	s.Observe(item.route, status, took)
+}
+
+// Identify makes an item the same request as the plain call with this ID and body. A caller
+// that loses the answer to a batch asks again that way, perhaps of a NameNode that knows no
+// batches, and must get the answer that is remembered.
+func (i *Item[Q, A]) Identify(id dfs.RequestID, body any) (err error) {
+	if id == "" {
+		return dfs.Errorf(dfs.Invalid, "a change in a batch needs a request ID")
+	}
+	i.requestID, i.given = id, true
+	i.body, err = json.Marshal(body)
+	return err
+}

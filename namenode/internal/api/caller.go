@@ -1,0 +1,119 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Authenticator decides who is served.
+type Authenticator interface {
+	// Admit finds out who calls, by the head of a request, and refuses those who lack the
+	// permission of the route. What it has found out it returns also then.
+	Admit(*http.Request, *protocol.Route) (Caller, error)
+	// Audit is told of each call when it is over, with its refusal or nil.
+	Audit(*Call, *protocol.Route, error)
+	// Connected is for http.Server.ConnContext.
+	Connected(context.Context) context.Context
+}
+
+// Caller is who makes a call. The zero Caller is anybody in a cluster without a secret.
+type Caller struct {
+	By      access.Caller       // what the state judges by; dfs.Anonymous for strangers and DataNodes
+	Peer    credential.Identity // of a caller with a certificate
+	Root    dfs.Path            // that completes the paths of a key; the zero Path for none
+	Mode    dfs.Mode            // of this NameNode
+	Tickets *ticket.Mint
+
+	Delegated bool      // a gateway calls on behalf of By
+	Gateway   dfs.KeyID // its key; "" for the operator
+
+	Expires time.Time // of the credential, by this process's clock; zero for never
+}
+
+// Claimant is the key to which preallocated chunks are handed out. The users of a gateway share them.
+func (c *Caller) Claimant() dfs.KeyID {
+	if c.Delegated {
+		return c.Gateway
+	}
+	return c.By.Key
+}
+
+// IsStranger tells whether the caller has shown no credentials where they are required.
+func (c *Caller) IsStranger() bool { return c.By.Key == dfs.Anonymous && c.Peer.Role == "" }
+
+// SpeaksFor refuses a daemon that speaks in the name of another. It never says
+// dfs.Forbidden, which would make a NameNode leave its group for good.
+func (c *Caller) SpeaksFor(id dfs.NodeID) error {
+	if c.Peer.ID != "" && c.Peer.ID != id {
+		return dfs.Errorf(dfs.Unauthenticated, "the certificate of %s is not valid for %.80q", c.Peer, id)
+	}
+	return nil
+}
+
+// ParsePath reads a path as the caller means it, and notes it for the audit log.
+func (c *Call) ParsePath(text string) (dfs.Path, error) {
+	path, err := dfs.ParsePath(text)
+	switch {
+	case err != nil || c.Root.IsZero():
+	case path.IsRoot():
+		path = c.Root
+	default:
+		path, err = dfs.ParsePath(c.Root.String() + path.String())
+	}
+	if err == nil {
+		c.Paths = append(c.Paths, path)
+	}
+	return path, err
+}
+
+// Shown undoes ParsePath. A path outside the caller's root is "".
+func (c *Caller) Shown(path string) string {
+	if c.Root.IsZero() {
+		return path
+	}
+	rest, within := strings.CutPrefix(path, c.Root.String())
+	if !within || rest != "" && rest[0] != '/' {
+		return ""
+	}
+	return cmp.Or(rest, "/")
+}
+
+// keyShares keeps one key from taking all places of a class, from however many addresses.
+type keyShares struct {
+	most int
+
+	mu    sync.Mutex
+	taken map[dfs.KeyID]int // guarded by mu
+}
+
+func newKeyShares(places int) *keyShares {
+	return &keyShares{most: places / 2, taken: make(map[dfs.KeyID]int)}
+}
+
+func (k *keyShares) take(key dfs.KeyID) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.taken[key] >= k.most {
+		return dfs.Errorf(dfs.OverLimit, "key %s has %d requests in progress, which is its share; try again", key, k.most)
+	}
+	k.taken[key]++
+	return nil
+}
+
+func (k *keyShares) give(key dfs.KeyID) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.taken[key]--; k.taken[key] == 0 {
+		delete(k.taken, key)
+	}
+}

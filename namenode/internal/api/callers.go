@@ -1,0 +1,107 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/audit"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	failuresPerSecond = 10 // of one address
+	failureBurst      = 50
+	maxAddresses      = 4096 // that are remembered
+	uncheckedAge      = 10 * time.Minute
+)
+
+// callers is what is remembered of the addresses that came without valid credentials.
+type callers struct {
+	mu    sync.Mutex
+	known map[string]*address // guarded by mu
+}
+
+type address struct {
+	failures  *rate.Limiter // of wrong credentials
+	lines     *rate.Limiter // in the audit log: a stranger is not to flush it
+	unchecked atomic.Int64  // Unix time at which it was last served without credentials
+}
+
+func (c *callers) at(remote string) *address {
+	host := dfs.HostOf(remote)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.known[host] == nil {
+		if c.known == nil || len(c.known) >= maxAddresses {
+			c.known = make(map[string]*address)
+		}
+		c.known[host] = &address{failures: rate.NewLimiter(failuresPerSecond, failureBurst), lines: rate.NewLimiter(failuresPerSecond, 10*failureBurst)}
+	}
+	return c.known[host]
+}
+
+// Unchecked returns the addresses that were served without credentials of late, in order.
+func (g *Guard) Unchecked() (hosts []string) {
+	g.callers.mu.Lock()
+	defer g.callers.mu.Unlock()
+	for host, a := range g.callers.known {
+		if time.Since(time.Unix(a.unchecked.Load(), 0)) < uncheckedAge {
+			hosts = append(hosts, host)
+		}
+	}
+	slices.Sort(hosts)
+	return hosts
+}
+
+// Audit is part of Authenticator. It leaves out what probes and daemons do all day, and
+// a batch that was served: its items have their own lines.
+func (g *Guard) Audit(c *Call, route *protocol.Route, err error) {
+	if !g.audit.On() {
+		return
+	}
+	code := dfs.CodeOf(err)
+	routine := route.Server == "" && route.Permission != protocol.Admin || route.Class == protocol.NodeClass ||
+		*route == protocol.GetLeader || *route == protocol.GetLoginOptions || *route == protocol.BeginLogin ||
+		*route == protocol.GetConfig || *route == protocol.GetStatus || *route == protocol.GetHistory || *route == protocol.NodeGetScrub || route.Is(protocol.Framed) ||
+		*route == protocol.SyncSecretFile && c.Subject == "" // it has a subject when a secret is sent
+	unproved := c.Peer.Role == "" && c.By.Generation == 0
+	ofStranger := unproved || *route == protocol.LoginWithToken // a gateway passes on anybody's token
+	if code == dfs.NotLeader || err == nil && routine || err != nil && ofStranger && !g.callers.at(c.RemoteAddr).lines.Allow() {
+		return
+	}
+	record := audit.Record{
+		Time: g.Now().UTC(), Key: c.By.Key, Peer: c.Peer.String(), Address: c.RemoteAddr, Route: route.Method + " " + route.Pattern,
+		Paths: c.Paths, Subject: c.Subject, Code: cmp.Or(code, "ok"), RequestID: c.Asked().ID, Person: c.Person, Reason: c.Reason,
+	}
+	if c.Object != "" || c.Version != 0 {
+		record.Objects = []audit.Object{{Key: strings.Clone(c.Object), VersionID: c.Version.String()}}
+	}
+	g.Machine.Read(func(s *fsm.State) {
+		record.Index = s.AppliedIndex()
+		if record.Person == (audit.Person{}) && !unproved {
+			record.Person = personOf(s, c.By)
+		}
+	})
+	g.audit.Add(record)
+}
+
+// personOf returns who stands behind a caller.
+func personOf(s *fsm.State, by access.Caller) audit.Person {
+	person := audit.Person{Credential: strings.Clone(by.Credential)}
+	if key := s.Key(by.Key); key != nil && key.User != nil {
+		person.Issuer, person.Sub = key.User.Issuer, key.User.Subject
+	}
+	if t := s.Temporary(by.Credential); t != nil {
+		person.SessionName = t.Name
+	}
+	return person
+}

@@ -1,0 +1,87 @@
+package api
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"runtime/debug"
+	"strings"
+	"sync"
+
+	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+)
+
+type change = Item[frame.Change, []byte]
+
+// changes makes the endpoint for batches of requests to the Short routes among endpoints. Each
+// item takes a concurrency slot and runs the handler of its route, as it would alone. The items
+// run at the same time, so that their commands share a log entry.
+func (s *Server) changes(endpoints []Endpoint) Endpoint {
+	byRoute := make(map[[2]string]*Endpoint)
+	for _, e := range endpoints {
+		if e.Is(protocol.Short) {
+			byRoute[[2]string{e.Method, e.Pattern}] = &e
+		}
+	}
+	return Batch(&frame.Changes, func(c *Call, items []change) error {
+		together := c.WithContext(batch.Together(c.Context()))
+		var running sync.WaitGroup
+		for i := range items {
+			item := &items[i]
+			path, query, _ := strings.Cut(item.Question.Target, "?")
+			e := byRoute[[2]string{item.Question.Method, path}]
+			if e == nil {
+				item.Err = frame.ErrAlone // a later version may batch more
+				continue
+			}
+			if item.Err = s.admitChange(item, *together, &e.Route, query); item.Err == nil {
+				running.Go(func() {
+					batch.GrowStack()
+					s.serveChange(item, e)
+				})
+			}
+		}
+		running.Wait()
+		return nil
+	})
+}
+
+// admitChange makes an item the request that it stands for, with the same digest, and takes its
+// concurrency slot. The guard has admitted the batch, whose permission is that of every Short route.
+func (s *Server) admitChange(item *change, request http.Request, route *protocol.Route, query string) (err error) {
+	request.Method, request.URL = route.Method, &url.URL{Path: route.Pattern, RawQuery: query}
+	item.Request, item.server, item.route, item.body = &request, s, route, item.Question.Body
+	item.requestID, item.given = item.Question.RequestID, true
+	switch {
+	case item.requestID == "":
+		return dfs.Errorf(dfs.Invalid, "a change in a batch needs a request ID")
+	case route.MaxBody == 0 && len(item.body) > 0:
+		return dfs.Errorf(dfs.Invalid, "%s %s takes no body; send none", route.Method, route.Pattern)
+	}
+	if item.Query, err = route.ParseQuery(query); err != nil {
+		return err
+	}
+	return s.enter(item.Request, route.Class)
+}
+
+// serveChange sets the outcome of an item, and releases its concurrency slot.
+func (s *Server) serveChange(item *change, e *Endpoint) {
+	defer func() {
+		if p := recover(); p != nil { // net/http does not watch this goroutine
+			s.Logger.Error("a handler panicked", "method", e.Method, "path", e.Pattern, "panic", p, "stack", string(debug.Stack()))
+			item.Err = dfs.Errorf(dfs.Internal, "internal error; the log of NameNode %s has the details", s.ID)
+		}
+	}()
+	reply, err := s.answerInPlace(&item.Call, &e.Route, e.Class, e.Serve)
+	if err == nil {
+		item.status = reply.Status
+		item.Answer, err = json.Marshal(reply.Body)
+	}
+	if len(item.Answer) > frame.MaxChange {
+		item.Answer, err = nil, dfs.Errorf(dfs.UnknownOutcome, "the response does not fit into a batch; send the request again alone, with the same request ID")
+	}
+	item.Err = unlessAbandoned(err)
+}

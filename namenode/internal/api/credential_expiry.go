@@ -1,0 +1,59 @@
+package api
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Time returns the time by which credentials are issued and expire. It must not be called with
+// the state machine's lock held.
+func (g *Guard) Time() time.Time {
+	now, _ := g.time()
+	return now
+}
+
+func (g *Guard) time() (now time.Time, leads bool) {
+	if g.LeaderTime == nil {
+		return g.Now(), true
+	}
+	return g.LeaderTime()
+}
+
+// requestTime is the time by which a request is judged.
+type requestTime struct {
+	now time.Time
+	// final is false on a follower, whose clock nobody confirms, if the leader can judge instead.
+	final bool
+}
+
+func (g *Guard) timeOfRequest(route *protocol.Route) requestTime {
+	now, leads := g.time()
+	return requestTime{now: now, final: leads || route.Rule == protocol.AnyNode}
+}
+
+// viewOf is fsm.State.As, which knows no time, with a look at the expiry of the caller's credential.
+func viewOf(s *fsm.State, caller *Caller, at requestTime) (fsm.View, error) {
+	view, err := s.As(caller.By)
+	if err != nil || !view.Limited() {
+		return view, err
+	}
+	expires := s.ExpiryOf(caller.By)
+	if expires == 0 {
+		return view, nil
+	}
+	left := time.UnixMilli(expires).Sub(at.now)
+	switch {
+	case left > 0:
+		caller.Expires = time.Now().Add(left)
+		return view, nil
+	case !at.final:
+		return view, NotLeader()
+	case dfs.IsTemporaryID(caller.By.Credential):
+		return view, access.Ended(caller.By.Credential)
+	}
+	return view, dfs.Errorf(dfs.Unauthenticated, "the S3 credential %s has expired", caller.By.Credential)
+}

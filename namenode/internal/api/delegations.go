@@ -1,0 +1,99 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// reach is how much a route reads around the paths of a call.
+type reach int
+
+const (
+	reachesNothing  reach = iota + 1 // that the holder of a write delegation can have queued
+	reachesPath                      // what is at the path
+	reachesChildren                  // and what is directly in it
+	reachesTree                      // all below it; without a path, everything
+)
+
+// reaches lists the routes that users read with, and those of admins that show files.
+var reaches = map[protocol.Route]reach{
+	protocol.GetFile: reachesPath, protocol.BatchGet: reachesPath, protocol.Stat: reachesPath, protocol.BatchStat: reachesPath,
+	protocol.GetInode: reachesPath, protocol.LockFile: reachesPath, protocol.Preflight: reachesPath, protocol.KeepOpen: reachesPath,
+	protocol.GetBucket: reachesPath, protocol.GetBucketAccess: reachesPath, protocol.GetObject: reachesPath, protocol.BatchObject: reachesPath,
+
+	protocol.List: reachesChildren, protocol.BatchList: reachesChildren, protocol.ListInodes: reachesChildren, protocol.ListAliases: reachesChildren,
+	protocol.GetPathHistory: reachesChildren,
+
+	protocol.ListTree: reachesTree, protocol.BatchTree: reachesTree, protocol.ListObjects: reachesTree, protocol.BatchObjects: reachesTree,
+	protocol.GetUsage: reachesTree, protocol.GetSettings: reachesTree, protocol.Export: reachesTree, protocol.GetPolicy: reachesTree,
+	protocol.Fsck: reachesTree, protocol.ListReplicas: reachesTree,
+
+	protocol.Invalidations: reachesNothing, protocol.RenewDelegation: reachesNothing, protocol.Events: reachesNothing, protocol.NextEvents: reachesNothing, protocol.NextRecords: reachesNothing,
+	protocol.ListTrash: reachesNothing, protocol.ListLocks: reachesNothing, protocol.ExportAccess: reachesNothing, protocol.ReportUnreachable: reachesNothing,
+	protocol.Relocate: reachesNothing, protocol.SnapshotSizes: reachesNothing,
+}
+
+// Reads notes a path that a call reads, besides those that it names.
+func (c *Call) Reads(path dfs.Path) { c.reads = append(c.reads, path) }
+
+// serveCurrent has a call answered as if the holders of write delegations had no queues. What they have
+// acknowledged before the call is queued under a delegation that exists now. So if the handler has looked into
+// one of those, it runs again after that has ended. Changes are checked by Apply; here only their early refusals are.
+func (s *Server) serveCurrent(c *Call, route *protocol.Route, serve Handler) (Reply, error) {
+	held := s.delegationsBefore(c, route)
+	if len(held) == 0 {
+		return serve(c)
+	}
+	r, isRead := reaches[*route]
+	reply, err := serve(c)
+	if !isRead && aboutNames(err) {
+		r = reachesPath
+	}
+	paths := slices.Concat(c.Paths, c.reads)
+	var tokens []uint64
+	for _, d := range held {
+		if d.Write && !d.HeldBy(c.By) && r.touches(paths, &d) {
+			tokens = append(tokens, d.Token)
+		}
+	}
+	if tokens == nil {
+		return reply, err
+	}
+	if err := s.Recall(c.Context(), tokens); err != nil {
+		return Reply{}, err
+	}
+	c.Paths, c.reads = nil, nil
+	return serve(c)
+}
+
+// delegationsBefore returns those that a call may have to wait for. Probes and nodes never wait for the state here.
+func (s *Server) delegationsBefore(c *Call, route *protocol.Route) []fsm.Delegation {
+	users := route.Class == protocol.ClientClass || route.Class == protocol.WaitingClass
+	if s.Delegations == nil || !users || route.Rule == protocol.AnyNode || c.Query.Get(protocol.QueryConsistency) == protocol.Stale {
+		return nil
+	}
+	return s.Delegations()
+}
+
+func aboutNames(err error) bool {
+	switch dfs.CodeOf(err) {
+	case dfs.Exists, dfs.NotFound, dfs.NotEmpty, dfs.IsDirectory, dfs.NotDirectory, dfs.IsSymlink:
+		return true
+	}
+	return false
+}
+
+func (r reach) touches(paths []dfs.Path, d *fsm.Delegation) bool {
+	switch r {
+	case reachesPath:
+		return slices.ContainsFunc(paths, func(path dfs.Path) bool { return path.Within(d.Dir) })
+	case reachesChildren:
+		return slices.ContainsFunc(paths, func(path dfs.Path) bool { return path.Within(d.Dir) || path == d.Dir.Parent() })
+	case reachesTree:
+		return len(paths) == 0 || slices.ContainsFunc(paths, d.Overlaps)
+	}
+	return false
+}

@@ -1,0 +1,238 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/audit"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
+)
+
+// The Guard finds out who calls a NameNode, and refuses those who lack the permission
+// of the route. What a key may do at a path is for the state to judge: see fsm.View.
+//
+//   - guard.go: the secrets of a NameNode, from its start to its end
+//   - keyring.go: all that follows from the secret file and the replicated policy
+//   - admit.go: who calls, and who may call what
+//   - callers.go: what is remembered of addresses, and the audit log
+//
+// Package security answers the calls that change who may do what.
+//
+// Lock order: Guard.settling, which is held during disk writes, then Guard.changing or the locks
+// of the meta-dir and of the Raft connections. callers.mu is a leaf. Readers of the keyring take no lock.
+
+// GuardConfig is a NameNode, as far as its guard needs it.
+type GuardConfig struct {
+	ID          dfs.NodeID
+	Hosts       []string        // under which it is known
+	TLSNames    func() []string // further hosts for its certificate, which may change; nil for none
+	SecretFile  string          // "" for none
+	Insecure    bool
+	AdoptSecret bool // the secret in use may be missing from the file
+	Machine     *fsm.Machine
+	// Current returns nil when this NameNode leads and its state is not stale.
+	Current func(context.Context) error
+	// Behind tells whether this NameNode knows no leader, or is still catching up.
+	Behind       func() bool
+	Keep         func(*dfs.Trust) error // durably, for Open at the next start
+	PartyChanged func()                 // connections have to be checked again
+	Fatal        func(error)
+	Now          func() time.Time // the wall clock
+	// LeaderTime returns the time by which credentials expire, and whether this NameNode leads.
+	// Without it, Now decides.
+	LeaderTime func() (now time.Time, leads bool)
+	Logger     hclog.Logger
+}
+
+// Guard is a calls.Guard. It is safe for concurrent use.
+type Guard struct {
+	GuardConfig
+	audit    *audit.Log // nil for none; set by Open
+	callers  callers
+	failures *prometheus.CounterVec
+
+	changing    sync.Mutex // held while the next keyring is made
+	keyring     atomic.Pointer[Keyring]
+	clusterTime time.Time // zero until it is known; guarded by changing
+
+	settling sync.Mutex // taken before changing
+	settled  *Keyring   // guarded by settling
+}
+
+// NewGuard reads the secret file. Errors: dfs.Invalid.
+func NewGuard(config GuardConfig) (*Guard, error) {
+	g := &Guard{GuardConfig: config, failures: prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "dfs_namenode_authentication_failures_total",
+		Help: "Requests refused by authentication or authorization, by reason.",
+	}, []string{"reason"})}
+	file, err := g.readFile()
+	if err != nil {
+		return nil, err
+	}
+	g.keyring.Store(&Keyring{File: file, Policy: g.Machine.Policy(), Party: &credential.Party{Mode: dfs.ModeSecured}})
+	return g, nil
+}
+
+func (g *Guard) readFile() (credential.Secrets, error) {
+	if g.SecretFile == "" {
+		return credential.Secrets{}, nil
+	}
+	file, err := credential.ReadSecrets(g.SecretFile)
+	if err == nil && len(file.All) == 0 {
+		err = dfs.Errorf(dfs.Invalid, "%s has a DataNode token; a NameNode needs the secret itself", g.SecretFile)
+	}
+	return file, err
+}
+
+// Open begins with what the meta-dir has kept, which may be nil like log. Errors:
+// dfs.Invalid when the secret file does not fit the meta-dir.
+func (g *Guard) Open(kept *dfs.Trust, log *audit.Log) error {
+	last, err := g.resume(kept)
+	if err != nil {
+		return err
+	}
+	mode := last.Party.Mode
+	first, err := g.follow(last, last.File)
+	if err != nil {
+		return err
+	}
+	g.keyring.Store(first)
+	g.audit, g.settled = log, first
+	edge.LogMode(g.Logger, mode)
+	if !mode.HasSecret() {
+		return nil
+	}
+	return g.Keep(&first.Trust)
+}
+
+// Check returns the refusal of Open, and changes nothing.
+func (g *Guard) Check(kept *dfs.Trust) error {
+	_, err := g.resume(kept)
+	return err
+}
+
+// resume returns the keyring of the last run, if the secret file fits it.
+func (g *Guard) resume(kept *dfs.Trust) (*Keyring, error) {
+	mode, err := dfs.ModeOf(g.SecretFile != "", g.Insecure, kept)
+	if err != nil {
+		return nil, err
+	}
+	last := &Keyring{File: g.keyring.Load().File, Party: &credential.Party{Mode: mode}, Trust: *cmp.Or(kept, new(dfs.Trust))}
+	if err := g.checkFile(last, last.File); err != nil && !g.AdoptSecret {
+		return nil, err
+	}
+	return last, nil
+}
+
+// checkFile refuses a file that lacks the secret in use.
+func (g *Guard) checkFile(k *Keyring, file credential.Secrets) error {
+	if inUse := k.Trust.Believed; len(inUse) > 0 && !slices.Contains(file.Fingerprints(), inUse[0]) {
+		return g.Lacks(inUse[0])
+	}
+	return nil
+}
+
+// Lacks says that the secret in use is not in the file.
+func (g *Guard) Lacks(inUse dfs.Fingerprint) error {
+	return dfs.Errorf(dfs.Invalid, "the cluster uses secret %s, which is not in %s; copy the whole file from another NameNode, or after a restore add that secret from secret-history in a server's directory; if that secret is lost everywhere, start all NameNodes with a new one and -adopt-secret", inUse.Short(), g.SecretFile)
+}
+
+// Keyring returns the keyring of the policy that was applied last.
+func (g *Guard) Keyring() *Keyring {
+	if k := g.keyring.Load(); k.Policy == g.Machine.Policy() {
+		return k
+	}
+	return g.refresh()
+}
+
+func (g *Guard) refresh() *Keyring {
+	g.changing.Lock()
+	defer g.changing.Unlock()
+	last := g.keyring.Load()
+	if last.Policy == g.Machine.Policy() && !g.aged(last) {
+		return last
+	}
+	next, err := g.follow(last, last.File)
+	if err != nil {
+		g.Fatal(err)
+		// Until the process has ended it believes nobody.
+		return &Keyring{Policy: new(access.Policy), Trust: last.Trust, Party: &credential.Party{Mode: dfs.ModeSecured, Certificate: last.Party.Certificate}}
+	}
+	g.keyring.Store(next)
+	return next
+}
+
+// Party returns what this NameNode shows and whom it believes.
+func (g *Guard) Party() *credential.Party { return g.Keyring().Party }
+
+// Mint returns what makes tickets, nil without a secret.
+func (g *Guard) Mint() *ticket.Mint { return g.Keyring().Mint }
+
+// Reload reads the secret file again. After an error all stays as it was.
+func (g *Guard) Reload() error {
+	file, err := g.readFile()
+	if err != nil {
+		return err
+	}
+	g.refresh()
+	g.changing.Lock()
+	defer g.changing.Unlock()
+	last := g.keyring.Load()
+	if err := g.checkFile(last, file); err != nil {
+		return err
+	}
+	next, err := g.follow(last, file)
+	if err == nil {
+		g.keyring.Store(next)
+	}
+	return err
+}
+
+// Settle does what a change of the keyring asks for: it has connections checked again, and
+// writes down what the next start has to know. It also renews the certificate in time, so
+// it has to be called regularly.
+func (g *Guard) Settle() error {
+	g.settling.Lock()
+	defer g.settling.Unlock()
+	g.noteClusterTime()
+	k := g.refresh()
+	if k.Party != g.settled.Party {
+		g.PartyChanged()
+	}
+	if !reflect.DeepEqual(k.Trust, g.settled.Trust) {
+		if err := g.Keep(&k.Trust); err != nil {
+			return err
+		}
+	}
+	if k.Party.Mode != g.settled.Party.Mode {
+		edge.LogMode(g.Logger, k.Party.Mode)
+	}
+	g.settled = k
+	return nil
+}
+
+// Collectors returns the metrics of the guard.
+func (g *Guard) Collectors() []prometheus.Collector {
+	return []prometheus.Collector{g.failures, prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "dfs_namenode_audit_dropped_total",
+		Help: "Lines of the audit log that were dropped, because its disk was slow or full.",
+	}, func() float64 {
+		if g.audit == nil {
+			return 0
+		}
+		return float64(g.audit.Dropped())
+	})}
+}

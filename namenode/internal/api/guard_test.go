@@ -1,0 +1,138 @@
+package api_test
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/base64"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// rig is a state and a secret file, from which guards are started.
+type rig struct {
+	api.GuardConfig
+	kept *dfs.Trust
+	now  time.Time
+}
+
+func newRig(t *testing.T) *rig {
+	r := &rig{now: time.Now()}
+	r.GuardConfig = api.GuardConfig{
+		ID: "nn1", SecretFile: filepath.Join(t.TempDir(), "secret"), Logger: hclog.NewNullLogger(), PartyChanged: func() {},
+		Keep: func(trust *dfs.Trust) error { r.kept = trust; return nil }, Now: func() time.Time { return r.now }, Fatal: func(err error) { t.Error(err) },
+	}
+	return r
+}
+
+// start begins with a log that is still to be applied, and then applies commands.
+func (r *rig) start(t *testing.T, file string, commands ...fsm.Command) *api.Guard {
+	t.Helper()
+	r.Machine = fsm.New(nil)
+	if err := os.WriteFile(r.SecretFile, []byte(file), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	g, err := api.NewGuard(r.GuardConfig)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := g.Open(r.kept, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range append([]fsm.Command{&fsm.RaiseLevel{Level: fsm.AccessLevel}}, commands...) {
+		r.apply(t, command)
+		if err := g.Settle(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return g
+}
+
+func chainOf(t *testing.T, g *api.Guard) []*x509.Certificate {
+	chain, err := x509.ParseCertificates(bytes.Join(g.Party().Certificate.Certificate, nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return chain
+}
+
+func use(t *testing.T, by, next credential.Secret, previous dfs.Fingerprint) fsm.Command {
+	der, err := by.Endorse(next)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &fsm.UseSecret{Fingerprint: next.Fingerprint(), Previous: previous, Certificate: base64.StdEncoding.EncodeToString(der)}
+}
+
+// At every point of the log after a restart, a dropped secret stays dropped, and the keys of
+// its time believe the NameNode.
+func TestRestartAfterARotation(t *testing.T) {
+	r, first, second := newRig(t), credential.NewSecret(), credential.NewSecret()
+	file := first.Text() + "\n" + second.Text()
+	log := []fsm.Command{use(t, first, first, ""), use(t, first, second, first.Fingerprint()), &fsm.DropSecret{Fingerprint: first.Fingerprint()}}
+	r.start(t, file, log...)
+	user := credential.Party{Believed: []dfs.Fingerprint{first.Fingerprint()}}
+	for applied := range log {
+		g := r.start(t, file, log[:applied]...)
+		if _, err := user.Verify(chainOf(t, g), credential.Identity{}); err != nil || slices.Contains(g.Party().Believed, first.Fingerprint()) {
+			t.Errorf("after %d entries it believes %v, and the user says %v", applied, g.Party().Believed, err)
+		}
+		if err := os.WriteFile(r.SecretFile, []byte(credential.NewSecret().Text()), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if g.Reload() == nil || g.Party().Believed[0] != second.Fingerprint() {
+			t.Error("a file without the secret in use was taken")
+		}
+	}
+}
+
+// To forget -insecure once decides nothing; the log does, for good.
+func TestOnlyTheLogEndsInsecure(t *testing.T) {
+	r, file := newRig(t), credential.NewSecret().Text()
+	modes := []dfs.Mode{r.start(t, file).Party().Mode}
+	r.Insecure = true
+	modes = append(modes, r.start(t, file).Party().Mode, r.start(t, file, new(fsm.RequireCredentials)).Party().Mode, r.start(t, file).Party().Mode)
+	if !slices.Equal(modes, []dfs.Mode{dfs.ModeSecured, dfs.ModeMixed, dfs.ModeSecured, dfs.ModeSecured}) {
+		t.Error(modes)
+	}
+}
+
+func TestCertificateRenewsItself(t *testing.T) {
+	r := newRig(t)
+	g := r.start(t, credential.NewSecret().Text())
+	for _, days := range []int{30, 30, 30, 30, -3650} {
+		r.now = r.now.AddDate(0, 0, days)
+		if err := g.Settle(); err != nil {
+			t.Fatal(err)
+		}
+		if leaf := chainOf(t, g)[0]; r.now.Before(leaf.NotBefore) || r.now.AddDate(0, 0, 40).After(leaf.NotAfter) {
+			t.Errorf("on %s it is valid from %s to %s", r.now, leaf.NotBefore, leaf.NotAfter)
+		}
+	}
+}
+
+func TestCertificateOfAWrongClockIsValidAtTheClustersTime(t *testing.T) {
+	for _, years := range []int{1, -1, -30} {
+		r := newRig(t)
+		right := r.now
+		r.Now = func() time.Time { return right.AddDate(years, 0, 0) }
+		r.Behind = func() bool { return false }
+		g := r.start(t, credential.NewSecret().Text())
+		leaf := chainOf(t, g)[0]
+		if right.Before(leaf.NotBefore) || right.After(leaf.NotAfter) || leaf.NotAfter.Sub(leaf.NotBefore) > 825*24*time.Hour {
+			t.Errorf("with a clock %d years ahead it is valid from %s to %s", years, leaf.NotBefore, leaf.NotAfter)
+		}
+		if err := g.Settle(); err != nil || !chainOf(t, g)[0].Equal(leaf) {
+			t.Errorf("with a clock %d years ahead it is replaced again: %v", years, err)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package api
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Collector returns the metrics of what is left for calls.
+func (s *Server) Collector() prometheus.Collector { return newEntranceCollector(s.entrance) }
+
+// entranceCollector shows what is left for calls, and how many were turned away.
+type entranceCollector struct {
+	of                                                 *entrance
+	places, refused, size, taken, connections, evicted *prometheus.Desc
+}
+
+func newEntranceCollector(of *entrance) *entranceCollector {
+	describe := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc(name, help, labels, nil)
+	}
+	return &entranceCollector{
+		of:          of,
+		places:      describe("dfs_namenode_places_taken", "Requests in progress, by class.", "class"),
+		refused:     describe("dfs_namenode_refused_total", "Requests refused at a limit, by limit: the concurrency slots of a class, memory, or connections.", "reason"),
+		size:        describe("dfs_namenode_budget_bytes", "Memory budget for bodies, decoded requests and responses."),
+		taken:       describe("dfs_namenode_budget_taken_bytes", "Bytes of the request memory budget in use."),
+		connections: describe("dfs_namenode_connections", "Connections to the HTTP port."),
+		evicted:     describe("dfs_namenode_connections_evicted_total", "Idle connections closed to admit new ones."),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (e *entranceCollector) Describe(descriptions chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{e.places, e.refused, e.size, e.taken, e.connections, e.evicted} {
+		descriptions <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (e *entranceCollector) Collect(values chan<- prometheus.Metric) {
+	show := func(d *prometheus.Desc, kind prometheus.ValueType, value float64, labels ...string) {
+		values <- prometheus.MustNewConstMetric(d, kind, value, labels...)
+	}
+	const gauge, counter = prometheus.GaugeValue, prometheus.CounterValue
+	for class := range protocol.Classes {
+		show(e.places, gauge, float64(e.of.places[class].Taken()), className[class])
+		show(e.refused, counter, float64(e.of.places[class].Refused()), className[class])
+	}
+	show(e.refused, counter, float64(e.of.budget.Refused()), "memory")
+	show(e.refused, counter, float64(e.of.connections.Refused()), "connections")
+	show(e.size, gauge, float64(e.of.budget.Size()))
+	show(e.taken, gauge, float64(e.of.budget.Taken()))
+	show(e.connections, gauge, float64(e.of.connections.Open()))
+	show(e.evicted, counter, float64(e.of.connections.Evicted()))
+}

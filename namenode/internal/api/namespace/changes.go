@@ -1,0 +1,166 @@
+package namespace
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// copyStep is how many names one entry of a copy takes: a millisecond or two of everybody's time.
+const copyStep = 1000
+
+// parser reads the fields of a request as its caller means them, and keeps the first fault.
+type parser struct {
+	call *api.Call
+	err  error
+}
+
+func (p *parser) path(text string) dfs.Path {
+	path, err := p.call.ParsePath(text)
+	p.err = cmp.Or(p.err, err)
+	return path
+}
+
+func (p *parser) text(what, text string, limit int) string {
+	if len(text) > limit {
+		p.err = cmp.Or(p.err, dfs.Errorf(dfs.Invalid, "%s has %d bytes; at most %d are allowed", what, len(text), limit))
+	}
+	return text
+}
+
+func (p *parser) names(what string, names []string) []string {
+	for _, name := range names {
+		p.text(what, name, dfs.MaxNameLength)
+	}
+	return names
+}
+
+func (p *parser) terms(given *dfs.Terms) *dfs.Terms {
+	if given != nil && given.Object != nil {
+		p.err = cmp.Or(p.err, given.Object.Check())
+		p.call.NoteObject(given.Object.Key, 0)
+	}
+	if given == nil || given.Consume.IsZero() {
+		return given
+	}
+	terms := *given
+	terms.Consume = p.path(given.Consume.String())
+	return &terms
+}
+
+// change makes the handler of a call that is one command. Without reply it answers {}.
+func change[Q any](n *Namespace, command func(*parser, *Q) fsm.Command, reply func(*Q, fsm.Result) any) api.Handler {
+	return func(c *api.Call) (api.Reply, error) {
+		request, p := new(Q), parser{call: c}
+		if err := c.Decode(request); err != nil {
+			return api.Reply{}, err
+		}
+		asked := command(&p, request)
+		if p.err != nil {
+			return api.Reply{}, p.err
+		}
+		result, err := n.State.Propose(c.Context(), asked, c.Asked())
+		c.NoteObject("", result.Version)
+		if err != nil || reply == nil {
+			return api.OK(protocol.Empty{}), err
+		}
+		return api.OK(reply(request, result)), nil
+	}
+}
+
+func deleteCommand(p *parser, r *protocol.DeleteRequest) fsm.Command {
+	return &fsm.Delete{Path: p.path(r.Path), Recursive: r.Recursive, Terms: &fsm.DeleteTerms{If: r.If, Trash: !r.Permanent, Prune: r.Prune}}
+}
+
+func copyCommand(p *parser, r *protocol.CopyRequest) fsm.Command {
+	return &fsm.Copy{From: p.path(r.From), To: p.path(r.To), Placing: r.Placing, Recursive: r.Recursive, Job: r.Job, Limit: copyStep}
+}
+
+func copyReply(_ *protocol.CopyRequest, result fsm.Result) any {
+	if result.More {
+		return protocol.CopyReply{Job: result.ID}
+	}
+	return protocol.CopyReply{Version: result.ID}
+}
+
+func setAttributesCommand(p *parser, r *protocol.AttributesRequest) fsm.Command {
+	p.err = checkNewLifecycle(r.Set)
+	return &fsm.SetAttributes{Target: fsm.Target{Path: p.path(r.Path), Inode: r.Inode}, If: r.If, Set: r.Set, Remove: p.names("the name of an attribute", r.Remove)}
+}
+
+func symlinkCommand(p *parser, r *protocol.SymlinkRequest) fsm.Command {
+	return &fsm.Symlink{Path: p.path(r.Path), To: p.text("the target", r.Target, dfs.MaxPathLength), Overwrite: r.Overwrite, Attributes: r.Attributes}
+}
+
+func setQuotaCommand(p *parser, r *protocol.QuotaRequest) fsm.Command {
+	return &fsm.SetQuota{Path: p.path(r.Path), Quota: r.Quota}
+}
+
+func addSnapshotCommand(p *parser, r *protocol.DirSnapshotRequest) fsm.Command {
+	return &fsm.TakeSnapshot{Path: p.path(r.Path), Name: p.text("the name", r.Name, dfs.MaxNameLength)}
+}
+
+func removeSnapshotCommand(p *parser, r *protocol.DirSnapshotRequest) fsm.Command {
+	return &fsm.DeleteSnapshot{Path: p.path(r.Path), Name: p.text("the name", r.Name, dfs.MaxNameLength)}
+}
+
+func restoreCommand(p *parser, r *protocol.RestoreRequest) fsm.Command {
+	return &fsm.Restore{ID: p.text("the ID", r.ID, dfs.MaxNameLength), To: p.path(r.To)}
+}
+
+func emptyTrashCommand(p *parser, r *protocol.EmptyTrashRequest) fsm.Command {
+	return &fsm.EmptyTrash{IDs: p.names("an ID", r.IDs)}
+}
+
+func takeLeaseCommand(p *parser, r *protocol.LeaseRequest) fsm.Command {
+	lock := lease.Lock{Owner: p.text("the owner", r.Owner, lease.MaxOwner), Deep: r.Deep, Shared: r.Shared}
+	if r.Path != "" {
+		lock.Path = p.path(r.Path)
+	}
+	if r.Exclusive {
+		if r.Path == "" || r.Shared {
+			p.err = cmp.Or(p.err, dfs.Errorf(dfs.Invalid, "an exclusive session needs a path, and cannot be shared"))
+		}
+		return &fsm.OpenExclusiveSession{Path: lock.Path, Owner: lock.Owner, Seconds: r.Seconds}
+	}
+	return &fsm.TakeLease{Lock: lock, Seconds: r.Seconds}
+}
+
+func tokenReply(_ *protocol.LeaseRequest, result fsm.Result) any {
+	return protocol.Token{Token: result.ID}
+}
+
+// renewLeaseCommand first ends a session that has lost locks. Only KeepOpen reports those, so a caller that renews
+// here would go on relying on them. It can reclaim its other locks.
+func (n *Namespace) renewLeaseCommand(p *parser, r *protocol.Token) fsm.Command {
+	renewal := &fsm.RenewLease{Token: r.Token}
+	var revoked bool
+	p.err = n.State.ReadAs(p.call.By, func(v fsm.View, s *fsm.State) error {
+		revoked = len(s.RevokedLocks(r.Token)) > 0 && v.Permit(renewal) == nil
+		return nil
+	})
+	if l := n.Duties(); revoked && (l == nil || !l.Expire(r.Token)) {
+		p.err = dfs.Errorf(dfs.Unavailable, "session %d has lost locks, and could not be ended yet; try again", r.Token)
+	}
+	return renewal
+}
+
+func endLeaseCommand(_ *parser, r *protocol.Token) fsm.Command {
+	return &fsm.EndLease{Token: r.Token}
+}
+
+func pinCommand(p *parser, r *protocol.PinRequest) fsm.Command {
+	return &fsm.Pin{Session: r.Session, Path: p.path(r.Path)}
+}
+
+func pinReply(r *protocol.PinRequest, result fsm.Result) any {
+	return protocol.Pinned{Session: r.Session, Inode: result.ID}
+}
+
+func unpinCommand(_ *parser, r *protocol.Pinned) fsm.Command {
+	return &fsm.Unpin{Session: r.Session, Inode: r.Inode}
+}

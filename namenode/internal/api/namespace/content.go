@@ -1,0 +1,357 @@
+package namespace
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/storage"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+)
+
+// reductionAt returns what the policy asks of an upload to a path; nil where no directory says anything.
+func (n *Namespace) reductionAt(c *api.Call, path dfs.Path) (r *protocol.Reduction) {
+	var policy dfs.StoragePolicy
+	depth := -1
+	n.State.Read(func(s *fsm.State) {
+		s.Policies(path, func(at int, own dfs.StoragePolicy) {
+			if policy = own.Over(policy); own[dfs.SettingCompression] != "" || own[dfs.SettingDedup] != "" {
+				depth = at
+			}
+		})
+	})
+	if depth < 0 {
+		return nil
+	}
+	for range len(path.Names()) - depth {
+		path = path.Parent()
+	}
+	return &protocol.Reduction{Dir: c.Shown(path.String()), Compress: policy.Compresses(), Dedup: policy.Dedup()}
+}
+
+// examineChunk has DataNodes read a chunk that an upload has stored, and records what they find.
+func (n *Namespace) examineChunk(c *api.Call) (api.Reply, error) {
+	id, err := c.UploadID()
+	if err != nil {
+		return api.Reply{}, err
+	}
+	var request protocol.ExamineRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	chunk := &request.Chunk
+	var own fsm.OwnChunk
+	nodes := make(map[dfs.NodeID]fsm.Node)
+	err = n.State.Confirmed(c.Context(), func() error {
+		err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+			own, err = v.OwnChunk(id, chunk.ID)
+			return err
+		})
+		return cmp.Or(err, checkChunk(chunk, own.ChunkSize), n.lookUp(nodes, chunk.Nodes))
+	})
+	if err != nil {
+		return api.Reply{}, err
+	}
+	var content dfs.Content
+	if own.Scoped {
+		content, err = n.agreedContent(c.Context(), chunk, nodes, own.Targets)
+	}
+	if err == nil && content.Length == 0 && chunk.Form == protocol.FormCompressed {
+		contents, errs := n.contentsOf(c.Context(), []*protocol.CommittedChunk{chunk}, nodes)
+		content, err = contents[0], errs[0]
+	}
+	if err == nil && content.Length > 0 {
+		_, err = n.State.Propose(c.Context(), &fsm.RecordContents{Chunks: []storage.Examined{examined(id, chunk, content)}}, fsm.Asked{})
+	}
+	if err != nil {
+		return api.Reply{}, err
+	}
+	return api.OK(n.recorded(chunk.ID)), nil
+}
+
+func examined(upload dfs.UploadID, chunk *protocol.CommittedChunk, content dfs.Content) storage.Examined {
+	return storage.Examined{Upload: upload, ID: chunk.ID, Size: chunk.Size, Checksum: chunk.CRC32C, Content: content}
+}
+
+func (n *Namespace) recorded(id dfs.ChunkID) (content dfs.Content) {
+	n.State.Read(func(s *fsm.State) { content = s.ContentOf(id) })
+	return content
+}
+
+// agreedContent returns the content with its digest if all targets of the chunk hold the same, and
+// nothing if one of them cannot tell. On a target that is left out, the client could still store
+// other bytes with the same CRC, for those to read who share the chunk.
+func (n *Namespace) agreedContent(ctx context.Context, chunk *protocol.CommittedChunk, nodes map[dfs.NodeID]fsm.Node, targets []fsm.NodeNum) (dfs.Content, error) {
+	var holders []fsm.Node
+	for _, node := range nodes {
+		if slices.Contains(targets, node.Num) {
+			holders = append(holders, node)
+		}
+	}
+	if len(holders) == 0 || len(holders) < len(targets) {
+		return dfs.Content{}, nil
+	}
+	contents, errs := make([]dfs.Content, len(holders)), make([]error, len(holders))
+	var all sync.WaitGroup
+	for i, node := range holders {
+		all.Go(func() {
+			found, failed := n.askContents(ctx, node, []*protocol.CommittedChunk{chunk}, true)
+			contents[i], errs[i] = found[0], failed[0]
+		})
+	}
+	all.Wait()
+	if err := errors.Join(errs...); err != nil {
+		n.Logger.Debug("a chunk gets no digest", "chunk", chunk.ID, "error", err)
+		return dfs.Content{}, nil
+	}
+	if len(slices.Compact(contents)) > 1 {
+		return dfs.Content{}, dfs.Errorf(dfs.Invalid, "the DataNodes hold different bytes as chunk %s", chunk.ID)
+	}
+	return contents[0], nil
+}
+
+// contentsOf has each of at most protocol.MaxContents chunks decompressed by one of its DataNodes.
+func (n *Namespace) contentsOf(ctx context.Context, chunks []*protocol.CommittedChunk, nodes map[dfs.NodeID]fsm.Node) ([]dfs.Content, []error) {
+	contents, errs := make([]dfs.Content, len(chunks)), make([]error, len(chunks))
+	for i, chunk := range chunks {
+		errs[i] = dfs.Errorf(dfs.Invalid, "chunk %s names no DataNode", chunk.ID)
+	}
+	for id, node := range nodes { // in random order, which spreads the work
+		var at []int
+		var asked []*protocol.CommittedChunk
+		for i, chunk := range chunks {
+			if errs[i] != nil && slices.Contains(chunk.Nodes, id) {
+				at, asked = append(at, i), append(asked, chunk)
+			}
+		}
+		if len(asked) == 0 {
+			continue
+		}
+		found, failed := n.askContents(ctx, node, asked, false)
+		for j, i := range at {
+			contents[i], errs[i] = found[j], failed[j]
+		}
+	}
+	return contents, errs
+}
+
+// askContents has one DataNode read chunks, which it must hold as the client says.
+func (n *Namespace) askContents(ctx context.Context, node fsm.Node, chunks []*protocol.CommittedChunk, digest bool) ([]dfs.Content, []error) {
+	request := protocol.ContentRequest{Digest: digest}
+	for _, chunk := range chunks {
+		id := chunk.ID
+		if chunk.Form == protocol.FormCompressed {
+			id = id.Decompressed()
+		}
+		request.IDs = append(request.IDs, id)
+	}
+	reply, err := n.Contents(ctx, node, request)
+	if err == nil && len(reply.Chunks) != len(chunks) {
+		err = dfs.Errorf(dfs.Internal, "it describes %d chunks when asked for %d", len(reply.Chunks), len(chunks))
+	}
+	contents, errs := make([]dfs.Content, len(chunks)), make([]error, len(chunks))
+	for i, chunk := range chunks {
+		switch {
+		case err != nil:
+			errs[i] = dfs.Errorf(dfs.Unavailable, "DataNode %s does not respond about chunk %s%w", node.ID, chunk.ID, dfs.Private(err, ""))
+		case reply.Chunks[i].Error != nil:
+			errs[i] = dfs.Errorf(dfs.Invalid, "DataNode %s cannot read chunk %s: %v", node.ID, chunk.ID, reply.Chunks[i].Error.Err())
+		case reply.Chunks[i].Stored != protocol.ChunkInfo{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}:
+			errs[i] = dfs.Errorf(dfs.Invalid, "DataNode %s holds chunk %s with another size or checksum", node.ID, chunk.ID)
+		default:
+			contents[i] = reply.Chunks[i].Content
+		}
+	}
+	return contents, errs
+}
+
+func (n *Namespace) checkForms(chunks []protocol.CommittedChunk) (err error) {
+	n.State.Read(func(s *fsm.State) {
+		for i := 0; i < len(chunks) && err == nil; i++ {
+			err = checkForm(&chunks[i], s.ContentOf(chunks[i].ID))
+		}
+	})
+	return err
+}
+
+// checkForm makes sure that a chunk is read as its client means it to be.
+func checkForm(chunk *protocol.CommittedChunk, content dfs.Content) error {
+	switch compressed := int64(content.Length) > chunk.Size; {
+	case !slices.Contains([]protocol.Form{"", protocol.FormPlain, protocol.FormCompressed}, chunk.Form):
+		return dfs.Errorf(dfs.Invalid, "chunk %s cannot have the form %.40q", chunk.ID, chunk.Form)
+	case compressed != (chunk.Form == protocol.FormCompressed):
+		return dfs.Errorf(dfs.Invalid, "chunk %s was not examined in the form in which it is committed; see POST /uploads/{id}/examine", chunk.ID)
+	}
+	return nil
+}
+
+// examineSmall records the content of those small files that are compressed. One that is not in the
+// form that its policy asks for loses its DataNodes, so that Apply refuses it, and its client
+// starts again by asking.
+func (n *Namespace) examineSmall(ctx context.Context, files []*smallFile, nodes map[dfs.NodeID]fsm.Node) {
+	var packed []*smallFile
+	var chunks []*protocol.CommittedChunk
+	for _, f := range files {
+		if !f.chunk.verified() {
+			continue
+		}
+		chunk := f.asked.Chunk
+		switch r := orZero(n.reductionAt(f.call, f.command.Terms.Target(f.command.Path))); {
+		case chunk.Form == "" && !knowsExtents(f.call): // a caller that knows no storage policies
+		case r.Dedup, r.Compress != (chunk.Form != ""), chunk.Form != protocol.FormCompressed && checkForm(chunk, dfs.Content{}) != nil:
+			f.chunk.stored.Nodes = nil
+		case chunk.Form == protocol.FormCompressed:
+			packed, chunks = append(packed, f), append(chunks, chunk)
+		}
+	}
+	if len(packed) == 0 {
+		return
+	}
+	var command fsm.RecordContents
+	contents, errs := n.contentsOf(ctx, chunks, nodes)
+	for i, f := range packed {
+		if errs[i] == nil && contents[i].Length <= dfs.BlockSize {
+			command.Chunks = append(command.Chunks, examined(f.command.Pool, chunks[i], contents[i]))
+		}
+	}
+	_, err := n.State.Propose(ctx, &command, fsm.Asked{})
+	for i, f := range packed {
+		if bad := checkForm(chunks[i], n.recorded(chunks[i].ID)); bad != nil {
+			n.Logger.Debug("a small file cannot be stored compressed", "path", f.command.Path, "error", cmp.Or(errs[i], err, bad))
+			f.chunk.stored.Nodes = nil
+		}
+	}
+}
+
+func orZero[T any](p *T) (value T) {
+	if p != nil {
+		value = *p
+	}
+	return value
+}
+
+// claimChunk looks for a chunk with a digest. Whatever keeps the caller from getting one, the
+// response is the same.
+func (n *Namespace) claimChunk(c *api.Call) (api.Reply, error) {
+	id, err := c.UploadID()
+	if err != nil {
+		return api.Reply{}, err
+	}
+	var request protocol.ClaimRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	var scope fsm.Scope
+	err = n.State.Confirmed(c.Context(), func() error {
+		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+			if scope, err = v.ScopeOf(id); dfs.CodeOf(err) == dfs.Forbidden {
+				scope, err = fsm.Scope{}, nil
+			}
+			return err
+		})
+	})
+	l, unknown := n.Duties(), api.OK(protocol.ClaimReply{})
+	switch {
+	case err != nil:
+		return api.Reply{}, err
+	case l == nil:
+		return api.Reply{}, api.NotLeader()
+	case scope.ID == 0:
+		return unknown, nil
+	}
+	command := &fsm.ClaimChunk{Upload: id, Digest: request.Digest}
+	var chunk protocol.CommittedChunk
+	_, found := l.Digests.Find(c.Context(), scope.ID, request.Digest, func(e leader.DedupEntry) (err error) {
+		command.Witness, command.Position = *e.Witness, e.Position
+		n.State.Read(func(s *fsm.State) {
+			command.Chunk = s.ChunkWith(command.Digest, command.Witness, command.Position)
+			if err = s.CheckClaim(command); err == nil {
+				chunk, err = claimable(s, command.Chunk, s.UploadReplication(id))
+			}
+		})
+		return err
+	})
+	if !found || !n.intact(c.Context(), &chunk) {
+		return unknown, nil
+	}
+	// Without a request ID: a retry that claims the chunk once more does no harm.
+	_, err = n.State.Propose(c.Context(), command, fsm.Asked{By: c.Asked().By})
+	switch dfs.CodeOf(err) {
+	case "":
+		return api.OK(protocol.ClaimReply{Chunk: &chunk}), nil
+	case dfs.NotFound, dfs.Conflict, dfs.TooLarge, dfs.Forbidden:
+		return unknown, nil
+	}
+	return api.Reply{}, err
+}
+
+// intact has the holders of a chunk read it. An upload must not discard its good bytes in favour of
+// damage that the scrubber has yet to find.
+func (n *Namespace) intact(ctx context.Context, chunk *protocol.CommittedChunk) bool {
+	holders := make(map[dfs.NodeID]fsm.Node)
+	if n.lookUp(holders, chunk.Nodes) != nil {
+		return false
+	}
+	var reads errgroup.Group
+	for _, node := range holders {
+		reads.Go(func() error {
+			_, errs := n.askContents(ctx, node, []*protocol.CommittedChunk{chunk}, false)
+			return errs[0]
+		})
+	}
+	err := reads.Wait()
+	if err != nil {
+		n.Logger.Debug("a known chunk is uploaded again", "chunk", chunk.ID, "error", err)
+	}
+	return err == nil
+}
+
+// claimable refuses a chunk that is less safe than a fresh upload with a replication would be.
+func claimable(s *fsm.State, id dfs.ChunkID, replication int) (protocol.CommittedChunk, error) {
+	known, _ := s.Chunk(id)
+	chunk := protocol.CommittedChunk{ID: id, Size: known.Size, CRC32C: known.Checksum, Form: protocol.FormClaimed}
+	for _, num := range known.Replicas {
+		if node, _ := s.NodeByNum(num); node.Liveness == fsm.Up {
+			chunk.Nodes = append(chunk.Nodes, node.ID)
+		}
+	}
+	chunk.Nodes = chunk.Nodes[:min(len(chunk.Nodes), dfs.MaxReplication)]
+	if s.Solitary() {
+		replication = 1
+	}
+	if len(chunk.Nodes) < dfs.MinReplicas(replication) && !inWholeStripe(s, id, replication) {
+		return chunk, dfs.Errorf(dfs.Unavailable, "chunk %s lacks replicas", id)
+	}
+	return chunk, nil
+}
+
+// inWholeStripe tells whether a code protects the chunk as well as a replication would, with all its shards in reach.
+func inWholeStripe(s *fsm.State, id dfs.ChunkID, replication int) bool {
+	stripe := s.StripeOf(id)
+	if stripe == nil || stripe.Phase != fsm.Sealed || stripe.Code().Replication() < replication {
+		return false
+	}
+	up := func(num fsm.NodeNum) bool { node, _ := s.NodeByNum(num); return node.Liveness == fsm.Up }
+	return !slices.ContainsFunc(s.ShardsOf(stripe), func(shard fsm.Chunk) bool { return !slices.ContainsFunc(shard.Replicas, up) })
+}
+
+// index lets later uploads find the chunks of a file that has just been written.
+func (n *Namespace) index(name string) {
+	if path, err := dfs.ParsePath(name); err == nil {
+		if l := n.Duties(); l != nil {
+			l.Digests.Note(path)
+		}
+	}
+}
+
+func hasDigests(file *fsm.File) bool {
+	return slices.ContainsFunc(file.Contents, func(c fsm.Chunk) bool { return c.Content != nil && !c.Content.Digest.IsZero() })
+}

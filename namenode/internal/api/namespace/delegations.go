@@ -1,0 +1,209 @@
+package namespace
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+)
+
+// delegate looks before it proposes, so that a refusal costs no log entry.
+func (n *Namespace) delegate(c *api.Call) (api.Reply, error) {
+	var r protocol.DelegateRequest
+	if err := c.Decode(&r); err != nil {
+		return api.Reply{}, err
+	}
+	dir, err := c.ParsePath(r.Path)
+	audited, bad := n.yieldsToAudit(c)
+	command := &fsm.Delegate{Dir: dir, Write: r.Write, Inodes: r.Inodes}
+	if err := cmp.Or(err, bad); err != nil {
+		return api.Reply{}, err
+	}
+	l := n.Duties()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	result, err, known := n.State.Remembered(c.Asked(), command)
+	if !known {
+		if audited {
+			return api.Reply{}, dfs.Errorf(dfs.Conflict, "%s is not delegated: the audit log would lack its opens; mount with --delegations to accept that", dir)
+		}
+		if err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.MayDelegate(command) }); err != nil {
+			return api.Reply{}, err
+		}
+		if err := l.Delegations.Admit(dir); err != nil {
+			return api.Reply{}, member.Final{Err: err}
+		}
+		result, err = n.State.Propose(c.Context(), command, c.Asked())
+	} else if err == nil { // the reply is a renewal, which only a confirmed leader may give
+		err = n.State.ReadIndex(c.Context())
+	}
+	if err != nil {
+		return api.Reply{}, err
+	}
+	reply := protocol.Delegation{Token: result.ID, Index: result.Index, Recalled: isClosed(l.Delegations.Renew(result.ID))}
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		if r.Write {
+			terms := v.DelegationTerms(dir)
+			reply.FirstInode, reply.Quota, reply.Snapshots = result.ID+1, terms.Quota, terms.Snapshots
+			reply.Replay = terms.Replay
+		}
+		_, err := v.OperationsApplied(result.ID)
+		return err
+	})
+	return api.OK(reply), err
+}
+
+// yieldsToAudit tells whether the audit log is on, and the caller wants no delegation in that case.
+func (n *Namespace) yieldsToAudit(c *api.Call) (bool, error) {
+	yields, err := c.Flag(protocol.QueryUnlessAudited)
+	return yields && n.Audited != nil && n.Audited(), err
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+func (n *Namespace) operationsApplied(c *api.Call, token uint64) (applied uint64, err error) {
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		applied, err = v.OperationsApplied(token)
+		return err
+	})
+	return applied, err
+}
+
+// renewDelegation renews when the call arrives, and then waits for a recall.
+func (n *Namespace) renewDelegation(c *api.Call) (api.Reply, error) {
+	token, err := c.Index(protocol.QueryDelegation)
+	wait, bad := c.Index(protocol.QueryWait)
+	audited, badFlag := n.yieldsToAudit(c)
+	if err := cmp.Or(err, bad, badFlag); err != nil {
+		return api.Reply{}, err
+	}
+	if _, err := n.operationsApplied(c, token); err != nil {
+		return api.Reply{}, err
+	}
+	if audited {
+		return api.OK(protocol.DelegationState{Recalled: true}), nil
+	}
+	l := n.Duties()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	recalled := l.Delegations.Renew(token)
+	waiting, cancel := waitingFor(c, wait)
+	defer cancel()
+	select {
+	case <-recalled:
+	case <-waiting.Done():
+	}
+	reply := protocol.DelegationState{Recalled: isClosed(recalled)}
+	_, err = n.operationsApplied(c, token)
+	return api.OK(reply), err
+}
+
+var operationKinds = map[string]fsm.OperationKind{
+	"create": fsm.OperationCreate, "mkdir": fsm.OperationMkdir, "unlink": fsm.OperationUnlink, "rmdir": fsm.OperationRmdir, "setattr": fsm.OperationSetattr,
+}
+
+// operationsCommand also notes the paths for the audit log.
+func (n *Namespace) operationsCommand(c *api.Call, r *protocol.Operations) (*fsm.ApplyOperations, error) {
+	command := &fsm.ApplyOperations{Delegation: r.Delegation, After: r.After}
+	var terms []fsm.OperationTerms
+	for _, o := range r.Operations {
+		kind, known := operationKinds[o.Kind]
+		if !known {
+			return nil, dfs.Errorf(dfs.Invalid, "an operation is create, mkdir, unlink, rmdir or setattr, not %.40q", o.Kind)
+		}
+		if len(o.At.Name) > dfs.MaxNameLength {
+			return nil, dfs.CheckName(o.At.Name)
+		}
+		command.Operations = append(command.Operations, fsm.Operation{Kind: kind, At: o.At, Attributes: o.Attributes, Session: o.Session})
+		terms = append(terms, fsm.OperationTerms{Time: o.Time, Version: o.Version, Previous: o.Previous})
+	}
+	if r.Replay {
+		command.Terms = &terms
+	}
+	return command, n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		dirs := make(map[uint64]dfs.Path)
+		for _, o := range command.Operations {
+			if _, known := dirs[o.At.Dir]; !known {
+				dirs[o.At.Dir], _ = v.Locate(dfs.Ref{Dir: o.At.Dir}) // Apply refuses one that is missing
+			}
+			path := dirs[o.At.Dir]
+			if !path.IsZero() && o.At.Name != "" {
+				path, _ = path.Join(o.At.Name) // likewise
+			}
+			if o.Kind == fsm.OperationMkdir {
+				dirs[o.At.Inode] = path
+			}
+			if !path.IsZero() {
+				c.Paths = append(c.Paths, path)
+			}
+		}
+		return nil
+	})
+}
+
+func (n *Namespace) applyOperations(c *api.Call) (api.Reply, error) {
+	var r protocol.Operations
+	if err := c.Decode(&r); err != nil {
+		return api.Reply{}, err
+	}
+	command, err := n.operationsCommand(c, &r)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	result, err := n.State.Propose(c.Context(), command, c.Asked())
+	if err == nil {
+		n.noteProgress(r.Delegation)
+	}
+	return api.OK(protocol.OperationsReply{Applied: result.ID}), err
+}
+
+// noteProgress is told of a lease, perhaps a delegation, under which its holder has stored something.
+func (n *Namespace) noteProgress(token uint64) {
+	if l := n.Duties(); l != nil && token != 0 {
+		l.Delegations.Progress(token)
+	}
+}
+
+// proposeAfter proposes a write together with the operations that come before it, which may be nil. They share a
+// log entry. The write does not depend on their outcome, which the holder learns from completeForHolder.
+func (n *Namespace) proposeAfter(c *api.Call, before *protocol.Operations, write *fsm.Write) (_ fsm.Result, err error) {
+	defer func() {
+		if err == nil {
+			n.noteProgress(write.Session)
+		}
+	}()
+	if before == nil {
+		return n.State.Propose(c.Context(), write, c.Asked())
+	}
+	operations, err := n.operationsCommand(c, before)
+	if err != nil {
+		return fsm.Result{}, err
+	}
+	both := []*member.Proposal{{Command: operations, Request: fsm.Asked{By: c.By}}, {Command: write, Request: c.Asked()}}
+	n.State.ProposeAll(c.Context(), both)
+	return both[1].Result, both[1].Err
+}
+
+// completeForMount adds to the reply of a write what a mount keeps.
+func completeForMount(c *api.Call, v fsm.View, s *fsm.State, request *protocol.WriteRequest, target fsm.Target, reply *protocol.WriteReply) {
+	if request.Before != nil {
+		reply.Applied, _ = v.OperationsApplied(request.Before.Delegation) // else the holder sends them again, and is told
+	}
+	ref := fsm.RefOf(target.Path)
+	ref.Inode = target.Inode
+	if found, err := v.Inode(ref); err == nil {
+		reply.File = &protocol.Inodes{Inodes: []protocol.Inode{inodeOf(c, found)}, Index: s.AppliedIndex()}
+	}
+}

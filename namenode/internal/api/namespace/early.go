@@ -1,0 +1,58 @@
+package namespace
+
+import (
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// asker finds out what the DataNodes that some chunks name hold. Needed is as in askNodes.
+type asker func(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk, needed func(int) int) *holdings
+
+// askerFor returns how the chunk of a pool that a call commits is verified.
+func (n *Namespace) askerFor(c *api.Call) asker {
+	if c.Header.Get(protocol.HeaderEarly) != "" && n.Awaits != nil {
+		return n.askEarly
+	}
+	return n.askNodes
+}
+
+// askEarly is askNodes for a chunk that was sent together with its commit. The DataNodes wait for
+// it, so their questions are not shared with other commits. The caller has named its targets
+// without knowing which will fail: unless all of them confirm, none counts. Apply then refuses the
+// commit, and the caller sends another with what it has learned.
+func (n *Namespace) askEarly(ctx context.Context, nodes map[dfs.NodeID]fsm.Node, chunks []protocol.CommittedChunk, needed func(int) int) *holdings {
+	if len(chunks) != 1 {
+		return n.askNodes(ctx, nodes, chunks, needed)
+	}
+	chunk := &chunks[0]
+	ids := slices.Compact(slices.Sorted(slices.Values(chunk.Nodes)))
+	ctx, cancel := context.WithTimeout(ctx, protocol.MaxAwait+slowAfter)
+	defer cancel()
+	group, ctx := errgroup.WithContext(ctx)
+	answers := make([]Holding, len(ids))
+	for i, id := range ids {
+		group.Go(func() (err error) {
+			answers[i], err = n.Awaits(ctx, nodes[id], chunk.ID)
+			if err == nil && answers[i][chunk.ID] != (protocol.ChunkInfo{ID: chunk.ID, Size: chunk.Size, CRC32C: chunk.CRC32C}) {
+				err = dfs.Errorf(dfs.NotFound, "DataNode %s does not hold the chunk as it was announced", id)
+			}
+			return err
+		})
+	}
+	h := &holdings{nodes: nodes, held: make(map[dfs.NodeID]Holding, len(ids))}
+	if err := group.Wait(); err != nil {
+		n.Logger.Debug("the chunk of an early commit has not reached all its DataNodes", "chunk", chunk.ID, "error", err)
+		return h
+	}
+	for i, id := range ids {
+		h.held[id] = answers[i]
+	}
+	return h
+}

@@ -1,0 +1,55 @@
+package namespace
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// versionsOf returns the version that clients see, and what goes with it. Those without extents name
+// chunks by their positions in a version, so it has to change with the layout.
+func versionsOf(e *fsm.Entry) (uint64, protocol.Edited) {
+	edited := protocol.Edited{Holes: e.Holes, Links: e.Links}
+	if e.Layout != 0 {
+		edited.ContentVersion = e.Version
+	}
+	return cmp.Or(e.Layout, e.Version), edited
+}
+
+// part says which extents of a file are asked for.
+type part struct {
+	offset int64
+	limit  int
+}
+
+func partOf(c *api.Call) (part, error) {
+	offset, badOffset := c.Index(protocol.QueryOffset)
+	limit, badLimit := c.Index(protocol.QueryLimit)
+	if (offset != 0 || limit != 0) && !knowsExtents(c) {
+		return part{}, dfs.Errorf(dfs.Invalid, "a part of a file is described by extents; send the header %s with offset and limit", protocol.HeaderExtents)
+	}
+	return part{int64(min(offset, dfs.MaxChunksPerFile*dfs.MaxChunkSize)), int(min(cmp.Or(limit, dfs.MaxExtents), dfs.MaxExtents))}, cmp.Or(badOffset, badLimit)
+}
+
+func knowsExtents(c *api.Call) bool { return c.Header.Get(protocol.HeaderExtents) != "" }
+
+// withoutExtents reads a file as its plain copy, which the leader makes if there is none.
+func (n *Namespace) withoutExtents(c *api.Call, read func() (fsm.File, error)) (fsm.File, error) {
+	l := n.Duties()
+	if l == nil {
+		return fsm.File{}, api.NotLeader()
+	}
+	return l.PlainCopies.File(c.Context(), read)
+}
+
+// extentOf returns which part of a file's i-th chunk is meant, nil if the file has no extents.
+func extentOf(file *fsm.File, i int) *protocol.Extent {
+	if file.Extents == nil {
+		return nil
+	}
+	e := file.Extents[i]
+	return &protocol.Extent{Offset: e.Offset, Length: int64(e.Length), Skip: int64(e.Skip)}
+}

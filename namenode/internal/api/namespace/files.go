@@ -1,0 +1,447 @@
+package namespace
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+)
+
+func (n *Namespace) mkdir(c *api.Call) (api.Reply, error) {
+	var request protocol.MkdirRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	path, err := c.ParsePath(request.Path)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	command := &fsm.Mkdir{Path: path, Parents: request.Parents}
+	if request.Attributes != "" || !request.If.IsZero() {
+		command.Terms = &fsm.MkdirTerms{If: request.If, Attributes: request.Attributes}
+	}
+	if request.Anchor != 0 {
+		command.Terms = &fsm.MkdirTerms{If: request.If, Attributes: request.Attributes, Anchor: &request.Anchor}
+	}
+	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
+		return api.Reply{}, err
+	}
+	return api.Created(protocol.PathReply{Path: c.Shown(path.String())}), nil
+}
+
+func (n *Namespace) deleteFile(c *api.Call) (api.Reply, error) {
+	path, err := c.Path()
+	if err != nil {
+		return api.Reply{}, err
+	}
+	recursive, err := c.Flag(protocol.QueryRecursive)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if _, err := n.State.Propose(c.Context(), &fsm.Delete{Path: path, Recursive: recursive}, c.Asked()); err != nil {
+		return api.Reply{}, err
+	}
+	return api.OK(protocol.PathReply{Path: c.Shown(path.String())}), nil
+}
+
+func (n *Namespace) rename(c *api.Call) (api.Reply, error) {
+	var request protocol.MoveRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	from, err := c.ParsePath(request.From)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	to, err := c.ParsePath(request.To)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	var command fsm.Command
+	switch {
+	case request.Trash:
+		command = &fsm.RenameWithTrash{From: from, To: to, Placing: request.Placing}
+	case request.Replaces() || !request.If.IsZero():
+		command = &fsm.Rename{From: from, To: to, Terms: &request.Placing}
+	default:
+		command = &fsm.Rename{From: from, To: to}
+	}
+	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
+		return api.Reply{}, err
+	}
+	return api.OK(protocol.PathReply{Path: c.Shown(to.String())}), nil
+}
+
+func (n *Namespace) setReplication(c *api.Call) (api.Reply, error) {
+	var request protocol.ReplicationRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	path, err := c.ParsePath(request.Path)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if err := dfs.CheckReplication(request.Replication); err != nil {
+		return api.Reply{}, err
+	}
+	err = n.State.Confirmed(c.Context(), func() error { return n.enoughNodes(request.Replication) })
+	if err != nil {
+		return api.Reply{}, err
+	}
+	command := &fsm.SetReplication{Path: path, Replication: request.Replication}
+	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
+		return api.Reply{}, err
+	}
+	if l := n.Duties(); l != nil {
+		l.Repair.ReplicationChanged()
+		l.Stripes.Changed()
+	}
+	return api.OK(protocol.ReplicationRequest{Path: c.Shown(path.String()), Replication: request.Replication}), nil
+}
+
+// enoughNodes refuses a replication that was asked for by number and that no
+// set of the registered DataNodes can give, without those that are missed by nobody.
+func (n *Namespace) enoughNodes(replication int) error {
+	registered := 0
+	for _, node := range leader.KnownNodes(n.State, n.Duties()) {
+		if !leader.MissedByNobody(&node) {
+			registered++
+		}
+	}
+	if replication > registered {
+		return dfs.Errorf(dfs.Invalid, "replication %d was asked for, but %d DataNodes are registered that are not gone: add DataNodes or ask for less", replication, registered)
+	}
+	return nil
+}
+
+func (n *Namespace) stat(c *api.Call) (api.Reply, error) {
+	inode, err := c.Index(protocol.QueryInode)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	var entry protocol.Entry
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		entry, err = statIn(v, c, c.Query.Get(protocol.QueryPath), inode)
+		return err
+	})
+	return api.OK(entry), err
+}
+
+func (n *Namespace) statAll(c *api.Call, items []api.Item[string, protocol.Entry]) error {
+	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		for i := range items {
+			items[i].Answer, items[i].Err = statIn(v, &items[i].Call, *items[i].Question, 0)
+			if len(items[i].Answer.Attributes) > batchAttributes || items[i].Answer.Closed {
+				items[i].Err = frame.ErrAlone
+			}
+		}
+		return nil
+	})
+}
+
+func statIn(v fsm.View, c *api.Call, name string, inode uint64) (protocol.Entry, error) {
+	path, err := c.ParsePath(name)
+	if err != nil {
+		return protocol.Entry{}, err
+	}
+	entry, err := v.Entry(fsm.Target{Path: path, Inode: inode})
+	entry.Path = c.Shown(entry.Path)
+	return entryOf(entry), err
+}
+
+func entryOf(e fsm.Entry) protocol.Entry {
+	entry := protocol.Entry{
+		Name: e.Name, Path: e.Path, Type: protocol.TypeFile, Size: e.Size, MTime: e.Attributes.MTime(e.MTime), Inode: e.Inode,
+		Attributes: e.Attributes, Replication: e.Replication, ChunkSize: e.ChunkSize, Chunks: e.Chunks, Implicit: e.Implicit,
+		Closed: e.Closed,
+	}
+	entry.Version, entry.Edited = versionsOf(&e)
+	if e.Directory {
+		entry.Type = protocol.TypeDirectory
+	} else if e.Symlink {
+		entry.Type = protocol.TypeSymlink
+	}
+	return entry
+}
+
+func (n *Namespace) list(c *api.Call) (api.Reply, error) {
+	path, err := c.Path()
+	if err != nil {
+		return api.Reply{}, err
+	}
+	limit, err := limitOf(c)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	cursor := c.Query.Get(protocol.QueryCursor)
+	entries, more, err := n.entries(c, path, cursor, limit, api.PageBytes)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	for i := range entries {
+		entries[i].Path = c.Shown(entries[i].Path)
+	}
+	answer, err := encodeListing(entries, more, api.PageBytes)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if len(entries) <= fewEntries {
+		err = c.Bill(len(answer)) // else it is charged already
+	}
+	return api.OK(answer), err
+}
+
+// listAll gives a batch as many bytes as one page has, and leaves the rest to plain calls.
+func (n *Namespace) listAll(c *api.Call, items []api.Item[frame.Page, protocol.Listing]) error {
+	left := int64(api.PageBytes)
+	for i := range items {
+		item := &items[i]
+		path, err := item.ParsePath(item.Question.Path)
+		if err != nil || left <= 0 {
+			item.Err = cmp.Or(err, frame.ErrAlone)
+			continue
+		}
+		charged := c.Account.Used()
+		entries, more, err := n.entries(c, path, item.Question.Cursor, protocol.DefaultListLimit, api.PageBytes)
+		c.Account.Give(c.Account.Used() - charged) // that was a guess
+		c.Account.Owe(sizeOf(entries))
+		left -= sizeOf(entries)
+		item.Err, item.Answer.Entries = cmp.Or(err, aloneIfClosed(entries)), make([]protocol.Entry, len(entries))
+		for j, entry := range entries {
+			entry.Path = c.Shown(entry.Path)
+			item.Answer.Entries[j] = entryOf(entry)
+		}
+		if more {
+			item.Answer.Cursor = entries[len(entries)-1].Name
+		}
+	}
+	return nil
+}
+
+// aloneIfClosed leaves a page with a closed entry to a plain call: a batch has no field for that.
+func aloneIfClosed(entries []fsm.Entry) error {
+	if slices.ContainsFunc(entries, func(e fsm.Entry) bool { return e.Closed }) {
+		return frame.ErrAlone
+	}
+	return nil
+}
+
+// fewEntries are listed without asking whether there is memory for them.
+const fewEntries = 16
+
+// entries returns the next entries of a directory, of about page bytes at most, and
+// whether there are more. It charges the call before it makes them. While memory is short it
+// returns a shorter page, and does not wait for those who hold the memory.
+func (n *Namespace) entries(c *api.Call, path dfs.Path, cursor string, limit int, page int64) (entries []fsm.Entry, more bool, err error) {
+	if cursor != "" {
+		if err := dfs.CheckName(cursor); err != nil {
+			return nil, false, dfs.Errorf(dfs.Invalid, "the cursor is not one that a listing gave: %w", err)
+		}
+	}
+	var wanted int64
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		if entries, more, err = v.List(path, cursor, min(limit, fewEntries)); more && len(entries) < limit {
+			wanted, err = listingBytes(v, path, cursor, limit, page)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	listed := sizeOf(entries)
+	for wanted > listed && c.Account.TryTake(2*wanted) != nil { // the entries, and their JSON
+		wanted /= 2
+	}
+	if wanted <= listed {
+		return entries, more, nil
+	}
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		entries, more, err = listUpTo(v, path, cursor, limit, wanted)
+		return err
+	})
+	return entries, more, err
+}
+
+// listingBytes returns the bytes that the next entries take, with as much again to spare, and
+// page at most. It goes by what is there and not by the limit: while memory is short, a small
+// directory must not wait for the room of a large one.
+func listingBytes(v fsm.View, path dfs.Path, after string, limit int, page int64) (bytes int64, err error) {
+	above := len(path.String()) + 1
+	err = v.Names(path, after, func(name string, attributes dfs.Attributes) bool {
+		bytes += 2 * entrySize(above+len(name), name, attributes)
+		limit--
+		return limit > 0 && bytes < page
+	})
+	return min(bytes, page), err
+}
+
+// entryBytes is about what an entry takes without its names.
+const entryBytes = 200
+
+// sizeOf is about how many bytes entries take, in memory or as JSON.
+func sizeOf(entries []fsm.Entry) (bytes int64) {
+	for i := range entries {
+		bytes += entrySize(len(entries[i].Path), entries[i].Name, entries[i].Attributes)
+	}
+	return bytes
+}
+
+func entrySize(pathBytes int, name string, attributes dfs.Attributes) int64 {
+	return int64(entryBytes + pathBytes + 2*len(name) + len(attributes))
+}
+
+// listUpTo lists entries until they take so many bytes.
+func listUpTo(v fsm.View, path dfs.Path, after string, limit int, bytes int64) (entries []fsm.Entry, more bool, err error) {
+	entries, more = make([]fsm.Entry, 0, min(int64(limit), bytes/entryBytes)), true
+	for size := int64(0); more && size < bytes && len(entries) < limit; {
+		var some []fsm.Entry
+		some, more, err = v.List(path, after, min(limit-len(entries), fewEntries))
+		if err != nil || len(some) == 0 {
+			return entries, false, err
+		}
+		after = some[len(some)-1].Name
+		entries = append(entries, some...)
+		size += sizeOf(some)
+	}
+	return entries, more, nil
+}
+
+// encodeListing makes a protocol.Listing of the first entries, of bytes and one entry
+// more at most. It is not made whole, as the largest names take six times as much in
+// JSON.
+func encodeListing(entries []fsm.Entry, more bool, bytes int) (api.JSON, error) {
+	encoded := append(make(api.JSON, 0, min(int64(bytes), 64+sizeOf(entries))), `{"entries":[`...)
+	cursor := ""
+	var next protocol.Entry // one for all: what is encoded lies on the heap
+	for i := range entries {
+		if i > 0 {
+			encoded = append(encoded, ',')
+		}
+		next = entryOf(entries[i])
+		entry, err := json.Marshal(&next)
+		if err != nil {
+			return nil, dfs.Errorf(dfs.Internal, "an entry could not be encoded: %w", err)
+		}
+		encoded = append(encoded, entry...)
+		if last := i == len(entries)-1; last && more || !last && len(encoded) >= bytes {
+			cursor = entries[i].Name
+			break
+		}
+	}
+	last, err := json.Marshal(cursor)
+	if err != nil {
+		return nil, dfs.Errorf(dfs.Internal, "a cursor could not be encoded: %w", err)
+	}
+	encoded = append(append(encoded, `],"cursor":`...), last...)
+	return append(encoded, '}'), nil
+}
+
+func (n *Namespace) getFile(c *api.Call) (api.Reply, error) {
+	target, err := targetOf(c)
+	wanted, bad := partOf(c)
+	if err := cmp.Or(err, bad); err != nil {
+		return api.Reply{}, err
+	}
+	locate := n.locatorForReaders(nil)
+	file, err := n.fileUpTo(c, target, fewChunks, locate)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if file.Chunks > min(fewChunks, wanted.limit) || file.Extents != nil && !knowsExtents(c) {
+		return n.getLargeFile(c, target, wanted, min(file.Chunks, wanted.limit))
+	}
+	n.noteDownload(c, &file)
+	return api.OK(locate.file(c, &file)), nil
+}
+
+// getFiles leaves these to plain calls: large files, those with extents or with a chunk that has no replica,
+// and what comes after batchChunks chunks.
+func (n *Namespace) getFiles(_ *api.Call, items []api.Item[string, protocol.File]) error {
+	locate := n.locatorForReaders(nil)
+	left := batchChunks
+	for i := range items {
+		item := &items[i]
+		var file fsm.File
+		path, err := item.ParsePath(*item.Question)
+		if err == nil {
+			file, err = n.fileUpTo(&item.Call, fsm.Target{Path: path}, min(left, frame.MaxLocated), locate)
+		}
+		if item.Err = err; len(file.Contents) < file.Chunks || file.Extents != nil || hasDigests(&file) || len(file.Attributes) > batchAttributes {
+			item.Err = frame.ErrAlone
+		}
+		if slices.ContainsFunc(file.Contents, hasNoReplica) {
+			item.Err = frame.ErrAlone
+		}
+		n.noteDownload(&item.Call, &file)
+		item.Answer, left = locate.file(&item.Call, &file), left-len(file.Contents)
+	}
+	return nil
+}
+
+// fileUpTo returns a file, with its Contents if it has at most so many chunks. It adds their
+// DataNodes to locate.
+func (n *Namespace) fileUpTo(c *api.Call, target fsm.Target, chunks int, locate locator) (file fsm.File, err error) {
+	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+		if file.Entry, err = v.Entry(target); err == nil && file.Chunks <= chunks {
+			file, err = v.File(target)
+		}
+		locate.add(s, &file)
+		return err
+	})
+	return file, err
+}
+
+const (
+	fewChunks       = 64      // are described without asking whether there is memory for them
+	batchChunks     = 256     // likewise, in all files of a batch
+	batchAttributes = 4 << 10 // bytes of them that an item of a batch may have
+	bytesPerChunk   = 128     // that an fsm.Chunk takes with its lists
+)
+
+// getLargeFile describes a file while the answer is written.
+func (n *Namespace) getLargeFile(c *api.Call, target fsm.Target, wanted part, chunks int) (api.Reply, error) {
+	if err := c.Account.Take(c.Context(), int64(chunks)*bytesPerChunk); err != nil {
+		return api.Reply{}, err
+	}
+	var nodes []fsm.Node
+	read := func() (file fsm.File, err error) {
+		err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+			file, err = v.FilePart(target, wanted.offset, wanted.limit)
+			nodes = s.Nodes()
+			return err
+		})
+		return file, err
+	}
+	file, err := read()
+	if err == nil && file.Extents != nil && !knowsExtents(c) {
+		file, err = n.withoutExtents(c, read)
+	}
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if more := len(file.Contents) - chunks; more > 0 { // it was replaced by a larger one meanwhile
+		c.Account.Owe(int64(more) * bytesPerChunk)
+	}
+	n.noteDownload(c, &file)
+	return api.OK(&api.Stream{Write: func(e *api.Encoder) error {
+		locate := n.locatorForReaders(nodes)
+		return e.Object(describeFile(c, &file), "chunks", len(file.Contents), func(i int) any { return locate.chunk(&file, i, c.Tickets) })
+	}}), nil
+}
+
+func describeFile(c *api.Call, f *fsm.File) protocol.File {
+	file := protocol.File{
+		Path: c.Shown(f.Path), Type: protocol.TypeFile, Size: f.Size, MTime: f.Attributes.MTime(f.MTime), Inode: f.Inode,
+		Attributes: f.Attributes, Replication: f.Replication, ChunkSize: f.ChunkSize, Chunks: []protocol.LocatedChunk{}, GrownFrom: f.GrownFrom,
+	}
+	if file.Version, file.Edited = versionsOf(&f.Entry); f.Extents != nil {
+		file.Window = &protocol.Window{From: f.From, To: f.To, FirstChunk: f.FirstChunk}
+	}
+	return file
+}

@@ -1,0 +1,36 @@
+package namespace
+
+import (
+	"fmt"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// namingTrash adds to a refusal for lack of space what the trash holds. Only an admin learns whose it is.
+func (n *Namespace) namingTrash(c *api.Call, refusal error) error {
+	if dfs.CodeOf(refusal) != dfs.NoSpace {
+		return refusal
+	}
+	advice := ""
+	n.State.Read(func(s *fsm.State) {
+		v, err := s.As(c.By)
+		trash := health.TrashOf(s.TrashedBy)
+		if err != nil || trash.Bytes == 0 {
+			return
+		}
+		if v.Admin() {
+			advice = fmt.Sprintf("; the trash holds %s, which 'dfs trash empty --all' deletes for good", trash)
+			return
+		}
+		advice = fmt.Sprintf("; the trash holds %s, which an admin's 'dfs trash empty --all' deletes for good", health.Size(trash.Bytes))
+		for key, bytes := range s.TrashedBy {
+			if key == v.Key() {
+				advice += fmt.Sprintf("; 'dfs trash empty' deletes your %s", health.Size(bytes))
+			}
+		}
+	})
+	return dfs.Errorf(dfs.NoSpace, "%w%s", refusal, advice)
+}

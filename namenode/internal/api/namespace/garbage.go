@@ -1,0 +1,27 @@
+package namespace
+
+import (
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// releaseGarbage ends the hold on all that is garbage now, and deletes the undo snapshots.
+func (n *Namespace) releaseGarbage(c *api.Call) (api.Reply, error) {
+	if c.ContentLength != 0 {
+		if err := c.Decode(&protocol.Empty{}); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	if err := n.State.ReadIndex(c.Context()); err != nil {
+		return api.Reply{}, err
+	}
+	l := n.Duties()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	reply := protocol.ReleaseGarbageReply{Bytes: l.HeldBack.Release()}
+	undone, err := l.Undo.Release()
+	reply.Bytes += undone
+	n.Logger.Warn("garbage that was held back is released", "bytes", reply.Bytes)
+	return api.OK(reply), err
+}

@@ -1,0 +1,38 @@
+package namespace
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/event"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+func (n *Namespace) getHistory(c *api.Call) (api.Reply, error) {
+	path, err := c.Path()
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if err := c.Account.Take(c.Context(), shortPage); err != nil {
+		return api.Reply{}, err
+	}
+	var history fsm.History
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		history, err = v.History(path, protocol.MaxHistory)
+		return err
+	})
+	answer := protocol.HistoryReply{Records: []protocol.Departure{}, More: history.More, Since: time.UnixMilli(history.Since).UTC()}
+	for _, d := range history.Departures {
+		kind := event.Delete
+		if !d.To.IsZero() {
+			kind = event.Rename
+		}
+		if shown := c.Shown(d.Path.String()); shown != "" {
+			answer.Records = append(answer.Records, protocol.Departure{
+				Time: time.UnixMilli(d.Time).UTC(), Key: string(d.Key), Type: kind.String(), Path: shown, To: c.Shown(d.ShownTo.String()),
+			})
+		}
+	}
+	return api.OK(answer), err
+}

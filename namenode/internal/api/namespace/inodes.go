@@ -1,0 +1,392 @@
+package namespace
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// refOf reads the parameters dir, path and inode. Without dir, the path is a whole one.
+func (n *Namespace) refOf(c *api.Call) (dfs.Ref, error) {
+	dir, err := c.Index(protocol.QueryDir)
+	inode, bad := c.Index(protocol.QueryInode)
+	ref := dfs.Ref{Dir: dir, Name: c.Query.Get(protocol.QueryPath), Inode: inode}
+	if err := cmp.Or(err, bad); err != nil || dir != 0 {
+		return ref, err
+	}
+	path, err := c.Path()
+	ref = fsm.RefOf(path)
+	ref.Inode = inode
+	return ref, err
+}
+
+func outsideRoot() error {
+	return dfs.Errorf(dfs.Conflict, "that inode is not below the root of this key; look its name up again")
+}
+
+func inodeOf(c *api.Call, n fsm.Inode) protocol.Inode {
+	n.Path = c.Shown(n.Path)
+	whole := protocol.Inode{Entry: entryOf(n.Entry), Changed: n.Changed, Modified: n.Modified, Deleted: n.Deleted}
+	if n.Directory {
+		whole.Subdirectories = n.Subdirectories
+	}
+	return whole
+}
+
+func (n *Namespace) getInode(c *api.Call) (api.Reply, error) {
+	ref, err := n.refOf(c)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	var answer protocol.Inodes
+	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
+		if path, err := v.Locate(ref); err == nil {
+			if c.Shown(path.String()) == "" {
+				return outsideRoot()
+			}
+			c.Reads(path)
+		}
+		found, err := v.Inode(ref)
+		answer = protocol.Inodes{Inodes: []protocol.Inode{inodeOf(c, found)}, Index: s.AppliedIndex()}
+		if err == nil && answer.Inodes[0].Path == "" {
+			return outsideRoot()
+		}
+		return err
+	})
+	return api.OK(answer), err
+}
+
+// listInodes returns the directory itself, and then a page of what is in it.
+func (n *Namespace) listInodes(c *api.Call) (api.Reply, error) {
+	ref, err := n.refOf(c)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil {
+		return api.Reply{}, err
+	}
+	var answer protocol.Inodes
+	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
+		path, err := v.Locate(ref)
+		if err != nil || c.Shown(path.String()) == "" {
+			return cmp.Or(err, outsideRoot())
+		}
+		c.Reads(path)
+		dir, err := v.Inode(ref)
+		if err != nil {
+			return err
+		}
+		entries, more, err := listUpTo(v, path, c.Query.Get(protocol.QueryCursor), protocol.DefaultListLimit, shortPage)
+		answer = protocol.Inodes{Inodes: append(make([]protocol.Inode, 0, 1+len(entries)), inodeOf(c, dir)), Index: s.AppliedIndex()}
+		if c.By.Session.Token != 0 {
+			policy, _ := s.PolicyIn(dir.Inode)
+			answer.Replication = policy.Redundancy().Replication()
+		}
+		for _, inode := range v.InodesIn(path, entries) {
+			answer.Inodes = append(answer.Inodes, inodeOf(c, inode))
+		}
+		if more && err == nil {
+			answer.Cursor = entries[len(entries)-1].Name
+		}
+		return err
+	})
+	return api.OK(answer), err
+}
+
+// admitRefs refuses what lies outside the root of the key, and notes the paths for the audit log.
+// All else is for Apply to judge.
+func (n *Namespace) admitRefs(c *api.Call, refs ...dfs.Ref) error {
+	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		for _, ref := range refs {
+			if len(ref.Name) > dfs.MaxNameLength {
+				return dfs.CheckName(ref.Name)
+			}
+			if path, err := v.Locate(ref); err == nil {
+				if c.Paths = append(c.Paths, path); c.Shown(path.String()) == "" {
+					return outsideRoot()
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// changeNames is changeInodes for a caller that has resolved some paths from its cache. It checks them before the
+// command enters the log. A rename that is applied in between is concurrent with the call, as it could be on a local disk.
+func (n *Namespace) changeNames(c *api.Call, command fsm.Command, expected []dfs.Ref, refs ...dfs.Ref) (api.Reply, error) {
+	check := func() error {
+		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+			for _, ref := range expected {
+				found, err := v.Inode(dfs.Ref{Dir: ref.Dir, Name: ref.Name})
+				if err != nil || found.Inode != ref.Inode || c.Shown(found.Path) == "" {
+					return dfs.Errorf(dfs.Conflict, "%.200q does not lead to inode %d any more; look the path up again", ref.Name, ref.Inode)
+				}
+			}
+			return nil
+		})
+	}
+	if err := n.State.Confirmed(c.Context(), check); err != nil {
+		if _, _, repeated := n.State.Remembered(c.Asked(), command); !repeated {
+			return api.Reply{}, err
+		}
+	}
+	return n.changeInodes(c, command, refs...)
+}
+
+// changeInodes proposes a command that names refs. It responds with what the refs and their
+// directories are afterwards, and the inode that the result names.
+func (n *Namespace) changeInodes(c *api.Call, command fsm.Command, refs ...dfs.Ref) (api.Reply, error) {
+	if err := n.admitRefs(c, refs...); err != nil {
+		return api.Reply{}, err
+	}
+	result, err := n.State.Propose(c.Context(), command, c.Asked())
+	if err != nil {
+		return api.Reply{}, err
+	}
+	answer := protocol.Inodes{Inodes: []protocol.Inode{}, Inode: result.ID}
+	last := refs[len(refs)-1]
+	wanted := []dfs.Ref{{Dir: last.Dir, Name: last.Name, Inode: result.ID}}
+	switch command.(type) {
+	case *fsm.ExchangeNames:
+		wanted = append(wanted, dfs.Ref{Dir: refs[0].Dir, Name: refs[0].Name}, dfs.Ref{Dir: last.Dir}, dfs.Ref{Dir: refs[0].Dir})
+	case *fsm.MoveName:
+		wanted = append(wanted, dfs.Ref{Dir: last.Dir, Name: last.Name}, dfs.Ref{Dir: last.Dir}, dfs.Ref{Dir: refs[0].Dir})
+	case *fsm.MakeNode, *fsm.LinkName, *fsm.RemoveName:
+		wanted = append(wanted, dfs.Ref{Dir: last.Dir})
+	}
+	var opensIn dfs.Path
+	// The change has happened, also if the key is gone by now.
+	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
+		answer.Index = s.AppliedIndex()
+		seen := make(map[uint64]bool)
+		for _, ref := range wanted {
+			if found, err := v.Inode(ref); err == nil && !seen[found.Inode] && c.Shown(found.Path) != "" {
+				answer.Inodes, seen[found.Inode] = append(answer.Inodes, inodeOf(c, found)), true
+			}
+		}
+		if made, is := command.(*fsm.MakeNode); is && made.Session != 0 {
+			if dir, err := v.Locate(dfs.Ref{Dir: last.Dir}); err == nil {
+				opensIn = dir
+			}
+		}
+		return nil
+	})
+	if !opensIn.IsZero() {
+		answer.Room = n.roomToWrite(c, opensIn)
+	}
+	return api.OK(answer), nil
+}
+
+func (n *Namespace) makeNode(c *api.Call) (api.Reply, error) {
+	var r protocol.MakeNodeRequest
+	if err := c.Decode(&r); err != nil {
+		return api.Reply{}, err
+	}
+	p := parser{call: c}
+	if p.text("the target", r.Target, dfs.MaxPathLength); p.err != nil {
+		return api.Reply{}, p.err
+	}
+	command := &fsm.MakeNode{At: r.At, Directory: r.Directory, Target: r.Target, Attributes: r.Attributes, Session: r.Session}
+	if r.Unfinished {
+		command.Unfinished = new(fsm.Unfinished)
+	}
+	n.State.Read(func(s *fsm.State) {
+		if policy, _ := s.PolicyIn(r.At.Dir); policy != nil {
+			command.Replication = policy.Redundancy().Replication()
+		}
+	})
+	return n.changeNames(c, command, r.Expect, r.At)
+}
+
+func (n *Namespace) linkName(c *api.Call) (api.Reply, error) {
+	var r protocol.LinkNameRequest
+	if err := c.Decode(&r); err != nil {
+		return api.Reply{}, err
+	}
+	return n.changeNames(c, &fsm.LinkName{Source: r.Source, To: r.To}, r.Expect, r.Source, r.To)
+}
+
+func (n *Namespace) removeName(c *api.Call) (api.Reply, error) {
+	var r protocol.RemoveNameRequest
+	if err := c.Decode(&r); err != nil {
+		return api.Reply{}, err
+	}
+	return n.changeNames(c, &fsm.RemoveName{At: r.At, Directory: r.Directory, Keep: fsm.Keeping(r.Keep)}, r.Expect, r.At)
+}
+
+func (n *Namespace) moveName(c *api.Call) (api.Reply, error) {
+	var r protocol.MoveNameRequest
+	if err := c.Decode(&r); err != nil {
+		return api.Reply{}, err
+	}
+	if r.Exchange {
+		return n.exchangeNames(c, &r)
+	}
+	return n.changeNames(c, &fsm.MoveName{From: r.From, To: r.To, Replace: r.Replace, Keep: fsm.Keeping(r.Keep)}, r.Expect, r.From, r.To)
+}
+
+func (n *Namespace) exchangeNames(c *api.Call, r *protocol.MoveNameRequest) (api.Reply, error) {
+	if r.Replace || r.Keep != (protocol.Keeping{}) {
+		return api.Reply{}, dfs.Errorf(dfs.Invalid, "an exchange replaces nothing; leave out replace and keep")
+	}
+	return n.changeNames(c, &fsm.ExchangeNames{A: r.From, B: r.To}, r.Expect, r.From, r.To)
+}
+
+func (n *Namespace) changeNode(c *api.Call) (api.Reply, error) {
+	var r protocol.ChangeNodeRequest
+	if err := c.Decode(&r); err != nil {
+		return api.Reply{}, err
+	}
+	p := parser{call: c}
+	if p.names("the name of an attribute", r.Remove); p.err != nil {
+		return api.Reply{}, p.err
+	}
+	return n.changeInodes(c, &fsm.ChangeNode{At: r.At, Set: r.Set, Remove: r.Remove}, r.At)
+}
+
+// waitingFor returns a context that ends after so many milliseconds, or eventWait at most.
+func waitingFor(c *api.Call, milliseconds uint64) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(c.Context(), time.Duration(min(milliseconds, uint64(eventWait.Milliseconds())))*time.Millisecond)
+}
+
+// lockFile looks for a conflict before it proposes, so that waiting costs no log entries.
+func (n *Namespace) lockFile(c *api.Call) (api.Reply, error) {
+	var r protocol.LockFileRequest
+	if err := c.Decode(&r); err != nil {
+		return api.Reply{}, err
+	}
+	if err := cmp.Or(r.Lock.Check(), n.admitRefs(c, r.At)); err != nil {
+		return api.Reply{}, err
+	}
+	waiting, cancel := waitingFor(c, r.Wait)
+	defer cancel()
+	var revoked uint64 // the last session; it still has its locks if it has just been renewed
+	for {
+		var conflict *dfs.FileLock
+		look := func() error {
+			return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+				conflict, err = v.ConflictingLock(r.At, &r.Lock)
+				return err
+			})
+		}
+		unlocks := n.State.Unlocks()
+		err := look()
+		if !r.Test && (err != nil || conflict == nil) {
+			return n.changeInodes(c, &fsm.LockFile{At: r.At, Lock: r.Lock}, r.At)
+		}
+		if conflict != nil && conflict.Session != revoked && n.revokeIfSilent(c, r.At, conflict.Session) {
+			revoked = conflict.Session
+			continue
+		}
+		if r.Test || waiting.Err() != nil {
+			if err := n.State.ReadIndex(c.Context()); err != nil {
+				return api.Reply{}, err
+			}
+			if err := look(); err != nil || r.Test || conflict != nil {
+				return api.OK(protocol.Inodes{Inodes: []protocol.Inode{}, Conflict: conflict}), err
+			}
+			continue
+		}
+		select {
+		case <-unlocks:
+		case <-waiting.Done():
+		}
+	}
+}
+
+// revokeIfSilent is told of a session whose lock on a file the caller asks for. It tells whether that was silent.
+func (n *Namespace) revokeIfSilent(c *api.Call, at dfs.Ref, session uint64) bool {
+	var file fsm.Inode
+	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		file, err = v.Inode(at)
+		return err
+	})
+	l := n.Duties()
+	return err == nil && l != nil && l.RevokeIfSilent(session, file.Inode) // the caller meets the error itself
+}
+
+// asLease shows a lock of a mount among those of paths. Its token is that of the session.
+func asLease(held *fsm.HeldFileLock) *lease.Lease {
+	what := fmt.Sprintf("fcntl of bytes %d to %d", held.Start, held.End)
+	if held.Flock {
+		what = "flock"
+	} else if held.End == dfs.MaxOffset {
+		what = fmt.Sprintf("fcntl from byte %d", held.Start)
+	}
+	l := *held.Holder
+	l.Lock = lease.Lock{Path: held.Path, Owner: fmt.Sprintf("%s, pid %d, %s", l.Owner, held.PID, what), Shared: held.Kind == dfs.LockShared}
+	return &l
+}
+
+// invalidations returns the inodes below a directory that have changed since a log index, and waits
+// for the first. Without since it returns the index to begin with.
+func (n *Namespace) invalidations(c *api.Call) (api.Reply, error) {
+	top, err := c.Index(protocol.QueryDir)
+	since, bad := c.Index(protocol.QuerySince)
+	wait, worse := c.Index(protocol.QueryWait)
+	if err := cmp.Or(err, bad, worse); err != nil {
+		return api.Reply{}, err
+	}
+	page := protocol.InvalidationPage{Changes: []protocol.Invalidation{}, Index: since}
+	if since == 0 {
+		n.State.Read(func(s *fsm.State) { page.Index = s.AppliedIndex() })
+		wait = 0
+	}
+	waiting, cancel := waitingFor(c, wait)
+	defer cancel()
+	for {
+		all, through, news, err := n.State.Invalidations(page.Index)
+		if err != nil {
+			return api.Reply{}, err
+		}
+		if page.Changes, err = n.concerning(c, top, all); err != nil {
+			return api.Reply{}, err
+		}
+		if page.Index = through; len(page.Changes) > 0 || waiting.Err() != nil {
+			return api.OK(page), c.Account.Take(c.Context(), 64*int64(len(page.Changes)))
+		}
+		select {
+		case <-news:
+			<-time.After(eventPause)
+		case <-waiting.Done():
+		}
+	}
+}
+
+// concerning returns the latest change of each inode below top, which the caller must be allowed to
+// read.
+func (n *Namespace) concerning(c *api.Call, top uint64, all []fsm.Invalidation) ([]protocol.Invalidation, error) {
+	changes := []protocol.Invalidation{}
+	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
+		path, err := v.Locate(dfs.Ref{Dir: top})
+		if err != nil {
+			return err
+		}
+		if err := v.Demand(dfs.RightRead, path); err != nil {
+			return err
+		}
+		below, place := make(map[uint64]bool), make(map[uint64]int)
+		for _, change := range all {
+			concerns, known := below[change.Dir]
+			if !known {
+				concerns = s.Concerns(top, change.Dir)
+				below[change.Dir] = concerns
+			}
+			if i, listed := place[change.Inode]; concerns && listed {
+				changes[i].Index = change.Index
+			} else if concerns {
+				place[change.Inode] = len(changes)
+				changes = append(changes, protocol.Invalidation{Inode: change.Inode, Index: change.Index})
+			}
+		}
+		return nil
+	})
+	return changes, err
+}

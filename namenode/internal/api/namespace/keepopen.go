@@ -1,0 +1,90 @@
+package namespace
+
+import (
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// keepOpen changes the pins of a session, and then describes the file that the caller opens for writing.
+func (n *Namespace) keepOpen(c *api.Call) (api.Reply, error) {
+	var r protocol.KeepOpenRequest
+	if err := c.Decode(&r); err != nil {
+		return api.Reply{}, err
+	}
+	p := parser{call: c}
+	for _, ref := range r.Pin {
+		p.text("a name", ref.Name, dfs.MaxNameLength)
+	}
+	var edited dfs.Path
+	if r.Edit != "" {
+		edited = p.path(r.Edit)
+	}
+	if p.err != nil {
+		return api.Reply{}, p.err
+	}
+	var result fsm.Result
+	var err error
+	if r.Edit != "" && len(r.Pin) == 0 && len(r.Unpin) == 0 { // a file that is pinned already costs no log entry
+		err = n.State.ReadIndex(c.Context())
+	} else {
+		command := &fsm.KeepOpen{Session: r.Session, Unpin: r.Unpin, Pin: r.Pin}
+		if r.Acknowledge != 0 {
+			command.Acknowledge = &r.Acknowledge
+		}
+		result, err = n.State.Propose(c.Context(), command, c.Asked())
+	}
+	reply := protocol.KeepOpenReply{Pinned: result.Count}
+	if err == nil && r.Edit == "" { // Apply has found the session to be the caller's
+		n.State.Read(func(s *fsm.State) {
+			reply.Revoked = s.RevokedLocks(r.Session)
+			if s.Level() >= dfs.Level012 {
+				reply.Clock = s.Clock().UnixMilli()
+			}
+		})
+		reply.Revoked = reply.Revoked[:min(len(reply.Revoked), protocol.MaxRevoked)]
+	}
+	if err == nil && r.Edit != "" {
+		reply.File, reply.Room, err = n.describeEditable(c, edited)
+	}
+	return api.OK(reply), err
+}
+
+// describeEditable refuses a file that the caller could not both read and edit.
+func (n *Namespace) describeEditable(c *api.Call, path dfs.Path) (*protocol.File, *dfs.Room, error) {
+	var file fsm.File
+	locate := n.locatorForReaders(nil)
+	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+		if err := v.Preflight(dfs.Planned{Op: dfs.PlanEdit, Path: path}, make(map[uint64]dfs.Usage)); err != nil {
+			return err
+		}
+		if file, err = v.FilePart(fsm.Target{Path: path}, 0, fewChunks); err != nil {
+			return err
+		}
+		locate.add(s, &file)
+		return nil
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return new(locate.file(c, &file)), n.roomToWrite(c, path.Parent()), nil
+}
+
+// roomToWrite returns the room of a directory for a mount that opens a file there, or nil if it is hidden from the caller.
+func (n *Namespace) roomToWrite(c *api.Call, dir dfs.Path) *dfs.Room {
+	var room dfs.Room
+	var policy dfs.StoragePolicy
+	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+		room, err = v.Room(dir)
+		policy = s.PolicyAt(dir)
+		return err
+	})
+	if err != nil {
+		return nil
+	}
+	if l := n.Duties(); l != nil {
+		room.Full = l.Flights.Full(policy.Redundancy().Replication())
+	}
+	return &room
+}

@@ -1,0 +1,73 @@
+package namespace
+
+import (
+	"strconv"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+const dropBatch = 8192 // chunks that are let go by one entry
+
+// listKept shows what DataNodes hold of histories that were given up, a page at
+// a time.
+func (n *Namespace) listKept(c *api.Call) (api.Reply, error) {
+	after := dfs.ChunkID(0)
+	if text := c.Query.Get(protocol.QueryCursor); text != "" {
+		var err error
+		if after, err = dfs.ParseChunkID(text); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	limit := protocol.MaxKept
+	if text := c.Query.Get(protocol.QueryLimit); text != "" {
+		wanted, err := strconv.ParseUint(text, 10, 31)
+		if err != nil || wanted < 1 {
+			return api.Reply{}, dfs.Errorf(dfs.Invalid, "%s is a number from 1 to %d, not %.40q", protocol.QueryLimit, protocol.MaxKept, text)
+		}
+		limit = min(int(wanted), protocol.MaxKept)
+	}
+	state := n.State.Freeze()
+	locate := newLocator(state.Nodes())
+	answer := protocol.KeptReply{Chunks: []protocol.KeptChunk{}}
+	answer.Total, answer.Droppable = state.KeptAside()
+	state.KeptAfter(after, func(k fsm.KeptChunk) bool {
+		if len(answer.Chunks) == limit {
+			answer.Cursor = answer.Chunks[limit-1].Chunk.String()
+			return false
+		}
+		answer.Chunks = append(answer.Chunks, protocol.KeptChunk{Chunk: k.ID, Nodes: locate.ids(k.Nodes)})
+		return true
+	})
+	return api.OK(answer), nil
+}
+
+// dropKept lets go of all that is kept aside, when the caller knows how much
+// that is.
+func (n *Namespace) dropKept(c *api.Call) (api.Reply, error) {
+	var request protocol.DropKeptRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if err := n.State.ReadIndex(c.Context()); err != nil {
+		return api.Reply{}, err
+	}
+	state := n.State.Freeze()
+	all, droppable := state.KeptAside()
+	if request.Lose != droppable {
+		return api.Reply{}, dfs.Errorf(dfs.Conflict, "%d chunks are retained after a restore or recovery, of which %d can be deleted: confirm with that number; 'dfs admin kept' lists them", all, droppable)
+	}
+	answer := protocol.DropKeptReply{Dropped: droppable}
+	step := fsm.DropLost{Through: state.LastKept(), Limit: dropBatch}
+	for more := droppable > 0; more; {
+		result, err := n.State.Propose(c.Context(), &step, fsm.Asked{})
+		if err != nil {
+			return api.Reply{}, err
+		}
+		step.After, more = result.First, result.More
+	}
+	n.Logger.Warn("chunks retained after a restore or recovery are released", "count", answer.Dropped)
+	return api.OK(answer), nil
+}

@@ -1,0 +1,80 @@
+package namespace
+
+import (
+	"sync"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// served is a namespace that is called over HTTP, with three DataNodes.
+type served struct {
+	*solo
+	mu   sync.Mutex
+	held map[dfs.NodeID]Holding // guarded by mu
+
+	frozen sync.Map // from node ID to a channel that is closed when it responds again
+}
+
+func serve(t *testing.T) *served {
+	t.Helper()
+	s := &served{solo: newSolo(t), held: make(map[dfs.NodeID]Holding)}
+	s.serveWith(t, func(*api.Call) {})
+	s.Register("dn1", "dn2", "dn3")
+	return s
+}
+
+// serveWith has change see all further requests first.
+func (s *served) serveWith(t *testing.T, change func(*api.Call)) {
+	t.Helper()
+	namespace := New(Config{State: s.State, Duties: s.Leads, Holds: s.holds, UploadLife: s.Config.UploadLife, Surveys: s.Surveys, Logger: hclog.NewNullLogger()})
+	t.Cleanup(namespace.Close)
+	endpoints := namespace.Endpoints()
+	for i, endpoint := range endpoints {
+		if endpoint.Serve == nil {
+			continue
+		}
+		endpoints[i].Serve = func(c *api.Call) (api.Reply, error) {
+			change(c)
+			return endpoint.Serve(c)
+		}
+	}
+	s.Serve(endpoints)
+}
+
+// holds plays all DataNodes.
+func (s *served) holds(node fsm.Node, _ []dfs.ChunkID) (Holding, error) {
+	if thawed, ok := s.frozen.Load(node.ID); ok {
+		<-thawed.(chan struct{})
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.held[node.ID], nil
+}
+
+// store has the DataNodes that it was given to hold a chunk, and says so.
+func (s *served) store(chunk protocol.AllocatedChunk, data string) protocol.CommittedChunk {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	stored := protocol.CommittedChunk{ID: chunk.ID, Size: int64(len(data)), CRC32C: dfs.ChecksumOf([]byte(data))}
+	for _, target := range chunk.Targets {
+		if s.held[target.ID] == nil {
+			s.held[target.ID] = make(Holding)
+		}
+		s.held[target.ID][chunk.ID] = protocol.ChunkInfo{ID: chunk.ID, Size: stored.Size, CRC32C: stored.CRC32C}
+		stored.Nodes = append(stored.Nodes, target.ID)
+	}
+	return stored
+}
+
+// freeze keeps a DataNode from responding until thaw is called.
+func (s *served) freeze(id dfs.NodeID) (thaw func()) {
+	thawed := make(chan struct{})
+	s.frozen.Store(id, thawed)
+	return func() { close(thawed) }
+}

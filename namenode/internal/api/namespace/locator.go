@@ -1,0 +1,141 @@
+package namespace
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+)
+
+// cachedAge is for how long a new file is taken to be in the page cache.
+const cachedAge = 10 * time.Minute
+
+// locator turns node numbers into addresses.
+type locator struct {
+	nodes map[fsm.NodeNum]fsm.Node
+	lot   uint64        // drawn for each call or batch
+	disks *leader.Disks // nil if they are not known
+}
+
+func newLocator(nodes []fsm.Node) locator {
+	l := locator{nodes: make(map[fsm.NodeNum]fsm.Node, len(nodes)), lot: rand.Uint64()}
+	for _, node := range nodes {
+		l.nodes[node.Num] = node
+	}
+	return l
+}
+
+// locatorForReaders returns a locator that can also tell them when to give up a chunk.
+func (n *Namespace) locatorForReaders(nodes []fsm.Node) locator {
+	l := newLocator(nodes)
+	if leading := n.Duties(); leading != nil {
+		l.disks = leading.Disks
+	}
+	return l
+}
+
+// add looks up the DataNodes of a file.
+func (l locator) add(s *fsm.State, file *fsm.File) {
+	if slices.ContainsFunc(file.Contents, hasNoReplica) { // see isLost
+		for _, node := range s.Nodes() {
+			l.nodes[node.Num] = node
+		}
+	}
+	for i := range file.Contents {
+		for _, num := range append(file.Contents[i].Replicas, file.Contents[i].Parity...) {
+			if _, known := l.nodes[num]; !known {
+				l.nodes[num], _ = s.NodeByNum(num) // one that is forgotten has no URL, and is left out
+			}
+		}
+	}
+}
+
+func hasNoReplica(c fsm.Chunk) bool { return len(c.Replicas) == 0 }
+
+// isLost tells whether a chunk has no replica, and neither a disk that is away nor a DataNode that is down could help.
+// The replicas of a disk that is away are not listed, so that disk may hold any chunk.
+func (l locator) isLost(c *fsm.Chunk) bool {
+	if !hasNoReplica(*c) || l.disks == nil {
+		return false
+	}
+	for num, node := range l.nodes {
+		if node.URL == "" { // it is forgotten
+			continue
+		}
+		if l.disks.IsAway(num) || len(c.Parity) > 0 && node.Liveness != fsm.Up {
+			return false
+		}
+	}
+	return true
+}
+
+// replicas returns where a chunk can be read: live nodes, then suspect ones. Nodes that are
+// down are left out.
+func (l locator) replicas(nums []fsm.NodeNum) []protocol.Target {
+	targets := make([]protocol.Target, 0, len(nums))
+	live := 0
+	for _, num := range nums {
+		switch node := l.nodes[num]; {
+		case node.Liveness == fsm.Down || node.URL == "":
+		case node.Liveness == fsm.Up:
+			targets = slices.Insert(targets, live, protocol.Target{ID: node.ID, URL: node.URL})
+			live++
+		default:
+			targets = append(targets, protocol.Target{ID: node.ID, URL: node.URL})
+		}
+	}
+	return targets
+}
+
+// file says of a file where its chunks can be read.
+func (l locator) file(c *api.Call, file *fsm.File) protocol.File {
+	answer := describeFile(c, file)
+	for i := range file.Contents {
+		answer.Chunks = append(answer.Chunks, l.chunk(file, i, c.Tickets))
+	}
+	return answer
+}
+
+// chunk says where a chunk of a file can be read. Readers spread over the replicas by lot. The
+// small chunks of a batch share one, so that few requests fetch them. A large chunk of a new
+// file is read where its pipeline was to begin: only the first DataNode keeps it in memory.
+func (l locator) chunk(file *fsm.File, i int, tickets *ticket.Mint) protocol.LocatedChunk {
+	c, lot := &file.Contents[i], l.lot
+	switch {
+	case c.Size >= dfs.LargeChunk && time.Since(file.MTime) < cachedAge:
+		lot = uint64(c.ID)
+	case c.Size > frame.MaxChunk:
+		lot = rand.Uint64()
+	}
+	locations := tickets.Targets(l.replicas(plan.ByLot(c.Replicas, lot)), ticket.Scope{Operation: ticket.Read, Chunk: c.ID})
+	if len(c.Parity) > 0 { // those who hold parity reconstruct the chunk for a reader whom its replicas fail
+		decoders := slices.DeleteFunc(slices.Compact(plan.ByLot(c.Parity, lot)), func(num fsm.NodeNum) bool { return slices.Contains(c.Replicas, num) })
+		locations = append(locations, tickets.Decoders(l.replicas(decoders), c.ID)...)
+	}
+	located := protocol.LocatedChunk{Locations: locations, Extent: extentOf(file, i)}
+	located.NoReplica = l.isLost(c)
+	if located.ID, located.Size, located.CRC32C = c.ToRead(); c.Content != nil {
+		located.SHA256 = c.Content.Digest
+	}
+	return located
+}
+
+// targets returns where a chunk should be written, in pipeline order.
+func (l locator) targets(id dfs.ChunkID, nums []fsm.NodeNum) []protocol.Target {
+	nums = plan.ByLot(nums, uint64(id))
+	targets := make([]protocol.Target, 0, len(nums))
+	for _, num := range nums {
+		if node, ok := l.nodes[num]; ok {
+			targets = append(targets, protocol.Target{ID: node.ID, URL: node.URL})
+		}
+	}
+	return targets
+}

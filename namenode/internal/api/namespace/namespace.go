@@ -1,0 +1,181 @@
+package namespace
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+)
+
+// Config is what the handlers need.
+type Config struct {
+	State  *member.Proposer
+	Duties func() *leader.Duties      // of the leader; nil while another NameNode leads
+	Nodes  func() protocol.NodesReply // nil leaves the free space unknown
+
+	// Holds asks a DataNode which of at most MaxChunksPerReport chunks it holds. It ends
+	// by itself, in bounded time.
+	Holds func(node fsm.Node, ids []dfs.ChunkID) (Holding, error)
+	// Awaits is Holds for one chunk that the DataNode is to wait for. Without it, an early commit
+	// is verified like any other.
+	Awaits func(ctx context.Context, node fsm.Node, id dfs.ChunkID) (Holding, error)
+	// Contents has a DataNode read chunks. It ends in bounded time.
+	Contents func(context.Context, fsm.Node, protocol.ContentRequest) (protocol.ContentReply, error)
+	// NoteRead is told of reads that a notification rule or a listener wants. It may be nil.
+	NoteRead func(context.Context, *fsm.ObjectRead)
+	// Listened tells whether an event at a path has a listener. It may be nil.
+	Listened func(event string, path dfs.Path) bool
+	// Audited tells whether this NameNode writes an audit log now. It may be nil.
+	Audited func() bool
+
+	UploadLife   func(stored bool) time.Duration // without a sign of life
+	Surveys      chan struct{}                   // one place for whoever has all chunks looked at
+	Logger       hclog.Logger
+	Now          func() time.Time // the time of day; nil means time.Now
+	TrashExpiry  time.Duration
+	MaxRetention time.Duration // 0 for what the state machine allows
+	// Settings returns those in force now. It replaces the two above, unless it is nil.
+	Settings func() *leader.Config
+	// ChunkSize returns the setting of that name, or 0 before that is known. It may be nil.
+	ChunkSize func() int64
+}
+
+// Namespace answers the calls for files, directories, and the chunks in them.
+type Namespace struct {
+	Config
+	commits   commitLocks
+	questions questions
+	slow      slowNodes
+	workers   batch.Workers // of questions
+}
+
+// New returns a Namespace; Close ends it.
+func New(config Config) *Namespace {
+	if config.Now == nil {
+		config.Now = time.Now
+	}
+	if config.Settings == nil {
+		fixed := &leader.Config{TrashExpiry: config.TrashExpiry, MaxRetention: config.MaxRetention}
+		config.Settings = func() *leader.Config { return fixed }
+	}
+	n := &Namespace{Config: config}
+	n.questions.start, n.questions.ask = n.workers.Start, n.timedHolds
+	return n
+}
+
+// Close waits for questions that are under way. Nobody is asked any more.
+func (n *Namespace) Close() { n.workers.Close() }
+
+// Endpoints says which calls are answered here. No call may come before New.
+func (n *Namespace) Endpoints() []api.Endpoint {
+	return []api.Endpoint{
+		{Route: protocol.CreateFile, Serve: n.createFile},
+		{Route: protocol.PutFile, Serve: n.putFile},
+		{Route: protocol.GetFile, Serve: n.getFile},
+		{Route: protocol.Relocate, Serve: n.relocate},
+		{Route: protocol.DeleteFile, Serve: n.deleteFile},
+		{Route: protocol.AddChunks, Serve: n.addChunks},
+		{Route: protocol.CommitUpload, Serve: n.commitUpload},
+		{Route: protocol.ExamineChunk, Serve: n.examineChunk},
+		{Route: protocol.ClaimChunk, Serve: n.claimChunk},
+		{Route: protocol.FindHolders, Serve: n.findHolders},
+		{Route: protocol.AbortUpload, Serve: n.abortUpload},
+		{Route: protocol.Stat, Serve: n.stat},
+		{Route: protocol.List, Serve: n.list},
+		{Route: protocol.Mkdir, Serve: n.mkdir},
+		{Route: protocol.Rename, Serve: n.rename},
+		{Route: protocol.SetReplication, Serve: n.setReplication},
+		{Route: protocol.Delete, Serve: change(n, deleteCommand, nil)},
+		{Route: protocol.Copy, Serve: change(n, copyCommand, copyReply)},
+		{Route: protocol.SetAttributes, Serve: change(n, setAttributesCommand, nil)},
+		{Route: protocol.Symlink, Serve: change(n, symlinkCommand, nil)},
+		{Route: protocol.Link, Serve: change(n, linkCommand, nil)},
+		{Route: protocol.WriteFile, Serve: n.write},
+		{Route: protocol.CreateBucket, Serve: n.createBucket},
+		{Route: protocol.GetBucketAccess, Serve: n.getBucketAccess},
+		{Route: protocol.SetBucketAccess, Serve: n.setBucketAccess},
+		{Route: protocol.SetQuota, Serve: change(n, setQuotaCommand, nil)},
+		{Route: protocol.AddSnapshot, Serve: change(n, addSnapshotCommand, nil)},
+		{Route: protocol.RemoveSnapshot, Serve: change(n, removeSnapshotCommand, nil)},
+		{Route: protocol.SetSchedule, Serve: change(n, scheduleCommand, nil)},
+		{Route: protocol.ReportOffsite, Serve: change(n, reportOffsiteCommand, nil)},
+		{Route: protocol.GetSettings, Serve: n.getSettings},
+		{Route: protocol.ListAliases, Serve: n.listAliases},
+		{Route: protocol.Export, Serve: n.export},
+		{Route: protocol.ReportOutcome, Serve: change(n, reportOutcomeCommand, nil)},
+		{Route: protocol.RestoreVersion, Serve: change(n, n.restoreVersionCommand, objectReply[protocol.RestoreVersionRequest])},
+		{Route: protocol.RestoreSettings, Serve: change(n, n.restoreSettingsCommand, nil)},
+		{Route: protocol.Restore, Serve: change(n, restoreCommand, nil)},
+		{Route: protocol.EmptyTrash, Serve: change(n, emptyTrashCommand, nil)},
+		{Route: protocol.TakeLease, Serve: change(n, takeLeaseCommand, tokenReply)},
+		{Route: protocol.RenewLease, Serve: change(n, n.renewLeaseCommand, nil)},
+		{Route: protocol.EndLease, Serve: change(n, endLeaseCommand, nil)},
+		{Route: protocol.Pin, Serve: change(n, pinCommand, pinReply)},
+		{Route: protocol.Unpin, Serve: change(n, unpinCommand, nil)},
+		{Route: protocol.GetLevel, Serve: n.getLevel},
+		{Route: protocol.GetBucket, Serve: n.getBucket},
+		{Route: protocol.SetBucket, Serve: change(n, n.setBucketCommand, nil)},
+		{Route: protocol.GetObject, Serve: n.getObject},
+		{Route: protocol.UpdateObject, Serve: change(n, n.updateObjectCommand, objectReply[protocol.UpdateObjectRequest])},
+		{Route: protocol.DeleteObject, Serve: change(n, n.deleteObjectCommand, objectReply[protocol.DeleteObjectRequest])},
+		{Route: protocol.ListObjects, Serve: n.listObjects},
+		{Route: protocol.ListTree, Serve: n.listTree},
+		{Route: protocol.GetUsage, Serve: n.getUsage},
+		{Route: protocol.SnapshotSizes, Serve: n.snapshotSizes},
+		{Route: protocol.Preflight, Serve: n.preflight},
+		{Route: protocol.ListTrash, Serve: n.listTrash},
+		{Route: protocol.GetPathHistory, Serve: n.getHistory},
+		{Route: protocol.ListLocks, Serve: n.listLocks},
+		{Route: protocol.Events, Serve: n.events},
+		{Route: protocol.NextEvents, Serve: n.nextEvents},
+		{Route: protocol.CheckStop, Serve: n.checkStop},
+		{Route: protocol.GetPolicy, Serve: n.getPolicy},
+		{Route: protocol.SetPolicy, Serve: n.setPolicy},
+		{Route: protocol.GetInode, Serve: n.getInode},
+		{Route: protocol.ListInodes, Serve: n.listInodes},
+		{Route: protocol.Invalidations, Serve: n.invalidations},
+		{Route: protocol.MakeNode, Serve: n.makeNode},
+		{Route: protocol.LinkName, Serve: n.linkName},
+		{Route: protocol.RemoveName, Serve: n.removeName},
+		{Route: protocol.MoveName, Serve: n.moveName},
+		{Route: protocol.ChangeNode, Serve: n.changeNode},
+		{Route: protocol.KeepOpen, Serve: n.keepOpen},
+		{Route: protocol.LockFile, Serve: n.lockFile},
+		{Route: protocol.Delegate, Serve: n.delegate},
+		{Route: protocol.RenewDelegation, Serve: n.renewDelegation},
+		{Route: protocol.ApplyOperations, Serve: n.applyOperations},
+		{Route: protocol.Fsck, Serve: n.fsck},
+		{Route: protocol.ListReplicas, Serve: n.listReplicas},
+		{Route: protocol.ListLost, Serve: n.listLost},
+		{Route: protocol.MendChunk, Serve: n.mendChunk},
+		{Route: protocol.ListKept, Serve: n.listKept},
+		{Route: protocol.DropKept, Serve: n.dropKept},
+		{Route: protocol.ReleaseGarbage, Serve: n.releaseGarbage},
+		api.Batch(&frame.IDs, n.handOutAhead),
+		api.Batch(&frame.Put, n.putFiles),
+		api.Batch(&frame.PutObject, n.putFiles),
+		api.Batch(&frame.Object, n.getObjects),
+		api.Batch(&frame.Objects, n.listObjectPages),
+		api.Batch(&frame.Get, n.getFiles),
+		api.Batch(&frame.Stat, n.statAll),
+		api.Batch(&frame.List, n.listAll),
+		api.Batch(&frame.Tree, n.listTrees),
+	}
+}
+
+// unsettle has the next round of repair look at all chunks, if this NameNode
+// leads.
+func (n *Namespace) unsettle() {
+	if l := n.Duties(); l != nil {
+		l.Repair.Unsettle()
+	}
+}

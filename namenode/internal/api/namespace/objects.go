@@ -1,0 +1,232 @@
+package namespace
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// objectPage is about how many bytes a page of a bucket has at most. The thousand objects of S3's
+// pages mostly fit.
+const objectPage = 512 << 10
+
+func (n *Namespace) getLevel(*api.Call) (api.Reply, error) {
+	var reply protocol.LevelReply
+	n.State.Read(func(s *fsm.State) { reply.Level = s.Level() })
+	return api.OK(reply), nil
+}
+
+func (n *Namespace) getBucket(c *api.Call) (api.Reply, error) {
+	path, err := c.Path()
+	if err != nil {
+		return api.Reply{}, err
+	}
+	var reply protocol.Bucket
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) (err error) {
+		if reply.BucketConfig, path, err = v.Bucket(path); !path.IsZero() {
+			reply.Path = cmp.Or(c.Shown(path.String()), "/") // the caller's root may lie in the bucket
+		}
+		return err
+	})
+	return api.OK(reply), err
+}
+
+// checkRetention applies the operator's bound: nobody can free the space that a retention takes.
+func (n *Namespace) checkRetention(r dfs.Retention) error {
+	if longest := n.Settings().MaxRetention; longest > 0 && r.Until > n.Now().Add(longest).UnixMilli() {
+		return dfs.Errorf(dfs.Invalid, "a retention may last %s at most in this cluster; that is its setting max-retention", longest)
+	}
+	return nil
+}
+
+// checkLock is checkRetention for terms, which may be nil.
+func (n *Namespace) checkLock(terms *dfs.Terms) error {
+	if terms == nil || terms.Object == nil {
+		return nil
+	}
+	return n.checkRetention(terms.Object.Lock.Retention)
+}
+
+func (n *Namespace) setBucketCommand(p *parser, r *protocol.Bucket) fsm.Command {
+	p.err = cmp.Or(r.Check(), n.checkRetention(r.Default.From(n.Now().UnixMilli())))
+	return &fsm.SetBucket{Path: p.path(r.Path), BucketConfig: r.BucketConfig}
+}
+
+func (p *parser) object(r protocol.ObjectRef) fsm.ObjectRef {
+	p.err = cmp.Or(p.err, dfs.CheckKey(r.Key))
+	p.call.NoteObject(r.Key, r.VersionID)
+	return fsm.ObjectRef{Bucket: p.path(r.Path), Key: r.Key, Version: r.VersionID}
+}
+
+func (n *Namespace) release(bypass bool) fsm.Release {
+	l := n.Duties()
+	return fsm.Release{Bypass: bypass, Timely: l != nil && l.Timely()}
+}
+
+func (n *Namespace) deleteObjectCommand(p *parser, r *protocol.DeleteObjectRequest) fsm.Command {
+	p.text("the ETag", r.Match.ETag, dfs.MaxETagLength)
+	command := &fsm.DeleteObject{ObjectRef: p.object(r.ObjectRef), Match: r.Match, Trash: r.Trash}
+	if r.VersionID != 0 { // else no lock matters
+		command.Release = n.release(r.Bypass)
+	}
+	return command
+}
+
+func (n *Namespace) updateObjectCommand(p *parser, r *protocol.UpdateObjectRequest) fsm.Command {
+	if r.Retention != nil {
+		p.err = cmp.Or(r.Retention.Check(), n.checkRetention(*r.Retention))
+	}
+	return &fsm.UpdateObject{
+		ObjectRef: p.object(r.ObjectRef), Set: r.Set, Remove: p.names("the name of an attribute", r.Remove),
+		Retention: r.Retention, Hold: r.Hold, Release: n.release(r.Bypass), Match: r.Match,
+	}
+}
+
+func objectReply[Q any](_ *Q, result fsm.Result) any {
+	return protocol.ObjectReply{VersionID: result.Version, DeleteMarker: result.Marker}
+}
+
+func objectOf(o *fsm.Object) protocol.Object {
+	if o.Prefix {
+		return protocol.Object{Entry: protocol.Entry{Name: o.Name}, Prefix: true}
+	}
+	shown := protocol.Object{Entry: entryOf(o.Entry), ObjectReply: protocol.ObjectReply{VersionID: o.VersionID, DeleteMarker: o.Marker}, Latest: o.Latest, Lock: o.Lock}
+	if !o.Modified.Equal(shown.MTime) {
+		shown.Modified = o.Modified
+	}
+	return shown
+}
+
+func (n *Namespace) getObject(c *api.Call) (api.Reply, error) {
+	version, err := dfs.ParseVersionID(c.Query.Get(protocol.QueryVersion))
+	content, bad := c.Flag(protocol.QueryContent)
+	if err := cmp.Or(err, bad); err != nil {
+		return api.Reply{}, err
+	}
+	ref := protocol.ObjectRef{Path: c.Query.Get(protocol.QueryPath), Key: c.Query.Get(protocol.QueryKey), VersionID: version}
+	object, err := n.object(c, &frame.WantedObject{ObjectRef: ref, Content: content}, fewChunks, n.locatorForReaders(nil))
+	return api.OK(object), err
+}
+
+// getObjects leaves the content of large objects, and what comes after batchChunks chunks, out.
+func (n *Namespace) getObjects(_ *api.Call, items []api.Item[frame.WantedObject, protocol.Object]) error {
+	locate, left := n.locatorForReaders(nil), batchChunks
+	for i := range items {
+		item := &items[i]
+		item.Answer, item.Err = n.object(&item.Call, item.Question, min(left, frame.MaxLocated), locate)
+		if item.Answer.Content != nil {
+			left -= len(item.Answer.Content.Chunks)
+		}
+		if len(item.Answer.Attributes) > batchAttributes {
+			item.Err = frame.ErrAlone
+		}
+	}
+	return nil
+}
+
+// object returns a version, with its content if that is wanted and is at most so many whole chunks.
+func (n *Namespace) object(c *api.Call, wanted *frame.WantedObject, chunks int, locate locator) (protocol.Object, error) {
+	p := parser{call: c}
+	ref := p.object(wanted.ObjectRef)
+	if p.err != nil {
+		return protocol.Object{}, p.err
+	}
+	c.Reads(dfs.KeyPath(ref.Bucket, ref.Key))
+	var found fsm.Object
+	var file fsm.File
+	var read *fsm.ObjectRead
+	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+		if found, err = v.Object(ref); err != nil {
+			return err
+		}
+		read = v.WithListeners(n.Listened).ReadOf(ref, &found, wanted.Content)
+		if wanted.Content && !found.Directory && !found.Marker && found.Chunks <= chunks {
+			file, err = s.Content(&found)
+			locate.add(s, &file)
+		}
+		return err
+	})
+	if err != nil {
+		return protocol.Object{}, err
+	}
+	c.NoteObject(ref.Key, found.VersionID)
+	if read != nil && n.NoteRead != nil {
+		n.NoteRead(c.Context(), read)
+	}
+	found.Path = c.Shown(found.Path)
+	object := objectOf(&found)
+	if file.Path != "" && file.Extents == nil {
+		n.noteDownload(c, &file)
+		object.Content = new(locate.file(c, &file))
+		object.Content.Attributes = ""
+	}
+	return object, nil
+}
+
+func (n *Namespace) listObjects(c *api.Call) (api.Reply, error) {
+	limit, err := limitOf(c)
+	versions, badFlag := c.Flag(protocol.QueryVersions)
+	after, badVersion := dfs.ParseVersionID(c.Query.Get(protocol.QueryVersion))
+	if err := cmp.Or(err, badFlag, badVersion); err != nil {
+		return api.Reply{}, err
+	}
+	if err := c.Account.Take(c.Context(), 3*objectPage); err != nil { // the entries, and their JSON
+		return api.Reply{}, err
+	}
+	page, _, err := n.objectPage(c, &frame.ObjectQuery{
+		Path: c.Query.Get(protocol.QueryPath), Prefix: c.Query.Get(protocol.QueryPrefix), Delimiter: c.Query.Get(protocol.QueryDelimiter),
+		Versions: versions, AfterKey: c.Query.Get(protocol.QueryKey), AfterVersion: after, Limit: limit,
+	})
+	return api.OK(page), err
+}
+
+// listObjectPages gives a batch as many bytes as one page has, and leaves the rest to plain calls.
+func (n *Namespace) listObjectPages(c *api.Call, items []api.Item[frame.ObjectQuery, protocol.ObjectPage]) error {
+	if err := c.Account.Take(c.Context(), 2*objectPage); err != nil {
+		return err
+	}
+	used := int64(0)
+	for i := range items {
+		item, size := &items[i], int64(0)
+		if item.Err = frame.ErrAlone; used < objectPage {
+			item.Answer, size, item.Err = n.objectPage(&item.Call, item.Question)
+		}
+		if slices.ContainsFunc(item.Answer.Objects, func(o protocol.Object) bool { return o.Closed }) {
+			item.Err = frame.ErrAlone
+		}
+		used += size
+	}
+	return nil
+}
+
+func (n *Namespace) objectPage(c *api.Call, q *frame.ObjectQuery) (page protocol.ObjectPage, size int64, err error) {
+	bucket, err := c.ParsePath(q.Path)
+	if err != nil {
+		return page, 0, err
+	}
+	query := fsm.ObjectQuery{Prefix: q.Prefix, Delimiter: q.Delimiter, Versions: q.Versions, After: fsm.ObjectCursor{Key: q.AfterKey, Before: q.AfterVersion}}
+	page.Objects = make([]protocol.Object, 0, min(q.Limit, fewEntries))
+	err = n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		next, err := v.Objects(bucket, query, func(o fsm.Object) bool {
+			if len(page.Objects) == q.Limit || size >= objectPage {
+				return false
+			}
+			shown := objectOf(&o)
+			if q.Versions && !o.Prefix {
+				shown.Stored, shown.Superseded = o.MTime.UTC(), o.Since.UTC()
+			}
+			page.Objects, size = append(page.Objects, shown), size+entrySize(0, o.Name, o.Attributes)
+			return true
+		})
+		if next != nil {
+			page.NextKey, page.NextVersion = next.Key, next.Before
+		}
+		return err
+	})
+	return page, size, err
+}

@@ -1,0 +1,211 @@
+package namespace
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
+)
+
+// defaultReplication returns that of an upload which names none: the one of the policy at its path.
+// Clients name none for new content of a file that has the usual one, so there it stays the usual one.
+func (n *Namespace) defaultReplication(path dfs.Path, terms *dfs.Terms) (replication int) {
+	replication = dfs.DefaultReplication
+	if path.IsZero() || terms != nil && terms.Inode != 0 {
+		return replication
+	}
+	if terms != nil && terms.Object != nil {
+		path = dfs.KeyPath(path, terms.Object.Key)
+	}
+	n.State.Read(func(s *fsm.State) {
+		policy := s.PolicyAt(path)
+		if policy == nil {
+			return
+		}
+		if _, missing := s.Stat(path); missing != nil || terms == nil || !terms.Append {
+			replication = policy.Redundancy().Replication()
+		}
+	})
+	return replication
+}
+
+// enterPolicy returns a state that is not stale, for a caller who has a right at a path and whose turn
+// it is to have all files looked at.
+func (n *Namespace) enterPolicy(c *api.Call, right dfs.Right, path dfs.Path) (l *leader.Duties, state *fsm.State, leave func(), err error) {
+	if l = n.Duties(); l == nil {
+		return nil, nil, nil, api.NotLeader()
+	}
+	permitted := func(v fsm.View, s *fsm.State) error {
+		_, err := s.Stat(path)
+		return cmp.Or(v.Demand(right, path), err)
+	}
+	if err := n.State.Confirmed(c.Context(), func() error { return n.State.ReadAs(c.By, permitted) }); err != nil {
+		return nil, nil, nil, err
+	}
+	if leave, err = n.enterSurvey(c); err != nil {
+		return nil, nil, nil, err
+	}
+	if err := n.State.ReadIndex(c.Context()); err != nil {
+		leave()
+		return nil, nil, nil, err
+	}
+	return l, n.State.Freeze(), leave, nil
+}
+
+func (n *Namespace) getPolicy(c *api.Call) (api.Reply, error) {
+	path, err := c.Path()
+	if err != nil {
+		return api.Reply{}, err
+	}
+	l, state, leave, err := n.enterPolicy(c, dfs.RightRead, path)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	defer leave()
+	return api.OK(policyReply(c, l, state, path)), nil
+}
+
+func policyReply(c *api.Call, l *leader.Duties, state *fsm.State, path dfs.Path) protocol.PolicyReply {
+	sources := make(map[string]string)
+	state.Policies(path, func(depth int, own dfs.StoragePolicy) {
+		for name := range own {
+			sources[name] = "/" + strings.Join(path.Names()[:depth], "/")
+		}
+	})
+	policy := state.PolicyAt(path)
+	account := l.Stripes.Account(state, path, policy.Redundancy())
+	reply := protocol.PolicyReply{
+		Path: c.Shown(path.String()), InUse: account.Prevailing.String(), Cost: account.Prevailing.Cost(), Replication: account.InUse.Replication(),
+		DataNodes: account.DataNodes, Spare: max(0, account.DataNodes-account.Prevailing.Width()),
+		Bytes: account.Bytes, Coded: account.Coded, Stored: account.Stored, Waiting: append(account.Waiting, repair.Waiting(state, path)...),
+		Margin: repair.WorstMargin(state, path), Pairs: account.Pairs, PairBytes: account.PairBytes, Choices: account.Choices,
+	}
+	if account.Pairs {
+		reply.ServerLosses = striping.PairLosses
+	}
+	if known := l.Pairs(state); known.Used && reply.Margin != nil {
+		counted := repair.WorstDiskMargin(state, path, &known)
+		reply.DiskMargin = new(known.Promise(state.Nodes(), *reply.Margin, *counted))
+	}
+	saved := state.SavingsAt(path)
+	reply.SavedByCompression, reply.SavedByDedup = saved.Compression, saved.Dedup
+	if scope, ok := state.ScopeAt(path); ok {
+		view, err := state.As(c.By)
+		reply.NoMatches = err != nil || view.DemandScope(scope) != nil
+	}
+	for _, name := range dfs.SettingNames() {
+		setting := protocol.PolicySetting{Name: name, Value: policy.Value(name), Default: sources[name] == ""}
+		if !setting.Default {
+			setting.Source = c.Shown(sources[name])
+		}
+		reply.Settings = append(reply.Settings, setting)
+	}
+	return reply
+}
+
+// setPolicy changes the storage policy of a directory.
+func (n *Namespace) setPolicy(c *api.Call) (api.Reply, error) {
+	var request protocol.PolicyRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	path, err := c.ParsePath(request.Path)
+	set, bad := dfs.NewStoragePolicy(request.Set)
+	if err := cmp.Or(err, bad); err != nil {
+		return api.Reply{}, err
+	}
+	l, state, leave, err := n.enterPolicy(c, dfs.RightWrite, path)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	defer leave() // so that no two change one directory from the same state
+	entry, err := state.Stat(path)
+	if err == nil && !entry.Directory {
+		err = dfs.Errorf(dfs.NotDirectory, "%s is not a directory, and only directories have storage policies; 'dfs setrep' sets the replication of a file", c.Shown(path.String()))
+	}
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if set[dfs.SettingRedundancy] != "" {
+		if err := checkRedundancy(set.Redundancy(), l.Stripes.Account(state, path, set.Redundancy()), request.AllowWeaker); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	if own, _ := entry.Attributes.StoragePolicy(); !request.Inherit { // what is no policy is replaced
+		set = set.Over(own)
+	}
+	command := &fsm.SetAttributes{Target: fsm.Target{Path: path}, Remove: []string{dfs.AttrStorage}}
+	if len(set) > 0 {
+		if command.Set, err = dfs.NewAttributes(map[string]string{dfs.AttrStorage: set.String()}); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	if _, err := n.State.Propose(c.Context(), command, c.Asked()); err != nil {
+		return api.Reply{}, err
+	}
+	l.Stripes.Changed()
+	more := false
+	if request.Inherit || request.Set[dfs.SettingRedundancy] != "" {
+		if more, err = applyPolicy(c, l, path, request.AllowWeaker); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	reply := policyReply(c, l, n.State.Freeze(), path)
+	reply.Applied, reply.More = true, more
+	return api.OK(reply), nil
+}
+
+func applyPolicy(c *api.Call, l *leader.Duties, dir dfs.Path, lower bool) (more bool, err error) {
+	mode := fsm.RaiseToDirectory
+	if lower {
+		mode = fsm.MatchDirectory
+	}
+	more, err = l.Policies.Apply(c.Context(), fsm.Asked{By: c.By}, dir, mode)
+	if err != nil {
+		return false, dfs.Errorf(dfs.CodeOf(err), "the policy is set, but not every file has its replication yet; set it again: %w", err)
+	}
+	return more, nil
+}
+
+// withReplication returns the command for an upload whose request may name a replication.
+func (n *Namespace) withReplication(command fsm.Command, named *int) fsm.Command {
+	if named != nil {
+		n.State.Read(func(s *fsm.State) { command = s.WithNamedReplication(command) })
+	}
+	return command
+}
+
+// checkRedundancy refuses one that the cluster cannot keep, or that would weaken files.
+func checkRedundancy(r dfs.Redundancy, account striping.Account, allowWeaker bool) error {
+	if account.DataNodes < r.Replication() {
+		return dfs.Errorf(dfs.Invalid, "redundancy %s is to survive the loss of %d DataNodes, which takes %d at least, and %d are in service: add DataNodes or ask for less",
+			r, r.Parity, r.Replication(), account.DataNodes)
+	}
+	var all, weakened int64
+	highest := 0
+	for replication, bytes := range account.Sizes {
+		if all += bytes; replication > r.Replication() {
+			weakened, highest = weakened+bytes, max(highest, replication)
+		}
+	}
+	if highest > 0 && !allowWeaker {
+		return dfs.Because(dfs.Weaker, dfs.Errorf(dfs.Conflict, "with redundancy %s, files of %s would survive the loss of only %d DataNodes, not of up to %d as now: pass --allow-weaker if that is meant",
+			r, health.Size(weakened), r.Parity, highest-1))
+	}
+	if account.Bytes == 0 {
+		return nil
+	}
+	now := float64(account.Stored) / float64(account.Bytes)
+	if more := int64(float64(min(all, account.Bytes)) * (account.InUse.Cost() - now)); more > account.Free {
+		return dfs.Errorf(dfs.NoSpace, "redundancy %s would take %s more on this cluster, and %s are free: add a DataNode or a disk, or delete files",
+			r, health.Size(more), health.Size(account.Free))
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+package namespace
+
+import (
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/capacity"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// preflight checks changes without making them. It locks the state for one at a time.
+func (n *Namespace) preflight(c *api.Call) (api.Reply, error) {
+	var request protocol.PreflightRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	pending := make(map[uint64]dfs.Usage)
+	for _, g := range request.Pending {
+		pending[g.Directory] = g.Size
+	}
+	reply := protocol.PreflightReply{Refusals: make([]protocol.ErrorBody, len(request.Changes))}
+	for i, change := range request.Changes {
+		if err := n.checkPlanned(c, change, pending); err != nil {
+			reply.Refusals[i] = protocol.BodyOf(err)
+		}
+	}
+	for dir, size := range pending {
+		reply.Pending = append(reply.Pending, dfs.Growth{Directory: dir, Size: size})
+	}
+	var err error
+	if request.Room != "" {
+		err = n.addRoom(c, request.Room, &reply)
+	}
+	return api.OK(reply), err
+}
+
+func (n *Namespace) checkPlanned(c *api.Call, change dfs.Planned, pending map[uint64]dfs.Usage) error {
+	p := parser{call: c}
+	change.Path = p.path(change.Path.String())
+	if change.Op == dfs.PlanRename || change.Op == dfs.PlanCopy {
+		change.To = p.path(change.To.String())
+	}
+	if p.err != nil {
+		return p.err
+	}
+	if change.Op == dfs.PlanS3 {
+		now, release := n.Now(), n.release(change.Bypass)
+		return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.PreflightS3(change, now, release) })
+	}
+	return n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error { return v.Preflight(change, pending) })
+}
+
+// addRoom says how much lies in a directory, and how much more fits.
+func (n *Namespace) addRoom(c *api.Call, dir string, reply *protocol.PreflightReply) error {
+	path, err := c.ParsePath(dir)
+	if err != nil {
+		return err
+	}
+	var policy dfs.StoragePolicy
+	var space dfs.Space
+	err = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+		reply.Room, err = v.Room(path)
+		policy = s.PolicyAt(path)
+		space = v.Space(path, policy.Redundancy().Replication())
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	reply.Space = &space
+	if n.Nodes == nil || c.By.Key == dfs.Anonymous {
+		return nil
+	}
+	described := n.Nodes()
+	reply.Room.ClusterBytes = described.UsableRoom()
+	fits := reply.Room.ClusterBytes
+	if l := n.Duties(); l != nil {
+		nodes := make([]capacity.Node, len(described.Nodes))
+		for i, d := range described.Nodes {
+			nodes[i] = capacity.Node{ID: string(d.ID), Rack: d.Rack, State: d.State, Reason: d.Reason, Writable: d.Writable, Free: d.Free - d.SharedFree}
+		}
+		fits, _ = l.Fits(nodes, policy)
+		reply.Room.Full = l.Flights.Full(policy.Redundancy().Replication())
+	}
+	space.Free = min(space.Free, fits)
+	return nil
+}

@@ -1,0 +1,209 @@
+package namespace
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+)
+
+// handOut answers an upload of a single chunk with one in stock, without a log
+// entry, or refuses it as Apply would. It is not done when the stock is empty.
+func (n *Namespace) handOut(c *api.Call, command *fsm.BeginUpload) (answer api.Reply, done bool, err error) {
+	l := n.Duties()
+	if l == nil {
+		return api.Reply{}, true, api.NotLeader()
+	}
+	targets := command.Targets[0]
+	var base uint64
+	var pool dfs.UploadID
+	var id dfs.ChunkID
+	var nodes []fsm.Node
+	err = n.State.Confirmed(c.Context(), func() error {
+		return n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) (err error) {
+			if base, err = v.Base(command); err == nil {
+				pool, id, done = l.Stock.Take(s, targets, command.ChunkSize)
+				nodes = s.Nodes()
+			}
+			return err
+		})
+	})
+	if err != nil || !done {
+		return api.Reply{}, err != nil, err
+	}
+	allocation := n.describe(c, &fsm.Upload{
+		Path: command.Path.String(), Target: command.Terms.Target(command.Path), Replication: command.Replication, ChunkSize: command.ChunkSize,
+		Allocated: []fsm.Allocation{{ID: id, Targets: targets}},
+	}, nodes)
+	allocation.Pool, allocation.Base, allocation.Claim = pool, base, c.Tickets.Claim(c.Claimant(), pool, id)
+	allocation.ExpiresIn = max(1, int64(l.Stock.Life().Seconds()))
+	return api.Created(allocation), true, nil
+}
+
+// handOutAhead hands out chunks in stock for files whose paths are not known yet. Whether a
+// file may be made is judged when it is put.
+func (n *Namespace) handOutAhead(c *api.Call, items []api.Item[int, frame.Reserved]) error {
+	l := n.Duties()
+	if l == nil {
+		return api.NotLeader()
+	}
+	var locate locator
+	err := n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error {
+		if !v.Anywhere(dfs.RightAdd) {
+			return dfs.Errorf(dfs.Forbidden, "key %s may add no file anywhere; it needs a grant add or write", v.Key())
+		}
+		locate = newLocator(s.Nodes())
+		return nil
+	})
+	if err = cmp.Or(err, n.State.Room()); err != nil {
+		return err
+	}
+	for i := range items {
+		items[i].Answer, items[i].Err = n.reserve(c, l, locate, cmp.Or(*items[i].Question, dfs.DefaultReplication))
+	}
+	return nil
+}
+
+func (n *Namespace) reserve(c *api.Call, l *leader.Duties, locate locator, replication int) (r frame.Reserved, err error) {
+	plan, err := n.placeAroundSlow(l, plan.PlaceRequest{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}, false)
+	if err != nil {
+		return r, n.namingTrash(c, err)
+	}
+	var ok bool
+	if n.State.Read(func(s *fsm.State) { r.Pool, r.ID, ok = l.Stock.TakeAhead(s, plan[0]) }); !ok {
+		return r, frame.ErrAlone
+	}
+	r.Replication, r.Claim = replication, c.Tickets.Claim(c.Claimant(), r.Pool, r.ID)
+	r.Targets = c.Tickets.Targets(locate.targets(r.ID, plan[0]), ticket.Scope{Operation: ticket.Write, Chunk: r.ID, MaxSize: frame.MaxReserved})
+	return r, nil
+}
+
+// smallFile is a whole file on its way into the log.
+type smallFile struct {
+	member.Proposal
+	call    *api.Call
+	asked   *protocol.PutRequest
+	command *fsm.PutFile
+	chunk   *preallocated // nil for an empty file
+}
+
+func (f *smallFile) reply() (protocol.PutReply, error) {
+	if f.Err != nil {
+		return protocol.PutReply{}, f.chunk.refusal(f.Err)
+	}
+	f.call.NoteObject("", f.Result.Version)
+	return protocol.PutReply{
+		CommitReply: protocol.CommitReply{Path: f.call.Shown(f.command.Path.String()), Size: f.Result.Size, Version: f.Result.ID, VersionID: f.Result.Version}, Replication: f.command.Replication,
+	}, nil
+}
+
+func (n *Namespace) putFile(c *api.Call) (api.Reply, error) {
+	files := []smallFile{{call: c, asked: new(protocol.PutRequest)}}
+	files[0].Err = c.Decode(files[0].asked)
+	n.put(c.Context(), c.Context(), n.askerFor(c), files)
+	reply, err := files[0].reply()
+	return api.OK(reply), err
+}
+
+// batchPatience is how long the files of a batch wait for the DataNode of one of them.
+const batchPatience = 250 * time.Millisecond
+
+func (n *Namespace) putFiles(c *api.Call, items []api.Item[frame.File, protocol.PutReply]) error {
+	files := make([]smallFile, len(items))
+	for i := range items {
+		files[i] = smallFile{call: &items[i].Call, asked: &items[i].Question.PutRequest}
+		files[i].Err = items[i].Identify(items[i].Question.RequestID, files[i].asked)
+	}
+	asking, cancel := context.WithTimeout(c.Context(), batchPatience)
+	defer cancel()
+	n.put(c.Context(), asking, n.askNodes, files)
+	for i := range items {
+		items[i].Answer, items[i].Err = files[i].reply()
+	}
+	return nil
+}
+
+// putCommand checks what was asked for and fills in the defaults.
+func putCommand(c *api.Call, request *protocol.PutRequest) (*fsm.PutFile, error) {
+	p := parser{call: c}
+	path, terms := p.path(request.Path), p.terms(request.Terms)
+	if p.err != nil {
+		return nil, p.err
+	}
+	if (request.Chunk == nil) != (request.Pool == 0) || request.Chunk == nil && request.Base != 0 {
+		return nil, dfs.Errorf(dfs.Invalid, "a chunk needs the pool that POST /files gave with it, and an empty file has neither, nor a base")
+	}
+	command := &fsm.PutFile{Path: path, Overwrite: request.Overwrite, Pool: request.Pool, Base: request.Base, Terms: terms}
+	var err error
+	command.Replication, command.ChunkSize, err = orDefaults(request.Replication, request.ChunkSize)
+	return command, err
+}
+
+// put makes those of the files that have no error yet. Their chunks are verified together, and all
+// commands enter the log at once. Asking and ask are as in verifyPreallocated.
+func (n *Namespace) put(ctx, asking context.Context, ask asker, files []smallFile) {
+	open := make([]*smallFile, 0, len(files))
+	chunks := make([]*preallocated, 0, len(files))
+	for i := range files {
+		f := &files[i]
+		if f.Err != nil || n.answered(f) {
+			continue
+		}
+		if f.asked.Replication != nil {
+			if f.Err = n.State.Confirmed(ctx, func() error { return n.enoughNodes(f.command.Replication) }); f.Err != nil {
+				continue
+			}
+		}
+		open = append(open, f)
+		if f.chunk != nil {
+			chunks = append(chunks, f.chunk)
+		}
+	}
+	nodes := n.verifyPreallocated(ctx, asking, ask, chunks)
+	n.examineSmall(ctx, open, nodes)
+	ready := make([]*member.Proposal, 0, len(open))
+	for _, f := range open {
+		if f.chunk != nil {
+			f.command.Chunk, f.Err = f.chunk.stored, f.chunk.err
+		}
+		if f.Err == nil {
+			f.Command = n.withReplication(f.command, f.asked.Replication)
+			ready = append(ready, &f.Proposal)
+		}
+	}
+	n.State.ProposeAll(ctx, ready)
+	for _, f := range open {
+		if f.Err == nil {
+			n.repairIfShort(f.chunk)
+		}
+	}
+}
+
+// answered makes the command of a file, and tells whether the file has its outcome already:
+// the request makes no sense, or was answered before.
+func (n *Namespace) answered(f *smallFile) (known bool) {
+	if f.command, f.Err = putCommand(f.call, f.asked); f.Err != nil {
+		return true
+	}
+	if f.Err = n.checkLock(f.asked.Terms); f.Err != nil {
+		return true
+	}
+	if f.asked.Replication == nil {
+		f.command.Replication = n.defaultReplication(f.command.Path, f.command.Terms)
+	}
+	if request := f.asked; request.Chunk != nil {
+		f.chunk = newPreallocated(f.call, request.Pool, request.Claim, request.Chunk, f.command.Replication, f.command.ChunkSize)
+	}
+	f.Command, f.Request = f.command, f.call.Asked()
+	f.Result, f.Err, known = n.State.Remembered(f.Request, f.command)
+	return known
+}

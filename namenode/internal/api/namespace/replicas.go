@@ -1,0 +1,204 @@
+package namespace
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+)
+
+// namesPerPage is how many names of a tree are looked at for one page, also when none has a chunk.
+const namesPerPage = 10000
+
+// bytesPerReplica is about what a replica of a shard adds to a page.
+const bytesPerReplica = 100
+
+// replicaPage is an answer to GET /replicas in the making.
+type replicaPage struct {
+	protocol.ReplicasReply
+	call   *api.Call
+	state  *fsm.State
+	locate locator
+	bytes  int // about, of the paths and stripes in it
+}
+
+// listReplicas says who holds the chunks of a file or a tree, or some chunks and which files use them.
+func (n *Namespace) listReplicas(c *api.Call) (api.Reply, error) {
+	path, chunks, cursor := c.Query.Get(protocol.QueryPath), c.Query.Get(protocol.QueryChunks), c.Query.Get(protocol.QueryCursor)
+	if (path == "") == (chunks == "") || chunks != "" && cursor != "" {
+		return api.Reply{}, dfs.Errorf(dfs.Invalid, "give either path, with the cursor of the page before, or chunks")
+	}
+	state := n.State.Freeze()
+	p := &replicaPage{call: c, state: state, locate: newLocator(state.Nodes())}
+	p.Chunks = []protocol.ReplicatedChunk{}
+	if path != "" {
+		err := p.addPath(cursor)
+		return api.OK(p.ReplicasReply), err
+	}
+	if err := p.addChunks(chunks); err != nil {
+		return api.Reply{}, err
+	}
+	leave, err := n.enterSurvey(c)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	defer leave()
+	p.findUses()
+	return api.OK(p.ReplicasReply), nil
+}
+
+// addPath fills the page. A cursor is "COUNT:KEY": so many chunks of the file with that key,
+// which is its path from the top on, are behind, and so is all that comes before it.
+func (p *replicaPage) addPath(cursor string) error {
+	top, err := p.call.Path()
+	if err != nil {
+		return err
+	}
+	count, key, whole := strings.Cut(cmp.Or(cursor, "0:"), ":")
+	behind, err := strconv.ParseUint(count, 10, 31)
+	if err != nil || !whole {
+		return dfs.Errorf(dfs.Invalid, "%.80q is not a cursor: send the one from the previous page", cursor)
+	}
+	entry, err := p.state.Stat(top)
+	if err != nil {
+		return err
+	}
+	if !entry.Directory {
+		return p.addFile(top.String(), "", int(behind))
+	}
+	if behind > 0 {
+		err := p.addFile(strings.TrimSuffix(top.String(), "/")+"/"+key, key, int(behind))
+		if err == nil && p.Cursor != "" {
+			return nil
+		}
+		if code := dfs.CodeOf(err); code == dfs.Invalid || code == dfs.Corrupt { // else it was deleted or replaced since
+			return err
+		}
+	}
+	return p.addTree(top, key)
+}
+
+func (p *replicaPage) addTree(top dfs.Path, after string) (failure error) {
+	names := 0
+	err := p.state.ListKeys(top, "", after, false, func(e fsm.Entry) bool {
+		if e.Chunks > 0 {
+			failure = p.addFile(e.Path, e.Name, 0)
+		}
+		if names++; p.Cursor == "" && (names == namesPerPage || p.full()) {
+			p.Cursor = "0:" + e.Name
+		}
+		return failure == nil && p.Cursor == ""
+	})
+	return cmp.Or(err, failure)
+}
+
+func (p *replicaPage) full() bool {
+	return len(p.Chunks) == protocol.MaxLocated || p.bytes > api.PageBytes
+}
+
+// addFile adds the chunks of a file but for the first so many, and sets the cursor when that
+// fills the page.
+func (p *replicaPage) addFile(text, key string, behind int) error {
+	path, err := dfs.ParsePath(text)
+	if err != nil {
+		return err
+	}
+	file, err := p.state.File(path)
+	if err != nil {
+		return err
+	}
+	use := protocol.Use{Path: p.call.Shown(text), Replication: file.Replication}
+	for i := range file.Contents {
+		if file.Extents != nil {
+			use.Offset = file.Extents[i].Offset
+		}
+		if i >= behind {
+			p.Chunks = append(p.Chunks, p.describe(&file.Contents[i], use))
+			p.bytes += len(text)
+			if p.full() {
+				p.Cursor = strconv.Itoa(i+1) + ":" + key
+				break
+			}
+		}
+		use.Offset += file.Contents[i].Length()
+	}
+	return nil
+}
+
+// addChunks adds those of a list that the namespace knows, in the order of their IDs.
+func (p *replicaPage) addChunks(list string) error {
+	texts := strings.Split(list, ",")
+	if len(texts) > protocol.MaxLocated {
+		return dfs.Errorf(dfs.TooLarge, "%d chunks are too many for one request: ask for at most %d", len(texts), protocol.MaxLocated)
+	}
+	slices.Sort(texts)
+	for _, text := range slices.Compact(texts) {
+		id, err := dfs.ParseChunkID(text)
+		if err != nil {
+			return err
+		}
+		if chunk, known := p.state.Chunk(id.Stored()); known {
+			p.Chunks = append(p.Chunks, p.describe(&chunk))
+		}
+	}
+	return nil
+}
+
+// findUses looks at all files: the state does not lead from a chunk to those that use it.
+func (p *replicaPage) findUses() {
+	wanted := make(map[dfs.ChunkID]*protocol.ReplicatedChunk, len(p.Chunks))
+	for i := range p.Chunks {
+		wanted[p.Chunks[i].ID] = &p.Chunks[i]
+	}
+	p.state.Walk(func(file *fsm.File) bool {
+		offset := int64(0)
+		for i := range file.Contents {
+			if file.Extents != nil {
+				offset = file.Extents[i].Offset
+			}
+			switch c := wanted[file.Contents[i].ID]; {
+			case c == nil:
+			case len(c.Uses) == protocol.MaxUses || len(c.Uses) > 0 && p.bytes > api.PageBytes:
+				c.MoreUses++
+			default:
+				c.Uses, p.bytes = append(c.Uses, protocol.Use{Path: file.Path, Offset: offset, Replication: file.Replication}), p.bytes+len(file.Path)
+			}
+			offset += file.Contents[i].Length()
+		}
+		return len(wanted) > 0
+	})
+}
+
+func (p *replicaPage) describe(c *fsm.Chunk, uses ...protocol.Use) protocol.ReplicatedChunk {
+	shown := protocol.ReplicatedChunk{ID: c.ID, Size: c.Size, CRC32C: c.Checksum, Uses: append([]protocol.Use{}, uses...), Replicas: p.replicasOf(c)}
+	if stripe := p.state.StripeOf(c.ID); stripe != nil && stripe.Phase != fsm.Encoding {
+		shown.Code = stripe.Code().String()
+		for i, shard := range p.state.ShardsOf(stripe) {
+			held := protocol.ParityChunk{ID: shard.ID, Replicas: p.replicasOf(&shard)}
+			p.bytes += bytesPerReplica * len(held.Replicas)
+			if i >= len(stripe.Data) {
+				shown.Parity = append(shown.Parity, held)
+			} else if shard.ID != c.ID {
+				shown.Siblings = append(shown.Siblings, held)
+			}
+		}
+	}
+	return shown
+}
+
+func (p *replicaPage) replicasOf(c *fsm.Chunk) []protocol.Replica {
+	replicas := []protocol.Replica{}
+	for i, num := range slices.Concat(c.Replicas, c.Damaged) {
+		if node, known := p.locate.nodes[num]; known {
+			replicas = append(replicas, protocol.Replica{Node: node.ID, Rack: node.Rack, NodeState: leader.StateOf(&node), Damaged: i >= len(c.Replicas)})
+		}
+	}
+	slices.SortStableFunc(replicas, func(a, b protocol.Replica) int { return cmp.Compare(a.Node, b.Node) })
+	return replicas
+}

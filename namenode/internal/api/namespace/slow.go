@@ -1,0 +1,139 @@
+package namespace
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+)
+
+const (
+	// A DataNode is slow when it takes longer than slowAfter to say what it holds, which it
+	// knows from memory, and slowFactor times as long as the others.
+	slowAfter  = 500 * time.Millisecond
+	slowFactor = 4
+
+	slowMemory   = 10 * time.Second // by then a frozen DataNode is suspect
+	slowLookRest = time.Second      // between two looks for slow DataNodes
+)
+
+var errSlow = errors.New("it is much slower than the other DataNodes")
+
+// slowNodes are the DataNodes that lagged behind the others in a verification, and have not
+// responded quickly since. They get no new chunks if others can. The zero value is ready.
+type slowNodes struct {
+	mu     sync.Mutex
+	since  map[dfs.NodeID]time.Time // guarded by mu
+	looked time.Time                // guarded by mu
+}
+
+func (s *slowNodes) mark(id dfs.NodeID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.since == nil {
+		s.since = make(map[dfs.NodeID]time.Time)
+	}
+	if time.Since(s.since[id]) > slowMemory {
+		s.since[id] = time.Now()
+	}
+}
+
+func (s *slowNodes) clear(id dfs.NodeID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.since, id)
+}
+
+func (s *slowNodes) list() []dfs.NodeID {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.since) == 0 {
+		return nil
+	}
+	maps.DeleteFunc(s.since, func(_ dfs.NodeID, at time.Time) bool { return time.Since(at) > slowMemory })
+	return slices.Collect(maps.Keys(s.since))
+}
+
+// grace is how much longer to wait for some DataNodes, after the others have taken so long.
+func (s *slowNodes) grace(pending iter.Seq[dfs.NodeID], took time.Duration) time.Duration {
+	known := s.list()
+	for id := range pending {
+		if !slices.Contains(known, id) {
+			return max(slowAfter, slowFactor*took) - took
+		}
+	}
+	return (slowFactor - 1) * took
+}
+
+// mayLook returns true once in slowLookRest.
+func (s *slowNodes) mayLook() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.looked) < slowLookRest {
+		return false
+	}
+	s.looked = time.Now()
+	return true
+}
+
+// timedHolds is Config.Holds that notices when a slow DataNode has recovered.
+func (n *Namespace) timedHolds(node fsm.Node, ids []dfs.ChunkID) (Holding, error) {
+	began := time.Now()
+	held, err := n.Holds(node, ids)
+	switch {
+	case err != nil:
+	case time.Since(began) < slowAfter:
+		n.slow.clear(node.ID)
+	case slices.Contains(n.slow.list(), node.ID): // no commit will name it, so ask again
+		n.workers.Start(func() {
+			_, _ = n.questions.begin(context.Background(), node, ids[:1])() // only the time counts
+		})
+	}
+	return held, err
+}
+
+// lookForSlow is for a chunk that was committed with too few replicas: its writer may have gone
+// around a frozen DataNode. All are asked in the background, so that the next writer, who may be
+// another process, is not sent there.
+func (n *Namespace) lookForSlow(chunk protocol.CommittedChunk) {
+	if !n.slow.mayLook() {
+		return
+	}
+	nodes := make(map[dfs.NodeID]fsm.Node)
+	n.State.Read(func(s *fsm.State) {
+		for _, node := range s.Nodes() {
+			if node.Liveness == fsm.Up {
+				nodes[node.ID] = node
+			}
+		}
+	})
+	if len(nodes) <= len(chunk.Nodes) {
+		return // the cluster is that small
+	}
+	chunk.Nodes = slices.Collect(maps.Keys(nodes))
+	n.workers.Start(func() { n.askNodes(context.Background(), nodes, []protocol.CommittedChunk{chunk}, oneHolder) })
+}
+
+func oneHolder(int) int { return 1 }
+
+// placeAroundSlow places chunks without the slow DataNodes, if that is possible.
+func (n *Namespace) placeAroundSlow(l *leader.Duties, request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
+	request.Replication = n.durable(request.Replication, nil)
+	if slow := n.slow.list(); len(slow) > 0 {
+		around := request
+		around.Exclude = slices.Concat(request.Exclude, slow)
+		if plan, err := l.Flights.Place(around, moving); err == nil {
+			return plan, nil
+		}
+	}
+	return l.Flights.Place(request, moving)
+}

@@ -1,0 +1,59 @@
+package namespace
+
+import (
+	"cmp"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// snapshotSizes answers for one directory, or with QueryAll for a page of those at and below it.
+func (n *Namespace) snapshotSizes(c *api.Call) (api.Reply, error) {
+	path, err := c.Path()
+	all, badAll := c.Flag(protocol.QueryAll)
+	after, badCursor := c.Index(protocol.QueryCursor)
+	if err := cmp.Or(err, badAll, badCursor); err != nil {
+		return api.Reply{}, err
+	}
+	l := n.Duties()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	if err := c.Account.Take(c.Context(), 2*shortPage); err != nil {
+		return api.Reply{}, err
+	}
+	sizes := l.SnapshotSizes.Counted()
+	answer, size := protocol.SnapshotSizesReply{Directories: []protocol.DirSnapshots{}}, 0
+	add := func(dir string, snapshots []fsm.SizedSnapshot) {
+		size += entryBytes + len(dir)
+		listed := protocol.DirSnapshots{Path: cmp.Or(c.Shown(dir), "/")}
+		for _, s := range snapshots {
+			size += entryBytes + len(s.Name)
+			listed.Snapshots = append(listed.Snapshots, protocol.SizedSnapshot(s))
+		}
+		if len(snapshots) > 0 {
+			answer.Directories = append(answer.Directories, listed)
+		}
+	}
+	if !all {
+		err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+			bytes, snapshots, err := v.SnapshotBytes(path, sizes)
+			answer.Bytes = bytes
+			add(path.String(), snapshots)
+			return err
+		})
+		return api.OK(answer), err
+	}
+	view, err := n.State.Freeze().As(c.By) // Apply must not wait for the checks of a whole page
+	if err != nil {
+		return api.Reply{}, err
+	}
+	view.AllSnapshots(path, after, sizes, func(inode uint64, dir string, snapshots []fsm.SizedSnapshot) bool {
+		if add(dir, snapshots); size >= shortPage {
+			answer.Cursor = inode
+		}
+		return answer.Cursor == 0
+	})
+	return api.OK(answer), nil
+}

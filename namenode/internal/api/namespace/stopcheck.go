@@ -1,0 +1,50 @@
+package namespace
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
+)
+
+// checkStop counts the chunks that could not be read if some DataNodes were stopped. It does not
+// rely on another DataNode that is suspect; one that is to be stopped may still be serving.
+func (n *Namespace) checkStop(c *api.Call) (api.Reply, error) {
+	ids := func(name string) []string {
+		return strings.FieldsFunc(c.Query.Get(name), func(r rune) bool { return r == ',' })
+	}
+	stopping, down := ids(protocol.QueryNodes), ids(protocol.QueryDown)
+	if len(stopping) == 0 {
+		return api.Reply{}, dfs.Errorf(dfs.Invalid, "the query needs nodes, the IDs of the DataNodes that are to be stopped")
+	}
+	leave, err := n.enterSurvey(c)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	defer leave()
+	state := n.State.Freeze()
+	for _, id := range stopping {
+		if _, known := state.Node(dfs.NodeID(id)); !known {
+			return api.Reply{}, dfs.Errorf(dfs.Invalid, "there is no DataNode %.80q", id)
+		}
+	}
+	missingWithout := func(ids []string) int64 {
+		view := repair.ViewOf(state)
+		for i := range view.Nodes {
+			node := &view.Nodes[i]
+			if id := string(node.ID); slices.Contains(ids, id) || node.Liveness == fsm.Suspect && !slices.Contains(stopping, id) {
+				node.Liveness = fsm.Down
+			}
+		}
+		return repair.Survey(view, 1, nil).Missing
+	}
+	unreadable := missingWithout(slices.Concat(down, stopping))
+	if unreadable > 0 {
+		unreadable -= missingWithout(down)
+	}
+	return api.OK(protocol.StopCheckReply{Unreadable: unreadable}), nil
+}

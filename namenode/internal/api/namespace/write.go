@@ -1,0 +1,142 @@
+package namespace
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+func (p *parser) target(file protocol.FileRef) fsm.Target {
+	return fsm.Target{Path: p.path(file.Path), Inode: file.Inode}
+}
+
+func linkCommand(p *parser, r *protocol.LinkRequest) fsm.Command {
+	return &fsm.Link{Source: p.target(r.FileRef), To: p.path(r.To)}
+}
+
+func writeCommand(c *api.Call, r *protocol.WriteRequest) (*fsm.Write, error) {
+	p := parser{call: c}
+	command := &fsm.Write{
+		Target: p.target(r.FileRef), Session: r.Session, Base: r.Base, Writer: r.Writer, If: r.If, Attributes: r.Attributes, Edits: r.Edits, Pool: r.Pool, Upload: r.Upload,
+	}
+	if r.Unfinished {
+		command.Unfinished, command.Late = new(fsm.Unfinished), (*fsm.Late)(r.Late)
+	} else if r.Late != nil {
+		return nil, dfs.Errorf(dfs.Invalid, "only an unfinished write can have terms for being late")
+	}
+	if r.Finish && (r.Unfinished || len(r.Edits) > 0 || r.Pool != 0 || r.Upload != 0 || r.Attributes != "" || r.Before != nil) {
+		return nil, dfs.Errorf(dfs.Invalid, "a write that finishes a file changes nothing else; send the edits first")
+	}
+	if r.Source != nil {
+		command.Source = new(p.target(*r.Source))
+	}
+	if r.Pool != 0 && (r.Upload != 0 || len(r.Chunks) != 1) || r.Pool == 0 && r.Upload == 0 && len(r.Chunks) > 0 {
+		return nil, dfs.Errorf(dfs.Invalid, "a write brings one chunk with its pool, or chunks with their upload, or none")
+	}
+	return command, p.err
+}
+
+// write edits a file, after the chunks were seen where the caller says they are.
+func (n *Namespace) write(c *api.Call) (api.Reply, error) {
+	var request protocol.WriteRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	command, err := writeCommand(c, &request)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if request.Finish {
+		return api.OK(protocol.WriteReply{}), n.finishSave(c, &fsm.FinishSave{Target: command.Target})
+	}
+	var chunk *preallocated
+	if request.Pool != 0 {
+		if chunk, err = preallocatedOfWrite(c, &request); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	result, err := n.commitOnce(c, request.Upload, command, func() (fsm.Result, error) { return n.proposeWrite(c, command, &request, chunk) })
+	if err != nil {
+		return api.Reply{}, chunk.refusal(err)
+	}
+	reply := protocol.WriteReply{Size: result.Size, Version: result.ID, Foreign: result.More}
+	_ = n.State.ReadAs(c.By, func(v fsm.View, s *fsm.State) error { // the write has happened, whatever became of the file since
+		completeForMount(c, v, s, &request, command.Target, &reply)
+		reply.AwaitsFinish = request.Unfinished && v.WithListeners(n.Listened).AwaitsFinish(command.Target)
+		entry, err := v.Entry(command.Target)
+		if entry.Path = c.Shown(entry.Path); err == nil {
+			reply.Entry = new(entryOf(entry))
+		}
+		return err
+	})
+	if e := reply.Entry; e != nil && slices.ContainsFunc(command.Chunks, func(s fsm.StoredChunk) bool { return len(s.Nodes) < e.Replication }) {
+		n.unsettle() // the file's replication may have been raised meanwhile
+	}
+	return api.OK(reply), nil
+}
+
+// finishSave spares the log entry where it would have no effect, as for most files.
+func (n *Namespace) finishSave(c *api.Call, command *fsm.FinishSave) error {
+	if err := n.State.ReadIndex(c.Context()); err != nil {
+		return err
+	}
+	var awaited bool
+	err := n.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+		awaited = v.WithListeners(n.Listened).AwaitsFinish(command.Target)
+		return v.Permit(command)
+	})
+	if err == nil && awaited {
+		_, err = n.State.Propose(c.Context(), command, c.Asked())
+	}
+	return err
+}
+
+func preallocatedOfWrite(c *api.Call, request *protocol.WriteRequest) (*preallocated, error) {
+	replication, _, err := orDefaults(request.Replication, nil)
+	if err != nil {
+		return nil, err
+	}
+	chunk := &request.Chunks[0]
+	if chunk.Form != "" {
+		return nil, dfs.Errorf(dfs.Invalid, "the chunk of a pool can be written to a file only as it is, not as %.40q", chunk.Form)
+	}
+	return newPreallocated(c, request.Pool, request.Claim, chunk, replication, dfs.MaxChunkSize), nil
+}
+
+// proposeWrite gives the command its payload: the chunk, unless that is nil, or those of its upload.
+func (n *Namespace) proposeWrite(c *api.Call, command *fsm.Write, request *protocol.WriteRequest, chunk *preallocated) (fsm.Result, error) {
+	mayLackReplicas := command.Source != nil
+	switch {
+	case chunk != nil:
+		n.verifyPreallocated(c.Context(), c.Context(), n.askerFor(c), []*preallocated{chunk})
+		if chunk.err != nil {
+			return fsm.Result{}, chunk.err
+		}
+		if chunk.named.Size > dfs.BlockSize {
+			if r := orZero(n.reductionAt(c, command.Path)); r.Compress || r.Dedup {
+				chunk.stored.Nodes = nil // the client then opens an upload, and learns of the policy
+			}
+		}
+		command.Chunks = []fsm.StoredChunk{chunk.stored}
+	case request.Upload != 0:
+		chunks := append([]protocol.CommittedChunk{}, request.Chunks...) // a write may leave the field out
+		last, short, err := n.sealUpload(c, request.Upload, &protocol.CommitRequest{Chunks: chunks})
+		if err != nil {
+			return fsm.Result{}, err
+		}
+		command.Position, command.Chunks = last.Position, last.Chunks
+		mayLackReplicas = mayLackReplicas || short
+	}
+	result, err := n.proposeAfter(c, request.Before, command)
+	n.repairIfShort(chunk)
+	if mayLackReplicas {
+		n.unsettle()
+	}
+	if err == nil && request.Upload != 0 {
+		n.index(command.Path.String())
+	}
+	return result, err
+}

@@ -1,0 +1,42 @@
+package nodes
+
+import (
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// requiresEncryption tells whether the cluster refuses plain directories.
+func (t *Table) requiresEncryption() (required bool) {
+	t.State.Read(func(s *fsm.State) { required = s.RequiresEncryption() })
+	return required
+}
+
+// checkEncryptedAtRest refuses a DataNode that could store chunks or secrets in a plain directory.
+func (t *Table) checkEncryptedAtRest(request *protocol.HeartbeatRequest) error {
+	if !t.requiresEncryption() {
+		return nil
+	}
+	if dir, found := findUnencrypted(request.Vitals); found {
+		return dfs.Errorf(dfs.Conflict, "this cluster requires encryption, and DataNode %s does not report it for %.200s; use empty directories and -master-key, or LUKS; see docs/encryption.md", request.ID, dfs.Printable(dir))
+	}
+	return nil
+}
+
+// findUnencrypted names a directory that is not known to be encrypted, and is not on a missing disk.
+func findUnencrypted(vitals *health.Vitals) (dir string, found bool) {
+	if vitals == nil || len(vitals.Disks) == 0 {
+		return "its directories", true
+	}
+	if vitals.Server != nil && !vitals.Server.Encryption.Encrypted() {
+		return vitals.Server.Dir, true
+	}
+	for _, disk := range vitals.Disks {
+		missing := disk.Encryption.Method == "" && (disk.Reason == "broken" || disk.Reason == "silent")
+		if !disk.Encryption.Encrypted() && !missing {
+			return disk.Dir, true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,321 @@
+package nodes
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/storage"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/capacity"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+)
+
+// unconfirmedAfter is how long a replica that is known only from a commit may go unreported before
+// the node is asked for its inventory. An earlier one would not drop the replicas that it lacks.
+// This is the time of the state, which an idle cluster moves only every 30 seconds.
+const unconfirmedAfter = storage.UnconfirmedGrace * time.Millisecond
+
+// heartbeat takes in what a DataNode reports.
+func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
+	l := t.Leading()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	var request protocol.HeartbeatRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if err := cmp.Or(c.SpeaksFor(request.ID), checkHeartbeat(&request)); err != nil {
+		return api.Reply{}, err
+	}
+	request.URL = t.servedAt(request.URL)
+	if err := t.checkFloor(l, &request); err != nil {
+		return api.Reply{}, err
+	}
+	if err := t.checkEncryptedAtRest(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if used := t.usedIncarnation(&request); used > 0 {
+		return api.OK(protocol.HeartbeatReply{
+			ClusterID: t.ClusterID(), Generation: t.generation(), Term: l.Term, Nodes: []protocol.Target{}, UsedIncarnation: used,
+		}), nil
+	}
+	num, err := t.registered(c.Context(), l, &request)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if err := t.checkHistory(c.Context(), l, num, &request); err != nil {
+		return api.Reply{}, err
+	}
+	answer := protocol.HeartbeatReply{
+		ClusterID: t.ClusterID(), Generation: t.generation(), Term: l.Term, Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},
+		EncryptionRequired: t.requiresEncryption(), BalanceDisks: l.Repair.Balances(),
+	}
+	t.State.Read(func(s *fsm.State) { answer.Pairs = plan.PairViewOf(s).Used })
+	if c.Peer.Role == dfs.RoleDataNode {
+		answer.Stamp = t.Stamp(request.ID, request.Stamp)
+	}
+	if request.Starting {
+		l.Disks.NoteStart(num)
+		return api.OK(answer), nil
+	}
+	l.Liveness.Saw(num)
+	l.Disks.Note(num, &request, time.Now())
+	l.Contacts.Complain(string(request.ID), request.Unreachable)
+	l.Contacts.Heard(&request)
+	report, page := reportOf(num, &request)
+	need, err := l.Reports.Take(c.Context(), leader.Report{NodeReport: report, Instance: request.Instance, Page: page})
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if len(request.Removed)+len(request.Corrupt) > 0 || request.SharedPairs > 0 || page != nil && page.Last {
+		l.Repair.Unsettle()
+	}
+	l.NoteResults(num, &request, request.Generation == answer.Generation && request.Term == l.Term)
+	l.Repair.Refill()
+	answer.WantInventory = need && request.Incarnation > 0
+	t.State.Read(func(s *fsm.State) {
+		for _, node := range s.Nodes() {
+			if node.Liveness != fsm.Down && node.URL != "" {
+				answer.Nodes = append(answer.Nodes, protocol.Target{ID: node.ID, URL: node.URL})
+			}
+		}
+		answer.Coded = s.StripeCount() > 0
+		answer.WantInventory = answer.WantInventory || request.Incarnation > 0 && s.Unconfirmed(num, unconfirmedAfter)
+	})
+	if request.Vitals != nil && slices.ContainsFunc(request.Vitals.Disks, func(d health.Disk) bool { return d.Draining }) {
+		// A drain that lacks room has the others confirm their replicas, as a trim does.
+		answer.Nodes = c.Tickets.Targets(answer.Nodes, ticket.Scope{Operation: ticket.Stat})
+	}
+	answer.Orders = l.Orders(c.Context(), num, request.Incarnation)
+	for i := range answer.Orders {
+		order := &answer.Orders[i]
+		read := order.Chunk
+		if order.Twin != nil {
+			read = order.Twin.ID
+		}
+		order.Sources = c.Tickets.Targets(order.Sources, ticket.Scope{Operation: ticket.Read, Chunk: read})
+		order.Keepers = c.Tickets.Targets(order.Keepers, ticket.Scope{Operation: ticket.Stat})
+		if order.Stripe != nil {
+			signStripe(c.Tickets, order.Kind, order.Stripe)
+		}
+	}
+	return api.OK(answer), nil
+}
+
+// checkFloor refuses a DataNode that does not support the floor. A heartbeat in the short form names no
+// level, and is taken while the cluster has neither stripes nor pairs, of which its sender knows nothing.
+func (t *Table) checkFloor(l *TableLeadership, request *protocol.HeartbeatRequest) error {
+	if request.MaxLevel >= dfs.FloorLevel {
+		return nil
+	}
+	var registered, coded bool
+	t.State.Read(func(s *fsm.State) {
+		_, registered = s.Node(request.ID)
+		coded = s.StripeCount() > 0 || plan.PairViewOf(s).Used
+	})
+	if request.Incarnation == 0 && !coded {
+		return nil
+	}
+	if registered && request.Incarnation > 0 {
+		l.Contacts.NoteOutdated(leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation})
+	}
+	return dfs.Errorf(dfs.Conflict, "DataNode %s is refused, because this cluster needs version %s or later: install version %s on it", request.ID, dfs.FloorVersion, dfs.Version)
+}
+
+// servedAt returns the URL that clients get for a DataNode. While the cluster encrypts its chunk traffic,
+// that has https. Afterwards it has until the DataNode announces http, and so takes plain requests again.
+func (t *Table) servedAt(url string) string {
+	t.State.Read(func(s *fsm.State) {
+		if s.EncryptsTraffic() {
+			url = peer.WithTLS(url)
+		}
+	})
+	return url
+}
+
+func checkHeartbeat(request *protocol.HeartbeatRequest) (err error) {
+	if _, err := dfs.ParseNodeID(string(request.ID)); err != nil {
+		return err
+	}
+	if request.Incarnation > 0 || request.URL != "" {
+		if request.URL, err = dfs.ParseBaseURL(request.URL); err != nil {
+			return err
+		}
+	}
+	if err := dfs.CheckRack(request.Rack); err != nil {
+		return err
+	}
+	if request.Capacity < 0 || request.Used < 0 || request.Free < 0 || request.ChunkCount < 0 {
+		return dfs.Errorf(dfs.Invalid, "capacity, used, free and chunk_count cannot be negative")
+	}
+	if (request.Incarnation > 0 || request.Instance != "") && !dfs.IsRandomHex(request.Instance) {
+		return dfs.Errorf(dfs.Invalid, "the instance of a DataNode is 32 hexadecimal digits")
+	}
+	if max(len(request.Added), len(request.Removed), len(request.Corrupt)) > dfs.MaxChunksPerReport {
+		return dfs.Errorf(dfs.TooLarge, "a heartbeat lists at most %d changes of a kind", dfs.MaxChunksPerReport)
+	}
+	if len(request.Unreachable) > protocol.MaxUnreachable {
+		return dfs.Errorf(dfs.TooLarge, "a heartbeat lists at most %d DataNodes that cannot be reached", protocol.MaxUnreachable)
+	}
+	for _, ids := range [][]dfs.ChunkID{request.Added, request.Removed, request.Corrupt, request.Chunks} {
+		if slices.Contains(ids, 0) { // the log cannot hold it, nor what shares an entry with it
+			return dfs.Errorf(dfs.Invalid, "a heartbeat lists null where a chunk ID is needed")
+		}
+	}
+	return checkPage(request.Inventory)
+}
+
+func checkPage(page *protocol.InventoryPage) error {
+	if page == nil {
+		return nil
+	}
+	if len(page.Chunks) > dfs.MaxChunksPerReport {
+		return dfs.Errorf(dfs.TooLarge, "a page of an inventory lists at most %d chunks", dfs.MaxChunksPerReport)
+	}
+	previous := dfs.ChunkID(page.After)
+	for _, id := range page.Chunks {
+		if id <= previous || id > dfs.ChunkID(page.Through) {
+			return dfs.Errorf(dfs.Invalid, "a page of an inventory lists chunks in order, above %d and up to %d; %s is out of place", page.After, page.Through, id)
+		}
+		previous = id
+	}
+	return nil
+}
+
+// registered makes sure that the node answers where it says it is and that the
+// node table knows it as it presents itself, and returns its number. A second
+// node under the ID of one that lives is refused.
+func (t *Table) registered(ctx context.Context, l *TableLeadership, request *protocol.HeartbeatRequest) (fsm.NodeNum, error) {
+	var known fsm.Node
+	var exists bool
+	look := func() error {
+		t.State.Read(func(s *fsm.State) { known, exists = s.Node(request.ID) })
+		if !exists {
+			return nil
+		}
+		return cmp.Or(identityConflict(&known, request), l.Contacts.Superseded(request))
+	}
+	if err := t.State.Confirmed(ctx, look); err != nil {
+		return 0, err
+	}
+	who := leader.Claim{ID: request.ID, URL: request.URL, Instance: request.Instance, Incarnation: request.Incarnation}
+	same := exists && who == leader.ClaimOf(&known)
+	if request.URL != "" { // or nobody is to reach it, and it gets no chunks
+		if err := t.reachedAt(ctx, l, who, exists, same && known.Liveness == fsm.Up); err != nil {
+			return 0, err
+		}
+	}
+	if same && known.Rack == request.Rack {
+		return known.Num, nil
+	}
+	result, err := t.State.Propose(ctx, &fsm.RegisterNode{
+		ID: request.ID, URL: request.URL, Rack: request.Rack,
+		Instance: request.Instance, Incarnation: request.Incarnation,
+	}, fsm.Asked{})
+	if err == nil {
+		t.Logger.Info("DataNode registered", "id", request.ID, "url", request.URL, "rack", request.Rack, "incarnation", request.Incarnation)
+	}
+	if err == nil && !exists {
+		l.Repair.NoteNewNode()
+	}
+	return result.Node, err
+}
+
+// reachedAt refuses a DataNode that does not answer where it says it is. Known
+// and settled are as in DataNodes.Admit.
+func (t *Table) reachedAt(ctx context.Context, l *TableLeadership, who leader.Claim, known, settled bool) error {
+	var err error
+	if !settled {
+		err = l.Contacts.CheckNotLoopback("", map[string]string{"-self": who.URL})
+	}
+	if err == nil {
+		err = l.Contacts.Admit(ctx, who, known, settled)
+	}
+	if dfs.CodeOf(err) != dfs.Unreachable {
+		return err
+	}
+	if stale := t.State.ReadIndex(ctx); stale != nil { // another may have let it in
+		return stale
+	}
+	return err
+}
+
+// usedIncarnation returns the registered incarnation of a DataNode that was rolled back to an earlier
+// state, and else 0. Its reports would be refused, or ignored as repetitions. A copy that runs beside
+// the original is left to identityConflict.
+func (t *Table) usedIncarnation(request *protocol.HeartbeatRequest) uint64 {
+	var known fsm.Node
+	t.State.Read(func(s *fsm.State) { known, _ = s.Node(request.ID) })
+	if request.Incarnation == 0 || known.Instance != request.Instance || !peer.SameAddress(known.URL, request.URL) {
+		return 0
+	}
+	repeated := known.Incarnation == request.Incarnation && known.Seq > request.Seq
+	startsReadOnly := request.Starting && request.Reason == "read_only" // its disks have kept none of its last starts
+	earlier := known.Incarnation > request.Incarnation && (known.Liveness != fsm.Up || startsReadOnly)
+	if repeated || earlier {
+		return known.Incarnation
+	}
+	return 0
+}
+
+// identityConflict tells whether someone else than the known node speaks.
+func identityConflict(known *fsm.Node, request *protocol.HeartbeatRequest) error {
+	alive := known.Liveness == fsm.Up
+	switch {
+	case known.Incarnation > 0 && request.Incarnation == 0:
+		return dfs.Errorf(dfs.Conflict, "DataNode %s is registered from %s with an incarnation; its heartbeats must carry it", known.ID, known.URL)
+	case known.Instance == request.Instance && known.Incarnation > request.Incarnation:
+		return dfs.Errorf(dfs.Conflict, "DataNode %s: a newer process has registered with this ID, at %s", known.ID, known.URL)
+	case !alive || known.Incarnation == 0:
+		return nil
+	case known.Instance != request.Instance && peer.SameAddress(known.URL, request.URL):
+		return dfs.Errorf(dfs.Conflict, "DataNode %s has restarted at %s with an empty or another data directory, and is accepted by itself in a few seconds, once its earlier process counts as gone; if its disk is merely not mounted, stop it and mount the disk", known.ID, known.URL)
+	case known.Instance != request.Instance:
+		return dfs.Errorf(dfs.Conflict, "another DataNode has the ID %s and is alive at %s; choose another -id, or wait until that one is gone", known.ID, known.URL)
+	case known.Incarnation == request.Incarnation && !peer.SameAddress(known.URL, request.URL):
+		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; %s runs on a copy of its data directory, with copies of its chunks: stop that DataNode, and start it with another ID and new directories", known.ID, known.URL, request.URL)
+	case known.Incarnation < request.Incarnation && !peer.SameAddress(known.URL, request.URL):
+		return dfs.Errorf(dfs.Conflict, "DataNode %s is alive at %s; if %s runs on a copy of its data directory, with copies of its chunks, start that one with another ID and new directories; if it has moved, stop what runs at the old address, or change the address with 'dfs admin readdress %s %s'", known.ID, known.URL, request.URL, known.ID, request.URL)
+	}
+	return nil
+}
+
+// reportOf turns a heartbeat into what goes into the log. The short form is a
+// full inventory in one page.
+func reportOf(num fsm.NodeNum, request *protocol.HeartbeatRequest) (fsm.NodeReport, *protocol.InventoryPage) {
+	report := fsm.NodeReport{
+		Node: num, Incarnation: request.Incarnation, Seq: request.Seq,
+		Capacity: request.Capacity, Used: request.Used, Free: request.Free,
+		Writable: !request.Unwritable && request.URL != "",
+		Count:    request.ChunkCount, Digest: request.Digest,
+		Added: request.Added, Removed: request.Removed, Corrupt: request.Corrupt,
+	}
+	if request.Incarnation > 0 {
+		report.Free = max(0, report.Free-capacity.Remainders(request.FreeByFileSystem()))
+		return report, request.Inventory
+	}
+	page := &protocol.InventoryPage{Through: ^uint64(0), Last: true}
+	listed := make(map[dfs.ChunkID]bool, len(request.Chunks))
+	for _, id := range request.Chunks {
+		if !listed[id] {
+			listed[id] = true
+			page.Chunks = append(page.Chunks, id)
+			report.Digest = report.Digest.Add(id)
+		}
+	}
+	report.Added, report.Removed, report.Corrupt, report.Count = nil, nil, nil, int64(len(page.Chunks))
+	if report.Free == 0 {
+		report.Free = max(report.Capacity-report.Used, 0)
+	}
+	return report, page
+}

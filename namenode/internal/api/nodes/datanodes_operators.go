@@ -1,0 +1,184 @@
+package nodes
+
+import (
+	"context"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+)
+
+// drainNode has a DataNode emptied.
+func (t *Table) drainNode(c *api.Call) (api.Reply, error) {
+	return t.changeService(c, func(s fsm.Service) fsm.Service {
+		if s == fsm.Drained {
+			return s
+		}
+		return fsm.Draining
+	})
+}
+
+// undrainNode puts a DataNode back into service.
+func (t *Table) undrainNode(c *api.Call) (api.Reply, error) {
+	return t.changeService(c, func(fsm.Service) fsm.Service { return fsm.InService })
+}
+
+// changeService sets the service of a DataNode to what change makes of it, and
+// answers with the node. To ask for what is so already is no error.
+func (t *Table) changeService(c *api.Call, change func(fsm.Service) fsm.Service) (api.Reply, error) {
+	l := t.Leading()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	var request protocol.DrainRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	id, err := dfs.ParseNodeID(string(request.ID))
+	if err != nil {
+		return api.Reply{}, err
+	}
+	c.Subject = string(id)
+	if request.Check && change(fsm.InService) == fsm.Draining {
+		if err := l.Services.CheckDrain(c.Context(), id); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	node, err := l.Services.Change(c.Context(), id, change, c.Asked())
+	if err != nil {
+		return api.Reply{}, err
+	}
+	return api.OK(nodeInfo(&node)), nil
+}
+
+// setMaintenance has repair wait for a DataNode, or no longer.
+func (t *Table) setMaintenance(c *api.Call) (api.Reply, error) {
+	l := t.Leading()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	var request protocol.MaintenanceRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	id, err := dfs.ParseNodeID(string(request.ID))
+	if err != nil {
+		return api.Reply{}, err
+	}
+	c.Subject = string(id)
+	until, err := l.Services.SetMaintenance(c.Context(), &request, c.Asked())
+	return api.OK(protocol.MaintenanceReply{Until: until.UTC()}), err
+}
+
+// forgetNode takes a DataNode that never comes back out of the node table.
+func (t *Table) forgetNode(c *api.Call) (api.Reply, error) {
+	l := t.Leading()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	var request protocol.ForgetRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	id, err := dfs.ParseNodeID(string(request.ID))
+	if err != nil {
+		return api.Reply{}, err
+	}
+	c.Subject = string(id)
+	if request.Lose != nil && *request.Lose < 0 {
+		return api.Reply{}, dfs.Errorf(dfs.Invalid, "%d chunks cannot be lost", *request.Lose)
+	}
+	return api.OK(protocol.Empty{}), l.Services.Forget(c.Context(), id, request.Lose, c.Asked())
+}
+
+// listNodes shows the node table.
+func (t *Table) listNodes(*api.Call) (api.Reply, error) { return api.OK(t.Describe()), nil }
+
+// Describe returns all DataNodes.
+func (t *Table) Describe() protocol.NodesReply {
+	answer := protocol.NodesReply{Nodes: []protocol.NodeInfo{}}
+	for _, node := range leader.KnownNodes(t.State, t.duties()) {
+		answer.Nodes = append(answer.Nodes, nodeInfo(&node))
+	}
+	if l := t.Leading(); l != nil {
+		described := make([]health.DataNode, len(answer.Nodes))
+		for i := range answer.Nodes {
+			n := &answer.Nodes[i]
+			l.Contacts.Show(n)
+			described[i] = health.DataNode{ID: string(n.ID), State: n.State, Writable: n.Writable, Free: n.Free}
+			l.Contacts.Describe(&described[i])
+		}
+		for i, share := range health.FreeShares(described) {
+			answer.Nodes[i].SharedFree = answer.Nodes[i].Free - share
+		}
+	}
+	return answer
+}
+
+// reportUnreachable takes a client's word that it cannot reach DataNodes, as a
+// reason to look.
+func (t *Table) reportUnreachable(c *api.Call) (api.Reply, error) {
+	l := t.Leading()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	var request protocol.UnreachableRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if len(request.IDs) > protocol.MaxUnreachable {
+		return api.Reply{}, dfs.Errorf(dfs.TooLarge, "%d DataNodes are too many for one report: name at most %d", len(request.IDs), protocol.MaxUnreachable)
+	}
+	l.Contacts.Complain("a client", request.IDs)
+	return api.OK(protocol.Empty{}), nil
+}
+
+// Readdress moves a DataNode, although the one at its old address may still
+// live: that one is refused from now on.
+func (t *Table) Readdress(ctx context.Context, request *protocol.ReaddressRequest) error {
+	l := t.Leading()
+	if l == nil {
+		return api.NotLeader()
+	}
+	var node fsm.Node
+	err := t.State.Confirmed(ctx, func() error {
+		known := false
+		t.State.Read(func(s *fsm.State) { node, known = s.Node(request.ID) })
+		if !known {
+			return dfs.Errorf(dfs.NotFound, "there is no DataNode %s; a NameNode is moved with its Raft address: dfs admin readdress %s RAFT_ADDR HTTP_URL", request.ID, request.ID)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	request.URL = t.servedAt(request.URL)
+	if err := l.Contacts.CheckNotLoopback(request.ID, map[string]string{"-self": request.URL}); err != nil {
+		return err
+	}
+	s := leader.Subject{URL: request.URL, Want: probe.Want{ID: node.ID, Role: dfs.RoleDataNode, ClusterID: t.ClusterID(), Instance: node.Instance}}
+	answer, err := l.Contacts.MustReach(ctx, s)
+	if err != nil {
+		return err
+	}
+	incarnation := max(answer.Incarnation, node.Incarnation) // a DataNode with the short heartbeat has none
+	_, err = t.State.Propose(ctx, &fsm.RegisterNode{ID: node.ID, URL: request.URL, Rack: node.Rack, Instance: node.Instance, Incarnation: incarnation}, fsm.Asked{})
+	if err != nil {
+		return err
+	}
+	l.Contacts.Moved(leader.Claim{ID: node.ID, URL: request.URL, Instance: node.Instance, Incarnation: incarnation}, answer)
+	t.Logger.Info("DataNode was readdressed", "id", node.ID, "from", node.URL, "to", request.URL, "incarnation", incarnation)
+	return nil
+}
+
+func nodeInfo(node *fsm.Node) protocol.NodeInfo {
+	return protocol.NodeInfo{
+		ID: node.ID, URL: node.URL, Rack: node.Rack, State: leader.StateOf(node), Service: leader.ServiceOf(node.Service), Writable: node.Writable,
+		Capacity: node.Capacity, Used: node.Used, Free: node.Free, Chunks: node.Chunks,
+		Incarnation: node.Incarnation, LastHeartbeat: node.LastHeartbeat.UTC(), Healed: node.Healed,
+	}
+}

@@ -1,0 +1,81 @@
+package nodes
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
+)
+
+// signStripe adds the tickets that an order of a kind needs for the holders of a stripe.
+func signStripe(tickets *ticket.Mint, kind string, stripe *protocol.Stripe) {
+	for i := range stripe.Shards {
+		shard := &stripe.Shards[i]
+		scope := ticket.Scope{Operation: ticket.Read, Chunk: shard.ID}
+		switch {
+		case kind == protocol.OrderTrimShards:
+			scope = ticket.Scope{Operation: ticket.Stat}
+		case kind == protocol.OrderEncode && i >= stripe.Data:
+			scope = ticket.Scope{Operation: ticket.Write, Chunk: shard.ID, MaxSize: shard.Size}
+		}
+		shard.Holders = tickets.Targets(shard.Holders, scope)
+	}
+}
+
+// findStripe tells a DataNode that holds parity of a chunk where the other shards are, if a reader
+// with a valid ticket has asked it for that chunk.
+func (t *Table) findStripe(c *api.Call) (api.Reply, error) {
+	var request protocol.StripeRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if err := cmp.Or(c.SpeaksFor(request.ID), c.Tickets.CheckVoucher(request.Voucher, request.ID, request.Chunk)); err != nil {
+		return api.Reply{}, err
+	}
+	var layout *protocol.Stripe
+	t.State.Read(func(s *fsm.State) {
+		node, known := s.Node(request.ID)
+		stripe := s.StripeOf(request.Chunk)
+		if !known || !slices.Contains(s.ParityHolders(request.Chunk), node.Num) || !slices.Contains(stripe.Data, request.Chunk) {
+			return
+		}
+		// Suspect holders would keep the reader waiting, so they are named only when they are needed.
+		for _, worst := range []fsm.Liveness{fsm.Up, fsm.Suspect} {
+			layout = striping.Layout(s, stripe, worst)
+			layout.Shards[slices.Index(stripe.Data, request.Chunk)].Holders = nil // the reader has tried them
+			if len(slices.DeleteFunc(slices.Clone(layout.Shards), func(s protocol.Shard) bool { return len(s.Holders) == 0 })) >= layout.Data {
+				return
+			}
+		}
+	})
+	if layout == nil {
+		return api.Reply{}, dfs.Errorf(dfs.NotFound, "chunk %s is not on this DataNode", request.Chunk)
+	}
+	signStripe(c.Tickets, protocol.OrderReconstruct, layout)
+	return api.OK(layout), nil
+}
+
+// findSiblings tells a DataNode which of its chunks must stay on different disks.
+func (t *Table) findSiblings(c *api.Call) (api.Reply, error) {
+	var request protocol.SiblingsRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if err := c.SpeaksFor(request.ID); err != nil {
+		return api.Reply{}, err
+	}
+	if err := t.State.ReadIndex(c.Context()); err != nil {
+		return api.Reply{}, err
+	}
+	state := t.State.Freeze()
+	node, known := state.Node(request.ID)
+	if !known {
+		return api.Reply{}, dfs.Errorf(dfs.NotFound, "DataNode %.64q is not registered", request.ID)
+	}
+	return api.OK(protocol.SiblingsReply{Chunks: striping.SiblingsOf(state, node.Num, request.Chunks)}), nil
+}

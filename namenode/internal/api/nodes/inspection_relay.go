@@ -1,0 +1,125 @@
+package nodes
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+)
+
+const relayTimeout = 5 * time.Second // besides the time that a profile takes
+
+// relayed is a call on its way to a DataNode.
+type relayed struct {
+	peer.Call
+	body        json.RawMessage // which the DataNode judges; nil for none
+	contentType string          // of the answer: no DataNode chooses what a browser makes of it
+	timeout     time.Duration
+}
+
+// relay makes a call to a DataNode for the caller, whose key no DataNode is to see.
+func (i *Inspection) relay(route protocol.Route) api.Handler {
+	return func(c *api.Call) (api.Reply, error) {
+		var node fsm.Node
+		i.Read(func(state *fsm.State) { node, _ = state.Node(dfs.NodeID(c.PathValue("id"))) })
+		if node.URL == "" {
+			return api.Reply{}, dfs.Errorf(dfs.NotFound, "there is no DataNode %.80q; 'dfs nodes' lists them", c.PathValue("id"))
+		}
+		c.Subject = string(node.ID)
+		r, err := prepare(c, route, protocol.Target{ID: node.ID, URL: node.URL})
+		if err != nil {
+			return api.Reply{}, err
+		}
+		if err := c.Bill(int(route.Answer.Bytes)); err != nil {
+			return api.Reply{}, err
+		}
+		c.Prolong(r.timeout)
+		return i.send(dfs.Traced(c.Context(), inspect.TraceOf(c.Request)), r)
+	}
+}
+
+func prepare(c *api.Call, route protocol.Route, to protocol.Target) (*relayed, error) {
+	r := &relayed{Call: peer.Call{Route: route, Role: dfs.RoleDataNode, To: to}, contentType: "application/json", timeout: relayTimeout}
+	switch name := c.PathValue("name"); route {
+	case protocol.Metrics:
+		r.contentType = "text/plain; version=0.0.4; charset=utf-8"
+	case protocol.RecentLog:
+		r.contentType = protocol.PlainText
+	case protocol.GetScrub:
+		r.Target = route.Path(name)
+	case protocol.AddDisk, protocol.RemoveDisk:
+		r.timeout = protocol.DiskChangeTimeout
+	case protocol.Profile:
+		wanted, err := inspect.ParseProfile(name, c.Query)
+		if err != nil {
+			return nil, err
+		}
+		r.Target, r.contentType, r.timeout = route.Path(name)+"?"+c.URL.RawQuery, wanted.ContentType(), relayTimeout+wanted.Time
+	}
+	if route.MaxBody > 0 {
+		return r, c.Decode(&r.body)
+	}
+	return r, nil
+}
+
+func (i *Inspection) send(ctx context.Context, r *relayed) (api.Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	x, err := i.Peers.Begin(ctx, r.Call)
+	if err != nil {
+		return api.Reply{}, r.silent(err)
+	}
+	defer x.End()
+	if r.body != nil {
+		x.SetJSON(r.body)
+	}
+	response, err := x.Send()
+	if err != nil {
+		return api.Reply{}, r.silent(err)
+	}
+	defer response.Body.Close()
+	switch status := response.StatusCode; {
+	case response.Header.Get(protocol.HeaderNodeID) != string(r.To.ID):
+		return api.Reply{}, r.silent(dfs.Errorf(dfs.Conflict, "something else responds at %s", r.To.URL))
+	case status != http.StatusOK && (status != http.StatusServiceUnavailable || r.Route != protocol.Health):
+		return api.Reply{}, r.refused(protocol.ReadError(response))
+	}
+	most := r.Route.Answer.Bytes
+	content, err := io.ReadAll(io.LimitReader(response.Body, most+1))
+	if err == nil && int64(len(content)) > most {
+		err = dfs.Errorf(dfs.TooLarge, "its response has more than %d bytes", most)
+	}
+	if err != nil {
+		return api.Reply{}, r.silent(err)
+	}
+	return api.Reply{Status: response.StatusCode, Body: api.Bytes{ContentType: r.contentType, Content: content}}, nil
+}
+
+// silent is final: the caller is not to wait for a DataNode that may never come back.
+func (r *relayed) silent(err error) error {
+	return member.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not respond%w", r.To.ID, dfs.Private(err, ""))}
+}
+
+// refused passes the words of a DataNode on to an admin. It keeps the code only where that is
+// about the call: "unauthenticated" would be taken for a word about the caller's key.
+func (r *relayed) refused(err error) error {
+	if r.Route.Permission != protocol.Admin {
+		return r.silent(err)
+	}
+	switch code := dfs.CodeOf(err); code {
+	case dfs.Invalid, dfs.NotFound, dfs.TooLarge, dfs.Conflict, dfs.OverLimit, dfs.Forbidden:
+		return dfs.Errorf(code, "DataNode %s: %w", r.To.ID, err)
+	case dfs.Unauthenticated:
+		return member.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s does not trust this NameNode: it has not heard from a leader since its start or for an hour", r.To.ID)}
+	}
+	return member.Final{Err: dfs.Errorf(dfs.Unavailable, "DataNode %s: %w", r.To.ID, err)}
+}

@@ -1,0 +1,276 @@
+package nodes
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+)
+
+// joinCluster lets a NameNode in, without a vote until it has caught up.
+func (m *Members) joinCluster(c *api.Call) (api.Reply, error) {
+	var request protocol.JoinRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if _, err := dfs.ParseNodeID(string(request.ID)); err != nil {
+		return api.Reply{}, err
+	}
+	c.Subject = string(request.ID)
+	l := m.Leading()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	if request.Limit == 0 && l.Votes != nil && l.Votes.Readmit(string(request.ID)) {
+		return api.OK(protocol.Empty{}), nil
+	}
+	if request.RaftAddr == "" && request.URL == "" {
+		return api.Reply{}, dfs.Errorf(dfs.Invalid, "%s is no server that is kept out of the Raft group; a separate NameNode needs its Raft address and its URL", request.ID)
+	}
+	command, err := memberCommand(request.ID, request.RaftAddr, request.URL)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	m.resizing.Lock()
+	defer m.resizing.Unlock()
+	if request.Limit > 0 {
+		if err := cmp.Or(m.checkNotLeaving(command.ID), m.checkVacancy(command.ID, request.Limit)); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	if request.Limit > 0 && mayBeServer(c) {
+		return api.OK(protocol.Empty{}), m.joinServer(c.Context(), l, command)
+	}
+	return api.OK(protocol.Empty{}), m.join(c.Context(), l, command)
+}
+
+// join is called with resizing held.
+func (m *Members) join(ctx context.Context, l *MembersLeadership, command fsm.SeatMember) error {
+	joiner, err := m.Group.Probe(ctx, command.RaftAddr)
+	if err != nil {
+		return notThere(&command, err)
+	}
+	if err := l.Contacts.CheckNotLoopback(command.ID, map[string]string{"-advertise": command.URL, "-raft-advertise": command.RaftAddr}); err != nil {
+		return err
+	}
+	// Join refuses a stranger itself. Before that, the right one is dialled at its
+	// URL, its instance noted, and the meta-dir of a member that was removed refused,
+	// and a copy of one that lives: what is noted vouches for it everywhere.
+	var answer probe.Answer
+	if joiner.ID == command.ID && (joiner.ClusterID == "" || joiner.ClusterID == m.ClusterID()) {
+		command.Instance, command.Incarnation = joiner.Instance, fsm.Incarnation(joiner.Incarnation)
+		answer, err = l.Contacts.MustReach(ctx, leader.Subject{URL: command.URL, Want: probe.Want{
+			ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: joiner.Instance,
+		}})
+		if err != nil {
+			return err
+		}
+		if m.CheckJoiner != nil {
+			if err := m.CheckJoiner(ctx, protocol.Target{ID: command.ID, URL: command.URL}); err != nil {
+				return err
+			}
+		}
+		if err := m.checkSeat(ctx, &command); err != nil {
+			return err
+		}
+		if err := m.Set(ctx, command); err != nil {
+			return err
+		}
+	}
+	if err := m.Group.Join(ctx, command.ID, command.RaftAddr); err != nil {
+		return err
+	}
+	l.Contacts.Joined(command.ID, answer)
+	return nil
+}
+
+// checkNotLeaving keeps a server that is being removed, or was, from taking a vacant vote.
+func (m *Members) checkNotLeaving(id dfs.NodeID) (err error) {
+	if m.LockedOut(id) {
+		return dfs.Errorf(dfs.Conflict, "%s gets no vote, as it is locked out", id)
+	}
+	m.State.Read(func(s *fsm.State) {
+		node, listed := s.Node(id)
+		if listed && node.Service != fsm.InService {
+			err = dfs.Errorf(dfs.Conflict, "%s gets no vote while it is %s", id, leader.ServiceOf(node.Service))
+		}
+	})
+	return err
+}
+
+// checkVacancy refuses a new member of a group that has limit members already.
+func (m *Members) checkVacancy(id dfs.NodeID, limit int) error {
+	members, err := m.Group.Members()
+	if err == nil && len(members) >= limit && !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id }) {
+		return dfs.Errorf(dfs.Conflict, "%s is not added, as the Raft group has %d members already", id, len(members))
+	}
+	return err
+}
+
+// checkSurplus refuses a removal that would leave fewer than keep members.
+func (m *Members) checkSurplus(ctx context.Context, id dfs.NodeID, keep int) error {
+	if err := m.State.ReadIndex(ctx); err != nil {
+		return err
+	}
+	members, err := m.Group.Members()
+	if err != nil {
+		return err
+	}
+	listed := slices.ContainsFunc(members, func(m cluster.Member) bool { return m.ID == id })
+	if listed && len(members) <= keep {
+		return dfs.Errorf(dfs.Conflict, "%s is not removed, as the Raft group has only %d members", id, len(members))
+	}
+	return nil
+}
+
+// notThere is the answer when the NameNode that is to be let in does not say who it
+// is. To ask again and again would not help when nobody is there.
+func notThere(joiner *fsm.SeatMember, err error) error {
+	switch code := dfs.CodeOf(err); code {
+	case dfs.Unavailable:
+		return member.Final{Err: dfs.Errorf(code, "%s cannot be added, as no NameNode responds at %s: open that port, or correct its address; if it is a separate NameNode, start it with -join first, secured or open like the others%w", joiner.ID, joiner.RaftAddr, dfs.Private(err, ""))}
+	case dfs.Unauthenticated:
+		return dfs.Errorf(dfs.WrongCluster, "%s cannot be added: the process at %s has another secret; give it the secret file of the other NameNodes%w", joiner.ID, joiner.RaftAddr, dfs.Private(err, ""))
+	case dfs.WrongCluster:
+		return dfs.Errorf(code, "%s cannot be added: the process at %s belongs to another cluster; start it with a new meta-dir%w", joiner.ID, joiner.RaftAddr, dfs.Private(err, ""))
+	default:
+		return dfs.Errorf(code, "%s cannot be added: the process at %s refuses the request; the logs of both say why%w", joiner.ID, joiner.RaftAddr, dfs.Private(err, ""))
+	}
+}
+
+// removeMember removes a NameNode for good. The leader hands leadership over
+// first, and the caller is sent to the new one.
+func (m *Members) removeMember(c *api.Call) (api.Reply, error) {
+	var request protocol.MemberRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	id, err := dfs.ParseNodeID(string(request.ID))
+	if err != nil {
+		return api.Reply{}, err
+	}
+	c.Subject = string(id)
+	m.resizing.Lock()
+	defer m.resizing.Unlock()
+	if request.Keep > 0 {
+		if err := m.checkSurplus(c.Context(), id, request.Keep); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	err = m.Group.Remove(c.Context(), id)
+	// Not being a member is no error for one that was: a retry, or the rest of a
+	// removal or of a join that was not finished.
+	if err != nil && (dfs.CodeOf(err) != dfs.NotFound || !m.recorded(id)) {
+		return api.Reply{}, err
+	}
+	if _, err := m.State.Propose(c.Context(), &fsm.RemoveMember{ID: id}, c.Asked()); err != nil {
+		return api.Reply{}, err
+	}
+	m.Logger.Info("NameNode removed", "id", id)
+	return api.OK(protocol.Empty{}), nil
+}
+
+func (m *Members) recorded(id dfs.NodeID) (known bool) {
+	m.State.Read(func(s *fsm.State) { _, known = s.Member(id) })
+	return known
+}
+
+func (m *Members) transferLead(c *api.Call) (api.Reply, error) {
+	var request protocol.MemberRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if request.ID != "" {
+		if _, err := dfs.ParseNodeID(string(request.ID)); err != nil {
+			return api.Reply{}, err
+		}
+		c.Subject = string(request.ID)
+	}
+	if err := m.Group.Transfer(c.Context(), request.ID); err != nil {
+		return api.Reply{}, err
+	}
+	return api.OK(protocol.Empty{}), nil
+}
+
+// readdress takes an operator's word for where a NameNode or DataNode is now,
+// after it was reached there.
+func (m *Members) readdress(c *api.Call) (api.Reply, error) {
+	l := m.Leading()
+	if l == nil {
+		return api.Reply{}, api.NotLeader()
+	}
+	var request protocol.ReaddressRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	var err error
+	if request.ID, err = dfs.ParseNodeID(string(request.ID)); err != nil {
+		return api.Reply{}, err
+	}
+	c.Subject = string(request.ID)
+	if request.URL, err = dfs.ParseBaseURL(request.URL); err != nil {
+		return api.Reply{}, err
+	}
+	if request.RaftAddr == "" {
+		err = m.MoveDataNode(c.Context(), &request)
+	} else {
+		err = m.readdressMember(c.Context(), l, &request)
+	}
+	if err != nil {
+		return api.Reply{}, err
+	}
+	return api.OK(protocol.Empty{}), nil
+}
+
+// readdressMember moves a NameNode.
+func (m *Members) readdressMember(ctx context.Context, l *MembersLeadership, request *protocol.ReaddressRequest) error {
+	command, err := memberCommand(request.ID, request.RaftAddr, request.URL)
+	if err != nil {
+		return err
+	}
+	err = m.State.Confirmed(ctx, func() error {
+		_, found, err := m.find(command.ID)
+		if err == nil && !found {
+			return dfs.Errorf(dfs.NotFound, "%s is not a NameNode of the Raft group; a DataNode is moved by its URL alone: dfs admin readdress %s URL", command.ID, command.ID)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := l.Contacts.CheckNotLoopback(command.ID, map[string]string{"-advertise": command.URL, "-raft-advertise": command.RaftAddr}); err != nil {
+		return err
+	}
+	var record fsm.Member
+	m.State.Read(func(s *fsm.State) { record, _ = s.Member(command.ID) })
+	s := leader.Subject{URL: command.URL, RaftAddr: command.RaftAddr, Want: probe.Want{
+		ID: command.ID, Role: dfs.RoleNameNode, ClusterID: m.ClusterID(), Instance: record.Instance,
+	}}
+	answer, err := l.Contacts.MustReach(ctx, s)
+	if err != nil {
+		return err
+	}
+	seat := cluster.Incarnation{Count: answer.Incarnation, Nonce: answer.Nonce}
+	if err := m.Group.TakeSeat(ctx, command.ID, answer.Instance, seat, command.RaftAddr); err != nil {
+		return err
+	}
+	if err := m.Group.UpdateAddress(ctx, command.ID, command.RaftAddr); err != nil {
+		return err
+	}
+	// One that has not announced itself yet has no record.
+	command.Instance, command.Incarnation, command.Ordered = cmp.Or(record.Instance, answer.Instance), fsm.Incarnation(seat), true
+	if err := m.Set(ctx, command); err != nil {
+		return err
+	}
+	l.Contacts.Joined(command.ID, answer)
+	m.Logger.Info("NameNode was readdressed", "id", command.ID, "raft", command.RaftAddr, "url", command.URL)
+	return nil
+}

@@ -1,0 +1,436 @@
+package overview
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/fsm/storage"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/capacity"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
+)
+
+// overlap is how much of another NameNode's history is fetched twice: an event gets its time
+// a moment before it can be seen.
+const overlap = 5 * time.Second
+
+// Status returns what this NameNode knows. Its Leader is "" unless this one leads. One
+// gathering runs at a time. It answers all who came before it began, and those who come soon
+// after while nothing has been applied: whoever has stored a file finds it counted.
+func (o *Overview) Status(ctx context.Context) (*health.Status, error) {
+	came := time.Now()
+	select {
+	case o.gathering <- struct{}{}:
+		defer func() { <-o.gathering }()
+	case <-ctx.Done():
+		return nil, dfs.Errorf(dfs.Timeout, "the status is being gathered, and takes long; try again: %w", ctx.Err())
+	}
+	var applied uint64
+	o.State.Read(func(s *fsm.State) { applied = s.AppliedIndex() })
+	if since := came.Sub(o.gathered); since < 0 || since < sharedFor && applied == o.applied {
+		return o.latest.Load(), nil
+	}
+	began := time.Now()
+	status, err := o.gather(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if ctx.Err() != nil { // the others were not waited for, which says nothing of them
+		return nil, dfs.Errorf(dfs.Timeout, "the status was not gathered in time; try again: %w", ctx.Err())
+	}
+	o.gathered, o.applied = began, applied
+	o.latest.Store(status)
+	return status, nil
+}
+
+func (o *Overview) gather(ctx context.Context) (*health.Status, error) {
+	members, err := o.Group()
+	if err != nil && dfs.CodeOf(err) != dfs.Unavailable { // which says that it belongs to no group yet
+		return nil, err
+	}
+	s := &health.Status{AnsweredBy: string(o.ID), Open: o.Open(), NameNodes: o.nameNodes(ctx, members), Queues: []health.Queue{}}
+	s.Time = o.timeOfDay()
+	ownOffset := o.Now().Sub(s.Time)
+	s.Rotating = o.Rotating != nil && o.Rotating()
+	replication, policy := o.readState(s)
+	if s.ClusterID == "" { // after a start, no entry is applied until there is a leader
+		s.Servers = o.InServer
+	}
+	l := o.Leading()
+	s.DataNodes = o.dataNodes(l, s.Time.Add(timeAhead(l)))
+	if ownOffset.Abs() > leader.ClockTolerance {
+		addClockOffset(s, ownOffset.Seconds())
+	}
+	if l != nil {
+		s.Leader = string(o.ID)
+		o.readRepair(s, l.Duties)
+		s.TimeAhead = l.TimeAhead.Seconds()
+		s.ClockJumpedFrom = l.ClockJumpedFrom.UTC()
+	}
+	if o.Providers != nil {
+		s.Providers = o.Providers()
+	}
+	if o.Settings != nil {
+		o.Settings(s)
+	}
+	if l != nil && l.Votes != nil {
+		l.Votes.Observe(s)
+	}
+	var usage []health.Usage
+	usage, s.Elections = o.history.trends(s.Time)
+	s.Capacity = health.CapacityOf(s.DataNodes, replication, usage, s.Time)
+	forNewFiles := health.CapacityOf(s.DataNodes, policy.Redundancy().Replication(), usage, s.Time)
+	s.Capacity.Fullness = forNewFiles.Fullness
+	s.Capacity.FullAt = forNewFiles.FullAt
+	if l != nil {
+		s.Capacity.HeldBack = l.Duties.HeldBack.Bytes() + l.Duties.Undo.Bytes()
+		s.NoUndo = l.Duties.Undo.Shortage()
+		s.Capacity.SnapshotBytes = l.Duties.SnapshotSizes.Counted().Total
+		readFits(s, l.Duties, policy)
+		for _, session := range l.Duties.SilentMounts() {
+			s.SilentMounts = append(s.SilentMounts, health.SilentMount{Lease: session.Token, Owner: session.Owner})
+		}
+	}
+	s.Judge()
+	return s, nil
+}
+
+// addClockOffset makes the offsets, which were measured by a wall clock that is off, relative to the time of the status.
+func addClockOffset(s *health.Status, seconds float64) {
+	for i := range s.NameNodes {
+		if n := &s.NameNodes[i]; n.Reachable {
+			n.ClockOffset += seconds
+		}
+	}
+	for i := range s.DataNodes {
+		if n := &s.DataNodes[i]; n.Version != "" { // it has been dialled
+			n.ClockOffset += seconds
+		}
+	}
+}
+
+// readState fills in the totals, and returns the replication in use and the storage policy of the root directory.
+func (o *Overview) readState(s *health.Status) (replication int, policy dfs.StoragePolicy) {
+	stateLimit := o.StateBytes
+	if o.StateLimit != nil {
+		stateLimit, s.MemoryLimitSetBy = o.StateLimit()
+	}
+	o.State.Read(func(state *fsm.State) {
+		names, chunks, uploads := state.Counts()
+		held := state.Held()
+		replication = averageReplication(state)
+		policy = state.PolicyAt(dfs.Root)
+		s.ClusterID, s.Level, s.Servers = string(state.ClusterID()), state.Level(), state.Servers()
+		s.EncryptionRequired = state.RequiresEncryption()
+		s.Totals = health.Totals{Names: int64(names), Chunks: int64(chunks), Uploads: int64(uploads), Bytes: held.Bytes}
+		s.Trash = health.TrashOf(state.TrashedBy)
+		s.Chunks.KeptAside, _ = state.KeptAside()
+		s.BackupLoss = backupLoss(state, s.Time)
+		s.Limits = []health.Limit{{Name: health.NamespaceMemory, Used: state.Weight(), Max: stateLimit}}
+		state.Bounds(func(name string, used, limit int) {
+			s.Limits = append(s.Limits, health.Limit{Name: name, Used: int64(used), Max: int64(limit)})
+		})
+		for _, c := range state.OffsiteCopies() {
+			if c.Taken.After(state.Clock()) { // by a time that was set back since
+				c.Taken = state.ClockSetAt()
+			}
+			lag := max(0, s.Time.Sub(c.Taken).Seconds())
+			s.Offsite = append(s.Offsite, health.Offsite{Dir: c.Dir.String(), Target: c.Target, Interval: c.Every.Seconds(), Point: c.Point, Lag: lag, Problem: c.Problem, Gaps: gapsOf(state, c)})
+		}
+		for _, w := range state.Webhooks() {
+			shown := health.Webhook{Name: w.Name, Queued: int64(len(w.Events)), Dropped: int64(w.Dropped)}
+			if shown.Queued > 0 {
+				shown.Oldest = time.UnixMilli(w.Events[0].Time).UTC()
+			}
+			s.Webhooks = append(s.Webhooks, shown)
+		}
+	})
+	return replication, policy
+}
+
+func gapsOf(state *fsm.State, c fsm.OffsiteCopy) *health.OffsiteGaps {
+	const maxPaths = 100
+	values, _ := state.Config()
+	buckets, _ := dfs.ParsePath(clusterconfig.Table(values).Resolve(clusterconfig.S3Root).Value) // it was checked when it was set
+	paths, known := state.OffsiteGaps(c, buckets)
+	if c.Point == "" || known && len(paths) == 0 {
+		return nil
+	}
+	gaps := &health.OffsiteGaps{Unknown: !known, Count: len(paths)}
+	for _, path := range paths[:min(len(paths), maxPaths)] {
+		gaps.Paths = append(gaps.Paths, path.String())
+	}
+	return gaps
+}
+
+// averageReplication leaves out the holes of files, which have no replicas.
+func averageReplication(state *fsm.State) int {
+	all, _ := state.As(access.Caller{})  // the operator is never refused
+	live, _, _, _ := all.Usage(dfs.Root) // and the root always exists
+	stored := all.Space(dfs.Root, 1).Used
+	if stored <= 0 {
+		return dfs.DefaultReplication
+	}
+	return max(1, int(math.Round(float64(live.Raw)/float64(stored))))
+}
+
+func readFits(s *health.Status, d *leader.Duties, policy dfs.StoragePolicy) {
+	nodes := make([]capacity.Node, len(s.DataNodes))
+	for i, free := range health.FreeShares(s.DataNodes) {
+		n := &s.DataNodes[i]
+		nodes[i] = capacity.Node{ID: n.ID, Rack: n.Rack, State: n.State, Reason: n.Reason, Writable: n.Writable, Free: free}
+	}
+	bytes, redundancy := d.Fits(nodes, policy)
+	s.Capacity.Fits = bytes
+	s.Capacity.Redundancy = redundancy.String()
+}
+
+// backupLoss leaves out older backups for which nothing is held back any more.
+func backupLoss(state *fsm.State, now time.Time) (loss health.BackupLoss) {
+	if newest := state.NamespaceBackups(); newest.Complete > 0 {
+		loss.Chunks = newest.Lost
+	}
+	if until := state.IncompleteBackups(); now.Sub(until) < storage.GarbageHold {
+		loss.Until = until.UTC()
+	}
+	return loss
+}
+
+func (o *Overview) readRepair(s *health.Status, d *leader.Duties) {
+	outlook := d.Repair.Outlook()
+	r := outlook.Report
+	if r == nil {
+		return
+	}
+	s.Chunks = health.Chunks{
+		Surveyed: true, UnderReplicated: r.Under, Missing: r.Missing, Corrupt: r.Corrupt, Misplaced: r.Misplaced, OverReplicated: r.Over,
+		Draining: r.Draining, KeptAside: s.Chunks.KeptAside, Stuck: outlook.Stuck, Partition: r.MassLoss(), Delayed: r.Delayed,
+		NewlyDown: outlook.NewlyDown, OnTooFewDisks: r.OnTooFewDisks, OnTooFewServers: r.OnTooFewServers,
+	}
+	if r.Chunks > 0 {
+		s.Margin = new(r.Margin)
+	}
+	s.Totals.Coded, s.Totals.SavedByCoding, s.Chunks.RecodeLacks = r.Coded, r.Saved, d.Stripes.MissingRoom()
+	s.Chunks.BelowPolicy = d.Policies.NoRoom()
+	saved := d.Tally.Savings(o.State)
+	s.Totals.SavedByCompression, s.Totals.SavedByDedup = saved.Compression, saved.Dedup
+	_, s.Chunks.IndexFull = d.Digests.Size()
+	o.State.Read(func(state *fsm.State) {
+		for i := range s.DataNodes {
+			node, _ := state.Node(dfs.NodeID(s.DataNodes[i].ID))
+			s.DataNodes[i].Unreported = slices.Contains(r.Unreported, node.Num)
+		}
+	})
+	o.readPairs(s, d, r)
+	var toBalance int64
+	if outlook.Excess > 0 && s.Totals.Chunks > 0 {
+		toBalance = max(1, outlook.Excess/max(1, s.Totals.Bytes/s.Totals.Chunks))
+	}
+	s.Queues = o.queues.measure(time.Now(), []health.Queue{
+		{Name: health.RepairQueue, Chunks: r.Under - r.Missing - r.Delayed + r.Misplaced},
+		{Name: health.DrainQueue, Chunks: r.Draining},
+		{Name: health.BalanceQueue, Chunks: cmp.Or(d.Stripes.ToSplit(), toBalance)},
+	})
+}
+
+// readPairs adds nothing in a cluster that never had pairs.
+func (o *Overview) readPairs(s *health.Status, d *leader.Duties, r *repair.Report) {
+	state := o.State.Freeze()
+	known := d.Pairs(state)
+	if !known.Used {
+		return
+	}
+	if r.Chunks > 0 {
+		s.DiskMargin = new(known.Promise(state.Nodes(), r.Margin, r.DiskMargin))
+	}
+	for i := range s.DataNodes {
+		shown := &s.DataNodes[i]
+		node, _ := state.Node(dfs.NodeID(shown.ID))
+		shown.Slots = known.Nodes[node.Num].Slots
+		shown.SharedPairs = known.Nodes[node.Num].SharedPairs
+		shown.PairsUnchecked = known.Unchecked(&node)
+	}
+}
+
+func timeAhead(l *Leadership) time.Duration {
+	if l == nil {
+		return 0
+	}
+	return l.TimeAhead
+}
+
+// dataNodes describes them at that time of the cluster.
+func (o *Overview) dataNodes(l *Leadership, now time.Time) []health.DataNode {
+	var leading *leader.Duties
+	if l != nil {
+		leading = l.Duties
+	}
+	nodes := []health.DataNode{}
+	for _, n := range leader.KnownNodes(o.State, leading) {
+		node := health.DataNode{
+			ID: string(n.ID), URL: n.URL, Rack: n.Rack, State: leader.StateOf(&n), Service: leader.ServiceOf(n.Service), Healed: n.Healed, Writable: n.Writable,
+			Capacity: n.Capacity, Used: n.Used, Free: n.Free, Chunks: n.Chunks, Incarnation: n.Incarnation, LastHeartbeat: n.LastHeartbeat.UTC(),
+			Vitals: health.Vitals{Disks: []health.Disk{}},
+		}
+		if until := n.ExpectedUntil(now); !until.IsZero() {
+			node.MaintenanceUntil, node.Restarting = until.UTC(), !n.MaintenanceUntil.After(now)
+		}
+		if l != nil {
+			l.DataNodes.Describe(&node)
+			node.LaterTerm = l.Histories != nil && l.Histories.KnowsLaterTerm(n.Num)
+		}
+		nodes = append(nodes, node)
+	}
+	slices.SortFunc(nodes, func(a, b health.DataNode) int { return strings.Compare(a.ID, b.ID) })
+	return nodes
+}
+
+// nameNodes asks all members at once, and takes in what is new in their histories.
+func (o *Overview) nameNodes(ctx context.Context, members []protocol.Member) []health.NameNode {
+	own := o.Self() // first, so that nobody seems to lag by what is applied while it is asked
+	nodes := make([]health.NameNode, len(members))
+	cursors := make([]time.Time, len(members))
+	var asking sync.WaitGroup
+	for i, m := range members {
+		if m.ID == o.ID {
+			nodes[i] = own
+		} else {
+			asking.Go(func() { nodes[i], cursors[i] = o.askMember(ctx, m, o.cursors[m.ID]) })
+		}
+	}
+	asking.Wait()
+	clear(o.cursors)
+	for i, m := range members {
+		n := &nodes[i]
+		n.ID, n.URL, n.RaftAddr, n.Role = string(m.ID), m.URL, m.RaftAddr, m.Role
+		if n.Term > 0 && own.Follows == string(o.ID) && own.AppliedIndex > n.AppliedIndex {
+			n.Lag = own.AppliedIndex - n.AppliedIndex
+		}
+		o.cursors[m.ID] = cursors[i]
+		if n.Term == 0 { // it has not said how it is
+			n.Conflict = slices.Contains(o.Conflicts(), n.ID)
+		}
+	}
+	o.noteWitnesses(nodes)
+	return nodes
+}
+
+// noteWitnesses finds out which of the silent members another one reaches. What others say of one that
+// has just stopped is outdated, so it waits for that to pass.
+func (o *Overview) noteWitnesses(nodes []health.NameNode) {
+	before := o.silentSince
+	o.silentSince = make(map[string]time.Time)
+	for i := range nodes {
+		n := &nodes[i]
+		if n.Reachable {
+			continue
+		}
+		since, wasSilent := before[n.ID]
+		if !wasSilent {
+			since = time.Now()
+		}
+		o.silentSince[n.ID] = since
+		witness := slices.IndexFunc(nodes, func(other health.NameNode) bool {
+			return other.ID != string(o.ID) && other.Fitness != nil && slices.Contains(other.Fitness.Reaches, n.ID)
+		})
+		if witness >= 0 && time.Since(since) > linkNews {
+			n.ReachedBy = nodes[witness].ID
+		}
+	}
+}
+
+// Conflicts returns the members that had health.NameNode.Conflict when they were last heard.
+func (o *Overview) Conflicts() (ids []string) {
+	if status := o.latest.Load(); status != nil {
+		for _, n := range status.NameNodes {
+			if n.Conflict {
+				ids = append(ids, n.ID)
+			}
+		}
+	}
+	return ids
+}
+
+// RolledBack tells whether a member has proof that the cluster has lost acknowledged changes.
+func (o *Overview) RolledBack() bool {
+	status := o.latest.Load()
+	return status != nil && status.Has(health.RolledBack)
+}
+
+// askMember returns how a member is, and up to when its history is known now. All of the
+// history is fetched again from one that did not answer: it may have learnt of older events.
+func (o *Overview) askMember(ctx context.Context, m protocol.Member, since time.Time) (health.NameNode, time.Time) {
+	if m.URL == "" {
+		return o.withoutURL(ctx, m.ID), time.Time{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	var reply protocol.MemberStatusReply
+	asked := o.Now()
+	err := o.Ask(ctx, peer.Call{Route: protocol.MemberStatus, To: protocol.Target{ID: m.ID, URL: m.URL}, Target: sinceTarget(since)}, nil, &reply)
+	answered := o.Now()
+	switch {
+	case dfs.CodeOf(err) == dfs.NotFound:
+		return health.NameNode{Reachable: true, Outdated: true, Version: m.Version}, time.Time{}
+	case err != nil:
+		return health.NameNode{Problem: dfs.MessageOf(err), Unresolved: errors.As(err, new(*net.DNSError))}, time.Time{}
+	}
+	reply.NameNode.Reachable = true
+	o.State.Read(func(s *fsm.State) { reply.NameNode.Outdated = reply.NameNode.Level < max(dfs.FloorLevel, s.Level()) })
+	reply.NameNode.ClockOffset = probe.Skew(reply.Time, asked, answered).Seconds()
+	if reply.NameNode.Loading {
+		return reply.NameNode, time.Time{}
+	}
+	if !reply.NameNode.Conflict && o.ConflictWith != nil && o.Leading() != nil { // the member itself needs a moment to find it
+		conflict, err := o.ConflictWith(ctx, m.ID, reply.LastCommitted)
+		if err != nil { // no quorum confirms this leader, so the member may rightly be ahead
+			o.Logger.Debug("the log of a NameNode is compared later", "id", m.ID, "error", err)
+		}
+		reply.NameNode.Conflict = conflict != ""
+	}
+	now := o.timeOfDay()
+	o.history.merge(reply.History, now)
+	known := reply.Time
+	if known.After(now) { // its events may be dated by a better time than its clock
+		known = now
+	}
+	return reply.NameNode, known.Add(-overlap)
+}
+
+// withoutURL describes a member whose URL the state lacks. Among outdated members, a NameNode applies no
+// entry, and so may know no URL: only their Raft ports tell that they run.
+func (o *Overview) withoutURL(ctx context.Context, id dfs.NodeID) health.NameNode {
+	if o.AskMembers != nil {
+		for _, m := range o.AskMembers(ctx) {
+			if m.ID == id && m.Problem == "" && m.MaxLevel < dfs.FloorLevel {
+				return health.NameNode{Reachable: true, Outdated: true, Version: m.Version, Level: m.MaxLevel}
+			}
+		}
+	}
+	return health.NameNode{Problem: "it has not announced its URL yet"}
+}
+
+// Backups returns what each NameNode has last said of its backups.
+func (o *Overview) Backups() (all []health.Backup) {
+	if status := o.latest.Load(); status != nil {
+		for _, n := range status.NameNodes {
+			all = append(all, n.Backup)
+		}
+	}
+	return all
+}

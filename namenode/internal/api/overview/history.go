@@ -1,0 +1,259 @@
+package overview
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+)
+
+const (
+	// Each sort of events has its own bound, so that neither a script nor a DataNode that
+	// crashes again and again pushes out the others.
+	maxOrdered       = 300
+	maxJoined        = 200
+	maxOthers        = 500
+	maxText          = 500      // bytes of each text in an event
+	maxServerSamples = 20 * 360 // an hour of 20 busy servers; more servers get a shorter time
+	trafficSpan      = time.Hour
+	usageSpan        = 7 * 24 * time.Hour
+	usageInterval    = time.Hour
+	saveInterval     = 30 * time.Second
+
+	// MaxHistoryBytes bounds the history as JSON, with every byte of every text escaped.
+	MaxHistoryBytes = 24 << 20
+)
+
+// topic is what a finding is about. At most one finding of a topic is open.
+type topic struct {
+	cause   health.Cause
+	subject string
+}
+
+// history is a set of events and samples. Merging is a union, so it does not matter who
+// learns what from whom, or how often.
+type history struct {
+	mu      sync.Mutex
+	all     health.History // each list sorted by time; guarded by mu
+	unsaved bool           // it has changed in more than traffic; guarded by mu
+}
+
+// note adds an event of this NameNode. It comes after all of its topic, whatever the clocks
+// of those who noted them said.
+func (h *history) note(e health.Event) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, known := range h.all.Events {
+		if e.Cause != "" && known.Cause == e.Cause && known.Subject == e.Subject && !known.Time.Before(e.Time) {
+			e.Time = known.Time.Add(time.Millisecond)
+		}
+	}
+	h.addEvents([]health.Event{e})
+}
+
+// sample adds what the leader has measured.
+func (h *history) sample(t health.Traffic, rawUsed int64, servers ...health.ServerTraffic) {
+	h.merge(health.History{Traffic: []health.Traffic{t}, Servers: servers, Usage: []health.Usage{{Time: t.Time, RawUsed: rawUsed}}}, t.Time)
+}
+
+// merge adds what is new. Of samples it keeps the first of each interval, within their span
+// before now: those of a clock that is far ahead would never grow old.
+func (h *history) merge(other health.History, now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.addEvents(other.Events)
+	for i := range other.Traffic { // JSON can read zones that it cannot write
+		other.Traffic[i].Time = other.Traffic[i].Time.UTC()
+	}
+	for i := range other.Usage {
+		other.Usage[i].Time = other.Usage[i].Time.UTC()
+	}
+	h.all.Traffic = thinned(h.all.Traffic, other.Traffic, trafficTime, now, trafficSpan, health.TrafficInterval/2)
+	h.addServerTraffic(other.Servers)
+	usage := thinned(h.all.Usage, other.Usage, usageTime, now, usageSpan, usageInterval)
+	h.unsaved = h.unsaved || !slices.Equal(usage, h.all.Usage)
+	h.all.Usage = usage
+}
+
+// addServerTraffic keeps the samples of servers that belong to a sample of the cluster. It is called
+// with mu held.
+func (h *history) addServerTraffic(samples []health.ServerTraffic) {
+	all := h.all.Servers
+	for _, sample := range samples {
+		if _, err := dfs.ParseNodeID(sample.Server); err == nil {
+			sample.Time = sample.Time.UTC()
+			all = append(all, sample)
+		}
+	}
+	order := func(a, b health.ServerTraffic) int {
+		return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Server, b.Server))
+	}
+	slices.SortStableFunc(all, order)
+	all = slices.CompactFunc(all, func(a, b health.ServerTraffic) bool { return order(a, b) == 0 })
+	all = slices.DeleteFunc(all, func(sample health.ServerTraffic) bool {
+		_, kept := slices.BinarySearchFunc(h.all.Traffic, sample.Time, func(t health.Traffic, at time.Time) int { return t.Time.Compare(at) })
+		return !kept
+	})
+	h.all.Servers = slices.Delete(all, 0, max(0, len(all)-maxServerSamples))
+}
+
+func serverTime(s health.ServerTraffic) time.Time { return s.Time }
+
+func eventTime(e health.Event) time.Time     { return e.Time }
+func trafficTime(t health.Traffic) time.Time { return t.Time }
+func usageTime(u health.Usage) time.Time     { return u.Time }
+
+func thinned[T any](known, others []T, at func(T) time.Time, now time.Time, span, interval time.Duration) []T {
+	all := slices.Concat(known, others)
+	slices.SortStableFunc(all, func(a, b T) int { return at(a).Compare(at(b)) })
+	var last time.Time
+	return slices.DeleteFunc(all, func(sample T) bool {
+		t := at(sample)
+		if now.Sub(t) > span || t.Sub(now) > time.Minute || t.Sub(last) < interval {
+			return true
+		}
+		last = t
+		return false
+	})
+}
+
+func compareEvents(a, b health.Event) int {
+	return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Observer, b.Observer), cmp.Compare(a.Message, b.Message))
+}
+
+// addEvents is called with mu held.
+func (h *history) addEvents(events []health.Event) {
+	for _, e := range events {
+		e.Time = e.Time.UTC()
+		e.Observer, e.Kind, e.Subject, e.Message = cut(e.Observer), cut(e.Kind), cut(e.Subject), cut(e.Message)
+		e.Cause, e.State = cut(e.Cause), cut(e.State)
+		at, known := slices.BinarySearchFunc(h.all.Events, e, compareEvents)
+		if known || e.Time.Year() < 1970 || e.Time.Year() > 9000 { // JSON has years of four digits
+			continue
+		}
+		h.all.Events, h.unsaved = slices.Insert(h.all.Events, at, e), true
+		h.dropOldest(e.Kind)
+	}
+}
+
+// dropOldest keeps the sort of events that a kind belongs to within its bound.
+func (h *history) dropOldest(kind string) {
+	most, count, oldest := boundOf(kind), 0, 0
+	for i, e := range slices.Backward(h.all.Events) {
+		if boundOf(e.Kind) == most {
+			count, oldest = count+1, i
+		}
+	}
+	if count > most {
+		h.all.Events = slices.Delete(h.all.Events, oldest, oldest+1)
+	}
+}
+
+// boundOf is another one for each sort of events.
+func boundOf(kind string) int {
+	switch kind {
+	case health.Ordered, health.Automatic:
+		return maxOrdered
+	case health.Joined:
+		return maxJoined
+	}
+	return maxOthers
+}
+
+func cut[T ~string](text T) T {
+	return T(strings.ToValidUTF8(string(text[:min(len(text), maxText)]), ""))
+}
+
+// after returns a copy of what is later than since.
+func (h *history) after(since time.Time) health.History {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return health.History{
+		Events: later(h.all.Events, eventTime, since), Traffic: later(h.all.Traffic, trafficTime, since),
+		Servers: later(h.all.Servers, serverTime, since), Usage: later(h.all.Usage, usageTime, since),
+	}
+}
+
+func later[T any](sorted []T, at func(T) time.Time, since time.Time) []T {
+	first := len(sorted)
+	for first > 0 && at(sorted[first-1]).After(since) {
+		first--
+	}
+	return append([]T{}, sorted[first:]...)
+}
+
+// open returns the findings that have begun and not ended.
+func (h *history) open() map[topic]health.Event {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	open := make(map[topic]health.Event)
+	for _, e := range h.all.Events {
+		switch e.Kind {
+		case health.Began:
+			open[topic{e.Cause, e.Subject}] = e
+		case health.Ended:
+			delete(open, topic{e.Cause, e.Subject})
+		}
+	}
+	return open
+}
+
+// trends returns the samples of usage, and how many unplanned elections there were lately.
+func (h *history) trends(now time.Time) (usage []health.Usage, elections int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, e := range h.all.Events {
+		if e.Unplanned && now.Sub(e.Time).Abs() < health.ElectionWindow {
+			elections++
+		}
+	}
+	return slices.Clone(h.all.Usage), elections
+}
+
+func (h *history) load(load func() ([]byte, error), now time.Time) error {
+	content, err := load()
+	if err != nil || content == nil {
+		return err
+	}
+	var kept health.History
+	if err := protocol.Decode(content, false, &kept); err != nil {
+		return err
+	}
+	h.merge(kept, now)
+	return nil
+}
+
+// keep stores the history when it has changed: seldom, since the Raft log is on the same disk,
+// and once more when ctx ends.
+func (h *history) keep(ctx context.Context, store func([]byte) error, logger hclog.Logger) {
+	failing := false
+	save := func() {
+		h.mu.Lock()
+		unsaved := h.unsaved
+		h.unsaved = false
+		h.mu.Unlock()
+		if !unsaved && !failing {
+			return
+		}
+		content, err := json.Marshal(h.after(time.Time{}))
+		if err == nil {
+			err = store(content)
+		}
+		if err != nil && !failing {
+			logger.Warn("the history of the cluster could not be saved; it is tried again", "error", err)
+		}
+		failing = err != nil
+	}
+	_ = leader.Every(ctx, saveInterval, save) // ends with ctx alone
+	save()
+}

@@ -1,0 +1,354 @@
+package overview
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/nodes"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+)
+
+const (
+	roundInterval = 2 * time.Second
+	// followerRounds is how many rounds pass between two of a follower that has a leader.
+	followerRounds = 5
+	// sharedFor is how long one gathering answers all who ask, however many pages are open.
+	sharedFor       = 250 * time.Millisecond
+	askTimeout      = 2 * time.Second // for another NameNode to say how it is
+	retryTimeout    = askTimeout / 4  // of that, for it to try the members that it does not reach
+	linkNews        = 7 * time.Second // within which a NameNode notices that it no longer reaches another
+	lastSaveTimeout = 2 * time.Second // that the stop of a NameNode waits for the history
+	relayTimeout    = 2 * askTimeout  // for the leader, which asks the others first
+)
+
+// Config is a NameNode, as far as its overview needs it.
+type Config struct {
+	ID      dfs.NodeID
+	State   leader.Reader
+	Leading func() *Leadership // nil while another NameNode leads
+	// Group is the members with their roles; Self is what this one says of itself.
+	Group func() ([]protocol.Member, error)
+	Self  func() health.NameNode
+	Open  func() bool // everybody on the network may do everything
+
+	InServer  bool                     // this NameNode is part of a server
+	Rotating  func() bool              // more than one secret is accepted; nil for never
+	Providers func() []health.Provider // may be nil
+	// Settings reads the local settings of the nodes in a status, and adds those that differ. It may be nil.
+	Settings func(*health.Status)
+
+	// LastCommitted is that of this NameNode, and ConflictWith that of members.Members. Both may be nil.
+	LastCommitted func() protocol.LastCommitted
+	ConflictWith  func(context.Context, dfs.NodeID, protocol.LastCommitted) (string, error)
+
+	// RetryLinks is called before another NameNode is told how this one is. It may be nil.
+	RetryLinks func(context.Context)
+
+	Ask func(ctx context.Context, call peer.Call, question, answer any) error
+	// Load and Store keep the history over a restart. Load returns nil when there is none.
+	Load   func() ([]byte, error)
+	Store  func([]byte) error
+	Now    func() time.Time // the wall clock
+	Logger hclog.Logger
+
+	// TimeOfDay dates the status and events. It differs from Now if that is in doubt; nil means Now.
+	TimeOfDay func() time.Time
+
+	StateBytes int64 // of memory that the namespace may take
+	// StateLimit returns a limit that takes the place of StateBytes, and the voters that set it. It may be nil.
+	StateLimit func() (bytes int64, setBy []string)
+
+	// AskMembers asks the Raft ports of all members what they support. It may be nil.
+	AskMembers func(context.Context) []protocol.UpgradeMember
+}
+
+// Leadership is what only a leader knows.
+type Leadership struct {
+	Duties    *leader.Duties
+	DataNodes *leader.DataNodeContacts
+	Term      uint64
+	TimeAhead time.Duration                        // see health.Status.TimeAhead
+	Histories *nodes.Histories                     // may be nil
+	Votes     interface{ Observe(*health.Status) } // adds Votes to a status; may be nil
+
+	ClockJumpedFrom time.Time // see health.Status.ClockJumpedFrom
+	HandedOver      bool      // the last leader has transferred the leadership
+}
+
+// Overview answers how the cluster is. It is safe for concurrent use.
+type Overview struct {
+	Config
+	history *history
+	traffic traffic
+	latest  atomic.Pointer[health.Status]
+
+	gathering chan struct{}            // held while a status is gathered; guards what follows
+	gathered  time.Time                // when that of latest began
+	applied   uint64                   // the log index by then
+	cursors   map[dfs.NodeID]time.Time // up to when the history of each other NameNode is known
+	queues    queues
+
+	silentSince map[string]time.Time // by the ID of a NameNode that does not respond
+
+	// Of Run alone.
+	term     uint64 // in which this NameNode has noted its election
+	previous *health.Status
+}
+
+// New returns an Overview; Run makes it keep a history.
+func New(config Config) *Overview {
+	return &Overview{Config: config, history: new(history), gathering: make(chan struct{}, 1), cursors: make(map[dfs.NodeID]time.Time)}
+}
+
+// Endpoints says which calls are answered here.
+func (o *Overview) Endpoints() []api.Endpoint {
+	return []api.Endpoint{
+		{Route: protocol.GetStatus, Serve: o.getStatus},
+		{Route: protocol.GetHistory, Serve: o.getHistory},
+		{Route: protocol.MemberStatus, Serve: o.memberStatus},
+	}
+}
+
+// Called takes note of how long a call of a client took.
+func (o *Overview) Called(took time.Duration) { o.traffic.calls.Add(took) }
+
+func (o *Overview) getStatus(c *api.Call) (api.Reply, error) {
+	own, err := c.Flag(protocol.QueryOwn)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	status, err := o.Status(c.Context())
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if own || status.Leader != "" {
+		return o.showStatus(c, *status)
+	}
+	// Whoever says that it leads is asked, also if this NameNode does not hear it over Raft. An outdated
+	// one would blame the network for that.
+	for _, n := range status.NameNodes {
+		if n.Follows == n.ID && n.ID != string(o.ID) && !n.Outdated {
+			if leaders := o.relay(c.Context(), &n); leaders != nil {
+				return o.showStatus(c, *leaders)
+			}
+		}
+	}
+	return o.showStatus(c, *status)
+}
+
+// showStatus leaves out the directories that the caller may not read.
+func (o *Overview) showStatus(c *api.Call, status health.Status) (api.Reply, error) {
+	hidden := func(text string) (hidden bool) {
+		path, badPath := dfs.ParsePath(text)
+		o.State.Read(func(state *fsm.State) {
+			v, err := state.As(c.By)
+			hidden = badPath != nil || err != nil || !v.May(dfs.RightRead, path) || !v.Sees(dfs.Root, path)
+		})
+		return hidden
+	}
+	status.Offsite = slices.Clone(status.Offsite) // callers share the status
+	for i, offsite := range status.Offsite {
+		if offsite.Gaps != nil {
+			gaps := *offsite.Gaps
+			gaps.Paths = slices.DeleteFunc(slices.Clone(gaps.Paths), hidden)
+			status.Offsite[i].Gaps = &gaps
+		}
+	}
+	return api.OK(&status), nil
+}
+
+// relay returns the status of a leader, nil when it does not answer as one.
+func (o *Overview) relay(ctx context.Context, leader *health.NameNode) *health.Status {
+	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
+	defer cancel()
+	var status health.Status
+	call := peer.Call{Route: protocol.GetStatus, To: protocol.Target{ID: dfs.NodeID(leader.ID), URL: leader.URL}, Target: protocol.GetStatus.Pattern + "?" + protocol.QueryOwn + "=true"}
+	if err := o.Ask(ctx, call, nil, &status); err != nil || status.Leader == "" {
+		o.Logger.Debug("the leader gave no status", "leader", leader.ID, "error", err)
+		return nil
+	}
+	status.AnsweredBy = string(o.ID)
+	return &status
+}
+
+func (o *Overview) getHistory(c *api.Call) (api.Reply, error) {
+	since, err := sinceOf(c)
+	if err == nil {
+		_, err = o.Status(c.Context()) // which fetches the news of the others
+	}
+	history := o.history.after(since)
+	if !o.isAdmin(c) { // they name keys and addresses
+		history.Events = slices.DeleteFunc(history.Events, func(e health.Event) bool { return e.Kind == health.Ordered || e.Kind == health.Automatic })
+	}
+	return api.OK(history), err
+}
+
+func (o *Overview) isAdmin(c *api.Call) (is bool) {
+	o.State.Read(func(s *fsm.State) {
+		view, err := s.As(c.By)
+		is = err == nil && view.Rights.Admin()
+	})
+	return is
+}
+
+func (o *Overview) memberStatus(c *api.Call) (api.Reply, error) {
+	if o.RetryLinks != nil {
+		ctx, cancel := context.WithTimeout(c.Context(), retryTimeout)
+		defer cancel()
+		o.RetryLinks(ctx)
+	}
+	since, err := sinceOf(c)
+	reply := protocol.MemberStatusReply{History: o.history.after(since), NameNode: o.Self()}
+	if o.LastCommitted != nil && reply.NameNode.Problem == "" { // else the state may stand still
+		reply.LastCommitted = o.LastCommitted()
+	}
+	reply.Time = o.Now().UTC()
+	return api.OK(reply), err
+}
+
+func sinceOf(c *api.Call) (since time.Time, err error) {
+	if text := c.Query.Get(protocol.QuerySince); text != "" {
+		if since, err = time.Parse(time.RFC3339, text); err != nil {
+			return since, dfs.Errorf(dfs.Invalid, "since is a time like 2026-01-31T12:00:00Z, not %.40q", text)
+		}
+	}
+	return since, nil
+}
+
+func sinceTarget(since time.Time) string {
+	return protocol.MemberStatus.Pattern + "?" + url.Values{protocol.QuerySince: {since.UTC().Format(time.RFC3339Nano)}}.Encode()
+}
+
+// Noting has an endpoint leave an event when an admin has changed something through it.
+// Harmless calls only look, or have a daemon look; a large locate would push out all real orders.
+func (o *Overview) Noting(e api.Endpoint) api.Endpoint {
+	if !e.Mutates() || e.Is(protocol.Harmless) || e.Permission != protocol.Admin && e.Permission != protocol.Own {
+		return e
+	}
+	serve := e.Serve
+	e.Serve = func(c *api.Call) (api.Reply, error) {
+		admin := o.isAdmin(c) // before the call, which may remove or renew its own key
+		reply, err := serve(c)
+		if err == nil && admin {
+			o.note(describeChange(e.Route, c))
+		}
+		return reply, err
+	}
+	return e
+}
+
+// NoteAutomatic leaves an event for a change that the cluster has made by itself.
+func (o *Overview) NoteAutomatic(subject, sentence string) {
+	o.note(health.Event{Kind: health.Automatic, Subject: subject, Message: sentence})
+}
+
+func (o *Overview) timeOfDay() time.Time {
+	if o.TimeOfDay == nil {
+		return o.Now().UTC()
+	}
+	return o.TimeOfDay().UTC()
+}
+
+func (o *Overview) note(e health.Event) {
+	e.Time, e.Observer = o.timeOfDay(), string(o.ID)
+	o.history.note(e)
+}
+
+// Run watches the cluster and keeps its history until ctx ends.
+func (o *Overview) Run(ctx context.Context) {
+	if err := o.history.load(o.Load, o.Now()); err != nil {
+		o.Logger.Warn("the history of the cluster cannot be read; it is fetched from the other NameNodes", "error", err)
+	}
+	saved := make(chan struct{})
+	go func() { // on a disk that hangs, it ends with the process
+		defer close(saved)
+		o.history.keep(ctx, o.Store, o.Logger)
+	}()
+	defer func() {
+		select {
+		case <-saved:
+		case <-time.After(lastSaveTimeout):
+		}
+	}()
+	rounds := 0
+	_ = leader.Every(ctx, roundInterval, func() { // ends with ctx alone
+		if rounds++; o.Leading() != nil || o.Self().Follows == "" || rounds%followerRounds == 1 {
+			o.round(ctx)
+		}
+	})
+}
+
+// round turns what has changed into events, and takes samples.
+func (o *Overview) round(ctx context.Context) {
+	l := o.Leading()
+	status, err := o.Status(ctx)
+	if err != nil || ctx.Err() != nil {
+		return
+	}
+	previous := o.previous
+	o.previous = status
+	if l == nil || status.Leader == "" {
+		o.traffic.reset()
+		o.noteLeaderless(previous, status)
+		return
+	}
+	if o.term != l.Term {
+		o.term, previous = l.Term, nil
+		message := fmt.Sprintf("NameNode %s leads in term %d.", o.ID, l.Term)
+		if l.HandedOver {
+			message += " The leadership was handed over."
+		}
+		o.note(health.Event{Kind: health.Elected, Subject: string(o.ID), Message: message, Unplanned: !l.HandedOver})
+	}
+	if sample, servers, ok := o.traffic.sample(status); ok {
+		o.history.sample(sample, status.Capacity.RawUsed, servers...)
+	}
+	if previous != nil && previous.Chunks.Surveyed {
+		o.noteFindings(previous, status)
+		o.noteStarts(previous, status)
+	}
+}
+
+// noteLeaderless tells of a time without a leader, which no leader can. The next leader
+// tells of its end.
+func (o *Overview) noteLeaderless(previous, status *health.Status) {
+	leaderless := func(s *health.Status) bool {
+		for _, n := range s.NameNodes {
+			if n.Reachable && n.Follows != "" {
+				return false
+			}
+		}
+		return s.ClusterID != ""
+	}
+	if previous != nil && leaderless(previous) && leaderless(status) {
+		o.begin(&status.Findings[0], o.history.open())
+	}
+}
+
+// noteStarts tells of DataNodes that are new or were started again.
+func (o *Overview) noteStarts(previous, status *health.Status) {
+	starts := make(map[string]uint64)
+	for _, n := range previous.DataNodes {
+		starts[n.ID] = n.Incarnation
+	}
+	for _, n := range status.DataNodes {
+		switch before, known := starts[n.ID]; {
+		case !known:
+			o.note(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s has joined, at %s.", n.ID, n.URL)})
+		case before != n.Incarnation:
+			o.note(health.Event{Kind: health.Joined, Subject: n.ID, Message: fmt.Sprintf("DataNode %s was started again.", n.ID)})
+		}
+	}
+}

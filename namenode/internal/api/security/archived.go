@@ -1,0 +1,158 @@
+package security
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// exportAccess returns all keys, imported credentials, webhooks and identity providers with their secrets.
+func (s *Security) exportAccess(c *api.Call) (api.Reply, error) {
+	if c.Mode.HasSecret() {
+		return s.secured(s.unsealAll)(c)
+	}
+	return s.unsealAll(c)
+}
+
+func (s *Security) unsealAll(c *api.Call) (api.Reply, error) {
+	var keys []*access.Key
+	var credentials []*access.Credential
+	var webhooks []fsm.Webhook
+	var providers []*access.Provider
+	var level uint64
+	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
+		if !v.Anywhere(dfs.RightBackupKeys) {
+			return dfs.Errorf(dfs.Forbidden, "key %s may not export keys; it needs the grant %s", v.Key(), dfs.RightBackupKeys)
+		}
+		keys, credentials, webhooks = state.Keys(), state.Credentials(), state.Webhooks()
+		providers, level = state.Providers(), state.Level()
+		return nil
+	})
+	if err != nil {
+		return api.Reply{}, err
+	}
+	k := s.Guard.Keyring()
+	all := dfs.ArchivedAccess{Keys: []dfs.ArchivedKey{}, Private: level >= dfs.Level012}
+	for _, key := range keys {
+		texts := textsOf(k, key)
+		if texts == nil && key.ID != dfs.Anonymous && key.User == nil {
+			all.Lost = append(all.Lost, "key "+string(key.ID))
+			continue
+		}
+		all.Keys = append(all.Keys, dfs.ArchivedKey{
+			ID: key.ID, Texts: texts[:min(len(texts), access.MaxKeyForms)], Maker: key.Maker, Root: key.Root.String(), Grants: dfs.FormatGrants(key.Grants),
+			Policy: key.Policy.Policy.String(), Buckets: key.Policy.Root.String(), Disabled: key.Disabled, User: key.User, Unix: key.Unix,
+		})
+	}
+	for _, pair := range credentials {
+		secret, err := k.OpenText(credentialLabel(pair.ID), pair.Secret)
+		if err != nil {
+			all.Lost = append(all.Lost, credentialLabel(pair.ID))
+			continue
+		}
+		all.Credentials = append(all.Credentials, dfs.ArchivedCredential{
+			ID: pair.ID, Key: pair.Key, Secret: secret, Session: pair.Session.Policy.String(), Buckets: pair.Session.Root.String(), Expires: pair.Expires,
+		})
+	}
+	for _, w := range webhooks {
+		token, err := k.OpenText(api.WebhookLabel(w.Name), w.Token)
+		if err != nil {
+			all.Lost = append(all.Lost, api.WebhookLabel(w.Name))
+			continue
+		}
+		all.Webhooks = append(all.Webhooks, dfs.ArchivedWebhook{Name: w.Name, URL: w.URL, Token: token})
+	}
+	for _, p := range providers {
+		secret, err := k.OpenText(providerLabel(p.Name), p.ClientSecret)
+		if err != nil { // its rules are worth keeping
+			all.Lost = append(all.Lost, providerLabel(p.Name))
+		}
+		all.Providers = append(all.Providers, dfs.ArchivedProvider{ProviderSettings: p.ProviderSettings, ClientSecret: secret, Rules: shownRules(p)})
+	}
+	return api.OK(all), nil
+}
+
+// textsOf returns a key as it was printed under each secret of this cluster, and in the clusters
+// that it was restored from; nil when its secret is lost, and for a federated user.
+func textsOf(k *api.Keyring, key *access.Key) []string {
+	opened, err := k.Open(key)
+	if err != nil || key.User != nil {
+		return nil
+	}
+	texts := formsOf(k, opened)
+	for _, form := range key.Forms {
+		opened.CA, opened.Generation = form.CA, form.Generation
+		texts = append(texts, opened.Text())
+	}
+	return texts
+}
+
+// formsOf writes a key down under each secret of this cluster, the newest first.
+func formsOf(k *api.Keyring, key credential.Key) (texts []string) {
+	for _, secret := range slices.Backward(k.Policy.Secrets) {
+		key.CA = secret.Fingerprint
+		texts = append(texts, key.Text())
+	}
+	return texts
+}
+
+// adaptDetails leaves of an archived user what the state can keep.
+func adaptDetails(details *dfs.UserDetails) error {
+	for _, text := range []string{details.Name, details.Email} {
+		if err := dfs.CheckClaimValue("the name or address of a user", text); text != "" && err != nil {
+			return err
+		}
+	}
+	if details.LastLogin.Unix() <= 0 || details.LastLogin.UTC().Year() > 9999 {
+		details.LastLogin = time.Time{}
+	}
+	return nil
+}
+
+func (s *Security) restoreKey(c *api.Call) (api.Reply, error) {
+	var request dfs.ArchivedKey
+	if err := decodeAbout(c, &request, &request.ID); err != nil {
+		return api.Reply{}, err
+	}
+	if (len(request.Texts) == 0) == (request.User == nil) || len(request.Maker) > dfs.MaxNameLength {
+		return api.Reply{}, dfs.Errorf(dfs.Invalid, "key %s has no text, or a maker that is no key", request.ID)
+	}
+	secret := credential.NewKeySecret() // of a federated user
+	var forms []access.KeyForm
+	for _, text := range request.Texts {
+		key, err := credential.ParseKey(text)
+		if err != nil || key.ID != request.ID || forms != nil && !key.Secret.Equal(secret) {
+			return api.Reply{}, dfs.Errorf(dfs.Invalid, "the texts are not all forms of key %s", request.ID)
+		}
+		secret = key.Secret
+		forms = append(forms, access.KeyForm{CA: key.CA, Generation: key.Generation})
+	}
+	root, badRoot := dfs.ParsePath(request.Root)
+	buckets, badBuckets := dfs.ParsePath(cmp.Or(request.Buckets, dfs.BucketsDir))
+	grants, badGrant := dfs.ParseGrants(request.Grants)
+	sealed, err := s.Guard.Keyring().Seal(request.ID, secret)
+	if err := cmp.Or(badRoot, badBuckets, badGrant, err, checkKeyPolicy(&request.Policy)); err != nil {
+		return api.Reply{}, err
+	}
+	if request.User != nil {
+		if err := adaptDetails(&request.User.UserDetails); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	var status *fsm.KeyStatus
+	if request.Disabled || request.User != nil {
+		status = &fsm.KeyStatus{Disabled: request.Disabled, User: request.User}
+	}
+	_, err = s.State.Propose(c.Context(), &fsm.RestoreKey{
+		Key:   fsm.AddKey{ID: request.ID, Secret: sealed, Root: root, Grants: grants},
+		Maker: string(request.Maker), Policy: request.Policy, Buckets: buckets, Forms: forms, Status: status,
+	}, c.Asked())
+	return api.OK(protocol.Empty{}), err
+}

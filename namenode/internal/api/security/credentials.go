@@ -1,0 +1,189 @@
+package security
+
+import (
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// bucketsDir returns the directory of the buckets that a policy names, unless its request has another.
+func (s *Security) bucketsDir() (dir string) {
+	s.State.Read(func(state *fsm.State) {
+		values, _ := state.Config()
+		dir = clusterconfig.Table(values).Resolve(clusterconfig.S3Root).Value
+	})
+	return dir
+}
+
+func (s *Security) importKey(c *api.Call) (api.Reply, error) {
+	var request protocol.ImportRequest
+	if err := decodeAbout(c, &request, &request.ID); err != nil {
+		return api.Reply{}, err
+	}
+	k := s.Guard.Keyring()
+	buckets, badBuckets := dfs.ParsePath(cmp.Or(request.Buckets, s.bucketsDir()))
+	grants, badGrant := dfs.ParseGrants(request.Grants)
+	sealed, err := k.Seal(request.ID, credential.NewKeySecret())
+	if err := cmp.Or(badBuckets, badGrant, err, checkNewKeyPolicy(request.Policy)); err != nil {
+		return api.Reply{}, err
+	}
+	command := &fsm.ImportKey{ID: request.ID, Grants: grants, Buckets: buckets, Policy: request.Policy}
+	if request.Create {
+		command.Secret = &sealed
+	}
+	for _, given := range request.Credentials {
+		if err := cmp.Or(dfs.CheckAccessKeyID(given.ID), dfs.CheckSecretAccessKey(given.Secret), checkKeyPolicy(&given.Session)); err != nil {
+			return api.Reply{}, err
+		}
+		added := fsm.ImportedCredential{ID: given.ID, Session: given.Session}
+		if !given.Expires.IsZero() {
+			added.Expires = max(1, given.Expires.UnixMilli())
+		}
+		if added.Secret, err = s.sealCredential(k, given.ID, given.Secret); err != nil {
+			return api.Reply{}, err
+		}
+		command.Add = append(command.Add, added)
+	}
+	var unchanged bool
+	s.State.Read(func(state *fsm.State) { unchanged = isImported(state, command) })
+	_, answer, err := s.change(c, command, false)
+	answer.Unchanged = unchanged
+	return api.OK(answer), err
+}
+
+// isImported tells whether the state has all that an import brings.
+func isImported(state *fsm.State, command *fsm.ImportKey) bool {
+	isPolicy := func(policy access.KeyPolicy, text string) bool {
+		return policy.Policy.String() == text && (text == "" || policy.Root == command.Buckets)
+	}
+	key := state.Key(command.ID)
+	if key == nil || command.Policy != nil && !isPolicy(key.Policy, *command.Policy) {
+		return false
+	}
+	return !slices.ContainsFunc(command.Add, func(added fsm.ImportedCredential) bool {
+		old := state.Credential(added.ID)
+		return old == nil || !hmac.Equal([]byte(old.Secret.Text), []byte(added.Secret.Text)) || old.Expires != added.Expires || !isPolicy(old.Session, added.Session)
+	})
+}
+
+// checkNewKeyPolicy is stricter than checkKeyPolicy.
+func checkNewKeyPolicy(text *string) error {
+	if text == nil || *text == "" {
+		return nil
+	}
+	return iam.CheckNewKeyPolicy(*text)
+}
+
+// checkKeyPolicy spares the log what Apply would refuse. It is for policies that a restore may bring.
+func checkKeyPolicy(text *string) (err error) {
+	if text != nil && *text != "" {
+		_, err = iam.ParseKeyPolicy(*text)
+	}
+	return err
+}
+
+// sealCredential keeps the sealed text of a secret that has not changed. The credential then keeps
+// its generation, and requests under way go on.
+func (s *Security) sealCredential(k *api.Keyring, id, secret string) (access.Sealed, error) {
+	var old *access.Credential
+	if s.State.Read(func(state *fsm.State) { old = state.Credential(id) }); old != nil && old.Secret.By == k.Policy.InUse() {
+		if known, err := k.OpenText(credentialLabel(id), old.Secret); err == nil && hmac.Equal([]byte(known), []byte(secret)) {
+			return old.Secret, nil
+		}
+	}
+	return k.SealText(credentialLabel(id), secret)
+}
+
+func credentialLabel(id string) string { return "credential " + id }
+
+func (s *Security) getKeyPolicy(c *api.Call) (api.Reply, error) {
+	id, err := dfs.ParseKeyID(c.PathValue("id"))
+	if err != nil {
+		return api.Reply{}, err
+	}
+	var key *access.Key
+	if s.State.Read(func(state *fsm.State) { key = state.Key(id) }); key == nil {
+		return api.Reply{}, dfs.Errorf(dfs.NotFound, "there is no key %s; 'dfs admin key ls' lists them", id)
+	}
+	return api.OK(protocol.KeyPolicyReply{Policy: key.Policy.Policy.String(), Buckets: key.Policy.Root.String()}), nil
+}
+
+func (s *Security) listCredentials(*api.Call) (api.Reply, error) {
+	var all []*access.Credential
+	s.State.Read(func(state *fsm.State) { all = state.Credentials() })
+	k := s.Guard.Keyring()
+	return api.OK(&api.Stream{Write: func(e *api.Encoder) error {
+		return e.Object(protocol.CredentialsReply{Credentials: []protocol.Credential{}}, "credentials", len(all), func(i int) any {
+			_, usable := k.Secret(all[i].Secret.By)
+			shown := protocol.Credential{ID: all[i].ID, Key: all[i].Key, Session: all[i].Session.Policy != nil, Lost: !usable}
+			if all[i].Expires != 0 {
+				shown.Expires = time.UnixMilli(all[i].Expires).UTC()
+			}
+			return shown
+		})
+	}}), nil
+}
+
+func (s *Security) removeCredential(c *api.Call) (api.Reply, error) {
+	var request protocol.NameRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if err := dfs.CheckAccessKeyID(request.Name); err != nil {
+		return api.Reply{}, err
+	}
+	c.Subject = request.Name
+	_, answer, err := s.change(c, &fsm.RemoveCredential{ID: request.Name}, false)
+	return api.OK(answer), err
+}
+
+// resealTexts is reseal for credentials, the tokens of webhooks, and the client secrets of providers.
+func (s *Security) resealTexts(ctx context.Context, k *api.Keyring, tasks *errgroup.Group) {
+	var credentials []*access.Credential
+	var webhooks []fsm.Webhook
+	var providers []*access.Provider
+	s.State.Read(func(state *fsm.State) {
+		credentials, webhooks, providers = state.Credentials(), state.Webhooks(), state.Providers()
+	})
+	reseal := func(label string, old access.Sealed, command func(access.Sealed) fsm.Command) {
+		text, err := k.OpenText(label, old)
+		if err != nil || text == "" || old.By == k.Policy.InUse() {
+			return // what cannot be opened is lost, with or without this rotation
+		}
+		tasks.Go(func() error {
+			sealed, err := k.SealText(label, text)
+			if err == nil {
+				_, err = s.State.Propose(ctx, command(sealed), fsm.Asked{})
+			}
+			return err
+		})
+	}
+	for _, c := range credentials {
+		reseal(credentialLabel(c.ID), c.Secret, func(sealed access.Sealed) fsm.Command {
+			return &fsm.ResealText{Name: c.ID, Old: c.Secret.Text, New: sealed}
+		})
+	}
+	for _, w := range webhooks {
+		reseal(api.WebhookLabel(w.Name), w.Token, func(sealed access.Sealed) fsm.Command {
+			return &fsm.ResealText{Webhook: true, Name: w.Name, Old: w.Token.Text, New: sealed}
+		})
+	}
+	for _, p := range providers {
+		reseal(providerLabel(p.Name), p.ClientSecret, func(sealed access.Sealed) fsm.Command {
+			return &fsm.ResealProvider{Name: p.Name, Old: p.ClientSecret.Text, New: sealed}
+		})
+	}
+}

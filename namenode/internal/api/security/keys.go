@@ -1,0 +1,299 @@
+package security
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+func shown(key *access.Key) protocol.Key {
+	return protocol.Key{ID: key.ID, Grants: dfs.FormatGrants(key.Grants), Root: key.Root.String(), Unix: key.Unix}
+}
+
+func (s *Security) whoami(c *api.Call) (api.Reply, error) {
+	answer := protocol.WhoamiReply{Mode: c.Mode, Role: c.Peer.Role}
+	for _, secret := range slices.Backward(s.Guard.Keyring().Policy.Secrets) {
+		answer.Fingerprints = append(answer.Fingerprints, secret.Fingerprint)
+	}
+	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
+		if key := cmp.Or(v.Own(), state.Key(c.By.Key)); key != nil { // the latter for dfs.Anonymous
+			answer.Key = new(shown(key))
+			answer.User = key.User
+		}
+		if t := state.Temporary(c.By.Credential); t != nil {
+			answer.Temporary = new(shownTemporary(t))
+		}
+		return nil
+	})
+	return api.OK(answer), err
+}
+
+// maxCredentialGrantBytes bounds what a listed key tells of its credentials, since clients bound the size of an entry.
+const maxCredentialGrantBytes = 8 << 10
+
+// addCredentialGrants adds what the credentials of a key have besides its own grants. They are given
+// as fsm.State.KeysOf returns them.
+func addCredentialGrants(listed *protocol.ListedKey, credentials []*access.Key) {
+	bytes := 0
+	for _, key := range credentials {
+		for _, grant := range dfs.FormatGrants(key.Grants) {
+			if slices.Contains(listed.Grants, grant) || slices.Contains(listed.CredentialGrants, grant) {
+				continue
+			}
+			if bytes += len(grant); bytes > maxCredentialGrantBytes {
+				listed.MoreCredentialGrants = true
+				return
+			}
+			listed.CredentialGrants = append(listed.CredentialGrants, grant)
+		}
+	}
+}
+
+func (s *Security) listKeys(c *api.Call) (api.Reply, error) {
+	var keys []*access.Key
+	credentials := make(map[dfs.KeyID][]*access.Key)
+	now := s.Guard.Time().UnixMilli()
+	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
+		keys = slices.DeleteFunc(state.Keys(), func(key *access.Key) bool { return !v.Manages(key) })
+		running := v.Temporary(func(t *access.Temporary) bool { return t.Expires > now && state.Key(t.Key).User != nil })
+		for _, key := range state.KeysOf(running) {
+			if !slices.Contains(credentials[key.ID], key) {
+				credentials[key.ID] = append(credentials[key.ID], key)
+			}
+		}
+		return nil
+	})
+	k := s.Guard.Keyring()
+	return api.OK(&api.Stream{Write: func(e *api.Encoder) error {
+		return e.Object(protocol.KeysReply{Keys: []protocol.ListedKey{}}, "keys", len(keys), func(i int) any {
+			_, usable := k.Secret(keys[i].Secret.By)
+			listed := protocol.ListedKey{
+				Key: shown(keys[i]), Maker: keys[i].Maker, Lost: !usable && keys[i].ID != dfs.Anonymous, Policy: keys[i].Policy.Policy != nil,
+				Disabled: keys[i].Disabled, User: keys[i].User,
+			}
+			addCredentialGrants(&listed, credentials[listed.ID])
+			slices.Sort(listed.CredentialGrants)
+			return listed
+		})
+	}}), err
+}
+
+// revealKey gives a key to whoever could also renew it. To check a signature of S3 takes the secret.
+func (s *Security) revealKey(c *api.Call) (api.Reply, error) {
+	id, err := dfs.ParseKeyID(c.PathValue("id"))
+	if err != nil {
+		return api.Reply{}, err
+	}
+	c.Subject = string(id)
+	var known *access.Key
+	err = s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
+		if known = state.Key(id); known == nil || id == dfs.Anonymous || !v.Manages(known) {
+			return dfs.Errorf(dfs.NotFound, "there is no key %s; 'dfs admin key ls' lists them", id)
+		}
+		return nil
+	})
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if known.User != nil {
+		return api.Reply{}, dfs.Errorf(dfs.Conflict, "key %s has no secret: its user signs in at provider %s", id, known.User.Provider)
+	}
+	key, err := s.Guard.Keyring().Open(known)
+	return api.OK(protocol.AccessReply{ID: id, Key: key.Text()}), err
+}
+
+// decodeAbout decodes a request about the key that id points to.
+func decodeAbout(c *api.Call, request any, id *dfs.KeyID) error {
+	if err := c.Decode(request); err != nil {
+		return err
+	}
+	valid, err := dfs.ParseKeyID(string(*id))
+	c.Subject = string(valid)
+	return err
+}
+
+func (s *Security) addKey(c *api.Call) (api.Reply, error) {
+	var request protocol.Key
+	if err := decodeAbout(c, &request, &request.ID); err != nil {
+		return api.Reply{}, err
+	}
+	root, badRoot := dfs.ParsePath(cmp.Or(request.Root, "/"))
+	grants, badGrant := dfs.ParseGrants(request.Grants)
+	sealed, err := s.Guard.Keyring().Seal(request.ID, credential.NewKeySecret())
+	if err := cmp.Or(badRoot, badGrant, err); err != nil {
+		return api.Reply{}, err
+	}
+	key := &fsm.AddKey{ID: request.ID, Secret: sealed, Root: root, Grants: grants}
+	var command fsm.Command = key
+	if request.Unix != nil {
+		command = &fsm.SetUnixUser{ID: request.ID, User: withPrimaryGroup(request.Unix), New: key}
+	}
+	result, err := s.State.Propose(c.Context(), command, c.Asked())
+	if err != nil {
+		return api.Reply{}, err
+	}
+	text, err := s.textOf(request.ID, result)
+	return api.Created(protocol.AccessReply{ID: request.ID, Key: text, Warnings: s.grantWarnings(request.ID, grants)}), err
+}
+
+// textOf writes down the key that a command has made. It takes the secret from the state:
+// the call may be a retry, whose own secret was not used.
+func (s *Security) textOf(id dfs.KeyID, made fsm.Result) (string, error) {
+	var known *access.Key
+	s.State.Read(func(state *fsm.State) { known = state.Key(id) })
+	if known == nil || known.Generation != made.Index {
+		return "", dfs.Errorf(dfs.Conflict, "somebody has renewed or removed key %s meanwhile", id)
+	}
+	if known.User != nil {
+		return "", nil
+	}
+	key, err := s.Guard.Keyring().Open(known)
+	return key.Text(), err
+}
+
+func (s *Security) renewKey(c *api.Call) (api.Reply, error) {
+	var request protocol.KeyRequest
+	if err := decodeAbout(c, &request, &request.ID); err != nil {
+		return api.Reply{}, err
+	}
+	sealed, err := s.Guard.Keyring().Seal(request.ID, credential.NewKeySecret())
+	if err != nil {
+		return api.Reply{}, err
+	}
+	command := &fsm.RenewKey{ID: request.ID, Secret: sealed}
+	ended, err := s.endCredentials(c, command)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	result, answer, err := s.change(c, command, request.Now)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if len(ended) > 0 {
+		answer.Warnings = []string{fmt.Sprintf("the S3 credentials of %s have ended too, %d in all: %.500s", request.ID, len(ended), strings.Join(ended, ", "))}
+	}
+	answer.ID = request.ID
+	answer.Key, err = s.textOf(request.ID, result)
+	return api.OK(answer), err
+}
+
+// endCredentials removes the S3 credentials of a key, and returns their IDs. That comes before the
+// renewal, which a caller who renews its own key cannot repeat. The lost ones do not work, and stay as
+// the list of what has to be imported again.
+func (s *Security) endCredentials(c *api.Call, renewal *fsm.RenewKey) (ids []string, _ error) {
+	k := s.Guard.Keyring()
+	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
+		if v.Permit(renewal) != nil {
+			return nil // the renewal is refused
+		}
+		for _, attached := range state.Credentials() {
+			if _, usable := k.Secret(attached.Secret.By); usable && attached.Key == renewal.ID {
+				ids = append(ids, attached.ID)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		if _, err := s.State.Propose(c.Context(), &fsm.RemoveCredential{ID: id}, fsm.Asked{}); err != nil && dfs.CodeOf(err) != dfs.NotFound {
+			return nil, err
+		}
+	}
+	return ids, nil
+}
+
+// checkNotLastAdmin keeps the only working admin key from locking itself out. Whoever else takes its
+// rights is an admin too, or has the secret of the cluster.
+func (s *Security) checkNotLastAdmin(c *api.Call, command fsm.Command) error {
+	isAdmin := func(g dfs.Grant) bool { return g.Right == dfs.RightAdmin }
+	var loser dfs.KeyID
+	switch command := command.(type) {
+	case *fsm.RemoveKey:
+		loser = command.ID
+	case *fsm.DisableKey:
+		if command.Disabled {
+			loser = command.ID
+		}
+	case *fsm.ChangeGrants:
+		if slices.ContainsFunc(command.Revoked, isAdmin) && !slices.ContainsFunc(command.Given, isAdmin) {
+			loser = command.ID
+		}
+	}
+	if loser == "" || loser != c.By.Key {
+		return nil
+	}
+	k := s.Guard.Keyring()
+	return s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
+		if !v.Admin() || slices.ContainsFunc(state.Keys(), func(key *access.Key) bool {
+			_, usable := k.Secret(key.Secret.By)
+			return key.ID != loser && usable && !key.Disabled && slices.ContainsFunc(key.Grants, isAdmin)
+		}) {
+			return nil
+		}
+		return dfs.Errorf(dfs.Conflict, "%s is the last working key with the grant admin; create or enable another one first", loser)
+	})
+}
+
+func (s *Security) removeKey(c *api.Call) (api.Reply, error) {
+	var request protocol.KeyRequest
+	if err := decodeAbout(c, &request, &request.ID); err != nil {
+		return api.Reply{}, err
+	}
+	_, answer, err := s.change(c, &fsm.RemoveKey{ID: request.ID}, request.Now)
+	return api.OK(answer), err
+}
+
+func (s *Security) disableKey(disabled bool) api.Handler {
+	return func(c *api.Call) (api.Reply, error) {
+		var request protocol.KeyRequest
+		if err := decodeAbout(c, &request, &request.ID); err != nil {
+			return api.Reply{}, err
+		}
+		_, answer, err := s.change(c, &fsm.DisableKey{ID: request.ID, Disabled: disabled}, request.Now)
+		return api.OK(answer), err
+	}
+}
+
+func (s *Security) changeGrants(c *api.Call) (api.Reply, error) {
+	var request protocol.GrantsRequest
+	if err := decodeAbout(c, &request, &request.ID); err != nil {
+		return api.Reply{}, err
+	}
+	given, badGiven := dfs.ParseGrants(request.Grant)
+	revoked, badRevoked := dfs.ParseGrants(request.Revoke)
+	if err := cmp.Or(badGiven, badRevoked); err != nil {
+		return api.Reply{}, err
+	}
+	_, answer, err := s.change(c, &fsm.ChangeGrants{ID: request.ID, Revoked: revoked, Given: given}, request.Now)
+	if err == nil {
+		answer.Warnings = s.grantWarnings(request.ID, given)
+	}
+	return api.OK(answer), err
+}
+
+func (s *Security) setUnixUser(c *api.Call) (api.Reply, error) {
+	var request protocol.UnixUserRequest
+	if err := decodeAbout(c, &request, &request.ID); err != nil {
+		return api.Reply{}, err
+	}
+	_, answer, err := s.change(c, &fsm.SetUnixUser{ID: request.ID, User: withPrimaryGroup(request.Unix)}, request.Now)
+	return api.OK(answer), err
+}
+
+// withPrimaryGroup gives a user without groups, who may be nil, the one of its own ID.
+func withPrimaryGroup(user *dfs.UnixUser) *dfs.UnixUser {
+	if user != nil && len(user.Groups) == 0 {
+		user.Groups = []uint32{user.UID}
+	}
+	return user
+}

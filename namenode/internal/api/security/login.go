@@ -1,0 +1,227 @@
+package security
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/federation"
+)
+
+// loginTries is how often a login is proposed while others take the name that it expects.
+const loginTries = 3
+
+func (s *Security) loginOptions(c *api.Call) (api.Reply, error) {
+	reply := protocol.LoginOptions{DashboardURL: s.DashboardURL, Providers: []string{}}
+	for _, p := range s.allProviders() {
+		if p.ClientID != "" && c.Mode == dfs.ModeSecured {
+			reply.Providers = append(reply.Providers, p.Name)
+		}
+	}
+	return api.OK(reply), nil
+}
+
+// loginStep serves callers who have no credentials yet, and gives the audit log the reason of a refusal.
+func (s *Security) loginStep(serve api.Handler) api.Handler {
+	return func(c *api.Call) (reply api.Reply, err error) {
+		if err = s.admitLogin(c); err == nil {
+			reply, err = serve(c)
+		}
+		if err != nil {
+			c.Reason = dfs.MessageOf(err)
+		}
+		if code := dfs.CodeOf(err); code == dfs.Unauthenticated || code == dfs.TooLate {
+			s.Guard.CountBadLogin()
+		}
+		return reply, err
+	}
+}
+
+func (s *Security) admitLogin(c *api.Call) error {
+	switch {
+	case c.Mode != dfs.ModeSecured:
+		return dfs.Errorf(dfs.Conflict, "signing in needs a secured cluster; see docs/security.md")
+	case c.TLS == nil && edge.CheckLocal(c.Request, s.Guard.Hosts) != nil:
+		return dfs.Errorf(dfs.Invalid, "signing in needs TLS: use https://")
+	}
+	return s.State.ReadIndex(c.Context()) // a new leader may not have applied the latest provider or rule
+}
+
+// loginProvider returns a provider at which people sign in, and the redirect URI.
+func (s *Security) loginProvider(name, dashboardURL string, ttlSeconds int64) (*access.Provider, string, error) {
+	p, err := s.provider(name)
+	if err != nil || p.ClientID == "" {
+		return nil, "", dfs.Errorf(dfs.NotFound, "there is no identity provider %.40q at which people sign in", name)
+	}
+	_, badTTL := chooseTTL(ttlSeconds, defaultLoginTTL, p.MaxTTL())
+	base, badURL := dfs.ParseDashboardURL(dashboardURL)
+	return p, base + protocol.CallbackPath, cmp.Or(badTTL, badURL)
+}
+
+func (s *Security) beginLogin(c *api.Call) (api.Reply, error) {
+	var request protocol.AuthorizeRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	p, redirect, err := s.loginProvider(request.Provider, request.DashboardURL, request.TTLSeconds)
+	badState := dfs.CheckClaimValue("the state", request.State)
+	badNonce := dfs.CheckClaimValue("the nonce", request.Nonce)
+	if err := cmp.Or(err, badState, badNonce, dfs.CheckClaimValue("the challenge", request.Challenge)); err != nil {
+		return api.Reply{}, err
+	}
+	url, err := s.providers.Of(p).AuthorizationURL(c.Context(), redirect, request.State, request.Nonce, request.Challenge)
+	return api.OK(protocol.AuthorizeReply{URL: url}), err
+}
+
+func (s *Security) loginWithCode(c *api.Call) (api.Reply, error) {
+	var request protocol.CodeRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	p, redirect, err := s.loginProvider(request.Provider, request.DashboardURL, request.TTLSeconds)
+	if err := cmp.Or(err, dfs.CheckClaimValue("the nonce", request.Nonce), dfs.CheckClaimValue("the verifier", request.Verifier)); err != nil {
+		return api.Reply{}, err
+	}
+	c.Person.Issuer = p.Issuer
+	if request.Issuer != "" && request.Issuer != p.Issuer { // a provider must not get another's code
+		return api.Reply{}, dfs.Errorf(dfs.Unauthenticated, "the code is from the issuer %.200q, and not from that of provider %s", request.Issuer, p.Name)
+	}
+	secret, err := s.Guard.Keyring().OpenText(providerLabel(p.Name), p.ClientSecret)
+	if err != nil {
+		return api.Reply{}, dfs.Errorf(dfs.Conflict, "%w; an operator must repeat 'dfs admin oidc set %s'", err, p.Name)
+	}
+	verified, err := s.providers.Of(p).Redeem(c.Context(), federation.Code{
+		Code: request.Code, Verifier: request.Verifier, Nonce: request.Nonce, RedirectURI: redirect, ClientSecret: secret,
+		GroupsUnused: !namesGroups(p),
+		HasKey: func(subject string) bool {
+			_, old, _ := s.userFor(p, federation.Verified{Claims: access.Claims{Subject: subject}}) // the login meets the error itself
+			return old != nil
+		},
+	})
+	if err != nil {
+		return api.Reply{}, err
+	}
+	return s.logIn(c, p, verified, protocol.Session{TTLSeconds: request.TTLSeconds}, true)
+}
+
+func (s *Security) loginWithToken(c *api.Call) (api.Reply, error) {
+	var request protocol.JWTRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if request.Login && request.Policy != "" {
+		return api.Reply{}, dfs.Errorf(dfs.Invalid, "a session policy is for credentials that open S3 only")
+	}
+	if !request.Login && c.By.Key != dfs.Anonymous {
+		err := s.State.ReadAs(c.By, func(v fsm.View, _ *fsm.State) error {
+			if v.Admin() {
+				return nil
+			}
+			return dfs.Errorf(dfs.Forbidden, "a gateway with key %s serves no federated users; it needs the grant admin", v.Key())
+		})
+		if err != nil {
+			return api.Reply{}, err
+		}
+	}
+	p, err := federation.Choose(s.allProviders(), request.Token)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	c.Person.Issuer = p.Issuer
+	verified, err := s.providers.Of(p).Verify(c.Context(), request.Token)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	return s.logIn(c, p, verified, request.Session, request.Login)
+}
+
+func namesGroups(p *access.Provider) bool {
+	return slices.ContainsFunc(p.Rules, func(rule access.Rule) bool { return rule.Group != "" })
+}
+
+// userFor returns the key that a login would leave, and the key as it is; nil for a new one.
+func (s *Security) userFor(p *access.Provider, claims federation.Verified) (next access.Key, old *access.Key, err error) {
+	s.State.Read(func(state *fsm.State) {
+		next, err = state.UserFor(p, claims.Claims)
+		old = state.Key(next.ID)
+	})
+	if dfs.CodeOf(err) == dfs.Forbidden && !next.Disabled && claims.Caveat != "" { // it explains why the groups are unknown
+		err = dfs.Errorf(dfs.Forbidden, "%s", claims.Caveat)
+	}
+	return next, old, err
+}
+
+// noRule says why claims give no grants.
+func (s *Security) noRule(p *access.Provider, claims federation.Verified) error {
+	switch {
+	case claims.Caveat != "":
+		return dfs.Errorf(dfs.Forbidden, "no rule of provider %s matches subject %.100q: %s", p.Name, claims.Subject, claims.Caveat)
+	case claims.GroupsUnknown:
+		return dfs.Errorf(dfs.Forbidden, "no rule of provider %s matches subject %.100q, and the token has no claim %q; if the provider tells groups only through UserInfo, sign in with 'dfs login --oidc'",
+			p.Name, claims.Subject, p.GroupsClaim)
+	case claims.GroupsOmitted && namesGroups(p):
+		return dfs.Errorf(dfs.Forbidden, "no rule of provider %s matches subject %.100q, and the provider has sent no claim %q: the user is in no group, or --scope or --groups-claim is wrong",
+			p.Name, claims.Subject, p.GroupsClaim)
+	}
+	_, old, err := s.userFor(p, claims)
+	if err == nil && old != nil && !claims.Live && claims.Issued < old.GroupsAt {
+		return dfs.Errorf(dfs.Forbidden, "the token is older than the last login of %s, whose groups no rule of provider %s matches; get a new token", old.ID, p.Name)
+	}
+	return dfs.Errorf(dfs.Forbidden, "no rule of provider %s matches subject %.100q or its groups %.60q; an operator adds one with 'dfs admin oidc grant %[1]s'",
+		p.Name, claims.Subject, claims.Groups[:min(len(claims.Groups), 8)])
+}
+
+// logIn issues a credential for claims that were verified.
+func (s *Security) logIn(c *api.Call, p *access.Provider, claims federation.Verified, session protocol.Session, login bool) (api.Reply, error) {
+	c.Person.Sub = claims.Subject
+	usual := defaultS3TTL
+	if login {
+		usual = defaultLoginTTL
+	}
+	wanted, err := s.newTemporary(session, usual, p.MaxTTL())
+	if err != nil {
+		return api.Reply{}, err
+	}
+	command := &fsm.LogIn{Provider: p.Name, Generation: p.Generation, Claims: claims.Claims, Credential: wanted, Login: login}
+	command.Claims.Groups = p.NamedGroups(claims.Groups)
+	var made fsm.Result
+	for range loginTries {
+		if made, err = s.proposeLogin(c, p, claims, command); dfs.CodeOf(err) != dfs.Conflict {
+			break
+		}
+	}
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if made.ID == 0 {
+		return api.Reply{}, s.noRule(p, claims)
+	}
+	c.Reason = claims.Caveat // why the credential may have fewer rights than its holder expects
+	reply, err := s.issued(c, made)
+	reply.Audience = p.TokenAudience()
+	return api.Created(reply), err
+}
+
+// proposeLogin completes a command by the state. It spares the log a refusal that changes nothing.
+func (s *Security) proposeLogin(c *api.Call, p *access.Provider, claims federation.Verified, command *fsm.LogIn) (fsm.Result, error) {
+	key, old, err := s.userFor(p, claims)
+	if old != nil || len(key.Grants) > 0 {
+		c.Subject = string(key.ID)
+	}
+	if err != nil || len(key.Grants) == 0 && (old == nil || old.GroupsAt == key.GroupsAt && slices.Equal(old.User.Groups, key.User.Groups)) {
+		return fsm.Result{}, err
+	}
+	k := s.Guard.Keyring()
+	_, usable := k.Secret(key.Secret.By)
+	command.Key, command.Lost = key.ID, !usable
+	if command.Secret, err = k.Seal(key.ID, credential.NewKeySecret()); err != nil {
+		return fsm.Result{}, err
+	}
+	return s.State.Propose(c.Context(), command, fsm.Asked{}) // a retry issues another credential, which does no harm
+}

@@ -1,0 +1,97 @@
+package security
+
+import (
+	"encoding/base64"
+	"slices"
+	"strings"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// enroll gives a DataNode its certificate and its keys for tickets. The handshake has
+// proved that it has its private key; the join string is needed only the first time.
+func (s *Security) enroll(c *api.Call) (api.Reply, error) {
+	var request protocol.EnrollRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	chain := c.TLS.PeerCertificates // the guard has seen to it
+	who, key := credential.Claimed(chain)
+	c.Subject = string(who.ID)
+	if err := s.State.ReadIndex(c.Context()); err != nil {
+		return api.Reply{}, err
+	}
+	if err := s.pin(c, who.ID, key, request.Proofs); err != nil {
+		return api.Reply{}, err
+	}
+	k := s.Guard.Keyring()
+	if !k.Enrolled(who.ID, key) {
+		return api.Reply{}, dfs.Errorf(dfs.Unauthenticated, "DataNode %s was locked out, or the cluster knows it by another key, as after a restart with an empty directory; a server that replaces a lost one at the same address is accepted by itself, once that one counts as down; otherwise give a new machine an ID of its own, or approve this key with 'dfs admin node allow %s --key %s'", who.ID, who.ID, key.Short())
+	}
+	// The certificate names no host: curl would take the DataNode for a NameNode there.
+	issuer := k.Issuer
+	issuer.Now = s.Guard.Time()
+	certificates, err := issuer.Certify(who, chain[0].PublicKey)
+	return api.OK(protocol.EnrollReply{
+		Stamp: k.Stamp, Chain: inBase64(certificates), Keys: inBase64(k.Mint.Keys(who.ID)), Epoch: k.Policy.Epoch,
+		Required: k.Policy.Required, Believed: k.Party.Believed, Dropped: k.Trust.Dropped, EncryptTraffic: k.Policy.Encrypted,
+	}), err
+}
+
+func inBase64(all [][]byte) (texts []string) {
+	for _, raw := range all {
+		texts = append(texts, base64.StdEncoding.EncodeToString(raw))
+	}
+	return texts
+}
+
+// pin puts a key into the state that is not there yet, if it comes with a join string.
+func (s *Security) pin(c *api.Call, node dfs.NodeID, key dfs.Fingerprint, proofs []string) error {
+	k := s.Guard.Keyring()
+	if known, _ := k.Policy.Node(node); known.Key == key || slices.Contains(known.Waiting, key) {
+		return nil
+	}
+	for _, join := range k.File.Joins {
+		if _, believed := k.Secret(join.CA); believed && slices.ContainsFunc(proofs, func(proof string) bool { return join.Proves(proof, node, key) }) {
+			s.Logger.Info("a DataNode enrols", "id", node, "key", key.Short(), "from", c.RemoteAddr)
+			_, err := s.State.Propose(c.Context(), &fsm.EnrollNode{ID: node, Key: key}, fsm.Asked{})
+			return err
+		}
+	}
+	return s.Guard.RefuseJoin(c.Request)
+}
+
+func decodeNode(c *api.Call) (request protocol.NodeKeyRequest, err error) {
+	if err := c.Decode(&request); err != nil {
+		return request, err
+	}
+	if len(request.Key) > dfs.FingerprintLength || strings.Trim(string(request.Key), "0123456789abcdef") != "" {
+		return request, dfs.Errorf(dfs.Invalid, "the key of a DataNode is named by the hexadecimal digits that its log shows")
+	}
+	request.ID, err = dfs.ParseNodeID(string(request.ID))
+	c.Subject = string(request.ID)
+	return request, err
+}
+
+func (s *Security) allowNode(c *api.Call) (api.Reply, error) {
+	request, err := decodeNode(c)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	_, answer, err := s.change(c, &fsm.AllowNode{ID: request.ID, Key: request.Key}, false)
+	return api.OK(answer), err
+}
+
+// revokeNode also ends all tickets: the DataNode has some for others, from its orders.
+func (s *Security) revokeNode(c *api.Call) (api.Reply, error) {
+	request, err := decodeNode(c)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	_, answer, err := s.change(c, &fsm.RevokeNode{ID: request.ID}, true)
+	return api.OK(answer), err
+}

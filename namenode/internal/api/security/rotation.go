@@ -1,0 +1,262 @@
+package security
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+const (
+	// reportTimeout is how long a DataNode that is up may go without a server's report.
+	reportTimeout = 20 * time.Second
+	byHand        = "rotate by hand, as docs/runbooks/secret.md says"
+)
+
+// rotation is one request of 'dfs admin secret rotate'. It finds its step from the policy and the
+// servers' reports alone, so any leader can go on from wherever a rotation was interrupted.
+type rotation struct {
+	*Security
+	known   *servers
+	request protocol.RotateRequest
+	nodes   []protocol.NodeInfo
+	reports map[dfs.NodeID]report // as of the last look
+	began   time.Time
+	next    dfs.Fingerprint // on offer; "" for none
+}
+
+func (s *Security) rotateSecret(c *api.Call) (api.Reply, error) {
+	r := &rotation{Security: s}
+	err := c.Decode(&r.request)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if r.known, err = s.serversOfTerm(c.Context()); err != nil {
+		return api.Reply{}, err
+	}
+	policy := s.Guard.Keyring().Policy
+	switch previous := undropped(policy); {
+	case r.request.Old != "" && policy.NeverUsed(r.request.Old):
+		return api.Reply{}, dfs.Errorf(dfs.Invalid, "this cluster has never used the secret that the request calls old")
+	case r.request.Old != "":
+	case previous != "" && !r.request.NewCA: // an interrupted rotation is completed
+		r.request.Old = previous
+	default:
+		r.request.Old = policy.InUse()
+	}
+	c.Subject = r.request.Old.Short()
+	step, waiting, err := r.advance(c.Context())
+	if step == protocol.RotationDone || dfs.CodeOf(err) == dfs.Conflict {
+		r.known.mu.Lock()
+		r.known.asked = time.Time{} // which withdraws the offer
+		r.known.mu.Unlock()
+	}
+	policy = s.Guard.Keyring().Policy
+	return api.OK(protocol.RotateReply{Old: r.request.Old, InUse: policy.InUse(), NewCA: len(chainOf(policy)) == 0, Step: step, Waiting: waiting}), err
+}
+
+// undropped returns the secret before the one in use, "" if that is dropped.
+func undropped(policy *access.Policy) dfs.Fingerprint {
+	if n := len(policy.Secrets); n > 1 && !policy.Secrets[n-2].Dropped {
+		return policy.Secrets[n-2].Fingerprint
+	}
+	return ""
+}
+
+// advance returns the step that the rotation is at, and the servers that it waits for.
+func (r *rotation) advance(ctx context.Context) (step string, waiting []dfs.NodeID, err error) {
+	policy := r.look()
+	inUse := policy.InUse()
+	if err := r.checkCluster(policy); err != nil {
+		return "", nil, err
+	}
+	if waiting, err = r.checkServers(inUse); err != nil || len(waiting) > 0 {
+		return protocol.RotationCheck, waiting, err
+	}
+	if previous := undropped(policy); previous != "" {
+		waiting = r.waitingFor(func(report report) bool { return report.Issuer == inUse })
+		if len(waiting) == 0 {
+			waiting, err = r.drop(ctx, previous, inUse)
+		}
+		if err != nil || len(waiting) > 0 {
+			return protocol.RotationSwitch, waiting, err
+		}
+	}
+	if waiting = r.awaitRetired(ctx, inUse); len(waiting) > 0 {
+		return protocol.RotationRetire, waiting, nil
+	}
+	if inUse != r.request.Old {
+		return protocol.RotationDone, nil, nil
+	}
+	o := r.makeOffer(inUse)
+	if waiting = r.waitingFor(func(report report) bool { return slices.Contains(report.Held, o.name) }); len(waiting) == 0 {
+		waiting, err = r.use(ctx, o)
+	}
+	if err != nil || len(waiting) > 0 {
+		return protocol.RotationDistribute, waiting, err
+	}
+	return protocol.RotationSwitch, nil, nil
+}
+
+// look keeps the rotation open, and reads the reports.
+func (r *rotation) look() *access.Policy {
+	r.nodes = r.takingPart(r.Guard.Keyring().Policy)
+	v := r.known
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	policy := r.Guard.Keyring().Policy
+	if o := v.currentOffer(policy); o != nil {
+		r.next = o.name
+	}
+	if !v.rotating() {
+		v.began = time.Now()
+	}
+	v.asked = time.Now()
+	r.began, r.reports = v.began, maps.Clone(v.reports)
+	return policy
+}
+
+func (r *rotation) waitingFor(done func(report) bool) (waiting []dfs.NodeID) {
+	for _, node := range r.nodes {
+		if !done(r.reports[node.ID]) {
+			waiting = append(waiting, node.ID)
+		}
+	}
+	return waiting
+}
+
+// checkCluster refuses what the state alone tells against.
+func (r *rotation) checkCluster(policy *access.Policy) error {
+	if !r.IsServer {
+		return dfs.Errorf(dfs.Conflict, "this cluster runs separate daemons, which do not write their secret files; %s", byHand)
+	}
+	expires := r.request.Old == policy.InUse() && len(chainOf(policy)) == credential.MaxLineage-1
+	if expires && !r.request.NewCA && !r.request.ExpireOldest {
+		oldest := policy.Secrets[max(0, len(policy.Secrets)-credential.MaxLineage)].Fingerprint
+		return dfs.Errorf(dfs.Conflict, "a ca.pem or a key lasts %d rotations, and this one would end those handed out under secret %s; give their holders the current ca.pem and what 'dfs admin key show' prints, and repeat with --expire-oldest", credential.MaxLineage-1, oldest.Short())
+	}
+	return nil
+}
+
+// checkServers refuses a rotation that somebody cannot follow, and returns the servers that have
+// not reported since it began.
+func (r *rotation) checkServers(inUse dfs.Fingerprint) (waiting []dfs.NodeID, err error) {
+	var nameNodes []dfs.NodeID
+	for _, node := range r.nodes {
+		report, name := r.reports[node.ID], nameOf(node)
+		switch {
+		case node.State == protocol.StateDown:
+			return nil, dfs.Errorf(dfs.Conflict, "server %s is down, and would be locked out; start it, or remove it with 'dfs admin server remove %s', and repeat this", name, node.ID)
+		case report.at.IsZero() && node.Version != "" && node.Version != dfs.Version && time.Since(r.began) > reportTimeout/2:
+			return nil, dfs.Errorf(dfs.Conflict, "%s runs version %s, which cannot fetch a new secret; upgrade it, or %s", name, node.Version, byHand)
+		case min(time.Since(report.at), time.Since(r.began)) > reportTimeout:
+			return nil, dfs.Errorf(dfs.Conflict, "%s does not report its secret file. If it is a server, see 'dfs status' and its log, and repeat this; if it is a separate DataNode or of an earlier build, make it a current server, or %s", name, byHand)
+		case report.at.Before(r.began):
+			waiting = append(waiting, node.ID)
+		case report.Problem != "" && report.Next == r.next:
+			return nil, dfs.Errorf(dfs.Conflict, "server %s cannot follow the rotation: %s; correct that and repeat this, or %s", name, report.Problem, byHand)
+		case !slices.Contains(report.Held, inUse):
+			return nil, dfs.Errorf(dfs.Conflict, "server %s does not have secret %s, which is in use; copy the secret file of another server to it, and repeat this", name, inUse.Short())
+		}
+		nameNodes = append(nameNodes, report.NameNode)
+	}
+	members, err := r.Members()
+	if err != nil || len(waiting) > 0 {
+		return waiting, err
+	}
+	for _, member := range members {
+		if !slices.Contains(nameNodes, member.ID) {
+			return nil, dfs.Errorf(dfs.Conflict, "NameNode %s belongs to no running server, and would be locked out; make it a server, remove it with 'dfs admin remove %[1]s', or %s", member.ID, byHand)
+		}
+	}
+	return nil, nil
+}
+
+// makeOffer returns the secret that is to replace the one in use.
+func (r *rotation) makeOffer(inUse dfs.Fingerprint) *offer {
+	v := r.known
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.currentOffer(r.Guard.Keyring().Policy) == nil {
+		next := credential.NewSecret()
+		v.offer = &offer{next: next, name: next.Fingerprint(), replaces: inUse}
+	}
+	return v.offer
+}
+
+// use has the secret on offer sign, unless DataNodes do not know it yet.
+func (r *rotation) use(ctx context.Context, o *offer) (waiting []dfs.NodeID, err error) {
+	if err := r.allHave(ctx, o.name); err != nil {
+		return nil, err
+	}
+	if waiting = r.awaitNodes(ctx); len(waiting) > 0 {
+		return waiting, nil
+	}
+	signer, has := r.Guard.Keyring().Secret(o.replaces)
+	if r.request.NewCA {
+		signer = o.next
+	}
+	command, err := useCommand(signer, o.next, o.replaces)
+	if err != nil {
+		return nil, err
+	}
+	v, err := r.serversOfTerm(ctx)
+	if err != nil {
+		return nil, err
+	}
+	v.mu.Lock()
+	offered := has && v.currentOffer(r.Guard.Keyring().Policy) == o
+	if offered {
+		o.proposed = true
+	}
+	v.mu.Unlock()
+	if !offered {
+		return r.waitingFor(func(report) bool { return false }), nil // the next request starts anew
+	}
+	r.Logger.Info("the secret is rotated", "old", o.replaces.Short(), "new", o.name.Short(), "new_ca", r.request.NewCA)
+	_, err = r.State.Propose(ctx, command, fsm.Asked{})
+	return nil, err
+}
+
+// drop ends the previous secret, unless DataNodes still work by it.
+func (r *rotation) drop(ctx context.Context, previous, inUse dfs.Fingerprint) (waiting []dfs.NodeID, err error) {
+	if err := cmp.Or(r.allHave(ctx, inUse), r.reseal(ctx)); err != nil {
+		return nil, err
+	}
+	if waiting = r.awaitNodes(ctx); len(waiting) > 0 {
+		return waiting, nil
+	}
+	if _, err := r.State.Propose(ctx, &fsm.DropSecret{Fingerprint: previous}, fsm.Asked{}); err != nil {
+		return nil, err
+	}
+	_, err = r.askMembers(ctx) // so that none accepts it any more
+	r.awaitNodes(ctx)
+	return nil, err
+}
+
+// awaitRetired returns the servers whose files still have the secrets before the one in use. It
+// waits a while, because the caller's credential may have ended with them, and allow no further request.
+func (r *rotation) awaitRetired(ctx context.Context, inUse dfs.Fingerprint) (waiting []dfs.NodeID) {
+	ctx, cancel := context.WithTimeout(ctx, nodePatience)
+	defer cancel()
+	for {
+		waiting = r.waitingFor(func(report report) bool { return report.Added != inUse })
+		if len(waiting) == 0 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return waiting
+		case <-time.After(nodePoll):
+			r.look()
+		}
+	}
+}

@@ -1,0 +1,180 @@
+package security
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+const shortestFingerprint = 8 // digits that name a secret
+
+func (s *Security) getSecurity(c *api.Call) (api.Reply, error) {
+	members, err := s.askMembers(c.Context())
+	if err != nil {
+		return api.Reply{}, err
+	}
+	k := s.Guard.Keyring()
+	reply := protocol.SecurityReply{Required: k.Policy.Required, Secret: k.Policy.InUse(), NameNodes: members, DataNodes: s.describeNodes(k.Policy), EncryptTraffic: k.Policy.Encrypted}
+	reply.CA, err = k.Issuer.Roots()
+	return api.OK(reply), err
+}
+
+// describeNodes lists the DataNodes that are registered or enrolled, by ID.
+func (s *Security) describeNodes(policy *access.Policy) []protocol.GuardedNode {
+	down := make(map[dfs.NodeID]bool)
+	for _, e := range policy.Nodes {
+		down[e.ID] = true
+	}
+	s.State.Read(func(state *fsm.State) {
+		for _, node := range state.Nodes() {
+			down[node.ID] = node.Liveness == fsm.Down
+		}
+	})
+	nodes := []protocol.GuardedNode{}
+	for _, id := range slices.Sorted(maps.Keys(down)) {
+		e, known := policy.Node(id)
+		nodes = append(nodes, protocol.GuardedNode{ID: id, Key: e.Key, Waiting: e.Waiting, LockedOut: known && e.Key == "", Down: down[id]})
+	}
+	return nodes
+}
+
+// allHave refuses unless every NameNode says that it has a secret.
+func (s *Security) allHave(ctx context.Context, wanted dfs.Fingerprint) error {
+	members, err := s.askMembers(ctx)
+	for _, m := range members {
+		switch {
+		case m.Problem != "":
+			return dfs.Errorf(dfs.Conflict, "NameNode %s cannot be asked for its secrets (%s): start it, or take it out with 'dfs admin remove %s'", m.ID, m.Problem, m.ID)
+		case !m.Mode.HasSecret():
+			return dfs.Errorf(dfs.Conflict, "NameNode %s has no secret: start it with -secret-file", m.ID)
+		case !slices.Contains(m.Believed, wanted):
+			return dfs.Errorf(dfs.Conflict, "NameNode %s does not have secret %s: add the line to its secret file, and send it SIGHUP", m.ID, wanted.Short())
+		}
+	}
+	return err
+}
+
+// require closes the cluster, unless that would lock out one of its own daemons.
+func (s *Security) require(c *api.Call) (api.Reply, error) {
+	if c.ContentLength != 0 {
+		if err := c.Decode(&protocol.Empty{}); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	policy := s.Guard.Keyring().Policy
+	if err := s.allHave(c.Context(), policy.InUse()); err != nil {
+		return api.Reply{}, err
+	}
+	for _, node := range s.describeNodes(policy) {
+		if node.Key == "" && !node.Down && !node.LockedOut {
+			return api.Reply{}, dfs.Errorf(dfs.Conflict, "DataNode %s has not enrolled: start it with -secret-file", node.ID)
+		}
+	}
+	return s.changeEverywhere(c, new(fsm.RequireCredentials))
+}
+
+// named finds the secret that a request names.
+func (s *Security) named(c *api.Call, k *api.Keyring) (dfs.Fingerprint, error) {
+	var request protocol.SecretRequest
+	if err := c.Decode(&request); err != nil {
+		return "", err
+	}
+	known := k.File.Fingerprints()
+	lines := len(known)
+	for _, used := range k.Policy.Secrets {
+		known = append(known, used.Fingerprint)
+	}
+	for i, f := range known {
+		if name := request.Secret; i < lines && name == strconv.Itoa(i+1) || len(name) >= shortestFingerprint && strings.HasPrefix(string(f), name) {
+			c.Subject = f.Short()
+			return f, nil
+		}
+	}
+	// What was given is not repeated: it may be the secret itself.
+	return "", dfs.Errorf(dfs.NotFound, "NameNode %s, the leader, does not have that secret: its file had %d when it was read; add the line on every NameNode, send each SIGHUP, and name the secret by its number or its fingerprint", s.Guard.ID, lines)
+}
+
+// useCommand puts next in the place of previous. The signer vouches for it.
+func useCommand(signer, next credential.Secret, previous dfs.Fingerprint) (*fsm.UseSecret, error) {
+	der, err := signer.Endorse(next)
+	return &fsm.UseSecret{Fingerprint: next.Fingerprint(), Previous: previous, Certificate: base64.StdEncoding.EncodeToString(der)}, err
+}
+
+func (s *Security) useSecret(c *api.Call) (api.Reply, error) {
+	k := s.Guard.Keyring()
+	name, err := s.named(c, k)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	next, believed := k.Secret(name)
+	if !believed {
+		return api.Reply{}, dfs.Errorf(dfs.Conflict, "secret %s was dropped; make another with 'dfs secret new'", name.Short())
+	}
+	command, err := useCommand(k.Issuer.Secrets[0], next, k.Policy.InUse())
+	if err := cmp.Or(err, s.allHave(c.Context(), name), s.serversHave(c.Context(), name)); err != nil {
+		return api.Reply{}, err
+	}
+	s.awaitNodes(c.Context()) // they are to have its keys before the first ticket comes
+	answer, err := s.changeEverywhere(c, command)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	return answer, s.reseal(c.Context())
+}
+
+func (s *Security) dropSecret(c *api.Call) (api.Reply, error) {
+	name, err := s.named(c, s.Guard.Keyring())
+	if err != nil {
+		return api.Reply{}, err
+	}
+	// A NameNode may have joined since, with a file of before.
+	inUse := s.Guard.Keyring().Policy.InUse()
+	if err := cmp.Or(s.allHave(c.Context(), inUse), s.serversHave(c.Context(), inUse)); err != nil {
+		return api.Reply{}, err
+	}
+	// The leader that began the rotation may have died in the middle of it.
+	if err := s.reseal(c.Context()); err != nil {
+		return api.Reply{}, err
+	}
+	return s.changeEverywhere(c, &fsm.DropSecret{Fingerprint: name})
+}
+
+// reseal puts all keys under the secret in use, except those whose secret is lost.
+func (s *Security) reseal(ctx context.Context) error {
+	k := s.Guard.Keyring()
+	var keys []*access.Key
+	s.State.Read(func(state *fsm.State) { keys = state.Keys() })
+	var tasks errgroup.Group
+	tasks.SetLimit(fsm.MaxGroup) // so many share a log entry
+	for _, key := range keys {
+		if _, usable := k.Secret(key.Secret.By); !usable || key.Secret.By == k.Policy.InUse() {
+			continue
+		}
+		tasks.Go(func() error {
+			opened, err := k.Open(key)
+			if err != nil {
+				return err
+			}
+			sealed, err := k.Seal(key.ID, opened.Secret)
+			if err == nil {
+				_, err = s.State.Propose(ctx, &fsm.ResealKey{ID: key.ID, Generation: key.Generation, Secret: sealed}, fsm.Asked{})
+			}
+			return err
+		})
+	}
+	s.resealTexts(ctx, k, &tasks)
+	return tasks.Wait()
+}

@@ -1,0 +1,191 @@
+package security
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/network"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/api/federation"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+)
+
+// DefaultEpoch is how long an epoch of tickets lasts. A ticket lives for one to two of them.
+const DefaultEpoch = 10 * time.Minute
+
+const roundInterval = 250 * time.Millisecond
+
+// Config is what the handlers need.
+type Config struct {
+	Guard       *api.Guard
+	State       *member.Proposer
+	Peers       *peer.Client
+	Members     func() ([]protocol.Target, error) // of the group, this NameNode included
+	Leads       func() bool
+	LeaderTerm  func() uint64 // 0 while this NameNode does not lead
+	Nodes       func() protocol.NodesReply
+	IsServer    bool // this NameNode is part of 'dfs server'
+	WaitApplied func(ctx context.Context, index uint64) error
+	Epoch       time.Duration
+	Logger      hclog.Logger
+
+	DashboardURL   string          // "" for none
+	AllowLinkLocal bool            // identity providers may have such addresses
+	Network        network.Network // to identity providers; nil is TCP
+}
+
+// Security answers the calls for keys, enrolments and secrets.
+type Security struct {
+	Config
+	stamps    sync.Map // by dfs.NodeID, the string that an enrolled DataNode has reported last
+	providers *federation.Providers
+
+	changingTerm sync.Mutex // guards term and servers
+	term         uint64
+	servers      *servers
+}
+
+// New returns a Security; Run does its duty.
+func New(config Config) *Security {
+	return &Security{Config: config, providers: federation.New(config.Network, config.AllowLinkLocal, config.Guard.Time)}
+}
+
+// Endpoints says which calls are answered here.
+func (s *Security) Endpoints() []api.Endpoint {
+	return []api.Endpoint{
+		{Route: protocol.Whoami, Serve: s.whoami},
+		{Route: protocol.ListKeys, Serve: s.secured(s.listKeys)},
+		{Route: protocol.RevealKey, Serve: s.secured(s.revealKey)},
+		{Route: protocol.AddKey, Serve: s.secured(s.addKey)},
+		{Route: protocol.RenewKey, Serve: s.secured(s.renewKey)},
+		{Route: protocol.RemoveKey, Serve: s.secured(s.removeKey)},
+		{Route: protocol.ChangeGrants, Serve: s.secured(s.changeGrants)},
+		{Route: protocol.SetUnixUser, Serve: s.secured(s.setUnixUser)},
+		{Route: protocol.DisableKey, Serve: s.secured(s.disableKey(true))},
+		{Route: protocol.EnableKey, Serve: s.secured(s.disableKey(false))},
+		{Route: protocol.AssumeRole, Serve: s.secured(s.assumeRole)},
+		{Route: protocol.ListTemporary, Serve: s.secured(s.listTemporary)},
+		{Route: protocol.EndTemporary, Serve: s.secured(s.endTemporary)},
+		{Route: protocol.ListProviders, Serve: s.secured(s.listProviders)},
+		{Route: protocol.SetProvider, Serve: s.secured(s.setProvider)},
+		{Route: protocol.RemoveProvider, Serve: s.secured(s.removeProvider)},
+		{Route: protocol.ChangeRule, Serve: s.secured(s.changeRule)},
+		{Route: protocol.CheckToken, Serve: s.secured(s.checkToken)},
+		{Route: protocol.GetLoginOptions, Serve: s.loginOptions},
+		{Route: protocol.BeginLogin, Serve: s.loginStep(s.beginLogin)},
+		{Route: protocol.LoginWithCode, Serve: s.loginStep(s.loginWithCode)},
+		{Route: protocol.LoginWithToken, Serve: s.loginStep(s.loginWithToken)},
+		{Route: protocol.ImportKey, Serve: s.secured(s.importKey)},
+		{Route: protocol.GetKeyPolicy, Serve: s.secured(s.getKeyPolicy)},
+		{Route: protocol.ListCredentials, Serve: s.secured(s.listCredentials)},
+		{Route: protocol.RemoveCredential, Serve: s.secured(s.removeCredential)},
+		{Route: protocol.GetSigners, Serve: s.secured(s.getSigners)},
+		{Route: protocol.Enroll, Serve: s.secured(s.enroll)},
+		{Route: protocol.AllowNode, Serve: s.secured(s.allowNode)},
+		{Route: protocol.RevokeNode, Serve: s.secured(s.revokeNode)},
+		{Route: protocol.GetSecurity, Serve: s.getSecurity},
+		{Route: protocol.Require, Serve: s.secured(s.require)},
+		{Route: protocol.MemberSecurity, Serve: s.memberSecurity},
+		{Route: protocol.AddToken, Serve: s.secured(s.addToken)},
+		{Route: protocol.ListTokens, Serve: s.secured(s.listTokens)},
+		{Route: protocol.RevokeToken, Serve: s.secured(s.revokeToken)},
+		{Route: protocol.RedeemToken, Serve: s.redeemToken},
+		{Route: protocol.ExportAccess, Serve: s.exportAccess},
+		{Route: protocol.RestoreKey, Serve: s.secured(s.restoreKey)},
+		{Route: protocol.UseSecret, Serve: s.secured(s.useSecret)},
+		{Route: protocol.DropSecret, Serve: s.secured(s.dropSecret)},
+		{Route: protocol.RotateSecret, Serve: s.secured(s.rotateSecret)},
+		{Route: protocol.SyncSecretFile, Serve: s.secured(s.syncSecret)},
+	}
+}
+
+// secured serves what needs a secret. It needs credentials even while the cluster is still
+// open: a stranger must not leave a key behind for later.
+func (s *Security) secured(serve api.Handler) api.Handler {
+	return func(c *api.Call) (api.Reply, error) {
+		switch {
+		case !c.Mode.HasSecret():
+			return api.Reply{}, dfs.Errorf(dfs.Conflict, "NameNode %s has no secret, and so no keys: start all daemons with -secret-file, as docs/security.md says", s.Guard.ID)
+		case c.By.Key == "" && c.Peer.Role == "":
+			return api.Reply{}, dfs.Errorf(dfs.Unauthenticated, "this needs credentials, also while the cluster is open: set DFS_SECRET_FILE")
+		}
+		if err := s.Establish(c.Context()); err != nil {
+			return api.Reply{}, err
+		}
+		return serve(c)
+	}
+}
+
+// Establish has the state say which secret is in use, and whether credentials are required.
+// A leader calls it before it answers anybody. A NameNode that lacks the secret in use ends.
+func (s *Security) Establish(ctx context.Context) error {
+	k := s.Guard.Keyring()
+	if len(k.Issuer.Secrets) == 0 {
+		return nil
+	}
+	var commands []fsm.Command
+	// A cluster that got its secret while it was open is closed by its operator, not by
+	// one NameNode whose -insecure was forgotten.
+	if k.Party.Mode == dfs.ModeSecured && k.Policy.InUse() == "" {
+		commands = append(commands, new(fsm.RequireCredentials))
+	}
+	if inUse := k.Policy.InUse(); inUse != k.Party.Believed[0] {
+		unused := slices.IndexFunc(k.Party.Believed, k.Policy.NeverUsed)
+		if unused < 0 || inUse != "" && !s.Guard.AdoptSecret {
+			err := s.Guard.Lacks(inUse)
+			s.Guard.Fatal(err)
+			return err
+		}
+		use, err := useCommand(k.Issuer.Secrets[0], k.Issuer.Secrets[unused], inUse)
+		if err != nil {
+			return err
+		}
+		if use.Lost = inUse != ""; use.Lost {
+			s.Logger.Warn("the cluster adopts a new secret; 'dfs admin key renew --all' makes the keys of users work again", "lost", inUse.Short(), "new", use.Fingerprint.Short())
+		}
+		commands = append(commands, use)
+	}
+	for _, command := range commands {
+		if _, err := s.State.Propose(ctx, command, fsm.Asked{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Run settles the guard and, while this NameNode leads, advances the epoch, until ctx ends.
+// Followers time the epoch too, so that tickets expire however often the leader changes.
+// The leader also deletes expired credentials, and probes the identity providers.
+func (s *Security) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { s.deleteExpired(ctx) })
+	tasks.Go(func() { s.probeProviders(ctx) })
+	epoch, since, failing := uint64(0), time.Now(), false
+	_ = leader.Every(ctx, roundInterval, func() { // ends only with ctx
+		err := s.Guard.Settle()
+		if err != nil && !failing {
+			s.Logger.Error("the cluster's security settings cannot be saved yet", "error", err)
+		}
+		failing = err != nil
+		policy := s.Guard.Keyring().Policy
+		if policy.Epoch != epoch {
+			epoch, since = policy.Epoch, time.Now()
+		}
+		if policy.InUse() == "" || time.Since(since) < s.Epoch || !s.Leads() {
+			return
+		}
+		if _, err := s.State.Propose(ctx, &fsm.AdvanceEpoch{Epoch: epoch + 1}, fsm.Asked{}); err != nil {
+			s.Logger.Debug("the epoch is advanced later", "error", err)
+		}
+	})
+}

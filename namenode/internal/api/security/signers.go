@@ -1,0 +1,99 @@
+package security
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+// getSigners gives a gateway the secrets that may sign for an access key ID: those of a temporary or an
+// imported credential, and the key of this name as it was printed under each secret of the cluster.
+func (s *Security) getSigners(c *api.Call) (api.Reply, error) {
+	id := c.Query.Get(protocol.QueryAccessKey)
+	if err := dfs.CheckAccessKeyID(id); err != nil {
+		return api.Reply{}, err
+	}
+	c.Subject = id
+	var temporary *access.Temporary
+	var imported *access.Credential
+	var named, ofTemporary, ofImported *access.Key // each nil unless the gateway may serve it
+	err := s.State.ReadAs(c.By, func(v fsm.View, state *fsm.State) error {
+		served := func(name dfs.KeyID, credential string) *access.Key {
+			key := state.Key(name)
+			if name == dfs.Anonymous || !c.By.Covers(name, credential) && !v.Manages(key) {
+				return nil
+			}
+			return key
+		}
+		named = served(dfs.KeyID(id), "")
+		if temporary = state.Temporary(id); temporary != nil {
+			ofTemporary = served(temporary.Key, id)
+		}
+		if imported = state.Credential(id); imported != nil {
+			ofImported = served(imported.Key, id)
+		}
+		return nil
+	})
+	k, reply := s.Guard.Keyring(), protocol.SignersReply{}
+	if ofTemporary != nil {
+		reply.Signers = temporarySigners(k, ofTemporary, temporary)
+	}
+	if ofImported != nil {
+		if secret, err := k.OpenText(credentialLabel(id), imported.Secret); err == nil { // else it is listed as lost
+			signer := signerOf(ofImported, imported.Generation, id, imported.Expires)
+			signer.Secret = secret
+			reply.Signers = append(reply.Signers, signer)
+		}
+	}
+	if named != nil {
+		reply.Signers = append(reply.Signers, withSecrets(signerOf(named, named.Generation, "", 0), textsOf(k, named))...)
+	}
+	if err == nil && reply.Signers == nil {
+		err = dfs.Errorf(dfs.NotFound, "there is no key or S3 credential %s that this gateway may serve", id)
+	}
+	return api.OK(reply), err
+}
+
+// signerOf returns a signer without its secret.
+func signerOf(key *access.Key, generation uint64, credential string, expires int64) protocol.S3Signer {
+	behalf := protocol.Behalf{Key: key.ID, Generation: generation, Credential: credential}
+	signer := protocol.S3Signer{Key: key.ID, Behalf: behalf.String(), Credential: credential}
+	if expires != 0 {
+		signer.Expires = time.UnixMilli(expires).UTC()
+	}
+	if key.User != nil {
+		signer.Issuer, signer.Subject = key.User.Issuer, key.User.Subject
+	}
+	return signer
+}
+
+func withSecrets(signer protocol.S3Signer, secrets []string) (all []protocol.S3Signer) {
+	for _, secret := range secrets {
+		signer.Secret = secret
+		all = append(all, signer)
+	}
+	return all
+}
+
+// temporarySigners returns the S3 form of a temporary credential. A login also signs with its text and
+// without a token, as a key does.
+func temporarySigners(k *api.Keyring, key *access.Key, t *access.Temporary) []protocol.S3Signer {
+	opened, err := k.Open(key)
+	if err != nil {
+		return nil // the key is listed as lost
+	}
+	derived := opened.Temporary(t.ID, t.Generation)
+	signer := signerOf(key, t.Generation, t.ID.String(), t.Expires)
+	signer.SessionName = t.Name
+	withToken := signer
+	withToken.Secret, withToken.Token = derived.S3Secret(), derived.SessionToken(signer.Expires)
+	all := []protocol.S3Signer{withToken}
+	if t.Login {
+		all = append(all, withSecrets(signer, formsOf(k, derived))...)
+	}
+	return all
+}

@@ -1,0 +1,505 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/auth/audit"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/diag/inspect"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/serve/edge"
+	"github.com/dfs-go/dfs-go/internal/serve/malformed"
+	"github.com/dfs-go/dfs-go/namenode/internal/member"
+)
+
+const (
+	maxHeaderBytes    = 24 << 10 // the longest query, and twice as much as the lines take
+	readHeaderTimeout = 5 * time.Second
+	idleTimeout       = 2 * time.Minute
+	callTimeout       = 60 * time.Second // from the last byte of the body to the answer
+	writeTimeout      = 15 * time.Second // from the header to the last byte of an answer; see extend
+)
+
+// Call is one request on its way through a handler.
+type Call struct {
+	*http.Request
+	w         *statusRecorder
+	Query     protocol.Query
+	requestID dfs.RequestID // of a mutation; made up when the caller gave none
+	body      []byte
+	given     bool       // the caller gave the request ID
+	digest    uint64     // of what was asked, once it is needed
+	batched   bool       // it is an item of a batch, and Request is that of the batch
+	status    int        // of an item that succeeded; 0 means 200
+	reads     []dfs.Path // see Reads
+	server    *Server
+	route     *protocol.Route
+	Account   admission.Account // of what the body and the answer take
+
+	Caller
+	Paths   []dfs.Path    // that the call names, for the audit log
+	Subject string        // likewise: the key, node or secret that it is about
+	Object  string        // likewise: the key of an object in the bucket that Paths names
+	Version dfs.VersionID // likewise: the version that it has read, made or deleted
+	Person  audit.Person  // likewise: who logs in, or the credential that is issued
+	Reason  string        // likewise: why a login is refused
+}
+
+// Reply is what a handler answers with when there is no error.
+type Reply struct {
+	Status int
+	Body   any // that is sent as JSON; or a *File, a *Stream, a Feed, JSON or Bytes
+}
+
+// OK answers a call that was carried out.
+func OK(body any) Reply { return Reply{http.StatusOK, body} }
+
+// Created answers a call that made something.
+func Created(body any) Reply { return Reply{http.StatusCreated, body} }
+
+// Handler answers a call.
+type Handler func(*Call) (Reply, error)
+
+// Endpoint is a route with who answers it.
+type Endpoint struct {
+	protocol.Route
+	Serve Handler
+}
+
+// Config is a NameNode, as far as its calls need it.
+type Config struct {
+	ID           dfs.NodeID
+	ClusterID    func() dfs.ClusterID // "" while it is not known
+	AppliedIndex func() uint64
+	Generation   func() uint64 // as far as it is known; may be nil
+	ChunkSize    func() int64  // the setting of that name; may be nil
+	Well         func() bool   // that its work goes on: else what would be asked may be what stands still
+	Leads        func() bool
+	Leader       func() (protocol.Target, bool) // as far as it is known
+	ReadIndex    func(context.Context) error    // nil when the state is not stale
+	CheckAge     func(dfs.RequestID, string) error
+
+	Memory  admission.Memory
+	Serving context.Context // ends when the NameNode begins to stop: files are not sent to their end then
+	Observe func(route *protocol.Route, status int, took time.Duration)
+	Logger  hclog.Logger
+	Guard   Authenticator
+
+	Delegations func() []fsm.Delegation                          // may be nil
+	Recall      func(ctx context.Context, tokens []uint64) error // returns when they have ended
+}
+
+// Server receives calls, has them answered, and decides which are served.
+type Server struct {
+	Config
+	entrance *entrance
+	log      *inspect.CallLog
+}
+
+// NewServer returns a Server; HTTPServer and Routes make it serve.
+func NewServer(config Config) *Server {
+	return &Server{Config: config, entrance: newEntrance(config.Memory), log: inspect.NewCallLog(config.Logger)}
+}
+
+// HTTPServer returns the HTTP server for a handler, whose calls end with ctx, and the
+// listener that it is to serve.
+func (s *Server) HTTPServer(ctx context.Context, listener net.Listener, handler http.Handler) (*http.Server, net.Listener) {
+	server := &http.Server{
+		Handler: malformed.Handler(handler),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return s.Guard.Connected(malformed.Context(ctx, c))
+		},
+		ConnState:         malformed.State,
+		ReadHeaderTimeout: readHeaderTimeout,
+		WriteTimeout:      writeTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
+		BaseContext:       func(net.Listener) context.Context { return ctx },
+
+		DisableGeneralOptionsHandler: true, // it is answered like every other method
+		ErrorLog:                     s.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+	}
+	edge.Harden(server)
+	s.entrance.connections.Watch(server)
+	return server, malformed.Listener{Listener: s.entrance.connections.Listen(listener)}
+}
+
+// Routes returns what serves the endpoints, batches of their changes, and metrics.
+func (s *Server) Routes(endpoints []Endpoint, metrics http.Handler) http.Handler {
+	mux := http.NewServeMux()
+	methods := make(map[string][]string) // by pattern
+	for _, e := range append(slices.Clip(endpoints), s.changes(endpoints)) {
+		mux.HandleFunc(e.Method+" "+e.Pattern, s.around(&e.Route, e.Serve))
+		methods[e.Pattern] = append(methods[e.Pattern], e.Method)
+	}
+	mux.Handle(protocol.Metrics.Method+" "+protocol.Metrics.Pattern, s.around(&protocol.Metrics, func(c *Call) (Reply, error) {
+		s.setIdentity(c.w)
+		metrics.ServeHTTP(c.w, c.Request) // in its place, which bounds how many are gathered at once
+		return OK(sent{}), nil
+	}))
+	methods[protocol.Metrics.Pattern] = []string{protocol.Metrics.Method}
+	for pattern, allowed := range methods {
+		allow := strings.Join(allowed, ", ")
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			if !s.guarded(w, r) {
+				return
+			}
+			w.Header().Set("Allow", allow)
+			s.fail(w, r, dfs.Errorf(dfs.MethodNotAllowed, "%s takes %s, not %.20q", pattern, allow, r.Method))
+		})
+	}
+	nothing := func(w http.ResponseWriter, r *http.Request) {
+		if !s.guarded(w, r) {
+			return
+		}
+		s.fail(w, r, dfs.Errorf(dfs.NotFound, "a NameNode has nothing at %.200q; docs/http-api.md lists its routes", r.URL.Path))
+	}
+	mux.HandleFunc("/", nothing)
+	return malformed.Paths(mux, nothing)
+}
+
+// around is what happens to every call: limits, identity, the leader rule, and
+// one place where an error becomes an answer.
+func (s *Server) around(route *protocol.Route, serve Handler) http.HandlerFunc {
+	class := route.Class
+	return func(w http.ResponseWriter, r *http.Request) {
+		started := time.Now()
+		recorder := &statusRecorder{ResponseWriter: w, started: started}
+		s.serve(recorder, r, route, class, serve)
+		s.Observe(route, recorder.status, time.Since(started))
+	}
+}
+
+// serve takes a place for a call only when its body is here: whoever is slow with it
+// keeps nobody waiting.
+func (s *Server) serve(w *statusRecorder, r *http.Request, route *protocol.Route, class protocol.Class, serve Handler) {
+	defer s.recovered(w, r)
+	c := &Call{Request: r, w: w, server: s, route: route, Account: s.entrance.budget.Open(admission.Address(r.RemoteAddr))}
+	defer c.Account.Close()
+	err := s.receive(c, route)
+	if err == nil {
+		err = s.enter(r, class)
+	}
+	defer func() {
+		s.Guard.Audit(c, route, err)
+		s.log.Note(route, inspect.Ended{Request: r, Item: dfs.WholeCall, Paths: c.Paths, Status: w.status, Took: time.Since(w.started), Err: unlessAbandoned(err)})
+	}()
+	if err != nil {
+		s.fail(w, r, err)
+		return
+	}
+	answer, err := s.answerInPlace(c, route, class, serve)
+	if err == nil {
+		err = s.send(c, answer)
+	}
+	if err != nil {
+		s.fail(w, r, err)
+	}
+}
+
+// receive checks what every caller must get right, whoever answers, and reads the body.
+func (s *Server) receive(c *Call, route *protocol.Route) (err error) {
+	if c.Caller, err = s.Guard.Admit(c.Request, route); err != nil {
+		return err
+	}
+	if err := s.admit(c, route); err != nil {
+		return err
+	}
+	if c.ContentLength == 0 {
+		return nil
+	}
+	if route.MaxBody == 0 {
+		return refuseBody(c.Request)
+	}
+	if long := c.ContentLength < 0 || c.ContentLength > admission.WorthReading; long && route.Rule == protocol.LeaderOnly && !s.Leads() {
+		return NotLeader() // before the body is sent here for nothing
+	}
+	return c.read(route)
+}
+
+// answerInPlace has a call answered, and gives its place back: to send the answer takes
+// as long as the caller likes.
+func (s *Server) answerInPlace(c *Call, route *protocol.Route, class protocol.Class, serve Handler) (Reply, error) {
+	defer s.leave(c.Request, class)
+	if key := c.By.Key; key != "" && c.Peer.Role == "" {
+		if err := s.entrance.shares[class].take(key); err != nil {
+			return Reply{}, err
+		}
+		defer s.entrance.shares[class].give(key)
+	}
+	timeout := callTimeout
+	if route.Is(protocol.Scans) {
+		timeout = protocol.ScanTimeout
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), timeout)
+	defer cancel()
+	c.Request = c.WithContext(ctx)
+	if err := s.checkLead(c, route); err != nil {
+		if *route == protocol.ListNodes && dfs.CodeOf(err) == dfs.NotLeader && s.Well() {
+			return s.redirectWithNodes(c, serve)
+		}
+		return Reply{}, err
+	}
+	if err := s.CheckAge(c.requestID, c.Header.Get(protocol.HeaderRequestAge)); err != nil {
+		return Reply{}, err
+	}
+	return s.serveCurrent(c, route, serve)
+}
+
+// admit checks the header and the query.
+func (s *Server) admit(c *Call, route *protocol.Route) (err error) {
+	if err := protocol.CheckHeader(c.Header); err != nil {
+		return err
+	}
+	if c.By.Session, err = dfs.ParseSession(c.Header.Get(protocol.HeaderSession)); err != nil {
+		return err
+	}
+	if c.Delegated { // a batch and its retry must have the same digest
+		c.URL.RawQuery = strings.TrimSuffix(strings.TrimSuffix(c.URL.RawQuery, protocol.OnBehalfMark), "&")
+	}
+	if c.Query, err = route.ParseQuery(c.URL.RawQuery); err != nil {
+		return err
+	}
+	if theirs := dfs.ClusterID(c.Header.Get(protocol.HeaderClusterID)); theirs != "" {
+		if ours := s.ClusterID(); ours != "" && theirs != ours {
+			return dfs.Errorf(dfs.WrongCluster, "this NameNode belongs to cluster %s, you to %.64q; check the addresses of the NameNodes", ours, theirs)
+		}
+	}
+	if err := s.checkGeneration(c.Header.Get(protocol.HeaderGeneration)); err != nil {
+		return err
+	}
+	if route.MaxBody > 0 && c.Header.Get("Content-Encoding") != "" {
+		return dfs.Errorf(dfs.Invalid, "bodies are taken as plain JSON, without Content-Encoding")
+	}
+	if !route.Mutates() {
+		return nil
+	}
+	given := c.Header.Get(protocol.HeaderRequestID)
+	if given == "" {
+		c.requestID = dfs.NewRequestID()
+		return nil
+	}
+	c.requestID, err = dfs.ParseRequestID(given)
+	c.given = err == nil
+	return err
+}
+
+// checkGeneration refuses a caller that relies on a history which the cluster has given up.
+func (s *Server) checkGeneration(header string) error {
+	if header == "" || s.Generation == nil {
+		return nil
+	}
+	theirs, err := strconv.ParseUint(header, 10, 64)
+	if err != nil {
+		return dfs.Errorf(dfs.Invalid, "the header %s is %.40q, which is no number", protocol.HeaderGeneration, header)
+	}
+	if theirs < s.Generation() {
+		return dfs.Errorf(dfs.Fenced, "the namespace was restored or recovered after this mount had started; mount again")
+	}
+	return nil
+}
+
+// checkLead applies the route's leader rule.
+func (s *Server) checkLead(c *Call, route *protocol.Route) error {
+	switch route.Rule {
+	case protocol.LeaderOnly:
+		if !s.Leads() {
+			return NotLeader()
+		}
+	case protocol.Linearizable:
+		switch consistency := c.Query.Get(protocol.QueryConsistency); consistency {
+		case protocol.Stale:
+			return nil
+		case "":
+		default:
+			return dfs.Errorf(dfs.Invalid, "consistency %.40q is not known; leave it out, or say %q", consistency, protocol.Stale)
+		}
+		if !s.Leads() {
+			return NotLeader()
+		}
+		return s.ReadIndex(c.Context())
+	}
+	return nil
+}
+
+// NotLeader refuses what only the leader may do; the caller is sent on to it.
+func NotLeader() error {
+	return dfs.Errorf(dfs.NotLeader, "this NameNode is not the leader")
+}
+
+// setIdentity says who answers, and how far it has come. It is the last thing
+// before an answer, so that the applied index is none of earlier.
+func (s *Server) setIdentity(w http.ResponseWriter) {
+	h := w.Header()
+	h.Set(protocol.HeaderNodeID, string(s.ID))
+	if !s.Well() {
+		return // what would be asked may be what stands still
+	}
+	if id := s.ClusterID(); id != "" {
+		h.Set(protocol.HeaderClusterID, string(id))
+	}
+	h.Set(protocol.HeaderAppliedIndex, strconv.FormatUint(s.AppliedIndex(), 10))
+	if s.Generation != nil {
+		h.Set(protocol.HeaderGeneration, strconv.FormatUint(s.Generation(), 10))
+	}
+	if s.ChunkSize == nil {
+		return
+	}
+	if size := s.ChunkSize(); size > dfs.DefaultChunkSize {
+		h.Set(protocol.HeaderChunkSize, strconv.FormatInt(size, 10))
+	}
+}
+
+// fail is the one place where an error becomes an answer.
+func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
+	if r.ContentLength != 0 && r.Body != http.NoBody { // all of it, or some, has not come
+		admission.TurnAway(w)
+		defer admission.Linger(w, r)
+	}
+	if recorder, ok := w.(*statusRecorder); ok {
+		recorder.extend()
+	}
+	s.setIdentity(w)
+	if detail := dfs.DetailOf(err); detail != err.Error() { // more than the caller is told
+		s.Logger.Info("request refused", "method", r.Method, "path", dfs.Printable(r.URL.Path), "trace", inspect.TraceOf(r), "error", detail)
+	}
+	var lasting member.Final
+	err = unlessAbandoned(err)
+	switch code := dfs.CodeOf(err); {
+	case code == dfs.NotLeader:
+		err = s.pointToLeader(w, r)
+	case code == dfs.Unauthenticated:
+		w.Header().Set("Www-Authenticate", "Bearer")
+	case code == dfs.Timeout, code == dfs.OverLimit && !errors.Is(err, dfs.ErrTableFull),
+		(code == dfs.UnknownOutcome || code == dfs.Unavailable) && !errors.As(err, &lasting):
+		w.Header().Set("Retry-After", "1")
+	}
+	protocol.WriteError(w, err)
+}
+
+// unlessAbandoned keeps a caller who has left from looking like a fault of this NameNode.
+func unlessAbandoned(err error) error {
+	if errors.Is(err, context.Canceled) && dfs.CodeOf(err) == dfs.Internal {
+		return dfs.Errorf(dfs.Unavailable, "the client no longer waits for the response: %w", err)
+	}
+	return err
+}
+
+// pointToLeader sends the caller on, or tells it to come back.
+func (s *Server) pointToLeader(w http.ResponseWriter, r *http.Request) error {
+	leader, ok := s.Leader()
+	if !ok || leader.URL == "" || leader.ID == s.ID {
+		w.Header().Set("Retry-After", "1")
+		return dfs.Errorf(dfs.Unavailable, "no NameNode is the leader at the moment: an election is under way, or a majority of the NameNodes is down; try again")
+	}
+	w.Header().Set(protocol.HeaderLeader, leader.URL)
+	location := leader.URL
+	if r.TLS != nil { // curl is not to follow with its key in the clear
+		location = strings.Replace(location, "http://", "https://", 1)
+	}
+	w.Header().Set("Location", location+r.URL.RequestURI())
+	return dfs.Errorf(dfs.NotLeader, "the leader is %s at %s", leader.ID, leader.URL)
+}
+
+func (s *Server) recovered(w http.ResponseWriter, r *http.Request) {
+	switch p := recover(); p {
+	case nil:
+	case http.ErrAbortHandler: // an answer that has begun is to be cut off
+		panic(http.ErrAbortHandler)
+	default:
+		s.setIdentity(w)
+		s.Logger.Error("a handler panicked", "method", r.Method, "path", dfs.Printable(r.URL.Path), "trace", inspect.TraceOf(r), "panic", p, "stack", string(debug.Stack()))
+		protocol.WriteError(w, dfs.Errorf(dfs.Internal, "internal error; the log of NameNode %s has the details", s.ID))
+	}
+}
+
+// Decode makes v of the JSON body.
+func (c *Call) Decode(v any) error { return protocol.Decode(c.body, c.route.RefusesUnknown(), v) }
+
+// Path reads the path parameter of the query.
+func (c *Call) Path() (dfs.Path, error) {
+	return c.ParsePath(c.Query.Get(protocol.QueryPath))
+}
+
+// Flag reads a yes-or-no parameter of the query.
+func (c *Call) Flag(name string) (bool, error) {
+	text := c.Query.Get(name)
+	if text == "" {
+		return false, nil
+	}
+	value, err := strconv.ParseBool(text)
+	if err != nil {
+		return false, dfs.Errorf(dfs.Invalid, "%s is true or false, not %.40q", name, text)
+	}
+	return value, nil
+}
+
+// Index reads an index or an inode from the query, 0 when there is none.
+func (c *Call) Index(name string) (uint64, error) {
+	text := c.Query.Get(name)
+	if text == "" {
+		return 0, nil
+	}
+	index, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return 0, dfs.Errorf(dfs.Invalid, "%s is a whole number, not %.40q", name, text)
+	}
+	return index, nil
+}
+
+// Prolong gives a call so much more time to be answered. It has to be called beforehand: HTTP/2
+// ends a stream when its time is up, whether anybody writes or not.
+func (c *Call) Prolong(by time.Duration) {
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(by + writeTimeout)) // fails only when the connection is closed
+}
+
+// UploadID reads the upload ID of the URL.
+func (c *Call) UploadID() (dfs.UploadID, error) { return dfs.ParseUploadID(c.PathValue("id")) }
+
+// statusRecorder keeps the status for the metrics.
+type statusRecorder struct {
+	http.ResponseWriter
+	started time.Time
+	status  int
+}
+
+// WriteHeader notes the status and passes it on.
+func (s *statusRecorder) WriteHeader(status int) {
+	if s.status == 0 {
+		s.status = status
+	}
+	s.ResponseWriter.WriteHeader(status)
+}
+
+// restTimeout is what must be left of writeTimeout when an answer begins.
+const restTimeout = 10 * time.Second
+
+// extend gives an answer time to be taken when it took long to make.
+func (s *statusRecorder) extend() {
+	if time.Since(s.started) > writeTimeout-restTimeout {
+		// It fails only when the connection is closed, as the answer will, then.
+		_ = http.NewResponseController(s.ResponseWriter).SetWriteDeadline(time.Now().Add(restTimeout))
+	}
+}
+
+// Unwrap lets http.ResponseController reach the connection.
+func (s *statusRecorder) Unwrap() http.ResponseWriter { return s.ResponseWriter }
+
+// NoteObject notes a key and a version for the audit log. A zero value leaves what is known.
+func (c *Call) NoteObject(key string, version dfs.VersionID) {
+	c.Object = cmp.Or(key[:min(len(key), dfs.MaxKeyLength)], c.Object)
+	c.Version = cmp.Or(version, c.Version)
+}

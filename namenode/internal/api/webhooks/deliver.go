@@ -1,0 +1,150 @@
+package webhooks
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
+)
+
+const (
+	pollInterval    = 100 * time.Millisecond
+	batchTime       = time.Second // after which what was delivered is acknowledged
+	deliveryTimeout = 10 * time.Second
+	idleTimeout     = 30 * time.Second
+	longestPause    = 10 * time.Second // between tries
+	maxResponse     = 64 << 10         // bytes of its head, and of its body, that are read
+)
+
+// Run delivers events while this NameNode leads, until ctx ends. Each webhook has a goroutine of
+// its own, so one that is slow delays no other.
+func (w *Webhooks) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	running.Go(func() { w.announceReads(ctx) })
+	_ = leader.Every(ctx, pollInterval, func() { // ends only with ctx
+		if !w.Leads() {
+			w.listeners.follow(w.bucketsDir())
+			return
+		}
+		w.listeners.expire()
+		for _, hook := range w.all() {
+			if len(hook.Events) == 0 {
+				continue
+			}
+			if _, busy := w.busy.LoadOrStore(hook.Name, true); !busy {
+				running.Go(func() {
+					defer w.busy.Delete(hook.Name)
+					w.drain(ctx, hook.Name)
+				})
+			}
+		}
+	})
+	running.Wait()
+	w.client.CloseIdleConnections()
+}
+
+// drain delivers until the queue of a webhook is empty. A failed event is tried again until an
+// admin skips it: to pass it would break the order.
+func (w *Webhooks) drain(ctx context.Context, name string) {
+	defer w.problems.Delete(name)
+	for pause := pollInterval; ctx.Err() == nil && w.Leads(); {
+		all := w.all()
+		i := slices.IndexFunc(all, func(hook fsm.Webhook) bool { return hook.Name == name && len(hook.Events) > 0 })
+		if i < 0 {
+			return
+		}
+		through, err := w.deliver(ctx, &all[i])
+		if through > 0 {
+			if _, err := w.State.Propose(ctx, &fsm.AcknowledgeEvents{Name: name, Through: through}, fsm.Asked{}); err != nil {
+				w.Logger.Debug("delivered events will be delivered again", "webhook", name, "error", err)
+				return
+			}
+			pause = pollInterval
+		}
+		if err == nil {
+			w.problems.Delete(name)
+		} else if _, known := w.problems.Swap(name, failure{firstAfter(all[i].Events, through), err.Error()}); !known && ctx.Err() == nil {
+			w.Logger.Warn("a webhook does not take its events; they are kept and tried again", "webhook", name, "error", err)
+		}
+		if err == nil && through < all[i].Events[len(all[i].Events)-1].Sequence {
+			continue
+		}
+		select { // also after a success, so that the next events share an acknowledgement
+		case <-ctx.Done():
+		case <-time.After(pause):
+			pause = min(2*pause, longestPause)
+		}
+	}
+}
+
+// failure is why an event was not delivered.
+type failure struct {
+	sequence uint64
+	reason   string
+}
+
+// firstAfter returns the sequence number that follows one; there must be such an event.
+func firstAfter(events []fsm.Notification, sequence uint64) uint64 {
+	return events[slices.IndexFunc(events, func(e fsm.Notification) bool { return e.Sequence > sequence })].Sequence
+}
+
+// deliver sends events for batchTime, and returns the sequence number of the last that was accepted.
+func (w *Webhooks) deliver(ctx context.Context, hook *fsm.Webhook) (through uint64, _ error) {
+	token, err := w.Keyring().OpenText(api.WebhookLabel(hook.Name), hook.Token)
+	if err != nil {
+		return 0, fmt.Errorf("its token was lost with the secret of the cluster; add the webhook again")
+	}
+	began := time.Now()
+	for i := 0; i < len(hook.Events) && time.Since(began) < batchTime && w.Leads(); i++ {
+		if err := w.post(ctx, hook.URL, token, &hook.Events[i]); err != nil {
+			return through, err
+		}
+		through = hook.Events[i].Sequence
+	}
+	return through, nil
+}
+
+func (w *Webhooks) post(ctx context.Context, to, token string, e *fsm.Notification) error {
+	body, err := json.Marshal(messageOf(e))
+	if err != nil {
+		return err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, to, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/json")
+	request.Header.Set("User-Agent", "dfs/"+dfs.Version)
+	if strings.Contains(token, " ") { // it names its own scheme
+		request.Header.Set("Authorization", token)
+	} else if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
+	response, err := w.client.Do(request)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		err = failed.Err // the URL may hold a secret, and this is logged
+	}
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	_, _ = io.CopyN(io.Discard, response.Body, maxResponse) // so that the connection is kept
+	if response.StatusCode/100 != 2 {
+		return fmt.Errorf("it responded %s", protocol.StatusText(response.StatusCode))
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+package webhooks
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+const (
+	listenWait  = time.Second           // for an event, before a listener is told that there is none
+	listenPause = 10 * time.Millisecond // between two looks, so that listeners cost little however much happens elsewhere
+)
+
+// Listened tells whether an event at a path has a listener. Only the leader knows.
+func (w *Webhooks) Listened(event string, path dfs.Path) bool { return w.listeners.want(event, path) }
+
+// bucketsDir returns the directory in which the cluster has its buckets.
+func (w *Webhooks) bucketsDir() dfs.Path {
+	text := dfs.BucketsDir
+	w.Machine.Read(func(s *fsm.State) {
+		values, _ := s.Config()
+		for _, v := range values {
+			if v.Node == "" && v.Key == clusterconfig.S3Root.Name {
+				text = v.Value
+			}
+		}
+	})
+	dir, _ := dfs.ParsePath(text) // the setting was checked
+	return dir
+}
+
+func parseListener(c *api.Call) (*fsm.Listener, error) {
+	root, err := c.ParsePath(cmp.Or(c.Query.Get(protocol.QueryPath), dfs.BucketsDir))
+	if err != nil {
+		return nil, err
+	}
+	l := &fsm.Listener{Root: root, Dir: root, Prefix: c.Query.Get(protocol.QueryPrefix), Suffix: c.Query.Get(protocol.QuerySuffix)}
+	l.Events = iam.EventsLike(strings.Split(c.Query.Get(protocol.QueryEvents), ","))
+	if bucket := c.Query.Get(protocol.QueryBucket); bucket != "" {
+		l.Dir, err = root.Join(bucket)
+	}
+	return l, err
+}
+
+// listen responds with the next events of a listener. Without a position it responds at once, with the present one.
+func (w *Webhooks) listen(c *api.Call) (api.Reply, error) {
+	l, err := parseListener(c)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	if err := w.State.ReadIndex(c.Context()); err != nil {
+		return api.Reply{}, err
+	}
+	since := c.Query.Get(protocol.QuerySince)
+	if err := w.register(c, l, since != ""); err != nil {
+		return api.Reply{}, err
+	}
+	heard, next, err := w.await(c, l, since)
+	if err != nil {
+		return api.Reply{}, err
+	}
+	page := protocol.RecordPage{Records: make([]json.RawMessage, len(heard)), Position: next}
+	for i := range heard {
+		if page.Records[i], err = json.Marshal(listenerRecordOf(&heard[i])); err != nil {
+			return api.Reply{}, err
+		}
+		if err := c.Account.Take(c.Context(), 2*int64(len(page.Records[i]))); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	return api.OK(page), nil
+}
+
+// register has the events made that the listener wants. Errors: dfs.TooLate if saves went unannounced while it was away.
+func (w *Webhooks) register(c *api.Call, l *fsm.Listener, resumed bool) error {
+	if _, _, err := w.Machine.Listen(c.By, l, ""); err != nil {
+		return err
+	}
+	if resumed && slices.Contains(l.Events, iam.ObjectPut) && !w.listeners.want(iam.ObjectPut, l.Dir) {
+		return dfs.Errorf(dfs.TooLate, "the leader has not known of this listener for a while, so events may be missing; listen from now on, and list the bucket")
+	}
+	hearsReads := slices.ContainsFunc(l.Events, iam.IsRead) && w.Machine.HearsReads(c.By, l)
+	for _, event := range onDemand {
+		if !slices.Contains(l.Events, event) || iam.IsRead(event) && !hearsReads {
+			continue
+		}
+		if err := w.listeners.note(interest{event, l.Dir}); err != nil {
+			return err
+		}
+	}
+	if hearsReads {
+		return w.listeners.noteReader(c.By, l)
+	}
+	return nil
+}
+
+// await is Machine.Listen, and waits for an event for listenWait at most.
+func (w *Webhooks) await(c *api.Call, l *fsm.Listener, since string) ([]fsm.Notification, string, error) {
+	waiting, cancel := context.WithTimeout(c.Context(), listenWait)
+	defer cancel()
+	for {
+		news := w.Machine.News()
+		heard, next, err := w.Machine.Listen(c.By, l, since)
+		if err != nil || len(heard) > 0 || since == "" || waiting.Err() != nil {
+			return heard, next, err
+		}
+		since = next
+		select {
+		case <-news:
+			<-time.After(listenPause)
+		case <-waiting.Done():
+		}
+	}
+}

@@ -1,0 +1,190 @@
+package webhooks
+
+import (
+	"context"
+	"crypto/hmac"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iam"
+	"github.com/dfs-go/dfs-go/internal/network"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/namenode/internal/api"
+)
+
+const (
+	maxURL   = 2 << 10 // bytes
+	maxToken = 4 << 10
+)
+
+// State is the replicated state.
+type State interface {
+	ReadIndex(ctx context.Context) error
+	Propose(ctx context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error)
+	Remembered(asked fsm.Asked, command fsm.Command) (fsm.Result, error, bool)
+}
+
+// Config is a NameNode, as far as its webhooks need it.
+type Config struct {
+	State          State
+	Machine        *fsm.Machine // under the State
+	Keyring        func() *api.Keyring
+	Leads          func() bool
+	AllowLinkLocal bool
+	Network        network.Network // nil is TCP
+	Logger         hclog.Logger
+}
+
+// Webhooks is safe for concurrent use.
+type Webhooks struct {
+	Config
+	client *http.Client
+	reads  chan *fsm.ObjectRead
+
+	listeners listeners
+
+	busy     sync.Map // the names that a goroutine delivers to
+	problems sync.Map // by name, the failure of the last delivery
+}
+
+// New returns Webhooks; Run delivers.
+func New(config Config) *Webhooks {
+	dialer := new(net.Dialer)
+	if !config.AllowLinkLocal {
+		dialer.Control = peer.RefuseLinkLocal
+	}
+	w := &Webhooks{Config: config, reads: make(chan *fsm.ObjectRead, queuedReads), client: &http.Client{
+		// No proxy: it would dial what the dialer refuses.
+		Transport: &http.Transport{
+			DialContext: network.DialFunc(config.Network, dialer), IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxResponse, DisableCompression: true,
+		},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		Timeout:       deliveryTimeout,
+	}}
+	w.listeners.follow(w.bucketsDir())
+	return w
+}
+
+// Endpoints says which requests are answered here.
+func (w *Webhooks) Endpoints() []api.Endpoint {
+	return []api.Endpoint{{Route: protocol.ListWebhooks, Serve: w.list}, {Route: protocol.SetWebhook, Serve: w.set}, {Route: protocol.RemoveWebhook, Serve: w.remove},
+		{Route: protocol.SkipEvent, Serve: w.skip}, {Route: protocol.NextRecords, Serve: w.listen}}
+}
+
+func (w *Webhooks) all() (all []fsm.Webhook) {
+	w.Machine.Read(func(s *fsm.State) { all = s.Webhooks() })
+	return all
+}
+
+func (w *Webhooks) list(*api.Call) (api.Reply, error) {
+	reply := protocol.WebhooksReply{Webhooks: []protocol.Webhook{}}
+	for _, hook := range w.all() {
+		shown := protocol.Webhook{Name: hook.Name, ARN: iam.WebhookARN(hook.Name), URL: hook.URL, Queued: len(hook.Events), Dropped: hook.Dropped}
+		if problem, failed := w.problems.Load(hook.Name); failed && shown.Queued > 0 && problem.(failure).sequence == hook.Events[0].Sequence {
+			e := hook.Events[0]
+			shown.Problem = problem.(failure).reason
+			shown.Blocking = protocol.WebhookEvent{Sequence: e.Sequence, Time: time.UnixMilli(e.Time).UTC(), Name: e.Name, Bucket: e.Bucket, Key: e.Key, VersionID: e.VersionID}
+		}
+		reply.Webhooks = append(reply.Webhooks, shown)
+	}
+	return api.OK(reply), nil
+}
+
+// parseName also takes MinIO's name for a webhook that has none.
+func parseName(c *api.Call, name string) error {
+	if _, err := dfs.ParseNodeID(name); err != nil && name != "_" {
+		return dfs.Errorf(dfs.Invalid, "%.80q cannot name a webhook: use 1 to %d letters, digits, '.', '_' or '-'", name, dfs.MaxNodeIDLength)
+	}
+	c.Subject = name
+	return nil
+}
+
+func (w *Webhooks) set(c *api.Call) (api.Reply, error) {
+	var request protocol.WebhookRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if err := parseName(c, request.Name); err != nil {
+		return api.Reply{}, err
+	}
+	to, err := url.Parse(request.URL)
+	switch {
+	case c.Mode.HasSecret() && c.By.Key == "" && c.Peer.Role == "": // a stranger must not leave one behind for later
+		return api.Reply{}, dfs.Errorf(dfs.Unauthenticated, "this needs credentials, also while the cluster is open: set DFS_SECRET_FILE")
+	case err != nil || len(request.URL) > maxURL || to.Scheme != "http" && to.Scheme != "https" || to.Hostname() == "" || to.User != nil:
+		return api.Reply{}, dfs.Errorf(dfs.Invalid, "the URL of a webhook is like https://host/path, of at most %d bytes and without a password; give a token in its place", maxURL)
+	case len(request.Token) > maxToken || strings.ContainsFunc(request.Token, func(r rune) bool { return r < ' ' || r > '~' }):
+		return api.Reply{}, dfs.Errorf(dfs.Invalid, "the token of a webhook is one line of ASCII, of at most %d bytes", maxToken)
+	}
+	command := &fsm.SetWebhook{Name: request.Name, URL: request.URL, Token: access.Sealed{Text: request.Token}}
+	if k := w.Keyring(); request.Token != "" && k.Policy.InUse() != "" {
+		if command.Token, err = k.SealText(api.WebhookLabel(request.Name), request.Token); err != nil {
+			return api.Reply{}, err
+		}
+	}
+	reply := protocol.Webhook{Name: request.Name, ARN: iam.WebhookARN(request.Name), URL: request.URL, Unchanged: w.has(&request)}
+	_, err = w.State.Propose(c.Context(), command, c.Asked())
+	return api.OK(reply), err
+}
+
+// has tells whether there is a webhook with the name, the URL and the token of a request.
+func (w *Webhooks) has(request *protocol.WebhookRequest) bool {
+	for _, hook := range w.all() {
+		if hook.Name == request.Name && hook.URL == request.URL {
+			token, err := w.Keyring().OpenText(api.WebhookLabel(hook.Name), hook.Token)
+			return err == nil && hmac.Equal([]byte(token), []byte(request.Token))
+		}
+	}
+	return false
+}
+
+func (w *Webhooks) remove(c *api.Call) (api.Reply, error) {
+	var request protocol.NameRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if err := parseName(c, request.Name); err != nil {
+		return api.Reply{}, err
+	}
+	_, err := w.State.Propose(c.Context(), &fsm.RemoveWebhook{Name: request.Name}, c.Asked())
+	return api.OK(protocol.Empty{}), err
+}
+
+// skip drops only the oldest event, so a mistyped number loses nothing.
+func (w *Webhooks) skip(c *api.Call) (api.Reply, error) {
+	var request protocol.SkipEventRequest
+	if err := c.Decode(&request); err != nil {
+		return api.Reply{}, err
+	}
+	if err := parseName(c, request.Name); err != nil {
+		return api.Reply{}, err
+	}
+	command := &fsm.AcknowledgeEvents{Name: request.Name, Through: request.Sequence}
+	if _, err, known := w.State.Remembered(c.Asked(), command); known {
+		return api.OK(protocol.Empty{}), err
+	}
+	all := w.all()
+	i := slices.IndexFunc(all, func(hook fsm.Webhook) bool { return hook.Name == request.Name })
+	switch {
+	case i < 0:
+		return api.Reply{}, dfs.Errorf(dfs.NotFound, "there is no webhook %s; 'dfs admin webhook ls' lists them", request.Name)
+	case len(all[i].Events) == 0 || all[i].Events[0].Sequence != request.Sequence:
+		return api.Reply{}, dfs.Errorf(dfs.Conflict, "event %d is not the oldest that waits for webhook %s; see 'dfs admin webhook ls'", request.Sequence, request.Name)
+	}
+	_, err := w.State.Propose(c.Context(), command, c.Asked())
+	if e := all[i].Events[0]; err == nil {
+		w.Logger.Warn("an admin has skipped an event", "webhook", request.Name, "sequence", e.Sequence, "event", e.Name, "object", dfs.Printable(e.Bucket+"/"+e.Key))
+	}
+	return api.OK(protocol.Empty{}), err
+}

@@ -1,0 +1,210 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	adoptInterval = time.Second
+	adoptShare    = 20          // looking for new chunks takes at most one part in so many of the time
+	adoptAtOnce   = 4           // stripes
+	adoptBackoff  = time.Minute // the longest pause between tries
+)
+
+// examiner is Options.Examine.
+type examiner = func(context.Context, protocol.Target, protocol.ContentRequest) (protocol.ContentReply, error)
+
+// adopter finds parity among the chunks that are kept aside after a restore, has it proved, and gives
+// it back to the files. Those were coded after the backup, and may have one replica or none.
+type adopter struct {
+	*group
+	examine examiner
+	repair  *Repair
+	stripes *Stripes
+
+	next     time.Time
+	examined map[dfs.ChunkID]bool
+	found    map[dfs.ChunkID]*foundStripe // by its ID
+}
+
+// foundStripe is a stripe as its parity describes it.
+type foundStripe struct {
+	layout *protocol.Stripe
+	stored map[dfs.ChunkID]dfs.Checksum // of the parity chunks that were found
+	pause  time.Duration
+	retry  time.Time
+	done   bool // adopted, or never to be
+}
+
+func (d *adopter) round() {
+	began := time.Now()
+	var kept bool
+	d.Read(func(s *fsm.State) { kept = s.LastKept() != 0 })
+	if !kept {
+		d.examined, d.found = nil, nil
+	}
+	if !kept || began.Before(d.next) || d.examine == nil {
+		return
+	}
+	if d.examined == nil {
+		d.examined = make(map[dfs.ChunkID]bool)
+		d.found = make(map[dfs.ChunkID]*foundStripe)
+	}
+	state := d.Freeze()
+	unexamined := d.unexamined(state)
+	d.next = began.Add(adoptShare * time.Since(began))
+	at := addresses(state.Nodes())
+	for num, ids := range unexamined {
+		d.describe(at[num], ids)
+	}
+	var work errgroup.Group
+	work.SetLimit(adoptAtOnce)
+	for _, f := range d.due(state) {
+		work.Go(func() error { return d.try(f) })
+	}
+	if err := work.Wait(); err != nil && d.ctx.Err() == nil {
+		d.logger.Warn("parity from before the restore cannot be adopted yet", "error", err)
+	}
+	maps.DeleteFunc(d.found, func(_ dfs.ChunkID, f *foundStripe) bool { return f.done })
+}
+
+func upHolders(s *fsm.State, id dfs.ChunkID) []fsm.NodeNum {
+	return slices.DeleteFunc(s.Holders(id), func(num fsm.NodeNum) bool {
+		node, known := s.NodeByNum(num)
+		return !known || node.Liveness != fsm.Up
+	})
+}
+
+// unexamined returns the chunks that each DataNode is to be asked about.
+func (d *adopter) unexamined(s *fsm.State) map[fsm.NodeNum][]dfs.ChunkID {
+	byNode := make(map[fsm.NodeNum][]dfs.ChunkID)
+	s.KeptAfter(0, func(k fsm.KeptChunk) bool {
+		if d.examined[k.ID] {
+			return true
+		}
+		if holders := upHolders(s, k.ID); len(holders) > 0 {
+			byNode[holders[0]] = append(byNode[holders[0]], k.ID)
+		}
+		return true
+	})
+	return byNode
+}
+
+// describe asks a DataNode which of some chunks are parity. What fails is left to the next round.
+func (d *adopter) describe(node protocol.Target, ids []dfs.ChunkID) {
+	for batch := range slices.Chunk(ids, protocol.MaxContents) {
+		reply, err := d.examine(d.ctx, node, protocol.ContentRequest{IDs: batch, Describe: true})
+		if err != nil {
+			d.logger.Debug("a DataNode cannot describe its retained chunks", "datanode", node.ID, "error", err)
+			return
+		}
+		for i, c := range reply.Chunks {
+			d.examined[batch[i]] = c.Error == nil
+			if c.Stripe == nil || c.Stripe.Data < 1 || c.Stripe.Data >= len(c.Stripe.Shards) {
+				continue
+			}
+			f := cmp.Or(d.found[c.Stripe.ID()], &foundStripe{layout: c.Stripe, stored: make(map[dfs.ChunkID]dfs.Checksum)})
+			f.stored[batch[i]] = c.Stored.CRC32C
+			d.found[c.Stripe.ID()] = f
+		}
+	}
+}
+
+// due returns the stripes to try now: first those with an unreadable chunk, then the newest.
+func (d *adopter) due(s *fsm.State) []*foundStripe {
+	var urgent, others []*foundStripe
+	unreadable := func(shard protocol.Shard) bool { return len(upHolders(s, shard.ID)) == 0 }
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(d.found))) {
+		switch f := d.found[id]; {
+		case time.Now().Before(f.retry):
+		case slices.ContainsFunc(f.layout.Shards[:f.layout.Data], unreadable):
+			urgent = append(urgent, f)
+		default:
+			others = append(others, f)
+		}
+	}
+	return append(urgent, others...)
+}
+
+func (d *adopter) try(f *foundStripe) error {
+	err := d.adopt(f)
+	f.done = err == nil || dfs.CodeOf(err) == dfs.Invalid
+	f.pause = min(2*f.pause+adoptInterval, adoptBackoff)
+	f.retry = time.Now().Add(f.pause)
+	if f.done || dfs.CodeOf(err) == dfs.Conflict {
+		return nil
+	}
+	return err
+}
+
+// adopt fails with dfs.Invalid for a stripe that is of no use.
+func (d *adopter) adopt(f *foundStripe) (err error) {
+	command := f.command()
+	var prover protocol.Target
+	d.Read(func(s *fsm.State) {
+		if err = s.CheckAdoption(command.Data, command.Parity); err == nil {
+			prover, err = f.locate(s)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	reply, err := d.examine(d.ctx, prover, protocol.ContentRequest{IDs: []dfs.ChunkID{}, Stripe: f.layout})
+	if err != nil {
+		return dfs.Errorf(dfs.Unavailable, "DataNode %s cannot prove stripe %s: %w", prover.ID, f.layout.ID(), err)
+	}
+	for i := range command.Parity {
+		parity := &command.Parity[i]
+		parity.Checksum = reply.Chunks[i].Stored.CRC32C
+		if stored, found := f.stored[parity.ID]; found && stored != parity.Checksum {
+			return dfs.Errorf(dfs.Invalid, "chunk %s is not the parity that it describes", parity.ID)
+		}
+	}
+	if _, err := d.Propose(d.ctx, command, fsm.Asked{}); err != nil {
+		return err
+	}
+	d.repair.Unsettle()
+	d.stripes.Changed()
+	return nil
+}
+
+func (f *foundStripe) command() *fsm.AdoptStripe {
+	var shards []fsm.StoredChunk
+	for _, shard := range f.layout.Shards {
+		shards = append(shards, fsm.StoredChunk{ID: shard.ID, Size: shard.Size, Checksum: shard.CRC32C})
+	}
+	return &fsm.AdoptStripe{Data: shards[:f.layout.Data], Parity: shards[f.layout.Data:]}
+}
+
+// locate fills in the holders of the shards, and returns one that has parity.
+func (f *foundStripe) locate(s *fsm.State) (prover protocol.Target, _ error) {
+	at := addresses(s.Nodes())
+	for i := range f.layout.Shards {
+		shard := &f.layout.Shards[i]
+		holders := upHolders(s, shard.ID)
+		shard.Holders = at.of(holders[:min(len(holders), protocol.MaxShardHolders)])
+		if i < f.layout.Data || len(holders) == 0 {
+			continue
+		}
+		sum, found := f.stored[shard.ID]
+		if !found {
+			return prover, dfs.Errorf(dfs.Conflict, "chunk %s has not described itself as parity", shard.ID)
+		}
+		shard.CRC32C = sum
+		prover = shard.Holders[0]
+	}
+	if prover.ID == "" {
+		return prover, dfs.Errorf(dfs.Conflict, "no holder of the parity of stripe %s is up", f.layout.ID())
+	}
+	return prover, nil
+}

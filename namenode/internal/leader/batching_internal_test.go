@@ -1,0 +1,80 @@
+package leader
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Repair and deletion of small chunks take a few heartbeats, and repair needs no second survey.
+func TestSmallChunksTakeFewHeartbeats(t *testing.T) {
+	const count = 5000
+	synctest.Test(t, func(t *testing.T) {
+		l := lead(t, func(c *Config) { c.SurveyPause, c.ReclaimGrace = time.Minute, AtOnce })
+		l.refills = true
+		nodes := l.start("dn1", "dn2", "dn3")
+		target := nodes[2]
+		nodes[0].stop()
+		l.until("dn1 is suspect", l.config.DownAfter, func() bool { return l.node("dn1").Liveness == fsm.Suspect })
+		time.Sleep(l.config.DownAfter - l.config.SuspectAfter - time.Second)
+		for i := range count {
+			l.put(fmt.Sprintf("/d/%d", i), nodes[:2]...)
+		}
+		l.until("dn1 is down", l.config.DownAfter, func() bool { return l.node("dn1").Liveness == fsm.Down })
+		l.until("all is copied", 5*l.config.RepairBeat, func() bool { return l.node(target.id).Chunks == count })
+		if told := len(target.told()); told != count {
+			t.Errorf("%d orders for %d chunks", told, count)
+		}
+		l.apply(&fsm.Delete{Path: pathOf("/d"), Recursive: true})
+		l.until("all is deleted", 10*time.Second, func() bool { return l.node(target.id).Chunks == 0 })
+	})
+}
+
+// A DataNode rejects a response above the limit of the route, with all its orders.
+func TestOrdersFitTheResponse(t *testing.T) {
+	mint := ticket.NewMint([][32]byte{{1}}, 1<<63, nil, true)
+	order := protocol.Order{ID: 1 << 53, Kind: protocol.OrderTrim, Chunk: 1, Size: dfs.MaxChunkSize, CRC32C: 1, Keep: dfs.MaxReplication}
+	var nodes []fsm.Node
+	for range dfs.MaxReplication {
+		n := fsm.Node{ID: dfs.NodeID(strings.Repeat("n", dfs.MaxNodeIDLength)), URL: strings.Repeat("u", dfs.MaxURLLength)}
+		nodes = append(nodes, n)
+		order.Keepers = append(order.Keepers, protocol.Target{ID: n.ID, URL: n.URL, Ticket: mint.Ticket(n.ID, ticket.Scope{Operation: ticket.Stat})})
+		if text, err := json.Marshal(order); err != nil || len(text) >= largestOrder(nodes) {
+			t.Errorf("an order of %d bytes, where %d are expected at most; %v", len(text), largestOrder(nodes), err)
+		}
+	}
+}
+
+// Surveys of a large namespace are minutes apart. Replicas that are wanted again meanwhile stay.
+func TestRaisedReplicationStopsTrims(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := lead(t, func(c *Config) { c.SurveyPause, c.SurveyAnyway, c.TrimDelay = time.Minute, time.Minute, 10*time.Second })
+		nodes := l.start("dn1", "dn2", "dn3")
+		l.put("/raised", nodes...)
+		lowered := l.put("/lowered", nodes...)
+		set := func(path string, replication int) {
+			l.apply(&fsm.SetReplication{Path: pathOf(path), Replication: replication})
+			l.Repair.ReplicationChanged()
+		}
+		set("/raised", 1)
+		set("/lowered", 2)
+		l.until("the surplus is found", 2*time.Minute, func() bool { r := l.Repair.Surveyed(); return r != nil && r.Over == 2 })
+		set("/raised", 3)
+		time.Sleep(3 * time.Minute)
+		var orders []protocol.Order
+		for _, n := range nodes {
+			orders = append(orders, n.told()...)
+		}
+		if len(orders) != 1 || orders[0].Kind != protocol.OrderTrim || orders[0].Chunk != lowered {
+			t.Errorf("want only a trim of chunk %s, got %+v", lowered, orders)
+		}
+	})
+}

@@ -1,0 +1,260 @@
+package leader
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// The Clock decides what time a leader stamps into the log, and whether it may delete
+// by age. Doubt about the clock pauses that deletion, and nothing else.
+//
+//	the leader's clock is            the cluster's time                        things expire
+//	confirmed by a majority          follows it                                yes
+//	not confirmed                    runs on, at least at the earliest clock   no
+//	not confirmed after an outage    runs on, at least at the latest clock     no
+//	the only one                     follows it                                yes
+//	the only one, and has jumped     follows it                                no
+//
+// An outage is assumed if no voter that responds has been running since the previous leadership. It
+// is over when a majority first confirms the clock.
+//
+// A jump is a step forward by more than MaxJump. It is remembered across restarts, until the
+// operator or a majority confirms the clock, or the clock goes back to where it was.
+//
+// Only Accept takes the cluster's time back. While the time is ahead of a clock that it follows,
+// it runs at half speed, so that the clock catches up and changes still get distinct times.
+//
+// Lock order: Clock.mu, then the state machine's lock.
+
+const (
+	// ClockTolerance is how far two times may differ and still agree.
+	ClockTolerance = time.Minute
+	// MaxClockJump is how far the clock of a lone NameNode may move at once and still be trusted. The
+	// NameNode cannot tell a wrong clock from having been switched off, so this allows for a long weekend.
+	MaxClockJump = 4 * 24 * time.Hour
+	// maxOutage is the longest outage that is inferred from a clock which others contest. It bounds how
+	// much a wrong clock can add to a default retention, which nobody can shorten again.
+	maxOutage = 180 * 24 * time.Hour
+)
+
+// ClockVote is what the NameNodes say of the leader's wall clock.
+type ClockVote int
+
+// The outcomes of a vote.
+const (
+	ClockUnconfirmed ClockVote = iota // no majority has about the same time
+	ClockConfirmed                    // a majority has
+	ClockAlone                        // the leader is the only voter
+	ClockRestarted                    // as Unconfirmed, and all that respond were started after the last leadership
+)
+
+// ClockConfig is what a Clock works with.
+type ClockConfig struct {
+	Wall func() time.Time
+	// State returns the time of the replicated state, which is the Unix epoch in a new cluster.
+	State func() time.Time
+	// JumpedFrom is the last time that was given to SaveJump, also by an earlier process.
+	JumpedFrom time.Time
+	// SaveJump stores Reading.JumpedFrom durably.
+	SaveJump func(from time.Time) error
+}
+
+// Clock is the cluster's time during one leadership. It is safe for concurrent use.
+type Clock struct {
+	wall     func() time.Time
+	state    func() time.Time
+	saveJump func(time.Time) error
+
+	mu         sync.Mutex
+	vote       ClockVote
+	voted      moment    // when the vote began
+	settled    bool      // some vote has shown that no outage is missing from the time
+	time       time.Time // the cluster's, as of read
+	read       time.Time // monotonic
+	jumpedFrom time.Time
+	setting    bool // Accept is under way, so the time of the state does not count
+}
+
+// moment is a reading of both clocks.
+type moment struct{ wall, monotonic time.Time }
+
+// NewClock returns a Clock that is unconfirmed until Compare.
+func NewClock(config ClockConfig) *Clock {
+	c := &Clock{
+		wall: config.Wall, state: config.State, saveJump: config.SaveJump,
+		time: config.State(), read: time.Now(), jumpedFrom: config.JumpedFrom,
+	}
+	if c.time.UnixMilli() == 0 { // the founder's clock is all there is
+		c.time = c.moment().wall
+	}
+	return c
+}
+
+func (c *Clock) moment() moment { return moment{c.wall().Round(0), time.Now()} }
+
+// Compare takes in a new vote. It lasts until the next one, or until the wall clock is stepped. Alone
+// outlasts such a step, so the caller must take a new vote when the voters change.
+// Skews is how far the clock of each voter is ahead of the wall clock, if a majority has responded.
+func (c *Clock) Compare(vote func() (outcome ClockVote, skews []time.Duration)) {
+	began := c.moment()
+	outcome, skews := vote()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.advance() // the time so far went by the previous vote
+	c.vote = outcome
+	c.voted = began
+	if outcome == ClockConfirmed || outcome == ClockAlone {
+		c.settled = true
+		return
+	}
+	now := c.moment()
+	if c.stepped(now) {
+		return
+	}
+	c.catchUp(now.wall, skews)
+	if outcome == ClockRestarted && !c.settled {
+		c.coverOutage(now.wall, skews)
+	}
+}
+
+// catchUp moves the time to the earliest clock, because the cluster may have been without a leader.
+// A clock that is far behind the cluster's time has been reset, and does not count.
+func (c *Clock) catchUp(wall time.Time, skews []time.Duration) {
+	for _, skew := range slices.Sorted(slices.Values(skews)) {
+		if clock := wall.Add(skew); c.time.Sub(clock) <= MaxClockJump {
+			c.time = later(c.time, clock)
+			return
+		}
+	}
+}
+
+// coverOutage moves the time to the latest clock, because the others may have stood still while their
+// machines were off. A date that is too late deletes nothing early, and one that is too early does.
+func (c *Clock) coverOutage(wall time.Time, skews []time.Duration) {
+	limit := c.time.Add(maxOutage)
+	for _, skew := range skews {
+		if clock := wall.Add(skew); clock.Before(limit) {
+			c.time = later(c.time, clock)
+		}
+	}
+}
+
+// ClockReading is the cluster's time, and what is known of it.
+type ClockReading struct {
+	Time time.Time
+	// Ahead is how far Time is ahead of the leader's wall clock; negative if it is behind.
+	Ahead time.Duration
+	// Uncontested says that a majority confirms the wall clock, or that there is nobody to ask.
+	Uncontested bool
+	// JumpedFrom is the time from which a lone NameNode has followed its clock by more than MaxJump.
+	// It is zero once the operator or a majority has confirmed the clock.
+	JumpedFrom time.Time
+}
+
+// Trusted tells whether things may expire by this time.
+func (r ClockReading) Trusted() bool {
+	return r.Uncontested && r.Ahead.Abs() <= ClockTolerance && r.JumpedFrom.IsZero()
+}
+
+// JumpUndone tells whether the wall clock has gone back to about where it jumped from. So the jump
+// was a mistake, and the clock can be accepted without the operator.
+func (r ClockReading) JumpUndone() bool {
+	if r.JumpedFrom.IsZero() || !r.Uncontested || r.Ahead <= ClockTolerance {
+		return false
+	}
+	passed := r.Time.Add(-r.Ahead).Sub(r.JumpedFrom)
+	return passed >= -ClockTolerance && passed <= MaxClockJump
+}
+
+// Read returns the present Reading. It must not be called with the state machine's lock held.
+func (c *Clock) Read() ClockReading {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.advance()
+}
+
+// stepped tells whether the wall clock was set since the vote began.
+func (c *Clock) stepped(now moment) bool {
+	step := now.wall.Sub(c.voted.wall) - now.monotonic.Sub(c.voted.monotonic)
+	return step.Abs() > ClockTolerance
+}
+
+func (c *Clock) advance() ClockReading {
+	now := c.moment()
+	elapsed := now.monotonic.Sub(c.read)
+	expected := c.time.Add(elapsed)
+	confirmed := c.vote == ClockConfirmed && !c.stepped(now)
+	follows := confirmed || c.vote == ClockAlone
+	switch {
+	case confirmed && now.wall.Sub(expected) >= -ClockTolerance:
+		c.setJump(time.Time{})
+	case c.vote == ClockAlone && c.jumpedFrom.IsZero() && now.wall.Sub(expected) > MaxClockJump:
+		follows = c.setJump(expected) // or else a restart would find the new time in the state, and trust it
+	}
+	if follows {
+		c.time = later(now.wall, c.time.Add(elapsed/2))
+	} else {
+		c.time = expected
+	}
+	if !c.setting {
+		c.time = later(c.time, c.state())
+	}
+	c.read = now.monotonic
+	return ClockReading{Time: c.time, Ahead: c.time.Sub(now.wall), Uncontested: confirmed || c.vote == ClockAlone, JumpedFrom: c.jumpedFrom}
+}
+
+// setJump tells whether the change is durable. After a failure nothing expires, and the next reading tries again.
+func (c *Clock) setJump(from time.Time) bool {
+	if !from.Equal(c.jumpedFrom) && c.saveJump(from) != nil {
+		return false
+	}
+	c.jumpedFrom = from
+	return true
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// Accept makes the wall clock the cluster's time, and returns the Reading from before. Commit has
+// to make the state follow. If that fails, the time is as it was. A trusted time stays as it is.
+func (c *Clock) Accept(commit func() error) (ClockReading, error) {
+	before, err := c.beginAccept()
+	if err != nil || before.Trusted() {
+		return before, err
+	}
+	err = commit()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.setting = false
+	if err != nil {
+		c.time = before.Time
+		return before, err
+	}
+	if !c.setJump(time.Time{}) {
+		return before, dfs.Errorf(dfs.Unavailable, "the meta-dir cannot be written, so nothing expires yet; see the log of the NameNode")
+	}
+	return before, nil
+}
+
+func (c *Clock) beginAccept() (ClockReading, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := c.advance()
+	switch {
+	case c.setting:
+		return before, dfs.Errorf(dfs.Conflict, "the cluster's time is being set by another request; see 'dfs status'")
+	case !before.Uncontested:
+		return before, dfs.Errorf(dfs.Conflict, "most NameNodes do not confirm the leader's clock; 'dfs status' shows which clock to correct first")
+	case !before.Trusted():
+		c.time = before.Time.Add(-before.Ahead)
+		c.setting = true
+	}
+	return before, nil
+}

@@ -1,0 +1,243 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+)
+
+// Contacts are how a leader makes sure that the other daemons of a cluster
+// are reached where they say they are, and that it is reached itself. Nobody is
+// believed: whoever is to be let in is dialled, and another daemon is asked to do
+// the same (decision 0018).
+//
+//   - sightings.go: what follows from who reached a daemon and who did not
+//   - prober.go: dials somebody, and asks witnesses
+//   - datanodes.go: whose heartbeats count
+//   - namenodes.go: the other members of the group, and when to hand over to one
+//
+// DataNodes.mu and NameNodes.mu are leaf locks. No node is probed while one is held.
+
+const (
+	maxWitnessMembers = 4 // NameNodes asked about one daemon
+	maxWitnessNodes   = 2 // DataNodes asked besides, and dialled to see what a witness is worth
+)
+
+// Dialer reaches daemons where they are said to be, and has others do so.
+type Dialer interface {
+	Dial(ctx context.Context, url string, want probe.Want) (probe.Answer, probe.Problem)
+	Ask(ctx context.Context, witness probe.Witness, question protocol.ReachRequest) (reached, ok bool)
+}
+
+// ProberConfig is what a leader gives to its contacts.
+type ProberConfig struct {
+	ID        dfs.NodeID // of the leader
+	ClusterID func() dfs.ClusterID
+	Itself    func() Subject // the leader as others should see it
+	Read      func(look func(*fsm.State))
+	Dialer    Dialer
+	DialRaft  func(ctx context.Context, addr string, want probe.Want) probe.Problem
+	Logger    hclog.Logger
+
+	OwnDataNode dfs.NodeID // in the leader's process; "" for none
+
+	// RunningTime stands still while the leader is stalled; default time.Now.
+	RunningTime func() time.Time
+
+	SuspectAfter     time.Duration // silence after which a DataNode says nothing about whom the leader reaches
+	UnreachableAfter time.Duration // for which nobody has reached a DataNode that reports, before that no longer counts
+	MaxWaiting       int           // heartbeats that wait for their DataNode to be dialled; more come again
+}
+
+// Prober finds out who answers where, with the help of witnesses: other daemons
+// that are asked to reach somebody.
+type Prober struct{ ProberConfig }
+
+func (p *Prober) running() time.Time {
+	if p.RunningTime == nil {
+		return time.Now()
+	}
+	return p.RunningTime()
+}
+
+// Subject is a daemon that is to be reached, and where.
+type Subject struct {
+	Want     probe.Want
+	URL      string
+	RaftAddr string // "" when it is not to be dialled
+}
+
+func (s *Subject) question() protocol.ReachRequest {
+	return protocol.ReachRequest{
+		ID: s.Want.ID, Role: s.Want.Role, Instance: s.Want.Instance, Nonce: s.Want.Nonce, URL: s.URL, RaftAddr: s.RaftAddr,
+	}
+}
+
+// Dial makes the leader's own attempt.
+func (p *Prober) Dial(ctx context.Context, s Subject) (probe.Answer, probe.Problem) {
+	answer, problem := p.Dialer.Dial(ctx, s.URL, s.Want)
+	if problem == "" && s.RaftAddr != "" {
+		problem = p.DialRaft(ctx, s.RaftAddr, s.Want)
+	}
+	return answer, problem
+}
+
+// See dials a daemon that is to be let in, and asks witnesses.
+func (p *Prober) See(ctx context.Context, s Subject) (Sightings, probe.Answer) {
+	answer, problem := p.Dial(ctx, s)
+	seen := p.sighting(s, answer, problem)
+	seen.confirm(p.askWitnesses(ctx, s, seen.enough()))
+	return seen, answer
+}
+
+// sighting is what came of the leader's own attempt.
+func (p *Prober) sighting(s Subject, answer probe.Answer, problem probe.Problem) Sightings {
+	isOwn := s.Want.Role == dfs.RoleDataNode && s.Want.ID == p.OwnDataNode
+	return Sightings{leader: p.ID, own: problem, starved: isOwn && answer.Slow}
+}
+
+// askWitnesses asks other daemons to reach the Subject, until enough of them
+// have. A witness that cannot, and cannot reach others either, is none.
+func (p *Prober) askWitnesses(ctx context.Context, s Subject, enough int) (reachedBy, deniedBy []dfs.NodeID) {
+	witnesses := p.witnesses(s)
+	ctx, cancel := context.WithCancel(ctx)
+	type testimony struct {
+		reached, ok bool
+		by          dfs.NodeID
+	}
+	heard := make(chan testimony, len(witnesses))
+	var asking sync.WaitGroup
+	defer func() {
+		cancel()
+		asking.Wait()
+	}()
+	for _, w := range witnesses {
+		asking.Go(func() {
+			reached, ok := p.Dialer.Ask(ctx, w, s.question())
+			heard <- testimony{reached, ok && (reached || p.credible(ctx, w, s)), w.ID}
+		})
+	}
+	for range witnesses {
+		switch said := <-heard; {
+		case !said.ok:
+		case said.reached:
+			reachedBy = append(reachedBy, said.by)
+		default:
+			deniedBy = append(deniedBy, said.by)
+		}
+		if len(reachedBy) >= enough {
+			break
+		}
+	}
+	return reachedBy, deniedBy
+}
+
+// credible tells whether a witness reaches anybody: another DataNode, or when
+// there is none, this leader.
+func (p *Prober) credible(ctx context.Context, w probe.Witness, about Subject) bool {
+	controls := p.controls(w.ID, about.Want.ID)
+	if len(controls) == 0 {
+		controls = []Subject{p.Itself()}
+	}
+	for _, control := range controls {
+		if reached, ok := p.Dialer.Ask(ctx, w, control.question()); ok && reached {
+			return true
+		}
+	}
+	return false
+}
+
+// witnesses are the daemons that may be asked about the subject. DataNodes
+// cannot dial Raft addresses.
+func (p *Prober) witnesses(s Subject) []probe.Witness {
+	var members, nodes []probe.Witness
+	p.Read(func(state *fsm.State) {
+		for _, m := range state.Members() {
+			if !m.Removed && m.URL != "" && m.ID != p.ID && m.ID != s.Want.ID {
+				members = append(members, probe.Witness{Role: dfs.RoleNameNode, ID: m.ID, URL: m.URL})
+			}
+		}
+		if s.RaftAddr != "" {
+			return
+		}
+		for _, node := range state.Nodes() {
+			if node.Liveness == fsm.Up && node.URL != "" && node.ID != s.Want.ID {
+				nodes = append(nodes, probe.Witness{Role: dfs.RoleDataNode, ID: node.ID, URL: node.URL})
+			}
+		}
+	})
+	return append(some(members, maxWitnessMembers), some(nodes, maxWitnessNodes)...)
+}
+
+// controls are DataNodes that a witness should be able to reach.
+func (p *Prober) controls(witness, about dfs.NodeID) (controls []Subject) {
+	p.Read(func(state *fsm.State) {
+		for _, node := range state.Nodes() {
+			if node.Liveness == fsm.Up && node.URL != "" && node.ID != witness && node.ID != about {
+				controls = append(controls, Subject{URL: node.URL, Want: probe.Want{ID: node.ID, Role: dfs.RoleDataNode, Instance: node.Instance}})
+			}
+		}
+	})
+	return some(controls, maxWitnessNodes)
+}
+
+// some chooses at most so many of a list.
+func some[T any](list []T, most int) []T {
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	return list[:min(len(list), most)]
+}
+
+// MustReach refuses to take an address at which the leader, and one more when
+// there is any, does not meet the daemon that is meant. An operator is told what
+// was met, as far as it is of the cluster.
+func (p *Prober) MustReach(ctx context.Context, s Subject) (probe.Answer, error) {
+	seen, answer := p.See(ctx, s)
+	if seen.Admits() {
+		return answer, nil
+	}
+	where := s.URL
+	if s.RaftAddr != "" {
+		where += " and " + s.RaftAddr
+	}
+	why := DescribeProblem(seen.own)
+	switch {
+	case seen.own == protocol.ReachAnother && answer.ID != s.Want.ID && p.knows(answer.ID):
+		why = fmt.Sprintf("another daemon (%s) responds there", answer.ID)
+	case seen.own == protocol.ReachAnother && answer.ID == s.Want.ID:
+		why = fmt.Sprintf("the daemon there identifies as %s, but has another directory, another cluster or another role", answer.ID)
+	case seen.own == "":
+		why = listed(seen.deniedBy) + " cannot reach it there"
+	}
+	return answer, dfs.Errorf(dfs.Unreachable, "%s could not be verified at %s: %s; nothing was changed", s.Want.ID, where, why)
+}
+
+// knows tells whether a daemon of this ID is, or was, of the cluster: what it is
+// called may be said to anybody.
+func (p *Prober) knows(id dfs.NodeID) (known bool) {
+	p.Read(func(s *fsm.State) {
+		if _, known = s.Node(id); !known {
+			_, known = s.Member(id)
+		}
+	})
+	return known
+}
+
+// noteClock logs when a clock goes wrong, or is right again.
+func (p *Prober) noteClock(id dfs.NodeID, before, now time.Duration) {
+	was, is := clockProblem(before, p.ID), clockProblem(now, p.ID)
+	switch {
+	case is != "" && was == "":
+		p.Logger.Warn("a clock is wrong; have NTP set both", "id", id, "problem", is)
+	case is == "" && was != "":
+		p.Logger.Info("a clock is right again", "id", id)
+	}
+}

@@ -1,0 +1,142 @@
+package leader
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// DialForClock dials the other NameNodes, and returns as soon as a majority confirms the clock.
+// So a new leader does not wait for the one that has just failed.
+func (f *NameNodeContacts) DialForClock() {
+	f.forgetClocks()
+	members, err := f.peers.Members()
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(f.ctx)
+	defer cancel()
+	var dialling sync.WaitGroup
+	for _, m := range members {
+		if m.ID == f.ID || !m.Voter {
+			continue
+		}
+		dialling.Go(func() {
+			seen := f.dial(ctx, m.ID)
+			if !seen.reached {
+				return
+			}
+			f.mu.Lock()
+			f.known[m.ID] = seen
+			f.mu.Unlock()
+			if f.majorityHas(0, members) {
+				cancel()
+			}
+		})
+	}
+	dialling.Wait()
+}
+
+// forgetClocks has no NameNode count until it is reached again: this one's clock may have been stepped since.
+func (f *NameNodeContacts) forgetClocks() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id, seen := range f.known {
+		seen.reached = false
+		f.known[id] = seen
+	}
+}
+
+// OnlyVoter tells whether this NameNode has nobody to confirm its clock.
+func (f *NameNodeContacts) OnlyVoter() bool {
+	members, err := f.peers.Members()
+	for _, m := range members {
+		if m.Voter && m.ID != f.ID {
+			return false
+		}
+	}
+	return err == nil
+}
+
+// ClockConfirmed tells whether a majority of the voters, this one included, had about the same
+// time when they were last reached.
+func (f *NameNodeContacts) ClockConfirmed() bool {
+	members, err := f.peers.Members()
+	return err == nil && f.majorityHas(0, members)
+}
+
+// VoterSkews returns how far the clock of each voter that was last reached is ahead of this one. It
+// returns nil unless those voters, this one included, are a majority. AllRestarted says that none of
+// their processes has been a member under an earlier leader.
+func (f *NameNodeContacts) VoterSkews() (skews []time.Duration, allRestarted bool) {
+	members, err := f.peers.Members()
+	voters := 0
+	allRestarted = true
+	for _, m := range members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if skew, known := f.skewOf(m.ID); known {
+			skews = append(skews, skew)
+			allRestarted = allRestarted && f.hasRestarted(m.ID)
+		}
+	}
+	if err != nil || 2*len(skews) <= voters {
+		return nil, false
+	}
+	return skews, allRestarted
+}
+
+// hasRestarted tells whether a member that was reached is another process than the one that the state
+// had when this leadership began.
+func (f *NameNodeContacts) hasRestarted(id dfs.NodeID) bool {
+	nonce := f.of(id).nonce
+	if id == f.ID {
+		nonce = f.Itself().Want.Nonce
+	}
+	return nonce != f.seated[id]
+}
+
+// skewOf returns how far a member's clock is ahead of this one, if it was reached.
+func (f *NameNodeContacts) skewOf(id dfs.NodeID) (skew time.Duration, known bool) {
+	seen := f.of(id)
+	return seen.skew, seen.reached || id == f.ID
+}
+
+// majorityHas tells whether the clocks of most voters are about skew ahead of this one.
+func (f *NameNodeContacts) majorityHas(skew time.Duration, members []cluster.Member) bool {
+	voters, agreeing := 0, 0
+	for _, m := range members {
+		if !m.Voter {
+			continue
+		}
+		voters++
+		if its, known := f.skewOf(m.ID); known && (its-skew).Abs() <= ClockTolerance {
+			agreeing++
+		}
+	}
+	return 2*agreeing > voters
+}
+
+// handOverIfClockIsWrong hands the leadership to a voter whose clock a majority confirms, if none confirms this one.
+func (f *NameNodeContacts) handOverIfClockIsWrong(members []cluster.Member) {
+	if f.majorityHas(0, members) || time.Since(f.peers.HandedOver()) < handOverPause {
+		return
+	}
+	var successors []dfs.NodeID
+	for _, m := range members {
+		if skew, known := f.skewOf(m.ID); m.Voter && known && f.majorityHas(skew, members) {
+			successors = append(successors, m.ID)
+		}
+	}
+	if len(successors) == 0 {
+		return
+	}
+	skew, _ := f.skewOf(successors[0])
+	f.Logger.Error("most NameNodes have another time than this one, so leadership is being transferred; synchronize this machine's clock", "to", successors[0], "problem", clockProblem(skew, f.ID))
+	f.handOverToOneOf(successors)
+}

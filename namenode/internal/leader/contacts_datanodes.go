@@ -1,0 +1,465 @@
+package leader
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/peer"
+	"github.com/dfs-go/dfs-go/internal/rpc/probe"
+)
+
+const (
+	admissionPatience = time.Second // that a heartbeat waits for its DataNode to be dialled
+	admissionRetry    = time.Second // before a DataNode that was refused is dialled again
+	maxDials          = 64          // of DataNodes that are not let in yet, or that somebody complains of
+	maxContacts       = 1 << 13     // DataNodes that are not registered included
+	maxLooks          = 64          // contacts that are looked at, in no order, when there is no room for another
+	strangerAge       = time.Minute // after which one that is not registered and silent is forgotten
+
+	hintPause = 2 * time.Second  // before a DataNode is dialled again because somebody complains
+	hintAge   = 30 * time.Second // for which a complaint is shown
+	maxHints  = 16               // of one DataNode
+)
+
+// Claim is who a DataNode says it is, and where.
+type Claim struct {
+	ID          dfs.NodeID
+	URL         string
+	Instance    string
+	Incarnation uint64
+}
+
+// ClaimOf is the claim that a DataNode was registered with.
+func ClaimOf(node *fsm.Node) Claim {
+	return Claim{node.ID, node.URL, node.Instance, node.Incarnation}
+}
+
+// Subject is the DataNode as it is to be reached.
+func (c *Claim) Subject(cluster dfs.ClusterID) Subject {
+	return Subject{URL: c.URL, Want: probe.Want{
+		ID: c.ID, Role: dfs.RoleDataNode, ClusterID: cluster, Instance: c.Instance, Incarnation: c.Incarnation,
+	}}
+}
+
+// contact is what a leader knows of how a DataNode is reached. It is about one
+// claim: whoever claims something else is another until it was dialled.
+type contact struct {
+	claim   Claim
+	counts  bool          // its heartbeats do
+	heard   time.Time     // last heartbeat
+	reached time.Time     // last by anybody, or when the leader began to look; in running time
+	tried   time.Time     // last attempt
+	lost    time.Time     // when the leader ceased to reach it
+	own     bool          // the leader itself reached it then
+	refusal error         // why it does not count
+	dialing chan struct{} // closed when the attempt under way is over; nil when there is none
+
+	stranger bool // its ID was not registered when it was last heard
+	outdated bool // its heartbeats are refused for its version
+
+	problem string
+	reason  string        // why it takes no chunks, as it said last; "" while it takes some
+	vitals  health.Vitals // as it said last
+	version string
+	skew    time.Duration
+	hints   map[string]time.Time // who complained, and when
+}
+
+// DataNodeContacts are the contacts of a leader with them.
+type DataNodeContacts struct {
+	*Prober
+	ctx      context.Context // ends with the leadership
+	dials    chan struct{}   // one for each attempt outside the rounds
+	attempts chan func()     // that Run is to make; never full, as each has one of the dials
+
+	mu      sync.Mutex // guards all that follows, and each contact
+	nodes   map[dfs.NodeID]*contact
+	moves   map[dfs.NodeID]string // where operators have said that DataNodes are
+	waiting int                   // heartbeats
+}
+
+// NewDataNodeContacts returns those of a leadership that lasts until ctx ends.
+func NewDataNodeContacts(ctx context.Context, p *Prober) *DataNodeContacts {
+	return &DataNodeContacts{
+		Prober: p, ctx: ctx, dials: make(chan struct{}, maxDials), attempts: make(chan func(), maxDials),
+		nodes: make(map[dfs.NodeID]*contact), moves: make(map[dfs.NodeID]string),
+	}
+}
+
+// Run makes the attempts that heartbeats and complaints give rise to, until the
+// leadership ends.
+func (c *DataNodeContacts) Run() error {
+	var attempts sync.WaitGroup
+	defer attempts.Wait()
+	for {
+		select {
+		case attempt := <-c.attempts:
+			attempts.Go(attempt)
+		case <-c.ctx.Done():
+			return c.ctx.Err()
+		}
+	}
+}
+
+// Admit lets a heartbeat count, or says why it does not: a DataNode counts when
+// it was reached where it says it is. Known means that the state has its ID, and
+// settled that it has all of the claim, and up: what an earlier leader has let in
+// stays. The dialling goes on when the heartbeat has been answered.
+func (c *DataNodeContacts) Admit(ctx context.Context, who Claim, known, settled bool) error {
+	patience := time.NewTimer(admissionPatience)
+	defer patience.Stop()
+	for {
+		dialing, err := c.look(who, known, settled)
+		if dialing == nil {
+			return err
+		}
+		select {
+		case <-dialing:
+			c.leaveQueue()
+			continue
+		case <-patience.C:
+		case <-ctx.Done():
+		case <-c.ctx.Done():
+		}
+		c.leaveQueue()
+		return beingDialled(who)
+	}
+}
+
+func beingDialled(who Claim) error {
+	return dfs.Errorf(dfs.Unavailable, "DataNode %s is being probed at %s; try again", who.ID, who.URL)
+}
+
+func (c *DataNodeContacts) leaveQueue() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.waiting--
+}
+
+// look decides on a heartbeat, or returns what to wait for before that can be
+// done.
+func (c *DataNodeContacts) look(who Claim, known, settled bool) (dialing <-chan struct{}, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	k := c.nodes[who.ID]
+	if k == nil || k.claim != who {
+		if k == nil && !c.hasRoom() && !known {
+			return nil, dfs.Errorf(dfs.OverLimit, "too many new DataNodes are being probed; try again")
+		}
+		k = &contact{claim: who, counts: settled, reached: c.running()}
+		c.nodes[who.ID] = k
+	}
+	k.heard, k.stranger, k.outdated = now, !known, false
+	if k.counts {
+		return nil, nil
+	}
+	if k.dialing == nil && (k.refusal == nil || now.Sub(k.tried) >= admissionRetry) {
+		c.begin(k, c.admission)
+	}
+	switch {
+	case k.refusal != nil:
+		return nil, k.refusal
+	case k.dialing == nil || c.waiting >= c.MaxWaiting:
+		return nil, beingDialled(who)
+	}
+	c.waiting++
+	return k.dialing, nil
+}
+
+// hasRoom tells whether there is room for another contact. Strangers that were dialled
+// in vain make room for those that were not dialled yet. The caller holds mu.
+func (c *DataNodeContacts) hasRoom() bool {
+	looks := 0
+	for id, k := range c.nodes {
+		if looks++; len(c.nodes) < maxContacts || looks > maxLooks {
+			break
+		}
+		if k.stranger && k.refusal != nil && k.dialing == nil {
+			delete(c.nodes, id)
+		}
+	}
+	return len(c.nodes) < maxContacts
+}
+
+// begin makes an attempt in the background, if not too many are under way. The
+// caller holds mu.
+func (c *DataNodeContacts) begin(k *contact, attempt func(*contact)) {
+	select {
+	case c.dials <- struct{}{}:
+	default:
+		return
+	}
+	done := make(chan struct{})
+	k.dialing, k.tried = done, time.Now()
+	c.attempts <- func() {
+		defer func() { <-c.dials }()
+		attempt(k)
+		c.mu.Lock()
+		k.dialing = nil
+		c.mu.Unlock()
+		close(done)
+	}
+}
+
+// admission dials a DataNode that does not count.
+func (c *DataNodeContacts) admission(k *contact) {
+	seen, answer := c.See(c.ctx, k.claim.Subject(c.ClusterID()))
+	if c.ctx.Err() != nil {
+		return // what was cut short says nothing
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	k.own, k.tried = seen.own == "", now
+	c.note(k, answer)
+	if seen.Admits() {
+		k.counts, k.refusal, k.reached = true, nil, c.running()
+		k.problem = seen.Problem(k.claim.URL)
+		return
+	}
+	c.refuse(k, &seen)
+}
+
+// note takes over what an answer tells besides. The caller holds mu.
+func (c *DataNodeContacts) note(k *contact, answer probe.Answer) {
+	if answer.ID == k.claim.ID {
+		c.noteClock(k.claim.ID, k.skew, answer.Skew)
+		k.version, k.skew = answer.Version, answer.Skew
+	}
+}
+
+// refuse has the heartbeats count no more. The caller holds mu.
+func (c *DataNodeContacts) refuse(k *contact, seen *Sightings) {
+	news := k.refusal == nil
+	k.counts, k.problem = false, seen.Problem(k.claim.URL)
+	why := DescribeProblem(seen.own)
+	if seen.own == "" {
+		why = listed(seen.deniedBy) + " cannot reach it there"
+	}
+	k.refusal = dfs.Errorf(dfs.Unreachable, "this DataNode cannot be reached at %s: %s; set -self to a URL that the NameNodes and the clients reach (on a server, --advertise to such a host)", k.claim.URL, why)
+	if news {
+		c.Logger.Warn("DataNode is not used: it cannot be reached", "id", k.claim.ID, "url", k.claim.URL, "because", why)
+	}
+}
+
+// NoteOutdated takes note of a registered DataNode whose heartbeat was refused for its version. It is dialled
+// until it has said which version that is.
+func (c *DataNodeContacts) NoteOutdated(who Claim) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k := c.nodes[who.ID]
+	if k != nil && k.claim != who && k.counts && time.Since(k.heard) < c.SuspectAfter {
+		return // another process has that ID, and works
+	}
+	if k == nil || k.claim != who {
+		k = &contact{claim: who}
+		c.nodes[who.ID] = k
+	}
+	k.heard, k.counts, k.outdated = time.Now(), false, true
+	if k.version == "" && k.dialing == nil && time.Since(k.tried) >= hintPause {
+		c.begin(k, func(k *contact) { c.dialOwn(k) })
+	}
+}
+
+// Lost makes a DataNode that is down be dialled before it counts again.
+func (c *DataNodeContacts) Lost(id dfs.NodeID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if k := c.nodes[id]; k != nil {
+		k.counts = false
+	}
+}
+
+// Moved notes a DataNode that was just reached at a new address.
+func (c *DataNodeContacts) Moved(who Claim, answer probe.Answer) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	k := &contact{claim: who, counts: true, heard: now, reached: c.running(), tried: now, own: true}
+	c.note(k, answer)
+	c.nodes[who.ID], c.moves[who.ID] = k, who.URL
+}
+
+// Superseded refuses a DataNode that goes on saying that it is where it was
+// before an operator said where it is, unless it was started again since.
+func (c *DataNodeContacts) Superseded(request *protocol.HeartbeatRequest) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	k, url := c.nodes[request.ID], c.moves[request.ID]
+	if url == "" || peer.SameAddress(url, request.URL) || k == nil || k.claim.Instance != request.Instance || k.claim.Incarnation != request.Incarnation {
+		return nil
+	}
+	return dfs.Errorf(dfs.Conflict, "DataNode %s was readdressed to %s; start it again with -self %s (on a server, --advertise with that host), or readdress it back", request.ID, url, url)
+}
+
+// Round dials all DataNodes that count, and judges those that nobody reaches.
+func (c *DataNodeContacts) Round() {
+	due := c.due()
+	dialling := new(errgroup.Group)
+	dialling.SetLimit(maxDials / 2)
+	lacking := make(map[*contact]Sightings)
+	for _, k := range due {
+		dialling.Go(func() error {
+			if seen := c.dialOwn(k); seen.own != "" {
+				c.mu.Lock()
+				lacking[k] = seen
+				c.mu.Unlock()
+			}
+			return nil
+		})
+	}
+	_ = dialling.Wait() // always nil
+	for k, seen := range lacking {
+		dialling.Go(func() error { c.askAbout(k, seen); return nil })
+	}
+	_ = dialling.Wait() // always nil
+}
+
+// due lists the DataNodes that count, and forgets those that are nowhere.
+func (c *DataNodeContacts) due() (due []*contact) {
+	var known []fsm.Node
+	c.Read(func(s *fsm.State) { known = s.Nodes() })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	registered := make(map[dfs.NodeID]bool, len(known))
+	for i := range known {
+		node := &known[i]
+		registered[node.ID] = true
+		k := c.nodes[node.ID]
+		if k == nil && node.Liveness == fsm.Up && node.URL != "" {
+			k = &contact{claim: ClaimOf(node), counts: true, reached: c.running()}
+			c.nodes[node.ID] = k
+		}
+		if k != nil && k.counts && k.claim.URL != "" {
+			due = append(due, k)
+		}
+	}
+	maps.DeleteFunc(c.moves, func(id dfs.NodeID, _ string) bool { return !registered[id] })
+	for id, k := range c.nodes {
+		if !registered[id] && now.Sub(k.heard) > strangerAge {
+			delete(c.nodes, id)
+		}
+	}
+	return due
+}
+
+// dialOwn makes the leader's own attempt at a DataNode that counts.
+func (c *DataNodeContacts) dialOwn(k *contact) Sightings {
+	subject := k.claim.Subject(c.ClusterID())
+	answer, problem := c.Dial(c.ctx, subject)
+	if c.ctx.Err() != nil {
+		return Sightings{}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	if k.own && problem != "" {
+		k.lost = now
+	}
+	k.own, k.tried = problem == "", now
+	c.note(k, answer)
+	if problem == "" {
+		k.reached, k.problem = c.running(), ""
+	}
+	return c.sighting(subject, answer, problem)
+}
+
+// askAbout asks witnesses about a DataNode that the leader does not reach, and
+// judges it.
+func (c *DataNodeContacts) askAbout(k *contact, seen Sightings) {
+	begun := c.running()
+	seen.confirm(c.askWitnesses(c.ctx, k.claim.Subject(c.ClusterID()), 1))
+	if c.ctx.Err() != nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !k.counts {
+		return
+	}
+	k.problem = seen.Problem(k.claim.URL)
+	switch seen.judge(c.cutOff()) {
+	case isReached, notJudged:
+		k.reached = c.running()
+	case notReached:
+		if begun.Sub(k.reached) > c.UnreachableAfter {
+			c.refuse(k, &seen)
+		}
+	}
+}
+
+// cutOff tells whether the leader should doubt itself. The caller holds mu.
+func (c *DataNodeContacts) cutOff() bool {
+	reached, reporting := 0, 0
+	for _, k := range c.nodes {
+		if !k.counts || k.tried.IsZero() || time.Since(k.heard) > c.SuspectAfter {
+			continue
+		}
+		reporting++
+		if k.own {
+			reached++
+		}
+	}
+	return cutOff(reached, reporting)
+}
+
+// Complain notes that somebody cannot reach DataNodes. They are dialled soon;
+// nothing else follows from it.
+func (c *DataNodeContacts) Complain(from string, ids []dfs.NodeID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := time.Now()
+	for _, id := range ids {
+		k := c.nodes[id]
+		if k == nil || string(id) == from {
+			continue
+		}
+		k.forgetHints(now)
+		if _, again := k.hints[from]; again || len(k.hints) < maxHints {
+			if k.hints == nil {
+				k.hints = make(map[string]time.Time)
+			}
+			k.hints[from] = now
+		}
+		if k.counts && k.dialing == nil && now.Sub(k.tried) >= hintPause {
+			c.begin(k, func(k *contact) {
+				if seen := c.dialOwn(k); seen.own != "" {
+					c.askAbout(k, seen)
+				}
+			})
+		}
+	}
+}
+
+func (k *contact) forgetHints(now time.Time) {
+	for from, at := range k.hints {
+		if now.Sub(at) > hintAge {
+			delete(k.hints, from)
+		}
+	}
+}
+
+// Skews returns how far the clocks of the DataNodes are ahead of the leader's,
+// and how many DataNodes nobody reaches.
+func (c *DataNodeContacts) Skews() (skews map[dfs.NodeID]time.Duration, unreachable int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	skews = make(map[dfs.NodeID]time.Duration, len(c.nodes))
+	for id, k := range c.nodes {
+		skews[id] = k.skew
+		if k.refusal != nil {
+			unreachable++
+		}
+	}
+	return skews, unreachable
+}

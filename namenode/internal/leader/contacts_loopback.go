@@ -1,0 +1,37 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// farMember finds a member of the group, other than id, that is on another
+// machine than one that others reach by a loopback address.
+func (p *Prober) farMember(id dfs.NodeID) (far fsm.Member, found bool) {
+	p.Read(func(s *fsm.State) {
+		for _, m := range s.Members() {
+			if !found && !m.Removed && m.ID != id && m.URL != "" && !dfs.IsLoopback(m.URL) {
+				far, found = m, true
+			}
+		}
+	})
+	return far, found
+}
+
+// CheckNotLoopback refuses addresses that mean another machine on each machine
+// of the group. Setting is the flag that sets the address.
+func (p *Prober) CheckNotLoopback(id dfs.NodeID, addresses map[string]string) error {
+	far, found := p.farMember(id)
+	if !found {
+		return nil
+	}
+	for _, setting := range slices.Sorted(maps.Keys(addresses)) {
+		if address := addresses[setting]; address != "" && dfs.IsLoopback(address) {
+			return dfs.Errorf(dfs.Unreachable, "%s advertises the loopback address %s, which members on other machines cannot reach (%s at %s); set %s to an address that they all reach", id, address, far.ID, far.URL, setting)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,29 @@
+package leader
+
+import (
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+)
+
+// tallyFactor is how many times as long as it took a count is reused.
+const tallyFactor = 200
+
+// DedupTally tells what compression and dedup save in the whole cluster. The zero value is ready.
+type DedupTally struct {
+	mu    sync.Mutex
+	saved fsm.Savings
+	until time.Time
+}
+
+// Savings counts anew, unless that would take too much of the leader's time.
+func (t *DedupTally) Savings(state dedupReader) fsm.Savings {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if began := time.Now(); !began.Before(t.until) {
+		t.saved = state.Freeze().Savings()
+		t.until = time.Now().Add(tallyFactor * time.Since(began))
+	}
+	return t.saved
+}

@@ -1,0 +1,220 @@
+package leader
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// revokeAfter is how long a holder must have gone without a renewal. It relies on a delegation for two seconds from
+	// when it has sent one; the third is for clocks that run at different rates.
+	revokeAfter = 3 * time.Second
+	// returnWithin is how long the holder of a write delegation that still asks may go without storing any of its queue.
+	returnWithin = 10 * time.Second
+	// longestReturn bounds a recall, or a holder could keep others out by storing something now and then.
+	longestReturn = 5 * time.Minute
+	// abandonedAfter ends the delegation of a silent holder that is in nobody's way.
+	abandonedAfter = time.Hour
+	// coolDown is how long a subtree that was recalled from a writer is not granted, nor one above it. After a read
+	// delegation it is coolDownFactor times what the recall has taken, so that recalls take a fiftieth of a writer's time.
+	coolDown, shortestCoolDown, coolDownFactor = time.Minute, time.Second, 50
+	// recallLead is the time that a request has for its next try, before new delegations can be in its way.
+	recallLead = 250 * time.Millisecond
+	// maxRecalling is how many requests may wait, so that holders find a concurrency slot.
+	maxRecalling = 512
+
+	delegationInterval = 100 * time.Millisecond
+)
+
+// Delegations renews, recalls and revokes those of mounts. It measures this leader's running time, and takes
+// each holder to have renewed at the election.
+type Delegations struct {
+	*group
+	elected time.Time
+
+	mu       sync.Mutex
+	holders  map[uint64]*holder     // by token
+	cooling  map[dfs.Path]time.Time // until when
+	waiting  int
+	lastWait time.Time
+}
+
+type holder struct {
+	heard    time.Time
+	stored   time.Time     // when it has last stored a part of its queue
+	recalled time.Time     // zero until it is
+	notice   chan struct{} // closed then
+}
+
+func newDelegations(g *group) *Delegations {
+	return &Delegations{group: g, elected: g.running.Now(), holders: make(map[uint64]*holder), cooling: make(map[dfs.Path]time.Time)}
+}
+
+func (d *Delegations) all() (all []fsm.Delegation) {
+	d.Read(func(s *fsm.State) { all = s.Delegations() })
+	return all
+}
+
+// holderOf is for who holds mu.
+func (d *Delegations) holderOf(token uint64) *holder {
+	if d.holders[token] == nil {
+		d.holders[token] = &holder{heard: d.elected, notice: make(chan struct{})}
+	}
+	return d.holders[token]
+}
+
+// Admit refuses a subtree that others have just wanted. Errors: dfs.Locked.
+func (d *Delegations) Admit(dir dfs.Path) error {
+	now := d.running.Now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.waiting > 0 || time.Since(d.lastWait) < recallLead {
+		return dfs.Errorf(dfs.Unavailable, "%s is not delegated while a request waits for a recall", dir)
+	}
+	for recalled, until := range d.cooling {
+		if recalled.Within(dir) && now.Before(until) {
+			return dfs.Errorf(dfs.Locked, "%s is not delegated: another client has just needed it", dir)
+		}
+	}
+	return nil
+}
+
+// Renew notes a sign of life, and returns a channel that is closed by a recall. The holder may rely on the
+// delegation only if the channel is open and, after a look at that, the state still has the delegation.
+func (d *Delegations) Renew(token uint64) (recalled <-chan struct{}) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	h := d.holderOf(token)
+	h.heard = d.running.Now()
+	return h.notice
+}
+
+// Progress notes that a holder has stored a part of its queue. It ignores a token that is no delegation.
+func (d *Delegations) Progress(token uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if h := d.holders[token]; h != nil {
+		h.heard = d.running.Now()
+		h.stored = h.heard
+	}
+}
+
+// Recall asks for delegations back, and waits until they have ended.
+func (d *Delegations) Recall(ctx context.Context, tokens []uint64) error {
+	wanted := func(delegation fsm.Delegation) bool { return slices.Contains(tokens, delegation.Token) }
+	recalled := slices.DeleteFunc(slices.Clone(d.all()), func(delegation fsm.Delegation) bool { return !wanted(delegation) })
+	began := d.running.Now()
+	if err := d.beginRecall(recalled); err != nil {
+		return err
+	}
+	defer d.endRecall(recalled, began)
+	for pause := time.Millisecond; slices.ContainsFunc(d.all(), wanted); pause = min(2*pause, delegationInterval/4) {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return dfs.Errorf(dfs.Timeout, "the request timed out while the delegation of a mount was recalled: %w", ctx.Err())
+		case <-d.ctx.Done():
+			return notLeader()
+		}
+	}
+	return nil
+}
+
+func (d *Delegations) beginRecall(recalled []fsm.Delegation) error {
+	now := d.running.Now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, delegation := range recalled {
+		d.holderOf(delegation.Token).recall(now)
+	}
+	if d.waiting >= maxRecalling {
+		return dfs.Errorf(dfs.OverLimit, "%d requests wait for mounts to return their delegations; try again", d.waiting)
+	}
+	d.waiting++
+	return nil
+}
+
+func (d *Delegations) endRecall(recalled []fsm.Delegation, began time.Time) {
+	now := d.running.Now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.waiting--
+	d.lastWait = time.Now()
+	for _, delegation := range recalled {
+		length := coolDown
+		if !delegation.Write {
+			length = min(max(coolDownFactor*now.Sub(began), shortestCoolDown), coolDown)
+		}
+		if until := now.Add(length); until.After(d.cooling[delegation.Dir]) {
+			d.cooling[delegation.Dir] = until
+		}
+	}
+}
+
+func (h *holder) recall(now time.Time) {
+	if h.recalled.IsZero() {
+		h.recalled = now
+		close(h.notice)
+	}
+}
+
+func (h *holder) overdue(now time.Time, write bool) bool {
+	if h.recalled.IsZero() {
+		return false
+	}
+	silent := now.Sub(h.heard) > revokeAfter
+	if !write { // it has no queue to store, and nothing was renewed after the recall
+		return silent || now.Sub(h.recalled) > revokeAfter
+	}
+	stuck := now.Sub(h.recalled) > returnWithin && now.Sub(h.stored) > returnWithin
+	return silent || stuck || now.Sub(h.recalled) > longestReturn
+}
+
+func (d *Delegations) round() {
+	if d.anyRecalled() && d.ReadIndex(d.ctx) != nil { // renewals wait for the same
+		return
+	}
+	for _, delegation := range d.overdue(d.running.Now()) {
+		if _, ok := d.Try("revocation of a delegation", &fsm.ExpireLease{Token: delegation.Token}); !ok {
+			return
+		}
+		d.logger.Warn("a mount has not returned its delegation, which is revoked", "path", delegation.Dir, "session", delegation.Session, "write", delegation.Write)
+	}
+}
+
+func (d *Delegations) anyRecalled() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, h := range d.holders {
+		if !h.recalled.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// overdue returns the delegations to revoke. All are recalled, so none can be renewed meanwhile.
+func (d *Delegations) overdue(now time.Time) (over []fsm.Delegation) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	kept := make(map[uint64]*holder)
+	for _, delegation := range d.all() { // under mu, or a renewal of one that is newer could be forgotten
+		h := d.holderOf(delegation.Token)
+		kept[delegation.Token] = h
+		if now.Sub(h.heard) > abandonedAfter {
+			h.recall(now)
+		}
+		if h.overdue(now, delegation.Write) {
+			over = append(over, delegation)
+		}
+	}
+	d.holders = kept
+	maps.DeleteFunc(d.cooling, func(_ dfs.Path, until time.Time) bool { return now.After(until) })
+	return over
+}

@@ -1,0 +1,143 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+)
+
+// Disks is what heartbeats say about the DataNodes' disks beyond what goes into the log. The zero
+// value has heard of none.
+type Disks struct {
+	mu    sync.Mutex
+	nodes map[fsm.NodeNum]diskReport
+}
+
+type diskReport struct {
+	working      int       // disks
+	reserve      int64     // see protocol.HeartbeatRequest.Reserve
+	emptiest     int64     // see plan.Node.EmptiestDisk
+	failingSince time.Time // zero while a disk works, however full it is
+	away         bool      // see IsAway
+	pairs        pairReport
+
+	// These are the bytes on failing disks by this heartbeat, and by the one before.
+	onFailing, onFailingBefore int64
+}
+
+// diskFailures are the reasons for being unwritable that deleting files does not end.
+var diskFailures = []string{"broken", "silent", "read_only"}
+
+// Note takes in a heartbeat.
+func (d *Disks) Note(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	report := diskReport{reserve: max(0, heartbeat.Reserve)}
+	if free := heartbeat.FreeByFileSystem(); len(free) > 1 {
+		report.emptiest = slices.Max(free)
+	}
+	if heartbeat.Unwritable && slices.Contains(diskFailures, heartbeat.Reason) {
+		report.failingSince = d.nodes[num].failingSince
+		if report.failingSince.IsZero() {
+			report.failingSince = now
+		}
+	}
+	report.working = workingDisks(heartbeat)
+	report.away = hasDiskAway(heartbeat)
+	report.pairs = d.nodes[num].pairs.next(heartbeat.PairReport, report.away, now)
+	report.onFailing = bytesOnFailing(heartbeat)
+	report.onFailingBefore = d.nodes[num].onFailing
+	d.set(num, report)
+}
+
+// NoteStart takes in the heartbeat of a DataNode that is starting. Its disks are away until it has read them.
+func (d *Disks) NoteStart(num fsm.NodeNum) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	report := d.nodes[num]
+	report.away = true
+	report.pairs.PairsChecked = false
+	d.set(num, report)
+}
+
+func (d *Disks) set(num fsm.NodeNum, report diskReport) {
+	if d.nodes == nil {
+		d.nodes = make(map[fsm.NodeNum]diskReport)
+	}
+	d.nodes[num] = report
+}
+
+func workingDisks(heartbeat *protocol.HeartbeatRequest) (working int) {
+	if heartbeat.Vitals == nil {
+		return 0
+	}
+	for _, disk := range heartbeat.Vitals.Disks {
+		if disk.Fault() == "" {
+			working++
+		}
+	}
+	return working
+}
+
+// hasDiskAway cannot tell a disk that is not mounted from a dead one, until the operator removes that.
+func hasDiskAway(heartbeat *protocol.HeartbeatRequest) bool {
+	if heartbeat.Vitals == nil {
+		return false
+	}
+	for _, disk := range heartbeat.Vitals.Disks {
+		if disk.Reason == "broken" || disk.Reason == "silent" {
+			return true
+		}
+	}
+	return false
+}
+
+// IsAway tells whether a DataNode has a disk that may bring back replicas which the state does not list.
+func (d *Disks) IsAway(num fsm.NodeNum) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.nodes[num].away
+}
+
+func bytesOnFailing(heartbeat *protocol.HeartbeatRequest) (bytes int64) {
+	if heartbeat.Vitals == nil {
+		return 0
+	}
+	for _, disk := range heartbeat.Vitals.Disks {
+		if slices.Contains(diskFailures, disk.Reason) {
+			bytes += max(0, disk.Used)
+		}
+	}
+	return bytes
+}
+
+// BytesOnFailing returns how many bytes of chunks a DataNode has on disks that hang or have failed.
+// A disk that has recovered counts for one more heartbeat, until its free space is in the state.
+func (d *Disks) BytesOnFailing(num fsm.NodeNum) int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return max(d.nodes[num].onFailing, d.nodes[num].onFailingBefore)
+}
+
+// mark adds what the DataNodes have said of their disks.
+func (d *Disks) mark(nodes []plan.Node) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for i := range nodes {
+		n := &nodes[i]
+		report, heard := d.nodes[n.Num]
+		n.Heard, n.Disks, n.EmptiestDisk, n.Reserve = heard, report.working, report.emptiest, report.reserve
+		n.Failing = n.Failing || !report.failingSince.IsZero()
+	}
+}
+
+func (d *Disks) reports() map[fsm.NodeNum]diskReport {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return maps.Clone(d.nodes)
+}

@@ -1,0 +1,83 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+)
+
+const trashInterval = time.Second
+
+// Sparing is a period in which an earlier expiry still applies to the items from before it. The zero
+// Sparing spares nothing.
+type Sparing struct {
+	Earlier      time.Duration
+	Since, Until time.Time
+}
+
+func (s Sparing) covers(deleted time.Time) bool { return !s.Since.IsZero() && !deleted.After(s.Since) }
+
+// Expires returns when an item of the trash expires, given the new expiry.
+func (s Sparing) Expires(deleted time.Time, expiry time.Duration) time.Time {
+	if s.covers(deleted) {
+		expiry = max(expiry, min(s.Earlier, s.Until.Sub(deleted)))
+	}
+	return deleted.Add(expiry)
+}
+
+// trash deletes for good what has been in the trash long enough, and holds no snapshots.
+type trash struct {
+	*group
+	after       string // up to here there is only what holds snapshots
+	afterSpared string // likewise, or what a recent change of the expiry spares
+}
+
+func (d *trash) round() {
+	now, known := d.timeOfExpiry()
+	if !known || !d.knowsSettings() {
+		return
+	}
+	settings := d.settings()
+	spared := settings.SparedTrash
+	d.expire(&d.after, now.Add(-max(settings.TrashExpiry, spared.Earlier)).UnixMilli(), Sparing{})
+	if spared.Earlier > settings.TrashExpiry {
+		d.expire(&d.afterSpared, now.Add(-settings.TrashExpiry).UnixMilli(), spared)
+	} else {
+		d.afterSpared = ""
+	}
+}
+
+// expire deletes what follows a cursor, was deleted up to cutoff, and is not spared. It moves the
+// cursor past what stays.
+func (d *trash) expire(after *string, cutoff int64, spared Sparing) {
+	for {
+		var command fsm.EmptyTrash
+		last := *after
+		d.Read(func(s *fsm.State) {
+			// Dates from before the clock was set are wrong, so the period starts anew then.
+			if s.ClockSetAt().UnixMilli() > cutoff {
+				return
+			}
+			s.TrashAfter(*after, func(item *fsm.Trashed) bool {
+				deleted := time.UnixMilli(item.Deleted)
+				if deleted.After(s.Clock()) {
+					deleted = s.ClockSetAt()
+				}
+				if deleted.UnixMilli() > cutoff {
+					return false
+				}
+				if last = item.ID; item.Usage.Snapshots == 0 && !spared.covers(deleted) {
+					command.IDs = append(command.IDs, item.ID)
+				}
+				return len(command.IDs) < fsm.MaxEmpty
+			})
+		})
+		if len(command.IDs) == 0 {
+			*after = last
+			return
+		}
+		if _, ok := d.Try("expiry of the trash", &command); !ok {
+			return
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package leader
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+)
+
+func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
+	const keep = 24 * time.Hour
+	synctest.Test(t, func(t *testing.T) {
+		g := newFakeGroup(t)
+		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+		duty, confirmed := &trash{group: g.group()}, false
+		duty.settings().TrashExpiry = keep
+		duty.timely = func() bool { return confirmed }
+		remove := func() {
+			dir := pathOf("/d")
+			g.apply(&fsm.Mkdir{Path: dir})
+			g.apply(&fsm.Delete{Path: dir, Terms: &fsm.DeleteTerms{Trash: true}})
+		}
+		expectAfter := func(d time.Duration, want int) {
+			t.Helper()
+			time.Sleep(d)
+			g.apply(&fsm.Purge{}) // brings the time
+			duty.round()
+			left := 0
+			g.Freeze().TrashAfter("", func(*fsm.Trashed) bool { left++; return true })
+			if left != want {
+				t.Errorf("%d items are in the trash; want %d", left, want)
+			}
+		}
+		remove()
+		expectAfter(2*keep, 1)
+		confirmed = true
+		expectAfter(0, 0)
+
+		// One item is dated too early, and one a year ahead.
+		remove()
+		g.index++
+		must(g.Apply(g.index, fsm.Encode(&fsm.Purge{}, "", time.Now().AddDate(1, 0, 0))))
+		remove()
+		time.Sleep(2 * keep)
+		g.apply(&fsm.SetClock{})
+		expectAfter(keep-time.Second, 2)
+		remove()
+		expectAfter(time.Second, 1)
+		expectAfter(keep, 0)
+	})
+}
+
+func TestAShorterExpirySparesAnItemThatIsDatedAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newFakeGroup(t)
+		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+		duty := &trash{group: g.group()}
+		g.index++
+		must(g.Apply(g.index, fsm.Encode(&fsm.Purge{}, "", time.Now().AddDate(1, 0, 0))))
+		g.apply(&fsm.Mkdir{Path: pathOf("/d")})
+		g.apply(&fsm.Delete{Path: pathOf("/d"), Terms: &fsm.DeleteTerms{Trash: true}})
+		g.apply(&fsm.SetClock{})
+		time.Sleep(time.Minute)
+		duty.settings().TrashExpiry = time.Second
+		for _, spared := range []Sparing{{Earlier: 24 * time.Hour, Since: time.Now()}, {}} {
+			duty.settings().SparedTrash = spared
+			time.Sleep(time.Minute)
+			g.apply(&fsm.Purge{}) // brings the time
+			duty.round()
+			left := false
+			g.Freeze().TrashAfter("", func(*fsm.Trashed) bool { left = true; return false })
+			if left != (spared.Earlier > 0) {
+				t.Errorf("with %+v, the item is in the trash: %t", spared, left)
+			}
+		}
+	})
+}

@@ -1,0 +1,296 @@
+package leader
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
+)
+
+const flightRefresh = time.Second
+
+// codingWait is about how long after the encoding of a stripe its excess replicas are reported gone.
+// It also bounds for how long uploads that find no space are told to wait for that.
+const codingWait = 10 * time.Second
+
+// Flights is what clients have been told to store and have not stored yet. It
+// decides where chunks go, because that depends on it.
+type Flights struct {
+	*group
+	uploads *uploads
+	stock   *Stock
+	held    *HeldBack // may be nil
+	undo    *Undo     // nil if held is
+	disks   *Disks
+
+	placedSinceRefresh atomic.Bool
+	afterCoding        atomic.Int64 // bytes that all DataNodes still hold once all is coded, at least; 0 if unknown
+
+	mu       sync.Mutex
+	inFlight map[fsm.NodeNum]flight // guarded by mu, as are all below
+	shards   map[fsm.NodeNum]int64  // bytes that the work on stripes will add
+	codedAt  time.Time              // when a stripe was last being encoded
+	fullAt   time.Time              // of the first refusal for lack of space since a chunk was placed
+	random   *rand.Rand
+}
+
+func newFlights(g *group, u *uploads, stock *Stock) *Flights {
+	return &Flights{group: g, uploads: u, stock: stock, disks: new(Disks), inFlight: make(map[fsm.NodeNum]flight), random: newDice()}
+}
+
+func (f *Flights) forget(num fsm.NodeNum) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.inFlight, num)
+}
+
+// Place decides where chunks go and takes note that the first of them are on their
+// way, to an upload that has stored some, or to one that has not. If only garbage
+// or undo is in the way, the error is dfs.OverLimit, and what is held back is released if that is needed.
+// So it is for a short time while erasure coding frees space.
+func (f *Flights) Place(request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
+	targets, err := f.place(request, moving)
+	if dfs.CodeOf(err) == dfs.NoSpace && f.placedSinceRefresh.Load() {
+		f.refresh() // what has arrived counts twice until then
+		targets, err = f.place(request, moving)
+	}
+	if dfs.CodeOf(err) != dfs.NoSpace || len(request.Exclude) > 0 {
+		return targets, err
+	}
+	if f.held == nil {
+		return nil, f.unlessCoding(err)
+	}
+	garbage := f.held.counted()
+	if !f.fitsWithout(garbage.freeable, nil, request) {
+		if request.FileSize > 0 && f.fitsWithout(f.undo.freeable(), nil, request) { // undo too gives way only when the upload gets that far
+			request.FileSize = 0
+			return f.Place(request, moving)
+		}
+		if f.undo.makeRoom(func(freed map[fsm.NodeNum]int64) bool { return f.fitsWithout(freed, nil, request) }) {
+			return nil, beingFreed()
+		}
+		if bytes := f.undo.sizes.Counted().Total; bytes > 0 {
+			err = dfs.Errorf(dfs.NoSpace, "%w; snapshots hold %s, which 'dfs snapshot ls --all' lists", err, health.Size(bytes))
+		}
+		return nil, f.unlessCoding(err)
+	}
+	if request.FileSize > 0 { // the garbage gives way when the upload gets that far
+		request.FileSize = 0
+		return f.Place(request, moving)
+	}
+	if total(garbage.held) > 0 && !f.fitsWithout(garbage.freeable, garbage.held, request) {
+		bytes := f.held.Release()
+		f.logger.Warn("garbage that was held back is released, because an upload needs the space", "bytes", bytes)
+	}
+	return nil, beingFreed()
+}
+
+func beingFreed() error {
+	return dfs.Because(dfs.Freeing, dfs.Errorf(dfs.OverLimit, "the space of deleted files is being freed for this upload; try again in a minute"))
+}
+
+// Full tells whether Place would refuse even the smallest chunk with dfs.NoSpace. In doubt it says no.
+func (f *Flights) Full(replication int) bool {
+	request := plan.PlaceRequest{Chunks: 1, ChunkSize: dfs.BlockSize, Replication: replication}
+	f.mu.Lock()
+	nodes := f.view(nil)
+	for i := range nodes {
+		nodes[i].InFlight = 0 // those chunks may never arrive
+	}
+	_, err := plan.Place(nodes, request, f.random)
+	coding := time.Since(f.codedAt) < codingWait
+	f.mu.Unlock()
+	if dfs.CodeOf(err) != dfs.NoSpace || coding {
+		return false
+	}
+	return f.held == nil || !f.undo.mayYield() && !f.fitsWithout(f.held.counted().freeable, nil, request)
+}
+
+// unlessCoding turns a refusal for lack of space into one that clients retry, if coding is about to free some.
+func (f *Flights) unlessCoding(noSpace error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.codedAt) >= codingWait || errors.Is(noSpace, plan.ErrFileTooLarge) { // that has counted the coding
+		return noSpace
+	}
+	if f.fullAt.IsZero() {
+		f.fullAt = time.Now()
+	}
+	if time.Since(f.fullAt) >= codingWait {
+		return noSpace
+	}
+	return dfs.Errorf(dfs.OverLimit, "erasure coding is freeing space for this upload; try again in a moment")
+}
+
+// fitsWithout tells whether there is space for a request once the garbage is deleted, except for a part that is kept.
+func (f *Flights) fitsWithout(garbage, kept map[fsm.NodeNum]int64, request plan.PlaceRequest) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	nodes, gained := f.view(f.shards), int64(0)
+	for i := range nodes {
+		num := nodes[i].Num
+		bytes := garbage[num] - kept[num]
+		nodes[i].Usable += bytes
+		if nodes[i].EmptiestDisk > 0 {
+			nodes[i].EmptiestDisk += bytes
+		}
+		gained += bytes
+	}
+	_, err := plan.Place(nodes, request, f.random)
+	return gained > 0 && err == nil
+}
+
+func (f *Flights) place(request plan.PlaceRequest, moving bool) ([][]fsm.NodeNum, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	plan, err := plan.Place(f.view(f.shards), request, f.random)
+	if err != nil {
+		return nil, err
+	}
+	f.fullAt = time.Time{}
+	f.placedSinceRefresh.Store(true)
+	for _, nums := range plan[:min(len(plan), idleWindow)] {
+		for _, num := range nums {
+			f.inFlight[num] = f.inFlight[num].with(moving, request.ChunkSize)
+		}
+	}
+	return plan, nil
+}
+
+// placeable is the DataNodes as placement sees them.
+func (f *Flights) placeable() []plan.Node {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.view(f.shards)
+}
+
+// nodesIn is placeable for a frozen state. The planner of stripes counts the shards on their way itself.
+func (f *Flights) nodesIn(s *fsm.State, withShards bool) []plan.Node {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if withShards {
+		return f.measure(s, f.shards)
+	}
+	return f.measure(s, nil)
+}
+
+func (f *Flights) setShards(incoming map[fsm.NodeNum]int64, coding bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.shards = incoming
+	if coding {
+		f.codedAt = time.Now()
+	}
+}
+
+// view is placeable for those who hold mu.
+func (f *Flights) view(shards map[fsm.NodeNum]int64) (nodes []plan.Node) {
+	f.Read(func(s *fsm.State) { nodes = f.measure(s, shards) })
+	return nodes
+}
+
+// measure returns the DataNodes with their disks and their space. The caller holds mu.
+func (f *Flights) measure(s *fsm.State, shards map[fsm.NodeNum]int64) []plan.Node {
+	nodes, pending := plan.NodesOf(s), f.queue.Pending()
+	f.disks.mark(nodes)
+	freed := f.shareFreedByCoding(nodes)
+	for i := range nodes {
+		n := &nodes[i]
+		n.Writable = n.Writable && n.URL != ""
+		n.Usable = freeNow(s, &n.Node)
+		n.InFlight = f.inFlight[n.Num].with(true, shards[n.Num]).kept(n.Usable, stillToCopy(pending, &n.Node, s.Chunk))
+		n.FreedByCoding = int64(freed * float64(n.Used))
+	}
+	return nodes
+}
+
+// shareFreedByCoding returns how much of what the DataNodes hold may go when all is coded that is to be.
+func (f *Flights) shareFreedByCoding(nodes []plan.Node) float64 {
+	used := 1.0
+	for i := range nodes {
+		used += float64(nodes[i].Used)
+	}
+	return max(0, 1-float64(f.afterCoding.Load())/used)
+}
+
+// freeNow takes off what was committed since the last heartbeat, if a DataNode is nearly full. The last
+// chunks of a cluster fit only if the emptiest nodes get their share, and a burst can use up the others.
+func freeNow(s *fsm.State, node *fsm.Node) int64 {
+	const lastChunks = 256
+	if node.Free > lastChunks*dfs.DefaultChunkSize {
+		return node.Free
+	}
+	return max(0, node.Free-s.UnreportedBytes(node.Num, lastChunks))
+}
+
+// flight is what is on its way to a DataNode, in bytes: from uploads that store chunks,
+// and to such as have stored none yet.
+type flight struct{ moving, idle int64 }
+
+// kept returns how much of the free room of a DataNode is kept for what is on its way.
+// Whoever only says that something will come gets no more than a quarter of it, and
+// all together no more than three, so that nobody who begins an upload can keep all
+// others out. These are shares of what the leader's copies leave.
+func (f flight) kept(free, copying int64) int64 {
+	free = max(0, free-copying)
+	return copying + min(f.moving+min(f.idle, free/4), free/4*3)
+}
+
+// refresh counts anew what is on its way to each DataNode.
+func (f *Flights) refresh() {
+	f.placedSinceRefresh.Store(false)
+	now, running := time.Now(), f.running.Now()
+	inFlight := make(map[fsm.NodeNum]flight)
+	// Uploads may be many, and Apply must not wait.
+	s := f.Freeze()
+	moving := false
+	s.InFlight(func(u fsm.Open) int {
+		moving = u.Stored > 0
+		return f.uploads.window(u, running)
+	}, func(target fsm.NodeNum, chunkSize int64) { inFlight[target] = inFlight[target].with(moving, chunkSize) })
+	f.stock.inFlight(s, func(target fsm.NodeNum, size int64, at time.Time) {
+		if now.Sub(at) < movingAge {
+			inFlight[target] = inFlight[target].with(false, size)
+		}
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.inFlight = inFlight
+}
+
+func (f flight) with(moving bool, size int64) flight {
+	if moving {
+		f.moving += size
+	} else {
+		f.idle += size
+	}
+	return f
+}
+
+// stillToCopy returns the bytes that copies will yet take of a DataNode's free space. One that is reported
+// stays pending until the next round of planning, but is no longer part of the free space. That is
+// looked up only where it could make the node seem full.
+func stillToCopy(pending *commands.Pending, node *fsm.Node, chunkOf func(dfs.ChunkID) (fsm.Chunk, bool)) int64 {
+	bytes := pending.Incoming[node.Num]
+	if 2*bytes <= node.Free {
+		return bytes
+	}
+	for c := range commands.WorkOf[*repair.Copy](pending.Open) {
+		if c.Target != node.Num {
+			continue
+		}
+		if chunk, _ := chunkOf(c.Chunk.ID); slices.Contains(chunk.Replicas, node.Num) {
+			bytes -= c.Chunk.Size
+		}
+	}
+	return bytes
+}

@@ -1,0 +1,121 @@
+package leader
+
+import (
+	"context"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
+)
+
+const (
+	forgetInterval = time.Second
+	// forgetSeen bounds how long a leader must itself have seen a DataNode down
+	// before it forgets it: the state's clock, which says the rest, may have been
+	// moved by a NameNode whose own is wrong.
+	forgetSeen = time.Hour
+)
+
+// Forget takes a DataNode out of the node table, unless it may come back or is
+// needed. Lose is how many chunks may be lost with it; nil for none.
+func (v *Services) Forget(ctx context.Context, id dfs.NodeID, lose *int64, request fsm.Asked) error {
+	if err := v.turn.take(ctx); err != nil {
+		return err
+	}
+	defer v.turn.release()
+	if err, answered := v.remembered(request, new(fsm.ForgetNode)); answered {
+		return err
+	}
+	node, err := v.dataNode(ctx, id)
+	if err != nil {
+		return err
+	}
+	command := &fsm.ForgetNode{Node: node.Num}
+	lost, err := v.lostWith(ctx, &node, lose)
+	if err != nil {
+		return err
+	}
+	if _, err := v.Propose(ctx, command, request); err != nil {
+		return err
+	}
+	v.logger.Warn("a DataNode is forgotten", "id", id, "number", node.Num, "service", ServiceOf(node.Service), "last_heartbeat", node.LastHeartbeat.UTC(), "chunks_lost", lost)
+	v.forgotten(node.Num) // whoever gets the number begins anew
+	v.repair.Unsettle()
+	return nil
+}
+
+// lostWith returns how many chunks no other DataNode has that answers, or why
+// the node must not be forgotten.
+func (v *Services) lostWith(ctx context.Context, node *fsm.Node, lose *int64) (int64, error) {
+	if node.Liveness != fsm.Down {
+		// Whoever sees another state than that is asked again: it may be stale.
+		if err := v.ReadIndex(ctx); err != nil {
+			return 0, err
+		}
+		return 0, dfs.Errorf(dfs.Conflict, "DataNode %s is %s: stop it first, and forget it when 'dfs nodes' says that it is down", node.ID, StateOf(node))
+	}
+	select {
+	case v.surveys <- struct{}{}: // it costs as much as one
+		defer func() { <-v.surveys }()
+	case <-ctx.Done():
+		return 0, dfs.Errorf(dfs.Timeout, "timed out waiting for a replication scan; try again: %w", ctx.Err())
+	}
+	// What is counted must not come from a state that is stale.
+	if err := v.ReadIndex(ctx); err != nil {
+		return 0, err
+	}
+	count := repair.OnlyOn(repair.ViewOf(v.Freeze()), node.Num)
+	switch {
+	case lose == nil && count > 0:
+		return 0, dfs.Errorf(dfs.Conflict, "chunks of files that have no live replica but on %s: %d; 'dfs fsck' lists them. Start it again, or give them up with --yes-i-lose %d", node.ID, count, count)
+	case lose != nil && *lose != count:
+		return 0, dfs.Errorf(dfs.Conflict, "chunks of files that would be lost with %s: %d, not %d; 'dfs fsck' lists them", node.ID, count, *lose)
+	}
+	return count, nil
+}
+
+// forgetNodes returns the duty that forgets DataNodes which nobody waits for any
+// more: those that were drained and switched off, and those that are healed and
+// have been down for long.
+func (v *Services) forgetNodes() func() {
+	type absence struct {
+		heartbeat time.Time // the last
+		since     time.Time // in this leader's running time
+	}
+	absences := make(map[dfs.NodeID]absence)
+	return func() {
+		now, clock := v.running.Now(), v.clock()
+		down := make(map[dfs.NodeID]absence)
+		for _, node := range v.healed.knownNodes() {
+			if node.Liveness != fsm.Down {
+				continue
+			}
+			a := absences[node.ID]
+			if a.since.IsZero() || !a.heartbeat.Equal(node.LastHeartbeat) {
+				a = absence{node.LastHeartbeat, now}
+			}
+			down[node.ID] = a
+			if !v.mayForget(&node, now.Sub(a.since), clock.Sub(node.LastHeartbeat)) {
+				continue
+			}
+			if err := v.Forget(v.ctx, node.ID, nil, fsm.Asked{}); err != nil && v.ctx.Err() == nil {
+				v.logger.Warn("a DataNode cannot be forgotten and will be tried again", "id", node.ID, "error", err)
+				delete(down, node.ID) // later
+			}
+		}
+		absences = down
+	}
+}
+
+// mayForget tells whether a DataNode that is down may be forgotten without being
+// asked to: seen is for how long this leader has known that it is down, silent for
+// how long it has said nothing.
+func (v *Services) mayForget(node *fsm.Node, seen, silent time.Duration) bool {
+	if node.Service == fsm.Drained {
+		return seen >= v.config.ForgetDrained
+	}
+	after, report := v.settings().ForgetAfter, v.repair.Surveyed()
+	_, timely := v.timeOfExpiry()
+	return timely && v.knowsSettings() && after != Never && node.Healed && silent > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
+}

@@ -1,0 +1,80 @@
+package leader
+
+import (
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
+)
+
+// healed is the DataNodes that are down and that nobody misses, as far as only the
+// leader knows it.
+type healed struct {
+	*group
+
+	mu    sync.Mutex
+	since map[fsm.NodeNum]time.Time // last heartbeat, as the state has it, of nodes that are healed since; guarded by mu
+}
+
+func newHealed(g *group) *healed { return &healed{group: g, since: make(map[fsm.NodeNum]time.Time)} }
+
+// note takes down that a DataNode is healed, and tells whether that is news.
+func (h *healed) note(num fsm.NodeNum, heartbeat time.Time) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	known := h.since[num].Equal(heartbeat)
+	h.since[num] = heartbeat
+	return !known
+}
+
+func (h *healed) forget(num fsm.NodeNum) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.since, num)
+}
+
+// mark adds to nodes of the state what only the leader knows of them.
+func (h *healed) mark(nodes []fsm.Node) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i := range nodes {
+		n := &nodes[i]
+		last, known := h.since[n.Num]
+		n.Healed = n.Healed || known && n.Liveness == fsm.Down && n.LastHeartbeat.Equal(last)
+	}
+}
+
+// knownNodes is the node table, marked.
+func (h *healed) knownNodes() []fsm.Node {
+	nodes := h.nodes()
+	h.mark(nodes)
+	return nodes
+}
+
+// MissedByNobody tells whether a DataNode is down and need not come back.
+func MissedByNobody(node *fsm.Node) bool {
+	return node.Liveness == fsm.Down && (node.Service == fsm.Drained || node.Healed)
+}
+
+// heal takes note of the DataNodes that were down when a survey was taken, and
+// without which every chunk has its replicas. Until they report again they do not
+// count as down. Before the state can hold that, it is the leader's own knowledge.
+func (d *Repair) heal(surveyed []fsm.Node, report *repair.Report) {
+	spare := make(map[fsm.NodeNum]time.Time)
+	for i := range surveyed {
+		if n := &surveyed[i]; n.Liveness == fsm.Down && n.Service != fsm.Drained && !report.Needed[n.Num] {
+			spare[n.Num] = n.LastHeartbeat
+		}
+	}
+	for _, n := range d.group.nodes() {
+		last, found := spare[n.Num]
+		if !found || n.Healed || n.Liveness != fsm.Down || !n.LastHeartbeat.Equal(last) {
+			continue
+		}
+		if d.healed.note(n.Num, last) {
+			d.logger.Info("a DataNode is down, and all its chunks are fully re-replicated", "id", n.ID)
+		}
+		d.Try("settling a DataNode", &fsm.SettleNode{Node: n.Num})
+	}
+}

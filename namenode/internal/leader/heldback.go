@@ -1,0 +1,132 @@
+package leader
+
+import (
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/storage"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/gc"
+)
+
+const (
+	// These are the parts of its memory that the namespace may take while garbage is held back for
+	// older backups and downloads, and for the newest backup. Both are below the share at which the
+	// status gives notice.
+	olderMemoryShare  = 0.6
+	newestMemoryShare = 0.7
+
+	heldCountShare = 50 // counting takes at most one part in so many of the time
+)
+
+// HeldBack decides what garbage is held back from deletion: what the newest namespace backup, or any
+// of the last day, may refer to, and what a download may still need. A release lasts as long as the
+// leadership, which is enough to carry it out.
+type HeldBack struct {
+	*group
+	stateLimit func() int64 // 0 for no limit
+	disks      *Disks
+	downloads  *Downloads
+
+	mu       sync.Mutex
+	released uint64 // the log index up to which nothing is held back
+
+	counting sync.Mutex
+	count    heldCount // guarded by counting
+}
+
+// heldCount is bytes by DataNode.
+type heldCount struct {
+	census   *gc.Census
+	held     map[fsm.NodeNum]int64
+	freeable map[fsm.NodeNum]int64 // also the garbage that is about to be deleted anyway
+	released uint64
+	until    time.Time
+}
+
+func newHeldBack(g *group, o *Options) *HeldBack {
+	h := &HeldBack{group: g, stateLimit: o.StateLimit, disks: new(Disks)}
+	if h.stateLimit == nil {
+		h.stateLimit = func() int64 { return o.StateBytes }
+	}
+	g.Read(func(s *fsm.State) { h.downloads = newDownloads(s.NextChunk()) })
+	return h
+}
+
+// hold returns what is held back in a state, if a log index is the last that was released.
+func (h *HeldBack) hold(s *fsm.State, released uint64) gc.Hold {
+	memoryShare := h.memoryShare(s.Weight())
+	if memoryShare > newestMemoryShare {
+		return gc.Hold{}
+	}
+	hold := gc.Hold{Since: released + 1, Disks: h.disks}
+	if !h.knowsSettings() { // a NameNode that has not reported may have promised a longer grace period
+		return hold
+	}
+	hold.ForNewestBackup = true
+	if memoryShare > olderMemoryShare {
+		return hold
+	}
+	hold.ForBackupsAfter = time.UnixMilli(0) // no backup gets old while the time is in doubt
+	if now, known := h.timeOfExpiry(); known {
+		hold.ForBackupsAfter = now.Add(-storage.GarbageHold)
+	}
+	if h.settings().ReclaimGrace >= defaultGrace { // whoever shortens it wants no chunks kept for readers
+		hold.ForDownloads = h.downloads
+	}
+	return hold
+}
+
+// memoryShare returns the part of its memory that a namespace takes; 0 if there is no limit.
+func (h *HeldBack) memoryShare(weight int64) float64 {
+	if limit := h.stateLimit(); limit > 0 {
+		return float64(weight) / float64(limit)
+	}
+	return 0
+}
+
+func (h *HeldBack) lastReleased() uint64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.released
+}
+
+// counted returns a count that is as fresh as heldCountShare allows, because an upload may follow
+// a deletion at once. Its maps must not be changed.
+func (h *HeldBack) counted() heldCount {
+	h.counting.Lock()
+	defer h.counting.Unlock()
+	began, released := time.Now(), h.lastReleased()
+	if began.Before(h.count.until) && released == h.count.released {
+		return h.count
+	}
+	state := h.Freeze()
+	census := h.hold(state, released).Count(state)
+	held, freeable := census.Bytes(state)
+	if h.settings().ReclaimGrace > defaultGrace { // no upload waits for that long
+		freeable = h.hold(state, 0).Bytes(state)
+	}
+	h.count = heldCount{census, held, freeable, released, time.Now().Add(heldCountShare * time.Since(began))}
+	return h.count
+}
+
+// Bytes returns how much is held back on all DataNodes together.
+func (h *HeldBack) Bytes() int64 { return total(h.counted().held) }
+
+// Release has all garbage so far deleted once its grace period is over. It returns how many bytes
+// were held back.
+func (h *HeldBack) Release() int64 {
+	state := h.Freeze()
+	bytes := total(h.hold(state, h.lastReleased()).Bytes(state))
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.released = max(h.released, state.AppliedIndex())
+	return bytes
+}
+
+func total(byNode map[fsm.NodeNum]int64) (sum int64) {
+	for _, bytes := range byNode {
+		sum += bytes
+	}
+	return sum
+}

@@ -1,0 +1,327 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+)
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func pathOf(text string) dfs.Path { return must(dfs.ParsePath(text)) }
+
+// fakeGroup applies what is proposed at once: a group of one, without Raft, disk or
+// network.
+type fakeGroup struct {
+	*fsm.Machine
+	t *testing.T
+
+	mu       sync.Mutex
+	index    uint64
+	proposed []fsm.Command // by duties
+	refuse   error         // what Propose answers, if anything
+	deposed  error         // what ReadIndex answers
+}
+
+func newFakeGroup(t *testing.T) *fakeGroup {
+	return &fakeGroup{Machine: fsm.New(func(err error) { t.Error(err) }), t: t}
+}
+
+// group is the group as a duty knows it.
+func (f *fakeGroup) group() *group {
+	config := DefaultConfig()
+	return &group{Reader: f, Proposer: f, ctx: f.t.Context(), logger: hclog.NewNullLogger(), settings: func() *Config { return &config }, now: time.Now, queue: commands.New(time.Now())}
+}
+
+// ReadIndex is part of Reader.
+func (f *fakeGroup) ReadIndex(context.Context) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.deposed
+}
+
+// depose has ReadIndex fail, or go on again.
+func (f *fakeGroup) depose(err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.deposed = err
+}
+
+// Propose is part of Proposer.
+func (f *fakeGroup) Propose(_ context.Context, command fsm.Command, asked fsm.Asked) (fsm.Result, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.proposed = append(f.proposed, command)
+	if f.refuse != nil {
+		return fsm.Result{}, f.refuse
+	}
+	f.index++
+	return f.Apply(f.index, fsm.EncodeAsked(command, asked, time.Now()))
+}
+
+// apply is Propose for tests.
+func (f *fakeGroup) apply(command fsm.Command) fsm.Result {
+	f.t.Helper()
+	result, err := f.Propose(f.t.Context(), command, fsm.Asked{})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return result
+}
+
+func (f *fakeGroup) register(ids ...dfs.NodeID) {
+	f.t.Helper()
+	for _, id := range ids {
+		f.apply(&fsm.RegisterNode{ID: id, URL: "http://" + string(id), Instance: string(id), Incarnation: 1})
+	}
+}
+
+// node is a row of the node table.
+func (f *fakeGroup) node(id dfs.NodeID) (node fsm.Node) {
+	f.Read(func(s *fsm.State) { node, _ = s.Node(id) })
+	return node
+}
+
+// leader is duties that run, and DataNodes that report to them and do as they are
+// told. All of it lives in a bubble of synctest: waiting costs no time.
+type leader struct {
+	*fakeGroup
+	*Duties
+	told
+	refills bool // each heartbeat plans again, as the handler has it; set before DataNodes start
+}
+
+// told is what the duties tell others.
+type told struct {
+	mu       sync.Mutex
+	down     []dfs.NodeID // that fell silent
+	deleting int          // replicas
+}
+
+func (o *told) noteDown(id dfs.NodeID) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.down = append(o.down, id)
+}
+
+func (o *told) noteDeleting(replicas int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.deleting += replicas
+}
+
+func (o *told) all() (down []dfs.NodeID, deleting int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.down), o.deleting
+}
+
+func lead(t *testing.T, change func(*Config)) *leader { return leadWith(t, change, nil) }
+
+// leadWith also runs the duties that need an Assembler.
+func leadWith(t *testing.T, change func(*Config), assemble Assembler) *leader {
+	config := DefaultConfig()
+	if change != nil {
+		change(&config)
+	}
+	l := &leader{fakeGroup: newFakeGroup(t)}
+	l.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
+	ctx, cancel := context.WithCancel(t.Context())
+	tasks, ctx := errgroup.WithContext(ctx)
+	l.Duties = New(ctx, Options{
+		Config: config, Reader: l.fakeGroup, Proposer: l.fakeGroup, Members: new(fakeMembers), Logger: hclog.NewNullLogger(), Surveys: make(chan struct{}, 1),
+		Down:      l.noteDown,
+		Forgotten: func(fsm.NodeNum) {},
+		Deleting:  l.noteDeleting,
+		Assemble:  assemble,
+	})
+	l.Run(tasks)
+	t.Cleanup(func() {
+		cancel()
+		_ = tasks.Wait() // the leadership has ended
+	})
+	return l
+}
+
+// dataNode is one that answers to the leader.
+type dataNode struct {
+	id   dfs.NodeID
+	stop context.CancelFunc
+
+	mu     sync.Mutex
+	held   []dfs.ChunkID  // in order
+	says   fsm.NodeReport // but for what it holds
+	idle   bool           // it does not do as it is told
+	orders []protocol.Order
+	toldAt []time.Time // of each order
+
+	refuses  string // the status with which it answers in place of obeying; "" for none
+	received uint64
+	results  []protocol.OrderResult
+}
+
+// change changes what a DataNode says of itself.
+func (n *dataNode) change(change func(*fsm.NodeReport)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	change(&n.says)
+}
+
+// restart has a DataNode start anew.
+func restart(says *fsm.NodeReport) { says.Incarnation, says.Seq = says.Incarnation+1, 0 }
+
+// rest has a DataNode only listen from now on.
+func (n *dataNode) rest() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.idle = true
+}
+
+// told returns what a DataNode was told to do.
+func (n *dataNode) told() []protocol.Order {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Clone(n.orders)
+}
+
+// until waits for something, and fails when it is not so in time.
+func (l *leader) until(what string, limit time.Duration, so func() bool) {
+	l.t.Helper()
+	for began := time.Now(); !so(); time.Sleep(100 * time.Millisecond) {
+		if time.Since(began) > limit {
+			l.t.Fatalf("not within %s: %s", limit, what)
+		}
+	}
+}
+
+// start registers DataNodes that report until they are stopped.
+func (l *leader) start(ids ...dfs.NodeID) (nodes []*dataNode) {
+	l.t.Helper()
+	l.register(ids...)
+	for _, id := range ids {
+		n := &dataNode{id: id, says: fsm.NodeReport{Incarnation: 1, Capacity: 1 << 40, Free: 1 << 39, Writable: true}}
+		l.resume(n)
+		nodes = append(nodes, n)
+	}
+	time.Sleep(time.Second) // all have reported
+	return nodes
+}
+
+// resume has a DataNode report.
+func (l *leader) resume(n *dataNode) {
+	ctx, cancel := context.WithCancel(l.Duties.ctx)
+	n.stop = cancel
+	go func() {
+		for ctx.Err() == nil {
+			l.heartbeat(ctx, n)
+			select {
+			case <-time.After(l.Beat()):
+			case <-ctx.Done():
+			}
+		}
+	}()
+}
+
+func (l *leader) heartbeat(ctx context.Context, n *dataNode) {
+	n.mu.Lock()
+	n.says.Seq++
+	report := n.says
+	report.Count = int64(len(n.held))
+	for _, id := range n.held {
+		report.Digest = report.Digest.Add(id)
+	}
+	said := &protocol.HeartbeatRequest{Incarnation: report.Incarnation, Commands: &protocol.CommandReport{Received: n.received, Results: n.results}}
+	n.results = nil
+	page := &protocol.InventoryPage{Through: ^uint64(0), Last: true, Chunks: slices.Clone(n.held)}
+	n.mu.Unlock()
+	if known := l.node(n.id); known.Incarnation != report.Incarnation {
+		l.apply(&fsm.RegisterNode{ID: n.id, URL: known.URL, Instance: known.Instance, Incarnation: report.Incarnation})
+	}
+	known := l.node(n.id)
+	if known.Inventoried && known.Chunks == 0 && report.Count == 0 {
+		page = nil
+	}
+	report.Node = known.Num
+	l.Liveness.Saw(report.Node)
+	if _, err := l.Reports.Take(ctx, Report{NodeReport: report, Instance: string(n.id), Page: page}); err != nil {
+		return
+	}
+	l.NoteResults(report.Node, said, true)
+	if l.refills {
+		l.Repair.Refill()
+	}
+	n.obey(l.Orders(ctx, report.Node, report.Incarnation))
+}
+
+func (n *dataNode) obey(orders []protocol.Order) {
+	n.mu.Lock()
+	n.orders = append(n.orders, orders...)
+	idle := n.idle || n.refuses != ""
+	for _, order := range orders {
+		n.received, n.toldAt = order.ID, append(n.toldAt, time.Now())
+		if !n.idle {
+			n.results = append(n.results, protocol.OrderResult{ID: order.ID, Status: cmp.Or(n.refuses, protocol.ResultDone)})
+		}
+	}
+	n.mu.Unlock()
+	for _, order := range orders {
+		switch {
+		case idle:
+		case order.Kind == protocol.OrderCopy:
+			n.hold(order.Chunk)
+		case order.Kind == protocol.OrderTrim:
+			n.drop(order.Chunk)
+		case order.Kind == protocol.OrderDelete:
+			n.drop(order.Chunks...)
+		}
+	}
+}
+
+func (n *dataNode) hold(id dfs.ChunkID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if at, held := slices.BinarySearch(n.held, id); !held {
+		n.held = slices.Insert(n.held, at, id)
+	}
+}
+
+func (n *dataNode) drop(ids ...dfs.ChunkID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.held = slices.DeleteFunc(n.held, func(id dfs.ChunkID) bool { return slices.Contains(ids, id) })
+}
+
+func (n *dataNode) holds(id dfs.ChunkID) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Contains(n.held, id)
+}
+
+// put makes a small file whose chunk lies on the nodes.
+func (l *leader) put(path string, nodes ...*dataNode) dfs.ChunkID {
+	l.t.Helper()
+	pool := l.apply(&fsm.ReserveChunks{Count: 1})
+	chunk := fsm.StoredChunk{ID: pool.First, Size: 1}
+	for _, n := range nodes {
+		n.hold(chunk.ID)
+		chunk.Nodes = append(chunk.Nodes, l.node(n.id).Num)
+	}
+	l.apply(&fsm.PutFile{Path: pathOf(path), Replication: len(nodes), ChunkSize: dfs.MinChunkSize, Pool: pool.Upload, Chunk: chunk})
+	return chunk.ID
+}

@@ -1,0 +1,192 @@
+package leader
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const lifecycleBatch = 128 // versions or uploads that are looked at, and perhaps deleted, at once
+
+// lifecycle deletes what the dfs.Lifecycle of a directory lets expire, by ordinary commands that
+// bypass no lock. What is destroyed goes into the trash, so a wrong rule can be undone for a while.
+type lifecycle struct {
+	*group
+	day time.Duration // Config.LifecycleDay
+}
+
+func (d *lifecycle) round() {
+	if now, known := d.timeOfExpiry(); known {
+		d.expire(now)
+	}
+}
+
+func (d *lifecycle) expire(now time.Time) {
+	frozen := d.Freeze()
+	for _, dir := range frozen.DirectoriesWith(dfs.AttrLifecycle) {
+		pass := &expiryPass{dir: dir, now: now, day: d.day, timely: d.Timely()}
+		d.inBatches(pass, pass.uploads)
+		d.inBatches(pass, pass.objects)
+	}
+}
+
+// inBatches has next judge a batch by the rules as they are then, until it says that there is no more.
+func (d *lifecycle) inBatches(pass *expiryPass, next func(*fsm.State) (more bool)) {
+	for more := true; more && d.ctx.Err() == nil; {
+		began := time.Now()
+		d.Read(func(s *fsm.State) { more = pass.begin(s) && next(s) })
+		var all sync.WaitGroup // so that they share entries of the log
+		for _, e := range pass.due {
+			all.Go(func() {
+				if _, done := d.Try("a lifecycle rule", e.command); done {
+					d.logger.Info("a lifecycle rule has expired "+e.what, "bucket", pass.dir, "key", e.key, "version", e.version, "rule", e.rule.ID)
+				}
+			})
+		}
+		all.Wait()
+		d.rest(2 * time.Since(began))
+	}
+}
+
+// expiry is one deletion, and what the log says of it.
+type expiry struct {
+	command   fsm.Command
+	what, key string
+	version   dfs.VersionID
+	rule      *dfs.LifecycleRule
+}
+
+// expiryPass goes through one directory.
+type expiryPass struct {
+	dir    dfs.Path
+	now    time.Time
+	day    time.Duration
+	timely bool
+
+	rules []dfs.LifecycleRule
+	inode uint64   // of dir
+	due   []expiry // of this batch
+
+	afterUpload string
+	after       fsm.ObjectCursor
+	key         string      // of the last version
+	newer       int         // noncurrent versions of that key that came before
+	marker      *fsm.Object // that is all that has come of it
+}
+
+// begin tells whether the directory still has rules.
+func (p *expiryPass) begin(s *fsm.State) bool {
+	entry, _ := s.Stat(p.dir) // one that is gone has no rules
+	text, _ := entry.Attributes.Get(dfs.AttrLifecycle)
+	p.rules = dfs.LifecycleOf(entry.Inode, text)
+	p.inode = entry.Inode
+	p.due = nil
+	return len(p.rules) > 0
+}
+
+func (p *expiryPass) older(since time.Time, days uint16) bool {
+	return days > 0 && p.now.Sub(since) > time.Duration(days)*p.day
+}
+
+func (p *expiryPass) uploads(s *fsm.State) bool {
+	dir, _ := p.dir.Join(dfs.MultipartDir)
+	if dir.IsZero() {
+		return false
+	}
+	uploads, more, _ := s.List(dir, p.afterUpload, lifecycleBatch) // mostly there is no such directory
+	for _, e := range uploads {
+		p.afterUpload = e.Name
+		key, isUpload := e.Attributes.Get(dfs.AttrUploadKey)
+		expired := func(r dfs.LifecycleRule) bool { return r.Covers(key, 0, "") && p.older(e.MTime, r.UploadDays) }
+		rule := slices.IndexFunc(p.rules, expired)
+		if path, err := dfs.ParsePath(e.Path); err == nil && isUpload && rule >= 0 {
+			terms := &fsm.DeleteTerms{If: dfs.Condition{Version: e.Version}, Prune: true}
+			p.due = append(p.due, expiry{&fsm.Delete{Path: path, Recursive: true, Terms: terms}, "a multipart upload", key, 0, &p.rules[rule]})
+		}
+	}
+	return more
+}
+
+func (p *expiryPass) objects(s *fsm.State) bool {
+	seen := 0
+	next, err := s.ListObjects(p.dir, fsm.ObjectQuery{Versions: true, After: p.after}, func(o fsm.Object) bool {
+		if seen++; seen <= lifecycleBatch {
+			p.judge(s, &o)
+		}
+		return seen <= lifecycleBatch
+	})
+	if err != nil || next == nil {
+		p.endKey()
+		return false
+	}
+	p.after = *next
+	return true
+}
+
+// expiring returns the first rule that covers a version and finds it due, or nil.
+func (p *expiryPass) expiring(o *fsm.Object, due func(*dfs.LifecycleRule) bool) *dfs.LifecycleRule {
+	for i := range p.rules {
+		if due(&p.rules[i]) && p.rules[i].Covers(o.Name, o.Size, o.Attributes) {
+			return &p.rules[i]
+		}
+	}
+	return nil
+}
+
+func (p *expiryPass) aged(arrival time.Time, r *dfs.LifecycleRule) bool {
+	return p.older(arrival, r.Days) || r.Date > 0 && p.now.Unix() >= r.Date
+}
+
+func (p *expiryPass) judge(s *fsm.State, o *fsm.Object) {
+	if o.Name != p.key {
+		p.endKey()
+	}
+	p.key, p.marker = o.Name, nil
+	switch {
+	case o.Latest && o.Marker:
+		p.marker = o
+	case o.Latest:
+		arrival := s.Arrival(p.inode, o)
+		if rule := p.expiring(o, func(r *dfs.LifecycleRule) bool { return p.aged(arrival, r) }); rule != nil && !o.Directory {
+			p.deleteCurrent(o, rule)
+		}
+	default:
+		locked := o.Lock.Hold || o.Lock.Mode != "" && (!p.timely || o.Lock.Until > p.now.UnixMilli())
+		due := func(r *dfs.LifecycleRule) bool {
+			byCountAlone := r.NoncurrentDays == 0 && r.NewerNoncurrentVersions > 0
+			return (byCountAlone || p.older(o.Since, r.NoncurrentDays)) && p.newer >= int(r.NewerNoncurrentVersions)
+		}
+		if rule := p.expiring(o, due); rule != nil && !locked {
+			p.deleteVersion(o, rule)
+		}
+		if !o.Marker {
+			p.newer++
+		}
+	}
+}
+
+// endKey deletes a marker that hides nothing.
+func (p *expiryPass) endKey() {
+	if m := p.marker; m != nil {
+		if rule := p.expiring(m, func(r *dfs.LifecycleRule) bool { return r.ExpiredObjectDeleteMarker || p.aged(m.MTime, r) }); rule != nil {
+			p.deleteVersion(m, rule)
+		}
+	}
+	p.marker, p.newer = nil, 0
+}
+
+func (p *expiryPass) deleteCurrent(o *fsm.Object, rule *dfs.LifecycleRule) {
+	command := &fsm.DeleteObject{ObjectRef: fsm.ObjectRef{Bucket: p.dir, Key: o.Name}, Match: dfs.ObjectMatch{Version: o.Version}, Trash: true}
+	p.due = append(p.due, expiry{command, "an object", o.Name, o.VersionID, rule})
+}
+
+func (p *expiryPass) deleteVersion(o *fsm.Object, rule *dfs.LifecycleRule) {
+	command := &fsm.DeleteObject{
+		ObjectRef: fsm.ObjectRef{Bucket: p.dir, Key: o.Name, Version: o.VersionID}, Match: dfs.ObjectMatch{Version: o.Version},
+		Release: fsm.Release{Timely: p.timely}, Trash: true, Expired: true,
+	}
+	p.due = append(p.due, expiry{command, "a version", o.Name, o.VersionID, rule})
+}

@@ -1,0 +1,110 @@
+package leader
+
+import (
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Liveness finds the DataNodes that fell silent while this leader was able to hear them.
+type Liveness struct {
+	*group
+	suspectAfter time.Duration
+	down         func(dfs.NodeID) // is told who is
+
+	mu      sync.Mutex
+	seen    map[fsm.NodeNum]time.Time // last heartbeat, in running time; guarded by mu
+	waiting map[fsm.NodeNum]int       // heartbeats that wait for the log; guarded by mu
+}
+
+func newLiveness(g *group, config Config, down func(dfs.NodeID)) *Liveness {
+	return &Liveness{
+		group: g, suspectAfter: config.SuspectAfter, down: down,
+		seen: make(map[fsm.NodeNum]time.Time), waiting: make(map[fsm.NodeNum]int),
+	}
+}
+
+// Saw takes note of a heartbeat.
+func (l *Liveness) Saw(num fsm.NodeNum) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.seen[num] = l.running.Now()
+}
+
+// excuse keeps a DataNode from counting as silent until end is called. It sends no
+// further heartbeat while the leader keeps one waiting.
+func (l *Liveness) excuse(num fsm.NodeNum) (end func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.waiting[num]++
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.waiting[num]--
+		if l.waiting[num] == 0 {
+			delete(l.waiting, num)
+		}
+		if _, known := l.seen[num]; known { // or it was forgotten meanwhile
+			l.seen[num] = l.running.Now()
+		}
+	}
+}
+
+func (l *Liveness) forget(num fsm.NodeNum) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.seen, num)
+}
+
+// judge is one round of the duty.
+func (l *Liveness) judge() {
+	var changes []fsm.NodeLiveness
+	for _, node := range l.silent() {
+		changes = append(changes, fsm.NodeLiveness{Node: node.Num, Liveness: node.judged})
+		if node.judged == fsm.Down {
+			l.down(node.ID)
+		}
+		l.logger.Warn("DataNode is unresponsive", "id", node.ID, "for", node.silence.Round(time.Millisecond), "down", node.judged == fsm.Down)
+	}
+	if len(changes) > 0 {
+		l.Try("liveness", &fsm.SetLiveness{Nodes: changes})
+	}
+}
+
+// silentNode is a DataNode that the state takes for more alive than it is.
+type silentNode struct {
+	fsm.Node
+	judged  fsm.Liveness
+	silence time.Duration
+}
+
+func (l *Liveness) silent() (silent []silentNode) {
+	now := l.running.Now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.Read(func(s *fsm.State) { // under mu: what is forgotten must not be noted again
+		for _, node := range s.Nodes() {
+			last, known := l.seen[node.Num]
+			if !known || l.waiting[node.Num] > 0 { // a new leader gives everyone the full time
+				l.seen[node.Num] = now
+				continue
+			}
+			if judged := l.of(now.Sub(last)); judged > node.Liveness {
+				silent = append(silent, silentNode{node, judged, now.Sub(last)})
+			}
+		}
+	})
+	return silent
+}
+
+func (l *Liveness) of(silence time.Duration) fsm.Liveness {
+	switch {
+	case silence > l.settings().DownAfter:
+		return fsm.Down
+	case silence > l.suspectAfter:
+		return fsm.Suspect
+	}
+	return fsm.Up
+}

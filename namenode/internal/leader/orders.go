@@ -1,0 +1,159 @@
+package leader
+
+import (
+	"context"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/gc"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
+)
+
+// maxOrderBytes bounds the JSON of the copies in the response to one heartbeat, and that of the
+// trims. With the deletions they stay below the limit of the route.
+const maxOrderBytes = 3 << 20
+
+// maxStripeOrders bounds the commands about stripes in one response.
+const maxStripeOrders = 64
+
+// UnderWay returns how many copies and trims have been ordered and are not
+// reported yet.
+func (d *Repair) UnderWay() (copies, trims int) {
+	pending := d.queue.Pending()
+	return pending.Count(protocol.OrderCopy), pending.Count(protocol.OrderTrim)
+}
+
+// Beat returns how long a DataNode may wait before its next heartbeat. Orders
+// travel with the answers, so it is less while there are orders or may be some soon.
+func (d *Duties) Beat() time.Duration {
+	imminent := d.Repair.imminent() // first: the survey that ends it is stored before
+	report := d.Repair.Surveyed()
+	lacking := report != nil && (report.Under > report.Missing || report.Draining > 0)
+	if len(d.queue.Pending().Open) > 0 || lacking || imminent || d.Stripes.busy.Load() {
+		return min(d.config.RepairBeat, d.config.HeartbeatInterval)
+	}
+	return d.config.HeartbeatInterval
+}
+
+// NoteResults takes in what a heartbeat says of commands, as commands.Queue.Report does.
+func (d *Duties) NoteResults(num fsm.NodeNum, heartbeat *protocol.HeartbeatRequest, fenced bool) {
+	d.queue.Report(d.running.Now(), num, heartbeat, fenced)
+}
+
+// Orders returns what a DataNode is to do. It is told only when this NameNode is known to lead still.
+func (d *Duties) Orders(ctx context.Context, target fsm.NodeNum, incarnation uint64) []protocol.Order {
+	if !d.queue.Waiting(d.running.Now(), target) || d.ReadIndex(ctx) != nil || d.ctx.Err() != nil {
+		return nil
+	}
+	view := d.Repair.view()
+	rows := plan.NodeRows(view.Nodes)
+	most := maxOrderBytes / largestOrder(rows)
+	r := &response{
+		state: d.Freeze(), at: addresses(rows), keepersOf: repair.KeepersIn(view), deleting: d.reclaim.deleting,
+		onlyAdds: d.reclaim.paused(), mayTrim: !d.Repair.outdated.Load(), mayTrimShards: !d.Stripes.outdated.Load(),
+		copies: most, trims: most, stripes: maxStripeOrders,
+	}
+	return d.queue.Take(d.running.Now(), target, incarnation, r.build)
+}
+
+// response builds the commands for one heartbeat.
+type response struct {
+	state     *fsm.State
+	at        addressBook
+	keepersOf func(*repair.Trim) []fsm.NodeNum
+	deleting  func(replicas int)
+
+	// onlyAdds is set while the state may be rolled back: what differs from it may be the only replica of the lost history.
+	onlyAdds               bool
+	mayTrim, mayTrimShards bool // no replication has changed since the planner's scan began
+	copies, trims, stripes int  // how many more fit
+}
+
+func (r *response) build(c *commands.Command) (order protocol.Order, ok bool) {
+	if order.Kind = c.Kind; r.onlyAdds && !order.Additive() {
+		return order, false
+	}
+	switch work := c.Work.(type) {
+	case *repair.Copy:
+		order = orderFor(c.Kind, &work.Chunk)
+		order.Sources = r.at.of(work.Sources)
+		order.Urgent = work.Kind == repair.Under && len(work.Sources) == 1 // the sources are all live replicas
+		return order, takeOne(&r.copies)
+	case *repair.Trim:
+		order = orderFor(c.Kind, &work.Chunk)
+		order.Keepers, order.Keep = r.at.of(r.keepersOf(work)), work.Wanted
+		return order, r.mayTrim && len(order.Keepers) > 0 && takeOne(&r.trims)
+	case *striping.Task:
+		if (r.mayTrimShards || len(c.Trims) == 0) && takeOne(&r.stripes) {
+			return work.Build(r.state)
+		}
+	case *gc.Order:
+		order, ok = work.Build(r.state)
+		r.deleting(len(order.Chunks))
+	case *salvage:
+		return work.build(), true
+	case *verification:
+		return orderFor(c.Kind, &work.chunk), true
+	}
+	return order, ok
+}
+
+func takeOne(left *int) bool {
+	*left--
+	return *left >= 0
+}
+
+// settle is commands.Settle that logs the failures.
+func settle[W any](g *group, nodes []fsm.Node, check commands.Check[W]) []commands.Failure[W] {
+	failures := commands.Settle(g.queue, g.running.Now(), nodes, check)
+	logFailures(g, failures)
+	return failures
+}
+
+func logFailures[W any](g *group, failures []commands.Failure[W]) {
+	if len(failures) > 0 {
+		first := &failures[0]
+		g.logger.Warn("commands have failed and will be planned again", "count", len(failures), "kind", first.Kind, "datanode", g.nodeID(first.Node), "reason", first.Reason)
+	}
+}
+
+// largestOrder bounds the JSON of an order to copy or to trim, in bytes.
+func largestOrder(nodes []fsm.Node) int {
+	const head, target = 152, 100 // without the ID and the URL of a target, but with its ticket
+	longest := 0
+	for i := range nodes {
+		longest = max(longest, len(nodes[i].ID)+len(nodes[i].URL))
+	}
+	return head + min(len(nodes), dfs.MaxReplication)*(target+longest)
+}
+
+func orderFor(kind string, chunk *fsm.Chunk) protocol.Order {
+	return protocol.Order{Kind: kind, Chunk: chunk.ID, Size: chunk.Size, CRC32C: chunk.Checksum}
+}
+
+// addressBook is where the DataNodes are.
+type addressBook map[fsm.NodeNum]protocol.Target
+
+func addresses(nodes []fsm.Node) addressBook {
+	book := make(addressBook, len(nodes))
+	for i := range nodes {
+		book[nodes[i].Num] = protocol.Target{ID: nodes[i].ID, URL: nodes[i].URL}
+	}
+	return book
+}
+
+// of leaves out those that are not known any more.
+func (b addressBook) of(nums []fsm.NodeNum) []protocol.Target {
+	targets := make([]protocol.Target, 0, len(nums))
+	for _, num := range nums {
+		if target, known := b[num]; known {
+			targets = append(targets, target)
+		}
+	}
+	return targets
+}

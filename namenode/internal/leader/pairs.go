@@ -1,0 +1,71 @@
+package leader
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
+)
+
+// pairReport is what a DataNode has said about pairs.
+type pairReport struct {
+	protocol.PairReport
+	heard      bool
+	hadTwo     bool      // slots, as far as this leader can tell
+	singleFrom time.Time // zero while it has two
+}
+
+// next returns the report after a heartbeat. A disk that is away may be the second one.
+func (r pairReport) next(said protocol.PairReport, diskAway bool, now time.Time) pairReport {
+	r.PairReport = said
+	r.Shared = slices.Sorted(slices.Values(said.Shared))
+	r.SharedPairs = max(said.SharedPairs, int64(len(said.Shared)))
+	r.heard = true
+	r.hadTwo = r.hadTwo || said.Slots > 1 || diskAway
+	switch {
+	case said.Slots > 1:
+		r.singleFrom = time.Time{}
+	case r.singleFrom.IsZero():
+		r.singleFrom = now
+	}
+	return r
+}
+
+// recovering is plan.PairNode.Recovering.
+func (r pairReport) recovering(now time.Time, recodeAfter time.Duration) bool {
+	return r.hadTwo && r.Slots < 2 && now.Sub(r.singleFrom) < recodeAfter
+}
+
+// pairNodes returns what the DataNodes have reported.
+func (d *Repair) pairNodes() map[fsm.NodeNum]plan.PairNode {
+	nodes := make(map[fsm.NodeNum]plan.PairNode)
+	for num, disk := range d.flights.disks.reports() {
+		if r := disk.pairs; r.heard {
+			nodes[num] = plan.PairNode{PairReport: r.PairReport, Recovering: r.recovering(time.Now(), d.settings().RecodeAfter)}
+		}
+	}
+	return nodes
+}
+
+// Pairs returns what the leader knows about pairs in a state.
+func (d *Duties) Pairs(state *fsm.State) plan.PairView {
+	view := plan.PairViewOf(state)
+	view.Nodes = d.Repair.pairNodes()
+	return view
+}
+
+// MaySetPairs refuses shards-per-server 1 unless the result fits.
+func (d *Duties) MaySetPairs(allowed bool) error {
+	state := d.Freeze()
+	if allowed || !plan.PairViewOf(state).Allowed {
+		return nil
+	}
+	if missing := striping.RoomToEndPairs(d.Stripes.viewWithGarbage(state)); missing > 0 {
+		return dfs.Errorf(dfs.NoSpace, "shards-per-server stays 2: with 1, coded files would take more space, and the cluster lacks %d MiB for that: add a server or a disk, or delete files", missing>>20+1)
+	}
+	return nil
+}

@@ -1,0 +1,230 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/lease"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+)
+
+const (
+	plainWorkers = 2
+	plainQueue   = 16
+	plainWait    = time.Second // for a copy, before its caller is told to try again
+	plainNew     = 8           // chunks that are assembled for one command
+	plainParts   = 1024        // chunks of one command
+
+	// A copy lasts for plainLife after it was last asked for, and for as long again as it takes to
+	// read it at plainRate bytes a second.
+	plainLife = 10 * time.Minute
+	plainRate = 1 << 20
+)
+
+// PlainCopies gives callers without protocol.HeaderExtents files as whole chunks. A copy is
+// made on demand, is held by a lease, and goes on where an earlier leader has left it.
+type PlainCopies struct {
+	*assembler
+	queue chan *plainJob
+
+	// layouts is held shared while a compaction commits, and exclusively from reading a file to
+	// queueing its job. It is taken before mu.
+	layouts sync.RWMutex
+
+	mu   sync.Mutex
+	jobs map[uint64]*plainJob // by layout; guarded by mu
+}
+
+// plainJob completes the copy of a file, or renews the lease of one that is complete.
+type plainJob struct {
+	file fsm.File
+	done chan struct{}
+	err  error // is set before done is closed
+}
+
+func newPlainCopies(a *assembler) *PlainCopies {
+	return &PlainCopies{assembler: a, queue: make(chan *plainJob, plainQueue), jobs: make(map[uint64]*plainJob)}
+}
+
+// File returns the file that read gives, with the chunks of its plain copy in place of extents.
+// Errors: those of read, dfs.OverLimit while the copy is being made, dfs.NoSpace, dfs.TooLarge,
+// dfs.Unavailable.
+func (p *PlainCopies) File(ctx context.Context, read func() (fsm.File, error)) (fsm.File, error) {
+	p.layouts.Lock()
+	file, err := read()
+	if err != nil || file.Extents == nil {
+		p.layouts.Unlock()
+		return file, err
+	}
+	job := p.enter(&file)
+	p.layouts.Unlock()
+	file.Contents, err = p.await(ctx, job, &file)
+	file.Extents = nil
+	return file, err
+}
+
+// unlessCopied runs commit, which changes the layout of a file, if that layout has no plain copy
+// and is getting none: an edit that is based on the copy would end in a conflict.
+func (p *PlainCopies) unlessCopied(inode uint64, commit func() error) error {
+	p.layouts.RLock()
+	defer p.layouts.RUnlock()
+	var layout uint64
+	p.Read(func(s *fsm.State) { layout = s.FragmentedLayout(inode) })
+	copied := p.underWay(layout) // first, since a job ends after its copy is in the state
+	if p.Read(func(s *fsm.State) { copied = copied || s.HasPlainCopy(layout) }); copied {
+		return errCopied
+	}
+	return commit()
+}
+
+var errCopied = errors.New("the file has a plain copy")
+
+// await returns the chunks of the copy of a file. The job may be nil.
+func (p *PlainCopies) await(ctx context.Context, job *plainJob, file *fsm.File) (chunks []fsm.Chunk, err error) {
+	if job != nil {
+		select {
+		case <-job.done:
+			err = job.err
+		case <-time.After(plainWait):
+		case <-ctx.Done():
+		}
+	}
+	var complete bool
+	if p.Read(func(s *fsm.State) { chunks, complete = s.PlainChunks(layoutOf(&file.Entry), file.Size) }); complete {
+		return chunks, nil
+	}
+	switch dfs.CodeOf(err) {
+	case "":
+		return nil, dfs.Errorf(dfs.OverLimit, "this file has extents, and a plain copy of it is being made for callers without the header %s; try again", protocol.HeaderExtents)
+	case dfs.NoSpace, dfs.TooLarge:
+		return nil, dfs.Errorf(dfs.CodeOf(err), "this file has extents, and the plain copy that callers without the header %s need cannot be made: %w", protocol.HeaderExtents, err)
+	}
+	return nil, dfs.Errorf(dfs.Unavailable, "this file has extents, and the plain copy that callers without the header %s need could not be made; try again%w", protocol.HeaderExtents, dfs.Private(err, ""))
+}
+
+// enter returns the job for a file, nil when too many wait.
+func (p *PlainCopies) enter(file *fsm.File) *plainJob {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	layout := layoutOf(&file.Entry)
+	if job := p.jobs[layout]; job != nil {
+		return job
+	}
+	job := &plainJob{file: *file, done: make(chan struct{})}
+	select {
+	case p.queue <- job:
+		p.jobs[layout] = job
+		return job
+	default:
+		return nil
+	}
+}
+
+func (p *PlainCopies) underWay(layout uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.jobs[layout] != nil
+}
+
+// work sees to jobs until the leadership ends.
+func (p *PlainCopies) work() error {
+	for {
+		select {
+		case <-p.ctx.Done():
+			return p.ctx.Err()
+		case job := <-p.queue:
+			if job.err = p.complete(&job.file); job.err != nil && p.ctx.Err() == nil {
+				p.logger.Warn("a plain copy of a file with extents could not be made", "inode", job.file.Inode, "error", job.err)
+			}
+			p.mu.Lock()
+			delete(p.jobs, layoutOf(&job.file.Entry))
+			p.mu.Unlock()
+			close(job.done)
+		}
+	}
+}
+
+func (p *PlainCopies) complete(file *fsm.File) error {
+	sizes := make(map[dfs.ChunkID]int64, len(file.Contents))
+	for _, c := range file.Contents {
+		sizes[c.ID] = c.Length()
+	}
+	parts := plan.PlainChunks(plan.FragmentedFile{Size: file.Size, ChunkSize: file.ChunkSize, Extents: file.Extents}, func(id dfs.ChunkID) int64 { return sizes[id] })
+	step := fsm.Flatten{
+		Layout: layoutOf(&file.Entry), Replication: file.Replication, ChunkSize: file.ChunkSize,
+		Seconds: int(min(int64(plainLife.Seconds())+file.Size/plainRate, lease.MaxSeconds)),
+	}
+	var copies []fsm.PlainCopy
+	p.Read(func(s *fsm.State) { copies = s.PlainCopies() })
+	if i := slices.IndexFunc(copies, func(c fsm.PlainCopy) bool { return c.Layout == step.Layout }); i >= 0 {
+		step.Position = min(copies[i].Chunks, len(parts))
+	} else if len(copies) >= fsm.MaxPlainCopies {
+		oldest := slices.MinFunc(copies, func(a, b fsm.PlainCopy) int { return int(int64(a.Token - b.Token)) })
+		p.Try("the end of a plain copy", &fsm.EndLease{Token: oldest.Token})
+	}
+	if err := p.checkRoom(parts, step.Position, file.Replication); err != nil {
+		return err
+	}
+	for more := true; more; more = step.Position < len(parts) {
+		command := step
+		var err error
+		if command.Parts, err = p.nextParts(parts[step.Position:], file.Replication); err == nil {
+			_, err = p.Propose(p.ctx, &command, fsm.Asked{})
+		}
+		if err != nil {
+			return err
+		}
+		step.Position += len(command.Parts)
+	}
+	return nil
+}
+
+// checkRoom lets the parts from a position on take half of the free space at most.
+func (p *PlainCopies) checkRoom(parts []plan.FilePart, position, replication int) error {
+	if len(parts) > dfs.MaxChunksPerFile {
+		return dfs.Errorf(dfs.TooLarge, "it would have more than %d chunks", dfs.MaxChunksPerFile)
+	}
+	var bytes, free int64
+	for _, part := range parts[position:] {
+		for _, r := range part.Ranges {
+			bytes += int64(r.Length)
+		}
+	}
+	serving := 0
+	for _, node := range p.flights.placeable() {
+		if node.Eligible() {
+			serving, free = serving+1, free+node.Usable
+		}
+	}
+	if needed := bytes * int64(min(replication, serving)); needed > free/2 {
+		return dfs.Errorf(dfs.NoSpace, "it needs %d bytes, and may take half of the %d that are free", needed, free)
+	}
+	return nil
+}
+
+// nextParts makes those of the parts that one command takes.
+func (p *PlainCopies) nextParts(parts []plan.FilePart, replication int) ([]fsm.PlainPart, error) {
+	made := make([]fsm.PlainPart, min(len(parts), plainParts))
+	var work errgroup.Group
+	work.SetLimit(compactAtOnce)
+	n := 0
+	for fresh := 0; n < len(made) && fresh < plainNew; n++ {
+		part, into := parts[n], &made[n]
+		if into.Chunk.ID = part.Keep; part.Keep == 0 {
+			fresh++
+			work.Go(func() (err error) {
+				into.Pool, into.Chunk, err = p.assemble(part.Ranges, replication, false)
+				return err
+			})
+		}
+	}
+	return made[:n], work.Wait()
+}

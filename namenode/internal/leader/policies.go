@@ -1,0 +1,75 @@
+package leader
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
+)
+
+const (
+	policyInterval = time.Second
+	policyRetry    = 15 * time.Second
+	policyShare    = 50              // looking for files to raise takes at most one part in so many of the time
+	policyBudget   = 3 * time.Second // for the commands of one plan
+)
+
+// Policies gives files the replication of their storage policy, however they came into its directory.
+// By itself it only raises.
+type Policies struct {
+	*group
+	repair  *Repair
+	stripes *Stripes
+	noRoom  atomic.Int64
+	next    time.Time // of the duty alone
+}
+
+// NoRoom returns the bytes of the files that stay below their policy for lack of free space.
+func (d *Policies) NoRoom() int64 { return d.noRoom.Load() }
+
+func (d *Policies) round() {
+	began := time.Now()
+	if began.Before(d.next) {
+		return
+	}
+	plan := repair.ReconcileFor(d.Freeze(), fsm.Asked{}, dfs.Root, fsm.RaiseToPolicies)
+	d.next = began.Add(policyShare * time.Since(began))
+	d.noRoom.Store(plan.NoRoom)
+	if _, err := d.propose(d.ctx, plan, fsm.Asked{}); err != nil && d.ctx.Err() == nil {
+		d.next = d.next.Add(policyRetry)
+		d.logger.Warn("files could not be raised to their storage policy; it will be tried again", "error", err)
+	}
+}
+
+// Apply changes the files of a directory whose redundancy a user has just set, as that user. It works
+// for a bounded time; more says that it is to be called again. A file that cannot be changed stops no
+// other, and is the error in the end.
+func (d *Policies) Apply(ctx context.Context, by fsm.Asked, dir dfs.Path, mode fsm.PolicyMode) (more bool, err error) {
+	plan := repair.ReconcileFor(d.Freeze(), by, dir, mode)
+	if more, err = d.propose(ctx, plan, by); more || err != nil {
+		return more, err
+	}
+	if len(plan.Commands) > 0 { // they may have used up a quota
+		plan = repair.ReconcileFor(d.Freeze(), by, dir, mode)
+	}
+	return false, plan.Refusal
+}
+
+func (d *Policies) propose(ctx context.Context, plan *repair.Reconciliation, by fsm.Asked) (more bool, _ error) {
+	began := time.Now()
+	for _, command := range plan.Commands {
+		if time.Since(began) > policyBudget {
+			return true, nil
+		}
+		_, err := d.Propose(ctx, command, by)
+		d.repair.ReplicationChanged() // also if the outcome is unknown
+		d.stripes.Changed()
+		if err != nil {
+			return false, err
+		}
+	}
+	return plan.More, nil
+}

@@ -1,0 +1,49 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+)
+
+// progressInterval is how often the leader looks whether members have made more
+// durable than the state knows.
+const progressInterval = 2 * time.Second
+
+// progress has the state know what each member has made durable, so that whoever
+// leads next refuses one that comes back with less.
+type progress struct {
+	*group
+	members Members
+	told    uint64 // index of the last entry that said so
+}
+
+// note is one round of the duty. The entry that says how far members are would itself
+// be progress: it is not told of alone.
+func (p *progress) note() {
+	var command fsm.NoteProgress
+	members := p.members.Progress()
+	p.Read(func(s *fsm.State) {
+		if len(members) < 2 {
+			return
+		}
+		for _, m := range members {
+			known, _ := s.Member(m.ID)
+			if known.Incarnation.Nonce != m.Nonce || m.Nonce == 0 {
+				continue // it will announce itself
+			}
+			if m.Term > known.Term || m.Index > known.Durable && m.Index > p.told {
+				command.Members = append(command.Members, m)
+			}
+		}
+	})
+	if err := p.members.TakeSeat(p.ctx); err != nil && p.ctx.Err() == nil {
+		p.logger.Warn("the leader's membership claim could not be recorded and will be tried again", "error", err)
+	}
+	if len(command.Members) == 0 {
+		return
+	}
+	if result, ok := p.Try("progress of members", &command); ok {
+		p.told = result.Index
+	}
+}

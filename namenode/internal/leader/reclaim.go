@@ -1,0 +1,126 @@
+package leader
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/gc"
+)
+
+const (
+	reclaimInterval = time.Second
+	reclaimShare    = 10                                               // a round takes at most one part in so many of the time
+	reclaimLook     = 50_000                                           // pieces of garbage, and orphans, looked at in a round
+	reclaimOrders   = dfs.MaxChunksPerReport / protocol.MaxOrderChunks // for small chunks, under way on a node: one heartbeat reports them
+)
+
+// reclaimer finds what no file and no upload uses, and orders it to be deleted.
+type reclaimer struct {
+	*group
+	deleting   func(replicas int)       // is told of what is handed out
+	backups    func() []fsm.NoteBackups // may be nil
+	rolledBack func() bool              // may be nil
+	held       *HeldBack
+	stock      *Stock
+
+	// Of the duty alone.
+	grace  *gc.Grace
+	period time.Duration // of grace
+	cursor gc.Cursor
+	limits gc.Limits
+	next   time.Time
+}
+
+func newReclaimer(g *group, config Config, held *HeldBack, deleting func(int)) *reclaimer {
+	return &reclaimer{
+		group: g, held: held, deleting: deleting,
+		period: config.ReclaimGrace,
+		grace:  gc.NewGrace(max(0, config.ReclaimGrace)),
+		limits: gc.Limits{Look: reclaimLook, PerNode: protocol.MaxOrderChunks, Small: reclaimOrders},
+	}
+}
+
+// round is one of the duty.
+func (d *reclaimer) round() {
+	if d.queue.Pending().Count(protocol.OrderDelete) > 0 {
+		state := d.Freeze()
+		settle(d.group, state.Nodes(), gc.CheckIn(state))
+	}
+	var applied uint64
+	var garbage, orphans int
+	d.Read(func(s *fsm.State) {
+		applied = s.AppliedIndex()
+		garbage, orphans = s.Reclaimable()
+	})
+	now := time.Now()
+	if period := d.settings().ReclaimGrace; period != d.period { // all garbage gets the new period in full
+		d.period, d.grace = period, gc.NewGrace(max(0, period))
+	}
+	d.grace.Note(now, applied)
+	if d.paused() || !d.noteBackups() {
+		return
+	}
+	if now.Before(d.next) || garbage+orphans == 0 {
+		return
+	}
+	cutoff := d.grace.Cutoff(now)
+	if cutoff == 0 {
+		return
+	}
+	// What is ordered must follow from a state that is not stale.
+	if d.ReadIndex(d.ctx) != nil {
+		return
+	}
+	d.order(cutoff, d.Freeze())
+	d.next = now.Add(reclaimShare * time.Since(now))
+}
+
+func (d *reclaimer) paused() bool { return d.rolledBack != nil && d.rolledBack() }
+
+// noteBackups tells whether the state knows of all namespace backups, and so of the chunks to hold
+// back. It is safe for concurrent use.
+func (d *reclaimer) noteBackups() bool {
+	if d.backups == nil {
+		return true
+	}
+	for _, note := range d.backups() {
+		known := false
+		d.Read(func(s *fsm.State) {
+			impossible := max(note.Begun, note.Complete) > s.AppliedIndex() // which must not stop deletion for ever
+			known = impossible || s.KnowsBackups(note.Begun, note.Complete)
+		})
+		if known {
+			continue
+		}
+		if _, ok := d.Try("noting a backup", &note); !ok {
+			return false
+		}
+		d.stock.drop() // files that got its IDs would seem older than the backup
+	}
+	return true
+}
+
+// NoteBackups has the state know of all namespace backups now, and not at the next round. A failure
+// is only logged, because that round tries again.
+func (d *Duties) NoteBackups() {
+	if !d.reclaim.paused() {
+		d.reclaim.noteBackups()
+	}
+}
+
+// order plans more deletions.
+func (d *reclaimer) order(cutoff uint64, state *fsm.State) {
+	d.limits.Census = d.held.counted().census
+	d.limits.Hold = d.held.hold(state, d.held.lastReleased())
+	plan := gc.Plan(state, cutoff, d.queue.Pending(), d.limits, &d.cursor)
+	d.queue.Add(d.running.Now(), gc.Commands(plan)...)
+	count := 0
+	for _, o := range plan {
+		count += len(o.Chunks)
+	}
+	if count > 0 {
+		d.logger.Debug("chunks are ordered to be deleted", "replicas", count, "datanodes", len(plan))
+	}
+}

@@ -1,0 +1,372 @@
+package leader
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sort"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
+)
+
+const (
+	surveyShare = 10   // a survey takes at most one part in so many of the time
+	surveyLimit = 1000 // problems listed for Outlook; the backlog has all
+
+	refillShare = 10                     // refills take at most one part in so many of the time
+	refillBurst = 100 * time.Millisecond // of that time they may use in advance: DataNodes often report together
+	refillRest  = time.Second            // the longest that one refill is paid for: the process may have been stopped in it
+)
+
+// Repair finds chunks that have too few replicas, or too many, or have them in the
+// wrong places, and orders copies and trims.
+type Repair struct {
+	*group
+	config   Config
+	flights  *Flights
+	healed   *healed
+	replaced replaced
+	watched  watchedNodes
+
+	unsettled    atomic.Bool                   // chunks may lack replicas since the last survey
+	outdated     atomic.Bool                   // a replication has changed since the last survey began
+	surveyed     atomic.Pointer[repair.Report] // the last; nil before the first
+	surveyedDown atomic.Int64                  // DataNodes that were down then
+	scanTime     atomic.Int64                  // nanoseconds
+
+	// Of the duty alone.
+	began      time.Time
+	random     *rand.Rand // for surveys
+	last, next time.Time  // surveys
+	down       int        // DataNodes, in the last round
+
+	mu       sync.Mutex     // guards all that follows
+	report   *repair.Report // of the last survey, without what has been solved since
+	refills  refillBudget
+	ordered  struct{ copies, moves, trims int } // since the last survey
+	dice     *rand.Rand
+	backlog  repair.Backlog
+	balancer *repair.Balancer
+	seeking  bool      // the last survey looked for chunks to move, and no move has been planned since
+	futile   time.Time // when nothing was found that could be moved
+}
+
+func newRepair(g *group, config Config, f *Flights, h *healed) *Repair {
+	return &Repair{
+		group: g, config: config, flights: f, healed: h,
+		began: time.Now(), random: newDice(), dice: newDice(),
+		report: new(repair.Report), balancer: repair.NewBalancer(config.BalanceSlack),
+	}
+}
+
+func newDice() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }
+
+// Unsettle has the next round look at all chunks.
+func (d *Repair) Unsettle() { d.unsettled.Store(true) }
+
+// ReplicationChanged is Unsettle that also suspends trimming until that survey: the backlog
+// may call replicas surplus that are wanted again.
+func (d *Repair) ReplicationChanged() {
+	d.outdated.Store(true)
+	d.Unsettle()
+}
+
+// ScanTime returns how long the last survey of all chunks took; 0 before the first.
+func (d *Repair) ScanTime() time.Duration { return time.Duration(d.scanTime.Load()) }
+
+// Surveyed is what was found when all chunks were looked at last, nil before that.
+func (d *Repair) Surveyed() *repair.Report { return d.surveyed.Load() }
+
+func (d *Repair) round() {
+	now := time.Now()
+	d.watch()
+	d.mu.Lock()
+	view := d.view()
+	if !slices.Equal(view.Unreported, d.report.Unreported) {
+		d.Unsettle()
+	}
+	down := countDown(plan.NodeRows(view.Nodes))
+	if down > d.down {
+		d.next = now // chunks are at risk: that does not wait for the pause between surveys
+	}
+	d.down = down
+	d.settleCopies(view)
+	d.settleTrims(view)
+	due := d.due(now)
+	copies, trims := d.backlog.Open()
+	idle := !due && copies+trims+len(d.report.Problems)+len(d.report.Movable) == 0
+	d.mu.Unlock()
+	if idle {
+		return
+	}
+	// What is ordered must follow from a state that is not stale.
+	if err := d.ReadIndex(d.ctx); err != nil {
+		d.Unsettle()
+		return
+	}
+	if due {
+		d.survey(now)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.plan(time.Now(), !d.outdated.Load())
+}
+
+func countDown(nodes []fsm.Node) (down int) {
+	for i := range nodes {
+		if nodes[i].Liveness == fsm.Down {
+			down++
+		}
+	}
+	return down
+}
+
+// Refill plans again when a DataNode has reported: there may be
+// room for more orders, and its answer can carry them. A DataNode that goes without
+// may run out of work until its next heartbeat, so only their cost limits refills.
+func (d *Repair) Refill() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now := time.Now()
+	if copies, _ := d.backlog.Open(); !d.refills.allows(now) || copies+len(d.report.Movable) == 0 {
+		return
+	}
+	d.settleCopies(d.view())
+	d.plan(now, false)
+	d.refills.spend(now, time.Since(now))
+}
+
+// refillBudget keeps refills to their share of the time.
+type refillBudget struct {
+	spentUntil time.Time
+}
+
+func (b *refillBudget) allows(now time.Time) bool { return b.spentUntil.Sub(now) <= refillBurst }
+
+func (b *refillBudget) spend(began time.Time, took time.Duration) {
+	b.spentUntil = began.Add(max(b.spentUntil.Sub(began), 0) + min(refillShare*took, refillRest))
+}
+
+// settleCopies takes note of what has come of the copies under way. The caller holds mu.
+func (d *Repair) settleCopies(view repair.View) {
+	for _, failure := range settle(d.group, plan.NodeRows(view.Nodes), repair.CheckCopies(view)) {
+		d.backlog.Reopen(failure.Work.Chunk.ID)
+	}
+}
+
+// settleTrims does the same for trims.
+func (d *Repair) settleTrims(view repair.View) {
+	for _, failure := range settle(d.group, plan.NodeRows(view.Nodes), repair.CheckTrims(view, d.report)) {
+		d.backlog.Reopen(failure.Work.Chunk.ID)
+	}
+}
+
+// due tells whether it is time to look at all chunks: when there is or may be
+// something to do, and now and then anyway. The caller holds mu.
+func (d *Repair) due(now time.Time) bool {
+	if now.Before(d.next) {
+		return false
+	}
+	if d.unsettled.Swap(false) || d.report.Under > 0 || d.report.Draining > 0 || d.someoneMissing() {
+		return true
+	}
+	since := now.Sub(d.last)
+	calm := d.report.Over > 0 || d.report.Misplaced > 0 || d.imbalance(d.view()) != nil && now.Sub(d.futile) >= d.config.SurveyAnyway
+	return calm && since >= d.config.SurveyCalm || since >= d.config.SurveyAnyway
+}
+
+// Balances tells whether the cluster's balancer is switched on.
+func (d *Repair) Balances() bool { return !d.settings().NoBalance }
+
+// imbalance finds out whether chunks are to be moved. The caller holds mu.
+func (d *Repair) imbalance(view repair.View) *repair.Imbalance {
+	if d.settings().NoBalance {
+		return nil
+	}
+	return d.balancer.Look(view)
+}
+
+// survey looks at all chunks. Nothing waits for it.
+func (d *Repair) survey(now time.Time) {
+	d.outdated.Store(false) // before the view is taken
+	view := d.view()
+	d.mu.Lock()
+	view.Imbalance = d.imbalance(view)
+	d.mu.Unlock()
+	began := time.Now()
+	report, backlog := repair.SurveyBacklog(view, surveyLimit, d.random, &d.backlog, began)
+	took := time.Since(began)
+	d.scanTime.Store(int64(took))
+	d.heal(plan.NodeRows(view.Nodes), report)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.log(report)
+	d.report, d.seeking = report, view.Imbalance != nil
+	d.backlog.Replace(backlog)
+	d.surveyed.Store(report)
+	d.surveyedDown.Store(int64(countDown(plan.NodeRows(view.Nodes))))
+	d.settleTrims(d.view())
+	d.last, d.next = now, began.Add(d.config.surveyRest(took))
+}
+
+// surveyRest is how long after the beginning of a survey the next may begin,
+// when looking at all chunks took so long. Waiting for other members or for a
+// disk is no part of that: then the next one is needed all the sooner.
+func (c *Config) surveyRest(took time.Duration) time.Duration {
+	return min(max(c.SurveyPause, surveyShare*took), c.SurveyAnyway)
+}
+
+// plan puts orders down for the heartbeats of the DataNodes. Trims are planned
+// only right after this NameNode is known to lead. The caller holds mu.
+func (d *Repair) plan(now time.Time, trims bool) {
+	view := d.view()
+	d.report = repair.Refresh(d.report, view)
+	// Nodes that an earlier leader took for dead get the time to show up that a
+	// new leader gives to all.
+	if d.report.Down == 0 || now.Sub(d.began) >= d.settings().DownAfter {
+		copies := d.backlog.PlanCopies(view, d.config.Copies, d.dice)
+		d.queue.Add(d.running.Now(), repair.CopyCommands(copies)...)
+		d.ordered.copies += len(copies)
+		view = d.view()
+	}
+	if trims {
+		planned := d.backlog.PlanTrims(d.trimView(view, now))
+		d.queue.Add(d.running.Now(), repair.TrimCommands(planned)...)
+		d.ordered.trims += len(planned)
+		view.Pending = d.queue.Pending()
+	}
+	if !d.settings().NoBalance {
+		moves := d.balancer.PlanMoves(d.trimView(view, now), d.config.Moves, d.dice)
+		d.queue.Add(d.running.Now(), repair.CopyCommands(moves)...)
+		d.ordered.moves += len(moves)
+		if d.seeking && len(moves) == 0 && d.balancer.Moving() == 0 && d.report.Under+d.report.Draining+d.report.Over == 0 {
+			d.report.Movable, d.futile = nil, now // racks may forbid what fullness asks for
+		}
+		d.seeking = false
+	}
+}
+
+// trimView is what trims are planned by. The caller holds mu.
+func (d *Repair) trimView(view repair.View, now time.Time) *repair.TrimView {
+	return &repair.TrimView{View: view, Report: d.report, Clock: now, Delay: d.settings().TrimDelay}
+}
+
+// log tells what has changed since the last survey. The caller holds mu.
+func (d *Repair) log(report *repair.Report) {
+	logger, before := d.logger, d.surveyed.Load()
+	if before == nil {
+		before = new(repair.Report)
+	}
+	switch {
+	case report.MassLoss() && !before.MassLoss():
+		logger.Error("so many DataNodes are down that a network partition is assumed; only chunks with a single replica left are copied", "down", report.Down, "of", report.InService)
+	case before.MassLoss() && !report.MassLoss():
+		logger.Info("a network partition is no longer assumed; all chunks are repaired again", "down", report.Down, "of", report.InService)
+	}
+	if report.Missing != before.Missing {
+		logger.Warn("the number of chunks without a live replica has changed", "now", report.Missing, "before", before.Missing)
+	}
+	if report.Under == 0 && before.Under > 0 {
+		logger.Info("all chunks have their replicas again")
+	}
+	if o := d.ordered; o.copies+o.moves+o.trims > 0 {
+		logger.Info("replicas are being made, moved or removed", "copies", o.copies, "moves", o.moves, "trims", o.trims,
+			"under_replicated", report.Under, "draining", report.Draining, "misplaced", report.Misplaced, "over_replicated", report.Over)
+		d.ordered.copies, d.ordered.moves, d.ordered.trims = 0, 0, 0
+	}
+}
+
+// view is the state as repair looks at it, which does not change any more.
+func (d *Repair) view() repair.View {
+	pending := d.queue.Pending() // before the state
+	view := d.viewOf(d.Freeze(), true)
+	view.Pending = pending
+	return view
+}
+
+// someoneMissing tells whether a DataNode that is to hold something is down.
+func (d *Repair) someoneMissing() bool {
+	for _, node := range d.healed.knownNodes() {
+		if node.Liveness == fsm.Down && node.Service != fsm.Drained && !node.Healed {
+			return true
+		}
+	}
+	return false
+}
+
+// imminent tells whether a DataNode may be taken for dead soon, or has been since the last survey.
+func (d *Repair) imminent() bool {
+	nodes := d.group.nodes()
+	return d.newlyDown(nodes) > 0 || slices.ContainsFunc(nodes, func(node fsm.Node) bool { return node.Liveness == fsm.Suspect })
+}
+
+// newlyDown returns how many more DataNodes are down than at the last survey.
+func (d *Repair) newlyDown(nodes []fsm.Node) int {
+	return max(0, countDown(nodes)-int(d.surveyedDown.Load()))
+}
+
+// Plans is what the leader does about chunks that are not as they should be.
+type Plans struct {
+	Copies   []repair.Copy // that are under way
+	Obstacle func(*repair.Problem) (repair.Obstacle, []fsm.NodeNum)
+}
+
+// Plans also sets view to a frozen state, with what only the leader knows.
+func (d *Repair) Plans(state *fsm.State, view *repair.View) Plans {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	*view = d.viewOf(state, true)
+	view.Pending = d.queue.Pending()
+	plans := Plans{Obstacle: repair.ObstacleTo(d.trimView(*view, time.Now()))}
+	check := repair.CheckCopies(*view)
+	for c := range commands.WorkOf[*repair.Copy](view.Pending.Open) {
+		if needed, _ := check(c, nil); needed {
+			plans.Copies = append(plans.Copies, *c)
+		}
+	}
+	return plans
+}
+
+// Outlook is how repair stands, for those who watch.
+type Outlook struct {
+	Report *repair.Report // of the last survey; nil before the first
+	Stuck  bool           // one of the worst problems needs another replica, and no DataNode can take one
+	Excess int64          // bytes that balancing is still to move
+
+	NewlyDown int // DataNodes that are down, and whose replicas the last survey still counted
+}
+
+// outlookLimit bounds the problems that Outlook looks at.
+const outlookLimit = 200
+
+// Outlook looks at no chunk but those that the last survey listed.
+func (d *Repair) Outlook() Outlook {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	outlook := Outlook{Report: d.surveyed.Load(), Excess: d.balancer.Excess(), NewlyDown: d.newlyDown(d.group.nodes())}
+	problems := d.report.Problems
+	problems = problems[sort.Search(len(problems), func(i int) bool { return problems[i].Kind != repair.Missing }):]
+	problems = slices.DeleteFunc(slices.Clone(problems), func(p repair.Problem) bool { return p.Delayed })
+	if len(problems) == 0 {
+		return outlook
+	}
+	nodes, coming := d.dataNodes(d.Freeze(), true), make(map[dfs.ChunkID]bool)
+	for c := range commands.WorkOf[*repair.Copy](d.queue.Pending().Open) {
+		coming[c.Chunk.ID] = true
+	}
+	for i := range problems[:min(len(problems), outlookLimit)] {
+		p := &problems[i]
+		worst := p.Kind == problems[0].Kind && p.Kind > repair.Over
+		if worst && !coming[p.Chunk.ID] && repair.OutlookOf(p, nodes, d.dice) != repair.Possible {
+			outlook.Stuck = true
+			break
+		}
+	}
+	return outlook
+}

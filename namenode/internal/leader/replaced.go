@@ -1,0 +1,51 @@
+package leader
+
+import (
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+)
+
+// replaced is the silent DataNodes for each of which a new one has registered since. Only this
+// leader knows it. It ends for a node when that reports again.
+type replaced struct {
+	mu    sync.Mutex
+	since map[fsm.NodeNum]time.Time // last heartbeat, as the state has it
+}
+
+// add takes a new DataNode for the replacement of one of nodes, if one lacks it.
+func (r *replaced) add(nodes []fsm.Node) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	still := make(map[fsm.NodeNum]time.Time)
+	var chosen *fsm.Node
+	for i := range nodes {
+		n := &nodes[i]
+		silent := n.Liveness == fsm.Down || n.Liveness == fsm.Suspect && n.Inventoried // a new one is suspect until it reports
+		switch {
+		case !silent || n.Service != fsm.InService || n.Healed:
+		case r.since[n.Num].Equal(n.LastHeartbeat):
+			still[n.Num] = n.LastHeartbeat
+		case chosen == nil || n.Liveness == fsm.Down:
+			chosen = n
+		}
+	}
+	if chosen != nil {
+		still[chosen.Num] = chosen.LastHeartbeat
+	}
+	r.since = still
+}
+
+func (r *replaced) has(n *fsm.Node) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last, known := r.since[n.Num]
+	return known && last.Equal(n.LastHeartbeat)
+}
+
+// NoteNewNode is told of each DataNode that registers for the first time.
+func (d *Repair) NoteNewNode() {
+	d.replaced.add(d.healed.knownNodes())
+	d.Unsettle()
+}

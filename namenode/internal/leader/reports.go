@@ -1,0 +1,221 @@
+package leader
+
+import (
+	"context"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	reportWindow  = 100 * time.Millisecond // reports that come within it share a log entry
+	maxReports    = 1024                   // in one window
+	maxReportIDs  = 8192                   // chunk IDs in one part of a report
+	maxReportsLen = 192 << 10              // bytes of reports in one entry
+)
+
+// Reports turns those of DataNodes into log entries.
+type Reports struct {
+	*group
+	liveness *Liveness
+	idle     *idleReports
+	incoming chan pendingReport
+}
+
+func newReports(g *group, liveness *Liveness, interval time.Duration) *Reports {
+	return &Reports{group: g, liveness: liveness, idle: newIdleReports(interval), incoming: make(chan pendingReport)}
+}
+
+// Report is what a DataNode reports.
+type Report struct {
+	fsm.NodeReport
+	Instance string                  // of the node that reports
+	Page     *protocol.InventoryPage // to be compared with the state; nil for none
+}
+
+// pendingReport is a report on its way into the log.
+type pendingReport struct {
+	Report
+	done chan<- reportOutcome // buffered
+}
+
+type reportOutcome struct {
+	needInventory bool
+	err           error
+}
+
+// Take waits until the report is in the log of a majority, and tells whether
+// an inventory of the node is needed. For a report with nothing new, it usually
+// only confirms the leadership.
+func (r *Reports) Take(ctx context.Context, report Report) (needInventory bool, err error) {
+	defer r.liveness.excuse(report.Node)()
+	now := r.now()
+	var node fsm.Node
+	r.Read(func(s *fsm.State) { node, _ = s.NodeByNum(report.Node) })
+	if r.idle.mayWait(&report, &node, now) {
+		r.idle.keep(report, now)
+		return false, r.ReadIndex(ctx) // a deposed leader must give no commands
+	}
+	r.idle.replace(&report)
+	done := make(chan reportOutcome, 1)
+	select {
+	case r.incoming <- pendingReport{report, done}:
+	case <-r.ctx.Done():
+		return false, notLeader()
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+	select {
+	case outcome := <-done:
+		return outcome.needInventory, outcome.err
+	case <-r.ctx.Done():
+		return false, notLeader()
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+}
+
+// collect turns the reports of each window into as few entries as
+// possible.
+func (r *Reports) collect() error {
+	for {
+		select {
+		case <-r.ctx.Done():
+			return r.ctx.Err()
+		case first := <-r.incoming:
+			r.record(r.withIdle(r.gather(first)))
+		}
+	}
+}
+
+func (r *Reports) gather(first pendingReport) []pendingReport {
+	batch := []pendingReport{first}
+	window := time.NewTimer(reportWindow)
+	defer window.Stop()
+	for len(batch) < maxReports {
+		select {
+		case next := <-r.incoming:
+			batch = append(batch, next)
+		case <-window.C:
+			return batch
+		case <-r.ctx.Done():
+			return batch
+		}
+	}
+	return batch
+}
+
+// withIdle puts the idle reports before those of a batch. Nobody waits for their outcome.
+func (r *Reports) withIdle(batch []pendingReport) []pendingReport {
+	var idle []pendingReport
+	for _, report := range r.idle.takeCurrent(r.now()) {
+		idle = append(idle, pendingReport{report, make(chan reportOutcome, 1)})
+	}
+	return append(idle, batch...)
+}
+
+// record proposes the reports, in order, and answers those who wait.
+func (r *Reports) record(batch []pendingReport) {
+	var parts []fsm.NodeReport
+	refused := make(map[int]error)
+	s := r.Freeze() // to compare many inventories takes a while, and Apply must not wait
+	for i := range batch {
+		report := batch[i].NodeReport
+		// The node may have been forgotten, or its disk replaced, while the report waited.
+		switch node, ok := s.NodeByNum(report.Node); {
+		case !ok:
+			refused[i] = dfs.Errorf(dfs.Unavailable, "this DataNode has just been forgotten; with its next heartbeat it registers again")
+			continue
+		case node.Instance != batch[i].Instance:
+			refused[i] = dfs.Errorf(dfs.Conflict, "another DataNode has taken the ID of this one")
+			continue
+		}
+		if batch[i].Page != nil {
+			compare(s, &report, batch[i].Page)
+		}
+		parts = append(parts, split(report)...)
+	}
+	need := make(map[fsm.NodeNum]bool)
+	var failed error
+	for len(parts) > 0 && failed == nil {
+		fit := fittingReports(parts)
+		var result fsm.Result
+		result, failed = r.Propose(r.ctx, &fsm.Heartbeats{Reports: parts[:fit]}, fsm.Asked{})
+		for i := range parts[:fit] {
+			need[parts[i].Node] = false // the last part of a node's report decides
+		}
+		for _, num := range result.NeedInventory {
+			need[num] = true
+		}
+		parts = parts[fit:]
+	}
+	for i := range batch {
+		if refused[i] != nil {
+			batch[i].done <- reportOutcome{err: refused[i]}
+			continue
+		}
+		batch[i].done <- reportOutcome{need[batch[i].Node], failed}
+	}
+}
+
+// fittingReports returns how many of the parts, at least one, fit into one entry.
+func fittingReports(parts []fsm.NodeReport) int {
+	size := 0
+	for i := range parts {
+		size += parts[i].EncodedSize()
+		if size > maxReportsLen && i > 0 {
+			return i
+		}
+	}
+	return len(parts)
+}
+
+// compare adds to a report what a page of the node's inventory shows to be
+// different from the state. The page was taken together with the report's
+// changes, so within its range it is the truth.
+func compare(s *fsm.State, report *fsm.NodeReport, page *protocol.InventoryPage) {
+	onNode := make(map[dfs.ChunkID]bool, len(page.Chunks)) // true until the state is seen to know it
+	for _, id := range page.Chunks {
+		onNode[id] = true
+	}
+	s.ReportedBetween(report.Node, dfs.ChunkID(page.After), dfs.ChunkID(page.Through), func(id dfs.ChunkID) {
+		if _, held := onNode[id]; !held {
+			report.Removed = append(report.Removed, id)
+			return
+		}
+		onNode[id] = false
+	})
+	for _, id := range page.Chunks {
+		if onNode[id] {
+			report.Added = append(report.Added, id)
+		}
+	}
+	report.InventoryDone = page.Last
+}
+
+// split cuts a report into parts that fit into a log entry. What takes the
+// chunks away comes first, so that a chunk that was removed and added again
+// ends as added.
+func split(report fsm.NodeReport) []fsm.NodeReport {
+	var parts []fsm.NodeReport
+	part := report
+	part.Added, part.Removed, part.Corrupt, part.InventoryDone = nil, nil, nil, false
+	removed, corrupt, added := report.Removed, report.Corrupt, report.Added
+	for len(removed)+len(corrupt)+len(added) > maxReportIDs {
+		next, room := part, maxReportIDs
+		next.Removed, removed = take(removed, &room)
+		next.Corrupt, corrupt = take(corrupt, &room)
+		next.Added, added = take(added, &room)
+		parts = append(parts, next)
+	}
+	part.Removed, part.Corrupt, part.Added, part.InventoryDone = removed, corrupt, added, report.InventoryDone
+	return append(parts, part)
+}
+
+func take(ids []dfs.ChunkID, room *int) (taken, rest []dfs.ChunkID) {
+	count := min(len(ids), *room)
+	*room -= count
+	return ids[:count], ids[count:]
+}

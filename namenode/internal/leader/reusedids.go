@@ -1,0 +1,93 @@
+package leader
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+)
+
+const (
+	compareInterval = 2 * time.Second
+	// comparePeriod is for how long after a restore or recovery each new leader compares the replicas.
+	comparePeriod = 30 * 24 * time.Hour
+	compareBatch  = 1024 // chunks in one request; each may cost the DataNode a disk access
+	compareOrders = 256  // for one DataNode in a round
+)
+
+// comparer finds replicas that hold another chunk than the namespace knows under their ID.
+// NameNodes that were rolled back give out IDs a second time, and reports name only IDs. So after
+// the recovery such replicas would count as good. Their DataNodes are told to quarantine them.
+type comparer struct {
+	*group
+	stat  func(fsm.Node, []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error)
+	clean map[fsm.NodeNum]bool // the DataNodes that had no such replica
+}
+
+// verification is the work of a command to verify a replica.
+type verification struct {
+	node  fsm.NodeNum
+	chunk fsm.Chunk
+}
+
+func (d *comparer) round() {
+	waiting := make(map[fsm.NodeNum]bool)
+	if d.queue.Pending().Count(protocol.OrderVerify) > 0 {
+		state := d.Freeze()
+		settle(d.group, state.Nodes(), func(v *verification, result *protocol.OrderResult) (bool, string) {
+			waiting[v.node] = true
+			return result == nil && state.Reported(v.node, v.chunk.ID), ""
+		})
+	}
+	var generation uint64 // a time in Unix milliseconds
+	d.Read(func(s *fsm.State) { generation = s.Generation() })
+	if generation == 0 || d.stat == nil || d.clock().Sub(time.UnixMilli(int64(generation))) > comparePeriod {
+		return
+	}
+	for _, node := range d.nodes() {
+		if d.clean[node.Num] || waiting[node.Num] || node.Liveness != fsm.Up || !node.Inventoried {
+			continue
+		}
+		orders, err := d.compare(node)
+		if err != nil {
+			d.logger.Debug("the replicas of a DataNode are compared later", "datanode", node.ID, "error", err)
+			continue
+		}
+		if len(orders) == 0 {
+			d.clean[node.Num] = true
+			continue
+		}
+		d.logger.Warn("a DataNode has other content under some chunk IDs, as after a rollback; those replicas are quarantined", "datanode", node.ID, "count", len(orders))
+		d.queue.Add(d.running.Now(), orders...)
+	}
+}
+
+// compare returns orders for the first replicas of a DataNode that differ from the namespace.
+func (d *comparer) compare(node fsm.Node) (orders []commands.Command, _ error) {
+	state := d.Freeze()
+	var ids []dfs.ChunkID
+	state.ReportedBetween(node.Num, 0, math.MaxInt64, func(id dfs.ChunkID) { ids = append(ids, id) })
+	for batch := range slices.Chunk(ids, compareBatch) {
+		held, err := d.stat(node, batch)
+		if err != nil {
+			return nil, err
+		}
+		for id, info := range held {
+			chunk, known := state.Chunk(id)
+			stripe := state.StripeOf(id)
+			inUse := chunk.Refs > 0 || stripe != nil && stripe.Phase == fsm.Sealed
+			if !known || !inUse || info.Size == chunk.Size && info.CRC32C == chunk.Checksum {
+				continue
+			}
+			orders = append(orders, commands.Command{Node: node.Num, Kind: protocol.OrderVerify, Work: &verification{node.Num, chunk}})
+			if len(orders) == compareOrders {
+				return orders, nil
+			}
+		}
+	}
+	return orders, nil
+}

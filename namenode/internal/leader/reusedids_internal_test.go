@@ -1,0 +1,44 @@
+package leader
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Only replicas with other content are to be verified, and none while the leader's own history is in doubt.
+func TestReusedChunkIDs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := lead(t, nil)
+		n := l.start("dn1")[0]
+		same, longer, other := l.put("/same", n), l.put("/longer", n), l.put("/other", n)
+		l.until("the replicas are reported", 3*l.Beat(), func() bool { return l.Freeze().Reported(l.node(n.id).Num, other) })
+		n.stop()
+		synctest.Wait()
+		node := l.node(n.id)
+		d := &comparer{group: l.fakeGroup.group(), stat: func(fsm.Node, []dfs.ChunkID) (map[dfs.ChunkID]protocol.ChunkInfo, error) {
+			return map[dfs.ChunkID]protocol.ChunkInfo{same: {Size: 1}, longer: {Size: 2}, other: {Size: 1, CRC32C: 7}, other + 100: {Size: 5}}, nil
+		}}
+		found := must(d.compare(node))
+
+		for rolledBack, want := range map[bool][]dfs.ChunkID{false: {longer, other}, true: nil} {
+			idle := New(t.Context(), Options{Config: DefaultConfig(), Reader: l.fakeGroup, Proposer: l.fakeGroup, Members: new(fakeMembers), Logger: d.logger})
+			idle.reclaim.rolledBack = func() bool { return rolledBack }
+			idle.queue.Add(time.Now(), found...)
+			var got []dfs.ChunkID
+			for _, order := range idle.Orders(t.Context(), node.Num, 1) {
+				if order.Kind == protocol.OrderVerify {
+					got = append(got, order.Chunk)
+				}
+			}
+			if slices.Sort(got); !slices.Equal(got, want) {
+				t.Errorf("rolled back %t: %v are verified, want %v", rolledBack, got, want)
+			}
+		}
+	})
+}

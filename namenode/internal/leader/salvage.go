@@ -1,0 +1,117 @@
+package leader
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
+)
+
+const (
+	salvageInterval = time.Second
+	salvageBatch    = 64 // commands at a time
+	// An attempt from the same sources is repeated after salvageRetry, then at doubling intervals.
+	salvageRetry    = 10 * time.Second
+	maxSalvageRetry = time.Hour
+)
+
+// salvager has DataNodes rebuild the chunks that neither a copy nor plain decoding brings back. It
+// does nothing while no chunk is missing. A success shows as a replica, and repair goes on from there.
+type salvager struct {
+	*group
+	repair *Repair
+	disks  *Disks
+
+	next     time.Time
+	attempts map[dfs.ChunkID]salvageAttempt
+}
+
+// salvage is the work of a command to salvage a chunk.
+type salvage struct {
+	node  fsm.NodeNum
+	order protocol.Order
+}
+
+// build returns an order whose chunk access tokens can be filled in.
+func (s *salvage) build() protocol.Order {
+	order := s.order
+	if order.Stripe != nil {
+		order.Stripe = &protocol.Stripe{Data: order.Stripe.Data, Shards: slices.Clone(order.Stripe.Shards)}
+	}
+	return order
+}
+
+type salvageAttempt struct {
+	sources string
+	count   int
+	again   time.Time
+}
+
+func (d *salvager) round() {
+	now := time.Now()
+	if d.queue.Pending().Count(protocol.OrderSalvage) > 0 {
+		state := d.Freeze()
+		settle(d.group, state.Nodes(), func(s *salvage, result *protocol.OrderResult) (bool, string) {
+			return result == nil && !state.Reported(s.node, s.order.Chunk), ""
+		})
+	}
+	if report := d.repair.Surveyed(); report == nil || report.Missing == 0 {
+		d.attempts = nil
+		return
+	}
+	if now.Before(d.next) {
+		return
+	}
+	state, disks := d.Freeze(), d.disks.reports()
+	all := striping.Salvages(state, func(n *fsm.Node, size int64) bool {
+		disk, heard := disks[n.Num]
+		return heard && disk.failingSince.IsZero() && n.Free+disk.reserve > size
+	})
+	d.next = now.Add(surveyShare * time.Since(now))
+
+	open := make(map[dfs.ChunkID]bool)
+	for s := range commands.WorkOf[*salvage](d.queue.Pending().Open) {
+		open[s.order.Chunk] = true
+	}
+	attempts := make(map[dfs.ChunkID]salvageAttempt, len(all))
+	for _, s := range all {
+		id := s.Orders[0].Chunk
+		attempt := d.attempts[id]
+		if sources := sourcesOf(s.Orders); sources != attempt.sources {
+			attempt = salvageAttempt{sources: sources}
+		}
+		target := s.Targets[attempt.count/len(s.Orders)%len(s.Targets)]
+		if !now.Before(attempt.again) && !open[id] && len(open) < salvageBatch {
+			work := &salvage{target, s.Orders[attempt.count%len(s.Orders)]}
+			d.queue.Add(d.running.Now(), commands.Command{Node: target, Kind: protocol.OrderSalvage, Work: work})
+			attempt.again = now.Add(min(salvageRetry<<min(attempt.count, 16), maxSalvageRetry))
+			attempt.count++
+			open[id] = true
+		}
+		attempts[id] = attempt
+	}
+	d.attempts = attempts
+}
+
+// sourcesOf names what orders read, so that a new source is tried at once.
+func sourcesOf(orders []protocol.Order) string {
+	var holders []dfs.NodeID
+	for _, order := range orders {
+		targets := slices.Clone(order.Sources)
+		if order.Stripe != nil {
+			for _, shard := range order.Stripe.Shards {
+				targets = append(targets, shard.Holders...)
+			}
+		}
+		for _, target := range targets {
+			holders = append(holders, target.ID)
+		}
+	}
+	slices.Sort(holders)
+	return fmt.Sprint(orders[0].Twin, holders)
+}

@@ -1,0 +1,182 @@
+package leader
+
+import (
+	"context"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	drainInterval = 250 * time.Millisecond
+	// drainedAfter is how long a node must have been empty: an upload may have
+	// been placed on it just before it was to be emptied.
+	drainedAfter = time.Second
+)
+
+// Services decides which DataNodes are in service, which are emptied, and which
+// are forgotten.
+type Services struct {
+	*group
+	config    Config
+	turn      turn          // for whoever changes something
+	surveys   chan struct{} // one place for whoever is asked for a look at all chunks
+	stock     *Stock
+	repair    *Repair
+	stripes   *Stripes
+	healed    *healed
+	forgotten func(fsm.NodeNum)
+}
+
+// Change sets the service of a DataNode to what change makes of it, and returns
+// the node. To ask for what is so already is no error.
+func (v *Services) Change(ctx context.Context, id dfs.NodeID, change func(fsm.Service) fsm.Service, asked fsm.Asked) (node fsm.Node, err error) {
+	if err := v.turn.take(ctx); err != nil {
+		return node, err
+	}
+	defer v.turn.release()
+	node, err = v.dataNode(ctx, id)
+	if err != nil {
+		return node, err
+	}
+	if _, answered := v.remembered(asked, new(fsm.SetService)); answered {
+		return node, nil
+	}
+	to := change(node.Service)
+	if node.Service == fsm.InService && to == fsm.Draining {
+		if err := v.stripes.mayDrain(&node, false); err != nil {
+			return node, err
+		}
+	}
+	if _, err := v.Propose(ctx, &fsm.SetService{Node: node.Num, Service: to}, asked); err != nil {
+		return node, err
+	}
+	v.logger.Info("the service of a DataNode is changed", "id", id, "from", ServiceOf(node.Service), "to", ServiceOf(to))
+	v.repair.Unsettle()
+	return v.dataNode(ctx, id)
+}
+
+// CheckDrain tells why the drain of a DataNode would not end in the cluster as it is; nil if it would.
+func (v *Services) CheckDrain(ctx context.Context, id dfs.NodeID) error {
+	if err := v.turn.take(ctx); err != nil {
+		return err
+	}
+	defer v.turn.release()
+	node, err := v.dataNode(ctx, id)
+	if err != nil || node.Service != fsm.InService {
+		return err
+	}
+	return v.stripes.mayDrain(&node, true)
+}
+
+// dataNode returns a row of the node table by ID. That there is none counts only
+// when the state is known not to be stale.
+func (v *Services) dataNode(ctx context.Context, id dfs.NodeID) (node fsm.Node, err error) {
+	known := false
+	look := func(s *fsm.State) { node, known = s.Node(id) }
+	if v.Read(look); known {
+		return node, nil
+	}
+	if err := v.ReadIndex(ctx); err != nil {
+		return node, err
+	}
+	if v.Read(look); !known {
+		return node, dfs.Errorf(dfs.NotFound, "there is no DataNode %s; dfs nodes lists them", id)
+	}
+	return node, nil
+}
+
+// judgeDrains returns the duty that finds out which of the nodes that are to be
+// emptied are empty, and which of those that were are not any more.
+func (v *Services) judgeDrains() func() {
+	empty := make(map[fsm.NodeNum]time.Time) // since when
+	return func() {
+		if v.turn.take(v.ctx) != nil {
+			return // nobody leads any more
+		}
+		defer v.turn.release()
+		now := time.Now()
+		since := make(map[fsm.NodeNum]time.Time)
+		var changes []fsm.SetService
+		v.Read(func(s *fsm.State) {
+			for _, node := range s.Nodes() {
+				switch {
+				case node.Service == fsm.Draining && v.emptied(s, &node):
+					first, known := empty[node.Num]
+					if !known {
+						first = now
+					}
+					since[node.Num] = first
+					if now.Sub(first) >= drainedAfter {
+						changes = append(changes, fsm.SetService{Node: node.Num, Service: fsm.Drained})
+					}
+				case node.Service == fsm.Drained && !s.Empty(node.Num):
+					changes = append(changes, fsm.SetService{Node: node.Num, Service: fsm.Draining})
+				}
+			}
+		})
+		empty = since
+		for i := range changes {
+			if _, ok := v.Try("draining", &changes[i]); ok {
+				v.repair.Unsettle()
+				v.logger.Info("the service of a DataNode is changed", "id", v.nodeID(changes[i].Node), "to", ServiceOf(changes[i].Service))
+			}
+		}
+	}
+}
+
+// emptied tells whether nothing lies on the node or is on its way to it.
+func (v *Services) emptied(s *fsm.State, node *fsm.Node) bool {
+	if !node.Inventoried || !s.Empty(node.Num) {
+		return false
+	}
+	expected := false
+	note := func(target fsm.NodeNum) { expected = expected || target == node.Num }
+	s.InFlight(func(u fsm.Open) int { return u.Chunks }, func(target fsm.NodeNum, _ int64) { note(target) })
+	v.stock.inFlight(s, func(target fsm.NodeNum, _ int64, _ time.Time) { note(target) })
+	return !expected
+}
+
+// turn lets one at a time do something. Unlike a mutex it can be waited for
+// until a context ends.
+type turn chan struct{}
+
+func (t turn) take(ctx context.Context) error {
+	select {
+	case t <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return dfs.Errorf(dfs.Timeout, "timed out waiting for a concurrent change; try again: %w", ctx.Err())
+	}
+}
+
+func (t turn) release() { <-t }
+
+// ServiceOf is what users read of a service.
+func ServiceOf(service fsm.Service) string {
+	switch service {
+	case fsm.Draining:
+		return protocol.StateDraining
+	case fsm.Drained:
+		return protocol.StateDrained
+	}
+	return protocol.InService
+}
+
+// StateOf is the one word that an operator sees: what is wrong comes before
+// what is wanted.
+func StateOf(node *fsm.Node) string {
+	switch {
+	case node.Liveness == fsm.Down:
+		return protocol.StateDown
+	case node.Liveness == fsm.Suspect:
+		return protocol.StateSuspect
+	case node.Service == fsm.Draining:
+		return protocol.StateDraining
+	case node.Service == fsm.Drained:
+		return protocol.StateDrained
+	}
+	return protocol.StateUp
+}

@@ -1,0 +1,180 @@
+package leader
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	stockBatch = 512            // chunks reserved by one entry
+	stockLow   = stockBatch / 2 // chunks left when the next are reserved
+	stockPause = time.Second    // after a reservation that was not possible
+)
+
+// Stock is the chunks that a leader has reserved for small files and may hand
+// out without a log entry. It is the leader's alone and goes with it, so nobody
+// else hands out the same; what has been handed out stays good.
+//
+// Its mutex may be taken while the state is read, and never the other way round.
+type Stock struct {
+	*group
+	life   time.Duration // for which chunks are handed out after they were reserved, at least poolAge less than their pool lives
+	wanted chan struct{} // holds a token when the stock may be low
+
+	mu    sync.Mutex
+	spans []span                      // to be handed out, in order; guarded by mu
+	out   map[dfs.ChunkID]destination // handed out, and in no file when last looked at; guarded by mu
+}
+
+// span is chunks of a pool in a row.
+type span struct {
+	pool        dfs.UploadID
+	first, last dfs.ChunkID
+	until       time.Time // after that its clients would have too little time
+}
+
+// destination is where a chunk is to be stored.
+type destination struct {
+	targets []fsm.NodeNum
+	size    int64     // bytes it may have
+	since   uint64    // log index of the state in which the chunk was handed out
+	at      time.Time // when
+	ahead   bool      // of a file, which may never come
+}
+
+func newStock(g *group, life time.Duration) *Stock {
+	return &Stock{group: g, life: life, wanted: make(chan struct{}, 1), out: make(map[dfs.ChunkID]destination)}
+}
+
+// Life is for how long a chunk is good at least that is handed out: as long as the
+// rest of its pool's time.
+func (k *Stock) Life() time.Duration { return min(k.life, poolAge) }
+
+// Take hands out a chunk of a pool that is open in s, and that no node holds.
+// When there is none, the caller has to do without.
+func (k *Stock) Take(s *fsm.State, targets []fsm.NodeNum, chunkSize int64) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
+	return k.take(s, targets, chunkSize, false)
+}
+
+// aheadAge is how long a chunk of TakeAhead is expected. Clients use it within a second or
+// never, and one that is never used must not keep a DataNode from being drained.
+const aheadAge = 3 * time.Second
+
+// TakeAhead is Take for a client that keeps a stock of its own.
+func (k *Stock) TakeAhead(s *fsm.State, targets []fsm.NodeNum) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
+	return k.take(s, targets, smallChunk, true)
+}
+
+func (k *Stock) take(s *fsm.State, targets []fsm.NodeNum, chunkSize int64, ahead bool) (pool dfs.UploadID, id dfs.ChunkID, ok bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := time.Now()
+	k.spans = slices.DeleteFunc(k.spans, func(sp span) bool { return now.After(sp.until) || !s.PoolOpen(sp.pool) })
+	if k.low() {
+		select {
+		case k.wanted <- struct{}{}:
+		default: // somebody has said so already
+		}
+	}
+	for len(k.spans) > 0 {
+		sp := &k.spans[0]
+		pool, id = sp.pool, sp.first
+		if sp.first++; sp.first > sp.last {
+			k.spans = k.spans[1:]
+		}
+		if s.Untouched(id) {
+			k.out[id] = destination{targets, min(chunkSize, smallChunk), s.AppliedIndex(), now, ahead}
+			return pool, id, true
+		}
+	}
+	return 0, 0, false
+}
+
+// low tells whether more should be reserved. The caller holds mu.
+func (k *Stock) low() bool {
+	left := dfs.ChunkID(0)
+	for _, sp := range k.spans {
+		left += sp.last - sp.first + 1
+	}
+	return left <= stockLow
+}
+
+func (k *Stock) add(pool dfs.UploadID, first dfs.ChunkID, count int) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.spans = append(k.spans, span{pool, first, first + dfs.ChunkID(count) - 1, time.Now().Add(min(k.life, k.settings().UploadExpiry/2))})
+}
+
+// drop gives up the chunks that were not handed out. Their pools then expire.
+func (k *Stock) drop() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.spans = nil
+}
+
+// needed is low for callers without the mutex.
+func (k *Stock) needed() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.low()
+}
+
+// has tells whether chunks of a pool may still be handed out.
+func (k *Stock) has(pool dfs.UploadID) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := time.Now()
+	return slices.ContainsFunc(k.spans, func(sp span) bool { return sp.pool == pool && !now.After(sp.until) })
+}
+
+// inFlight calls fn with each chunk that is in no file yet, when it was handed out, and
+// each of its targets that does not hold it. Those that never will be in one are
+// forgotten.
+func (k *Stock) inFlight(s *fsm.State, fn func(target fsm.NodeNum, size int64, at time.Time)) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for id, to := range k.out {
+		held, open := s.InPool(id)
+		// An older state may not know the chunk yet.
+		if !open && s.AppliedIndex() >= to.since || to.ahead && time.Since(to.at) > aheadAge {
+			delete(k.out, id)
+			continue
+		}
+		for _, num := range to.targets {
+			if !open || !held(num) {
+				fn(num, to.size, to.at)
+			}
+		}
+	}
+}
+
+// keep reserves chunks when there is demand, until the leadership ends.
+func (k *Stock) keep() error {
+	for {
+		select {
+		case <-k.ctx.Done():
+			return k.ctx.Err()
+		case <-k.wanted:
+		}
+		if !k.needed() {
+			continue
+		}
+		var may bool
+		k.Read(func(s *fsm.State) { may = s.MayReserve(stockBatch) })
+		if may {
+			if result, ok := k.Try("reserving chunks", &fsm.ReserveChunks{Count: stockBatch}); ok {
+				k.add(result.Upload, result.First, result.Count)
+				continue
+			}
+		}
+		// Small files are uploaded like others meanwhile.
+		select {
+		case <-k.ctx.Done():
+		case <-time.After(stockPause):
+		}
+	}
+}

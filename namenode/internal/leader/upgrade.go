@@ -1,0 +1,163 @@
+package leader
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	upgradeTick     = 500 * time.Millisecond // between looks at whether members are to be asked
+	upgradeInterval = 10 * time.Second       // between two questions to all members
+	foundingTimeout = 2 * time.Second        // for a new group to agree on the highest level
+)
+
+// Upgrade raises the level when all members have supported a higher one for
+// long enough. That is in the leader's memory only, so a new one waits anew.
+type Upgrade struct {
+	*group
+	members Members
+	asked   time.Time // when the members were asked last
+
+	mu    sync.Mutex
+	since time.Time // all members have supported a higher level since then; zero when they do not
+}
+
+// NewUpgrade returns the duty alone: the level of a new group is raised before the
+// others begin.
+func NewUpgrade(ctx context.Context, o Options) *Upgrade {
+	return &Upgrade{group: newGroup(ctx, &o), members: o.Members}
+}
+
+// Run performs the duty until the leadership ends.
+func (u *Upgrade) Run() error { return Every(u.ctx, upgradeTick, u.round) }
+
+// round asks the members when it is time to, and raises the level when that is
+// due.
+func (u *Upgrade) round() {
+	now := time.Now()
+	if u.level() >= fsm.MaxLevel {
+		return
+	}
+	after := u.settings().FinalizeAfter
+	founding, interval := u.members.Founding(), upgradeInterval
+	switch {
+	case founding:
+		interval = upgradeTick
+	case after != ByHand:
+		interval = min(interval, after/10)
+	}
+	if now.Sub(u.asked) < interval {
+		return
+	}
+	u.asked = now
+	if founding {
+		u.RaiseFounded()
+		return
+	}
+	next, obstacle := Supported(u.level(), u.members.AskMembers(u.ctx))
+	waited := u.note(next > u.level() && obstacle == "")
+	if after == ByHand || !u.knowsSettings() || waited < after {
+		return
+	}
+	if err := u.Raise(u.ctx); err != nil && u.ctx.Err() == nil {
+		u.logger.Warn("the feature level cannot be raised yet", "error", err)
+	}
+}
+
+// note takes down whether all members support a higher level, and returns for
+// how long they have.
+func (u *Upgrade) note(all bool) time.Duration {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case !all:
+		u.since = time.Time{}
+		return 0
+	case u.since.IsZero():
+		u.since = time.Now()
+	}
+	return time.Since(u.since)
+}
+
+// Remaining returns how long it takes until the leader raises the level by
+// itself, when nothing comes between; ByHand for never.
+func (u *Upgrade) Remaining() time.Duration {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	after := u.settings().FinalizeAfter
+	if u.since.IsZero() || after == ByHand {
+		return after
+	}
+	return max(0, after-time.Since(u.since))
+}
+
+// RaiseFounded raises the level of a new group if its members are all up and
+// support it. Otherwise it is tried again.
+func (u *Upgrade) RaiseFounded() {
+	ctx, cancel := context.WithTimeout(u.ctx, foundingTimeout)
+	defer cancel()
+	before := u.level()
+	if err := u.Raise(ctx); err != nil && ctx.Err() == nil {
+		u.logger.Debug("the new group is not at the highest level yet", "error", err)
+	}
+	if before < dfs.Level012 && u.level() >= dfs.Level012 && u.settings().UndoInterval > 0 {
+		u.takeUndoSnapshot() // now, so that the duty's first round does not race with the first files
+	}
+}
+
+// Raise raises the level as far as all members allow. It is a Conflict that
+// says why when they do not. Nobody joins between the question and the entry.
+func (u *Upgrade) Raise(ctx context.Context) error {
+	return u.members.Steady(ctx, func() error {
+		level := u.level()
+		next, obstacle := Supported(level, u.members.AskMembers(ctx))
+		if next <= level {
+			if obstacle != "" {
+				return dfs.Errorf(dfs.Conflict, "the cluster stays at feature level %d: %s", level, obstacle)
+			}
+			return nil
+		}
+		if _, err := u.Propose(ctx, &fsm.RaiseLevel{Level: next, Needs: fsm.FirstVersionOf(next)}, fsm.Asked{}); err != nil {
+			return err
+		}
+		u.logger.Info("the feature level of the cluster was raised; NameNodes of earlier versions cannot take part any more", "level", next, "needs", fsm.FirstVersionOf(next))
+		return nil
+	})
+}
+
+// Supported returns the highest level that all members can work at, and what
+// keeps that from being the highest of this version. A member that was not heard
+// supports none but the present one.
+func Supported(level uint64, members []protocol.UpgradeMember) (next uint64, obstacle string) {
+	next = fsm.MaxLevel
+	var obstacles []string
+	for _, m := range members {
+		switch {
+		case m.Problem != "":
+			next = level
+			obstacles = append(obstacles, fmt.Sprintf("%s could not be asked (%s): start it, or take it out with 'dfs admin remove %s', or its whole server with 'dfs admin server remove'", m.ID, m.Problem, m.ID))
+		case m.MaxLevel < fsm.MaxLevel:
+			next = min(next, m.MaxLevel)
+			obstacles = append(obstacles, fmt.Sprintf("%s runs version %s: upgrade it", m.ID, m.Version))
+		}
+	}
+	for _, m := range members {
+		if m.Problem == "" && m.MinLevel > next {
+			next = level
+			obstacles = append(obstacles, fmt.Sprintf("%s runs version %s, which requires feature level %d or higher", m.ID, m.Version, m.MinLevel))
+		}
+	}
+	return max(next, level), strings.Join(obstacles, "; ")
+}
+
+func (g *group) level() (level uint64) {
+	g.Read(func(s *fsm.State) { level = s.Level() })
+	return level
+}

@@ -1,0 +1,171 @@
+package leader
+
+import (
+	"sync"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	// firstByte is how long an upload lives without a sign of life, and a chunk for a
+	// small file that was handed out, while nothing of it is stored.
+	firstByte = time.Minute
+	// crowdedByte is the same when half as many uploads are open, or chunks promised, as can be, and
+	// crowdedAge how long such an upload lives then, whatever signs of life it gives.
+	crowdedByte = 25 * time.Second
+	crowdedAge  = 5 * time.Minute
+	// poolAge is how long a pool stays open of which nothing is handed out any more.
+	poolAge = time.Minute
+
+	expiryTick   = 5 * time.Second
+	expiryBatch  = 1024     // uploads in one entry
+	expiryChunks = 16 << 10 // chunks of theirs in one entry, if it is for more than one upload
+
+	// movingAge is how long after a chunk was stored the next ones of the upload are
+	// taken to be on their way; as long as that, and for as many chunks as idleWindow,
+	// after it was begun. Then one chunk is, of an upload that has stored any, until
+	// it is over.
+	movingAge  = 10 * time.Second
+	idleWindow = 4
+	maxWindow  = 16       // chunks of one upload for which room is kept
+	smallChunk = 64 << 10 // bytes kept for a chunk that was handed out for a small file
+)
+
+// uploads is what a leader knows of the open uploads and pools beyond the state: for how long they
+// have been as they are, on its own clock. So a new leader gives all of them their
+// full time.
+type uploads struct {
+	*group
+
+	mu   sync.Mutex
+	seen map[dfs.UploadID]*sighting // guarded by mu
+}
+
+func newUploads(g *group) *uploads { return &uploads{group: g, seen: make(map[dfs.UploadID]*sighting)} }
+
+// sighting is what was seen of an upload.
+type sighting struct {
+	first   time.Time
+	touched int64     // last sign of life, by the state's clock
+	alive   time.Time // when that was seen first
+	stored  int       // chunks
+	moved   time.Time // when there were fewer last; when it was seen first
+	recent  int       // chunks that were stored when it moved last
+}
+
+// note takes note of an upload as it is now. The caller holds mu.
+func (o *uploads) note(u fsm.Open, now time.Time) *sighting {
+	known := o.seen[u.ID]
+	if known == nil {
+		known = &sighting{first: now, touched: u.Touched, alive: now, stored: u.Stored, moved: now}
+		o.seen[u.ID] = known
+	}
+	if u.Touched != known.touched {
+		known.touched, known.alive = u.Touched, now
+	}
+	if u.Stored != known.stored {
+		known.recent = max(0, u.Stored-known.stored)
+		known.stored, known.moved = u.Stored, now
+	}
+	return known
+}
+
+// window is for how many chunks of an upload room is kept, before and behind the last
+// that was stored: for none if it has stored nothing within seconds, and otherwise
+// for as many as it has lately been seen to store at once.
+func (o *uploads) window(u fsm.Open, now time.Time) int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	known := o.note(u, now)
+	switch moving := now.Sub(known.moved) < movingAge; {
+	case u.Stored == 0 && moving:
+		return idleWindow
+	case u.Stored == 0:
+		return 0
+	case moving:
+		return min(max(idleWindow, 2*known.recent), maxWindow)
+	}
+	return 1
+}
+
+// expired returns the uploads and pools whose time is over, and how many of them are
+// uploads. Those that are not open any more are forgotten.
+func (o *uploads) expired(s *fsm.State, now time.Time, life time.Duration, inStock func(dfs.UploadID) bool) (over []fsm.Open, abandoned int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	crowded := s.UploadsCrowded()
+	open := make(map[dfs.UploadID]*sighting)
+	s.OpenUploads(func(u fsm.Open) {
+		known := o.note(u, now)
+		open[u.ID] = known
+		if u.Pool && inStock(u.ID) {
+			known.first = now // its time begins when nothing is handed out any more
+		}
+		if known.isOver(u, now, life, crowded) {
+			over = append(over, u)
+			if !u.Pool {
+				abandoned++
+			}
+		}
+	})
+	o.seen = open
+	return over, abandoned
+}
+
+func (k *sighting) isOver(u fsm.Open, now time.Time, life time.Duration, crowded bool) bool {
+	silent := now.Sub(k.alive)
+	switch {
+	case silent > life:
+		return true
+	case u.Pool:
+		return now.Sub(k.first) > min(poolAge, life)
+	case u.Stored > 0:
+		return false
+	case crowded:
+		return silent > min(crowdedByte, life) || now.Sub(k.first) > crowdedAge
+	}
+	return silent > min(firstByte, life)
+}
+
+// uploadLife is how long uploads live without a keepalive. Clients pace their keepalives by the value
+// that they were told, so a shorter one applies only once the longer one has passed.
+type uploadLife struct {
+	current time.Duration
+	lowered time.Time // since when the setting is shorter; zero while it is not
+}
+
+func (l *uploadLife) follow(setting time.Duration, now time.Time) time.Duration {
+	switch {
+	case setting >= l.current:
+		*l = uploadLife{current: setting}
+	case l.lowered.IsZero():
+		l.lowered = now
+	case now.Sub(l.lowered) > l.current:
+		*l = uploadLife{current: setting}
+	}
+	return l.current
+}
+
+// expire gives up uploads without a sign of life, and old pools. Age is
+// measured in this leader's running time, from when it first saw the last sign
+// of life.
+func (o *uploads) expire(life time.Duration, inStock func(dfs.UploadID) bool) {
+	over, abandoned := o.expired(o.Freeze(), o.running.Now(), life, inStock)
+	if abandoned > 0 { // pools end as a matter of course
+		o.logger.Info("aborting abandoned uploads", "count", abandoned)
+	}
+	for len(over) > 0 {
+		var command fsm.ExpireUploads
+		for chunks := 0; len(over) > 0 && len(command.Uploads) < expiryBatch; over = over[1:] {
+			if chunks += over[0].Chunks + over[0].Sealed; chunks > expiryChunks && len(command.Uploads) > 0 {
+				break
+			}
+			command.Uploads = append(command.Uploads, fsm.ExpiredUpload{Upload: over[0].ID, Touched: over[0].Touched})
+		}
+		if _, ok := o.Try("expiry of uploads", &command); !ok {
+			return
+		}
+	}
+}

@@ -1,0 +1,188 @@
+package leader
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/health"
+)
+
+const (
+	// goneAfter is how long a voter is silent before a spare takes its place. The status quotes it.
+	goneAfter = 5 * time.Minute
+	// surplusAfter is how long a voter is unwell before it leaves a group that has one too many.
+	surplusAfter = 30 * time.Second
+	// joinTimeout is how long an invited spare has to join, and how long it may then be unfit without progress.
+	joinTimeout = 30 * time.Second
+)
+
+// raftMember is a NameNode of the Raft group.
+type raftMember struct {
+	id       string
+	server   string // the name of its server
+	rack     string
+	votes    bool
+	leads    bool
+	leaves   bool // its server has --voters 0
+	expected bool // its server is in maintenance, or restarting
+
+	follows bool          // it responds, and hears the leader
+	well    bool          // it follows the leader, and is fit
+	unwell  time.Duration // for how long it has not been well
+	silent  time.Duration // for how long it has not responded
+
+	crashLoop bool // each of its starts ends before it follows the log, which counts as silence
+}
+
+// spare is a server that may be invited now.
+type spare struct {
+	name     string
+	rack     string
+	failures int // of its earlier invitations
+}
+
+// raftGroup is what a decision depends on.
+type raftGroup struct {
+	members []raftMember
+	spares  []spare
+	wanted  int // voters
+
+	unfitSpares []health.JoinFailure // that could be invited otherwise
+
+	mayReplace bool // members may be removed
+}
+
+// voteStep is a change of the Raft group. The zero value is none.
+type voteStep struct {
+	invite string // the name of a spare
+	remove raftMember
+	why    string // of the removal; it completes a sentence
+}
+
+// next returns what the leader should do now.
+func (g *raftGroup) next() voteStep {
+	if i := slices.IndexFunc(g.members, func(m raftMember) bool { return !m.votes }); i >= 0 {
+		if joining := g.members[i]; g.mayReplace && joining.unwell >= joinTimeout {
+			return voteStep{remove: joining, why: "it does not become fit for a vote"}
+		}
+		return voteStep{}
+	}
+	switch size := len(g.members); {
+	case size < g.wanted:
+		return g.grow()
+	case !g.mayReplace:
+		return voteStep{}
+	case size > g.wanted:
+		return g.shrink()
+	case slices.ContainsFunc(g.members, raftMember.isGone):
+		return g.grow()
+	case g.leaver() != nil:
+		return g.grow()
+	}
+	return g.spread()
+}
+
+// grow invites a spare, unless a voter would miss that.
+func (g *raftGroup) grow() voteStep {
+	if g.missesOneThatStays() {
+		return voteStep{}
+	}
+	return voteStep{invite: g.bestSpare().name}
+}
+
+// missesOneThatStays tells whether a voter is unreachable that is not about to be replaced. One more
+// voter could raise the quorum while that one is away.
+func (g *raftGroup) missesOneThatStays() bool {
+	return slices.ContainsFunc(g.members, func(m raftMember) bool { return m.votes && !m.follows && !(g.mayReplace && m.isGone()) })
+}
+
+func (m raftMember) isGone() bool { return m.silent >= goneAfter && !m.expected }
+
+func (g *raftGroup) settled() bool {
+	return !slices.ContainsFunc(g.members, func(m raftMember) bool { return !m.well })
+}
+
+// leaver returns a member that gives up its vote, or nil. It waits while one that stays is not well. If
+// it leads, its removal makes it hand over, and the next leader removes it.
+func (g *raftGroup) leaver() *raftMember {
+	at := slices.IndexFunc(g.members, func(m raftMember) bool { return m.leaves })
+	if at < 0 || slices.ContainsFunc(g.members, func(m raftMember) bool { return !m.well && !m.leaves }) {
+		return nil
+	}
+	return &g.members[at]
+}
+
+func (g *raftGroup) wellVoters() (count int) {
+	for _, m := range g.members {
+		if m.votes && m.well {
+			count++
+		}
+	}
+	return count
+}
+
+// inRack counts the members of a rack that are not gone.
+func (g *raftGroup) inRack(rack string) (count int) {
+	for _, m := range g.members {
+		if m.rack == rack && !m.isGone() {
+			count++
+		}
+	}
+	return count
+}
+
+// bestSpare prefers one that is likely to join, and then the rack with the fewest votes. It
+// returns the zero spare if there is none.
+func (g *raftGroup) bestSpare() spare {
+	if len(g.spares) == 0 {
+		return spare{}
+	}
+	return slices.MinFunc(g.spares, func(a, b spare) int {
+		return cmp.Or(cmp.Compare(a.failures, b.failures), cmp.Compare(g.inRack(a.rack), g.inRack(b.rack)))
+	})
+}
+
+// spread invites a spare whose rack has at least two votes fewer than another. A group of two
+// stays together, since it would then stop with either rack.
+func (g *raftGroup) spread() voteStep {
+	if !g.settled() || g.wanted < 3 {
+		return voteStep{}
+	}
+	fullest := 0
+	for _, m := range g.members {
+		fullest = max(fullest, g.inRack(m.rack))
+	}
+	gaining := *g
+	gaining.spares = slices.DeleteFunc(slices.Clone(g.spares), func(s spare) bool { return g.inRack(s.rack)+2 > fullest })
+	return voteStep{invite: gaining.bestSpare().name}
+}
+
+// shrink ends a move. The member that has been silent longest leaves, or else the one that has been
+// unwell longest, or else one of the fullest rack. One that responds may still count for the quorum.
+func (g *raftGroup) shrink() voteStep {
+	followers := slices.DeleteFunc(slices.Clone(g.members), func(m raftMember) bool { return m.leads })
+	worst := slices.MaxFunc(followers, func(a, b raftMember) int {
+		return cmp.Or(cmp.Compare(a.silent, b.silent), cmp.Compare(a.unwell, b.unwell))
+	})
+	switch {
+	case worst.crashLoop:
+		return voteStep{remove: worst, why: "its NameNode dies in every start"}
+	case worst.silent >= surplusAfter:
+		return voteStep{remove: worst, why: "it does not respond"}
+	case g.leaver() != nil:
+		return voteStep{remove: *g.leaver(), why: "it was started with --voters 0"}
+	case worst.silent == 0 && worst.unwell >= surplusAfter:
+		return voteStep{remove: worst, why: "it is not fit to lead"}
+	case !g.settled():
+		return voteStep{}
+	}
+	slices.Reverse(followers) // the first servers are those that clients were told of
+	crowded := slices.MaxFunc(followers, func(a, b raftMember) int { return cmp.Compare(g.inRack(a.rack), g.inRack(b.rack)) })
+	why := "the Raft group has a voter too many"
+	if votes := g.inRack(crowded.rack); crowded.rack != "" && votes > 1 {
+		why = fmt.Sprintf("rack %s had %d of the %d votes, and the cluster keeps %d", crowded.rack, votes, len(g.members), g.wanted)
+	}
+	return voteStep{remove: crowded, why: why}
+}

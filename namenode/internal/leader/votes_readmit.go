@@ -1,0 +1,39 @@
+package leader
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/health"
+)
+
+// noteKeptOut follows which servers say that they are kept out. An order to readmit one ends when it
+// has become a spare.
+func (k *Votes) noteKeptOut(servers []health.ServerStatus) {
+	before := k.keptOut
+	k.keptOut = make(map[string]bool)
+	for _, s := range servers {
+		if s.Report.KeptOut && s.NameNode == nil {
+			k.keptOut[s.Name] = before[s.Name]
+		}
+	}
+}
+
+// Readmit takes an operator's order to let a server vote again. It returns false unless that server is
+// kept out. The order is lost with the leadership, so the command repeats it.
+func (k *Votes) Readmit(server string) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	_, isKeptOut := k.keptOut[server]
+	if isKeptOut {
+		k.keptOut[server] = true
+	}
+	return isKeptOut
+}
+
+// Readmitted returns the servers that are to set their old meta-dirs aside.
+func (k *Votes) Readmitted() []string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(k.keptOut)), func(server string) bool { return !k.keptOut[server] })
+}

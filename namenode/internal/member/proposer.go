@@ -1,0 +1,316 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dfs-go/dfs-go/cluster"
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/fsm/access"
+	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// maxEntriesInFlight is how many log entries are on their way at once. With more,
+// each carries less, and the same changes cost more: see decision 0029.
+const maxEntriesInFlight = 1
+
+// Group is the Raft group, as far as a change needs it.
+type Group interface {
+	// Apply puts an entry into the log and returns what the state machine answered.
+	Apply(ctx context.Context, entry []byte) (any, error)
+	// ReadIndex returns nil when the state holds everything that any leader had
+	// acknowledged before the call.
+	ReadIndex(ctx context.Context) error
+	// Room returns nil while there is room for more log, else the refusal of a change
+	// that somebody asks for.
+	Room() error
+}
+
+// Config is what a Proposer works with.
+type Config struct {
+	Group      Group
+	Machine    *fsm.Machine     // under that group
+	StateBytes int64            // of memory that the state may take before it must not grow
+	Now        func() time.Time // that changes are stamped with
+	// Check may refuse a command before it enters the log. It may be nil.
+	Check func(fsm.Command) error
+	// MakeWay is told of each command before it enters the log, and may propose others first. It may be nil.
+	MakeWay func(fsm.Command, fsm.Asked)
+	// Recall returns when delegations have ended. With nil, a command that conflicts with one is refused.
+	Recall func(ctx context.Context, tokens []uint64) error
+	// HandsOver tells whether a NameNode that is fitter than this one is about to lead. It may be nil.
+	HandsOver func() bool
+	// StateLimit returns a limit that changes, and takes the place of StateBytes. It may be nil.
+	StateLimit func() int64
+}
+
+// Proposer is the way of every change into the log, and what has to be known of
+// the state before one is refused.
+type Proposer struct {
+	config       Config
+	commands     batch.Batcher[[]byte, fsm.Outcome]
+	workers      batch.Workers
+	recollection recollection
+}
+
+// New returns a Proposer. Entries are applied under ctx, which is one of the process: no
+// caller's would do for the others.
+func New(ctx context.Context, config Config) *Proposer {
+	p := &Proposer{config: config}
+	p.commands.Start, p.commands.Limit, p.commands.Fit = p.workers.Start, maxEntriesInFlight, fitting
+	p.commands.Carry = func(commands [][]byte) []fsm.Outcome { return p.apply(ctx, commands) }
+	return p
+}
+
+// Close waits for what is under way, which ends with the context of New. Nothing is
+// proposed any more.
+func (p *Proposer) Close() { p.workers.Close() }
+
+// Read calls look with the state, which does not change until it returns.
+func (p *Proposer) Read(look func(*fsm.State)) { p.config.Machine.Read(look) }
+
+// Freeze returns a copy of the state that never changes.
+func (p *Proposer) Freeze() *fsm.State { return p.config.Machine.Freeze() }
+
+// ReadIndex makes sure that the state is not stale: see Group.
+func (p *Proposer) ReadIndex(ctx context.Context) error { return p.config.Group.ReadIndex(ctx) }
+
+// News is that of the Machine.
+func (p *Proposer) News() <-chan struct{} { return p.config.Machine.News() }
+
+// Invalidations is that of the state machine.
+func (p *Proposer) Invalidations(since uint64) ([]fsm.Invalidation, uint64, <-chan struct{}, error) {
+	return p.config.Machine.Invalidations(since)
+}
+
+// Unlocks is that of the state machine.
+func (p *Proposer) Unlocks() <-chan struct{} { return p.config.Machine.Unlocks() }
+
+// Room returns nil while there is room for more log: see Group.
+func (p *Proposer) Room() error { return p.config.Group.Room() }
+
+// fitting returns how many of the commands, from the first on, fit into a log
+// entry. A single one may still turn out to be too long.
+func fitting(commands [][]byte) int {
+	size := 0
+	for i, command := range commands {
+		size += len(command) + fsm.GroupOverhead
+		if i > 0 && size > cluster.MaxEntrySize || i == fsm.MaxGroup {
+			return i
+		}
+	}
+	return len(commands)
+}
+
+// apply puts commands into the log as one entry. When that fails, it fails
+// for all of them alike.
+func (p *Proposer) apply(ctx context.Context, commands [][]byte) []fsm.Outcome {
+	answer, err := p.config.Group.Apply(ctx, fsm.EncodeGroup(commands))
+	outcomes, _ := answer.([]fsm.Outcome)
+	if err == nil && len(outcomes) == len(commands) {
+		return outcomes
+	}
+	switch halted := p.config.Machine.Halted(); {
+	case halted != nil && errors.Is(err, halted): // the others may carry out what this NameNode cannot
+		err = dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (this NameNode is stopping: %w); retry with the same request ID", halted)
+	case err == nil:
+		err = fmt.Errorf("the state machine responded to %d commands with a %T", len(commands), answer)
+	}
+	outcomes = make([]fsm.Outcome, len(commands))
+	for i := range outcomes {
+		outcomes[i].Err = err
+	}
+	return outcomes
+}
+
+// Propose puts a command into the log on behalf of request (zero for none) and
+// returns what the state machine answered. The error is the state machine's
+// refusal, or says that this is not the leader, or that the outcome is unknown.
+func (p *Proposer) Propose(ctx context.Context, command fsm.Command, request fsm.Asked) (fsm.Result, error) {
+	proposal := Proposal{Command: command, Request: request}
+	p.ProposeAll(ctx, []*Proposal{&proposal})
+	return proposal.Result, proposal.Err
+}
+
+// Proposal is a command, who asks for it, and in the end what came of it.
+type Proposal struct {
+	Command fsm.Command
+	Request fsm.Asked
+	fsm.Outcome
+}
+
+// ProposeAll is Propose for commands that enter the log at once. Each gets its own outcome. Those that
+// conflict with delegations are proposed again when these have been recalled.
+func (p *Proposer) ProposeAll(ctx context.Context, all []*Proposal) {
+	for len(all) > 0 {
+		p.proposeOnce(ctx, all)
+		all = p.recallFor(ctx, all)
+	}
+}
+
+// recallFor returns the proposals that are worth another try.
+func (p *Proposer) recallFor(ctx context.Context, all []*Proposal) (again []*Proposal) {
+	var tokens []uint64
+	for _, proposal := range all {
+		if conflict, ok := proposal.Err.(*fsm.Delegated); ok && p.config.Recall != nil {
+			again, tokens = append(again, proposal), append(tokens, conflict.Tokens...)
+		}
+	}
+	if again == nil {
+		return nil
+	}
+	if err := p.config.Recall(ctx, tokens); err != nil {
+		for _, proposal := range again {
+			proposal.Err = err
+		}
+		return nil
+	}
+	return again
+}
+
+func (p *Proposer) proposeOnce(ctx context.Context, all []*Proposal) {
+	entries, admitted := make([][]byte, 0, len(all)), make([]*Proposal, 0, len(all))
+	for _, proposal := range all {
+		if p.config.MakeWay != nil {
+			p.config.MakeWay(proposal.Command, proposal.Request)
+		}
+		var entry []byte
+		if entry, proposal.Result, proposal.Err = p.encode(proposal.Command, proposal.Request); entry != nil {
+			entries, admitted = append(entries, entry), append(admitted, proposal)
+		}
+	}
+	pending := p.commands.Submit(ctx, entries...)
+	for i, proposal := range admitted {
+		proposal.Result, proposal.Err = await(ctx, &pending[i])
+	}
+}
+
+// encode returns the bytes of a command for the log, or else the answer that it gets without.
+func (p *Proposer) encode(command fsm.Command, request fsm.Asked) ([]byte, fsm.Result, error) {
+	// Duties, which have no request, may use what is left: they keep the cluster
+	// together, and need little.
+	level, weight := p.measures()
+	if request.ID != "" || fsm.Grows(command) {
+		full := p.Room()
+		if full == nil && fsm.Grows(command) {
+			full = p.memory(weight)
+		}
+		if full != nil {
+			if result, err, known := p.Remembered(request, command); known {
+				return nil, result, err
+			}
+			return nil, fsm.Result{}, full
+		}
+	}
+	if err := checkLevel(level, fsm.LevelOf(command)); err != nil {
+		return nil, fsm.Result{}, err
+	}
+	if p.config.Check != nil {
+		if refusal := p.config.Check(command); refusal != nil {
+			if result, err, known := p.Remembered(request, command); known {
+				return nil, result, err
+			}
+			return nil, fsm.Result{}, refusal
+		}
+	}
+	entry := fsm.EncodeAsked(command, request, p.config.Now())
+	if err := fsm.Check(entry); err != nil {
+		return nil, fsm.Result{}, err
+	}
+	return entry, fsm.Result{}, nil
+}
+
+func await(ctx context.Context, pending *batch.Pending[[]byte, fsm.Outcome]) (fsm.Result, error) {
+	outcome, begun, err := pending.Wait(ctx)
+	switch {
+	case errors.Is(err, batch.ErrClosed):
+		return fsm.Result{}, dfs.Errorf(dfs.NotLeader, "this NameNode is shutting down")
+	case err != nil && begun:
+		return fsm.Result{}, dfs.Errorf(dfs.UnknownOutcome, "it is not known whether the change was made (%w); retry with the same request ID", err)
+	case err != nil:
+		return fsm.Result{}, dfs.Errorf(dfs.Timeout, "the request timed out before it started: %w", err)
+	}
+	return outcome.Result, outcome.Err
+}
+
+func checkLevel(level, needed uint64) error {
+	if needed > level {
+		return dfs.Errorf(dfs.Conflict, "this needs feature level %d and the cluster is at level %d, which all NameNodes of earlier versions can still read: upgrade them all, then 'dfs admin upgrade finalize'", needed, level)
+	}
+	return nil
+}
+
+// measures returns the level of the state, and how many bytes of memory it takes.
+func (p *Proposer) measures() (level uint64, weight int64) {
+	p.Read(func(s *fsm.State) { level, weight = s.Level(), s.Weight() })
+	return level, weight
+}
+
+// memory returns nil while the namespace may grow, else the refusal of a change that
+// makes it grow: long before a process dies for want of memory, since all NameNodes of
+// the group hold the same.
+func (p *Proposer) memory(weight int64) error {
+	limit := p.config.StateBytes
+	if p.config.StateLimit != nil {
+		limit = p.config.StateLimit()
+	}
+	if weight < limit {
+		return nil
+	}
+	if p.config.HandsOver != nil && p.config.HandsOver() {
+		return dfs.Errorf(dfs.Unavailable, "the leader has too little memory for the namespace; another will lead in a moment")
+	}
+	code := dfs.NoSpace
+	p.Read(func(s *fsm.State) {
+		if s.Purgeable() || s.UndoHoldsAny() || s.Weight() < limit { // what was deleted is being freed, so a retry may succeed
+			code = dfs.OverLimit
+		}
+	})
+	return dfs.Errorf(code, "the namespace takes %d MiB of memory, and a NameNode keeps %d MiB for it: delete files, or give more memory to the NameNodes that 'dfs status' names", weight>>20, limit>>20)
+}
+
+// Remembered returns the answer that the request got before, if any. Command
+// is one of the kind that the request asks for; it may be empty.
+func (p *Proposer) Remembered(request fsm.Asked, command fsm.Command) (result fsm.Result, err error, known bool) {
+	p.Read(func(s *fsm.State) { result, err, known = s.Answer(request, command) })
+	return result, err, known
+}
+
+// Confirmed calls check, which looks at the state and may refuse a request. A
+// refusal counts only when the state is known not to be stale: a leader that
+// was deposed without noticing must not deny what another has acknowledged.
+func (p *Proposer) Confirmed(ctx context.Context, check func() error) error {
+	if check() == nil {
+		return nil
+	}
+	if err := p.ReadIndex(ctx); err != nil {
+		return err
+	}
+	return check()
+}
+
+// Final marks an unavailability that the same request will meet again until
+// somebody does something about it, such as starting a DataNode, and an outcome
+// that will never be known.
+type Final struct{ Err error }
+
+// Error is that of the error that is marked.
+func (f Final) Error() string { return f.Err.Error() }
+
+// Unwrap is for package errors.
+func (f Final) Unwrap() error { return f.Err }
+
+// ReadAs is Read for a caller: look gets the caller's view beside the state. It returns the
+// error of look, or that the key is no longer valid.
+func (p *Proposer) ReadAs(by access.Caller, look func(fsm.View, *fsm.State) error) (err error) {
+	p.Read(func(s *fsm.State) {
+		var view fsm.View
+		if view, err = s.As(by); err == nil {
+			err = look(view, s)
+		}
+	})
+	return err
+}

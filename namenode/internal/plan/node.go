@@ -1,0 +1,121 @@
+package plan
+
+import (
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+)
+
+// goneAfter is how long a DataNode is down before it is taken for gone for good. Otherwise DataNodes
+// that were lost one by one over the years would look like a partition, and hold up repair for ever.
+const goneAfter = 24 * time.Hour
+
+// Node is a DataNode at one moment. A planner may change its own copy, to plan on paper.
+type Node struct {
+	fsm.Node
+
+	// What the leader has seen of it:
+	Expected   bool // it is in maintenance
+	Replaced   bool // it is unresponsive, and a new DataNode has registered since
+	Steady     bool // it has not come, gone or restarted within trim-delay
+	Flapping   bool // it keeps going down and coming back
+	WrittenOff bool // it has been down or failing for recode-after, so stripes are re-encoded without it
+
+	// What its last heartbeat has said of its disks:
+	Heard        bool  // by this leader
+	Failing      bool  // it runs, and none of them works
+	Disks        int   // that work; 0 if that is not known
+	EmptiestDisk int64 // free bytes of the one that has the most; 0 for a single disk, or if that is not known
+	Reserve      int64 // bytes beyond Free that a command with protocol.Order.Reserve may take
+
+	// Its space, in bytes:
+	Usable        int64 // Free, less what was committed since its last report
+	InFlight      int64 // allocated on it, and not yet stored
+	FreedByCoding int64 // that erasure coding may still free, at most
+}
+
+// NodesOf returns the DataNodes as the state alone knows them.
+func NodesOf(state *fsm.State) []Node {
+	rows := state.Nodes()
+	nodes := make([]Node, len(rows))
+	for i, row := range rows {
+		nodes[i] = Node{Node: row, Usable: row.Free, Failing: !row.Writable && row.Capacity == 0}
+	}
+	return nodes
+}
+
+// NodeRows returns what the state knows of some DataNodes.
+func NodeRows(nodes []Node) []fsm.Node {
+	rows := make([]fsm.Node, len(nodes))
+	for i := range nodes {
+		rows[i] = nodes[i].Node
+	}
+	return rows
+}
+
+// NodeState is whether a DataNode responds. Whether it is to keep its chunks is independent: see InService.
+type NodeState uint8
+
+// The states.
+const (
+	Up          NodeState = iota // it gets chunks and commands
+	Suspect                      // it is late; its replicas count, but it gets no new ones
+	Maintenance                  // it is down and expected back; its replicas are replaced only if no margin is left
+	Down                         // its replicas are replaced
+)
+
+// State returns that of the DataNode.
+func (n *Node) State() NodeState {
+	switch {
+	case n.Liveness == fsm.Up:
+		return Up
+	case n.Liveness == fsm.Suspect:
+		return Suspect
+	case n.Expected:
+		return Maintenance
+	}
+	return Down
+}
+
+// Up tells whether the DataNode responds, at an address that others know.
+func (n *Node) Up() bool { return n.URL != "" && n.State() == Up }
+
+// Live tells whether its replicas can be read, if perhaps slowly.
+func (n *Node) Live() bool { return n.URL != "" && !n.Absent() }
+
+// Absent tells whether it is down, in maintenance or not.
+func (n *Node) Absent() bool { return n.State() >= Maintenance }
+
+// Gone tells whether it is absent and speaks for no partition any more. Once healed it stays so, also when
+// others lose what it held: to repair that must not depend on what was lost before.
+func (n *Node) Gone(now time.Time) bool {
+	return n.Absent() && (n.Healed || now.Sub(n.LastHeartbeat) > goneAfter)
+}
+
+// InService tells whether it is neither draining nor drained.
+func (n *Node) InService() bool { return n.Service == fsm.InService }
+
+// Serving tells whether its replicas are live, and are to stay.
+func (n *Node) Serving() bool { return n.Live() && n.InService() }
+
+// TakesCommands is false for a DataNode that sends only the short form of the heartbeat.
+func (n *Node) TakesCommands() bool { return n.Incarnation > 0 }
+
+// Reliable tells whether it responds, takes commands, and holds what the state believes. One that
+// came back has to show its inventory first.
+func (n *Node) Reliable() bool { return n.State() == Up && n.TakesCommands() && n.Inventoried }
+
+// Eligible tells whether it is to get new chunks, if it has room.
+func (n *Node) Eligible() bool { return n.State() == Up && n.InService() }
+
+// Room is the usable space that is not spoken for.
+func (n *Node) Room() int64 { return n.Usable - n.InFlight }
+
+// HasDiskFor tells whether a chunk of size bytes would fit on one of its disks.
+func (n *Node) HasDiskFor(size int64) bool { return n.EmptiestDisk == 0 || n.EmptiestDisk >= size }
+
+// HasRoom tells whether a chunk of size bytes fits beside what is in flight.
+func (n *Node) HasRoom(size int64) bool { return n.Room() >= size && n.HasDiskFor(size) }
+
+// Takes tells whether a chunk of size bytes can be placed on it now.
+func (n *Node) Takes(size int64) bool { return n.Eligible() && n.Writable && n.HasRoom(size) }

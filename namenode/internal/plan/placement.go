@@ -1,0 +1,257 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Placement decides which DataNodes get a chunk. It is a pure function
+// of a view of the nodes and a source of randomness: no network, no Raft, no
+// clock.
+//
+// The rules, in this order: the replicas of a chunk are on distinct nodes; on
+// as many racks as there are; never on a node that is not live, in service and
+// writable with room for a chunk; and a node is drawn with a weight that grows
+// with its free space and shrinks with what is already on its way to it, so
+// that disks fill evenly and no node is flooded.
+
+// PlaceRequest says what is to be placed.
+type PlaceRequest struct {
+	Chunks      int
+	ChunkSize   int64 // bytes
+	Replication int   // wanted replicas of each chunk
+	Exclude     []dfs.NodeID
+	FileSize    int64 // bytes that the upload will store, with these chunks; 0 if that is not certain
+}
+
+const makeRoom = "delete files or add a DataNode"
+
+// ErrNotReady is the cause of a refusal that is over when DataNodes have read
+// their directories.
+var ErrNotReady = errors.New("DataNodes are not ready")
+
+// Place returns for each chunk the numbers of its nodes, in pipeline order: as
+// many as the replication asks for, or as there are, but never fewer than
+// dfs.MinReplicas. When that cannot be done the error says why and what to do:
+// Unavailable for too few nodes, with the cause ErrNotReady when there will be
+// enough soon, NoSpace for too little room.
+func Place(nodes []Node, request PlaceRequest, random *rand.Rand) ([][]fsm.NodeNum, error) {
+	if err := feasible(nodes, request); err != nil {
+		return nil, err
+	}
+	if err := checkFile(nodes, request, random); err != nil {
+		return nil, err
+	}
+	placer := &placer{request: request, random: random}
+	for _, n := range nodes {
+		if request.usable(&n) {
+			placer.nodes = append(placer.nodes, n)
+		}
+	}
+	plan := make([][]fsm.NodeNum, 0, request.Chunks)
+	for range request.Chunks {
+		targets := placer.next()
+		if len(targets) < dfs.MinReplicas(request.Replication) {
+			if waiting := notReady(nodes, request); waiting > 0 {
+				return nil, awaiting(waiting)
+			}
+			return nil, noRoom(len(placer.nodes), request)
+		}
+		plan = append(plan, targets)
+	}
+	return plan, nil
+}
+
+func (r *PlaceRequest) excluded(n *Node) bool { return slices.Contains(r.Exclude, n.ID) }
+
+func (r *PlaceRequest) usable(n *Node) bool {
+	return n.Takes(r.ChunkSize) && !r.excluded(n)
+}
+
+// ready tells whether the node takes chunks for which it has room. One that has
+// room and takes none is reading its directories, as after a start.
+func (r *PlaceRequest) ready(n *Node) bool { return n.Writable || !n.HasRoom(r.ChunkSize) }
+
+func feasible(nodes []Node, request PlaceRequest) error {
+	needed := dfs.MinReplicas(request.Replication)
+	live, usable, excluded := 0, 0, 0
+	waiting := notReady(nodes, request)
+	for i := range nodes {
+		n := &nodes[i]
+		switch {
+		case !n.Eligible():
+		case request.excluded(n):
+			excluded++
+		default:
+			live++
+			if request.usable(n) {
+				usable++
+			}
+		}
+	}
+	switch {
+	case usable >= needed:
+		return nil
+	case usable+waiting >= needed:
+		return awaiting(waiting)
+	case live >= needed:
+		return dfs.Errorf(dfs.NoSpace, "%s live, but only %d can take a chunk of %d bytes and %d are needed: %s", are(live), usable, request.ChunkSize, needed, makeRoom)
+	}
+	return tooFew(live, excluded, needed, request.Replication)
+}
+
+// notReady counts the nodes that may be usable soon.
+func notReady(nodes []Node, request PlaceRequest) int {
+	count := 0
+	for i := range nodes {
+		if n := &nodes[i]; n.Eligible() && !request.excluded(n) && !request.ready(n) {
+			count++
+		}
+	}
+	return count
+}
+
+func awaiting(count int) error {
+	return &dfs.Error{
+		Code:    dfs.Unavailable,
+		Message: fmt.Sprintf("%s live but not ready for new chunks yet, as after a start; try again in a moment", are(count)),
+		Cause:   ErrNotReady,
+	}
+}
+
+func tooFew(live, excluded, needed, replication int) error {
+	advice := "start another"
+	if needed-live > 1 {
+		advice = fmt.Sprintf("start %d more", needed-live)
+	}
+	if live >= 1 && needed > 1 && excluded == 0 {
+		advice += " or pass --replication 1"
+	}
+	unreachable := ""
+	if excluded > 0 {
+		unreachable = fmt.Sprintf(" (%d more could not be reached by you)", excluded)
+	}
+	return dfs.Errorf(dfs.Unavailable, "%s live%s, %d %s needed for replication %d: %s", are(live), unreachable, needed, isOrAre(needed), replication, advice)
+}
+
+func noRoom(usable int, request PlaceRequest) error {
+	return dfs.Errorf(dfs.NoSpace, "the %d DataNodes that can take chunks have no space for %d chunks of %d bytes with replication %d: %s", usable, request.Chunks, request.ChunkSize, request.Replication, makeRoom)
+}
+
+func are(n int) string {
+	if n == 1 {
+		return "1 DataNode is"
+	}
+	return fmt.Sprintf("%d DataNodes are", n)
+}
+
+func isOrAre(n int) string {
+	if n == 1 {
+		return "is"
+	}
+	return "are"
+}
+
+// placer draws the nodes of one chunk after another and keeps account of what
+// it has promised.
+type placer struct {
+	nodes   []Node
+	request PlaceRequest
+	random  *rand.Rand
+}
+
+func (p *placer) next() []fsm.NodeNum {
+	chosen := make([]int, 0, p.request.Replication)
+	for len(chosen) < p.request.Replication {
+		i := p.draw(chosen)
+		if i < 0 {
+			break
+		}
+		chosen = append(chosen, i)
+	}
+	targets := make([]fsm.NodeNum, len(chosen))
+	for at, i := range chosen {
+		p.nodes[i].InFlight += p.request.ChunkSize
+		targets[at] = p.nodes[i].Num
+	}
+	return targets
+}
+
+// draw picks a node that is not chosen yet, from the racks with the fewest
+// chosen nodes, by weight. It returns -1 when there is none.
+//
+// Within those racks, a node goes first if it has one replica's share of all room. It takes a
+// replica of every chunk to fill it, so what it misses could not be used once the others are full.
+// A node goes last if it has room only for a small chunk, because the size of a small file is not known here.
+func (p *placer) draw(chosen []int) int {
+	share := p.share(chosen)
+	total, best := 0.0, math.MaxInt
+	picked := -1
+	for i := range p.nodes {
+		if slices.Contains(chosen, i) || p.nodes[i].Room() < p.request.ChunkSize {
+			continue
+		}
+		rank := 3 * p.sharing(chosen, p.nodes[i].Rack)
+		if p.chunks(i) < share {
+			rank++
+		}
+		if p.chunks(i) == 0 {
+			rank++
+		}
+		if rank > best {
+			continue
+		}
+		if rank < best {
+			total, best = 0, rank
+		}
+		// Each candidate replaces the earlier ones with its share of the total
+		// weight: a weighted draw in one pass (Chao 1982, sample of one).
+		weight := p.weight(&p.nodes[i])
+		total += weight
+		if p.random.Float64()*total < weight {
+			picked = i
+		}
+	}
+	return picked
+}
+
+// chunks returns how many more a node has room for. The chunk of a small file may turn out to be a whole one.
+func (p *placer) chunks(i int) float64 {
+	return float64(max(0, p.nodes[i].Room()) / max(dfs.DefaultChunkSize, p.request.ChunkSize))
+}
+
+// share divides the room of the nodes that are not chosen, in chunks, by the replicas that are left to place.
+func (p *placer) share(chosen []int) float64 {
+	room := 0.0
+	for i := range p.nodes {
+		if !slices.Contains(chosen, i) {
+			room += p.chunks(i)
+		}
+	}
+	return room / float64(max(1, p.request.Replication-len(chosen)))
+}
+
+// sharing counts the chosen nodes on a rack.
+func (p *placer) sharing(chosen []int, rack string) int {
+	count := 0
+	for _, i := range chosen {
+		if p.nodes[i].Rack == rack {
+			count++
+		}
+	}
+	return count
+}
+
+// queueDepth is how many chunks on their way to a node halve its weight.
+const queueDepth = 16
+
+func (p *placer) weight(n *Node) float64 {
+	queued := float64(n.InFlight) / float64(p.request.ChunkSize)
+	return float64(n.Room()) / (1 + queued/queueDepth)
+}

@@ -1,0 +1,91 @@
+package repair
+
+import (
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+// Reconciliation plans how files get the replication of their storage policy, and reports how far
+// they are. It only computes: package leader proposes the commands, and repair makes the replicas.
+//
+//   - reconcile.go: which files are raised now, and why others are not
+//   - reconcile_room.go: whether the new replicas fit
+//   - reconcile_worst.go: the least protected file below a path
+
+const (
+	maxCommands = 1024    // of one plan
+	commandWork = 1 << 14 // chunks, after which a command takes no further file
+)
+
+// Reconciliation is the changes of replication that can be made now.
+type Reconciliation struct {
+	Commands []*fsm.ApplyPolicy
+	More     bool  // there are too many for one plan
+	Refusal  error // why one of the other files cannot be changed
+
+	// Bytes of the files that differ from their policy.
+	ready, refused, own int64
+	NoRoom              int64
+
+	work int // of the last command
+}
+
+// ReconcileFor looks at all files of a frozen state. A raise that nobody has just asked for is planned only
+// if its replicas fit.
+func ReconcileFor(s *fsm.State, by fsm.Asked, path dfs.Path, mode fsm.PolicyMode) *Reconciliation {
+	p := new(Reconciliation)
+	view, err := s.As(by.By)
+	if err != nil {
+		p.Refusal = err
+		return p
+	}
+	space := room{state: s}
+	view.PolicyGaps(path, mode, func(gap fsm.PolicyGap) bool {
+		switch {
+		case gap.Own:
+			p.own += gap.Bytes()
+		case gap.Refusal != nil:
+			p.refused += gap.Bytes()
+			p.Refusal = gap.Refusal
+		case mode == fsm.RaiseToPolicies && !space.admit(gap.Chunks(), gap.Wanted):
+			p.NoRoom += gap.Bytes()
+		default:
+			p.add(path, mode, &gap)
+		}
+		return true
+	})
+	return p
+}
+
+func (p *Reconciliation) add(dir dfs.Path, mode fsm.PolicyMode, gap *fsm.PolicyGap) {
+	p.ready += gap.Bytes()
+	count := len(p.Commands)
+	full := count == 0 || p.work >= commandWork || len(p.Commands[count-1].Records) == fsm.MaxPolicyRecords
+	if full && count == maxCommands {
+		p.More = true
+		return
+	}
+	if full {
+		p.Commands = append(p.Commands, &fsm.ApplyPolicy{Dir: dir, Mode: mode})
+		p.work = 0
+	}
+	last := p.Commands[len(p.Commands)-1]
+	last.Records = append(last.Records, gap.Record)
+	p.work += gap.Work()
+}
+
+// Waiting tells why files at and below a path have a lower replication than their policy.
+func Waiting(s *fsm.State, path dfs.Path) (all []protocol.PolicyWaiting) {
+	p := ReconcileFor(s, fsm.Asked{}, path, fsm.RaiseToPolicies)
+	add := func(bytes int64, cause, state, reason string) {
+		if bytes > 0 {
+			all = append(all, protocol.PolicyWaiting{Cause: cause, State: state, Bytes: bytes, Reason: "these files have a lower replication than their policy" + reason})
+		}
+	}
+	add(p.NoRoom, "raise_no_space", protocol.WaitingBlocked, ", and too few DataNodes have free space: delete files, or add a disk or a DataNode")
+	add(p.refused, "raise_over_quota", protocol.WaitingBlocked, ", and more replicas would exceed a quota of raw bytes: delete files, or raise the quota")
+	add(p.ready, "raising", protocol.WaitingConverts, ", and are being raised")
+	add(p.own, "own_replication", protocol.WaitingNotDue, " because a user chose it; 'dfs setrep' changes it")
+	return all
+}

@@ -1,0 +1,470 @@
+package repair
+
+import (
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+)
+
+const (
+	maxPaths   = 10  // files named for one chunk
+	maxMovable = 128 // chunks listed for balancing, of each node; more in a survey with a backlog
+)
+
+// Kind is what is wrong with a chunk. The higher, the worse.
+type Kind uint8
+
+// The kinds.
+const (
+	Over      Kind = iota + 1 // more live replicas than wanted
+	Draining                  // enough, but some on nodes that are being emptied
+	Misplaced                 // enough, on fewer racks than there could be, or on too few nodes or disks
+	Under                     // fewer live replicas than wanted, but at least one
+	Missing                   // no live replica
+)
+
+// View is the part of the state that is looked at, and what the leader knows
+// beyond it. The functions may be nil unless they are said to be needed.
+type View struct {
+	Now   time.Time // of the state's own clock
+	Nodes []plan.Node
+	// Files yields every file that counts; Survey needs it. What it yields is
+	// used only until the next one.
+	Files iter.Seq[*fsm.File]
+	// Chunk returns a chunk as it is now; all but Survey need it.
+	Chunk func(dfs.ChunkID) (fsm.Chunk, bool)
+	// Reported tells whether the node itself reported the replica; trims need it.
+	Reported func(fsm.NodeNum, dfs.ChunkID) bool
+	// OnlyInUndo is as fsm.State.OnlyInUndo returns it, or nil.
+	OnlyInUndo func(dfs.ChunkID) bool
+	// Unreported is as fsm.State.Unreported returns it.
+	Unreported []fsm.NodeNum
+	// Stripe returns that of a chunk, or nil, and Shards the chunks of one. Both are nil without stripes.
+	Stripe func(dfs.ChunkID) *fsm.Stripe
+	Shards func(*fsm.Stripe) []fsm.Chunk
+	Pairs  plan.PairView
+
+	Pending   *commands.Pending // needed to plan; it must not be newer than the state
+	Imbalance *Imbalance        // asks for chunks to move; nil for none
+}
+
+// ViewOf returns the view of a state that does not change any more.
+func ViewOf(s *fsm.State) View {
+	view := View{
+		Now: s.Clock(), Nodes: plan.NodesOf(s), Files: func(yield func(*fsm.File) bool) { s.WalkDistinct(yield) },
+		Chunk: s.Chunk, Reported: s.Reported, Unreported: s.Unreported(), Pairs: plan.PairViewOf(s), OnlyInUndo: s.OnlyInUndo(),
+	}
+	if s.StripeCount() > 0 {
+		view.Stripe, view.Shards = s.StripeOf, s.ShardsOf
+	}
+	return view
+}
+
+// doomed returns the nodes whose replica of a chunk has a pending trim.
+func (v *View) doomed(id dfs.ChunkID) []fsm.NodeNum {
+	if v.Pending == nil {
+		return nil
+	}
+	return v.Pending.Trimmed(id)
+}
+
+// missed tells whether the loss of a chunk counts.
+func (v *View) missed(id dfs.ChunkID) bool { return v.OnlyInUndo == nil || !v.OnlyInUndo(id) }
+
+// Report is what a survey found. The counts are of chunks; one that is wrong
+// in two ways counts in both.
+type Report struct {
+	Files     int64
+	Chunks    int64
+	Under     int64 // the missing ones included
+	Over      int64
+	Missing   int64
+	Corrupt   int64 // too few replicas, and one of the lost was found damaged
+	Misplaced int64
+	Draining  int64
+	Delayed   int64 // of Under: see Problem.Delayed
+
+	OnTooFewDisks, OnTooFewServers int64 // of Misplaced: see Problem.OnOneDisk and Problem.Overloaded
+
+	Margin       int   // the lowest of all chunks, if there are any
+	DiskMargin   int   // likewise
+	Coded, Saved int64 // bytes of the chunks that parity protects, and by which they take less than their replicas would
+
+	Problems  []Problem // the worst first
+	Truncated bool      // there are more problems than are listed
+
+	// Movable is, for each node that is too full, chunks which are as they should
+	// be and which a node that is too empty lacks.
+	Movable map[fsm.NodeNum][]Problem
+	// WantedOf is, for each chunk with doomed replicas, how many are wanted now.
+	WantedOf map[dfs.ChunkID]int
+
+	// Needed is the nodes that are down and hold a replica of a chunk that has too
+	// few without them.
+	Needed map[fsm.NodeNum]bool
+	// Unreported is the nodes whose replicas were counted on the word of a restored state alone.
+	// While there are any, the counts may be too low.
+	Unreported []fsm.NodeNum
+
+	InService int // DataNodes, without those that are gone
+	Down      int // of those
+}
+
+// Problem is one chunk that is not as it should be.
+type Problem struct {
+	Kind    Kind
+	Chunk   fsm.Chunk
+	Files   []string // paths, of the first few that use it
+	Wanted  int      // replicas: the most that one of its files asks for
+	Live    []fsm.NodeNum
+	Lost    []fsm.NodeNum // replicas on nodes that are down
+	Serving []fsm.NodeNum // of the live ones: those that are to stay
+	Doomed  []fsm.NodeNum // of the live ones: those that are being trimmed
+
+	// Delayed says that the chunk has a margin, and lacks only what nodes in maintenance hold.
+	Delayed  bool
+	expected int // of the lost replicas: those on such nodes
+
+	Margin     int
+	DiskMargin int // Margin in disks, which is higher only for a stripe with pairs
+	// Of a misplaced chunk: the nodes that have a pair of its stripe on one disk, and those that have
+	// more shards of it than they may keep.
+	OnOneDisk, Overloaded []fsm.NodeNum
+	// Stripe is nil for a chunk in none. No replica of a chunk in one is trimmed or moved by this package,
+	// and once it is Coded none is made either: that is planned for the stripe as a whole.
+	Stripe   *fsm.Stripe
+	siblings []fsm.NodeNum // that hold a shard of its stripe, and so can take no other
+	paired   bool          // its own holders may take another shard
+}
+
+// Coded tells whether parity protects the chunk.
+func (p *Problem) Coded() bool { return p.Stripe != nil && p.Stripe.Phase != fsm.Encoding }
+
+// excess tells whether there are more live replicas than the chunk is to have.
+func (p *Problem) excess() bool {
+	if p.Coded() {
+		return p.Stripe.Phase == fsm.Sealed && len(p.Live) > 1 && p.Wanted <= p.Stripe.Code().Replication()
+	}
+	return len(p.Live) > p.Wanted
+}
+
+// standing is how many live replicas can be counted on for now.
+func (p *Problem) standing() int { return len(p.Live) - len(p.Doomed) }
+
+// canWait tells whether, with some more copies, the chunk would have a margin and lack only
+// replicas that are expected back.
+func (p *Problem) canWait(copies int) bool {
+	return p.expected > 0 && p.standing()+copies > 1 && len(p.Serving)+copies+p.expected >= p.Wanted
+}
+
+// copyable tells whether another replica would help, and there is one to copy.
+func (p *Problem) copyable() bool { return p.Kind >= Draining && p.Kind != Missing && !p.Coded() }
+
+// trimmable tells whether there is a replica too many.
+func (p *Problem) trimmable() bool {
+	return len(p.Serving) >= p.Wanted && p.standing() > p.Wanted && p.Stripe == nil
+}
+
+// Healthy tells whether every file is known to have all its replicas where they should be.
+func (r *Report) Healthy() bool {
+	return r.Under == 0 && r.Missing == 0 && r.Misplaced == 0 && len(r.Unreported) == 0
+}
+
+// MassLoss tells whether so many nodes are down at once that it is taken for a
+// partition: most of them are likely to come back with all that they hold.
+func (r *Report) MassLoss() bool { return massLoss(r.Down, r.InService) }
+
+// Survey looks at every chunk and lists at most limit problems, of all degrees
+// that there are. When there are more of one degree, random, if not nil, decides
+// which, so that none is passed over for ever.
+func Survey(view View, limit int, random *rand.Rand) *Report {
+	return survey(view, limit, random, nil)
+}
+
+func survey(view View, limit int, random *rand.Rand, backlog *Backlog) *Report {
+	s := &surveyor{
+		fleet: newFleet(&view), view: &view, limit: limit, random: random, backlog: backlog, maxMovable: maxMovable,
+		shared: make(map[dfs.ChunkID]uint8), found: make(map[degree]*sample), movable: make(map[fsm.NodeNum]*sample),
+	}
+	s.report.WantedOf, s.report.Needed = make(map[dfs.ChunkID]int), make(map[fsm.NodeNum]bool)
+	s.report.InService, s.report.Down = s.fleet.inService, s.fleet.down
+	s.report.Unreported = view.Unreported
+	if backlog != nil && view.Imbalance != nil {
+		s.maxMovable = max(maxMovable, maxMovedChunks/max(1, len(view.Imbalance.full)))
+	}
+	for file := range view.Files {
+		if !file.Hidden {
+			s.report.Files++
+		}
+		for i := range file.Contents {
+			s.visit(file, &file.Contents[i])
+		}
+	}
+	s.judgeShared()
+	report := s.finish()
+	if backlog == nil {
+		s.nameShared()
+	}
+	return report
+}
+
+// Refresh returns the report with its problems as they are now: those that are
+// solved are left out. It does not find new ones, and the counts of chunks stay
+// those of the survey.
+func Refresh(report *Report, view View) *Report {
+	f := newFleet(&view)
+	fresh := *report
+	fresh.InService, fresh.Down = f.inService, f.down
+	fresh.Problems = f.again(report.Problems, &view, func(p *Problem) bool { return p.Kind > Over })
+	return &fresh
+}
+
+func (f *fleet) again(problems []Problem, view *View, keep func(*Problem) bool) []Problem {
+	kept := make([]Problem, 0, len(problems))
+	for _, p := range problems {
+		chunk, known := view.Chunk(p.Chunk.ID)
+		if !known || chunk.Refs == 0 {
+			continue
+		}
+		p.Chunk = chunk
+		if f.judge(&p); keep(&p) {
+			kept = append(kept, p)
+		}
+	}
+	return kept
+}
+
+// degree is how bad a problem is: by kind, then by margin.
+type degree struct {
+	kind   Kind
+	margin int
+}
+
+func (d degree) compare(other degree) int {
+	if d.kind != other.kind {
+		return int(other.kind) - int(d.kind)
+	}
+	return d.margin - other.margin
+}
+
+// sample is a bounded choice of all problems that were seen.
+type sample struct {
+	listed []Problem
+	seen   int64
+}
+
+// add takes p in, or, when there are limit already, lets random decide which
+// one goes: each stays with the same chance (Vitter's algorithm R).
+func (s *sample) add(p Problem, limit int, random *rand.Rand) {
+	s.seen++
+	if len(s.listed) < limit {
+		s.listed = append(s.listed, p)
+		return
+	}
+	if random == nil {
+		return
+	}
+	if i := random.Int64N(s.seen); i < int64(limit) {
+		s.listed[i] = p
+	}
+}
+
+type surveyor struct {
+	fleet      *fleet
+	view       *View
+	limit      int
+	random     *rand.Rand
+	shared     map[dfs.ChunkID]uint8 // the replicas wanted; 0 once it was judged
+	backlog    *Backlog              // nil when only a report is wanted
+	maxMovable int
+	found      map[degree]*sample
+	movable    map[fsm.NodeNum]*sample
+	report     Report
+}
+
+// visit judges a chunk that one file uses, and keeps one that several use until
+// all of them were seen.
+func (s *surveyor) visit(file *fsm.File, chunk *fsm.Chunk) {
+	if chunk.Refs <= 1 {
+		s.judge(Problem{Chunk: *chunk, Wanted: file.Replication}, file.Path)
+		return
+	}
+	s.shared[chunk.ID] = max(s.shared[chunk.ID], uint8(file.Replication))
+}
+
+// judgeShared goes through the files again, now that it is known how many replicas the
+// shared chunks need.
+func (s *surveyor) judgeShared() {
+	if len(s.shared) == 0 {
+		return
+	}
+	for file := range s.view.Files {
+		for _, chunk := range file.Contents {
+			if wanted := int(s.shared[chunk.ID]); wanted > 0 {
+				s.shared[chunk.ID] = 0
+				s.judge(Problem{Chunk: chunk, Wanted: wanted}, file.Path)
+			}
+		}
+	}
+}
+
+// nameShared adds the other files that use them to the listed problems of shared chunks. Copies
+// share millions of chunks, so paths are looked for only when it is known which are listed.
+func (s *surveyor) nameShared() {
+	listed := make(map[dfs.ChunkID]*Problem)
+	for i := range s.report.Problems {
+		if p := &s.report.Problems[i]; p.Chunk.Refs > 1 {
+			listed[p.Chunk.ID] = p
+		}
+	}
+	if len(listed) == 0 {
+		return
+	}
+	for file := range s.view.Files {
+		for i := range file.Contents {
+			if p := listed[file.Contents[i].ID]; p != nil && len(p.Files) < maxPaths && !slices.Contains(p.Files, file.Path) {
+				p.Files = append(p.Files, file.Path)
+			}
+		}
+	}
+}
+
+// judge decides what is wrong with the chunk of p, if anything. The file at path uses it.
+func (s *surveyor) judge(p Problem, path string) {
+	if s.fleet.judge(&p); p.Kind == Missing && !s.view.missed(p.Chunk.ID) {
+		return
+	}
+	s.count(&p)
+	if p.Kind == 0 {
+		s.offer(&p)
+		return
+	}
+	if s.backlog != nil {
+		s.backlog.add(&p)
+	}
+	p.Files = []string{path}
+	s.list(p)
+}
+
+func (s *surveyor) count(p *Problem) {
+	s.report.Chunks++
+	if margin := s.fleet.lastingMargin(p); s.report.Chunks == 1 || margin < s.report.Margin {
+		s.report.Margin = margin
+	}
+	if s.report.Chunks == 1 || p.DiskMargin < s.report.DiskMargin {
+		s.report.DiskMargin = p.DiskMargin
+	}
+	if p.Coded() {
+		s.report.Coded, s.report.Saved = s.report.Coded+p.Chunk.Size, s.report.Saved+s.fleet.saved(p)
+	}
+	if p.excess() {
+		s.report.Over++
+	}
+	if len(p.Doomed) > 0 {
+		s.report.WantedOf[p.Chunk.ID] = p.Wanted
+	}
+	switch p.Kind {
+	case Missing, Under:
+		s.report.Under++
+		if p.Delayed {
+			s.report.Delayed++
+		}
+		for _, num := range p.Lost {
+			s.report.Needed[num] = true
+		}
+		if len(p.Chunk.Damaged) > 0 {
+			s.report.Corrupt++
+		}
+		if p.Kind == Missing {
+			s.report.Missing++
+		}
+	case Misplaced:
+		s.report.Misplaced++
+		if len(p.OnOneDisk) > 0 {
+			s.report.OnTooFewDisks++
+		} else if len(p.Overloaded) > 0 {
+			s.report.OnTooFewServers++
+		}
+	case Draining:
+		s.report.Draining++
+	}
+}
+
+// offer lists a chunk that is as it should be among those that could be moved.
+func (s *surveyor) offer(p *Problem) {
+	if s.view.Imbalance == nil || p.Stripe != nil || !s.view.Imbalance.lackedByEmpty(p.Live) {
+		return
+	}
+	for _, num := range p.Live {
+		if !s.view.Imbalance.full[num] {
+			continue
+		}
+		if s.movable[num] == nil {
+			s.movable[num] = new(sample)
+		}
+		s.movable[num].add(*p, s.maxMovable, s.random)
+	}
+}
+
+func (s *surveyor) list(p Problem) {
+	at := degree{p.Kind, p.DiskMargin}
+	group := s.found[at]
+	if group == nil {
+		group = new(sample)
+		s.found[at] = group
+	}
+	group.add(p, s.limit, s.random)
+}
+
+func (s *surveyor) finish() *Report {
+	degrees := make([]degree, 0, len(s.found))
+	for d := range s.found {
+		degrees = append(degrees, d)
+	}
+	slices.SortFunc(degrees, degree.compare)
+	groups := make([]*sample, len(degrees))
+	for i, d := range degrees {
+		groups[i] = s.found[d]
+		s.shuffle(groups[i].listed) // the end of a group may be cut off
+	}
+	for i, count := range shares(groups, s.limit) {
+		s.report.Truncated = s.report.Truncated || groups[i].seen > int64(count)
+		s.report.Problems = append(s.report.Problems, groups[i].listed[:count]...)
+	}
+	s.report.Movable = make(map[fsm.NodeNum][]Problem, len(s.movable))
+	for num, group := range s.movable {
+		s.shuffle(group.listed)
+		s.report.Movable[num] = group.listed
+	}
+	return &s.report
+}
+
+// shares returns how many of each group are listed, the worst group first. What
+// cannot be helped, such as chunks without any replica, must not keep out what
+// can: so each group has an equal part, and what one leaves goes to the worst.
+func shares(groups []*sample, limit int) []int {
+	counts := make([]int, len(groups))
+	left := limit
+	for i, group := range groups {
+		counts[i] = min(len(group.listed), limit/len(groups))
+		left -= counts[i]
+	}
+	for i, group := range groups {
+		more := min(len(group.listed)-counts[i], left)
+		counts[i] += more
+		left -= more
+	}
+	return counts
+}
+
+func (s *surveyor) shuffle(problems []Problem) {
+	if s.random != nil {
+		s.random.Shuffle(len(problems), func(i, j int) { problems[i], problems[j] = problems[j], problems[i] })
+	}
+}

@@ -1,0 +1,169 @@
+package repair
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+)
+
+const (
+	maxTrims          = 32      // batches of trims, as in Limits, that one node is to see to at a time
+	maxTrimsInCluster = 1 << 14 // trims: each is looked at several times a second
+)
+
+// TrimView is what trims are planned by.
+type TrimView struct {
+	View
+	Report *Report   // a refreshed one
+	Clock  time.Time // of the leader, monotonic
+	Delay  time.Duration
+}
+
+// Obstacle is why no replica of a chunk with too many is being trimmed.
+type Obstacle int
+
+// The obstacles.
+const (
+	NoObstacle   Obstacle = iota
+	BeingTrimmed          // on its way already
+	Partition             // so many nodes are down that the rest is left alone
+	Copying               // a copy of the chunk is under way
+	Silent                // a holder is suspect
+	NoOrders              // a holder only knows the short heartbeat
+	NoInventory           // a holder's reports and the state do not agree
+	Unreported            // a holder has not reported its replica yet
+	Unsteady              // a holder has just come, or was just started anew
+)
+
+// ObstacleTo tells why the surplus of a chunk is not being trimmed, and which
+// nodes it is waiting for.
+func ObstacleTo(v *TrimView) func(*Problem) (Obstacle, []fsm.NodeNum) {
+	return newTrimPlanner(v).obstacle
+}
+
+type trimPlanner struct {
+	*TrimView
+	fleet   *fleet
+	loads   loads
+	copying map[dfs.ChunkID]targets
+	victims map[fsm.NodeNum]int // cost of the trims of each
+	count   int                 // of all trims
+}
+
+func newTrimPlanner(v *TrimView) *trimPlanner {
+	p := &trimPlanner{
+		TrimView: v, fleet: newFleet(&v.View), loads: newLoads(v.Nodes, v.Pending),
+		copying: targetsOf(v.Pending), victims: make(map[fsm.NodeNum]int),
+	}
+	for t := range commands.WorkOf[*Trim](v.Pending.Open) {
+		p.account(t)
+	}
+	return p
+}
+
+// account counts a trim that is under way.
+func (p *trimPlanner) account(t *Trim) {
+	p.count++
+	p.victims[t.Victim] += dfs.CostOf(t.Chunk.Size)
+}
+
+func (p *trimPlanner) full() bool { return p.count >= maxTrimsInCluster }
+
+// obstacle returns any obstacle but the age of the surplus.
+func (p *trimPlanner) obstacle(problem *Problem) (Obstacle, []fsm.NodeNum) {
+	switch {
+	case len(problem.Doomed) > 0:
+		return BeingTrimmed, problem.Doomed
+	case p.fleet.massLoss():
+		return Partition, nil
+	}
+	if coming := p.coming(problem); len(coming) > 0 {
+		return Copying, coming
+	}
+	for _, hindered := range []struct {
+		obstacle Obstacle
+		unless   func(*plan.Node) bool
+	}{
+		{Silent, (*plan.Node).Up},
+		{NoOrders, (*plan.Node).TakesCommands},
+		{NoInventory, (*plan.Node).Reliable},
+		{Unreported, func(n *plan.Node) bool { return p.Reported(n.Num, problem.Chunk.ID) }},
+		{Unsteady, func(n *plan.Node) bool { return n.Steady }},
+	} {
+		var nodes []fsm.NodeNum
+		for _, num := range problem.Live {
+			if !hindered.unless(p.fleet.node(num)) {
+				nodes = append(nodes, num)
+			}
+		}
+		if len(nodes) > 0 {
+			return hindered.obstacle, nodes
+		}
+	}
+	return NoObstacle, nil
+}
+
+// coming is where copies of a chunk may still arrive, failed ones too.
+func (p *trimPlanner) coming(problem *Problem) []fsm.NodeNum {
+	t := p.copying[problem.Chunk.ID]
+	return slices.DeleteFunc(slices.Concat(t.ongoing, t.failed), func(num fsm.NodeNum) bool {
+		return slices.Contains(problem.Chunk.Replicas, num)
+	})
+}
+
+// choose makes a trim of the replica that is needed least. A node that has
+// enough to see to is waited for: another victim would be a worse one.
+func (p *trimPlanner) choose(problem *Problem) (Trim, bool) {
+	victim := p.fleet.least(problem.Live, p.loads)
+	if p.victims[victim]/dfs.BatchCost >= maxTrims {
+		return Trim{}, false
+	}
+	trim := Trim{Chunk: problem.Chunk, Wanted: problem.Wanted, Victim: victim, Incarnation: p.fleet.node(victim).Incarnation}
+	p.account(&trim)
+	p.loads.add(victim, -problem.Chunk.Size)
+	return trim, true
+}
+
+// least returns the holder whose replica is needed least: one that is being
+// emptied, then one without whom the others are on as many racks as can be, then
+// one that comes and goes, then the fullest.
+func (f *fleet) least(holders []fsm.NodeNum, loads loads) fsm.NodeNum {
+	serving := make([]fsm.NodeNum, 0, len(holders))
+	for _, num := range holders {
+		if f.node(num).InService() {
+			serving = append(serving, num)
+		}
+	}
+	spread := func(without fsm.NodeNum) int {
+		return f.spread(slices.DeleteFunc(slices.Clone(serving), func(num fsm.NodeNum) bool { return num == without }))
+	}
+	return slices.MaxFunc(holders, func(a, b fsm.NodeNum) int {
+		for _, difference := range []int{
+			yes(!f.node(a).InService()) - yes(!f.node(b).InService()),
+			spread(a) - spread(b),
+			yes(f.node(a).Flapping) - yes(f.node(b).Flapping),
+		} {
+			if difference != 0 {
+				return difference
+			}
+		}
+		switch fillA, fillB := loads.fill(a), loads.fill(b); {
+		case fillA < fillB:
+			return -1
+		case fillA > fillB:
+			return 1
+		}
+		return 0
+	})
+}
+
+func yes(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,72 @@
+package repair
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+)
+
+// Trim is a replica that is to go because there are enough others.
+type Trim struct {
+	Chunk       fsm.Chunk // as it was when the trim was planned
+	Wanted      int       // replicas
+	Victim      fsm.NodeNum
+	Incarnation uint64 // of the victim
+}
+
+// TrimCommands returns those that carry out a plan.
+func TrimCommands(plan []Trim) (list []commands.Command) {
+	for _, t := range plan {
+		list = append(list, commands.Command{Node: t.Victim, Kind: protocol.OrderTrim, Trims: []dfs.ChunkID{t.Chunk.ID}, Work: &t})
+	}
+	return list
+}
+
+// CheckTrims finds a trim needed while its replica is there, on a node that has not been started anew,
+// and is one too many by the last survey's report. A replica in service is not, if too few others are:
+// to wait for another copy could be in vain, for the victim cannot take it.
+func CheckTrims(view View, report *Report) commands.Check[*Trim] {
+	f := newFleet(&view)
+	return func(t *Trim, _ *protocol.OrderResult) (bool, string) {
+		p, ok := f.victim(t)
+		missed := f.node(t.Victim).InService() && len(p.Serving) < t.Wanted
+		return ok && len(p.Live) > t.Wanted && !missed && report.WantedOf[t.Chunk.ID] <= t.Wanted, ""
+	}
+}
+
+// KeepersIn returns, for a trim, the nodes that are to keep their replicas: all
+// others that are in service, up, and known to have it for certain. There are
+// none when nothing is to be trimmed at all, and no more than an order may name.
+func KeepersIn(view View) func(*Trim) []fsm.NodeNum {
+	f := newFleet(&view)
+	return func(t *Trim) (keepers []fsm.NodeNum) {
+		p, ok := f.victim(t)
+		if !ok || f.massLoss() || !slices.Contains(p.Doomed, t.Victim) {
+			return nil
+		}
+		for _, num := range p.Serving {
+			if f.node(num).Reliable() && view.Reported(num, t.Chunk.ID) {
+				keepers = append(keepers, num)
+			}
+		}
+		if len(keepers) < t.Wanted {
+			return nil
+		}
+		return keepers[:min(len(keepers), dfs.MaxReplication)]
+	}
+}
+
+// victim returns how the chunk of a trim stands, and whether the victim is
+// still what it was.
+func (f *fleet) victim(t *Trim) (Problem, bool) {
+	chunk, known := f.view.Chunk(t.Chunk.ID)
+	if !known || chunk.Refs == 0 || !slices.Contains(chunk.Replicas, t.Victim) || f.node(t.Victim).Incarnation != t.Incarnation {
+		return Problem{}, false
+	}
+	p := Problem{Chunk: chunk, Wanted: t.Wanted}
+	f.judge(&p)
+	return p, p.Stripe == nil
+}

@@ -1,0 +1,158 @@
+package striping
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+)
+
+// keepsPairs tells whether the node has two slots in the long run.
+func (n *node) keepsPairs() bool { return n.lastingPairs }
+
+// hasTwoSlots tells whether it has them now.
+func (n *node) hasTwoSlots() bool { return n.lastingPairs && n.slots > 1 }
+
+// takesPair tells whether two of its disks have room for a shard now.
+func (n *node) takesPair(size int64) bool {
+	return n.hasTwoSlots() && min(n.pairRoom, n.Room()) >= 2*(size+fileOverhead)
+}
+
+// mayTakePair is takesPair for the time when all nodes and disks that are expected back are there.
+func (n *node) mayTakePair(size int64) bool {
+	return n.keepsPairs() && (!n.hasTwoSlots() || n.Failing || min(n.pairRoom, n.Free) >= 2*(size+fileOverhead))
+}
+
+// makesPairs tells whether stripes of a code get pairs in this cluster.
+func (s *site) makesPairs(code dfs.Redundancy) bool {
+	return s.Pairs.Allowed && s.Pairs.Made(code, s.count(func(n *node) bool { return n.counts }))
+}
+
+// awaitsSlots tells whether a new leader has yet to hear a node, without which it cannot tell which code fits.
+func (s *site) awaitsSlots() bool {
+	return s.Pairs.Allowed && slices.ContainsFunc(s.all, func(n *node) bool {
+		_, heard := s.Pairs.Nodes[n.Num]
+		return n.counts && n.Live() && !heard
+	})
+}
+
+func codeOf(shards int, parity uint8) dfs.Redundancy {
+	return dfs.Redundancy{Data: uint8(shards) - parity, Parity: parity}
+}
+
+// pairRule tells which nodes may keep two shards of a stripe that exists; nil if none may. In a cluster
+// that has grown, the pairs that are there stand until the balancer splits them, and no others are made.
+func (s *site) pairRule(holders [][]fsm.NodeNum, parity uint8) func(*node) bool {
+	switch {
+	case !s.Pairs.Allowed || !s.Pairs.MayExist(parity):
+		return nil
+	case s.makesPairs(codeOf(len(holders), parity)):
+		return (*node).keepsPairs
+	}
+	sole := plan.SoleHolders(holders)
+	return func(n *node) bool { return n.keepsPairs() && sole[n.Num] > 1 }
+}
+
+// newPairRule is pairRule for a stripe to be, whose shards have up to size bytes. With reserve, a node
+// whose disks are about equally full may make the pair in their reserves.
+func (s *site) newPairRule(code dfs.Redundancy, size int64, reserve bool) func(*node) bool {
+	if !s.makesPairs(code) {
+		return nil
+	}
+	return func(n *node) bool {
+		lends := n.hasTwoSlots() && n.Free-n.pairRoom < 2*size && n.Room()+n.Reserve >= 2*(size+fileOverhead)
+		return n.takesPair(size) || reserve && lends
+	}
+}
+
+// lastPairRule is pairRule for a rebuild that has found no other place. A stripe that relies on pairs
+// is safer with one on a single disk than without a shard.
+func (s *site) lastPairRule(live [][]fsm.NodeNum, stripe *fsm.Stripe) func(*node) bool {
+	lacksShard := plan.ShardMargin(live, stripe.Parity) < int(stripe.Parity)
+	if lacksShard && s.Pairs.MayExist(stripe.Parity) && (plan.PairsIn(live) || s.makesPairs(stripe.Code())) {
+		return func(*node) bool { return true }
+	}
+	return s.pairRule(live, stripe.Parity)
+}
+
+// pairTakersFirst reorders the nodes that could take a shard of a stripe.
+func (s *site) pairTakersFirst(nums []fsm.NodeNum, parity uint8, size int64) []fsm.NodeNum {
+	if !s.Pairs.Allowed || !s.Pairs.MayExist(parity) {
+		return nums
+	}
+	takesPair := func(n *node) bool { return n.takesPair(size) }
+	return slices.Concat(s.those(nums, takesPair), s.those(nums, func(n *node) bool { return !takesPair(n) }))
+}
+
+// narrowTo returns the widest form of a code for which there are slots. Single counts one on each node,
+// and paired also the second ones.
+func (s *site) narrowTo(code dfs.Redundancy, single, paired int) dfs.Redundancy {
+	within := func(width int) dfs.Redundancy {
+		return dfs.Redundancy{Data: uint8(max(1, min(int(code.Data), width-int(code.Parity)))), Parity: code.Parity}
+	}
+	if s.makesPairs(within(paired)) {
+		return within(paired)
+	}
+	return within(single)
+}
+
+// partnerOf returns the other shard that has the same keeper, -1 for none.
+func partnerOf(keepers []fsm.NodeNum, shard int) int {
+	for other, keeper := range keepers {
+		if other != shard && keeper != 0 && keeper == keepers[shard] {
+			return other
+		}
+	}
+	return -1
+}
+
+// pairKeepers returns the nodes that keep two shards.
+func pairKeepers(keepers []fsm.NodeNum) (nums []fsm.NodeNum) {
+	for shard, keeper := range keepers {
+		if partnerOf(keepers, shard) > shard {
+			nums = append(nums, keeper)
+		}
+	}
+	return nums
+}
+
+// startsOf returns a number that grows whenever one of the nodes restarts.
+func (s *site) startsOf(nums []fsm.NodeNum) (sum uint64) {
+	for _, num := range nums {
+		if n := s.nodes[num]; n != nil {
+			sum += n.Incarnation
+		}
+	}
+	return sum
+}
+
+// canConfirmPairs tells whether all keepers of pairs have two disks for them.
+func (s *site) canConfirmPairs(keepers []fsm.NodeNum) bool {
+	paired := pairKeepers(keepers)
+	return len(s.those(paired, (*node).hasTwoSlots)) == len(paired)
+}
+
+// cannotSeparate tells whether a keeper lacks the second disk for its pair, or the room there.
+func (s *site) cannotSeparate(keepers []fsm.NodeNum, shards []fsm.Chunk) bool {
+	stuck := func(n *node) bool {
+		return s.Pairs.OnOneDisk(n.Num, shards) && !n.takesPair(shards[len(shards)-1].Size)
+	}
+	return !s.canConfirmPairs(keepers) || len(s.those(pairKeepers(keepers), stuck)) > 0
+}
+
+// RoomToEndPairs returns about how many bytes of free space are lacking for every shard to get a
+// DataNode of its own, in its stripe or a narrower one. It looks at all stripes.
+func RoomToEndPairs(v *View) int64 {
+	d := newDrainCheck(siteWithPairs(v, false))
+	var narrower []*fsm.Stripe
+	for stripe := range v.State.Stripes {
+		shards := v.State.ShardsOf(stripe)
+		counted := d.holders(shards, func(n *node) bool { return n.counts })
+		if stripe.Phase == fsm.Sealed && plan.PairsIn(counted) && !d.move(stripe, shards) {
+			narrower = append(narrower, stripe)
+		}
+	}
+	d.recode(new(Findings), narrower)
+	return d.MissingRoom
+}

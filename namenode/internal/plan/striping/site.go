@@ -1,0 +1,208 @@
+package striping
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/capacity"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
+)
+
+// View is a state that does not change, and what only the leader knows.
+type View struct {
+	State   *fsm.State
+	Time    time.Time             // the cluster's; zero means that of State
+	Nodes   []plan.Node           // InFlight is without the shards, which the planner counts itself
+	Garbage map[fsm.NodeNum]int64 // bytes that give way as a node fills up
+	Pairs   plan.PairView
+
+	Partition bool   // so many nodes are down that most are expected back
+	NewLeader bool   // the leader is new, and nodes that are down may be about to show up
+	Repairing bool   // replicas are being made for chunks that lack them
+	NoBalance bool   // shards stay where they are, however full their nodes become; pairs are still split
+	Outdated  bool   // a replication has changed since the scan began
+	Trouble   string // why encoding keeps failing, if it does
+}
+
+// age returns how long ago something happened. It may lie ahead once the cluster's time was set back.
+func (v *View) age(then time.Time) time.Duration {
+	return cmp.Or(v.Time, v.State.Clock()).Sub(then).Abs()
+}
+
+// node is a DataNode, as it will be when what is planned is done.
+type node struct {
+	plan.Node
+	counts bool // for the width of codes: it is in service, and up or expected back
+
+	lastingPairs bool  // see plan.PairView.Keeps
+	slots        int   // that it has reported
+	pairRoom     int64 // see protocol.PairReport
+}
+
+// working tells whether the node can be given shards now, if it has room.
+func (n *node) working() bool { return n.counts && n.Up() && !n.Failing }
+
+func (n *node) fill() float64 {
+	if n.Used+n.Free <= 0 {
+		return 1
+	}
+	return float64(n.Used) / float64(n.Used+n.Free)
+}
+
+// site is the DataNodes of a view.
+type site struct {
+	*View
+	all   []*node
+	nodes map[fsm.NodeNum]*node
+
+	spread *site // the same nodes, with the rack limit whatever it costs; see unequalRacks
+
+	limits, widths, upWidths [dfs.MaxParityShards + 1]int // by the parity; see measure
+	pairWidths, upPairWidths [dfs.MaxParityShards + 1]int // likewise, with the second slots
+}
+
+func newSite(v *View) *site {
+	s := &site{View: v, nodes: make(map[fsm.NodeNum]*node, len(v.Nodes))}
+	for i := range v.Nodes {
+		n := &node{Node: v.Nodes[i]}
+		n.counts = n.InService() && n.URL != "" && n.TakesCommands() && !n.WrittenOff
+		n.Steady = n.Steady && n.Reliable()
+		n.lastingPairs = v.Pairs.Keeps(n.Num)
+		n.slots, n.pairRoom = v.Pairs.Nodes[n.Num].Slots, v.Pairs.Nodes[n.Num].PairRoom
+		s.all, s.nodes[n.Num] = append(s.all, n), n
+	}
+	s.spread = &site{View: v, all: s.all, nodes: s.nodes}
+	s.spread.spread = s.spread
+	return s
+}
+
+// noLimit is more shards than a stripe has.
+const noLimit = capacity.NoLimit
+
+// measure finds out, once, how many shards of a stripe a rack may hold, and how many the cluster can:
+// in the long run, and now.
+func (s *site) measure(parity uint8) {
+	if s.limits[parity] != 0 {
+		return
+	}
+	var counted []fsm.Node
+	sizes := make(capacity.Racks)
+	for _, n := range s.all {
+		if n.counts {
+			counted = append(counted, n.Node.Node)
+			sizes.Add(n.Rack, n.Capacity)
+		}
+	}
+	s.limits[parity] = noLimit
+	if repair.RacksNamed(counted) && (s == s.spread || sizes.CanSpan(dfs.MaxDataShards, int(parity))) {
+		s.limits[parity] = int(parity)
+	}
+	s.widths[parity] = s.width(s.limits[parity], func(n *node) bool { return n.counts })
+	s.upWidths[parity] = s.width(s.limits[parity], (*node).working)
+	s.pairWidths[parity] = s.pairWidth(s.limits[parity], func(n *node) bool { return n.counts }, (*node).keepsPairs)
+	s.upPairWidths[parity] = s.pairWidth(s.limits[parity], (*node).working, (*node).hasTwoSlots)
+}
+
+// width returns how many shards the nodes that pass a test can hold, with at most limit on a rack.
+func (s *site) width(limit int, pass func(*node) bool) int {
+	return s.pairWidth(limit, pass, func(*node) bool { return false })
+}
+
+// pairWidth is width if the nodes that also pass a second test hold two shards.
+func (s *site) pairWidth(limit int, pass, paired func(*node) bool) (width int) {
+	onRack := make(map[string]int)
+	for _, n := range s.all {
+		if !pass(n) {
+			continue
+		}
+		slots := 1
+		if paired(n) {
+			slots = dfs.MaxShardsPerNode
+		}
+		slots = min(slots, limit-onRack[n.Rack])
+		onRack[n.Rack] += slots
+		width += slots
+	}
+	return width
+}
+
+func (s *site) rackLimit(parity uint8) int {
+	s.measure(parity)
+	return s.limits[parity]
+}
+
+// RackLimit returns how many shards of a new stripe with a parity one rack may hold.
+func RackLimit(v *View, parity uint8) int { return newSite(v).rackLimit(parity) }
+
+// fit returns what a redundancy becomes here: a code with as many data shards as there are slots for,
+// or replicas that survive as much.
+func (s *site) fit(r dfs.Redundancy) dfs.Redundancy {
+	if r.Coded() {
+		s.measure(r.Parity)
+		r = s.narrowTo(r, s.widths[r.Parity], s.pairWidths[r.Parity])
+	}
+	return r
+}
+
+// possible tells whether enough nodes are up to make stripes of a code now.
+func (s *site) possible(code dfs.Redundancy) bool {
+	return !s.Partition && s.hasSlotsFor(code)
+}
+
+// hasSlotsFor tells whether the working nodes can hold a stripe of a code.
+func (s *site) hasSlotsFor(code dfs.Redundancy) bool {
+	s.measure(code.Parity)
+	if s.makesPairs(code) {
+		return s.upPairWidths[code.Parity] >= code.Width()
+	}
+	return s.upWidths[code.Parity] >= code.Width()
+}
+
+// those returns the nodes among some that are known and pass a test.
+func (s *site) those(nums []fsm.NodeNum, pass func(*node) bool) []fsm.NodeNum {
+	return slices.DeleteFunc(slices.Clone(nums), func(num fsm.NodeNum) bool { return s.nodes[num] == nil || !pass(s.nodes[num]) })
+}
+
+// holders returns for each shard its holders that pass a test, the emptiest first.
+func (s *site) holders(shards []fsm.Chunk, pass func(*node) bool) [][]fsm.NodeNum {
+	all := make([][]fsm.NodeNum, len(shards))
+	for i := range shards {
+		all[i] = s.those(shards[i].Replicas, pass)
+		slices.SortStableFunc(all[i], func(a, b fsm.NodeNum) int { return cmp.Compare(s.nodes[a].fill(), s.nodes[b].fill()) })
+	}
+	return all
+}
+
+// margin is nodeMargin, except that the shards of a pair count separately.
+func (s *site) margin(stripe *fsm.Stripe, shards []fsm.Chunk) int {
+	margin := s.nodeMargin(stripe, shards)
+	if s.Pairs.Protect(stripe) {
+		return max(margin, plan.ShardMargin(s.holders(shards, (*node).Live), stripe.Parity))
+	}
+	return margin
+}
+
+// nodeMargin returns the lowest margin of the chunks of a stripe that are in use.
+func (s *site) nodeMargin(stripe *fsm.Stripe, shards []fsm.Chunk) int {
+	live, lowest := s.holders(shards, (*node).Live), noLimit
+	for i := range stripe.Data {
+		if shards[i].Refs > 0 {
+			lowest = min(lowest, repair.Margin(live, i, int(stripe.Parity)))
+		}
+	}
+	return lowest
+}
+
+// count returns how many nodes pass a test.
+func (s *site) count(pass func(*node) bool) (count int) {
+	for _, n := range s.all {
+		if pass(n) {
+			count++
+		}
+	}
+	return count
+}

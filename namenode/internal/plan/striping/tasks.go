@@ -1,0 +1,253 @@
+package striping
+
+import (
+	"slices"
+
+	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan"
+	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
+)
+
+const (
+	maxTasks     = 64        // of a kind, that one DataNode has at a time
+	maxTaskBytes = 128 << 20 // of the shards of those; orders to trim are void if they wait long
+)
+
+// Task is the work of a command about a stripe. It does not change once it is assigned.
+type Task struct {
+	work    *work // that waits for it
+	kind    string
+	node    fsm.NodeNum
+	shard   int           // that is reconstructed; the first parity for the others
+	victims []int         // shards that are trimmed
+	keepers []fsm.NodeNum // of each shard; nil when any holder will do
+	keep    int           // of a protocol.OrderTrim: how many holders in service must confirm
+	urgent  bool          // see protocol.Order.Urgent
+	partner dfs.ChunkID   // of the shard that is reconstructed; 0 for none
+
+	incarnation uint64 // of the node
+	reserve     bool   // see protocol.Order.Reserve
+}
+
+func (t *Task) trims() bool { return len(t.victims) > 0 }
+
+// load is the tasks of a DataNode, by their kind.
+type load struct{ count, bytes map[string]int64 }
+
+func (s *step) loadOf(num fsm.NodeNum) *load {
+	if s.loads[num] == nil {
+		s.loads[num] = &load{make(map[string]int64), make(map[string]int64)}
+	}
+	return s.loads[num]
+}
+
+// busy tells whether a node has enough tasks of a kind.
+func (s *step) busy(num fsm.NodeNum, kind string) bool {
+	l := s.loadOf(num)
+	return l.count[kind] >= maxTasks || l.bytes[kind] >= maxTaskBytes
+}
+
+// charge counts a task, and what it will do to its node.
+func (s *step) charge(t *Task, shards []fsm.Chunk) {
+	l := s.loadOf(t.node)
+	l.count[t.kind]++
+	l.bytes[t.kind] += shards[t.shard].Size
+	if t.kind == protocol.OrderReconstruct {
+		s.add(t.node, shards[t.shard].Size)
+	}
+	for _, shard := range t.victims {
+		if slices.Contains(shards[shard].Replicas, t.node) {
+			s.add(t.node, -shards[shard].Size)
+		}
+	}
+}
+
+// assign gives tasks to a stripe: all of them, or none while one of their nodes is busy.
+func (s *step) assign(w *work, shards []fsm.Chunk, tasks ...*Task) bool {
+	if slices.ContainsFunc(tasks, func(t *Task) bool { return s.busy(t.node, t.kind) }) {
+		return false
+	}
+	for _, t := range tasks {
+		t.work, t.incarnation, t.reserve = w, s.nodes[t.node].Incarnation, w.reserve
+		s.charge(t, shards)
+		command := commands.Command{Node: t.node, Kind: t.kind, Work: t}
+		for _, shard := range t.victims {
+			command.Trims = append(command.Trims, shards[shard].ID)
+		}
+		s.assigned = append(s.assigned, command)
+	}
+	w.tasks = tasks
+	return true
+}
+
+// settle ends the tasks that are done or have failed, and gives each stripe those that are left.
+func (s *step) settle() {
+	nodes := s.State.Nodes()
+	s.failures = commands.Settle(s.queue, s.now, nodes, s.check)
+	for _, failure := range s.failures {
+		w := failure.Work.work
+		w.failure, w.failed = failure.Reason, failure.Node
+		if n := s.nodes[failure.Node]; n != nil {
+			w.failure = string(n.ID) + ": " + failure.Reason
+		}
+	}
+	if len(s.failures) > 0 { // that may have made other tasks needless
+		commands.Settle(s.queue, s.now, nodes, s.check)
+	}
+	s.changed = false
+	s.pending = s.queue.Pending()
+	for _, w := range s.active {
+		w.tasks = nil
+	}
+	for t := range commands.WorkOf[*Task](s.pending.Open) {
+		t.work.tasks = append(t.work.tasks, t)
+	}
+}
+
+// check is the commands.Check of tasks.
+func (s *step) check(t *Task, result *protocol.OrderResult) (needed bool, obstacle string) {
+	w, stripe := t.work, s.stripe(t.work.stripe)
+	switch {
+	case s.active[w.stripe] != w, !t.suits(stripe):
+		return false, ""
+	case w.failure != "" && stripe.Phase == fsm.Encoding: // the stripe is dropped
+		return false, ""
+	case t.trims() && (s.Outdated || s.changed || s.Partition):
+		return false, ""
+	}
+	shards := s.State.ShardsOf(stripe)
+	switch t.kind {
+	case protocol.OrderReconstruct:
+		needed = !s.State.Reported(t.node, shards[t.shard].ID)
+	case protocol.OrderEncode:
+		needed = s.lacking(w.keepers, shards) != nil
+	case protocol.OrderAudit:
+		obstacle = t.prove(result, len(shards)-t.shard)
+		needed = w.proved == nil
+	default:
+		needed = slices.ContainsFunc(t.victims, func(shard int) bool { return slices.Contains(shards[shard].Replicas, t.node) })
+	}
+	if n := s.nodes[t.node]; n == nil || !n.Up() || n.Incarnation != t.incarnation {
+		obstacle = "the DataNode has stopped or restarted"
+	}
+	return needed, obstacle
+}
+
+// suits tells whether the task makes sense for its stripe, which is nil if it is gone.
+func (t *Task) suits(stripe *fsm.Stripe) bool {
+	return stripe != nil && !(t.kind == protocol.OrderTrimShards && stripe.Phase != fsm.Sealed)
+}
+
+// prove takes in the result of an audit, if there is one, or tells what it lacks.
+func (t *Task) prove(result *protocol.OrderResult, parity int) (lack string) {
+	switch {
+	case result == nil:
+	case len(result.Parity) != parity:
+		return "the audit has not proved all parity"
+	case !result.Apart && len(pairKeepers(t.keepers)) > 0:
+		return "the audit has not confirmed that the shards of each pair are on different disks"
+	default:
+		t.work.proved = result.Parity
+	}
+	return ""
+}
+
+// chargeWork counts the tasks of a stripe, and the room that it will take or free.
+func (s *step) chargeWork(w *work) {
+	stripe := s.stripe(w.stripe)
+	if stripe == nil {
+		return
+	}
+	shards := s.State.ShardsOf(stripe)
+	for _, t := range w.tasks {
+		s.charge(t, shards)
+	}
+	if slices.ContainsFunc(w.tasks, func(t *Task) bool { return !t.trims() }) {
+		s.add(w.leaves, -w.leaving) // until its trim is charged
+	}
+	for i, keeper := range w.keepers {
+		charged := slices.ContainsFunc(w.tasks, func(t *Task) bool { return t.kind == protocol.OrderReconstruct && t.shard == i })
+		if !charged && !slices.Contains(shards[i].Replicas, keeper) {
+			s.add(keeper, shards[i].Size)
+		}
+	}
+}
+
+// lacking returns the shards that their keepers have not reported.
+func (s *site) lacking(keepers []fsm.NodeNum, shards []fsm.Chunk) (indexes []int) {
+	for i, keeper := range keepers {
+		if keeper != 0 && !s.State.Reported(keeper, shards[i].ID) {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes
+}
+
+// Build returns the command for the task's DataNode. The state must not be stale.
+func (t *Task) Build(state *fsm.State) (protocol.Order, bool) {
+	stripe := state.StripeOf(t.work.stripe)
+	if !t.suits(stripe) {
+		return protocol.Order{}, false
+	}
+	return t.order(state, stripe), true
+}
+
+func (t *Task) order(state *fsm.State, stripe *fsm.Stripe) protocol.Order {
+	shards := state.ShardsOf(stripe)
+	own := &shards[t.shard]
+	order := protocol.Order{Kind: t.kind, Chunk: own.ID, Urgent: t.urgent, Reserve: t.reserve}
+	if t.kind == protocol.OrderTrim {
+		order.Size, order.CRC32C, order.Keep = own.Size, own.Checksum, t.keep
+		order.Keepers = targets(state, t.keepers, fsm.Up, dfs.MaxReplication)
+		return order
+	}
+	for _, shard := range t.victims {
+		order.Chunks = append(order.Chunks, shards[shard].ID)
+	}
+	if stripe.Replaces != 0 && t.kind == protocol.OrderReconstruct {
+		stripe = state.StripeOf(stripe.Replaces) // only that has parity yet
+	}
+	order.Stripe = Layout(state, stripe, fsm.Suspect)
+	for i, keeper := range t.keepers {
+		if t.kind != protocol.OrderEncode || i >= len(stripe.Data) {
+			order.Stripe.Shards[i].Holders = targets(state, []fsm.NodeNum{keeper}, fsm.Down, 1)
+		}
+		if partner := partnerOf(t.keepers, i); partner >= 0 {
+			order.Stripe.Shards[i].Partner = shards[partner].ID
+		}
+	}
+	if t.partner != 0 {
+		at := slices.IndexFunc(order.Stripe.Shards, func(shard protocol.Shard) bool { return shard.ID == own.ID })
+		order.Stripe.Shards[at].Partner = t.partner
+	}
+	if t.kind == protocol.OrderAudit {
+		order.Keepers = targets(state, pairKeepers(t.keepers), fsm.Down, len(t.keepers))
+	}
+	return order
+}
+
+// Layout describes a stripe to a DataNode, with the holders whose liveness is no worse than one.
+func Layout(state *fsm.State, stripe *fsm.Stripe, worst fsm.Liveness) *protocol.Stripe {
+	layout := &protocol.Stripe{Data: len(stripe.Data)}
+	for _, c := range state.ShardsOf(stripe) {
+		layout.Shards = append(layout.Shards, protocol.Shard{
+			ChunkInfo: protocol.ChunkInfo{ID: c.ID, Size: c.Size, CRC32C: c.Checksum},
+			Holders:   targets(state, plan.ByLot(c.Replicas, uint64(c.ID)), worst, protocol.MaxShardHolders),
+		})
+	}
+	return layout
+}
+
+// targets returns where at most limit of some nodes are, those that are up first.
+func targets(state *fsm.State, nums []fsm.NodeNum, worst fsm.Liveness, limit int) (found []protocol.Target) {
+	for liveness := fsm.Up; liveness <= worst; liveness++ {
+		for _, num := range nums {
+			if n, known := state.NodeByNum(num); known && n.URL != "" && n.Liveness == liveness && len(found) < limit {
+				found = append(found, protocol.Target{ID: n.ID, URL: n.URL})
+			}
+		}
+	}
+	return found
+}
