@@ -9,19 +9,17 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/dfs-go/dfs-go/client/internal/datanodes"
-	"github.com/dfs-go/dfs-go/client/internal/download"
-	"github.com/dfs-go/dfs-go/client/internal/memory"
-	"github.com/dfs-go/dfs-go/client/internal/namenodes"
-	"github.com/dfs-go/dfs-go/client/internal/relogin"
-	"github.com/dfs-go/dfs-go/client/internal/upload"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
 	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
+	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
+	"github.com/dfs-go/dfs-go/internal/clientcore/download"
+	"github.com/dfs-go/dfs-go/internal/clientcore/namenodes"
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol/piece"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 )
 
 const (
@@ -101,15 +99,15 @@ type Network interface {
 // Client talks to one cluster. It is safe for concurrent use.
 type Client struct {
 	config    Config
-	session   *session.Session
+	session   *clientcore.Session
 	crew      *batch.Crew // of all batches
 	names     *namenodes.Caller
 	data      *datanodes.Caller
-	buffers   memory.Pool
+	buffers   datanodes.BufferPool
 	uploads   *upload.Uploader
 	downloads *download.Downloader
 	notice    func(message string)
-	logins    *relogin.Follower // nil without Config.LatestLogin
+	logins    *namenodes.LoginFollower // nil without Config.LatestLogin
 
 	clock atomic.Pointer[clockReading] // of the last renewal by a mount; may be nil
 }
@@ -147,9 +145,9 @@ func newClient(config Config) (*Client, error) {
 			config.Notice(waiting.Notice("no NameNode responds yet ("+reason+")", timeout, ", see --timeout"))
 		})
 	}}
-	var logins *relogin.Follower
-	if config.LatestLogin != nil && relogin.IsLogin(config.Credential) {
-		logins = relogin.Start(relogin.Config{Latest: config.LatestLogin, NameNodes: nameNodes, Logger: config.Logger})
+	var logins *namenodes.LoginFollower
+	if config.LatestLogin != nil && namenodes.IsLogin(config.Credential) {
+		logins = namenodes.FollowLogins(namenodes.LoginConfig{Latest: config.LatestLogin, NameNodes: nameNodes, Logger: config.Logger})
 		party, nameNodes.Party = logins.Party, logins.Party
 	}
 	names, err := leader.New(nameNodes)
@@ -160,7 +158,7 @@ func newClient(config Config) (*Client, error) {
 	c := &Client{config: config, crew: batch.NewCrew(), notice: config.Notice, logins: logins}
 	log := config.Logger.Named("client")
 	parallelism, patience := orDefault(config.Parallelism, defaultParallelism), orDefault(config.Patience, defaultPatience)
-	c.session = &session.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, ReadChunk: readChunk, RemoveMember: c.removeMember, Mount: forMount{c}}
+	c.session = &clientcore.Session{NameNodes: names, Timeout: timeout, Outcome: outcome, CheckDataNode: c.checkDataNode, Metrics: c.metrics, MendChunk: c.mendChunk, ReadChunk: readChunk, RemoveMember: c.removeMember, Mount: forMount{c}}
 	c.names = namenodes.New(c.session, c.crew, log)
 	c.data = datanodes.New(config.Network, names, party, c.crew, orDefault(config.StallTimeout, defaultStallTimeout), log)
 	longRunning := config.LongRunning || config.Relayed

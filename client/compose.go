@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dfs-go/dfs-go/client/internal/download"
-	"github.com/dfs-go/dfs-go/client/internal/upload"
+	"github.com/dfs-go/dfs-go/internal/clientcore/download"
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"

@@ -47,9 +47,8 @@ package client
 
 // For contributors:
 //
-// Start reading at client.go, which puts together the machinery in the folder
-// internal: upload and download move the bytes, namenodes and datanodes make the
-// calls, and localfile is the local end. The files here, by topic:
+// Start reading at client.go, which puts together the machinery in
+// internal/clientcore. The files here, by topic:
 //
 //   - Basics: client.go, errors.go, entry.go, attributes.go, trace.go, status.go.
 //   - Transfers: upload.go, create.go, download.go, file.go, range.go, openrange.go, localfile.go,

@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client/internal/download"
-	"github.com/dfs-go/dfs-go/client/internal/spool"
-	"github.com/dfs-go/dfs-go/client/internal/upload"
+	"github.com/dfs-go/dfs-go/internal/clientcore/download"
+	"github.com/dfs-go/dfs-go/internal/clientcore/spool"
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
@@ -34,7 +34,7 @@ const (
 type Draft struct {
 	c       *Client
 	ctx     context.Context
-	sending context.Context // for buffered changes. Unlike ctx it may be persistent: see package outage
+	sending context.Context // for buffered changes. Unlike ctx it may be persistent: see waiting.Persist
 	scratch *Scratch
 	path    dfs.Path
 	pin     protocol.Pinned
@@ -98,7 +98,7 @@ func (c *Client) newDraft(ctx context.Context, entry Entry, opened *File, scratc
 	if scratch.clusterChunks && entry.ChunkSize == dfs.DefaultChunkSize && entry.Size <= entry.ChunkSize {
 		chunkSize = c.ChunkSize()
 	}
-	d := &Draft{c: c, ctx: outage.Bounded(ctx), sending: ctx, scratch: scratch, entry: entry, path: path, opened: opened, shared: shared, cut: uncut}
+	d := &Draft{c: c, ctx: waiting.Bounded(ctx), sending: ctx, scratch: scratch, entry: entry, path: path, opened: opened, shared: shared, cut: uncut}
 	d.buffer = writeBuffer{c: c, mu: &d.mu, scratch: scratch, chunkSize: chunkSize, spool: spool.New(scratch.disk), copies: spool.New(scratch.disk), refuse: d.refuse, begin: func() (*upload.Staging, error) {
 		options := d.uploadOptions()
 		options.ChunkSize = chunkSize // the commit of these chunks raises that of the file

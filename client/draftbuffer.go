@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dfs-go/dfs-go/client/internal/spool"
-	"github.com/dfs-go/dfs-go/client/internal/upload"
+	"github.com/dfs-go/dfs-go/internal/clientcore/spool"
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )
 

@@ -1,8 +1,8 @@
 package client
 
 import (
-	"github.com/dfs-go/dfs-go/client/internal/download"
-	"github.com/dfs-go/dfs-go/client/internal/spool"
+	"github.com/dfs-go/dfs-go/internal/clientcore/download"
+	"github.com/dfs-go/dfs-go/internal/clientcore/spool"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/draftread"
 )

@@ -6,9 +6,9 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/dfs-go/dfs-go/client/internal/spool"
-	"github.com/dfs-go/dfs-go/client/internal/upload"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
+	"github.com/dfs-go/dfs-go/internal/clientcore/spool"
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"io"
 
-	"github.com/dfs-go/dfs-go/client/internal/spool"
+	"github.com/dfs-go/dfs-go/internal/clientcore/spool"
 	"github.com/dfs-go/dfs-go/internal/draftread"
 )
 

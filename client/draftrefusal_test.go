@@ -10,7 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
-	"github.com/dfs-go/dfs-go/internal/outage"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -41,7 +41,7 @@ func (r refusedDrafts) model(name string, spool int64) *draftModel {
 	store(r.t, r.operator, name, m.content, client.UploadOptions{ChunkSize: refusedChunk})
 	entry, err := r.user.Stat(r.t.Context(), name)
 	succeeds(r.t, err)
-	ctx := outage.Persist(r.t.Context(), new(outage.Monitor))
+	ctx := waiting.Persist(r.t.Context(), new(waiting.OutageMonitor))
 	m.d, err = r.user.EditShared(ctx, entry, nil, client.NewScratch(r.t.TempDir(), spool, 1))
 	succeeds(r.t, err)
 	r.t.Cleanup(m.d.Close)
@@ -65,7 +65,7 @@ func (r refusedDrafts) fillQuota() (end func()) {
 }
 
 func (m *draftModel) refusedCommit() {
-	if err := m.d.Merge(client.Attributes{}); !outage.IsRefusal(err) || m.d.Err() != nil {
+	if err := m.d.Merge(client.Attributes{}); !waiting.IsRefusal(err) || m.d.Err() != nil {
 		m.t.Fatalf("the commit of %s says %v, and the draft %v; want a refusal that it survives", m.name, err, m.d.Err())
 	}
 }
@@ -181,7 +181,7 @@ func TestAFullSpoolRefusesOnlyTheWrite(t *testing.T) {
 		end := r.revoke()
 		m.write(1000, m.bytes(100_000))
 		m.refusedCommit()
-		if _, err := m.d.WriteAt(m.bytes(1<<20), int64(len(m.content))); !outage.IsRefusal(err) {
+		if _, err := m.d.WriteAt(m.bytes(1<<20), int64(len(m.content))); !waiting.IsRefusal(err) {
 			r.t.Fatalf("a write beyond the spool says %v", err)
 		}
 		m.read(0, 2<<20)

@@ -6,7 +6,7 @@ import (
 	"io"
 	"io/fs"
 
-	"github.com/dfs-go/dfs-go/client/internal/download"
+	"github.com/dfs-go/dfs-go/internal/clientcore/download"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/iolock"
 	"github.com/dfs-go/dfs-go/internal/protocol"

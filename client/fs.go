@@ -9,7 +9,7 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/clientcore/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

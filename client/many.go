@@ -9,10 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dfs-go/dfs-go/client/internal/download"
-	"github.com/dfs-go/dfs-go/client/internal/upload"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
 	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/clientcore/download"
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 )

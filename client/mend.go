@@ -3,13 +3,13 @@ package client
 import (
 	"context"
 
-	"github.com/dfs-go/dfs-go/client/internal/datanodes"
+	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
 )
 
-// mendChunk is session.Session.MendChunk.
+// mendChunk is clientcore.Session.MendChunk.
 func (c *Client) mendChunk(ctx context.Context, offer protocol.ChunkInfo, stored []byte) error {
 	chunk := datanodes.Chunk{ID: offer.ID, Data: stored, Sum: offer.CRC32C}
 	var reply protocol.MendReply
@@ -27,7 +27,7 @@ func (c *Client) mendChunk(ctx context.Context, offer protocol.ChunkInfo, stored
 	return outcome(dfs.Errorf(dfs.Unavailable, "no DataNode has taken chunk %s (%s)", offer.ID, failures))
 }
 
-// readChunk is session.Session.ReadChunk.
+// readChunk is clientcore.Session.ReadChunk.
 func readChunk(file any, p []byte, extent int, from int64) error {
 	f := file.(*File)
 	return f.use(func() error { return f.v.FillFromChunk(f.ctx, p, extent, from) })

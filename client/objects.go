@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/clientcore/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )

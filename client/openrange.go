@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 
-	"github.com/dfs-go/dfs-go/client/internal/download"
-	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/clientcore/download"
+	"github.com/dfs-go/dfs-go/internal/clientcore/namenodes"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )

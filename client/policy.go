@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/clientcore/namenodes"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dfs-go/dfs-go/client/internal/localfile"
+	"github.com/dfs-go/dfs-go/internal/clientcore/localfile"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

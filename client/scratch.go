@@ -1,9 +1,9 @@
 package client
 
 import (
-	"github.com/dfs-go/dfs-go/client/internal/spool"
-	"github.com/dfs-go/dfs-go/client/internal/upload"
-	"github.com/dfs-go/dfs-go/client/internal/waiting"
+	"github.com/dfs-go/dfs-go/internal/clientcore/spool"
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 )
 
 // Scratch is the local memory and disk that Drafts share. It is safe for concurrent use.

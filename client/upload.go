@@ -5,7 +5,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/dfs-go/dfs-go/client/internal/upload"
+	"github.com/dfs-go/dfs-go/internal/clientcore/upload"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 

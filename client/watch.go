@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/dfs-go/dfs-go/client/internal/namenodes"
+	"github.com/dfs-go/dfs-go/internal/clientcore/namenodes"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 

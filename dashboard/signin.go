@@ -6,9 +6,9 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	rpcsession "github.com/dfs-go/dfs-go/internal/rpc/session"
 )
 
 const maxSignInBody = 16 << 10
@@ -73,7 +73,7 @@ func (d *Dashboard) authorize(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	url, err := rpcsession.BeginSignIn(c.ctx, c.client, protocol.AuthorizeRequest{
+	url, err := clientcore.BeginSignIn(c.ctx, c.client, protocol.AuthorizeRequest{
 		Provider: step.Provider, DashboardURL: d.signInURL(), Nonce: step.Nonce, TTLSeconds: step.TTLSeconds,
 		State: step.State, Challenge: step.Challenge,
 	})
@@ -86,7 +86,7 @@ func (d *Dashboard) redeem(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	issued, err := rpcsession.RedeemSignIn(c.ctx, c.client, protocol.CodeRequest{
+	issued, err := clientcore.RedeemSignIn(c.ctx, c.client, protocol.CodeRequest{
 		Provider: step.Provider, DashboardURL: d.signInURL(), Nonce: step.Nonce, TTLSeconds: step.TTLSeconds,
 		Code: step.Code, Issuer: step.Issuer, Verifier: step.Verifier,
 	})

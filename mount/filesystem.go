@@ -18,8 +18,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
@@ -70,7 +70,7 @@ type fileSystem struct {
 	barrier  barrier
 	watched  atomic.Uint64 // the log index up to which changes were taken in; 0 for none
 	stopped  atomic.Bool   // by Config.Stop
-	outages  outage.Monitor
+	outages  waiting.OutageMonitor
 
 	drainReason atomic.Pointer[string] // see reasonAttribute; may be nil
 	running     sync.WaitGroup         // work that no request waits for

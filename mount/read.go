@@ -11,8 +11,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/draftread"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
@@ -55,7 +55,7 @@ func (fs *fileSystem) Read(interrupted <-chan struct{}, in *fuse.ReadIn, buffer 
 			return result, fuse.OK
 		}
 		// An error would be SIGBUS, for a page that collectMapped has taken from the program, or while a login has ended.
-		refused := outage.IsRefusal(err) && h.Reader() != nil
+		refused := waiting.IsRefusal(err) && h.Reader() != nil
 		waits := (refused || unavailable && h.collected.Load()) && fillsPages && (logged || mayBeInPageFault(in.Pid, fs.attrOf(h.Node).Ino))
 		// Of a thread in another PID namespace, only that it has some signal is known.
 		if !waits || givesUp(in.Pid) || in.Pid == 0 && isClosed(interrupted) || fs.ctx.Err() != nil {

@@ -17,8 +17,8 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/openfile"
 )
 
@@ -256,14 +256,14 @@ func (u *uploader) send(up *upload) error {
 		return up.err
 	}
 	up.sent = true
-	if err := u.restat(outage.Persist(u.ctx, &u.outages), up.at.Dir); err != nil { // after a rename above it, another may have its old path
+	if err := u.restat(waiting.Persist(u.ctx, &u.outages), up.at.Dir); err != nil { // after a rename above it, another may have its old path
 		return u.abandon(up, err)
 	}
 	info := u.nodes.Info(up.file.Node)
 	target := path.Join(u.nodes.Info(up.at.Dir).Path, info.Name)
 	options := client.UploadOptions{Size: up.size, Anchor: 1, Overwrite: up.overwrite, Attributes: info.Attributes}
 	err := u.cluster.Alone(u.ctx, func() error {
-		_, err := u.c.Upload(outage.Persist(u.ctx, &u.outages), target, io.NewSectionReader(up.spool, 0, up.size), options)
+		_, err := u.c.Upload(waiting.Persist(u.ctx, &u.outages), target, io.NewSectionReader(up.spool, 0, up.size), options)
 		return err
 	})
 	if err != nil {

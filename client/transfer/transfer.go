@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/client/internal/localfile"
+	"github.com/dfs-go/dfs-go/internal/clientcore/localfile"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/posix"
 )

@@ -5,15 +5,15 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 )
 
 // call makes a request that only off-site copies need, and that package client therefore lacks.
 func call(ctx context.Context, c *client.Client, route protocol.Route, request leader.Call) error {
-	s := c.Session().(*session.Session)
+	s := c.Session().(*clientcore.Session)
 	return s.Outcome(s.Call(ctx, route, request))
 }
 

@@ -6,10 +6,10 @@ import (
 	"net/url"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 	"github.com/dfs-go/dfs-go/offsite"
 )
 
@@ -56,7 +56,7 @@ func checkLost(chunks []protocol.LostChunk) error {
 // MendChunk is part of offsite.Cluster.
 func (d *Destination) MendChunk(ctx context.Context, id dfs.ChunkID, stored []byte) error {
 	chunk := protocol.ChunkInfo{ID: id, Size: int64(len(stored)), CRC32C: dfs.ChecksumOf(stored)}
-	return d.Client.Session().(*session.Session).MendChunk(ctx, chunk, stored)
+	return d.Client.Session().(*clientcore.Session).MendChunk(ctx, chunk, stored)
 }
 
 // Rewrite is part of offsite.Cluster.

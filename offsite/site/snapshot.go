@@ -12,8 +12,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 	"github.com/dfs-go/dfs-go/offsite"
 	"github.com/dfs-go/dfs-go/offsite/archive"
 )
@@ -151,7 +151,7 @@ func (s *snapshot) Open(ctx context.Context, e *archive.Entry) (offsite.File, er
 		return nil, err
 	}
 	if f.Layout().Version == e.Version {
-		return &file{File: f, session: s.client.Session().(*session.Session), blame: func(err error) error { return s.unreadable(ctx, err) }}, nil
+		return &file{File: f, session: s.client.Session().(*clientcore.Session), blame: func(err error) error { return s.unreadable(ctx, err) }}, nil
 	}
 	_ = f.Close()       // only read from
 	if e.Noncurrent() { // a null version
@@ -186,7 +186,7 @@ func (s *snapshot) unreadable(ctx context.Context, failure error) error {
 
 type file struct {
 	*client.File
-	session *session.Session
+	session *clientcore.Session
 	blame   func(error) error
 	partial map[archive.Chunk]int // an extent of each chunk that is used in part; Extents sets it
 }

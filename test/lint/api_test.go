@@ -134,7 +134,7 @@ func TestPublicAPIRuleBites(t *testing.T) {
 		{"type T struct{}\nfunc (*T) F() dfs.Path", 1},
 		{"const C = dfs.MaxChunkSize", 1},
 		{"func F(inside.File)", 1},
-		{"import \"" + module + "client/internal/spool\"\nfunc F(spool.Disk)", 1},
+		{"import \"" + module + "internal/clientcore/spool\"\nfunc F(spool.Disk)", 1},
 		{"// F fails with dfs.Invalid.\nfunc F()", 1},
 	}
 	for _, test := range tests {

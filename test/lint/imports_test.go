@@ -80,7 +80,7 @@ var importRules = []importRule{
 		instead: "the command line calls the server, not the reverse",
 	},
 	{
-		of: []string{"cmd"}, never: []string{"internal/protocol", "internal/rpc/leader", "internal/rpc/peer", "internal/rpc/probe", "internal/rpc/session"}, nor: []string{"net/http/..."}, except: []string{"cmd/internal/simulation"},
+		of: []string{"cmd"}, never: []string{"internal/protocol", "internal/rpc/leader", "internal/rpc/peer", "internal/rpc/probe", "internal/clientcore"}, nor: []string{"net/http/..."}, except: []string{"cmd/internal/simulation"},
 		instead: "the command line reaches a cluster through client and client/admin, as everybody does: give those what is missing",
 	},
 	{

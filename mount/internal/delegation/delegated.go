@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -379,7 +379,7 @@ func (g *delegation) queueRemove(at client.Ref, directory bool, keep client.Keep
 
 func (d *Delegator) SetAttributes(ctx context.Context, at inodes.Place, set client.Attributes, remove []string) (client.Touched, error) {
 	// A commit may run beside a rename of its file, which would overtake a queued operation.
-	if len(remove) == 0 && !outage.Persistent(ctx) {
+	if len(remove) == 0 && !waiting.Persistent(ctx) {
 		outcome, queued := d.tryQueue(ctx, at, func(g *delegation) client.Touched { return g.queueSetAttributes(at.Ref, set) })
 		if queued {
 			return outcome, nil

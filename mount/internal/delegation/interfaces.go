@@ -9,16 +9,16 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/outage"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
 // Config is the settings of a Delegator. The first four are required.
 type Config struct {
 	Log     hclog.Logger
-	Go      func(func())         // starts a goroutine that the mount waits for
-	Clock   func() time.Duration // monotonic; it must count while the machine is suspended
-	Outages *outage.Monitor      // hears of batches that have outlasted their timeout
+	Go      func(func())           // starts a goroutine that the mount waits for
+	Clock   func() time.Duration   // monotonic; it must count while the machine is suspended
+	Outages *waiting.OutageMonitor // hears of batches that have outlasted their timeout
 
 	Off       bool // take no delegation, and pass all calls on
 	Writeback bool // take write delegations too

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/outage"
 )
 
 const (
@@ -137,7 +137,7 @@ func (d *Delegator) sendBatch(g *delegation) (pause time.Duration) {
 	var applied uint64
 	var err error
 	if len(batch.List) > 0 {
-		applied, err = d.cluster.Apply(outage.Persist(d.life, d.config.Outages), batch)
+		applied, err = d.cluster.Apply(waiting.Persist(d.life, d.config.Outages), batch)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/internal/batch"
-	"github.com/dfs-go/dfs-go/internal/outage"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -52,7 +52,7 @@ func (m *Mount[F]) mayEnd(err error) bool {
 	case client.ErrUnavailable, client.ErrTimeout: // of reading back a chunk, which does not wait through an outage
 		return true
 	}
-	return outage.IsRefusal(err) || m.Life.Err() != nil
+	return waiting.IsRefusal(err) || m.Life.Err() != nil
 }
 
 // store sends the changes once, with the attributes that go with them.

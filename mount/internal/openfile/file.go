@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -281,7 +281,7 @@ func AboutContent(err error) error {
 	switch {
 	case !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.ErrNotDirectory):
 		return err
-	case outage.IsRefusal(err): // the key has lost its grant to read
+	case waiting.IsRefusal(err): // the key has lost its grant to read
 		return dfs.Errorf(dfs.Forbidden, "%w", err)
 	}
 	return dfs.Errorf(dfs.Conflict, "%w", err)

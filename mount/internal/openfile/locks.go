@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
-	"github.com/dfs-go/dfs-go/internal/outage"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 )
 
 const (
@@ -163,7 +163,7 @@ func (f *File[F]) Unlock(l client.FileLock) error {
 		held.deferred = append(held.deferred, l)
 	}
 	err := f.commitAndUnlock(holderOf(l))
-	if state := f.State(); state == Held || state != Lost && outage.IsRefusal(err) && len(held.deferred) > 0 {
+	if state := f.State(); state == Held || state != Lost && waiting.IsRefusal(err) && len(held.deferred) > 0 {
 		return nil
 	}
 	return err

@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/draftread"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
@@ -48,7 +48,7 @@ type Mount[F any] struct {
 	Scratch  *client.Scratch
 	SavedDir string        // takes the bytes that are lost
 	SpareDir func() string // makes and returns one for those that do not fit there, or ""
-	Outages  *outage.Monitor
+	Outages  *waiting.OutageMonitor
 	Nodes    *inodes.Table[F]
 	Cluster  *delegation.Delegator
 	Session  Session
@@ -73,7 +73,7 @@ type Mount[F any] struct {
 
 // persistent returns the context of requests that carry accepted writes or unlocks: they are repeated until
 // the cluster responds. Only work under InTurn or Eventually may use it, so that the caller can time out.
-func (m *Mount[F]) persistent() context.Context { return outage.Persist(m.Life, m.Outages) }
+func (m *Mount[F]) persistent() context.Context { return waiting.Persist(m.Life, m.Outages) }
 
 func (m *Mount[F]) setOpen(f *File[F], open bool) {
 	m.mu.Lock()

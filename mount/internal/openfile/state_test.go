@@ -22,8 +22,8 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/delegation"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -93,7 +93,7 @@ func newRig(t *testing.T, cluster *inproc.Cluster, operator *client.Client, key 
 	var running sync.WaitGroup
 	m := &Mount[struct{}]{
 		Life: r.ctx, Go: running.Go, Log: hclog.NewNullLogger(), Client: c, Drafts: r.session.calls, SavedDir: t.TempDir(),
-		Outages: new(outage.Monitor), Nodes: inodes.NewTable[struct{}](root, time.Hour, nil), Session: r.session,
+		Outages: new(waiting.OutageMonitor), Nodes: inodes.NewTable[struct{}](root, time.Hour, nil), Session: r.session,
 		Collect: func(context.Context, *inodes.Node[struct{}]) error { return nil }, Discarded: func(uint64) {},
 		SpareDir: t.TempDir,
 	}

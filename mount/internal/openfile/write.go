@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
 	"github.com/dfs-go/dfs-go/internal/dfs"
-	"github.com/dfs-go/dfs-go/internal/outage"
 	"github.com/dfs-go/dfs-go/mount/internal/inodes"
 )
 
@@ -105,7 +105,7 @@ func (f *File[F]) storeNow(ctx context.Context, h *Handle, what inodes.Edit, cha
 		return f.store(f.m.Drafts.MergeOrDiscard)
 	}
 	err := f.send(ctx, request)
-	if errors.Is(err, client.ErrNotFound) && !outage.IsRefusal(err) { // its upload has expired during a stall
+	if errors.Is(err, client.ErrNotFound) && !waiting.IsRefusal(err) { // its upload has expired during a stall
 		err = f.send(ctx, request)
 	}
 	f.made = false

@@ -5,16 +5,16 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 )
 
 // AnnounceRestart has repair wait for a DataNode that is stopping, and returns until when.
 func AnnounceRestart(ctx context.Context, c *client.Client, id dfs.NodeID, wait time.Duration) (time.Time, error) {
 	request := protocol.MaintenanceRequest{ID: id, Seconds: int64(wait.Seconds()), Restart: true}
 	var reply protocol.MaintenanceReply
-	err := c.Session().(*session.Session).Call(ByItself(ctx), protocol.SetMaintenance, leader.Call{Body: request, Out: &reply})
+	err := c.Session().(*clientcore.Session).Call(ByItself(ctx), protocol.SetMaintenance, leader.Call{Body: request, Out: &reply})
 	return reply.Until, err
 }

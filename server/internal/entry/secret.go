@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 )
 
 type (
@@ -18,6 +18,6 @@ type (
 
 // SyncSecret reports to the leader.
 func SyncSecret(ctx context.Context, c *client.Client, report SecretReport) (reply SecretReply, err error) {
-	err = c.Session().(*session.Session).Call(ctx, protocol.SyncSecretFile, leader.Call{Body: report, Out: &reply})
+	err = c.Session().(*clientcore.Session).Call(ctx, protocol.SyncSecretFile, leader.Call{Body: report, Out: &reply})
 	return reply, err
 }

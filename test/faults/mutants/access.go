@@ -57,7 +57,7 @@ func ofPermissions() []Mutant {
 		in("namenode/internal/api/namespace/commit.go", "test/testbed/inproc", "TestEachItemIsJudged", `; want "`,
 			cut{"foreign-chunk-is-taken", "if p.badClaim != nil {", "if false {"},
 		),
-		in("client/internal/upload/small.go", "test/testbed/inproc", "TestWorkOutlivesItsSecret", "was not handed out",
+		in("internal/clientcore/upload/small.go", "test/testbed/inproc", "TestWorkOutlivesItsSecret", "was not handed out",
 			cut{"put-ends-with-its-secret", "again = stale ||", "again = stale && false ||"},
 		),
 		in("internal/rpc/probe/desk.go", "internal/rpc/probe", "TestWitnessThatIsBehind", "it is behind",

@@ -47,7 +47,7 @@ func ofBatches() []Mutant {
 		in("namenode/internal/api/namespace/early.go", "test/testbed/inproc", "TestEarlyCommits", "while a disk was stuck",
 			cut{"early-commit-without-all-replicas", "			return err\n", "			return nil\n"},
 		),
-		in("client/internal/namenodes/batches.go", "test/testbed/inproc", "TestLostAnswerOfABatch", "upload /",
+		in("internal/clientcore/namenodes/batches.go", "test/testbed/inproc", "TestLostAnswerOfABatch", "upload /",
 			cut{"retry-of-item-is-new", "leader.Call{RequestID: id, ", "leader.Call{"},
 		),
 		in("namenode/internal/api/asked.go", "test/testbed/inproc", "TestLostAnswerOfABatch", "upload /",

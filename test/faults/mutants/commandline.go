@@ -14,7 +14,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "changed-source-is-stored",
 			Edits: []Edit{{
-				File: "client/internal/upload/upload.go",
+				File: "internal/clientcore/upload/upload.go",
 				Old:  "\tif err := u.check(); err != nil {\n\t\tu.giveUp(ctx, err)",
 				New:  "\tif err := u.check(); err != nil && u == nil {\n\t\tu.giveUp(ctx, err)",
 			}},
@@ -23,7 +23,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "changed-small-source-is-stored",
 			Edits: []Edit{{
-				File: "client/internal/upload/small.go",
+				File: "internal/clientcore/upload/small.go",
 				Old:  "\tif err := u.check(); err != nil {",
 				New:  "\tif err := u.check(); err != nil && u == nil {",
 			}},
@@ -32,7 +32,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "source-may-be-another-file",
 			Edits: []Edit{{
-				File: "client/internal/localfile/source.go",
+				File: "internal/clientcore/localfile/source.go",
 				Old:  "named.Ino != s.before.Ino",
 				New:  "named.Ino == 0",
 			}},
@@ -41,7 +41,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "replaced-file-loses-its-owner",
 			Edits: []Edit{{
-				File: "client/internal/localfile/partial.go",
+				File: "internal/clientcore/localfile/partial.go",
 				Old:  "inherit(w.f, place, replaced, w.Preserved)",
 				New:  "nil",
 			}},
@@ -50,7 +50,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "descriptors-of-our-own",
 			Edits: []Edit{{
-				File: "client/internal/localfile/localfile.go",
+				File: "internal/clientcore/localfile/localfile.go",
 				Old:  "\tif err != nil || flags&unix.FD_CLOEXEC != 0 {",
 				New:  "\tif err != nil || flags < 0 {",
 			}},
@@ -59,7 +59,7 @@ func ofLocalFiles() []Mutant {
 		{
 			Name: "pipe-is-waited-for-in-silence",
 			Edits: []Edit{{
-				File: "client/internal/localfile/localfile.go",
+				File: "internal/clientcore/localfile/localfile.go",
 				Old:  "\t\t\tnotice(name + \": waiting until somebody \" + whom)",
 				New:  "\t\t\tnotice = func(string) { panic(whom) }",
 			}},
@@ -134,7 +134,7 @@ func ofBelief() []Mutant {
 		{
 			Name: "one-chunk-in-two-places",
 			Edits: []Edit{{
-				File: "client/internal/download/version.go",
+				File: "internal/clientcore/download/version.go",
 				Old:  "\tif len(seen) < len(file.Chunks) {",
 				New:  "\tif len(seen) < 0 {",
 			}},

@@ -16,7 +16,7 @@ func ofLocalReads() []Mutant {
 		in("datanode/local.go", inproc, "TestALocalDiskHoldsUpNoDownload", "the download took",
 			cut{"local-reads-wait-for-the-disk", "\tcase <-ctx.Done():\n\t\treturn ctx.Err()\n", ""},
 		),
-		in("client/internal/download/direct.go", inproc, "TestALocalDiskHoldsUpNoDownload", "the download took",
+		in("internal/clientcore/download/direct.go", inproc, "TestALocalDiskHoldsUpNoDownload", "the download took",
 			cut{"cached-reads-wait-for-the-disk", "reading, cancel := context.WithTimeout(ctx, cachedTimeout)", "reading, cancel := context.WithCancel(ctx)"},
 		),
 		in("datanode/local.go", "datanode", "TestALocalReadThatHangsIsLeftBehind", "into the caller's buffer",

@@ -19,7 +19,7 @@ func ofReduction() []Mutant {
 		[]Mutant{{
 			Name: "match-by-crc", Package: "test/testbed/inproc", Scenario: "TestDedupTakesNoChecksumForIdentity", Symptom: "was sent",
 			Edits: []Edit{
-				{File: "client/internal/upload/reduce.go", Old: "sha256.Sum256(data)", New: "sha256.Sum256([]byte(dfs.ChecksumOf(data).String()))"},
+				{File: "internal/clientcore/upload/reduce.go", Old: "sha256.Sum256(data)", New: "sha256.Sum256([]byte(dfs.ChecksumOf(data).String()))"},
 				{File: "datanode/content.go", Old: "sum.digest.Sum(sum.Digest[:0])", New: "sum.Digest = sha256.Sum256([]byte(sum.Checksum.String()))"},
 			},
 		}},

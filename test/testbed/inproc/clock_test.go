@@ -10,10 +10,10 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	rpcleader "github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/idp"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -206,7 +206,7 @@ func TestCredentialsGoByTheConfirmedTime(t *testing.T) {
 				f.expect("a credential from before", "", use(before))
 				config := f.cluster.ClientConfig()
 				config.Credential = before.Text
-				session := inproc.NewClient(t, config).Session().(*session.Session)
+				session := inproc.NewClient(t, config).Session().(*clientcore.Session)
 				err := session.NameNodes.DoAt(t.Context(), f.cluster.NameNode(followers[0]).URL(), protocol.GetLeader, rpcleader.Call{})
 				f.expect("a call that the follower answers itself", "", err)
 				during := login()

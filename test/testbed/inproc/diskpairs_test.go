@@ -15,10 +15,10 @@ import (
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 	"github.com/dfs-go/dfs-go/internal/testhook"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -208,7 +208,7 @@ func TestShardsFromTheOffsiteCopyAreSwept(t *testing.T) {
 		}
 		s.scrub("/c/f")
 		waitFsck(t, s.c, "the chunks are missing", func(r admin.Report) bool { return r.Missing >= 4 })
-		repairer := s.c.Session().(*session.Session)
+		repairer := s.c.Session().(*clientcore.Session)
 		var lost protocol.LostReply
 		must(t, repairer.Call(t.Context(), protocol.ListLost, leader.Call{Out: &lost}))
 		for data := range slices.Chunk(s.files["/c/f"], codedChunk) {

@@ -9,10 +9,10 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
@@ -99,7 +99,7 @@ func TestARestartDelaysRepairOnlyOnce(t *testing.T) {
 		_, before := chunksOnLiveNodes(t, c, 5*time.Second)
 		away := holdersOf(t, c, "/f")[0]
 		request := protocol.MaintenanceRequest{ID: away, Seconds: 600, Restart: true}
-		must(t, c.Session().(*session.Session).Call(t.Context(), protocol.SetMaintenance, leader.Call{Body: request}))
+		must(t, c.Session().(*clientcore.Session).Call(t.Context(), protocol.SetMaintenance, leader.Call{Body: request}))
 		time.Sleep(3 * time.Second) // its last heartbeats do not end the wait
 		must(t, cluster.Stop(away))
 		expectNoCopies(t, c, before)

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/port"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -38,7 +38,7 @@ func TestALostChunkTakesOnlyItsOwnBytes(t *testing.T) {
 		}
 		k.scrub("/c/f")
 		waitFsck(t, k.c, "the chunk is missing", func(r admin.Report) bool { return r.Missing == 1 })
-		s := k.c.Session().(*session.Session)
+		s := k.c.Session().(*clientcore.Session)
 		var lost protocol.LostReply
 		must(t, s.Call(t.Context(), protocol.ListLost, leader.Call{Out: &lost}))
 		if len(lost.Chunks) != 1 || len(lost.Chunks[0].Uses) != 1 || lost.Chunks[0].Uses[0].Path != "/c/f" {

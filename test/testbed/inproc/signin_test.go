@@ -16,9 +16,9 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
-	"github.com/dfs-go/dfs-go/internal/rpc/session"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/idp"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -68,13 +68,13 @@ func (f *federated) signIn(sub, name string, groups ...string) (protocol.Issued,
 	f.provider.SignIn(idp.Claims{"sub": sub, "preferred_username": name, "groups": groups})
 	const dashboard = "https://dfs.example"
 	verifier := oauth2.GenerateVerifier()
-	url, err := session.BeginSignIn(f.Context(), f.stranger, protocol.AuthorizeRequest{
+	url, err := clientcore.BeginSignIn(f.Context(), f.stranger, protocol.AuthorizeRequest{
 		Provider: "corp", DashboardURL: dashboard, State: "state", Nonce: "nonce", Challenge: oauth2.S256ChallengeFromVerifier(verifier),
 	})
 	if err != nil {
 		return protocol.Issued{}, err
 	}
-	return session.RedeemSignIn(f.Context(), f.stranger, protocol.CodeRequest{Provider: "corp", DashboardURL: dashboard, Code: f.provider.Code(f.T, url), Verifier: verifier, Nonce: "nonce"})
+	return clientcore.RedeemSignIn(f.Context(), f.stranger, protocol.CodeRequest{Provider: "corp", DashboardURL: dashboard, Code: f.provider.Code(f.T, url), Verifier: verifier, Nonce: "nonce"})
 }
 
 // staff signs a member of that group in, whose subject is the name.

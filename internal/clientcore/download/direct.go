@@ -1,0 +1,99 @@
+package download
+
+import (
+	"context"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+)
+
+// cachedTimeout bounds the opening of a replica for writeDirect, and each read. What takes longer is not in memory.
+const cachedTimeout = 100 * time.Millisecond
+
+// writeDirect writes the beginning of a range from the page cache of the DataNode in this process, and
+// returns how many bytes. An error is that of w or of ctx.
+//
+// A Stream passes each byte through buffers of whole chunks, which no processor's cache holds. That pays
+// where there is something to wait for: a disk or another server. So writeDirect does nothing unless the
+// whole range is local, and stops at the first bytes that it cannot read at once and verify. A Stream
+// then fetches the rest ahead, hedges, and reports damage.
+func (v *Version) writeDirect(ctx context.Context, w io.Writer, from, to int64) (written int64, _ error) {
+	if v.d.Data.Replicas == nil || to-from <= piece.ReplicaStep || v.checkRange(from, to) != nil {
+		return 0, nil
+	}
+	parts := v.partsOf(from, to)
+	if slices.ContainsFunc(parts, func(p part) bool {
+		_, local := v.sourceInProcess(p)
+		return !local
+	}) {
+		return 0, nil
+	}
+	for _, p := range parts {
+		source, local := v.sourceInProcess(p)
+		if !local { // another download has found the DataNode slow meanwhile
+			break
+		}
+		n, err := waiting.Interruptibly(ctx, w, func() (int, error) { return v.writeCached(ctx, w, source, p[0]) })
+		if ctx.Err() != nil {
+			return written, v.Interrupted(ctx, err)
+		}
+		written += int64(n)
+		if err != nil || int64(n) < p.length() {
+			return written, Unwritable(err)
+		}
+	}
+	return written, nil
+}
+
+// sourceInProcess returns the DataNode in this process, if a part is one piece for which it is asked first.
+func (v *Version) sourceInProcess(p part) (source protocol.Target, found bool) {
+	targets := v.targetsOf(p[0].ID)
+	if len(p) > 1 || len(targets) == 0 {
+		return source, false
+	}
+	return targets[0], v.d.Data.InProcess(targets[0], p[0])
+}
+
+// writeCached writes as much of a piece as it can. An error is that of w.
+func (v *Version) writeCached(ctx context.Context, w io.Writer, source protocol.Target, p piece.Piece) (written int, _ error) {
+	opening, cancel := context.WithTimeout(ctx, cachedTimeout)
+	defer cancel()
+	replica, err := v.d.Data.OpenReplica(opening, source, p)
+	if err != nil {
+		return 0, nil // the Stream meets the cause again, as it does below
+	}
+	defer replica.Close()
+	verifier, err := p.NewVerifier(replica.Blocks(), func(data []byte, offset int64) error {
+		reading, cancel := context.WithTimeout(ctx, cachedTimeout)
+		defer cancel()
+		return replica.ReadCached(reading, data, offset)
+	})
+	if err != nil {
+		return 0, nil
+	}
+	buffers := v.d.Buffers.Limit(1, piece.ReplicaStep)
+	buffer, err := buffers.Get(ctx)
+	if err != nil {
+		return 0, nil
+	}
+	defer buffers.Put(buffer)
+	for at := p.From; at < p.To && ctx.Err() == nil; at = p.From + int64(written) {
+		verified, err := verifier.Step((*buffer)[:min(piece.ReplicaStep, p.To-at)], at)
+		if err != nil {
+			break
+		}
+		n, err := w.Write((*buffer)[:verified])
+		written += n
+		if err != nil {
+			return written, err
+		}
+		if n < verified {
+			return written, io.ErrShortWrite
+		}
+	}
+	return written, nil
+}

@@ -1,0 +1,270 @@
+package download
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+)
+
+const (
+	firstFetchPause   = 100 * time.Millisecond
+	longestFetchPause = 3 * time.Second
+	noticeAfter       = 2 * time.Second
+	// damagePatience bounds the patience with a chunk that no absent DataNode could give. It is long
+	// enough for the leader to notice a DataNode that has just stopped.
+	damagePatience = 30 * time.Second
+)
+
+// fetch fills buffer with a piece from whichever replica is good. When none is,
+// the NameNode is asked again where the chunk lies, until the patience is over:
+// a DataNode may be about to come back, or a repair about to finish. If compaction
+// has moved the bytes, it returns the version to read them from instead.
+func (v *Version) fetch(ctx context.Context, p piece.Piece, buffer []byte) (successor *Version, _ error) {
+	if v.d.cache.get(p, buffer) {
+		return nil, nil
+	}
+	started := time.Now()
+	until := started.Add(v.d.Patience)
+	for pause := firstFetchPause; ; pause = min(2*pause, longestFetchPause) {
+		if next := v.successorFor(p.ID); next != nil {
+			return next, nil
+		}
+		refreshes := v.refreshCount()
+		failures, err := v.tryReplicas(ctx, p, buffer)
+		if err == nil || ctx.Err() != nil {
+			return nil, err
+		}
+		if time.Now().After(until) {
+			return nil, v.unreadable(p.ID, failures)
+		}
+		if time.Since(started) >= min(noticeAfter, v.d.Patience/4) {
+			v.noticed.Do(func() {
+				v.d.Notice(waiting.Notice(v.unreadable(p.ID, failures).Error(), v.d.Patience, ""))
+			})
+		}
+		// A layout that is kept for long names chunks that compaction has replaced. No wait brings them back.
+		if outdated := v.follows && pause == firstFetchPause && failures.Only(dfs.NotFound); !outdated {
+			if err := dfs.Sleep(ctx, pause/2+rand.N(pause/2)); err != nil {
+				return nil, err
+			}
+		}
+		err = v.refresh(ctx, refreshes, until)
+		if dfs.CodeOf(err) == dfs.Unauthenticated {
+			return nil, err
+		}
+		if err != nil {
+			v.d.Log.Debug("cannot ask where a chunk lies", "chunk", p.ID, "error", err)
+		}
+		if v.noteDamage(p.ID, err == nil && v.isDamaged(p.ID, failures)) > damagePatience {
+			return nil, v.unreadable(p.ID, failures)
+		}
+		gone, superseded := v.isGone(p.ID)
+		if gone && v.successorFor(p.ID) == nil && (superseded || failures.Only(dfs.NotFound, dfs.Unauthenticated)) {
+			return nil, dfs.Errorf(dfs.NotFound, "%s was replaced or removed during the download, and its old content is gone; start again", v.Path)
+		}
+	}
+}
+
+// targetsOf returns the locations of a chunk in the order in which they are asked: those that failed before last.
+func (v *Version) targetsOf(id dfs.ChunkID) []protocol.Target {
+	good, bad := v.nodes.Split(v.d.Data.Slow.Last(v.d.Data.Local.FirstToRead(v.locationsOf(id))))
+	return slices.Concat(good, bad)
+}
+
+// tryReplicas asks every location once.
+func (v *Version) tryReplicas(ctx context.Context, p piece.Piece, buffer []byte) (datanodes.Failures, error) {
+	failures := make(datanodes.Failures)
+	targets := v.targetsOf(p.ID)
+	for i, target := range targets {
+		err := v.hedged(ctx, targets[i:], p, buffer)
+		if err == nil {
+			v.d.cache.put(p, buffer)
+			return nil, nil
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		log := v.d.Log.Warn
+		if v.follows && dfs.CodeOf(err) == dfs.NotFound { // usual after a compaction
+			log = v.d.Log.Debug
+		}
+		log("a replica could not be read", "chunk", p.ID, "node", target.ID, "url", target.URL, "error", err)
+		v.nodes.Fail(target.ID, time.Now())
+		if waiting.Passes(err) && v.d.Data.Local.Has(target) { // else each download would begin with it
+			v.d.Data.Slow.MarkRead(target.ID)
+		}
+		var mismatch *datanodes.MismatchError
+		if errors.As(err, &mismatch) {
+			v.reports.tell(p.ID, target)
+		}
+		failures[target.ID] = err
+	}
+	return failures, v.unreadable(p.ID, failures)
+}
+
+// hedged fetches a piece from the first of the targets, or from another if that lags.
+func (v *Version) hedged(ctx context.Context, targets []protocol.Target, p piece.Piece, buffer []byte) error {
+	rescued, err := v.d.hedging.fetch(ctx, targets, buffer, func(ctx context.Context, from protocol.Target, into []byte, received *atomic.Int64) error {
+		return v.d.Data.GetCounted(ctx, from, p, into, received)
+	})
+	if rescued {
+		v.nodes.Fail(targets[0].ID, time.Now()) // the next pieces ask it last
+		v.d.Data.Slow.MarkRead(targets[0].ID)   // and so do other downloads
+	} else if err == nil {
+		v.nodes.Succeed(targets[0].ID)
+	}
+	return err
+}
+
+// isDamaged tells whether a chunk that could not be read is not merely on DataNodes that do not answer.
+func (v *Version) isDamaged(id dfs.ChunkID, failures datanodes.Failures) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.noReplica[id] || len(failures) > 0 && failures.Only(dfs.Corrupt)
+}
+
+// noteDamage returns for how long a chunk has been found damaged. All readers of the version share that
+// time, since the kernel repeats a read of a mount that has failed.
+func (v *Version) noteDamage(id dfs.ChunkID, damaged bool) time.Duration {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if !damaged {
+		delete(v.damaged, id)
+		return 0
+	}
+	if v.damaged == nil {
+		v.damaged = make(map[dfs.ChunkID]time.Time)
+	}
+	if v.damaged[id].IsZero() {
+		v.damaged[id] = time.Now()
+	}
+	return time.Since(v.damaged[id])
+}
+
+func (v *Version) unreadable(id dfs.ChunkID, failures datanodes.Failures) error {
+	code := dfs.Unavailable
+	if v.isDamaged(id, failures) {
+		code = dfs.Corrupt
+	}
+	if len(failures) == 0 {
+		return dfs.Errorf(code, "chunk %s of %s is not stored on any DataNode that is up; `dfs fsck` tells whether its replicas are on servers that are down, or damaged", id, v.Path)
+	}
+	return dfs.Errorf(code, "no replica of chunk %s of %s could be read (%s)", id, v.Path, failures)
+}
+
+func (v *Version) locationsOf(id dfs.ChunkID) []protocol.Target {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.locations[id]
+}
+
+func (v *Version) refreshCount() int {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.refreshes
+}
+
+func (v *Version) isGone(id dfs.ChunkID) (gone, superseded bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.gone[id], v.superseded
+}
+
+// refresh asks the NameNode for the locations anew, unless another chunk's
+// trouble has made that happen since. If compaction has moved the bytes of chunks, the
+// file as it is now becomes the successor. If a versioned bucket has kept them, the
+// locations are those of that noncurrent version. Other chunks that the file no longer
+// has are relocated, or keep their old locations, because deleted chunks are kept for a while.
+func (v *Version) refresh(ctx context.Context, since int, until time.Time) error {
+	v.refreshing.Lock()
+	defer v.refreshing.Unlock()
+	if v.refreshCount() != since {
+		return nil
+	}
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	file, exists, err := v.describeContent(ctx, v.describeAgain)
+	if err != nil {
+		return err
+	}
+	now := make(map[dfs.ChunkID][]protocol.Target, len(file.Chunks))
+	noReplica := make(map[dfs.ChunkID]bool)
+	for _, chunk := range file.Chunks {
+		now[chunk.ID] = chunk.Locations
+		if chunk.NoReplica {
+			noReplica[chunk.ID] = true
+		}
+	}
+	sameBytes := exists && holdsBytesOf(&file, &v.File)
+	if !sameBytes && !v.follows {
+		if err := v.relocate(ctx, now); err != nil {
+			return err
+		}
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.noReplica = noReplica
+	v.refreshes++
+	v.superseded = v.follows && exists
+	for _, chunk := range v.File.Chunks { // also those not read yet: their tickets are as old
+		id := chunk.ID
+		if locations, there := now[id]; there {
+			v.locations[id] = locations
+		} else {
+			v.gone[id] = true
+		}
+	}
+	if len(v.gone) == 0 || v.successor != nil || !sameBytes {
+		return nil
+	}
+	v.successor, err = v.sibling(file)
+	return err
+}
+
+// relocate adds the chunks of the version that are not located yet, as far as the leader still gives them
+// to this reader. An error means that it may do so later.
+func (v *Version) relocate(ctx context.Context, located map[dfs.ChunkID][]protocol.Target) error {
+	var missing []dfs.ChunkID
+	for _, chunk := range v.File.Chunks {
+		if _, there := located[chunk.ID]; !there {
+			missing = append(missing, chunk.ID)
+		}
+	}
+	for some := range slices.Chunk(missing, protocol.MaxRelocated) {
+		chunks, err := v.d.Names.Relocate(ctx, v.File.Path, some)
+		if err != nil && isFinal(err) { // the right is gone
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		for _, chunk := range chunks {
+			located[chunk.ID] = chunk.Locations
+		}
+	}
+	return nil
+}
+
+// describeAgain returns the file with an inode as it is now, as far as the version describes it.
+func (v *Version) describeAgain(ctx context.Context, inode uint64) (protocol.File, error) {
+	if !v.Partial() {
+		return v.d.Names.File(ctx, v.currentPath(), inode)
+	}
+	return v.d.Describe(ctx, v.currentPath(), inode, v.File.Window.From, v.File.Window.To, len(v.File.Chunks)+1)
+}
+
+func (v *Version) currentPath() dfs.Path {
+	if v.moved != nil {
+		return *v.moved.Load()
+	}
+	return v.Path
+}

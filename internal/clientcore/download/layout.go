@@ -1,0 +1,210 @@
+package download
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sort"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	// WindowExtents is how many extents are requested at once for a reader that may need only one.
+	WindowExtents = 64
+
+	maxWindows     = 1 << 13         // of a Layout
+	maxHeld        = 1 << 16         // extents that a Layout takes in before it begins anew
+	maxWindowsRead = 4               // a range that lies in more is faster to read from a new one
+	windowLife     = 9 * time.Minute // access tokens last for ten at least
+)
+
+// Covers tells whether a description of a file has all extents from one offset to another.
+func Covers(file *protocol.File, from, to int64) bool {
+	to = min(to, file.Size)
+	return file.Window == nil || from >= to || file.Window.From <= from && to <= file.Window.To
+}
+
+// Describe returns a file with at least its extents from one offset to another. They come in one
+// response, so they are of one version. Limit is a guess at how many they are.
+func (d *Downloader) Describe(ctx context.Context, path dfs.Path, inode uint64, from, to int64, limit int) (protocol.File, error) {
+	for {
+		limit = min(limit, dfs.MaxExtents)
+		file, err := d.Names.FilePart(ctx, path, inode, from, limit)
+		if err != nil || Covers(&file, from, to) {
+			return file, err
+		}
+		if limit == dfs.MaxExtents {
+			return file, dfs.Errorf(dfs.Internal, "the NameNode was asked for bytes %d to %d of %s, and has described others", from, to, path)
+		}
+		limit *= 4
+	}
+}
+
+// Window is a range of a file that can be read from a Version.
+type Window struct {
+	From, To int64
+	Version  *Version
+}
+
+// expired is never true of a whole version: its reader may have no pin, and could not fetch it again.
+func (w Window) expired() bool { return w.Version.Partial() && time.Since(w.Version.made) > windowLife }
+
+// Layout is what is known of where the bytes of one file are, while that file changes. Its user keeps
+// this invariant: in each window, the window's Version has the bytes that the file has now.
+// A Version stays readable until Close, also when the Layout has forgotten it.
+//
+// Move and the methods that make a Version are safe for concurrent use. The others need the user's lock.
+type Layout struct {
+	d       *Downloader
+	path    atomic.Pointer[dfs.Path]
+	inode   uint64
+	nodes   *datanodes.Record
+	reports *reports
+
+	windows []Window // in order; they do not overlap
+	held    int      // extents that were added since it was empty
+}
+
+// NewLayout returns an empty Layout. The caller must call Close.
+func (d *Downloader) NewLayout(ctx context.Context, path dfs.Path, inode uint64) *Layout {
+	l := &Layout{d: d, inode: inode, nodes: datanodes.NewRecord(), reports: newReports(ctx, d)}
+	l.Move(path)
+	return l
+}
+
+// Close ends what goes on in the background. Nobody may be reading.
+func (l *Layout) Close() { l.reports.wait() }
+
+// Move tells where the NameNode finds the file now.
+func (l *Layout) Move(path dfs.Path) { l.path.Store(&path) }
+
+// FetchWhole returns the file as it is now.
+func (l *Layout) FetchWhole(ctx context.Context) (*Version, error) {
+	file, err := l.d.Names.File(ctx, *l.path.Load(), l.inode)
+	if err != nil {
+		return nil, err
+	}
+	return l.VersionOf(file, false)
+}
+
+// Fetch returns a part of the file as it is now, for a reader that follows its changes. The
+// arguments are those of Describe.
+func (l *Layout) Fetch(ctx context.Context, from, to int64, limit int) (*Version, error) {
+	file, err := l.d.Describe(ctx, *l.path.Load(), l.inode, from, to, limit)
+	if err != nil {
+		return nil, err
+	}
+	return l.VersionOf(file, true)
+}
+
+// FetchMore returns the content of which v describes a part, for a reader that keeps to that content:
+// all of it if whole is true, and else at least a range. Errors: dfs.Conflict if the content is gone.
+func (l *Layout) FetchMore(ctx context.Context, v *Version, from, to int64, whole bool) (*Version, error) {
+	file, exists, err := v.describeContent(ctx, func(ctx context.Context, inode uint64) (protocol.File, error) {
+		if whole {
+			return l.d.Names.File(ctx, v.currentPath(), inode)
+		}
+		return l.d.Describe(ctx, v.currentPath(), inode, from, to, WindowExtents)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if !exists || !holdsBytesOf(&file, &v.File) {
+		return nil, dfs.Errorf(dfs.Conflict, "somebody else has changed %s since it was opened; open it again", v.currentPath())
+	}
+	file.ContentVersion = v.File.Content() // the reader does not look at what was appended since
+	return l.VersionOf(file, false)
+}
+
+// VersionOf makes a Version of a description. A reader that follows the file's changes gets NotFound
+// from it as soon as a chunk that cannot be read turns out to have left the file.
+func (l *Layout) VersionOf(file protocol.File, follows bool) (*Version, error) {
+	if err := checkFile(file); err != nil {
+		return nil, err
+	}
+	v := l.d.newVersion(*l.path.Load(), file, l.nodes, l.reports)
+	v.pinned, v.moved, v.follows = l.inode, &l.path, follows
+	return v, nil
+}
+
+// Add lays all that a Version describes over the windows.
+func (l *Layout) Add(v *Version) {
+	w := Window{To: v.End(), Version: v}
+	if v.File.Window != nil {
+		w.From = v.File.Window.From
+	}
+	if l.held+len(v.File.Chunks) > maxHeld {
+		l.Clear()
+	}
+	if w.From < w.To {
+		l.held += len(v.File.Chunks)
+		l.Forget(w.From, w.To)
+		l.windows = slices.Insert(l.windows, l.search(w.From), w)
+	}
+}
+
+// search returns the index of the first window that ends behind an offset.
+func (l *Layout) search(offset int64) int {
+	return sort.Search(len(l.windows), func(i int) bool { return l.windows[i].To > offset })
+}
+
+// Forget makes a range unknown.
+func (l *Layout) Forget(from, to int64) {
+	if len(l.windows) >= maxWindows {
+		l.Clear()
+	}
+	first := l.search(from)
+	end := first
+	for end < len(l.windows) && l.windows[end].From < to {
+		end++
+	}
+	if first == end || from >= to {
+		return
+	}
+	var kept []Window
+	if w := l.windows[first]; w.From < from {
+		kept = append(kept, Window{w.From, from, w.Version})
+	}
+	if w := l.windows[end-1]; w.To > to {
+		kept = append(kept, Window{to, w.To, w.Version})
+	}
+	l.windows = slices.Replace(l.windows, first, end, kept...)
+}
+
+// Drop forgets the windows of a Version.
+func (l *Layout) Drop(v *Version) {
+	l.windows = slices.DeleteFunc(l.windows, func(w Window) bool { return w.Version == v })
+}
+
+// Clear forgets all windows.
+func (l *Layout) Clear() { l.windows, l.held = nil, 0 }
+
+// Find returns the windows in which a range lies, or nil if it should be fetched. The result is
+// valid until the Layout changes.
+func (l *Layout) Find(from, to int64) []Window {
+	first := l.search(from)
+	for i := first; i < min(len(l.windows), first+maxWindowsRead); i++ {
+		w := l.windows[i]
+		if w.From > from || w.expired() {
+			break
+		}
+		if from = w.To; from >= to {
+			return l.windows[first : i+1]
+		}
+	}
+	return nil
+}
+
+// NextKnown returns the first offset from one on that lies in a window, or math.MaxInt64.
+func (l *Layout) NextKnown(offset int64) int64 {
+	i := l.search(offset)
+	if i == len(l.windows) || l.windows[i].expired() {
+		return math.MaxInt64
+	}
+	return max(offset, l.windows[i].From)
+}

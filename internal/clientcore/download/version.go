@@ -1,0 +1,154 @@
+package download
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/iolock"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/piece"
+)
+
+// Version is one version of a file, as it was when it was opened. Whoever reads
+// through it meets no other one, also when the file is replaced meanwhile.
+type Version struct {
+	Path  dfs.Path // where it was opened
+	File  protocol.File
+	Ends  []int64 // of the chunks, or of the extents, in the file
+	Unpin func()  // when set, is called by Close
+
+	Object Object // when it was opened by its key
+
+	d       *Downloader
+	pinned  uint64                    // its inode, when a session has pinned it
+	moved   *atomic.Pointer[dfs.Path] // where the NameNode is asked again, unless nil
+	follows bool                      // see Layout.VersionOf
+	made    time.Time
+	nodes   *datanodes.Record
+	reports *reports
+
+	noticed sync.Once // tells the user that a chunk is waited for
+
+	refreshing iolock.Mutex // held while the NameNode is asked: one question serves all who wait
+
+	mu         sync.Mutex                        // never held during a call
+	locations  map[dfs.ChunkID][]protocol.Target // of the chunks that were read; guarded by mu
+	gone       map[dfs.ChunkID]bool              // no longer part of the file; guarded by mu
+	noReplica  map[dfs.ChunkID]bool              // as of the last refresh; see protocol.LocatedChunk; guarded by mu
+	damaged    map[dfs.ChunkID]time.Time         // since when; guarded by mu
+	successor  *Version                          // has the same bytes in place of those that are gone, or nil; guarded by mu
+	superseded bool                              // the file was there at the last refresh, and its reader follows it; guarded by mu
+	refreshes  int                               // guarded by mu
+}
+
+// Open finds out what a file consists of. Reading may go on until ctx ends. The
+// caller must call Close.
+func (d *Downloader) Open(ctx context.Context, name string) (*Version, error) {
+	path, file, err := d.Names.Find(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return d.NewVersion(ctx, path, file)
+}
+
+// NewVersion is Open for a file that the NameNode has described already.
+func (d *Downloader) NewVersion(ctx context.Context, path dfs.Path, file protocol.File) (*Version, error) {
+	if err := checkFile(file); err != nil {
+		return nil, err
+	}
+	return d.newVersion(path, file, datanodes.NewRecord(), newReports(ctx, d)), nil
+}
+
+// sibling returns another version of the file, which shares what is known of DataNodes and needs no Close.
+func (v *Version) sibling(file protocol.File) (*Version, error) {
+	if err := checkFile(file); err != nil {
+		return nil, err
+	}
+	next := v.d.newVersion(v.Path, file, v.nodes, v.reports)
+	next.Object = v.Object
+	next.pinned, next.moved, next.follows = v.pinned, v.moved, v.follows
+	return next, nil
+}
+
+func (d *Downloader) newVersion(path dfs.Path, file protocol.File, nodes *datanodes.Record, reports *reports) *Version {
+	return &Version{
+		d:         d,
+		Path:      path,
+		File:      file,
+		Ends:      endsOf(&file),
+		made:      time.Now(),
+		nodes:     nodes,
+		reports:   reports,
+		locations: make(map[dfs.ChunkID][]protocol.Target),
+		gone:      make(map[dfs.ChunkID]bool),
+	}
+}
+
+func endsOf(file *protocol.File) []int64 {
+	ends, end := make([]int64, len(file.Chunks)), int64(0)
+	for i, chunk := range file.Chunks {
+		if end += chunk.Size; file.Window != nil {
+			end = chunk.Extent.Offset + chunk.Extent.Length
+		}
+		ends[i] = end
+	}
+	return ends
+}
+
+// Pin has the file asked for by its inode from now on, which a session has pinned.
+func (v *Version) Pin(inode uint64) {
+	v.refreshing.Lock()
+	defer v.refreshing.Unlock()
+	v.pinned = inode
+}
+
+// Close ends what goes on in the background. Nobody may be reading.
+func (v *Version) Close() {
+	if v.reports.wait(); v.Unpin != nil {
+		v.Unpin()
+	}
+}
+
+// checkFile refuses a description that no buffer should be made for.
+func checkFile(file protocol.File) error {
+	if file.Type == protocol.TypeDirectory {
+		return dfs.Errorf(dfs.IsDirectory, "%s is a directory", file.Path)
+	}
+	if file.Window != nil {
+		return checkExtents(file)
+	}
+	if len(file.Chunks) > dfs.MaxChunksPerFile {
+		return dfs.Errorf(dfs.Internal, "the NameNode reports that %s has %d chunks, which is not possible", file.Path, len(file.Chunks))
+	}
+	left := file.Size
+	seen := make(map[dfs.ChunkID]struct{}, len(file.Chunks))
+	for _, chunk := range file.Chunks {
+		if chunk.ID == 0 || chunk.Size <= 0 || chunk.Size > dfs.MaxChunkSize || file.ChunkSize > 0 && chunk.Size > file.ChunkSize {
+			return dfs.Errorf(dfs.Internal, "the NameNode reports that chunk %s of %s is %d bytes long, which is not possible", chunk.ID, file.Path, chunk.Size)
+		}
+		left -= chunk.Size
+		seen[chunk.ID] = struct{}{}
+	}
+	if len(seen) < len(file.Chunks) {
+		return dfs.Errorf(dfs.Internal, "the NameNode reports that %s has the same chunk twice, which is not possible", file.Path)
+	}
+	if left != 0 {
+		return dfs.Errorf(dfs.Internal, "the NameNode reports that %s is %d bytes long, but its chunks do not add up to that", file.Path, file.Size)
+	}
+	return nil
+}
+
+// locate notes where the chunks of pieces lie, unless newer locations are known.
+func (v *Version) locate(list []piece.Piece) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, p := range list {
+		if _, known := v.locations[p.ID]; !known {
+			v.locations[p.ID] = p.Locations
+		}
+	}
+}

@@ -1,0 +1,299 @@
+package localfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
+)
+
+const (
+	openNotice = time.Second // that somebody is waited for at the other end of a pipe before it is said
+	maxLinks   = 40          // symbolic links that are followed from one name
+)
+
+// Write has a local file written by write, which must call Begin first. A regular file is
+// written beside its place and renamed when it is whole and on disk; anything else is written to
+// as it is. Only a new regular file asks for its permissions, of which the umask takes some. Notice is
+// told when a named pipe is waited for.
+func Write(ctx context.Context, local string, permissions func() fs.FileMode, notice func(string), write func(*Writer) error) error {
+	if local == "" {
+		return dfs.Errorf(dfs.Invalid, "the name of the file to write is empty")
+	}
+	if number, ok := Descriptor(local); ok {
+		f, err := inherited(number, local)
+		if err != nil {
+			return err
+		}
+		return writeInto(f, local, write)
+	}
+	place, info, err := resolve(local)
+	if err != nil {
+		return err
+	}
+	if info == nil || info.Mode().IsRegular() {
+		return replace(local, place, info, permissions(), write)
+	}
+	f, err := openLocal(ctx, place, os.O_WRONLY, notice)
+	if err != nil {
+		return err
+	}
+	return writeInto(f, local, write)
+}
+
+func writeInto(f *os.File, local string, write func(*Writer) error) error {
+	err := write(&Writer{f: f, local: local})
+	if closeErr := localError(local, f.Close()); err == nil {
+		err = closeErr
+	}
+	return err
+}
+
+// inherit gives a file what the one has that it replaces: owner, group, permissions
+// and extended attributes. What the process may not give, and what a file system
+// does not know, stays as it is. Nobody gets a right by that which he had not.
+// A file that brings its own permissions gets only the owner, and what it is not going to bring.
+func inherit(f *os.File, place string, replaced fs.FileInfo, own *Preserved) error {
+	permissions := replaced.Mode().Perm()
+	old, ok := replaced.Sys().(*syscall.Stat_t)
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if now, known := info.Sys().(*syscall.Stat_t); ok && known && (now.Uid != old.Uid || now.Gid != old.Gid) {
+		if f.Chown(int(old.Uid), int(old.Gid)) != nil && now.Gid != old.Gid && f.Chown(-1, int(old.Gid)) != nil {
+			permissions &^= 0o070 &^ (permissions << 3) // another group gets what everybody has
+		}
+	}
+	if own != nil && !own.Bare {
+		inheritAttributes(f, place, func(name string) bool { return posix.IsACL(name) || own.Scope.Covers(name) })
+		return nil
+	}
+	if info.Mode().Perm() != permissions {
+		if err := f.Chmod(permissions); err != nil && !errors.Is(err, fs.ErrPermission) {
+			return err
+		}
+	}
+	inheritAttributes(f, place, func(string) bool { return false })
+	return nil
+}
+
+// inheritAttributes hands on what is the owner's to give: his own attributes, lists
+// of who may do what, labels. The rest, like the rights of a program, is about the
+// old content.
+func inheritAttributes(f *os.File, place string, except func(name string) bool) {
+	names := make([]byte, 64<<10) // Linux has no longer list
+	n, err := unix.Listxattr(place, names)
+	if err != nil {
+		return
+	}
+	value := make([]byte, 64<<10) // nor a longer value
+	for name := range strings.SplitSeq(strings.TrimRight(string(names[:n]), "\x00"), "\x00") {
+		if !strings.HasPrefix(name, "user.") && name != posix.AccessACL && name != "security.selinux" || except(name) {
+			continue
+		}
+		if n, err := unix.Getxattr(place, name, value); err == nil {
+			_ = unix.Fsetxattr(int(f.Fd()), name, value[:n], 0) // where it cannot be, it cannot be
+		}
+	}
+}
+
+// Descriptor tells whether a local name stands for an open descriptor of this
+// process, like /dev/stdout, and for which.
+func Descriptor(name string) (number int, ok bool) {
+	for range maxLinks {
+		if directory, err := filepath.EvalSymlinks(filepath.Dir(name)); err == nil {
+			name = filepath.Join(directory, filepath.Base(name))
+		}
+		switch filepath.Dir(name) {
+		case "/dev/fd", fmt.Sprintf("/proc/%d/fd", os.Getpid()):
+			number, err := strconv.ParseUint(filepath.Base(name), 10, 31)
+			return int(number), err == nil
+		}
+		target, err := os.Readlink(name)
+		if err != nil {
+			return 0, false
+		}
+		if !filepath.IsAbs(target) {
+			target = filepath.Join(filepath.Dir(name), target)
+		}
+		name = target
+	}
+	return 0, false
+}
+
+// inherited returns another descriptor of a file that the process was started
+// with, as it is: at the same place, and appending if it does. What the process
+// has opened itself, like its connections, is nobody else's business.
+func inherited(number int, local string) (*os.File, error) {
+	flags, err := unix.FcntlInt(uintptr(number), unix.F_GETFD, 0)
+	if err != nil || flags&unix.FD_CLOEXEC != 0 {
+		return nil, dfs.Errorf(dfs.NotFound, "%s: there is no such open file", local)
+	}
+	mode, err := unix.FcntlInt(uintptr(number), unix.F_GETFL, 0)
+	if err != nil || mode&unix.O_ACCMODE == unix.O_RDONLY {
+		return nil, dfs.Errorf(dfs.Invalid, "%s: this file is not open for writing", local)
+	}
+	again, err := unix.FcntlInt(uintptr(number), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil, localError(local, err)
+	}
+	return os.NewFile(uintptr(again), local), nil
+}
+
+// resolve follows symbolic links, so that what they point to is replaced and
+// not they. The info is nil when there is nothing yet.
+func resolve(local string) (string, fs.FileInfo, error) {
+	if trimmed := strings.TrimRight(local, "/"); trimmed != local && trimmed != "" {
+		info, err := os.Stat(trimmed)
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			return "", nil, dfs.Errorf(dfs.NotFound, "there is no directory %s", trimmed)
+		case err == nil && !info.IsDir():
+			return "", nil, dfs.Errorf(dfs.NotDirectory, "%s is not a directory", trimmed)
+		}
+	}
+	info, err := os.Stat(local)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		place, err := resolveMissing(local)
+		return place, nil, err
+	case errors.Is(err, syscall.ENOTDIR):
+		return "", nil, dfs.Errorf(dfs.NotDirectory, "%s: something on the way to it is not a directory", local)
+	case err != nil:
+		return "", nil, localError(local, err)
+	case info.IsDir():
+		return "", nil, dfs.Errorf(dfs.IsDirectory, "%s is a directory; name the file to write", local)
+	case !info.Mode().IsRegular():
+		return local, info, nil // links in /proc lead where no name does
+	}
+	place, err := filepath.EvalSymlinks(local)
+	return place, info, localError(local, err)
+}
+
+// resolveMissing finds out where a file goes that is not there yet: also where a
+// symbolic link points to, but not through a chain of them.
+func resolveMissing(local string) (string, error) {
+	place := local
+	if target, err := os.Readlink(local); err == nil {
+		if place = target; !filepath.IsAbs(target) {
+			place = filepath.Join(filepath.Dir(local), target)
+		}
+		if _, err := os.Lstat(place); err == nil {
+			return "", dfs.Errorf(dfs.Invalid, "%s is a symbolic link that leads nowhere; remove it, or name the file it should lead to", local)
+		}
+	}
+	directory := filepath.Dir(place)
+	parent, err := os.Stat(directory)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return "", dfs.Errorf(dfs.NotFound, "%s: there is no directory %s", local, directory)
+	case err != nil:
+		return "", localError(directory, err)
+	case !parent.IsDir():
+		return "", dfs.Errorf(dfs.NotDirectory, "%s is not a directory", directory)
+	}
+	return place, nil
+}
+
+// openLocal is os.OpenFile of something that exists, except that it returns when
+// ctx ends: opening a named pipe waits for somebody at its other end. When that
+// takes long, notice is told.
+func openLocal(ctx context.Context, name string, flag int, notice func(string)) (*os.File, error) {
+	type result struct {
+		f   *os.File
+		err error
+	}
+	done := make(chan result)
+	go func() {
+		f, err := os.OpenFile(name, flag, 0)
+		select {
+		case done <- result{f, err}:
+		case <-ctx.Done():
+			if err == nil {
+				_ = f.Close() // nobody has used it
+			}
+		}
+	}()
+	timer := time.NewTimer(openNotice)
+	defer timer.Stop()
+	for {
+		select {
+		case got := <-done:
+			return got.f, openError(name, got.err)
+		case <-ctx.Done():
+			return nil, waiting.Interrupted(ctx, "the opening of "+name+" was interrupted")
+		case <-timer.C:
+			whom := "reads from it"
+			if flag == os.O_RDONLY {
+				whom = "writes to it"
+			}
+			notice(name + ": waiting until somebody " + whom)
+		}
+	}
+}
+
+// openError says in plain words what cannot be opened.
+func openError(name string, err error) error {
+	if errors.Is(err, syscall.ENXIO) {
+		return dfs.Errorf(dfs.Invalid, "%s is a socket, or a device that is not there: it cannot be opened", name)
+	}
+	return localError(name, err)
+}
+
+// SyncDirectory makes a rename last. Where files may be made but not listed,
+// it cannot, and leaves that to the file system.
+func SyncDirectory(directory string) error {
+	f, err := os.Open(directory)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	if err != nil {
+		return localError(directory, err)
+	}
+	err = f.Sync()
+	if closeErr := f.Close(); err == nil {
+		err = closeErr
+	}
+	return localError(directory, err)
+}
+
+// localError gives a failure of the local file system a code, and the name that
+// the user knows.
+func localError(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	code := dfs.Internal
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		code = dfs.NotFound
+	case errors.Is(err, fs.ErrPermission):
+		code = dfs.Forbidden
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		code = dfs.NoSpace
+	}
+	return &dfs.Error{Code: code, Message: name + ": " + reason(err), Cause: err}
+}
+
+// reason is what the operating system says, without the call and the name that it
+// says it of.
+func reason(err error) string {
+	var number syscall.Errno
+	if errors.As(err, &number) {
+		return number.Error()
+	}
+	return err.Error()
+}

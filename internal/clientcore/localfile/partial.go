@@ -1,0 +1,262 @@
+package localfile
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/internal/localfs/posix"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const partialPrefix = ".dfs-"
+
+// IsPartial tells whether a local file has the name of one that a download is writing, or has left.
+func IsPartial(name string) bool {
+	rest, ok := strings.CutPrefix(filepath.Base(name), partialPrefix)
+	return ok && dfs.IsRandomHex(rest)
+}
+
+// PartialName returns a name that IsPartial accepts, the same for the same text.
+func PartialName(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return partialPrefix + hex.EncodeToString(sum[:16])
+}
+
+// InUse tells whether a download is writing to a partial file.
+func InUse(name string) bool {
+	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer owner.UnlockAndClose(f) // only read from
+	return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) == unix.EWOULDBLOCK
+}
+
+// Preserved is what a file gets of the one that it is a copy of.
+type Preserved struct {
+	posix.Metadata
+	Scope posix.Scope
+	MTime time.Time
+}
+
+// Writer is a local file that is being written. It names the place in its errors,
+// not what is there meanwhile.
+type Writer struct {
+	f       *os.File
+	local   string
+	partial bool   // f will be renamed to the place
+	size    int64  // of the content so far
+	trailer []byte // follows the content until it is complete; nil if it cannot be resumed
+
+	Keep      bool       // the partial file, after a failure that may pass
+	Preserved *Preserved // nil for nothing
+}
+
+// Write implements io.Writer.
+func (w *Writer) Write(p []byte) (int, error) {
+	if w.trailer != nil { // first, so that the file ends in it wherever the process is killed
+		if _, err := w.f.WriteAt(w.trailer, w.size+int64(len(p))); err != nil {
+			return 0, localError(w.local, err)
+		}
+	}
+	n, err := w.f.Write(p)
+	w.size += int64(n)
+	return n, localError(w.local, err)
+}
+
+// IsPartialFile tells whether it is a regular file that takes its place when it is complete.
+func (w *Writer) IsPartialFile() bool { return w.partial }
+
+// CanSkip tells whether the file is a new regular one that is not being resumed.
+func (w *Writer) CanSkip() bool { return w.partial && w.trailer == nil }
+
+// Skip leaves a hole of so many bytes.
+func (w *Writer) Skip(bytes int64) error {
+	w.size += bytes
+	return localError(w.local, CutAt(w.f, w.size))
+}
+
+// Begin keeps the chunks of file that an earlier download has left in the partial file, and
+// returns their length. The trailer shows that they are of the same version; their CRC-32C only
+// shows that they are undamaged.
+func (w *Writer) Begin(file protocol.File) (good int64, err error) {
+	if !w.partial {
+		return 0, nil
+	}
+	// The last chunk is always fetched, so a small file needs no trailer. Extents have no checksums.
+	if len(file.Chunks) > 1 && file.Window == nil {
+		if w.trailer = trailerOf(file); w.endsInTrailer() {
+			good = w.intact(file.Chunks[:len(file.Chunks)-1])
+		}
+	}
+	w.size = good
+	if err = CutAt(w.f, good); err == nil && good > 0 {
+		_, err = w.f.WriteAt(w.trailer, good)
+	}
+	return good, localError(w.local, err)
+}
+
+// trailerOf identifies one version of a file. Version numbers and chunk IDs are unique only
+// within a cluster, so the time counts too.
+func trailerOf(file protocol.File) []byte {
+	sum := sha256.New()
+	fmt.Fprintln(sum, file.Inode, file.Version, dfs.FormatTime(file.MTime))
+	for _, chunk := range file.Chunks {
+		fmt.Fprintln(sum, chunk.ID, chunk.Size, chunk.CRC32C)
+	}
+	return sum.Sum(nil)
+}
+
+func (w *Writer) endsInTrailer() bool {
+	info, err := w.f.Stat()
+	if err != nil {
+		return false
+	}
+	end := make([]byte, len(w.trailer))
+	_, err = w.f.ReadAt(end, info.Size()-int64(len(end)))
+	return err == nil && bytes.Equal(end, w.trailer)
+}
+
+// intact returns the length of the leading chunks that the file holds undamaged.
+func (w *Writer) intact(chunks []protocol.LocatedChunk) (good int64) {
+	for _, chunk := range chunks {
+		sum := dfs.NewHash()
+		if _, err := io.CopyN(sum, w.f, chunk.Size); err != nil || dfs.Checksum(sum.Sum32()) != chunk.CRC32C {
+			break
+		}
+		good += chunk.Size
+	}
+	return good
+}
+
+// finish makes the file what it is to be, and durable. Lacks is what it has not got of Preserved.
+func (w *Writer) finish(place string, replaced fs.FileInfo, permissions fs.FileMode) (lacks, err error) {
+	if w.trailer != nil {
+		err = w.f.Truncate(w.size)
+	}
+	if err == nil && replaced != nil {
+		err = inherit(w.f, place, replaced, w.Preserved)
+	}
+	if err == nil && replaced == nil && permissions&ownerBits != ownerBits {
+		var info fs.FileInfo
+		if info, err = w.f.Stat(); err == nil {
+			err = w.f.Chmod(info.Mode() & permissions)
+		}
+	}
+	if err == nil && w.Preserved != nil {
+		if err = w.Preserved.Give(w.f, w.Preserved.Scope); errors.Is(err, posix.ErrNotKept) {
+			lacks, err = dfs.Errorf(dfs.Invalid, "%s is copied, but %w", w.local, err), nil
+		}
+		err = cmp.Or(err, posix.SetMTime(unix.AT_FDCWD, w.f.Name(), w.Preserved.MTime))
+	}
+	if err = cmp.Or(err, w.f.Sync()); err != nil {
+		return nil, err
+	}
+	return lacks, os.Rename(w.f.Name(), place)
+}
+
+// ownerBits are what a partial file has in any case, so that its download can be resumed.
+const ownerBits = 0o600
+
+// replace writes a file to a place where there is none, or the one that info is of.
+func replace(local, place string, info fs.FileInfo, permissions fs.FileMode, write func(*Writer) error) error {
+	f, err := createBeside(place, info, permissions|ownerBits)
+	if err != nil {
+		return dfs.Errorf(dfs.CodeOf(localError(local, err)), "%s: no file can be made in its directory: %s", local, reason(err))
+	}
+	defer owner.UnlockAndClose(f) // last, for its lock; Sync has said what there is to say
+	w := &Writer{f: f, local: local, partial: true}
+	var lacks error
+	if err = write(w); err == nil {
+		lacks, err = w.finish(place, info, permissions)
+		err = localError(local, err)
+	}
+	if err == nil {
+		return cmp.Or(SyncDirectory(filepath.Dir(place)), lacks)
+	}
+	if left, _ := f.Stat(); !w.Keep || !waiting.Passes(err) || left == nil || left.Size() == 0 {
+		_ = os.Remove(f.Name()) // the first error is the one to tell
+	}
+	return err
+}
+
+// createBeside opens the partial file for a place, in its directory. The name is short, and
+// follows from that of the place unless somebody else has that one. While it replaces another,
+// nobody but its owner can read it.
+func createBeside(place string, replaced fs.FileInfo, permissions fs.FileMode) (*os.File, error) {
+	if replaced != nil {
+		permissions = replaced.Mode().Perm() & 0o700
+	}
+	dir, name := filepath.Split(place)
+	partial := dir + PartialName(name)
+	f, err := OpenOwn(partial, permissions)
+	if err != nil && removeAbandoned(partial) {
+		f, err = OpenOwn(partial, permissions)
+	}
+	if err == nil {
+		return f, nil
+	}
+	return os.OpenFile(dir+partialPrefix+dfs.RandomHex(), os.O_RDWR|os.O_CREATE|os.O_EXCL, permissions)
+}
+
+// removeAbandoned removes a partial file that nobody is writing. OpenOwn refuses one whose download was
+// killed after it had given the file its owner or its mode.
+func removeAbandoned(name string) bool {
+	f, err := os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer owner.UnlockAndClose(f) // only read from
+	var opened, named unix.Stat_t
+	err = cmp.Or(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.Fstat(int(f.Fd()), &opened), unix.Lstat(name, &named))
+	return err == nil && opened.Ino == named.Ino && unix.Unlink(name) == nil
+}
+
+// OpenOwn opens or makes a file whose name others can guess, and locks it. It refuses one that
+// another process uses, or that somebody else may have put there.
+func OpenOwn(name string, permissions fs.FileMode) (*os.File, error) {
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, permissions)
+	made := err == nil
+	if errors.Is(err, fs.ErrExist) {
+		f, err = os.OpenFile(name, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var opened, named unix.Stat_t
+	locking := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	if made && locking != unix.EWOULDBLOCK { // where there are no locks, nobody else will take it
+		locking = nil
+	}
+	err = cmp.Or(locking, unix.Fstat(int(f.Fd()), &opened), unix.Lstat(name, &named))
+	own := int(opened.Uid) == os.Geteuid() && opened.Nlink == 1 && fs.FileMode(opened.Mode)&^(permissions|0o600) == unix.S_IFREG
+	if err != nil || opened.Ino != named.Ino || !made && !own {
+		return nil, errors.Join(cmp.Or(err, fs.ErrExist), f.Close())
+	}
+	return f, nil
+}
+
+// CutAt cuts a file off, and has it go on there.
+func CutAt(f *os.File, size int64) error {
+	end, err := f.Seek(0, io.SeekEnd)
+	if err == nil && end != size {
+		_, err = f.Seek(size, io.SeekStart)
+		err = cmp.Or(err, f.Truncate(size))
+	}
+	return err
+}

@@ -1,0 +1,106 @@
+package namenodes
+
+import (
+	"context"
+	"net/url"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/clientcore"
+	"github.com/dfs-go/dfs-go/internal/clientcore/waiting"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// freeingWait is how long an upload waits at least while space is freed for it. It does not depend on the
+// timeout, which is short in gateways: the default grace period of garbage alone takes a minute.
+const freeingWait = 3 * time.Minute
+
+// tidyTimeout is how long Tidy tries.
+const tidyTimeout = 5 * time.Second
+
+// Caller makes the metadata calls of one client. It is safe for concurrent use.
+type Caller struct {
+	session *clientcore.Session
+	log     hclog.Logger
+
+	crew  *batch.Crew
+	ids   leader.Batched[int, frame.Reserved]
+	puts  leader.Batched[frame.File, protocol.PutReply]
+	gets  leader.Batched[string, protocol.File]
+	stats leader.Batched[string, protocol.Entry]
+	trees leader.Batched[frame.Keys, protocol.Listing]
+	lists leader.Batched[frame.Page, protocol.Listing]
+
+	objectPuts  leader.Batched[frame.File, protocol.PutReply]
+	objects     leader.Batched[frame.WantedObject, protocol.Object]
+	objectPages leader.Batched[frame.ObjectQuery, protocol.ObjectPage]
+	level       knownLevel
+
+	changes leader.Changes
+}
+
+// New returns a Caller whose batches the crew carries. Session and crew stay the caller's to close.
+func New(s *clientcore.Session, crew *batch.Crew, log hclog.Logger) *Caller {
+	return &Caller{
+		session: s,
+		log:     log,
+		crew:    crew,
+		ids:     leader.NewBatched(s.NameNodes, crew, &frame.IDs),
+		puts:    leader.NewBatched(s.NameNodes, crew, &frame.Put),
+		gets:    leader.NewBatched(s.NameNodes, crew, &frame.Get),
+		stats:   leader.NewBatched(s.NameNodes, crew, &frame.Stat),
+		lists:   leader.NewBatched(s.NameNodes, crew, &frame.List),
+		trees:   leader.NewBatched(s.NameNodes, crew, &frame.Tree),
+		changes: leader.NewChanges(s.NameNodes, crew),
+
+		objectPuts:  leader.NewBatched(s.NameNodes, crew, &frame.PutObject),
+		objects:     leader.NewBatched(s.NameNodes, crew, &frame.Object),
+		objectPages: leader.NewBatched(s.NameNodes, crew, &frame.Objects),
+	}
+}
+
+// Call makes one metadata call.
+func (c *Caller) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
+	began := time.Now()
+	err := c.call(ctx, route, call)
+	for leader.StillFreeing(err) && route.Is(protocol.Harmless) && ctx.Err() == nil && time.Since(began) < freeingWait {
+		err = c.call(ctx, route, call)
+	}
+	return err
+}
+
+func (c *Caller) call(ctx context.Context, route protocol.Route, call leader.Call) error {
+	ctx, done := waiting.WithTimeout(ctx, c.session.Timeout)
+	defer done()
+	if create, ok := call.Body.(protocol.CreateRequest); ok && create.NumChunks > 1 {
+		return c.session.NameNodes.Do(ctx, route, call) // the response may be too long for a batch
+	}
+	return c.changes.Do(ctx, route, call)
+}
+
+// Tidy ends something that would also expire by itself, even when ctx is over.
+func (c *Caller) Tidy(ctx context.Context, route protocol.Route, call leader.Call) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
+	defer cancel()
+	if err := c.changes.Do(ctx, route, call); err != nil {
+		c.log.Debug("something could not be ended and is left to expire", "route", route.Pattern, "error", err)
+	}
+}
+
+// PathQuery returns the query of a call about a path.
+func PathQuery(path dfs.Path) url.Values {
+	return url.Values{protocol.QueryPath: {path.String()}}
+}
+
+// withQuery adds a parameter, unless its value is empty.
+func withQuery(query url.Values, name, value string) url.Values {
+	if value != "" {
+		query.Set(name, value)
+	}
+	return query
+}

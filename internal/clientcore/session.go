@@ -1,0 +1,42 @@
+package clientcore
+
+import (
+	"context"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/rpc/leader"
+)
+
+// Session reaches the daemons of one cluster.
+type Session struct {
+	NameNodes *leader.Caller
+	Timeout   time.Duration // of one metadata call with all its retries
+	// Outcome makes an error one that programs outside this module can ask
+	// about. What a public package returns has gone through it.
+	Outcome func(error) error
+	// CheckDataNode asks the DataNode at a base URL whether it is well.
+	CheckDataNode func(ctx context.Context, baseURL string) error
+	// Metrics asks the daemon at a base URL what it measures of itself.
+	Metrics func(ctx context.Context, baseURL string) (string, error)
+	// MendChunk stores a lost chunk again, as an admin. The bytes must have the size and the checksum
+	// that the namespace knows. The leader counts the replica after the DataNode's next heartbeat.
+	MendChunk func(ctx context.Context, chunk protocol.ChunkInfo, stored []byte) error
+	// RemoveMember takes a NameNode out of the Raft group, and waits up to Timeout for the other voters.
+	RemoveMember func(ctx context.Context, request protocol.MemberRequest) error
+	// ReadChunk fills p with the bytes from an offset on of the chunk of one extent of a *client.File.
+	// The file need not use them.
+	ReadChunk func(file any, p []byte, extent int, from int64) error
+	// Mount has the calls that only a mount needs. Their types are those of package client.
+	Mount any
+}
+
+// ForMount returns Mount to a package that may not import this one.
+func (s *Session) ForMount() any { return s.Mount }
+
+// Call makes one metadata call.
+func (s *Session) Call(ctx context.Context, route protocol.Route, call leader.Call) error {
+	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
+	defer cancel()
+	return s.NameNodes.Do(ctx, route, call)
+}

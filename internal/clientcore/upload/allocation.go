@@ -1,0 +1,121 @@
+package upload
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+)
+
+const (
+	firstBatch = 4  // chunks asked for at once while nothing is known of the size
+	maxBatch   = 64 // chunks asked for at once
+)
+
+// allocated is a chunk to write. Its trial names DataNodes that failed before
+// and should get another chance with this chunk.
+type allocated struct {
+	protocol.AllocatedChunk
+	trial       []dfs.NodeID
+	replacement bool              // of one that too few DataNodes took
+	stream      *datanodes.Stream // has sent the chunk while it was read; may be nil
+}
+
+// allocator hands out allocated chunks and asks for more in batches. The upload's
+// admitting guards it.
+type allocator struct {
+	u          *Upload
+	queue      []protocol.AllocatedChunk
+	remaining  int64 // chunks still to be asked for, as far as the size is known
+	batch      int64
+	failures   int       // of nodes, that were known when the queue was filled
+	recoveries int       // of nodes, likewise
+	filled     time.Time // when the queue was
+	slow       bool      // tickets have grown old in the queue, so it gets one chunk at a time
+}
+
+// next returns a chunk to write. Chunks are given up for new ones when they
+// were allocated before a DataNode failed, and to that one, or before one was
+// good again, and so perhaps without it, or when their tickets have expired.
+func (a *allocator) next(ctx context.Context) (allocated, error) {
+	if trial := a.u.nodes.TakeTrial(time.Now()); len(trial) > 0 {
+		if chunk, ok := a.onTrial(ctx, trial); ok {
+			return chunk, nil
+		}
+	}
+	aged := len(a.queue) > 0 && datanodes.HasTickets(a.queue[0].Targets) && time.Since(a.filled) > ticketAge
+	a.slow = a.slow || aged
+	if a.u.ticketsExpired.Swap(false) || aged || len(a.queue) > 0 && a.outdated() {
+		a.remaining += int64(len(a.queue))
+		a.queue = nil
+	}
+	if len(a.queue) == 0 {
+		if err := a.fill(ctx); err != nil {
+			return allocated{}, err
+		}
+	}
+	chunk := a.queue[0]
+	a.queue = a.queue[1:]
+	return allocated{AllocatedChunk: chunk}, nil
+}
+
+// ticketAge is half the time that a ticket lives at least.
+const ticketAge = 5 * time.Minute
+
+func (a *allocator) outdated() bool {
+	failures, recoveries := a.u.nodes.Counts()
+	return a.recoveries != recoveries || a.failures != failures && a.u.nodes.AnyFailed(a.queue[0].Targets)
+}
+
+// onTrial asks for one chunk that may lie on the nodes of a trial. Only this
+// one suffers when they still fail.
+func (a *allocator) onTrial(ctx context.Context, trial []dfs.NodeID) (allocated, bool) {
+	exclude := slices.DeleteFunc(a.u.nodes.Failed(), func(id dfs.NodeID) bool { return slices.Contains(trial, id) })
+	chunks, err := a.u.addChunks(ctx, 1, exclude...)
+	if err != nil || len(chunks) == 0 {
+		a.u.by.Log.Debug("no chunk for a DataNode that failed before", "nodes", trial, "error", err)
+		return allocated{}, false
+	}
+	a.remaining = max(0, a.remaining-1)
+	return allocated{AllocatedChunk: chunks[0], trial: trial}, true
+}
+
+func (a *allocator) fill(ctx context.Context) error {
+	count := min(a.remaining, maxBatch)
+	if count <= 0 { // of unknown length, or longer than announced
+		count = a.batch
+		a.batch = min(2*a.batch, maxBatch)
+	}
+	if a.slow {
+		count = 1
+	}
+	a.filled = time.Now()
+	a.failures, a.recoveries = a.u.nodes.Counts()
+	chunks, err := a.u.allocate(ctx, count)
+	if count > 1 && dfs.CodeOf(err) == dfs.NoSpace { // the upload may need much less than a batch of full chunks
+		chunks, err = a.u.allocate(ctx, 1)
+	}
+	if err != nil {
+		return err
+	}
+	a.queue = chunks
+	a.remaining = max(0, a.remaining-int64(len(chunks)))
+	return nil
+}
+
+// allocate asks for chunks on DataNodes that have not failed this upload. When
+// there are too few of those, any will do: what failed may have come back.
+func (u *Upload) allocate(ctx context.Context, count int64) ([]protocol.AllocatedChunk, error) {
+	exclude := u.nodes.Failed()
+	chunks, err := u.addChunks(ctx, count, exclude...)
+	if code := dfs.CodeOf(err); len(exclude) > 0 && (code == dfs.Unavailable || code == dfs.NoSpace) && ctx.Err() == nil {
+		chunks, err = u.addChunks(ctx, count)
+	}
+	if err == nil && len(chunks) == 0 {
+		err = dfs.Errorf(dfs.Internal, "the NameNode allocated nothing when asked for %d chunks", count)
+	}
+	return chunks, err
+}

@@ -1,0 +1,127 @@
+package upload
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+// Options say how a file is stored. They mean what those of client.UploadOptions do.
+type Options struct {
+	Size        int64 // bytes that will come, -1 when unknown
+	ExactSize   bool
+	Replication *int
+	ChunkSize   int64
+	Overwrite   bool
+	Buffers     int // chunks in memory at most
+	Borrow      datanodes.Lender
+	AwaitBuffer BufferWaiter // see spool.go
+	Check       func() error
+	Progress    func(bytes int64)
+	Throttle    Throttle
+	Journal     string // the name of a local file
+
+	// Each of what follows makes the upload late.
+	Late       bool
+	If         dfs.Condition
+	Attributes dfs.Attributes
+	Inode      uint64
+	Implicit   bool
+	Consume    string
+	Anchor     uint8
+	Describer  Describer
+	Append     bool             // the commit chooses the offset
+	Object     *dfs.ObjectTerms // the path is then that of the bucket
+
+	Editing bool   // the chunks are for a file that exists, and no policy is to change their replication
+	Write   *Write // nil for a file of its own
+}
+
+// BufferWaiter blocks until it can grant so many bytes of memory. They are granted until giveBack is called.
+type BufferWaiter func(ctx context.Context, bytes int64) (giveBack func(), err error)
+
+// Throttle blocks until so many bytes may be sent. It may be nil.
+type Throttle func(ctx context.Context, bytes int64) error
+
+func (t Throttle) wait(ctx context.Context, bytes int) error {
+	if t == nil {
+		return nil
+	}
+	return t(ctx, int64(bytes))
+}
+
+// Describer is asked after Check for what takes the place of the Attributes.
+type Describer interface {
+	Describe() (dfs.Attributes, error)
+}
+
+// Prepare checks the options. If it has to choose a chunk size, that is at least the cluster's.
+func (o *Options) Prepare(clusterChunkSize int64) error {
+	if _, err := dfs.ParsePath(cmp.Or(o.Consume, "/")); err != nil {
+		return err
+	}
+	if len(o.If.Tokens) > dfs.MaxTokens { // that would spoil a batch that others share
+		return dfs.Errorf(dfs.TooLarge, "a condition may name %d locks, not %d", dfs.MaxTokens, len(o.If.Tokens))
+	}
+	return fitChunkSize(o, clusterChunkSize)
+}
+
+// edits tells whether the path names what exists: a file that gets the content, or a bucket. Then a
+// link to it is followed.
+func (o *Options) edits() bool { return o.Append || o.Inode != 0 || o.Object != nil }
+
+// replacesPlainly tells whether the upload must fail if its path changes meanwhile, although it overwrites.
+func (o *Options) replacesPlainly() bool { return o.Overwrite && o.terms() == nil }
+
+// terms returns nil for an upload that is not late.
+func (o *Options) terms() *dfs.Terms {
+	if !o.Late && !o.edits() && !o.Implicit && o.Anchor == 0 && o.Describer == nil && o.Consume == "" && o.Attributes == "" && o.If.IsZero() {
+		return nil
+	}
+	terms := &dfs.Terms{If: o.If, Inode: o.Inode, Append: o.Append, Implicit: o.Implicit, Anchor: o.Anchor, Attributes: o.Attributes, Object: o.Object}
+	terms.If.Tokens = slices.Clone(o.If.Tokens) // a batch may read them after Store has returned
+	if o.Consume != "" {
+		terms.Consume, _ = dfs.ParsePath(o.Consume) // Prepare has seen it
+	}
+	return terms
+}
+
+// fitChunkSize makes sure that a file of a known size has no more chunks than a
+// file may have. A chunk size that was asked for is not changed.
+func fitChunkSize(options *Options, clusterChunkSize int64) error {
+	if chunksOf(options.Size, orDefaultSize(options.ChunkSize)) <= dfs.MaxChunksPerFile {
+		return nil
+	}
+	needed := neededChunkSize(options.Size)
+	switch {
+	case needed > dfs.MaxChunkSize:
+		return dfs.Errorf(dfs.TooLarge, "a file may have %d GiB at most, and this one has %d bytes: split it", dfs.MaxChunksPerFile*dfs.MaxChunkSize>>30, options.Size)
+	case options.ChunkSize > 0:
+		return dfs.Errorf(dfs.TooLarge, "%d bytes would be more than %d chunks of %d bytes: choose a chunk size of at least %d KiB", options.Size, dfs.MaxChunksPerFile, options.ChunkSize, needed>>10)
+	}
+	options.ChunkSize = max(needed, clusterChunkSize)
+	return nil
+}
+
+// neededChunkSize returns the least chunk size for a file, rounded up; 0 if its size is unknown.
+func neededChunkSize(size int64) int64 {
+	const unit = 64 << 10
+	return chunksOf(chunksOf(size, dfs.MaxChunksPerFile), unit) * unit
+}
+
+func orDefaultSize(size int64) int64 {
+	if size <= 0 {
+		return dfs.DefaultChunkSize
+	}
+	return size
+}
+
+func chunksOf(size, chunkSize int64) int64 {
+	if size <= 0 {
+		return 0
+	}
+	return (size-1)/chunkSize + 1
+}

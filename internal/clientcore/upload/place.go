@@ -1,0 +1,270 @@
+package upload
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+)
+
+const (
+	firstBusyPause   = 200 * time.Millisecond
+	longestBusyPause = 2 * time.Second
+
+	// fanOutLimit is how long a chunk is at most that is sent to all its targets
+	// at once instead of through a pipeline: of so little, the way counts and not
+	// the bytes, and what goes to the same DataNodes shares its requests.
+	fanOutLimit = frame.MaxChunk // bytes
+)
+
+// placement is one chunk on its way to its targets.
+type placement struct {
+	u        *Upload
+	chunk    allocated
+	write    datanodes.Chunk
+	untried  []protocol.Target // have not had their turn as the first of a pipeline
+	durable  []dfs.NodeID      // hold the chunk
+	slow     []dfs.NodeID      // were not waited for; not in untried
+	failures datanodes.Failures
+	busy     map[dfs.NodeID]protocol.Target // have no slot free; not in untried
+	wait     time.Duration                  // that a busy node asked for
+}
+
+// place sends the chunk until all good targets hold it, and when those are
+// fewer than must, until every target has had its turn as the first of a
+// pipeline. It returns those that hold it. Sending one chunk twice to a node is
+// fine. A node that is busy is waited for: it is there, and what it lacks
+// another chunk would not find either.
+func (u *Upload) place(ctx context.Context, chunk allocated, data []byte, sum dfs.Checksum) ([]dfs.NodeID, datanodes.Failures) {
+	chunk.Targets = u.by.Data.Local.FirstToWrite(chunk.Targets)
+	p := &placement{
+		u: u, chunk: chunk, write: datanodes.Chunk{ID: chunk.ID, Data: data, Sum: sum, Needed: 1},
+		untried: chunk.Targets, failures: make(datanodes.Failures), busy: make(map[dfs.NodeID]protocol.Target),
+	}
+	// A slow node may be given up even if the chunk then has to be stored elsewhere. But when
+	// this is the other place, or the NameNode knew no better one, slow is better than not at all.
+	if chunk.replacement || u.nodes.AnyFailed(chunk.Targets) {
+		p.write.Needed = u.minReplicas
+	}
+	if chunk.stream.Unfinished() {
+		p.finishStream(ctx, chunk.stream)
+	}
+	p.skipSlow()
+	defer p.blameSlow()
+	until := time.Now().Add(u.by.Patience)
+	for pause := firstBusyPause; ; pause = min(2*pause, longestBusyPause) {
+		p.round(ctx)
+		if len(p.busy) == 0 || ctx.Err() != nil {
+			return p.durable, p.failures
+		}
+		if time.Now().After(until) {
+			for id := range p.busy {
+				u.blame(chunk.ID, id, p.failures[id])
+			}
+			return p.durable, p.failures
+		}
+		wait := max(pause, p.wait)
+		if dfs.Sleep(ctx, wait+rand.N(wait/2)) != nil {
+			return p.durable, p.failures
+		}
+		p.retryBusy()
+	}
+}
+
+// round gives every target that is worth it a turn.
+func (p *placement) round(ctx context.Context) {
+	if len(p.write.Data) <= p.u.by.FanOut {
+		p.fanOut(ctx)
+		if len(p.durable)+len(p.busy)+len(p.slow) >= p.u.minReplicas {
+			return
+		}
+		// What cannot be reached from here may be reached from another DataNode.
+		reached := p.durable
+		p.durable = nil
+		p.untried = slices.DeleteFunc(without(p.chunk.Targets, p.slow...), func(t protocol.Target) bool { _, busy := p.busy[t.ID]; return busy })
+		defer func() { p.hold(reached) }()
+	}
+	for ctx.Err() == nil {
+		pipeline := p.pipeline()
+		if len(pipeline) == 0 {
+			return
+		}
+		first := pipeline[0]
+		reply, direct, err := p.u.by.Data.PutPipeline(ctx, p.write, pipeline)
+		if direct != nil {
+			p.record(ctx, pipeline, direct)
+			continue
+		}
+		if err != nil {
+			p.untried = without(p.untried, first.ID)
+			if ctx.Err() == nil {
+				p.failed(first, err)
+			}
+			continue
+		}
+		p.stored(reply.Nodes)
+		p.judge(pipeline, reply)
+	}
+}
+
+// stored notes the nodes of a pipeline that have taken the chunk.
+func (p *placement) stored(nodes []dfs.NodeID) {
+	p.hold(nodes)
+	p.u.nodes.Succeed(nodes...)
+	p.untried = without(p.untried, nodes...)
+}
+
+// hold notes nodes that hold the chunk.
+func (p *placement) hold(nodes []dfs.NodeID) {
+	for _, node := range nodes {
+		if !slices.Contains(p.durable, node) {
+			p.durable = append(p.durable, node)
+		}
+	}
+}
+
+// fanOut sends the chunk to all targets that are worth it at the same time.
+func (p *placement) fanOut(ctx context.Context) {
+	targets := p.pipeline()
+	p.record(ctx, targets, p.u.by.Data.PutEach(ctx, p.write, targets))
+}
+
+// record notes what came of sending the chunk to each of the targets directly.
+func (p *placement) record(ctx context.Context, targets []protocol.Target, errs []error) {
+	for i, target := range targets {
+		p.untried = without(p.untried, target.ID)
+		switch {
+		case errs[i] == nil:
+			p.hold([]dfs.NodeID{target.ID})
+			p.u.nodes.Succeed(target.ID)
+		case errs[i] == datanodes.ErrSlow:
+			p.u.by.Log.Warn("a DataNode is much slower than the others and is not waited for", "node", target.ID, "chunk", p.chunk.ID)
+			p.leaveOut(target.ID)
+		case ctx.Err() == nil:
+			p.failed(target, errs[i])
+		}
+	}
+}
+
+// skipSlow leaves out the targets that are known to be slow, if enough others remain. One that
+// stays slow gets no new chunks; for a hiccup that would cost more replicas than it saves.
+func (p *placement) skipSlow() {
+	slow := p.u.by.Data.Slow.Among(p.untried)
+	if len(slow) == 0 {
+		return
+	}
+	good, _ := p.u.nodes.Split(p.untried)
+	for _, target := range slow {
+		good = without(good, target.ID)
+	}
+	if len(p.durable)+len(good) < max(p.write.Needed, len(slow)) {
+		return
+	}
+	nodes := p.u.nodes
+	for _, target := range slow {
+		p.leaveOut(target.ID)
+		if lasting := p.u.by.Data.Try(p.write, target, func() { nodes.Succeed(target.ID) }); lasting {
+			nodes.Fail(target.ID, time.Now())
+		}
+	}
+}
+
+func (p *placement) leaveOut(slow dfs.NodeID) {
+	p.slow, p.untried = append(p.slow, slow), without(p.untried, slow)
+	p.failures[slow] = datanodes.ErrSlow
+}
+
+// blameSlow keeps the replacement of a chunk away from the slow nodes that it lacks.
+func (p *placement) blameSlow() {
+	if len(p.durable) < p.u.minReplicas {
+		for _, id := range p.slow {
+			p.u.blame(p.chunk.ID, id, datanodes.ErrSlow)
+		}
+	}
+}
+
+// pipeline chooses whom to send to: those that have not failed this upload,
+// then those on trial, and the others as well only when there are not enough
+// without them. One frozen node would otherwise hold up every chunk.
+func (p *placement) pipeline() []protocol.Target {
+	good, bad := p.u.nodes.Split(p.untried)
+	var trial []protocol.Target
+	for _, target := range bad {
+		if slices.Contains(p.chunk.trial, target.ID) && p.failures[target.ID] == nil {
+			trial = append(trial, target)
+			bad = without(bad, target.ID)
+		}
+	}
+	good = slices.Concat(good, trial)
+	if len(p.durable)+len(good)+len(p.busy) >= p.u.minReplicas {
+		return good
+	}
+	return slices.Concat(good, bad)
+}
+
+// judge notes the first node of a pipeline that failed. Those behind it are
+// reported as well, but may be fine.
+func (p *placement) judge(pipeline []protocol.Target, reply protocol.ChunkReply) {
+	blamed := false
+	for _, target := range pipeline {
+		for _, hop := range reply.Failed {
+			if hop.ID != target.ID || slices.Contains(reply.Nodes, hop.ID) {
+				continue
+			}
+			if !blamed {
+				// Why a node refuses a token, it only says as the first of a pipeline.
+				if err := hop.Error.Err(); dfs.CodeOf(err) != dfs.Unauthenticated {
+					p.failed(target, err)
+				}
+				blamed = true
+			} else if _, there := p.failures[hop.ID]; !there && !slices.Contains(p.chunk.trial, hop.ID) {
+				p.failures[hop.ID] = hop.Error.Err()
+			}
+		}
+	}
+}
+
+// failed notes that a target did not take the chunk. To be busy is no fault of its own, and
+// neither is an old token: all of those expire when any key loses a right.
+func (p *placement) failed(target protocol.Target, err error) {
+	p.failures[target.ID] = err
+	if dfs.MessageOf(err) == dfs.MessageOf(ticket.ErrExpired) && !p.chunk.replacement {
+		p.u.ticketsExpired.Store(true)
+		return
+	}
+	if dfs.CodeOf(err) != dfs.OverLimit {
+		p.u.blame(p.chunk.ID, target.ID, err)
+		return
+	}
+	var busy *datanodes.BusyError
+	if errors.As(err, &busy) {
+		p.wait = max(p.wait, busy.After)
+	}
+	p.busy[target.ID] = target
+	p.untried = without(p.untried, target.ID)
+}
+
+// retryBusy puts the nodes that were busy back in their place.
+func (p *placement) retryBusy() {
+	for _, target := range p.chunk.Targets {
+		if _, busy := p.busy[target.ID]; busy {
+			delete(p.failures, target.ID)
+			p.untried = append(p.untried, target)
+		}
+	}
+	clear(p.busy)
+	p.wait = 0
+}
+
+// blame leaves a DataNode out for a while.
+func (u *Upload) blame(chunk dfs.ChunkID, id dfs.NodeID, err error) {
+	penalty := u.nodes.Fail(id, time.Now())
+	u.by.Log.Warn("a DataNode failed and is left out for a while", "node", id, "chunk", chunk, "for", penalty, "error", err)
+}

@@ -1,0 +1,111 @@
+package upload
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/dfs-go/dfs-go/internal/clientcore/datanodes"
+	"github.com/dfs-go/dfs-go/internal/clientcore/namenodes"
+	"github.com/dfs-go/dfs-go/internal/dfs"
+	"github.com/dfs-go/dfs-go/internal/protocol"
+	"github.com/dfs-go/dfs-go/internal/protocol/frame"
+)
+
+// rescueAfter is how long a commit is refused before the client looks why: longer than a DataNode
+// takes to start again.
+const rescueAfter = 3 * time.Second
+
+// Config is what an Uploader works with.
+type Config struct {
+	Names       *namenodes.Caller
+	Data        *datanodes.Caller
+	Buffers     *datanodes.BufferPool
+	Log         hclog.Logger
+	Start       func(func()) bool // runs a function in the background, unless the client is closed
+	Parallelism int               // chunks in flight in each upload
+	Timeout     time.Duration     // of one metadata call with all its retries
+	Patience    time.Duration     // with a DataNode that is busy
+	Warm        bool              // for a program that runs for long: keep chunks in stock through pauses, and commit early
+	ChunkSize   func() int64      // of the cluster, as last heard
+	Streams     bool              // for sources on the network: send chunks while they arrive
+}
+
+// Uploader is what the uploads of one client share. It is safe for concurrent use; its fields
+// must not be changed once it is used.
+type Uploader struct {
+	Config
+	FanOut int // bytes of a chunk at most that is sent to all its targets at once
+
+	stocks   [dfs.MaxReplication + 1]stock // by replication; 0 for the default
+	policies policies
+	early    earlyCommits
+}
+
+// New makes an Uploader.
+func New(config Config) *Uploader {
+	up := &Uploader{Config: config, FanOut: fanOutLimit}
+	for replication := range up.stocks {
+		up.stocks[replication] = stock{start: up.Start, warm: up.Warm, fetch: func(count int) []frame.Outcome[frame.Reserved] {
+			return up.Names.Reserve(replication, count)
+		}}
+	}
+	return up
+}
+
+// Result says what became of an upload. It has the fields of client.UploadResult.
+type Result struct {
+	Path            string
+	Size            int64
+	Chunks          int
+	Replication     int // replicas wanted of each chunk
+	UnderReplicated int // chunks that have fewer
+	LeastReplicas   int // of those
+	Version         uint64
+	Resumed         int64 // bytes that the journal has spared
+	VersionID       string
+	Sent            int64 // bytes, counting one replica
+}
+
+// Store stores what r gives, to its end, as a file. It takes one of the turns for a file that
+// is not small.
+func (up *Uploader) Store(ctx context.Context, path dfs.Path, r io.Reader, options Options, large *Budget) (Result, error) {
+	if err := options.Prepare(up.ChunkSize()); err != nil {
+		return Result{}, NotStored(ctx, path, err)
+	}
+	if limit := min(MaxSmall, orDefaultSize(options.ChunkSize)); options.Size <= limit {
+		head, err := up.readHead(ctx, r, limit)
+		if err != nil {
+			return Result{}, NotStored(ctx, path, err)
+		}
+		if head.whole {
+			return up.storeWhole(ctx, path, head, options, nil)
+		}
+		r = io.MultiReader(bytes.NewReader(head.data), r)
+		if options.Size == 0 {
+			options.Size = -1 // nothing was said of it
+		}
+	}
+	give, err := large.Take(ctx, options.Size)
+	if err != nil {
+		return Result{}, NotStored(ctx, path, err)
+	}
+	defer give()
+	// A put that is refused starts over, and would then replace what another writer has committed.
+	if options.Size > MaxSmall && options.Size <= orDefaultSize(options.ChunkSize) && !options.replacesPlainly() && options.AwaitBuffer == nil {
+		return up.storeOneChunk(ctx, path, r, options)
+	}
+	u := up.newUpload(path, options)
+	u.journal = up.openJournal(path, options)
+	defer u.journal.close()
+	if err := u.open(ctx, options); err != nil {
+		return Result{}, NotStored(ctx, path, err)
+	}
+	if options.AwaitBuffer != nil {
+		return u.RunWith(ctx, func(ctx context.Context) ([]protocol.CommittedChunk, error) { return u.cutSpooled(ctx, r, options) })
+	}
+	return u.run(ctx, r)
+}

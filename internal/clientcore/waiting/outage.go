@@ -1,0 +1,104 @@
+package waiting
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/dfs-go/dfs-go/internal/dfs"
+)
+
+const (
+	firstPause   = 50 * time.Millisecond
+	longestPause = time.Second
+)
+
+// OutageMonitor counts the persistent operations that have outlasted their timeout. The zero value is ready,
+// and safe for concurrent use.
+type OutageMonitor struct {
+	stalled atomic.Int64
+	timeout atomic.Int64 // a time.Duration
+}
+
+// TimedOut tells whether an operation is stalled, and a caller that has waited since a time has used up the timeout too.
+func (m *OutageMonitor) TimedOut(since time.Time) bool {
+	return m.stalled.Load() > 0 && time.Since(since) >= time.Duration(m.timeout.Load())
+}
+
+// track counts an operation as stalled from its timeout on, until done is called once.
+func (m *OutageMonitor) track(began time.Time, timeout time.Duration) (done func()) {
+	m.timeout.Store(int64(timeout))
+	timer := time.AfterFunc(timeout-time.Since(began), func() { m.stalled.Add(1) })
+	return func() {
+		if !timer.Stop() {
+			m.stalled.Add(-1)
+		}
+	}
+}
+
+type monitorKey struct{}
+
+func monitorOf(ctx context.Context) *OutageMonitor {
+	m, _ := ctx.Value(monitorKey{}).(*OutageMonitor)
+	return m
+}
+
+// Persist returns a persistent context whose operations report to m.
+func Persist(ctx context.Context, m *OutageMonitor) context.Context {
+	return context.WithValue(ctx, monitorKey{}, m)
+}
+
+// Bounded undoes Persist.
+func Bounded(ctx context.Context) context.Context {
+	if !Persistent(ctx) {
+		return ctx
+	}
+	return Persist(ctx, nil)
+}
+
+// Persistent tells whether ctx comes from Persist.
+func Persistent(ctx context.Context) bool { return monitorOf(ctx) != nil }
+
+// WithTimeout is context.WithTimeout, except that a persistent context gets no deadline. Call done exactly once.
+func WithTimeout(ctx context.Context, timeout time.Duration) (_ context.Context, done func()) {
+	if m := monitorOf(ctx); m != nil {
+		return ctx, m.track(time.Now(), timeout)
+	}
+	return context.WithTimeout(ctx, timeout)
+}
+
+// Retry calls try once or, under a persistent context, until its error is not dfs.Unavailable. That code
+// says that nothing was changed; an unknown outcome is never retried.
+func Retry(ctx context.Context, timeout time.Duration, try func() error) error {
+	began := time.Now()
+	err := try()
+	m := monitorOf(ctx)
+	if m == nil || dfs.CodeOf(err) != dfs.Unavailable {
+		return err
+	}
+	done := m.track(began, timeout)
+	defer done()
+	for pause := firstPause; dfs.CodeOf(err) == dfs.Unavailable; pause = min(2*pause, longestPause) {
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(pause):
+		}
+		err = try()
+	}
+	return err
+}
+
+// IsRefusal tells whether an error says that nothing was changed, and that the same request may succeed later:
+// after somebody has made room, signed in again, or lifted a restriction.
+func IsRefusal(err error) bool {
+	switch dfs.CodeOf(err) {
+	case dfs.OverQuota, dfs.NoSpace, dfs.OverLimit, dfs.Unauthenticated, dfs.Forbidden, dfs.Locked, dfs.Retained:
+		return true
+	case dfs.NotFound:
+		// A key that may not read a path is told this, whatever is there; see dfs.NotVisible. So it is final only
+		// with its reason, as for an upload or a chunk that is gone. A deleted inode gives dfs.Conflict.
+		return dfs.ReasonOf(err) != dfs.Absent
+	}
+	return false
+}
