@@ -14,6 +14,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/draftread"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -22,7 +23,8 @@ import (
 
 // compactSoon has the leader replace the chunks of an edited file, and delete the old ones at once.
 var compactSoon = inproc.OnNameNodes(func(config *namenode.Config) {
-	config.CompactIdle, config.ReclaimGrace = time.Second, namenode.AtOnce
+	config.CompactIdle = time.Second
+	config.Set(clusterconfig.ReclaimGrace, "0")
 })
 
 // racingReader reads a draft as a mount does, and checks each byte against the contents that it may see.

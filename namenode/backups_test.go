@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -120,7 +121,8 @@ func TestSlowReaderHoldsUpNothing(t *testing.T) {
 // keepBackups has a NameNode keep three backups, in a directory that does not exist yet.
 func keepBackups(config *namenode.Config) {
 	config.BackupDir = config.MetaDir + "-backups"
-	config.BackupInterval, config.BackupKeep = 500*time.Millisecond, 3
+	config.Set(clusterconfig.BackupInterval, "1s")
+	config.Set(clusterconfig.BackupKeep, "3")
 }
 
 func backupsIn(t *testing.T, dir string) (names []string) {

@@ -17,7 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/admission"
-	"github.com/dfs-go/dfs-go/internal/auth/audit"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 	"github.com/dfs-go/dfs-go/internal/network"
@@ -60,9 +60,8 @@ type Config struct {
 
 	leader.Config // how often, how fast and how patiently a leader does its work
 
-	// LocalSettings returns what this machine says about the settings of the cluster, in place of the
-	// fields for them; never nil. Where NameNodes differ, the value that deletes least applies.
-	// By default it returns the fields that are not at their default.
+	// LocalSettings returns what this machine says about the settings of the cluster; by default nothing.
+	// Where NameNodes differ, the value that deletes least applies.
 	LocalSettings func() *health.LocalSettings
 
 	// StateBytes is how much memory the namespace may take, as it is estimated, before
@@ -76,10 +75,9 @@ type Config struct {
 	AdoptSecret    bool          // the secret in use is lost, and the first of SecretFile takes its place
 	AllowLinkLocal bool          // dial link-local and metadata addresses
 	Epoch          time.Duration // of tickets; default 10 minutes
-	AuditFile      string        // "" for none, unless the cluster asks for one
-	AuditSize      int64         // bytes at which it is rotated; default 64 MiB
+	AuditFile      string        // is written while the setting audit is on; default DefaultAuditFile
 
-	// DefaultAuditFile is where the log goes that the cluster asks for; default audit.log in MetaDir.
+	// DefaultAuditFile is created only once the setting audit is on; default audit.log in MetaDir.
 	DefaultAuditFile string
 
 	CertFile, KeyFile string // PEM, for those who ask for a name in it (SNI); "" for none
@@ -94,10 +92,8 @@ type Config struct {
 	// TrustedProxies are the networks whose X-Forwarded-For, -Proto and -Host count.
 	TrustedProxies []netip.Prefix
 
-	BackupDir      string        // where backups of the namespace are kept; "" for nowhere
-	BackupShelf    backup.Shelf  // when BackupDir names no directory; default that directory
-	BackupInterval time.Duration // between two of them; default 1 hour
-	BackupKeep     int           // how many of this NameNode are kept; default 24
+	BackupDir   string       // where backups of the namespace are kept; "" for nowhere
+	BackupShelf backup.Shelf // when BackupDir names no directory; default that directory
 
 	// Memory is what the process may take in all; default admission.DefaultMemory. What
 	// bodies and answers may take follows from it.
@@ -131,13 +127,6 @@ type Config struct {
 	wrapFSM      func(*metadir.StateMachine) raft.FSM      // wraps what Raft applies entries to
 }
 
-// The same of leader.Config, for those who configure a NameNode.
-const (
-	AtOnce = leader.AtOnce
-	Never  = leader.Never
-	ByHand = leader.ByHand
-)
-
 // WithDefaults returns the configuration as New fills it in.
 func (c *Config) WithDefaults() Config {
 	full := *c
@@ -152,18 +141,18 @@ func (c *Config) setDefaults() {
 	c.SetDefaults()
 	set(&c.Keyring, new(encryption.Keyring))
 	set(&c.foundingTime, foundingTime)
-	set(&c.BackupInterval, time.Hour)
-	set(&c.BackupKeep, 24)
 	if c.BackupShelf == nil {
 		c.BackupShelf = backup.Directory(c.BackupDir)
 	}
 	set(&c.Epoch, security.DefaultEpoch)
-	set(&c.AuditSize, audit.DefaultSize)
 	set(&c.Timing, cluster.DefaultTiming())
 	if c.Memory == 0 {
 		c.Memory = admission.DefaultMemory()
 	}
 	c.StateBytes = c.StateLimit()
+	if c.LocalSettings == nil {
+		c.LocalSettings = func() *health.LocalSettings { return new(health.LocalSettings) }
+	}
 	if c.DroppedLogLines == nil {
 		c.DroppedLogLines = func() uint64 { return 0 }
 	}
@@ -226,10 +215,8 @@ func (c *Config) validate() error {
 	if c.Memory < admission.MinMemory {
 		faults = append(faults, dfs.Errorf(dfs.Invalid, "%s of memory is too little for a NameNode: give it at least %s", c.Memory, admission.MinMemory))
 	}
-	faults = append(faults, c.Faults()...)
-	if c.BackupInterval < 0 || c.BackupKeep < 0 {
-		faults = append(faults, dfs.Errorf(dfs.Invalid, "backups every %s, %d of them, are not possible: choose numbers above 0", c.BackupInterval, c.BackupKeep))
-	}
+	faults = append(faults, c.checkLocalSettings()...)
+	faults = append(faults, c.Faults(c.LocalValues().Duration(clusterconfig.DownAfter))...)
 	faults = append(faults, c.checkBackupDir(), c.checkSecretFile())
 	return joined(faults)
 }

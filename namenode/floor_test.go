@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -83,10 +84,10 @@ func TestNothingExpiresWhileAMemberIsUnheard(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			virtual.Parallel(t, func(t *testing.T) {
 				nodes := startGroup(t, func(config *namenode.Config) {
-					config.TrashExpiry = time.Minute
+					config.Set(clusterconfig.TrashExpiry, "1m")
 					if config.ID == "nn3" {
 						neverStands(config)
-						config.TrashExpiry = 30 * 24 * time.Hour
+						config.Set(clusterconfig.TrashExpiry, "30d")
 					}
 				})
 				time.Sleep(500 * time.Millisecond) // the group is formed, and nobody leads yet

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -176,7 +177,7 @@ func TestForgetWhatIsNeeded(t *testing.T) {
 // down for long and is not needed, and nobody else.
 func TestForgottenByItself(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		f := newFleet(single(t, func(config *namenode.Config) { config.ForgetAfter = namenode.Never }), "dn1", "dn2", "dn3", "dn4", "dn5")
+		f := newFleet(single(t, func(config *namenode.Config) { config.Set(clusterconfig.ForgetAfter, "0") }), "dn1", "dn2", "dn3", "dn4", "dn5")
 		f.n.drain("dn5")
 		f.obeyUntil("dn5", protocol.StateDrained)
 		_, on := f.upload("/f")

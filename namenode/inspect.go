@@ -9,7 +9,7 @@ import (
 
 func (n *self) newInspection() *nodes.Inspection {
 	return &nodes.Inspection{Read: n.machine.Read, Peers: n.peers, Inspector: inspect.New(inspect.Config{
-		ID: n.config.ID, Role: dfs.RoleNameNode, Logger: n.config.Logger, RecentLog: n.config.RecentLog, Settings: n.config, Sizes: n.sizes,
+		ID: n.config.ID, Role: dfs.RoleNameNode, Logger: n.config.Logger, RecentLog: n.config.RecentLog, Settings: n.config, ClusterSettings: n.values.Load, Sizes: n.sizes,
 	})}
 }
 

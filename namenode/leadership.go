@@ -53,8 +53,8 @@ func (n *NameNode) leadGroup(ctx context.Context, group *cluster.Group) error {
 	l.dataNodes = leader.NewDataNodeContacts(ctx, l.prober)
 	n.settings.Lead()
 	options := leader.Options{
-		Settings: n.applied.duties.Load, SettingsComplete: func() bool { return n.settings.Current().Complete },
-		Config: *n.applied.duties.Load(), Reader: led, Proposer: led, Members: led, Now: n.clusterTime, Logger: n.logger,
+		Settings: n.values.Load, SettingsComplete: func() bool { return n.settings.Current().Complete },
+		Config: n.config.Config, Reader: led, Proposer: led, Members: led, Now: n.clusterTime, Logger: n.logger,
 		Surveys: n.surveys, Down: l.dataNodes.Lost, Forgotten: histories.Forget,
 		Timely:   func() bool { return l.clock.Read().Trusted() },
 		Deleting: func(replicas int) { n.metrics.deletes.Add(float64(replicas)) },

@@ -17,7 +17,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
-	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/internal/protocol"
@@ -55,8 +55,6 @@ type NameNode struct {
 	surveys   chan struct{}        // one for the caller of fsck being served
 	backups   *backups
 	keeper    *backup.Keeper // nil when none are kept
-
-	chunkSize atomic.Int64 // the setting; 0 until it is known
 
 	progress   *progress
 	inspection *nodes.Inspection
@@ -96,10 +94,6 @@ func New(config Config) (*NameNode, error) {
 	if err := config.Keyring.Load(); err != nil {
 		return nil, err
 	}
-	if config.LocalSettings == nil {
-		local := config.settingsOfFields()
-		config.LocalSettings = func() *health.LocalSettings { return local }
-	}
 	n := &NameNode{
 		self:    &self{config: config, logger: config.Logger.Named("namenode"), opened: make(chan struct{})},
 		began:   time.Now(),
@@ -107,6 +101,8 @@ func New(config Config) (*NameNode, error) {
 		failed:  make(chan struct{}),
 		surveys: make(chan struct{}, 1),
 	}
+	own := config.LocalValues()
+	n.values.Store(own)
 	n.machine = fsm.New(n.fatal)
 	var err error
 	if n.guard, err = n.newGuard(); err != nil {
@@ -132,7 +128,8 @@ func New(config Config) (*NameNode, error) {
 	n.metrics = newMetrics(n)
 	if config.BackupDir != "" {
 		n.keeper = backup.NewKeeper(backup.KeeperConfig{
-			ID: config.ID, Shelf: config.BackupShelf, Dir: config.BackupDir, Interval: config.BackupInterval, Keep: config.BackupKeep, Key: config.backupKey(),
+			ID: config.ID, Shelf: config.BackupShelf, Dir: config.BackupDir, Key: config.backupKey(),
+			Interval: own.Duration(clusterconfig.BackupInterval), Keep: int(own.Number(clusterconfig.BackupKeep)),
 			ClusterID: n.clusterToBackUp, Freeze: n.freezeForKeeper, Now: config.Now, Failed: n.metrics.backupFailures.Inc, Logger: n.logger,
 		})
 	}
@@ -227,10 +224,9 @@ func (n *NameNode) openHandlers() {
 		AllowLinkLocal: n.config.AllowLinkLocal, Network: n.config.Network,
 	})
 	n.namespace = namespace.New(namespace.Config{
-		State: n.proposals, Duties: n.leading, Holds: n.statChunks, Awaits: n.awaitChunk, Contents: n.chunkContents, Settings: n.applied.duties.Load, Surveys: n.surveys, Logger: n.logger,
-		Now: n.clusterTime, UploadLife: func(stored bool) time.Duration { return n.applied.duties.Load().UploadLife(stored) },
+		State: n.proposals, Duties: n.leading, Holds: n.statChunks, Awaits: n.awaitChunk, Contents: n.chunkContents, Settings: n.values.Load, Surveys: n.surveys, Logger: n.logger,
+		Now:      n.clusterTime,
 		NoteRead: n.webhooks.NoteRead, Listened: n.webhooks.Listened, Audited: n.applied.audit.On, Nodes: func() protocol.NodesReply { return n.nodes.Describe() },
-		ChunkSize: n.chunkSize.Load,
 	})
 	n.nodes = nodes.NewTable(nodes.TableConfig{
 		ID: n.config.ID, MetaDir: n.config.MetaDir, ClusterID: n.clusterID, State: n.proposals, Leading: n.leadingNodes, Alone: n.alone,

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -316,7 +316,7 @@ func TestExactlyOnce(t *testing.T) {
 func TestUploadsExpire(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		config := testConfig(t, "nn1")
-		config.UploadExpiry = 5 * time.Second
+		config.Set(clusterconfig.UploadExpiry, "5s")
 		n := lead(t, config)
 		register(t, n, "dn1", "dn2")
 		var kept, abandoned protocol.Allocation

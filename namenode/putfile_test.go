@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/leader"
@@ -387,7 +388,7 @@ func TestLonelyLeaderRefusesNoFile(t *testing.T) {
 // notices before it hands out more of it.
 func TestStockExpires(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		n := single(t, func(config *namenode.Config) { config.UploadExpiry = 5 * time.Second })
+		n := single(t, func(config *namenode.Config) { config.Set(clusterconfig.UploadExpiry, "5s") })
 		nodes := register(t, n, "dn1", "dn2")
 		put := send(nodes, n.reserve(protocol.CreateRequest{Path: "/f"}), "data")
 		time.Sleep(4 * time.Second) // what a new leader has to store is in the log by now

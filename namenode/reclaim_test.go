@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -16,7 +17,7 @@ import (
 
 const grace = time.Minute // as shipped
 
-func reclaimAtOnce(config *namenode.Config) { config.ReclaimGrace = namenode.AtOnce }
+func reclaimAtOnce(config *namenode.Config) { config.Set(clusterconfig.ReclaimGrace, "0") }
 
 type deletes = map[dfs.NodeID][]dfs.ChunkID
 
@@ -182,7 +183,7 @@ func TestWhoIsNotTold(t *testing.T) {
 func TestNewLeaderWaitsForTheGrace(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		const grace = grace - time.Second // with the default, a new leader also holds garbage back for downloads
-		nodes, leader := group(t, func(config *namenode.Config) { config.ReclaimGrace = grace })
+		nodes, leader := group(t, func(config *namenode.Config) { config.Set(clusterconfig.ReclaimGrace, grace.String()) })
 		f := newFleet(leader, "dn1", "dn2")
 		chunk, _ := f.upload("/f")
 		leader.must(http.MethodDelete, "/files?path=/f", nil, nil)
@@ -223,13 +224,13 @@ func TestLonelyLeaderOrdersNothing(t *testing.T) {
 func TestNegativeDelaysAreRefused(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		config := testConfig(t, "nn1")
-		config.ReclaimGrace = -time.Second
+		config.Set(clusterconfig.ReclaimGrace, "-1s")
 		if _, err := namenode.New(config); dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), "grace") {
 			t.Errorf("%v", err)
 		}
 		config = testConfig(t, "nn1")
-		config.TrimDelay = -time.Second
-		if _, err := namenode.New(config); dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), "trim delay") {
+		config.Set(clusterconfig.TrimDelay, "-1s")
+		if _, err := namenode.New(config); dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), "trim-delay") {
 			t.Errorf("%v", err)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/cluster"
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/rpc/peer"
@@ -26,6 +27,8 @@ type self struct {
 	foresight fsm.Foresight
 	peers     *peer.Client // what asks the other daemons
 	guard     *api.Guard
+
+	values atomic.Pointer[clusterconfig.Values] // the settings in force; until Open, the own ones
 
 	// Open sets these before anybody is answered.
 	meta        *metadir.Dir

@@ -33,7 +33,7 @@ func (n *NameNode) endpoints() []api.Endpoint {
 
 func (n *NameNode) newCalls() *api.Server {
 	return api.NewServer(api.Config{
-		ID: n.config.ID, ClusterID: n.clusterID, AppliedIndex: n.appliedIndex, ChunkSize: n.chunkSize.Load,
+		ID: n.config.ID, ClusterID: n.clusterID, AppliedIndex: n.appliedIndex, ChunkSize: n.chunkSize,
 		Generation: func() uint64 { return n.meta.Current().Generation },
 		Well:       func() bool { return n.progress.standstill() == nil && !n.hasFailed() },
 		Leads:      n.leads,

@@ -1,11 +1,9 @@
 package namenode
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"slices"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/backup"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
-	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 	"github.com/dfs-go/dfs-go/namenode/internal/settings"
 )
 
@@ -25,22 +22,25 @@ const auditLinger = 5 * time.Second
 
 // appliedSettings hands the settings of the cluster to the parts of a NameNode that work by them.
 type appliedSettings struct {
-	config    *Config
-	audit     *audit.Log
-	keeper    *backup.Keeper // may be nil
-	chunkSize *atomic.Int64
+	config *Config
+	audit  *audit.Log
+	keeper *backup.Keeper // may be nil
+	values *atomic.Pointer[clusterconfig.Values]
 
-	duties    atomic.Pointer[leader.Config]
-	auditedAt time.Time // when audit was last on; of apply alone
+	ownDownAfter string    // New has checked that it is longer than SuspectAfter
+	auditedAt    time.Time // when audit was last on; of apply alone
 }
 
 func (n *NameNode) openSettings(log *audit.Log) {
-	n.applied = &appliedSettings{config: &n.config, audit: log, keeper: n.keeper, chunkSize: &n.chunkSize}
+	n.applied = &appliedSettings{config: &n.config, audit: log, keeper: n.keeper, values: &n.values}
+	n.applied.ownDownAfter = n.values.Load().Text(clusterconfig.DownAfter)
 	n.settings = settings.New(settings.Config{
 		ID: string(n.config.ID), State: n.proposals, Members: n.memberTargets, Local: n.config.LocalSettings,
 		Leads: n.leads, Behind: n.behind, Now: n.clusterTime, Check: n.checkSetting, Apply: n.applied.apply, Logger: n.logger,
 	})
 }
+
+func (n *NameNode) chunkSize() int64 { return n.values.Load().Number(clusterconfig.ChunkSize) }
 
 func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, value string) error {
 	if key == clusterconfig.Address {
@@ -73,84 +73,54 @@ func (n *NameNode) checkSetting(ctx context.Context, key *clusterconfig.Key, val
 	return nil
 }
 
-func (a *appliedSettings) apply(v *settings.Values) {
-	a.duties.Store(a.dutiesBy(v))
-	a.chunkSize.Store(v.Number(clusterconfig.ChunkSize))
+func (a *appliedSettings) apply(snapshot *settings.Snapshot) {
+	values := snapshot.InForce
+	if values.Duration(clusterconfig.DownAfter) <= a.config.SuspectAfter { // the cluster does not know this machine's suspect-after
+		values = values.With(clusterconfig.DownAfter, a.ownDownAfter)
+	}
+	a.values.Store(values)
 
 	// Until the state has caught up, the cluster may want more kept than is known here.
 	keep, auditSize := math.MaxInt, int64(math.MaxInt64)
-	if v.CaughtUp {
-		keep, auditSize = int(v.Number(clusterconfig.BackupKeep)), v.SparingNumber(clusterconfig.AuditSize)
+	if snapshot.CaughtUp {
+		keep, auditSize = int(values.Number(clusterconfig.BackupKeep)), values.Number(clusterconfig.AuditSize)
 	}
 	if a.keeper != nil {
-		changed := []time.Time{v.SparedSince(clusterconfig.BackupKeep), v.SparedSince(clusterconfig.BackupInterval)}
-		a.keeper.Spare(slices.MaxFunc(changed, time.Time.Compare))
-		a.keeper.SetSchedule(time.Duration(v.Number(clusterconfig.BackupInterval)), keep)
+		_, keepChanged, _ := values.Spared(clusterconfig.BackupKeep)
+		_, intervalChanged, _ := values.Spared(clusterconfig.BackupInterval)
+		a.keeper.Spare(slices.MaxFunc([]time.Time{keepChanged, intervalChanged}, time.Time.Compare))
+		a.keeper.SetSchedule(values.Duration(clusterconfig.BackupInterval), keep)
 	}
-	if v.Number(clusterconfig.Audit) == 1 {
+	if values.Bool(clusterconfig.Audit) {
 		a.auditedAt = time.Now()
 	}
 	a.audit.Configure(time.Since(a.auditedAt) < auditLinger, auditSize)
 }
 
-func (a *appliedSettings) dutiesBy(v *settings.Values) *leader.Config {
-	period := func(key *clusterconfig.Key, zero time.Duration) time.Duration {
-		if d := time.Duration(v.SparingNumber(key)); d != 0 {
-			return d
-		}
-		return zero
-	}
-	c := a.config.Config
-	c.TrashExpiry = cmp.Or(time.Duration(v.Number(clusterconfig.TrashExpiry)), c.TrashExpiry)
-	if trash := v.Setting(clusterconfig.TrashExpiry); trash.Earlier != "" {
-		earlier := time.Duration(clusterconfig.TrashExpiry.Number(trash.Earlier))
-		c.SparedTrash = leader.Sparing{Earlier: earlier, Since: v.SparedSince(clusterconfig.TrashExpiry), Until: trash.SparedUntil}
-	}
-	c.MaxRetention = period(clusterconfig.MaxRetention, c.MaxRetention)
-	c.UploadExpiry = period(clusterconfig.UploadExpiry, c.UploadExpiry)
-	c.TrimDelay = period(clusterconfig.TrimDelay, c.TrimDelay)
-	c.RecodeAfter = period(clusterconfig.RecodeAfter, c.RecodeAfter)
-	c.ReclaimGrace = period(clusterconfig.ReclaimGrace, AtOnce)
-	c.ForgetAfter = period(clusterconfig.ForgetAfter, Never)
-	c.FinalizeAfter = period(clusterconfig.FinalizeAfter, ByHand)
-	c.UndoInterval = time.Duration(v.Number(clusterconfig.UndoInterval))
-	c.UndoKeep = int(v.Number(clusterconfig.UndoKeep))
-	c.NoBalance = v.Number(clusterconfig.Balance) == 0
-	if down := period(clusterconfig.DownAfter, c.DownAfter); down > c.SuspectAfter {
-		c.DownAfter = down
-	}
-	return &c
+// Set gives this NameNode its own value for a setting of the cluster, as a flag does. New validates it.
+func (c *Config) Set(key *clusterconfig.Key, text string) {
+	values := slices.DeleteFunc(slices.Clone(c.local().Values), func(v health.SettingValue) bool { return v.Key == key.Name })
+	local := &health.LocalSettings{Values: append(values, health.SettingValue{Key: key.Name, Value: text})}
+	c.LocalSettings = func() *health.LocalSettings { return local }
 }
 
-// settingsOfFields returns the fields that differ from the defaults of the cluster, for a program
-// that gives no LocalSettings. The defaults of c are filled in.
-func (c *Config) settingsOfFields() *health.LocalSettings {
-	local := new(health.LocalSettings)
-	for _, field := range []struct {
-		key   *clusterconfig.Key
-		value time.Duration
-	}{
-		{clusterconfig.BackupInterval, c.BackupInterval}, {clusterconfig.DownAfter, c.DownAfter}, {clusterconfig.FinalizeAfter, c.FinalizeAfter},
-		{clusterconfig.ForgetAfter, c.ForgetAfter}, {clusterconfig.MaxRetention, c.MaxRetention}, {clusterconfig.ReclaimGrace, c.ReclaimGrace},
-		{clusterconfig.RecodeAfter, c.RecodeAfter}, {clusterconfig.TrashExpiry, c.TrashExpiry}, {clusterconfig.TrimDelay, c.TrimDelay},
-		{clusterconfig.UploadExpiry, c.UploadExpiry},
-	} {
-		explicit := field.key == clusterconfig.ReclaimGrace && c.ExplicitGrace
-		if explicit || int64(field.value) != field.key.Number(field.key.Default) {
-			field.key.Declare(local, max(field.value, 0).String()) // AtOnce, Never and ByHand are written 0
+// LocalValues returns the own values of this NameNode, and the defaults of the other settings.
+func (c *Config) LocalValues() *clusterconfig.Values { return clusterconfig.LocalValues(c.local()) }
+
+func (c *Config) local() *health.LocalSettings {
+	if c.LocalSettings == nil {
+		return new(health.LocalSettings)
+	}
+	return c.LocalSettings()
+}
+
+func (c *Config) checkLocalSettings() (faults []error) {
+	for _, value := range c.local().Values {
+		key, err := clusterconfig.Lookup(value.Key)
+		if err == nil {
+			_, err = key.Parse(value.Value)
 		}
+		faults = append(faults, err)
 	}
-	if int64(c.BackupKeep) != clusterconfig.BackupKeep.Number(clusterconfig.BackupKeep.Default) {
-		clusterconfig.BackupKeep.Declare(local, strconv.Itoa(c.BackupKeep))
-	}
-	if c.AuditSize != audit.DefaultSize {
-		clusterconfig.AuditSize.Declare(local, strconv.FormatInt(c.AuditSize, 10))
-	}
-	if c.AuditFile != "" {
-		clusterconfig.Audit.Declare(local, "true")
-	}
-	if c.NoBalance {
-		clusterconfig.Balance.Declare(local, "false")
-	}
-	return local
+	return faults
 }

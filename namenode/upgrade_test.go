@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -28,7 +29,7 @@ func mixed(t *testing.T, level uint64, change func(*namenode.Config)) []*nameNod
 			neverStands(config)
 			config.SetMaxLevel(level)
 		}
-		config.FinalizeAfter = namenode.ByHand
+		config.Set(clusterconfig.FinalizeAfter, "0")
 		change(config)
 	})
 	return nodes
@@ -102,7 +103,7 @@ func TestFinalizeByHand(t *testing.T) {
 func TestFinalizeByItself(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		config := testConfig(t, "nn1")
-		config.FinalizeAfter = 2 * time.Second
+		config.Set(clusterconfig.FinalizeAfter, "2s")
 		config.SetFoundingTime(-1)
 		n := lead(t, config)
 		began := time.Now()
@@ -122,7 +123,7 @@ func TestGroupOfBeforeIsNotRaisedAtOnce(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		config := testConfig(t, "nn1")
 		before := config
-		before.FinalizeAfter = namenode.ByHand
+		before.Set(clusterconfig.FinalizeAfter, "0")
 		before.SetFoundingTime(-1)
 		n := lead(t, before)
 		n.stop()
@@ -138,7 +139,7 @@ func TestGroupOfBeforeIsNotRaisedAtOnce(t *testing.T) {
 func TestSilentMemberKeepsTheLevel(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		nodes, leader := group(t, func(config *namenode.Config) {
-			config.FinalizeAfter = namenode.ByHand
+			config.Set(clusterconfig.FinalizeAfter, "0")
 			config.SetFoundingTime(-1)
 		})
 		silent := others(nodes, leader)[0]

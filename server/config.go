@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/auth/audit"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/localfs/owner"
+	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/server/roles"
 	"github.com/dfs-go/dfs-go/server/serverdir"
 )
@@ -50,31 +51,17 @@ func newGatewayConfig(dir *serverdir.Dir, plan *serverPlan, node string, logger 
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		logger.Warn("the copy of the cluster's settings cannot be read; they are fetched from the leader", "error", err)
 	}
-	g.s3.Store(g.wantedS3())
-	g.addresses.Store(new(clusterconfig.Hosts(g.value(clusterconfig.Address))))
+	values := g.values()
+	g.s3.Store(new(roles.WithS3Settings(plan.gateway.S3Config, values)))
+	g.addresses.Store(new(clusterconfig.Hosts(values.Text(clusterconfig.Address))))
 	return g
 }
 
 // S3 returns the settings in force.
 func (g *gatewayConfig) S3() *s3.Config { return g.s3.Load() }
 
-func (g *gatewayConfig) value(key *clusterconfig.Key) string {
-	value := key.ValueOn(g.node, g.plan.local.Load(), g.cluster)
-	if value == clusterconfig.None {
-		return ""
-	}
-	return value
-}
-
-func (g *gatewayConfig) wantedS3() *s3.Config {
-	config := g.plan.gateway.S3Config
-	config.Root = g.value(clusterconfig.S3Root)
-	config.Region = g.value(clusterconfig.S3Region)
-	config.Domain = g.value(clusterconfig.S3Domain)
-	config.ACLs = g.value(clusterconfig.S3ACLs) == "true"
-	config.CORSOrigins = g.value(clusterconfig.S3CORSOrigins)
-	config.TrimLeadingSlash = g.value(clusterconfig.S3TrimLeadingSlash) == "true"
-	return &config
+func (g *gatewayConfig) values() *clusterconfig.Values {
+	return clusterconfig.ValuesOn(g.node, g.plan.local.Load(), g.cluster)
 }
 
 // prepare gives a gateway that is about to start its settings.
@@ -113,22 +100,23 @@ func (g *gatewayConfig) follow(ctx context.Context, c *client.Client, version st
 }
 
 func (g *gatewayConfig) apply() error {
-	g.addresses.Store(new(clusterconfig.Hosts(g.value(clusterconfig.Address))))
+	values := g.values()
+	g.addresses.Store(new(clusterconfig.Hosts(values.Text(clusterconfig.Address))))
 	if g.audit != nil {
-		g.audit.Configure(g.value(clusterconfig.GatewayAudit) == "true", audit.DefaultSize)
+		g.audit.Configure(values.Bool(clusterconfig.GatewayAudit), audit.DefaultSize)
 	}
-	wanted := g.wantedS3()
-	if *wanted == *g.S3() {
+	wanted := roles.WithS3Settings(g.plan.gateway.S3Config, values)
+	if wanted == *g.S3() {
 		return nil
 	}
 	if g.faces != nil {
-		if err := g.faces.ReconfigureS3(*wanted); err != nil {
+		if err := g.faces.ReconfigureS3(wanted); err != nil {
 			return fmt.Errorf("the settings of S3 cannot be changed: %w", err)
 		}
 		g.logger.Info("the settings of S3 have changed", "root", wanted.Root, "region", wanted.Region, "domain", wanted.Domain, "acls", wanted.ACLs,
 			"cors_origins", wanted.CORSOrigins, "trim_leading_slash", wanted.TrimLeadingSlash)
 	}
-	g.s3.Store(wanted)
+	g.s3.Store(&wanted)
 	return nil
 }
 
@@ -139,11 +127,11 @@ func (s *server) rereadLocal() error {
 	if err != nil {
 		return err
 	}
-	_, nameNode, err := s.console.Loader().LoadNameNode(from)
+	_, nameNode, err := s.console.Loader().LoadNameNode(from, namenode.Config{})
 	if err != nil {
 		return err
 	}
-	_, gateway, err := gatewayFaces(s.console.Loader(), s.dir, from)
+	_, gateway, err := gatewayFaces(s.console.Loader(), s.dir, from, s.plan.gateway.S3)
 	if err != nil {
 		return err
 	}

@@ -44,43 +44,47 @@ type serverPlan struct {
 	local atomic.Pointer[health.LocalSettings]
 }
 
-// makePlan reads the settings of the roles as separate daemons would, and adds those of the server.
-func (s *serverSetup) makePlan() (err error) {
-	p, c := &serverPlan{secretFile: s.secretFile(), settings: make(map[settings.Role]*settings.Flags)}, s.console
+// makePlan configures the roles. The server gives each loader what it decides and its defaults,
+// and the loader adds what the config file and the variables say.
+func (s *serverSetup) makePlan() error {
 	from, err := roleSource(s.dir, s.record.Config, s.logger)
 	if err != nil {
 		return err
 	}
-	ports, host := entry.PortsAt(s.record.PortBase), s.record.Host
-	listenHost := s.record.Bind
-	if listenHost == "" && dfs.IsLoopback(host) {
-		listenHost = host
-	}
-	var flags *settings.Flags // of the role that is being planned
-	// listen gives an address its default, and returns where others reach it.
-	listen := func(name, setting string, address *string, port int) entry.Peer {
-		if !flags.Set.Changed(setting) {
-			*address = entry.HostPort(listenHost, port)
+	p := &serverPlan{secretFile: s.secretFile(), settings: make(map[settings.Role]*settings.Flags)}
+	for _, plan := range []func(*serverPlan, roles.Source) error{s.planNameNode, s.planDataNode, s.planGateway} {
+		if err := plan(p, from); err != nil {
+			return err
 		}
-		*address = bound(*address, s.record.Bind)
-		_, text, _ := net.SplitHostPort(*address) // checkListen has seen both
-		port, _ = net.LookupPort("tcp", text)
-		p.ports = append(p.ports, entry.Port{Name: name, Listen: *address, Dial: entry.HostPort(host, port)})
-		return entry.Peer{Host: host, Port: port}
 	}
+	p.local.Store(roles.LocalSettings(p.settings[settings.NameNode], p.settings[settings.Gateway]))
+	p.nameNode.LocalSettings = p.local.Load
+	if err := s.planFront(p); err != nil {
+		return err
+	}
+	p.dataNode.S3Endpoint = p.s3Endpoint
+	s.planRequirement(p)
+	s.plan = p
+	dirs := append([]string{p.nameNode.MetaDir, s.dir.Path}, p.dataNode.DataDirs...)
+	return cmp.Or(p.settings[settings.Gateway].Locate(p.gateway.Check()), roles.CheckOverlap(roles.Description{Dirs: dirs}))
+}
 
-	p.nameNode, flags, err = c.Loader().LoadNameNode(from)
+func (s *serverSetup) planNameNode(p *serverPlan, from roles.Source) error {
+	ports := entry.PortsAt(s.record.PortBase)
+	n, flags, err := s.console.Loader().LoadNameNode(from, namenode.Config{
+		Addr: s.defaultAddress(ports.HTTP), RaftAddr: s.defaultAddress(ports.Raft),
+		MetaDir: s.dir.File(serverdir.Meta), SecretFile: p.secretFile, Server: true,
+		DefaultAuditFile: s.dir.File(serverdir.Audit),
+		DroppedLogLines:  s.console.DroppedLines, RecentLog: s.console.RecentLines,
+	})
 	if err != nil {
 		return err
 	}
-	p.settings[settings.NameNode] = flags
-	n := &p.nameNode
-	s.machine.PlaceNameNode(n)
-	p.self = listen("the NameNode", "addr", &n.Addr, ports.HTTP)
-	n.Advertise, n.RaftAdvertise = p.self.URL(), entry.HostPort(host, listen("Raft", "raft-addr", &n.RaftAddr, ports.Raft).Port)
-	n.MetaDir, n.SecretFile, n.Server = s.dir.File(serverdir.Meta), s.secretFile(), true
-	n.DefaultAuditFile = s.dir.File(serverdir.Audit)
-	n.DroppedLogLines, n.RecentLog = c.DroppedLines, c.RecentLines
+	s.machine.PlaceNameNode(&n)
+	p.self = s.planPort(p, "the NameNode", &n.Addr)
+	raft := s.planPort(p, "Raft", &n.RaftAddr)
+	n.Advertise = p.self.URL()
+	n.RaftAdvertise = entry.HostPort(raft.Host, raft.Port)
 	n.AdoptSecret = n.AdoptSecret || s.flags.adoptSecret
 	for _, peer := range s.flags.peers {
 		n.MovedTo = append(n.MovedTo, peer.Host)
@@ -88,28 +92,33 @@ func (s *serverSetup) makePlan() (err error) {
 	if s.record.Backups && n.BackupDir == "" {
 		n.BackupDir, n.BackupShelf = s.dir.File(serverdir.Backups), s.dir.BackupShelf()
 	}
+	p.nameNode, p.settings[settings.NameNode] = n, flags
+	return nil
+}
 
-	p.dataNode, flags, err = c.Loader().LoadDataNode(from)
+func (s *serverSetup) planDataNode(p *serverPlan, from roles.Source) error {
+	d, flags, err := s.console.Loader().LoadDataNode(from, datanode.Config{
+		Addr:     s.defaultAddress(entry.PortsAt(s.record.PortBase).Data),
+		DataDirs: s.dataDirs(s.record.Settings), SecretFile: p.secretFile,
+		DroppedLogLines: s.console.DroppedLines, RecentLog: s.console.RecentLines,
+	})
 	if err != nil {
 		return err
 	}
-	p.settings[settings.DataNode] = flags
-	d := &p.dataNode
-	s.machine.PlaceDataNode(d)
-	d.Self = cmp.Or(d.Self, "http://"+entry.HostPort(host, listen("the DataNode", "addr", &d.Addr, ports.Data).Port))
-	d.DataDirs, d.SecretFile = s.dataDirs(s.record.Settings), s.secretFile()
-	d.DroppedLogLines, d.RecentLog = c.DroppedLines, c.RecentLines
+	s.machine.PlaceDataNode(&d)
+	self := s.planPort(p, "the DataNode", &d.Addr)
+	d.Self = cmp.Or(d.Self, "http://"+entry.HostPort(self.Host, self.Port))
+	p.dataNode, p.settings[settings.DataNode] = d, flags
+	return nil
+}
 
-	p.gateway, flags, err = gatewayFaces(c.Loader(), s.dir, from)
+func (s *serverSetup) planGateway(p *serverPlan, from roles.Source) error {
+	g, flags, err := gatewayFaces(s.console.Loader(), s.dir, from, s.defaultAddress(entry.PortsAt(s.record.PortBase).S3))
 	if err != nil {
 		return err
 	}
-	p.settings[settings.Gateway] = flags
-	p.local.Store(roles.LocalSettings(p.settings[settings.NameNode], flags))
-	n.LocalSettings = p.local.Load
-	g := &p.gateway
-	g.Gate.Memory = n.Memory
-	p.s3URL = listen("S3", "s3", &g.S3, ports.S3).URL()
+	g.Gate.Memory = p.nameNode.Memory
+	p.s3URL = s.planPort(p, "S3", &g.S3).URL()
 	p.ports[len(p.ports)-1].Dial = "" // only clients need it
 	g.WebDAV, g.SFTP, g.Metrics = bound(g.WebDAV, s.record.Bind), bound(g.SFTP, s.record.Bind), bound(g.Metrics, s.record.Bind)
 	for _, port := range []entry.Port{{Name: "WebDAV", Listen: g.WebDAV}, {Name: "SFTP", Listen: g.SFTP}, {Name: "the metrics of the gateway", Listen: g.Metrics}} {
@@ -117,13 +126,26 @@ func (s *serverSetup) makePlan() (err error) {
 			p.ports = append(p.ports, port)
 		}
 	}
-	if err := s.planFront(p); err != nil {
-		return err
+	p.gateway, p.settings[settings.Gateway] = g, flags
+	return nil
+}
+
+// defaultAddress returns where a port listens unless the config file says otherwise.
+func (s *serverSetup) defaultAddress(port int) string {
+	host := s.record.Bind
+	if host == "" && dfs.IsLoopback(s.record.Host) {
+		host = s.record.Host
 	}
-	d.S3Endpoint = p.s3Endpoint
-	s.planRequirement(p)
-	s.plan = p
-	return cmp.Or(flags.Locate(g.Check()), roles.CheckOverlap(roles.Description{Dirs: append([]string{n.MetaDir, s.dir.Path}, d.DataDirs...)}))
+	return entry.HostPort(host, port)
+}
+
+// planPort applies --bind to an address, adds it to the ports of the plan, and returns where others reach it.
+func (s *serverSetup) planPort(p *serverPlan, name string, address *string) entry.Peer {
+	*address = bound(*address, s.record.Bind)
+	_, text, _ := net.SplitHostPort(*address) // the loader has checked the address
+	port, _ := net.LookupPort("tcp", text)
+	p.ports = append(p.ports, entry.Port{Name: name, Listen: *address, Dial: entry.HostPort(s.record.Host, port)})
+	return entry.Peer{Host: s.record.Host, Port: port}
 }
 
 // bound gives an address like ":9101" the IP address of --bind, if any. One with a host stays.
@@ -146,11 +168,10 @@ func roleSource(dir *serverdir.Dir, config string, logger hclog.Logger) (from ro
 	return from, err
 }
 
-func gatewayFaces(loader *roles.Loader, dir *serverdir.Dir, from roles.Source) (roles.Faces, *settings.Flags, error) {
-	g, err := loader.LoadGateway(from, func(defaults *roles.Faces) {
-		defaults.S3 = ":0" // makePlan chooses the port
-		defaults.SFTPConfig.HostKeyFile = dir.File("gateway/sftp_host_key")
-	})
+func gatewayFaces(loader *roles.Loader, dir *serverdir.Dir, from roles.Source, s3Address string) (roles.Faces, *settings.Flags, error) {
+	defaults := roles.Faces{S3: s3Address}
+	defaults.SFTPConfig.HostKeyFile = dir.File("gateway/sftp_host_key")
+	g, err := loader.LoadGateway(from, defaults)
 	if err != nil {
 		return roles.Faces{}, nil, err
 	}

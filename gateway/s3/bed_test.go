@@ -43,7 +43,7 @@ func newBed(t *testing.T, config inproc.Config, change ...func(*gateway.Config))
 func newAuditedBed(t *testing.T) (*bed, []string) {
 	t.Helper()
 	atGateway, atNameNode := filepath.Join(t.TempDir(), "gateway"), filepath.Join(t.TempDir(), "namenode")
-	b := newBed(t, inproc.Config{Change: func(c *namenode.Config) { c.AuditFile = atNameNode }}, func(c *gateway.Config) { c.AuditFile = atGateway })
+	b := newBed(t, inproc.Config{Change: func(c *namenode.Config) { inproc.AuditTo(c, atNameNode) }}, func(c *gateway.Config) { c.AuditFile = atGateway })
 	return b, []string{atGateway, atNameNode}
 }
 

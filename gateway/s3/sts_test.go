@@ -338,7 +338,7 @@ func TestOnlyFailedLookupsSpendTheBudget(t *testing.T) {
 func TestBadTokensDoNotFlushTheAuditLog(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "audit")
-		b := newBed(t, inproc.Config{Change: func(c *namenode.Config) { c.AuditFile = file }})
+		b := newBed(t, inproc.Config{Change: func(c *namenode.Config) { inproc.AuditTo(c, file) }})
 		nobody, began := newCaller(t, b.URL, "", ""), time.Now()
 		check(t, each(1000, func(int) error { return nobody.STS(t.Context(), webIdentity, "WebIdentityToken", "a.b.c").Err }))
 		allowed := 500 + int(10*time.Since(began).Seconds())

@@ -37,7 +37,11 @@ func TestValues(t *testing.T) {
 		{key: "trash-expiry", text: "-1d", refusal: "below zero"},
 		{key: "trash-expiry", text: " ", refusal: "is empty"},
 		{key: "trash-expiry", text: "300y", refusal: "too long"},
-		{key: "upload-expiry", text: "5s", refusal: "at least 2m"},
+		{key: "upload-expiry", text: "999ms", refusal: "at least 1s"},
+		{key: "forget-after", text: "1ms", refusal: "at least 1s"},
+		{key: "forget-after", text: "0", want: "0"},
+		{key: "chunk-size", text: "33MiB", refusal: "from 4MiB to 32MiB"},
+		{key: "chunk-size", text: "4500KiB", refusal: "whole MiB"},
 		{key: "backup-keep", text: "0", refusal: "from 1 to"},
 		{key: "backup-keep", text: "7d", refusal: "not a whole number"},
 		{key: "audit-size", text: "64", refusal: "at least 1MiB"},
@@ -46,7 +50,8 @@ func TestValues(t *testing.T) {
 		{key: "s3-cors-origins", text: "app.test", refusal: "write origins"},
 		{key: "s3-domain", text: "https://s3.example.com", refusal: "write a host name"},
 		{key: "s3-region", text: "eu west", refusal: "like eu-west-1"},
-		{key: "s3-root", text: "buckets", refusal: "begins with /"},
+		{key: "s3-root", text: "buckets", want: "/buckets"},
+		{key: "s3-root", text: "s3://buckets", refusal: "empty"},
 		{key: "s3-region", text: strings.Repeat("a", 256), refusal: "at most 255 bytes"},
 		{key: "voters", text: "5", want: "5"},
 		{key: "voters", text: "16", refusal: "from 1 to 15"},
@@ -57,13 +62,24 @@ func TestValues(t *testing.T) {
 		{key: "address", text: "0.0.0.0", refusal: "no client can connect"},
 		{key: "address", text: "a,none", refusal: "part of a list"},
 		{key: "address", text: "a,b,c,d,e,f,g,h,i", refusal: "at most 8"},
-		{key: "rack", text: "a", refusal: "of each machine, under datanode"},
+		{key: "rack", text: "a", refusal: "of each machine goes into its config file"},
 		{key: "audit-file", text: "/a", refusal: "did you mean audit?"},
 		{key: "namenode.trash_expiry", text: "1d", refusal: "did you mean trash-expiry?"},
 	} {
 		got, err := parse(row.key, row.text)
 		if got != row.want || row.refusal != "" && (dfs.CodeOf(err) != dfs.Invalid || !strings.Contains(err.Error(), row.refusal)) {
 			t.Errorf("%s %.20q: %q, %v", row.key, row.text, got, err)
+		}
+	}
+}
+
+func TestEveryKeyIsComplete(t *testing.T) {
+	for i, key := range Keys {
+		if value, err := key.Validate(key.Default); value != key.Default || key.Help == "" || key.Meaning(key.Default) == "" {
+			t.Errorf("%s needs a canonical default, a help text and a meaning: %q, %v", key.Name, value, err)
+		}
+		if i > 0 && Keys[i-1].Name >= key.Name {
+			t.Errorf("%s is defined after %s", key.Name, Keys[i-1].Name)
 		}
 	}
 }

@@ -5,6 +5,7 @@
 // Table. Where they disagree, the value that deletes least applies. A setting that has no such
 // order is per server: a local value applies on its own machine.
 //
-// keys.go lists the settings, table.go changes a Table, and resolve.go reads one. sparing.go delays what a
-// new value deletes, and words.go explains values. Nothing here does I/O.
+// keys.go defines each setting, and validate.go checks a value from any source. table.go changes a Table,
+// resolve.go reads one, and values.go has the result, which tasks read. sparing.go delays what a new value
+// deletes, and words.go explains values. Nothing here does I/O.
 package clusterconfig

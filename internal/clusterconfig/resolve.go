@@ -96,10 +96,7 @@ func (t Table) ResolveAll() []health.Setting {
 // ValueOn returns the value that a node works by. Its local settings may be newer than all, which
 // may also lack the key.
 func (k *Key) ValueOn(node string, local *health.LocalSettings, all []health.Setting) string {
-	s := health.Setting{Value: k.Default}
-	if i := slices.IndexFunc(all, func(s health.Setting) bool { return s.Key == k.Name }); i >= 0 {
-		s = all[i]
-	}
+	s := k.settingIn(all)
 	own := localValue(local, k)
 	if slices.Contains(s.Local, health.LocalSetting{Node: node, Value: own, Overridden: true}) {
 		own = ""
@@ -111,4 +108,11 @@ func (k *Key) ValueOn(node string, local *health.LocalSettings, all []health.Set
 		return own
 	}
 	return s.Value
+}
+
+func (k *Key) settingIn(all []health.Setting) health.Setting {
+	if i := slices.IndexFunc(all, func(s health.Setting) bool { return s.Key == k.Name }); i >= 0 {
+		return all[i]
+	}
+	return health.Setting{Value: k.Default}
 }

@@ -16,7 +16,7 @@ func (c *Console) DataNode(ctx context.Context, args []string) error {
 	if err := c.OpenLogs(); err != nil {
 		return err
 	}
-	config, flags, err := c.Loader().LoadDataNode(roles.Source{Args: args})
+	config, flags, err := c.Loader().LoadDataNode(roles.Source{Args: args}, datanode.Config{})
 	if errors.Is(err, flag.ErrHelp) {
 		return nil
 	}

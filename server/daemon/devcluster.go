@@ -63,14 +63,16 @@ func (d *devCluster) startNameNodes(ctx context.Context) error {
 	}
 	for i, peer := range peers {
 		id := string(peer.ID)
-		config, _, err := d.console.Loader().LoadNameNode(d.source(id))
-		if err != nil {
-			return err
+		config := namenode.Config{
+			ID: peer.ID, Addr: loopback(d.flags.HTTPPort + i), RaftAddr: peer.RaftAddr,
+			MetaDir: filepath.Join(d.flags.Dir, id), RecentLog: d.console.RecentLines,
 		}
-		config.ID, config.Addr, config.RaftAddr = peer.ID, loopback(d.flags.HTTPPort+i), peer.RaftAddr
-		config.MetaDir, config.RecentLog = filepath.Join(d.flags.Dir, id), d.console.RecentLines
 		if len(peers) > 1 {
 			config.Peers = peers
+		}
+		config, _, err := d.console.Loader().LoadNameNode(d.source(id), config)
+		if err != nil {
+			return err
 		}
 		roles.WithDashboard(&config, nil, roles.OwnGateway{})
 		node, err := namenode.New(config)
@@ -87,12 +89,13 @@ func (d *devCluster) startNameNodes(ctx context.Context) error {
 func (d *devCluster) startDataNodes(ctx context.Context) error {
 	for i := range d.flags.DataNodes {
 		id := fmt.Sprint("dn", i+1)
-		config, _, err := d.console.Loader().LoadDataNode(d.source(id))
+		config, _, err := d.console.Loader().LoadDataNode(d.source(id), datanode.Config{
+			ID: dfs.NodeID(id), Addr: loopback(d.flags.DataPort + i), NameNodes: d.urls,
+			DataDirs: []string{filepath.Join(d.flags.Dir, id)}, RecentLog: d.console.RecentLines,
+		})
 		if err != nil {
 			return err
 		}
-		config.ID, config.Addr, config.NameNodes = dfs.NodeID(id), loopback(d.flags.DataPort+i), d.urls
-		config.DataDirs, config.RecentLog = []string{filepath.Join(d.flags.Dir, id)}, d.console.RecentLines
 		node, err := datanode.New(config)
 		if err != nil {
 			return err

@@ -26,7 +26,7 @@ func (c *Console) NameNode(ctx context.Context, args []string) error {
 	if err := c.OpenLogs(); err != nil {
 		return err
 	}
-	config, flags, err := c.Loader().LoadNameNode(roles.Source{Args: args})
+	config, flags, err := c.Loader().LoadNameNode(roles.Source{Args: args}, namenode.Config{})
 	if errors.Is(err, flag.ErrHelp) {
 		return nil
 	}

@@ -21,16 +21,15 @@ With several directories, it keeps running when the disk of one fails.
 
 SIGTERM or SIGINT stops it gracefully; a second signal makes it exit immediately.`
 
-// LoadDataNode reads and checks the settings of a DataNode. The flags tell which were set, and where.
-func (c *Loader) LoadDataNode(from Source) (datanode.Config, *settings.Flags, error) {
-	var config datanode.Config
+// LoadDataNode reads and checks the settings of a DataNode. Config and the flags are as for LoadNameNode.
+func (c *Loader) LoadDataNode(from Source, config datanode.Config) (datanode.Config, *settings.Flags, error) {
 	var id, nameNodes, dataDirs string
 	var reserve arguments.Size
 	scrubRate := scrubRateFlag{auto: true}
 	scrubInterval, repairShare := scrubIntervalFlag{auto: true}, percentFlag(50)
 	f := newDaemonFlags(settings.DataNode, from, dataNodeSynopsis, "namenode", "data-dir")
-	f.StringVar(&id, "id", "dn1", "`ID` in the cluster; recorded in the data directory")
-	f.StringVar(&config.Addr, "addr", ":9000", "`address` to serve HTTP on")
+	f.StringVar(&id, "id", cmp.Or(string(config.ID), "dn1"), "`ID` in the cluster; recorded in the data directory")
+	f.StringVar(&config.Addr, "addr", cmp.Or(config.Addr, ":9000"), "`address` to serve HTTP on")
 	f.StringVar(&config.Self, "self", "", "base `URL` at which others reach -addr; https:// encrypts the chunks (default http://localhost:PORT)")
 	f.StringVar(&nameNodes, "namenode", from.inherited(arguments.NameNodesVariable, arguments.DefaultNameNodes), "comma-separated base `URLs` of NameNodes; the default is $"+arguments.NameNodesVariable)
 	f.StringVar(&dataDirs, "data-dir", "./data", "comma-separated `directories` for the chunks, one on each disk; :ssd or :hdd after one overrides the kernel's guess")
@@ -52,14 +51,13 @@ func (c *Loader) LoadDataNode(from Source) (datanode.Config, *settings.Flags, er
 		config.Memory = admission.DefaultMemory()
 	}
 	config.ID = dfs.NodeID(id)
-	config.NameNodes = arguments.SplitList(nameNodes)
-	config.Disks.Kinds = make(map[string]disk.Kind)
-	for _, item := range arguments.SplitList(dataDirs) {
-		dir, kind := disk.SplitKind(item)
-		if err := disk.CheckSuffix(dir); err != nil {
-			return config, f.settings, f.settings.Locate(arguments.Errorf("-data-dir: %s", err))
+	if config.NameNodes == nil {
+		config.NameNodes = arguments.SplitList(nameNodes)
+	}
+	if config.DataDirs == nil {
+		if err := setDataDirs(&config, dataDirs); err != nil {
+			return config, f.settings, f.settings.Locate(err)
 		}
-		config.DataDirs, config.Disks.Kinds[dir] = append(config.DataDirs, dir), kind
 	}
 	config.RepairShare, config.ScrubInterval = int(repairShare), scrubInterval.interval
 	if err := cmp.Or(checkDataNodeFlags(config), scrubInterval.check()); err != nil {
@@ -74,6 +72,20 @@ func (c *Loader) LoadDataNode(from Source) (datanode.Config, *settings.Flags, er
 	}
 	config.Now, err = wallClock(config.Logger)
 	return config, f.settings, err
+}
+
+// setDataDirs reads the value of -data-dir.
+func setDataDirs(config *datanode.Config, list string) error {
+	config.Disks.Kinds = make(map[string]disk.Kind)
+	for _, item := range arguments.SplitList(list) {
+		dir, kind := disk.SplitKind(item)
+		if err := disk.CheckSuffix(dir); err != nil {
+			return arguments.Errorf("-data-dir: %s", err)
+		}
+		config.DataDirs = append(config.DataDirs, dir)
+		config.Disks.Kinds[dir] = kind
+	}
+	return nil
 }
 
 // checkDataNodeFlags finds what is wrong with the flags, and names them.

@@ -61,7 +61,7 @@ func DescribeNameNode(config namenode.Config, flags *settings.Flags, check func(
 		NameNodes: config.Join, Dirs: []string{config.MetaDir}, BackupDir: config.BackupDir, SecretFile: config.SecretFile, Flags: flags,
 		CheckRole: func() error { return cmp.Or(check(), CheckAuditFile("-audit-file", config.AuditFile, config.MetaDir)) },
 	}
-	if config.BackupInterval == 0 {
+	if !writesBackups(&config) {
 		d.BackupDir = ""
 	}
 	for _, peer := range config.Peers {
@@ -84,13 +84,11 @@ func DescribeGateway(faces *Faces, flags *settings.Flags, check func() error) De
 }
 
 func (c *Loader) describeNameNode(from Source) (Description, error) {
-	config, flags, err := c.LoadNameNode(from)
+	config, flags, err := c.LoadNameNode(from, namenode.Config{})
 	if err != nil {
 		return Description{}, err
 	}
-	full := config.WithDefaults()
-	full.BackupInterval = config.BackupInterval // here 0 means never
-	return DescribeNameNode(full, flags, func() error {
+	return DescribeNameNode(config.WithDefaults(), flags, func() error {
 		n, err := namenode.New(config)
 		if err != nil {
 			return err
@@ -100,7 +98,7 @@ func (c *Loader) describeNameNode(from Source) (Description, error) {
 }
 
 func (c *Loader) describeDataNode(from Source) (Description, error) {
-	config, flags, err := c.LoadDataNode(from)
+	config, flags, err := c.LoadDataNode(from, datanode.Config{})
 	return DescribeDataNode(config, flags, func() error {
 		d, err := datanode.New(config)
 		if err != nil {
@@ -111,7 +109,7 @@ func (c *Loader) describeDataNode(from Source) (Description, error) {
 }
 
 func (c *Loader) describeGateway(from Source) (Description, error) {
-	g, err := c.LoadGateway(from, func(*Faces) {})
+	g, err := c.LoadGateway(from, Faces{})
 	if err != nil {
 		return Description{}, err
 	}

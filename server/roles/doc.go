@@ -1,6 +1,7 @@
 // Package roles loads, describes and checks the settings of a NameNode, a DataNode and a gateway,
 // from flags, variables and a config file. Separate daemons, 'dfs server' and 'dfs dev' share it.
 //
-// Start reading at Loader in source.go. The flags are in namenode.go, datanode.go and gateway.go.
+// Start reading at Loader in source.go. The flags are in namenode.go, datanode.go and gateway.go;
+// those for settings of the cluster derive from package clusterconfig (local.go).
 // description.go and check.go judge them without a start. faces.go is the gateway that they describe.
 package roles

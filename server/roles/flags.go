@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/localfs/encryption"
 	"github.com/dfs-go/dfs-go/server/roles/settings"
@@ -57,7 +58,7 @@ func newDaemonFlags(role settings.Role, from Source, synopsis string, lists ...s
 // access adds the flags that say whom a daemon answers and dials. What is what its secret
 // file holds.
 func (f *daemonFlags) access(what string, secretFile *string, insecure, linkLocal *bool) {
-	f.StringVar(secretFile, "secret-file", f.from.inherited(arguments.SecretFileVariable, ""), "`file` with "+what+"; without it, only this machine is served; the default is $"+arguments.SecretFileVariable)
+	f.StringVar(secretFile, "secret-file", f.from.inherited(arguments.SecretFileVariable, *secretFile), "`file` with "+what+"; without it, only this machine is served; the default is $"+arguments.SecretFileVariable)
 	f.BoolVar(insecure, "insecure", false, "give everyone on the network full access; with -secret-file, until 'dfs admin secure require'")
 	f.BoolVar(linkLocal, "allow-link-local", false, "also connect to link-local addresses, where clouds serve credentials; backups to S3 need it to use the role of the machine")
 }
@@ -77,16 +78,14 @@ func (f *daemonFlags) masterKey(what string) func() (*encryption.Keyring, error)
 // parse reads the flags, their variables and the config file. It returns flag.ErrHelp after it has
 // printed the help or the version. Zero means "off" for those of zeroIsOff.
 func (f *daemonFlags) parse(stdout io.Writer, version string, zeroIsOff ...string) error {
-	var help strings.Builder
-	f.SetOutput(&help)
-	f.PrintDefaults()       // now, while the flag package knows the types of the values
+	help := f.help()        // now, while the flag package knows the types of the values
 	f.SetOutput(io.Discard) // what is wrong is told below
 	f.Usage = func() {}
 	f.VisitAll(f.adapt)
 	err := f.Parse(f.from.Args)
 	switch {
 	case errors.Is(err, flag.ErrHelp):
-		fmt.Fprintf(stdout, "%s\n\nFlags:\n%s", strings.TrimSpace(f.synopsis), &help)
+		fmt.Fprintf(stdout, "%s\n\nFlags:\n%s", strings.TrimSpace(f.synopsis), help)
 		return err
 	case err != nil:
 		return arguments.Errorf("%s; -help lists the flags", arguments.PlainError(err))
@@ -111,6 +110,18 @@ func (f *daemonFlags) parse(stdout io.Writer, version string, zeroIsOff ...strin
 		return f.settings.Locate(arguments.Errorf("-log-level cannot be %q: choose trace, debug, info, warn or error", f.logLevel))
 	}
 	return f.settings.Locate(cmp.Or(CheckLogFormat("-log-format", f.logFormat), f.checkGiven(zeroIsOff...)))
+}
+
+// help lists the flags.
+func (f *daemonFlags) help() string {
+	var printed strings.Builder
+	f.SetOutput(&printed)
+	f.PrintDefaults()
+	help := printed.String()
+	for _, key := range clusterconfig.Keys { // the flag package calls a type that it does not know "value"
+		help = strings.Replace(help, " -"+key.Name+" value\n", " -"+key.Name+" "+key.Flag().Type()+"\n", 1)
+	}
+	return help
 }
 
 // fill sets what the command line has left open.

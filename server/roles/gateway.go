@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/pflag"
@@ -54,7 +55,7 @@ func (g *Gateway) CommonFlags(f *pflag.FlagSet) {
 // ProtocolFlags defines the flags of a gateway for several protocols.
 func (g *Gateway) ProtocolFlags(f *pflag.FlagSet) {
 	f.String(settings.ConfigFlag, "", ConfigUsage)
-	f.StringVar(&g.Faces.S3, "s3", "", "`ADDRESS` for S3, like :9100")
+	f.StringVar(&g.Faces.S3, "s3", g.Faces.S3, "`ADDRESS` for S3, like :9100")
 	f.StringVar(&g.Faces.WebDAV, "webdav", "", "`ADDRESS` for WebDAV, like :9101")
 	f.StringVar(&g.Faces.SFTP, "sftp", "", "`ADDRESS` for SFTP, like :9102")
 	g.S3Flags(f, "s3-")
@@ -64,12 +65,13 @@ func (g *Gateway) ProtocolFlags(f *pflag.FlagSet) {
 
 // S3Flags defines the flags of S3, each with a prefix.
 func (g *Gateway) S3Flags(f *pflag.FlagSet, prefix string) {
-	f.StringVar(&g.Faces.S3Config.Root, prefix+"root", dfs.BucketsDir, "`DIRECTORY` of the cluster that holds the buckets")
-	f.StringVar(&g.Faces.S3Config.Region, prefix+"region", "", "`REGION` that requests must be signed for (default: any)")
-	f.BoolVar(&g.Faces.S3Config.ACLs, prefix+"acls", false, "give new buckets the ownership ObjectWriter, so that the ACLs of their objects count")
-	f.StringVar(&g.Faces.S3Config.Domain, prefix+"domain", "", "also serve requests to BUCKET.`DOMAIN`")
-	f.StringVar(&g.Faces.S3Config.CORSOrigins, prefix+"cors-origins", "", "comma-separated `ORIGINS` whose web pages may use the buckets that have no CORS rules; * for all")
-	f.BoolVar(&g.Faces.S3Config.TrimLeadingSlash, prefix+"trim-leading-slash", false, "drop the slashes at the start of a key, as MinIO does")
+	for _, key := range localKeys(clusterconfig.Server) {
+		value := key.Flag()
+		flag := f.VarPF(value, prefix+strings.TrimPrefix(key.Name, "s3-"), "", key.Help)
+		if value.IsBoolFlag() {
+			flag.NoOptDefVal = "true"
+		}
+	}
 	f.BoolVar(&g.Faces.S3Config.DisksEncrypted, "disks-encrypted", false, "state that all disks of the cluster are encrypted: S3 then accepts and reports server-side encryption with AES256")
 }
 
@@ -81,7 +83,7 @@ func (g *Gateway) WebDAVFlags(f *pflag.FlagSet, prefix string) {
 // SFTPFlags defines the flags of SFTP, each with a prefix.
 func (g *Gateway) SFTPFlags(f *pflag.FlagSet, prefix string) {
 	f.StringVar(&g.Faces.SFTPConfig.Root, prefix+"root", "/", "`DIRECTORY` of the cluster that SFTP serves")
-	f.StringVar(&g.Faces.SFTPConfig.HostKeyFile, prefix+"host-key", "", "`FILE` with the SSH host key; created if it is missing (default: ~/.config/dfs/sftp_host_key)")
+	f.StringVar(&g.Faces.SFTPConfig.HostKeyFile, prefix+"host-key", g.Faces.SFTPConfig.HostKeyFile, "`FILE` with the SSH host key; created if it is missing (default: ~/.config/dfs/sftp_host_key)")
 }
 
 func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
@@ -105,22 +107,14 @@ func (g *Gateway) check(flags *pflag.FlagSet) (err error) {
 		switch name := given.Name; name {
 		case "s3", "webdav", "sftp", "metrics", "listen":
 			err = cmp.Or(err, CheckEach("--"+name, checkListen, given.Value.String()))
-		case "s3-root", "webdav-root", "sftp-root", "root":
+		case "webdav-root", "sftp-root", "root":
 			err = cmp.Or(err, CheckEach("--"+name, dfs.ParsePath, given.Value.String()))
 		}
 	})
 	if err != nil {
 		return err
 	}
-	if f.S3Config.CORSOrigins != "" {
-		f.S3Config.CORSOrigins, err = clusterconfig.S3CORSOrigins.Parse(f.S3Config.CORSOrigins)
-		if err != nil {
-			return arguments.Errorf("%s", dfs.MessageOf(err))
-		}
-	}
-	if f.S3Config.CORSOrigins == clusterconfig.None {
-		f.S3Config.CORSOrigins = ""
-	}
+	f.S3Config = WithS3Settings(f.S3Config, clusterconfig.LocalValues(givenSettings(flags)))
 	if f.Gate.TrustedProxies, err = ParseProxies("--"+TrustedProxyFlag, g.proxies); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dfs-go/dfs-go/health"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/backup/bucket"
@@ -30,17 +31,17 @@ are started with the same -peers and the same secret:
 
 SIGTERM or SIGINT stops it gracefully; a second signal makes it exit immediately.`
 
-// LoadNameNode reads and checks the settings of a NameNode. The flags tell which were set, and where.
-func (c *Loader) LoadNameNode(from Source) (namenode.Config, *settings.Flags, error) {
-	var config namenode.Config
+// LoadNameNode reads and checks the settings of a NameNode. Config has what a host decides, and its
+// defaults; it is empty for a separate daemon. The flags tell which settings were given, and where.
+func (c *Loader) LoadNameNode(from Source, config namenode.Config) (namenode.Config, *settings.Flags, error) {
 	config.SetDefaults()
 	var id, peers, join, proxies string
 	timing := cluster.DefaultTiming()
 	f := newDaemonFlags(settings.NameNode, from, nameNodeSynopsis, "peers", "join", TrustedProxyFlag)
-	f.StringVar(&id, "id", "nn1", "`ID` in the Raft group; recorded in the meta-dir")
-	f.StringVar(&config.Addr, "addr", ":8000", "`address` to serve HTTP on")
-	f.StringVar(&config.MetaDir, "meta-dir", "./meta", "`directory` for the namespace, the log and the snapshots")
-	f.StringVar(&config.RaftAddr, "raft-addr", "", "`address` to listen on for Raft (default :7000; 127.0.0.1:7000 when alone)")
+	f.StringVar(&id, "id", cmp.Or(string(config.ID), "nn1"), "`ID` in the Raft group; recorded in the meta-dir")
+	f.StringVar(&config.Addr, "addr", cmp.Or(config.Addr, ":8000"), "`address` to serve HTTP on")
+	f.StringVar(&config.MetaDir, "meta-dir", cmp.Or(config.MetaDir, "./meta"), "`directory` for the namespace, the log and the snapshots")
+	f.StringVar(&config.RaftAddr, "raft-addr", config.RaftAddr, "`address` to listen on for Raft (default :7000; 127.0.0.1:7000 when alone)")
 	f.StringVar(&config.RaftAdvertise, "raft-advertise", "", "`host:port` at which the other NameNodes reach -raft-addr (default: from -peers, or -raft-addr)")
 	f.StringVar(&config.Advertise, "advertise", "", "base `URL` at which others reach -addr (default: from -peers, or http://localhost:PORT)")
 	f.StringVar(&peers, "peers", "", "initial members of a new Raft group, the same on all: `id=raft_host:port@http_url,...`")
@@ -53,18 +54,7 @@ func (c *Loader) LoadNameNode(from Source) (namenode.Config, *settings.Flags, er
 	f.DurationVar(&config.DiskTimeout, "disk-timeout", 10*time.Second, "the NameNode exits if a disk write takes longer than this")
 	f.DurationVar(&config.HeartbeatInterval, "heartbeat", config.HeartbeatInterval, "interval of the DataNodes' heartbeats")
 	f.DurationVar(&config.SuspectAfter, "suspect-after", config.SuspectAfter, "time without a heartbeat after which a DataNode gets no new chunks")
-	f.DurationVar(&config.DownAfter, "down-after", config.DownAfter, "time without a heartbeat after which a DataNode counts as down")
-	f.DurationVar(&config.UploadExpiry, "upload-expiry", config.UploadExpiry, "how long an upload is kept without a keepalive")
-	f.DurationVar(&config.MaxRetention, "max-retention", config.MaxRetention, "longest retention that object lock may be asked for")
-	f.DurationVar(&config.TrashExpiry, "trash-expiry", config.TrashExpiry, "how long items in the trash can be restored")
-	f.DurationVar(&config.ReclaimGrace, "reclaim-grace", config.ReclaimGrace, "how long chunks of deleted files are kept for open readers; 0 for not at all. Those that a namespace backup needs stay longer while there is space")
-	f.DurationVar(&config.TrimDelay, "trim-delay", config.TrimDelay, "how long an excess replica is kept, with no DataNode joining or leaving, before it is removed")
-	f.DurationVar(&config.ForgetAfter, "forget-after", config.ForgetAfter, "how long a DataNode must be down, with all its chunks re-replicated, before it is forgotten; 0 for never")
-	f.DurationVar(&config.RecodeAfter, "recode-after", config.RecodeAfter, "how long a DataNode must be down before coded files that need it are re-encoded for the others")
-	f.DurationVar(&config.FinalizeAfter, "finalize-after", 24*time.Hour, "how long all NameNodes must have been upgraded before the feature level is raised, which rules out a downgrade; 0 for 'dfs admin upgrade finalize' only")
 	f.StringVar(&config.BackupDir, "backup-dir", "", "`directory` for backups of the namespace, preferably on another machine's disk; or s3://BUCKET/PREFIX, with endpoint and key in the usual AWS_ variables or files (default: none)")
-	f.DurationVar(&config.BackupInterval, "backup-interval", time.Hour, "how often to write a backup to -backup-dir; 0 for never")
-	f.IntVar(&config.BackupKeep, "backup-keep", 24, "how many backups of this NameNode to keep in -backup-dir")
 	f.Var(&config.Memory, "memory", "total memory `SIZE` of the process, like 512MiB; it sets the limits for requests and connections (default: GOMEMLIMIT, or half of what the machine or the cgroup has)")
 	f.access("the secret of the cluster ('dfs secret new'), which SIGHUP reloads", &config.SecretFile, &config.Insecure, &config.AllowLinkLocal)
 	f.BoolVar(&config.AdoptSecret, "adopt-secret", false, "replace a lost cluster secret with the one in -secret-file")
@@ -73,23 +63,23 @@ func (c *Loader) LoadNameNode(from Source) (namenode.Config, *settings.Flags, er
 	f.StringVar(&config.KeyFile, "tls-key", "", "`file` with the key of that certificate")
 	f.StringVar(&proxies, TrustedProxyFlag, "", TrustedProxyUsage)
 	f.StringVar(&config.AuditFile, "audit-file", "", "`file` that gets a line of JSON for each request (default: none)")
-	f.Var((*arguments.Size)(&config.AuditSize), "audit-size", "`size` at which -audit-file is rotated; eight old ones are kept (default 64MiB)")
 	keyring := f.masterKey("the meta-dir, and encrypts the backups")
-	balance := f.Bool("balance", true, "move chunks from fuller DataNodes to emptier ones")
-	if err := f.parse(c.Stdout, c.Version, "reclaim-grace", "forget-after", "finalize-after", "backup-interval"); err != nil {
+	for _, key := range localKeys(clusterconfig.NameNode) {
+		f.Var(key.Flag(), key.Name, key.Help)
+	}
+	if err := f.parse(c.Stdout, c.Version); err != nil {
 		return config, f.settings, err
 	}
 	if config.Memory == 0 {
 		config.Memory = admission.DefaultMemory()
 	}
-	if err := setBackupShelf(&config); err != nil && config.BackupInterval > 0 {
+	local := LocalSettings(f.settings)
+	config.LocalSettings = func() *health.LocalSettings { return local }
+	if err := setBackupShelf(&config); err != nil && writesBackups(&config) {
 		return config, f.settings, err
 	} else if err != nil {
 		config.BackupDir = "" // this NameNode is to write none
 	}
-	local := LocalSettings(f.settings)
-	config.LocalSettings = func() *health.LocalSettings { return local }
-	config.ExplicitGrace = f.settings.Set.Changed("reclaim-grace")
 	if config.Join = arguments.SplitList(join); join != "" && len(config.Join) == 0 { // it would found a cluster of its own
 		return config, f.settings, f.settings.Locate(arguments.Errorf("-join lists no NameNode"))
 	}
@@ -105,7 +95,7 @@ func (c *Loader) LoadNameNode(from Source) (namenode.Config, *settings.Flags, er
 			return config, f.settings, f.settings.Locate(arguments.Errorf("-peers: %s", err))
 		}
 	}
-	if err := checkNameNodeFlags(withZeroMeanings(config), timing, id); err != nil {
+	if err := checkNameNodeFlags(config, timing, id); err != nil {
 		return config, f.settings, f.settings.Locate(err)
 	}
 	timing.LeaderLease = timing.HeartbeatTimeout * 3 / 4 // as in cluster.DefaultTiming
@@ -113,22 +103,17 @@ func (c *Loader) LoadNameNode(from Source) (namenode.Config, *settings.Flags, er
 	timing.CommitTimeout = max(timing.CommitTimeout, min(timing.HeartbeatTimeout/8, 250*time.Millisecond))
 	config.ID = dfs.NodeID(id)
 	config.Timing = timing
-	config.NoBalance = !*balance
 	config.Logger = c.roleLogger(from, f.settings, id, f.logLevel, f.logFormat)
 	if err := setDay(&config); err != nil {
 		return config, f.settings, err
 	}
 	config.Now, err = wallClock(config.Logger)
-	return withZeroMeanings(config), f.settings, err
+	return config, f.settings, err
 }
 
-// withZeroMeanings says what 0 means for some flags: to namenode.Config it means the default. It
-// changes a copy, because the flags point into the original, and LocalSettings reads them later.
-func withZeroMeanings(config namenode.Config) namenode.Config {
-	config.ForgetAfter = cmp.Or(config.ForgetAfter, namenode.Never)
-	config.ReclaimGrace = cmp.Or(config.ReclaimGrace, namenode.AtOnce)
-	config.FinalizeAfter = cmp.Or(config.FinalizeAfter, namenode.ByHand)
-	return config
+// writesBackups is false for a NameNode whose own backup-interval is 0.
+func writesBackups(config *namenode.Config) bool {
+	return config.LocalValues().Duration(clusterconfig.BackupInterval) > 0
 }
 
 // setBackupShelf opens the bucket, if -backup-dir names one. That is done here so that whoever
@@ -158,6 +143,7 @@ func checkNameNodeFlags(config namenode.Config, timing cluster.Timing, id string
 	if err != nil {
 		return err
 	}
+	downAfter := config.LocalValues().Duration(clusterconfig.DownAfter)
 	own := slices.IndexFunc(config.Peers, func(p cluster.Peer) bool { return p.ID == dfs.NodeID(id) })
 	switch {
 	case len(config.Peers) > 0 && own < 0:
@@ -172,10 +158,8 @@ func checkNameNodeFlags(config namenode.Config, timing cluster.Timing, id string
 		return arguments.Errorf("-trailing-logs (%d) must not be less than -snapshot-threshold (%d)", config.TrailingLogs, config.SnapshotThreshold)
 	case config.TrailingLogs > 0 && config.SnapshotThreshold == 0 && config.TrailingLogs < fewestSnapshotEntries:
 		return arguments.Errorf("-trailing-logs (%d) must be at least %d, unless -snapshot-threshold is lower", config.TrailingLogs, fewestSnapshotEntries)
-	case config.SuspectAfter <= config.HeartbeatInterval || config.DownAfter <= config.SuspectAfter:
-		return arguments.Errorf("-heartbeat (%s) must be shorter than -suspect-after (%s), and that shorter than -down-after (%s)", config.HeartbeatInterval, config.SuspectAfter, config.DownAfter)
-	case config.UploadExpiry < time.Second:
-		return arguments.Errorf("-upload-expiry is %s and must be at least 1s", config.UploadExpiry)
+	case config.SuspectAfter <= config.HeartbeatInterval || downAfter <= config.SuspectAfter:
+		return arguments.Errorf("-heartbeat (%s) must be shorter than -suspect-after (%s), and that shorter than -down-after (%s)", config.HeartbeatInterval, config.SuspectAfter, downAfter)
 	}
 	return nil
 }

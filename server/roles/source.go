@@ -82,14 +82,13 @@ func (c *Loader) roleLogger(from Source, flags *settings.Flags, name, level, for
 	return logger
 }
 
-// LoadGateway reads and checks the settings of a gateway that has no command line. Preset may give
-// it other defaults.
-func (c *Loader) LoadGateway(from Source, preset func(*Faces)) (*Gateway, error) {
+// LoadGateway reads and checks the settings of a gateway that has no command line. Defaults are
+// those of its host.
+func (c *Loader) LoadGateway(from Source, defaults Faces) (*Gateway, error) {
 	set := pflag.NewFlagSet("gateway", pflag.ContinueOnError)
-	g := &Gateway{connect: c.ClientFlags(set), from: from}
+	g := &Gateway{connect: c.ClientFlags(set), from: from, Faces: defaults}
 	g.CommonFlags(set)
 	g.ProtocolFlags(set)
 	set.VisitAll(arguments.AdaptFlag)
-	preset(&g.Faces)
 	return g, g.configure(set)
 }

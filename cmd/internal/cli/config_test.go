@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/server/roles"
 	"github.com/dfs-go/dfs-go/server/roles/settings"
 )
@@ -107,8 +109,8 @@ func TestConfigMistakes(t *testing.T) {
 		{"namenode", "namenode:\n  meta-dir: [a, b]", "c.yaml:2: meta-dir takes one value"},
 		{"namenode", "namenode:\n  insecure: no", "c.yaml:2: insecure cannot have this value: write true or false"},
 		{"namenode", "namenode:\n  down-after: 60", "c.yaml:2: down-after cannot have this value: \"60\" needs a unit"},
-		{"namenode", "namenode:\n  backup-keep: many", "c.yaml:2: backup-keep cannot have this value: write a whole number"},
-		{"namenode", "namenode:\n  backup-keep: 0", "c.yaml:2: -backup-keep cannot be 0"},
+		{"namenode", "namenode:\n  backup-keep: many", "c.yaml:2: backup-keep cannot have this value: \"many\" is not a whole number"},
+		{"namenode", "namenode:\n  backup-keep: 0", "c.yaml:2: backup-keep cannot have this value: it must be from 1 to"},
 		{"namenode", "namenode:\n  memory: 1MiB", "c.yaml:2: memory cannot have this value: \"1MiB\" is not a valid memory size"},
 		{"namenode", "namenode:\n  id: a\n  suspect-after: 1s", "c.yaml:3: -heartbeat (2s) must be shorter than -suspect-after"},
 		{"namenode", "namenode:\n  id: a\n  adopt-secret: true", "c.yaml:3: -adopt-secret needs -secret-file"},
@@ -121,7 +123,7 @@ func TestConfigMistakes(t *testing.T) {
 		{"gateway", "gateway:\n  listen: :9100", `c.yaml:2: a gateway has no setting "listen"`},
 		{"gateway", "gateway:\n  log-level: info", "c.yaml: no protocol is chosen"},
 		{"gateway", "gateway:\n  s3: :1\n  webdav: 9101", "c.yaml:3: --webdav: "},
-		{"gateway", "gateway:\n  s3: :1\n  s3-root: ''", "c.yaml:3: --s3-root is empty"},
+		{"gateway", "gateway:\n  s3: :1\n  s3-root: ''", "c.yaml:3: s3-root cannot have this value: the value is empty"},
 		{"gateway", "gateway:\n  s3: :1\n  timeout: 0s", "c.yaml:3: --timeout must be above zero"},
 		{"gateway", "gateway:\n  s3: :1\n  namenodes: [h1]", "c.yaml:3: --namenodes: "},
 		{"gateway", "#" + strings.Repeat("x", 64<<10), "the config file cannot be read"},
@@ -130,6 +132,23 @@ func TestConfigMistakes(t *testing.T) {
 		for _, args := range [][]string{{"config", "check", "c.yaml"}, {test.role, "--config", "c.yaml"}} {
 			if got := run(t, cli.Main, "", args...); got.code != 2 || got.out != "" || !strings.HasPrefix(got.errors, "dfs: "+test.says) || strings.Count(got.errors, "\n") != 1 {
 				t.Errorf("dfs %s with %.80q: %+v; want exit 2 and one line with %q", args[0], test.text, got, test.says)
+			}
+		}
+	}
+}
+
+func TestAFileAcceptsWhatConfigSetAccepts(t *testing.T) {
+	for _, key := range clusterconfig.Keys {
+		if !key.Local {
+			continue
+		}
+		section := map[string]string{clusterconfig.NameNode: "namenode", clusterconfig.Server: "gateway"}[key.Role]
+		for _, text := range []string{key.Default, "1ms", "1m", "0", "64", "2000000", "off", "a b", "s3.example.com:9100"} {
+			writeConfig(t, fmt.Sprintf("%s: {%s: %q}", section, key.Name, text))
+			got := run(t, cli.Main, "", "config", "check", "--server", "s", "c.yaml")
+			_, refusal := key.Parse(text)
+			if (got.code == 0) != (refusal == nil) || refusal != nil && !strings.Contains(got.errors, "c.yaml:1: "+key.Name) {
+				t.Errorf("%s: %s in a file: %+v; for the cluster: %v", key.Name, text, got, refusal)
 			}
 		}
 	}

@@ -7,7 +7,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/arguments"
+	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/server/daemon"
 	"github.com/dfs-go/dfs-go/server/roles"
 	"github.com/dfs-go/dfs-go/server/roles/settings"
@@ -40,9 +42,9 @@ func daemonManual(command string) string {
 	loader, help := &roles.Loader{Stdout: &text}, roles.Source{Args: []string{"-help"}}
 	switch command { // both return flag.ErrHelp
 	case "namenode":
-		_, _, _ = loader.LoadNameNode(help)
+		_, _, _ = loader.LoadNameNode(help, namenode.Config{})
 	case "datanode":
-		_, _, _ = loader.LoadDataNode(help)
+		_, _, _ = loader.LoadDataNode(help, datanode.Config{})
 	}
 	return text.String()
 }

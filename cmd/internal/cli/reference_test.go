@@ -290,7 +290,7 @@ func (w referenceWriter) settingsPage() string {
 			if slices.Contains([]string{settings.ConfigFlag, "help", "version"}, key) {
 				continue
 			}
-			if isOfCluster(t, role, key) {
+			if _, err := clusterconfig.Lookup(key); err == nil {
 				sections[key] = string(role)
 				w.homes[helpPart{text: match[0]}.key()] = "[the settings of a cluster](settings.md#dfs-admin-config)"
 				continue
@@ -325,15 +325,4 @@ func (w referenceWriter) settingsPage() string {
 		fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", key.Name, key.Default, key.Help, sections[key.Name])
 	}
 	return page.String() + machine.String()
-}
-
-// isOfCluster fails for a setting that is neither the cluster's nor the machine's.
-func isOfCluster(t *testing.T, role settings.Role, key string) bool {
-	if slices.Contains(clusterconfig.OfMachine[string(role)], key) {
-		return false
-	}
-	if _, err := clusterconfig.Lookup(key); err != nil {
-		t.Errorf("%s of the %s is in neither list of internal/clusterconfig/keys.go", key, role)
-	}
-	return true
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -19,10 +20,12 @@ import (
 type Config struct {
 	ID        dfs.NodeID
 	Role      dfs.Role
-	Logger    hclog.Logger            // all loggers of the daemon share its level
-	RecentLog func() []byte           // nil when no lines are remembered
-	Settings  any                     // the daemon's configuration, a struct
-	Sizes     func() map[string]int64 // of its state
+	Logger    hclog.Logger  // all loggers of the daemon share its level
+	RecentLog func() []byte // nil when no lines are remembered
+	Settings  any           // the daemon's configuration, a struct
+	// ClusterSettings returns the settings of the cluster that are in force; nil for a DataNode.
+	ClusterSettings func() *clusterconfig.Values
+	Sizes           func() map[string]int64 // of its state
 }
 
 // Inspector answers the questions of an operator about one daemon. It is safe for
@@ -63,6 +66,12 @@ func (i *Inspector) About() protocol.AboutReply {
 		}
 	}
 	addSettings(about.Settings, "", reflect.ValueOf(i.config.Settings))
+	if i.config.ClusterSettings != nil {
+		values := i.config.ClusterSettings()
+		for _, key := range clusterconfig.Keys {
+			about.Settings[key.Name] = values.Text(key)
+		}
+	}
 	about.Settings["LogLevel"] = i.LogLevel().Level
 	return about
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -18,17 +19,20 @@ import (
 func TestSmallChunksTakeFewHeartbeats(t *testing.T) {
 	const count = 5000
 	synctest.Test(t, func(t *testing.T) {
-		l := lead(t, func(c *Config) { c.SurveyPause, c.ReclaimGrace = time.Minute, AtOnce })
+		l := lead(t, func(c *setup) {
+			c.SurveyPause = time.Minute
+			c.set(clusterconfig.ReclaimGrace, "0")
+		})
 		l.refills = true
 		nodes := l.start("dn1", "dn2", "dn3")
 		target := nodes[2]
 		nodes[0].stop()
-		l.until("dn1 is suspect", l.config.DownAfter, func() bool { return l.node("dn1").Liveness == fsm.Suspect })
-		time.Sleep(l.config.DownAfter - l.config.SuspectAfter - time.Second)
+		l.until("dn1 is suspect", l.settings().Duration(clusterconfig.DownAfter), func() bool { return l.node("dn1").Liveness == fsm.Suspect })
+		time.Sleep(l.settings().Duration(clusterconfig.DownAfter) - l.config.SuspectAfter - time.Second)
 		for i := range count {
 			l.put(fmt.Sprintf("/d/%d", i), nodes[:2]...)
 		}
-		l.until("dn1 is down", l.config.DownAfter, func() bool { return l.node("dn1").Liveness == fsm.Down })
+		l.until("dn1 is down", l.settings().Duration(clusterconfig.DownAfter), func() bool { return l.node("dn1").Liveness == fsm.Down })
 		l.until("all is copied", 5*l.config.RepairBeat, func() bool { return l.node(target.id).Chunks == count })
 		if told := len(target.told()); told != count {
 			t.Errorf("%d orders for %d chunks", told, count)
@@ -56,7 +60,7 @@ func TestOrdersFitTheResponse(t *testing.T) {
 // Surveys of a large namespace are minutes apart. Replicas that are wanted again meanwhile stay.
 func TestRaisedReplicationStopsTrims(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := lead(t, func(c *Config) { c.SurveyPause, c.SurveyAnyway, c.TrimDelay = time.Minute, time.Minute, 10*time.Second })
+		l := lead(t, func(c *setup) { c.SurveyPause, c.SurveyAnyway = time.Minute, time.Minute })
 		nodes := l.start("dn1", "dn2", "dn3")
 		l.put("/raised", nodes...)
 		lowered := l.put("/lowered", nodes...)

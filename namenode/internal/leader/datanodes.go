@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
@@ -19,21 +20,21 @@ func (d *Repair) dataNodes(state *fsm.State, withShards bool) []plan.Node {
 	rows := plan.NodeRows(nodes)
 	d.healed.mark(rows)
 	now, settings, disks := time.Now(), d.settings(), d.flights.disks.reports()
-	clock, ledLong := d.clock(), now.Sub(d.began) >= min(settings.RecodeAfter, goneSeen)
+	clock, ledLong := d.clock(), now.Sub(d.began) >= min(settings.Duration(clusterconfig.RecodeAfter), goneSeen)
 	for i := range nodes {
 		n := &nodes[i]
 		n.Healed = rows[i].Healed
 		n.Writable = n.Writable && n.TakesCommands()
 		n.Expected = !n.ExpectedUntil(d.now()).IsZero() // the state's time stands still while nothing is changed
 		n.Replaced = d.replaced.has(&n.Node)
-		n.Steady = d.watched.steady(&n.Node, now.Add(-settings.TrimDelay))
+		n.Steady = d.watched.steady(&n.Node, now.Add(-settings.Duration(clusterconfig.TrimDelay)))
 		n.Flapping = d.watched.flapping(n.Num, now)
 		switch failingSince := disks[n.Num].failingSince; {
 		case n.State() == plan.Maintenance:
 		case !failingSince.IsZero():
-			n.WrittenOff = now.Sub(failingSince) >= settings.RecodeAfter
+			n.WrittenOff = now.Sub(failingSince) >= settings.Duration(clusterconfig.RecodeAfter)
 		case n.State() == plan.Down:
-			n.WrittenOff = ledLong && clock.Sub(n.LastHeartbeat) >= settings.RecodeAfter
+			n.WrittenOff = ledLong && clock.Sub(n.LastHeartbeat) >= settings.Duration(clusterconfig.RecodeAfter)
 		}
 	}
 	return nodes

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/runclock"
@@ -64,8 +65,8 @@ type Options struct {
 	Timely    func() bool        // tells whether the cluster's time is confirmed; with nil no retention ends, and all else expires
 	Deleting  func(replicas int) // is told of what DataNodes are ordered to delete
 
-	// Settings returns Config with the settings of the cluster as they are now; nil if they never change.
-	Settings func() *Config
+	// Settings returns the settings of the cluster that are in force now. It takes no lock.
+	Settings func() *clusterconfig.Values
 	// SettingsComplete tells whether those of all NameNodes are known. Until then the trash is kept, all
 	// garbage is held back, and no DataNode is forgotten for being down. It may be nil.
 	SettingsComplete func() bool
@@ -134,8 +135,8 @@ func New(ctx context.Context, o Options) *Duties {
 	held := newHeldBack(g, &o)
 	d := &Duties{
 		group: g, config: o.Config, Disks: held.disks, Downloads: held.downloads,
-		Reports: newReports(g, liveness, o.Config.HeartbeatInterval), Liveness: liveness, Stock: newStock(g, o.Config.UploadExpiry/2),
-		uploads: newUploads(g), healed: newHealed(g), HeldBack: held, reclaim: newReclaimer(g, o.Config, held, o.Deleting), progress: &progress{group: g, members: o.Members},
+		Reports: newReports(g, liveness, o.Config.HeartbeatInterval), Liveness: liveness, Stock: newStock(g, g.settings().Duration(clusterconfig.UploadExpiry)/2),
+		uploads: newUploads(g), healed: newHealed(g), HeldBack: held, reclaim: newReclaimer(g, held, o.Deleting), progress: &progress{group: g, members: o.Members},
 	}
 	d.leases = &leases{group: g}
 	d.Delegations = newDelegations(g)
@@ -180,8 +181,10 @@ func (d *Duties) Run(tasks *errgroup.Group) {
 	tasks.Go(func() error { return d.Digests.Run(d.ctx) })
 	every(tickInterval, d.tick)
 	every(d.config.HeartbeatInterval/4, d.Liveness.judge)
-	life := uploadLife{current: d.config.UploadExpiry}
-	every(min(d.config.UploadExpiry/10, expiryTick), func() { d.uploads.expire(life.follow(d.settings().UploadExpiry, d.running.Now()), d.Stock.has) })
+	life := uploadLife{current: d.settings().Duration(clusterconfig.UploadExpiry)}
+	every(min(life.current/10, expiryTick), func() {
+		d.uploads.expire(life.follow(d.settings().Duration(clusterconfig.UploadExpiry), d.running.Now()), d.Stock.has)
+	})
 	every(leaseInterval, d.leases.round)
 	every(delegationInterval, d.Delegations.round)
 	every(trashInterval, (&trash{group: d.group}).round)
@@ -261,8 +264,8 @@ type group struct {
 	now     func() time.Time
 	queue   *commands.Queue // it goes by the running time
 
-	settings func() *Config // as they are now; it takes no lock
-	complete func() bool    // may be nil
+	settings func() *clusterconfig.Values // as they are now; it takes no lock
+	complete func() bool                  // may be nil
 }
 
 func newGroup(ctx context.Context, o *Options) *group {
@@ -272,10 +275,6 @@ func newGroup(ctx context.Context, o *Options) *group {
 		g.now = time.Now
 	}
 	g.settings, g.complete = o.Settings, o.SettingsComplete
-	if g.settings == nil {
-		fixed := o.Config
-		g.settings = func() *Config { return &fixed }
-	}
 	return g
 }
 

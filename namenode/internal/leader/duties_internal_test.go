@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 )
@@ -24,9 +25,9 @@ func TestSilentDataNode(t *testing.T) {
 		if down, _ := l.all(); l.node("dn1").Liveness != fsm.Suspect || len(down) > 0 {
 			t.Errorf("after %s: %+v; told of %v", l.config.SuspectAfter, l.node("dn1"), down)
 		}
-		time.Sleep(l.config.DownAfter - l.config.SuspectAfter)
+		time.Sleep(l.settings().Duration(clusterconfig.DownAfter) - l.config.SuspectAfter)
 		if down, _ := l.all(); l.node("dn1").Liveness != fsm.Down || !slices.Equal(down, []dfs.NodeID{"dn1"}) {
-			t.Errorf("after %s: %+v; told of %v", l.config.DownAfter, l.node("dn1"), down)
+			t.Errorf("after %s: %+v; told of %v", l.settings().Duration(clusterconfig.DownAfter), l.node("dn1"), down)
 		}
 		time.Sleep(5 * time.Second)
 		if !nodes[2].holds(chunk) {
@@ -100,7 +101,7 @@ func TestDeletedChunks(t *testing.T) {
 		chunk := l.put("/f", nodes...)
 		time.Sleep(5 * time.Second)
 		l.apply(&fsm.Delete{Path: pathOf("/f")})
-		time.Sleep(l.config.ReclaimGrace - 2*time.Second)
+		time.Sleep(l.settings().Duration(clusterconfig.ReclaimGrace) - 2*time.Second)
 		if !nodes[0].holds(chunk) || !nodes[1].holds(chunk) {
 			t.Error("it was deleted before the grace was over")
 		}
@@ -139,7 +140,7 @@ func TestDrainedDataNode(t *testing.T) {
 			t.Errorf("one that is up: %v", err)
 		}
 		nodes[0].stop()
-		time.Sleep(l.config.DownAfter + l.config.ForgetDrained + 5*time.Second)
+		time.Sleep(l.settings().Duration(clusterconfig.DownAfter) + l.config.ForgetDrained + 5*time.Second)
 		if got := l.node("dn1"); got.ID != "" {
 			t.Errorf("it is not forgotten: %+v", got)
 		}
@@ -150,18 +151,18 @@ func TestDrainedDataNode(t *testing.T) {
 // needed.
 func TestLostDataNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := lead(t, func(c *Config) { c.ForgetAfter = 3 * time.Minute })
+		l := lead(t, func(c *setup) { c.set(clusterconfig.ForgetAfter, "3m") })
 		nodes := l.start("dn1", "dn2", "dn3", "dn4")
 		l.put("/f", nodes[0], nodes[1])
 		nodes[0].stop()
 		time.Sleep(time.Minute)
 		l.put("/only", nodes[2])
 		nodes[2].stop()
-		time.Sleep(l.config.ForgetAfter - time.Minute)
+		time.Sleep(l.settings().Duration(clusterconfig.ForgetAfter) - time.Minute)
 		if l.node("dn1").ID == "" {
 			t.Error("it was forgotten too early")
 		}
-		time.Sleep(2 * l.config.ForgetAfter)
+		time.Sleep(2 * l.settings().Duration(clusterconfig.ForgetAfter))
 		if l.node("dn1").ID != "" || l.node("dn3").ID == "" {
 			t.Errorf("left are %+v; want all but dn1: dn3 alone holds a chunk", KnownNodes(l.fakeGroup, l.Duties))
 		}

@@ -4,23 +4,30 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 )
 
 const trashInterval = time.Second
 
-// Sparing is a period in which an earlier expiry still applies to the items from before it. The zero
-// Sparing spares nothing.
-type Sparing struct {
+// sparing is a period in which an earlier expiry still applies to the items from before it. The zero
+// sparing spares nothing.
+type sparing struct {
 	Earlier      time.Duration
 	Since, Until time.Time
 }
 
-func (s Sparing) covers(deleted time.Time) bool { return !s.Since.IsZero() && !deleted.After(s.Since) }
+func (s sparing) covers(deleted time.Time) bool { return !s.Since.IsZero() && !deleted.After(s.Since) }
 
-// Expires returns when an item of the trash expires, given the new expiry.
-func (s Sparing) Expires(deleted time.Time, expiry time.Duration) time.Time {
-	if s.covers(deleted) {
-		expiry = max(expiry, min(s.Earlier, s.Until.Sub(deleted)))
+func sparedTrash(settings *clusterconfig.Values) sparing {
+	earlier, since, until := settings.Spared(clusterconfig.TrashExpiry)
+	return sparing{Earlier: time.Duration(earlier), Since: since, Until: until}
+}
+
+// TrashExpires returns when an item of the trash expires.
+func TrashExpires(settings *clusterconfig.Values, deleted time.Time) time.Time {
+	expiry := settings.Duration(clusterconfig.TrashExpiry)
+	if spared := sparedTrash(settings); spared.covers(deleted) {
+		expiry = max(expiry, min(spared.Earlier, spared.Until.Sub(deleted)))
 	}
 	return deleted.Add(expiry)
 }
@@ -38,10 +45,10 @@ func (d *trash) round() {
 		return
 	}
 	settings := d.settings()
-	spared := settings.SparedTrash
-	d.expire(&d.after, now.Add(-max(settings.TrashExpiry, spared.Earlier)).UnixMilli(), Sparing{})
-	if spared.Earlier > settings.TrashExpiry {
-		d.expire(&d.afterSpared, now.Add(-settings.TrashExpiry).UnixMilli(), spared)
+	expiry, spared := settings.Duration(clusterconfig.TrashExpiry), sparedTrash(settings)
+	d.expire(&d.after, now.Add(-max(expiry, spared.Earlier)).UnixMilli(), sparing{})
+	if spared.Earlier > expiry {
+		d.expire(&d.afterSpared, now.Add(-expiry).UnixMilli(), spared)
 	} else {
 		d.afterSpared = ""
 	}
@@ -49,7 +56,7 @@ func (d *trash) round() {
 
 // expire deletes what follows a cursor, was deleted up to cutoff, and is not spared. It moves the
 // cursor past what stays.
-func (d *trash) expire(after *string, cutoff int64, spared Sparing) {
+func (d *trash) expire(after *string, cutoff int64, spared sparing) {
 	for {
 		var command fsm.EmptyTrash
 		last := *after

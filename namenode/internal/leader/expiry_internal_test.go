@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 )
 
 func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
@@ -14,7 +16,7 @@ func TestTrashExpiresOnlyByAConfirmedTime(t *testing.T) {
 		g := newFakeGroup(t)
 		g.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 		duty, confirmed := &trash{group: g.group()}, false
-		duty.settings().TrashExpiry = keep
+		duty.settings = always(testSettings().With(clusterconfig.TrashExpiry, keep.String()))
 		duty.timely = func() bool { return confirmed }
 		remove := func() {
 			dir := pathOf("/d")
@@ -62,9 +64,10 @@ func TestAShorterExpirySparesAnItemThatIsDatedAhead(t *testing.T) {
 		g.apply(&fsm.Delete{Path: pathOf("/d"), Terms: &fsm.DeleteTerms{Trash: true}})
 		g.apply(&fsm.SetClock{})
 		time.Sleep(time.Minute)
-		duty.settings().TrashExpiry = time.Second
-		for _, spared := range []Sparing{{Earlier: 24 * time.Hour, Since: time.Now()}, {}} {
-			duty.settings().SparedTrash = spared
+		shortened := clusterconfig.Table(nil).Set(clusterconfig.TrashExpiry, "1s", false)
+		for _, table := range []clusterconfig.Table{shortened.Spare(clusterconfig.TrashExpiry, nil, time.Now()), shortened} {
+			duty.settings = always(clusterconfig.ValuesOn("nn1", new(health.LocalSettings), table.ResolveAll()))
+			spared := sparedTrash(duty.settings())
 			time.Sleep(time.Minute)
 			g.apply(&fsm.Purge{}) // brings the time
 			duty.round()

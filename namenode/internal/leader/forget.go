@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
@@ -115,7 +116,7 @@ func (v *Services) mayForget(node *fsm.Node, seen, silent time.Duration) bool {
 	if node.Service == fsm.Drained {
 		return seen >= v.config.ForgetDrained
 	}
-	after, report := v.settings().ForgetAfter, v.repair.Surveyed()
+	after, report := v.settings().Duration(clusterconfig.ForgetAfter), v.repair.Surveyed()
 	_, timely := v.timeOfExpiry()
-	return timely && v.knowsSettings() && after != Never && node.Healed && silent > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
+	return timely && v.knowsSettings() && after != 0 && node.Healed && silent > after && seen >= min(after, forgetSeen) && report != nil && !report.Needed[node.Num]
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 )
 
@@ -29,14 +30,14 @@ func TestMayForget(t *testing.T) {
 		{"not healed", week, fsm.Node{Num: 1, Liveness: fsm.Down}, new(repair.Report), week, 2 * week, false},
 		{"needed again", week, healed, needed, week, 2 * week, false},
 		{"no survey yet", week, healed, nil, week, 2 * week, false},
-		{"none is to be", Never, healed, new(repair.Report), week, 2 * week, false},
-		{"drained", Never, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Drained}, nil, time.Minute, time.Minute, true},
+		{"none is to be", 0, healed, new(repair.Report), week, 2 * week, false},
+		{"drained", 0, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Drained}, nil, time.Minute, time.Minute, true},
 		{"drained just now", week, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Drained}, nil, time.Minute - 1, time.Hour, false},
 		{"draining", week, fsm.Node{Num: 1, Liveness: fsm.Down, Service: fsm.Draining}, nil, time.Hour, time.Hour, false},
 	} {
 		g := newFakeGroup(t)
 		v := &Services{group: g.group(), config: DefaultConfig(), repair: new(Repair)}
-		v.settings().ForgetAfter = test.after
+		v.settings = always(testSettings().With(clusterconfig.ForgetAfter, test.after.String()))
 		v.repair.surveyed.Store(test.report)
 		if got := v.mayForget(&test.node, test.seen, test.silent); got != test.want {
 			t.Errorf("%s: %t", test.name, got)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/fsm/storage"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/gc"
 )
 
@@ -71,7 +72,7 @@ func (h *HeldBack) hold(s *fsm.State, released uint64) gc.Hold {
 	if now, known := h.timeOfExpiry(); known {
 		hold.ForBackupsAfter = now.Add(-storage.GarbageHold)
 	}
-	if h.settings().ReclaimGrace >= defaultGrace { // whoever shortens it wants no chunks kept for readers
+	if h.settings().Duration(clusterconfig.ReclaimGrace) >= defaultGrace { // whoever shortens it wants no chunks kept for readers
 		hold.ForDownloads = h.downloads
 	}
 	return hold
@@ -103,7 +104,7 @@ func (h *HeldBack) counted() heldCount {
 	state := h.Freeze()
 	census := h.hold(state, released).Count(state)
 	held, freeable := census.Bytes(state)
-	if h.settings().ReclaimGrace > defaultGrace { // no upload waits for that long
+	if h.settings().Duration(clusterconfig.ReclaimGrace) > defaultGrace { // no upload waits for that long
 		freeable = h.hold(state, 0).Bytes(state)
 	}
 	h.count = heldCount{census, held, freeable, released, time.Now().Add(heldCountShare * time.Since(began))}
@@ -130,3 +131,6 @@ func total(byNode map[fsm.NodeNum]int64) (sum int64) {
 	}
 	return sum
 }
+
+// defaultGrace is the default of the setting reclaim-grace.
+var defaultGrace = clusterconfig.Defaults().Duration(clusterconfig.ReclaimGrace)

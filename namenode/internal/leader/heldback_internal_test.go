@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
@@ -40,7 +41,7 @@ func TestWhatEndsTheHoldOnGarbage(t *testing.T) {
 				l.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 				l.apply(&fsm.NoteBackups{Complete: l.Freeze().AppliedIndex()})
 				l.apply(&fsm.Delete{Path: pathOf("/f")})
-				time.Sleep(3 * l.config.ReclaimGrace)
+				time.Sleep(3 * l.settings().Duration(clusterconfig.ReclaimGrace))
 				held := l.HeldBack.Bytes()
 				if held == 0 || !nodes[0].holds(chunk) || !nodes[1].holds(chunk) {
 					t.Fatalf("it is not held back; %d bytes are", held)
@@ -108,9 +109,9 @@ func TestNoBackupGetsOldWhileTheTimeIsInDoubt(t *testing.T) {
 
 func TestAShorterGraceHoldsNothingBackForDownloads(t *testing.T) {
 	g := newFakeGroup(t)
-	for grace, holds := range map[time.Duration]bool{AtOnce: false, time.Second: false, defaultGrace: true, time.Hour: true} {
+	for grace, holds := range map[time.Duration]bool{0: false, time.Second: false, defaultGrace: true, time.Hour: true} {
 		leader := g.group()
-		leader.settings = func() *Config { return &Config{ReclaimGrace: grace} }
+		leader.settings = always(testSettings().With(clusterconfig.ReclaimGrace, grace.String()))
 		if got := newHeldBack(leader, new(Options)).hold(g.Freeze(), 0).ForDownloads != nil; got != holds {
 			t.Errorf("with a grace of %s, chunks are held back for downloads: %t", grace, got)
 		}

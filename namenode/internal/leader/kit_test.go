@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
@@ -43,10 +44,26 @@ func newFakeGroup(t *testing.T) *fakeGroup {
 	return &fakeGroup{Machine: fsm.New(func(err error) { t.Error(err) }), t: t}
 }
 
+// testSettings are the defaults, but without undo snapshots, which would keep what a test deletes.
+func testSettings() *clusterconfig.Values {
+	return clusterconfig.Defaults().With(clusterconfig.UndoInterval, "0")
+}
+
+func always(settings *clusterconfig.Values) func() *clusterconfig.Values {
+	return func() *clusterconfig.Values { return settings }
+}
+
+// setup is what a test may change of a leader.
+type setup struct {
+	Config
+	settings *clusterconfig.Values
+}
+
+func (s *setup) set(key *clusterconfig.Key, text string) { s.settings = s.settings.With(key, text) }
+
 // group is the group as a duty knows it.
 func (f *fakeGroup) group() *group {
-	config := DefaultConfig()
-	return &group{Reader: f, Proposer: f, ctx: f.t.Context(), logger: hclog.NewNullLogger(), settings: func() *Config { return &config }, now: time.Now, queue: commands.New(time.Now())}
+	return &group{Reader: f, Proposer: f, ctx: f.t.Context(), logger: hclog.NewNullLogger(), settings: always(testSettings()), now: time.Now, queue: commands.New(time.Now())}
 }
 
 // ReadIndex is part of Reader.
@@ -132,11 +149,11 @@ func (o *told) all() (down []dfs.NodeID, deleting int) {
 	return slices.Clone(o.down), o.deleting
 }
 
-func lead(t *testing.T, change func(*Config)) *leader { return leadWith(t, change, nil) }
+func lead(t *testing.T, change func(*setup)) *leader { return leadWith(t, change, nil) }
 
 // leadWith also runs the duties that need an Assembler.
-func leadWith(t *testing.T, change func(*Config), assemble Assembler) *leader {
-	config := DefaultConfig()
+func leadWith(t *testing.T, change func(*setup), assemble Assembler) *leader {
+	config := setup{DefaultConfig(), testSettings()}
 	if change != nil {
 		change(&config)
 	}
@@ -145,7 +162,7 @@ func leadWith(t *testing.T, change func(*Config), assemble Assembler) *leader {
 	ctx, cancel := context.WithCancel(t.Context())
 	tasks, ctx := errgroup.WithContext(ctx)
 	l.Duties = New(ctx, Options{
-		Config: config, Reader: l.fakeGroup, Proposer: l.fakeGroup, Members: new(fakeMembers), Logger: hclog.NewNullLogger(), Surveys: make(chan struct{}, 1),
+		Config: config.Config, Settings: always(config.settings), Reader: l.fakeGroup, Proposer: l.fakeGroup, Members: new(fakeMembers), Logger: hclog.NewNullLogger(), Surveys: make(chan struct{}, 1),
 		Down:      l.noteDown,
 		Forgotten: func(fsm.NodeNum) {},
 		Deleting:  l.noteDeleting,

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -101,7 +102,7 @@ func (l *Liveness) silent() (silent []silentNode) {
 
 func (l *Liveness) of(silence time.Duration) fsm.Liveness {
 	switch {
-	case silence > l.settings().DownAfter:
+	case silence > l.settings().Duration(clusterconfig.DownAfter):
 		return fsm.Down
 	case silence > l.suspectAfter:
 		return fsm.Suspect

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
@@ -54,7 +55,10 @@ func TestCommandsAreGivenAgain(t *testing.T) {
 		for _, status := range []string{protocol.ResultFailed, protocol.ResultBusy} {
 			t.Run(kind+" "+status, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					l := lead(t, func(c *Config) { c.SurveyPause, c.ReclaimGrace = time.Minute, AtOnce })
+					l := lead(t, func(c *setup) {
+						c.SurveyPause = time.Minute
+						c.set(clusterconfig.ReclaimGrace, "0")
+					})
 					nodes := l.start("dn1", "dn2")
 					refuse := func(status string) (times []time.Time) {
 						for _, n := range nodes {

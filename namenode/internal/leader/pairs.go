@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
@@ -45,7 +46,7 @@ func (d *Repair) pairNodes() map[fsm.NodeNum]plan.PairNode {
 	nodes := make(map[fsm.NodeNum]plan.PairNode)
 	for num, disk := range d.flights.disks.reports() {
 		if r := disk.pairs; r.heard {
-			nodes[num] = plan.PairNode{PairReport: r.PairReport, Recovering: r.recovering(time.Now(), d.settings().RecodeAfter)}
+			nodes[num] = plan.PairNode{PairReport: r.PairReport, Recovering: r.recovering(time.Now(), d.settings().Duration(clusterconfig.RecodeAfter))}
 		}
 	}
 	return nodes

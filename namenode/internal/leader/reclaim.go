@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/gc"
@@ -33,11 +34,12 @@ type reclaimer struct {
 	next   time.Time
 }
 
-func newReclaimer(g *group, config Config, held *HeldBack, deleting func(int)) *reclaimer {
+func newReclaimer(g *group, held *HeldBack, deleting func(int)) *reclaimer {
+	period := g.settings().Duration(clusterconfig.ReclaimGrace)
 	return &reclaimer{
 		group: g, held: held, deleting: deleting,
-		period: config.ReclaimGrace,
-		grace:  gc.NewGrace(max(0, config.ReclaimGrace)),
+		period: period,
+		grace:  gc.NewGrace(period),
 		limits: gc.Limits{Look: reclaimLook, PerNode: protocol.MaxOrderChunks, Small: reclaimOrders},
 	}
 }
@@ -55,8 +57,8 @@ func (d *reclaimer) round() {
 		garbage, orphans = s.Reclaimable()
 	})
 	now := time.Now()
-	if period := d.settings().ReclaimGrace; period != d.period { // all garbage gets the new period in full
-		d.period, d.grace = period, gc.NewGrace(max(0, period))
+	if period := d.settings().Duration(clusterconfig.ReclaimGrace); period != d.period { // all garbage gets the new period in full
+		d.period, d.grace = period, gc.NewGrace(period)
 	}
 	d.grace.Note(now, applied)
 	if d.paused() || !d.noteBackups() {

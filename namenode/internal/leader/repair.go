@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/commands"
@@ -182,11 +183,11 @@ func (d *Repair) due(now time.Time) bool {
 }
 
 // Balances tells whether the cluster's balancer is switched on.
-func (d *Repair) Balances() bool { return !d.settings().NoBalance }
+func (d *Repair) Balances() bool { return d.settings().Bool(clusterconfig.Balance) }
 
 // imbalance finds out whether chunks are to be moved. The caller holds mu.
 func (d *Repair) imbalance(view repair.View) *repair.Imbalance {
-	if d.settings().NoBalance {
+	if !d.settings().Bool(clusterconfig.Balance) {
 		return nil
 	}
 	return d.balancer.Look(view)
@@ -229,7 +230,7 @@ func (d *Repair) plan(now time.Time, trims bool) {
 	d.report = repair.Refresh(d.report, view)
 	// Nodes that an earlier leader took for dead get the time to show up that a
 	// new leader gives to all.
-	if d.report.Down == 0 || now.Sub(d.began) >= d.settings().DownAfter {
+	if d.report.Down == 0 || now.Sub(d.began) >= d.settings().Duration(clusterconfig.DownAfter) {
 		copies := d.backlog.PlanCopies(view, d.config.Copies, d.dice)
 		d.queue.Add(d.running.Now(), repair.CopyCommands(copies)...)
 		d.ordered.copies += len(copies)
@@ -241,7 +242,7 @@ func (d *Repair) plan(now time.Time, trims bool) {
 		d.ordered.trims += len(planned)
 		view.Pending = d.queue.Pending()
 	}
-	if !d.settings().NoBalance {
+	if d.settings().Bool(clusterconfig.Balance) {
 		moves := d.balancer.PlanMoves(d.trimView(view, now), d.config.Moves, d.dice)
 		d.queue.Add(d.running.Now(), repair.CopyCommands(moves)...)
 		d.ordered.moves += len(moves)
@@ -254,7 +255,7 @@ func (d *Repair) plan(now time.Time, trims bool) {
 
 // trimView is what trims are planned by. The caller holds mu.
 func (d *Repair) trimView(view repair.View, now time.Time) *repair.TrimView {
-	return &repair.TrimView{View: view, Report: d.report, Clock: now, Delay: d.settings().TrimDelay}
+	return &repair.TrimView{View: view, Report: d.report, Clock: now, Delay: d.settings().Duration(clusterconfig.TrimDelay)}
 }
 
 // log tells what has changed since the last survey. The caller holds mu.

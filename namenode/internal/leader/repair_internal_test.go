@@ -1,11 +1,13 @@
 package leader
 
 import (
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
@@ -71,7 +73,7 @@ func TestFullTargetIsGivenUp(t *testing.T) {
 				first.rest()
 				second.rest()
 				nodes[0].stop()
-				l.until("an order arrives", l.config.DownAfter+5*time.Second, func() bool { return len(first.told())+len(second.told()) > 0 })
+				l.until("an order arrives", l.settings().Duration(clusterconfig.DownAfter)+5*time.Second, func() bool { return len(first.told())+len(second.told()) > 0 })
 				if len(first.told()) == 0 {
 					first, second = second, first
 				}
@@ -93,7 +95,7 @@ func TestFullTargetIsGivenUp(t *testing.T) {
 // DataNodes that report their copies at the same moment all get new orders.
 func TestRefillsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := lead(t, func(c *Config) { c.Copies = repair.Limits{PerTarget: 1, PerSource: 4, InCluster: 4, TargetBytes: 1} })
+		l := lead(t, func(c *setup) { c.Copies = repair.Limits{PerTarget: 1, PerSource: 4, InCluster: 4, TargetBytes: 1} })
 		nodes := l.start("dn1", "dn2", "dn3", "dn4", "dn5")
 		for _, path := range []string{"/a", "/b", "/c", "/d"} {
 			l.put(path, nodes[:3]...)
@@ -103,7 +105,7 @@ func TestRefillsAtOnce(t *testing.T) {
 			n.rest()
 		}
 		nodes[0].stop()
-		l.until("both have an order", l.config.DownAfter+5*time.Second, func() bool { return len(targets[0].told())+len(targets[1].told()) == 2 })
+		l.until("both have an order", l.settings().Duration(clusterconfig.DownAfter)+5*time.Second, func() bool { return len(targets[0].told())+len(targets[1].told()) == 2 })
 		synctest.Wait()
 		for _, n := range targets {
 			n.hold(n.told()[0].Chunk)
@@ -126,11 +128,11 @@ func TestBeatOfSuspicion(t *testing.T) {
 			t.Errorf("while all are up: %s", beat)
 		}
 		nodes[0].stop()
-		l.until("it is suspect", l.config.DownAfter, func() bool { return l.node("dn1").Liveness == fsm.Suspect })
+		l.until("it is suspect", l.settings().Duration(clusterconfig.DownAfter), func() bool { return l.node("dn1").Liveness == fsm.Suspect })
 		if beat := l.Beat(); beat != l.config.RepairBeat {
 			t.Errorf("while one is suspect: %s", beat)
 		}
-		l.until("nothing is left to repair", 2*l.config.DownAfter, func() bool { return l.Beat() == l.config.HeartbeatInterval })
+		l.until("nothing is left to repair", 2*l.settings().Duration(clusterconfig.DownAfter), func() bool { return l.Beat() == l.config.HeartbeatInterval })
 	})
 }
 
@@ -158,7 +160,7 @@ func TestADataNodeIsNewlyDownUntilTheNextSurvey(t *testing.T) {
 func TestBalanceMovesChunks(t *testing.T) {
 	for _, off := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			l := lead(t, func(c *Config) { c.NoBalance = off })
+			l := lead(t, func(c *setup) { c.set(clusterconfig.Balance, strconv.FormatBool(!off)) })
 			nodes := l.start("dn1", "dn2", "dn3")
 			for _, path := range []string{"/f1", "/f2", "/f3", "/f4"} {
 				l.put(path, nodes...)
@@ -194,7 +196,7 @@ func TestBalanceMovesChunks(t *testing.T) {
 // again and again.
 func TestDrainBesideRestlessNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := lead(t, func(c *Config) { c.TrimDelay = 3 * time.Second }) // longer than between two starts
+		l := lead(t, func(c *setup) { c.set(clusterconfig.TrimDelay, "3s") }) // longer than between two starts
 		nodes := l.start("dn1", "dn2", "dn3", "dn4", "dn5")
 		for i := range 10 {
 			l.put("/f"+string(rune('0'+i)), nodes[i%4], nodes[(i+1)%4], nodes[(i+2)%4])
@@ -235,11 +237,14 @@ func TestDrainWaitsForUploads(t *testing.T) {
 // What an upload has stored is garbage when it has expired.
 func TestExpiredUploadIsReclaimed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := lead(t, func(c *Config) { c.ReclaimGrace, c.UploadExpiry = AtOnce, 5*time.Minute })
+		l := lead(t, func(c *setup) {
+			c.set(clusterconfig.ReclaimGrace, "0")
+			c.set(clusterconfig.UploadExpiry, "5m")
+		})
 		node := l.start("dn1")[0]
 		upload := l.apply(&fsm.BeginUpload{Path: pathOf("/f"), Replication: 1, ChunkSize: dfs.MinChunkSize, Targets: [][]fsm.NodeNum{{1}}})
 		node.hold(upload.First)
-		time.Sleep(l.config.UploadExpiry - time.Second)
+		time.Sleep(l.settings().Duration(clusterconfig.UploadExpiry) - time.Second)
 		if !node.holds(upload.First) {
 			t.Error("it was deleted before the upload had expired")
 		}

@@ -27,7 +27,7 @@ func TestReusedChunkIDs(t *testing.T) {
 		found := must(d.compare(node))
 
 		for rolledBack, want := range map[bool][]dfs.ChunkID{false: {longer, other}, true: nil} {
-			idle := New(t.Context(), Options{Config: DefaultConfig(), Reader: l.fakeGroup, Proposer: l.fakeGroup, Members: new(fakeMembers), Logger: d.logger})
+			idle := New(t.Context(), Options{Config: DefaultConfig(), Settings: always(testSettings()), Reader: l.fakeGroup, Proposer: l.fakeGroup, Members: new(fakeMembers), Logger: d.logger})
 			idle.reclaim.rolledBack = func() bool { return rolledBack }
 			idle.queue.Add(time.Now(), found...)
 			var got []dfs.ChunkID

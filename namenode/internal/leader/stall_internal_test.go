@@ -51,7 +51,7 @@ func TestStallCountsAgainstNobody(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFakeGroup(t)
 				f.apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: fsm.FirstVersionOf(fsm.MaxLevel)})
-				d := New(t.Context(), Options{Config: DefaultConfig(), Reader: f, Proposer: f, Logger: f.group().logger})
+				d := New(t.Context(), Options{Config: DefaultConfig(), Settings: always(testSettings()), Reader: f, Proposer: f, Logger: f.group().logger})
 				round, expired := c.prepare(t, f, d)
 				f.proposed = nil
 				run := func(length time.Duration) {
@@ -93,7 +93,7 @@ func TestWaitingHeartbeatIsNoSilence(t *testing.T) {
 		f.register("dn1")
 		f.proposed = nil
 		log := &slowLog{Proposer: f}
-		d := New(t.Context(), Options{Config: DefaultConfig(), Reader: f, Proposer: log, Logger: f.group().logger, Down: func(dfs.NodeID) {}})
+		d := New(t.Context(), Options{Config: DefaultConfig(), Settings: always(testSettings()), Reader: f, Proposer: log, Logger: f.group().logger, Down: func(dfs.NodeID) {}})
 		go d.Reports.collect()
 		go Every(t.Context(), time.Second, d.Liveness.judge)
 		log.delay.Store(int64(time.Minute))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -106,7 +107,7 @@ func (k *Stock) low() bool {
 func (k *Stock) add(pool dfs.UploadID, first dfs.ChunkID, count int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.spans = append(k.spans, span{pool, first, first + dfs.ChunkID(count) - 1, time.Now().Add(min(k.life, k.settings().UploadExpiry/2))})
+	k.spans = append(k.spans, span{pool, first, first + dfs.ChunkID(count) - 1, time.Now().Add(min(k.life, k.settings().Duration(clusterconfig.UploadExpiry)/2))})
 }
 
 // drop gives up the chunks that were not handed out. Their pools then expire.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/repair"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan/striping"
@@ -151,8 +152,8 @@ func (d *Stripes) view(state *fsm.State, now time.Time) *striping.View {
 	report := d.repair.Surveyed()
 	view := &striping.View{
 		State: state, Time: d.clock(), Nodes: plain.Nodes, Pairs: plain.Pairs,
-		NoBalance: d.settings().NoBalance, Partition: repair.MassLossIn(plain), Outdated: d.outdated.Load(),
-		NewLeader: now.Sub(d.began) < d.settings().DownAfter && countDown(state.Nodes()) > 0,
+		NoBalance: !d.settings().Bool(clusterconfig.Balance), Partition: repair.MassLossIn(plain), Outdated: d.outdated.Load(),
+		NewLeader: now.Sub(d.began) < d.settings().Duration(clusterconfig.DownAfter) && countDown(state.Nodes()) > 0,
 		Repairing: copies > 0 && report != nil && report.Under > report.Missing,
 	}
 	view.Pairs.Nodes = d.repair.pairNodes()

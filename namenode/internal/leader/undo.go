@@ -7,6 +7,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -16,9 +17,10 @@ const (
 	// undoPatience is how long a shortage lasts before a snapshot goes. Heartbeats and the count of garbage
 	// take that long to show what the last one has freed.
 	undoPatience = 5 * time.Second
-	// undoFreeing is how long after the sweep the space of a snapshot may take to come back.
-	undoFreeing = defaultGrace + 30*time.Second
 )
+
+// undoFreeing is how long after the sweep the space of a snapshot may take to come back.
+var undoFreeing = defaultGrace + 30*time.Second
 
 // Undo keeps snapshots of the root, which give way to whatever needs their space. Each is taken an
 // interval after the last, and they go by count, so a wrong clock deletes none early.
@@ -49,8 +51,9 @@ func (u *Undo) round() {
 		sweeping, supported, weight = s.SweepDue(), s.Level() >= dfs.Level012, s.Weight()
 	})
 	settings, keep, shortage := u.settings(), 0, ""
-	if supported && settings.UndoInterval > 0 {
-		keep, shortage = settings.UndoKeep, u.shortageAt(weight)
+	interval := settings.Duration(clusterconfig.UndoInterval)
+	if supported && interval > 0 {
+		keep, shortage = int(settings.Number(clusterconfig.UndoKeep)), u.shortageAt(weight)
 	}
 	if shortage == "" || sweeping {
 		u.shortSince = began
@@ -67,9 +70,9 @@ func (u *Undo) round() {
 	case shortage != "" && began.Sub(u.shortSince) >= undoPatience:
 		u.shortSince = began
 		_ = u.giveWay(names[:min(1, len(names))], shortage)
-	case shortage == "" && keep > 0 && (age < 0 || age >= settings.UndoInterval) && !began.Before(u.retry):
+	case shortage == "" && keep > 0 && (age < 0 || age >= interval) && !began.Before(u.retry):
 		if !u.takeUndoSnapshot() {
-			u.retry = began.Add(min(settings.UndoInterval, scheduleRetry))
+			u.retry = began.Add(min(interval, scheduleRetry))
 		} else if len(names) == keep {
 			_ = u.delete(names[:1])
 		}

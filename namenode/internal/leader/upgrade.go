@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -45,12 +46,12 @@ func (u *Upgrade) round() {
 	if u.level() >= fsm.MaxLevel {
 		return
 	}
-	after := u.settings().FinalizeAfter
+	after := u.settings().Duration(clusterconfig.FinalizeAfter) // 0 for by hand only
 	founding, interval := u.members.Founding(), upgradeInterval
 	switch {
 	case founding:
 		interval = upgradeTick
-	case after != ByHand:
+	case after != 0:
 		interval = min(interval, after/10)
 	}
 	if now.Sub(u.asked) < interval {
@@ -63,7 +64,7 @@ func (u *Upgrade) round() {
 	}
 	next, obstacle := Supported(u.level(), u.members.AskMembers(u.ctx))
 	waited := u.note(next > u.level() && obstacle == "")
-	if after == ByHand || !u.knowsSettings() || waited < after {
+	if after == 0 || !u.knowsSettings() || waited < after {
 		return
 	}
 	if err := u.Raise(u.ctx); err != nil && u.ctx.Err() == nil {
@@ -87,15 +88,15 @@ func (u *Upgrade) note(all bool) time.Duration {
 }
 
 // Remaining returns how long it takes until the leader raises the level by
-// itself, when nothing comes between; ByHand for never.
-func (u *Upgrade) Remaining() time.Duration {
+// itself, when nothing comes between; false if it never does.
+func (u *Upgrade) Remaining() (time.Duration, bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	after := u.settings().FinalizeAfter
-	if u.since.IsZero() || after == ByHand {
-		return after
+	after := u.settings().Duration(clusterconfig.FinalizeAfter)
+	if u.since.IsZero() || after == 0 {
+		return after, after != 0
 	}
-	return max(0, after-time.Since(u.since))
+	return max(0, after-time.Since(u.since)), true
 }
 
 // RaiseFounded raises the level of a new group if its members are all up and
@@ -107,7 +108,7 @@ func (u *Upgrade) RaiseFounded() {
 	if err := u.Raise(ctx); err != nil && ctx.Err() == nil {
 		u.logger.Debug("the new group is not at the highest level yet", "error", err)
 	}
-	if before < dfs.Level012 && u.level() >= dfs.Level012 && u.settings().UndoInterval > 0 {
+	if before < dfs.Level012 && u.level() >= dfs.Level012 && u.settings().Duration(clusterconfig.UndoInterval) > 0 {
 		u.takeUndoSnapshot() // now, so that the duty's first round does not race with the first files
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
@@ -89,10 +90,9 @@ func TestLevelIsRaised(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, members := newFakeGroup(t), new(fakeMembers)
 		members.earlier.Store(true)
-		config := DefaultConfig()
-		config.FinalizeAfter = time.Hour
+		settings := testSettings().With(clusterconfig.FinalizeAfter, "1h")
 		ctx, cancel := context.WithCancel(t.Context())
-		u := NewUpgrade(ctx, Options{Config: config, Reader: g, Proposer: g, Members: members, Logger: hclog.NewNullLogger()})
+		u := NewUpgrade(ctx, Options{Settings: always(settings), Reader: g, Proposer: g, Members: members, Logger: hclog.NewNullLogger()})
 		ended := make(chan error)
 		go func() { ended <- u.Run() }()
 		time.Sleep(3 * time.Hour)
@@ -101,8 +101,8 @@ func TestLevelIsRaised(t *testing.T) {
 		}
 		members.earlier.Store(false)
 		time.Sleep(55 * time.Minute)
-		if u.level() != 1 || u.Remaining() > 5*time.Minute+upgradeInterval {
-			t.Errorf("after 55 minutes: level %d, %s remain", u.level(), u.Remaining())
+		if left, automatic := u.Remaining(); u.level() != 1 || !automatic || left > 5*time.Minute+upgradeInterval {
+			t.Errorf("after 55 minutes: level %d, %s remain", u.level(), left)
 		}
 		time.Sleep(6 * time.Minute)
 		if u.level() != fsm.MaxLevel {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
@@ -32,6 +33,16 @@ const (
 	maxWindow  = 16       // chunks of one upload for which room is kept
 	smallChunk = 64 << 10 // bytes kept for a chunk that was handed out for a small file
 )
+
+// UploadLife is how long an upload lives without a sign of life, which depends on
+// whether it has stored anything.
+func UploadLife(settings *clusterconfig.Values, stored bool) time.Duration {
+	expiry := settings.Duration(clusterconfig.UploadExpiry)
+	if stored {
+		return expiry
+	}
+	return min(expiry, firstByte)
+}
 
 // uploads is what a leader knows of the open uploads and pools beyond the state: for how long they
 // have been as they are, on its own clock. So a new leader gives all of them their

@@ -46,54 +46,30 @@ type Config struct {
 	// Check refuses a canonical value that does not fit the settings of this machine, or the nodes of the cluster.
 	Check func(ctx context.Context, key *clusterconfig.Key, value string) error
 	// Apply puts values into force. It is called about once a second, never concurrently.
-	Apply  func(*Values)
+	Apply  func(*Snapshot)
 	Logger hclog.Logger
 }
 
-// Values are the settings at one moment. They do not change.
-type Values struct {
+// Snapshot is the settings at one moment, with their sources. It does not change.
+type Snapshot struct {
 	protocol.ConfigReply
 	// CaughtUp says that the state has been up to date since the start, and Complete that the other
 	// NameNodes have reported, too. Until then a value that deletes less may be unknown.
 	CaughtUp, Complete bool
 
-	node  string
-	local *health.LocalSettings
-}
-
-// Number returns the value that this NameNode works by, as clusterconfig.Key.Number does.
-func (v *Values) Number(key *clusterconfig.Key) int64 {
-	return key.Number(key.ValueOn(v.node, v.local, v.Settings))
-}
-
-// SparingNumber is Number, but for the earlier value while a recent change spares what is stored.
-func (v *Values) SparingNumber(key *clusterconfig.Key) int64 {
-	value := key.ValueOn(v.node, v.local, v.Settings)
-	if earlier := v.Setting(key).Earlier; earlier != "" && key.KeepsLess(value, earlier) {
-		value = earlier
-	}
-	return key.Number(value)
-}
-
-// SparedSince returns when a key was changed to a value that keeps less, or the zero time unless that
-// change still spares what is stored.
-func (v *Values) SparedSince(key *clusterconfig.Key) time.Time {
-	setting := v.Setting(key)
-	if setting.Earlier == "" {
-		return time.Time{}
-	}
-	return setting.SparedUntil.Add(-clusterconfig.SparePeriod)
+	// InForce is what this NameNode works by.
+	InForce *clusterconfig.Values
 }
 
 // Setting returns the one with a key.
-func (v *Values) Setting(key *clusterconfig.Key) *health.Setting {
+func (v *Snapshot) Setting(key *clusterconfig.Key) *health.Setting {
 	return &v.Settings[slices.Index(clusterconfig.Keys, key)]
 }
 
 // Settings is safe for concurrent use.
 type Settings struct {
 	config  Config
-	current atomic.Pointer[Values]
+	current atomic.Pointer[Snapshot]
 	writing iolock.Mutex // held while a change is proposed
 
 	mu       sync.Mutex                                   // guards what follows
@@ -109,7 +85,7 @@ func New(config Config) *Settings {
 }
 
 // Current returns the values that were last applied.
-func (s *Settings) Current() *Values { return s.current.Load() }
+func (s *Settings) Current() *Snapshot { return s.current.Load() }
 
 // Run follows the state until ctx ends. While this NameNode leads, it stores what nodes report.
 func (s *Settings) Run(ctx context.Context) {
@@ -232,16 +208,17 @@ func (s *Settings) look() (v view) {
 	return v
 }
 
-func (s *Settings) refresh() *Values {
+func (s *Settings) refresh() *Snapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := s.look()
-	values := &Values{
+	values := &Snapshot{
 		ConfigReply: protocol.ConfigReply{Settings: v.table.ResolveAll(), Unheard: v.unheard},
-		CaughtUp:    s.upToDate == catchUpRounds, node: s.config.ID, local: s.config.Local(),
+		CaughtUp:    s.upToDate == catchUpRounds,
 	}
 	// The setting does not count for separate daemons, nor before an upgrade is finalized.
 	values.Setting(clusterconfig.EncryptTraffic).Value = strconv.FormatBool(v.encrypts)
+	values.InForce = clusterconfig.ValuesOn(s.config.ID, s.config.Local(), values.Settings)
 	values.Complete = values.CaughtUp && s.reports != nil && len(v.unheard) == 0
 	s.config.Apply(values)
 	before := s.current.Swap(values)

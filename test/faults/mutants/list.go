@@ -239,8 +239,8 @@ func ofDeletion() []Mutant {
 			Name: "reclaim-without-grace",
 			Edits: []Edit{{
 				File: "namenode/internal/leader/reclaim.go",
-				Old:  "gc.NewGrace(max(0, config.ReclaimGrace))",
-				New:  "gc.NewGrace(0)",
+				Old:  "grace:  gc.NewGrace(period)",
+				New:  "grace:  gc.NewGrace(0)",
 			}},
 			Scenario: "TestSlowReaderOfDeletedFile", Symptom: `a slow reader of a file that was deleted got`, Rounds: 1,
 		},

@@ -49,7 +49,7 @@ func inBatch[Q, A any](t *testing.T, v visitor, url string, kind *frame.Kind[Q, 
 func TestEachItemIsJudged(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		log := filepath.Join(t.TempDir(), "audit")
-		cluster, c := inproc.Run(t, 1, 1, inproc.OnNameNodes(func(n *namenode.Config) { n.AuditFile = log }))
+		cluster, c := inproc.Run(t, 1, 1, inproc.OnNameNodes(func(n *namenode.Config) { inproc.AuditTo(n, log) }))
 		nn, dn := cluster.URLs()[0]+"/batch/", cluster.DataNode("dn1").URL()+"/batch/"
 		alice := visitor{bearer: inproc.NewKey(t, c, "alice", "write:/a", "read:/b")}
 		if err := c.MkdirAll(t.Context(), "/hidden"); err != nil {

@@ -25,7 +25,7 @@ import (
 func TestEachChangeIsJudged(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		log := filepath.Join(t.TempDir(), "audit")
-		cluster, c := inproc.Run(t, 1, 1, inproc.OnNameNodes(func(n *namenode.Config) { n.AuditFile = log }))
+		cluster, c := inproc.Run(t, 1, 1, inproc.OnNameNodes(func(n *namenode.Config) { inproc.AuditTo(n, log) }))
 		nn := cluster.URLs()[0]
 		alice := visitor{bearer: inproc.NewKey(t, c, "alice", "write:/a", "read:/b")}
 		if err := errors.Join(c.MkdirAll(t.Context(), "/a/old"), c.MkdirAll(t.Context(), "/b")); err != nil {

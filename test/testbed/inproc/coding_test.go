@@ -13,6 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -31,7 +32,7 @@ type coded struct {
 
 func runWithPolicy(t *testing.T, dataNodes int, settings map[string]string) *coded {
 	k := &coded{t: t, files: make(map[string][]byte)}
-	k.Cluster, k.c = inproc.Run(t, 1, dataNodes, inproc.OnNameNodes(func(config *namenode.Config) { config.ReclaimGrace = time.Second }))
+	k.Cluster, k.c = inproc.Run(t, 1, dataNodes, inproc.OnNameNodes(func(config *namenode.Config) { config.Set(clusterconfig.ReclaimGrace, "1s") }))
 	must(t, k.c.MkdirAll(t.Context(), "/c"))
 	k.set("/c", client.PolicyChange{Set: settings})
 	return k

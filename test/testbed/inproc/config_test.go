@@ -14,6 +14,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -48,9 +49,10 @@ func TestALeaderKeepsWhatAnotherNameNodePromised(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		auditFile := filepath.Join(t.TempDir(), "audit")
 		cluster, c := inproc.Run(t, 3, 2, inproc.OnNameNodes(func(config *namenode.Config) {
-			config.TrashExpiry = 2 * time.Second
+			config.Set(clusterconfig.TrashExpiry, "2s")
 			if config.ID == "nn1" {
-				config.TrashExpiry, config.AuditFile = time.Hour, auditFile
+				config.Set(clusterconfig.TrashExpiry, "1h")
+				inproc.AuditTo(config, auditFile)
 			}
 		}))
 		virtual.Eventually(t, "the status names the difference", func() bool { return settingsDiffer(t, c) })

@@ -18,6 +18,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/client/transfer"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -55,7 +56,8 @@ func fragment(t *testing.T, c *client.Client, name string) []byte {
 func TestCompactionOvertakesAReader(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		_, c := inproc.Run(t, 1, 3, inproc.OnNameNodes(func(config *namenode.Config) {
-			config.CompactIdle, config.ReclaimGrace = time.Second, namenode.AtOnce
+			config.CompactIdle = time.Second
+			config.Set(clusterconfig.ReclaimGrace, "0")
 		}))
 		content := fragment(t, c, "/f")
 		reader, err := c.Open(t.Context(), "/f")

@@ -79,7 +79,7 @@ func TestKeyStaysInItsGrant(t *testing.T) {
 func TestWhatBelongsToAnotherKey(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		log := filepath.Join(t.TempDir(), "audit")
-		cluster, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(n *namenode.Config) { n.AuditFile = log }))
+		cluster, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(n *namenode.Config) { inproc.AuditTo(n, log) }))
 		nn := cluster.URLs()[0]
 		alice, bob := visitor{bearer: inproc.NewKey(t, c, "alice", "own:/")}, visitor{bearer: inproc.NewKey(t, c, "bob", "own:/")}
 		upload := nn + "/uploads/" + decoded[protocol.Allocation](t, alice.expect(t, "", "POST", nn+"/files", `{"path":"/a","num_chunks":1}`)).UploadID.String()

@@ -23,6 +23,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
@@ -159,7 +160,10 @@ func TestQuotasAndTrashThroughFailovers(t *testing.T) {
 // by a call or by their time, the DataNodes become empty.
 func TestHoldersKeepChunksAndGiveThemBack(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		_, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(config *namenode.Config) { config.ReclaimGrace, config.TrashExpiry = namenode.AtOnce, time.Second }))
+		_, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(config *namenode.Config) {
+			config.Set(clusterconfig.ReclaimGrace, "0")
+			config.Set(clusterconfig.TrashExpiry, "1s")
+		}))
 		ctx, data := t.Context(), inproc.Content(100<<10, 1)
 		holds := func(chunks int64) {
 			virtual.Eventually(t, fmt.Sprint(chunks, " chunks are left"), func() bool {

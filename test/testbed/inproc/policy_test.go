@@ -9,6 +9,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/renewal"
@@ -51,7 +52,8 @@ func TestAnOpenFileThatIsMovedGetsItsPolicy(t *testing.T) {
 func TestCompactionCompressesAndSparesAFollowersBackup(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		cluster, c := inproc.Run(t, 3, 3, inproc.OnNameNodes(func(config *namenode.Config) {
-			config.CompactIdle, config.ReclaimGrace = time.Second, time.Second
+			config.CompactIdle = time.Second
+			config.Set(clusterconfig.ReclaimGrace, "1s")
 		}))
 		ctx, text := t.Context(), prose(20*10_000, 1)
 		_, err := c.SetPolicy(ctx, "/", client.PolicyChange{Set: map[string]string{client.SettingCompression: "zstd"}})

@@ -17,6 +17,7 @@ import (
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/health"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/network"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -85,7 +86,7 @@ func TestARolledBackMajorityIsFound(t *testing.T) {
 			virtual.Run(t, func(t *testing.T) {
 				var slow atomic.Bool
 				cluster, c := inproc.Run(t, 3, 3, inproc.OnNameNodes(func(n *namenode.Config) {
-					n.ReclaimGrace = 10 * time.Second // so that the rollback is found first
+					n.Set(clusterconfig.ReclaimGrace, "10s") // so that the rollback is found first
 					if n.ID == "nn1" {
 						n.Network = slowDials{n.Network, &slow}
 					}

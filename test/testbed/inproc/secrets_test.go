@@ -179,7 +179,7 @@ func TestRotation(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { log.Close() })
-		cluster, c := inproc.Run(t, 3, 2, encrypted, inproc.OnNameNodes(func(n *namenode.Config) { n.AuditFile = filepath.Join(logs, string(n.ID)) }),
+		cluster, c := inproc.Run(t, 3, 2, encrypted, inproc.OnNameNodes(func(n *namenode.Config) { inproc.AuditTo(n, filepath.Join(logs, string(n.ID))) }),
 			func(config *inproc.Config) {
 				config.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Trace, Output: log})
 			})

@@ -39,7 +39,7 @@ type federated struct {
 func federate(t *testing.T, nameNodes int) *federated {
 	f := &federated{T: t, provider: idp.Start(t), audit: t.TempDir()}
 	f.cluster, f.operator = inproc.Run(t, nameNodes, 2, inproc.OnNameNodes(func(c *namenode.Config) {
-		c.AuditFile = filepath.Join(f.audit, string(c.ID))
+		inproc.AuditTo(c, filepath.Join(f.audit, string(c.ID)))
 	}))
 	f.admin = admin.New(f.operator)
 	f.stranger = inproc.ClientWith(t, f.cluster, "")

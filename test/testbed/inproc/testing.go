@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/datanode"
 	"github.com/dfs-go/dfs-go/internal/auth/credential"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/leak"
@@ -211,4 +212,10 @@ func Flip(t *testing.T, path string, at int64) {
 	if _, err := file.WriteAt(one, at); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// AuditTo has a NameNode keep an audit log in a file, as the flag -audit-file does.
+func AuditTo(config *namenode.Config, file string) {
+	config.AuditFile = file
+	config.Set(clusterconfig.Audit, "true")
 }

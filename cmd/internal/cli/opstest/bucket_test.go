@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
 	"github.com/dfs-go/dfs-go/cmd/internal/cli"
 	"github.com/dfs-go/dfs-go/gateway/s3"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/namenode/backup"
@@ -50,7 +50,9 @@ func TestBackupsInABucket(t *testing.T) {
 		}
 
 		cluster, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(n *namenode.Config) {
-			n.BackupDir, n.BackupShelf, n.BackupInterval, n.BackupKeep = "s3://safe/dfs", shelf, 200*time.Millisecond, 2
+			n.BackupDir, n.BackupShelf = "s3://safe/dfs", shelf
+			n.Set(clusterconfig.BackupInterval, "1s")
+			n.Set(clusterconfig.BackupKeep, "2")
 		}))
 		inproc.Put(t, c, "/f", inproc.Content(100, 1))
 		seen, changes := make(map[string]bool), 0

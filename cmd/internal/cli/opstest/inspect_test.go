@@ -341,7 +341,7 @@ func TestDebugBundleWithoutQuorumOrSecrets(t *testing.T) {
 		files := unpack(t, bundle, dir)
 		for name, pattern := range map[string]string{
 			"index.json": `"led": false`, "status.json": "no_quorum", "events.json": "events", "members.json": "nn3", "nodes.json": "dn2", "fsck.json": `"files": 1`,
-			"NN/log.txt": `dfs-key-1-\[removed\]`, "NN/about.json": `(?s)"BackupKeep": "24".*"files": 1`, "NN/metrics.txt": "dfs_namenode", "NN/goroutines.txt": "goroutine profile", "NN/heap.pprof": "alloc_space",
+			"NN/log.txt": `dfs-key-1-\[removed\]`, "NN/about.json": `(?s)"backup-keep": "24".*"files": 1`, "NN/metrics.txt": "dfs_namenode", "NN/goroutines.txt": "goroutine profile", "NN/heap.pprof": "alloc_space",
 			"DN/log.txt": "DataNode is serving", "DN/about.json": `(?s)"Limits.Writes": "64".*"chunks": 1`, "DN/metrics.txt": "dfs_datanode", "DN/goroutines.txt": "goroutine profile", "DN/heap.pprof": "alloc_space",
 		} {
 			says(t, name+files[strings.NewReplacer("NN", "namenodes/"+string(leader), "DN", "datanodes/dn1").Replace(name)], pattern)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dfs-go/dfs-go/client"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/namenode"
 	"github.com/dfs-go/dfs-go/test/testbed/inproc"
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
@@ -14,7 +15,7 @@ import (
 
 func TestVersions(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
-		cluster, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(n *namenode.Config) { n.MaxRetention = 48 * time.Hour }))
+		cluster, c := inproc.Run(t, 1, 2, inproc.OnNameNodes(func(n *namenode.Config) { n.Set(clusterconfig.MaxRetention, "48h") }))
 		run := func(want int, args ...string) string { t.Helper(); return operator(t, cluster, want, args...) }
 		bucket := c.Bucket("/b")
 		put := func(key, content string, lock client.ObjectLock) error {

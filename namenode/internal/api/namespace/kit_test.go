@@ -32,7 +32,7 @@ func serve(t *testing.T) *served {
 // serveWith has change see all further requests first.
 func (s *served) serveWith(t *testing.T, change func(*api.Call)) {
 	t.Helper()
-	namespace := New(Config{State: s.State, Duties: s.Leads, Holds: s.holds, UploadLife: s.Config.UploadLife, Surveys: s.Surveys, Logger: hclog.NewNullLogger()})
+	namespace := New(Config{State: s.State, Duties: s.Leads, Holds: s.holds, Settings: s.Settings, Surveys: s.Surveys, Logger: hclog.NewNullLogger()})
 	t.Cleanup(namespace.Close)
 	endpoints := namespace.Endpoints()
 	for i, endpoint := range endpoints {

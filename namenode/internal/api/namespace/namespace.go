@@ -8,6 +8,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/batch"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
@@ -37,16 +38,11 @@ type Config struct {
 	// Audited tells whether this NameNode writes an audit log now. It may be nil.
 	Audited func() bool
 
-	UploadLife   func(stored bool) time.Duration // without a sign of life
-	Surveys      chan struct{}                   // one place for whoever has all chunks looked at
-	Logger       hclog.Logger
-	Now          func() time.Time // the time of day; nil means time.Now
-	TrashExpiry  time.Duration
-	MaxRetention time.Duration // 0 for what the state machine allows
-	// Settings returns those in force now. It replaces the two above, unless it is nil.
-	Settings func() *leader.Config
-	// ChunkSize returns the setting of that name, or 0 before that is known. It may be nil.
-	ChunkSize func() int64
+	Surveys chan struct{} // one place for whoever has all chunks looked at
+	Logger  hclog.Logger
+	Now     func() time.Time // the time of day; nil means time.Now
+	// Settings returns the settings of the cluster that are in force now.
+	Settings func() *clusterconfig.Values
 }
 
 // Namespace answers the calls for files, directories, and the chunks in them.
@@ -62,10 +58,6 @@ type Namespace struct {
 func New(config Config) *Namespace {
 	if config.Now == nil {
 		config.Now = time.Now
-	}
-	if config.Settings == nil {
-		fixed := &leader.Config{TrashExpiry: config.TrashExpiry, MaxRetention: config.MaxRetention}
-		config.Settings = func() *leader.Config { return fixed }
 	}
 	n := &Namespace{Config: config}
 	n.questions.start, n.questions.ask = n.workers.Start, n.timedHolds

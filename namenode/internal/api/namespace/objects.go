@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dfs-go/dfs-go/fsm"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
@@ -38,7 +39,7 @@ func (n *Namespace) getBucket(c *api.Call) (api.Reply, error) {
 
 // checkRetention applies the operator's bound: nobody can free the space that a retention takes.
 func (n *Namespace) checkRetention(r dfs.Retention) error {
-	if longest := n.Settings().MaxRetention; longest > 0 && r.Until > n.Now().Add(longest).UnixMilli() {
+	if longest := n.Settings().Duration(clusterconfig.MaxRetention); r.Until > n.Now().Add(longest).UnixMilli() {
 		return dfs.Errorf(dfs.Invalid, "a retention may last %s at most in this cluster; that is its setting max-retention", longest)
 	}
 	return nil

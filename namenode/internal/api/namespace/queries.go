@@ -12,6 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/internal/protocol/frame"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 )
 
 const (
@@ -153,8 +154,7 @@ func (n *Namespace) trashed(c *api.Call, v fsm.View, item *fsm.Trashed) protocol
 		Bytes: item.Usage.Bytes, Files: item.Usage.Files, Snapshots: item.Usage.Snapshots, RestoreOnly: !v.OwnsTrashed(&item.Trashed),
 	}
 	if shown.Snapshots == 0 {
-		settings := n.Settings()
-		shown.Expires = settings.SparedTrash.Expires(shown.Deleted, settings.TrashExpiry)
+		shown.Expires = leader.TrashExpires(n.Settings(), shown.Deleted)
 	} else {
 		shown.SnapshotNames = strings.Join(v.TrashedSnapshots(item.ID, namedSnapshots), ", ")
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/admission"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
@@ -32,6 +33,8 @@ type solo struct {
 	Duties  *leader.Duties // nil when another NameNode leads: see Depose
 	Config  leader.Config
 	Surveys chan struct{}
+	// Settings returns the defaults, but without undo snapshots, which would keep what a test deletes.
+	Settings func() *clusterconfig.Values
 
 	t       *testing.T
 	ctx     context.Context
@@ -44,11 +47,13 @@ func newSolo(t *testing.T) *solo {
 	ctx, cancel := context.WithCancel(t.Context())
 	machine := fsm.New(func(err error) { t.Error(err) })
 	l := &solo{Config: leader.DefaultConfig(), Surveys: make(chan struct{}, 1), t: t, ctx: ctx}
+	settings := clusterconfig.Defaults().With(clusterconfig.UndoInterval, "0")
+	l.Settings = func() *clusterconfig.Values { return settings }
 	l.State = member.New(ctx, member.Config{Group: &soloRaft{machine: machine}, Machine: machine, StateBytes: 1 << 30, Now: time.Now})
 	l.Apply(&fsm.RaiseLevel{Level: fsm.MaxLevel, Needs: "x"})
 	tasks, leading := errgroup.WithContext(ctx)
 	l.Duties = leader.New(leading, leader.Options{
-		Config: l.Config, Reader: l.State, Proposer: l.State, Members: alone{}, Logger: hclog.NewNullLogger(), Surveys: l.Surveys,
+		Config: l.Config, Settings: l.Settings, Reader: l.State, Proposer: l.State, Members: alone{}, Logger: hclog.NewNullLogger(), Surveys: l.Surveys,
 		Down: func(dfs.NodeID) {}, Forgotten: func(fsm.NodeNum) {}, Deleting: func(int) {},
 	})
 	l.Duties.Run(tasks)

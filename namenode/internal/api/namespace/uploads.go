@@ -8,9 +8,11 @@ import (
 
 	"github.com/dfs-go/dfs-go/fsm"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
+	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/internal/protocol"
 	"github.com/dfs-go/dfs-go/namenode/internal/api"
+	"github.com/dfs-go/dfs-go/namenode/internal/leader"
 	"github.com/dfs-go/dfs-go/namenode/internal/member"
 	"github.com/dfs-go/dfs-go/namenode/internal/plan"
 )
@@ -77,10 +79,10 @@ func (n *Namespace) sizeToStore(c *api.Call, target dfs.Path) (int64, error) {
 // applyChunkSize gives the setting chunk-size to a file that may be large, and whose client has
 // chosen no size. That client has counted chunks of the default size, and needs fewer now.
 func (n *Namespace) applyChunkSize(request *protocol.CreateRequest) {
-	if n.ChunkSize == nil || request.ChunkSize != nil || request.Single || request.NumChunks == 1 {
+	if request.ChunkSize != nil || request.Single || request.NumChunks == 1 {
 		return
 	}
-	size := n.ChunkSize()
+	size := n.Settings().Number(clusterconfig.ChunkSize)
 	if size <= dfs.DefaultChunkSize || checkCount(request.NumChunks, request.Exclude) != nil {
 		return
 	}
@@ -196,7 +198,7 @@ func (n *Namespace) describe(c *api.Call, upload *fsm.Upload, nodes []fsm.Node) 
 	locate := newLocator(nodes)
 	answer := protocol.Allocation{
 		Path: c.Shown(upload.Path), ChunkSize: upload.ChunkSize, Replication: upload.Replication,
-		MinReplicas: dfs.MinReplicas(n.durable(upload.Replication, upload)), ExpiresIn: max(1, int64(n.UploadLife(upload.Stored).Seconds())),
+		MinReplicas: dfs.MinReplicas(n.durable(upload.Replication, upload)), ExpiresIn: max(1, int64(leader.UploadLife(n.Settings(), upload.Stored).Seconds())),
 		Chunks: make([]protocol.AllocatedChunk, 0, len(upload.Allocated)),
 	}
 	if !upload.Target.IsZero() {

@@ -126,7 +126,7 @@ func (m *Members) upgradeReply(ctx context.Context) (api.Reply, error) {
 	asking.Wait()
 	answer.Level = m.level()
 	answer.Next, answer.Obstacle = leader.Supported(answer.Level, answer.Members)
-	if after := l.Upgrade.Remaining(); after != leader.ByHand && answer.Obstacle == "" && answer.Next > answer.Level {
+	if after, automatic := l.Upgrade.Remaining(); automatic && answer.Obstacle == "" && answer.Next > answer.Level {
 		answer.FinalizeIn = after.Milliseconds()
 	}
 	return api.OK(answer), nil
