@@ -202,6 +202,26 @@ func TestLostNodes(t *testing.T) {
 	w.want("4+2:6", 2, 1.5)
 }
 
+// A policy that also lowers the replication has replicas trimmed while their stripe is encoded.
+func TestAStripeThatLosesAReplicaWaitsForNoTimeout(t *testing.T) {
+	w := plainWorld(t, 6)
+	w.write("/d/f", 4*chunkSize)
+	w.setPolicy("/d", "encode-after=0s redundancy=4+2")
+	for w.done[protocol.OrderEncode] == 0 {
+		w.tick()
+	}
+	for id, work := range w.planner.active {
+		keeper := slices.IndexFunc(w.disks, func(d *disk) bool { return d.num == work.keepers[0] })
+		delete(w.disks[keeper].chunks, w.state().StripeOf(id).Data[0])
+	}
+	w.report()
+	for began := w.now; w.done["*fsm.SealStripe"] == 0; w.tick() {
+		if waited := w.now.Sub(began); waited > commands.Timeout/2 {
+			t.Fatalf("no stripe is sealed after %v: %v", waited, w.done)
+		}
+	}
+}
+
 func TestDrains(t *testing.T) {
 	w := codedWorld(t, make([]string, 7)...)
 	for i, want := range []string{"4+2:6", "3+2:8"} {

@@ -122,7 +122,8 @@ func (s *step) check(t *Task, result *protocol.OrderResult) (needed bool, obstac
 	case protocol.OrderReconstruct:
 		needed = !s.State.Reported(t.node, shards[t.shard].ID)
 	case protocol.OrderEncode:
-		needed = s.lacking(w.keepers, shards) != nil
+		data := len(stripe.Data) // no encoder brings back a replica of those that was trimmed meanwhile
+		needed = s.lacking(t.keepers[data:], shards[data:]) != nil
 	case protocol.OrderAudit:
 		obstacle = t.prove(result, len(shards)-t.shard)
 		needed = w.proved == nil
