@@ -31,11 +31,15 @@ func ParseRoot(text string) (Root, error) {
 	return Root{dir}, nil
 }
 
+func (r Root) join(name string) (dfs.Path, error) {
+	return dfs.ParsePath(path.Join(r.dir.String(), path.Clean("/"+name)))
+}
+
 // Resolve returns the path in the cluster for one of the face. Neither ".." nor a symbolic link
 // leads out of the root; last says whether a link at the end will be followed. A link that is made
 // just after this call is not seen, so what binds a user is the grants of the key.
 func (r Root) Resolve(ctx context.Context, user User, name string, last bool) (dfs.Path, error) {
-	full, err := dfs.ParsePath(path.Join(r.dir.String(), path.Clean("/"+name)))
+	full, err := r.join(name)
 	if err != nil || r.dir.IsRoot() || full == r.dir {
 		return full, err
 	}
@@ -57,6 +61,25 @@ func (r Root) Reach(ctx context.Context, user User, name string, last bool) (dfs
 		return full, nil
 	}
 	return reached, err
+}
+
+// ReachFile is Reach for a file that may be created. With no further request, it also tells whether
+// the user sees a directory there that lacks the name.
+func (r Root) ReachFile(ctx context.Context, user User, name string) (full dfs.Path, free bool, err error) {
+	if full, err = r.join(name); err != nil {
+		return full, false, err
+	}
+	direct := client.WithoutLinks(ctx)
+	entry, err := user.Lstat(direct, full.String())
+	if errors.Is(err, client.ErrNotFound) {
+		entry, err = user.Lstat(direct, full.Parent().String())
+		free = err == nil && entry.IsDir()
+	}
+	if dfs.Unanswered(err) || err == nil && entry.Type != client.TypeSymlink {
+		return full, free, err
+	}
+	full, err = r.Reach(ctx, user, name, true)
+	return full, false, err
 }
 
 func (u User) reach(ctx context.Context, full dfs.Path, last bool) (dfs.Path, error) {

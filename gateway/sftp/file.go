@@ -53,6 +53,7 @@ type file struct {
 
 	uncommitted int64 // bytes that were written since the last commit
 	credit      int64 // bytes that are known to fit; see admit
+	mayPut      bool  // the last check of that has found the right to put a file at the path
 }
 
 // upload is a new file.
@@ -73,7 +74,16 @@ func (u *upload) end() {
 }
 
 // open finds the file, or else may create it. It tells whether it was there.
-func (f *file) open(flags sftp.FileOpenFlags) (existed bool, _ error) {
+// Free means that its directory has just been seen without the name.
+func (f *file) open(flags sftp.FileOpenFlags, free bool) (existed bool, _ error) {
+	if free && flags.Creat && flags.Trunc && !flags.Append && !f.exclusive {
+		// A plain upload needs only the right to put, which the check of its room has tried.
+		if f.beginUpload() == nil && f.mayPut {
+			return false, nil
+		}
+		f.upload, f.credit = nil, 0
+		clear(f.attributes)
+	}
 	opened, chunks, err := f.openStart()
 	unreadable := errors.Is(err, client.ErrForbidden)
 	if unreadable && !flags.Trunc { // the client may mean to keep what is there
@@ -122,15 +132,19 @@ func (f *file) create(flags sftp.FileOpenFlags) error {
 	if err != nil {
 		return err
 	}
-	f.entry, f.upload, f.attributes = client.Entry{Type: client.TypeFile, MTime: time.Now()}, new(upload), firstAttributes(f.s.request)
 	f.appends = flags.Append && writes && !f.exclusive
-	if err := f.admit(0, 0); err != nil {
+	if err := f.beginUpload(); err != nil {
 		return err
 	}
 	if f.exclusive && writes {
 		return f.needDraft()
 	}
 	return nil
+}
+
+func (f *file) beginUpload() error {
+	f.entry, f.upload, f.attributes = client.Entry{Type: client.TypeFile, MTime: time.Now()}, new(upload), firstAttributes(f.s.request)
+	return f.admit(0, 0)
 }
 
 // edit takes a file over, and reserves the memory for its whole list of so many chunks.

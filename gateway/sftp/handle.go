@@ -49,14 +49,15 @@ func (s *session) OpenFile(r *sftp.Request) (sftp.WriterAtReaderAt, error) {
 func changes(flags sftp.FileOpenFlags) bool { return flags.Write || flags.Creat }
 
 func (s *session) open(ctx context.Context, name string, flags sftp.FileOpenFlags) (*file, error) {
-	full, err := s.resolve(ctx, name, true)
+	reached, free, err := s.root.ReachFile(ctx, s.user, name)
 	if err != nil {
 		return nil, err
 	}
+	full := reached.String()
 	f, existed := s.written(full), true
 	if f == nil {
 		f = &file{s: s, ctx: ctx, name: name, path: full, writable: changes(flags), exclusive: flags.Excl, attributes: make(map[string]string), layout: s.layouts.Open(s.address)}
-		existed, err = f.open(flags)
+		existed, err = f.open(flags, free)
 	}
 	switch f.handles++; {
 	case err != nil || !existed:

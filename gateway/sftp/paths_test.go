@@ -53,8 +53,8 @@ func TestRequestsDoNotGrowWithTheDepth(t *testing.T) {
 					most int
 					do   func(name string)
 				}{
-					{"put", 8, func(name string) { s.put(c, name, []byte("content")) }},
-					{"put with a mode", 8, func(name string) {
+					{"put", 5, func(name string) { s.put(c, name, []byte("content")) }},
+					{"put with a mode", 5, func(name string) {
 						f := s.begin(c, name+"-p", anew, []byte("content"))
 						s.must(errors.Join(f.Chmod(0o640), f.Close()))
 					}},
@@ -143,6 +143,9 @@ func TestAPathLeadsWhereItsComponentsLead(t *testing.T) {
 		s.fails(second(lister.Lstat(client.WithoutLinks(ctx), "/s3/b/out/new")), client.ErrNotFound)
 		c, _ := s.connect("lister", keys["lister"])
 		s.fails(second(c.Create("/out/new")), fs.ErrPermission)
+		s.lacks("/outside/new")
+		s.must(s.Operator.Symlink(ctx, "/outside/new", "/s3/b/last", client.SymlinkOptions{}))
+		s.fails(second(c.Create("/last")), fs.ErrPermission)
 		s.lacks("/outside/new")
 	})
 }

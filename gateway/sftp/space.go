@@ -80,6 +80,7 @@ func (f *file) checkExactly(own client.Amount) error {
 
 func (f *file) check(preflight *client.Preflight, amount client.Amount, unsent int64) error {
 	err := preflight.Put(f.path, amount, true)
+	f.mayPut = err == nil
 	if err != nil && !errors.Is(err, client.ErrForbidden) { // the open has checked the rights, which differ for an edit
 		return err
 	}
