@@ -234,3 +234,58 @@ func TestSingleLookupsListLittle(t *testing.T) {
 		}
 	})
 }
+
+// flatDirectories has so many more names in each directory, in pages of a thousand, and counts those that it lists.
+type flatDirectories struct {
+	Cluster
+	names, listed int
+}
+
+func (c *flatDirectories) List(dir inodes.Place, after string) inodes.Pager {
+	return &flatPager{Pager: c.Cluster.List(dir, after), cluster: c}
+}
+
+type flatPager struct {
+	inodes.Pager
+	cluster *flatDirectories
+	given   int
+}
+
+func (p *flatPager) Next(ctx context.Context) (page client.InodePage, err error) {
+	if p.given == 0 {
+		page, err = p.Pager.Next(ctx)
+	}
+	for range 1000 {
+		p.given++
+		p.cluster.listed++
+		page.Inodes = append(page.Inodes, client.Inode{Entry: client.Entry{Name: fmt.Sprint(p.given), Inode: uint64(1<<20 + p.given)}})
+	}
+	page.More = p.given < p.cluster.names
+	return page, err
+}
+
+func TestLookupsEarnALongDirectory(t *testing.T) {
+	for _, test := range []struct {
+		names, lookups int
+		known          bool
+	}{{20_000, 100, false}, {20_000, 20_000, true}, {100_000, 100_000, true}, {1_000_000, 30_000, false}} {
+		inDefaultWorld(t, func(w *world) {
+			flat := &flatDirectories{Cluster: w.cluster, names: test.names}
+			w.Delegator.cluster = flat
+			w.searchIn(topInode)
+			token, before := w.Status().Token, w.cluster.lookups.Load()
+			for range test.lookups {
+				if _, err := w.Stat(w.ctx, w.place(topInode, "missing")); client.CodeOf(err) != client.ErrNotFound {
+					w.t.Fatalf("a missing name: %v", err)
+				}
+			}
+			requests := int(w.cluster.lookups.Load() - before)
+			if w.Knows(topInode) != test.known || test.known && requests > test.lookups/5 {
+				w.t.Errorf("%+v: %d requests, and the directory is known: %t", test, requests, w.Knows(topInode))
+			}
+			if most := firstListed + listablePerCall*requests + 2000; flat.listed > most || w.Status().Token != token {
+				w.t.Errorf("%+v: %d names were listed, want at most %d under one delegation", test, flat.listed, most)
+			}
+		})
+	}
+}

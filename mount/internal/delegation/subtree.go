@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	maxListedPages   = 16      // of one directory; a longer one is left to the cluster
+	firstListed      = 16_000  // names of one directory; a longer one is left to the cluster until calls earn more
 	maxSubtreeInodes = 1 << 17 // of all subtrees; then the delegation of the largest is returned
 	// A call earns the listing of so many names, which costs less than the request that the call would take.
 	listablePerCall, maxListable = 16, 1 << 15
@@ -32,6 +32,13 @@ type subtree struct {
 	inodes  map[uint64]client.Inode
 	dirs    map[uint64]*directory // nil for one that is left to the cluster
 	listing map[uint64]*filling
+	long    map[uint64]*longDirectory // of those that are left to the cluster
+}
+
+// longDirectory is one whose listing was given up.
+type longDirectory struct {
+	listed int // names, before that
+	earned int // names, by the calls since
 }
 
 // directory is all the names in one, as they are stored.
@@ -48,7 +55,10 @@ type filling struct {
 }
 
 func newSubtree(index uint64) subtree {
-	return subtree{index: index, inodes: make(map[uint64]client.Inode), dirs: make(map[uint64]*directory), listing: make(map[uint64]*filling)}
+	return subtree{
+		index: index, inodes: make(map[uint64]client.Inode), dirs: make(map[uint64]*directory),
+		listing: make(map[uint64]*filling), long: make(map[uint64]*longDirectory),
+	}
 }
 
 // inode returns nothing for a file with hard links, which others may change under another name, nor for
@@ -78,9 +88,10 @@ func (s *subtree) find(ref client.Ref) (_ client.Inode, found bool, _ error) {
 }
 
 // page returns all of a directory that follows a name, if all is known.
+// The cluster lists a long one, so that no reader holds a copy of all of it.
 func (s *subtree) page(id uint64, after string) (page client.InodePage, known bool) {
 	dir := s.dirs[id]
-	if page.Dir, known = s.inode(id); dir == nil || !known {
+	if page.Dir, known = s.inode(id); dir == nil || !known || len(dir.names) > firstListed {
 		return page, false
 	}
 	for _, name := range slices.Sorted(maps.Keys(dir.names)) {
@@ -110,6 +121,7 @@ func (s *subtree) setName(at client.Ref, inode uint64) {
 func (s *subtree) forget(inode uint64) {
 	delete(s.inodes, inode)
 	delete(s.dirs, inode)
+	delete(s.long, inode)
 }
 
 // touchDirectory notes a queued change of a name, and returns the directory.
@@ -174,6 +186,13 @@ func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) (listed
 	}
 	_, known := g.dirs[id]
 	f, begun := g.listing[id]
+	most := firstListed
+	if long := g.long[id]; long != nil && !begun {
+		most = min(2*long.listed, maxSubtreeInodes-d.inodeCount())
+		if long.earned += listablePerCall; most > long.listed && long.earned >= most {
+			known, long.earned = false, 0
+		}
+	}
 	if !known && !begun {
 		f = &filling{done: make(chan struct{})}
 		g.listing[id] = f
@@ -187,7 +206,7 @@ func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) (listed
 		case <-ctx.Done():
 		}
 	default:
-		all, err := d.listWhole(ctx, id)
+		all, err := d.listWhole(ctx, id, most)
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		delete(g.listing, id)
@@ -201,22 +220,26 @@ func (d *Delegator) fill(ctx context.Context, id uint64, dirPath string) (listed
 	return listed
 }
 
-// boundMemory follows the growth of a subtree. The caller holds mu.
-func (d *Delegator) boundMemory() {
-	total := 0
+// inodeCount is that of all subtrees. The caller holds mu.
+func (d *Delegator) inodeCount() (total int) {
 	for _, g := range d.held {
 		total += len(g.inodes)
 	}
-	if total > maxSubtreeInodes {
+	return total
+}
+
+// boundMemory follows the growth of a subtree. The caller holds mu.
+func (d *Delegator) boundMemory() {
+	if d.inodeCount() > maxSubtreeInodes {
 		d.retire(slices.MaxFunc(d.held, func(a, b *delegation) int { return len(a.inodes) - len(b.inodes) }))
 	}
 }
 
 // listWhole needs no stored queue: nothing is queued in a directory that the subtree lacks.
-func (d *Delegator) listWhole(ctx context.Context, id uint64) (client.InodePage, error) {
+func (d *Delegator) listWhole(ctx context.Context, id uint64, most int) (client.InodePage, error) {
 	pages := d.cluster.List(inodes.Place{Ref: client.Ref{Dir: id}}, "")
 	all, err := pages.Next(ctx)
-	for count := 1; err == nil && all.More && count < maxListedPages; count++ {
+	for err == nil && all.More && len(all.Inodes) < most {
 		var page client.InodePage
 		page, err = pages.Next(ctx)
 		all.Inodes, all.More = append(all.Inodes, page.Inodes...), page.More
@@ -228,6 +251,9 @@ func (d *Delegator) listWhole(ctx context.Context, id uint64) (client.InodePage,
 func (g *delegation) learn(id uint64, all client.InodePage) {
 	// A new file can displace the alias of an S3 key.
 	hasAlias := slices.ContainsFunc(all.Inodes, func(info client.Inode) bool { return strings.HasPrefix(info.Name, dfs.AliasPrefix) })
+	if delete(g.long, id); all.More {
+		g.long[id] = &longDirectory{listed: len(all.Inodes)}
+	}
 	if all.More || hasAlias || all.Replication == 0 || !within(all.Dir.Path, g.top) {
 		g.dirs[id] = nil
 		return
