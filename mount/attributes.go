@@ -260,7 +260,7 @@ func (fs *fileSystem) setAttr(ctx context.Context, f *file, t try, in *fuse.SetA
 			return err
 		}
 	}
-	if len(set) == 0 && resized {
+	if len(set) == 0 && resized || f.WasJustMadeWith(set) {
 		return nil
 	}
 	if deferred, err := f.DeferAttributes(set); deferred || err != nil {
