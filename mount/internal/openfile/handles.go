@@ -184,7 +184,7 @@ func (f *File[F]) saveIfDeleted(failure error) bool {
 	}
 	f.saveChanges(errDeleted)
 	f.m.Losses.record(errDeleted, false, f.inode())
-	f.removed = true
+	f.removed, f.deletedAt = true, time.Now() // older mapped pages may follow
 	return true
 }
 

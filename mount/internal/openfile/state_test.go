@@ -531,6 +531,13 @@ func TestAChangeIsLateByItsAge(t *testing.T) {
 			r.remove()
 			page(r, began)
 		}, "fails Clean - x"},
+		{"an old page after a late write to a deleted file", func(r *rig, began time.Time) {
+			r.must(r.write(Write{Data: []byte("y"), Offset: 2}))
+			wait(r)
+			r.remove()
+			r.must(r.Commit())
+			page(r, began)
+		}, "fails Clean - x.y"},
 		{"a page from before a sleep", func(r *rig, began time.Time) {
 			r.session.term.Sleeps++
 			overtake(r)
