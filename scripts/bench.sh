@@ -12,8 +12,10 @@ usage: scripts/bench.sh [quick] [WORKLOAD...]   measure these, or all; quick: wi
        scripts/bench.sh publish                 put the latest results into docs/performance.md and docs/dev/benchmarks.md
 
 Workloads:
-  s3             objects, beside those of minio, weed and garage that are installed. With PREVIOUS=f1782791,
-                 which is release 0.10.0, it also judges processor time and memory
+  jobs           everyday jobs through every interface, on FILES=2000 and on ten times as many, unless that would take
+                 a job over JOB_SECONDS=15; needs minio, mc, rclone, restic, OpenSSH, sshpass, rsync, curl and unzip
+  s3             objects with and without TLS for chunks, beside those of minio, weed and garage that are installed.
+                 With PREVIOUS=f1782791, which is release 0.10.0, it also judges processor time and memory
   s3-medium      listing OBJECTS=3000, and PUTs of 100 KiB and 1 MiB, beside the same stores
   mount          one program on a new mount, also with a round trip of DELAY_MS=2, and a writer beside ten searching
                  mounts; beside CephFS and MooseFS. TREE=. is the part of this project that it unpacks; needs gcc and python3

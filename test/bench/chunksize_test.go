@@ -59,7 +59,7 @@ func editImage(t *turn, c *cluster) {
 	m := c.mount()
 	im := newImage(t, filepath.Join(m.dir, "image"), 2*largeSize)
 	defer im.close(t) // the mount ends before the test's cleanup
-	t.record("peak memory of a mount that writes one file, MiB", t.memoryMiB("VmHWM", m.pid), lessIsBetter)
+	t.record("peak memory of a mount that writes one file, MiB", t.memoryMiB("VmHWM", m.pid()), lessIsBetter)
 	t.record("4 KiB reads at random on it, per second", t.forAWhile(1, im.read))
 	edits, before := t.size("OVERWRITES", 1500, 200), t.loopbackBytes()
 	t.record("synced 4 KiB overwrites at random, per second", t.together(1, edits, func(context.Context, int) error {

@@ -31,7 +31,7 @@ var smallSystems = []system{
 	ours(func(t *turn) {
 		c := t.servers(3)
 		first := c.mount("--delegations=false") // each lookup is then a read of the leader, like a get of etcd
-		useOneAtATime(t, first.dir, append(c.pids(), first.pid), func() string { return c.mount().dir })
+		useOneAtATime(t, first.dir, append(c.pids(), first.pid()), func() string { return c.mount().dir })
 	}),
 	peer("CephFS", func(t *turn) {
 		f := peers.CephFS(t)
@@ -91,7 +91,7 @@ func measureSmall(t *turn, pids []int, loads []smallLoad) {
 		t.record(load.row+", per second", rate, load.aim)
 	}
 	for i, load := range loads {
-		t.record(load.row+": processor time, ms", 1000*costs[i], lessIsBetter)
+		t.record(load.row+": processor time, ms", 1000*costs[i], checkAtMost(0))
 	}
 	undo := faults.DelayLoopback(t, t.roundTrip()/2)
 	defer undo()

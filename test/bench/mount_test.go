@@ -53,7 +53,7 @@ func (c *cluster) files(flags ...string) sharedFiles {
 
 type mounted struct {
 	dir     string
-	pid     int // of its first process
+	pid     func() int
 	remount func()
 }
 
@@ -84,7 +84,7 @@ func (c *cluster) mountOn(place func(*exec.Cmd), flags ...string) mounted {
 		_ = cmd.Wait() // it is killed
 		c.t.must(unix.Unmount(dir, unix.MNT_DETACH))
 	})
-	return mounted{dir, cmd.Process.Pid, func() {
+	return mounted{dir, func() int { return cmd.Process.Pid }, func() {
 		c.t.run(c.dfs("umount", dir))
 		c.t.must(cmd.Wait())
 		start()

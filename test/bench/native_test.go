@@ -66,9 +66,7 @@ func changeMetadata(t *turn) {
 // A server is always secured, so separate daemons stand for a cluster without a secret.
 var securityModes = []system{
 	ours(func(t *turn) { useBriefly(t.servers(3)) }),
-	{name: "`encrypt-traffic false`", measure: func(t *turn) {
-		useBriefly(t.start(faults.Options{Servers: []faults.Server{{Flags: []string{"--encrypt-traffic=false"}}, {}, {}}}))
-	}},
+	{name: "`encrypt-traffic false`", measure: func(t *turn) { useBriefly(t.plainServers()) }},
 	peer("daemons without a secret", func(t *turn) { useBriefly(t.start(faults.Options{NameNodes: 3, DataNodes: 3, Open: true})) }),
 }
 

@@ -26,7 +26,7 @@ import (
 // store is the S3 endpoint of a system, and all its processes.
 type store struct {
 	*gateways.S3
-	secure *gateways.S3 // the same in HTTPS; nil for a peer
+	secure *gateways.S3 // the same in HTTPS; nil where there is no TLS
 	pids   []int
 }
 
@@ -49,6 +49,14 @@ func objectStores(measure func(*turn, store)) []system {
 		other("SeaweedFS", peers.SeaweedFS),
 		other("Garage", peers.Garage),
 	}
+}
+
+// withoutTLS is the product with chunks in the clear between its servers, as the peers send theirs.
+func withoutTLS(measure func(*turn, store)) system {
+	return system{name: "without TLS", measure: func(t *turn) {
+		c := t.plainServers()
+		measure(t, store{S3: c.s3(c.follower()), pids: c.pids()})
+	}}
 }
 
 // follower is a voter that does not lead, like two servers in three.
@@ -287,5 +295,5 @@ func listLargeBucket(t *turn) {
 	m := c.mount()
 	walk := t.shell(m.dir, `test "$(find s3/box -type f -size 0 -printf . | wc -c)" = "$1"`, strconv.Itoa(len(keys)))
 	t.record("mount: files per second for `find -size`", float64(len(keys))/walk.seconds)
-	t.record("mount: peak memory, MiB", t.memoryMiB("VmHWM", m.pid))
+	t.record("mount: peak memory, MiB", t.memoryMiB("VmHWM", m.pid()))
 }

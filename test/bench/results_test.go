@@ -22,6 +22,8 @@ type results struct {
 	Turns    int       `json:"turns"`
 	Complete bool      `json:"complete"` // all turns have run, and none has failed
 	Figures  []figure  `json:"figures"`
+	// Folded gives the manual only the product's cells: a row "LINE: COLUMN" becomes one cell of its table.
+	Folded bool `json:"folded,omitempty"`
 }
 
 // figure is one measurement. The row names its unit.
@@ -125,11 +127,39 @@ func (r *results) table(withAims, withOrigin bool) string {
 	if withAims && hasAims {
 		header = append(header, "aim")
 	}
-	text := r.caption(withOrigin) + "\n" + tableLine(header) + "|" + strings.Repeat("---|", len(header)) + "\n"
+	var lines [][]string
 	for _, row := range rows {
-		text += tableLine(r.cells(row, columns)[:len(header)])
+		lines = append(lines, r.cells(row, columns)[:len(header)])
+	}
+	if r.Folded && !withAims {
+		header, lines = fold(lines)
+	}
+	text := r.caption(withOrigin) + "\n" + tableLine(header) + "|" + strings.Repeat("---|", len(header)) + "\n"
+	for _, line := range lines {
+		text += tableLine(line)
 	}
 	return text
+}
+
+const foldAt = ": "
+
+// fold arranges the first cells of some lines by the two halves of their titles. It leaves out empty cells.
+func fold(long [][]string) (header []string, lines [][]string) {
+	long = slices.DeleteFunc(long, func(cells []string) bool { return cells[1] == "" })
+	header = []string{""}
+	for _, cells := range long {
+		if _, column, _ := strings.Cut(cells[0], foldAt); !slices.Contains(header, column) {
+			header = append(header, column)
+		}
+	}
+	for _, cells := range long {
+		title, column, _ := strings.Cut(cells[0], foldAt)
+		if len(lines) == 0 || lines[len(lines)-1][0] != title {
+			lines = append(lines, append([]string{title}, make([]string, len(header)-1)...))
+		}
+		lines[len(lines)-1][slices.Index(header, column)] = cells[1]
+	}
+	return header, lines
 }
 
 func tableLine(cells []string) string { return "| " + strings.Join(cells, " | ") + " |\n" }

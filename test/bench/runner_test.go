@@ -33,6 +33,7 @@ type workload struct {
 	name    string
 	systems []system
 	once    bool // a turn takes too long to repeat
+	folded  bool // see results.Folded
 }
 
 // system is one column.
@@ -52,7 +53,8 @@ func peer(name string, measure func(*turn)) system {
 }
 
 var workloads = []workload{
-	{name: "s3", systems: objectStores(useObjects)},
+	{name: "jobs", systems: jobSystems, once: true, folded: true},
+	{name: "s3", systems: slices.Insert(objectStores(useObjects), 1, withoutTLS(useObjects))},
 	{name: "s3-medium", systems: objectStores(listAndStoreMedium)},
 	{name: "mount", systems: fileSystems},
 	{name: "mount-short", systems: shortFileSystems},
@@ -133,7 +135,7 @@ func choose(list string) (chosen []workload, err error) {
 
 // run gives each system its turns, in an order that is reversed for each round.
 func (w workload) run(t *testing.T) {
-	all := &results{Workload: w.name, Time: time.Now().UTC(), Commit: commit(t), Machine: machine(t), Quick: *quick, Turns: 1}
+	all := &results{Workload: w.name, Time: time.Now().UTC(), Commit: commit(t), Machine: machine(t), Quick: *quick, Turns: 1, Folded: w.folded}
 	if !w.once {
 		all.Turns = countIn(t, "RUNS", 5)
 	}

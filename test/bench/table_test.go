@@ -51,6 +51,21 @@ func TestRowsSayHowToReadThem(t *testing.T) {
 	}
 }
 
+func TestAFoldedTableHasOnlyTheProductsCells(t *testing.T) {
+	r := results{Folded: true, Figures: []figure{
+		{Row: "S3: put", Column: "ours", Value: 6},
+		{Row: "S3: put, requests", Column: "ours", Value: 2, Aim: checkAtMost(0)},
+		{Row: "S3: get", Column: "ours", Value: 9},
+		{Row: "ZIP: get", Column: "ours", Value: 5},
+		{Row: "S3: put", Column: "peer", Peer: true, Value: 3},
+		{Row: "S3: move", Column: "peer", Peer: true, Value: 1},
+	}}
+	const want = "\n|  | put | get |\n|---|---|---|\n| S3 | 6 (2.00) | 9 |\n| ZIP |  | 5 |\n"
+	if got := r.table(false, false); got != want {
+		t.Errorf("%q; want %q", got, want)
+	}
+}
+
 func TestChecksStayOutOfTheManual(t *testing.T) {
 	r := results{Figures: []figure{
 		{Row: "speed", Column: "ours", Value: 5},

@@ -208,6 +208,11 @@ func (t *turn) servers(count int, env ...string) *cluster {
 	return t.start(options)
 }
 
+// plainServers starts three that send chunks without TLS.
+func (t *turn) plainServers() *cluster {
+	return t.start(faults.Options{Servers: []faults.Server{{Flags: []string{"--encrypt-traffic=false"}}, {}, {}}})
+}
+
 func (t *turn) start(options faults.Options) *cluster {
 	options.Binary = t.binary
 	c := &cluster{Bed: faults.New(t, options), t: t}

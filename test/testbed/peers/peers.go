@@ -230,6 +230,25 @@ func Nginx(b testing.TB, root string) string {
 	return "http://127.0.0.1:9180"
 }
 
+// WebDAV is rclone on a directory: one copy, and no fsync. A file's URL ends in its absolute path.
+func WebDAV(b testing.TB, root string) (url string, pids []int) {
+	p := newPeer(b, "rclone")
+	p.daemon("rclone serve webdav --config /dev/null --addr 127.0.0.1:9181 --baseurl %s %[1]s", root)
+	p.run(": </dev/tcp/127.0.0.1/9181")
+	return "http://127.0.0.1:9181", p.pids
+}
+
+// OpenSSH serves the local files over SFTP, likewise. It returns the arguments with which sftp logs in.
+func OpenSSH(b testing.TB) (arguments string, pids []int) {
+	p := newPeer(b, "sshd", "ssh-keygen")
+	p.run("rm -f host* user*; mkdir -p /run/sshd; ssh-keygen -q -t ed25519 -N '' -f host; ssh-keygen -q -t ed25519 -N '' -f user")
+	p.write("sshd.conf", "ListenAddress 127.0.0.1:9182", "HostKey "+p.dir+"/host", "AuthorizedKeysFile "+p.dir+"/user.pub",
+		"StrictModes no", "PidFile none", "Subsystem sftp internal-sftp", "")
+	p.daemon("$(command -v sshd) -D -e -f sshd.conf") // it wants to be started by its absolute path
+	p.run(": </dev/tcp/127.0.0.1/9182")
+	return "-i " + p.dir + "/user sftp://root@127.0.0.1:9182", p.pids
+}
+
 // Etcd has three members, as durable as by default. It returns their URLs and processes, before they have a leader.
 func Etcd(b testing.TB) (urls []string, pids []int) {
 	p := newPeer(b, "etcd")
