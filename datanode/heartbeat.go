@@ -284,7 +284,8 @@ func (h *heartbeater) accept(reply protocol.HeartbeatReply) error {
 	if err := h.store.SetClusterID(reply.ClusterID); err != nil {
 		return err
 	}
-	if reply.UsedIncarnation == 0 { // such a response says nothing about pairs
+	if reply.UsedIncarnation == 0 { // such a response says nothing about pairs or the level
+		h.store.SetLevel(reply.Level)
 		if err := h.store.SetPairs(reply.Pairs); err != nil {
 			h.log.Debug("whether the cluster has pairs is saved later", "error", err)
 		}

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/admission"
 	"github.com/dfs-go/dfs-go/internal/auth/ticket"
 	"github.com/dfs-go/dfs-go/internal/dfs"
@@ -103,12 +102,15 @@ func (s *server) putChunk(w http.ResponseWriter, r *http.Request) error {
 	body := s.newIntake(w, r, up)
 	defer body.close()
 	put := s.putLarge
-	if up.size <= chunkstore.PackLimit {
+	if up.size <= dfs.BlockSize || up.partner == 0 && s.store.Packs(up.size) {
 		put = s.putSmall
 	}
 	below, err := put(r, up, body)
 	if err != nil {
 		return err
+	}
+	if up.size > dfs.BlockSize && len(up.pipeline) == 0 && r.Header.Get(protocol.HeaderForwarded) == "" {
+		s.store.SweepChunk(up.id, false) // it may be a lost shard from the off-site copy, whose sender knows no partner
 	}
 	s.metrics.forwardFailures.Add(float64(len(below.failed)))
 	protocol.WriteJSON(w, http.StatusCreated, protocol.ChunkReply{
@@ -182,9 +184,6 @@ func (s *server) putLarge(r *http.Request, up upload, body *intake) (outcome, er
 	if _, err := writer.Commit(body.crc); err != nil {
 		return outcome{}, err
 	}
-	if len(up.pipeline) == 0 && r.Header.Get(protocol.HeaderForwarded) == "" {
-		s.store.SweepChunk(up.id, false) // it may be a lost shard from the off-site copy, whose sender knows no partner
-	}
 	below := down.wait() // the next node gets its bytes from the cache
 	if up.size >= dfs.LargeChunk && !s.cache.keeps(r.Header.Get(protocol.HeaderForwarded) == "") {
 		writer.Uncache()
@@ -198,10 +197,8 @@ func (s *server) putSmall(r *http.Request, up upload, body *intake) (outcome, er
 	if err := body.begin(up.size); err != nil {
 		return outcome{}, err
 	}
-	buffers := &s.smallBuffers
-	if up.size <= tinyChunk {
-		buffers = &s.tinyBuffers
-	}
+	class, _ := slices.BinarySearch(wholeSizes[:], up.size)
+	buffers := &s.wholeBuffers[class]
 	buffer := buffers.Get().(*[]byte)
 	data := (*buffer)[:up.size]
 	err := body.fill(data)

@@ -35,10 +35,10 @@ const (
 	questionsAtATime = 64 // of NameNodes and other DataNodes
 
 	gatheringAtATime = edge.MaxGathering
-
-	// tinyChunk is how many bytes a chunk has at most that gets a small buffer.
-	tinyChunk = 8 << 10
 )
+
+// wholeSizes are those of the buffers for chunks that are taken into memory. A chunk gets the smallest that fits.
+var wholeSizes = [...]int64{8 << 10, dfs.BlockSize, transferBuffer, chunkstore.PackLimit}
 
 // server answers the requests. Each goes through answer.
 type server struct {
@@ -74,19 +74,11 @@ type server struct {
 	separations   *slots
 	questions     *slots
 	assemblies    *slots
-	buffers       sync.Pool // of *[transferBuffer]byte
-	smallBuffers  sync.Pool // of *[]byte with room for any chunk that is kept in memory
-	tinyBuffers   sync.Pool // of *[]byte of tinyChunk
+	buffers       sync.Pool                  // of *[transferBuffer]byte
+	wholeBuffers  [len(wholeSizes)]sync.Pool // of *[]byte
 }
 
 // newBuffers is a pool of *[]byte of a length.
-func newBuffers(length int) sync.Pool {
-	return sync.Pool{New: func() any {
-		buffer := make([]byte, length)
-		return &buffer
-	}}
-}
-
 // handler answers a request, or returns the error to answer it with.
 type handler func(w http.ResponseWriter, r *http.Request) error
 
@@ -113,8 +105,9 @@ func newServer(n node, gate *gate, forward *forwarder, work *upkeep.Upkeep) *ser
 		questions:     newSlots("questions", questionsAtATime, limits.ForwardTimeout/2),
 		assemblies:    newSlots("assemblies", assembliesAtATime, limits.ForwardTimeout/2),
 		budget:        admission.NewBudget(n.config.Memory.Bytes()),
-		smallBuffers:  newBuffers(chunkstore.PackLimit),
-		tinyBuffers:   newBuffers(tinyChunk),
+	}
+	for i, size := range wholeSizes {
+		s.wholeBuffers[i].New = func() any { return new(make([]byte, size)) }
 	}
 	s.decoder = &stripe.Node{
 		Self: s.id, Store: s.store, Peers: forward.peers, Patience: decodePatience, Allowed: paceOf(decodePatience).allowed, Count: func(int) {},

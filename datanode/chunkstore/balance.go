@@ -10,7 +10,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// The disk balancer moves chunk files from a fuller disk of this node to an emptier disk of the same
+// The disk balancer moves chunks from a fuller disk of this node to an emptier disk of the same
 // kind. It uses the moves of a drain (move.go), and runs while no drain makes progress.
 //
 // Two disks are compared in two ways, both as shares of their capacities: by how much more the source
@@ -19,7 +19,7 @@ import (
 // system. Chunks alone would fill a disk that is full of other data. No step moves more than closes the
 // gap, so every step evens out the shares of chunks, and balancing ends.
 //
-// Packed chunks stay, because moving them frees space only when a whole segment is compacted.
+// Packed chunks of one block stay: a file for each would cost more than its move evens out.
 
 const (
 	// Balancing begins at a gap above balanceStart, and continues until none is above balanceStop.

@@ -17,7 +17,7 @@ import (
 )
 
 // unit is the size of the chunks of fillFiles. The tests give all sizes in units.
-const unit = PackLimit + 1
+const unit = dfs.BlockSize + 1
 
 // sizedDisk makes a directory a file system whose free space follows its chunks. It returns the units
 // that other programs use, for the test to change.

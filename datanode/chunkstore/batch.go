@@ -25,7 +25,7 @@ func (s *Store) PutTogether(chunks []Small) []error {
 	writes := make([]*segment.Write, len(chunks)) // nil for those that are left out
 	var size int64
 	for i, c := range chunks {
-		if n := int64(len(c.Data)); s.packs(n) && s.mayCreate(c.ID, n) == nil && dfs.ChecksumOf(c.Data) == c.CRC32C {
+		if n := int64(len(c.Data)); s.Packs(n) && s.mayCreate(c.ID, n) == nil && dfs.ChecksumOf(c.Data) == c.CRC32C {
 			writes[i] = &segment.Write{ID: c.ID, Data: c.Data, CRC32C: c.CRC32C}
 			size += segment.RecordSize(n)
 		}
@@ -61,7 +61,7 @@ func (s *Store) PutTogether(chunks []Small) []error {
 }
 
 // ReadTogether returns the verified data of small chunks, or why OpenChunk fails, or ErrAlone
-// for a chunk that is not packed or has more than limit bytes. What is not in the page cache
+// for a chunk that is no short record or has more than limit bytes. What is not in the page cache
 // it asks the disks for all at once, and what they are slow with gets ErrAlone, too.
 func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, errs []error) {
 	data, errs = make([][]byte, len(ids)), make([]error, len(ids))
@@ -74,7 +74,7 @@ func (s *Store) ReadTogether(ids []dfs.ChunkID, limit uint32) (data [][]byte, er
 			errs[i] = ErrAlone // OpenChunk may find it
 		case err != nil:
 			errs[i] = err
-		case !e.Packed() || e.Size > limit:
+		case !isShortRecord(e) || e.Size > limit:
 			errs[i] = ErrAlone
 		case s.volumes()[e.Volume].segments.ReadNow(e.Record(id), e.Segment, buffer) == nil:
 			s.volumes()[e.Volume].ReadWell()

@@ -115,7 +115,7 @@ func comparePuts(b *testing.B, size, writers, rounds int) {
 
 func BenchmarkSmallPut(b *testing.B) { comparePuts(b, 4096, benchWriters, 4) }
 
-func BenchmarkBlockPut(b *testing.B) { comparePuts(b, PackLimit, benchWriters, 2) }
+func BenchmarkBlockPut(b *testing.B) { comparePuts(b, dfs.BlockSize, benchWriters, 2) }
 
 func BenchmarkLargePut(b *testing.B) { comparePuts(b, dfs.DefaultChunkSize, 4, 1) }
 

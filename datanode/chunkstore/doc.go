@@ -42,7 +42,7 @@
 // All directories are made, and made durable, before identity.json is written
 // for the first time: a directory without it was never in use.
 //
-// Chunks of at most PackLimit bytes are packed together (package segment), the others
+// Chunks of at most PackLimit bytes may be packed together (package segment), the others
 // have files of their own (package chunkfile, which also says in which order what is
 // written). Another way to keep chunks would be a package beside these two, a field of
 // volume, and a kind of place in the inventory.

@@ -16,7 +16,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const largeSize = chunkstore.PackLimit + 1
+const largeSize = dfs.BlockSize + 1
 
 // openHeldUp opens a store whose loading stops at the operations that holds names, until
 // release is called. It must run in a synctest bubble.

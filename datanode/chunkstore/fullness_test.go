@@ -182,7 +182,7 @@ func TestRoomIsJudgedBySize(t *testing.T) {
 	if space, err := s.Space(); err != nil || space.Free != free {
 		t.Errorf("%+v, %v", space, err)
 	}
-	free = chunkfile.SizeOf(PackLimit) - 1
+	free = chunkfile.SizeOf(dfs.BlockSize) - 1
 	s.Probe()
 	checkObstacle(t, s, disk.Full)
 

@@ -28,7 +28,8 @@ func (s *Store) Locate(id dfs.ChunkID) (Location, error) {
 		at := Location{Info: e.Info(id), Dir: v.Dir, File: v.files.Path(id), Packed: e.Packed(), volume: v}
 		known := true
 		if at.Packed {
-			at.File, at.Offset, known = v.segments.Locate(e.Place)
+			at.File, known = v.segments.Locate(e.Segment)
+			at.Offset = e.Record(id).DataAt()
 		}
 		if known {
 			return at, nil

@@ -149,7 +149,7 @@ func sample(id dfs.ChunkID) []byte {
 	if id%2 == 1 {
 		return bytes.Repeat([]byte{byte(id)}, 100)
 	}
-	return bytes.Repeat([]byte{byte(id)}, PackLimit+1)
+	return bytes.Repeat([]byte{byte(id)}, dfs.BlockSize+1)
 }
 
 func (m *managed) fill(from, through dfs.ChunkID) {

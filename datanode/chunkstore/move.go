@@ -28,7 +28,7 @@ func (s *Store) moveOff(v *volume, chunks []found, stripes answer) error {
 	files.SetLimit(movesAtATime)
 	errs := make([]error, len(chunks))
 	for i, chunk := range chunks {
-		if chunk.Packed() {
+		if isShortRecord(chunk.Entry) {
 			packed = append(packed, chunk)
 			continue
 		}
@@ -76,7 +76,8 @@ func (v *volume) giveUpIfRefusedTwice(chunk found) {
 	_ = v.condemn(chunk.id, chunk.Place, errors.New("the disk could not read it in two passes of a drain")) // it says what was known
 }
 
-// moveFile moves the file of a chunk to one of the targets, away from the other shards of its stripe.
+// moveFile moves a chunk to one of the targets, away from the other shards of its stripe. A long record
+// becomes a file there.
 func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk, rule moveRule) error {
 	preferred, allowed, err := s.targetsOfMove(id, v.Disk, targets, rule)
 	if err != nil {
@@ -118,18 +119,21 @@ func (s *Store) moveFile(v *volume, id dfs.ChunkID, targets []*disk.Disk, rule m
 		return err
 	}
 	w.Uncache()
+	if source.place.Packed() {
+		return v.deleteMovedRecords([]*segment.Removal{{Place: source.place, Size: uint32(source.Size)}})
+	}
 	return s.deleteMovedFile(v, id)
 }
 
 func (s *Store) copyData(w *Writer, source *Chunk) error {
 	v := source.volume
-	ahead := v.NewReadAhead(source.file, 0, source.Size)
+	source.WillSend(0, source.Size)
 	buffer := make([]byte, min(source.Size, 1<<20))
 	for at := int64(0); at < source.Size; at += int64(len(buffer)) {
 		piece := buffer[:min(int64(len(buffer)), source.Size-at)]
 		err := v.NewReading("read a chunk").Run(disk.HangTimeout, func(*disk.Task) error {
-			ahead.Before(at, int64(len(piece)))
-			return v.ReadAt(source.file, piece, at)
+			_, err := source.ReadAt(piece, at)
+			return err
 		}, nil)
 		if errors.As(err, new(*disk.NoAnswer)) {
 			return disk.Unanswered(source.ID)

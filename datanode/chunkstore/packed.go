@@ -9,19 +9,32 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-// PackLimit is up to how many bytes a chunk is packed with others. It is one
-// block: then its checksum is that of its only block.
-const PackLimit = dfs.BlockSize
+// PackLimit is up to how many bytes a chunk may be packed with others.
+const PackLimit = segment.MaxData
 
-// packs tells whether a chunk of so many bytes lies in a segment.
-func (s *Store) packs(size int64) bool { return !s.unpacked && size <= PackLimit }
+// SetLevel tells the feature level of the cluster. Until it is known, the store writes only what
+// earlier releases read.
+func (s *Store) SetLevel(level uint64) { s.level.Store(level) }
 
-// Put stores a chunk whose data is in memory. It is Create, Write and Commit in
-// one, and fails like them. After Unavailable the disk may go on with data for as
+// Packs tells whether Put appends a chunk of so many bytes to a segment.
+func (s *Store) Packs(size int64) bool {
+	return !s.unpacked && size <= PackLimit && (!segment.IsLong(size) || s.level.Load() >= dfs.Level012)
+}
+
+// gathers tells whether a Writer packs a chunk of so many bytes. A chunk of several blocks gets a file
+// instead: it may be a shard, which needs a certain disk, or a part of the reserve.
+func (s *Store) gathers(size int64) bool { return s.Packs(size) && !segment.IsLong(size) }
+
+// isShortRecord tells whether a chunk is packed and has one block. Such a chunk is never a shard. All others
+// are read through an open file, and move to another disk one by one.
+func isShortRecord(e inventory.Entry) bool { return e.Packed() && !segment.IsLong(int64(e.Size)) }
+
+// Put stores a chunk whose data is in memory. It fails like Create, Write
+// and Commit. After Unavailable the disk may go on with data for as
 // long as it hangs: then it is not to be used again.
 func (s *Store) Put(id dfs.ChunkID, data []byte, want dfs.Checksum) (Info, error) {
 	size := int64(len(data))
-	if !s.packs(size) {
+	if !s.Packs(size) {
 		return s.putFile(id, data, want)
 	}
 	if err := s.mayCreate(id, size); err != nil {
@@ -80,7 +93,26 @@ func (s *Store) putOn(v *volume, info Info, data []byte) error {
 	return w.Err
 }
 
-// openPacked reads a packed chunk, all of it, and checks it.
+// openLong opens a packed chunk of several blocks like a file: it takes no buffer, and a range costs no
+// more than its blocks.
+func (s *Store) openLong(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
+	v := s.volumes()[e.Volume]
+	c := &Chunk{Info: e.Info(id), place: e.Place, volume: v, start: e.Record(id).DataAt()}
+	err := v.NewReading("open a chunk").Run(disk.HangTimeout, func(*disk.Task) (err error) {
+		c.file, c.blocks, err = v.segments.Open(e.Record(id), e.Segment)
+		return err
+	}, c.discard)
+	if errors.As(err, new(*disk.NoAnswer)) {
+		return nil, disk.Unanswered(id)
+	}
+	if err != nil {
+		defer c.discard()
+		return nil, s.judgePacked(c, e, err)
+	}
+	return c, nil
+}
+
+// openPacked reads a packed chunk of one block, all of it, and checks it.
 func (s *Store) openPacked(id dfs.ChunkID, e inventory.Entry) (*Chunk, error) {
 	v := s.volumes()[e.Volume]
 	c := &Chunk{Info: e.Info(id), place: e.Place, volume: v, buffers: s.buffers, buffer: s.buffers.Get().(*segment.Buffer)}

@@ -107,10 +107,10 @@ func (s *Store) eachPair(ctx context.Context, v *volume, visit func(size int64, 
 	}
 }
 
-// nextFiles returns at most so many chunks of a volume that have files of their own, above an ID.
+// nextFiles returns at most so many chunks of a volume that moveFile can move, above an ID.
 func (s *Store) nextFiles(v *volume, after dfs.ChunkID, count int) (files []Info) {
 	for chunk := range s.chunksOn(v.Index, after) {
-		if chunk.Packed() {
+		if isShortRecord(chunk.Entry) {
 			continue
 		}
 		files = append(files, chunk.Info(chunk.id))

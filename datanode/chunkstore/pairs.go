@@ -20,7 +20,7 @@ import (
 //
 //  1. A shard that comes with the name of its partner goes to another disk (CreateApart).
 //  2. Before the leader relies on a pair, the store confirms that it is on two disks (ConfirmApart, Separate).
-//  3. Before a chunk file moves, the store asks the leader which chunks it must stay away from.
+//  3. Before a chunk that may be a shard moves, the store asks the leader which chunks it must stay away from.
 //  4. A sweep finds the pairs that are on one disk anyway, and separates them (pairsweep.go).
 //
 // Asking is not enough for 3. The leader may learn of a pair only after it has answered, from a
@@ -105,12 +105,12 @@ func (a answer) mayRelyOn(id dfs.ChunkID, partner rememberedPartner) bool {
 	return a.asked.Sub(partner.at) < leaderLag
 }
 
-// askLeader asks about at most protocol.MaxSiblingChunks chunks. Small ones are never shards.
+// askLeader asks about at most protocol.MaxSiblingChunks chunks. Those of one block are never shards.
 func (s *Store) askLeader(ctx context.Context, chunks []Info) (answer, error) {
 	a := answer{asked: time.Now(), siblings: make(map[dfs.ChunkID]protocol.Siblings)}
 	var ids []dfs.ChunkID
 	for _, chunk := range chunks {
-		if chunk.Size > PackLimit {
+		if chunk.Size > dfs.BlockSize {
 			ids = append(ids, chunk.ID)
 		}
 	}
@@ -248,7 +248,7 @@ func (s *Store) CreateApart(id, partner dfs.ChunkID, size int64, reserve bool) (
 	if reserve {
 		create = s.CreateInReserve
 	}
-	if partner == 0 || s.packs(size) {
+	if partner == 0 || s.gathers(size) {
 		return create(id, size)
 	}
 	if err := s.mayCreate(id, size); err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/dfs-go/dfs-go/internal/protocol"
 )
 
-// A sweep asks the leader for the partners of chunk files, and reads none of them. Pairs that share a
+// A sweep asks the leader for the partners of chunks, and reads none of them. Pairs that share a
 // disk are reported in each heartbeat until they are separated. If the leader cannot tell yet which two of
 // several shards will stay, and some of them share a disk, the pairs count as not checked until it can.
 //

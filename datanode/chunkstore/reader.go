@@ -18,12 +18,13 @@ import (
 type Chunk struct {
 	Info
 
-	file   *os.File // of a chunk with a file of its own
+	file   *os.File // of a chunk with a file of its own, or the segment of a long record
+	start  int64    // of the data in file
 	at     int64    // position in file; negative when it is not known
 	blocks []dfs.Checksum
 	ahead  disk.ReadAhead
 
-	data    []byte // of a packed chunk: all of it, verified, in buffer
+	data    []byte // of a short record: all of it, verified, in buffer
 	buffer  *segment.Buffer
 	buffers *sync.Pool
 
@@ -55,7 +56,7 @@ func (c *Chunk) Blocks() []dfs.Checksum {
 // WillSend says which range the following calls of Send or ReadAt will ask for, from front to back.
 func (c *Chunk) WillSend(offset, length int64) {
 	if c.file != nil {
-		c.ahead = c.volume.NewReadAhead(c.file, offset, length)
+		c.ahead = c.volume.NewReadAhead(c.file, c.start+offset, length)
 	}
 }
 
@@ -67,6 +68,7 @@ func (c *Chunk) Send(w io.Writer, offset, n int64) (int64, error) {
 		written, err := w.Write(c.data[offset : offset+n])
 		return int64(written), err
 	}
+	offset += c.start
 	c.ahead.Before(offset, n)
 	if c.at != offset {
 		if _, err := c.file.Seek(offset, io.SeekStart); err != nil {
@@ -95,7 +97,7 @@ func (c *Chunk) ReadCached(p []byte, offset int64) bool {
 		return true
 	}
 	c.volume.requests.Add(1)
-	return c.volume.Before(disk.OpRead, c.file.Name()) == nil && c.volume.ReadCached(c.file, p, offset)
+	return c.volume.Before(disk.OpRead, c.file.Name()) == nil && c.volume.ReadCached(c.file, p, c.start+offset)
 }
 
 // ReadAt implements io.ReaderAt for the data. After WillSend it is not for concurrent use.
@@ -109,8 +111,8 @@ func (c *Chunk) ReadAt(p []byte, offset int64) (int, error) {
 	if c.file == nil {
 		copy(p, c.data[offset:])
 	} else {
-		c.ahead.Before(offset, int64(n))
-		if err = c.volume.ReadAt(c.file, p, offset); err != nil {
+		c.ahead.Before(c.start+offset, int64(n))
+		if err = c.volume.ReadAt(c.file, p, c.start+offset); err != nil {
 			n = 0
 		}
 	}
@@ -120,8 +122,8 @@ func (c *Chunk) ReadAt(p []byte, offset int64) (int, error) {
 	return n, err
 }
 
-// OpenChunk opens a chunk for reading. Of a file the footer is checked, the data
-// is not; a packed chunk is checked wholly. It fails with NotFound when the
+// OpenChunk opens a chunk for reading. A packed chunk of one block is checked
+// wholly; of any other the data is not checked. It fails with NotFound when the
 // chunk is not held, Corrupt when it turns out to be damaged, which puts it into
 // quarantine, Internal when the disk fails, Unavailable when it does not answer,
 // and else like Ready. Before Ready it opens the chunks that it can find.
@@ -143,8 +145,10 @@ func (s *Store) openChunk(id dfs.ChunkID) (*Chunk, error) {
 			return nil, err
 		}
 		open := s.openFile
-		if e.Packed() {
+		if isShortRecord(e) {
 			open = s.openPacked
+		} else if e.Packed() {
+			open = s.openLong
 		}
 		c, err := open(id, e)
 		if err == nil || !errors.Is(err, segment.ErrGone) && !s.hasLeft(id, e.Volume) {
@@ -233,7 +237,7 @@ func (s *Store) Verify(id dfs.ChunkID) error {
 	}
 	v := c.volume
 	err = v.NewReading("read a chunk").Run(disk.HangTimeout, func(t *disk.Task) error {
-		return v.files.Check(c.file, chunkfile.Footer{Info: c.Info, Blocks: c.blocks}, t.Moved)
+		return v.files.Check(c.file, c.start, chunkfile.Footer{Info: c.Info, Blocks: c.blocks}, t.Moved)
 	}, c.discard)
 	if errors.As(err, new(*disk.NoAnswer)) {
 		return disk.Unanswered(id)

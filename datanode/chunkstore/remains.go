@@ -22,7 +22,7 @@ func (s *Store) Remains(id dfs.ChunkID, checksum dfs.Checksum, offset, length in
 		}
 		var found []chunkfile.Remnant
 		err := v.NewReading("read a damaged chunk").Run(disk.HangTimeout, func(*disk.Task) error {
-			found = v.files.Remains(id, checksum, offset, length)
+			found = append(v.files.Remains(id, checksum, offset, length), v.packedRemains(id, checksum, offset, length)...)
 			return nil
 		}, nil)
 		if err == nil {
@@ -43,4 +43,19 @@ func (s *Store) Remains(id dfs.ChunkID, checksum dfs.Checksum, offset, length in
 		}
 	}
 	return best, nil
+}
+
+// packedRemains reads a range from the record of a chunk, if the volume holds one with that checksum.
+func (v *volume) packedRemains(id dfs.ChunkID, checksum dfs.Checksum, offset, length int64) []chunkfile.Remnant {
+	e, err := v.chunks.entry(id)
+	if err != nil || !e.Packed() || e.Volume != v.Index || e.CRC32C != checksum || offset >= int64(e.Size) {
+		return nil
+	}
+	foot, data, err := v.segments.Remains(e.Record(id), e.Segment)
+	if err != nil {
+		return nil // like a file that cannot be opened
+	}
+	wanted := make([]byte, length)
+	copy(wanted, data[offset:])
+	return []chunkfile.Remnant{{Data: wanted, Blocks: foot.Blocks}}
 }

@@ -397,7 +397,7 @@ func TestSegmentOfANewerVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	content[8] = 2
+	content[8] = 3
 	seal(t, path, content, 0)
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)

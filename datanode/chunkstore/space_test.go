@@ -99,7 +99,7 @@ func TestARemovalWithoutRoomAdvisesToReleaseGarbage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := twoDisks(t)
 		m.ownDisk("a", 500<<20)
-		m.ownDisk("b", (1<<30)/100*drainSparePercent+PackLimit*3/2)
+		m.ownDisk("b", (1<<30)/100*drainSparePercent+dfs.BlockSize*3/2)
 		if err := m.RemoveDirWith(t.Context(), m.path("a"), false, nil); err == nil || !strings.Contains(err.Error(), "dfs admin release-garbage") {
 			t.Fatalf("the refusal is %v", err)
 		}
@@ -115,13 +115,13 @@ func TestARemovalThatCannotEndGivesUpNoReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := twoDisks(t)
 		m.ownDisk("a", 500<<20)
-		free := m.ownDisk("b", spare+PackLimit*3/2) // for one of the two last copies
+		free := m.ownDisk("b", spare+dfs.BlockSize*3/2) // for one of the two last copies
 		m.must(m.RemoveDirWith(t.Context(), m.path("a"), false, peersWithout{m, []dfs.ChunkID{4, 6}}))
 		time.Sleep(5 * drainRetry)
 		if status := m.Volumes()[0]; status.Chunks != 6 || !strings.Contains(status.DrainProblem, "no replica is given up") {
 			t.Fatalf("%+v", status)
 		}
-		free.Add(PackLimit)
+		free.Add(dfs.BlockSize)
 		time.Sleep(5 * drainRetry)
 		if volumes := m.Volumes(); len(volumes) != 1 || volumes[0].Chunks != 2 {
 			t.Fatalf("%+v", volumes)

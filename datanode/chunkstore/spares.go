@@ -132,7 +132,7 @@ func (set *volumeSet) settleClaimed(spare found) error {
 		if err := set.chunks.add(spare.id, spare.Entry, set.disks()[spare.Volume]); err != nil {
 			return err
 		}
-		if !spare.Packed() { // it may lie beside its partner
+		if !isShortRecord(spare.Entry) { // it may lie beside its partner
 			set.requestSweep(sweep{chunks: []dfs.ChunkID{spare.id}, doubtful: true})
 		}
 	}

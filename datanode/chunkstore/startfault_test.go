@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -28,7 +29,7 @@ func untidyDir(t *testing.T) (dir string) {
 		at[id] = int64(e.At)
 	}
 	other := Info{ID: 5, Size: 5, CRC32C: dfs.ChecksumOf([]byte("other"))}
-	if err := errors.Join(s.Remove(1), s.Remove(2), s.volumes()[0].files.Restore(other, []byte("wrong"))); err != nil {
+	if err := errors.Join(s.Remove(1), s.Remove(2), s.volumes()[0].files.Restore(chunkfile.Footer{Info: other, Blocks: []dfs.Checksum{other.CRC32C}}, []byte("wrong"))); err != nil {
 		t.Fatal(err)
 	}
 	shutdown(t, s)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -60,7 +61,8 @@ type Store struct {
 
 	keep     time.Duration
 	unpacked bool
-	buffers  *sync.Pool // of *segment.Buffer
+	level    atomic.Uint64 // see SetLevel
+	buffers  *sync.Pool    // of *segment.Buffer
 	balancer balancer
 
 	stop    context.CancelFunc // ends loading

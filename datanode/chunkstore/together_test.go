@@ -144,7 +144,7 @@ func TestManyRemovalsCostLittle(t *testing.T) {
 func TestRemovedTogetherOrAlone(t *testing.T) {
 	s := openPackedIn(t, nil, testKeep, 5_000, t.TempDir())
 	putChunks(t, s, 20, 1000)
-	mustPutBytes(t, s, 30, PackLimit+1)
+	mustPutBytes(t, s, 30, dfs.BlockSize+1)
 	release, err := s.claim(3)
 	if err != nil {
 		t.Fatal(err)

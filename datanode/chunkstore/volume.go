@@ -65,7 +65,7 @@ func newVolume(dir string, config Config, chunks *catalog) *volume {
 	}
 	v.Disk = disk.New(disk.Config{
 		Dir: dir, MetaDir: config.MetaDir, Reserve: config.Reserve, Hook: config.Hook, Alarm: alarm, Synced: synced, Logger: config.Logger,
-		Smallest: chunkfile.SizeOf(PackLimit), Usual: chunkfile.SizeOf(dfs.DefaultChunkSize),
+		Smallest: chunkfile.SizeOf(dfs.BlockSize), Usual: chunkfile.SizeOf(dfs.DefaultChunkSize),
 	})
 	v.drain.reset()
 	v.coldReads = semaphore.NewWeighted(maxColdReads)

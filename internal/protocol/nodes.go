@@ -95,6 +95,7 @@ type HeartbeatReply struct {
 	Orders        []Order       `json:"orders,omitempty"`
 	Stamp         string        `json:"stamp,omitempty"` // a node that has another one enrols again
 	Coded         bool          `json:"coded,omitempty"` // there are stripes, so a chunk that the node lacks may be one to reconstruct
+	Level         uint64        `json:"level,omitempty"` // the feature level; 0 from a release before dfs.Level012
 
 	// Pairs says that the cluster has pairs or may have some: shards-per-server is 2, or once was.
 	Pairs bool `json:"pairs,omitempty"`

@@ -119,28 +119,26 @@ func (c *Files) Quarantine(id dfs.ChunkID) error {
 
 // QuarantineData is Quarantine for a chunk that has no file of its own: it writes the
 // one that it would have.
-func (c *Files) QuarantineData(info Info, data []byte) error {
-	return c.writeFile(filepath.Join(c.QuarantineDir(), c.quarantineName(info.ID)), info, data)
+func (c *Files) QuarantineData(foot Footer, data []byte) error {
+	return c.writeFile(filepath.Join(c.QuarantineDir(), c.quarantineName(foot.ID)), foot, data)
 }
 
-// Restore gives a chunk of at most one block that has none a file in its place. It is
+// Restore gives a chunk that has none a file in its place. It is
 // durable when its directory is, which is that of ShardOf.
-func (c *Files) Restore(info Info, data []byte) error {
-	temp := filepath.Join(c.TempDir(), c.newName(info.ID))
-	if err := c.writeFile(temp, info, data); err != nil {
+func (c *Files) Restore(foot Footer, data []byte) error {
+	temp := filepath.Join(c.TempDir(), c.newName(foot.ID))
+	if err := c.writeFile(temp, foot, data); err != nil {
 		return err
 	}
-	return c.disk.Replace(temp, c.Path(info.ID))
+	return c.disk.Replace(temp, c.Path(foot.ID))
 }
 
-// writeFile writes the file of a chunk of at most one block, and makes it durable,
-// but not its name.
-func (c *Files) writeFile(path string, info Info, data []byte) error {
+// writeFile writes the file of a chunk, and makes it durable, but not its name.
+func (c *Files) writeFile(path string, foot Footer, data []byte) error {
 	f, err := c.disk.MakeFile(path)
 	if err != nil {
 		return err
 	}
-	foot := Footer{Info: info, Blocks: []dfs.Checksum{info.CRC32C}}
 	if err = c.disk.Write(f, append(data, foot.Encode()...)); err == nil {
 		err = c.disk.SyncFile(f)
 	}

@@ -38,6 +38,15 @@ func footerSize(size int64) int64 { return blockCount(size)*checksumSize + trail
 // SizeOf is how long the file of a chunk with so many bytes of data is.
 func SizeOf(size int64) int64 { return size + footerSize(size) }
 
+// AddsUp tells whether the checksums of the blocks combine to that of the data.
+func (f Footer) AddsUp() bool {
+	var whole dfs.Checksum
+	for i, sum := range f.Blocks {
+		whole = dfs.Combine(whole, sum, min(dfs.BlockSize, f.Size-int64(i)*dfs.BlockSize))
+	}
+	return whole == f.CRC32C
+}
+
 // Encode returns the footer as it stands in a file.
 func (f Footer) Encode() []byte {
 	b := make([]byte, 0, footerSize(f.Size))

@@ -54,20 +54,19 @@ func (c *Files) VerifyFile(path string, moved func()) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	return foot.Info, c.Check(f, foot, moved)
+	return foot.Info, c.Check(f, 0, foot, moved)
 }
 
-// Check reads all data of a file and compares it with its footer. It
+// Check reads all data of a chunk, which begins at start in a file, and compares it with its footer. It
 // fails with a damage, or with the error of the disk.
-func (c *Files) Check(f *os.File, foot Footer, moved func()) error {
+func (c *Files) Check(f *os.File, start int64, foot Footer, moved func()) error {
 	buffer := make([]byte, min(foot.Size, dfs.BlockSize))
-	var whole dfs.Checksum
-	ahead := c.disk.NewReadAhead(f, 0, foot.Size)
+	ahead := c.disk.NewReadAhead(f, start, foot.Size)
 	for i, want := range foot.Blocks {
 		offset := int64(i) * dfs.BlockSize
 		block := buffer[:min(dfs.BlockSize, foot.Size-offset)]
-		ahead.Before(offset, int64(len(block)))
-		switch err := c.disk.ReadAt(f, block, offset); {
+		ahead.Before(start+offset, int64(len(block)))
+		switch err := c.disk.ReadAt(f, block, start+offset); {
 		case errors.Is(err, io.EOF):
 			return disk.Damage("the file has become shorter")
 		case err != nil:
@@ -75,10 +74,9 @@ func (c *Files) Check(f *os.File, foot Footer, moved func()) error {
 		case dfs.ChecksumOf(block) != want:
 			return disk.Damagef("the block at byte %d is not what was written", offset)
 		}
-		whole = dfs.Combine(whole, want, int64(len(block)))
 		moved()
 	}
-	if whole != foot.CRC32C {
+	if !foot.AddsUp() {
 		return disk.Damage("the checksum of the whole is wrong")
 	}
 	return nil

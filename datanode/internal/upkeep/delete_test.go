@@ -31,7 +31,7 @@ func TestSmallChunksAreDeletedTogether(t *testing.T) {
 		store(t, st, id+1)
 		all = append(all, id+1)
 	}
-	storeData(t, st, 5000, make([]byte, chunkstore.PackLimit+1))
+	storeData(t, st, 5000, make([]byte, dfs.BlockSize+1))
 	o := testOrders(st, nil)
 	fence := voidAfter(2, &voidError{orderExpired, "over"})
 	opens.Store(0)

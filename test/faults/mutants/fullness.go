@@ -37,7 +37,7 @@ func ofFullness() []Mutant {
 		},
 		{
 			Name:     "every-chunk-is-a-large-one",
-			Edits:    []Edit{{File: "datanode/chunkstore/volume.go", Old: "Smallest: chunkfile.SizeOf(PackLimit),", New: "Smallest: chunkfile.SizeOf(dfs.DefaultChunkSize),"}},
+			Edits:    []Edit{{File: "datanode/chunkstore/volume.go", Old: "Smallest: chunkfile.SizeOf(dfs.BlockSize),", New: "Smallest: chunkfile.SizeOf(dfs.DefaultChunkSize),"}},
 			Scenario: "TestRoomIsJudgedBySize", Package: chunkstore, Symptom: `want ""`,
 		},
 		{

@@ -12,7 +12,7 @@ func ofPairs() []Mutant {
 		{
 			Name: "replacement-without-separation",
 			Edits: []Edit{
-				{File: store + "/pairs.go", Old: "if partner == 0 || s.packs(size) {", New: "if partner == 0 || size > 0 {"}, // new parity goes to any disk
+				{File: store + "/pairs.go", Old: "if partner == 0 || s.gathers(size) {", New: "if partner == 0 || size > 0 {"}, // new parity goes to any disk
 				{File: orders + "/stripes.go", Old: "err = c.separatePairs(ctx, o)", New: "err = nil"},
 			},
 			Package: "cmd/internal/simulation", Scenario: "TestSimulation", Flags: []string{"-pairs", "-only=share stripes", "-servers=3", "-rounds=1", "-seed=2"},

@@ -15,6 +15,12 @@ const (
 	// it to be compacted; when the disk is full, deadShareFull.
 	deadShare     = 2
 	deadShareFull = 16
+	// deadShareLong is for a segment with long records. Erasure coding removes half of them or more, and
+	// would save nothing if a segment could stay half dead.
+	deadShareLong = 4
+
+	// compactSpell is how long one call of Compact goes on with segments that have long records.
+	compactSpell = 10 * time.Second
 
 	// deadTail is how much of the segment that is written to must be dead, unless
 	// nothing lives in it.
@@ -131,16 +137,22 @@ func (g *Segments) Status() Status {
 // dead is how many bytes of a segment nobody needs.
 func (seg *segment) dead() int64 { return seg.length - headSize - seg.live - seg.waiting }
 
-// Compact gives back the space of removed chunks: that of one segment at most, the one
-// with the most to give, if that is enough. What lives in it is copied to another. It
-// ends with ctx.
+// Compact gives back the space of removed chunks: that of the segment with the most to give, if that
+// is enough. What lives in it is copied to another. Long records fill a segment with few chunks, so
+// after such a segment Compact takes the next. It ends with ctx.
 func (g *Segments) Compact(ctx context.Context) {
-	seg := g.worst(g.disk.IsShort())
-	if seg == nil {
-		return
-	}
-	if err := g.compact(ctx, seg); err != nil && ctx.Err() == nil && dfs.CodeOf(err) != dfs.NoSpace {
-		g.disk.Log.Warn("a segment could not be compacted", "segment", seg.segmentName, "error", err)
+	for began := time.Now(); time.Since(began) < compactSpell; {
+		seg := g.worst(g.disk.IsShort())
+		if seg == nil {
+			return
+		}
+		err := g.compact(ctx, seg)
+		if err != nil && ctx.Err() == nil && dfs.CodeOf(err) != dfs.NoSpace {
+			g.disk.Log.Warn("a segment could not be compacted", "segment", seg.segmentName, "error", err)
+		}
+		if err != nil || g.lookup(seg.number) != nil || !seg.long { // nobody changes a segment that is gone
+			return
+		}
 	}
 }
 
@@ -170,6 +182,8 @@ func (seg *segment) worthCompacting(full bool) bool {
 	share := int64(deadShare)
 	if full {
 		share = deadShareFull
+	} else if seg.long {
+		share = deadShareLong
 	}
 	switch {
 	case seg.failed, seg.waiting > 0, !seg.sealed && seg.length == headSize:

@@ -17,8 +17,9 @@
 // compacted (compact.go): what lives is written anew, by the log writer, and the
 // file goes. Until then the bytes of a removed chunk are what they were.
 //
-// A chunk is read wholly, and checked (read.go). What is in memory is read at once;
-// what is not is a disk.Task like any other.
+// A chunk of one block is read wholly, and checked (read.go). What is in memory is read at once;
+// what is not is a disk.Task like any other. A long record has several blocks, with a checksum
+// each, and is read like a chunk file.
 //
 // # Crashes
 //
@@ -32,6 +33,7 @@
 // it was never acknowledged: it is cut off, or zeroed where whole records follow. No record
 // vouches for the last fsync before a power cut; if a record of that one rots at the same
 // moment, it is missing from the inventory instead of corrupt, and is replaced all the same.
+// After long records, a commit mark vouches for that fsync. The mark needs no fsync of its own.
 // A header's checksum covers its offset and a salt from the segment's name, so a segment
 // that a user stores as a file is not mistaken for records.
 //

@@ -99,7 +99,7 @@ func TestSegmentsAreWrittenLikeThoseOfTheFirstRelease(t *testing.T) {
 		t.Fatal(paths, err)
 	}
 	name, _ := parseSegmentName(strings.TrimSuffix(filepath.Base(paths[0]), suffix))
-	content := name.head()
+	content := name.head(shortFormat)
 	var records []Record
 	for id := dfs.ChunkID(1); id <= 5; id++ {
 		data := []byte(strings.Repeat(id.String(), 7))[:10*id+3]

@@ -92,7 +92,7 @@ func (n segmentName) decodeEntry(b []byte) (Record, bool) {
 	}
 	sum, want := binary.LittleEndian.Uint32(b[20:]), n.sum(r.At, b[:20])
 	r.Removed = sum == ^want
-	return r, (sum == want || r.Removed) && r.ID != 0 && r.Size >= 1 && r.Size <= dfs.BlockSize && r.At%recordAlign == 0
+	return r, (sum == want || r.Removed) && r.ID != 0 && r.Size >= 1 && r.Size <= MaxData && r.At%recordAlign == 0
 }
 
 // findEntry looks for the record at a place in an index that read reads, from so

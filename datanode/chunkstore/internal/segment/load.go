@@ -151,6 +151,7 @@ func (l *loading) load(name segmentName, last bool, moved func()) error {
 		return l.judge(name, err)
 	}
 	seg := &segment{segmentName: name, sealed: true, length: max(found.end, headSize), indexed: found.indexed}
+	seg.long = slices.ContainsFunc(found.records, Record.long)
 	if found.indexed == 0 {
 		seg.records = found.records
 	}

@@ -36,6 +36,8 @@ type Write struct {
 
 func (w *Write) length() int64 { return RecordSize(int64(len(w.Data))) }
 
+func (w *Write) long() bool { return IsLong(int64(len(w.Data))) }
+
 // Moves tells whether the chunk is held already. Such a write may use the
 // reserve: it is what gives space back.
 func (w *Write) Moves() bool { return w.From.Packed() }
@@ -54,6 +56,7 @@ type logWriter struct {
 	allocated int64    // bytes of tail
 	written   int64    // length of its file: records, and then zeros
 	buffer    []byte
+	long      bool // a long record has come: tail and all later segments have longFormat
 }
 
 // Write queues records and returns the task that ends when they are durable and held,
@@ -166,9 +169,11 @@ func (g *Segments) writeSome(writes []*Write) (n int, err error) {
 // record, and tells how many fit and their length.
 func (g *Segments) prepare(writes []*Write) (n int, size int64, err error) {
 	l := &g.log
-	if l.tail != nil && (l.tail.length+writes[0].length() > g.Limit || len(l.tail.records) >= maxRecords) {
+	firstLong := !l.long && slices.ContainsFunc(writes, (*Write).long)
+	if l.tail != nil && (firstLong || l.tail.length+writes[0].length() > g.Limit || len(l.tail.records) >= maxRecords) {
 		g.seal()
 	}
+	l.long = l.long || firstLong
 	if l.tail == nil {
 		if err := g.begin(writes[0]); err != nil {
 			return 1, 0, err
@@ -233,7 +238,11 @@ func (g *Segments) begin(first *Write) (err error) {
 		g.giveUpTail()
 		return err
 	}
-	if err := d.WriteAt(f, name.head(), 0); err != nil {
+	format := uint32(shortFormat)
+	if l.long {
+		format = longFormat
+	}
+	if err := d.WriteAt(f, name.head(format), 0); err != nil {
 		return &disk.Fault{What: "write", Err: err}
 	}
 	if err := d.SyncFile(f); err != nil {
@@ -250,7 +259,7 @@ func (g *Segments) append(writes []*Write, size int64) error {
 	l, d := &g.log, g.disk
 	durable := l.tail.length
 	at, from := durable, durable // of the next record, of the buffer
-	buffer := slices.Grow(l.buffer[:0], int(min(size, logBuffer+RecordSize(dfs.BlockSize))))
+	buffer := slices.Grow(l.buffer[:0], int(min(size, logBuffer+RecordSize(MaxData))))
 	records := make([]Record, 0, len(writes))
 	for _, w := range writes {
 		r := Record{ID: w.ID, At: uint32(at), Size: uint32(len(w.Data)), CRC32C: w.CRC32C}
@@ -274,12 +283,20 @@ func (g *Segments) append(writes []*Write, size int64) error {
 	if err := d.SyncData(l.file); err != nil {
 		return &disk.Fault{What: "fsync of a file", Err: err, OfSync: true}
 	}
+	// Without the mark, a start would take damage in these records for a torn tail, and cut off their good blocks.
+	long := slices.ContainsFunc(records, Record.long)
+	if long && at+recordHead <= l.allocated {
+		if err := d.WriteAt(l.file, l.tail.commitMark(uint32(at)), at); err != nil {
+			return &disk.Fault{What: "write", Err: err}
+		}
+	}
 	l.tail.marking.Lock()
 	l.tail.records = append(l.tail.records, records...)
 	l.tail.marking.Unlock()
 	g.mu.Lock()
 	l.tail.length += size
 	l.tail.live += size
+	l.tail.long = l.tail.long || long
 	g.mu.Unlock()
 	g.disk.WentWell(size, durable == headSize)
 	return nil

@@ -3,7 +3,9 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"os"
 
+	"github.com/dfs-go/dfs-go/datanode/chunkstore/chunkfile"
 	"github.com/dfs-go/dfs-go/datanode/chunkstore/disk"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
@@ -11,7 +13,7 @@ import (
 // ErrNotCached is of a record that cannot be had without asking the disk.
 var ErrNotCached = errors.New("not in memory")
 
-// Buffer has room for the largest record, without its padding.
+// Buffer has room for any record that is not long, without its padding.
 type Buffer [recordHead + dfs.BlockSize]byte
 
 // Data is where so many bytes of data will be.
@@ -52,19 +54,57 @@ func (g *Segments) use(seg *segment) bool {
 	return true
 }
 
-func checkRecordData(want Record, b []byte) error {
-	if dfs.ChecksumOf(b[recordHead:]) != want.CRC32C {
-		return disk.Damage("its data is not what was written")
+// Open opens the segment of a long record for one reader, and returns the checksums of the record's
+// blocks. It reads no data. It fails like ReadInto; the caller closes the file even then, unless it is nil.
+func (g *Segments) Open(want Record, number uint32) (*os.File, []dfs.Checksum, error) {
+	seg := g.lookup(number)
+	if seg == nil {
+		return nil, nil, ErrGone
 	}
-	return nil
+	f, err := g.disk.Open(g.path(seg.segmentName))
+	if err != nil {
+		return nil, nil, err
+	}
+	head := make([]byte, want.dataOffset())
+	if err := g.disk.ReadWhole(f, head, int64(want.At)); err != nil {
+		return f, nil, err
+	}
+	foot := want.footer(head)
+	if !foot.AddsUp() {
+		return f, nil, disk.Damage("the checksums of its blocks are damaged")
+	}
+	return f, foot.Blocks, seg.checkHeader(want, head)
 }
 
-// ReadData reads the data of a chunk and checks it. What could be read is returned
-// also when it is damaged.
+// ReadData reads the data of a chunk and checks it.
 func (g *Segments) ReadData(want Record, number uint32) ([]byte, error) {
-	b := make([]byte, recordHead+int(want.Size))
+	b := make([]byte, want.unpadded())
 	err := g.readRecord(want, number, b)
-	return b[recordHead:], err
+	return b[want.dataOffset():], err
+}
+
+// Remains reads what is left of a chunk that may be damaged. It fails with ErrGone, or with the error
+// of the disk; a bad sector costs a long record only the blocks in it.
+func (g *Segments) Remains(want Record, number uint32) (chunkfile.Footer, []byte, error) {
+	seg, f, err := g.acquire(number)
+	if err != nil {
+		return chunkfile.Footer{}, nil, err
+	}
+	defer g.release(seg)
+	b := make([]byte, want.unpadded())
+	head, data := b[:want.dataOffset()], b[want.dataOffset():]
+	err = g.disk.ReadWhole(f, b, int64(want.At))
+	if disk.IsUnreadable(err) && want.long() {
+		err = nil
+		_ = g.disk.ReadAt(f, head, int64(want.At)) // what is not read fails its checksum
+		for at := 0; at < len(data); at += dfs.BlockSize {
+			_ = g.disk.ReadAt(f, data[at:min(at+dfs.BlockSize, len(data))], want.DataAt()+int64(at)) // likewise
+		}
+	}
+	if disk.IsDamage(err) { // the segment has become shorter
+		err = nil
+	}
+	return want.footer(head), data, err
 }
 
 // Quarantine writes what can be read of a chunk to a chunk file in quarantine, and removes
@@ -82,10 +122,10 @@ func (g *Segments) Quarantine(want Record, number uint32) error {
 }
 
 func (g *Segments) copyAway(want Record, number uint32) error {
-	data, err := g.ReadData(want, number)
+	foot, data, err := g.Remains(want, number)
 	switch {
-	case err == nil, disk.IsDamage(err):
-		if err := g.files.QuarantineData(want.info(), data); err != nil {
+	case err == nil:
+		if err := g.files.QuarantineData(foot, data); err != nil {
 			return err
 		}
 	case disk.IsUnreadable(err):

@@ -1,8 +1,10 @@
 package segment
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,9 +13,17 @@ import (
 	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
+// MaxData is how many bytes of data a record has at most.
+const MaxData = 4 * dfs.BlockSize
+
+// The formats of a segment.
+const (
+	shortFormat = 1
+	longFormat  = 2 // may have long records, which a reader of shortFormat would take for damage
+)
+
 const (
 	magic    = "DFSSEGMT"
-	format   = 1
 	headSize = 32 // bytes
 	suffix   = ".seg"
 
@@ -65,7 +75,7 @@ func (n segmentName) sum(at uint32, p []byte) uint32 {
 }
 
 // head is the beginning of the segment.
-func (n segmentName) head() []byte {
+func (n segmentName) head(format uint32) []byte {
 	b := append(make([]byte, 0, headSize), magic...)
 	b = binary.LittleEndian.AppendUint32(b, format)
 	b = binary.LittleEndian.AppendUint32(b, n.number)
@@ -80,7 +90,7 @@ func (n segmentName) checkHead(b []byte) error {
 	if len(b) < headSize || string(b[:8]) != magic || n.sum(0, b[:28]) != binary.LittleEndian.Uint32(b[28:]) {
 		return disk.Damage("its first bytes are not those of this segment")
 	}
-	if binary.LittleEndian.Uint32(b[8:]) != format {
+	if format := binary.LittleEndian.Uint32(b[8:]); format != shortFormat && format != longFormat {
 		return disk.ErrNewer
 	}
 	return nil
@@ -107,16 +117,63 @@ type Record struct {
 
 // RecordSize is how long a record with so many bytes of data is.
 func RecordSize(size int64) int64 {
-	return (recordHead + size + recordAlign - 1) / recordAlign * recordAlign
+	return (dataOffset(size) + size + recordAlign - 1) / recordAlign * recordAlign
+}
+
+// IsLong tells whether a record with so many bytes of data has several blocks. Their checksums then
+// follow its header.
+func IsLong(size int64) bool { return size > dfs.BlockSize }
+
+// dataOffset is where the data begins in a record that has so many bytes of it.
+func dataOffset(size int64) int64 {
+	if !IsLong(size) {
+		return recordHead
+	}
+	return recordHead + (size+dfs.BlockSize-1)/dfs.BlockSize*checksumSize
+}
+
+func (r Record) long() bool { return IsLong(int64(r.Size)) }
+
+func (r Record) dataOffset() int64 { return dataOffset(int64(r.Size)) }
+
+// DataAt is where in the segment the data of the record begins.
+func (r Record) DataAt() int64 { return int64(r.At) + r.dataOffset() }
+
+// unpadded is the length of the record up to the end of its data.
+func (r Record) unpadded() int64 { return r.dataOffset() + int64(r.Size) }
+
+// footer is that of the file which the chunk would have. Head is the record up to its data.
+func (r Record) footer(head []byte) chunkfile.Footer {
+	foot := chunkfile.Footer{Info: chunkfile.Info{ID: r.ID, Size: int64(r.Size), CRC32C: r.CRC32C}}
+	if !r.long() {
+		foot.Blocks = []dfs.Checksum{r.CRC32C}
+	}
+	for sum := range slices.Chunk(head[recordHead:r.dataOffset()], checksumSize) {
+		foot.Blocks = append(foot.Blocks, dfs.Checksum(binary.LittleEndian.Uint32(sum)))
+	}
+	return foot
+}
+
+// intact tells whether the data in the bytes of the record has all its checksums.
+func (r Record) intact(b []byte) bool {
+	data := b[r.dataOffset():]
+	if !r.long() {
+		return dfs.ChecksumOf(data) == r.CRC32C
+	}
+	foot := r.footer(b)
+	return foot.AddsUp() && bytes.Equal(appendBlockSums(nil, data), b[recordHead:r.dataOffset()])
+}
+
+func appendBlockSums(b, data []byte) []byte {
+	for block := range slices.Chunk(data, dfs.BlockSize) {
+		b = binary.LittleEndian.AppendUint32(b, uint32(dfs.ChecksumOf(block)))
+	}
+	return b
 }
 
 func (r Record) length() int64 { return RecordSize(int64(r.Size)) }
 
 func (r Record) end() int64 { return int64(r.At) + r.length() }
-
-func (r Record) info() chunkfile.Info {
-	return chunkfile.Info{ID: r.ID, Size: int64(r.Size), CRC32C: r.CRC32C}
-}
 
 // appendRecord appends the header and the data of a record. Durable is how much
 // of the segment has been fsynced.
@@ -129,11 +186,19 @@ func (n segmentName) appendRecord(b []byte, r Record, durable uint32, data []byt
 	b = binary.LittleEndian.AppendUint32(b, durable)
 	b = binary.LittleEndian.AppendUint32(b, 0)
 	b = binary.LittleEndian.AppendUint32(b, n.sum(r.At, b[from:]))
+	if r.long() {
+		b = appendBlockSums(b, data)
+	}
 	b = append(b, data...)
-	for range int(r.length()) - recordHead - len(data) {
+	for range r.length() - r.unpadded() {
 		b = append(b, 0)
 	}
 	return b
+}
+
+// commitMark is a header without a chunk. It says that the segment is durable up to its place.
+func (n segmentName) commitMark(at uint32) []byte {
+	return n.appendRecord(nil, Record{At: at}, at, nil)
 }
 
 // decodeHeader reads the header of the record at a place, if there is one.
@@ -149,7 +214,7 @@ func (n segmentName) decodeHeader(b []byte, at uint32) (r Record, durable uint32
 		CRC32C:  dfs.Checksum(binary.LittleEndian.Uint32(b[16:])),
 		Removed: sum == ^want,
 	}
-	if sum != want && !r.Removed || r.ID == 0 || r.Size < 1 || r.Size > dfs.BlockSize {
+	if sum != want && !r.Removed || r.ID == 0 || r.Size < 1 || r.Size > MaxData {
 		return Record{}, 0, false
 	}
 	return r, binary.LittleEndian.Uint32(b[20:]), true

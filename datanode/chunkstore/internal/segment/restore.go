@@ -69,7 +69,8 @@ func (l *loading) bringBack(seg *segment, r Record) error {
 	l.mu.Lock()
 	delete(l.missing, r.ID)
 	l.mu.Unlock()
-	data, err := l.g.ReadData(r, seg.number)
+	record := make([]byte, r.unpadded())
+	err := l.g.readRecord(r, seg.number, record)
 	var bad disk.Damage
 	if errors.As(err, &bad) || disk.IsUnreadable(err) { // no reason not to serve the rest
 		d.Log.Error("a removed chunk cannot be brought back", "chunk", r.ID, "error", err)
@@ -78,7 +79,7 @@ func (l *loading) bringBack(seg *segment, r Record) error {
 	if err != nil {
 		return disk.Unreadable(d.Dir, err)
 	}
-	err = l.g.files.Restore(r.info(), data)
+	err = l.g.files.Restore(r.footer(record), record[r.dataOffset():])
 	if disk.Scarcity(err) != "" {
 		d.Log.Error("a removed chunk cannot be brought back now, and the list stays for the next start", "chunk", r.ID, "error", err)
 		l.mu.Lock()

@@ -1,13 +1,12 @@
 package segment
 
 import (
+	"bytes"
 	"encoding/binary"
 	"io"
-
-	"github.com/dfs-go/dfs-go/internal/dfs"
 )
 
-const scanWindow = 256 << 10 // bytes
+const scanWindow = 2 * MaxData // bytes; any record fits
 
 // scan is what was found by reading a segment from its beginning to its end.
 type scan struct {
@@ -45,6 +44,11 @@ func (n segmentName) scan(r io.ReaderAt, size int64, sealed bool, moved func()) 
 			at += zeros
 			continue
 		}
+		if !ok && string(head[:len(recordMagic)]) == recordMagic && bytes.Equal(head, n.commitMark(uint32(at))) {
+			durable = max(durable, at)
+			at += recordHead
+			continue
+		}
 		if !ok {
 			at += recordAlign
 			gaps = widen(gaps, head, known, at)
@@ -57,11 +61,11 @@ func (n segmentName) scan(r io.ReaderAt, size int64, sealed bool, moved func()) 
 			at += recordHead // something may lie in what is said to be its data
 			continue
 		}
-		data, err := w.read(at+recordHead, int(rec.Size))
+		whole, err := w.read(at, int(rec.unpadded()))
 		if err != nil {
 			return scan{}, err
 		}
-		if dfs.ChecksumOf(data) == rec.CRC32C {
+		if rec.intact(whole) {
 			s.records = append(s.records, rec)
 			s.end = rec.end()
 		} else {

@@ -15,7 +15,7 @@ var testSegment = segmentName{number: 7, salt: 0x1122334455667788}
 
 // makeSegment writes groups of records as the log writer does.
 func makeSegment(groups ...[]int) (content []byte, records []Record) {
-	content = testSegment.head()
+	content = testSegment.head(shortFormat)
 	id := dfs.ChunkID(1)
 	for _, sizes := range groups {
 		durable := uint32(len(content))
@@ -150,7 +150,7 @@ func TestSparseDataIsOneGap(t *testing.T) {
 func TestRecordsInsideAChunk(t *testing.T) {
 	inner, _ := makeSegment([]int{10, 20, 30})
 	other := segmentName{number: 8, salt: 99}
-	content := other.head()
+	content := other.head(shortFormat)
 	r := Record{ID: 77, At: headSize, Size: uint32(len(inner)), CRC32C: dfs.ChecksumOf(inner)}
 	content = other.appendRecord(content, r, headSize, inner)
 	content[headSize+9] ^= 1 // its header is damaged: the scan looks inside
@@ -159,7 +159,7 @@ func TestRecordsInsideAChunk(t *testing.T) {
 		t.Errorf("%+v, %v", s, err)
 	}
 	// Nor is its own content, shifted.
-	copied := append(testSegment.head(), make([]byte, 64)...)
+	copied := append(testSegment.head(shortFormat), make([]byte, 64)...)
 	copied = append(copied, inner[headSize:]...)
 	if s := scanAll(t, copied, true); len(s.records) > 0 {
 		t.Errorf("%+v", s.records)

@@ -66,6 +66,7 @@ type segment struct {
 	sealed  bool     // nothing is appended any more
 	gone    bool     // unlinked
 	failed  bool     // something in it cannot be read: it is not compacted
+	long    bool     // it has long records
 	length  int64    // bytes up to the end of the last durable record
 	live    int64    // bytes of records that are not removed
 	waiting int64    // bytes of removed records in the trash
@@ -110,14 +111,13 @@ func (g *Segments) lookup(number uint32) *segment {
 	return g.known[number]
 }
 
-// Locate returns the file of a place, and where in it the data of the record begins. Known
-// is false when the segment has been given up.
-func (g *Segments) Locate(place Place) (path string, offset int64, known bool) {
-	seg := g.lookup(place.Segment)
+// Locate returns the file of a segment. Known is false when the segment has been given up.
+func (g *Segments) Locate(number uint32) (path string, known bool) {
+	seg := g.lookup(number)
 	if seg == nil {
-		return "", 0, false
+		return "", false
 	}
-	return g.path(seg.segmentName), int64(place.At) + recordHead, true
+	return g.path(seg.segmentName), true
 }
 
 // acquire opens the file of a segment, or finds it open. Who acquires must
@@ -249,9 +249,17 @@ func (g *Segments) readRecord(want Record, number uint32, b []byte) error {
 	return seg.check(want, b)
 }
 
-// check compares a record that was read with what it should be. The mark of a
-// removal does not count: the index decides what is held.
+// check compares a record that was read with what it should be.
 func (n segmentName) check(want Record, b []byte) error {
+	err := n.checkHeader(want, b)
+	if err == nil && !want.intact(b) {
+		return disk.Damage("its data is not what was written")
+	}
+	return err
+}
+
+// checkHeader passes over the mark of a removal: the index decides what is held.
+func (n segmentName) checkHeader(want Record, b []byte) error {
 	got, _, ok := n.decodeHeader(b, want.At)
 	got.Removed = want.Removed
 	switch {
@@ -260,7 +268,7 @@ func (n segmentName) check(want Record, b []byte) error {
 	case got != want:
 		return disk.Damage("the record is that of another chunk")
 	}
-	return checkRecordData(want, b)
+	return nil
 }
 
 // Counting, for those without the lock.

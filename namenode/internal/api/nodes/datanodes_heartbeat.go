@@ -60,7 +60,7 @@ func (t *Table) heartbeat(c *api.Call) (api.Reply, error) {
 		ClusterID: t.ClusterID(), Generation: t.generation(), Term: l.Term, Interval: l.Beat().Milliseconds(), Nodes: []protocol.Target{},
 		EncryptionRequired: t.requiresEncryption(), BalanceDisks: l.Repair.Balances(),
 	}
-	t.State.Read(func(s *fsm.State) { answer.Pairs = plan.PairViewOf(s).Used })
+	t.State.Read(func(s *fsm.State) { answer.Pairs, answer.Level = plan.PairViewOf(s).Used, s.Level() })
 	if c.Peer.Role == dfs.RoleDataNode {
 		answer.Stamp = t.Stamp(request.ID, request.Stamp)
 	}

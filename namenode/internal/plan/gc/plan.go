@@ -19,7 +19,7 @@ type Limits struct {
 	Census *Census
 }
 
-// smallChunk is the size in bytes up to which DataNodes pack chunks.
+// smallChunk is the size in bytes up to which DataNodes pack every chunk. A larger one may have a file.
 const smallChunk = dfs.BlockSize
 
 // Cursor is where the last round stopped looking. The zero value is the
