@@ -149,27 +149,32 @@ type crashModel struct {
 	held  map[dfs.ChunkID]int // sizes of what was acknowledged
 	maybe map[dfs.ChunkID]int // of what was refused, or removed
 	next  dfs.ChunkID
+	long  bool // some chunks have several blocks
 }
 
 // The power fails at any operation on the disk, again and again. Everything that
 // was acknowledged is there, nothing is reported as damaged that is not, and what
 // is there has the right bytes.
 func TestPowerFailsAtEachOperation(t *testing.T) {
-	seeds := uint64(2)
+	seeds := uint64(3)
 	if *Exhaustive {
-		seeds = 12
+		seeds = 18
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 4))
 			dir := t.TempDir()
 			p := newPowerCut(dir)
-			m := &crashModel{held: make(map[dfs.ChunkID]int), maybe: make(map[dfs.ChunkID]int), next: 1}
+			m := &crashModel{held: make(map[dfs.ChunkID]int), maybe: make(map[dfs.ChunkID]int), next: 1, long: seed%3 == 2}
 			for round := range 40 {
 				p.left = rng.IntN(30 + 5*round)
 				s, err := openCrashing(t, p, rng)
 				switch {
 				case err == nil:
+					if m.long {
+						s.SetLevel(dfs.Level012)
+						s.volumes()[0].segments.Limit, s.volumes()[0].segments.Step = 300_000, 100_000
+					}
 					m.check(t, s)
 					m.work(t, s, rng)
 					_ = s.Close() // it may be dead
@@ -254,6 +259,9 @@ func (m *crashModel) put(s *Store, rng *rand.Rand) {
 	var wg sync.WaitGroup
 	for i := range errs {
 		sizes[i] = 1 + rng.IntN(1200)
+		if m.long && rng.IntN(4) == 0 {
+			sizes[i] += dfs.BlockSize
+		}
 		wg.Go(func() { errs[i] = putBytes(s, m.next+dfs.ChunkID(i), sizes[i]) })
 	}
 	wg.Wait()
@@ -293,7 +301,7 @@ func (m *crashModel) check(t *testing.T, s *Store) {
 			t.Fatalf("chunk %s: %v", info.ID, err)
 		}
 		got := make([]byte, c.Size)
-		if _, err := c.ReadAt(got, 0); err != nil || !bytes.Equal(got, bytesOf(info.ID, size)) {
+		if _, err := c.ReadAt(got, 0); !errors.Is(err, errDead) && (err != nil || !bytes.Equal(got, bytesOf(info.ID, size))) {
 			t.Fatalf("chunk %s has other bytes, %v", info.ID, err)
 		}
 		if err := c.Close(); err != nil {

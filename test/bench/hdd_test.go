@@ -114,7 +114,7 @@ func placeSmallChunks(t *turn) {
 	ssd := faults.Disk{Kind: faults.Tmpfs, Size: harddisk.Size / 80}
 	c := t.start(faults.Options{Servers: []faults.Server{{DataDisks: []faults.Disk{ssd}, Flags: []string{"--data-dir", dir}}}})
 	id := c.Servers()[0]
-	t.together(1, files, putUnique(c.s3(id), noise(128*kib), 1, 0))
+	t.together(1, files, putUnique(c.s3(id), noise(384*kib), 1, 0))
 	t.record("small chunks on the SSD, %", 100*float64(t.chunkFiles(c.Dirs(id)[0]))/files, atLeast(100))
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	codedChunk  = 128 << 10
+	codedChunk  = chunkSize
 	codedChunks = 24 // of a file
 )
 

@@ -22,9 +22,9 @@ import (
 
 const (
 	loadDir   = "/load"
-	chunkSize = 96 << 10 // such a chunk has a file of its own; the rest of a file is packed, as a rule
-	packLimit = 64 << 10 // of chunks that are packed with others
-	readers   = 4        // files read back at a time
+	chunkSize = 272 << 10 // such a chunk has a file of its own; the rest of a file is packed, as a rule
+	packLimit = 256 << 10 // of chunks that are packed with others
+	readers   = 4         // files read back at a time
 )
 
 // worker is one client of the load. It has paths of its own, and does one thing

@@ -30,8 +30,8 @@ const (
 	crowded   = top + "/crowded"  // a directory of more than one page
 	crowdSize = 1100
 
-	fileSize  = 5 << 20 // more than one chunk of the default size
-	chunkSize = 256 << 10
+	fileSize  = 5 << 20   // more than one chunk of the default size
+	chunkSize = 320 << 10 // such a chunk has a file of its own
 )
 
 // failure is one row of the table.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dfs-go/dfs-go/client"
 	"github.com/dfs-go/dfs-go/client/admin"
+	"github.com/dfs-go/dfs-go/datanode/chunkstore"
 	"github.com/dfs-go/dfs-go/internal/clusterconfig"
 	"github.com/dfs-go/dfs-go/internal/dfs"
 	"github.com/dfs-go/dfs-go/namenode"
@@ -20,7 +21,11 @@ import (
 	"github.com/dfs-go/dfs-go/test/testbed/virtual"
 )
 
-const codedChunk = 128 << 10
+// Chunks of these sizes have files of their own, which tests count and damage.
+const (
+	codedChunk = chunkstore.PackLimit + dfs.BlockSize
+	codedFile  = chunkstore.PackLimit + 1000
+)
 
 // coded is a cluster whose directory /c has a storage policy.
 type coded struct {
@@ -105,9 +110,9 @@ func (k *coded) chunkFiles(id dfs.NodeID) (paths []string, bytes int64) {
 func TestCodedFilesSurviveTwoOfSix(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		k := runCoded(t, 6, "4+2")
-		k.put("/c/large", 16*codedChunk+100_000)
+		k.put("/c/large", 16*codedChunk+codedFile)
 		for i := range 3 {
-			k.put(fmt.Sprint("/c/f", i), 100_001+i)
+			k.put(fmt.Sprint("/c/f", i), codedFile+1+i)
 		}
 		policy := k.settled()
 		if _, onDisk := k.chunkFiles("*"); policy.Coded != policy.Bytes || policy.InUse != "4+2" || float64(onDisk) > 1.05*1.5*float64(policy.Bytes) {
@@ -154,8 +159,8 @@ func TestCodedFilesChangeAndGiveSpaceBack(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		k, ctx := runCoded(t, 3, "2+1"), t.Context()
 		k.put("/c/a", 4*codedChunk)
-		k.put("/c/b", 100_000)
-		k.put("/c/c", 100_001)
+		k.put("/c/b", codedFile)
+		k.put("/c/c", codedFile+1)
 		k.settled()
 
 		more := inproc.Content(2*codedChunk, 9)

@@ -35,6 +35,17 @@ type oneStripe struct {
 var threeNodes = []dfs.NodeID{"dn1", "dn2", "dn3"}
 
 func runOneStripe(t *testing.T, chunkSize int64) *oneStripe {
+	s := runOnTwoDisks(t)
+	data := inproc.Content(4*int(chunkSize), 1)
+	s.files["/c/f"] = data
+	_, err := s.c.Upload(t.Context(), "/c/f", bytes.NewReader(data), client.UploadOptions{Size: int64(len(data)), ChunkSize: chunkSize})
+	must(t, err)
+	s.openSecondDisks()
+	return s
+}
+
+// runOnTwoDisks begins without files, and with full second disks.
+func runOnTwoDisks(t *testing.T) *oneStripe {
 	s := &oneStripe{coded: &coded{t: t, files: make(map[string][]byte)}}
 	s.secondIsFull.Store(true)
 	var mounted sync.Map
@@ -56,14 +67,13 @@ func runOneStripe(t *testing.T, chunkSize int64) *oneStripe {
 		config.Reserve = 1
 		config.DiskHook = s.beforeDiskOp
 	}))
-	data := inproc.Content(4*int(chunkSize), 1)
-	s.files["/c/f"] = data
 	must(t, s.c.MkdirAll(t.Context(), "/c"))
-	_, err := s.c.Upload(t.Context(), "/c/f", bytes.NewReader(data), client.UploadOptions{Size: int64(len(data)), ChunkSize: chunkSize})
-	must(t, err)
+	return s
+}
+
+func (s *oneStripe) openSecondDisks() {
 	s.secondIsFull.Store(false)
 	time.Sleep(10 * time.Second) // until the leader has heard of the room
-	return s
 }
 
 func (s *oneStripe) beforeDiskOp(op disk.Op, path string) error {
@@ -79,10 +89,15 @@ func (s *oneStripe) beforeDiskOp(op disk.Op, path string) error {
 
 func (s *oneStripe) code() {
 	s.t.Helper()
+	s.askForPairs()
+	s.awaitPairsApart()
+}
+
+func (s *oneStripe) askForPairs() {
+	s.t.Helper()
 	_, err := admin.New(s.c).SetConfig(s.t.Context(), "shards-per-server", "2", false)
 	must(s.t, err)
 	s.set("/c", client.PolicyChange{Set: map[string]string{client.SettingRedundancy: "4+2", client.SettingEncodeAfter: "0s"}})
-	s.awaitPairsApart()
 }
 
 // onDisks returns the chunk files on the two disks of a DataNode.

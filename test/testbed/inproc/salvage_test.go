@@ -66,8 +66,8 @@ func TestGoodBlocksOfDamagedReplicasAreSalvaged(t *testing.T) {
 func TestGoodBlocksOfDamagedShardsAreSalvaged(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		k := runCoded(t, 3, "2+1")
-		k.storeWhole("/c/a", inproc.Content(3*dfs.BlockSize+100, 1))
-		k.storeWhole("/c/b", inproc.Content(4*dfs.BlockSize-100, 2))
+		k.storeWhole("/c/a", inproc.Content(4*dfs.BlockSize+100, 1))
+		k.storeWhole("/c/b", inproc.Content(5*dfs.BlockSize-100, 2))
 		k.settled()
 		for i, shard := range k.filesByChunk() {
 			inproc.Flip(t, shard, int64(3-i)*dfs.BlockSize)
@@ -92,7 +92,7 @@ func TestAnUploadHealsADeduplicatedChunk(t *testing.T) {
 		for i, compression := range [][2]string{{"off", "off"}, {"zstd", "zstd"}, {"zstd", "off"}, {"off", "zstd"}} {
 			upload := func(name, compression string) {
 				k.set("/c", client.PolicyChange{Set: map[string]string{client.SettingDedup: "on", client.SettingCompression: compression}})
-				k.storeWhole(name, append(prose(60_000, uint64(i)), inproc.Content(100_000, uint64(i))...))
+				k.storeWhole(name, append(prose(60_000, uint64(i)), inproc.Content(codedFile, uint64(i))...))
 			}
 			first, second := fmt.Sprint("/c/first", i), fmt.Sprint("/c/second", i)
 			upload(first, compression[0])

@@ -126,17 +126,24 @@ func drainAndCutPower(r *run) {
 	r.work(15)
 }
 
-// cutPowerDuringMove waits until a disk gains or loses a chunk file.
+// cutPowerDuringMove waits until a disk of a server gains or loses a chunk file. A packed chunk that
+// leaves dir shows only as a file on another disk.
 func cutPowerDuringMove(r *run, id, dir string) {
-	before := bytesIn(dir, "chunks/*/*")
-	for end := time.Now().Add(r.Patience); bytesIn(dir, "chunks/*/*") == before; time.Sleep(5 * time.Millisecond) {
+	inFiles := func() (bytes []int64) {
+		for _, each := range append(slices.Clone(r.bed.Dirs(id)), dir) {
+			bytes = append(bytes, bytesIn(each, "chunks/*/*"))
+		}
+		return bytes
+	}
+	before := inFiles()
+	for end := time.Now().Add(r.Patience); slices.Equal(inFiles(), before); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			r.abort(convergence, "no chunk moves to or from %s", dir)
 		}
 	}
 	r.troubled = true
 	r.bed.PowerCut(id)
-	r.note("operator: %s loses its power; %s had %d bytes of chunk files, and has %d", id, dir, before, bytesIn(dir, "chunks/*/*"))
+	r.note("operator: %s loses its power; its disks had %d bytes of chunk files, and have %d", id, before, inFiles())
 	r.work(10)
 	r.settle()
 	checkMargin(r)

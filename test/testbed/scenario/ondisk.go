@@ -73,13 +73,17 @@ func chunksInIndex(index []byte) (ids []string) {
 }
 
 func chunksInSegment(segment []byte) (ids []string) {
-	const head, headerSize = 32, 32
+	const head, headerSize, blockSize = 32, 32, 65536
 	for at := head; at+headerSize <= len(segment) && string(segment[at:at+4]) == "DFSR"; {
 		header := segment[at : at+headerSize]
-		if isLive(segment, at, header) {
+		size := int(binary.LittleEndian.Uint32(header[4:]))
+		if size > 0 && isLive(segment, at, header) { // a commit mark has no data
 			ids = append(ids, chunkID(header[8:]))
 		}
-		at += headerSize + (int(binary.LittleEndian.Uint32(header[4:]))+7)&^7
+		if size > blockSize {
+			size += 4 * ((size + blockSize - 1) / blockSize)
+		}
+		at += headerSize + (size+7)&^7
 	}
 	return ids
 }
