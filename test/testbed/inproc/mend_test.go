@@ -31,7 +31,7 @@ func putSigned(t *testing.T, to protocol.MendTarget, id dfs.ChunkID, data []byte
 func TestALostChunkTakesOnlyItsOwnBytes(t *testing.T) {
 	virtual.Parallel(t, func(t *testing.T) {
 		k := runCoded(t, 2, "2")
-		data, other := inproc.Content(200_000, 1), inproc.Content(200_000, 2)
+		data, other := inproc.Content(codedFile, 1), inproc.Content(codedFile, 2)
 		k.storeWhole("/c/f", data)
 		for _, replica := range k.filesByChunk() {
 			must(t, os.Remove(replica))

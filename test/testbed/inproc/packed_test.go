@@ -69,8 +69,7 @@ func TestPackedFilesAreCodedInPairsAndSurviveTwoDisks(t *testing.T) {
 // damageBlocks flips a byte in another block of each replica of a file, from the first block on.
 func (k *coded) damageBlocks(path string, first int64) {
 	k.t.Helper()
-	var fresh admin.Freshness
-	must(k.t, admin.New(k.c).Locate(k.t.Context(), path, fresh, func(chunk admin.Chunk) error {
+	must(k.t, admin.New(k.c).Locate(k.t.Context(), path, admin.Current, func(chunk admin.Chunk) error {
 		for i, replica := range chunk.Replicas {
 			inproc.Flip(k.t, replica.File, replica.Offset+(first+int64(i))*dfs.BlockSize)
 		}

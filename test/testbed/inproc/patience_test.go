@@ -19,8 +19,8 @@ func TestPatienceIsForDataNodesThatAreAway(t *testing.T) {
 		t.Run(redundancy, func(t *testing.T) {
 			virtual.Parallel(t, func(t *testing.T) {
 				k := runCoded(t, 3, redundancy)
-				k.storeWhole("/c/a", inproc.Content(200_000, 1))
-				k.storeWhole("/c/b", inproc.Content(200_000, 2))
+				k.storeWhole("/c/a", inproc.Content(codedFile, 1))
+				k.storeWhole("/c/b", inproc.Content(codedFile, 2))
 				k.settled()
 				patient := inproc.NewClient(t, client.Config{NameNodes: k.URLs(), Credential: k.Credential(), Patience: 24 * time.Hour})
 				read := func() error {

@@ -37,7 +37,7 @@ func prose(size int, seed uint64) []byte {
 // store returns how many bytes were sent.
 func (k *coded) store(c *client.Client, path string, data []byte) int64 {
 	k.t.Helper()
-	result, err := c.Upload(k.t.Context(), path, bytes.NewReader(data), client.UploadOptions{Size: int64(len(data)), ChunkSize: 2 * codedChunk, Overwrite: true})
+	result, err := c.Upload(k.t.Context(), path, bytes.NewReader(data), client.UploadOptions{Size: int64(len(data)), ChunkSize: 256 << 10, Overwrite: true})
 	must(k.t, err)
 	if k.files[path] = data; result.Size != int64(len(data)) {
 		k.t.Fatalf("%s has %d bytes, not %d", path, result.Size, len(data))
@@ -72,12 +72,14 @@ func TestCompression(t *testing.T) {
 		}
 
 		// Two replicas of every chunk go bad.
-		for _, node := range []dfs.NodeID{"dn1", "dn2"} {
-			paths, _ := k.chunkFiles(node)
-			for _, path := range paths {
-				inproc.Flip(t, path, 100)
+		must(t, admin.New(k.c).Locate(t.Context(), "/c", admin.Current, func(chunk admin.Chunk) error {
+			for _, replica := range chunk.Replicas {
+				if replica.Node != "dn3" && chunk.Size > dfs.BlockSize {
+					inproc.Flip(t, replica.File, replica.Offset+100)
+				}
 			}
-		}
+			return nil
+		}))
 		k.readAll(k.c)
 	})
 }
@@ -195,7 +197,7 @@ func TestSharedChunksSurviveAnyOrderOfDeletion(t *testing.T) {
 				k.files[path] = old[:1+random.IntN(len(old))]
 				must(t, k.c.Truncate(t.Context(), path, int64(len(k.files[path]))))
 			case choice == 4:
-				if _, err := k.c.Upload(t.Context(), "/c/failed", io.MultiReader(bytes.NewReader(old), iotest.ErrReader(io.ErrClosedPipe)), client.UploadOptions{ChunkSize: 2 * codedChunk}); err == nil {
+				if _, err := k.c.Upload(t.Context(), "/c/failed", io.MultiReader(bytes.NewReader(old), iotest.ErrReader(io.ErrClosedPipe)), client.UploadOptions{ChunkSize: 256 << 10}); err == nil {
 					t.Fatal("an upload whose source fails has succeeded")
 				}
 			default:
