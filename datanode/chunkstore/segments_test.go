@@ -34,7 +34,12 @@ const (
 	segmentSize   = 64 << 20
 )
 
-func recordSize(size int64) int64 { return (recordHead + size + 7) / 8 * 8 }
+func recordSize(size int64) int64 {
+	if size > 65536 {
+		size += 4 * ((size + 65535) / 65536)
+	}
+	return (recordHead + size + 7) / 8 * 8
+}
 
 // seal writes the checksum of a head, or of the header of a record, at an offset.
 func seal(t *testing.T, path string, content []byte, at int) {
